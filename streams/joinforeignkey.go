@@ -66,6 +66,7 @@ func joinForeignKey[K, L, FK, R, V any](
 	responses := addSource(b, &task.Source{Topic: j.responses, Watermarks: left.watermarks}, serde.For[[]byte](), serde.For[[]byte](), nil)
 	out := newJoinEdge[record[K, V]](b, "foreign-key-join", responses.node, b, left.node)
 	out.node.Stores = left.stores
+	out.node.JoinsTables = true
 	results := Stream[K, V]{edge: out, keys: left.keys, watermarks: watermarks}.toTable(o)
 	connect(responses, out, func(t *task.Task, next func(record[K, V])) func(rawRecord) {
 		c, lookup, lookupResult, resubscribe := j.codecs(t), left.lookup(t), results.lookup(t), j.resubscriber(t, foreignKey)
@@ -76,6 +77,11 @@ func joinForeignKey[K, L, FK, R, V any](
 			result := record[K, V]{key: c.responseKeys.decode(r.key), time: r.time}
 			current := lookup(result.key)
 			if !bytes.Equal(hash, c.hash(current.value, !current.found)) {
+				if t.Repeats { // this answer may have reached the output the first time
+					stored := lookupResult(result.key)
+					next(record[K, V]{key: result.key, value: stored.value, time: r.time, noValue: !stored.found})
+				}
+
 				// The change that has overtaken the answer of an inner join may get none, and then nothing else deletes the
 				// result.
 				if keepLeft || len(response.data) > 0 {
@@ -224,7 +230,7 @@ func (j *foreignKeyJoin[K, L, FK, R]) addResponder(name string) {
 			if match.found {
 				r.time = max(r.time, match.time)
 			}
-			if s.instruction != unsubscribe && (match.found || s.instruction != answerIfFound) {
+			if s.instruction != unsubscribe && (match.found || s.instruction != answerIfFound || t.Repeats) {
 				respond(s, codecs.rightValues.encodeUnless(!match.found || s.instruction == unsubscribeAndAnswer, match.value), r.time)
 			}
 		}

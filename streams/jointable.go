@@ -133,6 +133,7 @@ func joinTables[K, L, R, V any](
 	out.edge = newJoinEdge[change[K, V]](left.b, "tables-join", left.node, right.b, right.node)
 	out.stores = append(append(out.stores, left.stores...), right.stores...)
 	out.node.Stores = out.stores
+	out.node.JoinsTables = true
 	sendOld := new(bool)
 	joinSide(left, right, out, kind.keepLeft, sendOld, combine)
 	joinSide(right, left, out, kind.keepRight, sendOld, func(key K, r timestamped[R], l timestamped[L]) timestamped[V] {
@@ -165,7 +166,7 @@ func joinSide[K, A, B, V any](
 				return
 			}
 			match := lookup(c.key)
-			if !match.found && (!keep || c.noValue && c.noOld) {
+			if !match.found && (!keep || c.noValue && c.noOld) && !t.Repeats {
 				return
 			}
 			var old timestamped[V]

@@ -1,6 +1,8 @@
 package streams
 
 import (
+	"slices"
+
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -129,15 +131,15 @@ func transformTable[K, V, V2 any](tb Table[K, V], kind string, f func(K, V) (V2,
 		result, ok := f(key, value)
 		return result, !ok
 	}
-	sendOld := false
+	sendOld, joined := false, followsTableJoin(tb.node)
 	out := Table[K, V2]{keys: tb.keys, watermarks: tb.watermarks, stores: tb.stores, history: tb.history}
-	out.edge = then(tb.edge, kind, func(_ *task.Task, next func(change[K, V2])) func(change[K, V]) {
+	out.edge = then(tb.edge, kind, func(t *task.Task, next func(change[K, V2])) func(change[K, V]) {
 		return func(c change[K, V]) {
 			result := change[K, V2]{key: c.key, time: c.time, outdated: c.outdated}
 			result.value, result.noValue = apply(c.key, c.value, c.noValue)
 			result.old, result.noOld = apply(c.key, c.old, c.noOld || !sendOld)
 			// As in Java, a filter does not delete what it did not have, unless that makes a version.
-			if kind != "filter" || tb.history != nil || !result.noValue || !result.noOld {
+			if kind != "filter" || tb.history != nil || !result.noValue || !result.noOld || joined && t.Repeats {
 				next(result)
 			}
 		}
@@ -162,4 +164,9 @@ func transformTable[K, V, V2 any](tb Table[K, V], kind string, f func(K, V) (V2,
 		}
 	}
 	return out
+}
+
+// followsTableJoin reports whether the rows of a node depend on the order in which its task reads two tables.
+func followsTableJoin(n *task.Node) bool {
+	return n.JoinsTables || slices.ContainsFunc(n.Parents, followsTableJoin)
 }

@@ -23,7 +23,8 @@ func Versioned(history time.Duration) Option {
 // value is empty for a deletion, and otherwise a byte and the value. Pruning is not logged, because compaction does the same.
 func versionLayout() state.Layout {
 	return state.Layout{
-		ID: "versions",
+		ID:       "versions",
+		Versions: true,
 		ToLocal: func(e state.Entry) (state.Entry, bool) {
 			return state.Entry{Key: versionKey(e.Key, e.Timestamp), Value: versionValue(e.Value), Timestamp: e.Timestamp}, true
 		},

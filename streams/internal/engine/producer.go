@@ -83,10 +83,20 @@ func (p *producer) onWritten(topic string) produce.OnWritten {
 }
 
 // sendChanges sends the changes of all stores.
-func (p *producer) sendChanges(env *task.Env) changelogs {
+func (p *producer) sendChanges() (changelogs, error) {
 	written := changelogs{}
-	env.SendChanges(func(s *state.Store, changelog string) { written[s] = p.outputs.prepare(changelog) })
-	return written
+	note := func(s *state.Store, changelog string) { written[s] = p.outputs.prepare(changelog) }
+	if p.s.in.o.AtLeastOnce {
+		return written, p.sendChangesInOrder(note)
+	}
+
+	p.s.env.SendChanges(note)
+	return written, nil
+}
+
+// commitContext limits a step of a commit.
+func (p *producer) commitContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(p.s.ctx, max(transactionSlack, p.s.in.o.TransactionTimeout))
 }
 
 // flush waits for all records.
@@ -96,7 +106,7 @@ func (p *producer) flush(ctx context.Context) error {
 
 // commit waits for all records, and commits them with the offsets of some tasks.
 func (p *producer) commit(slots []*slot, written changelogs) error {
-	ctx, cancel := context.WithTimeout(p.s.ctx, max(transactionSlack, p.s.in.o.TransactionTimeout))
+	ctx, cancel := p.commitContext()
 	defer cancel()
 
 	if err := p.flush(ctx); err != nil {

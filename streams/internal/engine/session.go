@@ -192,7 +192,10 @@ func (s *session) loop(ctx context.Context) error {
 
 // step gives each task a turn, commits if that is due, and returns how many records were processed.
 func (s *session) step(ctx context.Context) (total int, err error) {
-	if err := errors.Join(s.applyAssignment(), s.startRestoredTasks()); err != nil {
+	if err := s.applyAssignment(); err != nil {
+		return 0, err
+	}
+	if err := s.startRestoredTasks(); err != nil {
 		return 0, err
 	}
 
@@ -333,13 +336,19 @@ func (s *session) commit() error {
 		if err != nil {
 			return err
 		}
+
+		// Until the flush, caches may have had results of the repeated records.
+		sl.task.Repeats = sl.task.Repeats && sl.hasOldInput()
 	}
 	if err := s.in.db.Err(); err != nil { // an operator may have recovered the panic of a failed read
 		return err
 	}
 	s.env.Txn.EndScans() // even if nothing has changed
 	var changed []*slot
-	written := s.producer.sendChanges(s.env)
+	written, err := s.producer.sendChanges()
+	if err != nil {
+		return err
+	}
 	for _, sl := range s.active {
 		// Changes of state need an offset in their transaction, because that is what the group fences.
 		if sl.task.Changed() || len(written) > 0 && len(s.subtopology(sl.id).Stores) > 0 {

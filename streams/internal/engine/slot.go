@@ -51,6 +51,8 @@ type input struct {
 	stall     error
 	committed int64
 	limit     int64 // where bounded input ends, or math.MaxInt64
+	// firstEnd is where the partition ended when the task started, or math.MaxInt64 until a broker has told.
+	firstEnd int64
 }
 
 func (s *session) startSlot(id task.ID, role Role) {
@@ -148,6 +150,8 @@ func (s *session) startRestoredTasks() (err error) {
 	if len(s.active) == len(s.slots) {
 		return nil
 	}
+
+	mustCommit := false
 	for _, sl := range s.slots {
 		if sl.task != nil || !sl.restored.Load() {
 			continue
@@ -172,11 +176,17 @@ func (s *session) startRestoredTasks() (err error) {
 				last:      fetch.Batch{Next: in.Position},
 				committed: -1,
 				limit:     limit,
+				firstEnd:  math.MaxInt64,
 			})
 		}
 		sl.task.Touch() // so that a start at the end of a partition is committed
 		s.active = append(s.active, sl)
 		s.in.board.setRunning(sl.id)
+		mustCommit = s.expectRepeats(sl) || mustCommit
+	}
+
+	if mustCommit {
+		return s.commit()
 	}
 	return nil
 }
@@ -204,6 +214,7 @@ func (s *session) feed(sl *slot) error {
 		if batch.At.IsZero() {
 			continue
 		}
+		in.firstEnd = min(in.firstEnd, batch.End)
 		records := batch.Records
 		if batch.Next > in.limit {
 			records = slices.DeleteFunc(records, func(r *kgo.Record) bool { return r.Offset >= in.limit })

@@ -22,6 +22,8 @@ type Layout struct {
 	ToLocal func(record Entry) (local Entry, ok bool)
 	// ToChangelog is the reverse of ToLocal. It reports false for an entry that is not logged.
 	ToChangelog func(local Entry) (record Entry, ok bool)
+	// Versions says that several local keys have the same key in the changelog, so their order there matters.
+	Versions bool
 	// Partial says that the changelog may have keys that the local store lacks, so every deletion has to be logged.
 	Partial bool
 	// IndexKey returns a second key for a local one. Restoration gives it an empty value while the entry exists, and operators

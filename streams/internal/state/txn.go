@@ -105,21 +105,26 @@ func (t *Txn) EndScans() {
 // during the call.
 func (t *Txn) Changes(log func(s *Store, record Entry)) {
 	for _, s := range t.stores {
-		if s.Runs != nil {
-			s.Runs.log.uncommitted(func(r encodedRecord) { log(s, r.changelogEntry()) })
+		s.Changes(log)
+	}
+}
+
+// Changes is Txn.Changes for one store.
+func (s *Store) Changes(log func(s *Store, record Entry)) {
+	if s.Runs != nil {
+		s.Runs.log.uncommitted(func(r encodedRecord) { log(s, r.changelogEntry()) })
+	}
+	for c := s.changes.next; c != s.changes; c = c.next {
+		e := Entry{Key: []byte(c.key), Timestamp: c.timestamp}
+		if c.stored != nil {
+			e.Value = c.stored[8:]
 		}
-		for c := s.changes.next; c != s.changes; c = c.next {
-			e := Entry{Key: []byte(c.key), Timestamp: c.timestamp}
-			if c.stored != nil {
-				e.Value = c.stored[8:]
-			}
-			logged := true
-			if toChangelog := s.Spec.Layout.ToChangelog; toChangelog != nil {
-				e, logged = toChangelog(e)
-			}
-			if logged {
-				log(s, e)
-			}
+		logged := true
+		if toChangelog := s.Spec.Layout.ToChangelog; toChangelog != nil {
+			e, logged = toChangelog(e)
+		}
+		if logged {
+			log(s, e)
 		}
 	}
 }

@@ -8,15 +8,37 @@ import (
 
 // SendChanges produces the uncommitted changes of all stores to their changelogs. It calls sent for each store that has some.
 func (e *Env) SendChanges(sent func(store *state.Store, changelog string)) {
+	e.Txn.Changes(e.changeSender(sent))
+}
+
+// SendChanges is Env.SendChanges for one store, whose changelog may receive only the first of the records.
+func (t *Task) SendChanges(s *Store, sent func(store *state.Store, changelog string)) {
+	send := t.Env.changeSender(sent)
+	if s.Layout.Versions {
+		t.stores[s].Changes(send)
+		return
+	}
+
+	// Deletions come last, because a value may have moved to another key, as that of a session does.
+	for _, deletions := range []bool{false, true} {
+		t.stores[s].Changes(func(store *state.Store, change state.Entry) {
+			if (change.Value == nil) == deletions {
+				send(store, change)
+			}
+		})
+	}
+}
+
+func (e *Env) changeSender(sent func(store *state.Store, changelog string)) func(*state.Store, state.Entry) {
 	var store *state.Store
 	var topic string
-	e.Txn.Changes(func(s *state.Store, change state.Entry) {
+	return func(s *state.Store, change state.Entry) {
 		if s != store {
 			store, topic = s, e.Topology.changelogOf(s.Spec.Name)
 			sent(store, topic)
 		}
 		e.send(&Output{Topic: topic, Partition: s.Partition, Key: change.Key, Value: change.Value, Timestamp: change.Timestamp})
-	})
+	}
 }
 
 // AppendChangelog appends the records of a changelog for state.DB.Restore. It leaves out null keys.

@@ -36,6 +36,8 @@ type Node struct {
 	Sink   *Topic
 	// Copartitioned says that all topics upstream must have the same number of partitions.
 	Copartitioned bool
+	// JoinsTables says that its result is a join of two tables.
+	JoinsTables bool
 	// Lookup says that the node looks up the records of its first parent in the tables of the others.
 	Lookup bool
 	// AsOf is the node of the AsOfTable that a lookup reads, or nil.

@@ -61,6 +61,9 @@ type Task struct {
 	Inputs []*Input
 	// Headers are the current record's headers. The records that it causes inherit them.
 	Headers []kgo.RecordHeader
+	// Repeats says that the task may be processing records whose results were written before a failure, without their
+	// state. The output may then have rows that the state lacks, so joins of tables leave out no deletion.
+	Repeats bool
 
 	current      *kgo.Record // nil in a timer
 	currentTime  int64

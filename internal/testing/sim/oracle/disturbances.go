@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -38,6 +39,10 @@ func (s *scenario) disturbances() []disturbance {
 		disturbance{"stopInRebalance", stopInRebalance},
 		disturbance{"stopCutOff", stopCutOff},
 	)
+	if s.hazard.atLeastOnce && s.stateful {
+		// Only a transaction keeps the late writes of a removed instance from replacing those of its successor.
+		all = slices.DeleteFunc(all, func(d disturbance) bool { return d.name == "pause" })
+	}
 	if s.brokers > 1 {
 		for range len(all) {
 			all = append(all, disturbance{"brokerFault", brokerFault})

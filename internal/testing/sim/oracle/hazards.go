@@ -24,6 +24,8 @@ type hazard struct {
 	twists twists
 	// instances is how many it needs at least.
 	instances int
+	// atLeastOnce runs the program without transactions.
+	atLeastOnce bool
 
 	// act, which may be nil, is called when the program has read the first phase.
 	act func(*run) error

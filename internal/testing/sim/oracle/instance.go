@@ -113,6 +113,7 @@ func (in *instance) openApplication(p *process) (serve func(context.Context) err
 		ClassicGroup:   r.classicGroup,
 		SessionTimeout: sessionTimeout,
 		CommitInterval: r.commitInterval,
+		AtLeastOnce:    r.hazard.atLeastOnce,
 		Bounded:        r.hazard.twists.bounded,
 		Logger:         p.logger,
 	})

@@ -91,6 +91,7 @@ func TestFixedScenarios(t *testing.T) {
 		"topOfGroups":          withShape(topOfGroupsQuery),
 		"globalTable":          named("addGlobalPartitions"),
 		"snapshot":             withShape(snapshotTopology),
+		"atLeastOnce":          withoutTransactions(),
 		"lostInput":            named("deleteInput"),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -142,6 +143,25 @@ func TestOnlyTheCauseExcusesADifference(t *testing.T) {
 	} {
 		if excused := c.cause.excuse(d, []notice{c.notice}) != nil; excused != c.excused {
 			t.Errorf("%s: excused is %t", name, excused)
+		}
+	}
+}
+
+func TestAtLeastOnceExcusesOnlyRepeats(t *testing.T) {
+	const wanted = "a n=2 total=5"
+	for name, c := range map[string]struct {
+		got         result
+		sums, equal bool
+	}{
+		"a repeated row":   {got: result{wanted: 2}, equal: true},
+		"a larger sum":     {got: result{"a n=3 total=7": 1}, sums: true, equal: true},
+		"a changed row":    {got: result{"a n=3 total=7": 1}},
+		"a smaller sum":    {got: result{"a n=1 total=2": 1}, sums: true},
+		"a row that stays": {got: result{wanted: 1, "b n=3 total=7": 1}, sums: true},
+	} {
+		p := &program{want: result{wanted: 1}, sums: c.sums}
+		if d := compare(p.withoutRepeats(c.got), p.want); d.none() != c.equal {
+			t.Errorf("%s: %s", name, d)
 		}
 	}
 }

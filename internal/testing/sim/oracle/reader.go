@@ -77,5 +77,8 @@ func (rd *reader) result() result {
 	if rd.r.isTable {
 		records = latest(records)
 	}
+	if rd.r.hazard.atLeastOnce {
+		return rd.r.withoutRepeats(resultOf(records))
+	}
 	return resultOf(records)
 }

@@ -57,12 +57,16 @@ type deployment struct {
 
 // newScenario returns the scenario of a seed. Consecutive seeds take the hazards in turn, and every other one has none.
 // Every tenth has a query with inner queries, and every twentieth has events that are older than their tables.
+// Another tenth runs without transactions.
 func newScenario(seed uint64) *scenario {
 	if all := hazards(); seed%2 == 0 {
 		return all[seed/2%uint64(len(all))].newScenario(seed)
 	}
 	if seed%10 == 9 {
 		return hazard{name: "none", shapes: nestedQueries()}.newScenario(seed)
+	}
+	if seed%10 == 3 {
+		return withoutTransactions().newScenario(seed)
 	}
 	if seed%20 == 7 {
 		return hazard{name: "none", shapes: []func(*generator){snapshotTopology}}.newScenario(seed)
@@ -89,6 +93,9 @@ func (h hazard) newScenario(seed uint64) *scenario {
 	s.instant = s.brokers == 1 && dice.oneIn(3)
 	s.instances = max(s.instances, s.hazard.instances)
 	s.arrival = oneOf(dice, s.arrivals()...)
+	if h.atLeastOnce && !dice.oneIn(4) { // the commit then begins before the output has failed
+		s.commitInterval = time.Millisecond
+	}
 	if h.twists.bounded { // it takes one thread, and a second run would close its windows again
 		s.instances = 1
 		s.threads = 1
@@ -140,6 +147,9 @@ func (s *scenario) String() string {
 	if s.hazard.act != nil && s.offline {
 		hazard += ",offline"
 	}
+	if s.hazard.atLeastOnce {
+		hazard += ",atLeastOnce"
+	}
 	if s.early {
 		hazard += ",early"
 	}
@@ -164,6 +174,8 @@ type program struct {
 	statements []string
 	// isTable says that only the last output record of a key counts.
 	isTable bool
+	// sums says that a record that is processed again changes a row. Only programs without transactions set it.
+	sums bool
 	// keyOf turns the key of an output record into the batch's form. It may be nil.
 	keyOf func([]byte) string
 	want  result

@@ -36,6 +36,9 @@ func (in *instance) openServer(p *process) (serve func(context.Context) error, e
 		"auto.offset.reset":                  "earliest",
 		sql.KeyStateDir:                      in.dir,
 	}
+	if r.hazard.atLeastOnce {
+		properties["processing.guarantee"] = "at_least_once"
+	}
 	if r.fromEnd {
 		properties["auto.offset.reset"] = "latest"
 	}
