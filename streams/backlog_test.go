@@ -127,3 +127,30 @@ func TestABacklogFromBeforeATableMeetsItsCurrentRows(t *testing.T) {
 		b.expect(want...)
 	})
 }
+
+func TestASlowCommitLeavesAWholeIntervalForRecords(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.cluster.CreateTopic(b, "single", 1, 1)
+		b.writeEvents("single", 0, 0, longBacklog, func(int) string { return "all" })
+
+		// The input takes three intervals. A cached result is passed on during the commit, which then takes two.
+		var commits atomic.Int64
+		builder := streams.NewBuilder()
+		events := streams.From[string, string](builder, "single")
+		events = events.Peek(func(_, _ string) { time.Sleep(50 * time.Microsecond) })
+		windows := streams.Window(events.GroupByKey(), streams.Tumbling(1000*time.Hour))
+		count := func(_, _ string, n int64) int64 { return n + 1 }
+		counts := streams.AggregateWindows(windows, count, streams.Cached(64))
+		streams.Map(counts.ToStream(), func(_ streams.Windowed[string], n int64) (string, string) {
+			commits.Add(1)
+			time.Sleep(200 * time.Millisecond)
+			return "", fmt.Sprint(n)
+		}).To("out")
+
+		b.start(builder)
+		b.expect(fmt.Sprint(longBacklog))
+		if n := commits.Load(); n > 5 {
+			b.Errorf("%d commits", n)
+		}
+	})
+}

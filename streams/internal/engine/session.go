@@ -328,7 +328,10 @@ func (s *session) subtopology(id task.ID) *task.Subtopology {
 
 // commit makes the tasks' output, state and offsets durable together.
 func (s *session) commit() error {
-	s.lastCommit, s.processed = time.Now(), 0
+	// The interval begins afterwards. Otherwise a commit that takes longer would be due again after one turn.
+	defer func() { s.lastCommit = time.Now() }()
+
+	s.processed = 0
 	for _, sl := range s.active {
 		s.watchdog.begin(sl.id)
 		err := sl.task.Flush()

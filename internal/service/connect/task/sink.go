@@ -154,9 +154,9 @@ func (s *sink) loop(cl *kgo.Client) error {
 	if limiter, ok := s.task.(connect.BatchLimiter); ok {
 		limit = max(1, min(limit, limiter.MaxBatch()))
 	}
-	commitInterval := s.Spec.Worker.Config.Millis("offset.flush.interval.ms")
+	flushes := pacer{interval: flushInterval}
+	commits := pacer{interval: s.Spec.Worker.Config.Millis("offset.flush.interval.ms")}
 	shareMemory := s.fetchLimiter(cl)
-	var flushed, committed time.Time
 	for s.stop.Err() == nil {
 		shareMemory()
 		ctx, cancel := context.WithTimeout(s.stop, flushInterval)
@@ -168,18 +168,16 @@ func (s *sink) loop(cl *kgo.Client) error {
 			if err := errors.Join(s.copy(polled), s.fetchError(cl, fetches)); err != nil {
 				return err
 			}
-			if time.Since(flushed) >= flushInterval {
-				flushed = time.Now()
-				if err := s.flush(); err != nil {
+			if flushes.isDue() {
+				if err := flushes.run(s.flush); err != nil {
 					return err
 				}
 			}
 			eager, ok := s.task.(connect.EagerCommitter)
-			if time.Since(committed) < commitInterval && !(ok && eager.NeedsCommit()) {
+			if !commits.isDue() && !(ok && eager.NeedsCommit()) {
 				return nil
 			}
-			committed = time.Now()
-			return s.commit(cl)
+			return commits.run(func() error { return s.commit(cl) })
 		})
 		cl.AllowRebalance()
 		if err != nil {
