@@ -1,6 +1,7 @@
 package avro
 
 import (
+	"encoding/base64"
 	"regexp"
 	"slices"
 	"strings"
@@ -63,5 +64,13 @@ func isSurelyText(s string) bool {
 	single, phrase := textPatterns()
 	isPlaceholder := slices.Contains([]string{"", "-", "--", "---", "?", "NA", "na", "NaN", `\N`}, s)
 	isPhrase := len(s) >= shortestPhrase && phrase.MatchString(strings.TrimSpace(s))
-	return isPlaceholder || isPhrase || single.MatchString(s)
+	trimmed := strings.Trim(s, " \t\r\n")
+	isPadded := len(trimmed) > 2 && single.MatchString(trimmed)
+	return isPlaceholder || isPhrase || isPadded || single.MatchString(s) || isPaddedBase64(s)
+}
+
+// isPaddedBase64 recognizes bytes as Connect's JSON writes them. Without padding, too many numbers look the same.
+func isPaddedBase64(s string) bool {
+	_, err := base64.StdEncoding.Strict().DecodeString(s)
+	return err == nil && strings.HasSuffix(s, "=")
 }

@@ -36,6 +36,7 @@ func TestTextIsNeverTheBytesOfADecimal(t *testing.T) {
 		"n/a", "N/A", "#N/A", "n.a.", "NA", "null", "None", "NaN", "tbd", "", "-", "?", "unknown", "not set", "ungültig",
 		"(5.00)", "$12.50", "£5", "12,50", "1,234.50", "1\u00a0234", "12.50 EUR", "USD12", "5%", "+5", "1e3",
 		" 12.50", "12.50\n", "5-", "1/2", "1.5k", "10k", "#DIV/0!", "2026-01-31", "-Inf", "0x10",
+		"N/A ", "n/a\t", " n/a", "1.5\r", "BOI=", "B1vNHg==",
 	} {
 		_, err := s.AppendPayload(nil, withV(text), "")
 		wantError(t, text, err, "field v: write a decimal as a number")
