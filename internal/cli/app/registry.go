@@ -60,6 +60,17 @@ func (a *App) Registry(c *cobra.Command) (*subjects.Registry, error) {
 	return subjects.New(options, name)
 }
 
+// KnowsRegistry reports whether a flag, a variable, a profile or the local node names a schema registry.
+func (a *App) KnowsRegistry() bool {
+	t, err := a.target()
+	if err != nil {
+		return false
+	}
+
+	choice, err := a.chooseRegistry(t)
+	return err == nil && choice.from != fromDefault
+}
+
 // registryChoice is the registry to connect to.
 type registryChoice struct {
 	properties  map[string]string // by the names of client.RegistryProperty

@@ -31,6 +31,8 @@ type description struct {
 	Records int64 `json:"records"`
 	// Ends has the offset up to which each partition was read.
 	Ends map[int32]int64 `json:"ends"`
+	// Schemas has a fingerprint for each schema id of the records that the registry knew.
+	Schemas map[int32]string `json:"schemas,omitempty"`
 	// Losses say in sentences what the export has missed.
 	Losses []string `json:"losses,omitempty"`
 }

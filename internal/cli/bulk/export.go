@@ -45,6 +45,7 @@ func export(a *app.App) *cobra.Command {
 	f.BoolVar(&e.binary, "binary", false, "use the binary format")
 	f.StringVar(&e.file, "file", "", "output file (default: standard output)")
 	f.BoolVar(&e.resume, "resume", false, "continue the export in --file")
+	a.RegistryFlag(c)
 	flags := recordcmd.NewFormFlags(c, "json")
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -82,6 +83,7 @@ type exporting struct {
 	of          source
 	description description
 	losses      []string // those that this run has found
+	schemaIDs   schemaIDs
 	deleted     map[int32]*deletedKeys
 	tombstones  int // how many were added for those keys
 
@@ -110,6 +112,9 @@ func (e *exporting) run(c *cobra.Command, topic string) error {
 	began := time.Now()
 	err := e.copy(ctx)
 	whole := err == nil && len(e.offline) == 0
+	if whole && e.described {
+		e.describeSchemas(c)
+	}
 	if e.blocks != nil && whole {
 		err = e.blocks.end(e.description)
 	} else if e.blocks != nil {
@@ -246,6 +251,7 @@ func (e *exporting) copy(ctx context.Context) (err error) {
 func (e *exporting) write(r *kgo.Record) error {
 	e.description.Records++
 	e.n++
+	e.schemaIDs.add(r)
 	if e.blocks != nil {
 		return e.blocks.record(r)
 	}

@@ -61,6 +61,7 @@ import of the same file writes only the records that were added to it.`,
 	f.BoolVar(&i.allowExpiry, "allow-expiry", false, "import even if the topic's retention will delete records")
 	pairs := f.StringArrayP("config", "c", nil, "setting as key=value if the topic is created (repeatable)")
 	_ = c.RegisterFlagCompletionFunc("config", a.CompleteTopicConfigs(false))
+	a.RegistryFlag(c)
 	i.dry = app.DryRunFlag(c)
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -83,7 +84,11 @@ import of the same file writes only the records that were added to it.`,
 			}
 			i.configs[key] = value
 		}
-		return i.run(c)
+
+		if err := i.run(c); err != nil {
+			return err
+		}
+		return i.checkSchemas(c)
 	}
 	return c
 }
@@ -106,6 +111,8 @@ type importing struct {
 	summary     summary
 	// sameStart says that the input begins with the records of the completed import in begun.
 	sameStart bool
+	// registrations are those of the input, if it goes to a registryTopic that exists.
+	registrations []registration
 
 	cl      *client.Client
 	detail  kadm.TopicDetail
@@ -174,7 +181,7 @@ func (i *importing) run(c *cobra.Command) error {
 	}
 
 	// A pipe is only copied to a file if necessary, because it may be large or endless.
-	i.surveyed = canSeek(in) || *i.dry || i.begun.Done
+	i.surveyed = canSeek(in) || *i.dry || i.begun.Done || i.topic == registryTopic
 	if !i.surveyed && !there {
 		buffered := bufio.NewReader(in)
 		in = buffered
@@ -194,6 +201,9 @@ func (i *importing) run(c *cobra.Command) error {
 	}
 
 	if over, err := i.isComplete(ctx); err != nil || over {
+		return err
+	}
+	if err := i.checkRegistrations(ctx); err != nil {
 		return err
 	}
 	if err := i.prepareTopic(ctx, there); err != nil || *i.dry {
@@ -242,7 +252,11 @@ func (i *importing) survey(ctx context.Context, r io.ReadSeeker, where string, t
 		if in.records == i.begun.Records {
 			i.sameStart = in.checksum == i.begun.Checksum
 		}
-		_, err = in.next()
+
+		var rec *records.JSONRecord
+		if rec, err = in.next(); err == nil && there && i.topic == registryTopic {
+			i.registrations = appendRegistration(i.registrations, &rec.Record)
+		}
 		bar.Add(1, 0)
 	}
 	bar.Done()

@@ -29,8 +29,12 @@ func (i *importing) saveOffsets(ctx context.Context) {
 	if len(m) == 0 && from.Topic != "" {
 		m = offsetmap.Map{{Source: from.Topic, Repartitioned: i.repartition}}
 	}
-	if len(m) == 0 || id != "" && id == from.TopicID {
+	if len(m) == 0 {
 		return
+	}
+	if id != "" && id == from.TopicID && m.Moved() {
+		i.app.Say("the records came from this topic, and its groups will read them again; if it has no newer records, " +
+			"klamm group import FILE --offsets original moves exported groups to their places among them")
 	}
 
 	for n := range m {

@@ -5,6 +5,8 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -37,6 +39,7 @@ func TestTheBackupOfTheManualIsRestored(t *testing.T) {
 
 	from, to := newBroker(t), newBroker(t)
 	from.topic(t, "orders", 1, 9)
+	from.topic(t, "_schemas", 1, 1)
 	from.trim(t, "orders", 4)
 	from.commit(t, "billing", "orders", 6)
 
@@ -85,6 +88,8 @@ func TestSettingsDoNotKeepRecordsOut(t *testing.T) {
 		}
 	}
 	b.expectConfigs(t, "t", strict)
+
+	b.expect(t, app.ExitRefused, "only a new topic", oldRecord, "topic import t -c klamm.delay.target=x")
 }
 
 func TestOldRecordsDoNotExpireUnnoticed(t *testing.T) {
@@ -169,6 +174,28 @@ func TestGroupOffsetsAreTranslatedOrRefused(t *testing.T) {
 		to.expectOffset(t, "e", "e", 5)
 	})
 
+	t.Run("the records are from an earlier restore", func(t *testing.T) {
+		topic, offsets := from.trimmedTopic(t, "h")
+		from.ok(t, topic, "import", "restored")
+		to.ok(t, from.ok(t, "", "export", "restored").Out, "import", "h")
+		to.expect(t, app.ExitRefused, "earlier restore", offsets, apply)
+
+		beyondEnd := strings.Replace(offsets, `"offset":5`, `"offset":9`, 1)
+		to.expect(t, app.ExitOK, "could not be verified", beyondEnd, "group import")
+	})
+
+	t.Run("the records return to their own topic", func(t *testing.T) {
+		_, offsets := from.trimmedTopic(t, "i")
+		topic := from.ok(t, "", "export", "i", "--binary").Out
+		from.trim(t, "i", -1)
+		from.expect(t, app.ExitOK, "--offsets original", topic, "topic import i")
+
+		from.expect(t, app.ExitOK, "", "i,i,0,11", apply)
+		from.expectOffset(t, "i", "i", 11)
+		from.expect(t, app.ExitOK, "", offsets, apply+" --offsets original")
+		from.expectOffset(t, "i", "i", 13)
+	})
+
 	t.Run("the import was interrupted", func(t *testing.T) {
 		topic, offsets := from.trimmedTopic(t, "g")
 		load := "topic import g -p 1 --resume --state " + filepath.Join(t.TempDir(), "state")
@@ -195,6 +222,83 @@ func TestAUserWhoMayNotSaveOffsetsInTheClusterGetsAFile(t *testing.T) {
 
 	to.expect(t, app.ExitOK, "--offset-map", "", "topic import t --file "+file)
 	to.expect(t, app.ExitRefused, "--offset-map", offsets, "group import --apply")
+	to.expect(t, app.ExitOK, "may not read", "t,t,0,5", "group import")
 	to.expect(t, app.ExitOK, "", offsets, "group import --apply "+flag)
 	to.expectOffset(t, "t", "t", 3)
+}
+
+func TestShareGroupsAreRestored(t *testing.T) {
+	t.Parallel()
+	from, to := newBroker(t), newBroker(t)
+	topic, _ := from.trimmedTopic(t, "t")
+	_, err := from.adm.AlterShareGroupOffsets(t.Context(), "jobs", kadm.OffsetsList{{Topic: "t", At: 7}}.Offsets())
+	must(t, err)
+
+	from.expect(t, app.ExitOK, "leaving out jobs", "", "group export -f csv")
+	offsets := from.expect(t, app.ExitOK, "of 2 groups", "", "group export").Out
+
+	to.ok(t, topic, "import", "t")
+	to.expect(t, app.ExitFailed, "both a share group", offsets, "group import --group one")
+	to.expect(t, app.ExitOK, "klamm share delete jobs", offsets, "group import --apply")
+	to.expect(t, app.ExitOK, "jobs is already there", offsets, "group import")
+	to.expectOffset(t, "t", "t", 3)
+
+	got := to.expect(t, app.ExitOK, "of 1 group", "", "group export jobs").Out
+	if !strings.Contains(got, `"offset":5,`) || !strings.Contains(got, `"share":true`) {
+		t.Errorf("the share group is at %s", got)
+	}
+}
+
+func TestAnImportNoticesThatSchemaIDsMeanOtherSchemas(t *testing.T) {
+	t.Parallel()
+	registry := func(status int, body string) (flag string) {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, body)
+		}))
+		t.Cleanup(server.Close)
+		return " --registry " + server.URL
+	}
+	original := registry(http.StatusOK, `{"schema":"\"long\""}`)
+	other := registry(http.StatusOK, `{"schema":"\"boolean\""}`)
+	empty := registry(http.StatusNotFound, `{"error_code":40403}`)
+
+	b := newBroker(t)
+	b.create(t, "t", 1, nil)
+	b.put(t, "t", "k=\x00\x00\x00\x00\x07\x01")
+
+	for _, format := range []string{"", " --binary"} {
+		file := " --file " + filepath.Join(t.TempDir(), "export")
+		for range 2 { // the second run sees no record
+			b.expect(t, app.ExitOK, "", "", "topic export t --resume"+file+format+original)
+		}
+
+		load := "topic import copy" + file
+		b.expect(t, app.ExitPartly, "wrong schemas", "", load+other+" --dry-run")
+		b.expect(t, app.ExitPartly, "wrong schemas", "", load+other)
+		b.expect(t, app.ExitOK, "lacks the schema ids 7", "", load+empty)
+		b.expect(t, app.ExitOK, "--registry URL", "", load)
+		if said := b.expect(t, app.ExitOK, "", "", load+original).Err; strings.Contains(said, "warning") {
+			t.Error(said)
+		}
+	}
+}
+
+func TestConflictingRegistriesAreNotMixed(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	for _, c := range []struct {
+		subject, schema string
+		id, exit        int
+	}{
+		{"a", "long", 1, app.ExitOK},
+		{"a", "long", 1, app.ExitOK},
+		{"b", "long", 1, app.ExitOK},
+		{":.staging:a", "int", 1, app.ExitOK},
+		{"c", "int", 1, app.ExitRefused},
+		{"a", "int", 2, app.ExitRefused},
+	} {
+		value := fmt.Sprintf(`{"subject":%q,"version":1,"id":%d,"schema":%q}`, c.subject, c.id, c.schema)
+		b.expect(t, c.exit, "", fmt.Sprintf(`{"key":%q,"value":%q}`, c.subject, value), "topic import _schemas")
+	}
 }

@@ -117,6 +117,7 @@ func otherLog(format string, args ...any) error {
 func (e *exporting) inherit(f *exportFile) {
 	now, earlier := &e.description, f.earlier
 	now.Records = f.records
+	now.Schemas = earlier.Schemas
 	now.Losses = earlier.Losses
 	maps.Copy(now.Ends, earlier.Ends)
 

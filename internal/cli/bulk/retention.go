@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
 // checkExisting compares the settings of a topic that exists with those of the export. It never changes them.
@@ -17,6 +18,15 @@ func (i *importing) checkExisting(ctx context.Context) error {
 		i.app.Say("warning: cannot tell whether topic %s keeps the records, because its settings could not be read: %v",
 			i.topic, err)
 		return nil
+	}
+
+	if target := delay.Target(i.configs); target != "" && target != delay.Target(actual) && i.surveyed {
+		return &failure.Error{
+			Code: failure.CodeRefused,
+			What: fmt.Sprintf("topic %s would not deliver the records to %s", i.topic, target),
+			Why:  "it exists, and only a new topic can get a " + delay.KeyTarget,
+			Try:  "import into a topic that does not exist yet",
+		}
 	}
 
 	wanted := i.description.effective().differing(actual).with(i.configs)

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
 // topicPlan is how a topic will be created.
@@ -87,14 +88,14 @@ func (i *importing) guessConfigs(defaults configs) configs {
 
 // dropLocalConfigs removes the settings that only make sense for the original topic.
 func (i *importing) dropLocalConfigs(c configs) {
-	const delayTarget = "klamm.delay.target"
-	if target := c[delayTarget]; target != "" && i.configs[delayTarget] == "" {
-		i.app.Say("warning: topic %s will not be a delay topic, which would deliver all records to %s again; "+
-			"for that, import with -c %s=%[2]s", i.topic, target, delayTarget)
+	if target := c[delay.KeyTarget]; target != "" && i.configs[delay.KeyTarget] == "" {
+		i.app.Say("warning: topic %s will not be a delay topic, so its pending records will not reach %s; "+
+			"to deliver all records, including those that have arrived before, delete it and import with -c %s=%[2]s",
+			i.topic, target, delay.KeyTarget)
 	}
 
 	maps.DeleteFunc(c, func(key, _ string) bool {
-		return key == delayTarget || strings.HasPrefix(key, "klamm.remote.restore.") ||
+		return key == delay.KeyTarget || strings.HasPrefix(key, "klamm.remote.restore.") ||
 			strings.HasSuffix(key, ".throttled.replicas")
 	})
 }

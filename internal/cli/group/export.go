@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/offsetmap"
+	"github.com/klamm/klamm/internal/client/shares"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
 
@@ -42,12 +43,12 @@ func export(a *app.App) *cobra.Command {
 			return app.Usage(c, "-f %s: the formats are jsonl and csv", *layout)
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails, err := groups.DescribeAll(ctx, cl, names, groups.WithOffsets)
+			found, err := collect(ctx, a, cl, names, *layout)
 			if err != nil {
 				return err
 			}
 
-			offsets := groups.CommittedOffsets(pages)
+			offsets := found.offsets
 			if *layout == formJSON {
 				if err := groups.Identify(ctx, cl, offsets); err != nil {
 					return err
@@ -73,11 +74,45 @@ func export(a *app.App) *cobra.Command {
 			if err := w.Flush(); err != nil {
 				return err
 			}
-			a.Say("exported %s of %s", humanize.Count(len(offsets), "offset"), humanize.Count(len(pages), "group"))
-			return app.Partly(a, len(pages), fails)
+			a.Say("exported %s of %s", humanize.Count(len(offsets), "offset"), humanize.Count(found.groups, "group"))
+			return app.Partly(a, found.groups, found.fails)
 		})
 	}
 	return c
+}
+
+// collection is what export has found.
+type collection struct {
+	offsets []groups.Committed
+	groups  int
+	fails   []*failure.Error
+}
+
+// collect returns the offsets of some groups, or of all groups if there are no names.
+func collect(ctx context.Context, a *app.App, cl *client.Client, names []string, layout string) (c collection, _ error) {
+	shared, err := shares.Among(ctx, cl, names)
+	if err != nil && len(names) == 0 { // with names, DescribeAll reports each share group
+		return c, failure.Wrap(err, "could not list the groups")
+	}
+	if layout == formCSV && len(shared) > 0 {
+		a.Say("warning: only -f jsonl includes share groups; leaving out %s", humanize.List(shared))
+		shared = nil
+	}
+
+	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(shared, name) })
+	if len(names) == 0 || len(others) > 0 {
+		pages, fails, err := groups.DescribeAll(ctx, cl, others, groups.WithOffsets)
+		if err != nil {
+			return c, err
+		}
+		c = collection{offsets: groups.CommittedOffsets(pages), groups: len(pages), fails: fails}
+	}
+
+	offsets, fails := shares.Export(ctx, cl, shared)
+	c.offsets = append(c.offsets, offsets...)
+	c.groups += len(shared) - len(fails)
+	c.fails = append(c.fails, fails...)
+	return c, nil
 }
 
 // load returns klamm group import.
@@ -137,6 +172,14 @@ func load(a *app.App) *cobra.Command {
 			return nil
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			// A cluster without share groups still gets the other groups.
+			var fails []*failure.Error
+			o.Shares, fails = shares.BeginImport(ctx, cl, offsets)
+			offsets = slices.DeleteFunc(offsets, func(offset groups.Committed) bool {
+				_, found := o.Shares[offset.Group]
+				return offset.Share && !found
+			})
+
 			plans, missing, err := groups.PlanImport(ctx, cl, offsets, o)
 			if err != nil {
 				return err
@@ -145,7 +188,13 @@ func load(a *app.App) *cobra.Command {
 				a.Say("warning: leaving out the topics that do not exist: %s", humanize.List(missing))
 			}
 
-			if err := carryOut(ctx, a, cl, c, form, plans, *apply && !*dry); err != nil || len(missing) == 0 {
+			if err := carryOut(ctx, a, cl, c, form, plans, *apply && !*dry); err != nil {
+				for _, f := range fails {
+					app.PrintFailure(f, a.Err)
+				}
+				return err
+			}
+			if err := app.Partly(a, len(plans), fails); err != nil || len(missing) == 0 {
 				return err
 			}
 			return &failure.Error{

@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/shares"
 )
 
 // seek returns klamm group seek.
@@ -102,7 +104,7 @@ func carryOut(ctx context.Context, a *app.App, cl *client.Client, cmd *cobra.Com
 			a.Say("group %s cannot be moved now, because %s", p.Group, f.Why)
 		case !apply:
 		default:
-			undo, more := groups.Apply(ctx, cl, p)
+			undo, more := shares.ApplyAny(ctx, cl, p)
 			fails = append(fails, more...)
 			if len(undo.Moves) > 0 {
 				done++
@@ -122,8 +124,14 @@ func carryOut(ctx context.Context, a *app.App, cl *client.Client, cmd *cobra.Com
 
 // reversing returns the command that carries out the plan to undo moves, or several if there are very many.
 func reversing(a *app.App, cmd *cobra.Command, p groups.Plan) []string {
-	if p.Missing != nil {
-		return []string{fmt.Sprintf("klamm group delete %s -y%s", humanize.Quote(p.Group), planning.Connection(a, cmd))}
+	noun := "klamm group"
+	if p.Type == shares.Type { // it cannot forget a single partition
+		noun = "klamm share"
+		p.Moves = slices.DeleteFunc(slices.Clone(p.Moves), func(m groups.Move) bool { return m.To == groups.NoOffset })
 	}
-	return planning.SeekCommands(a, cmd, "klamm group seek", p.Group, p.Moves)
+
+	if p.Missing != nil {
+		return []string{fmt.Sprintf("%s delete %s -y%s", noun, humanize.Quote(p.Group), planning.Connection(a, cmd))}
+	}
+	return planning.SeekCommands(a, cmd, noun+" seek", p.Group, p.Moves)
 }

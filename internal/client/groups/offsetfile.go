@@ -25,6 +25,8 @@ type Committed struct {
 	TopicID string `json:"topic_id,omitempty"`
 	// Checksum is the hexadecimal records.Checksum of the record before Offset. It may be empty.
 	Checksum string `json:"checksum,omitempty"`
+	// Share says that Group is a share group, and Offset the first record that it has not finished.
+	Share bool `json:"share,omitempty"`
 }
 
 func (o Committed) key() Partition { return Partition{o.Topic, o.Partition} }
@@ -47,6 +49,7 @@ func ReadCommitted(r io.Reader, into, fallback string) ([]Committed, error) {
 		return nil, fmt.Errorf("more than the limit of %d lines", mostOffsets)
 	}
 	f := offsetFile{into: into, fallback: fallback, goals: map[string]map[Partition]int64{}}
+	f.isShare = map[string]bool{}
 	rest, err := f.readJSON(content)
 	if err == nil {
 		err = f.readCSV(rest)
@@ -76,6 +79,7 @@ type offsetFile struct {
 	into, fallback string
 	goals          map[string]map[Partition]int64
 	offsets        []Committed
+	isShare        map[string]bool
 }
 
 // add adds the offset of a line.
@@ -86,6 +90,8 @@ func (f *offsetFile) add(line int, c Committed) error {
 		return fmt.Errorf("line %d has no group; use --group", line)
 	case c.Topic == "" || c.Partition < 0 || c.Offset < 0:
 		return fmt.Errorf("line %d needs a topic, a partition, and an offset of 0 or more", line)
+	case f.goals[group] != nil && f.isShare[group] != c.Share:
+		return fmt.Errorf("line %d: group %s gets offsets of both a share group and a consumer group", line, group)
 	case twice && earlier != c.Offset:
 		return fmt.Errorf("line %d: %s of group %s appears twice, with different offsets", line, key, group)
 	}
@@ -93,6 +99,7 @@ func (f *offsetFile) add(line int, c Committed) error {
 		f.goals[group] = map[Partition]int64{}
 	}
 	f.goals[group][key] = c.Offset
+	f.isShare[group] = c.Share
 	c.Group = group
 	f.offsets = append(f.offsets, c)
 	return nil

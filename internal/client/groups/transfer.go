@@ -63,6 +63,8 @@ type ImportOptions struct {
 	Numbering Numbering
 	// Map has pieces that the cluster lacks.
 	Map offsetmap.Map
+	// Shares has a plan without moves for each share group of the file.
+	Shares map[string]Plan
 	// Note receives warnings.
 	Note func(format string, args ...any)
 }
@@ -90,7 +92,7 @@ func PlanImport(
 			goals[name][key] = tr.to
 		}
 
-		p, err := PlanSeek(ctx, cl, name, Target{Offsets: goals[name]})
+		p, err := t.plan(ctx, name, Target{Offsets: goals[name]})
 		if err != nil {
 			return nil, nil, err
 		}
@@ -114,6 +116,17 @@ type translator struct {
 type translation struct {
 	from, to int64
 	by       offsetmap.Map
+}
+
+// plan is PlanSeek for a group of any type.
+func (t *translator) plan(ctx context.Context, name string, target Target) (p Plan, err error) {
+	p, isShare := t.Shares[name]
+	if !isShare {
+		return PlanSeek(ctx, t.cl, name, target)
+	}
+
+	p.Moves, err = t.route(ctx, name, target, p.committed())
+	return p, err
 }
 
 // withoutMissing leaves out the offsets of topics that do not exist, unless those are all. A name without an id may be
@@ -146,7 +159,8 @@ func (t *translator) translateAll(ctx context.Context, all []Committed) (map[str
 
 	names := topicsOf(client.Map(all, Committed.key))
 	stored, err := offsetmap.Load(ctx, t.cl, client.Map(names, t.topicID))
-	if err != nil {
+	forbidden := err != nil && failure.From(err).Code == failure.CodeAuth
+	if err != nil && !forbidden {
 		return nil, err
 	}
 	t.Map = append(stored, t.Map...)
@@ -169,13 +183,70 @@ func (t *translator) translateAll(ctx context.Context, all []Committed) (map[str
 		}
 		translations[o.Group][o.key()] = translation{from: o.Offset, to: to, by: m}
 	}
+
+	hasNoID := func(o Committed) bool { return o.TopicID == "" && o.Offset > 0 }
+	if forbidden && t.Numbering == Detect && slices.ContainsFunc(unmapped, hasNoID) {
+		t.Note("warning: the offsets are not translated, because you may not read topic %s; if their topics were "+
+			"imported, groups may skip records, and otherwise --offsets current turns off this warning", offsetmap.Topic)
+	}
+
+	if err := t.verifySources(ctx, all, translations); err != nil {
+		return nil, err
+	}
 	return translations, t.verify(ctx, unmapped)
+}
+
+// verifySources checks the translations by exports without a topic id. Such an export may be from another topic with
+// the same name, such as an earlier restore.
+func (t *translator) verifySources(
+	ctx context.Context, offsets []Committed, translations map[string]map[Partition]translation,
+) error {
+	var translated []Committed
+	var unverified []Partition
+	for _, o := range offsets {
+		tr := translations[o.Group][o.key()]
+		anonymous := slices.ContainsFunc(tr.by, func(p offsetmap.Piece) bool { return p.SourceID == "" })
+		if !anonymous || tr.to == 0 || o.TopicID == "" || t.Numbering != Detect {
+			continue
+		}
+
+		if last, ok := tr.by.Find(o.Partition, o.Offset-1); ok && o.Checksum != "" {
+			o.Offset = last + 1
+			translated = append(translated, o)
+		} else {
+			unverified = append(unverified, o.key())
+		}
+	}
+
+	checksums, _ := t.lastRead(ctx, translated)
+	for _, o := range translated {
+		switch found := checksums[o.position()]; {
+		case found == "":
+			unverified = append(unverified, o.key())
+		case found != o.Checksum:
+			o.Offset = translations[o.Group][o.key()].from
+			f := o.refusal("the imported record before it is not the one that the group read, " +
+				"so the records may be from another topic, such as an earlier restore")
+			f.Try = "groups that were exported with the records; " +
+				"or --offsets original if these were, and the records or their timestamps were changed"
+			return f
+		}
+	}
+
+	for _, topic := range topicsOf(unverified) {
+		t.Note("warning: some offsets in topic %s could not be verified, because its export had no topic id; "+
+			"groups may skip records if it was from another topic than this file, such as an earlier restore", topic)
+	}
+	return nil
 }
 
 // mapOf returns the pieces that may apply to an offset.
 func (t *translator) mapOf(o Committed) offsetmap.Map {
 	id := t.topicID(o.Topic)
 	m := t.Map.Filter(func(p offsetmap.Piece) bool {
+		if p.SourceID == id && id != "" && t.Numbering != Original { // its old offsets are still valid
+			return false
+		}
 		return p.TopicID == id && (p.SourceID == o.TopicID || p.SourceID == "" || o.TopicID == "")
 	})
 
@@ -215,7 +286,8 @@ func (t *translator) translate(o Committed, m offsetmap.Map) (int64, error) {
 // verify checks that offsets from another topic follow the same records here, as they do in a copy that keeps offsets.
 func (t *translator) verify(ctx context.Context, offsets []Committed) error {
 	offsets = slices.DeleteFunc(offsets, func(o Committed) bool {
-		return o.Offset == 0 || o.TopicID == "" && t.Numbering == Detect
+		isCurrent := o.TopicID != "" && o.TopicID == t.topicID(o.Topic)
+		return isCurrent || o.Offset == 0 || o.TopicID == "" && t.Numbering == Detect
 	})
 	checksums, ends := t.lastRead(ctx, offsets)
 

@@ -71,6 +71,17 @@ func (m Map) Translate(partition int32, offset int64) int64 {
 	return max(min(unread, end), 0)
 }
 
+// Find returns the new offset of the record that had an offset, if that record was imported.
+func (m Map) Find(partition int32, offset int64) (int64, bool) {
+	for r := range m.runs(partition) {
+		if offset >= r.from && offset < r.from+r.length {
+			return r.to + offset - r.from, true
+		}
+	}
+
+	return 0, false
+}
+
 // Others returns how many of the new offsets from start up to end belong to no imported record.
 func (m Map) Others(partition int32, start, end int64) int64 {
 	others := end - start

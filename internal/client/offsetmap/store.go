@@ -57,7 +57,7 @@ func Save(ctx context.Context, cl *client.Client, m Map) error {
 	return w.Err()
 }
 
-// Load returns the pieces of the topics with some ids. There are none if Topic is missing or the user may not read it.
+// Load returns the pieces of the topics with some ids. There are none if Topic is missing.
 func Load(ctx context.Context, cl *client.Client, ids []string) (m Map, err error) {
 	q := records.Query{Topics: []string{Topic}, Range: records.Whole()}
 	err = records.Scan(ctx, cl, q, func(r *kgo.Record) error {
@@ -77,7 +77,7 @@ func Load(ctx context.Context, cl *client.Client, ids []string) (m Map, err erro
 	}
 
 	f := failure.Wrap(err, "could not read the offsets of imported records from topic %s", Topic)
-	if f.Code == failure.CodeNotFound || f.Code == failure.CodeAuth {
+	if f.Code == failure.CodeNotFound {
 		return nil, nil
 	}
 	return nil, f

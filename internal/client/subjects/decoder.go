@@ -124,6 +124,23 @@ func LooksEncoded(r *kgo.Record) bool { return looksEncoded(r, schema.Value, r.V
 // KeyLooksEncoded is LooksEncoded for the key.
 func KeyLooksEncoded(r *kgo.Record) bool { return looksEncoded(r, schema.Key, r.Key) }
 
+// LikelyIDs returns the schema ids that a record's key and value probably have, or 0 for each that has none.
+func LikelyIDs(r *kgo.Record) [2]int32 {
+	return [2]int32{likelyID(r, schema.Key, r.Key), likelyID(r, schema.Value, r.Value)}
+}
+
+func likelyID(r *kgo.Record, part schema.Part, data []byte) int32 {
+	if !looksEncoded(r, part, data) {
+		return 0
+	}
+	if inHeader := idHeader(r, part); inHeader != nil {
+		data = inHeader
+	}
+
+	header, _, _ := schema.ParseHeader(data)
+	return header.ID
+}
+
 func looksEncoded(r *kgo.Record, part schema.Part, data []byte) bool {
 	const maxLikelyID = 1 << 24
 	if idHeader(r, part) != nil {
