@@ -8,13 +8,17 @@ BENCHTIME ?= 1s
 ROUNDS ?= 1
 SEED ?= 1
 PAIRS ?= 10
+# Go caches a package once for each set of flags, so all targets use these. .ci/flags has them for scripts.
 export CGO_ENABLED = 0
+GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
+export GOFLAGS
 
 .PHONY: build test race interop nemesis bench fuzz lint cross release
 
 OUT ?= klamm
 build:
-	$(GO) build -trimpath -ldflags '-s -w' -o $(OUT) ./cmd/klamm
+	@test -e $(OUT) || echo 'The first build takes a few minutes, and later ones take seconds.' >&2
+	$(GO) build -ldflags '-s -w' -o $(OUT) ./cmd/klamm
 
 # The web console's files are committed, so only a change to them needs this, and Node.
 .PHONY: console
@@ -24,6 +28,12 @@ console:
 
 test:
 	$(GO) test -p $(PARALLEL) $(TESTFLAGS) ./...
+
+# Lint, the tests of the packages that have changed since a commit, and their new and changed tests 20 times under load.
+.PHONY: check
+SINCE ?= HEAD
+check:
+	.ci/check $(SINCE) $(STEPS)
 
 RACE ?= ./...
 race: # the race detector needs cgo and a C compiler
@@ -56,7 +66,7 @@ release: # binaries, packages, an image, a Helm chart, an SBOM and checksums, in
 	GO="$(GO)" release/build
 
 # Tests that take too long for .ci/run. Run them before a release and after changes to how data is stored.
-# STEPS='race crash' chooses among the steps in .ci/long.
+# Another run continues with the steps that have not passed for this commit. STEPS='race crash' chooses among the steps in .ci/long.
 .PHONY: long crash
 long:
 	.ci/long $(STEPS)
