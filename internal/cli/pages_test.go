@@ -6,11 +6,13 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,16 +27,34 @@ import (
 // updatePages makes TestPagesAreTrue write the output of the commands into the pages instead of comparing it.
 var updatePages = flag.Bool("update.pages", false, "write what the commands of the pages print into them")
 
-// page runs the commands of a page in its own directory, against its own broker.
+// firstGuides are the pages that a newcomer follows one after another, with one klamm dev and in one directory.
+var firstGuides = []string{
+	"README.md",
+	"docs/getting-started.md",
+	"docs/connect-to-a-cluster.md",
+	"docs/produce-and-consume.md",
+	"docs/topics.md",
+	"docs/groups.md",
+	"docs/script-with-klamm.md",
+	"docs/share-groups.md",
+	"docs/job-queue.md",
+	"docs/use-http.md",
+	"docs/schemas.md",
+	"docs/sql.md",
+}
+
+// moduleRoot is the folder that the paths of pages start from.
+const moduleRoot = "../.."
+
+// page runs the commands of a page in a directory, against a broker.
 type page struct {
 	t    *testing.T
 	path string
 	dir  string
 	addr string // of the broker, for localhost:9092
 	node string // of its admin listener, for localhost:9644
-	rest string // of its REST proxy, for localhost:8082; empty unless the page uses it
+	rest string // of its REST proxy, for localhost:8082
 	twin string // of a second broker with the same store, for localhost:19092; empty unless the page uses it
-	ran  int
 
 	again int // how often commands with --timeout were repeated
 
@@ -52,6 +72,9 @@ type page struct {
 //
 // Times, ids, rates and the like may differ. An exit code other than 0 is an error unless the
 // console shows an error, or the block's last word is "fails".
+//
+// The commands run as printed, in a clean environment. The test only substitutes free ports for the usual ones, and
+// gives commands that wait more time. The first guides share a broker, and every other page has its own.
 func TestPagesAreTrue(t *testing.T) {
 	if race.Enabled {
 		t.Skip("a process for each command, which the race detector slows tenfold; each noun's own tests run in this one")
@@ -59,65 +82,105 @@ func TestPagesAreTrue(t *testing.T) {
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip("no shell here")
 	}
-	paths, err := filepath.Glob("../../docs/*.md")
+
+	t.Run("first guides", func(t *testing.T) {
+		t.Parallel()
+
+		shared := startPage(t, firstGuides[0])
+		for _, path := range firstGuides {
+			t.Run(filepath.Base(path), func(t *testing.T) {
+				p := *shared
+				p.t = t
+				p.path = path
+				p.run()
+				p.checkCleanedUp()
+			})
+		}
+	})
+
+	paths, err := fs.Glob(os.DirFS(moduleRoot), "docs/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	ran := 0
-	for _, path := range append(paths, "../../README.md") {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		blocks := transcript.Blocks(string(text))
-		if !strings.Contains(string(text), " tour") {
-			continue
-		}
-		t.Run(filepath.Base(path), func(t *testing.T) {
-			if !*updatePages {
-				t.Parallel()
-			}
-			free := freePorts(t, 4)
-			p := &page{t: t, path: path, dir: t.TempDir(), node: net.JoinHostPort("127.0.0.1", free[3]), ports: free[:3]}
-			overrides := []string{"admin.listener=" + p.node}
-			if filepath.Base(path) == "acls.md" {
-				overrides = append(overrides, "authorizer.class.name="+acl.StandardAuthorizer, "super.users=User:ANONYMOUS")
-			}
-			env := func(name string) string { // as in shellEnv, so that commands find the node
-				if home, ok := map[string]string{"HOME": p.dir, "XDG_RUNTIME_DIR": "", "XDG_CONFIG_HOME": ""}[name]; ok {
-					return home
-				}
-				return os.Getenv(name)
-			}
-			if filepath.Base(path) == "schemas.md" {
-				p.addr = runDev(t, env, "--data-dir", filepath.Join(p.dir, "klamm-data"), "--override", "admin.listener="+p.node,
-					"--override", "klamm.registry.listeners=http://127.0.0.1:"+p.ports[0])
-			} else if filepath.Base(path) == "use-http.md" {
-				p.rest = net.JoinHostPort("127.0.0.1", p.ports[0])
-				p.addr = runDev(t, env, "--data-dir", filepath.Join(p.dir, "klamm-data"), "--override", "admin.listener="+p.node,
-					"--override", "klamm.rest.listeners=http://"+p.rest)
-			} else if filepath.Base(path) == "tiered-storage.md" {
-				tiered := func(data string) string {
-					return runDev(t, env, "--data-dir", filepath.Join(p.dir, data), "--tier", filepath.Join(p.dir, "klamm-tier"),
-						"--override", "admin.listener=", "--override", "klamm.services=")
-				}
-				p.twin, p.addr = tiered("drill"), tiered("klamm-data")
-			} else if filepath.Base(path) == "secure.md" {
-				p.addr = runDev(t, env, "--data-dir", filepath.Join(p.dir, "klamm-data"), "--secure="+filepath.Join(p.dir, "klamm-secure"), "--override", "admin.listener="+p.node)
-			} else {
-				p.addr = startDev(t, filepath.Join(p.dir, "klamm-data"), overrides...)
-			}
-			defer func() { // a failed page can leave its cluster
-				if p.local {
-					shell(t, p.dir, "", "klamm local down --delete")
-				}
-			}()
-			p.run(string(text), blocks)
-		})
-		ran++
+	paths = slices.DeleteFunc(paths, func(path string) bool {
+		return slices.Contains(firstGuides, path) || !strings.Contains(readPage(t, path), " tour")
+	})
+	if len(paths) < 10 {
+		t.Errorf("%d other pages have parts of the tour; were they marked?", len(paths))
 	}
-	if ran < 10 {
-		t.Errorf("%d pages have parts of the tour; were they marked?", ran)
+
+	for _, path := range paths {
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			t.Parallel()
+			startPage(t, path).run()
+		})
+	}
+}
+
+func readPage(t *testing.T, path string) string {
+	t.Helper()
+
+	text, err := os.ReadFile(filepath.Join(moduleRoot, path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// startPage starts klamm dev in a new directory, in the way that the page at path tells its readers to.
+func startPage(t *testing.T, path string) *page {
+	t.Helper()
+
+	free := freePorts(t, 6)
+	p := &page{
+		t:     t,
+		path:  path,
+		dir:   t.TempDir(),
+		ports: free[:3],
+		node:  net.JoinHostPort("127.0.0.1", free[3]),
+		rest:  net.JoinHostPort("127.0.0.1", free[4]),
+	}
+
+	dev := func(data string, args ...string) string {
+		// Commands find the node's services and credentials through their HOME.
+		env := func(name string) string { return map[string]string{"HOME": p.dir}[name] }
+		return runDev(t, env, append(args, "--data-dir", filepath.Join(p.dir, data))...)
+	}
+
+	args := []string{"--override", "admin.listener=" + p.node}
+	switch path {
+	case firstGuides[0]:
+		args = append(args,
+			"--override", "klamm.rest.listeners=http://"+p.rest,
+			"--override", "klamm.registry.listeners=http://127.0.0.1:"+free[5])
+	case "docs/acls.md":
+		args = append(args,
+			"--override", "authorizer.class.name="+acl.StandardAuthorizer,
+			"--override", "super.users=User:ANONYMOUS")
+	case "docs/secure.md":
+		args = append(args, "--secure="+filepath.Join(p.dir, "klamm-secure"))
+	case "docs/tiered-storage.md":
+		args = []string{
+			"--tier", filepath.Join(p.dir, "klamm-tier"),
+			"--override", "admin.listener=",
+			"--override", "klamm.services=",
+		}
+		p.twin = dev("drill", args...)
+	}
+
+	p.addr = dev("klamm-data", args...)
+	return p
+}
+
+// checkCleanedUp fails if the page has left a topic or a group, except those of Klamm's services. So no later guide
+// relies on one, and readers can skip guides.
+func (p *page) checkCleanedUp() {
+	left := strings.Fields(shell(p.t, p.dir, p.addr, "klamm topic list -o name; klamm group list -o name"))
+	left = slices.DeleteFunc(left, func(name string) bool {
+		return strings.HasPrefix(name, "_") || strings.HasPrefix(name, "klamm-")
+	})
+	if len(left) > 0 {
+		p.t.Errorf("%s does not delete %q", p.path, left)
 	}
 }
 
@@ -157,16 +220,24 @@ func freePorts(t testing.TB, n int) []string {
 	return got
 }
 
-// brokers returns what the commands of the page connect to.
+// brokers returns the default broker for the page's commands. In a cluster that is node 2, which no page kills.
 func (p *page) brokers() string {
-	if !p.local {
-		return p.addr
+	if p.local {
+		return "localhost:" + p.ports[1]
 	}
-	return "localhost:" + strings.Join(p.ports, ",localhost:")
+	return p.addr
 }
 
 // run runs the marked blocks of a page.
-func (p *page) run(text string, blocks []transcript.Block) {
+func (p *page) run() {
+	defer func() { // a failed page can leave its cluster
+		if p.local {
+			shell(p.t, p.dir, p.brokers(), "klamm local down --delete")
+		}
+	}()
+
+	text := readPage(p.t, p.path)
+	blocks := transcript.Blocks(text)
 	updated := strings.Split(text, "\n")
 	shift := 0
 	for i, b := range blocks {
@@ -174,7 +245,6 @@ func (p *page) run(text string, blocks []transcript.Block) {
 		if len(words) < 2 || words[1] != "tour" {
 			continue
 		}
-		p.ran++
 		third := ""
 		if len(words) > 2 {
 			third = words[2]
@@ -214,7 +284,7 @@ func (p *page) run(text string, blocks []transcript.Block) {
 		}
 	}
 	if now := strings.Join(updated, "\n"); *updatePages && now != text {
-		if err := os.WriteFile(p.path, []byte(now), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(moduleRoot, p.path), []byte(now), 0o644); err != nil {
 			p.t.Fatal(err)
 		}
 	}
@@ -222,9 +292,7 @@ func (p *page) run(text string, blocks []transcript.Block) {
 
 // here replaces the addresses and the directory in a page with those of the test.
 func (p *page) here(text string) string {
-	if p.rest != "" {
-		text = strings.ReplaceAll(text, "localhost:8082", p.rest)
-	}
+	text = strings.ReplaceAll(text, "localhost:8082", p.rest)
 	if p.twin != "" {
 		text = strings.ReplaceAll(text, "localhost:19092", p.twin)
 	}
@@ -233,9 +301,7 @@ func (p *page) here(text string) string {
 
 // there is the reverse of here.
 func (p *page) there(text string) string {
-	if p.rest != "" {
-		text = strings.ReplaceAll(text, p.rest, "localhost:8082")
-	}
+	text = strings.ReplaceAll(text, p.rest, "localhost:8082")
 	host, port, _ := net.SplitHostPort(p.addr)
 	_, admin, _ := net.SplitHostPort(p.node)
 	text = strings.NewReplacer(p.addr, "localhost:9092", p.node, "localhost:9644", p.dir+"/", "", p.dir, ".").Replace(text)
@@ -253,10 +319,11 @@ func (p *page) there(text string) string {
 // console runs a command and returns its output, or the expected output if the two match.
 func (p *page) console(line int, c transcript.Command, fails bool) string {
 	before, after, interrupt := strings.Cut("\n"+c.Want, "\n^C\n")
-	script, brokers := p.here(c.Line), p.brokers()
+	script := p.here(c.Line)
 	switch {
 	case strings.HasPrefix(script, "klamm local up -n 3"):
-		script, brokers, p.local = script+" --timeout 2m --port "+p.ports[0], "", true
+		script += " --timeout 2m --port " + p.ports[0]
+		p.local = true
 	case script == "klamm local up", script == "klamm cluster health --wait":
 		script += " --timeout 2m"
 	case strings.HasPrefix(script, "klamm local down"):
@@ -269,7 +336,7 @@ func (p *page) console(line int, c transcript.Command, fails bool) string {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-u", "-c", script)
 	cmd.Dir = p.dir
-	cmd.Env = shellEnv(p.t, p.dir, brokers)
+	cmd.Env = shellEnv(p.t, p.dir, p.brokers())
 	cmd.WaitDelay = time.Second
 	out := &growing{}
 	cmd.Stdout, cmd.Stderr = out, out
@@ -352,7 +419,8 @@ func (g *growing) wait(ctx context.Context, enough func(string) bool) {
 	}
 }
 
-// shellEnv returns the environment for scripts in dir: klamm in the PATH, the broker's address and a separate HOME.
+// shellEnv returns the environment for scripts in dir. It inherits only the PATH, with a klamm whose
+// default broker is addr.
 func shellEnv(t *testing.T, dir, addr string) []string {
 	t.Helper()
 	self, err := os.Executable()
@@ -365,10 +433,9 @@ func shellEnv(t *testing.T, dir, addr string) []string {
 	}
 	wrapper := filepath.Join(bin, "klamm")
 	if _, err := os.Stat(wrapper); err != nil {
-		if err := os.WriteFile(wrapper, fmt.Appendf(nil, "#!/bin/sh\n%s=1 exec '%s' \"$@\"\n", asKlamm, self), 0o755); err != nil {
+		if err := os.WriteFile(wrapper, fmt.Appendf(nil, "#!/bin/sh\nexec '%s' \"$@\"\n", self), 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "KLAMM_BROKERS="+addr, "KLAMM_PROFILE=", "KLAMM_REGISTRY=",
-		"HOME="+dir, "XDG_RUNTIME_DIR=", "XDG_CONFIG_HOME="+filepath.Join(dir, ".config"), "LC_ALL=C", "TZ=UTC")
+	return []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + dir, "LC_ALL=C", "TZ=UTC", asKlamm + "=" + addr}
 }

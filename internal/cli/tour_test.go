@@ -20,12 +20,15 @@ import (
 	"github.com/klamm/klamm/internal/client"
 )
 
-// asKlamm is the environment variable that makes this test binary act as klamm, for scripts.
+// asKlamm is the environment variable that makes this test binary act as klamm, for scripts. Its value replaces
+// the default address, at which the developer may run a broker of their own.
 const asKlamm = "KLAMM_TEST_AS_KLAMM"
 
 func TestMain(m *testing.M) {
-	if os.Getenv(asKlamm) != "" {
-		os.Exit(Process(os.Args, os.Stdin, os.Stdout, os.Stderr))
+	if addr := os.Getenv(asKlamm); addr != "" {
+		a := app.New(os.Stdin, os.Stdout, os.Stderr)
+		a.SetDefaultBroker(addr, "the default")
+		os.Exit(runUntilSignal(a, os.Args))
 	}
 	testscript.Main(m, map[string]func(){
 		"klamm": func() {
