@@ -1,17 +1,3 @@
-// Package client connects to Klamm or Apache Kafka. The packages below it inspect and change a cluster through a [Client], for the
-// command line and for servers alike:
-//
-//   - health checks a cluster, and explain says why a partition, a group or a transaction does not move.
-//   - records searches, reads, writes and formats records. decode converts binary formats without a registry.
-//   - topics, groups, shares, txns and settings describe what they are named after. groups also moves offsets.
-//   - delays finds delay topics and their pending records.
-//   - subjects manages a schema registry, and converts records to and from JSON.
-//   - reassign moves replicas, as package placement plans it. nodes describes and drains brokers.
-//   - admins reads the admin listeners of Klamm's nodes.
-//   - users, acls and quotas manage who may log in, what they may do, and how much. teams joins the three.
-//
-// They never print, prompt or read the environment, and report progress through callbacks. Their results are what the commands
-// print with -o json. Errors become a code, a reason and a remedy with failure.From.
 package client
 
 import (

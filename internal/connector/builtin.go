@@ -1,5 +1,3 @@
-// Package connector lists the connectors that every klamm binary includes. Each is a package below it, built on the public
-// package connect.
 package connector
 
 import (

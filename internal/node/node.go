@@ -1,4 +1,3 @@
-// Package node wires a broker and a controller together, starts them in order and stops them. The steps are listed in start.go.
 package node
 
 import (

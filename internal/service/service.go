@@ -1,5 +1,3 @@
-// Package service has what the servers beside the broker share: their environment, their HTTP listeners, their health, and the
-// rule for when they require a login. A service is a client of the cluster, so it works with Apache Kafka too.
 package service
 
 import (

@@ -1,5 +1,3 @@
-// Package connect is a worker for Kafka Connect. It joins its parts: spec reads configurations, store keeps the state, group spreads
-// the jobs, task runs one, herder keeps them running, and rest serves the API.
 package connect
 
 import (

@@ -1,5 +1,3 @@
-// Package sql is the SQL server. It joins its parts: catalog keeps what statements have created, engine carries them out,
-// supervisor runs the persistent queries, rest serves ksqlDB's API, and pgwire the Postgres protocol.
 package sql
 
 import (

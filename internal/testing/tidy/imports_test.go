@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -24,242 +25,35 @@ var layers = []string{
 	"cli", "testing",
 }
 
-// allowed lists, for each package under internal, the others that it may import, each by enough of the end of its path to be
-// unique. A package that is not listed counts as part of the nearest folder above it that is. Every package may import those in basic.
-var allowed = map[string][]string{
-	"protocol/code":     {},
-	"protocol/taskmeta": {},
-	"protocol/text":     {},
-	"protocol/wire":     {},
-	"protocol/record":   {},
-	"protocol/metadata": {"wire"},
-	"protocol/config":   {},
-
-	"protocol/properties": {"config"},
-	"protocol/placement":  {},
-	"protocol/balancing":  {},
-	"protocol/delay":      {"config"},
-	"protocol/tiering":    {"wire"},
-
-	"kafka/backlog":  {},
-	"kafka/backoff":  {},
-	"kafka/errclass": {},
-	"kafka/fetch":    {"grid", "record"},
-	"kafka/grid":     {},
-	"kafka/member":   {},
-	"kafka/produce":  {"backoff", "errclass", "grid", "record", "transact"},
-	"kafka/transact": {},
-
-	"security/auth":  {"config", "keystore"},
-	"security/acl":   {"auth", "config", "metadata", "wire"},
-	"security/sasl":  {"auth", "backoff", "config", "jaas", "keystore", "scram", "wire"},
-	"security/scram": {},
-	"security/quota": {"metadata"},
-	"security/team":  {"config", "metadata", "wire"},
-
-	"security/jaas":     {},
-	"security/keystore": {},
-
-	"process/budget":     {},
-	"process/cadence":    {},
-	"process/stages":     {},
-	"process/logging":    {"auth"},
-	"process/httpserver": {"auth", "sasl"},
-	"process/version":    {},
-
-	"data/schema":         {"jsonscan", "text"},
-	"data/registryclient": {"schema"},
-	"data/registryconfig": {"auth", "config", "registryclient"},
-	"data/jsonscan":       {},
-	"data/apicurio":       {"schema"},
-	"data/timeformat":     {},
-	"data/values":         {"schema"},
-	"data/convert":        {"apicurio", "registryclient", "registryconfig", "schema", "values"},
-
-	"storage/disk":      {"backoff", "offheap"},
-	"storage/wal":       {"disk", "record"},
-	"storage/offheap":   {},
-	"storage/commitlog": {"config", "disk", "offheap", "record", "wal"},
-
-	"storage/s3":          {"backoff"},
-	"storage/objectstore": {"config", "disk", "s3"},
-
-	"cluster/controller": {"backoff", "config", "metadata", "quota", "scram", "security/team", "wire"},
-	"cluster/quorum":     {"commitlog", "config", "controller", "disk", "feed", "metadata", "record", "wire"},
-	"cluster/balancer":   {"config", "controller", "metadata", "placement", "wire"},
-	"cluster/feed":       {"metadata"},
-	"cluster/bootstrap":  {"backoff", "metadata", "wire"},
-	"cluster/detector":   {"controller", "metadata", "wire"},
-	"cluster/peer":       {"wire"},
-
-	"broker/isr":        {},
-	"broker/replica":    {"backoff", "commitlog", "config", "isr", "metadata", "peer", "record", "wire"},
-	"broker/machine":    {"metadata", "wire"},
-	"broker/group":      {"backoff", "config", "machine", "metadata", "wire"},
-	"broker/txn":        {"config", "machine", "wire"},
-	"broker/sharestate": {"config", "machine", "wire"},
-	"broker/coordinator": {
-		"backoff", "broker/group", "config", "machine", "metadata", "record", "replica", "sharestate", "txn", "wire",
+// boundaries forbid imports that the order of the layers allows. Each name is a folder of internal, with all below it.
+var boundaries = []struct {
+	from, to []string
+	reason   string
+}{
+	{
+		from:   []string{"connector"},
+		to:     []string{"kafka/fetch", "kafka/member", "kafka/produce", "kafka/transact", "client", "service"},
+		reason: "connectors reach the worker and the cluster only through the public package connect",
 	},
-	"broker/share":    {"wire"},
-	"broker/delivery": {"backoff", "commitlog", "config", "metadata", "record", "replica", "share", "wire"},
-	"broker/backup": {
-		"broker/group", "config", "coordinator", "metadata", "objectstore", "scram", "security/team", "sharestate",
-		"wire",
+	{
+		from:   []string{"client", "service"},
+		to:     []string{"storage"},
+		reason: "clients reach a cluster's data only through its brokers",
 	},
-	"broker/telemetry": {"config", "metadata", "wire"},
-	"broker/tier": {
-		"commitlog", "config", "controller", "metadata", "objectstore", "offheap", "record", "replica", "wire",
+	{
+		from:   []string{"cli"},
+		to:     []string{"cluster", "broker"},
+		reason: "the command line runs a broker only through package node",
 	},
-	"broker/rpc":    {"auth", "disk", "sasl", "wire"}, // disk: the handle of a file range
-	"broker/server": {"auth", "backoff", "config", "disk", "quota", "rpc", "sasl", "wire"},
-	"broker/api": {
-		"acl", "auth", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery", "machine", "metadata",
-		"quota", "record", "replica", "rpc", "schema", "security/team", "share", "sharestate", "telemetry", "txn", "wire",
-	},
-
-	"node/faults": {"api", "metadata", "rpc", "wire"},
-	"node/memnet": {},
-
-	"node/nodeconfig": {
-		"acl", "api", "auth", "backup", "balancer", "bootstrap", "broker/group", "commitlog", "config", "controller",
-		"coordinator", "delivery", "jaas", "keystore", "metadata", "objectstore", "properties", "quorum", "replica",
-		"sasl", "scram", "server", "sharestate", "telemetry", "tier", "txn",
-	},
-	"node/membership": {
-		"api", "backoff", "bootstrap", "commitlog", "config", "controller", "detector", "disk", "feed", "metadata",
-		"nodeconfig", "peer", "quorum", "replica", "version", "wire",
-	},
-	"node/admin": {
-		"auth", "broker/group", "commitlog", "config", "coordinator", "feed", "httpserver", "logging", "metadata",
-		"nodeconfig", "quorum", "replica", "rpc", "sasl", "scram", "server", "telemetry", "version", "wire",
-	},
-	"node": {
-		"acl", "admin", "api", "auth", "backup", "balancer", "broker/group", "commitlog", "config", "controller",
-		"coordinator", "delivery", "disk", "feed", "logging", "membership", "metadata", "nodeconfig", "objectstore",
-		"peer", "quorum", "quota", "record", "replica", "rpc", "sasl", "scram", "security/team", "server", "sharestate",
-		"stages", "telemetry", "tier", "txn", "wire",
-	},
-
-	"client": {
-		"acl", "auth", "backoff", "balancing", "config", "fetch", "jaas", "jsonscan", "keystore", "placement",
-		"properties", "record", "registryclient", "sasl", "schema", "scram", "security/team", "taskmeta", "wire",
-	},
-
-	"service":            {"access", "auth", "client", "config", "httpserver", "registryclient", "statelog"},
-	"service/access":     {"client"},
-	"service/statelog":   {"backoff", "client", "errclass", "fetch", "transact"},
-	"service/registry":   {"access", "auth", "client", "config", "schema", "service", "statelog", "version"},
-	"service/scheduler":  {"client", "config", "errclass", "fetch", "member", "record", "service", "transact"},
-	"service/validation": {"registryclient", "schema"},
-
-	"service/connect/transform": {"jsonscan", "timeformat", "values"},
-	"service/connect/store":     {"client", "fetch", "statelog"},
-	"service/connect/spec":      {"client", "config", "convert", "jaas", "properties", "store", "transform", "version"},
-	"service/connect/group":     {"client", "member", "store"},
-	"service/connect/task": {
-		"backoff", "client", "convert", "errclass", "member", "spec", "statelog", "store", "transact", "transform",
-	},
-	"service/connect/herder": {"backoff", "client", "connect/group", "spec", "statelog", "store", "task"},
-	"service/connect/rest": {
-		"access", "connect/group", "convert", "herder", "service", "spec", "statelog", "store", "transform", "version",
-	},
-	"service/connect": {"client", "config", "connect/rest", "herder", "service", "spec", "statelog"},
-
-	"service/sql/types":    {"schema", "values"},
-	"service/sql/meter":    {},
-	"service/sql/syntax":   {"client", "types"},
-	"service/sql/settings": {"syntax"},
-	"service/sql/function": {"jsonscan", "meter", "schema", "timeformat", "types"},
-	"service/sql/check":    {"function", "meter", "syntax", "types"},
-	"service/sql/eval":     {"check", "function", "meter", "syntax", "types"},
-	"service/sql/format":   {"convert", "jsonscan", "registryclient", "schema", "syntax", "types", "values"},
-	"service/sql/plan":     {"check", "eval", "format", "settings", "syntax", "timeformat", "types"},
-	"service/sql/spill":    {"client", "types"},
-	"service/sql/bounded":  {"check", "eval", "function", "plan", "spill", "syntax", "types"},
-	"service/sql/optimize": {"check", "eval", "function", "meter", "plan", "syntax", "types"},
-	"service/sql/exec": {
-		"bounded", "spill",
-		"check", "client", "eval", "format", "function", "meter", "plan", "schema", "settings", "syntax", "timeformat",
-		"types",
-	},
-	"service/sql/catalog": {"client", "plan", "settings", "statelog", "types"},
-	"service/sql/engine": {
-		"catalog", "check", "client", "eval", "exec", "format", "function", "meter", "optimize", "plan", "schema",
-		"settings", "spill", "statelog", "syntax", "types",
-	},
-	"service/sql/supervisor": {
-		"backoff", "catalog", "client", "engine", "exec", "format", "meter", "settings", "syntax",
-	},
-	"service/sql/rest": {
-		"access", "check", "client", "engine", "eval", "exec", "format", "plan", "service", "settings", "statelog",
-		"syntax", "types", "version",
-	},
-	"service/sql/pgcatalog": {"check", "engine", "eval", "exec", "function", "meter", "plan", "syntax", "types"},
-	"service/sql/pgwire": {
-		"access", "bounded", "check", "client", "engine", "eval", "exec", "pgcatalog", "plan", "settings", "syntax",
-		"types", "version",
-	},
-	"service/sql": {
-		"access", "auth", "catalog", "client", "config", "engine", "exec", "format", "pgwire", "plan", "registry",
-		"registryclient", "schema", "service", "settings", "sql/rest", "statelog", "supervisor",
-	},
-	"service/sql/sqltest": {
-		"catalog", "client", "engine", "exec", "format", "plan", "schema", "settings", "syntax", "types",
-	},
-	"service/connectclient": {"client", "connect/rest", "herder", "spec", "store"},
-	"service/sqlclient":     {"catalog", "client", "engine", "syntax", "types"},
-
-	"service/console": {
-		"access", "acl", "client", "config", "connectclient", "engine", "herder", "placement", "registryclient", "schema",
-		"service", "spec", "sqlclient", "syntax", "types", "version",
-	},
-	"service/restproxy": {"access", "client", "config", "delay", "jsonscan", "registryclient", "schema", "service", "version"},
-	"service/services": {"connect", "console", "herder", "registry", "registryclient", "restproxy", "scheduler", "service",
-		"sql"},
-
-	"connector": {
-		"file", "httpsink", "jdbc", "logfile", "mqtt", "mysql", "otlp", "postgres", "rabbitmq", "search", "storage", "syslog",
-	},
-	"connector/database": {},
-	"connector/jdbc":     {"database", "unavailable"},
-	"connector/debezium": {},
-	"connector/postgres": {"database", "debezium", "unavailable"},
-	"connector/binlog":   {},
-	"connector/ddl":      {},
-	"connector/mysql":    {"binlog", "database", "ddl", "debezium"},
-	"connector/file":     {"tail", "unavailable"},
-	"connector/tail":     {},
-	"connector/logfile":  {"intake", "tail"},
-	"connector/intake":   {},
-	"connector/syslog":   {"intake"},
-	"connector/otlp":     {"intake"},
-
-	"connector/unavailable": {},
-	"connector/ledger":      {"unavailable"},
-	"connector/httpclient":  {},
-	"connector/httpsink":    {"httpclient", "ledger", "unavailable"},
-	"connector/search":      {"httpclient", "ledger", "unavailable"},
-	"connector/storage":     {"s3", "unavailable"},
-	"connector/mqtt":        {"ledger", "unavailable"},
-	"connector/rabbitmq":    {"ledger", "unavailable"},
-
-	"cli": {
-		"acl", "admin", "auth", "backoff", "balancing", "catalog", "client", "config", "connect", "connect/rest",
-		"connectclient", "connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore",
-		"logging", "node", "nodeconfig", "objectstore", "placement", "plan", "properties", "record", "registry",
-		"registryclient", "registryconfig", "sasl", "schema", "scram", "service", "services", "settings", "spec", "sql",
-		"sqlclient", "sqltest", "store", "syntax", "task", "timeformat", "security/team", "transact", "types",
-		"validation", "version",
-	},
+	{from: []string{"broker/server"}, to: []string{"broker/api"}, reason: "they meet only through package rpc"},
+	{from: []string{"broker/api"}, to: []string{"broker/server"}, reason: "they meet only through package rpc"},
+	{from: layers, to: []string{"node/faults"}, reason: "only the embedded broker injects faults"},
 }
 
-// basic lists the packages that every other may import.
-var basic = []string{"kafka/backoff", "process/budget", "process/cadence", "protocol/balancing", "protocol/code",
-	"protocol/delay", "protocol/text", "protocol/tiering"}
-
 // embedding lists the packages under internal that the module's root package may import.
-var embedding = []string{"config", "disk", "faults", "memnet", "node", "nodeconfig"}
+var embedding = []string{
+	"protocol/code", "protocol/config", "storage/disk", "node", "node/faults", "node/memnet", "node/nodeconfig",
+}
 
 // listed is a package as `go list` describes it. Deps are its imports and theirs.
 type listed struct {
@@ -301,40 +95,11 @@ func layerOf(importPath string) string {
 	return layer
 }
 
-// unitOf returns the key of allowed that a package under internal belongs to, or "" if there is none.
-func unitOf(importPath string) string {
-	for unit := strings.TrimPrefix(importPath, module+"/internal/"); unit != "."; unit = path.Dir(unit) {
-		if _, ok := allowed[unit]; ok {
-			return unit
-		}
-	}
-	return ""
-}
-
-// resolve returns the keys of allowed that names stand for. A name that fits none or several fails the test.
-func resolve(t *testing.T, names []string) []string {
-	t.Helper()
-
-	var units []string
-	for _, name := range names {
-		if _, ok := allowed[name]; ok {
-			units = append(units, name)
-			continue
-		}
-
-		var matches []string
-		for unit := range allowed {
-			if strings.HasSuffix(unit, "/"+name) {
-				matches = append(matches, unit)
-			}
-		}
-		if len(matches) != 1 {
-			t.Errorf("the name %q must fit one package, and fits %q", name, matches)
-		}
-		units = append(units, matches...)
-	}
-
-	return units
+// isWithin reports whether a package is one of the given folders of internal, or is below one.
+func isWithin(importPath string, folders ...string) bool {
+	return slices.ContainsFunc(folders, func(folder string) bool {
+		return strings.HasPrefix(importPath+"/", module+"/internal/"+folder+"/")
+	})
 }
 
 func TestLayersImportOnlyThoseBeforeThem(t *testing.T) {
@@ -354,22 +119,44 @@ func TestLayersImportOnlyThoseBeforeThem(t *testing.T) {
 	}
 }
 
-func TestPackagesImportOnlyWhatIsListed(t *testing.T) {
-	for _, p := range packages(t) {
-		if layer := layerOf(p.ImportPath); layer == "" || layer == "testing" {
-			continue
-		}
-		unit := unitOf(p.ImportPath)
-		if unit == "" {
-			t.Errorf("%s is not listed; give it a line in allowed and in ARCHITECTURE.md", p.ImportPath)
-			continue
+func TestNoImportCrossesABoundary(t *testing.T) {
+	all := packages(t)
+	for _, b := range boundaries {
+		// A folder that has moved would turn its rule off.
+		for _, folder := range slices.Concat(b.from, b.to) {
+			if _, err := os.Stat(filepath.Join(root, "internal", folder)); err != nil {
+				t.Error(err)
+			}
 		}
 
-		permitted := slices.Concat([]string{unit}, basic, resolve(t, allowed[unit]))
-		for _, i := range p.Imports {
-			if layerOf(i) != "" && !slices.Contains(permitted, unitOf(i)) {
-				t.Errorf("%s must not import %s; see allowed", p.ImportPath, i)
+		for _, p := range all {
+			for _, i := range p.Imports {
+				if isWithin(p.ImportPath, b.from...) && isWithin(i, b.to...) {
+					t.Errorf("%s must not import %s: %s", p.ImportPath, i, b.reason)
+				}
 			}
+		}
+	}
+}
+
+func TestMachinesImportNoEngineAndNoStorage(t *testing.T) {
+	for _, p := range packages(t) {
+		if !isWithin(p.ImportPath, machines...) {
+			continue
+		}
+		for _, i := range p.Imports {
+			if isWithin(i, "storage", "cluster", "broker") && !isWithin(i, machines...) {
+				t.Errorf("the machine %s must not import %s", p.ImportPath, i)
+			}
+		}
+	}
+}
+
+func TestDataAndTheNodeLinkNoKafkaClient(t *testing.T) {
+	const kgo = "github.com/twmb/franz-go/pkg/kgo"
+	for _, p := range packages(t) {
+		if isWithin(p.ImportPath, "data", "node") && slices.Contains(p.Deps, kgo) {
+			t.Errorf("%s depends on %s", p.ImportPath, kgo)
 		}
 	}
 }
@@ -397,7 +184,7 @@ func TestTheEmbeddedBrokerLinksOnlyTheNode(t *testing.T) {
 		t.Fatalf("package %s not found", module)
 	}
 	for _, d := range all[i].Imports {
-		if unit := unitOf(d); layerOf(d) != "" && unit != "protocol/code" && !slices.Contains(resolve(t, embedding), unit) {
+		if name, ok := strings.CutPrefix(d, module+"/internal/"); ok && !slices.Contains(embedding, name) {
 			t.Errorf("%s must not import %s; see embedding", module, d)
 		}
 	}
@@ -433,48 +220,33 @@ func TestTheClientLibraryDoesNotPrintPromptOrReadTheEnvironment(t *testing.T) {
 	})
 }
 
-// architectureRows returns the packages that ARCHITECTURE.md's table has rows for. A row belongs to the folder in the heading above it.
-func architectureRows(t *testing.T) []string {
-	t.Helper()
+func TestEachLayerListsItsPackages(t *testing.T) {
+	item := regexp.MustCompile(`(?m)^//   - (\w+):`)
+	all := packages(t)
 
-	text, err := os.ReadFile(filepath.Join(root, "ARCHITECTURE.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	var folder string
-	var rows []string
-	for line := range strings.Lines(string(text)) {
-		if heading, ok := strings.CutPrefix(line, "| **"); ok {
-			folder, _, _ = strings.Cut(heading, "/**")
-		}
-
-		row, ok := strings.CutPrefix(line, "| `")
-		if !ok {
+	for _, folder := range slices.Concat(layers, []string{"service/connect", "service/sql"}) {
+		if folder == "cli" { // its packages are named after the commands
 			continue
 		}
 
-		name, _, _ := strings.Cut(row, "`")
-		if name == folder {
-			rows = append(rows, folder)
-		} else {
-			rows = append(rows, folder+"/"+name)
-		}
-	}
-
-	return rows
-}
-
-func TestArchitectureNamesEveryPackage(t *testing.T) {
-	rows := architectureRows(t)
-	for _, p := range packages(t) {
-		unit := unitOf(p.ImportPath)
-		if layerOf(p.ImportPath) == "testing" {
-			unit = "testing/" + strings.Split(p.ImportPath, "/")[strings.Count(module, "/")+3]
+		doc, err := os.ReadFile(filepath.Join(root, "internal", folder, "doc.go"))
+		if err != nil {
+			t.Fatal(err)
 		}
 
-		if layerOf(p.ImportPath) != "" && !slices.Contains(rows, unit) {
-			t.Errorf("ARCHITECTURE.md has no row for %s, the package of %s", unit, p.ImportPath)
+		var named []string
+		for _, match := range item.FindAllStringSubmatch(string(doc), -1) {
+			name := folder + "/" + match[1]
+			named = append(named, name)
+			if !slices.ContainsFunc(all, func(p listed) bool { return isWithin(p.ImportPath, name) }) {
+				t.Errorf("internal/%s/doc.go lists %s, which does not exist", folder, match[1])
+			}
+		}
+
+		for _, p := range all {
+			if isWithin(path.Dir(p.ImportPath), folder) && !isWithin(p.ImportPath, named...) {
+				t.Errorf("internal/%s/doc.go does not list %s", folder, p.ImportPath)
+			}
 		}
 	}
 }

@@ -1,0 +1,36 @@
+// Package client connects to Klamm or Apache Kafka. The packages below it inspect and change a cluster through a
+// [Client], for the command line and for servers alike. They never print, prompt or read the environment, and report
+// progress through callbacks. Their results are what the commands print with -o json.
+//
+// # Packages
+//
+// These packages are below it:
+//
+//   - acls: finds, creates and deletes ACLs
+//   - admins: reads the admin listeners of Klamm's nodes
+//   - applications: finds and resets stream applications
+//   - balancer: reads and steers the balancer
+//   - decode: converts binary formats without a registry
+//   - delays: finds delay topics and their pending records
+//   - explain: says why a partition, a group or a transaction does not move
+//   - failure: gives each error a code, a reason and a remedy
+//   - features: reads and changes feature levels
+//   - groups: describes groups, and moves their offsets
+//   - health: checks a cluster
+//   - humanize: formats and parses sizes, counts, times and durations
+//   - nodes: describes and drains brokers
+//   - offsetmap: records the original offsets of imported records
+//   - quotas: lists and changes quotas
+//   - reassign: moves replicas, as package placement plans it
+//   - records: searches, reads, writes and formats records
+//   - restore: restores topics and clusters from tiered storage
+//   - settings: reads and changes the settings of topics, brokers and loggers
+//   - shares: describes share groups
+//   - subjects: manages a schema registry, and converts records to and from JSON
+//   - table: converts between CSV rows and JSON objects
+//   - teams: manages a user, its ACLs and its quotas together
+//   - tiers: asks brokers about tiered storage
+//   - topics: finds and describes topics
+//   - txns: describes transactions, and ends hanging ones
+//   - users: manages SCRAM users
+package client

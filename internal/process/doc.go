@@ -1,0 +1,16 @@
+// Package process is the layer that every server in the binary needs.
+//
+// # Packages
+//
+// Start reading each package at the files in parentheses:
+//
+//   - version: Klamm's version number
+//   - budget: the memory that requests to all services of a process share; work charges it before allocating
+//     (budget.go)
+//   - cadence: puts periodic work on the same instants, so that an idle process wakes rarely (cadence.go)
+//   - stages: runs the long-lived parts of a process, and stops them in order (stages.go)
+//   - logging: a logger for each component, with levels that change at run time; suppresses repeated warnings
+//     (loggers.go)
+//   - httpserver: an HTTP server for operators' pages: TLS, authentication, host checks, profiles, and fixed limits
+//     on connections and concurrent requests (server.go, guard.go)
+package process

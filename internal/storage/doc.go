@@ -1,0 +1,17 @@
+// Package storage is the layer of logs on disk and objects in a store.
+//
+// # Packages
+//
+// Start reading each package at the files in parentheses:
+//
+//   - disk: file systems behind one interface: the real one, one in memory that crashes, tears and fills up, and a
+//     plain one in memory (disk.go)
+//   - wal: a write-ahead log that many files share, so that one fsync is enough for all (wal.go)
+//   - offheap: memory that the garbage collector does not count, for caches (offheap.go)
+//   - commitlog: one partition's log on disk: append, read, flush, retention, compaction, recovery (DESIGN.md,
+//     log.go)
+//   - s3: one bucket through minio-go, one policy for retries, and AWS's settings and credentials, for tiered storage
+//     and the S3 sink (client.go, object.go)
+//   - objectstore: the objects of tiered storage behind one interface: in S3, in a directory or in memory; its keys,
+//     and a check of credentials and permissions (store.go)
+package storage

@@ -1,0 +1,20 @@
+// Package testing is the layer that only tests import.
+//
+// # Packages
+//
+// Start reading each package at the files in parentheses:
+//
+//   - testcluster: whole clusters in one process, for tests: disks and network in memory, nodes that are stopped,
+//     killed and started again (cluster.go)
+//   - testclient: connects a test to a broker through client (testclient.go)
+//   - sim: whole clusters under faults in virtual time; machines tests the machines alone, history checks what
+//     clients see, and oracle compares streams and SQL with a batch (sim_test.go)
+//   - capturetest: plays the worker's part for one task of change data capture (worker.go)
+//   - shoppb: generated Protobuf messages for the tests of the serdes (shop/order.proto)
+//   - guide: checks that the Go code in the manual is code that tests run (guide.go)
+//   - mutate: the seeds of fuzz targets, varied in the same way in every test run (mutate.go)
+//   - race: tells tests whether the race detector runs
+//   - released: tests that the interfaces and the data of each release keep working (doc.go)
+//   - typecheck: a command that checks the types of the tree for another system, without compiling it (main.go)
+//   - tidy: tests for the rules of the source tree
+package testing
