@@ -2,6 +2,7 @@ package tidy
 
 import (
 	"bufio"
+	"cmp"
 	"compress/gzip"
 	"go/ast"
 	"go/parser"
@@ -225,7 +226,7 @@ func TestDocumentationIsWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	link := regexp.MustCompile(`\]\(([^)#:\s]+)(#[^)]*)?\)`)
+	link := regexp.MustCompile(`\]\(([^)#:\s]*)(#[^)]*)?\)`)
 	for _, page := range pages {
 		text, err := os.ReadFile(filepath.Join(root, page))
 		if err != nil {
@@ -234,7 +235,37 @@ func TestDocumentationIsWhole(t *testing.T) {
 		for _, m := range link.FindAllStringSubmatch(string(text), -1) {
 			if _, err := os.Stat(filepath.Join(root, filepath.Dir(page), m[1])); err != nil {
 				t.Errorf("%s links to %s, which does not exist", page, m[1])
+				continue
+			}
+
+			target := filepath.Join(root, filepath.Dir(page), cmp.Or(m[1], filepath.Base(page)))
+			if m[2] != "" && !slices.Contains(anchors(t, target), m[2]) {
+				t.Errorf("%s links to %s%s, but no heading has that name", page, m[1], m[2])
 			}
 		}
 	}
+}
+
+// anchors returns the fragments that link to the headings of a Markdown file, such as #run-a-worker.
+func anchors(t *testing.T, path string) []string {
+	t.Helper()
+
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	punctuation := regexp.MustCompile(`[^\w -]`)
+	var found []string
+	for line := range strings.Lines(string(text)) {
+		if strings.HasPrefix(line, "#") {
+			title := strings.TrimSpace(punctuation.ReplaceAllString(line, ""))
+			found = append(found, "#"+strings.ReplaceAll(strings.ToLower(title), " ", "-"))
+		}
+		if rest, ok := strings.CutPrefix(line, `<a id="`); ok { // an earlier name of a heading
+			id, _, _ := strings.Cut(rest, `"`)
+			found = append(found, "#"+id)
+		}
+	}
+	return found
 }
