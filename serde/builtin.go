@@ -21,33 +21,39 @@ import (
 //
 // Every other type gets [JSON], including a named type such as `type UserID string`. For keys, see [Plain], [Time] and [Ordered].
 func For[T any]() Serde[T] {
-	var s any
-	switch any(*new(T)).(type) {
-	case string:
+	if s := kafkaSerde((*T)(nil)); s != nil {
+		return s.(Serde[T])
+	}
+	return jsonSerde[T]{isDefault: true}
+}
+
+// kafkaSerde returns Kafka's serde for the type that a pointer points to, or nil if Kafka has none. It is not generic, so
+// that the callers of For do not compile all these serdes again.
+func kafkaSerde(pointer any) (s any) {
+	switch pointer.(type) {
+	case *string:
 		s = New(func(dst []byte, v string) ([]byte, error) { return append(dst, v...), nil },
 			func(data []byte) (string, error) { return string(data), nil })
-	case []byte:
+	case *[]byte:
 		s = New(func(dst, v []byte) ([]byte, error) { return append(dst, v...), nil },
 			func(data []byte) ([]byte, error) { return append([]byte{}, data...), nil })
-	case bool:
+	case *bool:
 		s = fixed(1, fromBool, func(bits uint64) bool { return bits != 0 })
-	case int16:
+	case *int16:
 		s = kafkaNumber[int16]{integer[int16](2)}
-	case int32:
+	case *int32:
 		s = kafkaNumber[int32]{integer[int32](4)}
-	case int64:
+	case *int64:
 		s = kafkaNumber[int64]{long[int64]()}
-	case int:
+	case *int:
 		s = kafkaNumber[int]{long[int]()}
-	case float32:
+	case *float32:
 		s = kafkaNumber[float32]{fixed(4, func(v float32) uint64 { return uint64(math.Float32bits(v)) },
 			func(bits uint64) float32 { return math.Float32frombits(uint32(bits)) })}
-	case float64:
+	case *float64:
 		s = kafkaNumber[float64]{fixed(8, math.Float64bits, math.Float64frombits)}
-	default:
-		return jsonSerde[T]{isDefault: true}
 	}
-	return s.(Serde[T])
+	return s
 }
 
 // JSON returns the serde for plain JSON without a schema id, as package encoding/json writes and reads it.
