@@ -20,11 +20,11 @@ func AsOf() Option { return Option{"AsOf", func(o *options) { o.asOf = true }} }
 var replacedLayout = windowLayout{idSize: 8, segment: math.MaxInt64, indexed: true}
 
 // replacedValues is a task's partition of the values that a table has replaced, and that a stream may still need.
-type replacedValues[K, V any] struct {
+type replacedValues struct {
 	task           *task.Task
 	asOf           *task.AsOfTable
-	table, history *openStore[K, V]
-	found          *codec[V]   // decodes what at returns
+	table, history *openStore
+	found          *codec      // decodes what at returns
 	clock          *task.Clock // no record of the stream that is still to come is older
 
 	first, last *int64 // the times of the table's first record, and of the latest replacement
@@ -32,9 +32,9 @@ type replacedValues[K, V any] struct {
 }
 
 // addReplacedValues adds the store for a table's node, and returns a function that opens it.
-func addReplacedValues[K, V any](
-	b *Builder, table *typedStore[K, V], node *task.Node,
-) (*task.Store, func(*task.Task) *replacedValues[K, V]) {
+func addReplacedValues(
+	b *Builder, table *typedStore, node *task.Node,
+) (*task.Store, func(*task.Task) *replacedValues) {
 	layout := replacedLayout.layout()
 	layout.ExpiredBefore = nil // the changelog is compacted, so it needs tombstones
 
@@ -42,9 +42,9 @@ func addReplacedValues[K, V any](
 	history := addStore(b, name, layout, table.keys, table.values)
 	node.Stores = append(node.Stores, history.Store)
 
-	return history.Store, func(t *task.Task) *replacedValues[K, V] {
-		return task.Operator(t, history, func() *replacedValues[K, V] {
-			r := &replacedValues[K, V]{task: t, table: table.open(t), history: history.open(t)}
+	return history.Store, func(t *task.Task) *replacedValues {
+		return task.Operator(t, history, func() *replacedValues {
+			r := &replacedValues{task: t, table: table.open(t), history: history.open(t)}
 			r.found = r.table.values.lending()
 			r.clock = t.NewClock(node, name, task.EventTime, func(int64) { r.expire() })
 			r.first = t.NewRegister(node, name+"/first")
@@ -56,7 +56,7 @@ func addReplacedValues[K, V any](
 }
 
 // keep must be called before an encoded key changes at a time.
-func (r *replacedValues[K, V]) keep(key []byte, time int64) {
+func (r *replacedValues) keep(key []byte, time int64) {
 	r.asOf.NoteRow(time)
 	r.clock.Observe(time)
 	r.expire()
@@ -77,7 +77,7 @@ func (r *replacedValues[K, V]) keep(key []byte, time int64) {
 }
 
 // at returns the value of a key as of a time, or as of the clock if that is later. It may be lent until the next call.
-func (r *replacedValues[K, V]) at(key K, time int64) timestamped[V] {
+func (r *replacedValues) at(key ref, time int64) timestamped {
 	encoded := r.table.keys.encode(key)
 	e, exists := r.table.Get(encoded)
 
@@ -91,13 +91,13 @@ func (r *replacedValues[K, V]) at(key K, time int64) timestamped[V] {
 	}
 
 	if !exists {
-		return timestamped[V]{}
+		return timestamped{}
 	}
-	return timestamped[V]{r.found.decode(e.Value), e.Timestamp, true}
+	return timestamped{r.found.decode(e.Value), e.Timestamp, true}
 }
 
 // replacedAfter returns the first value of an encoded key that was replaced after a time.
-func (r *replacedValues[K, V]) replacedAfter(key []byte, time int64) (state.Entry, bool) {
+func (r *replacedValues) replacedAfter(key []byte, time int64) (state.Entry, bool) {
 	if time >= *r.last {
 		return state.Entry{}, false
 	}
@@ -109,7 +109,7 @@ func (r *replacedValues[K, V]) replacedAfter(key []byte, time int64) (state.Entr
 
 // expire deletes the values whose replacement the clock has reached. At the end of bounded input they stay, because a later run
 // continues from the earlier time.
-func (r *replacedValues[K, V]) expire() {
+func (r *replacedValues) expire() {
 	if r.clock.Now < r.due || r.clock.Ending {
 		return
 	}

@@ -22,7 +22,7 @@ type attachment struct {
 }
 
 // addProcessorEdge adds the node of a processor, in the task of its tables and stores.
-func addProcessorEdge[Out, K, V any](in Stream[K, V], o *options) *edge[Out] {
+func addProcessorEdge(in stream, o *options) *edge[record] {
 	parents, stores := []*task.Node{in.node}, o.stores
 	for _, a := range o.attachments {
 		if a.b != in.b {
@@ -35,7 +35,7 @@ func addProcessorEdge[Out, K, V any](in Stream[K, V], o *options) *edge[Out] {
 		stores = append(stores, a.stores...)
 	}
 
-	out := newEdge[Out](in.b, "process", parents...)
+	out := newEdge[record](in.b, "process", parents...)
 	out.node.Stores = stores
 	out.node.Copartitioned = len(parents) > 1
 	out.node.Lookup = len(parents) > 1
@@ -56,7 +56,7 @@ func openAttachments(t *task.Task, processor *task.Node, attachments []attachmen
 	return opened
 }
 
-func (c *Context[K, V]) attached(key any, name, option string) any {
+func (c *processorContext) attached(key any, name, option string) any {
 	opened, ok := c.attachments[key]
 	if !ok {
 		task.Stop(fmt.Errorf("%s uses %s, which it was not given; pass it with the option %s", c.node.Name, name, option))

@@ -3,54 +3,36 @@ package streams
 import (
 	"context"
 	"fmt"
-	"reflect"
 
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-// orDefault returns s, or the default serde of its type if s is nil.
-func orDefault[T any](b *Builder, s serde.Serde[T]) serde.Serde[T] {
-	if s != nil {
-		return s
-	}
-	if s, ok := b.graph().Serde(reflect.TypeFor[T]()).(serde.Serde[T]); ok {
-		return s
-	}
-	return serde.For[T]()
-}
-
 // codec applies a serde to the keys or the values of one topic, for one task.
-type codec[T any] struct {
-	ctx   context.Context
-	serde serde.Serde[T]
-	field serde.Field
-	buf   []byte
-	read  func(context.Context, serde.Field, []byte) (T, error)
+type codec struct {
+	ctx     context.Context
+	serde   *refSerde
+	field   serde.Field
+	buf     []byte
+	read    decodeFunc
+	decoded slot
 }
 
-// lender is a serde whose values are only used until the operator that gets them returns, as SQL's rows are.
-type lender[T any] interface {
-	// NewLendingDecoder returns a Decode for one goroutine, whose result is only valid until its next call.
-	NewLendingDecoder() func(context.Context, serde.Field, []byte) (T, error)
-}
-
-func newCodec[T any](t *task.Task, s serde.Serde[T], field serde.Field) *codec[T] {
-	return &codec[T]{ctx: t.Env.Context, serde: s, field: field, buf: []byte{}, read: s.Decode}
+func newCodec(t *task.Task, s *refSerde, field serde.Field) *codec {
+	return &codec{ctx: t.Env.Context, serde: s, field: field, buf: []byte{}, read: s.decode}
 }
 
 // lending returns a codec for a caller that has finished with each decoded value before it decodes the next.
-func (c *codec[T]) lending() *codec[T] {
-	l, ok := c.serde.(lender[T])
-	if !ok {
+func (c *codec) lending() *codec {
+	if c.serde.lend == nil {
 		return c
 	}
-	return &codec[T]{ctx: c.ctx, serde: c.serde, field: c.field, buf: []byte{}, read: l.NewLendingDecoder()}
+	return &codec{ctx: c.ctx, serde: c.serde, field: c.field, buf: []byte{}, read: c.serde.lend()}
 }
 
 // encode returns bytes that are not nil, and valid until the next call.
-func (c *codec[T]) encode(v T) []byte {
-	b, err := c.serde.Append(c.ctx, c.buf[:0], c.field, v)
+func (c *codec) encode(v ref) []byte {
+	b, err := c.serde.append(c.ctx, c.buf[:0], &c.field, v)
 	if err != nil {
 		task.Fail(fmt.Errorf("encode a %s for topic %s: %w", c.part(), c.field.Topic, err))
 	}
@@ -61,35 +43,41 @@ func (c *codec[T]) encode(v T) []byte {
 }
 
 // encodeUnless is encode for a key or value that may be null.
-func (c *codec[T]) encodeUnless(null bool, v T) []byte {
+func (c *codec) encodeUnless(null bool, v ref) []byte {
 	if null {
 		return nil
 	}
 	return c.encode(v)
 }
 
-// decodeInput decodes a part of an input record into v, which becomes the zero value for null.
-func (c *codec[T]) decodeInput(data []byte, v *T) {
-	var err error
+// decodeInput is decode for a part of an input record. It returns nil for null.
+func (c *codec) decodeInput(data []byte) ref {
 	if data == nil {
-		var zero T
-		*v = zero
-	} else if *v, err = c.read(c.ctx, c.field, data); err != nil {
-		task.Fail(fmt.Errorf("decode the %s: %w", c.part(), err))
+		return nil
 	}
-}
 
-// decode decodes what the application has stored. If that fails, every later record would fail too, so none is skipped.
-func (c *codec[T]) decode(data []byte) T {
-	v, err := c.read(c.ctx, c.field, data)
+	v, err := c.read(c.ctx, &c.field, data, &c.decoded)
 	if err != nil {
-		task.Stop(fmt.Errorf("a %s in %s cannot be decoded as %s: %w; use the serde that wrote it, or reset the application",
-			c.part(), c.field.Topic, reflect.TypeFor[T](), err))
+		task.Fail(fmt.Errorf("decode the %s: %w", c.part(), err))
 	}
 	return v
 }
 
-func (c *codec[T]) part() string {
+// decode decodes what the application has stored. If that fails, every later record would fail too, so none is skipped.
+// The result is valid until the next call.
+func (c *codec) decode(data []byte) ref { return c.decodeTo(&c.decoded, data) }
+
+// decodeTo is decode for a caller that needs two values at once.
+func (c *codec) decodeTo(out *slot, data []byte) ref {
+	v, err := c.read(c.ctx, &c.field, data, out)
+	if err != nil {
+		task.Stop(fmt.Errorf("a %s in %s cannot be decoded as %s: %w; use the serde that wrote it, or reset the application",
+			c.part(), c.field.Topic, c.serde.of, err))
+	}
+	return v
+}
+
+func (c *codec) part() string {
 	if c.field.IsKey {
 		return "key"
 	}

@@ -13,19 +13,23 @@ import (
 // An aggregate starts as the zero value, and a result has the time of its last record. A window that is not complete stays open,
 // even at the end of the input. It ignores null values, and takes the options As, Keys, Values and Initial.
 func CountWindows[K, V, A any](g Grouped[K, V], size, slide int, add func(key K, value V, aggregate A) A, opts ...Option) Stream[K, A] {
-	o := parseOptions(g.stream.b, "CountWindows", opts, "As", "Keys", "Values", "Initial")
-	initial := initialOf[A](o)
+	o := parseOptions(g.core.stream.b, "CountWindows", opts, "As", "Keys", "Values", "Initial")
+	return Stream[K, A]{core: g.core.countWindows(o, size, slide, folding(initialOf[A](o), add))}
+}
+
+func (g *grouping) countWindows(o *options, size, slide int, agg aggregator) *stream {
 	if size < 1 || slide < 1 {
 		o.b.graph().Errorf("CountWindows: size and slide must be at least 1, and are %d and %d", size, slide)
 	}
 	name := o.nameOr("count-windows")
-	in := g.input(name).dropNulls(func(r record[K, V]) bool { return r.noValue })
-	store := addStore(in.b, name, state.Layout{ID: "count-windows"}, keysOr(o, in.keys), valuesOr[A](o, nil))
-	out := then(in.edge, "count-windows", func(t *task.Task, next func(record[K, A])) func(record[K, V]) {
+	in := g.input(name).dropNulls(func(r record) bool { return r.noValue })
+	store := addStore(in.b, name, state.Layout{ID: "count-windows"}, keysOr(o, in.keys), valuesOr(o, agg.values))
+	out := then(in.edge, "count-windows", func(t *task.Task, next func(record)) func(record) {
 		windows := store.open(t)
 		var buf []byte
+		var complete, partial slot
 		// A value has the number of records since the last result as a varint, and then the aggregates of the open windows.
-		return func(r record[K, V]) {
+		return func(r record) {
 			key := windows.keys.encode(r.key)
 			e, _ := windows.Get(key)
 			seen, n := binary.Uvarint(e.Value)
@@ -34,19 +38,17 @@ func CountWindows[K, V, A any](g Grouped[K, V], size, slide int, add func(key K,
 			}
 			open, position := fields{data: e.Value[n:]}, int(seen)+1
 			buf = binary.AppendUvarint(buf[:0], uint64(position%slide))
-			var result A
+			var result ref
 			for end := slide; end-size < position; end += slide {
-				var aggregate A
+				var aggregate ref
 				if len(open.data) > 0 {
 					aggregate = windows.values.decode(open.sized())
 					open.check(name)
-				} else {
-					aggregate = initial()
 				}
-				if aggregate = add(r.key, r.value, aggregate); end == position {
-					result = aggregate
+				if end == position {
+					result = agg.add(&complete, r.key, r.value, aggregate)
 				} else {
-					buf = appendSized(buf, windows.values.encode(aggregate))
+					buf = appendSized(buf, windows.values.encode(agg.add(&partial, r.key, r.value, aggregate)))
 				}
 			}
 			if len(buf) == 1 && position == slide {
@@ -55,7 +57,7 @@ func CountWindows[K, V, A any](g Grouped[K, V], size, slide int, add func(key K,
 				windows.Put(key, buf, r.time)
 			}
 			if position == slide {
-				next(record[K, A]{key: r.key, value: result, time: r.time})
+				next(record{key: r.key, value: result, time: r.time})
 			}
 		}
 	})
@@ -66,33 +68,33 @@ func CountWindows[K, V, A any](g Grouped[K, V], size, slide int, add func(key K,
 // time of that record, and starts again with the zero value. Queries see the open windows, which stay open at the end of the
 // input. It ignores null values, and takes the options As, Keys, Values and Initial.
 func WindowUntil[K, V, A any](g Grouped[K, V], add func(key K, value V, aggregate A) A, done func(K, A) bool, opts ...Option) Stream[K, A] {
-	o := parseOptions(g.stream.b, "WindowUntil", opts, "As", "Keys", "Values", "Initial")
-	initial := initialOf[A](o)
-	name := o.nameOr("window-until")
-	in := g.input(name).dropNulls(func(r record[K, V]) bool { return r.noValue })
-	store := addKeyValueStore(in.b, name, keysOr(o, in.keys), valuesOr[A](o, nil))
-	out := then(in.edge, "window-until", func(t *task.Task, next func(record[K, A])) func(record[K, V]) {
-		windows := store.open(t)
-		return func(r record[K, V]) {
-			key := windows.keys.encode(r.key)
-			before := windows.get(key)
-			if !before.found {
-				before.value = initial()
-			}
+	o := parseOptions(g.core.stream.b, "WindowUntil", opts, "As", "Keys", "Values", "Initial")
+	isDone := func(key, aggregate ref) bool { return done(deref[K](key), deref[A](aggregate)) }
+	return Stream[K, A]{core: g.core.windowUntil(o, folding(initialOf[A](o), add), isDone)}
+}
 
-			aggregate := add(r.key, r.value, before.value)
+func (g *grouping) windowUntil(o *options, agg aggregator, done predicate) *stream {
+	name := o.nameOr("window-until")
+	in := g.input(name).dropNulls(func(r record) bool { return r.noValue })
+	store := addKeyValueStore(in.b, name, keysOr(o, in.keys), valuesOr(o, agg.values))
+	out := then(in.edge, "window-until", func(t *task.Task, next func(record)) func(record) {
+		var result slot
+		windows := store.open(t)
+		return func(r record) {
+			key := windows.keys.encode(r.key)
+			aggregate := agg.add(&result, r.key, r.value, windows.get(key).value)
 			closed := done(r.key, aggregate)
 			if windows.put(key, aggregate, closed, r.time); closed {
-				next(record[K, A]{key: r.key, value: aggregate, time: r.time})
+				next(record{key: r.key, value: aggregate, time: r.time})
 			}
 		}
 	})
 	return windowResults(in, out, store)
 }
 
-func windowResults[K, V, A any](in Stream[K, V], out *edge[record[K, A]], store *typedStore[K, A]) Stream[K, A] {
+func windowResults(in stream, out *edge[record], store *typedStore) *stream {
 	out.node.Stores = []*task.Store{store.Store}
-	results := withValues(in, out)
-	results.keys, results.values = store.keys, store.values
+	results := in.withValues(store.values, out)
+	results.keys = store.keys
 	return results
 }

@@ -3,16 +3,18 @@ package streams
 import (
 	"cmp"
 
-	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
 // Grouped is a stream whose records are aggregated by key. Aggregations ignore records with a null key. Most also
 // ignore null values; see [Window] for the exceptions.
-type Grouped[K, V any] struct{ *grouping[K, V] }
+type Grouped[K, V any] struct {
+	_    [0]*Pair[K, V] // prevents conversions to other types
+	core *grouping
+}
 
-type grouping[K, V any] struct {
-	stream  Stream[K, V]
+type grouping struct {
+	stream  stream
 	name    string // of the repartition topic
 	arrived bool   // stream is in the tasks that own its keys
 }
@@ -20,9 +22,13 @@ type grouping[K, V any] struct {
 // GroupByKey groups the records by their keys. It takes the options As, which names the repartition topic if one is needed, Keys
 // and Values.
 func (s Stream[K, V]) GroupByKey(opts ...Option) Grouped[K, V] {
+	return Grouped[K, V]{core: s.core.groupByKey(opts)}
+}
+
+func (s stream) groupByKey(opts []Option) *grouping {
 	o := parseOptions(s.b, "GroupByKey", opts, "As", "Keys", "Values")
 	s.keys, s.values = keysOr(o, s.keys), valuesOr(o, s.values)
-	return Grouped[K, V]{&grouping[K, V]{stream: s, name: o.name}}
+	return &grouping{stream: s, name: o.name}
 }
 
 // GroupBy groups the records by new keys. It takes the options of GroupByKey.
@@ -32,9 +38,9 @@ func GroupBy[K, V, K2 any](s Stream[K, V], keyOf func(K, V) K2, opts ...Option) 
 
 // input returns the records that have a key, in the tasks that own their keys. As in Java, a repartition topic
 // without a name is named after the store. All aggregations of a grouping share it.
-func (g *grouping[K, V]) input(store string) Stream[K, V] {
+func (g *grouping) input(store string) stream {
 	if !g.arrived {
-		g.stream = g.stream.dropNulls(func(r record[K, V]) bool { return r.noKey }).partitioned(cmp.Or(g.name, store))
+		g.stream = g.stream.dropNulls(func(r record) bool { return r.noKey }).partitioned(cmp.Or(g.name, store))
 		g.arrived = true
 	}
 	return g.stream
@@ -42,19 +48,27 @@ func (g *grouping[K, V]) input(store string) Stream[K, V] {
 
 // Count counts the records of each key. It takes the options As and Keys.
 func (g Grouped[K, V]) Count(opts ...Option) Table[K, int64] {
-	return aggregate(g, parseOptions(g.stream.b, "Count", opts, "As", "Keys"), counting[K, V]())
+	return Table[K, int64]{core: g.core.count(opts)}
+}
+
+func (g *grouping) count(opts []Option) *table {
+	return g.aggregate(parseOptions(g.stream.b, "Count", opts, "As", "Keys"), counting())
 }
 
 // Reduce combines the values of each key. The first value is the first result. It takes the options As, Keys and Values.
 func (g Grouped[K, V]) Reduce(combine func(result, value V) V, opts ...Option) Table[K, V] {
-	return aggregate(g, parseOptions(g.stream.b, "Reduce", opts, "As", "Keys", "Values"), reducing[K](combine, g.stream.values))
+	return Table[K, V]{core: g.core.reduce(reducerOf(combine), opts)}
+}
+
+func (g *grouping) reduce(add adder, opts []Option) *table {
+	return g.aggregate(parseOptions(g.stream.b, "Reduce", opts, "As", "Keys", "Values"), reducing(add, g.stream.values))
 }
 
 // Aggregate folds the values of each key into an aggregate, which starts as the zero value. It takes the options As, Keys, Values
 // and Initial.
 func Aggregate[K, V, A any](g Grouped[K, V], add func(key K, value V, aggregate A) A, opts ...Option) Table[K, A] {
-	o := parseOptions(g.stream.b, "Aggregate", opts, "As", "Keys", "Values", "Initial")
-	return aggregate(g, o, folding(o, add))
+	o := parseOptions(g.core.stream.b, "Aggregate", opts, "As", "Keys", "Values", "Initial")
+	return Table[K, A]{core: g.core.aggregate(o, folding(initialOf[A](o), add))}
 }
 
 // Initial makes each aggregate start as the result of a function instead of as the zero value, like Java's Initializer. The
@@ -73,62 +87,78 @@ func initialOf[A any](o *options) func() A {
 }
 
 // aggregator is what Count, Reduce and Aggregate differ in.
-type aggregator[K, V, A any] struct {
+type aggregator struct {
 	kind   string
-	add    func(key K, value V, aggregate A, first bool) A
-	values serde.Serde[A] // nil for the default
+	add    adder
+	values *refSerde
 }
 
-func counting[K, V any]() aggregator[K, V, int64] {
-	return aggregator[K, V, int64]{"count", func(_ K, _ V, n int64, _ bool) int64 { return n + 1 }, serde.For[int64]()}
+// adder adds a value to an aggregate, which is nil for the first value. It always puts the result in out, which may
+// hold the aggregate.
+type adder func(out *slot, key, value, aggregate ref) ref
+
+func counting() aggregator {
+	return aggregator{"count", countBy(1), unsetSerde[int64]().builtinSerde()}
 }
 
-func reducing[K, V any](combine func(V, V) V, values serde.Serde[V]) aggregator[K, V, V] {
-	return aggregator[K, V, V]{"reduce", func(_ K, value, result V, first bool) V {
-		if first {
-			return value
+func countBy(step int64) adder {
+	return func(out *slot, _, _, count ref) ref { return fill(out, deref[int64](count)+step) }
+}
+
+func reducing(add adder, values *refSerde) aggregator { return aggregator{"reduce", add, values} }
+
+func reducerOf[V any](combine func(V, V) V) adder {
+	return func(out *slot, _, value, result ref) ref {
+		v := deref[V](value)
+		if result != nil {
+			v = combine(deref[V](result), v)
 		}
-		return combine(result, value)
-	}, values}
+		return fill(out, v)
+	}
 }
 
-func folding[K, V, A any](o *options, add func(K, V, A) A) aggregator[K, V, A] {
-	initial := initialOf[A](o)
-	return aggregator[K, V, A]{kind: "aggregate", add: func(key K, value V, aggregate A, first bool) A {
-		if first {
-			aggregate = initial()
+func folding[K, V, A any](initial func() A, add func(K, V, A) A) aggregator {
+	return aggregator{"aggregate", adderOf(initial, add), unsetSerde[A]()}
+}
+
+func adderOf[K, V, A any](initial func() A, add func(K, V, A) A) adder {
+	return func(out *slot, key, value, aggregate ref) ref {
+		before := deref[A](aggregate)
+		if aggregate == nil {
+			before = initial()
 		}
-		return add(key, value, aggregate)
-	}}
+		return fill(out, add(deref[K](key), deref[V](value), before))
+	}
 }
 
-func aggregate[K, V, A any](g Grouped[K, V], o *options, agg aggregator[K, V, A]) Table[K, A] {
+func (g *grouping) aggregate(o *options, agg aggregator) *table {
 	name := o.nameOr(agg.kind)
-	in := g.input(name).dropNulls(func(r record[K, V]) bool { return r.noValue })
+	in := g.input(name).dropNulls(func(r record) bool { return r.noValue })
 	store := addKeyValueStore(in.b, name, keysOr(o, in.keys), valuesOr(o, agg.values))
 	sendOld := new(bool)
-	out := then(in.edge, agg.kind, func(t *task.Task, next func(change[K, A])) func(record[K, V]) {
-		results := store.open(t)
-		return func(r record[K, V]) {
-			next(results.update(r.key, r.time, *sendOld, func(before timestamped[A]) (A, bool) {
-				return agg.add(r.key, r.value, before.value, !before.found), true
+	out := then(in.edge, agg.kind, func(t *task.Task, next func(change)) func(record) {
+		results, result := store.open(t), new(slot)
+		return func(r record) {
+			next(results.update(r.key, r.time, *sendOld, func(before ref) ref {
+				return agg.add(result, r.key, r.value, before)
 			}))
 		}
 	})
 	return storedTable(out, store, sendOld, in.watermarks)
 }
 
-// update replaces the aggregate of a key, and returns the change. f reports whether there is a result. Its time is the latest of
-// the records in it.
-func (s *openStore[K, V]) update(key K, time int64, sendOld bool, f func(before timestamped[V]) (V, bool)) change[K, V] {
+// update replaces the aggregate of a key, and returns the change. f gets and returns nil for no aggregate. The time
+// of the result is the latest of the records in it.
+func (s *openStore) update(key ref, time int64, sendOld bool, f func(before ref) ref) change {
 	encoded := s.keys.encode(key)
 	before := s.get(encoded)
-	c := change[K, V]{key: key, time: max(time, before.time), noOld: !sendOld || !before.found}
+	c := change{key: key, time: max(time, before.time), noOld: !sendOld || !before.found}
 	if !c.noOld {
-		c.old = s.get(encoded).value // a copy, because f may change the aggregate in place
+		e, _ := s.Get(encoded)
+		c.old = s.values.decodeTo(&s.old, e.Value) // a copy, because f may change the aggregate in place
 	}
-	value, ok := f(before)
-	c.value, c.noValue = value, !ok
+	c.value = f(before.value)
+	c.noValue = c.value == nil
 	s.put(encoded, c.value, c.noValue, c.time)
 	return c
 }

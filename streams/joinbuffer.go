@@ -10,23 +10,23 @@ import (
 
 // joinBuffer holds records back, and releases them in the order of their time. It has the format of Java's buffer for joins: a key
 // is a zero, the time, the record's key and a sequence number.
-type joinBuffer[K, V any] struct {
+type joinBuffer struct {
 	task     *task.Task
-	store    *openStore[K, V]
+	store    *openStore
 	clock    *task.Clock
 	sequence *int64
 	delay    int64
-	next     func(record[K, V])
+	next     func(record)
 	due      int64 // no record in the store is older
 }
 
 // delayed returns the stream with each record held back until the time is delay ms later. Late records and null keys pass at once.
-func (s Stream[K, V]) delayed(name string, delay int64) Stream[K, V] {
+func (s stream) delayed(name string, delay int64) stream {
 	store := addStore(s.b, name, state.Layout{ID: "join-buffer"}, s.keys, s.values)
-	out := newEdge[record[K, V]](s.b, "join-buffer", s.node)
+	out := newEdge[record](s.b, "join-buffer", s.node)
 	out.node.Stores = []*task.Store{store.Store}
-	connect(s.edge, out, func(t *task.Task, next func(record[K, V])) func(record[K, V]) {
-		b := &joinBuffer[K, V]{task: t, store: store.open(t), delay: delay, next: next}
+	connect(s.edge, out, func(t *task.Task, next func(record)) func(record) {
+		b := &joinBuffer{task: t, store: store.open(t), delay: delay, next: next}
 		b.clock = t.NewClock(out.node, name, task.EventTime, func(int64) { b.release() })
 		b.clock.Hold = delay
 		b.sequence = t.NewRegister(out.node, name+"/sequence")
@@ -42,7 +42,7 @@ func nextSequence(register *int64) int64 {
 	return *register
 }
 
-func (b *joinBuffer[K, V]) add(r record[K, V]) {
+func (b *joinBuffer) add(r record) {
 	if r.noKey || r.time < b.clock.Now-b.delay {
 		b.next(r)
 		return
@@ -56,7 +56,7 @@ func (b *joinBuffer[K, V]) add(r record[K, V]) {
 }
 
 // release passes on the records that have waited long enough. It deletes them even at the end of the input, so each is joined once.
-func (b *joinBuffer[K, V]) release() {
+func (b *joinBuffer) release() {
 	last, headers := b.clock.Now-b.delay, b.task.Headers
 	if last < b.due {
 		return
@@ -69,7 +69,7 @@ func (b *joinBuffer[K, V]) release() {
 			key := fields{data: e.Key}
 			time, encoded := key.bytes(9), key.bytes(len(e.Key)-13)
 			key.check(b.store.Spec.Name)
-			r := record[K, V]{time: readInt64(time[1:])}
+			r := record{time: readInt64(time[1:])}
 			if r.time > last {
 				b.due = r.time
 				break
@@ -83,7 +83,7 @@ func (b *joinBuffer[K, V]) release() {
 }
 
 // decode returns the value in an entry of the store, and gives its headers to the task.
-func (b *joinBuffer[K, V]) decode(stored []byte) V {
+func (b *joinBuffer) decode(stored []byte) ref {
 	u := parseHeldUpdate(slices.Clone(stored), b.store.Spec.Name) // the headers outlive the scan
 	b.task.Headers = u.headers
 	return b.store.values.decode(u.value)

@@ -17,69 +17,76 @@ import (
 func JoinForeignKey[K, L, FK, R, V any](
 	left Table[K, L], right Table[FK, R], foreignKey func(K, L) (FK, bool), join func(K, L, R) V, opts ...Option,
 ) Table[K, V] {
-	o := parseOptions(left.b, "JoinForeignKey", opts, "As", "Values", "PartitionBy")
-	return joinForeignKey(left, right, foreignKey, false, func(key K, l L, r *R) V { return join(key, l, *r) }, o)
+	o := parseOptions(left.core.b, "JoinForeignKey", opts, "As", "Values", "PartitionBy")
+	return Table[K, V]{core: joinForeignKey(*left.core, *right.core, foreignKeyOf(foreignKey), innerJoining(join), o)}
 }
 
 // LeftJoinForeignKey is JoinForeignKey for all keys of the left table. A missing right value is nil.
 func LeftJoinForeignKey[K, L, FK, R, V any](
 	left Table[K, L], right Table[FK, R], foreignKey func(K, L) (FK, bool), join func(K, L, *R) V, opts ...Option,
 ) Table[K, V] {
-	o := parseOptions(left.b, "LeftJoinForeignKey", opts, "As", "Values", "PartitionBy")
-	return joinForeignKey(left, right, foreignKey, true, join, o)
+	o := parseOptions(left.core.b, "LeftJoinForeignKey", opts, "As", "Values", "PartitionBy")
+	return Table[K, V]{core: joinForeignKey(*left.core, *right.core, foreignKeyOf(foreignKey), leftJoining(join), o)}
+}
+
+// foreignKeyOf returns a mapper whose result is nil for an entry that refers to nothing.
+func foreignKeyOf[K, L, FK any](f func(K, L) (FK, bool)) mapper {
+	return func(out *slot, key, value ref) ref {
+		foreignKey, ok := f(deref[K](key), deref[L](value))
+		if !ok {
+			return nil
+		}
+		return fill(out, foreignKey)
+	}
 }
 
 // foreignKeyJoin works as Java's does. A left entry subscribes to its foreign key through one topic. The task with that key answers
 // through another topic, at once and after each change. A hash of the left value reveals answers that have been overtaken.
-type foreignKeyJoin[K, L, FK, R any] struct {
-	left                Table[K, L]
-	right               Table[FK, R]
+type foreignKeyJoin struct {
+	left                table
+	right               table
 	keepLeft            bool
 	requests, responses *task.Topic
 	partitioner         Partitioner // of the right table, or nil
 }
 
-// rawRecord is a record of the join's topics.
-type rawRecord = record[[]byte, []byte]
-
-func joinForeignKey[K, L, FK, R, V any](
-	left Table[K, L], right Table[FK, R], foreignKey func(K, L) (FK, bool), keepLeft bool, join func(K, L, *R) V, o *options,
-) Table[K, V] {
+func joinForeignKey(left, right table, foreignKey mapper, how joining, o *options) *table {
 	o.name = o.nameOr("foreign-key-join")
-	b := left.b
+	b, keepLeft := left.b, how.kind.keepLeft
 	left.needOld()
 	right.needOld()
 	left.keys, left.values = orDefault(b, left.keys), orDefault(b, left.values)
 	right.keys, right.values = orDefault(b, right.keys), orDefault(b, right.values)
-	j := &foreignKeyJoin[K, L, FK, R]{
+	j := &foreignKeyJoin{
 		left: left, right: right, keepLeft: keepLeft, partitioner: o.partitioner,
 		requests:  &task.Topic{Name: o.name + "-subscription-registration-topic", Internal: true},
 		responses: &task.Topic{Name: o.name + "-subscription-response-topic", Internal: true},
 	}
 	checkCarried(b, j.responses.Name, right.values)
-	then(left.edge, "subscribe", func(t *task.Task, _ func(struct{})) func(change[K, L]) {
+	then(left.edge, "subscribe", func(t *task.Task, _ func(struct{})) func(change) {
 		return j.subscriber(t, foreignKey)
 	}).node.Sink = j.requests
 	j.addResponder(o.name + "-subscription-store")
 
 	watermarks := cmp.Or(left.watermarks, right.watermarks)
-	responses := addSource(b, &task.Source{Topic: j.responses, Watermarks: left.watermarks}, serde.For[[]byte](), serde.For[[]byte](), nil)
-	out := newJoinEdge[record[K, V]](b, "foreign-key-join", responses.node, b, left.node)
+	responses := addRawSource(b, &task.Source{Topic: j.responses, Watermarks: left.watermarks})
+	out := newJoinEdge[record](b, "foreign-key-join", responses.node, b, left.node)
 	out.node.Stores = left.stores
 	out.node.JoinsTables = true
-	results := Stream[K, V]{edge: out, keys: left.keys, watermarks: watermarks}.toTable(o)
-	connect(responses, out, func(t *task.Task, next func(record[K, V])) func(rawRecord) {
+	results := stream{edge: out, keys: left.keys, values: how.values, watermarks: watermarks}.storeAsTable(o)
+	connect(responses, out, func(t *task.Task, next func(record)) func(record) {
 		c, lookup, lookupResult, resubscribe := j.codecs(t), left.lookup(t), results.lookup(t), j.resubscriber(t, foreignKey)
-		return func(r rawRecord) {
-			response := fields{data: r.value}
+		var joined slot
+		return func(r record) {
+			response := fields{data: deref[[]byte](r.value)}
 			hash := readHash(&response, response.byte())
 			response.check(j.responses.Name)
-			result := record[K, V]{key: c.responseKeys.decode(r.key), time: r.time}
+			result := record{key: c.responseKeys.decode(deref[[]byte](r.key)), time: r.time}
 			current := lookup(result.key)
 			if !bytes.Equal(hash, c.hash(current.value, !current.found)) {
 				if t.Repeats { // this answer may have reached the output the first time
 					stored := lookupResult(result.key)
-					next(record[K, V]{key: result.key, value: stored.value, time: r.time, noValue: !stored.found})
+					next(record{key: result.key, value: stored.value, time: r.time, noValue: !stored.found})
 				}
 
 				// The change that has overtaken the answer of an inner join may get none, and then nothing else deletes the
@@ -94,12 +101,12 @@ func joinForeignKey[K, L, FK, R, V any](
 				}
 				return
 			}
-			var match *R
+			var match ref
 			if len(response.data) > 0 {
-				match = new(c.rightValues.decode(response.data))
+				match = c.rightValues.decode(response.data)
 			}
 			if result.noValue = !current.found || match == nil && !keepLeft; !result.noValue {
-				result.value = join(result.key, current.value, match)
+				result.value = how.join(&joined, result.key, current.value, match)
 			}
 			next(result)
 		}
@@ -107,17 +114,23 @@ func joinForeignKey[K, L, FK, R, V any](
 	return results
 }
 
-// foreignKeyCodecs are a task's codecs for a join. Their topics are Java's, because a schema registry derives subjects from them.
-type foreignKeyCodecs[K, L, FK, R any] struct {
-	primaryKeys, responseKeys *codec[K]
-	requestKeys, storedKeys   *codec[FK]
-	leftValues                *codec[L]
-	rightValues               *codec[R]
+// addRawSource adds the node that reads a topic of the join. Its keys and values are of type []byte.
+func addRawSource(b *Builder, source *task.Source) *edge[record] {
+	raw := unsetSerde[[]byte]().builtinSerde()
+	return addSource(b, source, raw, raw, nil)
 }
 
-func (j *foreignKeyJoin[K, L, FK, R]) codecs(t *task.Task) foreignKeyCodecs[K, L, FK, R] {
+// foreignKeyCodecs are a task's codecs for a join. Their topics are Java's, because a schema registry derives subjects from them.
+type foreignKeyCodecs struct {
+	primaryKeys, responseKeys *codec
+	requestKeys, storedKeys   *codec
+	leftValues                *codec
+	rightValues               *codec
+}
+
+func (j *foreignKeyJoin) codecs(t *task.Task) foreignKeyCodecs {
 	requests, responses := t.Env.Topology.TopicName(j.requests), t.Env.Topology.TopicName(j.responses)
-	return foreignKeyCodecs[K, L, FK, R]{
+	return foreignKeyCodecs{
 		primaryKeys:  newCodec(t, j.left.keys, serde.Key(requests+"-pk")),
 		responseKeys: newCodec(t, j.left.keys, serde.Key(responses)),
 		requestKeys:  newCodec(t, j.right.keys, serde.Key(requests)),
@@ -127,7 +140,7 @@ func (j *foreignKeyJoin[K, L, FK, R]) codecs(t *task.Task) foreignKeyCodecs[K, L
 	}
 }
 
-func (c foreignKeyCodecs[K, L, FK, R]) hash(value L, null bool) []byte {
+func (c foreignKeyCodecs) hash(value ref, null bool) []byte {
 	if null {
 		return nil
 	}
@@ -135,16 +148,17 @@ func (c foreignKeyCodecs[K, L, FK, R]) hash(value L, null bool) []byte {
 }
 
 // subscriber returns the function that turns the changes of the left table into subscriptions.
-func (j *foreignKeyJoin[K, L, FK, R]) subscriber(t *task.Task, foreignKey func(K, L) (FK, bool)) func(change[K, L]) {
+func (j *foreignKeyJoin) subscriber(t *task.Task, foreignKey mapper) func(change) {
 	codecs, request := j.codecs(t), j.requester(t)
-	encodedKey := func(key K, value L, null bool) []byte {
+	var referenced slot
+	encodedKey := func(key, value ref, null bool) []byte {
 		if null {
 			return nil
 		}
-		fk, ok := foreignKey(key, value)
-		return slices.Clone(codecs.requestKeys.encodeUnless(!ok, fk))
+		fk := foreignKey(&referenced, key, value)
+		return slices.Clone(codecs.requestKeys.encodeUnless(fk == nil, fk))
 	}
-	return func(c change[K, L]) {
+	return func(c change) {
 		if c.outdated || c.noValue && c.noOld {
 			return
 		}
@@ -172,16 +186,15 @@ func (j *foreignKeyJoin[K, L, FK, R]) subscriber(t *task.Task, foreignKey func(K
 // resubscriber returns the function that asks for an answer to the current value of a left entry, even if it has no match. The
 // function reports false if the entry refers to nothing. Asking like that for every change would make the topics differ from
 // Java's.
-func (j *foreignKeyJoin[K, L, FK, R]) resubscriber(
-	t *task.Task, foreignKey func(K, L) (FK, bool),
-) func(K, timestamped[L], int64) bool {
+func (j *foreignKeyJoin) resubscriber(t *task.Task, foreignKey mapper) func(ref, timestamped, int64) bool {
 	codecs, request := j.codecs(t), j.requester(t)
-	return func(key K, current timestamped[L], time int64) bool {
+	var referenced slot
+	return func(key ref, current timestamped, time int64) bool {
 		if !current.found {
 			return false
 		}
-		fk, ok := foreignKey(key, current.value)
-		if !ok {
+		fk := foreignKey(&referenced, key, current.value)
+		if fk == nil {
 			return false
 		}
 
@@ -197,34 +210,34 @@ func (j *foreignKeyJoin[K, L, FK, R]) resubscriber(
 }
 
 // requester returns the function that sends a subscription to the task that has an encoded foreign key.
-func (j *foreignKeyJoin[K, L, FK, R]) requester(t *task.Task) func(key []byte, s subscription, time int64) {
-	topic, p := t.Env.Topology.TopicName(j.requests), partitioning[struct{}, struct{}]{byKey: j.partitioner}
+func (j *foreignKeyJoin) requester(t *task.Task) func(key []byte, s subscription, time int64) {
+	topic, p := t.Env.Topology.TopicName(j.requests), partitioning{byKey: j.partitioner}
 	return func(key []byte, s subscription, time int64) {
 		o := task.Output{Topic: topic, Key: key, Value: s.encode(), Timestamp: time, Headers: t.Headers}
-		o.Partition = p.choose(t, struct{}{}, struct{}{}, &o)
+		o.Partition = p.choose(t, nil, nil, &o)
 		t.Send(&o)
 	}
 }
 
 // addResponder adds the operator that keeps the subscriptions. Their keys are the sized foreign key and the primary key.
-func (j *foreignKeyJoin[K, L, FK, R]) addResponder(name string) {
+func (j *foreignKeyJoin) addResponder(name string) {
 	b := j.left.b
 	store := b.graph().AddStore(&task.Store{Spec: state.Spec{Name: name, Layout: state.Layout{ID: "subscriptions"}}})
-	requests := addSource(b, &task.Source{Topic: j.requests, Watermarks: j.right.watermarks}, serde.For[[]byte](), serde.For[[]byte](), nil)
+	requests := addRawSource(b, &task.Source{Topic: j.requests, Watermarks: j.right.watermarks})
 	out := newJoinEdge[struct{}](b, "respond", requests.node, j.right.b, j.right.node)
 	out.node.Stores, out.node.Sink = append([]*task.Store{store}, j.right.stores...), j.responses
-	connect(requests, out, func(t *task.Task, _ func(struct{})) func(rawRecord) {
+	connect(requests, out, func(t *task.Task, _ func(struct{})) func(record) {
 		codecs, lookup, subscriptions, respond := j.codecs(t), j.right.lookup(t), t.Store(store), j.responder(t)
-		return func(r rawRecord) {
-			s := parseSubscription(r.value, j.requests.Name)
-			var match timestamped[R]
+		return func(r record) {
+			s := parseSubscription(deref[[]byte](r.value), j.requests.Name)
+			var match timestamped
 			if !r.noKey {
-				fk := codecs.requestKeys.decode(r.key)
+				fk := codecs.requestKeys.decode(deref[[]byte](r.key))
 				key := append(appendSized(nil, codecs.storedKeys.encode(fk)), s.key...)
 				if match = lookup(fk); s.instruction == unsubscribe || s.instruction == unsubscribeAndAnswer {
 					subscriptions.Delete(key, r.time)
 				} else {
-					subscriptions.Put(key, r.value, r.time)
+					subscriptions.Put(key, deref[[]byte](r.value), r.time)
 				}
 			}
 			if match.found {
@@ -235,9 +248,9 @@ func (j *foreignKeyJoin[K, L, FK, R]) addResponder(name string) {
 			}
 		}
 	})
-	connect(j.right.edge, out, func(t *task.Task, _ func(struct{})) func(change[FK, R]) {
+	connect(j.right.edge, out, func(t *task.Task, _ func(struct{})) func(change) {
 		codecs, subscriptions, respond := j.codecs(t), t.Store(store), j.responder(t)
-		return func(c change[FK, R]) {
+		return func(c change) {
 			if c.outdated {
 				return
 			}
@@ -250,7 +263,7 @@ func (j *foreignKeyJoin[K, L, FK, R]) addResponder(name string) {
 }
 
 // responder returns the function that sends an encoded right value, or nil, to a subscriber.
-func (j *foreignKeyJoin[K, L, FK, R]) responder(t *task.Task) func(s subscription, value []byte, time int64) {
+func (j *foreignKeyJoin) responder(t *task.Task) func(s subscription, value []byte, time int64) {
 	codecs, topic := j.codecs(t), t.Env.Topology.TopicName(j.responses)
 	return func(s subscription, value []byte, time int64) {
 		t.Send(&task.Output{

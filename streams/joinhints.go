@@ -16,7 +16,7 @@ const (
 )
 
 // hintedEntries returns the entries of a key in a segment, and whether they fit into a hint.
-func (s *joinStore[K, V]) hintedEntries(prefix []byte) (entries []byte, ok bool) {
+func (s *joinStore) hintedEntries(prefix []byte) (entries []byte, ok bool) {
 	hint := s.Hint(prefix)
 	if hint == nil {
 		if s.IsAboveAll(prefix) {
@@ -28,7 +28,7 @@ func (s *joinStore[K, V]) hintedEntries(prefix []byte) (entries []byte, ok bool)
 }
 
 // loadHint sets the hint of a key in a segment from the store, and returns it.
-func (s *joinStore[K, V]) loadHint(prefix []byte) []byte {
+func (s *joinStore) loadHint(prefix []byte) []byte {
 	hint := append(s.hint[:0], hintComplete)
 	for e := range s.Scan(prefix, append(slices.Clip(prefix), 0xff)) { // an id begins with a positive time
 		if hint = s.appendHinted(hint, windowEntry{s.layout.id(e.Key), e.Value, e.Timestamp}); len(hint) > maxHintBytes {
@@ -39,7 +39,7 @@ func (s *joinStore[K, V]) loadHint(prefix []byte) []byte {
 }
 
 // addToHint must be called before a new entry is written.
-func (s *joinStore[K, V]) addToHint(key []byte, e windowEntry) {
+func (s *joinStore) addToHint(key []byte, e windowEntry) {
 	s.buf = appendKeyPrefix(s.buf[:0], e.id.time/s.layout.segment, key)
 	old := s.Hint(s.buf)
 	if old == nil && s.IsAboveAll(s.buf) {
@@ -60,7 +60,7 @@ func (s *joinStore[K, V]) addToHint(key []byte, e windowEntry) {
 }
 
 // setHint stores a hint that was built in s.hint, or notes that it is too large. The result is valid until the next call.
-func (s *joinStore[K, V]) setHint(prefix, hint []byte) []byte {
+func (s *joinStore) setHint(prefix, hint []byte) []byte {
 	if len(hint) > maxHintBytes {
 		hint = []byte{hintTooLarge}
 	} else {
@@ -70,12 +70,12 @@ func (s *joinStore[K, V]) setHint(prefix, hint []byte) []byte {
 	return hint
 }
 
-func (s *joinStore[K, V]) appendHinted(dst []byte, e windowEntry) []byte {
+func (s *joinStore) appendHinted(dst []byte, e windowEntry) []byte {
 	dst = appendInt64(e.id.append(dst, s.layout.idSize), e.timestamp)
 	return append(binary.BigEndian.AppendUint32(dst, uint32(len(e.value))), e.value...)
 }
 
-func (s *joinStore[K, V]) cutHinted(entries []byte) (first windowEntry, rest []byte) {
+func (s *joinStore) cutHinted(entries []byte) (first windowEntry, rest []byte) {
 	id, entries := entries[:s.layout.idSize], entries[s.layout.idSize:]
 	end := 12 + int(binary.BigEndian.Uint32(entries[8:]))
 	return windowEntry{parseWindowID(id), entries[12:end:end], readInt64(entries)}, entries[end:]

@@ -8,15 +8,15 @@ import (
 
 // joinStore is a task's partition of the store for one side of a join. New records go to its runs. The entries of the
 // window store have the records that were restored, moved out of runs, or written by an earlier release.
-type joinStore[K, V any] struct {
-	*openWindows[K, V]
+type joinStore struct {
+	*openWindows
 	newestEntry int64  // no entry has a higher time
 	hint        []byte // reused
 }
 
 // newJoinStore takes the longest time between the bounds of a lookup, in ms.
-func newJoinStore[K, V any](windows *openWindows[K, V], span int64) *joinStore[K, V] {
-	s := &joinStore[K, V]{openWindows: windows, newestEntry: math.MinInt64}
+func newJoinStore(windows *openWindows, span int64) *joinStore {
+	s := &joinStore{openWindows: windows, newestEntry: math.MinInt64}
 	for e := range s.ScanBackward(nil, nil) {
 		s.newestEntry = (readInt64(e.Key)+1)*s.layout.segment - 1
 		break
@@ -34,7 +34,7 @@ func entryOf(r state.JoinRecord) windowEntry {
 	return windowEntry{windowID{r.Time, int64(r.Sequence)}, r.Value, r.Time}
 }
 
-func (s *joinStore[K, V]) add(key []byte, id windowID, value []byte) {
+func (s *joinStore) add(key []byte, id windowID, value []byte) {
 	*s.newest = max(*s.newest, id.time)
 	s.Runs.Append(state.JoinRecord{Key: key, Value: value, Time: id.time, Sequence: uint32(id.suffix)})
 	s.expire()
@@ -42,7 +42,7 @@ func (s *joinStore[K, V]) add(key []byte, id windowID, value []byte) {
 
 // visitMatches visits the unexpired records of a key with a time from first to last, in the order of their ids. A value
 // is only valid during the call.
-func (s *joinStore[K, V]) visitMatches(key []byte, first, last int64, visit func(windowEntry)) {
+func (s *joinStore) visitMatches(key []byte, first, last int64, visit func(windowEntry)) {
 	first = max(first, s.retainedFrom(), 0)
 	if first > last {
 		return
@@ -60,7 +60,7 @@ func (s *joinStore[K, V]) visitMatches(key []byte, first, last int64, visit func
 
 // visitMerged visits the entries of a key together with the records that the runs have found. If input was processed or
 // restored twice, an id may be in both, or twice in a hint. It is visited once.
-func (s *joinStore[K, V]) visitMerged(key []byte, first, last int64, visit func(windowEntry)) {
+func (s *joinStore) visitMerged(key []byte, first, last int64, visit func(windowEntry)) {
 	visited := windowID{time: -1}
 	visitOnce := func(e windowEntry) {
 		if e.id != visited {
@@ -86,7 +86,7 @@ func (s *joinStore[K, V]) visitMerged(key []byte, first, last int64, visit func(
 }
 
 // visitSegment visits the entries of a key in a segment in ascending order.
-func (s *joinStore[K, V]) visitSegment(segment int64, key []byte, first, last int64, visit func(windowEntry)) {
+func (s *joinStore) visitSegment(segment int64, key []byte, first, last int64, visit func(windowEntry)) {
 	s.buf = appendKeyPrefix(s.buf[:0], segment, key)
 	entries, ok := s.hintedEntries(s.buf)
 	if !ok {

@@ -22,7 +22,7 @@ type JoinWindow struct {
 // later of the two times. It drops records with a null key or value. It takes the options As and Keys. Each stream is stored with the
 // serde of its values; to set one, call Repartition or [UseSerde].
 func JoinStreams[K, L, R, V any](left Stream[K, L], right Stream[K, R], w JoinWindow, join func(K, L, R) V, opts ...Option) Stream[K, V] {
-	return joinStreams(left, right, w, "JoinStreams", innerJoin, func(key K, l *L, r *R) V { return join(key, *l, *r) }, opts)
+	return Stream[K, V]{core: joinStreams(*left.core, *right.core, w, "JoinStreams", innerJoining(join), opts)}
 }
 
 // LeftJoinStreams is JoinStreams with a result for each left record without a match, once its window has closed. The right value is
@@ -30,24 +30,14 @@ func JoinStreams[K, L, R, V any](left Stream[K, L], right Stream[K, R], w JoinWi
 func LeftJoinStreams[K, L, R, V any](
 	left Stream[K, L], right Stream[K, R], w JoinWindow, join func(K, L, *R) V, opts ...Option,
 ) Stream[K, V] {
-	return joinStreams(left, right, w, "LeftJoinStreams", leftJoin,
-		func(key K, l *L, r *R) V { return join(key, *l, copyOf(r)) }, opts)
+	return Stream[K, V]{core: joinStreams(*left.core, *right.core, w, "LeftJoinStreams", leftJoining(join), opts)}
 }
 
 // OuterJoinStreams is LeftJoinStreams for the records of both streams.
 func OuterJoinStreams[K, L, R, V any](
 	left Stream[K, L], right Stream[K, R], w JoinWindow, join func(K, *L, *R) V, opts ...Option,
 ) Stream[K, V] {
-	withCopies := func(key K, l *L, r *R) V { return join(key, copyOf(l), copyOf(r)) }
-	return joinStreams(left, right, w, "OuterJoinStreams", outerJoin, withCopies, opts)
-}
-
-// copyOf returns a pointer that a function of the user may keep. The join reuses what its own pointers refer to.
-func copyOf[T any](p *T) *T {
-	if p == nil {
-		return nil
-	}
-	return new(*p)
+	return Stream[K, V]{core: joinStreams(*left.core, *right.core, w, "OuterJoinStreams", outerJoining(join), opts)}
 }
 
 // The sides of a join, as Java's store of unmatched records writes them.
@@ -57,34 +47,33 @@ const (
 )
 
 // streamJoin is what the two sides of a join share in a task.
-type streamJoin[K, V any] struct {
+type streamJoin struct {
 	task      *task.Task
 	clock     *task.Clock
-	next      func(record[K, V])
+	next      func(record)
 	reach     [2]int64 // for each side, how much later a match may be
 	grace     int64
 	unmatched *unmatchedRecords // nil for an inner or an eager join
+	result    slot
 }
 
 // joinInput is one side of a join in a task.
-type joinInput[K, V any] struct {
-	*joinStore[K, V]
+type joinInput struct {
+	*joinStore
 	side     byte
 	keep     bool // records without a match have a result
 	sequence *int64
 }
 
-func joinStreams[K, L, R, V any](
-	left Stream[K, L], right Stream[K, R], w JoinWindow, operator string, kind joinKind, join func(K, *L, *R) V, opts []Option,
-) Stream[K, V] {
-	b := left.b
+func joinStreams(left, right stream, w JoinWindow, operator string, how joining, opts []Option) *stream {
+	b, kind, join := left.b, how.kind, how.join
 	o := parseOptions(b, operator, opts, "As", "Keys")
 	name := o.nameOr("stream-join")
 	before, after, grace := w.Before.Milliseconds(), w.After.Milliseconds(), w.Grace.Milliseconds()
 	if before+after < 0 || grace < 0 {
 		b.graph().Errorf("%s: neither the sum of Before and After nor Grace may be negative", operator)
 	}
-	if left.keys == nil {
+	if !left.keys.isSet() {
 		left.keys = right.keys
 	}
 	left.keys = keysOr(o, left.keys)
@@ -101,7 +90,7 @@ func joinStreams[K, L, R, V any](
 	lefts := addWindowStore(b, name+names[0], layout, left.keys, left.values)
 	rights := addWindowStore(b, name+names[1], layout, right.keys, right.values)
 	lefts.Format, rights.Format = "records of a join", "records of a join"
-	out := newJoinEdge[record[K, V]](b, "stream-join", left.node, right.b, right.node)
+	out := newJoinEdge[record](b, "stream-join", left.node, right.b, right.node)
 	out.node.Stores = []*task.Store{lefts.Store, rights.Store}
 	var unmatched *task.Store
 	if kind.keepLeft && !w.Eager {
@@ -110,23 +99,23 @@ func joinStreams[K, L, R, V any](
 	}
 
 	type inputs struct {
-		left  func(record[K, L])
-		right func(record[K, R])
+		left  func(record)
+		right func(record)
 	}
-	open := func(t *task.Task, next func(record[K, V])) inputs {
+	open := func(t *task.Task, next func(record)) inputs {
 		return task.Operator(t, out.node, func() inputs {
-			j := &streamJoin[K, V]{task: t, next: next, reach: [2]int64{leftSide: after, rightSide: before}, grace: grace}
-			var l joinInput[K, L]
-			var r joinInput[K, R]
+			j := &streamJoin{task: t, next: next, reach: [2]int64{leftSide: after, rightSide: before}, grace: grace}
+			var l joinInput
+			var r joinInput
 			j.clock = t.NewClock(out.node, name, task.EventTime, func(int64) {
 				j.advance()
 				l.expire()
 				r.expire()
 			})
 			leftStore := newJoinStore(lefts.openFor(t, out.node, j.clock), before+after)
-			l = joinInput[K, L]{leftStore, leftSide, kind.keepLeft, t.NewRegister(out.node, name+"/left")}
+			l = joinInput{leftStore, leftSide, kind.keepLeft, t.NewRegister(out.node, name+"/left")}
 			rightStore := newJoinStore(rights.openFor(t, out.node, j.clock), before+after)
-			r = joinInput[K, R]{rightStore, rightSide, kind.keepRight, t.NewRegister(out.node, name+"/right")}
+			r = joinInput{rightStore, rightSide, kind.keepRight, t.NewRegister(out.node, name+"/right")}
 			if unmatched != nil {
 				keys := lefts.open(t).keys
 				j.clock.Hold = max(before, after) + grace
@@ -136,41 +125,38 @@ func joinStreams[K, L, R, V any](
 
 				j.unmatched = &unmatchedRecords{store: t.Store(unmatched), checkFrom: t.NewRegister(out.node, name+"/unmatched")}
 				j.unmatched.emit = func(side byte, encoded, value []byte, time int64) {
-					result := record[K, V]{key: keys.decode(encoded), time: time}
+					result := record{key: keys.decode(encoded), time: time}
 					if side == leftSide {
-						result.value = join(result.key, new(l.values.decode(value)), nil)
+						result.value = join(&j.result, result.key, l.values.decode(value), nil)
 					} else {
-						result.value = join(result.key, nil, new(r.values.decode(value)))
+						result.value = join(&j.result, result.key, nil, r.values.decode(value))
 					}
 					next(result)
 				}
 			}
-			return inputs{joinRecords(j, l, r, join), joinRecords(j, r, l, func(key K, r *R, l *L) V { return join(key, l, r) })}
+			return inputs{joinRecords(j, l, r, join), joinRecords(j, r, l, join.swapped())}
 		})
 	}
-	connect(left.edge, out, func(t *task.Task, next func(record[K, V])) func(record[K, L]) { return open(t, next).left })
-	connect(right.edge, out, func(t *task.Task, next func(record[K, V])) func(record[K, R]) { return open(t, next).right })
+	connect(left.edge, out, func(t *task.Task, next func(record)) func(record) { return open(t, next).left })
+	connect(right.edge, out, func(t *task.Task, next func(record)) func(record) { return open(t, next).right })
 	left.watermarks = cmp.Or(left.watermarks, right.watermarks)
-	return withValues(left, out)
+	return left.withValues(how.values, out)
 }
 
 // forJoin returns the stream in the tasks that own its keys. Null keys only cross a repartition topic if they have a result.
-func (s Stream[K, V]) forJoin(name string, keepNullKeys bool) Stream[K, V] {
+func (s stream) forJoin(name string, keepNullKeys bool) stream {
 	if s.rekeyed && !keepNullKeys {
-		s = s.dropNulls(func(r record[K, V]) bool { return r.noKey })
+		s = s.dropNulls(func(r record) bool { return r.noKey })
 	}
 	return s.partitioned(name)
 }
 
 // joinRecords returns the function that processes the records of one side.
-func joinRecords[K, A, B, V any](
-	j *streamJoin[K, V], this joinInput[K, A], other joinInput[K, B], join func(K, *A, *B) V,
-) func(record[K, A]) {
+func joinRecords(j *streamJoin, this, other joinInput, join joiner) func(record) {
 	// These outlive a record, so that a match allocates nothing.
-	var current record[K, A]
+	var current record
 	var currentKey []byte
 	var matched bool
-	var found B
 	otherValues := other.values.lending()
 	emit := func(e windowEntry) {
 		matched = true
@@ -178,12 +164,12 @@ func joinRecords[K, A, B, V any](
 			j.unmatched.remove(other.side, currentKey, e.id.time, current.time)
 		}
 
-		found = otherValues.decode(e.value)
-		j.next(record[K, V]{key: current.key, value: join(current.key, &current.value, &found),
+		found := otherValues.decode(e.value)
+		j.next(record{key: current.key, value: join(&j.result, current.key, current.value, found),
 			time: max(current.time, e.id.time)})
 	}
 
-	match := func(key []byte, r record[K, A]) {
+	match := func(key []byte, r record) {
 		if j.clock.IsStreamTime() && r.time == j.clock.Now {
 			j.closeWindows(this.side)
 		}
@@ -196,15 +182,15 @@ func joinRecords[K, A, B, V any](
 		switch {
 		case matched || !this.keep:
 		case last < j.clock.Now || j.unmatched == nil:
-			j.next(record[K, V]{key: r.key, value: join(r.key, &current.value, nil), time: r.time})
+			j.next(record{key: r.key, value: join(&j.result, r.key, r.value, nil), time: r.time})
 		default:
 			j.unmatched.add(this.side, key, this.values.encode(r.value), r.time)
 		}
 	}
-	return func(r record[K, A]) {
+	return func(r record) {
 		j.clock.Observe(r.time)
 		if r.noKey && !r.noValue && this.keep {
-			j.next(record[K, V]{value: join(r.key, new(r.value), nil), time: r.time, noKey: true})
+			j.next(record{value: join(&j.result, r.key, r.value, nil), time: r.time, noKey: true})
 			return
 		}
 		if r.noKey || r.noValue {
@@ -228,7 +214,7 @@ func joinRecords[K, A, B, V any](
 }
 
 // closeWindows emits the unmatched records whose windows have closed in stream time, when a record of a side arrives.
-func (j *streamJoin[K, V]) closeWindows(side byte) {
+func (j *streamJoin) closeWindows(side byte) {
 	if j.unmatched == nil {
 		return
 	}
@@ -239,7 +225,7 @@ func (j *streamJoin[K, V]) closeWindows(side byte) {
 }
 
 // advance is closeWindows for a watermark, or for the end of the input.
-func (j *streamJoin[K, V]) advance() {
+func (j *streamJoin) advance() {
 	if j.unmatched == nil {
 		return
 	}

@@ -12,13 +12,12 @@ import (
 // It drops records without a match, and those with a null key or value. A result has the time of the
 // record. It takes the options As, Keys and Values, which are for the stream if it has to be repartitioned or held back, and JoinGrace.
 func JoinTable[K, V, T, R any](s Stream[K, V], tb Table[K, T], join func(K, V, T) R, opts ...Option) Stream[K, R] {
-	return joinTable(s, tb, "JoinTable", false, func(key K, value V, found timestamped[T]) R { return join(key, value, found.value) }, opts)
+	return Stream[K, R]{core: s.core.joinTable(tb.core, "JoinTable", innerJoining(join), opts)}
 }
 
 // LeftJoinTable is JoinTable that passes nil for a record without a match, which includes one with a null key.
 func LeftJoinTable[K, V, T, R any](s Stream[K, V], tb Table[K, T], join func(K, V, *T) R, opts ...Option) Stream[K, R] {
-	adapted := func(key K, value V, found timestamped[T]) R { return join(key, value, found.pointer()) }
-	return joinTable(s, tb, "LeftJoinTable", true, adapted, opts)
+	return Stream[K, R]{core: s.core.joinTable(tb.core, "LeftJoinTable", leftJoining(join), opts)}
 }
 
 // JoinGrace makes a join with a [Versioned] table hold each record back until the stream's time is d later, so that updates of the
@@ -27,31 +26,29 @@ func JoinGrace(d time.Duration) Option {
 	return Option{"JoinGrace", func(o *options) { o.grace = o.millis("JoinGrace", d) }}
 }
 
-func joinTable[K, V, T, R any](
-	s Stream[K, V], tb Table[K, T], operator string, keepLeft bool, join func(K, V, timestamped[T]) R, opts []Option,
-) Stream[K, R] {
+func (s stream) joinTable(tb *table, operator string, how joining, opts []Option) *stream {
 	o := parseOptions(s.b, operator, opts, "As", "Keys", "Values", "JoinGrace")
 	name := o.nameOr("table-join")
-	if s.keys, s.values = keysOr(o, s.keys), valuesOr(o, s.values); s.keys == nil {
+	if s.keys, s.values = keysOr(o, s.keys), valuesOr(o, s.values); !s.keys.isSet() {
 		s.keys = tb.keys
 	}
-	if !keepLeft {
-		s = s.dropNulls(func(r record[K, V]) bool { return r.noKey })
+	if !how.kind.keepLeft {
+		s = s.dropNulls(func(r record) bool { return r.noKey })
 	}
-	s = s.partitioned(name).dropNulls(func(r record[K, V]) bool { return r.noValue })
+	s = s.partitioned(name).dropNulls(func(r record) bool { return r.noValue })
 	if s.watermarks = cmp.Or(s.watermarks, tb.watermarks); o.grace != nil {
 		if tb.history == nil || *tb.history < *o.grace {
 			s.b.graph().Errorf("%s: JoinGrace needs a table with the option Versioned, and a history that is at least as long", operator)
 		}
 		s = s.delayed(name+"-Buffer", *o.grace)
 	}
-	out := newJoinEdge[record[K, R]](s.b, "table-join", s.node, tb.b, tb.node)
+	out := newJoinEdge[record](s.b, "table-join", s.node, tb.b, tb.node)
 	out.node.Stores, out.node.Lookup = tb.stores, true
 	out.node.AsOf = tb.asOf
-	connect(s.edge, out, func(t *task.Task, next func(record[K, R])) func(record[K, V]) {
-		lookup := tb.lookupForStream(t)
-		return func(r record[K, V]) {
-			var found timestamped[T]
+	connect(s.edge, out, func(t *task.Task, next func(record)) func(record) {
+		lookup, result := tb.lookupForStream(t), new(slot)
+		return func(r record) {
+			var found timestamped
 			if !r.noKey {
 				found = lookup(r.key, r.time)
 			}
@@ -61,21 +58,22 @@ func joinTable[K, V, T, R any](
 			if !found.found && !r.noKey {
 				t.NoteMiss(out.node, r.time)
 			}
-			if found.found || keepLeft {
-				next(record[K, R]{key: r.key, value: join(r.key, r.value, found), time: r.time, noKey: r.noKey})
+			if found.found || how.kind.keepLeft {
+				value := how.join(result, r.key, r.value, found.orNil())
+				next(record{key: r.key, value: value, time: r.time, noKey: r.noKey})
 			}
 		}
 	})
-	return withValues(s, out)
+	return s.withValues(how.values, out)
 }
 
 // lookupForStream returns a function that reads the value that a record with a time is joined with.
-func (tb Table[K, V]) lookupForStream(t *task.Task) func(K, int64) timestamped[V] {
+func (tb *table) lookupForStream(t *task.Task) func(ref, int64) timestamped {
 	if tb.lookupAt != nil {
 		return tb.lookupAt(t)
 	}
 	lookup := tb.lookup(t)
-	return func(key K, _ int64) timestamped[V] { return lookup(key) }
+	return func(key ref, _ int64) timestamped { return lookup(key) }
 }
 
 // newJoinEdge adds an operator with two copartitioned parents, each with its builder.
@@ -92,17 +90,17 @@ func newJoinEdge[T any](b *Builder, kind string, left *task.Node, rightBuilder *
 // JoinTables joins two tables by their keys. The result has the keys that are in both, each with the later of the two times. It is
 // computed when it is needed; call Materialize to query it.
 func JoinTables[K, L, R, V any](left Table[K, L], right Table[K, R], join func(K, L, R) V) Table[K, V] {
-	return joinTables(left, right, innerJoin, func(key K, l timestamped[L], r timestamped[R]) V { return join(key, l.value, r.value) })
+	return Table[K, V]{core: joinTables(left.core, right.core, innerJoining(join))}
 }
 
 // LeftJoinTables is JoinTables for all keys of the left table. A missing right value is nil.
 func LeftJoinTables[K, L, R, V any](left Table[K, L], right Table[K, R], join func(K, L, *R) V) Table[K, V] {
-	return joinTables(left, right, leftJoin, func(key K, l timestamped[L], r timestamped[R]) V { return join(key, l.value, r.pointer()) })
+	return Table[K, V]{core: joinTables(left.core, right.core, leftJoining(join))}
 }
 
 // OuterJoinTables is JoinTables for the keys of either table. A missing value is nil.
 func OuterJoinTables[K, L, R, V any](left Table[K, L], right Table[K, R], join func(K, *L, *R) V) Table[K, V] {
-	return joinTables(left, right, outerJoin, func(key K, l timestamped[L], r timestamped[R]) V { return join(key, l.pointer(), r.pointer()) })
+	return Table[K, V]{core: joinTables(left.core, right.core, outerJoining(join))}
 }
 
 // joinKind says which sides of a join have results without a match.
@@ -114,12 +112,10 @@ var (
 	outerJoin = joinKind{keepLeft: true, keepRight: true}
 )
 
-func joinTables[K, L, R, V any](
-	left Table[K, L], right Table[K, R], kind joinKind, join func(K, timestamped[L], timestamped[R]) V,
-) Table[K, V] {
-	combine := func(key K, l timestamped[L], r timestamped[R]) (result timestamped[V]) {
-		if l.found && (r.found || kind.keepLeft) || r.found && kind.keepRight {
-			result.value, result.found = join(key, l, r), true
+func joinTables(left, right *table, how joining) *table {
+	combine := func(value *slot, key ref, l, r timestamped) (result timestamped) {
+		if l.found && (r.found || how.kind.keepLeft) || r.found && how.kind.keepRight {
+			result.value, result.found = how.join(value, key, l.orNil(), r.orNil()), true
 		}
 		if l.found {
 			result.time = l.time
@@ -129,39 +125,39 @@ func joinTables[K, L, R, V any](
 		}
 		return result
 	}
-	out := Table[K, V]{keys: left.keys, watermarks: cmp.Or(left.watermarks, right.watermarks)}
-	out.edge = newJoinEdge[change[K, V]](left.b, "tables-join", left.node, right.b, right.node)
+	out := &table{keys: left.keys, values: how.values, watermarks: cmp.Or(left.watermarks, right.watermarks)}
+	out.edge = newJoinEdge[change](left.b, "tables-join", left.node, right.b, right.node)
 	out.stores = append(append(out.stores, left.stores...), right.stores...)
 	out.node.Stores = out.stores
 	out.node.JoinsTables = true
 	sendOld := new(bool)
-	joinSide(left, right, out, kind.keepLeft, sendOld, combine)
-	joinSide(right, left, out, kind.keepRight, sendOld, func(key K, r timestamped[R], l timestamped[L]) timestamped[V] {
-		return combine(key, l, r)
+	joinSide(left, right, out, how.kind.keepLeft, sendOld, combine)
+	joinSide(right, left, out, how.kind.keepRight, sendOld, func(value *slot, key ref, r, l timestamped) timestamped {
+		return combine(value, key, l, r)
 	})
 	out.needOld = func() {
 		*sendOld = true
 		left.needOld()
 		right.needOld()
 	}
-	out.lookup = func(t *task.Task) func(K) timestamped[V] {
-		l, r := left.lookup(t), right.lookup(t)
-		return func(key K) timestamped[V] { return combine(key, l(key), r(key)) }
+	out.lookup = func(t *task.Task) func(ref) timestamped {
+		l, r, value := left.lookup(t), right.lookup(t), new(slot)
+		return func(key ref) timestamped { return combine(value, key, l(key), r(key)) }
 	}
 	return out
 }
 
 // joinSide passes the changes of one table of a join to its result. keep says that its keys need no match.
-func joinSide[K, A, B, V any](
-	this Table[K, A], other Table[K, B], out Table[K, V], keep bool, sendOld *bool,
-	combine func(K, timestamped[A], timestamped[B]) timestamped[V],
+func joinSide(
+	this, other, out *table, keep bool, sendOld *bool, combine func(out *slot, key ref, a, b timestamped) timestamped,
 ) {
 	if keep {
 		this.needOld()
 	}
-	connect(this.edge, out.edge, func(t *task.Task, next func(change[K, V])) func(change[K, A]) {
+	connect(this.edge, out.edge, func(t *task.Task, next func(change)) func(change) {
 		lookup := other.lookup(t)
-		return func(c change[K, A]) {
+		var oldValue, newValue slot
+		return func(c change) {
 			if c.outdated {
 				return
 			}
@@ -169,12 +165,12 @@ func joinSide[K, A, B, V any](
 			if !match.found && (!keep || c.noValue && c.noOld) && !t.Repeats {
 				return
 			}
-			var old timestamped[V]
+			var old timestamped
 			if *sendOld {
-				old = combine(c.key, timestamped[A]{c.old, c.time, !c.noOld}, match)
+				old = combine(&oldValue, c.key, timestamped{c.old, c.time, !c.noOld}, match)
 			}
-			result := combine(c.key, timestamped[A]{c.value, c.time, !c.noValue}, match)
-			next(change[K, V]{
+			result := combine(&newValue, c.key, timestamped{c.value, c.time, !c.noValue}, match)
+			next(change{
 				key: c.key, value: result.value, old: old.value, time: max(c.time, result.time), noValue: !result.found, noOld: !old.found,
 			})
 		}

@@ -23,7 +23,7 @@ type options struct {
 	name         string
 	keys, values any // serdes
 	partitions   int32
-	timestamps   any // a function of a key and a value
+	timestamps   funcOption
 	watermarks   *task.Watermarks
 	fromEnd      bool
 	stores       []*task.Store
@@ -31,14 +31,14 @@ type options struct {
 	history      *int64
 	asOf         bool
 	grace        *int64
-	prune        any // a function of a value
+	prune        funcOption
 	pruneVersion string
 	cachedBytes  int // of a window, or 0
 	initial      any // a function that returns an aggregate
 	maxKeys      int
 	attachments  []attachment
 	partitioner  Partitioner
-	partitionOf  any // a function of a key, a value and a number of partitions
+	partitionOf  funcOption
 }
 
 // As names an operator's state. The name is part of the names of its internal topics, and queries use it. State without a name is
@@ -58,7 +58,8 @@ func Partitions(n int32) Option { return Option{"Partitions", func(o *options) {
 
 // Timestamps makes a source take the time of an event from its key and value. A null value keeps the timestamp of its record.
 func Timestamps[K, V any](timeOf func(K, V) time.Time) Option {
-	return Option{"Timestamps", func(o *options) { o.timestamps = timeOf }}
+	adapted := func(key, value ref) time.Time { return timeOf(deref[K](key), deref[V](value)) }
+	return Option{"Timestamps", func(o *options) { o.timestamps = funcOption{timeOf, adapted} }}
 }
 
 // Watermarks replaces stream time with watermarks for the operators behind a source.
@@ -112,23 +113,54 @@ func (o *options) nameOr(kind string) string {
 func typed[T any](o *options, option string, value any) T {
 	v, ok := value.(T)
 	if !ok && value != nil {
-		o.b.graph().Errorf("%s: the option %s must have the type %s, and has %T", o.operator, option, reflect.TypeFor[T](), value)
+		o.wrongType(option, reflect.TypeFor[T](), value)
 	}
 	return v
 }
 
-// keysOr returns the serde of the option Keys, or else the inherited one, which may be nil.
-func keysOr[K any](o *options, inherited serde.Serde[K]) serde.Serde[K] {
-	if s := typed[serde.Serde[K]](o, "Keys", o.keys); s != nil {
-		return s
-	}
-	return inherited
+func (o *options) wrongType(option string, want reflect.Type, value any) {
+	o.b.graph().Errorf("%s: the option %s must have the type %s, and has %T", o.operator, option, want, value)
 }
 
-// valuesOr is keysOr for the option Values.
-func valuesOr[V any](o *options, inherited serde.Serde[V]) serde.Serde[V] {
-	if s := typed[serde.Serde[V]](o, "Values", o.values); s != nil {
-		return s
+// funcOption is a function as the user has passed it, and the same function for refs.
+type funcOption struct{ typed, adapted any }
+
+// adapted returns the function of an option for refs, or nil if it is not set or does not take the given parameters.
+func adapted[F any](o *options, option string, f funcOption, parameters ...reflect.Type) (none F) {
+	if f.typed == nil {
+		return none
 	}
-	return inherited
+
+	given := reflect.ValueOf(f.typed)
+	want := reflect.FuncOf(parameters, []reflect.Type{given.Type().Out(0)}, false)
+	if !given.Type().AssignableTo(want) {
+		o.wrongType(option, want, f.typed)
+		return none
+	}
+
+	if given.IsNil() {
+		return none
+	}
+	return f.adapted.(F)
+}
+
+// keysOr returns the serde of the option Keys, or else the inherited one, which may be unset.
+func keysOr(o *options, inherited *refSerde) *refSerde { return o.serdeOr("Keys", o.keys, inherited) }
+
+// valuesOr is keysOr for the option Values.
+func valuesOr(o *options, inherited *refSerde) *refSerde {
+	return o.serdeOr("Values", o.values, inherited)
+}
+
+func (o *options) serdeOr(option string, value any, inherited *refSerde) *refSerde {
+	if value == nil {
+		return inherited
+	}
+
+	s := inherited.adapt(value)
+	if s == nil {
+		o.wrongType(option, inherited.serdeType, value)
+		return inherited
+	}
+	return s
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"hash/fnv"
+	"reflect"
 
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -51,8 +52,9 @@ func PartitionBy(p Partitioner) Option {
 // PartitionFunc chooses the partition of each record that an operator writes from its key and value, and the number of
 // partitions. After Repartition, operators with state assume that all records of a key are in one partition.
 func PartitionFunc[K, V any](partitionOf func(key K, value V, partitions int32) int32) Option {
+	adapted := func(key, value ref, n int32) int32 { return partitionOf(deref[K](key), deref[V](value), n) }
 	return Option{"PartitionFunc", func(o *options) {
-		o.partitionOf = partitionOf
+		o.partitionOf = funcOption{partitionOf, adapted}
 		if partitionOf == nil {
 			o.b.graph().Errorf("%s: PartitionFunc needs a function, and got nil", o.operator)
 		}
@@ -60,22 +62,25 @@ func PartitionFunc[K, V any](partitionOf func(key K, value V, partitions int32) 
 }
 
 // partitioning is how a sink chooses partitions. The zero value leaves that to the producer.
-type partitioning[K, V any] struct {
+type partitioning struct {
 	byKey    Partitioner
-	byRecord func(K, V, int32) int32
+	byRecord func(key, value ref, partitions int32) int32
 }
 
-func partitioningOf[K, V any](o *options) partitioning[K, V] {
-	if o.partitioner != nil && o.partitionOf != nil {
+func (s stream) partitioning(o *options) partitioning {
+	if o.partitioner != nil && o.partitionOf.typed != nil {
 		o.b.graph().Errorf("%s has both PartitionBy and PartitionFunc; choose one", o.operator)
 	}
-	return partitioning[K, V]{o.partitioner, typed[func(K, V, int32) int32](o, "PartitionFunc", o.partitionOf)}
+
+	parameters := []reflect.Type{s.keys.of, s.values.of, reflect.TypeFor[int32]()}
+	byRecord := adapted[func(ref, ref, int32) int32](o, "PartitionFunc", o.partitionOf, parameters...)
+	return partitioning{o.partitioner, byRecord}
 }
 
-func (p partitioning[K, V]) isSet() bool { return p.byKey != nil || p.byRecord != nil }
+func (p partitioning) isSet() bool { return p.byKey != nil || p.byRecord != nil }
 
 // choose returns the partition of a record's output, or -1 to leave it to the producer.
-func (p partitioning[K, V]) choose(t *task.Task, key K, value V, o *task.Output) int32 {
+func (p partitioning) choose(t *task.Task, key, value ref, o *task.Output) int32 {
 	if !p.isSet() || p.byKey != nil && o.Key == nil {
 		return -1
 	}

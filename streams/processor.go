@@ -13,9 +13,18 @@ type Processor[K, V any] func(Record[K, V]) error
 
 // Context connects a processor to its task. It may only be used by the processor and its timers.
 type Context[K, V any] struct {
+	processorContext
+
+	// The record that is being forwarded, so that refs to it allocate nothing.
+	key   K
+	value V
+}
+
+// processorContext is the part of a Context that has no types.
+type processorContext struct {
 	task *task.Task
 	node *task.Node
-	next func(record[K, V])
+	next func(record)
 
 	attachments map[any]any // opened, by their keys
 }
@@ -36,34 +45,42 @@ const (
 //
 // The stream is not repartitioned for it. If its state is by key and the key has changed, call Repartition first.
 func Process[K, V, K2, V2 any](s Stream[K, V], newProcessor func(*Context[K2, V2]) Processor[K, V], opts ...Option) Stream[K2, V2] {
-	return withKeys(s, process(s, "Process", newProcessor, opts))
+	out := s.core.process("Process", adaptProcessor(newProcessor), opts)
+	return Stream[K2, V2]{core: s.core.withKeys(unsetSerde[K2](), unsetSerde[V2](), out)}
 }
 
 // ProcessValues is Process for a processor that only forwards records with keys of its own task, so that the operators after it
 // need no repartition topic.
 func ProcessValues[K, V, V2 any](s Stream[K, V], newProcessor func(*Context[K, V2]) Processor[K, V], opts ...Option) Stream[K, V2] {
-	return withValues(s, process(s, "ProcessValues", newProcessor, opts))
+	out := s.core.process("ProcessValues", adaptProcessor(newProcessor), opts)
+	return Stream[K, V2]{core: s.core.withValues(unsetSerde[V2](), out)}
 }
 
-func process[K, V, K2, V2 any](s Stream[K, V], operator string, newProcessor func(*Context[K2, V2]) Processor[K, V], opts []Option) *edge[record[K2, V2]] {
-	o := parseOptions(s.b, operator, opts, "Stores", "Tables")
-	out := addProcessorEdge[record[K2, V2]](s, o)
-	connect(s.edge, out, func(t *task.Task, next func(record[K2, V2])) func(record[K, V]) {
-		processor := newProcessor(&Context[K2, V2]{t, out.node, next, openAttachments(t, out.node, o.attachments)})
-		return func(r record[K, V]) {
+func adaptProcessor[K, V, K2, V2 any](create func(*Context[K2, V2]) Processor[K, V]) func(processorContext) func(record) {
+	return func(c processorContext) func(record) {
+		t, processor := c.task, create(&Context[K2, V2]{processorContext: c})
+		return func(r record) {
 			// Clipped, so that appending a header leaves the other operators' headers alone.
 			headers := t.Headers[:len(t.Headers):len(t.Headers)]
-			if err := processor(Record[K, V]{r.key, r.value, time.UnixMilli(r.time), headers, r.noKey, r.noValue}); err != nil {
-				task.Fail(err)
-			}
+			key, value := deref[K](r.key), deref[V](r.value)
+			failOn(processor(Record[K, V]{key, value, time.UnixMilli(r.time), headers, r.noKey, r.noValue}))
 		}
+	}
+}
+
+func (s stream) process(operator string, open func(processorContext) func(record), opts []Option) *edge[record] {
+	o := parseOptions(s.b, operator, opts, "Stores", "Tables")
+	out := addProcessorEdge(s, o)
+	connect(s.edge, out, func(t *task.Task, next func(record)) func(record) {
+		return open(processorContext{t, out.node, next, openAttachments(t, out.node, o.attachments)})
 	})
 	return out
 }
 
 // Forward passes a record to the next operators. Without a Time, it gets the task's event time.
 func (c *Context[K, V]) Forward(r Record[K, V]) {
-	out := record[K, V]{r.Key, r.Value, r.Time.UnixMilli(), r.NullKey, r.NullValue}
+	c.key, c.value = r.Key, r.Value
+	out := record{&c.key, &c.value, r.Time.UnixMilli(), r.NullKey, r.NullValue}
 	if r.Time.IsZero() {
 		out.time = max(c.task.EventTime(), 0)
 	}
@@ -121,4 +138,4 @@ func (c *Context[K, V]) Position() (topic string, offset int64) {
 // Now returns the wall clock, which is virtual in package streamstest.
 func (c *Context[K, V]) Now() time.Time { return time.UnixMilli(c.task.Env.Now()) }
 
-func (c *Context[K, V]) operator() (*task.Task, *task.Node) { return c.task, c.node }
+func (c *processorContext) operator() (*task.Task, *task.Node) { return c.task, c.node }

@@ -27,17 +27,17 @@ type Pair[K, V any] struct {
 }
 
 // record is what the operators of a stream pass on. Its headers are in the task.
-type record[K, V any] struct {
-	key            K
-	value          V
+type record struct {
+	key            ref
+	value          ref
 	time           int64 // in ms since 1970
 	noKey, noValue bool
 }
 
 // change is what the operators of a table pass on: the new value of a key, and its old one.
-type change[K, V any] struct {
-	key            K
-	value, old     V
+type change struct {
+	key            ref
+	value, old     ref
 	time           int64
 	noValue, noOld bool
 	outdated       bool // a versioned table already has a later version of the key

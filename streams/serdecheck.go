@@ -20,25 +20,26 @@ type jsonType struct {
 // serdeWrapper is a serde that adds something to the bytes of another one.
 type serdeWrapper interface{ wrappedJSON() jsonType }
 
-func (s windowedSerde[K]) wrappedJSON() jsonType { return jsonTypeOf(s.keys) }
-func (s deltaSerde[V]) wrappedJSON() jsonType    { return jsonTypeOf(s.values) }
+func (s windowedSerde[K]) wrappedJSON() jsonType {
+	return jsonTypeOf(s.keys, serde.JSON[K](), reflect.TypeFor[K]())
+}
 
-func jsonTypeOf[T any](s serde.Serde[T]) jsonType {
+// jsonTypeOf describes the serde s of a type. chosen is the result of serde.JSON for that type.
+func jsonTypeOf(s, chosen any, of reflect.Type) jsonType {
 	if wrapper, ok := s.(serdeWrapper); ok {
 		return wrapper.wrappedJSON()
 	}
 
-	chosen := serde.JSON[T]()
 	if reflect.TypeOf(s) != reflect.TypeOf(chosen) {
 		return jsonType{}
 	}
-	return jsonType{of: reflect.TypeFor[T](), isDefault: s != chosen}
+	return jsonType{of: of, isDefault: s != chosen}
 }
 
 // checkStored refuses a type of which a store would keep no field, and warns about one of which it would lose some.
-func checkStored[K, V any](b *Builder, store string, keys serde.Serde[K], values serde.Serde[V]) {
-	key := jsonTypeOf(keys)
-	for _, t := range []jsonType{key, jsonTypeOf(values)} {
+func checkStored(b *Builder, store string, keys, values *refSerde) {
+	key := keys.json
+	for _, t := range []jsonType{key, values.json} {
 		lost, keeps := t.lostFields(jsonUse{encodes: true, decodes: true})
 		switch {
 		case lost == "":
@@ -59,8 +60,8 @@ func checkStored[K, V any](b *Builder, store string, keys serde.Serde[K], values
 }
 
 // checkCarried warns about a type that loses fields on its way through an internal topic. Later operators may not need them.
-func checkCarried[T any](b *Builder, topic string, s serde.Serde[T]) {
-	t := jsonTypeOf(s)
+func checkCarried(b *Builder, topic string, s *refSerde) {
+	t := s.json
 	if lost, _ := t.lostFields(jsonUse{encodes: true, decodes: true}); lost != "" {
 		b.graph().Warnf("internal topic %s carries %s as JSON, which loses the unexported %s; %s", topic, t.of, lost,
 			exportRemedy)
@@ -68,9 +69,9 @@ func checkCarried[T any](b *Builder, topic string, s serde.Serde[T]) {
 }
 
 // checkExchanged warns about types that probably do not fit a topic that other programs write or read.
-func checkExchanged[K, V any](b *Builder, topic string, use jsonUse, keys serde.Serde[K], values serde.Serde[V]) {
-	key := jsonTypeOf(keys)
-	for _, t := range []jsonType{key, jsonTypeOf(values)} {
+func checkExchanged(b *Builder, topic string, use jsonUse, keys, values *refSerde) {
+	key := keys.json
+	for _, t := range []jsonType{key, values.json} {
 		if lost, keeps := t.lostFields(use); lost != "" && !keeps {
 			b.graph().Warnf("topic %s has %s as JSON, which ignores the unexported %s; %s", topic, t.of, lost, exportRemedy)
 		}

@@ -6,19 +6,19 @@ import (
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-func (a *windowAggregator[K, V, A]) addToSession(key []byte, r record[K, V]) (added bool) {
+func (a *windowAggregator) addToSession(key []byte, r record) (added bool) {
 	sessions, isLatest := a.sessionsNear(key, r.time)
 	id := windowID{r.time, r.time}
-	var aggregate A
-	for i, s := range sessions {
-		aggregate = a.merge(r.key, a.store.values.decode(s.value), aggregate, i == 0)
+	var aggregate ref
+	for _, s := range sessions {
+		aggregate = a.merge(&a.result, r.key, a.store.values.decode(s.value), aggregate)
 		id = windowID{max(id.time, s.id.time), min(id.suffix, s.id.suffix)}
 	}
 	if !a.isOpen(id.time) {
 		return false
 	}
 	// User code and serdes run before anything is deleted, so that a skipped record loses no session.
-	result := a.fold(r, aggregate, len(sessions) == 0)
+	result := a.fold(r, aggregate)
 	a.store.values.encodeUnless(!result.found, result.value)
 	if isLatest {
 		a.noteLatestSession(key, id)
@@ -31,7 +31,7 @@ func (a *windowAggregator[K, V, A]) addToSession(key []byte, r record[K, V]) (ad
 		if id.time == id.suffix {
 			old = s.value
 		} else {
-			a.set(key, r.key, s.id, timestamped[A]{time: r.time}, s.value)
+			a.set(key, r.key, s.id, timestamped{time: r.time}, s.value)
 		}
 	}
 	a.set(key, r.key, id, result, old)
@@ -39,14 +39,14 @@ func (a *windowAggregator[K, V, A]) addToSession(key []byte, r record[K, V]) (ad
 }
 
 // noteLatestSession remembers the last session of a key, which saves a scan for each record that is in order.
-func (a *windowAggregator[K, V, A]) noteLatestSession(key []byte, id windowID) {
+func (a *windowAggregator) noteLatestSession(key []byte, id windowID) {
 	var hint [sessionIDSize]byte
 	a.store.SetHint(key, id.append(hint[:0], sessionIDSize))
 }
 
 // sessionsNear returns the sessions within the gap of a time, from the earliest on, and whether the key has no later one. The
 // sessions of a key are more than the gap apart, so none matters before one that starts at or before the time.
-func (a *windowAggregator[K, V, A]) sessionsNear(key []byte, time int64) (sessions []*windowEntry, isLatest bool) {
+func (a *windowAggregator) sessionsNear(key []byte, time int64) (sessions []*windowEntry, isLatest bool) {
 	gap := a.windows.size
 	if hint := a.store.Hint(key); hint != nil && parseWindowID(hint).suffix <= time {
 		id := parseWindowID(hint)
@@ -78,7 +78,7 @@ func (a *windowAggregator[K, V, A]) sessionsNear(key []byte, time int64) (sessio
 
 // earlierSessionsNear is sessionsNear for a time before the key's last session. It searches forward, because behind a repartition
 // topic any number of sessions may follow.
-func (a *windowAggregator[K, V, A]) earlierSessionsNear(key []byte, time int64) (sessions []*windowEntry) {
+func (a *windowAggregator) earlierSessionsNear(key []byte, time int64) (sessions []*windowEntry) {
 	gap := a.windows.size
 	for e := range a.store.scan(key, time-gap, task.EndOfTime, false) {
 		if e.id.suffix > time+gap {

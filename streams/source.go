@@ -15,25 +15,30 @@ import (
 
 // From reads a topic as a stream of events. It takes the options Keys, Values, Timestamps, Watermarks and FromEnd.
 func From[K, V any](b *Builder, topic string, opts ...Option) Stream[K, V] {
-	return from[K, V](topic, parseOptions(b, "From", opts, "Keys", "Values", "Timestamps", "Watermarks", "FromEnd"))
+	o := parseOptions(b, "From", opts, "Keys", "Values", "Timestamps", "Watermarks", "FromEnd")
+	return Stream[K, V]{core: from(topic, unsetSerde[K](), unsetSerde[V](), o)}
 }
 
 // FromTopics reads several topics as one stream, and takes the options of [From]. A task reads the same partition of each, in the
 // order of time. So an operator with state by key needs them to have the same number of partitions and the same partitioner,
 // unless you call Repartition first.
 func FromTopics[K, V any](b *Builder, topics []string, opts ...Option) Stream[K, V] {
+	return Stream[K, V]{core: fromTopics(b, topics, unsetSerde[K](), unsetSerde[V](), opts)}
+}
+
+func fromTopics(b *Builder, topics []string, keys, values *refSerde, opts []Option) *stream {
 	o := parseOptions(b, "FromTopics", opts, "Keys", "Values", "Timestamps", "Watermarks", "FromEnd")
 	if len(topics) == 0 {
 		b.graph().Errorf("FromTopics needs at least one topic")
-		return Stream[K, V]{edge: newEdge[record[K, V]](b, "source")}
+		return &stream{edge: newEdge[record](b, "source"), keys: keys, values: values}
 	}
 
-	var all []Stream[K, V]
+	var all []*stream
 	for _, topic := range topics {
-		all = append(all, from[K, V](topic, o))
+		all = append(all, from(topic, keys, values, o))
 	}
 
-	merged := all[0].Merge(all[1:]...)
+	merged := mergeStreams(all)
 	merged.topics = merged.node
 	return merged
 }
@@ -44,6 +49,10 @@ func FromTopics[K, V any](b *Builder, topics []string, opts ...Option) Stream[K,
 //
 // The topics may have any numbers of partitions, so operators with state repartition the stream, as after a change of its keys.
 func FromPattern[K, V any](b *Builder, pattern string, opts ...Option) Stream[K, V] {
+	return Stream[K, V]{core: fromPattern(b, pattern, unsetSerde[K](), unsetSerde[V](), opts)}
+}
+
+func fromPattern(b *Builder, pattern string, keys, values *refSerde, opts []Option) *stream {
 	o := parseOptions(b, "FromPattern", opts, "Keys", "Values", "Timestamps", "Watermarks", "FromEnd")
 	source := &task.Source{Topic: &task.Topic{Name: "/" + pattern + "/"}, FromEnd: o.fromEnd, Watermarks: o.watermarks}
 
@@ -55,7 +64,7 @@ func FromPattern[K, V any](b *Builder, pattern string, opts ...Option) Stream[K,
 		source.Pattern = &task.Pattern{Names: names}
 	}
 
-	s := fromSource[K, V](source, o)
+	s := fromSource(source, keys, values, o)
 	s.rekeyed = true
 	return s
 }
@@ -63,11 +72,15 @@ func FromPattern[K, V any](b *Builder, pattern string, opts ...Option) Stream[K,
 // FromTable reads a topic as a table, in which each record sets or deletes its key. It takes the options As, Keys, Values,
 // Timestamps, Watermarks, Versioned, AsOf and Prune.
 func FromTable[K, V any](b *Builder, topic string, opts ...Option) Table[K, V] {
+	return Table[K, V]{core: fromTable(b, topic, unsetSerde[K](), unsetSerde[V](), opts)}
+}
+
+func fromTable(b *Builder, topic string, keys, values *refSerde, opts []Option) *table {
 	o := parseOptions(b, "FromTable", opts, "As", "Keys", "Values", "Timestamps", "Watermarks", "Versioned", "AsOf", "Prune")
 	if o.name == "" {
 		o.name = topic + "-table"
 	}
-	return from[K, V](topic, o).toTable(o)
+	return from(topic, keys, values, o).storeAsTable(o)
 }
 
 // RecordDecoder reads a task's partition of a topic for [FromRecords]. A task decodes a record to learn its time, and may process
@@ -83,12 +96,19 @@ type RecordDecoder interface {
 // newDecoder is called once for each task. As with ProcessValues, the keys that it forwards must belong to the task. It takes the
 // options Watermarks and FromEnd.
 func FromRecords[K, V any](b *Builder, topic string, newDecoder func(*Context[K, V]) RecordDecoder, opts ...Option) Stream[K, V] {
+	adapted := func(c processorContext) RecordDecoder { return newDecoder(&Context[K, V]{processorContext: c}) }
+	return Stream[K, V]{core: fromRecords(b, topic, adapted, unsetSerde[K](), unsetSerde[V](), opts)}
+}
+
+func fromRecords(
+	b *Builder, topic string, newDecoder func(processorContext) RecordDecoder, keys, values *refSerde, opts []Option,
+) *stream {
 	o := parseOptions(b, "FromRecords", opts, "Watermarks", "FromEnd")
 	b.graph().CheckName("topic", topic)
-	out := newEdge[record[K, V]](b, "source")
+	out := newEdge[record](b, "source")
 	out.node.Source = &task.Source{Topic: &task.Topic{Name: topic}, FromEnd: o.fromEnd, Watermarks: o.watermarks}
 	out.node.Source.Open = func(t *task.Task) task.Decoder {
-		d := newDecoder(&Context[K, V]{task: t, node: out.node, next: out.open(t)})
+		d := newDecoder(processorContext{task: t, node: out.node, next: out.open(t)})
 		decode := func(raw *kgo.Record) int64 {
 			at, err := d.Decode(raw)
 			if err != nil {
@@ -105,23 +125,25 @@ func FromRecords[K, V any](b *Builder, topic string, newDecoder func(*Context[K,
 			}
 		}}
 	}
-	return Stream[K, V]{edge: out, watermarks: o.watermarks}
+	return &stream{edge: out, keys: keys, values: values, watermarks: o.watermarks}
 }
 
-func from[K, V any](topic string, o *options) Stream[K, V] {
+func from(topic string, keys, values *refSerde, o *options) *stream {
 	o.b.graph().CheckName("topic", topic)
-	return fromSource[K, V](&task.Source{Topic: &task.Topic{Name: topic}, FromEnd: o.fromEnd, Watermarks: o.watermarks}, o)
+	source := &task.Source{Topic: &task.Topic{Name: topic}, FromEnd: o.fromEnd, Watermarks: o.watermarks}
+	return fromSource(source, keys, values, o)
 }
 
-func fromSource[K, V any](source *task.Source, o *options) Stream[K, V] {
-	s := Stream[K, V]{keys: keysOr[K](o, nil), values: valuesOr[V](o, nil), watermarks: o.watermarks}
-	s.edge = addSource(o.b, source, orDefault(o.b, s.keys), orDefault(o.b, s.values), typed[func(K, V) time.Time](o, "Timestamps", o.timestamps))
+func fromSource(source *task.Source, keys, values *refSerde, o *options) *stream {
+	s := &stream{keys: keysOr(o, keys), values: valuesOr(o, values), watermarks: o.watermarks}
+	timeOf := adapted[func(key, value ref) time.Time](o, "Timestamps", o.timestamps, keys.of, values.of)
+	s.edge = addSource(o.b, source, orDefault(o.b, s.keys), orDefault(o.b, s.values), timeOf)
 	return s
 }
 
 // addSource adds the node that reads a topic. timeOf may be nil.
-func addSource[K, V any](b *Builder, source *task.Source, keys serde.Serde[K], values serde.Serde[V], timeOf func(K, V) time.Time) *edge[record[K, V]] {
-	out := newEdge[record[K, V]](b, "source")
+func addSource(b *Builder, source *task.Source, keys, values *refSerde, timeOf func(ref, ref) time.Time) *edge[record] {
+	out := newEdge[record](b, "source")
 	out.node.Source = source
 	if source.Topic.Internal {
 		checkCarried(b, source.Topic.Name, keys)
@@ -135,8 +157,8 @@ func addSource[K, V any](b *Builder, source *task.Source, keys serde.Serde[K], v
 		keyCodec := newCodec(t, keys, serde.Key(topic)).lending()
 		valueCodec := newCodec(t, values, serde.Value(topic)).lending()
 		check := newPartitionCheck(t, source.Topic)
-		window, _ := keys.(partitionKeyer)
-		var head record[K, V]
+		window, _ := keys.typed.(partitionKeyer)
+		var head record
 		hadHeaders := false
 		decode := func(raw *kgo.Record) int64 {
 			head.time, head.noKey, head.noValue = raw.Timestamp.UnixMilli(), raw.Key == nil, raw.Value == nil
@@ -144,11 +166,12 @@ func addSource[K, V any](b *Builder, source *task.Source, keys serde.Serde[K], v
 				keyCodec.field.SchemaHeader, valueCodec.field.SchemaHeader = schemaHeaders(raw)
 				hadHeaders = raw.Headers != nil
 			}
-			keyCodec.decodeInput(raw.Key, &head.key)
+			head.key = keyCodec.decodeInput(raw.Key)
 			if check != nil && !head.noKey {
 				check.observe(raw.Key, window)
 			}
-			if valueCodec.decodeInput(raw.Value, &head.value); timeOf != nil && !head.noValue {
+			head.value = valueCodec.decodeInput(raw.Value)
+			if timeOf != nil && !head.noValue {
 				head.time = timeOf(head.key, head.value).UnixMilli()
 			}
 			return head.time

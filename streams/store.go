@@ -10,14 +10,17 @@ import (
 
 // Store is a key-value store for processors. Each task has its own partition of it, which is backed by a changelog topic and
 // changes in the same transaction as the task's output.
-type Store[K, V any] struct{ store *typedStore[K, V] }
+type Store[K, V any] struct {
+	_     [0]*Pair[K, V] // prevents conversions to other types
+	store *typedStore
+}
 
 // NewStore adds a store to a topology. Pass it to Process with the option Stores. It takes the options Keys and Values.
 func NewStore[K, V any](b *Builder, name string, opts ...Option) Store[K, V] {
 	o := parseOptions(b, "NewStore", opts, "Keys", "Values")
-	store := addKeyValueStore(b, name, keysOr[K](o, nil), valuesOr[V](o, nil))
+	store := addKeyValueStore(b, name, keysOr(o, unsetSerde[K]()), valuesOr(o, unsetSerde[V]()))
 	warnOfSlowRanges(b, name, store.keys)
-	return Store[K, V]{store}
+	return Store[K, V]{store: store}
 }
 
 // Stores gives a processor access to each [Store], [WindowStore] and [SessionStore]. Processors that share a store run in the
@@ -43,40 +46,52 @@ func (s Store[K, V]) In(c interface {
 	if !slices.Contains(node.Stores, s.store.Store) {
 		task.Stop(fmt.Errorf("%s uses store %s, which it was not given; pass it with the option Stores", node.Name, s.store.Name))
 	}
-	return &KeyValues[K, V]{t, s.store.open(t)}
+	return &KeyValues[K, V]{task: t, store: s.store.open(t)}
 }
 
 // KeyValues is a task's partition of a [Store]. Keys are ordered by their encoded bytes. If the store or a serde fails, its methods
 // end the processing of the record, like an error of the processor.
 type KeyValues[K, V any] struct {
 	task  *task.Task
-	store *openStore[K, V]
+	store *openStore
+
+	// The arguments of the current call, so that refs to them allocate nothing.
+	key   K
+	value V
 }
 
 // Get returns a copy of the value of a key, and whether the key exists.
 func (kv *KeyValues[K, V]) Get(key K) (V, bool) {
-	current := kv.store.get(kv.store.keys.encode(key))
-	return current.value, current.found
+	current := kv.store.get(kv.encode(key))
+	return deref[V](current.value), current.found
 }
 
 // Put sets the value of a key.
 func (kv *KeyValues[K, V]) Put(key K, value V) {
 	kv.task.Touch()
-	kv.store.put(kv.store.keys.encode(key), value, false, kv.task.RecordTime())
+	kv.value = value
+	kv.store.put(kv.encode(key), &kv.value, false, kv.task.RecordTime())
 }
 
 // Delete deletes a key.
 func (kv *KeyValues[K, V]) Delete(key K) {
 	kv.task.Touch()
-	kv.store.Delete(kv.store.keys.encode(key), kv.task.RecordTime())
+	kv.store.Delete(kv.encode(key), kv.task.RecordTime())
 }
 
 // All iterates over all keys. The loop may change the store, and does not see those changes.
-func (kv *KeyValues[K, V]) All() iter.Seq2[K, V] { return kv.store.scanner().scan(nil, nil) }
+func (kv *KeyValues[K, V]) All() iter.Seq2[K, V] {
+	return derefAll[K, V](kv.store.scanner().scan(nil, nil))
+}
 
 // Range is All for the keys from first to last, both included. Times and numbers with the default serdes come in their own order,
 // even where their bytes have another. Range then reads more keys than it returns, and sorts the result in memory; [serde.Time]
 // and [serde.Ordered] avoid that.
 func (kv *KeyValues[K, V]) Range(first, last K) iter.Seq2[K, V] {
-	return kv.store.scanner().between(first, last)
+	return derefAll[K, V](kv.store.scanner().between(&first, &last))
+}
+
+func (kv *KeyValues[K, V]) encode(key K) []byte {
+	kv.key = key
+	return kv.store.keys.encode(&kv.key)
 }

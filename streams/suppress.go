@@ -16,6 +16,10 @@ import (
 // With stream time, only later records move the time; see [Watermarks]. The values wait in a store, and their keys also in
 // memory. It takes the options As, Keys, Values and MaxKeys.
 func (tb Table[K, V]) Suppress(limit time.Duration, opts ...Option) Table[K, V] {
+	return Table[K, V]{core: tb.core.suppress(limit, opts)}
+}
+
+func (tb *table) suppress(limit time.Duration, opts []Option) *table {
 	o := parseOptions(tb.b, "Suppress", opts, "As", "Keys", "Values", "MaxKeys")
 	name, delay := o.nameOr("suppress"), *o.millis("its limit", limit)
 	store := addStore(tb.b, name+"-store", state.Layout{ID: "suppressed"}, keysOr(o, tb.keys), valuesOr(o, tb.values))
@@ -23,29 +27,29 @@ func (tb Table[K, V]) Suppress(limit time.Duration, opts ...Option) Table[K, V] 
 	tb.needOld()
 
 	sendOld := false
-	out := newEdge[change[K, V]](tb.b, "suppress", tb.node)
+	out := newEdge[change](tb.b, "suppress", tb.node)
 	out.node.Stores = []*task.Store{store.Store}
-	connect(tb.edge, out, func(t *task.Task, next func(change[K, V])) func(change[K, V]) {
-		s := &suppressor[K, V]{task: t, store: store.open(t), delay: delay, maxKeys: o.maxKeys, sendOld: sendOld, next: next}
+	connect(tb.edge, out, func(t *task.Task, next func(change)) func(change) {
+		s := &suppressor{task: t, store: store.open(t), delay: delay, maxKeys: o.maxKeys, sendOld: sendOld, next: next}
 		s.clock = t.NewClock(out.node, store.Name, task.EventTime, func(int64) { s.release() })
 		s.clock.Hold = delay
 		return s.add
 	})
 
-	lookup := func(t *task.Task) func(K) timestamped[V] {
+	lookup := func(t *task.Task) func(ref) timestamped {
 		held, current := store.open(t), tb.lookup(t)
-		return func(key K) timestamped[V] {
+		return func(key ref) timestamped {
 			e, isHeld := held.Get(held.keys.encode(key))
 			if !isHeld {
 				return current(key)
 			}
 			if u := parseHeldUpdate(e.Value, store.Name); u.prior != nil {
-				return timestamped[V]{value: held.values.decode(u.prior), found: true}
+				return timestamped{value: held.values.decode(u.prior), found: true}
 			}
-			return timestamped[V]{}
+			return timestamped{}
 		}
 	}
-	return Table[K, V]{
+	return &table{
 		edge: out, keys: store.keys, values: store.values, watermarks: tb.watermarks,
 		lookup: lookup, stores: append(slices.Clip(tb.stores), store.Store), needOld: func() { sendOld = true },
 	}
@@ -62,20 +66,20 @@ func MaxKeys(n int) Option {
 }
 
 // suppressor is a task's instance of Suppress.
-type suppressor[K, V any] struct {
+type suppressor struct {
 	task    *task.Task
-	store   *openStore[K, V]
+	store   *openStore
 	clock   *task.Clock
 	delay   int64
 	maxKeys int // 0 is no limit
 	sendOld bool
-	next    func(change[K, V])
+	next    func(change)
 
 	waiting waitingKeys // all keys of the store, once loaded is set
 	loaded  bool
 }
 
-func (s *suppressor[K, V]) add(c change[K, V]) {
+func (s *suppressor) add(c change) {
 	if c.outdated {
 		return
 	}
@@ -103,7 +107,7 @@ func (s *suppressor[K, V]) add(c change[K, V]) {
 }
 
 // release emits the updates that have waited long enough, or for which there is no room.
-func (s *suppressor[K, V]) release() {
+func (s *suppressor) release() {
 	s.load()
 	for len(s.waiting) > 0 && (s.waiting[0].since <= s.clock.Now-s.delay || s.maxKeys > 0 && len(s.waiting) > s.maxKeys) {
 		key := heap.Pop(&s.waiting).(waitingKey).key
@@ -112,17 +116,17 @@ func (s *suppressor[K, V]) release() {
 	}
 }
 
-func (s *suppressor[K, V]) emit(key []byte) {
+func (s *suppressor) emit(key []byte) {
 	e, _ := s.store.Get(key)
 	u := parseHeldUpdate(slices.Clone(e.Value), s.store.Spec.Name) // the headers outlive the entry
 	s.store.Delete(key, u.time)
 
-	c := change[K, V]{key: s.store.keys.decode(key), time: u.time, noValue: u.value == nil, noOld: u.prior == nil || !s.sendOld}
+	c := change{key: s.store.keys.decode(key), time: u.time, noValue: u.value == nil, noOld: u.prior == nil || !s.sendOld}
 	if !c.noValue {
 		c.value = s.store.values.decode(u.value)
 	}
 	if !c.noOld {
-		c.old = s.store.values.decode(u.prior)
+		c.old = s.store.values.decodeTo(&s.store.old, u.prior)
 	}
 
 	headers := s.task.Headers
@@ -132,7 +136,7 @@ func (s *suppressor[K, V]) emit(key []byte) {
 }
 
 // load orders the keys by time, which the store cannot do, because Java's changelog has the time in its values.
-func (s *suppressor[K, V]) load() {
+func (s *suppressor) load() {
 	if s.loaded {
 		return
 	}

@@ -25,37 +25,53 @@ func Tables(tables ...ReadableTable) Option {
 // TableReader reads a table for a processor. If the store or a serde fails, its methods end the processing of the record, like an
 // error of the processor.
 type TableReader[K, V any] struct {
-	lookup  func(K) timestamped[V]
-	entries *keyValueScanner[K, V] // nil if the table has no key-value store of its own
+	_    [0]*Pair[K, V] // prevents conversions to other types
+	core *tableReader
+}
+
+type tableReader struct {
+	lookup  func(ref) timestamped
+	entries *keyValueScanner // nil if the table has no key-value store of its own
+	key     slot
 }
 
 // In returns the partition of the table that belongs to the task of a processor's [Context]. The processor needs the option
 // Tables.
 func (tb Table[K, V]) In(c ProcessorContext) *TableReader[K, V] {
-	return c.attached(tb.edge, "table "+tb.node.Name, "Tables").(*TableReader[K, V])
+	return &TableReader[K, V]{core: tb.core.in(c)}
+}
+
+func (tb *table) in(c ProcessorContext) *tableReader {
+	return c.attached(tb.edge, "table "+tb.node.Name, "Tables").(*tableReader)
 }
 
 // In returns the whole table for a processor's [Context]. The processor needs the option Tables.
 func (g GlobalTable[K, V]) In(c ProcessorContext) *TableReader[K, V] {
-	return c.attached(g.store, "global table "+g.store.Name, "Tables").(*TableReader[K, V])
+	return &TableReader[K, V]{core: g.core.in(c)}
+}
+
+func (g *globalTable) in(c ProcessorContext) *tableReader {
+	return c.attached(g.store, "global table "+g.store.Name, "Tables").(*tableReader)
 }
 
 // Get returns a copy of the current value of a key, and whether the key exists.
 func (r *TableReader[K, V]) Get(key K) (V, bool) {
-	current := r.lookup(key)
-	return current.value, current.found
+	current := r.core.lookup(fill(&r.core.key, key))
+	return deref[V](current.value), current.found
 }
 
 // All iterates over all keys, in the order of their encoded bytes. It stops the application unless the table has one stored value
 // for each key. For a table that is computed, windowed or versioned, read the result of Materialize.
-func (r *TableReader[K, V]) All() iter.Seq2[K, V] { return r.scanner().scan(nil, nil) }
+func (r *TableReader[K, V]) All() iter.Seq2[K, V] {
+	return derefAll[K, V](r.core.scanner().scan(nil, nil))
+}
 
 // Range is All for the keys from first to last, as in [KeyValues.Range].
 func (r *TableReader[K, V]) Range(first, last K) iter.Seq2[K, V] {
-	return r.scanner().between(first, last)
+	return derefAll[K, V](r.core.scanner().between(&first, &last))
 }
 
-func (r *TableReader[K, V]) scanner() *keyValueScanner[K, V] {
+func (r *tableReader) scanner() *keyValueScanner {
 	if r.entries == nil {
 		task.Stop(errors.New("a processor iterates over a table that is computed, windowed or versioned; read the result " +
 			"of Materialize"))
@@ -63,9 +79,11 @@ func (r *TableReader[K, V]) scanner() *keyValueScanner[K, V] {
 	return r.entries
 }
 
-func (tb Table[K, V]) attachment() attachment {
+func (tb Table[K, V]) attachment() attachment { return tb.core.attachment() }
+
+func (tb *table) attachment() attachment {
 	open := func(t *task.Task, _ *task.Node) any {
-		r := &TableReader[K, V]{lookup: tb.lookup(t)}
+		r := &tableReader{lookup: tb.lookup(t)}
 		if tb.keyValues != nil {
 			r.entries = tb.keyValues.open(t).scanner()
 		}
@@ -74,39 +92,41 @@ func (tb Table[K, V]) attachment() attachment {
 	return attachment{key: tb.edge, b: tb.b, table: tb.node, stores: tb.stores, open: open}
 }
 
-func (g GlobalTable[K, V]) attachment() attachment {
+func (g GlobalTable[K, V]) attachment() attachment { return g.core.attachment() }
+
+func (g *globalTable) attachment() attachment {
 	open := func(t *task.Task, _ *task.Node) any {
 		topic, table := g.store.GlobalTopic, t.Env.DB.Committed(&g.store.Spec, 0)
 		keys, values := newCodec(t, g.store.keys, serde.Key(topic)), newCodec(t, g.store.values, serde.Value(topic))
-		lookup := func(key K) timestamped[V] {
+		lookup := func(key ref) timestamped {
 			if e, ok := table.Get(keys.encode(key)); ok {
-				return timestamped[V]{values.decode(e.Value), e.Timestamp, true}
+				return timestamped{values.decode(e.Value), e.Timestamp, true}
 			}
-			return timestamped[V]{}
+			return timestamped{}
 		}
-		return &TableReader[K, V]{lookup, &keyValueScanner[K, V]{table, keys, values}}
+		return &tableReader{lookup: lookup, entries: &keyValueScanner{table, keys, values}}
 	}
 	return attachment{key: g.store, b: g.b, stores: []*task.Store{g.store.Store}, open: open}
 }
 
 // keyValueScanner iterates over a key-value store.
-type keyValueScanner[K, V any] struct {
+type keyValueScanner struct {
 	reader state.Reader
-	keys   *codec[K]
-	values *codec[V]
+	keys   *codec
+	values *codec
 }
 
-func (s *openStore[K, V]) scanner() *keyValueScanner[K, V] {
-	return &keyValueScanner[K, V]{s.Store, s.keys, s.values}
+func (s *openStore) scanner() *keyValueScanner {
+	return &keyValueScanner{s.Store, s.keys, s.values}
 }
 
-func (s *keyValueScanner[K, V]) between(first, last K) iter.Seq2[K, V] {
-	r := newKeyRange(s.keys.serde, &first, &last, s.keys.encode)
+func (s *keyValueScanner) between(first, last ref) iter.Seq2[ref, ref] {
+	r := newKeyRange(s.keys.serde, first, last, s.keys.encode)
 	return within(r, s.scan(r.from, r.to))
 }
 
-func (s *keyValueScanner[K, V]) scan(from, to []byte) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
+func (s *keyValueScanner) scan(from, to []byte) iter.Seq2[ref, ref] {
+	return func(yield func(ref, ref) bool) {
 		for e := range s.reader.Scan(from, to) {
 			if !yield(s.keys.decode(e.Key), s.values.decode(e.Value)) {
 				return

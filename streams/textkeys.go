@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"reflect"
 	"slices"
 
 	"github.com/klamm/klamm/serde"
@@ -14,7 +15,7 @@ import (
 )
 
 // withTextKeys adds the keys that come as text to a query function that only knows encoded ones.
-func (s *typedStore[K, V]) withTextKeys(query task.QueryFunc) task.QueryFunc {
+func (s *typedStore) withTextKeys(query task.QueryFunc) task.QueryFunc {
 	return func(ctx context.Context, topic string, r state.Reader, q task.Query) iter.Seq2[task.Row, error] {
 		if q.Key == nil && q.From == nil && q.To == nil {
 			return query(ctx, topic, r, q)
@@ -30,7 +31,7 @@ func (s *typedStore[K, V]) withTextKeys(query task.QueryFunc) task.QueryFunc {
 			encoded := q
 			encoded.FromBytes, encoded.ToBytes = keys.from, keys.to
 			for row, err := range query(ctx, topic, r, encoded) {
-				if (err != nil || keys.contains(pairOf[K, V](row).Key)) && !yield(row, err) {
+				if (err != nil || keys.contains(newRef(s.keys.of, row.Key))) && !yield(row, err) {
 					return
 				}
 			}
@@ -39,47 +40,51 @@ func (s *typedStore[K, V]) withTextKeys(query task.QueryFunc) task.QueryFunc {
 }
 
 // parseRange returns the keys that the text of a query selects.
-func (s *typedStore[K, V]) parseRange(ctx context.Context, topic string, q task.Query) (keyRange[K], error) {
+func (s *typedStore) parseRange(ctx context.Context, topic string, q task.Query) (keyRange, error) {
 	var failure error
-	encode := func(key K) []byte {
-		encoded, err := serde.Encode(ctx, s.keys, serde.Key(topic), key)
+	encode := func(key ref) []byte {
+		encoded, err := s.keys.encodeNew(ctx, serde.Key(topic), key)
 		failure = cmp.Or(failure, err)
 		return encoded
 	}
 
 	if q.Key != nil {
-		key, err := parseKey[K](q.Key)
+		key, err := parseKey(s.keys.of, q.Key)
 		if err != nil {
-			return keyRange[K]{}, err
+			return keyRange{}, err
 		}
-		encoded := slices.Clip(encode(*key))
-		return keyRange[K]{from: encoded, to: append(encoded, 0)}, failure
+		encoded := slices.Clip(encode(key))
+		return keyRange{from: encoded, to: append(encoded, 0)}, failure
 	}
 
-	first, firstErr := parseKey[K](q.From)
-	last, lastErr := parseKey[K](q.To)
+	first, firstErr := parseKey(s.keys.of, q.From)
+	last, lastErr := parseKey(s.keys.of, q.To)
 	if err := cmp.Or(firstErr, lastErr); err != nil {
-		return keyRange[K]{}, err
+		return keyRange{}, err
 	}
 	keys := newKeyRange(s.keys, first, last, encode)
 	return keys, failure
 }
 
 // parseKey reads a string as it is, and any other type as JSON. It returns nil for nil.
-func parseKey[K any](text *string) (*K, error) {
+func parseKey(t reflect.Type, text *string) (ref, error) {
 	if text == nil {
 		return nil, nil
 	}
 
-	key, isString := any(*text).(K)
-	if isString || json.Unmarshal([]byte(*text), &key) == nil {
-		return &key, nil
+	if reflect.TypeFor[string]().AssignableTo(t) {
+		return newRef(t, *text), nil
+	}
+
+	key := newRef(t, nil)
+	if json.Unmarshal([]byte(*text), key) == nil {
+		return key, nil
 	}
 
 	// A named string type or a time may come without quotes.
 	quoted, _ := json.Marshal(*text)
-	if json.Unmarshal(quoted, &key) != nil {
-		return nil, fmt.Errorf("%w: %q is not the JSON of a key of type %T", task.ErrBadQuery, *text, key)
+	if json.Unmarshal(quoted, key) != nil {
+		return nil, fmt.Errorf("%w: %q is not the JSON of a key of type %T", task.ErrBadQuery, *text, valueAt(key))
 	}
-	return &key, nil
+	return key, nil
 }

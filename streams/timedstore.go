@@ -10,7 +10,10 @@ import (
 )
 
 // WindowStore is a [Store] with a value for each key and window. Its changelog has the format of Java's window stores.
-type WindowStore[K, V any] struct{ store *timedStore[K, V] }
+type WindowStore[K, V any] struct {
+	_     [0]*Pair[K, V] // prevents conversions to other types
+	store *timedStore
+}
 
 // NewWindowStore adds a store for windows of a size to a topology. They may start at any time, and expire when their start is
 // retention before the latest one, or before the watermark. Pass it to Process with the option Stores. It takes the options Keys
@@ -22,12 +25,12 @@ func NewWindowStore[K, V any](b *Builder, name string, size, retention time.Dura
 			"NewWindowStore: store %s needs a size of at least a millisecond, and a retention of at least its size",
 			name)
 	}
-	return WindowStore[K, V]{addTimedStore[K, V](o, name, Tumbling(size), windowIDSize, retention)}
+	return WindowStore[K, V]{store: addTimedStore[K, V](o, name, Tumbling(size), windowIDSize, retention)}
 }
 
 // In returns the partition of the store that belongs to the task of a processor's [Context].
 func (s WindowStore[K, V]) In(c ProcessorContext) *WindowValues[K, V] {
-	return &WindowValues[K, V]{s.store.in(c)}
+	return &WindowValues[K, V]{entries: s.store.in(c)}
 }
 
 func (s WindowStore[K, V]) declared() *task.Store  { return s.store.Store }
@@ -35,35 +38,44 @@ func (s WindowStore[K, V]) attachment() attachment { return s.store.attachment()
 
 // WindowValues is a task's partition of a [WindowStore]. Times count in whole milliseconds. If the store or a serde fails, its
 // methods end the processing of the record, like an error of the processor.
-type WindowValues[K, V any] struct{ entries *timedEntries[K, V] }
+type WindowValues[K, V any] struct {
+	_       [0]*Pair[K, V] // prevents conversions to other types
+	entries *timedEntries
+}
 
 // Get returns a copy of the value of a key in the window with a start, and whether it exists.
 func (w *WindowValues[K, V]) Get(key K, start time.Time) (V, bool) {
-	return w.entries.get(Windowed[K]{Key: key, Start: start})
+	current := w.entries.get(fill(&w.entries.key, Windowed[K]{Key: key, Start: start}))
+	return deref[V](current.value), current.found
 }
 
 // Put sets the value of a key in the window with a start. If that window has expired, the value is dropped and counted as late.
 func (w *WindowValues[K, V]) Put(key K, start time.Time, value V) {
-	w.entries.put(Windowed[K]{Key: key, Start: start}, value)
+	w.entries.put(fill(&w.entries.key, Windowed[K]{Key: key, Start: start}), fill(&w.entries.value, value))
 }
 
 // Delete deletes the value of a key in the window with a start.
 func (w *WindowValues[K, V]) Delete(key K, start time.Time) {
-	w.entries.delete(Windowed[K]{Key: key, Start: start})
+	w.entries.delete(fill(&w.entries.key, Windowed[K]{Key: key, Start: start}))
 }
 
 // Fetch iterates over the windows of a key that start from first to last, both included, from the earliest on. The loop may
 // change the store, and may or may not see those changes.
 func (w *WindowValues[K, V]) Fetch(key K, first, last time.Time) iter.Seq2[Windowed[K], V] {
-	return w.entries.scan(key, first.UnixMilli(), last.UnixMilli(), task.EndOfTime)
+	return derefAll[Windowed[K], V](w.entries.scan(&key, first.UnixMilli(), last.UnixMilli(), task.EndOfTime))
 }
 
 // All is Fetch for all keys and windows. The windows of each key come from the earliest on.
-func (w *WindowValues[K, V]) All() iter.Seq2[Windowed[K], V] { return w.entries.all() }
+func (w *WindowValues[K, V]) All() iter.Seq2[Windowed[K], V] {
+	return derefAll[Windowed[K], V](w.entries.all())
+}
 
 // SessionStore is a [Store] with a value for each session of a key. The processor decides what a session is, and merges sessions
 // itself. Its changelog has the format of Java's session stores.
-type SessionStore[K, V any] struct{ store *timedStore[K, V] }
+type SessionStore[K, V any] struct {
+	_     [0]*Pair[K, V] // prevents conversions to other types
+	store *timedStore
+}
 
 // NewSessionStore adds a store for sessions to a topology. They expire when their end is retention before the latest one, or
 // before the watermark. Pass it to Process with the option Stores. It takes the options Keys and Values.
@@ -72,12 +84,12 @@ func NewSessionStore[K, V any](b *Builder, name string, retention time.Duration,
 	if retention < time.Millisecond {
 		b.graph().Errorf("NewSessionStore: store %s needs a retention of at least a millisecond", name)
 	}
-	return SessionStore[K, V]{addTimedStore[K, V](o, name, Sessions(0), sessionIDSize, retention)}
+	return SessionStore[K, V]{store: addTimedStore[K, V](o, name, Sessions(0), sessionIDSize, retention)}
 }
 
 // In returns the partition of the store that belongs to the task of a processor's [Context].
 func (s SessionStore[K, V]) In(c ProcessorContext) *SessionValues[K, V] {
-	return &SessionValues[K, V]{s.store.in(c)}
+	return &SessionValues[K, V]{entries: s.store.in(c)}
 }
 
 func (s SessionStore[K, V]) declared() *task.Store  { return s.store.Store }
@@ -85,49 +97,60 @@ func (s SessionStore[K, V]) attachment() attachment { return s.store.attachment(
 
 // SessionValues is a task's partition of a [SessionStore]. A session includes its start and its end. Otherwise it is like
 // [WindowValues].
-type SessionValues[K, V any] struct{ entries *timedEntries[K, V] }
+type SessionValues[K, V any] struct {
+	_       [0]*Pair[K, V] // prevents conversions to other types
+	entries *timedEntries
+}
 
 // Get returns a copy of the value of a session, and whether it exists.
-func (s *SessionValues[K, V]) Get(session Windowed[K]) (V, bool) { return s.entries.get(session) }
+func (s *SessionValues[K, V]) Get(session Windowed[K]) (V, bool) {
+	current := s.entries.get(fill(&s.entries.key, session))
+	return deref[V](current.value), current.found
+}
 
 // Put sets the value of a session. If the session has expired, the value is dropped and counted as late.
 func (s *SessionValues[K, V]) Put(session Windowed[K], value V) {
 	if session.End.Before(session.Start) {
 		task.Fail(errors.New("a processor has stored a session that ends before it starts"))
 	}
-	s.entries.put(session, value)
+	s.entries.put(fill(&s.entries.key, session), fill(&s.entries.value, value))
 }
 
 // Delete deletes a session.
-func (s *SessionValues[K, V]) Delete(session Windowed[K]) { s.entries.delete(session) }
+func (s *SessionValues[K, V]) Delete(session Windowed[K]) {
+	s.entries.delete(fill(&s.entries.key, session))
+}
 
 // Fetch iterates over the sessions of a key that overlap the time from since to until, both included, in the order of their ends.
 // The loop may change the store, and may or may not see those changes.
 func (s *SessionValues[K, V]) Fetch(key K, since, until time.Time) iter.Seq2[Windowed[K], V] {
-	return s.entries.scan(key, since.UnixMilli(), task.EndOfTime, until.UnixMilli())
+	return derefAll[Windowed[K], V](s.entries.scan(&key, since.UnixMilli(), task.EndOfTime, until.UnixMilli()))
 }
 
 // All is Fetch for all keys and sessions.
-func (s *SessionValues[K, V]) All() iter.Seq2[Windowed[K], V] { return s.entries.all() }
+func (s *SessionValues[K, V]) All() iter.Seq2[Windowed[K], V] {
+	return derefAll[Windowed[K], V](s.entries.all())
+}
 
 // timedStore is what the window and session stores of processors share.
-type timedStore[K, V any] struct {
-	windowStore[K, V]
-	b       *Builder
-	windows Windows
+type timedStore struct {
+	windowStore
+	b            *Builder
+	windows      Windows
+	windowedKeys windowedKeys
 }
 
-func addTimedStore[K, V any](o *options, name string, w Windows, idSize int, retention time.Duration) *timedStore[K, V] {
+func addTimedStore[K, V any](o *options, name string, w Windows, idSize int, retention time.Duration) *timedStore {
 	layout := windowLayout{idSize: idSize, segment: expiryInterval(retention.Milliseconds()), retention: retention.Milliseconds()}
-	store := addWindowStore(o.b, name, layout, keysOr[K](o, nil), valuesOr[V](o, nil))
+	store := addWindowStore(o.b, name, layout, keysOr(o, unsetSerde[K]()), valuesOr(o, unsetSerde[V]()))
 	store.setWindows(w)
-	return &timedStore[K, V]{store, o.b, w}
+	return &timedStore{store, o.b, w, windowedKeysOf[K]()}
 }
 
-func (s *timedStore[K, V]) attachment() attachment {
+func (s *timedStore) attachment() attachment {
 	open := func(t *task.Task, node *task.Node) any {
-		return task.Operator(t, s, func() *timedEntries[K, V] { // processors may share the store
-			e := &timedEntries[K, V]{task: t, windows: &s.windows}
+		return task.Operator(t, s, func() *timedEntries { // processors may share the store
+			e := &timedEntries{task: t, windows: &s.windows, keys: s.windowedKeys}
 			e.store = s.openFor(t, node, t.NewClock(node, s.Name, task.EventTime, func(int64) { e.store.expire() }))
 			return e
 		})
@@ -135,33 +158,39 @@ func (s *timedStore[K, V]) attachment() attachment {
 	return attachment{key: s, b: s.b, open: open}
 }
 
-func (s *timedStore[K, V]) in(c ProcessorContext) *timedEntries[K, V] {
-	return c.attached(s, "store "+s.Name, "Stores").(*timedEntries[K, V])
+func (s *timedStore) in(c ProcessorContext) *timedEntries {
+	return c.attached(s, "store "+s.Name, "Stores").(*timedEntries)
 }
 
 // timedEntries is a task's partition of a timedStore.
-type timedEntries[K, V any] struct {
+type timedEntries struct {
 	task    *task.Task
-	store   *openWindows[K, V]
+	store   *openWindows
 	windows *Windows
+	keys    windowedKeys
+
+	key, value slot // for the arguments of the current call; the key has its window
 }
 
-func (e *timedEntries[K, V]) isRetained(id windowID) bool {
+func (e *timedEntries) isRetained(id windowID) bool {
 	return id.time >= max(e.store.retainedFrom(), 0) && id.suffix >= 0
 }
 
-func (e *timedEntries[K, V]) get(k Windowed[K]) (value V, found bool) {
-	id := k.id(e.windows)
-	if !e.isRetained(id) {
-		return value, false
-	}
-
-	current := e.store.get(e.store.localKey(e.store.keys.encode(k.Key), id))
-	return current.value, current.found
+func (e *timedEntries) windowed(key ref, id windowID) ref {
+	return e.keys.wrap(&e.key, e.windows, key, id)
 }
 
-func (e *timedEntries[K, V]) put(k Windowed[K], value V) {
-	id := k.id(e.windows)
+func (e *timedEntries) get(k ref) timestamped {
+	key, id := e.keys.unwrap(e.windows, k)
+	if !e.isRetained(id) {
+		return timestamped{}
+	}
+
+	return e.store.get(e.store.localKey(e.store.keys.encode(key), id))
+}
+
+func (e *timedEntries) put(k, value ref) {
+	key, id := e.keys.unwrap(e.windows, k)
 	if id.time < 0 || id.suffix < 0 {
 		task.Fail(errors.New("a processor has stored a window that starts before 1970"))
 	}
@@ -172,34 +201,35 @@ func (e *timedEntries[K, V]) put(k Windowed[K], value V) {
 
 	e.task.Touch()
 	e.store.clock.Observe(id.time)
-	e.store.write(e.store.keys.encode(k.Key), id, e.store.values.encode(value), e.task.RecordTime())
+	e.store.write(e.store.keys.encode(key), id, e.store.values.encode(value), e.task.RecordTime())
 }
 
-func (e *timedEntries[K, V]) delete(k Windowed[K]) {
+func (e *timedEntries) delete(k ref) {
 	// A deletion moves the store's time, so one of a window that does not exist could make others expire.
-	if _, found := e.get(k); found {
+	if e.get(k).found {
+		key, id := e.keys.unwrap(e.windows, k)
 		e.task.Touch()
-		e.store.write(e.store.keys.encode(k.Key), k.id(e.windows), nil, e.task.RecordTime())
+		e.store.write(e.store.keys.encode(key), id, nil, e.task.RecordTime())
 	}
 }
 
 // scan iterates over the entries of a key with an id.time from first to last, and an id.suffix of at most lastSuffix.
-func (e *timedEntries[K, V]) scan(key K, first, last, lastSuffix int64) iter.Seq2[Windowed[K], V] {
-	return func(yield func(Windowed[K], V) bool) {
+func (e *timedEntries) scan(key ref, first, last, lastSuffix int64) iter.Seq2[ref, ref] {
+	return func(yield func(ref, ref) bool) {
 		encoded := slices.Clone(e.store.keys.encode(key))
 		for entry := range e.store.scan(encoded, first, min(last, task.EndOfTime), false) {
-			if entry.id.suffix <= lastSuffix && !yield(windowed(e.windows, key, entry.id), e.store.values.decode(entry.value)) {
+			if entry.id.suffix <= lastSuffix && !yield(e.windowed(key, entry.id), e.store.values.decode(entry.value)) {
 				return
 			}
 		}
 	}
 }
 
-func (e *timedEntries[K, V]) all() iter.Seq2[Windowed[K], V] {
-	return func(yield func(Windowed[K], V) bool) {
+func (e *timedEntries) all() iter.Seq2[ref, ref] {
+	return func(yield func(ref, ref) bool) {
 		for entry := range e.store.Scan(appendInt64(nil, max(e.store.retainedFrom(), 0)/e.store.layout.segment), nil) {
 			key, id := e.store.layout.parse(entry.Key)
-			if e.isRetained(id) && !yield(windowed(e.windows, e.store.keys.decode(key), id), e.store.values.decode(entry.Value)) {
+			if e.isRetained(id) && !yield(e.windowed(e.store.keys.decode(key), id), e.store.values.decode(entry.Value)) {
 				return
 			}
 		}

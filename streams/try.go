@@ -4,12 +4,19 @@ import "github.com/klamm/klamm/streams/internal/task"
 
 // TryFilter is Filter with a function that can fail. An error counts like an unreadable record: see [Config.SkipBadRecords].
 func (s Stream[K, V]) TryFilter(keep func(K, V) (bool, error)) Stream[K, V] {
-	return s.Filter(Try2(keep))
+	return Stream[K, V]{core: s.core.filter("filter", func(key, value ref) bool {
+		kept, err := keep(deref[K](key), deref[V](value))
+		failOn(err)
+		return kept
+	})}
 }
 
 // TryPeek is Peek with a function that can fail, as in [Stream.TryFilter].
 func (s Stream[K, V]) TryPeek(f func(K, V) error) Stream[K, V] {
-	return s.Peek(func(key K, value V) { failOn(f(key, value)) })
+	return Stream[K, V]{core: s.core.filter("peek", func(key, value ref) bool {
+		failOn(f(deref[K](key), deref[V](value)))
+		return true
+	})}
 }
 
 // TryMap is [Map] with a function that can fail, as in [Stream.TryFilter].

@@ -50,25 +50,25 @@ func versionValue(value []byte) []byte {
 }
 
 // versions is a task's partition of a versioned table.
-type versions[K, V any] struct {
-	*openStore[K, V]
+type versions struct {
+	*openStore
 	clock   *task.Clock
 	history int64
 }
 
-func versionedTable[K, V any](s Stream[K, V], name string, history int64) Table[K, V] {
+func versionedTable(s stream, name string, history int64) *table {
 	store := addStore(s.b, name, versionLayout(), s.keys, s.values)
 	store.ChangelogConfigs = map[string]string{"min.compaction.lag.ms": strconv.FormatInt(history+changelogSlack, 10)}
 	store.Query, store.Format = store.withTextKeys(store.queryVersions), keyValueFormat
-	out := newEdge[change[K, V]](s.b, "versioned-table", s.node)
-	open := func(t *task.Task) *versions[K, V] {
+	out := newEdge[change](s.b, "versioned-table", s.node)
+	open := func(t *task.Task) *versions {
 		clock := task.Operator(t, store, func() *task.Clock { return t.NewClock(out.node, name, task.EventTime, func(int64) {}) })
-		return &versions[K, V]{store.open(t), clock, history}
+		return &versions{store.open(t), clock, history}
 	}
 	sendOld := new(bool)
-	connect(s.edge, out, func(t *task.Task, next func(change[K, V])) func(record[K, V]) {
+	connect(s.edge, out, func(t *task.Task, next func(change)) func(record) {
 		v := open(t)
-		return func(r record[K, V]) {
+		return func(r record) {
 			if v.clock.Observe(r.time); r.time < v.clock.Now-history {
 				t.Late(v.clock, r.time)
 				return
@@ -79,7 +79,7 @@ func versionedTable[K, V any](s Stream[K, V], name string, history int64) Table[
 			if interval := expiryInterval(history); r.time/interval > latest.time/interval {
 				v.prune(key)
 			}
-			next(change[K, V]{
+			next(change{
 				key: r.key, value: r.value, old: latest.value, time: r.time,
 				noValue: r.noValue, noOld: !latest.found || !*sendOld, outdated: r.time < latest.time,
 			})
@@ -87,43 +87,43 @@ func versionedTable[K, V any](s Stream[K, V], name string, history int64) Table[
 	})
 	tb := storedTable(out, store, sendOld, s.watermarks)
 	tb.history, tb.keyValues = &history, nil
-	tb.lookup = func(t *task.Task) func(K) timestamped[V] {
+	tb.lookup = func(t *task.Task) func(ref) timestamped {
 		v := open(t)
-		return func(key K) timestamped[V] { return v.at(v.keys.encode(key), math.MaxInt64) }
+		return func(key ref) timestamped { return v.at(v.keys.encode(key), math.MaxInt64) }
 	}
-	tb.lookupAt = func(t *task.Task) func(K, int64) timestamped[V] { return open(t).lookupAt }
+	tb.lookupAt = func(t *task.Task) func(ref, int64) timestamped { return open(t).lookupAt }
 	return tb
 }
 
 // lookupAt returns the value of a key as of a time. Before the history, it only finds the latest version.
-func (v *versions[K, V]) lookupAt(key K, time int64) timestamped[V] {
+func (v *versions) lookupAt(key ref, time int64) timestamped {
 	if time >= v.clock.Now-v.history {
 		return v.at(v.keys.encode(key), time)
 	}
 	if latest := v.at(v.keys.encode(key), math.MaxInt64); latest.time <= time {
 		return latest
 	}
-	return timestamped[V]{}
+	return timestamped{}
 }
 
 // at returns the version of an encoded key that was valid at a time. A deletion has its time too.
-func (v *versions[K, V]) at(key []byte, time int64) timestamped[V] {
+func (v *versions) at(key []byte, time int64) timestamped {
 	for e := range v.since(key, time) {
 		if len(e.Value) == 0 {
-			return timestamped[V]{time: e.Timestamp}
+			return timestamped{time: e.Timestamp}
 		}
-		return timestamped[V]{v.values.decode(e.Value[1:]), e.Timestamp, true}
+		return timestamped{v.values.decode(e.Value[1:]), e.Timestamp, true}
 	}
-	return timestamped[V]{}
+	return timestamped{}
 }
 
 // since iterates over the versions of a key from a time backward.
-func (v *versions[K, V]) since(key []byte, time int64) iter.Seq[state.Entry] {
+func (v *versions) since(key []byte, time int64) iter.Seq[state.Entry] {
 	return v.Scan(versionKey(key, time), append(versionKey(key, 0), 0))
 }
 
 // prune deletes the versions that were replaced before the history begins.
-func (v *versions[K, V]) prune(key []byte) {
+func (v *versions) prune(key []byte) {
 	replaced := false
 	for e := range v.since(key, max(v.clock.Now-v.history, 0)) {
 		if replaced {
@@ -134,7 +134,7 @@ func (v *versions[K, V]) prune(key []byte) {
 }
 
 // queryVersions implements task.QueryFunc for a versioned table. It returns the latest version of each key.
-func (s *typedStore[K, V]) queryVersions(ctx context.Context, topic string, r state.Reader, q task.Query) iter.Seq2[task.Row, error] {
+func (s *typedStore) queryVersions(ctx context.Context, topic string, r state.Reader, q task.Query) iter.Seq2[task.Row, error] {
 	return func(yield func(task.Row, error) bool) {
 		from, to := q.FromBytes, q.ToBytes
 		if to != nil {

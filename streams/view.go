@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"reflect"
 	"slices"
 	"time"
 
@@ -31,24 +32,27 @@ func (a *App) State() *State { return (*State)(task.NewState(a.topology, a.insta
 //
 // A view never takes a part of the state for the whole: it returns [ErrUnavailable] unless this instance has all partitions, or
 // has the key. To read every key in each of several instances, view a global table, or use [App.Handler].
-type View[K, V any] struct{ rows viewRows[K, V] }
+type View[K, V any] struct {
+	_    [0]*Pair[K, V] // prevents conversions to other types
+	rows viewRows
+}
 
 // NewView returns a view of the store with a name, which the option As gives. K and V must be the store's types. The application
 // does not have to be running yet.
 func NewView[K, V any](app Queryable, store string) (*View[K, V], error) {
-	rows, err := newViewRows[K, V](app, store)
+	rows, err := newViewRows(app, store, reflect.TypeFor[K](), reflect.TypeFor[V]())
 	if err != nil {
 		return nil, err
 	}
 	if rows.store.windowed {
 		return nil, fmt.Errorf("streams: store %s has windows; read it with NewWindowView", store)
 	}
-	return &View[K, V]{rows}, nil
+	return &View[K, V]{rows: rows}, nil
 }
 
 // Get returns the value of a key, and whether the key exists.
 func (v *View[K, V]) Get(ctx context.Context, key K) (value V, found bool, err error) {
-	rows, err := v.rows.ofKey(ctx, key, task.Query{})
+	rows, err := v.rows.ofKey(ctx, &key, task.Query{})
 	if len(rows) == 0 {
 		return value, false, err
 	}
@@ -68,15 +72,15 @@ func (v *View[K, V]) All(ctx context.Context) iter.Seq2[Pair[K, V], error] {
 func (v *View[K, V]) Range(ctx context.Context, first, last K) iter.Seq2[Pair[K, V], error] {
 	return func(yield func(Pair[K, V], error) bool) {
 		var failure error
-		r := newKeyRange(v.rows.store.keys, &first, &last, func(key K) []byte {
+		r := newKeyRange(v.rows.store.keys, &first, &last, func(key ref) []byte {
 			encoded, err := v.rows.encode(ctx, key)
 			failure = errors.Join(failure, err)
 			return encoded
 		})
 
-		scan := func(yield func(K, V) bool) {
+		scan := func(yield func(ref, ref) bool) {
 			for p, err := range mapRows(v.rows.scan(ctx, task.Query{FromBytes: r.from, ToBytes: r.to}), pairOf[K, V]) {
-				if failure = errors.Join(failure, err); failure != nil || !yield(p.Key, p.Value) {
+				if failure = errors.Join(failure, err); failure != nil || !yield(&p.Key, &p.Value) {
 					return
 				}
 			}
@@ -85,7 +89,7 @@ func (v *View[K, V]) Range(ctx context.Context, first, last K) iter.Seq2[Pair[K,
 			if failure != nil {
 				break
 			}
-			if !yield(Pair[K, V]{key, value}, nil) {
+			if !yield(Pair[K, V]{deref[K](key), deref[V](value)}, nil) {
 				return
 			}
 		}
@@ -97,30 +101,33 @@ func (v *View[K, V]) Range(ctx context.Context, first, last K) iter.Seq2[Pair[K,
 }
 
 // Local returns a view of only the partitions that this instance has at the time of each call, however few they are.
-func (v *View[K, V]) Local() *View[K, V] { return &View[K, V]{v.rows.local()} }
+func (v *View[K, V]) Local() *View[K, V] { return &View[K, V]{rows: v.rows.local()} }
 
 // Wait returns when the view is available, or with an error when ctx ends. The state may still lag behind the input.
 func (v *View[K, V]) Wait(ctx context.Context) error { return v.rows.wait(ctx) }
 
 // WindowView is a [View] of the results of windows, a [WindowStore] or a [SessionStore]. K is the key without its window.
-type WindowView[K, V any] struct{ rows viewRows[K, V] }
+type WindowView[K, V any] struct {
+	_    [0]*Pair[K, V] // prevents conversions to other types
+	rows viewRows
+}
 
 // NewWindowView is [NewView] for a store with windows. Use [Windows.Retention] to keep windows that have closed.
 func NewWindowView[K, V any](app Queryable, store string) (*WindowView[K, V], error) {
-	rows, err := newViewRows[K, V](app, store)
+	rows, err := newViewRows(app, store, reflect.TypeFor[K](), reflect.TypeFor[V]())
 	if err != nil {
 		return nil, err
 	}
 	if !rows.store.windowed {
 		return nil, fmt.Errorf("streams: store %s has no windows; read it with NewView", store)
 	}
-	return &WindowView[K, V]{rows}, nil
+	return &WindowView[K, V]{rows: rows}, nil
 }
 
 // Fetch returns the windows of a key that overlap the time from since to until, both included, from the earliest on. A zero time
 // is no bound.
 func (v *WindowView[K, V]) Fetch(ctx context.Context, key K, since, until time.Time) ([]Pair[Windowed[K], V], error) {
-	rows, err := v.rows.ofKey(ctx, key, overlapping(since, until))
+	rows, err := v.rows.ofKey(ctx, &key, overlapping(since, until))
 
 	var windows []Pair[Windowed[K], V]
 	for _, row := range rows {
@@ -135,7 +142,7 @@ func (v *WindowView[K, V]) All(ctx context.Context, since, until time.Time) iter
 }
 
 // Local is [View.Local] for windows.
-func (v *WindowView[K, V]) Local() *WindowView[K, V] { return &WindowView[K, V]{v.rows.local()} }
+func (v *WindowView[K, V]) Local() *WindowView[K, V] { return &WindowView[K, V]{rows: v.rows.local()} }
 
 // Wait is [View.Wait] for windows.
 func (v *WindowView[K, V]) Wait(ctx context.Context) error { return v.rows.wait(ctx) }

@@ -25,13 +25,13 @@ const (
 )
 
 // viewRows reads the rows of a store for a view.
-type viewRows[K, V any] struct {
+type viewRows struct {
 	state   *task.State
-	store   *typedStore[K, V]
+	store   *typedStore
 	partial bool // partitions may be missing
 }
 
-func newViewRows[K, V any](app Queryable, name string) (viewRows[K, V], error) {
+func newViewRows(app Queryable, name string, keys, values reflect.Type) (viewRows, error) {
 	state := (*task.State)(app.State())
 
 	var names []string
@@ -44,35 +44,33 @@ func newViewRows[K, V any](app Queryable, name string) (viewRows[K, V], error) {
 			continue
 		}
 
-		typed, ok := store.Typed.(*typedStore[K, V])
-		if !ok {
-			return viewRows[K, V]{}, fmt.Errorf("streams: store %s has %s, and the view asks for %s",
-				name, store.Typed.(typeDescriber).describeTypes(), typed.describeTypes())
+		typed := store.Typed.(*typedStore)
+		if typed.keys.of != keys || typed.values.of != values {
+			return viewRows{}, fmt.Errorf("streams: store %s has %s, and the view asks for %s",
+				name, describeTypes(typed.keys.of, typed.values.of), describeTypes(keys, values))
 		}
-		return viewRows[K, V]{state: state, store: typed}, nil
+		return viewRows{state: state, store: typed}, nil
 	}
-	return viewRows[K, V]{}, fmt.Errorf("streams: no store %q can be queried; name one with As, or choose from [%s]",
+	return viewRows{}, fmt.Errorf("streams: no store %q can be queried; name one with As, or choose from [%s]",
 		name, strings.Join(names, ", "))
 }
 
-type typeDescriber interface{ describeTypes() string }
-
-func (*typedStore[K, V]) describeTypes() string {
-	return fmt.Sprintf("keys of type %s and values of type %s", reflect.TypeFor[K](), reflect.TypeFor[V]())
+func describeTypes(keys, values reflect.Type) string {
+	return fmt.Sprintf("keys of type %s and values of type %s", keys, values)
 }
 
-func (v viewRows[K, V]) local() viewRows[K, V] {
+func (v viewRows) local() viewRows {
 	v.partial = true
 	return v
 }
 
-func (v viewRows[K, V]) encode(ctx context.Context, key K) ([]byte, error) {
-	encoded, err := serde.Encode(ctx, v.store.keys, serde.Key(v.state.Topology().Changelog(v.store.Store)), key)
+func (v viewRows) encode(ctx context.Context, key ref) ([]byte, error) {
+	encoded, err := v.store.keys.encodeNew(ctx, serde.Key(v.state.Topology().Changelog(v.store.Store)), key)
 	return encoded, v.wrap(err)
 }
 
 // ofKey returns the rows of a key. It asks all partitions, because the key's depends on the producer's partitioner.
-func (v viewRows[K, V]) ofKey(ctx context.Context, key K, q task.Query) ([]task.Row, error) {
+func (v viewRows) ofKey(ctx context.Context, key ref, q task.Query) ([]task.Row, error) {
 	encoded, err := v.encode(ctx, key)
 	if err != nil {
 		return nil, err
@@ -92,7 +90,7 @@ func (v viewRows[K, V]) ofKey(ctx context.Context, key K, q task.Query) ([]task.
 }
 
 // scan iterates over the rows of all partitions in their order. It ends after an error.
-func (v viewRows[K, V]) scan(ctx context.Context, q task.Query) iter.Seq2[task.Row, error] {
+func (v viewRows) scan(ctx context.Context, q task.Query) iter.Seq2[task.Row, error] {
 	return func(yield func(task.Row, error) bool) {
 		for q := q; ; {
 			answer, err := v.read(ctx, q, pageRows)
@@ -120,7 +118,7 @@ func (v viewRows[K, V]) scan(ctx context.Context, q task.Query) iter.Seq2[task.R
 	}
 }
 
-func (v viewRows[K, V]) wait(ctx context.Context) error {
+func (v viewRows) wait(ctx context.Context) error {
 	for {
 		answer, err := v.read(ctx, task.Query{ToBytes: []byte{0}}, 1)
 		if err == nil {
@@ -137,7 +135,7 @@ func (v viewRows[K, V]) wait(ctx context.Context) error {
 	}
 }
 
-func (v viewRows[K, V]) read(ctx context.Context, q task.Query, limit int) (task.Answer, error) {
+func (v viewRows) read(ctx context.Context, q task.Query, limit int) (task.Answer, error) {
 	if err := ctx.Err(); err != nil {
 		return task.Answer{}, v.wrap(err)
 	}
@@ -146,7 +144,7 @@ func (v viewRows[K, V]) read(ctx context.Context, q task.Query, limit int) (task
 	return answer, v.wrap(err)
 }
 
-func (v viewRows[K, V]) checkComplete(answer task.Answer) error {
+func (v viewRows) checkComplete(answer task.Answer) error {
 	if v.partial || len(answer.Rows) >= int(answer.Size) && answer.Size > 0 {
 		return nil
 	}
@@ -155,7 +153,7 @@ func (v viewRows[K, V]) checkComplete(answer task.Answer) error {
 		ErrUnavailable, len(answer.Rows), answer.Size))
 }
 
-func (v viewRows[K, V]) wrap(err error) error {
+func (v viewRows) wrap(err error) error {
 	if err == nil {
 		return nil
 	}

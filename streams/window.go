@@ -7,13 +7,17 @@ import (
 )
 
 // GroupedWindows is a stream whose records are aggregated by key and window.
-type GroupedWindows[K, V any] struct{ *windowing[K, V] }
+type GroupedWindows[K, V any] struct {
+	_    [0]*Pair[K, V] // prevents conversions to other types
+	core *windowing
+}
 
-type windowing[K, V any] struct {
-	grouped Grouped[K, V]
+type windowing struct {
+	grouped *grouping
+	keys    windowedKeys
 	windows Windows
-	first   *task.Node          // the first aggregation
-	late    *edge[record[K, V]] // nil unless Late was called
+	first   *task.Node    // the first aggregation
+	late    *edge[record] // nil unless Late was called
 }
 
 // Window divides the records of each key into windows. A window closes when the operator's time has passed its end and its grace
@@ -21,29 +25,43 @@ type windowing[K, V any] struct {
 //
 // As in Java, tumbling, hopping and session windows also aggregate records with a null value. Call DropNullValues to avoid that.
 func Window[K, V any](g Grouped[K, V], w Windows) GroupedWindows[K, V] {
+	return GroupedWindows[K, V]{core: g.core.window(w, windowedKeysOf[K]())}
+}
+
+func (g *grouping) window(w Windows, keys windowedKeys) *windowing {
 	if err := w.check(); err != nil {
 		g.stream.b.graph().Errorf("Window: %v", err)
 	}
-	return GroupedWindows[K, V]{&windowing[K, V]{grouped: g, windows: w}}
+	return &windowing{grouped: g, keys: keys, windows: w}
 }
 
 // Count counts the records of each key and window. It takes the options As and Keys.
 func (g GroupedWindows[K, V]) Count(opts ...Option) Table[Windowed[K], int64] {
+	return Table[Windowed[K], int64]{core: g.core.count(opts)}
+}
+
+func (g *windowing) count(opts []Option) *table {
 	o := parseOptions(g.grouped.stream.b, "Count", opts, "As", "Keys")
-	return aggregateWindows(g, o, counting[K, V](), func(_ K, n, sum int64, _ bool) int64 { return sum + n })
+	return g.aggregate(o, counting(), reducerOf(func(sum, n int64) int64 { return sum + n }), nil)
 }
 
 // Reduce combines the values of each key and window. The first value is the first result. It takes the options As, Keys and Values.
 func (g GroupedWindows[K, V]) Reduce(combine func(result, value V) V, opts ...Option) Table[Windowed[K], V] {
-	agg := reducing[K](combine, g.grouped.stream.values)
-	return aggregateWindows(g, parseOptions(g.grouped.stream.b, "Reduce", opts, "As", "Keys", "Values"), agg, agg.add)
+	return Table[Windowed[K], V]{core: g.core.reduce(reducerOf(combine), opts)}
+}
+
+func (g *windowing) reduce(add adder, opts []Option) *table {
+	o := parseOptions(g.grouped.stream.b, "Reduce", opts, "As", "Keys", "Values")
+	return g.aggregate(o, reducing(add, g.grouped.stream.values), add, nil)
 }
 
 // AggregateWindows folds the values of each key and window into an aggregate, which starts as the zero value. It takes the options
 // As, Keys, Values, Initial, Cached and MergeSessions, which sessions require.
 func AggregateWindows[K, V, A any](g GroupedWindows[K, V], add func(key K, value V, aggregate A) A, opts ...Option) Table[Windowed[K], A] {
-	o := parseOptions(g.grouped.stream.b, "AggregateWindows", opts, "As", "Keys", "Values", "Initial", "Cached", "MergeSessions")
-	return aggregateWindows(g, o, folding(o, add), mergerOf[K, A](o, g.windows))
+	o := parseOptions(g.core.grouped.stream.b, "AggregateWindows", opts, "As", "Keys", "Values", "Initial", "Cached", "MergeSessions")
+	initial, merge := initialOf[A](o), mergerOf[K, A](o, g.core.windows)
+	newCache := func(a *windowAggregator) aggregateCache { return newCachingAggregator(a, o.cachedBytes, initial, add) }
+	return Table[Windowed[K], A]{core: g.core.aggregate(o, folding(initial, add), merge, newCache)}
 }
 
 // MergeSessions says how to combine the aggregates of sessions. merge is called for each session that a record extends or
@@ -54,34 +72,30 @@ func MergeSessions[K, A any](merge func(key K, result, session A) A) Option {
 
 // Late returns the late records instead of dropping them. Call it after an aggregation of the windows.
 func (g GroupedWindows[K, V]) Late() Stream[K, V] {
-	s := g.grouped.stream
+	return Stream[K, V]{core: g.core.lateRecords()}
+}
+
+func (g *windowing) lateRecords() *stream {
+	s := new(g.grouped.stream)
 	if g.first == nil {
 		s.b.graph().Errorf("Late must be called after Count, Reduce or AggregateWindows")
 		return s
 	}
 	if g.late == nil {
-		g.late = newEdge[record[K, V]](s.b, "late", g.first)
+		g.late = newEdge[record](s.b, "late", g.first)
 	}
 	s.edge = g.late
 	return s
 }
 
-// merger adds the aggregate of a session to a result.
-type merger[K, A any] func(key K, session, result A, first bool) A
-
-func mergerOf[K, A any](o *options, w Windows) merger[K, A] {
+// mergerOf returns the function that adds the aggregate of a session to a result.
+func mergerOf[K, A any](o *options, w Windows) adder {
 	merge := typed[func(K, A, A) A](o, "MergeSessions", o.merge)
 	if (o.merge != nil) != (w.kind == sessionWindows) {
 		o.b.graph().Errorf("%s needs the option MergeSessions for sessions, and only for them", o.operator)
 	}
 
-	initial := initialOf[A](o)
-	return func(key K, session, result A, first bool) A {
-		if first {
-			result = initial()
-		}
-		return merge(key, result, session)
-	}
+	return adderOf(initialOf[A](o), func(key K, session, result A) A { return merge(key, result, session) })
 }
 
 func (w Windows) layout() windowLayout {
@@ -115,22 +129,25 @@ func (w Windows) format() string {
 	return format
 }
 
-func aggregateWindows[K, V, A any](g GroupedWindows[K, V], o *options, agg aggregator[K, V, A], merge merger[K, A]) Table[Windowed[K], A] {
+// aggregate adds an aggregation of the windows. newCache is nil unless the operator takes the option Cached.
+func (g *windowing) aggregate(
+	o *options, agg aggregator, merge adder, newCache func(*windowAggregator) aggregateCache,
+) *table {
 	w, name := g.windows, o.nameOr("window-"+agg.kind)
 	in := g.grouped.input(name)
 	if w.kind == slidingWindows {
-		in = in.dropNulls(func(r record[K, V]) bool { return r.noValue })
+		in = in.dropNulls(func(r record) bool { return r.noValue })
 	}
 	store := addWindowStore(in.b, name, w.layout(), keysOr(o, in.keys), valuesOr(o, agg.values))
 	store.setWindows(w)
-	out := newEdge[change[Windowed[K], A]](in.b, "window-"+agg.kind, in.node)
+	out := newEdge[change](in.b, "window-"+agg.kind, in.node)
 	out.node.Stores = []*task.Store{store.Store}
 	if g.first == nil {
 		g.first = out.node
 	}
 	sendOld := false
-	connect(in.edge, out, func(t *task.Task, next func(change[Windowed[K], A])) func(record[K, V]) {
-		a := &windowAggregator[K, V, A]{task: t, windows: w, aggregator: agg, merge: merge, sendOld: sendOld, next: next}
+	connect(in.edge, out, func(t *task.Task, next func(change)) func(record) {
+		a := &windowAggregator{task: t, windows: w, keys: g.keys, aggregator: agg, merge: merge, sendOld: sendOld, next: next}
 		kind := task.EventTime
 		if w.processingTime {
 			kind = task.WallTime
@@ -145,31 +162,31 @@ func aggregateWindows[K, V, A any](g GroupedWindows[K, V], o *options, agg aggre
 		}
 		a.store = store.openFor(t, out.node, a.clock)
 		if o.cachedBytes > 0 && w.canCache() {
-			a.cache = &windowCache[K, A]{windowBytes: o.cachedBytes, keys: map[string]*cachedKey[K, A]{}, completeFrom: task.NoTime}
-			t.OnFlush(out.node, a.flush)
+			a.cache = newCache(a)
+			t.OnFlush(out.node, a.cache.flush)
 		}
-		a.late = func(r record[K, V]) { t.Late(a.clock, r.time) }
+		a.late = func(r record) { t.Late(a.clock, r.time) }
 		if g.late != nil && g.first == out.node {
 			a.late = g.late.open(t)
 		}
 		return a.process
 	})
-	lookup := func(t *task.Task) func(Windowed[K]) timestamped[A] {
+	lookup := func(t *task.Task) func(ref) timestamped {
 		results := store.open(t)
-		return func(k Windowed[K]) timestamped[A] {
-			id := k.id(&w)
+		return func(windowedKey ref) timestamped {
+			key, id := g.keys.unwrap(&w, windowedKey)
 			if id.time < 0 || id.suffix < 0 {
-				return timestamped[A]{}
+				return timestamped{}
 			}
-			result := results.get(store.layout.appendKey(nil, results.keys.encode(k.Key), id))
+			result := results.get(store.layout.appendKey(nil, results.keys.encode(key), id))
 			if w.kind == sessionWindows {
-				result.time = k.End.UnixMilli()
+				result.time = id.time
 			}
 			return result
 		}
 	}
-	return Table[Windowed[K], A]{
-		edge: out, keys: WindowedSerde(store.keys, w), values: store.values, watermarks: in.watermarks,
+	return &table{
+		edge: out, keys: g.keys.serde(store.keys, w), values: store.values, watermarks: in.watermarks,
 		lookup: lookup, stores: out.node.Stores, needOld: func() { sendOld = true },
 	}
 }

@@ -7,22 +7,25 @@ import (
 )
 
 // windowAggregator is a task's instance of a windowed aggregation.
-type windowAggregator[K, V, A any] struct {
-	aggregator[K, V, A]
+type windowAggregator struct {
+	aggregator
 	task    *task.Task
 	windows Windows
-	merge   merger[K, A]
-	store   *openWindows[K, A]
-	cache   *windowCache[K, A] // nil without the option Cached
+	keys    windowedKeys
+	merge   adder
+	store   *openWindows
+	cache   aggregateCache // nil without the option Cached
 	clock   *task.Clock
 	sendOld bool
-	next    func(change[Windowed[K], A])
-	late    func(record[K, V])
+	next    func(change)
+	late    func(record)
+
+	windowedKey, result slot
 
 	due int64 // no open window has a lower id.time, so until then closing needs no scan
 }
 
-func (a *windowAggregator[K, V, A]) process(r record[K, V]) {
+func (a *windowAggregator) process(r record) {
 	if a.windows.processingTime {
 		r.time = max(a.task.Env.Now(), a.clock.Now)
 	}
@@ -34,7 +37,7 @@ func (a *windowAggregator[K, V, A]) process(r record[K, V]) {
 	case a.windows.kind == hoppingWindows:
 		added = a.addToHopping(key, &r)
 	case a.windows.kind == sessionWindows:
-		added = a.cache != nil && a.addToCachedSession(key, &r) || a.addToSession(key, r)
+		added = a.cache != nil && a.cache.addToCachedSession(key, r) || a.addToSession(key, r)
 	case !a.isOpen(r.time):
 	case r.time < a.windows.size:
 		added = a.addToEarlySliding(key, r)
@@ -47,19 +50,19 @@ func (a *windowAggregator[K, V, A]) process(r record[K, V]) {
 }
 
 // advance emits the final results of the windows that have closed since an earlier time.
-func (a *windowAggregator[K, V, A]) advance(before int64) {
+func (a *windowAggregator) advance(before int64) {
 	if open := a.windows.openFrom(a.clock.Now); a.windows.final && open > a.due {
 		a.task.Touch()
 		emit := a.emitClosed
 		if a.cache != nil {
-			emit = a.closeCached
+			emit = a.cache.closeCached
 		}
 		a.task.Detached(func() { emit(max(a.windows.openFrom(before), a.due), open) })
 	}
 	a.store.expire()
 }
 
-func (a *windowAggregator[K, V, A]) emitClosed(first, open int64) {
+func (a *windowAggregator) emitClosed(first, open int64) {
 	due := int64(task.EndOfTime)
 	for key, e := range a.store.scanByTime(first) {
 		if e.id.time >= open {
@@ -69,49 +72,49 @@ func (a *windowAggregator[K, V, A]) emitClosed(first, open int64) {
 		if a.windows.kind == sessionWindows {
 			e.timestamp = e.id.time
 		}
-		k := windowed(&a.windows, a.store.keys.decode(key), e.id)
-		a.next(change[Windowed[K], A]{key: k, value: a.store.values.decode(e.value), time: e.timestamp, noOld: true})
+		k := a.keys.wrap(&a.windowedKey, &a.windows, a.store.keys.decode(key), e.id)
+		a.next(change{key: k, value: a.store.values.decode(e.value), time: e.timestamp, noOld: true})
 	}
 	if !a.clock.Ending {
 		a.due = due
 	}
 }
 
-func (a *windowAggregator[K, V, A]) isOpen(time int64) bool {
+func (a *windowAggregator) isOpen(time int64) bool {
 	return time >= a.windows.openFrom(a.clock.Now)
 }
 
 // fold returns an aggregate with a record added. As in Java, a reduction that begins with a null value is null.
-func (a *windowAggregator[K, V, A]) fold(r record[K, V], aggregate A, first bool) timestamped[A] {
-	if first && r.noValue && a.kind == "reduce" {
-		return timestamped[A]{time: r.time}
+func (a *windowAggregator) fold(r record, aggregate ref) timestamped {
+	if aggregate == nil && r.noValue && a.kind == "reduce" {
+		return timestamped{time: r.time}
 	}
-	return timestamped[A]{a.add(r.key, r.value, aggregate, first), r.time, true}
+	return timestamped{a.add(&a.result, r.key, r.value, aggregate), r.time, true}
 }
 
 // set stores the result of a window, and emits the change. old is the encoded result that it replaces, or nil.
-func (a *windowAggregator[K, V, A]) set(key []byte, k K, id windowID, result timestamped[A], old []byte) {
-	c := change[Windowed[K], A]{value: result.value, time: result.time, noValue: !result.found, noOld: old == nil || !a.sendOld}
+func (a *windowAggregator) set(key []byte, k ref, id windowID, result timestamped, old []byte) {
+	c := change{value: result.value, time: result.time, noValue: !result.found, noOld: old == nil || !a.sendOld}
 	if !c.noOld {
-		c.old = a.store.values.decode(old)
+		c.old = a.store.values.decodeTo(&a.store.old, old)
 	}
 	a.store.write(key, id, a.store.values.encodeUnless(c.noValue, c.value), result.time)
 	if a.windows.final {
 		a.due = min(a.due, id.time)
 		return
 	}
-	if c.key = windowed(&a.windows, k, id); a.windows.kind == sessionWindows {
+	if c.key = a.keys.wrap(&a.windowedKey, &a.windows, k, id); a.windows.kind == sessionWindows {
 		c.time = id.time
 	}
 	a.next(c)
 }
 
 // update adds a record to the window with a start, if it is open. base has the records that the window contains so far, or is nil.
-func (a *windowAggregator[K, V, A]) update(key []byte, r record[K, V], start int64, base *windowEntry) (added bool) {
+func (a *windowAggregator) update(key []byte, r record, start int64, base *windowEntry) (added bool) {
 	if !a.isOpen(start) {
 		return false
 	}
-	var aggregate A
+	var aggregate ref
 	var old []byte
 	if base != nil {
 		aggregate, r.time = a.store.values.decode(base.value), max(r.time, base.timestamp)
@@ -119,15 +122,15 @@ func (a *windowAggregator[K, V, A]) update(key []byte, r record[K, V], start int
 			old = base.value
 		}
 	}
-	a.set(key, r.key, windowID{time: start}, a.fold(r, aggregate, base == nil), old)
+	a.set(key, r.key, windowID{time: start}, a.fold(r, aggregate), old)
 	return true
 }
 
-func (a *windowAggregator[K, V, A]) addToHopping(key []byte, r *record[K, V]) (added bool) {
+func (a *windowAggregator) addToHopping(key []byte, r *record) (added bool) {
 	w := &a.windows
 	start := w.firstHopping(r.time, w.openFrom(a.clock.Now))
 	if a.cache != nil && start <= r.time {
-		a.addToCachedHopping(key, r, start)
+		a.cache.addToCachedHopping(key, *r, start)
 		return true
 	}
 	for ; start <= r.time; start = w.nextHopping(start) {
@@ -143,7 +146,7 @@ func (a *windowAggregator[K, V, A]) addToHopping(key []byte, r *record[K, V]) (a
 
 // addToSliding updates the windows that contain a record, from the latest on. Then it creates those that are missing: the one
 // after the previous record, the one that ends with this record, and the one after this record.
-func (a *windowAggregator[K, V, A]) addToSliding(key []byte, r record[K, V]) (added bool) {
+func (a *windowAggregator) addToSliding(key []byte, r record) (added bool) {
 	ownStart := r.time - a.windows.size
 	var latest, earlier *windowEntry // the last window with the record in it, and the last one that ends before it
 	var starts []int64
@@ -181,7 +184,7 @@ func (a *windowAggregator[K, V, A]) addToSliding(key []byte, r record[K, V]) (ad
 }
 
 // addToEarlySliding is addToSliding for a record whose window would start before 1970. Such records share the window at 0.
-func (a *windowAggregator[K, V, A]) addToEarlySliding(key []byte, r record[K, V]) (added bool) {
+func (a *windowAggregator) addToEarlySliding(key []byte, r record) (added bool) {
 	var shared, latest *windowEntry
 	var starts []int64
 	for e := range a.store.scan(key, 0, r.time+1, false) {
@@ -202,8 +205,8 @@ func (a *windowAggregator[K, V, A]) addToEarlySliding(key []byte, r record[K, V]
 }
 
 // addFollowing creates the window that starts after a record, if the last window with the record in it has later ones.
-func (a *windowAggregator[K, V, A]) addFollowing(key []byte, r record[K, V], latest *windowEntry, starts []int64) {
+func (a *windowAggregator) addFollowing(key []byte, r record, latest *windowEntry, starts []int64) {
 	if latest != nil && latest.timestamp > r.time && !slices.Contains(starts, r.time+1) {
-		a.set(key, r.key, windowID{time: r.time + 1}, timestamped[A]{a.store.values.decode(latest.value), latest.timestamp, true}, nil)
+		a.set(key, r.key, windowID{time: r.time + 1}, timestamped{a.store.values.decode(latest.value), latest.timestamp, true}, nil)
 	}
 }

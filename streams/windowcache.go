@@ -29,6 +29,37 @@ func (w Windows) canCache() bool {
 	return w.kind != slidingWindows && (!w.final || w.kind == hoppingWindows && w.retention == 0)
 }
 
+// aggregateCache is a cachingAggregator of any types.
+type aggregateCache interface {
+	addToCachedHopping(key []byte, r record, start int64)
+	addToCachedSession(key []byte, r record) (added bool)
+	closeCached(first, open int64)
+	flush()
+}
+
+// cachingAggregator is the part of a windowAggregator that uses the cache. Unlike other operators it is generic, because
+// refs would cost an allocation for each window, and a cache miss for each update.
+type cachingAggregator[K, V, A any] struct {
+	base     *windowAggregator // not embedded, or each instantiation would get wrappers for all its methods
+	cache    *windowCache[K, A]
+	initial  func() A
+	addTyped func(K, V, A) A
+}
+
+func newCachingAggregator[K, V, A any](
+	a *windowAggregator, windowBytes int, initial func() A, add func(K, V, A) A,
+) aggregateCache {
+	cache := &windowCache[K, A]{windowBytes: windowBytes, keys: map[string]*cachedKey[K, A]{}, completeFrom: task.NoTime}
+	return &cachingAggregator[K, V, A]{a, cache, initial, add}
+}
+
+func (a *cachingAggregator[K, V, A]) orInitial(aggregate ref) A {
+	if aggregate == nil {
+		return a.initial()
+	}
+	return deref[A](aggregate)
+}
+
 // windowCache has the windows that an aggregation has used lately. They are newer than those in its store.
 type windowCache[K, A any] struct {
 	windowBytes, bytes int
@@ -89,8 +120,9 @@ type cachedWindow[A any] struct {
 	dirty     bool
 }
 
-func (a *windowAggregator[K, V, A]) addCachedKey(key []byte) *cachedKey[K, A] {
-	k := &cachedKey[K, A]{encoded: string(key), key: a.store.keys.decode(bytes.Clone(key))} // the record's key may be reused
+func (a *cachingAggregator[K, V, A]) addCachedKey(key []byte) *cachedKey[K, A] {
+	decoded := a.base.store.keys.decode(bytes.Clone(key)) // the record's key may be reused
+	k := &cachedKey[K, A]{encoded: string(key), key: deref[K](decoded)}
 	a.cache.keys[k.encoded] = k
 	a.cache.bytes += cachedKeyBytes + 2*len(key)
 	return k
@@ -103,21 +135,21 @@ func (c *windowCache[K, A]) remove(k *cachedKey[K, A]) {
 }
 
 // markDirty notes that the current record has changed a key, and empties the cache if it is full.
-func (a *windowAggregator[K, V, A]) markDirty(k *cachedKey[K, A]) {
+func (a *cachingAggregator[K, V, A]) markDirty(k *cachedKey[K, A]) {
 	c := a.cache
-	if !k.dirty && !a.windows.final {
+	if !k.dirty && !a.base.windows.final {
 		k.dirty, c.dirty = true, append(c.dirty, k)
 	}
-	if k.headers != nil || len(a.task.Headers) > 0 && !a.windows.final {
+	if k.headers != nil || len(a.base.task.Headers) > 0 && !a.base.windows.final {
 		c.bytes -= headerBytes(k.headers)
-		k.headers = slices.Clone(a.task.Headers)
+		k.headers = slices.Clone(a.base.task.Headers)
 		for i, h := range k.headers {
 			k.headers[i].Value = bytes.Clone(h.Value) // or it would keep a whole response in memory
 		}
 		c.bytes += headerBytes(k.headers)
 	}
-	if c.bytes > a.store.CacheShare() {
-		a.task.Detached(a.evict)
+	if c.bytes > a.base.store.CacheShare() {
+		a.base.task.Detached(a.evict)
 	}
 }
 
@@ -128,24 +160,24 @@ func headerBytes(headers []Header) (n int) {
 	return n
 }
 
-func (a *windowAggregator[K, V, A]) evict() {
+func (a *cachingAggregator[K, V, A]) evict() {
 	const filterShare = 32
 
 	a.flush()
-	if a.windows.kind == hoppingWindows {
+	if a.base.windows.kind == hoppingWindows {
 		evicted := &a.cache.evicted
-		evicted.startEviction(a.windows.openFrom(a.clock.Now), *a.store.newest+1, a.store.CacheShare()/filterShare)
+		evicted.startEviction(a.base.windows.openFrom(a.base.clock.Now), *a.base.store.newest+1, a.base.store.CacheShare()/filterShare)
 		for key := range a.cache.keys {
 			evicted.add(key)
 		}
 	}
 
 	clear(a.cache.keys)
-	a.cache.bytes, a.cache.starts, a.cache.completeFrom = 0, nil, max(a.cache.completeFrom, *a.store.newest+1)
+	a.cache.bytes, a.cache.starts, a.cache.completeFrom = 0, nil, max(a.cache.completeFrom, *a.base.store.newest+1)
 }
 
 // flush stores and emits the changed windows.
-func (a *windowAggregator[K, V, A]) flush() {
+func (a *cachingAggregator[K, V, A]) flush() {
 	c := a.cache
 	for i := range c.starts {
 		// The store's order is the cheapest, but a few new keys are not worth sorting all again.
@@ -167,39 +199,39 @@ func (a *windowAggregator[K, V, A]) flush() {
 	c.dirty = c.dirty[:0]
 }
 
-func (a *windowAggregator[K, V, A]) flushKey(k *cachedKey[K, A]) {
-	headers := a.task.Headers
-	a.task.Headers = k.headers
+func (a *cachingAggregator[K, V, A]) flushKey(k *cachedKey[K, A]) {
+	headers := a.base.task.Headers
+	a.base.task.Headers = k.headers
 	for i := range k.windows {
 		a.flushWindow(k, &k.windows[i])
 	}
 	a.cache.bytes -= headerBytes(k.headers)
-	a.task.Headers, k.headers = headers, nil
+	a.base.task.Headers, k.headers = headers, nil
 }
 
-func (a *windowAggregator[K, V, A]) flushWindow(k *cachedKey[K, A], w *cachedWindow[A]) {
+func (a *cachingAggregator[K, V, A]) flushWindow(k *cachedKey[K, A], w *cachedWindow[A]) {
 	if !w.dirty {
 		return
 	}
 	w.dirty = false
-	key, result, storedID := []byte(k.encoded), timestamped[A]{w.value, w.timestamp, true}, w.id
-	isSession := a.windows.kind == sessionWindows
+	key, result, storedID := []byte(k.encoded), timestamped{&w.value, w.timestamp, true}, w.id
+	isSession := a.base.windows.kind == sessionWindows
 	if isSession {
 		storedID, k.stored = k.stored, w.id
 	}
 	var old []byte
-	if a.sendOld && storedID.time != task.NoTime {
-		e, _ := a.store.Get(a.store.localKey(key, storedID))
+	if a.base.sendOld && storedID.time != task.NoTime {
+		e, _ := a.base.store.Get(a.base.store.localKey(key, storedID))
 		old = slices.Clone(e.Value)
 	}
 	if isSession {
-		a.noteLatestSession(key, w.id)
+		a.base.noteLatestSession(key, w.id)
 		if storedID.time != task.NoTime && w.id.time != w.id.suffix {
-			a.set(key, k.key, storedID, timestamped[A]{time: w.timestamp}, old)
+			a.base.set(key, &k.key, storedID, timestamped{time: w.timestamp}, old)
 			old = nil
 		}
 	}
-	a.set(key, k.key, w.id, result, old)
+	a.base.set(key, &k.key, w.id, result, old)
 }
 
 // find returns where the window with a start is, or belongs.
@@ -216,12 +248,12 @@ func (k *cachedKey[K, A]) find(start int64) (index int, found bool) {
 }
 
 // addToCachedHopping adds a record to the windows from a start on, which are open.
-func (a *windowAggregator[K, V, A]) addToCachedHopping(key []byte, r *record[K, V], start int64) {
+func (a *cachingAggregator[K, V, A]) addToCachedHopping(key []byte, r record, start int64) {
 	c := a.cache
 	if c.completeFrom == task.NoTime {
 		c.completeFrom = 0
-		for e := range a.store.ScanBackward(nil, nil) {
-			c.completeFrom = a.store.layout.id(e.Key).time + 1
+		for e := range a.base.store.ScanBackward(nil, nil) {
+			c.completeFrom = a.base.store.layout.id(e.Key).time + 1
 			break
 		}
 		c.restoredUntil = c.completeFrom
@@ -230,24 +262,27 @@ func (a *windowAggregator[K, V, A]) addToCachedHopping(key []byte, r *record[K, 
 	if k == nil {
 		k = a.addCachedKey(key)
 		k.wasEvicted = c.evicted.mayHave(key)
-		k.windows = make([]cachedWindow[A], 0, (r.time-start)/a.windows.advance+1)
+		k.windows = make([]cachedWindow[A], 0, (r.time-start)/a.base.windows.advance+1)
 	}
+
+	recordKey, value := deref[K](r.key), deref[V](r.value)
 	defer a.markDirty(k) // also if add fails for a later window
-	for i, _ := k.find(start); start <= r.time; i, start = i+1, a.windows.nextHopping(start) {
+	for i, _ := k.find(start); start <= r.time; i, start = i+1, a.base.windows.nextHopping(start) {
 		if i < len(k.windows) && k.windows[i].id.time == start {
 			w := &k.windows[i]
-			w.value, w.timestamp, w.dirty = a.add(r.key, r.value, w.value, false), max(w.timestamp, r.time), true
+			w.value, w.timestamp, w.dirty = a.addTyped(recordKey, value, w.value), max(w.timestamp, r.time), true
 			continue
 		}
-		var before timestamped[A]
+		var before timestamped
 		if start < c.restoredUntil || start < c.completeFrom && k.wasEvicted {
-			before = a.store.get(a.store.localKey(key, windowID{time: start}))
+			before = a.base.store.get(a.base.store.localKey(key, windowID{time: start}))
 		}
-		w := cachedWindow[A]{windowID{time: start}, a.add(r.key, r.value, before.value, !before.found), max(before.time, r.time), true}
+		aggregate := a.addTyped(recordKey, value, a.orInitial(before.value))
+		w := cachedWindow[A]{windowID{time: start}, aggregate, max(before.time, r.time), true}
 		k.windows, c.bytes = slices.Insert(k.windows, i, w), c.bytes+c.windowBytes
-		if *a.store.newest = max(*a.store.newest, start); a.windows.final {
+		if *a.base.store.newest = max(*a.base.store.newest, start); a.base.windows.final {
 			c.addStart(start, k)
-			a.due = min(a.due, start)
+			a.base.due = min(a.base.due, start)
 		}
 	}
 }
@@ -264,12 +299,12 @@ func (c *windowCache[K, A]) addStart(start int64, k *cachedKey[K, A]) {
 }
 
 // closeCached is emitClosed with a cache. Starts that are only partly cached are flushed and emitted from the store.
-func (a *windowAggregator[K, V, A]) closeCached(first, open int64) {
+func (a *cachingAggregator[K, V, A]) closeCached(first, open int64) {
 	c := a.cache
-	if a.clock.Ending || c.completeFrom == task.NoTime { // at the end, windows keep their state
+	if a.base.clock.Ending || c.completeFrom == task.NoTime { // at the end, windows keep their state
 		a.flush()
 		if c.completeFrom == task.NoTime || first < c.completeFrom {
-			a.emitClosed(first, open)
+			a.base.emitClosed(first, open)
 		} else {
 			a.emitAllCached()
 		}
@@ -277,23 +312,23 @@ func (a *windowAggregator[K, V, A]) closeCached(first, open int64) {
 	}
 	if first < c.completeFrom {
 		a.takeClosed(min(open, c.completeFrom), a.flushWindow)
-		a.emitClosed(first, min(open, c.completeFrom))
+		a.base.emitClosed(first, min(open, c.completeFrom))
 	} else {
-		a.due = task.EndOfTime
+		a.base.due = task.EndOfTime
 	}
 	a.takeClosed(open, a.emitCached)
 	if len(c.starts) > 0 {
-		a.due = min(a.due, c.starts[0].start)
+		a.base.due = min(a.base.due, c.starts[0].start)
 	}
 }
 
-func (a *windowAggregator[K, V, A]) emitCached(k *cachedKey[K, A], w *cachedWindow[A]) {
-	key := windowed(&a.windows, k.key, w.id)
-	a.next(change[Windowed[K], A]{key: key, value: w.value, time: w.timestamp, noOld: true})
+func (a *cachingAggregator[K, V, A]) emitCached(k *cachedKey[K, A], w *cachedWindow[A]) {
+	key := fill(&a.base.windowedKey, windowed(&a.base.windows, k.key, w.id))
+	a.base.next(change{key: key, value: &w.value, time: w.timestamp, noOld: true})
 }
 
 // emitAllCached emits the open windows, and keeps them.
-func (a *windowAggregator[K, V, A]) emitAllCached() {
+func (a *cachingAggregator[K, V, A]) emitAllCached() {
 	for i := range a.cache.starts {
 		s := &a.cache.starts[i]
 		s.sort()
@@ -305,7 +340,7 @@ func (a *windowAggregator[K, V, A]) emitAllCached() {
 }
 
 // takeClosed removes the windows that start before a time from the cache, and passes them to f in the order of the store.
-func (a *windowAggregator[K, V, A]) takeClosed(open int64, f func(*cachedKey[K, A], *cachedWindow[A])) {
+func (a *cachingAggregator[K, V, A]) takeClosed(open int64, f func(*cachedKey[K, A], *cachedWindow[A])) {
 	const chunkKeys = 32
 
 	c := a.cache
@@ -339,49 +374,50 @@ func (c *windowCache[K, A]) dropFirstWindow(k *cachedKey[K, A]) {
 
 // addToCachedSession adds a record to the last session of its key, or begins a later one. It reports false for any other record,
 // and the cache no longer has the key then.
-func (a *windowAggregator[K, V, A]) addToCachedSession(key []byte, r *record[K, V]) (added bool) {
+func (a *cachingAggregator[K, V, A]) addToCachedSession(key []byte, r record) (added bool) {
 	k := a.cache.keys[string(key)]
 	if k != nil && !a.extendsOnly(k, r.time) {
-		a.task.Detached(func() { a.flushKey(k) })
+		a.base.task.Detached(func() { a.flushKey(k) })
 		a.cache.remove(k)
 		k = nil
 	}
 	if k == nil {
-		sessions, isLatest := a.sessionsNear(key, r.time)
+		sessions, isLatest := a.base.sessionsNear(key, r.time)
 		if !isLatest || len(sessions) > 1 {
 			return false
 		}
 		w, stored := cachedWindow[A]{id: windowID{r.time, r.time}}, windowID{time: task.NoTime}
+		var merged ref
 		if len(sessions) == 1 {
 			stored = sessions[0].id
-			w.id, w.value = stored, a.merge(r.key, a.store.values.decode(sessions[0].value), w.value, true)
+			w.id, merged = stored, a.base.merge(&a.base.result, r.key, a.base.store.values.decode(sessions[0].value), nil)
 		}
-		if !a.isOpen(max(w.id.time, r.time)) {
+		if !a.base.isOpen(max(w.id.time, r.time)) {
 			return false
 		}
-		w.value = a.add(r.key, r.value, w.value, len(sessions) == 0)
+		w.value = a.addTyped(deref[K](r.key), deref[V](r.value), a.orInitial(merged))
 		k = a.addCachedKey(key)
 		k.windows, k.stored, k.aloneFrom = []cachedWindow[A]{w}, stored, min(w.id.suffix, r.time)
 		a.cache.bytes += a.cache.windowBytes
 	} else {
-		k.windows[0].value = a.add(r.key, r.value, k.windows[0].value, false)
+		k.windows[0].value = a.addTyped(deref[K](r.key), deref[V](r.value), k.windows[0].value)
 	}
 	w := &k.windows[0]
 	w.id, w.timestamp, w.dirty = windowID{max(w.id.time, r.time), min(w.id.suffix, r.time)}, r.time, true
-	*a.store.newest = max(*a.store.newest, w.id.time)
+	*a.base.store.newest = max(*a.base.store.newest, w.id.time)
 	a.markDirty(k)
 	return true
 }
 
 // extendsOnly reports whether a record with a time belongs to the cached session of a key, and connects it with no other.
-func (a *windowAggregator[K, V, A]) extendsOnly(k *cachedKey[K, A], time int64) bool {
-	gap, id := a.windows.size, k.windows[0].id
-	if time < id.suffix-gap || time > id.time+gap || id.time < a.store.retainedFrom() || !a.isOpen(max(id.time, time)) {
+func (a *cachingAggregator[K, V, A]) extendsOnly(k *cachedKey[K, A], time int64) bool {
+	gap, id := a.base.windows.size, k.windows[0].id
+	if time < id.suffix-gap || time > id.time+gap || id.time < a.base.store.retainedFrom() || !a.base.isOpen(max(id.time, time)) {
 		return false
 	}
 	if time < k.aloneFrom {
 		k.aloneFrom = 0
-		for e := range a.store.scan([]byte(k.encoded), 0, id.suffix-1, true) {
+		for e := range a.base.store.scan([]byte(k.encoded), 0, id.suffix-1, true) {
 			k.aloneFrom = e.id.time + gap + 1
 			break
 		}

@@ -236,6 +236,28 @@ func (k Windowed[K]) id(w *Windows) windowID {
 	return windowID{time: start}
 }
 
+// windowedKeys converts between refs to a type K and refs to Windowed[K].
+type windowedKeys struct {
+	wrap   func(out *slot, w *Windows, key ref, id windowID) ref
+	unwrap func(w *Windows, key ref) (ref, windowID)
+	serde  func(keys *refSerde, w Windows) *refSerde
+}
+
+func windowedKeysOf[K any]() windowedKeys {
+	return windowedKeys{
+		wrap: func(out *slot, w *Windows, key ref, id windowID) ref {
+			return fill(out, windowed(w, deref[K](key), id))
+		},
+		unwrap: func(w *Windows, key ref) (ref, windowID) {
+			k := key.(*Windowed[K])
+			return &k.Key, k.id(w)
+		},
+		serde: func(keys *refSerde, w Windows) *refSerde {
+			return unsetSerde[Windowed[K]]().adapt(WindowedSerde(keys.typed.(serde.Serde[K]), w))
+		},
+	}
+}
+
 // WindowedSerde returns the serde with which windowed tables write their keys; use it to read them from a topic. It writes the same
 // bytes as Java's TimeWindowedSerde or SessionWindowedSerde. All windows of a key go to the same partition.
 func WindowedSerde[K any](keys serde.Serde[K], w Windows) serde.Serde[Windowed[K]] {

@@ -5,26 +5,25 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
 // windowStore is a store whose keys have several entries, which expire.
-type windowStore[K, V any] struct {
-	*typedStore[K, V]
+type windowStore struct {
+	*typedStore
 	layout windowLayout
 }
 
-func addWindowStore[K, V any](b *Builder, name string, l windowLayout, keys serde.Serde[K], values serde.Serde[V]) windowStore[K, V] {
+func addWindowStore(b *Builder, name string, l windowLayout, keys, values *refSerde) windowStore {
 	s := addStore(b, name, l.layout(), keys, values)
 	s.ChangelogConfigs = l.changelogConfigs()
-	return windowStore[K, V]{s, l}
+	return windowStore{s, l}
 }
 
 // openWindows is a task's partition of a window store, for the operator that writes it. Its keys are encoded.
-type openWindows[K, V any] struct {
-	*openStore[K, V]
+type openWindows struct {
+	*openStore
 	layout windowLayout
 	clock  *task.Clock
 	newest *int64 // the highest id.time that was written or deleted
@@ -46,20 +45,20 @@ func (e windowEntry) clone() *windowEntry {
 	return &e
 }
 
-func (s windowStore[K, V]) openFor(t *task.Task, node *task.Node, clock *task.Clock) *openWindows[K, V] {
-	return &openWindows[K, V]{
+func (s windowStore) openFor(t *task.Task, node *task.Node, clock *task.Clock) *openWindows {
+	return &openWindows{
 		openStore: s.open(t), layout: s.layout, clock: clock, newest: t.NewRegister(node, s.Name+"/newest"), lastSegment: task.NoTime,
 	}
 }
 
 // localKey returns a key that is valid until the next call.
-func (s *openWindows[K, V]) localKey(key []byte, id windowID) []byte {
+func (s *openWindows) localKey(key []byte, id windowID) []byte {
 	s.buf = s.layout.appendKey(s.buf[:0], key, id)
 	return s.buf
 }
 
 // write sets an entry, or deletes it if value is nil.
-func (s *openWindows[K, V]) write(key []byte, id windowID, value []byte, timestamp int64) {
+func (s *openWindows) write(key []byte, id windowID, value []byte, timestamp int64) {
 	if *s.newest = max(*s.newest, id.time); value == nil {
 		s.Delete(s.localKey(key, id), timestamp)
 		if s.layout.indexed {
@@ -78,7 +77,7 @@ func (s *openWindows[K, V]) write(key []byte, id windowID, value []byte, timesta
 }
 
 // assumeAbsent is state.Store.AssumeAbsent for an entry.
-func (s *openWindows[K, V]) assumeAbsent(key []byte, id windowID) {
+func (s *openWindows) assumeAbsent(key []byte, id windowID) {
 	s.AssumeAbsent(s.localKey(key, id))
 	if s.layout.indexed {
 		s.AssumeAbsent(s.layout.appendIndexKey(s.buf[:0], key, id))
@@ -87,7 +86,7 @@ func (s *openWindows[K, V]) assumeAbsent(key []byte, id windowID) {
 
 // retainedFrom returns the lowest id.time that has not expired. With stream time, a store goes by its own newest entry, as in
 // Java, unless the clock has not followed that entry.
-func (s *openWindows[K, V]) retainedFrom() int64 {
+func (s *openWindows) retainedFrom() int64 {
 	if s.clock.IsStreamTime() && *s.newest <= s.clock.Now+1 && !s.clock.IsHeld() {
 		return *s.newest - s.layout.retention + 1
 	}
@@ -98,7 +97,7 @@ func (s *openWindows[K, V]) retainedFrom() int64 {
 }
 
 // expire deletes the segments that have expired.
-func (s *openWindows[K, V]) expire() {
+func (s *openWindows) expire() {
 	if from := s.retainedFrom(); from >= s.nextExpiry && !s.clock.Ending {
 		interval := expiryInterval(s.layout.retention)
 		s.nextExpiry = (from/interval + 1) * interval
@@ -110,12 +109,12 @@ func (s *openWindows[K, V]) expire() {
 }
 
 // scan iterates over the unexpired entries of a key with an id.time from first to last. A value is valid until the next step.
-func (s *openWindows[K, V]) scan(key []byte, first, last int64, backward bool) iter.Seq[windowEntry] {
+func (s *openWindows) scan(key []byte, first, last int64, backward bool) iter.Seq[windowEntry] {
 	return func(yield func(windowEntry) bool) { s.visit(key, first, last, backward, yield) }
 }
 
 // visit is scan with a function in the place of the loop's body, for callers that run for each record.
-func (s *openWindows[K, V]) visit(key []byte, first, last int64, backward bool, yield func(windowEntry) bool) {
+func (s *openWindows) visit(key []byte, first, last int64, backward bool, yield func(windowEntry) bool) {
 	if first = max(first, s.retainedFrom(), 0); first > last {
 		return
 	}
@@ -140,7 +139,7 @@ func (s *openWindows[K, V]) visit(key []byte, first, last int64, backward bool, 
 	}
 }
 
-func (s *openWindows[K, V]) findLastSegment() int64 {
+func (s *openWindows) findLastSegment() int64 {
 	for e := range s.ScanBackward(nil, nil) {
 		return readInt64(e.Key)
 	}
@@ -148,7 +147,7 @@ func (s *openWindows[K, V]) findLastSegment() int64 {
 }
 
 // visitStored visits the entries of a key in a segment in the order of a scan, and reports whether yield wants more.
-func (s *openWindows[K, V]) visitStored(
+func (s *openWindows) visitStored(
 	scan func(from, to []byte) iter.Seq[state.Entry], segment int64, key []byte, first, last int64, yield func(windowEntry) bool,
 ) bool {
 	prefix := slices.Clip(appendKeyPrefix(make([]byte, 0, 32+len(key)), segment, key))
@@ -162,7 +161,7 @@ func (s *openWindows[K, V]) visitStored(
 
 // scanByTime iterates over the entries of all keys in the order of their ids, from an id.time on. The store must be ordered by
 // time, or have an index.
-func (s *openWindows[K, V]) scanByTime(first int64) iter.Seq2[[]byte, windowEntry] {
+func (s *openWindows) scanByTime(first int64) iter.Seq2[[]byte, windowEntry] {
 	return func(yield func([]byte, windowEntry) bool) {
 		l := s.layout
 		if !l.indexed {
@@ -191,13 +190,13 @@ func (s *openWindows[K, V]) scanByTime(first int64) iter.Seq2[[]byte, windowEntr
 }
 
 // setWindows says which windows the store holds, and lets queries read them.
-func (s windowStore[K, V]) setWindows(w Windows) {
+func (s windowStore) setWindows(w Windows) {
 	s.Query, s.Format = s.withTextKeys(s.query(w)), w.format()
 	s.windowed = true
 }
 
 // query returns the task.QueryFunc of a store that holds the results of windows.
-func (s windowStore[K, V]) query(w Windows) task.QueryFunc {
+func (s windowStore) query(w Windows) task.QueryFunc {
 	return func(ctx context.Context, topic string, r state.Reader, q task.Query) iter.Seq2[task.Row, error] {
 		return func(yield func(task.Row, error) bool) {
 			for e := range s.scanKeys(r, w, q) {
@@ -219,7 +218,7 @@ func (s windowStore[K, V]) query(w Windows) task.QueryFunc {
 }
 
 // scanKeys iterates over a range of keys in the segments that may hold the windows of a query.
-func (s windowStore[K, V]) scanKeys(r state.Reader, w Windows, q task.Query) iter.Seq[state.Entry] {
+func (s windowStore) scanKeys(r state.Reader, w Windows, q task.Query) iter.Seq[state.Entry] {
 	first, last := max(q.Since, w.size)-w.size, min(q.Until, task.EndOfTime)
 	if w.kind == sessionWindows {
 		first, last = max(q.Since, 0), task.EndOfTime
