@@ -27,6 +27,8 @@ const (
 var ErrOverflow = errors.New("flow: a buffer is full; enlarge it, speed up the sink, or choose another overflow strategy")
 
 // Buffer runs the source on its own goroutine, up to size elements ahead of the operators that follow.
+//
+//go:noinline
 func (s Source[T]) Buffer(size int, overflow Overflow) Source[T] {
 	if size < 1 {
 		return invalid[T]("the size of Buffer is %d; use 1 or more", size)
@@ -61,6 +63,8 @@ func (s Source[T]) Buffer(size int, overflow Overflow) Source[T] {
 
 // Throttle lets at most n elements pass in any period of the given length, and makes the source wait for the rest. To space
 // elements evenly, use 1 for n.
+//
+//go:noinline
 func (s Source[T]) Throttle(n int, period time.Duration) Source[T] {
 	if n < 1 || period <= 0 {
 		return invalid[T]("the rate of Throttle is %d in %s; both must be positive", n, period)

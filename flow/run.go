@@ -91,6 +91,8 @@ func (r *run) newGroup(ctx context.Context) (*group, context.Context) {
 }
 
 // start calls f on a new goroutine. If it fails, the whole run ends, even if the sink is waiting for something else.
+//
+//go:noinline
 func (g *group) start(f func() error) {
 	g.wg.Go(func() {
 		err := errors.New("flow: a function called runtime.Goexit")
@@ -112,6 +114,8 @@ func feed[T any](g *group, s Source[T], capacity int) <-chan element[T] {
 }
 
 // fill runs a source in a group. It closes ch only if the source is complete, so that a failure never looks like the end.
+//
+//go:noinline
 func fill[T, U any](g *group, s Source[T], ch chan U, emit func(element[T]) error) {
 	g.start(func() error {
 		err := s.run(g.ctx, g.run, emit)

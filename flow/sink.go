@@ -11,6 +11,8 @@ import (
 type Sink[T any] func(context.Context, Source[T]) error
 
 // ForEach returns a sink that calls f for one element after another. An element is finished when f returns nil for it.
+//
+//go:noinline
 func ForEach[T any](f func(context.Context, T) error) Sink[T] {
 	return func(ctx context.Context, s Source[T]) error {
 		return execute(ctx, func(ctx context.Context, r *run) error {

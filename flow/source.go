@@ -21,6 +21,9 @@ import (
 	"slices"
 )
 
+// Functions that return closures are marked go:noinline where every user of a Source reaches them. Otherwise the
+// compiler copies the closures into each caller and each wrapper of a method, for each type of elements.
+
 // Source describes a sequence of elements. It can run any number of times, and each run starts it again. The zero value is not
 // a valid source.
 type Source[T any] struct {
@@ -42,6 +45,8 @@ type Reader[T any] interface {
 }
 
 // Open returns a source that calls open at the start of each run, and reads from the result.
+//
+//go:noinline
 func Open[T any](open func(context.Context) (Reader[T], error)) Source[T] {
 	return Source[T]{func(ctx context.Context, r *run, emit func(element[T]) error) error {
 		reader, err := open(ctx)
@@ -66,12 +71,16 @@ func Open[T any](open func(context.Context) (Reader[T], error)) Source[T] {
 }
 
 // Of returns a source of the given values.
+//
+//go:noinline
 func Of[T any](values ...T) Source[T] {
 	return FromSeq(slices.Values(values))
 }
 
 // FromSeq returns a source of the values of an iterator. A run cannot end while the iterator blocks: use [FromChan] or [Open] for
 // values that you have to wait for.
+//
+//go:noinline
 func FromSeq[T any](seq iter.Seq[T]) Source[T] {
 	return FromSeq2(func(yield func(T, error) bool) {
 		seq(func(value T) bool { return yield(value, nil) })
@@ -79,6 +88,8 @@ func FromSeq[T any](seq iter.Seq[T]) Source[T] {
 }
 
 // FromSeq2 is [FromSeq] for an iterator that can fail. Its first error ends the run.
+//
+//go:noinline
 func FromSeq2[T any](seq iter.Seq2[T, error]) Source[T] {
 	return Source[T]{func(ctx context.Context, _ *run, emit func(element[T]) error) error {
 		for value, err := range seq {
@@ -105,6 +116,8 @@ func FromChan[T any](ch <-chan T) Source[T] {
 
 // To runs the source into a sink. It returns nil when the sink has finished the last element. Otherwise it returns the first
 // error, a [*PanicError], or the cause of the end of ctx.
+//
+//go:noinline
 func (s Source[T]) To(ctx context.Context, sink Sink[T]) error {
 	return guard(func() error { return sink(ctx, s) })
 }
@@ -121,6 +134,8 @@ func (s Source[T]) Collect(ctx context.Context) ([]T, error) {
 
 // All returns an iterator that runs the source. If the run fails, the last pair has the error. An element is finished when the
 // loop goes on to the next, so the element at which you leave the loop stays unfinished.
+//
+//go:noinline
 func (s Source[T]) All(ctx context.Context) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		left := false
@@ -149,6 +164,8 @@ func (s Source[T]) All(ctx context.Context) iter.Seq2[T, error] {
 }
 
 // invalid returns a source that fails, for an operator with a wrong argument.
+//
+//go:noinline
 func invalid[T any](format string, args ...any) Source[T] {
 	err := fmt.Errorf("flow: "+format, args...)
 	return Source[T]{func(context.Context, *run, func(element[T]) error) error { return err }}

@@ -6,6 +6,8 @@ import (
 )
 
 // Filter keeps the elements for which keep returns true. The others are finished.
+//
+//go:noinline
 func (s Source[T]) Filter(keep func(T) bool) Source[T] {
 	return Source[T]{func(ctx context.Context, r *run, emit func(element[T]) error) error {
 		return s.run(ctx, r, func(e element[T]) error {
@@ -19,9 +21,11 @@ func (s Source[T]) Filter(keep func(T) bool) Source[T] {
 }
 
 // Take ends the source after n elements.
+//
+//go:noinline
 func (s Source[T]) Take(n int) Source[T] {
 	if n <= 0 {
-		return Of[T]()
+		return Source[T]{func(ctx context.Context, _ *run, _ func(element[T]) error) error { return context.Cause(ctx) }}
 	}
 	return Source[T]{func(ctx context.Context, r *run, emit func(element[T]) error) error {
 		enough := errors.New("flow: Take has its elements")

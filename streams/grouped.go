@@ -107,6 +107,7 @@ func countBy(step int64) adder {
 
 func reducing(add adder, values *refSerde) aggregator { return aggregator{"reduce", add, values} }
 
+//go:noinline
 func reducerOf[V any](combine func(V, V) V) adder {
 	return func(out *slot, _, value, result ref) ref {
 		v := deref[V](value)
@@ -121,6 +122,7 @@ func folding[K, V, A any](initial func() A, add func(K, V, A) A) aggregator {
 	return aggregator{"aggregate", adderOf(initial, add), unsetSerde[A]()}
 }
 
+//go:noinline
 func adderOf[K, V, A any](initial func() A, add func(K, V, A) A) adder {
 	return func(out *slot, key, value, aggregate ref) ref {
 		before := deref[A](aggregate)

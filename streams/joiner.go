@@ -10,6 +10,7 @@ type joining struct {
 	values *refSerde // of the results
 }
 
+//go:noinline
 func innerJoining[K, L, R, V any](f func(K, L, R) V) joining {
 	join := func(out *slot, key, left, right ref) ref {
 		return fill(out, f(deref[K](key), deref[L](left), deref[R](right)))
@@ -17,6 +18,7 @@ func innerJoining[K, L, R, V any](f func(K, L, R) V) joining {
 	return joining{innerJoin, join, unsetSerde[V]()}
 }
 
+//go:noinline
 func leftJoining[K, L, R, V any](f func(K, L, *R) V) joining {
 	join := func(out *slot, key, left, right ref) ref {
 		return fill(out, f(deref[K](key), deref[L](left), copyOf[R](right)))
@@ -24,6 +26,7 @@ func leftJoining[K, L, R, V any](f func(K, L, *R) V) joining {
 	return joining{leftJoin, join, unsetSerde[V]()}
 }
 
+//go:noinline
 func outerJoining[K, L, R, V any](f func(K, *L, *R) V) joining {
 	join := func(out *slot, key, left, right ref) ref {
 		return fill(out, f(deref[K](key), copyOf[L](left), copyOf[R](right)))

@@ -89,6 +89,8 @@ func (o *options) millis(option string, d time.Duration) *int64 {
 }
 
 // parseOptions applies the options of an operator, which takes those with the given names.
+//
+//go:noinline
 func parseOptions(b *Builder, operator string, list []Option, allowed ...string) *options {
 	o := &options{b: b, operator: operator}
 	for _, option := range list {

@@ -56,6 +56,7 @@ func ProcessValues[K, V, V2 any](s Stream[K, V], newProcessor func(*Context[K, V
 	return Stream[K, V2]{core: s.core.withValues(unsetSerde[V2](), out)}
 }
 
+//go:noinline
 func adaptProcessor[K, V, K2, V2 any](create func(*Context[K2, V2]) Processor[K, V]) func(processorContext) func(record) {
 	return func(c processorContext) func(record) {
 		t, processor := c.task, create(&Context[K2, V2]{processorContext: c})

@@ -43,6 +43,7 @@ func fill[T any](s *slot, v T) ref {
 // mapper is a function of the user that computes a result from a key and a value, and puts it in out.
 type mapper func(out *slot, key, value ref) ref
 
+//go:noinline
 func mapperOf[K, V, R any](f func(K, V) R) mapper {
 	return func(out *slot, key, value ref) ref { return fill(out, f(deref[K](key), deref[V](value))) }
 }
@@ -50,6 +51,7 @@ func mapperOf[K, V, R any](f func(K, V) R) mapper {
 // pairMapper is a mapper that computes a new key and a new value.
 type pairMapper func(keyOut, valueOut *slot, key, value ref) (ref, ref)
 
+//go:noinline
 func pairMapperOf[K, V, K2, V2 any](f func(K, V) (K2, V2)) pairMapper {
 	return func(keyOut, valueOut *slot, key, value ref) (ref, ref) {
 		newKey, newValue := f(deref[K](key), deref[V](value))
@@ -61,6 +63,8 @@ func pairMapperOf[K, V, K2, V2 any](f func(K, V) (K2, V2)) pairMapper {
 type predicate func(key, value ref) bool
 
 // derefAll iterates over copies of the keys and values of entries.
+//
+//go:noinline
 func derefAll[K, V any](entries iter.Seq2[ref, ref]) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		entries(func(key, value ref) bool { return yield(deref[K](key), deref[V](value)) })

@@ -37,6 +37,8 @@ type lender[T any] interface {
 }
 
 // unsetSerde returns the serde of keys or values for which the user has not chosen one.
+//
+//go:noinline
 func unsetSerde[T any]() *refSerde {
 	t := &dataType{of: reflect.TypeFor[T](), serdeType: reflect.TypeFor[serde.Serde[T]](), builtin: serde.For[T]()}
 	t.adapt = func(s any) *refSerde { return adaptSerde[T](t, s) }

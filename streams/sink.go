@@ -19,6 +19,8 @@ func (s stream) to(topic string, opts []Option) {
 }
 
 // ToFunc is To with a topic for each record.
+//
+//go:noinline
 func (s Stream[K, V]) ToFunc(topicOf func(K, V) string, opts ...Option) {
 	s.core.toFunc(func(key, value ref) string { return topicOf(deref[K](key), deref[V](value)) }, opts)
 }

@@ -41,6 +41,7 @@ func (tb Table[K, V]) In(c ProcessorContext) *TableReader[K, V] {
 	return &TableReader[K, V]{core: tb.core.in(c)}
 }
 
+//go:noinline
 func (tb *table) in(c ProcessorContext) *tableReader {
 	return c.attached(tb.edge, "table "+tb.node.Name, "Tables").(*tableReader)
 }
@@ -50,6 +51,7 @@ func (g GlobalTable[K, V]) In(c ProcessorContext) *TableReader[K, V] {
 	return &TableReader[K, V]{core: g.core.in(c)}
 }
 
+//go:noinline
 func (g *globalTable) in(c ProcessorContext) *tableReader {
 	return c.attached(g.store, "global table "+g.store.Name, "Tables").(*tableReader)
 }
@@ -71,6 +73,7 @@ func (r *TableReader[K, V]) Range(first, last K) iter.Seq2[K, V] {
 	return derefAll[K, V](r.core.scanner().between(&first, &last))
 }
 
+//go:noinline
 func (r *tableReader) scanner() *keyValueScanner {
 	if r.entries == nil {
 		task.Stop(errors.New("a processor iterates over a table that is computed, windowed or versioned; read the result " +
@@ -81,6 +84,7 @@ func (r *tableReader) scanner() *keyValueScanner {
 
 func (tb Table[K, V]) attachment() attachment { return tb.core.attachment() }
 
+//go:noinline
 func (tb *table) attachment() attachment {
 	open := func(t *task.Task, _ *task.Node) any {
 		r := &tableReader{lookup: tb.lookup(t)}
@@ -94,6 +98,7 @@ func (tb *table) attachment() attachment {
 
 func (g GlobalTable[K, V]) attachment() attachment { return g.core.attachment() }
 
+//go:noinline
 func (g *globalTable) attachment() attachment {
 	open := func(t *task.Task, _ *task.Node) any {
 		topic, table := g.store.GlobalTopic, t.Env.DB.Committed(&g.store.Spec, 0)
@@ -125,6 +130,7 @@ func (s *keyValueScanner) between(first, last ref) iter.Seq2[ref, ref] {
 	return within(r, s.scan(r.from, r.to))
 }
 
+//go:noinline
 func (s *keyValueScanner) scan(from, to []byte) iter.Seq2[ref, ref] {
 	return func(yield func(ref, ref) bool) {
 		for e := range s.reader.Scan(from, to) {

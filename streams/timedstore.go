@@ -214,6 +214,8 @@ func (e *timedEntries) delete(k ref) {
 }
 
 // scan iterates over the entries of a key with an id.time from first to last, and an id.suffix of at most lastSuffix.
+//
+//go:noinline
 func (e *timedEntries) scan(key ref, first, last, lastSuffix int64) iter.Seq2[ref, ref] {
 	return func(yield func(ref, ref) bool) {
 		encoded := slices.Clone(e.store.keys.encode(key))
@@ -225,6 +227,7 @@ func (e *timedEntries) scan(key ref, first, last, lastSuffix int64) iter.Seq2[re
 	}
 }
 
+//go:noinline
 func (e *timedEntries) all() iter.Seq2[ref, ref] {
 	return func(yield func(ref, ref) bool) {
 		for entry := range e.store.Scan(appendInt64(nil, max(e.store.retainedFrom(), 0)/e.store.layout.segment), nil) {

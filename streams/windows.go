@@ -243,6 +243,7 @@ type windowedKeys struct {
 	serde  func(keys *refSerde, w Windows) *refSerde
 }
 
+//go:noinline
 func windowedKeysOf[K any]() windowedKeys {
 	return windowedKeys{
 		wrap: func(out *slot, w *Windows, key ref, id windowID) ref {
