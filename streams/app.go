@@ -16,10 +16,19 @@ import (
 // App is one instance of an application. Its methods are safe for concurrent use.
 type App struct {
 	topology *task.Topology
-	instance *engine.Instance
+	instance instance
 	endpoint *url.URL // empty if there is none
 	http     *http.Client
 	started  atomic.Bool
+}
+
+// instance is an *engine.Instance. The interface hides its fields for the same reason as task.OpaqueStorage.
+type instance interface {
+	Run(ctx context.Context) error
+	Status() []engine.TaskStatus
+	Warnings() []engine.Warning
+	Endpoints() []string
+	Query(ctx context.Context, store *task.Store, q task.Query, limit int) (engine.Local, error)
 }
 
 // New checks a topology and a configuration, and returns an application that is not running yet.

@@ -44,7 +44,7 @@ func addReplacedValues(
 
 	return history.Store, func(t *task.Task) *replacedValues {
 		return task.Operator(t, history, func() *replacedValues {
-			r := &replacedValues{task: t, table: table.open(t), history: history.open(t)}
+			r := &replacedValues{task: t, table: newOpenStore(t, table), history: newOpenStore(t, history)}
 			r.found = r.table.values.lending()
 			r.clock = t.NewClock(node, name, task.EventTime, func(int64) { r.expire() })
 			r.first = t.NewRegister(node, name+"/first")

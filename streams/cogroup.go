@@ -47,7 +47,7 @@ func (c Cogrouped[K, A]) Aggregate(opts ...Option) Table[K, A] {
 func CogroupWindows[K, A any](c Cogrouped[K, A], w Windows, opts ...Option) Table[Windowed[K], A] {
 	o := parseOptions(c.b, "CogroupWindows", opts, "As", "Keys", "Values", "Initial", "MergeSessions")
 	g := mergeCogroup(c.inputs, o).window(w, windowedKeysOf[K]())
-	return Table[Windowed[K], A]{core: g.aggregate(o, foldingSteps[A](o), mergerOf[K, A](o, w), nil)}
+	return Table[Windowed[K], A]{core: aggregateWindows(g, o, foldingSteps[A](o), mergerOf[K, A](o, w), nil)}
 }
 
 func foldingSteps[A any](o *options) aggregator {

@@ -25,7 +25,7 @@ func (g *grouping) countWindows(o *options, size, slide int, agg aggregator) *st
 	in := g.input(name).dropNulls(func(r record) bool { return r.noValue })
 	store := addStore(in.b, name, state.Layout{ID: "count-windows"}, keysOr(o, in.keys), valuesOr(o, agg.values))
 	out := then(in.edge, "count-windows", func(t *task.Task, next func(record)) func(record) {
-		windows := store.open(t)
+		windows := newOpenStore(t, store)
 		var buf []byte
 		var complete, partial slot
 		// A value has the number of records since the last result as a varint, and then the aggregates of the open windows.
@@ -79,7 +79,7 @@ func (g *grouping) windowUntil(o *options, agg aggregator, done predicate) *stre
 	store := addKeyValueStore(in.b, name, keysOr(o, in.keys), valuesOr(o, agg.values))
 	out := then(in.edge, "window-until", func(t *task.Task, next func(record)) func(record) {
 		var result slot
-		windows := store.open(t)
+		windows := newOpenStore(t, store)
 		return func(r record) {
 			key := windows.keys.encode(r.key)
 			aggregate := agg.add(&result, r.key, r.value, windows.get(key).value)

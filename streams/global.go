@@ -51,7 +51,7 @@ func (s stream) joinGlobal(g *globalTable, keyOf mapper, how joining) *stream {
 	s = s.dropNulls(func(r record) bool { return r.noValue })
 	out := then(s.edge, "global-join", func(t *task.Task, next func(record)) func(record) {
 		var key, result slot
-		topic, table := g.store.GlobalTopic, t.Env.DB.Committed(&g.store.Spec, 0)
+		topic, table := g.store.GlobalTopic, t.Env.Storage.Committed(g.store.Store, 0)
 		keys, values := newCodec(t, g.store.keys, serde.Key(topic)), newCodec(t, g.store.values, serde.Value(topic))
 		return func(r record) {
 			var found ref

@@ -139,7 +139,7 @@ func (g *grouping) aggregate(o *options, agg aggregator) *table {
 	store := addKeyValueStore(in.b, name, keysOr(o, in.keys), valuesOr(o, agg.values))
 	sendOld := new(bool)
 	out := then(in.edge, agg.kind, func(t *task.Task, next func(change)) func(record) {
-		results, result := store.open(t), new(slot)
+		results, result := newOpenStore(t, store), new(slot)
 		return func(r record) {
 			next(results.update(r.key, r.time, *sendOld, func(before ref) ref {
 				return agg.add(result, r.key, r.value, before)

@@ -97,7 +97,7 @@ func (g *groupedTable) aggregate(o *options, agg aggregator, subtract adder) *ta
 	store := addKeyValueStore(in.b, name, keysOr(o, in.keys), valuesOr(o, agg.values))
 	sendOld := new(bool)
 	out := then(in.edge, agg.kind, func(t *task.Task, next func(change)) func(record) {
-		results, result := store.open(t), new(slot)
+		results, result := newOpenStore(t, store), new(slot)
 		return func(r record) {
 			d := deref[delta](r.value)
 			next(results.update(r.key, r.time, *sendOld, func(aggregate ref) ref {

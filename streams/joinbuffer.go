@@ -26,7 +26,7 @@ func (s stream) delayed(name string, delay int64) stream {
 	out := newEdge[record](s.b, "join-buffer", s.node)
 	out.node.Stores = []*task.Store{store.Store}
 	connect(s.edge, out, func(t *task.Task, next func(record)) func(record) {
-		b := &joinBuffer{task: t, store: store.open(t), delay: delay, next: next}
+		b := &joinBuffer{task: t, store: newOpenStore(t, store), delay: delay, next: next}
 		b.clock = t.NewClock(out.node, name, task.EventTime, func(int64) { b.release() })
 		b.clock.Hold = delay
 		b.sequence = t.NewRegister(out.node, name+"/sequence")

@@ -227,7 +227,7 @@ func (j *foreignKeyJoin) addResponder(name string) {
 	out := newJoinEdge[struct{}](b, "respond", requests.node, j.right.b, j.right.node)
 	out.node.Stores, out.node.Sink = append([]*task.Store{store}, j.right.stores...), j.responses
 	connect(requests, out, func(t *task.Task, _ func(struct{})) func(record) {
-		codecs, lookup, subscriptions, respond := j.codecs(t), j.right.lookup(t), t.Store(store), j.responder(t)
+		codecs, lookup, subscriptions, respond := j.codecs(t), j.right.lookup(t), task.StoreOf(t, store), j.responder(t)
 		return func(r record) {
 			s := parseSubscription(deref[[]byte](r.value), j.requests.Name)
 			var match timestamped
@@ -249,7 +249,7 @@ func (j *foreignKeyJoin) addResponder(name string) {
 		}
 	})
 	connect(j.right.edge, out, func(t *task.Task, _ func(struct{})) func(change) {
-		codecs, subscriptions, respond := j.codecs(t), t.Store(store), j.responder(t)
+		codecs, subscriptions, respond := j.codecs(t), task.StoreOf(t, store), j.responder(t)
 		return func(c change) {
 			if c.outdated {
 				return

@@ -117,13 +117,16 @@ func joinStreams(left, right stream, w JoinWindow, operator string, how joining,
 			rightStore := newJoinStore(rights.openFor(t, out.node, j.clock), before+after)
 			r = joinInput{rightStore, rightSide, kind.keepRight, t.NewRegister(out.node, name+"/right")}
 			if unmatched != nil {
-				keys := lefts.open(t).keys
+				keys := newOpenStore(t, lefts.typedStore).keys
 				j.clock.Hold = max(before, after) + grace
 				if j.clock.IsStreamTime() {
 					j.clock.Hold *= 2 // a record may wait that long again for the next scan; see emitClosed
 				}
 
-				j.unmatched = &unmatchedRecords{store: t.Store(unmatched), checkFrom: t.NewRegister(out.node, name+"/unmatched")}
+				j.unmatched = &unmatchedRecords{
+					store:     task.StoreOf(t, unmatched),
+					checkFrom: t.NewRegister(out.node, name+"/unmatched"),
+				}
 				j.unmatched.emit = func(side byte, encoded, value []byte, time int64) {
 					result := record{key: keys.decode(encoded), time: time}
 					if side == leftSide {

@@ -45,11 +45,12 @@ type openStore struct {
 	old    slot // for the old value of a change
 }
 
-// open returns the task's partition, with codecs of its own.
-func (s *typedStore) open(t *task.Task) *openStore {
+// newOpenStore returns the task's partition, with codecs of its own. It is not a method of typedStore, which would then
+// reach Pebble's types; see task.OpaqueStorage.
+func newOpenStore(t *task.Task, s *typedStore) *openStore {
 	topic := t.Env.Topology.Changelog(s.Store)
 	return &openStore{
-		Store:  t.Store(s.Store),
+		Store:  task.StoreOf(t, s.Store),
 		keys:   newCodec(t, s.keys, serde.Key(topic)),
 		values: newCodec(t, s.values, serde.Value(topic)),
 	}
@@ -90,7 +91,7 @@ func (s *openStore) put(key []byte, value ref, null bool, time int64) {
 
 // lookup returns a function that reads a key-value store.
 func (s *typedStore) lookup(t *task.Task) func(ref) timestamped {
-	store := s.open(t)
+	store := newOpenStore(t, s)
 	return func(key ref) timestamped { return store.get(store.keys.encode(key)) }
 }
 

@@ -46,7 +46,7 @@ func (s Store[K, V]) In(c interface {
 	if !slices.Contains(node.Stores, s.store.Store) {
 		task.Stop(fmt.Errorf("%s uses store %s, which it was not given; pass it with the option Stores", node.Name, s.store.Name))
 	}
-	return &KeyValues[K, V]{task: t, store: s.store.open(t)}
+	return &KeyValues[K, V]{task: t, store: newOpenStore(t, s.store)}
 }
 
 // KeyValues is a task's partition of a [Store]. Keys are ordered by their encoded bytes. If the store or a serde fails, its methods

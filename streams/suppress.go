@@ -30,14 +30,21 @@ func (tb *table) suppress(limit time.Duration, opts []Option) *table {
 	out := newEdge[change](tb.b, "suppress", tb.node)
 	out.node.Stores = []*task.Store{store.Store}
 	connect(tb.edge, out, func(t *task.Task, next func(change)) func(change) {
-		s := &suppressor{task: t, store: store.open(t), delay: delay, maxKeys: o.maxKeys, sendOld: sendOld, next: next}
+		s := &suppressor{
+			task:    t,
+			store:   newOpenStore(t, store),
+			delay:   delay,
+			maxKeys: o.maxKeys,
+			sendOld: sendOld,
+			next:    next,
+		}
 		s.clock = t.NewClock(out.node, store.Name, task.EventTime, func(int64) { s.release() })
 		s.clock.Hold = delay
 		return s.add
 	})
 
 	lookup := func(t *task.Task) func(ref) timestamped {
-		held, current := store.open(t), tb.lookup(t)
+		held, current := newOpenStore(t, store), tb.lookup(t)
 		return func(key ref) timestamped {
 			e, isHeld := held.Get(held.keys.encode(key))
 			if !isHeld {

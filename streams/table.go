@@ -69,7 +69,7 @@ func (s stream) storeAsTable(o *options) *table {
 	}
 
 	connect(s.edge, out, func(t *task.Task, next func(change)) func(record) {
-		values, replaced := store.open(t), openReplaced(t)
+		values, replaced := newOpenStore(t, store), openReplaced(t)
 		return func(r record) {
 			key := values.keys.encode(r.key)
 			var old timestamped

@@ -89,7 +89,7 @@ func (tb *table) attachment() attachment {
 	open := func(t *task.Task, _ *task.Node) any {
 		r := &tableReader{lookup: tb.lookup(t)}
 		if tb.keyValues != nil {
-			r.entries = tb.keyValues.open(t).scanner()
+			r.entries = newOpenStore(t, tb.keyValues).scanner()
 		}
 		return r
 	}
@@ -101,7 +101,7 @@ func (g GlobalTable[K, V]) attachment() attachment { return g.core.attachment() 
 //go:noinline
 func (g *globalTable) attachment() attachment {
 	open := func(t *task.Task, _ *task.Node) any {
-		topic, table := g.store.GlobalTopic, t.Env.DB.Committed(&g.store.Spec, 0)
+		topic, table := g.store.GlobalTopic, t.Env.Storage.Committed(g.store.Store, 0)
 		keys, values := newCodec(t, g.store.keys, serde.Key(topic)), newCodec(t, g.store.values, serde.Value(topic))
 		lookup := func(key ref) timestamped {
 			if e, ok := table.Get(keys.encode(key)); ok {

@@ -63,7 +63,7 @@ func versionedTable(s stream, name string, history int64) *table {
 	out := newEdge[change](s.b, "versioned-table", s.node)
 	open := func(t *task.Task) *versions {
 		clock := task.Operator(t, store, func() *task.Clock { return t.NewClock(out.node, name, task.EventTime, func(int64) {}) })
-		return &versions{store.open(t), clock, history}
+		return &versions{newOpenStore(t, store), clock, history}
 	}
 	sendOld := new(bool)
 	connect(s.edge, out, func(t *task.Task, next func(change)) func(record) {

@@ -42,7 +42,7 @@ func (g GroupedWindows[K, V]) Count(opts ...Option) Table[Windowed[K], int64] {
 
 func (g *windowing) count(opts []Option) *table {
 	o := parseOptions(g.grouped.stream.b, "Count", opts, "As", "Keys")
-	return g.aggregate(o, counting(), reducerOf(func(sum, n int64) int64 { return sum + n }), nil)
+	return aggregateWindows(g, o, counting(), reducerOf(func(sum, n int64) int64 { return sum + n }), nil)
 }
 
 // Reduce combines the values of each key and window. The first value is the first result. It takes the options As, Keys and Values.
@@ -52,16 +52,17 @@ func (g GroupedWindows[K, V]) Reduce(combine func(result, value V) V, opts ...Op
 
 func (g *windowing) reduce(add adder, opts []Option) *table {
 	o := parseOptions(g.grouped.stream.b, "Reduce", opts, "As", "Keys", "Values")
-	return g.aggregate(o, reducing(add, g.grouped.stream.values), add, nil)
+	return aggregateWindows(g, o, reducing(add, g.grouped.stream.values), add, nil)
 }
 
 // AggregateWindows folds the values of each key and window into an aggregate, which starts as the zero value. It takes the options
 // As, Keys, Values, Initial, Cached and MergeSessions, which sessions require.
 func AggregateWindows[K, V, A any](g GroupedWindows[K, V], add func(key K, value V, aggregate A) A, opts ...Option) Table[Windowed[K], A] {
-	o := parseOptions(g.core.grouped.stream.b, "AggregateWindows", opts, "As", "Keys", "Values", "Initial", "Cached", "MergeSessions")
+	o := parseOptions(g.core.grouped.stream.b, "AggregateWindows", opts,
+		"As", "Keys", "Values", "Initial", "Cached", "MergeSessions")
 	initial, merge := initialOf[A](o), mergerOf[K, A](o, g.core.windows)
 	newCache := func(a *windowAggregator) aggregateCache { return newCachingAggregator(a, o.cachedBytes, initial, add) }
-	return Table[Windowed[K], A]{core: g.core.aggregate(o, folding(initial, add), merge, newCache)}
+	return Table[Windowed[K], A]{core: aggregateWindows(g.core, o, folding(initial, add), merge, newCache)}
 }
 
 // MergeSessions says how to combine the aggregates of sessions. merge is called for each session that a record extends or
@@ -129,9 +130,10 @@ func (w Windows) format() string {
 	return format
 }
 
-// aggregate adds an aggregation of the windows. newCache is nil unless the operator takes the option Cached.
-func (g *windowing) aggregate(
-	o *options, agg aggregator, merge adder, newCache func(*windowAggregator) aggregateCache,
+// aggregateWindows adds an aggregation of the windows. newCache is nil unless the operator takes the option Cached. It
+// is not a method, because its parameters reach Pebble's types; see task.OpaqueStorage.
+func aggregateWindows(
+	g *windowing, o *options, agg aggregator, merge adder, newCache func(*windowAggregator) aggregateCache,
 ) *table {
 	w, name := g.windows, o.nameOr("window-"+agg.kind)
 	in := g.grouped.input(name)
@@ -147,7 +149,15 @@ func (g *windowing) aggregate(
 	}
 	sendOld := false
 	connect(in.edge, out, func(t *task.Task, next func(change)) func(record) {
-		a := &windowAggregator{task: t, windows: w, keys: g.keys, aggregator: agg, merge: merge, sendOld: sendOld, next: next}
+		a := &windowAggregator{
+			task:       t,
+			windows:    w,
+			keys:       g.keys,
+			aggregator: agg,
+			merge:      merge,
+			sendOld:    sendOld,
+			next:       next,
+		}
 		kind := task.EventTime
 		if w.processingTime {
 			kind = task.WallTime
@@ -172,7 +182,7 @@ func (g *windowing) aggregate(
 		return a.process
 	})
 	lookup := func(t *task.Task) func(ref) timestamped {
-		results := store.open(t)
+		results := newOpenStore(t, store.typedStore)
 		return func(windowedKey ref) timestamped {
 			key, id := g.keys.unwrap(&w, windowedKey)
 			if id.time < 0 || id.suffix < 0 {

@@ -166,7 +166,8 @@ func (a *cachingAggregator[K, V, A]) evict() {
 	a.flush()
 	if a.base.windows.kind == hoppingWindows {
 		evicted := &a.cache.evicted
-		evicted.startEviction(a.base.windows.openFrom(a.base.clock.Now), *a.base.store.newest+1, a.base.store.CacheShare()/filterShare)
+		open := a.base.windows.openFrom(a.base.clock.Now)
+		evicted.startEviction(open, *a.base.store.newest+1, a.base.store.CacheShare()/filterShare)
 		for key := range a.cache.keys {
 			evicted.add(key)
 		}
@@ -412,7 +413,8 @@ func (a *cachingAggregator[K, V, A]) addToCachedSession(key []byte, r record) (a
 // extendsOnly reports whether a record with a time belongs to the cached session of a key, and connects it with no other.
 func (a *cachingAggregator[K, V, A]) extendsOnly(k *cachedKey[K, A], time int64) bool {
 	gap, id := a.base.windows.size, k.windows[0].id
-	if time < id.suffix-gap || time > id.time+gap || id.time < a.base.store.retainedFrom() || !a.base.isOpen(max(id.time, time)) {
+	if time < id.suffix-gap || time > id.time+gap ||
+		id.time < a.base.store.retainedFrom() || !a.base.isOpen(max(id.time, time)) {
 		return false
 	}
 	if time < k.aloneFrom {

@@ -47,7 +47,11 @@ func (e windowEntry) clone() *windowEntry {
 
 func (s windowStore) openFor(t *task.Task, node *task.Node, clock *task.Clock) *openWindows {
 	return &openWindows{
-		openStore: s.open(t), layout: s.layout, clock: clock, newest: t.NewRegister(node, s.Name+"/newest"), lastSegment: task.NoTime,
+		openStore:   newOpenStore(t, s.typedStore),
+		layout:      s.layout,
+		clock:       clock,
+		newest:      t.NewRegister(node, s.Name+"/newest"),
+		lastSegment: task.NoTime,
 	}
 }
 

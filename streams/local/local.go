@@ -48,6 +48,7 @@ type Options struct {
 // Runner runs a topology without global tables. It is not safe for concurrent use. After an error, only Close may be called.
 type Runner struct {
 	env      *task.Env
+	storage  task.Storage
 	output   func(*kgo.Record)
 	holdBack bool
 	dir      string
@@ -122,8 +123,10 @@ func (r *Runner) openState(o Options) (err error) {
 		}
 	}
 	half := cmp.Or(o.MemoryBytes, defaultMemoryBytes) / 2
-	if r.env.DB, err = state.Open(state.Options{Dir: r.dir, MemoryBytes: half, Logger: slog.New(slog.DiscardHandler)}); err == nil {
-		r.env.Txn = r.env.DB.Begin(int(half))
+	r.storage.DB, err = state.Open(state.Options{Dir: r.dir, MemoryBytes: half, Logger: slog.New(slog.DiscardHandler)})
+	if err == nil {
+		r.storage.Txn = r.storage.DB.Begin(int(half))
+		r.env.Storage = &r.storage
 	}
 	return err
 }
@@ -168,9 +171,9 @@ func (r *Runner) Tick() error {
 
 // Close discards the state.
 func (r *Runner) Close() (err error) {
-	if r.env.Txn != nil {
-		r.env.Txn.Close()
-		err, r.env.Txn = r.env.DB.Close(), nil
+	if r.storage.Txn != nil {
+		r.storage.Txn.Close()
+		err, r.storage.Txn = r.storage.DB.Close(), nil
 	}
 	return errors.Join(err, os.RemoveAll(r.dir))
 }
@@ -207,11 +210,11 @@ func (r *Runner) drain() error {
 		}
 	}
 	clear(r.pending)
-	if r.pending = r.pending[:0]; r.env.Txn == nil || !r.env.Txn.Full() {
+	if r.pending = r.pending[:0]; r.storage.Txn == nil || !r.storage.Txn.Full() {
 		return nil
 	}
-	r.env.Txn.Changes(func(*state.Store, state.Entry) {})
-	if err := r.env.Txn.Commit(func(*state.Store) state.Position { return state.Position{} }); err != nil {
+	r.storage.Txn.Changes(func(*state.Store, state.Entry) {})
+	if err := r.storage.Txn.Commit(func(*state.Store) state.Position { return state.Position{} }); err != nil {
 		return err
 	}
 
@@ -219,5 +222,5 @@ func (r *Runner) drain() error {
 	if r.commits%commitsPerCheckpoint != 0 {
 		return nil
 	}
-	return r.env.DB.Checkpoint()
+	return r.storage.DB.Checkpoint()
 }

@@ -54,6 +54,7 @@ type Driver struct {
 	offsets map[partition]task.Offset
 
 	env         *task.Env
+	storage     task.Storage
 	tasks       []*task.Task
 	fed         map[*task.Input]int // how many records an input was given
 	uncommitted []*kgo.Record
@@ -202,7 +203,7 @@ func (d *Driver) query(ctx context.Context, store *task.Store, q task.Query, lim
 	for p := range answer.Size {
 		partitions = append(partitions, p)
 	}
-	answer.Rows, err = d.topology.ReadRows(ctx, d.env.DB, store, partitions, q, limit)
+	answer.Rows, err = task.ReadRows(ctx, d.topology, d.storage.DB, store, partitions, q, limit)
 	return answer, err
 }
 
@@ -210,8 +211,9 @@ func (d *Driver) query(ctx context.Context, store *task.Store, q task.Query, lim
 func (d *Driver) start() {
 	db, err := state.Open(state.Options{MemoryBytes: memoryBytes, Logger: slog.New(slog.DiscardHandler)})
 	d.check(err)
+	d.storage = task.Storage{DB: db, Txn: db.Begin(memoryBytes)}
 	d.env = &task.Env{
-		Context: d.t.Context(), Topology: d.topology, Sizes: d.sizes, DB: db, Txn: db.Begin(memoryBytes),
+		Context: d.t.Context(), Topology: d.topology, Sizes: d.sizes, Storage: &d.storage,
 		Send:       d.send,
 		Now:        func() int64 { return d.now },
 		OnDrop:     func(string) {},
@@ -244,14 +246,14 @@ func (d *Driver) send(r *kgo.Record) {
 
 func (d *Driver) stop() {
 	if d.env != nil {
-		d.env.Txn.Close()
-		_ = d.env.DB.Close() // it is in memory
+		d.storage.Txn.Close()
+		_ = d.storage.DB.Close() // it is in memory
 		d.env = nil
 	}
 }
 
 func (d *Driver) restore(store *task.Store, p int32, records []*kgo.Record) {
-	d.check(d.env.DB.Restore(&store.Spec, p, task.AppendChangelog(nil, records), state.Position{}))
+	d.check(d.storage.DB.Restore(&store.Spec, p, task.AppendChangelog(nil, records), state.Position{}))
 }
 
 // eachTask calls f for the tasks from upstream to downstream, and processes the results in between.
@@ -293,8 +295,8 @@ func (d *Driver) run() {
 
 func (d *Driver) commit(t *task.Task) {
 	d.check(t.Flush())
-	d.env.SendChanges(func(*state.Store, string) {})
-	d.check(d.env.Txn.Commit(func(*state.Store) state.Position { return state.Position{} }))
+	task.SendChanges(d.env, func(*state.Store, string) {})
+	d.check(d.storage.Txn.Commit(func(*state.Store) state.Position { return state.Position{} }))
 	for _, in := range t.Inputs {
 		d.offsets[partition{in.Topic, t.ID.Partition}] = t.Offset(in)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/streams/internal/state"
+	"github.com/klamm/klamm/streams/internal/task"
 )
 
 // sendChangesInOrder sends the changes of the stores when no transaction makes a commit atomic. Once a store has a
@@ -25,7 +26,7 @@ func (p *producer) sendChangesInOrder(sent func(*state.Store, string)) error {
 
 		for _, sl := range p.s.active {
 			if stores := p.s.subtopology(sl.id).Stores; i < len(stores) {
-				sl.task.SendChanges(stores[i], sent)
+				task.SendStoreChanges(sl.task, stores[i], sent)
 			}
 		}
 	}

@@ -90,7 +90,7 @@ func (p *producer) sendChanges() (changelogs, error) {
 		return written, p.sendChangesInOrder(note)
 	}
 
-	p.s.env.SendChanges(note)
+	task.SendChanges(p.s.env, note)
 	return written, nil
 }
 
@@ -140,7 +140,7 @@ func (p *producer) close() {
 // commitState commits the local stores after their changelogs.
 func (s *session) commitState(written changelogs) error {
 	var failed error
-	err := s.env.Txn.Commit(func(store *state.Store) state.Position {
+	err := s.storage.Txn.Commit(func(store *state.Store) state.Position {
 		if out := written[store]; out != nil {
 			return state.Position{TopicID: s.topics.ids[out.topic], Offset: out.target.End(store.Partition)}
 		}

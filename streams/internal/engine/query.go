@@ -41,7 +41,7 @@ func (in *Instance) Query(ctx context.Context, store *task.Store, q task.Query, 
 	defer catchFailure(&err)
 	topic := t.Changelog(store)
 	b.update(func() { local.Size = store.Partitions(b.topics.sizes[topic]) })
-	local.Rows, err = t.ReadRows(ctx, b.db, store, in.runningPartitions(store), q, limit)
+	local.Rows, err = task.ReadRows(ctx, t, b.db, store, in.runningPartitions(store), q, limit)
 	return local, err
 }
 

@@ -34,6 +34,7 @@ type session struct {
 	*thread
 	topics   *topics
 	env      *task.Env
+	storage  task.Storage
 	member   *group.Member
 	producer *producer
 	fetcher  *fetch.Fetcher
@@ -111,10 +112,10 @@ func (s *session) newEnv(ctx context.Context) *task.Env {
 	handle := in.o.BadRecords.Handler(s.producer.send)
 	txn := in.db.Begin(in.budget.transaction)
 	txn.LimitChanges(in.budget.changes)
+	s.storage = task.Storage{DB: in.db, Txn: txn}
 
 	return &task.Env{
-		Context: ctx, Topology: in.o.Topology, Sizes: s.topics.sizes, DB: in.db,
-		Txn:        txn,
+		Context: ctx, Topology: in.o.Topology, Sizes: s.topics.sizes, Storage: &s.storage,
 		Send:       s.producer.send,
 		Partitions: s.producer.partitions,
 		Now:        func() int64 { return time.Now().UnixMilli() },
@@ -144,7 +145,7 @@ func (s *session) close() {
 		s.stopSlot(sl)
 	}
 	s.running.Wait()
-	s.env.Txn.Close()
+	s.storage.Txn.Close()
 }
 
 // loop processes records until ctx ends.
@@ -220,7 +221,7 @@ func (s *session) step(ctx context.Context) (total int, err error) {
 		if aligns && sl.hasMore(n) && (slower == nil || slower.id.Subtopology != sl.id.Subtopology) {
 			slower = sl
 		}
-		if s.env.Txn.Full() || s.commitIsDue() {
+		if s.storage.Txn.Full() || s.commitIsDue() {
 			if err := s.commit(); err != nil {
 				return 0, err
 			}
@@ -346,7 +347,7 @@ func (s *session) commit() error {
 	if err := s.in.db.Err(); err != nil { // an operator may have recovered the panic of a failed read
 		return err
 	}
-	s.env.Txn.EndScans() // even if nothing has changed
+	s.storage.Txn.EndScans() // even if nothing has changed
 	var changed []*slot
 	written, err := s.producer.sendChanges()
 	if err != nil {

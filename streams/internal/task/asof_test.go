@@ -52,8 +52,7 @@ func startWithWriters(t *testing.T, build func(*streams.Builder) stream, writers
 		Context:   t.Context(),
 		Topology:  topology,
 		Sizes:     task.Sizes{},
-		DB:        db,
-		Txn:       db.Begin(memoryBytes),
+		Storage:   &task.Storage{DB: db, Txn: db.Begin(memoryBytes)},
 		Send:      func(r *kgo.Record) { f.results = append(f.results, string(r.Value)) },
 		Now:       func() int64 { return f.now },
 		OnDrop:    func(reason string) { t.Errorf("a record was dropped: %s", reason) },
@@ -61,7 +60,7 @@ func startWithWriters(t *testing.T, build func(*streams.Builder) stream, writers
 		Writers:   writers,
 	}
 	t.Cleanup(func() {
-		env.Txn.Close()
+		env.Storage.(*task.Storage).Txn.Close()
 		f.must(db.Close())
 	})
 
@@ -113,7 +112,7 @@ func (f *fixture) process(limit int) {
 func (f *fixture) restart() {
 	old := f.task
 	f.must(old.Flush())
-	f.must(old.Env.Txn.Commit(func(*state.Store) state.Position { return state.Position{} }))
+	f.must(old.Env.Storage.(*task.Storage).Txn.Commit(func(*state.Store) state.Position { return state.Position{} }))
 	old.Close()
 
 	var err error

@@ -7,21 +7,21 @@ import (
 )
 
 // SendChanges produces the uncommitted changes of all stores to their changelogs. It calls sent for each store that has some.
-func (e *Env) SendChanges(sent func(store *state.Store, changelog string)) {
-	e.Txn.Changes(e.changeSender(sent))
+func SendChanges(e *Env, sent func(store *state.Store, changelog string)) {
+	txnOf(e).Changes(changeSender(e, sent))
 }
 
-// SendChanges is Env.SendChanges for one store, whose changelog may receive only the first of the records.
-func (t *Task) SendChanges(s *Store, sent func(store *state.Store, changelog string)) {
-	send := t.Env.changeSender(sent)
+// SendStoreChanges is SendChanges for one store, whose changelog may receive only the first of the records.
+func SendStoreChanges(t *Task, s *Store, sent func(store *state.Store, changelog string)) {
+	send := changeSender(t.Env, sent)
 	if s.Layout.Versions {
-		t.stores[s].Changes(send)
+		StoreOf(t, s).Changes(send)
 		return
 	}
 
 	// Deletions come last, because a value may have moved to another key, as that of a session does.
 	for _, deletions := range []bool{false, true} {
-		t.stores[s].Changes(func(store *state.Store, change state.Entry) {
+		StoreOf(t, s).Changes(func(store *state.Store, change state.Entry) {
 			if (change.Value == nil) == deletions {
 				send(store, change)
 			}
@@ -29,7 +29,7 @@ func (t *Task) SendChanges(s *Store, sent func(store *state.Store, changelog str
 	}
 }
 
-func (e *Env) changeSender(sent func(store *state.Store, changelog string)) func(*state.Store, state.Entry) {
+func changeSender(e *Env, sent func(store *state.Store, changelog string)) func(*state.Store, state.Entry) {
 	var store *state.Store
 	var topic string
 	return func(s *state.Store, change state.Entry) {

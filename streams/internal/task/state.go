@@ -35,8 +35,8 @@ func (s *State) Query(ctx context.Context, store *Store, q Query, limit int) (An
 }
 
 // ReadRows returns up to limit rows from some partitions of a store.
-func (t *Topology) ReadRows(
-	ctx context.Context, db *state.DB, store *Store, partitions []int32, q Query, limit int,
+func ReadRows(
+	ctx context.Context, t *Topology, db *state.DB, store *Store, partitions []int32, q Query, limit int,
 ) (map[int32][]Row, error) {
 	all := map[int32][]Row{}
 	for _, p := range partitions {

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/protocol/taskmeta"
-	"github.com/klamm/klamm/streams/internal/state"
 )
 
 // NoTime is the time of a clock that has not started.
@@ -21,8 +20,7 @@ type Env struct {
 	Context  context.Context
 	Topology *Topology
 	Sizes    Sizes
-	DB       *state.DB
-	Txn      *state.Txn
+	Storage  OpaqueStorage
 	// Send produces a record. Its partition is negative unless the task has chosen one. The record, its key and its value are
 	// only valid during the call.
 	Send func(*kgo.Record)
@@ -67,8 +65,8 @@ type Task struct {
 
 	current      *kgo.Record // nil in a timer
 	currentTime  int64
-	shift        int64 // see Input.shift; -1 until the current record has a result
-	stores       map[*Store]*state.Store
+	shift        int64          // see Input.shift; -1 until the current record has a result
+	stores       map[*Store]any // each is a *state.Store; see OpaqueStorage
 	operators    map[any]any
 	asOf         map[*Node]*AsOfTable
 	flushers     []flusher
@@ -114,11 +112,11 @@ type Input struct {
 
 // New creates a task with its operators. The stores must be restored before it processes records.
 func New(env *Env, id ID) (t *Task, err error) {
-	t = &Task{ID: id, Env: env, stores: map[*Store]*state.Store{}, operators: map[any]any{}}
+	t = &Task{ID: id, Env: env, stores: map[*Store]any{}, operators: map[any]any{}}
 	t.timeline = timeline{streamTime: NoTime, watermark: NoTime, limit: math.MaxInt64, ceiling: math.MaxInt64}
 	sub := env.Topology.Subtopologies[id.Subtopology]
 	for _, s := range sub.Stores {
-		t.stores[s] = env.Txn.Open(&s.Spec, id.Partition)
+		t.stores[s] = txnOf(env).Open(&s.Spec, id.Partition)
 	}
 	t.usesWatermarks = slices.ContainsFunc(sub.Sources, func(s *Source) bool { return s.Watermarks != nil })
 	err = t.guard(func() {
@@ -142,8 +140,8 @@ func New(env *Env, id ID) (t *Task, err error) {
 
 // Close releases the stores of a task whose changes are committed.
 func (t *Task) Close() {
-	for _, s := range t.stores {
-		t.Env.Txn.Release(s)
+	for s := range t.stores {
+		txnOf(t.Env).Release(StoreOf(t, s))
 	}
 }
 
@@ -297,9 +295,6 @@ func (t *Task) RecordTime() int64 {
 	}
 	return t.currentTime
 }
-
-// Store returns the task's partition of a store that is not global.
-func (t *Task) Store(s *Store) *state.Store { return t.stores[s] }
 
 // Operator returns the task's instance of an operator, and creates it on the first call, so that an operator with several parents
 // exists once. It may only be called while the task is created.
