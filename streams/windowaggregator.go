@@ -207,6 +207,7 @@ func (a *windowAggregator) addToEarlySliding(key []byte, r record) (added bool) 
 // addFollowing creates the window that starts after a record, if the last window with the record in it has later ones.
 func (a *windowAggregator) addFollowing(key []byte, r record, latest *windowEntry, starts []int64) {
 	if latest != nil && latest.timestamp > r.time && !slices.Contains(starts, r.time+1) {
-		a.set(key, r.key, windowID{time: r.time + 1}, timestamped{a.store.values.decode(latest.value), latest.timestamp, true}, nil)
+		value := timestamped{a.store.values.decode(latest.value), latest.timestamp, true}
+		a.set(key, r.key, windowID{time: r.time + 1}, value, nil)
 	}
 }

@@ -53,7 +53,7 @@ type Config struct {
 	Coordinators []Coordinator
 	// Status describes the broker's tiered partitions.
 	Status func() tiering.Status
-	// Markers and Activity look at this cluster's marks, and at those of another one.
+	// Markers looks at this cluster's marks, and Activity at another cluster's.
 	Markers  func(context.Context) ([]string, error)
 	Activity func(ctx context.Context, cluster string, q tiering.WatchQuery) (*tiering.Activity, error)
 	Logger   *slog.Logger

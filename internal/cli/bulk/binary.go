@@ -212,7 +212,7 @@ type binaryReader struct {
 	whole int64
 	// ended reports whether the last block marked the export as complete.
 	ended bool
-	// description is that of the last complete run. Without one, it has only what the first block says.
+	// description comes from the last complete run. Without one, it has only what the first block says.
 	description description
 
 	buf   bytes.Buffer

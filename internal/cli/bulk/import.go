@@ -111,7 +111,7 @@ type importing struct {
 	summary     summary
 	// sameStart says that the input begins with the records of the completed import in begun.
 	sameStart bool
-	// registrations are those of the input, if it goes to a registryTopic that exists.
+	// registrations are the schemas in the input, if it goes to a registryTopic that exists.
 	registrations []registration
 
 	cl      *client.Client

@@ -188,7 +188,9 @@ func (i *importing) ends(ctx context.Context) (map[int32]int64, error) {
 
 // listOffsets lists an offset of each of the topic's partitions. The leaders of a new topic may need a moment until they know
 // that they lead, although the brokers name them already.
-func (i *importing) listOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error)) (map[int32]int64, error) {
+func (i *importing) listOffsets(
+	ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error),
+) (map[int32]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, i.app.Timeout())
 	defer cancel()
 	delays := backoff.New(20*time.Millisecond, time.Second)

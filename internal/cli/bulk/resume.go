@@ -44,7 +44,7 @@ func (e *exporting) continueFile(ctx context.Context, f *exportFile) error {
 	return f.prepareToAppend()
 }
 
-// checkSameLog refuses a file whose records are not those of the topic. Its offsets would skip records of the topic.
+// checkSameLog refuses a file whose records come from another log. Its offsets would skip records of the topic.
 func (e *exporting) checkSameLog(ctx context.Context, f *exportFile) error {
 	now, earlier := e.description, f.earlier
 	switch {

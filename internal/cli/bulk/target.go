@@ -249,7 +249,8 @@ func (i *importing) create(ctx context.Context, p topicPlan) error {
 	}
 	err = i.app.Wait(ctx, "the new topic "+i.topic+" has not reached every broker", func(ctx context.Context) (bool, error) {
 		there, err := i.look(ctx)
-		return there && i.size > 0 && !slices.ContainsFunc(i.detail.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return p.Leader < 0 }), err
+		leaderless := func(p kadm.PartitionDetail) bool { return p.Leader < 0 }
+		return there && i.size > 0 && !slices.ContainsFunc(i.detail.Partitions.Sorted(), leaderless), err
 	})
 	if err != nil {
 		return err

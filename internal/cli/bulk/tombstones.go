@@ -16,7 +16,7 @@ import (
 )
 
 // If a key is deleted after one run, and compaction removes its tombstone before the next, an import would bring the
-// key back. So a resumed export compares the keys of the file with those of the topic, and adds the missing tombstones.
+// key back. So a resumed export compares the file's keys with the topic's, and adds the missing tombstones.
 // It gives them unused offsets. There are enough, because each removed tombstone has left one.
 
 // deletedKeys are the keys of a partition that need a tombstone.
@@ -129,7 +129,7 @@ func (h keyHash) appendAll(hashes []uint64, key []byte) []uint64 {
 	return append(hashes, h.of(key))
 }
 
-// addTombstones writes missing tombstones at the unused offsets before that of the next record.
+// addTombstones writes missing tombstones at the unused offsets before the next record.
 func (e *exporting) addTombstones(partition int32, before int64) error {
 	d := e.deleted[partition]
 	if d == nil {

@@ -57,7 +57,7 @@ func (m Map) Filter(keep func(Piece) bool) Map {
 	return slices.DeleteFunc(slices.Clone(m), func(p Piece) bool { return !keep(p) })
 }
 
-// Translate returns the new position of a group that was at an offset: that of the first imported record that it has
+// Translate returns the new position of a group that was at an offset. It is the first imported record that it has
 // not read, or else the one after the last. It is 0 if the partition has no imported records.
 func (m Map) Translate(partition int32, offset int64) int64 {
 	unread, end := int64(math.MaxInt64), int64(0)

@@ -88,7 +88,8 @@ func TestAnotherRunUndoesNoLaterChange(t *testing.T) {
 			}
 
 			result, got := c.restore(Options{From: id, TakeOver: true})
-			if result.Failures != nil || !strings.Contains(fmt.Sprint(result.Notes), "1 topic took over") || c.state() != changed {
+			tookOver := strings.Contains(fmt.Sprint(result.Notes), "1 topic took over")
+			if result.Failures != nil || !tookOver || c.state() != changed {
 				t.Errorf("taking over has changed %s to %s:\n%s\n%v %v", changed, c.state(), got, result.Notes, result.Failures)
 			}
 

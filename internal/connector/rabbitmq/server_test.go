@@ -21,7 +21,8 @@ const (
 // method is the class and the id of a method of AMQP 0-9-1.
 type method [2]uint16
 
-// server is a fake with one quorum queue. The first time that it gets one of the bodies "return", "nack" or "hang up", it does that.
+// server is a fake with one quorum queue. The first time that it gets one of the bodies "return", "nack" or
+// "hang up", it does that.
 type server struct {
 	address []string // the lines of the configuration
 

@@ -35,7 +35,8 @@ type cache struct {
 func (c *cache) get(ctx context.Context, lookUp Provider) (Credentials, error) {
 	for {
 		c.mu.Lock()
-		latest, err, running := c.latest, c.err, c.refreshing
+		latest, err := c.latest, c.err
+		running := c.refreshing
 		due := !time.Now().Before(c.refreshAt)
 		if due && running == nil {
 			c.refreshing = make(chan struct{})

@@ -19,7 +19,7 @@ func SendStoreChanges(t *Task, s *Store, sent func(store *state.Store, changelog
 		return
 	}
 
-	// Deletions come last, because a value may have moved to another key, as that of a session does.
+	// Deletions come last, because a value may have moved to another key, as a session's does.
 	for _, deletions := range []bool{false, true} {
 		StoreOf(t, s).Changes(func(store *state.Store, change state.Entry) {
 			if (change.Value == nil) == deletions {
