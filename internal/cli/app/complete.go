@@ -121,18 +121,10 @@ func topicConfigs(ctx context.Context, cl *client.Client) []kadm.Config {
 	if err != nil || len(topics) == 0 {
 		return nil
 	}
-	// Prefer a user's topic: the values of internal topics are unusual.
-	sorted := topics.Sorted()
-	slices.SortStableFunc(sorted, func(x, y kadm.TopicDetail) int {
-		switch {
-		case x.IsInternal == y.IsInternal:
-			return 0
-		case x.IsInternal:
-			return 1
-		}
-		return -1
-	})
-	res, err := cl.Admin.DescribeTopicConfigs(ctx, sorted[0].Topic)
+	// Prefer a user's topic: the values of internal topics are unusual, also of Klamm's own.
+	names := topics.Names()
+	chosen := max(0, slices.IndexFunc(names, func(name string) bool { return !strings.HasPrefix(name, "_") }))
+	res, err := cl.Admin.DescribeTopicConfigs(ctx, names[chosen])
 	if err != nil || len(res) == 0 {
 		return nil
 	}
