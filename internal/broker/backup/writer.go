@@ -41,9 +41,8 @@ func (w *writer) round(ctx context.Context) error {
 // writesCluster reports whether this is the active broker with a store that has the lowest id. Controllers need no
 // store, so they cannot do it.
 func (w *writer) writesCluster(image *metadata.Image) bool {
-	isStore := func(f metadata.FeatureRange) bool { return f.Name == tiering.StoreFeature }
 	for _, b := range image.Brokers() {
-		if b.Active() && (b.ID == w.NodeID || slices.ContainsFunc(b.Features, isStore)) {
+		if b.Active() && (b.ID == w.NodeID || b.HasStore()) {
 			return b.ID == w.NodeID
 		}
 	}

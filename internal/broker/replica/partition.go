@@ -46,7 +46,7 @@ type Partition struct {
 
 	tier      atomic.Pointer[metadata.Tier] // nil unless the partition is tiered
 	restoring atomic.Bool
-	untiered  atomic.Bool // its tiering was turned off, or is being
+	untiered  atomic.Bool // its tiering was turned off, even if that is not complete yet
 	evicting  sync.Mutex  // held across the fsync of Evict; only the end of tiering waits for it
 	// current says that the replica has led or followed since it was opened, so it is no old copy with old metadata.
 	current atomic.Bool

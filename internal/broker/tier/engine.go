@@ -48,7 +48,7 @@ type Config struct {
 	Registerer prometheus.Registerer
 }
 
-// Engine does all that this broker does with the store. It only renews its mark while no topic is tiered.
+// Engine does all that this broker does with the store. Without tiered topics, it only renews its mark.
 type Engine struct {
 	cfg     Config
 	log     *slog.Logger

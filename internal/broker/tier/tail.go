@@ -23,7 +23,7 @@ type tailLimits struct {
 	ageMs int64 // its records were uploaded more recently, so that a merged extent still expires in time
 }
 
-// tail returns those of a partition's extents that are its tail at the time now, in ms since 1970.
+// tail returns the extents that make up a partition's tail at the time now, in ms since 1970.
 func (t tailLimits) tail(extents []tiering.Extent, now int64) []tiering.Extent {
 	var bytes int64
 	for i := len(extents) - 1; i >= 0; i-- {

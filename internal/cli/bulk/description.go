@@ -94,7 +94,7 @@ func (c configs) with(other configs) configs {
 	return merged
 }
 
-// differing returns those of the retainingKeys that other lacks or sets to another value.
+// differing returns the retainingKeys that other lacks or sets to another value.
 func (c configs) differing(other configs) configs {
 	found := configs{}
 	for _, key := range retainingKeys() {

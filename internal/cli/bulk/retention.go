@@ -11,7 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
-// checkExisting compares the settings of a topic that exists with those of the export. It never changes them.
+// checkExisting compares an existing topic's settings with the export's. It never changes them.
 func (i *importing) checkExisting(ctx context.Context) error {
 	_, actual, err := describeConfigs(ctx, i.cl, i.topic)
 	if err != nil {

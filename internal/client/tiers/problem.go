@@ -30,7 +30,7 @@ func (p Problem) Headline() string {
 	return where + " has a problem"
 }
 
-// Problems is Usage.Problems with those of the topic's replicas.
+// Problems adds the replicas' problems to Usage.Problems.
 func (t Topic) Problems(now time.Time) (lines []string) {
 	for _, p := range t.Replicas {
 		lines = append(lines, p.Headline()+": "+p.Error)

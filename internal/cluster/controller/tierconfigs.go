@@ -87,7 +87,7 @@ func checkTierSupport(img *metadata.Image) error {
 	}
 
 	for _, b := range img.Brokers() {
-		if rangeOf(b.Features, tiering.StoreFeature).Max == 0 {
+		if !b.HasStore() {
 			return code.Errorf(code.InvalidConfig,
 				"%s=true needs a store, and broker %d has none. Set remote.log.storage.system.enable=true and the "+
 					"rsm.config. keys in its file, and restart it.", tiering.KeyEnable, b.ID)

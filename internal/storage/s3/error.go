@@ -59,7 +59,7 @@ func IsTransient(err error) bool {
 }
 
 // isTransientCode reports whether a code asks for a retry whatever its status, which is often 400. These are the codes
-// that AWS's SDKs retry, and those of a body that was damaged on its way.
+// that AWS's SDKs retry, and the codes for a body that was damaged in transit.
 func isTransientCode(code string) bool {
 	switch strings.TrimPrefix(code, "KMS.") { // S3 passes on the errors of the key service
 	case "SlowDown", "Throttling", "ThrottlingException", "ThrottledException", "EC2ThrottledException",
