@@ -12,8 +12,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
-	"github.com/klamm/klamm/internal/protocol/config"
 )
 
 const (

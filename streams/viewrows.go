@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/streams/internal/task"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
 const (

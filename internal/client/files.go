@@ -6,7 +6,7 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/properties"
+	"github.com/klamm/klamm/internal/foundation/properties"
 	"github.com/klamm/klamm/internal/security/jaas"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/data/registryclient"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // registryPrefix comes before the ssl keys of a registry, and may come before its other keys.

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
-	textfile "github.com/klamm/klamm/internal/protocol/text"
+	textfile "github.com/klamm/klamm/internal/foundation/text"
 	logins "github.com/klamm/klamm/internal/security/sasl"
 )
 

@@ -6,8 +6,6 @@
 //
 //   - errclass: the one list of permanent errors, and the test for transient ones (errclass.go)
 //   - backlog: the sizes from which a stream application has a backlog; the oracle lowers them (backlog.go)
-//   - backoff: delays that double up to a limit; the broker uses it too (backoff.go)
-//   - grid: ends the waits of idle clients on the same instants, which differ between processes (grid.go)
 //   - fetch: the one reader that sends Fetch requests itself; reports a recreated topic, added partitions, trimmed or
 //     truncated logs, and slow links (fetcher.go, link.go)
 //   - transact: the services' transactional producer, on franz-go's: fencing, records, a group's offsets, commit and

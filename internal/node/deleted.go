@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/node/membership"
-	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/api"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/node/faults"
-	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/disk"
 )

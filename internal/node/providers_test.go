@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
-	"github.com/klamm/klamm/internal/protocol/config"
 )
 
 func TestSecretsCanBeInOtherPlacesThanTheConfigurationFile(t *testing.T) {

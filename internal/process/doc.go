@@ -7,7 +7,6 @@
 //   - version: Klamm's version number
 //   - budget: the memory that requests to all services of a process share; work charges it before allocating
 //     (budget.go)
-//   - cadence: puts periodic work on the same instants, so that an idle process wakes rarely (cadence.go)
 //   - stages: runs the long-lived parts of a process, and stops them in order (stages.go)
 //   - logging: a logger for each component, with levels that change at run time; suppresses repeated warnings
 //     (loggers.go)

@@ -4,14 +4,10 @@
 //
 // Start reading each package at the files in parentheses:
 //
-//   - code: Kafka's error codes as Go errors (error.go)
-//   - text: the one reader of text that people save: encodings, line endings, limits, CSV and times (text.go)
 //   - record: record batches in place, the two older formats, and the codecs (batch.go)
 //   - wire: Kafka's messages: codecs with budgets, generated from a schema (decoder.go, schema/)
 //   - taskmeta: what streams' tasks commit with their offsets: clocks and progress in event time (metadata.go)
 //   - metadata: the cluster as an immutable value, and changes to it (image.go)
-//   - config: configuration keys, and the layers that their values come from (key.go, layers.go)
-//   - properties: the one reader of Java's properties files, with Kafka's config providers (properties.go)
 //   - placement: a machine that plans which brokers hold and lead each partition, for an operator's request or in
 //     rounds: rebuilds, drains, racks, full disks and even loads (placement.go, balancer.go)
 //   - balancing: what the balancer shares with clients: its keys and its status (status.go)

@@ -4,8 +4,8 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // maxTrustedLength is the longest body that gets its memory at once. A longer one gets it as it arrives, so that a request cannot

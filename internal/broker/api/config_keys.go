@@ -3,7 +3,7 @@ package api
 import (
 	"slices"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 

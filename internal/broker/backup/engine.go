@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/process/cadence"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/objectstore"

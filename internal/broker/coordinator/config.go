@@ -1,6 +1,6 @@
 package coordinator
 
-import "github.com/klamm/klamm/internal/protocol/config"
+import "github.com/klamm/klamm/internal/foundation/config"
 
 // ConfigKeys returns the configuration keys of the topic of groups and of running
 // shards. Those of groups themselves are in group.ConfigKeys.

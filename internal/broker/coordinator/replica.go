@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/replica"
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 )
 
 // Replicas returns the Source of topic's partitions in set.

@@ -11,7 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/group"
 	"github.com/klamm/klamm/internal/broker/machine"
 	"github.com/klamm/klamm/internal/broker/txn"
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 

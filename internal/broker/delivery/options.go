@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/share"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 )
 

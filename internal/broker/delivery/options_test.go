@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )

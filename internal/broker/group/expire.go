@@ -1,7 +1,7 @@
 package group
 
 import (
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )

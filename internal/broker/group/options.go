@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/machine"
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )

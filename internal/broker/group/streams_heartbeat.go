@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/group/streams"
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 )
 
 // Partition is the controller's latest decision about a partition.

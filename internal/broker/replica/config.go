@@ -1,6 +1,6 @@
 package replica
 
-import "github.com/klamm/klamm/internal/protocol/config"
+import "github.com/klamm/klamm/internal/foundation/config"
 
 // Reasons why keys have no effect.
 const (

@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 func TestKeysAreASetAndTheirDefaultsAreValid(t *testing.T) {

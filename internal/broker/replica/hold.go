@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/klamm/klamm/internal/process/cadence"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 // heldFetches are the fetches of idle followers that this broker holds back for longer than they have asked for. An

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/isr"
-	"github.com/klamm/klamm/internal/process/cadence"
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 )
 
 // client produces to whoever leads, and remembers what was acknowledged. What it did not get an answer for may or

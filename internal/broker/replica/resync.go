@@ -3,7 +3,7 @@ package replica
 import (
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // Names of the keys that the server obeys.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 func TestDefaultsOfKeysAreDefaultsOfConfig(t *testing.T) {

@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	"github.com/klamm/klamm/internal/process/cadence"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/broker/machine"
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 )
 
 // Result is the reply to a decision about one partition.

@@ -3,7 +3,7 @@ package sharestate
 import (
 	"strconv"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 const keyUpdates = "share.coordinator.snapshot.update.records.per.snapshot"

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 )
 
 // Limits of a single push. Points beyond them are counted and skipped.

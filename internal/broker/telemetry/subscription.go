@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 

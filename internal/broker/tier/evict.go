@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/klamm/klamm/internal/kafka/backoff"
-	"github.com/klamm/klamm/internal/process/cadence"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 // confirmation is what a replica has seen in the store itself. The metadata proves only that the leader's store has the

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/replica"
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/commitlog"

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // OptionsFrom returns the options for a broker's configuration. get returns the effective value of a key.

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/process/version"
-	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // Version is this release of klamm.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // NewPassword returns a new password of a user. from refers to it as Secret describes: file:PATH, env:NAME or cmd:COMMAND. If from is

@@ -16,8 +16,8 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/kafka/backoff"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // furtherTimeout keeps coordinators that do not answer from holding up the other results.

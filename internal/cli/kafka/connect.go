@@ -17,7 +17,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/protocol/properties"
+	"github.com/klamm/klamm/internal/foundation/properties"
 )
 
 // fromEnvironment takes the brokers from the environment if the command line names none. Java's tools do not.

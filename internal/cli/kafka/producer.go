@@ -16,7 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // consoleProducerTool sends the lines of standard input.

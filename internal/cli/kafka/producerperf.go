@@ -17,8 +17,8 @@ import (
 	"github.com/klamm/klamm/internal/cli/benchcmd"
 	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/kafka/transact"
-	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // producerPerfTool measures how fast records are sent.

@@ -19,7 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/secure"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/protocol/properties"
+	"github.com/klamm/klamm/internal/foundation/properties"
 )
 
 // defaultDir is the directory of the cluster without --dir.

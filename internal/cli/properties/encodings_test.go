@@ -3,7 +3,7 @@ package properties
 import (
 	"testing"
 
-	javaprops "github.com/klamm/klamm/internal/protocol/properties"
+	javaprops "github.com/klamm/klamm/internal/foundation/properties"
 )
 
 func TestMigrateKeepsEveryValueHoweverTheFileWasSaved(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	_ "embed" // the table of keys
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // table lists the releases of Kafka that have each key.

@@ -15,7 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/secure"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // section is a part of an initial server.properties.

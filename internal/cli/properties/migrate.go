@@ -14,9 +14,9 @@ import (
 	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/foundation/config"
+	javaprops "github.com/klamm/klamm/internal/foundation/properties"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
-	"github.com/klamm/klamm/internal/protocol/config"
-	javaprops "github.com/klamm/klamm/internal/protocol/properties"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/jaas"
 )

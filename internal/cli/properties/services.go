@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
-	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/services"
 )

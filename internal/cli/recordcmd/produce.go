@@ -30,7 +30,7 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/schema"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // Produce returns klamm produce.

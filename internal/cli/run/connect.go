@@ -16,7 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/connector"
-	"github.com/klamm/klamm/internal/protocol/properties"
+	"github.com/klamm/klamm/internal/foundation/properties"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/connect/herder"

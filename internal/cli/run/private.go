@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/foundation/properties"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
-	"github.com/klamm/klamm/internal/protocol/properties"
 	"github.com/klamm/klamm/internal/service/services"
 	"github.com/klamm/klamm/internal/service/sql"
 )

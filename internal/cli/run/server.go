@@ -13,11 +13,11 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/foundation/properties"
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/process/logging"
-	"github.com/klamm/klamm/internal/protocol/properties"
-	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // Server returns klamm server, which runs a node from a server.properties.

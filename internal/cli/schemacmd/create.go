@@ -15,7 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/schema"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 const fileHelp = `FILE can be - for standard input. Its extension (.avsc, .proto) or its content tells the format. An import

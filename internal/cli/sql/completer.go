@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 	"github.com/klamm/klamm/internal/service/sqlclient"

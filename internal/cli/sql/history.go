@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 const maxHistory = 1000

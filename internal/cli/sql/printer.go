@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/service/sql/types"
 	"github.com/klamm/klamm/internal/service/sqlclient"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/applications"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // Noun returns klamm streams.

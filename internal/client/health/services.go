@@ -18,7 +18,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/registryclient"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // Services is the name of the check for the registry, Connect, SQL and the console.

@@ -7,7 +7,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // delimited holds input back until the byte that ends every record has arrived. The parser of layouts looks for delimiters one byte at a

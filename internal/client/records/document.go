@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/table"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // The layouts in which the input is one document. It is read and checked as a whole, and has at most MaxLine bytes.

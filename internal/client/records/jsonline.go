@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // Shown is how keys and values are shown.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // sniffBytes is how much of the input decides whether the input is text.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // Change is the change of one key.

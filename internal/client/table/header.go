@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // sampleRows is how many rows decide which one is the header.

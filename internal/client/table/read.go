@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/data/schema"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // maxNamedRows is how many short rows get a message of their own.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/formats"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // read returns a table's values and notes, one in each line.

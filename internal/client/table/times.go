@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/data/schema"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 const (

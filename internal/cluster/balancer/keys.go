@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/balancing"
-	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/placement"
 )
 

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
 const (

@@ -3,7 +3,7 @@ package controller
 import (
 	"time"
 
-	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
 // Every change of a leader interrupts clients, and restarts the session timers of the groups that it coordinates. So a

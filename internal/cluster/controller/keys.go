@@ -3,7 +3,7 @@ package controller
 import (
 	"math"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // Names of topic configs that decisions depend on.

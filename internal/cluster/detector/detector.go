@@ -28,7 +28,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
-	"github.com/klamm/klamm/internal/process/cadence"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )

@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 

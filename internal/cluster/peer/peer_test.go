@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/node/memnet"
-	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/klamm/klamm/internal/process/cadence"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 // restingHeartbeats is how many heartbeats fit into an election timeout while the log does not change. Voters of release 0.4

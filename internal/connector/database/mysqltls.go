@@ -14,7 +14,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connecttls"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // maxRootsBytes limits the file in serverSslCert. All public certificate authorities together have 250 kB.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // readJSON decodes a request. It reads tokens, so that the limits apply before memory is used.

@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // maxHadoopFileBytes limits a file of Hadoop's configuration.

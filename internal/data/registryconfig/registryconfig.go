@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/data/registryclient"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/security/auth"
 )
 

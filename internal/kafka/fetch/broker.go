@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/klamm/klamm/internal/kafka/grid"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 // fetchFrom fetches for the cursors that read from a broker, until ctx ends.
@@ -80,7 +80,7 @@ func (f *Fetcher) request(
 		var end func()
 		ctx, end = f.beginRest(ctx, l.broker, cursors)
 		defer end()
-		lim.wait = grid.Round(restingWait, restingWait)
+		lim.wait = cadence.Stagger(restingWait, restingWait)
 	}
 
 	began := time.Now()
@@ -110,7 +110,7 @@ func (f *Fetcher) request(
 		case err != nil, kerr.IsRetriable(r.err) && !errors.Is(r.err, kerr.CorruptMessage):
 			c.at.advance(r)
 			c.delay(r.err, began)
-			grid.Wake(f.lookup)
+			cadence.Wake(f.lookup)
 		default:
 			c.fail(r.err)
 		}
@@ -123,7 +123,7 @@ func (f *Fetcher) request(
 func (c *Cursor) readFrom(replica int32) {
 	c.at.replica = replica
 	c.replicaSince = time.Now()
-	grid.Wake(c.fetcher.lookup)
+	cadence.Wake(c.fetcher.lookup)
 }
 
 // deliver takes the answer to a request that was sent at a time. It reports whether the cursor has moved.
@@ -137,7 +137,7 @@ func (c *Cursor) deliver(r result, at time.Time) bool {
 	}
 
 	if moved || c.status.At.IsZero() || c.status.Stall != nil || r.data.LastStableOffset != c.status.End {
-		grid.Wake(c.ready)
+		cadence.Wake(c.ready)
 	}
 
 	c.status = Batch{End: r.data.LastStableOffset, HighWatermark: r.data.HighWatermark, At: at}

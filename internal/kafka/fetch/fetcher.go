@@ -23,7 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/kafka/grid"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 const (
@@ -136,7 +136,7 @@ func (f *Fetcher) Open(topic Topic, partition int32, offset int64, ready chan<- 
 	defer f.mu.Unlock()
 
 	f.cursors = append(f.cursors, c)
-	grid.Wake(f.lookup)
+	cadence.Wake(f.lookup)
 	return c
 }
 
@@ -153,7 +153,7 @@ func (c *Cursor) Take(limit int) (batch Batch) {
 		if c.decoding == 0 {
 			c.decoder.start(c.waiting)
 			c.decoding, c.waiting = len(c.waiting.RecordBatches), nil
-			grid.Wake(f.brokers[c.at.broker()])
+			cadence.Wake(f.brokers[c.at.broker()])
 		}
 		f.mu.Unlock()
 		records, err := c.decoder.decode(limit)
@@ -207,7 +207,7 @@ func (f *Fetcher) release(bytes int) {
 
 func (f *Fetcher) signalBrokers() {
 	for _, changed := range f.brokers {
-		grid.Wake(changed)
+		cadence.Wake(changed)
 	}
 }
 
@@ -234,7 +234,7 @@ func (c *Cursor) delay(err error, began time.Time) {
 
 func (c *Cursor) fail(err error) {
 	c.status.Err = c.describe(err)
-	grid.Wake(c.ready)
+	cadence.Wake(c.ready)
 }
 
 func (c *Cursor) describe(err error) error {

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/kafka/grid"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 const (
@@ -31,7 +31,7 @@ func (f *Fetcher) Run(ctx context.Context) {
 		asking := f.cl // which has to learn the addresses of new leaders
 		select {
 		case <-f.lookup:
-		case <-time.After(grid.Round(refreshInterval, restingWait)):
+		case <-time.After(cadence.Stagger(refreshInterval, restingWait)):
 			asking = cmp.Or(f.o.Observer, f.cl)
 		case <-ctx.Done():
 			return
@@ -90,12 +90,12 @@ func (f *Fetcher) findLeaders(ctx context.Context, asking *kgo.Client) (started 
 		case c.status.Err != nil:
 		case leader == noLeader:
 			c.delay(reason, began)
-			grid.Wake(f.lookup)
+			cadence.Wake(f.lookup)
 		case f.brokers[leader] == nil:
 			f.brokers[leader] = make(chan struct{}, 1)
 			started[leader] = f.brokers[leader]
 		default:
-			grid.Wake(f.brokers[leader])
+			cadence.Wake(f.brokers[leader])
 			f.admit(c)
 		}
 	}
@@ -141,7 +141,7 @@ func (f *Fetcher) markStalls() (first error) {
 		isNew := c.status.Stall == nil
 		c.status.Stall = c.describe(c.delayed)
 		if isNew {
-			grid.Wake(c.ready)
+			cadence.Wake(c.ready)
 		}
 		if isNew && first == nil {
 			first = c.status.Stall

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/klamm/klamm/internal/kafka/grid"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 // linger is how long a batch waits for more records, unless the caller waits for it.
@@ -56,8 +56,8 @@ func (w *Writer) beginRound() (round []*batch) {
 
 	w.pending = slices.DeleteFunc(w.pending, func(p *partition) bool { return len(p.batches) == 0 })
 	if len(w.pending) > 0 {
-		grid.Wake(w.queued)
-		grid.Wake(w.hurry)
+		cadence.Wake(w.queued)
+		cadence.Wake(w.hurry)
 	}
 	return round
 }
@@ -163,7 +163,7 @@ func (w *Writer) endRound(round []*batch, err error) {
 	}
 	w.inFlightBytes = 0
 	w.delay = nil
-	grid.Wake(w.progress)
+	cadence.Wake(w.progress)
 }
 
 func dropWake(c <-chan struct{}) {

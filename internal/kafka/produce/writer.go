@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/kafka/grid"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 // maxBufferBytes keeps requests far below the size that brokers accept.
@@ -141,7 +141,7 @@ func (w *Writer) append(ctx context.Context, t *Topic, r *kgo.Record) error {
 		return fmt.Errorf("%w; a record has %d bytes", kerr.MessageTooLarge, len(r.Key)+len(r.Value))
 	}
 	if w.queuedBytes >= w.o.BufferBytes/2 { // the other half fills while this one is in flight
-		grid.Wake(w.hurry)
+		cadence.Wake(w.hurry)
 	}
 	return nil
 }
@@ -150,9 +150,9 @@ func (w *Writer) append(ctx context.Context, t *Topic, r *kgo.Record) error {
 func (w *Writer) startBatch(p *partition) *batch {
 	if len(p.batches) == 0 {
 		w.pending = append(w.pending, p)
-		grid.Wake(w.queued)
+		cadence.Wake(w.queued)
 	} else {
-		grid.Wake(w.hurry)
+		cadence.Wake(w.hurry)
 	}
 
 	w.txn.open = w.isTransactional()
@@ -172,7 +172,7 @@ func (w *Writer) drainTo(ctx context.Context, bytes int) error {
 		}
 
 		if w.queuedBytes > 0 {
-			grid.Wake(w.hurry)
+			cadence.Wake(w.hurry)
 		}
 
 		w.mu.Unlock()

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/process/httpserver"
-	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/sasl"
 	"github.com/klamm/klamm/internal/security/scram"

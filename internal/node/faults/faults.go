@@ -18,7 +18,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/api"
 	"github.com/klamm/klamm/internal/broker/rpc"
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 

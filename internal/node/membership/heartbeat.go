@@ -10,8 +10,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/cluster/quorum"
-	"github.com/klamm/klamm/internal/process/cadence"
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/klamm/klamm/internal/cluster/feed"
 	"github.com/klamm/klamm/internal/cluster/peer"
 	"github.com/klamm/klamm/internal/cluster/quorum"
-	"github.com/klamm/klamm/internal/kafka/backoff"
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )

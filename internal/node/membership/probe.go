@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/klamm/klamm/internal/process/cadence"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/disk"
 )

@@ -16,7 +16,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cluster/peer"
 	"github.com/klamm/klamm/internal/cluster/quorum"
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // AdminName is the name under which the admin listener has settings of its own, such as listener.name.admin.ssl.keystore.location.

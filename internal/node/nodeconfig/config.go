@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/bootstrap"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/sasl"
 	"github.com/klamm/klamm/internal/storage/objectstore"

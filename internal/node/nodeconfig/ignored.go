@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/security/jaas"
 	"github.com/klamm/klamm/internal/security/keystore"
 	"github.com/klamm/klamm/internal/security/sasl"

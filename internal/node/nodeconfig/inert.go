@@ -1,6 +1,6 @@
 package nodeconfig
 
-import "github.com/klamm/klamm/internal/protocol/config"
+import "github.com/klamm/klamm/internal/foundation/config"
 
 // The reasons why keys have no effect, as they follow "it has no effect:" in messages.
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // differences are the keys on which we part from Kafka 4.4.0's answer, each with its reason.

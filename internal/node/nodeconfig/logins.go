@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/config"
-	"github.com/klamm/klamm/internal/protocol/properties"
+	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/foundation/properties"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/jaas"
 	"github.com/klamm/klamm/internal/security/sasl"

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // OneNode returns the keys among values that cannot work on a single node, each with the value that it needs

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/klamm/klamm/internal/protocol/properties"
+	"github.com/klamm/klamm/internal/foundation/properties"
 )
 
 // resolve replaces references to files and variables by what these contain, so that secrets need not be in server.properties.

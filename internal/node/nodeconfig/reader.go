@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/foundation/properties"
 	"github.com/klamm/klamm/internal/protocol/balancing"
-	"github.com/klamm/klamm/internal/protocol/config"
-	"github.com/klamm/klamm/internal/protocol/properties"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 )

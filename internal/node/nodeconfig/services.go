@@ -3,7 +3,7 @@ package nodeconfig
 import (
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // KeyServices lists the services that run in the node's process.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/cluster/bootstrap"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // voters sets where the node finds its cluster.

@@ -4,7 +4,7 @@ import (
 	"io"
 	"log/slog"
 
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // NewJSONHandler is like slog.NewJSONHandler, and also escapes the characters that would control a terminal or hide text from

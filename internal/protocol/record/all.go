@@ -3,7 +3,7 @@ package record
 import (
 	"iter"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 )
 
 // All iterates over the records that a producer has sent for a partition, in any format. It checks their checksums, and ends after

@@ -11,7 +11,7 @@ import (
 	"errors"
 	"hash/crc32"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 )
 
 // Sizes of the parts of a batch, in bytes.

@@ -3,7 +3,7 @@ package record
 import (
 	"encoding/binary"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 )
 
 // ControlType is the type of a control record. It is in the record's key, after a version.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 

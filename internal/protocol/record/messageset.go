@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 )
 
 // Positions of the fields in a message of the old formats. Magic 1 has a timestamp of 8 bytes

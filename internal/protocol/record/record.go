@@ -1,6 +1,6 @@
 package record
 
-import "github.com/klamm/klamm/internal/protocol/code"
+import "github.com/klamm/klamm/internal/foundation/code"
 
 // minRecord is the least size of a record: length, attributes, two deltas, two lengths and the
 // number of headers have at least a byte each.

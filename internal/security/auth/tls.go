@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/security/keystore"
 )
 

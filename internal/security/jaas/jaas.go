@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // MaxBytes is the maximum size of a value or a file, enough for tens of thousands of users.

@@ -12,7 +12,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // MaxBytes is the maximum size of a store. All public certificate authorities together have 250 kB.

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // parsePEM reads keys and certificates in any order. Unlike encoding/pem it needs no line breaks, because PEM text loses them on the

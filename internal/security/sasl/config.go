@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/jaas"
 	"github.com/klamm/klamm/internal/security/scram"

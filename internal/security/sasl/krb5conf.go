@@ -13,7 +13,7 @@ import (
 
 	"github.com/jcmturner/gokrb5/v8/config"
 
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // kerberosConfig reads krb5.conf. Without this file, the defaults of Kerberos apply.

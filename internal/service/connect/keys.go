@@ -6,7 +6,7 @@ import (
 
 	sdk "github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/process/cadence"
 )
 
 const (

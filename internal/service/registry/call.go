@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/registry/catalog"

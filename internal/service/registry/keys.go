@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/registry/catalog"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/registry/catalog"

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/service"
 )

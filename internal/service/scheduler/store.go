@@ -14,7 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/client/settings"
-	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/transact"
 	"github.com/klamm/klamm/internal/protocol/delay"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/service"
 )

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/disk"
 )

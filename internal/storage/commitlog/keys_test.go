@@ -3,7 +3,7 @@ package commitlog
 import (
 	"testing"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 func TestKeysMakeASetAndTheirDefaultsDefaultOptions(t *testing.T) {

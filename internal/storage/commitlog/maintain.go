@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/process/cadence"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 

@@ -4,7 +4,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 )
 
 // Truncate removes all records from offset to on. If to is inside a batch, the whole batch is

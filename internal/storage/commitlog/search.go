@@ -5,7 +5,7 @@ import (
 	"io"
 	"sort"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 

@@ -1,6 +1,6 @@
 package objectstore
 
-import "github.com/klamm/klamm/internal/protocol/config"
+import "github.com/klamm/klamm/internal/foundation/config"
 
 // The keys that other packages name. Those under rsm.config are the keys of Aiven's plugin for Kafka.
 const (

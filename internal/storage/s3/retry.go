@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
 // The policy for all requests to the store and to the services that issue credentials. It rides out throttling and

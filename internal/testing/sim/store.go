@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 

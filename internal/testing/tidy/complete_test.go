@@ -16,8 +16,8 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/internal/broker/api"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
-	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 

@@ -21,8 +21,8 @@ const module = "github.com/klamm/klamm"
 
 // layers are the folders of internal. Each imports only those before it.
 var layers = []string{
-	"protocol", "kafka", "security", "process", "data", "storage", "cluster", "broker", "node", "client", "service", "connector",
-	"cli", "testing",
+	"foundation", "protocol", "kafka", "security", "process", "data", "storage", "cluster", "broker", "node",
+	"client", "service", "connector", "cli", "testing",
 }
 
 // boundaries forbid imports that the order of the layers allows. Each name is a folder of internal, with all below it.
@@ -52,7 +52,7 @@ var boundaries = []struct {
 
 // embedding lists the packages under internal that the module's root package may import.
 var embedding = []string{
-	"protocol/code", "protocol/config", "storage/disk", "node", "node/faults", "node/memnet", "node/nodeconfig",
+	"foundation/code", "foundation/config", "storage/disk", "node", "node/faults", "node/memnet", "node/nodeconfig",
 }
 
 // listed is a package as `go list` describes it. Deps are its imports and theirs.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/process/cadence"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/kafka/grid"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 const (
@@ -33,7 +33,7 @@ func (p *pace) note(resting bool) {
 	p.rested = min(p.rested+1, restTicks)
 	if p.rested == restTicks {
 		// All resting sessions tick at the same instants, and so wake the process only once.
-		p.Reset(grid.Round(restInterval, restInterval))
+		p.Reset(cadence.Stagger(restInterval, restInterval))
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/klamm/klamm/internal/kafka/grid"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 // The times are the bubble's.
@@ -27,7 +27,7 @@ func TestTicksSlowDownOnlyWhileASessionRests(t *testing.T) {
 			for range restTicks {
 				expect(tickInterval, true)
 			}
-			expect(grid.Round(restInterval, restInterval), true)
+			expect(cadence.Stagger(restInterval, restInterval), true)
 			expect(restInterval, true)
 
 			wake()

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 

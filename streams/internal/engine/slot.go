@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/kafka/fetch"
-	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/kafka/errclass"
-	"github.com/klamm/klamm/internal/kafka/grid"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -92,7 +92,7 @@ func (m *Member) runStreams(ctx context.Context) error {
 			interval = min(interval, eagerInterval)
 		}
 		if interval >= 2*gridStep { // together with the other members in the process, and never late
-			interval = grid.Round(interval-gridStep/2, gridStep)
+			interval = cadence.Stagger(interval-gridStep/2, gridStep)
 		}
 		m.pause(ctx, max(interval, time.Millisecond))
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/klamm/klamm/internal/process/cadence"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 // ErrDamaged says that the files of a database are damaged or missing. After [SetAside], the directory can be used again.

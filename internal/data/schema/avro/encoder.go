@@ -11,7 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/internal/walk"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // encoder writes a JSON value in Avro's binary encoding.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // maxPrecision is the precision up to which a decimal appears as a number. A larger one appears as bytes.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/properties"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/properties"
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
 

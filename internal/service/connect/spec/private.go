@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/protocol/properties"
+	"github.com/klamm/klamm/internal/foundation/properties"
 	"github.com/klamm/klamm/internal/security/jaas"
 )
 

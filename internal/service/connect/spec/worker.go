@@ -12,7 +12,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/convert"
-	"github.com/klamm/klamm/internal/protocol/properties"
+	"github.com/klamm/klamm/internal/foundation/properties"
 )
 
 // Worker is the configuration of a worker, and what it lends to its connectors.

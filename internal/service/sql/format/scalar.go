@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	saved "github.com/klamm/klamm/internal/protocol/text"
+	saved "github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 var states = flag.Int("states", 30_000, "how many states of each small cluster to search, if it has too many for TestEveryOrder to search all")

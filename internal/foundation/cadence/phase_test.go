@@ -1,4 +1,4 @@
-package grid
+package cadence
 
 import (
 	"testing"
@@ -10,11 +10,11 @@ import (
 func TestWaitsEndWholeStepsApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const d, step = 5 * time.Second, time.Second
-		first := time.Now().Add(Round(d, step))
+		first := time.Now().Add(Stagger(d, step))
 		for range 20 {
 			<-time.After(130 * time.Millisecond)
 
-			wait := Round(d, step)
+			wait := Stagger(d, step)
 			if apart := time.Now().Add(wait).Sub(first); apart%step != 0 || (wait-d).Abs() > step/2 {
 				t.Errorf("a wait of %s ends %s after the first", wait, apart)
 			}

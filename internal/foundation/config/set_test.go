@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/foundation/code"
 )
 
 func testSet(t *testing.T) *Set {

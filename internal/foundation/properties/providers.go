@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/config"
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // KeyProviders is the key that lists the names of the config providers. KeyProviders.NAME.class says what each one is.

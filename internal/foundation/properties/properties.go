@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf16"
 
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // MaxBytes is the maximum size of a file. One with all of Kafka's keys and every public certificate authority has a tenth of it.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
