@@ -8,8 +8,6 @@
 //   - wire: Kafka's messages: codecs with budgets, generated from a schema (decoder.go, schema/)
 //   - taskmeta: what streams' tasks commit with their offsets: clocks and progress in event time (metadata.go)
 //   - metadata: the cluster as an immutable value, and changes to it (image.go)
-//   - placement: a machine that plans which brokers hold and lead each partition, for an operator's request or in
-//     rounds: rebuilds, drains, racks, full disks and even loads (placement.go, balancer.go)
 //   - balancing: what the balancer shares with clients: its keys and its status (status.go)
 //   - delay: what brokers, the scheduler and clients share about delay topics: keys, headers and the checkpoint
 //     (checkpoint.go)

@@ -17,8 +17,8 @@ import (
 	"github.com/klamm/klamm/internal/client/nodes"
 	"github.com/klamm/klamm/internal/client/reassign"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/placement"
 	"github.com/klamm/klamm/internal/protocol/balancing"
-	"github.com/klamm/klamm/internal/protocol/placement"
 )
 
 // drainByBalancer leaves a drain to the balancer, and watches it with --wait.

@@ -12,7 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/nodes"
 	"github.com/klamm/klamm/internal/client/reassign"
-	"github.com/klamm/klamm/internal/protocol/placement"
+	"github.com/klamm/klamm/internal/placement"
 )
 
 // tolerance is how far a node may be from its share of a load before a command moves anything for it.

@@ -23,7 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/foundation/text"
-	"github.com/klamm/klamm/internal/protocol/placement"
+	"github.com/klamm/klamm/internal/placement"
 )
 
 // alterDirsRate is the key that limits moves between the log directories of a broker.

@@ -19,7 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reassign"
 	"github.com/klamm/klamm/internal/client/topics"
-	"github.com/klamm/klamm/internal/protocol/placement"
+	"github.com/klamm/klamm/internal/placement"
 )
 
 // move returns klamm partition move.

@@ -17,8 +17,8 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reassign"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/placement"
 	"github.com/klamm/klamm/internal/protocol/balancing"
-	"github.com/klamm/klamm/internal/protocol/placement"
 )
 
 // DrainOptions say how to plan a drain.

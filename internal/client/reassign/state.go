@@ -15,7 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/balancer"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/tiers"
-	"github.com/klamm/klamm/internal/protocol/placement"
+	"github.com/klamm/klamm/internal/placement"
 )
 
 // State is a cluster as a placement.Plan needs it. It has no traffic, which Kafka's protocol does not report.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/klamm/klamm/internal/protocol/placement"
+	"github.com/klamm/klamm/internal/placement"
 )
 
 // StateMoving is the state of a partition whose move has not ended, or that has yet to leave a draining node.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/klamm/klamm/internal/placement"
 	"github.com/klamm/klamm/internal/protocol/balancing"
-	"github.com/klamm/klamm/internal/protocol/placement"
 )
 
 // journal tells operators what the balancer does, in the log and in metrics. It implements prometheus.Collector.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/placement"
 	"github.com/klamm/klamm/internal/protocol/balancing"
-	"github.com/klamm/klamm/internal/protocol/placement"
 )
 
 // The values of balancing.KeyTrigger.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/placement"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/placement"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/klamm/klamm/internal/placement"
 	"github.com/klamm/klamm/internal/protocol/balancing"
-	"github.com/klamm/klamm/internal/protocol/placement"
 )
 
 // stuckMoves stands for the goal in the stall of moves that do not advance, whatever they are for.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/klamm/klamm/internal/placement"
 	"github.com/klamm/klamm/internal/protocol/balancing"
-	"github.com/klamm/klamm/internal/protocol/placement"
 )
 
 // withoutFeature returns the status of a cluster that has no balancer.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/placement"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/placement"
 )
 
 // presence is whether a broker is up, and since when this controller has seen it so.

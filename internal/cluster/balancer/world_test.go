@@ -13,9 +13,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/placement"
 	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/placement"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/nodes"
 	"github.com/klamm/klamm/internal/client/reassign"
-	"github.com/klamm/klamm/internal/protocol/placement"
+	"github.com/klamm/klamm/internal/placement"
 )
 
 // movePlan is the plan of some moves, or what a drain has begun.

@@ -12,7 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/client/reassign"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
-	"github.com/klamm/klamm/internal/protocol/placement"
+	"github.com/klamm/klamm/internal/placement"
 )
 
 func topicChangeRoutes() []route {

@@ -21,8 +21,8 @@ const module = "github.com/klamm/klamm"
 
 // layers are the folders of internal. Each imports only those before it.
 var layers = []string{
-	"foundation", "protocol", "kafka", "security", "process", "data", "storage", "cluster", "broker", "node",
-	"client", "service", "connector", "cli", "testing",
+	"foundation", "protocol", "placement", "kafka", "security", "process", "data", "storage", "cluster", "broker",
+	"node", "client", "service", "connector", "cli", "testing",
 }
 
 // boundaries forbid imports that the order of the layers allows. Each name is a folder of internal, with all below it.

@@ -17,7 +17,7 @@ const root = "../../.."
 
 // machines are the packages that only decide and apply, without side effects.
 var machines = []string{
-	"protocol/placement", "security/quota", "cluster/controller", "broker/group", "broker/isr", "broker/machine", "broker/share",
+	"placement", "security/quota", "cluster/controller", "broker/group", "broker/isr", "broker/machine", "broker/share",
 	"broker/sharestate", "broker/txn",
 }
 
