@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/bench/internal/contest"
-	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/sql/engine"
 )
 
 const budgetHeader = `| pull query | records | MiB | ten times the records, MiB | share of the budget |

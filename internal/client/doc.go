@@ -26,6 +26,7 @@
 //   - restore: restores topics and clusters from tiered storage
 //   - settings: reads and changes the settings of topics, brokers and loggers
 //   - shares: describes share groups
+//   - statelog: keeps a service's state in a compacted topic, which any instance writes after fencing the others
 //   - subjects: manages a schema registry, and converts records to and from JSON
 //   - table: converts between CSV rows and JSON objects
 //   - teams: manages a user, its ACLs and its quotas together

@@ -9,16 +9,13 @@
 //   - services: the table of services, from which dev, server and each serve start them (services.go)
 //   - access: checks a user's credentials and permissions by logging in to a broker as that user, and again while a
 //     session lasts (logins.go)
-//   - statelog: state in a compacted topic that every instance reads, and any instance writes after fencing the
-//     others; a guard stops writes if the topic is lost (log.go, update.go, guard.go)
 //   - registry: the schema registry: routes and permissions; catalog has its state, its rules and the format of
 //     _schemas (routes.go, catalog/catalog.go)
 //   - scheduler: copies the records of delay topics to their targets when they are due; the machine queue orders one
 //     partition (queue.go, session.go)
 //   - validation: checks produced records against a registry; cli/run hands it to the node (validator.go)
 //   - connect: the Connect worker, which joins the packages below it (DESIGN.md, service.go)
-//   - sql: the SQL server, which joins the packages below it and gives each user a session (DESIGN.md, service.go,
-//     sessions.go)
+//   - sql: the SQL server, which joins the packages below it and gives each user a session (service.go, sessions.go)
 //   - connectclient: manages the connectors of a worker, for the command line and the console (connectors.go)
 //   - sqlclient: sends statements to a SQL server, for the command line and the console (client.go)
 //   - console: the web console: its built page, its API and its logins; web has the page's sources (DESIGN.md,

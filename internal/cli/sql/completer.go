@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/text"
-	"github.com/klamm/klamm/internal/service/sql/syntax"
-	"github.com/klamm/klamm/internal/service/sql/types"
 	"github.com/klamm/klamm/internal/service/sqlclient"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 const (

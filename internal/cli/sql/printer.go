@@ -9,8 +9,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/foundation/text"
-	"github.com/klamm/klamm/internal/service/sql/types"
 	"github.com/klamm/klamm/internal/service/sqlclient"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // A printer holds this many rows, or bytes of them, to align the columns of a table.

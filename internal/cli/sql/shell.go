@@ -15,7 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/foundation/text"
 	service "github.com/klamm/klamm/internal/service/sql"
-	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sqlclient"
+	"github.com/klamm/klamm/internal/sql/engine"
 )
 
 // maxScriptBytes limits a file of statements.

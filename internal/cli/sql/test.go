@@ -10,7 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/foundation/text"
-	"github.com/klamm/klamm/internal/service/sql/sqltest"
+	"github.com/klamm/klamm/internal/sql/sqltest"
 )
 
 // runnerFiles are the options of ksql-test-runner.

@@ -14,11 +14,11 @@ import (
 
 	sdk "github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/connect/rest"
 	"github.com/klamm/klamm/internal/service/connect/spec"
-	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // DefaultURL is where a worker listens by default.

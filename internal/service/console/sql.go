@@ -11,9 +11,9 @@ import (
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/topics"
-	"github.com/klamm/klamm/internal/service/sql/syntax"
-	"github.com/klamm/klamm/internal/service/sql/types"
 	"github.com/klamm/klamm/internal/service/sqlclient"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 func sqlRoutes() []route {

@@ -11,12 +11,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/registry/catalog"
-	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 const (

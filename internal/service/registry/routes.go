@@ -15,12 +15,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/process/version"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/registry/catalog"
-	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 const contentType = "application/vnd.schemaregistry.v1+json"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/service/registry/catalog"
-	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // configChange is the body of a request that changes a config, and of its response. Only there the level has this name.

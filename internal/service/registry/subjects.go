@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/service/registry/catalog"
-	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 func (c *call) listSubjects() (any, error) {

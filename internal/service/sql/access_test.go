@@ -19,8 +19,8 @@ import (
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/sql"
-	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/rest"
+	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/testing/testclient"
 	"github.com/klamm/klamm/serde/registrytest"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/klamm/klamm/internal/service/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/catalog"
 )
 
 func TestAServerWhoseCommandTopicIsUnsafeChangesNothingAndSaysSo(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/sql"
-	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
-	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/pgwire"
+	"github.com/klamm/klamm/internal/sql/engine"
 )
 
 const (

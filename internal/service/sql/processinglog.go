@@ -13,9 +13,9 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/service"
-	"github.com/klamm/klamm/internal/service/sql/engine"
-	"github.com/klamm/klamm/internal/service/sql/exec"
-	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/plan"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/registry"
-	"github.com/klamm/klamm/internal/service/sql/engine"
-	"github.com/klamm/klamm/internal/service/sql/format"
+	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/serde"
 )
 

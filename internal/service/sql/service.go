@@ -10,13 +10,13 @@ import (
 	"sync"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
-	"github.com/klamm/klamm/internal/service/sql/catalog"
-	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/rest"
 	"github.com/klamm/klamm/internal/service/sql/supervisor"
-	"github.com/klamm/klamm/internal/service/statelog"
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/engine"
 )
 
 // defaultReplicas is for the command topic. A cluster with fewer brokers gets one replica on each.

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/service/sql/engine"
-	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // Receiver gets the outcome of a statement.

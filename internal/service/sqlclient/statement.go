@@ -6,7 +6,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
 // FirstWord returns the keyword that a statement begins with, in upper case.

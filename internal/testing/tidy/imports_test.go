@@ -22,7 +22,7 @@ const module = "github.com/klamm/klamm"
 // layers are the folders of internal. Each imports only those before it.
 var layers = []string{
 	"foundation", "protocol", "placement", "kafka", "security", "process", "data", "storage", "cluster", "broker",
-	"node", "client", "service", "connector", "cli", "testing",
+	"node", "client", "sql", "service", "connector", "cli", "testing",
 }
 
 // boundaries forbid imports that the order of the layers allows. Each name is a folder of internal, with all below it.
@@ -32,11 +32,11 @@ var boundaries = []struct {
 }{
 	{
 		from:   []string{"connector"},
-		to:     []string{"kafka/fetch", "kafka/member", "kafka/produce", "kafka/transact", "client", "service"},
+		to:     []string{"kafka/fetch", "kafka/member", "kafka/produce", "kafka/transact", "client", "sql", "service"},
 		reason: "connectors reach the worker and the cluster only through the public package connect",
 	},
 	{
-		from:   []string{"client", "service"},
+		from:   []string{"client", "sql", "service"},
 		to:     []string{"storage"},
 		reason: "clients reach a cluster's data only through its brokers",
 	},
@@ -165,7 +165,7 @@ func TestDataAndTheNodeLinkNoKafkaClient(t *testing.T) {
 func TestClientsOfTheBrokerDoNotLinkIt(t *testing.T) {
 	for _, p := range packages(t) {
 		top, _, _ := strings.Cut(strings.TrimPrefix(p.ImportPath, module+"/"), "/")
-		if !slices.Contains([]string{"client", "service", "connector"}, layerOf(p.ImportPath)) &&
+		if !slices.Contains([]string{"client", "sql", "service", "connector"}, layerOf(p.ImportPath)) &&
 			!slices.Contains([]string{"serde", "streams", "flow", "connect"}, top) {
 			continue
 		}

@@ -17,7 +17,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/internal/service/sql/sqltest"
+	"github.com/klamm/klamm/internal/sql/sqltest"
 	"github.com/klamm/klamm/interop/internal/known"
 )
 

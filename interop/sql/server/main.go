@@ -18,7 +18,7 @@ import (
 	"path/filepath"
 	"regexp"
 
-	"github.com/klamm/klamm/internal/service/sql/sqltest"
+	"github.com/klamm/klamm/internal/sql/sqltest"
 	"github.com/klamm/klamm/interop/internal/known"
 )
 

@@ -18,11 +18,11 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/klamm/klamm/internal/service/sql/catalog"
-	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/pgwire"
-	"github.com/klamm/klamm/internal/service/sql/sqltest"
-	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/sqltest"
+	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
 func main() {

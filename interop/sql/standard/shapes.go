@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/service/sql/sqltest"
+	"github.com/klamm/klamm/internal/sql/sqltest"
 )
 
 // shape is a kind of query. Its weight says how often it is chosen.

@@ -5,8 +5,8 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/service/connect/store"
-	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // Status is the status of a connector and its tasks.

@@ -5,8 +5,8 @@ import (
 	"context"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/service/connect/store"
-	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // topicProblem returns a *statelog.TopicError if one of the internal topics is unsafe. The worker then runs no jobs.

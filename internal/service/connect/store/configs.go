@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/klamm/klamm/internal/service/statelog"
+	"github.com/klamm/klamm/internal/client/statelog"
 )
 
 // MaxTasks limits the tasks of one connector in the config topic. A worker has a lower limit of its own.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/service/statelog"
+	"github.com/klamm/klamm/internal/client/statelog"
 )
 
 // Offset is a source's position in one of its partitions.

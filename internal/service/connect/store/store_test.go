@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/service/statelog"
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
-	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // SourceOffsets are the offsets of one source. They are in the worker's topic, unless the connector names its own or writes

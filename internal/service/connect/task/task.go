@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
-	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // minRetryDelay is the first pause during an outage.

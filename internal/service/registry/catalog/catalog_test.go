@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/data/schema"
-	"github.com/klamm/klamm/internal/service/statelog"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/service/statelog"
+	"github.com/klamm/klamm/internal/client/statelog"
 )
 
 // The compatibility policies, which affect only JSON Schema.

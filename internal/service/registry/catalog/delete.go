@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"github.com/klamm/klamm/internal/service/statelog"
+	"github.com/klamm/klamm/internal/client/statelog"
 )
 
 // Deletion says how to delete.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/klamm/klamm/internal/service/statelog"
+	"github.com/klamm/klamm/internal/client/statelog"
 )
 
 // Mode says which changes a scope accepts.

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/data/schema"
-	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // The types of keys in the topic.

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/formats"
-	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // Request is the body of a request that registers, looks up or checks a schema.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
 // The OIDs of the things that exist once. The definitions of the tables repeat them as defaults.

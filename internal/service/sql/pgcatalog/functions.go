@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/klamm/klamm/internal/service/sql/function"
-	"github.com/klamm/klamm/internal/service/sql/syntax"
-	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/sql/function"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // definitions collects functions.

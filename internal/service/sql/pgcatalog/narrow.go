@@ -4,12 +4,12 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/klamm/klamm/internal/service/sql/check"
-	"github.com/klamm/klamm/internal/service/sql/eval"
-	"github.com/klamm/klamm/internal/service/sql/function"
-	"github.com/klamm/klamm/internal/service/sql/meter"
-	"github.com/klamm/klamm/internal/service/sql/plan"
-	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/eval"
+	"github.com/klamm/klamm/internal/sql/function"
+	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // Finding the columns of a topic takes a sample of it. This file spares a query the samples of the relations whose

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/internal/service/sql/syntax"
-	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // objectFunctions returns the functions behind the casts to and from types such as regclass.

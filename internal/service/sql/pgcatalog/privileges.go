@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/service/sql/engine"
-	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 var errOtherUser = errors.New("only your own privileges are known; leave out the user")

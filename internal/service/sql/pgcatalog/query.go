@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/service/sql/check"
-	"github.com/klamm/klamm/internal/service/sql/engine"
-	"github.com/klamm/klamm/internal/service/sql/exec"
-	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // Schema is the one schema that the catalog lists.

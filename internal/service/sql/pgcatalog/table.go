@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 var (

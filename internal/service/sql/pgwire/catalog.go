@@ -4,10 +4,10 @@ import (
 	"context"
 	"maps"
 
-	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/pgcatalog"
-	"github.com/klamm/klamm/internal/service/sql/syntax"
-	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // prepareCatalogQuery returns nil unless the statement is a query that needs Postgres's catalog or its functions.

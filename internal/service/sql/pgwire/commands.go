@@ -8,9 +8,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/klamm/klamm/internal/service/sql/check"
-	"github.com/klamm/klamm/internal/service/sql/syntax"
-	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // prepareCommand recognizes the statements that Postgres has and the dialect lacks. It returns nil for others.

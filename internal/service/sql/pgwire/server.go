@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/service/sql/engine"
-	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/access"
-	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/sql/engine"
 )
 
 // run returns the command tag of the last statement in a script, or the error.

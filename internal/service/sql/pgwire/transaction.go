@@ -4,7 +4,7 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
 // transaction is the state that clients expect between BEGIN and COMMIT. Every statement takes effect at once, so a transaction

@@ -12,12 +12,12 @@ import (
 
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/access"
-	"github.com/klamm/klamm/internal/service/sql/bounded"
-	"github.com/klamm/klamm/internal/service/sql/engine"
-	"github.com/klamm/klamm/internal/service/sql/eval"
-	"github.com/klamm/klamm/internal/service/sql/exec"
-	"github.com/klamm/klamm/internal/service/sql/syntax"
-	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/sql/bounded"
+	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/eval"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 const writeBufferBytes = 32 << 10

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/process/version"
-	"github.com/klamm/klamm/internal/service/sql/settings"
+	"github.com/klamm/klamm/internal/sql/settings"
 )
 
 // healthTimeout is how long /healthcheck waits for the brokers.

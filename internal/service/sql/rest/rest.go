@@ -17,7 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
-	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/sql/engine"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/service/sql/engine"
-	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
 // request is the body of /ksql, /query and /query-stream. Its commandSequenceNumber needs no waiting, because every statement sees

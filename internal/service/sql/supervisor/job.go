@@ -22,12 +22,12 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/service/sql/catalog"
-	"github.com/klamm/klamm/internal/service/sql/engine"
-	"github.com/klamm/klamm/internal/service/sql/exec"
-	"github.com/klamm/klamm/internal/service/sql/meter"
-	"github.com/klamm/klamm/internal/service/sql/settings"
-	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/streams"
 )
 

@@ -3,7 +3,7 @@ package supervisor
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/sql/engine"
 )
 
 // collector reports the metrics of each query that is not paused.

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
-	"github.com/klamm/klamm/internal/service/sql/catalog"
-	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/engine"
 )
 
 // sweepOnRequest sweeps whenever it is asked to, and tries again after a failure.

@@ -1,8 +1,8 @@
 package supervisor
 
 import (
-	"github.com/klamm/klamm/internal/service/sql/catalog"
-	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/streams"
 )
 

@@ -1,0 +1,418 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/klamm/klamm/internal/sql/function"
+	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// Param is the value of a parameter such as $1.
+type Param struct {
+	Value any
+	// Type is its type. With the zero Type, Value is text or nil, and takes the type that its place in the statement needs.
+	Type types.Type
+}
+
+// Checker checks the expressions of one statement.
+type Checker struct {
+	Functions *function.Library
+	// Params are the statement's parameters. Checking gives each one without a type the type that it has taken, if any.
+	Params []Param
+	// Warnings collects advice about what was checked.
+	Warnings []string
+	// Meter is charged for the checked expressions. It can abort the checking, so the caller has to recover a *meter.Abort.
+	Meter *meter.Meter
+	// Standard chooses the standard dialect.
+	Standard bool
+	// Bounded says that the statement ends by itself, so that NOW has one value in it.
+	Bounded bool
+
+	started   types.Timestamp // of a bounded statement, once NOW has asked
+	scope     Scope
+	variables []types.Field
+	queries
+}
+
+// Expr checks an expression, which may have aggregate and table functions. The error is a *syntax.Error.
+func (c *Checker) Expr(e syntax.Expr, scope Scope) (*Expr, error) {
+	c.scope = scope
+	return c.check(e)
+}
+
+// Scalar checks an expression of a clause that works on one row at a time.
+func (c *Checker) Scalar(e syntax.Expr, scope Scope, clause string) (*Expr, error) {
+	checked, err := c.Expr(e, scope)
+	if err != nil {
+		return nil, err
+	}
+	if call := checked.Find(OpAggregate); call != nil {
+		return nil, call.Errorf("%s cannot use the aggregate function %s; aggregates belong in SELECT and HAVING", clause, call.Name)
+	}
+	if call := checked.Find(OpExplode); call != nil {
+		return nil, call.Errorf("%s cannot use the table function %s; table functions belong in SELECT", clause, call.Name)
+	}
+	return checked, refuseWindows(checked, clause)
+}
+
+// Condition returns an expression that has to be a BOOLEAN.
+func (c *Checker) Condition(e *Expr, clause string) (*Expr, error) {
+	e, err := c.typeParam(e, types.Of(types.KindBoolean))
+	if err == nil && e.Type.Kind != types.KindBoolean && e.Type.Kind != types.KindNull {
+		return nil, e.Errorf("%s needs a condition, and %s is of type %s; compare it with something", clause, e, e.Type)
+	}
+	return e, err
+}
+
+func (c *Checker) check(e syntax.Expr) (out *Expr, err error) {
+	switch e := e.(type) {
+	case *syntax.Literal:
+		out = constant(e.Value, e.Type)
+		out.untyped = c.Standard && e.Type.Kind == types.KindString
+	case *syntax.Param:
+		out, err = c.param(e)
+	case *syntax.Column:
+		out, err = c.column(e)
+	case *syntax.Operation:
+		out, err = c.operation(e)
+	case *syntax.Call:
+		out, err = c.callWithClauses(e)
+	case *syntax.Cast:
+		out, err = c.explicitCast(e)
+	case *syntax.Field:
+		out, err = c.field(e)
+	case *syntax.Struct:
+		out, err = c.structOf(e)
+	case *syntax.Case:
+		out, err = c.caseOf(e)
+	default:
+		out, err = c.queryExpr(e)
+	}
+	if err != nil {
+		return nil, err
+	}
+	out.Source = *e.Source()
+	nodes := 0
+	if out.Type.Contains(func(t types.Type) bool {
+		nodes++
+		return t.Precision > types.MaxPrecision || nodes > syntax.MaxTypeNodes
+	}) {
+		return nil, out.Errorf("the type of %s is too large; cast a part of it to a smaller one", out)
+	}
+
+	c.Meter.Hold(out.Size())
+	c.Meter.Check()
+	return out, nil
+}
+
+func (c *Checker) checkAll(exprs []syntax.Expr) (out []*Expr, err error) {
+	out = make([]*Expr, len(exprs))
+	for i, e := range exprs {
+		if out[i], err = c.check(e); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+func constant(v any, t types.Type) *Expr {
+	return &Expr{Op: OpConstant, Value: Constant{v}, Type: t, Standard: isNewType(t)}
+}
+
+func (c *Checker) param(e *syntax.Param) (*Expr, error) {
+	if e.Number > len(c.Params) {
+		return nil, e.Pos.Errorf("the parameter %s has no value; parameters work over the Postgres protocol", e.Text)
+	}
+	p := c.Params[e.Number-1]
+	out := constant(p.Value, p.Type)
+	out.param = e.Number
+	if out.untyped = p.Type.Kind == ""; out.untyped {
+		out.Type = types.Of(types.KindString)
+	}
+	return out, nil
+}
+
+func (c *Checker) column(e *syntax.Column) (*Expr, error) {
+	for i, v := range slices.Backward(c.variables) {
+		if e.Qualifier.Value == "" && v.Name == e.Name.Value {
+			return &Expr{Op: OpVariable, Index: i, Type: v.Type}, nil
+		}
+	}
+
+	out, err := c.resolveColumn(e)
+	if err != nil {
+		if now := c.currentTime(e); now != nil {
+			return now, nil
+		}
+		if c.isSessionKeyword(e) {
+			return c.apply(e.Name.Value, e.Node)
+		}
+		if e.Qualifier.Value == "" && !c.scope.Has(e) && c.scope.Has(&syntax.Column{Qualifier: e.Name}) {
+			return nil, e.Pos.Errorf("%s is a source, and a whole row as a value is not supported; name a column, as in "+
+				"%[1]s.name, or build a STRUCT", syntax.Shorten(e.Text))
+		}
+	}
+	return out, err
+}
+
+func (c *Checker) explicitCast(e *syntax.Cast) (*Expr, error) {
+	value, err := c.check(e.Value)
+	if err == nil && (e.Type.Identifies() != types.NoObject || value.Type.Identifies() != types.NoObject) {
+		return c.objectCast(value, e)
+	}
+	if err == nil && value.param > 0 {
+		value, err = c.typeParam(value, e.Type)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if c.Standard || isNewType(e.Type) || isNewType(value.Type) {
+		return c.standardCast(value, e.Type, e.Pos)
+	}
+	if types.Cast(value.Type, e.Type) == nil {
+		advice := "the reference of functions has other conversions, such as FROM_UNIXTIME and FROM_BYTES"
+		return nil, e.Pos.Errorf("%s cannot be cast to %s; %s", value.Type, e.Type, advice)
+	}
+	return new(*cast(value, e.Type)), nil
+}
+
+// FieldAt returns the expression for a field of a struct.
+func FieldAt(s *Expr, index int) *Expr {
+	return &Expr{Op: OpField, Args: []*Expr{s}, Index: index, Type: s.Type.Fields[index].Type, Source: s.Source}
+}
+
+func (c *Checker) field(e *syntax.Field) (*Expr, error) {
+	s, err := c.check(e.Struct)
+	if err != nil {
+		return nil, err
+	}
+	if s.Type.Kind != types.KindStruct {
+		return nil, e.Pos.Errorf("-> needs a STRUCT, and %s is of type %s; use [] for a map, and EXTRACTJSONFIELD for JSON text", s, s.Type)
+	}
+	names := make([]string, len(s.Type.Fields))
+	for i, f := range s.Type.Fields {
+		names[i] = f.Name
+	}
+	found := e.Name.Find(len(names), func(i int) string { return names[i] })
+	if len(found) == 0 {
+		advice := syntax.Suggest(e.Name.Value, names, "its type is "+syntax.Shorten(s.Type.String()))
+		return nil, e.Name.Pos.Errorf("%s has no field %s; %s", s, syntax.Spell(e.Name.Value), advice)
+	}
+	return FieldAt(s, found[0]), nil
+}
+
+func (c *Checker) structOf(e *syntax.Struct) (*Expr, error) {
+	values, err := c.checkAll(e.Values)
+	if err != nil {
+		return nil, err
+	}
+	t, seen := types.StructOf(), map[string]bool{}
+	for i, name := range e.Names {
+		if seen[name.Value] {
+			return nil, name.Pos.Errorf("the struct has two fields named %s; rename one", syntax.Spell(name.Value))
+		}
+		seen[name.Value] = true
+		t.Fields = append(t.Fields, types.Field{Name: name.Value, Type: values[i].Type})
+	}
+	return &Expr{Op: OpStruct, Args: values, Type: t}, nil
+}
+
+func (c *Checker) caseOf(e *syntax.Case) (*Expr, error) {
+	otherwise := e.Else
+	if otherwise == nil {
+		otherwise = &syntax.Literal{Node: e.Node, Type: types.Of(types.KindNull)}
+	}
+	results, err := c.checkAll(append(slices.Clone(e.Results), otherwise))
+	if err != nil {
+		return nil, err
+	}
+	out := &Expr{Op: OpCase}
+	if out.Type, err = c.unify(results, "the results of CASE"); err != nil {
+		return nil, err
+	}
+	conditions, err := c.checkAll(e.Conditions)
+	if e.Operand == nil {
+		for i := 0; err == nil && i < len(conditions); i++ {
+			conditions[i], err = c.Condition(conditions[i], "WHEN")
+		}
+	} else if err == nil {
+		var operand *Expr
+		if operand, err = c.check(e.Operand); err == nil {
+			all := append([]*Expr{operand}, conditions...)
+			_, err = c.unify(all, "the values of CASE and WHEN")
+			out.Op, out.Args, conditions = OpSwitch, all[:1:1], all[1:]
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	for i, condition := range conditions {
+		out.Args = append(out.Args, condition, results[i])
+	}
+	out.Args = append(out.Args, results[len(conditions)])
+	return out, nil
+}
+
+func (c *Checker) call(e *syntax.Call) (*Expr, error) {
+	if e.Name.Value == "NOW" && len(e.Args) == 0 {
+		return c.now(), nil
+	}
+
+	f := c.lookup(e.Name.Value)
+	if f == nil {
+		advice := syntax.Suggest(e.Name.Value, c.Functions.Names(), "SHOW FUNCTIONS lists them")
+		return nil, e.Pos.Errorf("the function %s does not exist; %s", syntax.Shorten(e.Name.Value), advice)
+	}
+	if e.Distinct && (f.Kind != function.KindAggregate || len(e.Args) == 0) {
+		return nil, e.Pos.Errorf("DISTINCT needs an aggregate function with an argument; remove it")
+	}
+	if f.Warning != "" && !slices.Contains(c.Warnings, f.Warning) {
+		c.Warnings = append(c.Warnings, f.Warning)
+	}
+	out := &Expr{Name: f.Name, Distinct: e.Distinct, Args: make([]*Expr, len(e.Args)), Source: e.Node}
+	out.Op = map[function.Kind]syntax.Operator{function.KindScalar: OpCall, function.KindAggregate: OpAggregate, function.KindTable: OpExplode}[f.Kind]
+	args := make([]function.Arg, len(e.Args))
+	for i, arg := range e.Args {
+		if lambda, ok := arg.(*syntax.Lambda); ok {
+			args[i] = c.lambda(lambda, &out.Args[i])
+			continue
+		}
+		if row, ok := arg.(*syntax.Row); ok && f.Name == "COUNT" {
+			arg = asStruct(row)
+		}
+
+		var err error
+		if out.Args[i], err = c.check(arg); err != nil {
+			return nil, err
+		}
+		if f.Name == "TO_CHAR" && out.Args[i].isRowTime { // it takes numbers too
+			out.Args[i] = fromMillis(out.Args[i])
+		}
+		if writesText(f.Name) {
+			if out.Args[i], err = c.shown(out.Args[i]); err != nil {
+				return nil, err
+			}
+		}
+		args[i] = out.Args[i].Arg()
+	}
+	return c.bind(out, f, args)
+}
+
+// asStruct names the values of a row as Postgres does.
+func asStruct(row *syntax.Row) *syntax.Struct {
+	s := &syntax.Struct{Node: row.Node, Values: row.Values}
+	for i := range row.Values {
+		s.Names = append(s.Names, syntax.Name{Pos: row.Pos, Value: fmt.Sprint("f", i+1)})
+	}
+
+	return s
+}
+
+// bind chooses the variant of a call, and converts its arguments.
+func (c *Checker) bind(out *Expr, f *function.Function, args []function.Arg) (*Expr, error) {
+	out.Standard = c.Standard || f.Standard
+
+	call, err := c.resolve(f, args, out.Args)
+	if err != nil && f.Standard && f.Category == function.TimesCategory && !slices.Contains(out.Args, nil) {
+		if call = c.resolveWithTimes(f, args, out.Args); call != nil {
+			err = nil
+		}
+	}
+	if _, located := err.(*syntax.Error); err != nil && !located {
+		err = out.Errorf("%v", err)
+	}
+	for i := 0; err == nil && i < len(args); i++ {
+		if arg := out.Args[i]; arg.Op == OpLambda {
+			arg.Args[0], arg.Type = cast(arg.Args[0], call.Args[i]), call.Args[i]
+		} else if arg, err = c.typeParam(arg, call.Args[i]); err == nil {
+			if arg, err = c.readAsTime(arg, call.Args[i]); err == nil {
+				out.Args[i] = cast(arg, call.Args[i])
+			}
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	out.Type = call.Result
+	out.isRowTime = (f.Name == "MIN" || f.Name == "MAX") && out.Args[0].isRowTime
+	return out, nil
+}
+
+// resolveWithTimes tries a call again with ROWTIME and text as timestamps. It returns nil if that fails too.
+func (c *Checker) resolveWithTimes(f *function.Function, args []function.Arg, checked []*Expr) *function.Call {
+	for i, e := range checked {
+		checked[i] = asTimestamp(e)
+		args[i] = checked[i].Arg()
+	}
+
+	call, err := c.resolve(f, args, checked)
+	if err != nil {
+		return nil
+	}
+	return call
+}
+
+// resolve lets parameters without a type fit any variant, and otherwise takes them as text. A literal may be a date or a time too.
+func (c *Checker) resolve(f *function.Function, args []function.Arg, checked []*Expr) (*function.Call, error) {
+	if slices.Contains(checked, nil) { // a lambda is checked only once
+		return f.Resolve(args)
+	}
+	withOpen := func(isOpen func(*Expr) bool, fits func(types.Type) bool) *function.Call {
+		open := slices.Clone(args)
+		for i, e := range checked {
+			if isOpen(e) {
+				open[i].Type = types.Of(types.KindNull)
+			}
+		}
+		call, err := f.Resolve(open)
+		for i, e := range checked {
+			if err != nil || isOpen(e) && !fits(call.Args[i]) {
+				return nil
+			}
+		}
+		return call
+	}
+	isTyped := func(t types.Type) bool { return !t.Has(types.KindNull) }
+	if call := withOpen(func(e *Expr) bool { return e.untyped && e.param > 0 }, isTyped); call != nil {
+		return call, nil
+	}
+	call, err := f.Resolve(args)
+	if err != nil {
+		if call := withOpen(func(e *Expr) bool { return e.untyped }, isTyped); call != nil {
+			return call, nil
+		}
+		isText := func(e *Expr) bool { return e.Op == OpConstant && e.Type.Kind == types.KindString }
+		if call := withOpen(isText, func(t types.Type) bool { return t.IsTemporal() || t.Kind == types.KindString }); call != nil {
+			return call, nil
+		}
+	}
+	return call, err
+}
+
+// lambda describes a lambda, and stores it in out once its function has said what it takes.
+func (c *Checker) lambda(e *syntax.Lambda, out **Expr) function.Arg {
+	return function.Arg{Params: len(e.Params), Lambda: func(params []types.Type) (types.Type, error) {
+		outer := c.variables
+		defer func() { c.variables = outer }()
+		for i, name := range e.Params {
+			c.variables = append(slices.Clip(c.variables), types.Field{Name: name.Value, Type: params[i]})
+		}
+		body, err := c.Scalar(e.Body, c.scope, "a lambda")
+		if err != nil {
+			return types.Type{}, err
+		}
+		*out = &Expr{Op: OpLambda, Args: []*Expr{body}, Index: len(outer), Params: len(params), Type: body.Type, Source: e.Node}
+		return body.Type, nil
+	}}
+}
+
+// Arg describes a checked expression as the argument of a function.
+func (e *Expr) Arg() function.Arg {
+	if e.Op == OpLambda {
+		return function.Arg{Params: e.Params, Lambda: func([]types.Type) (types.Type, error) { return e.Type, nil }}
+	}
+	return function.Arg{Type: e.Type, Constant: e.Op == OpConstant, Value: e.Value.V}
+}

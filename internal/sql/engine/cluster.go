@@ -1,0 +1,253 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/format"
+	"github.com/klamm/klamm/internal/sql/plan"
+)
+
+// ErrForbidden is wrapped by the error for something that the user's ACLs do not allow.
+var ErrForbidden = errors.New("the ACLs do not allow it")
+
+// ErrNoTopic is the error for a topic that does not exist.
+var ErrNoTopic = errors.New("the topic does not exist")
+
+// Topic describes a topic.
+type Topic struct {
+	ID         [16]byte
+	Partitions int32
+	Replicas   int16
+	// Allowed are the operations that the user may do on it.
+	Allowed []kmsg.ACLOperation
+}
+
+// Cluster is a Kafka cluster as one user sees it. It is safe for concurrent use.
+type Cluster interface {
+	// Topics returns the names of the topics that the user may describe.
+	Topics(ctx context.Context) ([]string, error)
+	// Topic describes a topic, or returns ErrNoTopic.
+	Topic(ctx context.Context, name string) (Topic, error)
+	// CreateTopic creates a topic, and waits until Topic finds it. One that exists is no error.
+	CreateTopic(ctx context.Context, name string, spec plan.TopicSpec) error
+	// DeleteTopic deletes a topic. One that does not exist is no error.
+	DeleteTopic(ctx context.Context, name string) error
+	// Spans returns the committed records within some bounds, for each partition that the bounds include.
+	Spans(ctx context.Context, topic string, b exec.Bounds) ([]records.Span, error)
+	// Read passes the committed records of spans to each, until that returns an error, which Read returns.
+	Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
+	// ReadBatches is Read as exec.Topics describes it.
+	ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error
+	// Produce writes records, and waits until they are acknowledged.
+	Produce(ctx context.Context, rs ...*kgo.Record) error
+	// ProduceToPartitions is Produce for records that name their partitions. Those with a negative one go to any.
+	ProduceToPartitions(ctx context.Context, rs ...*kgo.Record) error
+	// Registry returns the schema registry, or nil.
+	Registry() format.Registry
+}
+
+// NewCluster returns the cluster behind a client. registry may be nil.
+func NewCluster(c *client.Client, registry format.Registry) Cluster { return remote{c, registry} }
+
+type remote struct {
+	client   *client.Client
+	registry format.Registry
+}
+
+func isForbidden(err error) bool {
+	return errors.Is(err, ErrForbidden) || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed) ||
+		err != nil && failure.From(err).Code == failure.CodeAuth
+}
+
+// explain says what was tried, and marks a refusal as ErrForbidden.
+func explain(err error, verb, topic string) error {
+	switch {
+	case err == nil:
+		return nil
+	case isForbidden(err):
+		return fmt.Errorf("you may not %s topic %s: %w; ask for the right to %[1]s it", verb, topic, ErrForbidden)
+	}
+	return fmt.Errorf("%s topic %s: %w", verb, topic, err)
+}
+
+// Registry implements Cluster.
+func (r remote) Registry() format.Registry { return r.registry }
+
+// Topics implements Cluster.
+func (r remote) Topics(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
+	defer cancel()
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, r.client)
+	if err != nil {
+		return nil, fmt.Errorf("list the topics: %w", err)
+	}
+	names := client.Map(resp.Topics, func(t kmsg.MetadataResponseTopic) string { return client.Deref(t.Topic) })
+	slices.Sort(names)
+	return names, nil
+}
+
+// Topic implements Cluster.
+func (r remote) Topic(ctx context.Context, name string) (Topic, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
+	defer cancel()
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics, req.IncludeTopicAuthorizedOperations = []kmsg.MetadataRequestTopic{{Topic: &name}}, true
+	resp, err := req.RequestWith(ctx, r.client)
+	if err == nil && len(resp.Topics) != 1 {
+		err = errors.New("the broker has not answered for it")
+	}
+	if err != nil {
+		return Topic{}, explain(err, "describe", name)
+	}
+	t := resp.Topics[0]
+	switch err := kerr.ErrorForCode(t.ErrorCode); {
+	case errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException) || err == nil && len(t.Partitions) == 0:
+		return Topic{}, ErrNoTopic
+	case err != nil:
+		return Topic{}, explain(err, "describe", name)
+	}
+	return Topic{t.TopicID, int32(len(t.Partitions)), int16(len(t.Partitions[0].Replicas)), kadm.DecodeACLOperations(t.AuthorizedOperations)}, nil
+}
+
+// CreateTopic implements Cluster.
+func (r remote) CreateTopic(ctx context.Context, name string, spec plan.TopicSpec) error {
+	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
+	defer cancel()
+	configs := map[string]*string{}
+	for key, value := range spec.Configs {
+		configs[key] = &value
+	}
+	if spec.Replicas == 0 {
+		spec.Replicas = -1
+	}
+	created, err := r.client.Admin.CreateTopic(ctx, spec.Partitions, spec.Replicas, configs, name)
+	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		return explain(failure.WithMessage(err, created.ErrMessage), "create", name)
+	}
+	for { // Kafka's brokers learn of a topic after its creation has succeeded
+		if _, err := r.Topic(ctx, name); !errors.Is(err, ErrNoTopic) || !client.Sleep(ctx, records.FetchWait/10) {
+			return err
+		}
+	}
+}
+
+// DeleteTopic implements Cluster.
+func (r remote) DeleteTopic(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
+	defer cancel()
+	if _, err := r.client.Admin.DeleteTopic(ctx, name); !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return explain(err, "delete", name)
+	}
+	return nil
+}
+
+// Spans implements Cluster.
+func (r remote) Spans(ctx context.Context, topic string, b exec.Bounds) ([]records.Span, error) {
+	within := records.Whole()
+	if b.Times.First > 0 {
+		within.From = records.AtTime(b.Times.First)
+	}
+	// Producers may set any time, so only the broker's own times say that no later record is earlier.
+	if b.Times.Last >= 0 && b.Times.Last < math.MaxInt64 && r.hasBrokerTimes(ctx, topic) {
+		within.To = new(records.AtTime(b.Times.Last + 1))
+	}
+	spans, err := records.Resolve(ctx, r.client, []string{topic}, nil, within, true)
+	return Within(spans, b), explain(err, "read", topic)
+}
+
+// Within cuts spans to the partitions and offsets of some bounds, in place.
+func Within(spans []records.Span, b exec.Bounds) []records.Span {
+	spans = slices.DeleteFunc(spans, func(s records.Span) bool { return !b.Partitions(s.Partition) })
+	for i := range spans {
+		s := &spans[i]
+		if s.End == records.Open || s.End > s.Next {
+			s.End = s.Next
+		}
+		s.End = max(min(s.End-1, b.Offsets.Last)+1, 0)
+		s.Start = min(max(s.Start, b.Offsets.First), s.End)
+	}
+	return spans
+}
+
+func (r remote) hasBrokerTimes(ctx context.Context, topic string) bool {
+	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
+	defer cancel()
+	described, err := r.client.Admin.DescribeTopicConfigs(ctx, topic)
+	return err == nil && len(described) == 1 && slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
+		return c.Key == "message.timestamp.type" && strings.EqualFold(c.MaybeValue(), "LogAppendTime")
+	})
+}
+
+// Read implements Cluster.
+func (r remote) Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error {
+	spans = slices.DeleteFunc(slices.Clone(spans), func(s records.Span) bool { return s.Start == s.End })
+
+	// Decoding a full response would cost a sample more than its own records do.
+	const fewRecords, fewBytes = 1000, 128 << 10
+	o := records.ReadOptions{Committed: true}
+	if !slices.ContainsFunc(spans, func(s records.Span) bool { return s.End == records.Open || s.End-s.Start > fewRecords }) {
+		o.PartitionBytes = fewBytes
+	}
+
+	var stopped error
+	err := records.Read(ctx, r.client, spans, o, func(record *kgo.Record) error {
+		stopped = each(record)
+		return stopped
+	})
+	return readError(ctx, spans, stopped, err)
+}
+
+// ReadBatches implements Cluster.
+func (r remote) ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error {
+	var stopped error
+	err := records.ReadBatches(ctx, r.client, spans, func(batch []*kgo.Record) error {
+		stopped = each(batch)
+		return stopped
+	})
+	return readError(ctx, spans, stopped, err)
+}
+
+// readError returns the error with which the caller has stopped a read as it is, and explains any other.
+func readError(ctx context.Context, spans []records.Span, stopped, err error) error {
+	switch {
+	case stopped != nil || ctx.Err() != nil:
+		return errors.Join(stopped, ctx.Err())
+	case err != nil:
+		return explain(err, "read", spans[0].Topic)
+	}
+	return nil
+}
+
+// Produce implements Cluster.
+func (r remote) Produce(ctx context.Context, rs ...*kgo.Record) error {
+	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
+	defer cancel()
+	return explain(r.client.ProduceSync(ctx, rs...).FirstErr(), "write", rs[0].Topic)
+}
+
+// ProduceToPartitions implements Cluster. It needs a producer of its own, because the client's always chooses the partition.
+func (r remote) ProduceToPartitions(ctx context.Context, rs ...*kgo.Record) error {
+	producer, err := kgo.NewClient(append(slices.Clone(r.client.Opts()), records.FixedPartitioner())...)
+	if err != nil {
+		return err
+	}
+	defer producer.Close()
+
+	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
+	defer cancel()
+	return explain(producer.ProduceSync(ctx, rs...).FirstErr(), "write", rs[0].Topic)
+}

@@ -1,0 +1,184 @@
+package engine
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// describeSource describes a declared source, or else a topic as a query would read it.
+func (x *execution) describeSource(s *syntax.Describe) (Result, error) {
+	c, err := x.visible()
+	if err != nil {
+		return nil, err
+	}
+	source := c.Sources[s.Name.Value]
+	if source == nil {
+		if source, _, err = x.resolve(s.Name); err != nil {
+			return nil, err
+		}
+	}
+	entity := x.sourceEntity(c, source, s.Extended)
+	if !s.Extended {
+		l := x.newListing("sourceDescription", "column", "type", "role")
+		for _, column := range source.Columns {
+			l.add(column.Name, column.Type.String(), roleOf(source, column))
+		}
+		return l.with("sourceDescription", entity)
+	}
+	l := x.newListing("sourceDescription", "property", "value")
+	for _, p := range [][2]string{
+		{"name", "name"}, {"type", "type"}, {"topic", "topic"}, {"partitions", "partitions"}, {"replicas", "replication"},
+		{"key format", "keyFormat"}, {"value format", "valueFormat"}, {"windows", "windowType"}, {"time column", "timestamp"},
+		{"statement", "statement"},
+	} {
+		if v := entity[p[1]]; v != nil && v != "" {
+			l.add(p[0], fmt.Sprint(v))
+		}
+	}
+	for _, column := range source.Columns {
+		l.add("column", column.String())
+	}
+	readers, writers := c.QueriesOf(source.Name)
+	for _, q := range writers {
+		l.add("written by", q.ID+": "+x.stateOf(q).String())
+	}
+	for _, q := range readers {
+		l.add("read by", q.ID+": "+x.stateOf(q).String())
+	}
+	return l.with("sourceDescription", entity)
+}
+
+// String returns the state with its counts, its failure and its warnings.
+func (s QueryState) String() string {
+	text := s.State
+	switch s.State {
+	case QueryError:
+		text += fmt.Sprintf(", %v", s.Failure)
+	case QueryRunning:
+		text += fmt.Sprintf(", lag %d, unreadable records %d, failed expressions %d", s.Lag, s.Skipped, s.Failed)
+	}
+
+	if s.Late > 0 {
+		text += fmt.Sprintf(", late rows %d", s.Late)
+	}
+	if s.Dropped > 0 {
+		text += fmt.Sprintf(", dropped rows %d", s.Dropped)
+	}
+	if s.Warned > 0 {
+		text += fmt.Sprintf(", records with warnings %d", s.Warned)
+	}
+	if s.Stall != "" && s.State == QueryRunning {
+		text += ", stalled: " + s.Stall
+	}
+	for _, warning := range s.Warnings {
+		text += "; warning: " + warning
+	}
+	return text
+}
+
+// roleOf returns what follows the type in the declaration of a column.
+func roleOf(s *plan.Source, c plan.Column) string {
+	if c.Role == plan.KeyRole && s.Kind == syntax.Table {
+		return string(syntax.PrimaryKey)
+	}
+	return strings.TrimSpace(strings.TrimPrefix(c.String(), c.Field.String()))
+}
+
+// sourceEntity describes a source with the queries of a catalog.
+func (x *execution) sourceEntity(c *catalog.Catalog, s *plan.Source, extended bool) object {
+	readers, writers := c.QueriesOf(s.Name)
+	read, written, constraints := []object{}, []object{}, []string{}
+	var statistics []string
+	for _, q := range readers {
+		read, constraints = append(read, x.runningQuery(q)), append(constraints, q.Plan.Sink.Name)
+	}
+	for _, q := range writers {
+		written = append(written, x.runningQuery(q))
+		if extended {
+			statistics = append(statistics, q.ID+": "+x.stateOf(q).String())
+		}
+	}
+	var t Topic
+	if extended {
+		t, _ = x.Cluster.Topic(x.ctx, s.Topic) // a source outlives its topic, and has no partitions then
+	}
+	return object{
+		"name": s.Name, "type": s.Kind, "topic": s.Topic,
+		"fields": x.fieldEntities(s.Columns), "windowType": windowType(s.Window),
+		"keyFormat": s.Key.Format, "valueFormat": s.Value.Format, "timestamp": s.TimeColumn, "statement": s.Statement,
+		"readQueries": read, "writeQueries": written, "sourceConstraints": constraints, "extended": extended,
+		"partitions": t.Partitions, "replication": t.Replicas, "statistics": strings.Join(statistics, "\n"), "errorStats": "",
+		"queryOffsetSummaries": []object{}, "clusterStatistics": []object{}, "clusterErrorStats": []object{},
+	}
+}
+
+func windowType(w *plan.KeyWindow) any {
+	if w == nil {
+		return nil
+	}
+	return w.Kind
+}
+
+func (x *execution) fieldEntities(columns []plan.Column) []object {
+	fields := []object{}
+	for _, c := range columns {
+		x.meter.Hold(entityCopies * (len(c.Name) + c.Type.Size()))
+		field := object{"name": c.Name, "schema": schemaEntity(c.Type)}
+		switch c.Role {
+		case plan.KeyRole:
+			field["type"] = "KEY"
+		case plan.HeadersRole:
+			field["type"] = "HEADER"
+		case plan.HeaderRole:
+			field["type"], field["headerKey"] = "HEADER", c.Header
+		}
+		fields = append(fields, field)
+	}
+	return fields
+}
+
+func schemaEntity(t types.Type) object {
+	entity := object{"type": t.Kind, "fields": nil, "memberSchema": nil}
+	switch {
+	case t.Elem != nil:
+		entity["memberSchema"] = schemaEntity(*t.Elem)
+	case t.Kind == types.KindDecimal:
+		entity["parameters"] = object{"precision": t.Precision, "scale": t.Scale}
+	case t.Kind == types.KindStruct:
+		fields := []object{}
+		for _, f := range t.Fields {
+			fields = append(fields, object{"name": f.Name, "schema": schemaEntity(f.Type)})
+		}
+		entity["fields"] = fields
+	}
+	return entity
+}
+
+func (x *execution) describeFunction(name syntax.Name) (Result, error) {
+	f := x.Functions.Lookup(strings.ToUpper(name.Value))
+	if f == nil {
+		advice := syntax.Suggest(name.Value, x.Functions.Names(), "SHOW FUNCTIONS lists them")
+		return nil, name.Pos.Errorf("there is no function %s; %s", syntax.Shorten(name.Value), advice)
+	}
+	l, variants := x.newListing("describe_function", "signature", "description"), []object{}
+	doc := strings.TrimSpace(f.Doc + " " + f.Warning)
+	for i, v := range f.Variants {
+		arguments := []object{}
+		for _, p := range v.Params {
+			arguments = append(arguments, object{"name": p.Name, "type": p.Type, "description": "", "isVariadic": p.Variadic})
+		}
+		variants = append(variants, object{"arguments": arguments, "returnType": v.Returns, "description": doc})
+		if l.add(f.Signature(v), ""); i == 0 {
+			l.rows[0][1] = doc
+		}
+	}
+	for field, value := range (object{"name": f.Name, "type": f.Kind, "description": doc, "author": "Klamm", "version": "", "path": "internal"}) {
+		l.entity[field] = value
+	}
+	return l.with("functions", variants)
+}

@@ -1,0 +1,323 @@
+// Package engine carries out statements for a user: it plans them, checks the user's rights, changes the catalog, and runs pull and
+// push queries. Persistent queries only enter the catalog here.
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"sync/atomic"
+
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/function"
+	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/spill"
+	"github.com/klamm/klamm/internal/sql/syntax"
+)
+
+// The defaults of Options.
+const (
+	DefaultServiceID        = "default_"
+	DefaultQueryMemoryBytes = 256 << 20
+	DefaultSpillBytes       = 16 << 30
+)
+
+// Options configure an Engine. Only Store must be set.
+type Options struct {
+	Store *catalog.Store
+	// ServiceID separates the servers that share a cluster. It is part of the names of internal topics and groups.
+	ServiceID string
+	// ProcessingLog is zero unless this process is a server.
+	ProcessingLog ProcessingLog
+	// Settings are the server's. ALTER SYSTEM and SET override them.
+	Settings settings.Settings
+	// QueryMemoryBytes limits the rows that one pull query holds. TotalMemoryBytes limits all pull and push queries together; 0 means
+	// four times as much.
+	QueryMemoryBytes, TotalMemoryBytes int64
+	// SpillBytes limits what all pull queries together write to disk when their rows do not fit in memory. A negative
+	// number keeps all rows in memory. SpillDir is where they write; "" means the directory for temporary files.
+	SpillBytes int64
+	SpillDir   string
+	// TableCacheBytes is the memory for copies of tables, which make repeated lookups by key fast. 0 means none.
+	TableCacheBytes int64
+	// Memory is the budget that the copies of tables are part of. It may be nil. A statement charges the account of its context.
+	Memory *budget.Pool
+	// MaxPersistentQueries limits the threads of all persistent queries. 0 means no limit.
+	MaxPersistentQueries int
+	// MaxCatalogBytes limits the memory of everything that users have created. 0 means no limit.
+	MaxCatalogBytes int64
+	// OnFault is told about the faults of pull and push queries, by their goroutines. It may be nil.
+	OnFault func(queryID string, f exec.Fault)
+	// StateOf says how a persistent query that is not paused is doing. It is nil unless this process runs them.
+	StateOf func(*catalog.Query) QueryState
+}
+
+// Engine is what the sessions of one process share. It is safe for concurrent use.
+type Engine struct {
+	Options
+	Functions *function.Library
+
+	tables   *exec.TableCache
+	disk     *spill.Disk  // may be nil
+	reserved atomic.Int64 // bytes of all queries
+}
+
+// New returns an engine.
+func New(o Options) *Engine {
+	o.ServiceID, o.QueryMemoryBytes = cmp.Or(o.ServiceID, DefaultServiceID), cmp.Or(o.QueryMemoryBytes, DefaultQueryMemoryBytes)
+	o.TotalMemoryBytes = cmp.Or(o.TotalMemoryBytes, 4*o.QueryMemoryBytes)
+	e := &Engine{Options: o, Functions: function.NewLibrary()}
+	if o.SpillBytes >= 0 {
+		e.disk = spill.NewDisk(o.SpillDir, cmp.Or(o.SpillBytes, DefaultSpillBytes))
+	}
+	if o.TableCacheBytes > 0 {
+		e.tables = exec.NewTableCache(o.TableCacheBytes, o.Memory)
+	}
+	return e
+}
+
+// Session runs the statements of one user, one at a time. Its queries may outlive a statement, and run beside later ones.
+type Session struct {
+	*Engine
+	// Cluster acts with the user's rights.
+	Cluster Cluster
+	// Connect carries out the statements about connectors, unless it is zero.
+	Connect Connect
+	// Overrides are from SET, and Variables from DEFINE.
+	Overrides settings.Settings
+	Variables map[string]string
+	// Login ends when the cluster no longer accepts the user's credentials. Its cause says so.
+	Login context.Context
+}
+
+// NewSession returns a session without overrides and variables.
+func (e *Engine) NewSession(c Cluster) *Session {
+	return &Session{
+		Engine:    e,
+		Cluster:   c,
+		Overrides: settings.Settings{},
+		Variables: map[string]string{},
+		Login:     context.Background(),
+	}
+}
+
+// WhileLoggedIn returns a context that also ends with the user's login. The caller must call stop.
+func (s *Session) WhileLoggedIn(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	unlink := context.AfterFunc(s.Login, func() { cancel(context.Cause(s.Login)) })
+
+	return ctx, func() {
+		unlink()
+		cancel(nil)
+	}
+}
+
+// Statement is a parsed statement.
+type Statement struct {
+	syntax.Statement
+	// SQL is its text with a semicolon. Params is the highest number of a parameter in it.
+	SQL    string
+	Params int
+
+	dialect   string // in which it was parsed, which a later SET does not change
+	extension Extension
+}
+
+// ChangesNothing reports whether a statement is of a kind that changes nothing beyond its session.
+func ChangesNothing(statement syntax.Statement) bool {
+	switch s := statement.(type) {
+	case *syntax.Select, *syntax.Print, *syntax.Show, *syntax.Describe, *syntax.Explain, *syntax.Assert:
+		return true
+	case *syntax.Set:
+		return s.Verb != "ALTER SYSTEM"
+	}
+
+	return false
+}
+
+// Result is a *Status, a *Query, a *Printout or a Listing.
+type Result interface{ isResult() }
+
+// Status is the result of a statement that returns no rows.
+type Status struct {
+	// CommandID names a change of the catalog, such as stream/`ORDERS`/create, and Sequence is its number. CommandID is empty for
+	// other statements.
+	CommandID string
+	Sequence  int64
+	Message   string
+	// QueryID is the persistent query that it has started, if any.
+	QueryID string
+	// Rows counts the rows that INSERT has written.
+	Rows     int
+	Warnings []string
+}
+
+func (*Status) isResult() {}
+
+// Parse parses a statement with the session's variables and the catalog's types. It charges the account of ctx for the tree.
+func (s *Session) Parse(ctx context.Context, text syntax.Text) (*Statement, error) {
+	if err := budget.FromContext(ctx).Charge("the statement", syntax.ParseBytes(text)); err != nil {
+		return nil, err
+	}
+
+	c, err := s.Store.Read(ctx)
+	if err != nil {
+		c = catalog.New() // Execute reports the error if the statement needs the catalog
+	}
+	current := s.Settings.With(c.Settings, s.Overrides)
+	parsed, params, err := syntax.Parse(text, syntax.Options{
+		Variables: s.Variables,
+		Types:     c.Types,
+		Standard:  current.IsStandard(),
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	dialect := current.String(settings.Dialect)
+	return &Statement{Statement: parsed, SQL: text.SQL + ";", Params: params, dialect: dialect}, nil
+}
+
+// Run parses and executes a statement without parameters.
+func (s *Session) Run(ctx context.Context, text syntax.Text) (Result, error) {
+	statement, err := s.Parse(ctx, text)
+	if err != nil {
+		return nil, err
+	}
+	return s.Execute(ctx, statement, nil)
+}
+
+// Execute carries out a statement. A query is only prepared, so executing one is also the way to learn its columns and, with params
+// that have neither a type nor a value, their types. A mistake in the statement is often a *syntax.Error. Missing rights give an
+// error that wraps ErrForbidden. It charges the account of ctx for the plan and the result.
+func (s *Session) Execute(ctx context.Context, statement *Statement, params []check.Param) (result Result, err error) {
+	defer recoverAsError(&err)
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if set, ok := statement.Statement.(*syntax.Set); ok && set.Verb != "ALTER SYSTEM" {
+		return s.set(set)
+	}
+	for {
+		c, err := s.Store.Read(ctx)
+		if _, isQuery := statement.Statement.(*syntax.Select); isQuery && isForbidden(err) {
+			c, err = catalog.New(), nil // topics can be queried without any right on the command topic
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the command topic %s: %w", catalog.Topic(s.ServiceID), err)
+		}
+		x := &execution{Session: s, ctx: ctx, catalog: c, sql: statement.SQL, meter: meter.New(ctx, "the statement")}
+		x.Cluster, x.keepsRunning = s.Cluster, keepsRunning(statement.Statement)
+		x.Functions = cmp.Or(statement.extension.Functions, s.Functions)
+		x.planner = &plan.Planner{
+			Builtin:  statement.extension.Builtin,
+			Checker:  &check.Checker{Functions: x.Functions, Params: params, Meter: x.meter},
+			Resolve:  x.resolve,
+			Place:    x.place,
+			Settings: s.Settings.With(c.Settings, s.Overrides),
+		}
+		if parsedIn := statement.dialect; parsedIn != "" && parsedIn != x.planner.Settings.String(settings.Dialect) {
+			x.planner.Settings[settings.Dialect] = parsedIn
+		}
+		x.planner.Standard = x.planner.Settings.IsStandard()
+		if result, err = x.execute(statement.Statement); err == nil {
+			return result, nil
+		} else if !errors.Is(err, catalog.ErrStale) {
+			return nil, err
+		}
+	}
+}
+
+// ErrBug is wrapped by the error of a statement that has panicked.
+var ErrBug = errors.New("the statement has met a bug in Klamm; please report it")
+
+// recoverAsError returns the reason why a meter has aborted a statement, and keeps a bug in one statement from ending the others.
+func recoverAsError(err *error) {
+	switch r := recover().(type) {
+	case nil:
+	case *meter.Abort:
+		*err = r.Err
+	default:
+		*err = fmt.Errorf("%w: %v\n%s", ErrBug, r, debug.Stack())
+	}
+}
+
+// execution is one attempt to carry out a statement on a catalog.
+type execution struct {
+	*Session
+	// Functions are the engine's, or the ones of the statement's extension.
+	Functions *function.Library
+	// Cluster is the session's, with what the statement adds to it.
+	Cluster Cluster
+
+	keepsRunning bool
+
+	ctx     context.Context
+	catalog *catalog.Catalog
+	planner *plan.Planner
+	meter   *meter.Meter
+	sql     string
+	// topicIDs has the topics whose rights were checked.
+	topicIDs map[string][16]byte
+	// inferred has the topics whose columns were inferred, so that each use in a query sees the same.
+	inferred map[string]*plan.Source
+}
+
+func (x *execution) execute(statement syntax.Statement) (Result, error) {
+	switch s := statement.(type) {
+	case *syntax.Select:
+		return x.query(s)
+	case *syntax.CreateSource:
+		return x.createSource(s)
+	case *syntax.Insert:
+		return x.insert(s)
+	case *syntax.AlterSource:
+		return x.alterSource(s)
+	case *syntax.DropSource:
+		return x.dropSource(s)
+	case *syntax.CreateType:
+		return x.createType(s)
+	case *syntax.DropType:
+		return x.dropType(s)
+	case *syntax.Control:
+		return x.control(s)
+	case *syntax.Set:
+		return x.alterSystem(s)
+	case *syntax.RunScript:
+		return nil, s.Pos.Errorf("RUN SCRIPT reads a file of the client, so only klamm sql runs it; send the statements of the file instead")
+	}
+	return x.inspect(statement)
+}
+
+func (s *Session) set(set *syntax.Set) (Result, error) {
+	name, status := set.Name.Spelling, &Status{}
+	switch set.Verb {
+	case "SET":
+		warning, err := s.Overrides.Set(name, set.Value)
+		if err != nil {
+			return nil, set.Name.Pos.Errorf("%v", err)
+		}
+		if status.Message = "Set " + name + "."; warning != "" {
+			status.Warnings = []string{warning}
+		}
+	case "UNSET":
+		delete(s.Overrides, settings.Canonical(name))
+		status.Message = "Unset " + name + "."
+	case "DEFINE":
+		if err := s.Define(name, set.Value); err != nil {
+			return nil, set.Name.Pos.Errorf("%v", err)
+		}
+		status.Message = "Defined " + name + "."
+	default:
+		s.undefine(name)
+		status.Message = "Undefined " + name + "."
+	}
+	return status, nil
+}

@@ -1,0 +1,215 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/streams"
+)
+
+// ApplicationPrefix returns how the groups and internal topics of a service's persistent queries begin.
+func ApplicationPrefix(serviceID string) string { return "_klamm-sql-" + serviceID + "query_" }
+
+func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, error) {
+	var replaced *catalog.Query
+	_, writers := x.catalog.QueriesOf(s.Name.Value)
+	if i := slices.IndexFunc(writers, func(q *catalog.Query) bool { return q.Creates }); i >= 0 {
+		replaced = writers[i]
+		// The state is where the old query has put it, whatever a new sample would say.
+		x.planner.Place = func(s *plan.Source) (plan.Placement, error) { return replaced.Plan.Placement(s.Topic), nil }
+	}
+
+	p, spec, err := x.planner.CreateAs(s)
+	if err != nil {
+		return nil, err
+	}
+	p.Sink.Statement = x.sql
+	if err := x.growCatalog(planSize(p) + sourceSize(p.Sink)); err != nil {
+		return nil, err
+	}
+	if err := x.checkReplacement(old, p.Sink, s.Name); err != nil {
+		return nil, err
+	}
+	if replaced != nil {
+		warning, err := p.Replace(replaced.Plan)
+		if err != nil {
+			return nil, s.As.Pos.Errorf("the new query cannot continue with the state of %s: %v; drop %s and create it again",
+				replaced.ID, err, old.Noun())
+		}
+		x.warn(warning)
+	}
+
+	q, err := x.newQuery(fmt.Sprintf("C%cAS_%s_%d", s.Kind[0], s.Name.Value, x.catalog.Head.Sequence), p)
+	if err != nil {
+		return nil, err
+	}
+	q.Creates = true
+	if replaced != nil {
+		q.ID = replaced.ID
+		q.Application = replaced.Application
+		q.Start = replaced.Start
+		q.Paused = replaced.Paused
+	}
+	if err := x.checkQueryLimit(q.ID, p); err != nil {
+		return nil, err
+	}
+
+	first, err := x.Cluster.Topic(x.ctx, p.Sources()[0].Topic)
+	if err == nil {
+		err = x.prepareTopic(p.Sink, spec, first)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if replaced == nil {
+		x.warnAboutOldRows(p.Sink)
+	}
+	return x.commit(string(s.Kind), s.Name.Value, "create", catalog.Status{Message: "Created query with ID " + q.ID, QueryID: q.ID},
+		catalog.Put(catalog.SourceRecord, p.Sink.Name, p.Sink), catalog.Put(catalog.QueryRecord, q.ID, q))
+}
+
+// warn adds a warning to the result of the statement, unless it is empty.
+func (x *execution) warn(warning string) {
+	if warning != "" {
+		x.planner.Warnings = append(x.planner.Warnings, warning)
+	}
+}
+
+// warnAboutOldRows warns if a query without state takes over a table that has rows, as it does after TERMINATE or DROP.
+func (x *execution) warnAboutOldRows(sink *plan.Source) {
+	if sink.Kind != syntax.Table {
+		return
+	}
+
+	spans, _ := x.Cluster.Spans(x.ctx, sink.Topic, exec.Everything()) // the user needs no right to read the result
+	if slices.ContainsFunc(spans, func(s records.Span) bool { return s.Start < s.End }) {
+		x.warn(fmt.Sprintf("topic %s has records, and the new query starts without state, so the table keeps the old "+
+			"rows that it does not overwrite; to start empty, drop it with DELETE TOPIC and create it again", sink.Topic))
+	}
+}
+
+func (x *execution) insertInto(s *syntax.Insert, target *plan.Source) (Result, error) {
+	with := plan.ReadWith(s.With, "QUERY_ID")
+	id := strings.ToUpper(with.String("QUERY_ID"))
+	switch {
+	case with.Err != nil:
+		return nil, with.Err
+	case id == "":
+		id = fmt.Sprint("INSERTQUERY_", x.catalog.Head.Sequence)
+	case x.catalog.Queries[id] != nil || id != safeName(id) || strings.HasPrefix(id, "CSAS_") || strings.HasPrefix(id, "CTAS_") ||
+		strings.HasPrefix(id, "INSERTQUERY_"):
+		return nil, s.With[0].Name.Pos.Errorf("the id %s is taken, reserved or invalid; choose another of letters, digits and underscores", syntax.Shorten(id))
+	}
+	p, err := x.planner.InsertInto(s, target)
+	if err == nil {
+		err = cmp.Or(x.growCatalog(planSize(p)), x.checkQueryLimit(id, p))
+	}
+	if err != nil {
+		return nil, err
+	}
+	q, err := x.newQuery(id, p)
+	if err == nil {
+		_, err = x.authorize(target.Topic, kmsg.ACLOperationWrite)
+	}
+	if err != nil {
+		return nil, err
+	}
+	status := catalog.Status{Message: "Created query with ID " + id, QueryID: id}
+	return x.commit("stream", target.Name, "create", status, catalog.Put(catalog.QueryRecord, id, q))
+}
+
+// safeName returns a name that can be part of a topic's.
+func safeName(name string) string {
+	const longest = 100
+	name = strings.Map(func(r rune) rune {
+		if r >= '0' && r <= '9' || r|0x20 >= 'a' && r|0x20 <= 'z' {
+			return r
+		}
+		return '_'
+	}, name)
+	return name[:min(len(name), longest)]
+}
+
+// newQuery checks that a plan gives a topology, and fixes where it starts, so that it misses nothing while a server picks it up.
+func (x *execution) newQuery(id string, p *plan.Plan) (*catalog.Query, error) {
+	revision := x.catalog.Head.Sequence + 1
+	q := &catalog.Query{ID: id, Statement: x.sql, Plan: p, Revision: revision, Start: map[string][]int64{}}
+	// A user's id may come back after TERMINATE, and must not meet the old state.
+	q.Application = fmt.Sprintf("%s%s.%d", ApplicationPrefix(x.ServiceID), safeName(id), revision)
+	b, err := exec.Persistent(p, exec.Env{Functions: x.Functions, Meter: x.meter})
+	if err == nil {
+		_, err = streams.New(b, streams.Config{ApplicationID: q.Application, Brokers: []string{"unused"}, InMemory: true})
+	}
+	for _, source := range p.Sources() {
+		if err != nil || !p.StartsAtEnd(source) {
+			continue
+		}
+		spans, spansErr := x.Cluster.Spans(x.ctx, source.Topic, exec.Everything())
+		for _, s := range spans {
+			q.Start[source.Topic] = append(q.Start[source.Topic], s.End)
+		}
+		err = spansErr
+	}
+	return q, err
+}
+
+func (x *execution) control(s *syntax.Control) (Result, error) {
+	ids, name := slices.Sorted(maps.Keys(x.catalog.Queries)), "ALL"
+	if s.Query.Value != "" {
+		found := s.Query.Find(len(ids), func(i int) string { return ids[i] })
+		if len(found) == 0 {
+			return nil, s.Query.Pos.Errorf("there is no persistent query %s; SHOW QUERIES lists them", syntax.Shorten(s.Query.Value))
+		}
+		name, ids = ids[found[0]], ids[found[0]:found[0]+1]
+	}
+	var records []statelog.Record
+	for _, id := range ids {
+		q := *x.catalog.Queries[id]
+		if err := x.authorizeChange(q.Plan.Sink); errors.Is(err, ErrForbidden) && s.Query.Value == "" {
+			continue // ALL means the queries that the user may change
+		} else if err != nil {
+			return nil, err
+		}
+		if q.Paused = s.Verb == "PAUSE"; s.Verb == "TERMINATE" {
+			records = append(records, catalog.Delete(catalog.QueryRecord, id))
+		} else {
+			records = append(records, catalog.Put(catalog.QueryRecord, id, &q))
+		}
+	}
+	message := "Query " + strings.ToLower(s.Verb) + "d."
+	if s.Query.Value == "" {
+		message = fmt.Sprintf("Queries %sd: %d.", strings.ToLower(s.Verb), len(records))
+	}
+	return x.commit(s.Verb, name, "execute", catalog.Status{Message: message}, records...)
+}
+
+// alterSystem changes a default for everybody's later statements, so it needs the right to write the command topic.
+func (x *execution) alterSystem(s *syntax.Set) (Result, error) {
+	changed := settings.Settings{}
+	warning, err := changed.Set(s.Name.Spelling, s.Value)
+	if err != nil {
+		return nil, s.Name.Pos.Errorf("%v", err)
+	}
+	if warning != "" {
+		return unchanged("%s", warning)
+	}
+	if _, err := x.authorize(catalog.Topic(x.ServiceID), kmsg.ACLOperationWrite); err != nil && !errors.Is(err, ErrNoTopic) {
+		return nil, err
+	}
+	name := settings.Canonical(s.Name.Spelling)
+	status := catalog.Status{Message: "Set " + name + " for the statements that follow."}
+	return x.commit("cluster", name, "alter", status, catalog.Put(catalog.SettingRecord, name, changed[name]))
+}

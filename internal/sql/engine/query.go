@@ -1,0 +1,233 @@
+package engine
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"sync/atomic"
+
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/eval"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/function"
+	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/optimize"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/spill"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// Query is a pull or push query that is ready to run. It holds nothing until then. A push query that starts at the end of its
+// topics sees every record that was written after Execute returned it.
+type Query struct {
+	// ID begins with "query_" or "transient_".
+	ID       string
+	Plan     *plan.Plan
+	Warnings []string
+
+	engine    *Engine
+	functions *function.Library
+	cluster   Cluster
+	topicIDs  map[string][16]byte
+	spans     map[string][]records.Span // for a push query: what each topic had at the start
+
+	faults   exec.Faults
+	first    atomic.Pointer[exec.Fault]
+	reserved int64
+	memory   budget.Reservation // covers reserved
+}
+
+func (*Query) isResult() {}
+
+// plan plans a query, and optimizes it if it is a pull query.
+func (x *execution) plan(s *syntax.Select) (*plan.Plan, error) {
+	p, err := x.planner.Query(s)
+	if err != nil || p.Mode != plan.Pull {
+		return p, err
+	}
+
+	err = optimize.Plan(p, optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords})
+	if err == nil {
+		x.planner.WarnAboutTimes(p)
+	}
+	return p, err
+}
+
+// countRecords returns the number of offsets in a topic, which is the most records that it can have.
+func (x *execution) countRecords(topic string) (count int64, err error) {
+	spans, err := x.Cluster.Spans(x.ctx, topic, exec.Everything())
+	for _, span := range spans {
+		count += span.End - span.Start
+	}
+
+	return count, err
+}
+
+func (x *execution) query(s *syntax.Select) (Result, error) {
+	p, err := x.plan(s)
+	if err != nil {
+		return nil, err
+	}
+	q := &Query{ID: "query_" + rand.Text()[:12], Plan: p, Warnings: x.planner.Warnings, engine: x.Engine, cluster: x.Cluster}
+	q.topicIDs, q.functions = x.topicIDs, x.Functions
+	if p.Mode == plan.Pull {
+		return q, nil
+	}
+	q.ID, q.spans = "transient_"+rand.Text()[:12], map[string][]records.Span{}
+	for _, source := range p.Sources() {
+		if q.spans[source.Topic], err = x.Cluster.Spans(x.ctx, source.Topic, exec.Everything()); err != nil {
+			return nil, err
+		}
+	}
+	return q, nil
+}
+
+// Run runs the query once, and passes its rows to each, which may keep them. idle, which may be nil, is called when a push query has
+// no more rows for the moment. Run returns their errors, and ctx's when that ends. limited says that LIMIT has ended the query.
+func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func() error) (limited bool, err error) {
+	defer recoverAsError(&err)
+	defer func() { q.engine.reserved.Add(-q.reserved) }()
+
+	ctx, account := budget.Scope(ctx)
+	defer account.Close()
+	q.memory = budget.NewReservation(account)
+
+	env := exec.Env{
+		Functions: q.functions,
+		Registry:  q.cluster.Registry(),
+		Tables:    q.engine.tables,
+		OnFault:   q.onFault,
+		Meter:     meter.New(ctx, "a row of the query"),
+	}
+	each = q.weighed(env.Meter, each)
+
+	if q.Plan.Mode == plan.Push {
+		err = q.push(ctx, env, each, idle)
+	} else {
+		err = exec.Pull(ctx, q.Plan, env, topics{q.cluster, q.topicIDs}, q.spillOptions(account), func(row types.Row) error {
+			return each(exec.Change{Row: row})
+		})
+	}
+	if errors.Is(err, exec.ErrLimit) {
+		return true, nil
+	}
+	return false, err
+}
+
+// weighed wraps each so that it charges for sending a row.
+func (q *Query) weighed(m *meter.Meter, each func(exec.Change) error) func(exec.Change) error {
+	columns := q.Plan.Columns
+
+	return func(c exec.Change) error {
+		size := 0
+		for i := 0; i < len(columns) && size <= eval.MaxRowBytes; i++ {
+			size += types.TextSize(c.Row[i], &columns[i].Type)
+		}
+		if size > eval.MaxRowBytes {
+			return eval.ErrRowTooLarge
+		}
+
+		m.Hold(rowCopies * size)
+		defer m.Release(rowCopies * size)
+
+		return each(c)
+	}
+}
+
+// Faults returns a sentence about the records that were skipped, dropped or changed and the expressions that have failed so far,
+// or "" if there are none. Any goroutine may call it.
+func (q *Query) Faults() string {
+	first := q.first.Load()
+	if first == nil {
+		return ""
+	}
+
+	var counts []string
+	examples := "the first: " + first.Error()
+	for _, wording := range []struct {
+		kind         exec.FaultKind
+		format, noun string
+	}{
+		{exec.Unreadable, "skipped %d unreadable %s", "record"},
+		{exec.FailedExpression, "%d %s failed", "expression"},
+		{exec.Late, "dropped %d late %s", "row"},
+		{exec.Dropped, "dropped %d %s", "row"},
+		{exec.Warning, "%d %s had a warning", "record"},
+	} {
+		n := q.faults.Count(wording.kind)
+		if n == 0 {
+			continue
+		}
+		counts = append(counts, fmt.Sprintf(wording.format, n, plural(n, wording.noun)))
+		if wording.kind != first.Kind {
+			examples += "; also: " + q.faults.First(wording.kind).Error()
+		}
+	}
+	return strings.Join(counts, ", and ") + "; " + examples
+}
+
+func plural(n int64, noun string) string {
+	if n == 1 {
+		return noun
+	}
+	return noun + "s"
+}
+
+func (q *Query) onFault(f exec.Fault) {
+	q.faults.Add(f)
+	if q.first.Load() == nil {
+		q.first.Store(&f)
+	}
+	if q.engine.OnFault != nil {
+		q.engine.OnFault(q.ID, f)
+	}
+}
+
+// topics implements exec.Topics.
+type topics struct {
+	Cluster
+	ids map[string][16]byte
+}
+
+// ID implements exec.Topics.
+func (t topics) ID(name string) [16]byte { return t.ids[name] }
+
+// spillOptions makes a query spill before it exhausts the process's budget too, which its reading needs as well.
+func (q *Query) spillOptions(account *budget.Account) spill.Options {
+	bytes := min(q.engine.QueryMemoryBytes, q.engine.TotalMemoryBytes, math.MaxInt)
+	if pool := account.Pool(); pool != nil {
+		bytes = min(bytes, pool.Limit()/2)
+	}
+	return spill.Options{Reserve: q.reserve, MemoryBytes: int(bytes), Disk: q.engine.disk}
+}
+
+// reserve takes bytes from the budgets, or gives them back if they are negative.
+func (q *Query) reserve(bytes int) error {
+	if err := q.count(bytes); err != nil {
+		return err
+	}
+
+	return q.memory.Resize("the rows that the query holds", int(q.reserved))
+}
+
+// count adds bytes to what the query holds, and checks the engine's own limits.
+func (q *Query) count(bytes int) error {
+	q.reserved += int64(bytes)
+	switch total := q.engine.reserved.Add(int64(bytes)); {
+	case bytes <= 0:
+	case q.reserved > q.engine.QueryMemoryBytes:
+		return fmt.Errorf("%w: it holds more than %s of rows that cannot go to disk; add WHERE or LIMIT, "+
+			"or raise klamm.query.memory.bytes", exec.ErrMemory, humanize.Bytes(q.engine.QueryMemoryBytes))
+	case total > q.engine.TotalMemoryBytes:
+		return fmt.Errorf("%w: all queries together hold more than %s; try again later, or raise klamm.total.memory.bytes",
+			exec.ErrMemory, humanize.Bytes(q.engine.TotalMemoryBytes))
+	}
+
+	return nil
+}

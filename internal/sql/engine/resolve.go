@@ -1,0 +1,237 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/format"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// maxSampleBytes ends the sampling of a topic with large records early.
+const maxSampleBytes = 8 << 20
+
+// authorize describes a topic, if the user may do an operation on it.
+func (x *execution) authorize(topic string, op kmsg.ACLOperation) (Topic, error) {
+	t, err := x.Cluster.Topic(x.ctx, topic)
+	if errors.Is(err, ErrNoTopic) {
+		return t, fmt.Errorf("topic %s: %w; create it with: klamm topic create %[1]s", topic, err)
+	}
+	if err == nil && !slices.Contains(t.Allowed, op) && !slices.Contains(t.Allowed, kmsg.ACLOperationAll) {
+		err = explain(ErrForbidden, strings.ToLower(op.String()), topic)
+	}
+	if x.topicIDs == nil {
+		x.topicIDs = map[string][16]byte{}
+	}
+	x.topicIDs[topic] = t.ID
+	return t, err
+}
+
+// declared returns a stream or a table of the catalog, if the user may describe its topic.
+func (x *execution) declared(name syntax.Name) (*plan.Source, error) {
+	if source := x.catalog.Sources[name.Value]; source != nil {
+		// Errors name the columns of a source, so nothing else is checked before this. A source outlives its topic.
+		if _, err := x.Cluster.Topic(x.ctx, source.Topic); err != nil && !errors.Is(err, ErrNoTopic) {
+			return nil, err
+		}
+		return source, nil
+	}
+	if x.ProcessingLog.isNamed(name) {
+		return nil, name.Pos.Errorf("%s is the server's processing log, which is read-only; to change its columns, "+
+			"declare another stream on topic %s", syntax.Spell(name.Value), x.ProcessingLog.Topic)
+	}
+
+	topics, _ := x.Cluster.Topics(x.ctx) // only for the advice
+	advice := syntax.Suggest(name.Value, x.sourcesOf(topics), "SHOW STREAMS and SHOW TABLES list them")
+	if slices.Contains(topics, name.Spelling) {
+		advice = "declare the topic first, with CREATE STREAM"
+	}
+	return nil, name.Pos.Errorf("there is no stream or table %s; %s", syntax.Spell(name.Value), advice)
+}
+
+// sourcesOf returns the sorted names of the sources whose topics are among some sorted ones.
+func (x *execution) sourcesOf(topics []string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(x.catalog.Sources)), func(name string) bool {
+		_, visible := slices.BinarySearch(topics, x.catalog.Sources[name].Topic)
+		return !visible
+	})
+}
+
+// resolve returns what a name in FROM means: a declared source, or else a topic. The user must be allowed to read it.
+func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
+	if source := x.catalog.Sources[name.Value]; source != nil {
+		t, err := x.authorize(source.Topic, kmsg.ACLOperationRead)
+		x.meter.Hold(sourceSize(source)) // for its scope and its decoder
+		return source, t.Partitions, err
+	}
+	topic := name.Spelling
+	t, err := x.authorize(topic, kmsg.ACLOperationRead)
+	if errors.Is(err, ErrNoTopic) || errors.Is(err, ErrForbidden) && t.Partitions == 0 {
+		topics, listErr := x.Cluster.Topics(x.ctx)
+		sources := x.sourcesOf(topics)
+		all := slices.Concat(sources, topics)
+		found := name.Find(len(all), func(i int) string { return all[i] })
+		local, hasSchema := name.CutSchema("public")
+		switch {
+		case listErr != nil:
+			return nil, 0, listErr
+		case len(found) == 0 && x.ProcessingLog.isNamed(name):
+			return x.resolveProcessingLog()
+		case len(found) == 0 && hasSchema:
+			return x.resolve(local)
+		case len(found) == 0 && errors.Is(err, ErrNoTopic):
+			advice := syntax.Suggest(name.Value, all, "SHOW TOPICS, SHOW STREAMS and SHOW TABLES list them")
+			return nil, 0, name.Pos.Errorf("there is no stream, table or topic %s; %s", syntax.Shorten(name.Spelling), advice)
+		case len(found) == 0:
+			return nil, 0, err
+		case found[0] < len(sources):
+			return x.resolve(syntax.Name{Value: all[found[0]]})
+		}
+		topic = all[found[0]]
+		t, err = x.authorize(topic, kmsg.ACLOperationRead)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+
+	if x.inferred[topic] == nil {
+		source, err := x.infer(topic)
+		if err != nil {
+			return nil, 0, err
+		}
+		if x.inferred == nil {
+			x.inferred = map[string]*plan.Source{}
+		}
+		x.inferred[topic] = source
+	}
+
+	return x.inferred[topic], t.Partitions, nil
+}
+
+// infer returns the stream for a topic, from its first and last records. If it has none, its subject in the registry decides.
+func (x *execution) infer(topic string) (*plan.Source, error) {
+	scratch := budget.FromContext(x.ctx).Child()
+	defer scratch.Close()
+
+	whole, err := x.Cluster.Spans(x.ctx, topic, exec.Everything())
+	if err != nil {
+		return nil, err
+	}
+	sampled, err := x.sample(whole, scratch)
+	if err != nil {
+		return nil, err
+	}
+
+	keys, values := partsOf(sampled)
+	registry := x.Cluster.Registry()
+	if len(values) == 0 && registry != nil {
+		if id, err := registry.Latest(x.ctx, topic+"-value"); err == nil {
+			values = []format.Sample{{Data: format.HeaderOf(id).Append(nil)}}
+		}
+	}
+
+	// As text, times with different offsets or spellings would compare and sort wrongly.
+	value, valueType, err := format.Inference{Registry: registry, Times: x.planner.Standard}.Infer(x.ctx, values)
+	var key *format.Spec
+	var keyType types.Type
+	if err == nil && len(keys) > 0 {
+		key = new(format.Spec)
+		*key, keyType, err = format.Inference{Registry: registry}.Infer(x.ctx, keys)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("find the columns of topic %s: %w", topic, err)
+	}
+	source := plan.Inferred(topic, key, keyType, value, valueType)
+	source.Empty = len(values) == 0
+	x.meter.Hold(sourceSize(source))
+	return source, nil
+}
+
+// place finds out which partitions the keys of a source are in.
+func (x *execution) place(s *plan.Source) (plan.Placement, error) {
+	whole, err := x.Cluster.Spans(x.ctx, s.Topic, exec.Everything())
+	switch {
+	case err != nil || len(whole) <= 1:
+		return plan.Placement{}, err
+	case x.planner.Settings.String(settings.Repartition) == "always":
+		return plan.Placement{Scattered: true}, nil
+	case s.Key.Format.UsesRegistry():
+		// The id of the schema is part of a key's bytes, so a new version moves the key. A query never changes its own.
+		return plan.Placement{Scattered: !s.Derived}, nil
+	}
+
+	scratch := budget.FromContext(x.ctx).Child()
+	defer scratch.Close()
+
+	sampled, err := x.sample(whole, scratch)
+	return exec.PlacementOf(x.ctx, s, len(whole), sampled), err
+}
+
+// sample returns the first and last records of a topic's partitions. It charges an account for them, and for reading them as
+// JSON.
+func (x *execution) sample(whole []records.Span, account *budget.Account) (sampled []*kgo.Record, err error) {
+	whole = slices.DeleteFunc(slices.Clone(whole), func(s records.Span) bool { return s.Start == s.End })
+	if len(whole) == 0 {
+		return nil, nil
+	}
+	wanted := x.planner.Settings.Int(settings.SampleRecords)
+	whole = whole[:min(len(whole), wanted)]
+	half := int64(max(wanted/len(whole)/2, 2))
+	var spans []records.Span
+	for _, s := range whole {
+		if first, last := s, s; s.End-s.Start > 2*half {
+			first.End, last.Start = s.Start+half, s.End-half
+			spans = append(spans, first, last)
+		} else {
+			spans = append(spans, s)
+		}
+	}
+	size := 0
+	collect := func(r *kgo.Record) error {
+		if err := account.Charge("the sample of topic "+r.Topic, budget.JSONBytes(r.Key)+budget.JSONBytes(r.Value)); err != nil {
+			return err
+		}
+
+		sampled, size = append(sampled, records.Detach(r)), size+len(r.Key)+len(r.Value)
+		if size > maxSampleBytes || len(sampled) > 2*wanted {
+			return exec.ErrLimit
+		}
+		return nil
+	}
+	if err = x.Cluster.Read(x.ctx, spans, collect); err == nil && len(sampled) == 0 {
+		err = x.Cluster.Read(x.ctx, whole, collect) // compaction or aborted transactions have emptied both ends
+	}
+	if err != nil && !errors.Is(err, exec.ErrLimit) {
+		return nil, err
+	}
+	return sampled, nil
+}
+
+// partsOf returns the keys and the values of some records that are not null, the latest last.
+func partsOf(sampled []*kgo.Record) (keys, values []format.Sample) {
+	// Partitions arrive in any order, and the order of the columns should not depend on that.
+	slices.SortStableFunc(sampled, func(a, b *kgo.Record) int { return int(a.Partition - b.Partition) })
+	slices.SortStableFunc(sampled, func(a, b *kgo.Record) int { return a.Timestamp.Compare(b.Timestamp) })
+	for _, r := range sampled {
+		if r.Key != nil {
+			keys = append(keys, format.Sample{Header: exec.LastHeader(r.Headers, schema.KeyHeader), Data: r.Key})
+		}
+		if r.Value != nil {
+			values = append(values, format.Sample{Header: exec.LastHeader(r.Headers, schema.ValueHeader), Data: r.Value})
+		}
+	}
+	return keys, values
+}

@@ -1,0 +1,234 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/syntax"
+)
+
+// QueryState is how a persistent query is doing in this process.
+type QueryState struct {
+	// State is one of the constants.
+	State string
+	// Failure is why it has last stopped, or nil. FailedAt is when, in milliseconds.
+	Failure  error
+	FailedAt int64
+	// Skipped counts its unreadable records, and Failed its failed expressions. Lag is how many offsets it is behind.
+	Skipped, Failed, Lag int64
+	// Late counts the rows that came after their windows had closed, Dropped the ones that it could not write or store, and
+	// Warned the records that it has processed with a warning.
+	Late, Dropped, Warned int64
+	// Stall says why it makes no progress at the moment, or is empty.
+	Stall string
+	// Warnings says what may have changed its results since this server started it.
+	Warnings []string
+}
+
+// The states of a persistent query.
+const (
+	QueryRunning = "RUNNING"
+	QueryPaused  = "PAUSED"
+	QueryError   = "ERROR"
+	QueryUnknown = "UNKNOWN" // this process is no server
+)
+
+func (x *execution) stateOf(q *catalog.Query) QueryState {
+	switch {
+	case q.Paused:
+		return QueryState{State: QueryPaused}
+	case x.StateOf == nil:
+		return QueryState{State: QueryUnknown}
+	}
+	return x.StateOf(q)
+}
+
+func (x *execution) show(s *syntax.Show) (Result, error) {
+	switch s.What {
+	case "STREAMS":
+		return x.showSources(s, syntax.Stream)
+	case "TABLES":
+		return x.showSources(s, syntax.Table)
+	case "TOPICS":
+		return x.showTopics(s)
+	case "QUERIES":
+		return x.showQueries(s)
+	case "FUNCTIONS":
+		return x.showFunctions()
+	case "TYPES":
+		return x.showTypes()
+	case "PROPERTIES":
+		return x.showProperties()
+	case "VARIABLES":
+		return x.showVariables()
+	case "CONNECTORS":
+		return x.showConnectors(s.Only)
+	}
+	return x.showPlugins()
+}
+
+func (x *execution) showSources(s *syntax.Show, kind syntax.SourceKind) (Result, error) {
+	c, err := x.visible()
+	if err != nil {
+		return nil, err
+	}
+	field := strings.ToLower(s.What)
+	l, entries := x.newListing(field, "name", "topic", "key_format", "value_format", "windowed"), []object{}
+	if s.Described || s.Extended {
+		field, l = "sourceDescriptions", x.newListing("source_descriptions", "source", "column", "type", "role")
+	}
+	for _, source := range sorted(c.Sources) {
+		switch {
+		case source.Kind != kind:
+		case s.Described || s.Extended:
+			entries = append(entries, x.sourceEntity(c, source, s.Extended))
+			for _, column := range source.Columns {
+				l.add(source.Name, column.Name, column.Type.String(), roleOf(source, column))
+			}
+		default:
+			l.add(source.Name, source.Topic, string(source.Key.Format), string(source.Value.Format), source.Window != nil)
+			entries = append(entries, object{
+				"type": kind, "name": source.Name, "topic": source.Topic, "keyFormat": source.Key.Format, "valueFormat": source.Value.Format,
+				"isWindowed": source.Window != nil,
+			})
+		}
+	}
+	return l.with(field, entries)
+}
+
+func (x *execution) showTopics(s *syntax.Show) (Result, error) {
+	names, err := x.Cluster.Topics(x.ctx)
+	if err != nil {
+		return nil, err
+	}
+	l, entries := x.newListing("kafka_topics", "topic", "partitions", "replicas"), []object{}
+	if s.Extended {
+		l.entity["@type"] = "kafka_topics_extended"
+	}
+	for _, name := range names {
+		if s.Only != "ALL" && isInternalTopic(name) {
+			continue
+		}
+		t, err := x.Cluster.Topic(x.ctx, name)
+		if errors.Is(err, ErrNoTopic) {
+			continue // it was just deleted
+		} else if err != nil {
+			return nil, err
+		}
+		l.add(name, t.Partitions, int32(t.Replicas))
+		entries = append(entries, object{"name": name, "replicaInfo": slices.Repeat([]int16{t.Replicas}, int(t.Partitions))})
+	}
+	return l.with("topics", entries)
+}
+
+// isInternalTopic reports whether only SHOW ALL TOPICS lists a topic.
+func isInternalTopic(name string) bool {
+	return strings.HasPrefix(name, "_") || slices.Contains([]string{"connect-configs", "connect-offsets", "connect-status"}, name)
+}
+
+func (x *execution) showQueries(s *syntax.Show) (Result, error) {
+	c, err := x.visible()
+	if err != nil {
+		return nil, err
+	}
+	for _, q := range sorted(c.Queries) {
+		if !s.Extended && len(x.stateOf(q).Warnings) > 0 {
+			x.warn(fmt.Sprintf("the query %s has warnings; EXPLAIN %[1]s shows them", q.ID))
+		}
+	}
+
+	l, entries := x.newListing("queries", "id", "state", "sink", "topic", "error", "statement"), []object{}
+	field, entity := "queries", x.runningQuery
+	if s.Extended {
+		l = x.newListing("query_descriptions", "id", "state", "sink", "topic", "error", "statement", "statistics")
+		field, entity = "queryDescriptions", x.queryEntity
+	}
+	for _, q := range sorted(c.Queries) {
+		state := x.stateOf(q)
+		var failure any
+		if state.State == QueryError {
+			failure = state.Failure.Error()
+		}
+		row := []any{q.ID, state.State, q.Plan.Sink.Name, q.Plan.Sink.Topic, failure, q.Statement}
+		if s.Extended {
+			row = append(row, state.String())
+		}
+		l.add(row...)
+		entries = append(entries, entity(q))
+	}
+	return l.with(field, entries)
+}
+
+// runningQuery returns the short form of a query.
+func (x *execution) runningQuery(q *catalog.Query) object {
+	state := x.stateOf(q)
+	return object{
+		"id": q.ID, "queryString": q.Statement, "sinks": []string{q.Plan.Sink.Name}, "sinkKafkaTopics": []string{q.Plan.Sink.Topic},
+		"queryType": "PERSISTENT", "state": state.State, "statusCount": object{state.State: 1},
+		"queryWarnings": append([]string{}, state.Warnings...),
+		"queryFaults": object{
+			"unreadableRecords": state.Skipped, "failedExpressions": state.Failed,
+			"lateRows": state.Late, "droppedRows": state.Dropped,
+		},
+	}
+}
+
+func (x *execution) showFunctions() (Result, error) {
+	l, entries := x.newListing("function_names", "name", "kind", "category", "description"), []object{}
+	for _, name := range x.Functions.Names() {
+		f := x.Functions.Lookup(name)
+		l.add(name, string(f.Kind), f.Category, f.Doc)
+		entries = append(entries, object{"name": name, "type": f.Kind, "category": strings.ToUpper(f.Category)})
+	}
+	return l.with("functions", entries)
+}
+
+func (x *execution) showTypes() (Result, error) {
+	l, entries := x.newListing("type_list", "name", "type"), object{}
+	for _, name := range slices.Sorted(maps.Keys(x.catalog.Types)) {
+		x.meter.Hold(entityCopies * x.catalog.Types[name].Size())
+		l.add(name, x.catalog.Types[name].String())
+		entries[name] = schemaEntity(x.catalog.Types[name])
+	}
+	return l.with("types", entries)
+}
+
+func (x *execution) showProperties() (Result, error) {
+	l := x.newListing("properties", "name", "value", "set_by", "description")
+	entries := []object{{"name": "ksql.service.id", "scope": "KSQL", "value": x.ServiceID, "editable": false}}
+	l.add("ksql.service.id", x.ServiceID, "server", "What separates the SQL services of one cluster.")
+	overwritten, defaults := []string{}, []string{}
+	for _, key := range settings.Keys() {
+		// ksqlDB shows the settings of Kafka Streams with their prefix.
+		name, origin := key.Name, "default"
+		if !strings.HasPrefix(name, "ksql.") && !strings.HasPrefix(name, "klamm.") {
+			name = "ksql.streams." + name
+		}
+		if _, ok := x.Overrides[key.Name]; ok {
+			origin, overwritten = "session", append(overwritten, name)
+		} else if _, ok := x.planner.Settings[key.Name]; ok {
+			origin = "server"
+		} else {
+			defaults = append(defaults, name)
+		}
+		value := x.planner.Settings.String(key.Name)
+		l.add(key.Name, value, origin, key.Doc)
+		entries = append(entries, object{"name": name, "scope": "KSQL", "value": value, "editable": true})
+	}
+	l.entity["overwrittenProperties"], l.entity["defaultProperties"] = overwritten, defaults
+	return l.with("properties", entries)
+}
+
+func (x *execution) showVariables() (Result, error) {
+	l, entries := x.newListing("variables", "name", "value"), []object{}
+	for _, name := range slices.Sorted(maps.Keys(x.Variables)) {
+		l.add(name, x.Variables[name])
+		entries = append(entries, object{"name": name, "value": x.Variables[name]})
+	}
+	return l.with("variables", entries)
+}

@@ -1,0 +1,302 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/format"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// commit writes the records of a change. entity, name and action make up its command id.
+func (x *execution) commit(entity, name, action string, status catalog.Status, records ...statelog.Record) (Result, error) {
+	if err := x.catalog.CheckReadable(); err != nil {
+		return nil, err
+	}
+	id := strings.ToLower(entity) + "/" + types.Quote(name) + "/" + action
+	if err := x.Store.Commit(x.ctx, x.catalog, append(records, catalog.Put(catalog.StatusRecord, id, status))); err != nil {
+		return nil, fmt.Errorf("write to the command topic %s: %w", catalog.Topic(x.ServiceID), err)
+	}
+	return &Status{CommandID: id, Sequence: x.catalog.Head.Sequence, Message: status.Message, QueryID: status.QueryID, Warnings: x.planner.Warnings}, nil
+}
+
+// unchanged is the result of IF EXISTS or IF NOT EXISTS when there is nothing to do.
+func unchanged(format string, args ...any) (Result, error) {
+	message := fmt.Sprintf(format, args...)
+	return &Status{Message: "Nothing has changed: " + message + ".", Warnings: []string{message}}, nil
+}
+
+// authorizeChange checks that the user may alter, replace or drop a source, which needs Write on its topic. If the topic has been
+// deleted, any user may do that.
+func (x *execution) authorizeChange(s *plan.Source) error {
+	if _, err := x.authorize(s.Topic, kmsg.ACLOperationWrite); !errors.Is(err, ErrNoTopic) {
+		return err
+	}
+	return nil
+}
+
+func (x *execution) createSource(s *syntax.CreateSource) (Result, error) {
+	old := x.catalog.Sources[s.Name.Value]
+	switch {
+	case s.ReadOnly && s.OrReplace, s.OrReplace && old != nil && old.ReadOnly:
+		return nil, s.Name.Pos.Errorf("a SOURCE stream or table cannot replace another or be replaced; drop the old one first")
+	case old != nil && s.IfNotExists:
+		return unchanged("%s exists already", old.Noun())
+	case old != nil && !s.OrReplace:
+		return nil, s.Name.Pos.Errorf("%s exists already; choose another name, or use CREATE OR REPLACE or IF NOT EXISTS", old.Noun())
+	case old != nil:
+		if err := x.authorizeChange(old); err != nil {
+			return nil, err
+		}
+	}
+	if s.As != nil {
+		return x.createAs(s, old)
+	}
+	// The schemas of a topic are only for users who may see it.
+	if topic := plan.DeclaredTopic(s); topic != "" {
+		if _, err := x.Cluster.Topic(x.ctx, topic); err != nil && !errors.Is(err, ErrNoTopic) {
+			return nil, err
+		}
+	}
+	source, spec, err := x.planner.Declare(x.ctx, s, x.Cluster.Registry())
+	if err == nil {
+		source.Statement = x.sql
+		err = x.growCatalog(sourceSize(source))
+	}
+	if err == nil {
+		err = x.checkReplacement(old, source, s.Name)
+	}
+	if err == nil {
+		err = x.prepareTopic(source, spec, Topic{})
+	}
+	if err != nil {
+		return nil, err
+	}
+	status := catalog.Status{Message: capitalized(source.Kind) + " created"}
+	return x.commit(string(s.Kind), source.Name, "create", status, catalog.Put(catalog.SourceRecord, source.Name, source))
+}
+
+func capitalized(kind syntax.SourceKind) string {
+	return string(kind[:1]) + strings.ToLower(string(kind[1:]))
+}
+
+// checkReplacement allows a source to gain value columns at its end, and no other change. old may be nil.
+func (x *execution) checkReplacement(old, source *plan.Source, name syntax.Name) error {
+	if old == nil {
+		return nil
+	}
+	kept := source.Columns[:min(len(old.Columns), len(source.Columns))]
+	oldKeys, _ := old.Part(plan.KeyRole)
+	keys, _ := source.Part(plan.KeyRole)
+	var changed string
+	switch {
+	case old.Kind != source.Kind || old.Derived != source.Derived:
+		changed = "what it is"
+	case old.Topic != source.Topic:
+		changed = "its topic"
+	case !old.Key.SameBytes(source.Key) || !old.Value.SameBytes(source.Value),
+		client.Deref(old.Window) != client.Deref(source.Window):
+		changed = "its formats or windows"
+	case plan.Describe(kept) != plan.Describe(old.Columns) || len(keys) != len(oldKeys):
+		changed = "its columns, except for adding values at the end"
+	default:
+		return nil
+	}
+	return name.Pos.Errorf("a replacement of %s cannot change %s; drop it and create it again", old.Noun(), changed)
+}
+
+// prepareTopic creates the topic of a source if it is missing, and registers its schemas. A new topic is like another unless the
+// statement says otherwise.
+func (x *execution) prepareTopic(s *plan.Source, spec plan.TopicSpec, like Topic) error {
+	if err := x.catalog.CheckReadable(); err != nil {
+		return err
+	}
+	if s.Topic == catalog.Topic(x.ServiceID) {
+		return fmt.Errorf("topic %s holds the statements of this service; choose another KAFKA_TOPIC", s.Topic)
+	}
+	t, err := x.Cluster.Topic(x.ctx, s.Topic)
+	if errors.Is(err, ErrNoTopic) {
+		if spec.Partitions, spec.Replicas = cmp.Or(spec.Partitions, like.Partitions), cmp.Or(spec.Replicas, like.Replicas); spec.Partitions == 0 || s.ReadOnly {
+			topics, _ := x.Cluster.Topics(x.ctx) // only for the advice
+			advice := strings.ReplaceAll(syntax.Suggest(s.Topic, topics, "to create it, add PARTITIONS=1 to WITH"), "`", "")
+			return fmt.Errorf("topic %s does not exist; %s", syntax.Shorten(s.Topic), advice)
+		}
+		if err = x.Cluster.CreateTopic(x.ctx, s.Topic, spec); err == nil {
+			t, err = x.Cluster.Topic(x.ctx, s.Topic)
+		}
+	} else if err == nil && spec.Partitions != 0 && spec.Partitions != t.Partitions {
+		err = fmt.Errorf("topic %s exists with %d partitions instead of %d; remove PARTITIONS, or choose another topic", s.Topic, t.Partitions, spec.Partitions)
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := x.authorize(s.Topic, kmsg.ACLOperationWrite); err != nil && s.Derived {
+		return err
+	} else if err != nil || s.ReadOnly {
+		return nil // a reader's declaration leaves the registry alone
+	}
+	return x.registerSchemas(s)
+}
+
+// registerSchemas registers what a query writes, and what a declaration says about a topic that has no schema yet.
+func (x *execution) registerSchemas(s *plan.Source) error {
+	registry := x.Cluster.Registry()
+	for _, role := range []plan.Role{plan.KeyRole, plan.ValueRole} {
+		o := s.FormatOptions(role, registry)
+		if len(o.Columns) == 0 {
+			continue
+		}
+		if o.Format.UsesRegistry() && !s.Derived && registry != nil {
+			if _, err := registry.Latest(x.ctx, o.Subject()); err == nil {
+				continue
+			}
+		}
+		if err := format.Prepare(x.ctx, o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (x *execution) alterSource(s *syntax.AlterSource) (Result, error) {
+	old, err := x.changeable(s.Name, s.Kind)
+	switch {
+	case err != nil:
+		return nil, err
+	case old.ReadOnly:
+		return nil, s.Name.Pos.Errorf("%s is read-only, because it was created with SOURCE; drop it and create it again", old.Noun())
+	case old.Derived:
+		return nil, s.Name.Pos.Errorf("%s has the columns of its query; change that with CREATE OR REPLACE", old.Noun())
+	}
+	source, err := old.Altered(s.Columns)
+	if err != nil {
+		return nil, err
+	}
+	source.SetReaderSchemas(x.ctx, x.Cluster.Registry())
+	source.Statement += "\n" + x.sql
+	if err := x.growCatalog(sourceSize(source) - sourceSize(old)); err != nil {
+		return nil, err
+	}
+
+	status := catalog.Status{Message: capitalized(s.Kind) + " " + source.Name + " altered."}
+	return x.commit(string(s.Kind), source.Name, "alter", status, catalog.Put(catalog.SourceRecord, source.Name, source))
+}
+
+func (x *execution) changeable(name syntax.Name, kind syntax.SourceKind) (*plan.Source, error) {
+	source, err := x.declared(name)
+	if err != nil {
+		return nil, err
+	}
+	if source.Kind != kind {
+		return nil, name.Pos.Errorf("%s is a %s; write %s instead of %s", syntax.Spell(name.Value), strings.ToLower(string(source.Kind)), source.Kind, kind)
+	}
+	return source, x.authorizeChange(source)
+}
+
+func (x *execution) dropSource(s *syntax.DropSource) (Result, error) {
+	// A program that drops all streams that SHOW lists must not fail for this one.
+	if x.catalog.Sources[s.Name.Value] == nil && x.ProcessingLog.isNamed(s.Name) {
+		return unchanged("the server declares %s; to remove it, set ksql.logging.processing.stream.auto.create=false",
+			syntax.Spell(s.Name.Value))
+	}
+	if s.IfExists && x.catalog.Sources[s.Name.Value] == nil {
+		return unchanged("%s does not exist", syntax.Spell(s.Name.Value))
+	}
+	source, err := x.changeable(s.Name, s.Kind)
+	if err != nil {
+		return nil, err
+	}
+	records := []statelog.Record{catalog.Delete(catalog.SourceRecord, source.Name)}
+	users, writers := x.catalog.QueriesOf(source.Name)
+	for _, q := range writers {
+		if q.Creates {
+			records = append(records, catalog.Delete(catalog.QueryRecord, q.ID))
+		} else {
+			users = append(users, q)
+		}
+	}
+	if len(users) > 0 {
+		ids := strings.Join(client.Map(users, func(q *catalog.Query) string { return q.ID }), ", ")
+		return nil, s.Name.Pos.Errorf("queries read or write %s: %s; end them with TERMINATE, or drop their results first", source.Noun(), ids)
+	}
+	if s.DeleteTopic {
+		if err := x.checkDeletable(source, s.Name); err != nil {
+			return nil, err
+		}
+	}
+	status := catalog.Status{Message: fmt.Sprintf("Source %s (topic: %s) was dropped.", types.Quote(source.Name), source.Topic)}
+	result, err := x.commit(string(s.Kind), source.Name, "drop", status, records...)
+	if err == nil && s.DeleteTopic {
+		if err := x.deleteTopic(source); err != nil {
+			return nil, fmt.Errorf("%s was dropped, but its topic or schemas remain: %w", source.Noun(), err)
+		}
+	}
+	return result, err
+}
+
+func (x *execution) checkDeletable(source *plan.Source, name syntax.Name) error {
+	if source.ReadOnly {
+		return name.Pos.Errorf("%s is read-only, because it was created with SOURCE; remove DELETE TOPIC", source.Noun())
+	}
+	for _, other := range x.catalog.Sources {
+		if other != source && other.Topic == source.Topic {
+			return name.Pos.Errorf("%s uses topic %s too; drop it first, or remove DELETE TOPIC", other.Noun(), source.Topic)
+		}
+	}
+	for _, q := range x.catalog.Queries {
+		if slices.ContainsFunc(q.Plan.Sources(), func(s *plan.Source) bool { return s.Topic == source.Topic }) {
+			return name.Pos.Errorf("the query %s reads topic %s; end it first, or remove DELETE TOPIC", q.ID, source.Topic)
+		}
+	}
+	if _, err := x.authorize(source.Topic, kmsg.ACLOperationDelete); !errors.Is(err, ErrNoTopic) {
+		return err
+	}
+	return nil
+}
+
+func (x *execution) deleteTopic(s *plan.Source) error {
+	err := x.Cluster.DeleteTopic(x.ctx, s.Topic)
+	for _, role := range []plan.Role{plan.KeyRole, plan.ValueRole} {
+		if o := s.FormatOptions(role, x.Cluster.Registry()); err == nil && o.Format.UsesRegistry() && o.Registry != nil {
+			err = o.Registry.Delete(x.ctx, o.Subject())
+		}
+	}
+	return err
+}
+
+func (x *execution) createType(s *syntax.CreateType) (Result, error) {
+	name := s.Name.Value
+	switch _, exists := x.catalog.Types[name]; {
+	case exists && s.IfNotExists:
+		return unchanged("the type %s exists already", syntax.Spell(name))
+	case exists || syntax.IsBuiltInType(strings.ToUpper(name)):
+		return nil, s.Name.Pos.Errorf("the type %s exists already; choose another name", syntax.Spell(name))
+	}
+	if err := x.growCatalog(typeSize(name, s.Type)); err != nil {
+		return nil, err
+	}
+
+	status := catalog.Status{Message: fmt.Sprintf("Type %s created as %s.", syntax.Spell(name), syntax.Shorten(s.Type.String()))}
+	return x.commit("type", name, "create", status, catalog.Put(catalog.TypeRecord, name, s.Type))
+}
+
+func (x *execution) dropType(s *syntax.DropType) (Result, error) {
+	name := s.Name.Value
+	switch _, exists := x.catalog.Types[name]; {
+	case !exists && s.IfExists:
+		return unchanged("the type %s does not exist", syntax.Spell(name))
+	case !exists:
+		return nil, s.Name.Pos.Errorf("the type %s does not exist; SHOW TYPES lists them", syntax.Spell(name))
+	}
+	return x.commit("type", name, "drop", catalog.Status{Message: "Type " + syntax.Spell(name) + " dropped."}, catalog.Delete(catalog.TypeRecord, name))
+}

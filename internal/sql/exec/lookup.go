@@ -1,0 +1,292 @@
+package exec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// keepUnused is how long the copy of a table stays without a lookup, and how long a table counts as too large.
+const keepUnused = 10 * time.Minute
+
+var (
+	errNeedsScan = errors.New("the copy of the table cannot answer the lookup")
+	errScattered = errors.New("a key of the table may be in several partitions")
+)
+
+// TableCache keeps the rows of tables in memory, so that a lookup by key only reads what was written since the one before it. It
+// is safe for concurrent use. Users share it, so the caller has to check each one's right to read a table.
+type TableCache struct {
+	limit   int64
+	used    atomic.Int64
+	account *budget.Account
+
+	mu     sync.Mutex // guards tables and their lastUse
+	tables map[tableID]*cachedTable
+}
+
+// tableID changes when a table is declared again, and when its topic is created again.
+type tableID struct {
+	source *plan.Source
+	topic  [16]byte
+}
+
+type cachedTable struct {
+	lastUse  time.Time
+	tooLarge atomic.Bool
+	// turn has a token while somebody uses what follows. It is no mutex, because its holder waits for the brokers.
+	turn chan struct{}
+	rows map[string][]cachedRow // by key; one for each window
+	next map[int32]int64
+	size int64
+	// locator has the number of partitions, and candidates explain all keys so far. Without any, a key may be in several
+	// partitions, so the copy has a row or a deletion for each of them.
+	locator    *locator
+	candidates partitionerSet
+	// hasUnreadable says that a record could not be read. unknownKey is the first whose key could not be read either, or nil.
+	hasUnreadable bool
+	unknownKey    *Fault
+}
+
+type cachedRow struct {
+	types.Row
+	origin
+	start, end int64
+	offset     int64
+	// unreadable says that some column of the record is. A query that does not use that column still gets its row.
+	unreadable bool
+}
+
+// NewTableCache returns a cache for rows of up to some bytes in all. A table that does not fit is read for each lookup.
+// It charges memory for as long as the process runs.
+func NewTableCache(bytes int64, memory *budget.Pool) *TableCache {
+	return &TableCache{limit: bytes, account: memory.Open(), tables: map[tableID]*cachedTable{}}
+}
+
+// open returns the copy of a table, or nil if it is too large. It drops the ones that nobody uses.
+func (c *TableCache) open(id tableID) *cachedTable {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for other, t := range c.tables {
+		if time.Since(t.lastUse) < keepUnused {
+			continue
+		}
+		select {
+		case t.turn <- struct{}{}:
+			c.drop(t)
+			delete(c.tables, other)
+			<-t.turn
+		default:
+		}
+	}
+	t := c.tables[id]
+	if t == nil {
+		t = &cachedTable{turn: make(chan struct{}, 1)}
+		c.tables[id] = t
+	}
+	if t.tooLarge.Load() {
+		return nil
+	}
+	t.lastUse = time.Now()
+	return t
+}
+
+// drop frees a table whose turn the caller has. Whoever still waits for it reads the topic instead.
+func (c *TableCache) drop(t *cachedTable) {
+	c.reset(t)
+	t.tooLarge.Store(true)
+}
+
+// reset empties a table whose turn the caller has.
+func (c *TableCache) reset(t *cachedTable) {
+	c.used.Add(-t.size)
+	c.account.Release(t.size)
+
+	t.size = 0
+	t.rows = map[string][]cachedRow{}
+	t.next = map[int32]int64{}
+}
+
+// grow records that a table has grown by some bytes, and reports whether it still fits. The caller holds the table's
+// turn.
+func (c *TableCache) grow(t *cachedTable, bytes int64) bool {
+	if c.account.Charge("the copy of a table", bytes) != nil {
+		return false
+	}
+	c.account.Release(-bytes)
+
+	t.size += bytes
+	return c.used.Add(bytes) <= c.limit
+}
+
+// lookUp returns the current rows of some keys of a table. Its error is errNeedsScan if the caller has to scan the table.
+func (p *puller) lookUp(s *plan.Source, keys []types.Row) (found []types.Row, err error) {
+	t := p.Tables.open(tableID{s, p.topics.ID(s.Topic)})
+	if t == nil {
+		return nil, errNeedsScan
+	}
+	spans, err := p.topics.Spans(p.ctx, s.Topic, Everything())
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case t.turn <- struct{}{}:
+		defer func() { <-t.turn }()
+	case <-p.ctx.Done():
+		return nil, context.Cause(p.ctx)
+	}
+
+	if t.locator == nil || int(t.locator.partitions) != len(spans) {
+		p.Tables.reset(t)
+		t.locator = newLocator(s, len(spans))
+		t.candidates = allPartitioners
+	}
+	err = p.catchUp(t, s, spans)
+	if errors.Is(err, errScattered) { // the copy has forgotten deletions that matter now
+		p.Tables.reset(t)
+		err = p.catchUp(t, s, spans)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	isStrict := p.plan.Settings.Bool(settings.FailOnBadRecord) || p.plan.Settings.Bool(settings.FailOnBadTimestamp)
+	if t.hasUnreadable && isStrict {
+		return nil, errNeedsScan
+	}
+	for _, key := range keys {
+		if found, err = t.appendRows(found, key, spans); err != nil {
+			return nil, err
+		}
+	}
+	if t.unknownKey != nil {
+		p.OnFault(*t.unknownKey)
+	}
+	return found, nil
+}
+
+// appendRows appends the row of a key, or one for each of its windows.
+func (t *cachedTable) appendRows(found []types.Row, key types.Row, spans []records.Span) ([]types.Row, error) {
+	// Retention deletes old windows without a tombstone.
+	exists := func(r cachedRow) bool {
+		return !slices.ContainsFunc(spans, func(s records.Span) bool { return s.Partition == r.partition && s.First > r.offset })
+	}
+
+	rows := t.rows[string(types.AppendRow(nil, key))]
+	for _, r := range rows {
+		overtakes := func(other cachedRow) bool { return r.isInWindowOf(other) && r.isBefore(other.origin) && exists(other) }
+		switch {
+		case !exists(r):
+		case r.unreadable:
+			return nil, errNeedsScan
+		case r.Row != nil && (t.candidates != 0 || !slices.ContainsFunc(rows, overtakes)):
+			found = append(found, r.Row)
+		}
+	}
+	return found, nil
+}
+
+func (r cachedRow) isInWindowOf(other cachedRow) bool {
+	return r.start == other.start && r.end == other.end
+}
+
+// catchUp reads the records that a copy lacks.
+func (p *puller) catchUp(t *cachedTable, s *plan.Source, spans []records.Span) error {
+	if t.tooLarge.Load() {
+		return errNeedsScan
+	}
+
+	whole := plan.Read{Source: s}
+	for i := range plan.FirstColumn + len(s.Columns) {
+		whole.Used = append(whole.Used, i)
+	}
+	r := p.newReader(&whole)
+
+	missing := slices.Clone(spans)
+	for i, span := range missing {
+		missing[i].Start = min(max(span.Start, t.next[span.Partition]), span.End)
+	}
+	if err := p.topics.Read(p.ctx, missing, func(record *kgo.Record) error { return p.copyRecord(t, r, record) }); err != nil {
+		return err
+	}
+
+	for _, span := range missing { // the markers of transactions follow the last record
+		t.next[span.Partition] = max(t.next[span.Partition], span.End)
+	}
+	return nil
+}
+
+func (p *puller) copyRecord(t *cachedTable, r *reader, record *kgo.Record) error {
+	d, err := p.decodeQuietly(r, record)
+	if err != nil {
+		return err
+	}
+	t.next[record.Partition] = record.Offset + 1
+	t.hasUnreadable = t.hasUnreadable || d.fault != nil
+
+	if _, isAboutKey := errors.AsType[keyError](d.fault); isAboutKey {
+		t.unknownKey = cmp.Or(t.unknownKey, &Fault{p.position, Unreadable, d.fault})
+		return nil
+	}
+	if record.Key == nil {
+		return nil
+	}
+
+	if t.candidates != 0 {
+		if t.candidates = t.locator.narrow(p.ctx, t.candidates, record, &d.key); t.candidates == 0 {
+			return errScattered
+		}
+	}
+
+	row := cachedRow{
+		Row:        d.row,
+		origin:     originOf(record),
+		start:      d.key.Start,
+		end:        d.key.End,
+		offset:     record.Offset,
+		unreadable: d.fault != nil,
+	}
+	if !p.Tables.grow(t, t.put(d.key, row)) {
+		p.Tables.drop(t)
+		return errNeedsScan
+	}
+	return nil
+}
+
+// put replaces the row of a key and a window in a partition. It returns by how much the table has grown.
+func (t *cachedTable) put(k Key, r cachedRow) (grown int64) {
+	id := string(types.AppendRow(nil, k.Values))
+	sizeOf := func(r cachedRow) int64 { return int64(2*entrySize + len(id) + types.RowSize(r.Row)) }
+
+	windows := t.rows[id]
+	for i, old := range slices.Backward(windows) {
+		if old.isInWindowOf(r) && old.partition == r.partition {
+			windows = slices.Delete(windows, i, i+1)
+			grown = -sizeOf(old)
+			break
+		}
+	}
+	if r.Row != nil || r.unreadable || t.candidates == 0 {
+		windows = append(windows, r)
+		grown += sizeOf(r)
+	}
+
+	if len(windows) == 0 {
+		delete(t.rows, id)
+	} else {
+		t.rows[id] = windows
+	}
+	return grown
+}

@@ -1,0 +1,184 @@
+package exec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/sql/bounded"
+	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/format"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/spill"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// ErrLimit says that a query has ended because of its LIMIT.
+var ErrLimit = bounded.ErrLimit
+
+// ErrMemory is wrapped by the error of a query that needs more memory than it may have.
+var ErrMemory = errors.New("the query needs too much memory")
+
+// ErrDisk is wrapped by the error of a query that cannot write its rows to disk.
+var ErrDisk = spill.ErrDisk
+
+// Topics is where a pull query reads.
+type Topics interface {
+	// ID returns the id of a topic that the query reads.
+	ID(topic string) [16]byte
+	// Spans returns the committed records within some bounds, for each partition that the bounds include.
+	Spans(ctx context.Context, topic string, b Bounds) ([]records.Span, error)
+	// ReadBatches passes the records of spans to each, in order within each partition, until each returns an error. A
+	// batch has records of one partition. They and their bytes are valid until each returns nil.
+	ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error
+}
+
+// consumer takes a row, and may keep only its values.
+type consumer = bounded.Consumer
+
+// puller reads the sources of a pull query.
+type puller struct {
+	*query
+	ctx    context.Context
+	topics *snapshot
+}
+
+// Pull runs a pull query, and passes its rows to each, which may keep them. It returns ErrLimit if LIMIT has ended it.
+// The error of o.Reserve must wrap ErrMemory. The caller gives back what is still reserved afterwards.
+func Pull(
+	ctx context.Context, p *plan.Plan, env Env, topics Topics, o spill.Options, each func(types.Row) error,
+) error {
+	q, err := newQuery(p, env)
+	if err != nil {
+		return err
+	}
+
+	sources := &puller{q, ctx, newSnapshot(topics, bounded.Reads(p.Root))}
+	operators := bounded.Env{
+		Compiler:   q.Compiler,
+		Read:       sources.read,
+		Aggregator: q.aggregatorOf,
+		Windows:    hoppingWindows,
+		Spill:      o,
+	}
+	return bounded.Run(ctx, p.Root, operators, func(row types.Row) error {
+		return each(slices.Clone(row[:len(p.Columns)]))
+	})
+}
+
+// filter passes the rows for which a condition holds. The condition may be nil.
+func (p *puller) filter(e *check.Expr, next consumer) consumer {
+	if e == nil {
+		return next
+	}
+
+	condition := p.Compile(e)
+	return func(row types.Row) error {
+		if condition(row) != true {
+			return nil
+		}
+		return next(row)
+	}
+}
+
+// each passes stored rows on, and stops when the query is canceled.
+func (p *puller) each(rows []types.Row, next consumer) error {
+	for _, row := range rows {
+		if err := errors.Join(p.ctx.Err(), next(row)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// decoded is a record of a source.
+type decoded struct {
+	key Key
+	// row is nil for a null value, and for a record with a fault.
+	row         types.Row
+	fault       error
+	isAboutTime bool
+}
+
+// decodeQuietly reports nothing. Its error is an outage.
+func (p *puller) decodeQuietly(r *reader, record *kgo.Record) (d decoded, err error) {
+	d.key.Values = make(types.Row, len(r.keyIndexes))
+	err = p.decodeInto(r, record, make(types.Row, r.width), &d)
+	return d, err
+}
+
+// decodeInto is decodeQuietly for a row and a key whose values are all NULL.
+func (p *puller) decodeInto(r *reader, record *kgo.Record, row types.Row, d *decoded) error {
+	p.position = Position{record.Topic, record.Partition, record.Offset}
+
+	var present bool
+	present, d.fault = r.decode(p.ctx, record, &d.key, row)
+	if d.fault != nil && format.IsOutage(d.fault) {
+		return Fault{p.position, Unreadable, d.fault}
+	}
+	if d.fault != nil || !present {
+		return nil
+	}
+
+	ms := record.Timestamp.UnixMilli()
+	if r.timeOf != nil {
+		if ms, d.fault = r.timeOf(row); d.fault != nil {
+			d.isAboutTime = true
+			return nil
+		}
+	}
+
+	if r.usesMetadata {
+		r.setMetadata(row, ms, p.position, record.Headers)
+	}
+	d.row = row
+	return nil
+}
+
+// report tells the user what is wrong with the last record, if anything. It returns an error if the query must end.
+func (p *puller) report(r *reader, d *decoded) error {
+	if d.fault != nil {
+		return p.skip(d.fault, d.isAboutTime)
+	}
+	if d.row != nil && r.mismatch != nil {
+		p.warn(r.mismatch)
+	}
+	return nil
+}
+
+// read implements bounded.Env.Read.
+func (p *puller) read(scan bounded.Scan, space *spill.Space, next consumer) error {
+	op, condition := scan.Read, scan.Condition
+	bounds := p.boundsOf(op.Source, condition)
+	if op.Source.Kind == syntax.Stream {
+		return p.readStream(scan, bounds, next)
+	}
+
+	keys, isLookup := p.keysOf(condition, op.Source)
+	isRange := p.plan.Settings.Bool(settings.RangeScans) && isKeyRange(condition, op.Source)
+	if !isLookup && !isRange && !p.plan.Settings.Bool(settings.TableScans) {
+		return fmt.Errorf("the query would scan %s, which %s forbids; compare each key column with = or IN",
+			op.Source.Noun(), settings.TableScans)
+	}
+
+	// Other queries move the copy of a table on, so two lookups could see different offsets.
+	if isLookup && p.Tables != nil && !p.topics.isRepeated(op.Source.Topic) {
+		rows, err := p.lookUp(op.Source, keys)
+		if err == nil {
+			return p.each(rows, p.filter(condition, next))
+		}
+		if !errors.Is(err, errNeedsScan) {
+			return err
+		}
+	}
+	return p.readTable(p.newReader(op), bounds, condition, space, next)
+}
+
+// entrySize is what a map and a slice need for an entry, besides its key and value.
+const entrySize = 96

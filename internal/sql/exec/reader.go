@@ -1,0 +1,286 @@
+package exec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/timeformat"
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/format"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// maxTime is the latest time of a row in milliseconds. It leaves room for the end of any window.
+const maxTime = math.MaxInt64/4 - 1
+
+// keyError says that the key of a record is unreadable.
+type keyError struct{ error }
+
+// Unwrap returns the reason.
+func (e keyError) Unwrap() error { return e.error }
+
+// reader turns the records of a source into the rows of a Read step.
+type reader struct {
+	*plan.Source
+	keys       *KeyCodec
+	values     format.Codec // nil without value columns
+	width      int
+	keyIndexes []int
+	// valueIndexes are the value columns that the query uses.
+	valueIndexes []int
+	// headerIndexes are the columns for headers that the query uses.
+	headerIndexes []int
+	used          []bool
+	usesMetadata  bool
+	timeOf        func(types.Row) (int64, error) // nil without a column for the time
+
+	// mismatch says how the last record differs from columns that were guessed, or is nil.
+	mismatch error
+	// wantsKey says that the query would select the key, if the sample had had one.
+	wantsKey bool
+
+	expansion format.Expansion
+	memory    budget.Reservation // for the last row
+}
+
+// newReader takes the columns for format.Options.Skimmed, if there are any.
+func (q *query) newReader(s *plan.Read, skimmed ...int) *reader {
+	width := plan.FirstColumn + len(s.Source.Columns)
+	registry := q.Registry
+	r := &reader{Source: s.Source, keys: NewKeyCodec(s.Source, registry), width: width, used: make([]bool, width)}
+	for _, i := range s.Used {
+		r.used[i] = true
+	}
+	if r.timeOf = timeOf(s.Source); r.timeOf != nil {
+		r.used[r.Index(r.TimeColumn)] = true
+	}
+	decoded, keyIndexes := r.Part(plan.KeyRole)
+	r.keyIndexes = keyIndexes
+	for i, c := range r.Columns {
+		if index := plan.FirstColumn + i; r.used[index] && (c.Role == plan.HeadersRole || c.Role == plan.HeaderRole) {
+			r.headerIndexes = append(r.headerIndexes, index)
+		}
+	}
+	o := r.FormatOptions(plan.ValueRole, registry)
+	_, o.Positions = r.Part(plan.ValueRole)
+	for i, position := range o.Positions {
+		if !r.used[position] {
+			o.Positions[i] = -1
+		} else {
+			r.valueIndexes = append(r.valueIndexes, position)
+			decoded = append(decoded, o.Columns[i])
+		}
+	}
+	r.expansion = format.ExpansionOf(r.Value.Format, decoded)
+	r.memory = q.meter.NewReservation()
+	r.usesMetadata = r.used[plan.RowTime] || r.used[plan.RowPartition] || r.used[plan.RowOffset] || len(r.headerIndexes) > 0
+	o.Bulk, o.Skimmed = q.bulk, skimmed
+	if r.Inferred {
+		o.Guess = r.watchGuess(s, q.plan.Mode, registry)
+	}
+	if len(o.Columns) > 0 {
+		r.values = format.New(o)
+	}
+	r.applyTimeUnit()
+	return r
+}
+
+// needsOnlyValue reports whether a row depends on nothing but the bytes of its record's value.
+func (r *reader) needsOnlyValue() bool {
+	needsKey := len(r.keyIndexes) > 0 || r.Window != nil || r.wantsKey
+	return !needsKey && !r.usesMetadata && r.timeOf == nil && r.values != nil && !r.Value.Format.UsesRegistry()
+}
+
+// skipUnusedKey makes the reader ignore keys that the query does not use, if no key can be unreadable.
+func (r *reader) skipUnusedKey() {
+	if r.Key.Format != format.Kafka || r.Window != nil || len(r.keyIndexes) != 1 || r.used[r.keyIndexes[0]] {
+		return
+	}
+
+	kind := r.Columns[r.keyIndexes[0]-plan.FirstColumn].Type.Kind
+	if kind == types.KindString || kind == types.KindBytes {
+		r.keyIndexes, r.keys.width = nil, 0
+	}
+}
+
+// watchGuess makes the reader note records that differ from the sample. It returns the option for the codec of the values.
+func (r *reader) watchGuess(s *plan.Read, mode plan.Mode, registry format.Registry) *format.Guess {
+	guess := func(part string) *format.Guess {
+		return &format.Guess{AllMembers: s.Star, OnMismatch: func(err error) { r.noteMismatch(part, err) }}
+	}
+
+	r.wantsKey = s.Star && len(r.keyIndexes) == 0
+	if len(r.keyIndexes) > 0 && (r.used[r.keyIndexes[0]] || mode == plan.Persistent) { // that writes the key without a column
+		o := r.FormatOptions(plan.KeyRole, registry)
+		o.Guess = guess("key")
+		r.keys.codec = format.New(o)
+	}
+	if len(r.valueIndexes) == 0 {
+		return nil
+	}
+	return guess("value")
+}
+
+func (r *reader) noteMismatch(part string, err error) {
+	if r.mismatch == nil {
+		r.mismatch = fmt.Errorf("the %s differs from the sampled ones: %w; declare the columns with CREATE STREAM", part, err)
+	}
+}
+
+// applyTimeUnit makes a BIGINT column give the right time if its schema counts microseconds or nanoseconds.
+func (r *reader) applyTimeUnit() {
+	columns, indexes := r.Part(plan.ValueRole)
+	column := slices.Index(indexes, r.Index(r.TimeColumn))
+	if r.timeOf == nil || column < 0 || r.Value.Format != format.Avro || columns[column].Type.Kind != types.KindBigInt {
+		return
+	}
+
+	timeOf := r.timeOf
+	r.timeOf = func(row types.Row) (int64, error) {
+		n, err := timeOf(row)
+		return format.Millis(r.values, column, n), err
+	}
+}
+
+// timeOf returns the function that reads the time of a row from its column, or nil if the source has none.
+func timeOf(s *plan.Source) func(types.Row) (int64, error) {
+	if s.TimeColumn == "" {
+		return nil
+	}
+	index := s.Index(s.TimeColumn)
+	pattern, _ := timeformat.DateTimeFormatter.Compile(s.TimePattern) // the planner has checked it
+	return func(row types.Row) (ms int64, err error) {
+		switch v := row[index].(type) {
+		case nil:
+			err = errors.New("it is NULL")
+		case int64:
+			ms = v
+		case types.Timestamp:
+			ms = int64(v)
+		case string:
+			var t time.Time
+			t, err = pattern.Parse(v, time.UTC)
+			ms = t.UnixMilli()
+		}
+		if err == nil && ms < 0 {
+			err = errors.New("it is before 1970")
+		}
+		if err == nil && ms > maxTime {
+			err = errors.New("it is too far in the future")
+		}
+		if err != nil {
+			return 0, fmt.Errorf("the column %s has no valid time: %w", s.TimeColumn, err)
+		}
+		return ms, nil
+	}
+}
+
+// decode reads a record into a key and a row, whose values must be NULL. It reports false for a null value. The row also gets the
+// columns of the key. A null key has no values.
+func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row types.Row) (present bool, err error) {
+	if err := r.memory.Resize("a row of the source", r.expansion.Bytes(len(record.Key)+len(record.Value))); err != nil {
+		return false, err
+	}
+
+	k.Start, k.End = 0, 0
+	r.mismatch = nil
+	if record.Key != nil {
+		if r.wantsKey {
+			r.noteMismatch("key", errors.New("it is left out, because it has no column"))
+		}
+		if err = r.keys.decodeInto(ctx, LastHeader(record.Headers, schema.KeyHeader), record.Key, k); err != nil {
+			err = keyError{fmt.Errorf("the key is not readable as %s: %w", r.Key.Format, err)}
+		}
+	}
+	for i, index := range r.keyIndexes {
+		row[index] = k.Values[i]
+	}
+	if r.Window != nil {
+		if row[plan.WindowStart], row[plan.WindowEnd] = nil, nil; record.Key != nil {
+			row[plan.WindowStart], row[plan.WindowEnd] = k.Start, k.End
+		}
+	}
+	if record.Key == nil || len(r.keyIndexes) == 0 {
+		k.Values = nil
+	}
+	if record.Value == nil || r.values == nil {
+		return record.Value != nil, err
+	}
+	present, valueErr := r.values.Decode(ctx, LastHeader(record.Headers, schema.ValueHeader), record.Value, row)
+	if valueErr != nil {
+		err = errors.Join(err, fmt.Errorf("the value is not readable as %s: %w", r.Value.Format, valueErr))
+	}
+	return present, err
+}
+
+// setMetadata fills the pseudocolumns and the columns for headers.
+func (r *reader) setMetadata(row types.Row, ms int64, at Position, headers []kgo.RecordHeader) {
+	if r.used[plan.RowTime] {
+		row[plan.RowTime] = ms
+	}
+	if r.used[plan.RowPartition] {
+		row[plan.RowPartition] = at.Partition
+	}
+	if r.used[plan.RowOffset] {
+		row[plan.RowOffset] = at.Offset
+	}
+	for _, index := range r.headerIndexes {
+		switch c := &r.Columns[index-plan.FirstColumn]; c.Role {
+		case plan.HeadersRole:
+			all := make([]any, len(headers))
+			for j, h := range headers {
+				all[j] = types.Struct{h.Key, bytesOrNull(h.Value)}
+			}
+			row[index] = all
+		case plan.HeaderRole:
+			row[index] = bytesOrNull(LastHeader(headers, c.Header))
+		}
+	}
+}
+
+func bytesOrNull(data []byte) any {
+	if data == nil {
+		return nil
+	}
+	return slices.Clone(data)
+}
+
+// LastHeader returns the value of the last header with a name, or nil.
+func LastHeader(headers []kgo.RecordHeader, name string) []byte {
+	for _, h := range slices.Backward(headers) {
+		if h.Key == name {
+			return h.Value
+		}
+	}
+	return nil
+}
+
+// EventTimes returns a function that gives the time of a source's record in milliseconds, as a query sees it. It is 0 for a
+// record that the query skips for its time. The function is not safe for concurrent use.
+func EventTimes(ctx context.Context, s *plan.Source, env Env) func(*kgo.Record) int64 {
+	if s.TimeColumn == "" {
+		return func(record *kgo.Record) int64 { return record.Timestamp.UnixMilli() }
+	}
+
+	row := make(types.Row, plan.FirstColumn+len(s.Columns))
+	r := (&query{Env: env, meter: env.Meter}).newReader(&plan.Read{Source: s})
+	key := make(types.Row, len(r.keyIndexes))
+	return func(record *kgo.Record) int64 {
+		clear(row)
+		clear(key)
+		if present, err := r.decode(ctx, record, &Key{Values: key}, row); err != nil || !present {
+			return 0
+		}
+
+		ms, _ := r.timeOf(row)
+		return ms
+	}
+}

@@ -1,0 +1,248 @@
+package exec
+
+import (
+	"context"
+	"runtime"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/bounded"
+	"github.com/klamm/klamm/internal/sql/format"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+const (
+	// chunkBytes limits the memory of the rows of a chunk.
+	chunkBytes = 512 << 10
+	// mostDecoders limits the goroutines of a scan, because one of them runs all later operators.
+	mostDecoders = 4
+	// chunksPerDecoder is how far decoding may be ahead of those operators.
+	chunksPerDecoder = 2
+	// fewRecords is how many records are not worth dividing between goroutines.
+	fewRecords = 1024
+)
+
+// streamScan turns the records of a stream into rows. Several goroutines decode and filter them, a chunk at a time. The
+// query's own goroutine passes on the rows, the faults and the first error in the order of their records, so nothing
+// shows that decoding was ahead.
+type streamScan struct {
+	*puller
+	bounded.Scan
+	next consumer
+
+	row    types.Row // for next
+	own    *chunkDecoder
+	seen   int // records
+	isBulk bool
+
+	// decoding ends with the scan, so that a LIMIT does not wait for slow conditions.
+	decoding context.Context
+	stop     context.CancelFunc
+
+	// ring has the chunks, which are used in turn. It has only one until helpers are running.
+	ring    []*chunk
+	jobs    chan *chunk
+	helpers sync.WaitGroup
+	memory  budget.Reservation // for the ring
+}
+
+// chunk is some records of one partition, and what has become of them.
+type chunk struct {
+	records []*kgo.Record
+	done    chan struct{} // gets a token when a goroutine has decoded them
+	// limit is the one of the scan's cutoff when the chunk was made, if hasLimit.
+	limit    any
+	hasLimit bool
+
+	values  []any   // the used columns of the rows, one after another
+	offsets []int64 // of the record of each row
+	faults  []placedFault
+	// err or panicked has ended the decoding, unless both are nil.
+	err      error
+	panicked any
+}
+
+type placedFault struct {
+	Fault
+	rows int // before it
+}
+
+func (p *puller) readStream(scan bounded.Scan, bounds Bounds, next consumer) error {
+	spans, err := p.topics.Spans(p.ctx, scan.Source.Topic, bounds)
+	if err != nil {
+		return err
+	}
+
+	s := &streamScan{puller: p, Scan: scan, next: next, ring: []*chunk{{}}}
+	s.memory = p.meter.NewReservation()
+	s.decoding, s.stop = context.WithCancel(p.ctx)
+	s.own = s.newDecoder()
+	s.row = make(types.Row, s.own.reader.width)
+	defer s.close()
+
+	return p.topics.ReadBatches(p.ctx, spans, s.add)
+}
+
+func (s *streamScan) add(records []*kgo.Record) error {
+	if s.seen <= fewRecords && s.seen+len(records) > fewRecords {
+		s.startHelpers()
+	}
+	s.seen += len(records)
+
+	for len(records) > 0 {
+		var err error
+		if s.jobs != nil && s.chunkSize(records[:1]) > 0 {
+			records, err = s.divide(records)
+		} else {
+			c := s.ring[0]
+			c.records, records = records[:1], records[1:]
+			s.own.decode(c)
+			err = s.deliver(c)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startHelpers does nothing if memory is short.
+func (s *streamScan) startHelpers() {
+	decoders := min(runtime.GOMAXPROCS(0), mostDecoders)
+	chunks := chunksPerDecoder * decoders
+	bytes := chunks*chunkBytes + decoders*format.BulkBytes(len(s.own.reader.valueIndexes))
+
+	// The helpers only save time, so they must not take memory that the query or others need.
+	pool := budget.FromContext(s.ctx).Pool()
+	if pool != nil && int64(bytes) > (pool.Limit()-pool.Used())/4 {
+		return
+	}
+	if s.memory.Resize("the rows of a scan", bytes) != nil {
+		return
+	}
+
+	s.own.close()
+	s.isBulk = true
+	s.own = s.newDecoder()
+
+	s.ring = make([]*chunk, chunks)
+	for i := range s.ring {
+		s.ring[i] = &chunk{done: make(chan struct{}, 1)}
+	}
+
+	s.jobs = make(chan *chunk, chunks)
+	for range decoders - 1 {
+		d := s.newDecoder()
+		s.helpers.Go(func() {
+			defer d.close()
+			for c := range s.jobs {
+				d.decode(c)
+				c.done <- struct{}{}
+			}
+		})
+	}
+}
+
+// chunkSize returns how many of the first records fit in a chunk.
+func (s *streamScan) chunkSize(records []*kgo.Record) int {
+	r := s.own.reader
+	rowBytes := types.Size(nil)*len(s.own.used) + types.Size("")*len(r.valueIndexes)
+
+	bytes := 0
+	for i, record := range records {
+		bytes += rowBytes + r.expansion.Bytes(len(record.Key)+len(record.Value))
+		for _, h := range record.Headers {
+			bytes += len(r.headerIndexes) * (entrySize + len(h.Value))
+		}
+		if bytes > chunkBytes {
+			return i
+		}
+	}
+	return len(records)
+}
+
+// divide processes records in parallel, and returns the rest from the first one that is too large for a chunk.
+func (s *streamScan) divide(records []*kgo.Record) ([]*kgo.Record, error) {
+	for started, delivered := 0, 0; ; delivered++ {
+		for started-delivered < len(s.ring) {
+			size := s.chunkSize(records)
+			if size == 0 {
+				break
+			}
+
+			c := s.ring[started%len(s.ring)]
+			c.records, records = records[:size], records[size:]
+			if s.Cutoff != nil {
+				c.limit, c.hasLimit = s.Cutoff.Limit()
+			}
+			s.jobs <- c
+			started++
+		}
+		if delivered == started {
+			return records, nil
+		}
+
+		c := s.ring[delivered%len(s.ring)]
+		s.await(c)
+		if err := s.deliver(c); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// await decodes other chunks until one is done.
+func (s *streamScan) await(c *chunk) {
+	for len(c.done) == 0 {
+		select {
+		case <-c.done:
+			return
+		case other := <-s.jobs:
+			s.own.decode(other)
+			other.done <- struct{}{}
+		}
+	}
+	<-c.done
+}
+
+func (s *streamScan) deliver(c *chunk) error {
+	used, faults := s.own.used, c.faults
+	s.position = Position{Topic: c.records[0].Topic, Partition: c.records[0].Partition}
+
+	for i := 0; ; i++ {
+		for ; len(faults) > 0 && faults[0].rows == i; faults = faults[1:] {
+			s.OnFault(faults[0].Fault)
+		}
+		if i == len(c.offsets) {
+			break
+		}
+
+		for j, v := range c.values[i*len(used):][:len(used)] {
+			s.row[used[j]] = v
+		}
+
+		s.position.Offset = c.offsets[i]
+		if err := s.next(s.row); err != nil {
+			return err
+		}
+	}
+
+	if c.panicked != nil {
+		panic(c.panicked)
+	}
+	return c.err
+}
+
+func (s *streamScan) close() {
+	s.stop()
+	if s.jobs != nil {
+		close(s.jobs)
+		for range s.jobs { // nobody needs these any more
+		}
+		s.helpers.Wait()
+	}
+
+	s.own.close()
+	s.memory.Release()
+}

@@ -1,0 +1,190 @@
+package exec
+
+import (
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/spill"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// partitionBytes is the size of the partition at the end of an id.
+const partitionBytes = 4
+
+// tableScan keeps the last row of each key in each partition, if the condition holds for it. So it needs memory only for its
+// result.
+type tableScan struct {
+	*puller
+	reader *reader
+	space  *spill.Space
+	memory spill.Holder
+	large  *largeTable           // replaces rows, unless it is nil
+	rows   map[string]scannedRow // by id
+	id     []byte                // the key, the window and the partition of the current record
+
+	// candidates is empty if a key may be in several partitions.
+	candidates partitionerSet
+	// hasDropped says that a record was a deletion or has failed the condition.
+	hasDropped bool
+}
+
+type scannedRow struct {
+	origin
+	row types.Row
+	key string
+}
+
+// readTable passes the current rows of a table. As in ksqlDB, they come by partition, and within one in the order of their keys'
+// bytes.
+func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, space *spill.Space, next consumer) error {
+	spans, err := p.topics.Spans(p.ctx, r.Topic, Everything())
+	if err != nil {
+		return err
+	}
+
+	t := &tableScan{puller: p, space: space, reader: r, rows: map[string]scannedRow{}, candidates: allPartitioners}
+	t.memory = space.NewHolder()
+	defer t.close()
+
+	wanted := slices.DeleteFunc(slices.Clone(spans), func(s records.Span) bool { return !bounds.Partitions(s.Partition) })
+	err = t.collect(wanted, newLocator(r.Source, len(spans)), condition)
+	if err == nil && t.large != nil {
+		return t.finishLarge(spans, next)
+	}
+	if err == nil && t.candidates == 0 {
+		err = t.dropOvertaken(spans)
+	}
+	if err != nil {
+		return err
+	}
+
+	sorted := slices.AppendSeq(make([]scannedRow, 0, len(t.rows)), maps.Values(t.rows))
+	slices.SortFunc(sorted, func(a, b scannedRow) int {
+		return cmp.Or(cmp.Compare(a.partition, b.partition), cmp.Compare(a.key, b.key))
+	})
+
+	result := make([]types.Row, len(sorted))
+	for i, scanned := range sorted {
+		result[i] = scanned.row
+	}
+	return p.each(result, next)
+}
+
+func (t *tableScan) close() {
+	t.memory.Release()
+	if t.large != nil {
+		t.large.versions.Close()
+	}
+}
+
+func (t *tableScan) collect(spans []records.Span, l *locator, condition *check.Expr) error {
+	holds := func(types.Row) any { return true }
+	if condition != nil {
+		holds = t.Compile(condition)
+	}
+	sizeOf := func(s scannedRow) int { return entrySize + len(t.id) + len(s.key) + types.RowSize(s.row) }
+
+	return t.topics.Read(t.ctx, spans, func(record *kgo.Record) error {
+		d, err := t.decodeQuietly(t.reader, record)
+		if err == nil {
+			err = t.report(t.reader, &d)
+		}
+		if err != nil || d.fault != nil || record.Key == nil {
+			return err
+		}
+
+		k, row := d.key, d.row
+		t.candidates = l.narrow(t.ctx, t.candidates, record, &k)
+		t.setID(k, record.Partition)
+
+		if row == nil || holds(row) != true {
+			row, t.hasDropped = nil, true
+		}
+		if t.large != nil {
+			return t.large.add(string(t.id), originOf(record), string(record.Key), row)
+		}
+
+		grown := 0
+		if old, found := t.rows[string(t.id)]; found {
+			delete(t.rows, string(t.id))
+			grown -= sizeOf(old)
+		}
+
+		if row != nil {
+			scanned := scannedRow{originOf(record), row, string(record.Key)}
+			t.rows[string(t.id)] = scanned
+			grown += sizeOf(scanned)
+		}
+
+		if grown == 0 {
+			return nil
+		}
+		if err := t.memory.Add(grown); err != nil || !t.memory.IsFull() {
+			return err
+		}
+		return t.moveToDisk()
+	})
+}
+
+func (t *tableScan) setID(k Key, partition int32) {
+	t.id = types.AppendRow(t.id[:0], k.Values)
+	t.id = binary.AppendVarint(binary.AppendVarint(t.id, k.Start), k.End)
+	t.id = binary.BigEndian.AppendUint32(t.id, uint32(partition))
+}
+
+func withoutPartition[T string | []byte](id T) T { return id[:len(id)-partitionBytes] }
+
+// dropOvertaken removes the rows whose keys have a later record in another partition. That happens after the partitioner, the
+// number of partitions or the schema of the keys has changed.
+func (t *tableScan) dropOvertaken(spans []records.Span) error {
+	if err := t.memory.Add(len(t.rows) * entrySize); err != nil {
+		return err
+	}
+
+	last := map[string]origin{}   // by id
+	latest := map[string]origin{} // by id without the partition
+	for id, scanned := range t.rows {
+		last[id] = scanned.origin
+		latest[withoutPartition(id)] = scanned.origin
+	}
+
+	// The first pass has forgotten the records that gave no row.
+	if t.hasDropped && len(t.rows) > 0 {
+		err := t.eachOrigin(spans, func(record *kgo.Record) error {
+			if _, hasRow := latest[string(withoutPartition(t.id))]; hasRow {
+				last[string(t.id)] = originOf(record)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+
+	for id, o := range last {
+		if key := withoutPartition(id); latest[key].isBefore(o) {
+			latest[key] = o
+		}
+	}
+	maps.DeleteFunc(t.rows, func(id string, scanned scannedRow) bool { return scanned.origin != latest[withoutPartition(id)] })
+	return nil
+}
+
+// eachOrigin reads the records again, and passes each readable one with a key after setting its id.
+func (t *tableScan) eachOrigin(spans []records.Span, each func(*kgo.Record) error) error {
+	return t.topics.Read(t.ctx, spans, func(record *kgo.Record) error {
+		d, err := t.decodeQuietly(t.reader, record)
+		if err != nil || d.fault != nil || record.Key == nil {
+			return err
+		}
+
+		t.setID(d.key, record.Partition)
+		return each(record)
+	})
+}

@@ -1,0 +1,72 @@
+package function
+
+import "github.com/klamm/klamm/internal/sql/types"
+
+// inPlace returns an aggregator whose state is a pointer to a T. It skips a row that has NULL as an argument.
+func inPlace[T any](add func(state *T, args []any), merge func(a, b *T), result func(state *T) any) *Aggregator {
+	return &Aggregator{
+		Add: func(state any, args []any) (any, error) {
+			for _, arg := range args {
+				if arg == nil {
+					return state, nil
+				}
+			}
+
+			if state == nil {
+				state = new(T)
+			}
+			add(state.(*T), args)
+			return state, nil
+		},
+		Merge: func(a, b any) (any, error) {
+			merge(a.(*T), b.(*T))
+			return a, nil
+		},
+		Result: func(state any) any {
+			if state == nil {
+				return result(new(T))
+			}
+			return result(state.(*T))
+		},
+	}
+}
+
+func addInPlace[T int32 | int64 | float64](a, b *T) { *a += *b }
+
+func valueAt[T any](state *T) any { return *state }
+
+func countInPlace() *Aggregator {
+	return inPlace(func(n *int64, _ []any) { *n++ }, addInPlace, valueAt)
+}
+
+// sumInPlace returns nil for the types that have no such form.
+func sumInPlace(arg types.Type) *Aggregator {
+	switch arg.Kind {
+	case types.KindInt:
+		return sumOf[int32]()
+	case types.KindBigInt:
+		return sumOf[int64]()
+	case types.KindDouble:
+		return sumOf[float64]()
+	}
+	return nil
+}
+
+func sumOf[T int32 | int64 | float64]() *Aggregator {
+	return inPlace(func(sum *T, args []any) { *sum += args[0].(T) }, addInPlace, valueAt)
+}
+
+func momentsInPlace(result func(*sums) float64) *Aggregator {
+	add := func(s *sums, args []any) { s.add(&sums{n: 1, x: args[0].(float64), y: optional(args, 1, 0.0)}) }
+	return inPlace(add, (*sums).add, func(s *sums) any { return result(s) })
+}
+
+// meanOf is moments for AVG, which needs no products in place.
+func meanOf(c *Call) (*Aggregator, error) {
+	add := func(s *sums, args []any) { s.n, s.x = s.n+1, s.x+args[0].(float64) }
+	merge := func(a, b *sums) { a.n, a.x = a.n+b.n, a.x+b.x }
+
+	a, err := moments(1, mean)(c)
+	a.InPlace = inPlace(add, merge, func(s *sums) any { return mean(s) })
+	return a, err
+}

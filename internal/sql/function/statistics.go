@@ -1,0 +1,182 @@
+package function
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+var errBadFraction = errors.New("the fraction must be from 0 to 1")
+
+func defineStatistics(s section) {
+	for _, f := range []struct {
+		names, doc string
+		spread
+	}{
+		{"VAR_SAMP VARIANCE", "variance of a sample", spread{lost: 1}},
+		{"VAR_POP", "variance of a population", spread{}},
+		{"STDDEV_SAMP STDDEV", "standard deviation of a sample", spread{lost: 1, root: true}},
+		{"STDDEV_POP", "standard deviation of a population", spread{root: true}},
+	} {
+		s.addNames(f.names, "Returns the "+f.doc+", or NULL for too few values.", cost{},
+			aggregate("value NUMERIC -> NUMERIC", f.ofDecimals),
+			aggregate("value DOUBLE -> DOUBLE", ofMoments(1, f.ofDoubles)))
+	}
+
+	const pair = "y DOUBLE, x DOUBLE -> DOUBLE"
+	s.add("CORR", "Returns Pearson's coefficient, or NULL if it is undefined.",
+		aggregate(pair, ofMoments(2, func(m *sums) (float64, bool) { return correlation(m), m.xx > 0 && m.yy > 0 })))
+	s.add("COVAR_SAMP", "Returns the covariance of a sample.",
+		aggregate(pair, ofMoments(2, func(m *sums) (float64, bool) { return m.xy / (m.n - 1), m.n > 1 })))
+	s.add("COVAR_POP", "Returns the covariance of a population.",
+		aggregate(pair, ofMoments(2, func(m *sums) (float64, bool) { return m.xy / m.n, true })))
+
+	const fraction = ", fraction const DOUBLE, descending const BOOLEAN? -> "
+	s.add("PERCENTILE_CONT", "Returns the value at a fraction of the sorted values, between two of them if needed. "+
+		"Write PERCENTILE_CONT(0.5) WITHIN GROUP (ORDER BY value).",
+		aggregate("value DOUBLE"+fraction+"DOUBLE", percentile(interpolated)),
+		aggregate("value INTERVAL"+fraction+"INTERVAL", percentile(interpolated)))
+	s.add("PERCENTILE_DISC", "Returns the first of the sorted values that reaches a fraction. It is written like "+
+		"PERCENTILE_CONT.", aggregate("value ORDERED"+fraction+"ORDERED", percentile(nearestRank)))
+	s.add("MODE", "Returns the most frequent value. Write MODE() WITHIN GROUP (ORDER BY value).",
+		aggregate("value ORDERED, descending const BOOLEAN? -> ORDERED", func(c *Call) (*Aggregator, error) {
+			return ofSorted(c, mostFrequent), nil
+		}))
+}
+
+// spread is a variance or its root. lost is 1 for a sample.
+type spread struct {
+	lost int64
+	root bool
+}
+
+func (s spread) ofDoubles(m *sums) (float64, bool) {
+	v := max(m.xx, 0) / (m.n - float64(s.lost))
+	if s.root {
+		v = math.Sqrt(v)
+	}
+
+	return v, m.n > float64(s.lost)
+}
+
+// ofDecimals is exact until its last step. It adds the values and their squares.
+func (s spread) ofDecimals(c *Call) (*Aggregator, error) {
+	at := func(pair []any, i int) types.Decimal { return pair[i].(types.Decimal) }
+	t := partTotals(2, func(v any, i int) types.Decimal {
+		if i == 0 {
+			return v.(types.Decimal)
+		}
+		return v.(types.Decimal).Mul(v.(types.Decimal))
+	})
+
+	return summing(t, func(count int64, pair any) (any, error) {
+		if count <= s.lost {
+			return nil, nil
+		}
+
+		n, sum := types.DecimalFromInt(count), at(asList(pair), 0)
+		dividend := n.Mul(at(asList(pair), 1)).Add(sum.Mul(sum).Neg())
+		v := dividend.Divide(n.Mul(types.DecimalFromInt(count - s.lost)))
+		if s.root {
+			v = v.Sqrt(v.Scale)
+		}
+		return v, nil
+	})(c)
+}
+
+// ofMoments is moments for a result that is NULL unless it is defined.
+func ofMoments(arity int, result func(*sums) (v float64, defined bool)) func(*Call) (*Aggregator, error) {
+	return func(c *Call) (*Aggregator, error) {
+		a, err := moments(arity, nil)(c)
+		a.InPlace = nil // it has a Result of its own
+		a.Result = func(state any) any {
+			if v, defined := result(sumsOf(state)); defined && state != nil {
+				return v
+			}
+			return nil
+		}
+
+		return a, err
+	}
+}
+
+// ofSorted returns an aggregate whose state is an array of all values. A last argument TRUE reverses their order.
+func ofSorted(c *Call, result func(sorted []any) (any, error)) *Aggregator {
+	order := types.Compare
+	if last := len(c.given) - 1; last > 0 && c.given[last].Value == true {
+		order = func(a, b any) int { return types.Compare(b, a) }
+	}
+
+	a := listAggregator(appendUnlessNull)
+	a.Commutative = true
+
+	return a.finishing(func(state any) (any, error) {
+		if len(asList(state)) == 0 {
+			return nil, nil
+		}
+
+		slices.SortFunc(asList(state), order)
+		return result(asList(state))
+	})
+}
+
+func appendUnlessNull(list []any, v any) []any {
+	if v == nil {
+		return list
+	}
+
+	return append(list, v)
+}
+
+func percentile(pick func(sorted []any, fraction float64) (any, error)) func(*Call) (*Aggregator, error) {
+	return func(c *Call) (*Aggregator, error) {
+		if !c.given[1].Type.IsNumber() {
+			return nil, errBadFraction
+		}
+
+		fraction := types.Float(c.given[1].Value)
+		if !(fraction >= 0 && fraction <= 1) {
+			return nil, errBadFraction
+		}
+
+		return ofSorted(c, func(sorted []any) (any, error) { return pick(sorted, fraction) }), nil
+	}
+}
+
+func nearestRank(sorted []any, fraction float64) (any, error) {
+	return sorted[max(int(math.Ceil(fraction*float64(len(sorted))))-1, 0)], nil
+}
+
+func interpolated(sorted []any, fraction float64) (any, error) {
+	index, share := math.Modf(fraction * float64(len(sorted)-1))
+	if share == 0 {
+		return sorted[int(index)], nil
+	}
+
+	low, high := sorted[int(index)], sorted[int(index)+1]
+	if low, isDouble := low.(float64); isDouble {
+		return low + float64(share*(high.(float64)-low)), nil
+	}
+
+	negative, err1 := low.(types.Interval).Neg()
+	distance, err2 := high.(types.Interval).Add(negative)
+	part, err3 := distance.Scale(share, 1)
+	between, err4 := part.Add(low.(types.Interval))
+	return between, errors.Join(err1, err2, err3, err4)
+}
+
+func mostFrequent(sorted []any) (best any, _ error) {
+	longest, start := 0, 0
+	for i, v := range sorted {
+		if !types.Equal(v, sorted[start]) {
+			start = i
+		}
+		if run := i - start + 1; run > longest {
+			best, longest = v, run
+		}
+	}
+
+	return best, nil
+}

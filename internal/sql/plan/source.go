@@ -1,0 +1,163 @@
+package plan
+
+import (
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/format"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// Source is a stream or a table: a topic, and how to read it as rows. It does not change once it is built.
+type Source struct {
+	Name    string            `json:"name"`
+	Kind    syntax.SourceKind `json:"kind"`
+	Topic   string            `json:"topic"`
+	Columns []Column          `json:"columns"`
+	Key     format.Spec       `json:"key"`
+	Value   format.Spec       `json:"value"`
+	// Window says what windows its keys have, or is nil.
+	Window *KeyWindow `json:"window,omitempty"`
+	// TimeColumn replaces the timestamps of the records, unless it is empty. TimePattern is for a STRING.
+	TimeColumn  string `json:"timeColumn,omitempty"`
+	TimePattern string `json:"timePattern,omitempty"`
+	// ReadOnly marks CREATE SOURCE, Derived the result of a query, and Inferred a topic that nobody has declared.
+	ReadOnly bool `json:"readOnly,omitempty"`
+	Derived  bool `json:"derived,omitempty"`
+	Inferred bool `json:"inferred,omitempty"`
+	// Empty marks an inferred topic that had neither values nor a schema.
+	Empty bool `json:"-"`
+	// Statement is the text that created it.
+	Statement string `json:"statement,omitempty"`
+}
+
+// Role is the part of a record that holds a column.
+type Role string
+
+// The roles.
+const (
+	ValueRole   Role = ""
+	KeyRole     Role = "KEY"
+	HeadersRole Role = "HEADERS" // all headers
+	HeaderRole  Role = "HEADER"  // the last header with the name Column.Header
+)
+
+// Column is a column of a source.
+type Column struct {
+	types.Field
+	Role   Role   `json:"role,omitempty"`
+	Header string `json:"header,omitempty"`
+}
+
+// KeyWindow describes the windows in the keys of a topic.
+type KeyWindow struct {
+	Kind syntax.WindowKind `json:"kind"`
+	// Size is 0 for sessions.
+	Size time.Duration `json:"size,omitempty"`
+	// Zone is empty unless the windows follow the clock of a time zone. Their ends then also depend on Advance and Offset.
+	Zone    string        `json:"zone,omitempty"`
+	Advance time.Duration `json:"advance,omitempty"`
+	Offset  time.Duration `json:"offset,omitempty"`
+}
+
+// A row of a source begins with the pseudocolumns, so that adding a column moves no other.
+const (
+	RowTime = iota
+	RowPartition
+	RowOffset
+	WindowStart
+	WindowEnd
+	FirstColumn // the index of Source.Columns[0]
+)
+
+// pseudocolumns returns the beginning of a source's scope.
+func pseudocolumns(qualifier string) check.Scope {
+	column := func(name string, kind types.Kind, isTime bool) check.Column {
+		return check.Column{Qualifier: qualifier, Field: types.Field{Name: name, Type: types.Of(kind)}, IsRowTime: isTime}
+	}
+	return check.Scope{
+		column("ROWTIME", types.KindBigInt, true), column("ROWPARTITION", types.KindInt, false), column("ROWOFFSET", types.KindBigInt, false),
+		column("WINDOWSTART", types.KindBigInt, true), column("WINDOWEND", types.KindBigInt, true),
+	}
+}
+
+// IsPseudocolumn reports whether a name is reserved for a column that every source has.
+func IsPseudocolumn(name string) bool {
+	for _, c := range pseudocolumns("") {
+		if c.Name == name {
+			return true
+		}
+	}
+	return false
+}
+
+// Scope returns the columns in a row of the source.
+func (s *Source) Scope(qualifier string) check.Scope {
+	scope := pseudocolumns(qualifier)
+	if s.Window == nil {
+		scope[WindowStart].Name, scope[WindowEnd].Name = "", ""
+	}
+	for i, c := range scope {
+		if s.Index(c.Name) >= 0 { // a key from PARTITION BY, or a field of an undeclared topic
+			scope[i].Name = ""
+		}
+	}
+	for _, c := range s.Columns {
+		scope = append(scope, check.Column{
+			Qualifier: qualifier, Field: c.Field, Placeholder: s.Empty, IsSampled: s.Inferred && s.Value.Strict,
+		})
+	}
+	return scope
+}
+
+// Part returns the columns with a role, and their indexes in a row.
+func (s *Source) Part(role Role) (fields []types.Field, indexes []int) {
+	for i, c := range s.Columns {
+		if c.Role == role {
+			fields, indexes = append(fields, c.Field), append(indexes, FirstColumn+i)
+		}
+	}
+	return fields, indexes
+}
+
+// Index returns the index in a row of the column with exactly this name, or -1.
+func (s *Source) Index(name string) int {
+	for i, c := range s.Columns {
+		if c.Name == name {
+			return FirstColumn + i
+		}
+	}
+	return -1
+}
+
+// FormatOptions describes the keys or the values of the source to a codec.
+func (s *Source) FormatOptions(role Role, r format.Registry) format.Options {
+	o := format.Options{Spec: s.Value, Topic: s.Topic, IsKey: role == KeyRole, Registry: r, PreferLatest: !s.Derived}
+	if o.Columns, _ = s.Part(role); o.IsKey {
+		o.Spec = s.Key
+	}
+	return o
+}
+
+func (s *Source) isTable() bool { return s.Kind == syntax.Table }
+
+// Noun returns "stream" or "table" and the name, for a message.
+func (s *Source) Noun() string {
+	if s.Inferred {
+		return "topic " + s.Topic
+	}
+	return strings.ToLower(string(s.Kind)) + " " + syntax.Spell(s.Name)
+}
+
+// String returns the column as a statement declares it. The key of a table shows as KEY too.
+func (c Column) String() string {
+	switch c.Role {
+	case ValueRole:
+		return c.Field.String()
+	case HeaderRole:
+		return c.Field.String() + " HEADER('" + strings.ReplaceAll(c.Header, "'", "''") + "')"
+	}
+	return c.Field.String() + " " + string(c.Role)
+}
