@@ -1,21 +1,26 @@
 package service
 
 import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/foundation/config"
 )
 
-// Key explains one key of a service.
+// Key declares one key of a service: what users read about it, and how it sets its option.
 type Key struct {
-	// Name is the key without the prefix that it has in a node's file. A name that ends in "*" stands for a family of keys.
+	// Name is the key without the prefix that it has in a node's file. A name that ends in "*" stands for a family.
 	Name string
 	// Kind is the type of its value. Zero means text.
 	Kind config.Kind
 	// Default is empty if there is none, or if Doc says how it is derived.
 	Default string
+	// ImplicitDefault says that the code which uses the option applies Default, so the option must stay unset.
+	ImplicitDefault bool
 	// Allowed describes the values, if the type allows more.
 	Allowed string
 	// Doc is one or more sentences.
@@ -26,68 +31,146 @@ type Key struct {
 	Since string
 	// Includes reports whether a family has a key, given the part that "*" stands for. Nil includes all.
 	Includes func(rest string) bool
+	// ChecksNames says that Set also gets the names that Includes rejects, to say what is wrong with them.
+	ChecksNames bool
+	// Set checks a value and stores it in the service's options. If it is nil, any value is accepted.
+	Set Setter
 }
 
-// Matches reports whether name is the key, or belongs to its family.
-func (k Key) Matches(name string) bool {
-	prefix, family := strings.CutSuffix(k.Name, "*")
-	rest, ok := strings.CutPrefix(name, prefix)
-	if name == k.Name || !family || !ok {
-		return name == k.Name
+// matches reports whether name is the key, or belongs to its family. The family's own name counts.
+func (k Key) matches(name string) bool {
+	rest, ok := k.cutFamily(name)
+	return name == k.Name || ok && (k.Includes == nil || k.Includes(rest))
+}
+
+// reads reports whether the key takes the value of a property.
+func (k Key) reads(name string) bool {
+	if rest, ok := k.cutFamily(name); ok {
+		return k.Includes == nil || k.ChecksNames || k.Includes(rest)
 	}
-	return k.Includes == nil || k.Includes(rest)
+	return name == k.Name
 }
 
-// ListenersKey returns the key for a service's URLs.
-func ListenersKey(defaultURL string) Key {
-	return Key{Name: "listeners", Kind: config.List, Default: defaultURL, Doc: "The URLs to listen on, with http or https."}
+// cutFamily returns the part of name that "*" stands for, if the key is a family and name has its prefix.
+func (k Key) cutFamily(name string) (rest string, ok bool) {
+	prefix, isFamily := strings.CutSuffix(k.Name, "*")
+	rest, hasPrefix := strings.CutPrefix(name, prefix)
+	return rest, isFamily && hasPrefix
 }
 
-// LoginKeys returns the family for HTTPOptions.Login.
-func LoginKeys() Key {
-	return Key{
-		Name:     "login.*",
-		Includes: client.KnownProperty,
-		Doc:      "A client property that replaces the service's own when it checks its users' logins, such as bootstrap.servers.",
-	}
-}
+// Keys are the keys of a service. Their setters write to one value of its options.
+type Keys []Key
 
-// ClientKeys returns the keys of a service's own connection to the cluster. includes says which client properties it takes.
-func ClientKeys(prefix string, includes func(string) bool) []Key {
-	return []Key{
-		{
-			Name: prefix + "bootstrap.servers",
-			Kind: config.List,
-			Doc:  "The brokers. The default comes from -b or the profile, or is the node's first client listener.",
-		},
-		{
-			Name:     prefix + "*",
-			Includes: includes,
-			Doc:      "A client property of the service's own connection, such as security.protocol, sasl.* or ssl.*.",
-		},
-	}
-}
+// Explaining returns the key with a name, or else the narrowest family that includes it.
+func (keys Keys) Explaining(name string) (Key, bool) { return keys.narrowest(name, Key.matches) }
 
-// RegistryLoginKeys returns the keys with which a service that acts for its users reaches a schema registry, except the URL.
-// title is what they call the service.
-func RegistryLoginKeys(title string) []Key {
-	isRegistryKey := func(rest string) bool {
-		_, ok := client.RegistryProperty("schema.registry." + rest)
-		return ok
-	}
+// Reading returns the key that takes the value of a property.
+func (keys Keys) Reading(name string) (Key, bool) { return keys.narrowest(name, Key.reads) }
 
-	return []Key{
-		{Name: "schema.registry.*", Includes: isRegistryKey, Doc: "An ssl key or a login for the schema registry."},
-		{Name: registryclient.KeyLogin, Kind: config.Password,
-			Doc: "NAME:PASSWORD for the registry, if " + title + " has no logins."},
-		{Name: registryclient.KeyToken, Kind: config.Password, Doc: "A token for the registry, if " + title + " has no logins."},
+// SetDefaults sets each key to its default. It panics if a key refuses its own.
+func (keys Keys) SetDefaults() {
+	for _, key := range keys {
+		if key.Default == "" || key.ImplicitDefault {
+			continue
+		}
+
+		if err := key.Set(key.Name, key.Default); err != nil {
+			panic(fmt.Sprintf("service: the default of %s: %v", key.Name, err))
+		}
 	}
 }
 
-// KeysWithoutEffect returns a key for each of the names, which spaces separate.
-func KeysWithoutEffect(names, why string) (keys []Key) {
-	for name := range strings.FieldsSeq(names) {
-		keys = append(keys, Key{Name: name, Doc: "Accepted so that an existing file keeps working.", NoEffect: why})
+// Parse sets properties in the order of their names, and passes those that no key reads to undeclared. It returns all
+// warnings and errors, with prefix before each name.
+func (keys Keys) Parse(properties map[string]string, prefix string, undeclared Setter) (warnings []string, err error) {
+	var errs []error
+	for _, name := range slices.Sorted(maps.Keys(properties)) {
+		set := undeclared
+		if key, ok := keys.Reading(name); ok {
+			set = key.Set
+		}
+		if set == nil {
+			continue
+		}
+
+		err := set(name, strings.TrimSpace(properties[name]))
+		if warning, ok := errors.AsType[Warning](err); ok {
+			warnings = append(warnings, prefix+name+" "+string(warning))
+		} else if err != nil {
+			errs = append(errs, fmt.Errorf("%s%s: %w", prefix, name, err))
+		}
 	}
-	return keys
+
+	return warnings, errors.Join(errs...)
+}
+
+func (keys Keys) narrowest(name string, fits func(Key, string) bool) (found Key, ok bool) {
+	for _, key := range keys {
+		if !fits(key, name) {
+			continue
+		}
+
+		if key.Name == name {
+			return key, true
+		}
+		if !ok || len(key.Name) > len(found.Name) {
+			found, ok = key, true
+		}
+	}
+
+	return found, ok
+}
+
+// Setter checks the value of a property and stores it. Its error leaves out the name, and may be a Warning.
+type Setter func(name, value string) error
+
+// Warning is an error of a Setter that does not stop the service. It continues a sentence that begins with the
+// property's name, as in "has no effect".
+type Warning string
+
+// Error implements error.
+func (w Warning) Error() string { return string(w) }
+
+// SetText returns a Setter that stores any value.
+func SetText(option *string) Setter {
+	return func(_, value string) error {
+		*option = value
+		return nil
+	}
+}
+
+// SetParsed returns a Setter that stores what parse returns.
+func SetParsed[T any](option *T, parse func(value string) (T, error)) Setter {
+	return func(_, value string) (err error) {
+		*option, err = parse(value)
+		return err
+	}
+}
+
+// SetEntry returns a Setter that stores each property in a map, under its name without prefix.
+func SetEntry(entries map[string]string, prefix string) Setter {
+	return func(name, value string) error {
+		entries[strings.TrimPrefix(name, prefix)] = value
+		return nil
+	}
+}
+
+// Refuse returns a Setter that fails with a reason.
+func Refuse(reason string) Setter {
+	return func(_, _ string) error { return errors.New(reason) }
+}
+
+// RefuseUndeclared returns the Setter for the undeclared keys of a service in which a misspelled restriction must not
+// go unnoticed. title is what messages call the service, and command is its noun on the command line.
+func RefuseUndeclared(title, command string) Setter {
+	return Refuse(title + " has no such key; klamm " + command + " serve --help lists them")
+}
+
+// ParseBool is strconv.ParseBool with an error for users.
+func ParseBool(value string) (bool, error) {
+	b, err := strconv.ParseBool(value)
+	if err != nil {
+		return false, fmt.Errorf("%q is not true or false", value)
+	}
+	return b, nil
 }

@@ -34,6 +34,9 @@ type Options struct {
 	Mode herder.Mode
 }
 
+// Keys returns the keys that ParseOptions reads.
+func Keys() service.Keys { return spec.WorkerKeys() }
+
 // ParseOptions reads properties with the names of Java's worker file. Errors put prefix before a key. environ is for the config
 // providers, as NAME=value.
 func ParseOptions(properties map[string]string, prefix string, environ []string, connectors []sdk.Connector) (o Options, err error) {

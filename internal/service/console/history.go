@@ -12,7 +12,6 @@ import (
 )
 
 const (
-	defaultHistoryInterval = 30 * time.Second
 	// maxPoints makes six hours at the default interval, in less than 64 KiB.
 	maxPoints = 720
 	// maxHistories is how many users get samples between their visits.

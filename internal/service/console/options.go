@@ -27,9 +27,8 @@ const (
 
 // The keys that only a file sets.
 const (
-	keyPathPrefix      = "path.prefix"
-	keyDescriptors     = "protobuf.descriptors"
-	keyHistoryInterval = "history.interval.ms"
+	keyPathPrefix  = "path.prefix"
+	keyDescriptors = "protobuf.descriptors"
 	// keyClusters is followed by the id of a further cluster, a dot, and a key.
 	keyClusters = "clusters."
 )
@@ -60,18 +59,27 @@ type Options struct {
 	Clusters map[string]*Options
 }
 
+func newOptions() *Options {
+	return &Options{HTTP: service.NewHTTPOptions(), Client: map[string]string{}, Registry: map[string]string{}}
+}
+
 // ParseOptions reads the properties of a console. Errors put prefix before a key.
 func ParseOptions(properties map[string]string, prefix string) (Options, error) {
 	own, others, err := splitClusters(properties, prefix)
 	errs := []error{err}
 
-	o := Options{HTTP: service.HTTPOptions{HTTP2: true}, HistoryInterval: defaultHistoryInterval}
-	o.HTTP.Listeners, _ = service.ParseListeners(DefaultURL)
+	o := newOptions()
+	o.HTTP.HTTP2 = true
+	o.keys().SetDefaults()
 	errs = append(errs, o.parse(own, prefix))
 
 	o.Clusters = map[string]*Options{}
 	for _, id := range slices.Sorted(maps.Keys(others)) {
-		other := &Options{Name: id, ReadOnly: o.ReadOnly, HistoryInterval: o.HistoryInterval}
+		other := newOptions()
+		other.Name = id
+		other.ReadOnly = o.ReadOnly
+		other.HistoryInterval = o.HistoryInterval
+
 		otherPrefix := prefix + keyClusters + id + "."
 		errs = append(errs, other.parse(others[id], otherPrefix))
 		if other.Client["bootstrap.servers"] == "" {
@@ -79,7 +87,7 @@ func ParseOptions(properties map[string]string, prefix string) (Options, error) 
 		}
 		o.Clusters[id] = other
 	}
-	return o, errors.Join(errs...)
+	return *o, errors.Join(errs...)
 }
 
 // splitClusters separates the properties by cluster: the first one, and each further one.
@@ -108,42 +116,15 @@ func splitClusters(
 }
 
 func (o *Options) parse(properties map[string]string, prefix string) error {
-	shared := service.SharedOptions{
-		Command:  "console",
-		Title:    "the console",
-		HTTP:     &o.HTTP,
-		Client:   &o.Client,
-		Registry: &o.Registry,
-	}
-	return shared.Parse(properties, prefix, o.set)
+	_, err := o.keys().Parse(properties, prefix, refuseUndeclared()) // no key warns
+	return err
 }
 
-func (o *Options) set(key, value string) (err error) {
-	switch key {
-	case KeyConnectURL:
-		o.ConnectURL, err = parseServiceURL(value)
-	case KeySQLURL:
-		o.SQLURL, err = parseServiceURL(value)
-	case KeyName:
-		o.Name = value
-	case KeyColour:
-		if o.Colour = value; !slices.Contains([]string{"", "red", "yellow", "green", "blue"}, value) {
-			return fmt.Errorf("%q is not red, yellow, green or blue", value)
-		}
-	case KeyReadOnly:
-		if o.ReadOnly, err = strconv.ParseBool(value); err != nil {
-			return fmt.Errorf("%q is not true or false", value)
-		}
-	case keyPathPrefix:
-		o.PathPrefix, err = parsePathPrefix(value)
-	case keyDescriptors:
-		o.Descriptors = value
-	case keyHistoryInterval:
-		o.HistoryInterval, err = parseHistoryInterval(value)
-	default:
-		return service.ErrNotOwnKey
+func parseColour(text string) (string, error) {
+	if !slices.Contains([]string{"", "red", "yellow", "green", "blue"}, text) {
+		return "", fmt.Errorf("%q is not red, yellow, green or blue", text)
 	}
-	return err
+	return text, nil
 }
 
 func parseServiceURL(text string) (string, error) {

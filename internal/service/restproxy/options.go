@@ -4,13 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/service"
 )
@@ -18,14 +15,8 @@ import (
 // DefaultURL is where a REST proxy listens by default.
 const DefaultURL = "http://localhost:8082"
 
-// The proxy's own keys. They have the names of Confluent's.
-const (
-	keyOrigins         = "access.control.allow.origin"
-	keyAdvertised      = "advertised.listeners"
-	keyInstanceTimeout = "consumer.instance.timeout.ms"
-)
-
-const defaultInstanceTimeout = 5 * time.Minute
+// keyOrigins lists the websites whose pages may use the proxy.
+const keyOrigins = "access.control.allow.origin"
 
 // Options configure a Service.
 type Options struct {
@@ -42,38 +33,54 @@ type Options struct {
 	InstanceTimeout time.Duration
 }
 
-// ParseOptions reads the properties of a REST proxy. Errors put prefix before a key.
-func ParseOptions(properties map[string]string, prefix string) (Options, error) {
-	o := Options{InstanceTimeout: defaultInstanceTimeout}
-	o.HTTP.Listeners, _ = service.ParseListeners(DefaultURL)
-
-	shared := service.SharedOptions{
-		Command:  "rest",
-		Title:    "the REST proxy",
-		HTTP:     &o.HTTP,
-		Client:   &o.Client,
-		Registry: &o.Registry,
-	}
-	err := shared.Parse(properties, prefix, o.set)
-	return o, err
+func newOptions() *Options {
+	return &Options{HTTP: service.NewHTTPOptions(), Client: map[string]string{}, Registry: map[string]string{}}
 }
 
-func (o *Options) set(key, value string) (err error) {
-	switch key {
-	case keyOrigins:
-		o.Origins, err = parseOrigins(value)
-	case keyAdvertised:
-		o.AdvertisedURL, err = parseAdvertisedURL(value)
-	case keyInstanceTimeout:
-		ms, err := strconv.ParseInt(value, 10, 32)
-		if err != nil || ms < 1 {
-			return fmt.Errorf("%q is not a number of milliseconds; write 300000", value)
-		}
-		o.InstanceTimeout = time.Duration(ms) * time.Millisecond
-	default:
-		return service.ErrNotOwnKey
+// ParseOptions reads the properties of a REST proxy. Errors put prefix before a key.
+func ParseOptions(properties map[string]string, prefix string) (Options, error) {
+	o := newOptions()
+	keys := o.keys()
+	keys.SetDefaults()
+
+	_, err := keys.Parse(properties, prefix, service.RefuseUndeclared("the REST proxy", "rest")) // no key warns
+	return *o, err
+}
+
+// Keys returns the keys that ParseOptions reads. The proxy's own have the names of Confluent's.
+func Keys() service.Keys { return newOptions().keys() }
+
+func (o *Options) keys() service.Keys {
+	own := service.Keys{
+		o.HTTP.ListenersKey(DefaultURL),
+		o.HTTP.LoginKeys(),
+		o.HTTP.SSLKeys("One of Kafka's ssl keys, for the certificate of the https listeners."),
+		{
+			Name: keyOrigins, Kind: config.List,
+			Doc: "The websites whose pages may use the proxy, such as https://shop.example.com. " +
+				"Pages of others are refused.",
+			Set: service.SetParsed(&o.Origins, parseOrigins),
+		},
+		{
+			Name: "advertised.listeners",
+			Doc:  "The URL of this server in the base_uri of consumer instances. By default, the request's.",
+			Set:  service.SetParsed(&o.AdvertisedURL, parseAdvertisedURL),
+		},
+		{
+			Name: "consumer.instance.timeout.ms", Kind: config.Int, Default: "300000", Allowed: "1 or more",
+			Doc: "How long a consumer instance may go without a request before it is deleted.",
+			Set: service.SetParsed(&o.InstanceTimeout, parseTimeout),
+		},
 	}
-	return err
+	return append(own, service.RegistryAndClientKeys("the proxy", o.Registry, o.Client)...)
+}
+
+func parseTimeout(text string) (time.Duration, error) {
+	ms, err := strconv.ParseInt(text, 10, 32)
+	if err != nil || ms < 1 {
+		return 0, fmt.Errorf("%q is not a number of milliseconds; write 300000", text)
+	}
+	return time.Duration(ms) * time.Millisecond, nil
 }
 
 func parseAdvertisedURL(text string) (string, error) {
@@ -86,27 +93,4 @@ func parseAdvertisedURL(text string) (string, error) {
 
 func isWebURL(u *url.URL) bool {
 	return (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" && u.User == nil && u.RawQuery == "" && u.Fragment == ""
-}
-
-// Keys explains the keys that ParseOptions reads.
-func Keys() []service.Key {
-	own := []service.Key{
-		service.ListenersKey(DefaultURL),
-		service.LoginKeys(),
-		{Name: "listeners.https.*", Doc: "One of Kafka's ssl keys, for the certificate of the https listeners."},
-		{
-			Name: keyOrigins, Kind: config.List,
-			Doc: "The websites whose pages may use the proxy, such as https://shop.example.com. Pages of others are refused.",
-		},
-		{Name: keyAdvertised, Doc: "The URL of this server in the base_uri of consumer instances. By default, the request's."},
-		{
-			Name: keyInstanceTimeout, Kind: config.Int, Default: "300000", Allowed: "1 or more",
-			Doc: "How long a consumer instance may go without a request before it is deleted.",
-		},
-		{
-			Name: registryclient.KeyURL, Kind: config.List,
-			Doc: "The URLs of the schema registry. By default, the profile's, or the one in the same process.",
-		},
-	}
-	return slices.Concat(own, service.RegistryLoginKeys("the proxy"), service.ClientKeys("", client.KnownProperty))
 }

@@ -32,39 +32,51 @@ type Options struct {
 	AwaitTopics func(ctx context.Context, known []delay.Topic) ([]delay.Topic, error)
 }
 
-// Keys explains the keys of a scheduler.
-func Keys() []service.Key {
-	return append([]service.Key{
-		{
-			Name: keyMaxPending, Kind: config.Long, Default: strconv.Itoa(defaultMaxPending),
-			Doc: "How many pending records the scheduler tracks, at 16 bytes each. " +
-				"At the limit it reads no newer ones, and is unhealthy.",
-		},
-		{Name: "listeners", Kind: config.List,
-			Doc: "The URLs of /healthz and /metrics, with http or https. By default there are none."},
-		{Name: "listeners.https.*", Doc: "An ssl key of the https listeners, such as ssl.keystore.location."},
-		service.LoginKeys(),
-	}, service.ClientKeys("", client.KnownProperty)...)
+func newOptions() *Options {
+	return &Options{HTTP: service.NewHTTPOptions(), Client: map[string]string{}}
 }
 
 // ParseOptions reads the properties of a scheduler. Errors put prefix before a key.
 func ParseOptions(properties map[string]string, prefix string) (Options, error) {
-	o := Options{MaxPending: defaultMaxPending}
-	shared := service.SharedOptions{Command: "scheduler", Title: "the scheduler", HTTP: &o.HTTP, Client: &o.Client}
-	err := shared.Parse(properties, prefix, o.set)
-	return o, err
+	o := newOptions()
+	keys := o.keys()
+	keys.SetDefaults()
+
+	_, err := keys.Parse(properties, prefix, service.RefuseUndeclared("the scheduler", "scheduler")) // no key warns
+	return *o, err
 }
 
-func (o *Options) set(key, value string) (err error) {
-	switch {
-	case key == keyMaxPending:
-		o.MaxPending, err = strconv.ParseInt(value, 10, 64)
-		if err != nil || o.MaxPending < 1 {
-			return fmt.Errorf("%q is not a positive number", value)
-		}
-	case key == "listeners" && value == "": // a scheduler needs none
-	default:
-		return service.ErrNotOwnKey
+// Keys returns the keys that ParseOptions reads.
+func Keys() service.Keys { return newOptions().keys() }
+
+func (o *Options) keys() service.Keys {
+	own := service.Keys{
+		{
+			Name: keyMaxPending, Kind: config.Long, Default: strconv.Itoa(defaultMaxPending),
+			Doc: "How many pending records the scheduler tracks, at 16 bytes each. " +
+				"At the limit it reads no newer ones, and is unhealthy.",
+			Set: service.SetParsed(&o.MaxPending, parsePositive),
+		},
+		{
+			Name: "listeners", Kind: config.List,
+			Doc: "The URLs of /healthz and /metrics, with http or https. By default there are none.",
+			Set: func(_, value string) (err error) {
+				if value != "" { // a scheduler needs none
+					o.HTTP.Listeners, err = service.ParseListeners(value)
+				}
+				return err
+			},
+		},
+		o.HTTP.SSLKeys("An ssl key of the https listeners, such as ssl.keystore.location."),
+		o.HTTP.LoginKeys(),
 	}
-	return nil
+	return append(own, service.ClientKeys("", client.KnownProperty, service.SetEntry(o.Client, ""))...)
+}
+
+func parsePositive(text string) (int64, error) {
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < 1 {
+		return 0, fmt.Errorf("%q is not a positive number", text)
+	}
+	return n, nil
 }

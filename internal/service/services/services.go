@@ -51,7 +51,7 @@ type Kind struct {
 	// ProcessesRecords says that it allocates much and keeps little.
 	ProcessesRecords bool
 	// Keys explains its keys.
-	Keys func() []service.Key
+	Keys func() service.Keys
 
 	// defaults returns the values that a node gives to keys that are not set. It may be nil.
 	defaults func(*Node) map[string]string
@@ -150,17 +150,7 @@ func Named(name string) Kind {
 func (k Kind) Prefix() string { return "klamm." + k.Name + "." }
 
 // Key returns the key with a name, or else the narrowest family that includes it.
-func (k Kind) Key(name string) (found service.Key, ok bool) {
-	for _, key := range k.Keys() {
-		if key.Name == name {
-			return key, true
-		}
-		if key.Matches(name) && (!ok || len(key.Name) > len(found.Name)) {
-			found, ok = key, true
-		}
-	}
-	return found, ok
-}
+func (k Kind) Key(name string) (service.Key, bool) { return k.Keys().Explaining(name) }
 
 // Parse reads the service's properties, whose names have no prefix. It opens nothing.
 func (k Kind) Parse(properties map[string]string, p Process) (*Config, error) {

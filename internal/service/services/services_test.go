@@ -54,7 +54,7 @@ func TestEveryKeyHasASentenceAndAValidDefault(t *testing.T) {
 	}
 }
 
-// Connect parses by its list of keys. The others name theirs in the source of their parsers.
+// A parser could take a key beside its table, as the SQL server does with other spellings of its settings.
 func TestEveryKeyThatAParserKnowsIsExplained(t *testing.T) {
 	knows := map[string]func(key string) bool{
 		Registry: registry.KnownKey,
@@ -69,10 +69,15 @@ func TestEveryKeyThatAParserKnowsIsExplained(t *testing.T) {
 	}
 
 	for name, known := range knows {
-		source, err := os.ReadFile("../" + name + "/options.go")
-		if err != nil {
-			t.Fatal(err)
+		var source []byte
+		for _, file := range []string{"keys.go", "options.go"} {
+			text, err := os.ReadFile("../" + name + "/" + file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			source = append(source, text...)
 		}
+
 		checked := 0
 		for _, literal := range regexp.MustCompile(`"([a-z]+(\.[a-z]+)*)"`).FindAllStringSubmatch(string(source), -1) {
 			if key := literal[1]; known(key) && key != "login" { // a prefix

@@ -41,25 +41,28 @@ var clientKinds = []string{"producer", "consumer", "admin"}
 // ParseWorker reads properties with the names of Java's worker file. Errors put prefix before a key. environ is for the config
 // providers, as NAME=value.
 func ParseWorker(values map[string]string, prefix string, environ []string) (*Worker, error) {
-	definition := connect.Definition{Keys: workerKeys()}
+	definition := workerDefinition()
 	config, err := definition.Parse(values)
 	w := &Worker{Config: config, Client: map[string]string{}, environ: environ}
 	w.reserveOwn()
 	problems := KeyErrors(err)
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		kind, rest, _ := strings.Cut(key, ".")
-		switch {
-		case defines(definition.Keys, key), slices.Contains(strings.Fields(WorkerKeysWithoutEffect), key):
-		case slices.Contains(clientKinds, kind) && client.KnownProperty(rest):
-			if _, err := client.NewConfig(map[string]string{rest: values[key]}, nil); err != nil && !isSecurity(rest) {
-				problems = append(problems, &connect.KeyError{Key: key, Reason: strings.TrimPrefix(err.Error(), rest+": ")})
-			}
-		case client.KnownProperty(key):
-			w.Client[key] = values[key]
-		default:
-			w.Warnings = append(w.Warnings, unknownKey(prefix, key, definition.Keys))
+
+	// Unlike Keys.Parse, a worker leaves the spaces around a client property, and removes secrets from its errors.
+	keys := workerKeys(w.Client)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		key, ok := keys.Reading(name)
+		if !ok {
+			w.Warnings = append(w.Warnings, unknownKey(prefix, name, definition.Keys))
+		}
+		if key.Set == nil {
+			continue
+		}
+
+		if err := key.Set(name, values[name]); err != nil {
+			problems = append(problems, &connect.KeyError{Key: name, Reason: err.Error()})
 		}
 	}
+
 	for key, err := range w.providers().Unusable {
 		problems = append(problems, &connect.KeyError{Key: key, Reason: err.Error()})
 	}

@@ -1,38 +1,106 @@
 package spec
 
-import "github.com/klamm/klamm/connect"
+import (
+	"errors"
+	"slices"
+	"strings"
 
-// WorkerKeysWithoutEffect are keys of Java's worker about its class loaders and the requests between workers, which this one
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/service"
+)
+
+// withoutEffect are keys of Java's worker about its class loaders and the requests between workers, which this one
 // does not need.
-const WorkerKeysWithoutEffect = `plugin.discovery connect.protocol worker.sync.timeout.ms worker.unsync.backoff.ms
+const withoutEffect = `plugin.discovery connect.protocol worker.sync.timeout.ms worker.unsync.backoff.ms
 rest.advertised.listener inter.worker.key.generation.algorithm inter.worker.key.size inter.worker.key.ttl.ms
 inter.worker.signature.algorithm inter.worker.verification.algorithms offset.flush.timeout.ms`
 
-// KeyGroup is some keys of a worker that one release has added.
-type KeyGroup struct {
-	// Since is that release, or empty if the keys are as old as the worker.
-	Since string
-	// Keys are their definitions.
-	Keys []connect.Key
+// WorkerKeys returns the keys that ParseWorker reads.
+func WorkerKeys() service.Keys { return workerKeys(map[string]string{}) }
+
+// workerKeys returns all keys of a worker. The properties of its own connection go to connection.
+func workerKeys(connection map[string]string) (keys service.Keys) {
+	for _, group := range keyGroups() {
+		for _, k := range group.keys {
+			keys = append(keys, declare(k, group.since))
+		}
+	}
+
+	for _, kind := range clientKinds {
+		keys = append(keys, service.Key{
+			Name: kind + ".*", Includes: client.KnownProperty,
+			Doc: "A client property for the " + kind + " clients of all connectors.",
+			Set: checkClientProperty,
+		})
+	}
+
+	const why = "this worker loads no classes, and sends no requests to other workers"
+	return slices.Concat(
+		keys,
+		service.ClientKeys("", client.KnownProperty, service.SetEntry(connection, "")),
+		service.KeysWithoutEffect(withoutEffect, why, nil),
+	)
 }
 
-// WorkerKeyGroups returns the keys of a worker, except client properties.
-func WorkerKeyGroups() []KeyGroup {
-	return []KeyGroup{
-		{Keys: listenerKeys()},
-		{Keys: connectorDefaultKeys()},
-		{Keys: policyKeys()},
-		{Keys: limitKeys(), Since: "0.5"},
-		{Keys: groupKeys()},
-		{Keys: storageKeys()},
+// declare describes a key of workerDefinition. It needs no setter, because the definition checks it, applies its
+// default and stores it in Worker.Config.
+func declare(k connect.Key, since string) service.Key {
+	kinds := map[connect.KeyType]config.Kind{
+		connect.KeyInt:     config.Int,
+		connect.KeyBoolean: config.Boolean,
+		connect.KeyList:    config.List,
+	}
+
+	key := service.Key{
+		Name:            k.Name,
+		Kind:            kinds[k.Type],
+		Default:         k.Default,
+		ImplicitDefault: true,
+		Allowed:         strings.Join(k.Values, ", "),
+		Doc:             k.Doc,
+		Since:           since,
+	}
+	if k.Unsupported != "" {
+		key.Allowed = "nothing"
+	}
+	return key
+}
+
+// checkClientProperty checks a property such as producer.linger.ms, which connectors read from Worker.Config.
+func checkClientProperty(name, value string) error {
+	_, property, _ := strings.Cut(name, ".")
+	_, err := client.NewConfig(map[string]string{property: value}, nil)
+	if err == nil || isSecurity(property) {
+		return nil
+	}
+	return errors.New(strings.TrimPrefix(err.Error(), property+": "))
+}
+
+// keyGroup is some keys of a worker that one release has added.
+type keyGroup struct {
+	since string // empty if the keys are as old as the worker
+	keys  []connect.Key
+}
+
+func keyGroups() []keyGroup {
+	return []keyGroup{
+		{keys: listenerKeys()},
+		{keys: connectorDefaultKeys()},
+		{keys: policyKeys()},
+		{keys: limitKeys(), since: "0.5"},
+		{keys: groupKeys()},
+		{keys: storageKeys()},
 	}
 }
 
-func workerKeys() (keys []connect.Key) {
-	for _, group := range WorkerKeyGroups() {
-		keys = append(keys, group.Keys...)
+// workerDefinition has the keys of a worker, except client properties. They follow the rules of a connector's keys.
+func workerDefinition() (definition connect.Definition) {
+	for _, group := range keyGroups() {
+		definition.Keys = append(definition.Keys, group.keys...)
 	}
-	return keys
+	return definition
 }
 
 func listenerKeys() []connect.Key {

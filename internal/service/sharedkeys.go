@@ -1,0 +1,112 @@
+package service
+
+import (
+	"strings"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/foundation/config"
+)
+
+// NewHTTPOptions returns options without listeners, for the keys below to fill.
+func NewHTTPOptions() HTTPOptions {
+	return HTTPOptions{SSL: map[string]string{}, Login: map[string]string{}}
+}
+
+// ListenersKey returns the key that sets Listeners.
+func (o *HTTPOptions) ListenersKey(defaultURL string) Key {
+	return Key{
+		Name: "listeners", Kind: config.List, Default: defaultURL,
+		Doc: "The URLs to listen on, with http or https.",
+		Set: SetParsed(&o.Listeners, ParseListeners),
+	}
+}
+
+// SSLKeys returns the family that sets SSL.
+func (o *HTTPOptions) SSLKeys(doc string) Key {
+	return Key{Name: "listeners.https.*", Doc: doc, Set: SetEntry(o.SSL, "listeners.https.")}
+}
+
+// LoginKeys returns the family that sets Login.
+func (o *HTTPOptions) LoginKeys() Key {
+	return Key{
+		Name: "login.*", Includes: client.KnownProperty, ChecksNames: true,
+		Doc: "A client property that replaces the service's own when it checks its users' logins, " +
+			"such as bootstrap.servers.",
+		Set: func(name, value string) error {
+			property := strings.TrimPrefix(name, "login.")
+			o.Login[property] = value
+			return client.CheckProperty(property)
+		},
+	}
+}
+
+// ClientKeys returns the keys of a service's own connection to the cluster. includes says which client properties it
+// takes.
+func ClientKeys(prefix string, includes func(string) bool, set Setter) Keys {
+	return Keys{
+		{
+			Name: prefix + "bootstrap.servers", Kind: config.List,
+			Doc: "The brokers. The default comes from -b or the profile, or is the node's first client listener.",
+			Set: set,
+		},
+		{
+			Name: prefix + "*", Includes: includes,
+			Doc: "A client property of the service's own connection, such as security.protocol, sasl.* or ssl.*.",
+			Set: set,
+		},
+	}
+}
+
+// RegistryAndClientKeys returns the keys with which a service that acts for its users reaches a schema registry and the
+// cluster. They fill the two maps. title is what they call the service.
+func RegistryAndClientKeys(title string, registry, cluster map[string]string) Keys {
+	// Client properties include the registry's, so the name decides where a value goes.
+	set := func(name, value string) error {
+		if short, ok := client.RegistryProperty(name); ok {
+			registry[short] = value
+		} else {
+			cluster[name] = value
+		}
+		return nil
+	}
+
+	keys := Keys{
+		{
+			Name: registryclient.KeyURL, Kind: config.List,
+			Doc: "The URLs of the schema registry. By default, the profile's, or the one in the same process.",
+			Set: set,
+		},
+		{
+			Name: "schema.registry.*", Includes: IsRegistryKey,
+			Doc: "An ssl key or a login for the schema registry.",
+			Set: set,
+		},
+		{
+			Name: registryclient.KeyLogin, Kind: config.Password,
+			Doc: "NAME:PASSWORD for the registry, if " + title + " has no logins.",
+			Set: set,
+		},
+		{
+			Name: registryclient.KeyToken, Kind: config.Password,
+			Doc: "A token for the registry, if " + title + " has no logins.",
+			Set: set,
+		},
+	}
+	return append(keys, ClientKeys("", client.KnownProperty, set)...)
+}
+
+// IsRegistryKey reports whether "schema.registry." followed by rest is a property of a schema registry's client.
+func IsRegistryKey(rest string) bool {
+	_, ok := client.RegistryProperty("schema.registry." + rest)
+	return ok
+}
+
+// KeysWithoutEffect returns a key for each of the names, which spaces separate. check may be nil.
+func KeysWithoutEffect(names, why string, check Setter) (keys Keys) {
+	const doc = "Accepted so that an existing file keeps working."
+	for name := range strings.FieldsSeq(names) {
+		keys = append(keys, Key{Name: name, Doc: doc, NoEffect: why, Set: check})
+	}
+	return keys
+}
