@@ -8,6 +8,7 @@
 //   - types: SQL's types and values: comparison, casts, text, and the encoding of stored rows (type.go, binary.go)
 //   - syntax: the lexer and the parser (parser.go, statement.go)
 //   - settings: the properties that SET changes (settings.go)
+//   - session: the settings and variables of one user, for the engine and for clients of a server (state.go)
 //   - meter: the memory and the work of one statement; ends it when the budget has no room or its client has left
 //     (meter.go)
 //   - function: the built-in functions with their signatures and descriptions (library.go, call.go)

@@ -10,7 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sqlclient"
-	"github.com/klamm/klamm/internal/sql/engine"
+	sqlsession "github.com/klamm/klamm/internal/sql/session"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -94,7 +94,7 @@ func runStatement(ctx context.Context, q *request, server *sqlclient.Client, sta
 		return err
 	}
 	parsed, err := parseStatement(ctx, server, statement)
-	changing := err != nil || !engine.ChangesNothing(parsed)
+	changing := err != nil || !sqlsession.ChangesNothing(parsed)
 	account.Release(treeBytes)
 
 	if refusal := q.checkWritable(); refusal != nil && err != nil {

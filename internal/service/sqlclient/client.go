@@ -19,8 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/sql/catalog"
-	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/session"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -33,32 +32,27 @@ type Client struct {
 	url     string
 	http    *http.Client
 	timeout time.Duration
-	// settings carries out SET and DEFINE, which a server would forget after the request.
-	settings *engine.Session
+	// state has what SET and DEFINE have changed, which a server would forget after the request.
+	state session.State
 }
 
 // New returns a client of the server at url. web logs in. timeout limits each statement, except queries and ASSERT.
 func New(url string, web *http.Client, timeout time.Duration) *Client {
-	settings := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(nil)
-	return &Client{strings.TrimRight(url, "/"), web, timeout, settings}
+	return &Client{strings.TrimRight(url, "/"), web, timeout, session.NewState()}
 }
 
 // Close closes the idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Variables returns what DEFINE has set. The caller must not change it.
-func (c *Client) Variables() map[string]string { return c.settings.Variables }
+func (c *Client) Variables() map[string]string { return c.state.Variables }
 
 // Execute carries out a statement. A mistake in it is a *syntax.Error, with its position in the script. A push query runs
 // until ctx ends or to fails.
 func (c *Client) Execute(ctx context.Context, statement syntax.Text, to Receiver) (err error) {
 	switch word := FirstWord(statement); {
 	case word == "SET", word == "UNSET", word == "DEFINE", word == "UNDEFINE":
-		result, err := c.settings.Run(ctx, statement)
-		if status, ok := result.(*engine.Status); ok && err == nil {
-			Report(status, to)
-		}
-		return err
+		return c.set(ctx, statement, to)
 	case IsQuery(statement), word == "PRINT":
 		err = c.query(ctx, statement, to)
 	default:
@@ -71,6 +65,35 @@ func (c *Client) Execute(ctx context.Context, statement syntax.Text, to Receiver
 		mistake.Pos.Line += statement.Pos.Line - 1
 	}
 	return err
+}
+
+// set carries out SET, UNSET, DEFINE or UNDEFINE without the server.
+func (c *Client) set(ctx context.Context, statement syntax.Text, to Receiver) error {
+	if err := budget.FromContext(ctx).Charge("the statement", syntax.ParseBytes(statement)); err != nil {
+		return err
+	}
+
+	options := syntax.Options{Variables: c.state.Variables, Standard: c.state.Overrides.IsStandard()}
+	parsed, _, err := syntax.Parse(statement, options)
+	if err != nil {
+		return err
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+
+	set, ok := parsed.(*syntax.Set)
+	if !ok {
+		return statement.Pos.Errorf("expected SET, UNSET, DEFINE or UNDEFINE")
+	}
+
+	status, err := c.state.Apply(set)
+	if err != nil {
+		return err
+	}
+
+	Report(status, to)
+	return nil
 }
 
 // entity has the fields of all objects that a server sends.
@@ -120,7 +143,7 @@ func (e *entity) failure() error {
 }
 
 func (c *Client) post(ctx context.Context, path string, body map[string]any) (io.ReadCloser, error) {
-	body["sessionVariables"] = c.settings.Variables
+	body["sessionVariables"] = c.state.Variables
 	sent, _ := json.Marshal(body) // it has only strings
 	q, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url+path, bytes.NewReader(sent))
 	if err != nil {
@@ -158,7 +181,7 @@ func (c *Client) garbled(ctx context.Context, err error) error {
 func (c *Client) change(ctx context.Context, statement syntax.Text, to Receiver) error {
 	ctx, cancel := Limit(ctx, statement, c.timeout)
 	defer cancel()
-	body, err := c.post(ctx, "/ksql?table=true", map[string]any{"ksql": statement.SQL + ";", "streamsProperties": c.settings.Overrides})
+	body, err := c.post(ctx, "/ksql?table=true", map[string]any{"ksql": statement.SQL + ";", "streamsProperties": c.state.Overrides})
 	if err != nil {
 		return err
 	}
@@ -195,7 +218,7 @@ func (c *Client) deliverRow(ctx context.Context, got Row, width int, to Receiver
 }
 
 func (c *Client) query(ctx context.Context, statement syntax.Text, to Receiver) error {
-	body, err := c.post(ctx, "/query-stream", map[string]any{"sql": statement.SQL + ";", "properties": c.settings.Overrides})
+	body, err := c.post(ctx, "/query-stream", map[string]any{"sql": statement.SQL + ";", "properties": c.state.Overrides})
 	if err != nil {
 		return err
 	}

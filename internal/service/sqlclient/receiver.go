@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/session"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -50,7 +50,7 @@ func Plain(cell json.RawMessage) (s string) {
 }
 
 // Report passes on the outcome of a statement without rows.
-func Report(status *engine.Status, to Receiver) {
+func Report(status *session.Status, to Receiver) {
 	for _, warning := range status.Warnings {
 		to.Warn(warning)
 	}

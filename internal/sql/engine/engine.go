@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/function"
 	"github.com/klamm/klamm/internal/sql/meter"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/session"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/spill"
 	"github.com/klamm/klamm/internal/sql/syntax"
@@ -90,9 +91,8 @@ type Session struct {
 	Cluster Cluster
 	// Connect carries out the statements about connectors, unless it is zero.
 	Connect Connect
-	// Overrides are from SET, and Variables from DEFINE.
-	Overrides settings.Settings
-	Variables map[string]string
+	// State has what SET and DEFINE have changed.
+	session.State
 	// Login ends when the cluster no longer accepts the user's credentials. Its cause says so.
 	Login context.Context
 }
@@ -100,11 +100,10 @@ type Session struct {
 // NewSession returns a session without overrides and variables.
 func (e *Engine) NewSession(c Cluster) *Session {
 	return &Session{
-		Engine:    e,
-		Cluster:   c,
-		Overrides: settings.Settings{},
-		Variables: map[string]string{},
-		Login:     context.Background(),
+		Engine:  e,
+		Cluster: c,
+		State:   session.NewState(),
+		Login:   context.Background(),
 	}
 }
 
@@ -130,36 +129,11 @@ type Statement struct {
 	extension Extension
 }
 
-// ChangesNothing reports whether a statement is of a kind that changes nothing beyond its session.
-func ChangesNothing(statement syntax.Statement) bool {
-	switch s := statement.(type) {
-	case *syntax.Select, *syntax.Print, *syntax.Show, *syntax.Describe, *syntax.Explain, *syntax.Assert:
-		return true
-	case *syntax.Set:
-		return s.Verb != "ALTER SYSTEM"
-	}
-
-	return false
-}
-
 // Result is a *Status, a *Query, a *Printout or a Listing.
-type Result interface{ isResult() }
+type Result interface{ IsResult() }
 
 // Status is the result of a statement that returns no rows.
-type Status struct {
-	// CommandID names a change of the catalog, such as stream/`ORDERS`/create, and Sequence is its number. CommandID is empty for
-	// other statements.
-	CommandID string
-	Sequence  int64
-	Message   string
-	// QueryID is the persistent query that it has started, if any.
-	QueryID string
-	// Rows counts the rows that INSERT has written.
-	Rows     int
-	Warnings []string
-}
-
-func (*Status) isResult() {}
+type Status = session.Status
 
 // Parse parses a statement with the session's variables and the catalog's types. It charges the account of ctx for the tree.
 func (s *Session) Parse(ctx context.Context, text syntax.Text) (*Statement, error) {
@@ -203,7 +177,11 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 		return nil, context.Cause(ctx)
 	}
 	if set, ok := statement.Statement.(*syntax.Set); ok && set.Verb != "ALTER SYSTEM" {
-		return s.set(set)
+		status, err := s.Apply(set)
+		if err != nil {
+			return nil, err // a nil *Status would not be a nil Result
+		}
+		return status, nil
 	}
 	for {
 		c, err := s.Store.Read(ctx)
@@ -294,30 +272,4 @@ func (x *execution) execute(statement syntax.Statement) (Result, error) {
 		return nil, s.Pos.Errorf("RUN SCRIPT reads a file of the client, so only klamm sql runs it; send the statements of the file instead")
 	}
 	return x.inspect(statement)
-}
-
-func (s *Session) set(set *syntax.Set) (Result, error) {
-	name, status := set.Name.Spelling, &Status{}
-	switch set.Verb {
-	case "SET":
-		warning, err := s.Overrides.Set(name, set.Value)
-		if err != nil {
-			return nil, set.Name.Pos.Errorf("%v", err)
-		}
-		if status.Message = "Set " + name + "."; warning != "" {
-			status.Warnings = []string{warning}
-		}
-	case "UNSET":
-		delete(s.Overrides, settings.Canonical(name))
-		status.Message = "Unset " + name + "."
-	case "DEFINE":
-		if err := s.Define(name, set.Value); err != nil {
-			return nil, set.Name.Pos.Errorf("%v", err)
-		}
-		status.Message = "Defined " + name + "."
-	default:
-		s.undefine(name)
-		status.Message = "Undefined " + name + "."
-	}
-	return status, nil
 }

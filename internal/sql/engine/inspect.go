@@ -45,7 +45,8 @@ func (x *execution) newListing(entityType string, columns ...string) *listing {
 	return l
 }
 
-func (*listing) isResult() {}
+// IsResult implements Result.
+func (*listing) IsResult() {}
 
 // Table implements Listing.
 func (l *listing) Table() ([]types.Field, []types.Row) { return l.columns, l.rows }

@@ -2,23 +2,12 @@ package engine
 
 import (
 	"fmt"
-	"maps"
-	"strings"
 
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
-	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
-)
-
-// Limits on the variables of a session.
-const (
-	// MaxVariables limits the number of variables.
-	MaxVariables = 1000
-	// MaxVariableBytes limits the total size of their names and values.
-	MaxVariableBytes = 4 << 20
 )
 
 const (
@@ -29,30 +18,6 @@ const (
 	// rowCopies is how often a row is in memory as text while it is sent: in a buffer that grows, and in a message.
 	rowCopies = 3
 )
-
-// Define sets a variable, and replaces one whose name differs only in case.
-func (s *Session) Define(name, value string) error {
-	count, size := 1, len(name)+len(value)
-	for known, knownValue := range s.Variables {
-		if !strings.EqualFold(known, name) {
-			count++
-			size += len(known) + len(knownValue)
-		}
-	}
-
-	if count > MaxVariables || size > MaxVariableBytes {
-		return fmt.Errorf("the variable %s exceeds the limit of %d variables with %d MiB together; remove some with UNDEFINE",
-			syntax.Shorten(name), MaxVariables, MaxVariableBytes>>20)
-	}
-
-	s.undefine(name)
-	s.Variables[strings.Clone(name)] = strings.Clone(value) // they may be parts of a long script
-	return nil
-}
-
-func (s *Session) undefine(name string) {
-	maps.DeleteFunc(s.Variables, func(known, _ string) bool { return strings.EqualFold(known, name) })
-}
 
 // checkQueryLimit refuses another persistent query if the server is at its limit. id is the query that it replaces, if
 // any.

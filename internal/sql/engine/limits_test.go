@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/session"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -182,7 +183,7 @@ func TestPersistentQueriesTheCatalogAndVariablesHaveLimits(t *testing.T) {
 		}
 	}
 
-	for i := range engine.MaxVariables {
+	for i := range session.MaxVariables {
 		if err := s.Define(fmt.Sprint("v", i), ""); err != nil {
 			t.Fatal(err)
 		}

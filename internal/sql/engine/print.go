@@ -30,7 +30,8 @@ type Printout struct {
 	window    *plan.KeyWindow // in the keys, if a stream or a table declares that
 }
 
-func (*Printout) isResult() {}
+// IsResult implements Result.
+func (*Printout) IsResult() {}
 
 func (x *execution) print(s *syntax.Print) (Result, error) {
 	topic := s.Topic.Spelling

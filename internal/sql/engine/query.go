@@ -43,7 +43,8 @@ type Query struct {
 	memory   budget.Reservation // covers reserved
 }
 
-func (*Query) isResult() {}
+// IsResult implements Result.
+func (*Query) IsResult() {}
 
 // plan plans a query, and optimizes it if it is a pull query.
 func (x *execution) plan(s *syntax.Select) (*plan.Plan, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/session"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -237,7 +238,7 @@ func (c *conn) open(ctx context.Context, parsed *engine.Statement, params []chec
 // change executes a statement that returns no rows, and returns its command tag.
 func (c *conn) change(ctx context.Context, parsed *engine.Statement, params []check.Param) (string, error) {
 	tag := commandTag(parsed.SQL)
-	if c.isReadOnly() && !engine.ChangesNothing(parsed.Statement) {
+	if c.isReadOnly() && !session.ChangesNothing(parsed.Statement) {
 		return "", errorf(readOnlySQLTransaction,
 			"cannot execute %s in a read-only transaction; run it after BEGIN READ WRITE", tag)
 	}

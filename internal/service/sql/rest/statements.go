@@ -13,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/session"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -42,9 +43,9 @@ func (c *call) readScript() (iter.Seq[syntax.Text], error) {
 			}
 		}
 	}
-	if len(q.SessionVariables) > engine.MaxVariables {
+	if len(q.SessionVariables) > session.MaxVariables {
 		return nil, fmt.Errorf("the request has %d sessionVariables, and the limit is %d",
-			len(q.SessionVariables), engine.MaxVariables)
+			len(q.SessionVariables), session.MaxVariables)
 	}
 	for name, value := range q.SessionVariables {
 		c.Variables[name] = plainText(value)
