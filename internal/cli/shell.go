@@ -25,7 +25,7 @@ func completion(a *app.App) *cobra.Command {
 		Example: `  source <(klamm completion bash)      # also in ~/.bashrc, for new shells
   klamm completion zsh > "${fpath[1]}/_klamm"
   klamm completion fish > ~/.config/fish/completions/klamm.fish`,
-		Long: "Print the completion script for a shell. It completes commands and flags, and the topics,\ngroups and configuration keys of the cluster.",
+		Long: "Print the completion script for a shell. It completes commands and flags, and the topics,\ngroups and settings of the cluster.",
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		root := c.Root()

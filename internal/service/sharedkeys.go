@@ -31,7 +31,7 @@ func (o *HTTPOptions) SSLKeys(doc string) Key {
 func (o *HTTPOptions) LoginKeys() Key {
 	return Key{
 		Name: "login.*", Includes: client.KnownProperty, ChecksNames: true,
-		Doc: "A client property that replaces the service's own when it checks its users' logins, " +
+		Doc: "A client property that replaces the service's own when it authenticates its users, " +
 			"such as bootstrap.servers.",
 		Set: func(name, value string) error {
 			property := strings.TrimPrefix(name, "login.")
@@ -79,17 +79,17 @@ func RegistryAndClientKeys(title string, registry, cluster map[string]string) Ke
 		},
 		{
 			Name: "schema.registry.*", Includes: IsRegistryKey,
-			Doc: "An ssl key or a login for the schema registry.",
+			Doc: "An ssl setting or credentials for the schema registry.",
 			Set: set,
 		},
 		{
 			Name: registryclient.KeyLogin, Kind: config.Password,
-			Doc: "NAME:PASSWORD for the registry, if " + title + " has no logins.",
+			Doc: "NAME:PASSWORD for the registry, if " + title + " does not authenticate its users.",
 			Set: set,
 		},
 		{
 			Name: registryclient.KeyToken, Kind: config.Password,
-			Doc: "A token for the registry, if " + title + " has no logins.",
+			Doc: "A token for the registry, if " + title + " does not authenticate its users.",
 			Set: set,
 		},
 	}

@@ -18,8 +18,8 @@ type ConfigFlags struct{ set, unset, add, subtract []string }
 func AddConfigFlags(c *cobra.Command, values, keys Completion) *ConfigFlags {
 	f := &ConfigFlags{}
 	fs := c.Flags()
-	fs.StringArrayVarP(&f.set, "set", "s", nil, "set a key, as key=value (repeatable)")
-	fs.StringArrayVar(&f.unset, "unset", nil, "reset a key to its default (repeatable)")
+	fs.StringArrayVarP(&f.set, "set", "s", nil, "change a setting, as key=value (repeatable)")
+	fs.StringArrayVar(&f.unset, "unset", nil, "reset a setting to its default (repeatable)")
 	fs.StringArrayVar(&f.add, "append", nil, "add to a list, as key=value (repeatable)")
 	fs.StringArrayVar(&f.subtract, "subtract", nil, "remove from a list, as key=value (repeatable)")
 	for _, name := range []string{"set", "append", "subtract"} {

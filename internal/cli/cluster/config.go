@@ -32,10 +32,10 @@ func brokerText(id *int32) string { return humanize.Or(id, "all", humanize.Numbe
 func config(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "config [KEY...]", Short: "Show or change the configuration of brokers",
-		Example: "  klamm cluster config                         # keys that differ from the default\n  klamm cluster config --all --broker 1\n  klamm cluster config log.retention.ms -o wide\n  klamm cluster config --set log.retention.ms=86400000   # on all brokers\n  klamm cluster config --broker 1 --unset log.cleaner.threads",
+		Example: "  klamm cluster config                         # settings that differ from the default\n  klamm cluster config --all --broker 1\n  klamm cluster config log.retention.ms -o wide\n  klamm cluster config --set log.retention.ms=86400000   # on all brokers\n  klamm cluster config --broker 1 --unset log.cleaner.threads",
 	}
 	form := app.OutputFlag(c)
-	all := c.Flags().Bool("all", false, "include keys that have their default value")
+	all := c.Flags().Bool("all", false, "include settings that have their default value")
 	broker := c.Flags().Int32("broker", -1, "id of a single broker (default: all brokers)")
 	flags := app.AddConfigFlags(c, a.CompleteBrokerSettings(), a.CompleteBrokerConfigs())
 	dry := app.DryRunFlag(c)

@@ -26,7 +26,7 @@ func restoreCluster(a *app.App) *cobra.Command {
   klamm cluster restore --from-store 4L6g3nShT-eMCtK--X86sw         # also safe as a drill
   klamm cluster restore --from-store 4L6g3nShT-eMCtK--X86sw --take-over`,
 		Long: `Give this cluster the topics, settings, group offsets, quotas and ACLs that another one has left in the
-store of tiered storage. Both need the same rsm.config keys. Tiered topics come back with the records that
+store of tiered storage. Both need the same rsm.config settings. Tiered topics come back with the records that
 were uploaded, and the others come back empty. Keep clients away until the command has finished.
 
 The cluster records what it has restored, so another run continues, and undoes no later change.

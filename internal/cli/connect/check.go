@@ -28,8 +28,9 @@ type recordRow struct {
 func check(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "check FILE", Short: "Try a connector and show its first records, without writing anything", Args: app.Exactly("FILE"),
-		Long: `Check a connector's keys, its connection to the other system, and its rights there and on its topics. Then show
-the first records after transforms, whatever its offsets are. Nothing is written, and no worker is needed.`,
+		Long: `Check a connector's settings, its connection to the other system, and its permissions there and on its
+topics. Then show the first records after transforms, whatever its offsets are. Nothing is written, and no
+worker is needed.`,
 		Example: "  klamm connect check lines.properties\n  klamm connect check sink.json --config worker.properties -n 20 -o json",
 	}
 	form := app.OutputFlag(c)

@@ -16,8 +16,8 @@ import (
 
 func plugins(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "plugins [CLASS]", Short: "List the connectors, converters and transforms, or the keys of one", Args: app.AtMostOne,
-		Long: "List this binary's connectors, or a worker's with --url. With a class, list its keys.",
+		Use: "plugins [CLASS]", Short: "List the connectors, converters and transforms, or the settings of one", Args: app.AtMostOne,
+		Long: "List this binary's connectors, or a worker's with --url. With a class, list its settings.",
 		Example: `  klamm connect plugins
   klamm connect plugins --all                  # also converters, transforms and predicates
   klamm connect plugins FileStreamSource`,

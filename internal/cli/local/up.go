@@ -38,7 +38,7 @@ type upFlags struct {
 func up(a *app.App, dir *string) *cobra.Command {
 	c := &cobra.Command{
 		Use: "up", Short: "Start a cluster on this machine, or the nodes of it that do not run", Args: app.Exactly(),
-		Example: "  klamm local up -n 3\n  klamm local up                 # start nodes again that were killed\n  klamm local up -n 4            # add a node to three\n  klamm local up -n 3 --port 19092 --override num.partitions=6\n  klamm local up -n 3 --secure   # with TLS, logins and ACLs, and files for clients",
+		Example: "  klamm local up -n 3\n  klamm local up                 # start nodes again that were killed\n  klamm local up -n 4            # add a node to three\n  klamm local up -n 3 --port 19092 --override num.partitions=6\n  klamm local up -n 3 --secure   # with TLS, authentication and ACLs, and files for clients",
 		Long:    "Start a cluster on this machine. Each node is a klamm server with its own small configuration\nfile, and runs until klamm local down. Only this machine can connect.",
 	}
 	var f upFlags
@@ -46,7 +46,7 @@ func up(a *app.App, dir *string) *cobra.Command {
 	c.Flags().IntVar(&f.port, "port", 9092,
 		"port of the first node; each further one has the next port, and the ports for metrics move with it (9644 for 9092)")
 	c.Flags().StringArrayVar(&f.overrides, "override", nil, "property for the files of new nodes, as key=value (repeatable)")
-	c.Flags().BoolVar(&f.secure, "secure", false, "create a cluster with TLS, logins and ACLs; klamm connects by itself, and the directory has files for other clients")
+	c.Flags().BoolVar(&f.secure, "secure", false, "create a cluster with TLS, authentication and ACLs; klamm connects by itself, and the directory has files for other clients")
 	f.dry = app.DryRunFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error { return f.run(a, c, *dir) }
 	return c

@@ -103,7 +103,7 @@ func initial(a *app.App) *cobra.Command {
 		Use: "init", Short: "Print a commented server.properties to start with", Args: app.Exactly(),
 		Example: "  klamm config init > server.properties\n  klamm config init --all | less",
 	}
-	all := c.Flags().Bool("all", false, "include every key")
+	all := c.Flags().Bool("all", false, "include every setting")
 	c.RunE = func(*cobra.Command, []string) error {
 		_, err := a.Out.Write(properties(keys(), *all))
 		return err
@@ -146,14 +146,14 @@ func Init(a *app.App) *cobra.Command {
 		Example: `  klamm init                               # all files, to this directory
   klamm init --for systemd --dir /etc/klamm
   klamm init --for compose --for docker --dry-run
-  klamm init --secure                      # TLS, logins and ACLs for a node on this machine
+  klamm init --secure                      # TLS, authentication and ACLs for a node on this machine
   klamm init --secure --host kafka-1 --host kafka-2 --host kafka-3
   klamm init --secure                      # once more: renew the certificates`,
 		Long: `Write files to start with. None is overwritten without --force.
 
-With --secure, ./klamm-secure gets all that a cluster needs for TLS, logins and ACLs from its first start: certificates, a
-server.properties for each node, the user admin, and files with which the usual clients connect. When you run it
-again, it renews the certificates of the nodes, and clients notice nothing.`,
+With --secure, ./klamm-secure gets all that a cluster needs for TLS, authentication and ACLs from its first start:
+certificates, a server.properties for each node, the user admin, and files with which the usual clients connect. When
+you run it again, it renews the certificates of the nodes, and clients notice nothing.`,
 	}
 	f := c.Flags()
 	wanted := f.StringArray("for", nil, "file to write: "+strings.Join(kinds, ", ")+" (repeatable; default: all)")

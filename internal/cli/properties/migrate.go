@@ -61,17 +61,17 @@ func migrate(a *app.App) *cobra.Command {
   klamm config migrate kafka/server.properties --report          # only show what would change
   klamm config migrate kafka/server.properties --controllers k1:9093,k2:9093,k3:9093 --jaas kafka_server_jaas.conf > server.properties`,
 		Long: `Convert a server.properties from Kafka 2.x to 4.x into one for Klamm. The new file goes to standard
-output, and what happened to each key to standard error. Keys that are no longer needed become
+output, and what happened to each setting to standard error. Settings that are no longer needed become
 comments that say why.
 
 If the file names the controllers of a cluster, the new one is for a node of a cluster. A file for ZooKeeper
-names none, so add --controllers, or the new file is for a single node. --jaas adds the logins of a
+names none, so add --controllers, or the new file is for a single node. --jaas adds the credentials in a
 separate JAAS file.`,
 	}
 	form := app.OutputFlag(c)
-	report := c.Flags().Bool("report", false, "print what would happen to each key instead of the new file")
+	report := c.Flags().Bool("report", false, "print what would happen to each setting instead of the new file")
 	controllers := c.Flags().String("controllers", "", "make it a node of a new cluster with these controllers, as host:port,host:port,host:port")
-	jaasFile := c.Flags().String("jaas", "", "file with the logins of the old broker, which java.security.auth.login.config names")
+	jaasFile := c.Flags().String("jaas", "", "file with the credentials of the old broker, which java.security.auth.login.config names")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		data, err := run.ReadFile(args[0], "the path of the Kafka broker's server.properties, which is usually in its config directory")
 		if err != nil {

@@ -106,12 +106,12 @@ type setting struct {
 // show returns klamm config print.
 func show(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "print FILE", Short: "Print the effective value and the source of every key", Args: app.Exactly("FILE"),
+		Use: "print FILE", Short: "Print the effective value and the source of every setting", Args: app.Exactly("FILE"),
 		Example: "  klamm config print server.properties\n  klamm config print server.properties --set         # without defaults\n  klamm config print server.properties -o json",
 	}
 	form := app.OutputFlag(c)
 	overrides, insecure := source(c)
-	set := c.Flags().Bool("set", false, "only keys that are set")
+	set := c.Flags().Bool("set", false, "only the settings that you have set")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		cfg, err := run.ReadConfig(c, nodeconfig.Source{File: args[0], Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
 		if err != nil {
@@ -172,9 +172,9 @@ type explanation struct {
 // explain returns klamm config explain.
 func explain(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "explain KEY...", Short: "Explain what configuration keys do", Args: app.AtLeast("KEY"),
+		Use: "explain KEY...", Short: "Explain what settings do", Args: app.AtLeast("KEY"),
 		Example: "  klamm config explain log.retention.hours\n  klamm config explain retention.ms min.insync.replicas\n" +
-			"  klamm config explain klamm.connect.group.id     # a key of a service\n  klamm config explain zookeeper.connect          # also keys that Kafka has removed",
+			"  klamm config explain klamm.connect.group.id     # a setting of a service\n  klamm config explain zookeeper.connect          # also settings that Kafka has removed",
 		ValidArgsFunction: func(_ *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 			return slices.DeleteFunc(explainable(keys()), func(n string) bool { return !strings.HasPrefix(n, begun) || slices.Contains(args, n) }), cobra.ShellCompDirectiveNoFileComp
 		},

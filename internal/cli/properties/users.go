@@ -36,7 +36,7 @@ func users(a *app.App) *cobra.Command {
 		Example: `  klamm config users /var/lib/kafka/__cluster_metadata-0 >> server.properties
   klamm config users users.txt >> server.properties                             # with ZooKeeper
   klamm config users server.properties --from-store 4L6g3nShT-eMCtK--X86sw >> server.properties`,
-		Long: `Print the users who log in with SCRAM as a line for the server.properties of a new cluster, which creates
+		Long: `Print the users who authenticate with SCRAM as a line for the server.properties of a new cluster, which creates
 them when it starts for the first time. They keep their passwords: the line has the salted keys by which a
 broker checks them.
 

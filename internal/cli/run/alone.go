@@ -53,7 +53,7 @@ func (s *serveCommand) attach(a *app.App, c *cobra.Command) *cobra.Command {
 	c.Flags().StringVar(&s.file, "config", "", s.configHelp)
 	c.Flags().StringVar(&s.listen, "listen", "", s.listenHelp+" (default "+cmp.Or(s.kind.DefaultURL, "none")+")")
 	c.Flags().StringArrayVar(&s.overrides, "override", nil, "property that overrides the file, as key=value (repeatable)")
-	c.Flags().BoolVar(&s.insecure, "insecure-listen", false, "allow a service without logins that other machines can reach")
+	c.Flags().BoolVar(&s.insecure, "insecure-listen", false, "allow a service without authentication that other machines can reach")
 	c.RunE = func(c *cobra.Command, _ []string) error { return s.run(a, c) }
 	return c
 }

@@ -59,7 +59,7 @@ func ConnectServe(a *app.App) *cobra.Command {
 		Long: `Run a distributed Connect worker with Java's REST API, for Klamm or Apache Kafka. It keeps its state in Java's
 topics, so it takes over a cluster of Java workers once they have all stopped.
 
-If the brokers require a login, so does the REST API, and the cluster's ACLs decide what a user may do.`,
+If the brokers require authentication, so does the REST API, and the cluster's ACLs decide what a user may do.`,
 		Example: `  klamm connect serve -b localhost:9092
   klamm connect serve --config connect-distributed.properties  # Java's file
   klamm connect serve -b localhost:9092 --listen http://localhost:8084`,
@@ -97,7 +97,7 @@ func AddWorkerFlags(c *cobra.Command) *WorkerFlags {
 
 func (f *WorkerFlags) addListeners(c *cobra.Command) {
 	c.Flags().StringVar(&f.listen, "listen", "", "URLs of the REST API (default "+connect.DefaultURL+")")
-	c.Flags().BoolVar(&f.insecure, "insecure-listen", false, "allow a REST API without logins that other machines can reach")
+	c.Flags().BoolVar(&f.insecure, "insecure-listen", false, "allow a REST API without authentication that other machines can reach")
 }
 
 // Worker is a worker as the command line describes it.

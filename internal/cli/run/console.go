@@ -21,12 +21,13 @@ func Console(a *app.App) *cobra.Command {
 func serveConsole(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "serve", Short: "Serve the web console", Args: app.Exactly(),
-		Long: `Serve the web console for Klamm or Apache Kafka. It stores nothing. If the brokers require a login, so does the
-console, and the cluster's ACLs decide what a user may see and do.
+		Long: `Serve the web console for Klamm or Apache Kafka. It stores nothing. If the brokers require authentication, so
+does the console, and the cluster's ACLs decide what a user may see and do.
 
-The file of --config takes client properties, and the keys listeners, listeners.https.ssl.*, login.*,
+The file of --config takes client properties, and the settings listeners, listeners.https.ssl.*, login.*,
 read.only, cluster.name, cluster.colour, schema.registry.url, schema.registry.ssl.*, connect.url, sql.url,
-path.prefix, history.interval.ms and protobuf.descriptors. With the prefix clusters.ID., a key is about a further cluster.`,
+path.prefix, history.interval.ms and protobuf.descriptors. With the prefix clusters.ID., a setting applies to a
+further cluster.`,
 		Example: `  klamm console serve -b localhost:9092
   klamm console serve --profile prod --read-only
   klamm console serve -b kafka:9092 --registry http://registry:8081 --connect http://connect:8083`,

@@ -33,7 +33,7 @@ func Dev(a *app.App) *cobra.Command {
 		Use: "dev", Short: "Run a broker for development on this machine", Args: app.Exactly(),
 		Example: `  klamm dev
   klamm dev --ephemeral                          # keep everything in memory
-  klamm dev --secure                             # with TLS, logins and ACLs, and files for clients
+  klamm dev --secure                             # with TLS, authentication and ACLs, and files for clients
   klamm dev --tier ./klamm-tier                  # with tiered storage in a directory
   klamm dev --listen localhost:19092 --data-dir /tmp/try
   klamm dev --override num.partitions=6`,
@@ -41,15 +41,15 @@ func Dev(a *app.App) *cobra.Command {
 			"./klamm-data, and creates topics when they are first used. A schema registry runs beside it on port 8081,\n" +
 			"a Connect worker on port 8083, whose connectors may use files in the current directory, a SQL server on port 8088,\n" +
 			"a REST proxy on port 8082, and the web console on port 9021.\n\n" +
-			"With --secure, clients need TLS and a login, as in production. ./klamm-secure has files with which the usual\n" +
-			"clients connect; klamm itself needs none.",
+			"With --secure, clients need TLS and authentication, as in production. ./klamm-secure has files with which\n" +
+			"the usual clients connect; klamm itself needs none.",
 	}
 	f := c.Flags()
 	d := dev{app: a}
 	f.StringVar(&d.dir, "data-dir", "./klamm-data", "data directory")
 	f.BoolVar(&d.ephemeral, "ephemeral", false, "keep all data in memory, and lose it at the end")
 	f.StringVar(&d.listen, "listen", app.DefaultBroker, "host:port to listen on; the host must be a loopback address")
-	f.StringVar(&d.secure, "secure", "", "use TLS, logins and ACLs, with the files of klamm init --secure in `DIR`, which is created if it does not exist")
+	f.StringVar(&d.secure, "secure", "", "use TLS, authentication and ACLs, with the files of klamm init --secure in `DIR`, which is created if it does not exist")
 	f.Lookup("secure").NoOptDefVal = secure.DefaultDir
 	f.StringVar(&d.tier, "tier", "", "keep the records of topics with remote.storage.enable=true in `DIR`, as in a bucket")
 	overrides := f.StringArray("override", nil, "broker property as key=value (repeatable)")

@@ -24,7 +24,7 @@ func serveRegistry(a *app.App) *cobra.Command {
 		Long: `Run a schema registry with Confluent's REST API, for Klamm or Apache Kafka. It keeps its state in the topic
 _schemas, and takes over an existing one with its ids. You can run several instances; each accepts writes.
 
-If the brokers require a login, so does the registry, and the cluster's ACLs decide what a user may do.`,
+If the brokers require authentication, so does the registry, and the cluster's ACLs decide what a user may do.`,
 		Example: `  klamm registry serve -b localhost:9092
   klamm registry serve --config schema-registry.properties     # Confluent's file
   klamm registry serve -b localhost:9092 --listen http://localhost:8084`,

@@ -17,9 +17,9 @@ func serveREST(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "serve", Short: "Produce and consume records over HTTP", Args: app.Exactly(),
 		Long: `Serve Confluent's REST Proxy API, server-sent events and WebSockets for Klamm or Apache Kafka. It stores nothing. If the
-brokers require a login, so does the proxy, and each request has the rights of its caller.
+brokers require authentication, so does the proxy, and each request has the permissions of its caller.
 
-The file of --config takes client properties, and the keys listeners, listeners.https.ssl.*, login.*,
+The file of --config takes client properties, and the settings listeners, listeners.https.ssl.*, login.*,
 access.control.allow.origin, advertised.listeners, consumer.instance.timeout.ms, schema.registry.url and
 schema.registry.ssl.*.`,
 		Example: `  klamm rest serve -b localhost:9092

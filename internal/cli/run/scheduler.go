@@ -19,7 +19,7 @@ func serveScheduler(a *app.App) *cobra.Command {
 		Long: `Deliver the records of all delay topics when they are due. klamm dev includes a scheduler, and so does a
 server with klamm.services=scheduler. Run several, and another one takes over when one fails.
 
-The file of --config takes client properties, and the keys max.pending.records, listeners,
+The file of --config takes client properties, and the settings max.pending.records, listeners,
 listeners.https.ssl.* and login.*.`,
 		Example: `  klamm scheduler serve -b localhost:9092
   klamm scheduler serve --profile prod --listen http://localhost:9030`,

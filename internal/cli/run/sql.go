@@ -15,7 +15,7 @@ func SQLServe(a *app.App) *cobra.Command {
 and queries in a topic. Servers with the same ksql.service.id share them, and divide the work of
 persistent queries.
 
-If the brokers require a login, so does the server, and the cluster's ACLs decide what a user may do.`,
+If the brokers require authentication, so does the server, and the cluster's ACLs decide what a user may do.`,
 		Example: `  klamm sql serve -b localhost:9092
   klamm sql serve --config ksql-server.properties              # ksqlDB's file
   klamm sql serve -b localhost:9092 --listen http://localhost:8089`,

@@ -30,7 +30,7 @@ func Noun(a *app.App) *cobra.Command {
 At a terminal and without statements, it opens a shell.
 
 Queries run in this process, so they work on every Kafka cluster. Only persistent queries need a SQL server.
-With --server, a server runs everything, and you need no rights on its command topic.
+With --server, a server runs everything, and you need no permissions on its command topic.
 
 The dialect is ksqlDB's. If you know Postgres, add --standard.`,
 		Example: `  klamm sql "SELECT region, count(*) FROM orders GROUP BY region ORDER BY 2 DESC"

@@ -42,17 +42,17 @@ func (r result) print(a *app.App, form *app.Form) error {
 // create returns klamm team create.
 func create(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "create NAME", Short: "Create a team with a login, a prefix and limits", Args: app.Exactly("NAME"),
+		Use: "create NAME", Short: "Create a team with credentials, a prefix and limits", Args: app.Exactly("NAME"),
 		ValidArgsFunction: cobra.NoFileCompletions,
-		Long: `Create a team: the user NAME with a random password, all rights on the topics, groups, transactional ids and
-subjects that begin with "NAME.", the limits, and files with which clients connect. The limits count for the whole
+		Long: `Create a team: the user NAME with a random password, all permissions on the topics, groups, transactional ids
+and subjects that begin with "NAME.", the limits, and files with which clients connect. The limits count for the whole
 cluster, and those that you leave out do not apply. If the command is interrupted, run it again to finish.`,
 		Example: `  klamm team create payments --produce 20MB --consume 40MB --storage 100GB --partitions 200
   klamm team create audit --storage 1TB --max-retention 30d --min-replication-factor 3
-  klamm team create search --produce 5MB --no-login     # logs in with a certificate, OAuth or Kerberos`,
+  klamm team create search --produce 5MB --no-login     # authenticates with a certificate, OAuth or Kerberos`,
 	}
 	form, dryRun, files := app.OutputFlag(c), app.DryRunFlag(c), addFileFlags(c)
-	noLogin := c.Flags().Bool("no-login", false, "create no password and no files, for a user that exists or logs in another way")
+	noLogin := c.Flags().Bool("no-login", false, "create no password and no files, for a user that exists or authenticates another way")
 	addLimitFlags(c)
 
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -245,10 +245,10 @@ func changeLimits(ctx context.Context, a *app.App, cl *client.Client, d team.Des
 // remove returns klamm team delete.
 func remove(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a team's login, rights and limits, and keep its topics", Args: app.Exactly("NAME"),
+		Use: "delete NAME", Short: "Delete a team's credentials, permissions and limits, and keep its topics", Args: app.Exactly("NAME"),
 		ValidArgsFunction: app.CompleteOnce(complete(a)),
-		Long: `Delete a team's login, its limits and all ACLs of its user. Its clients lose access at once. Its topics, groups and
-subjects stay, and a new team with the same name takes them over.`,
+		Long: `Delete a team's credentials, its limits and all ACLs of its user. Its clients lose access at once. Its topics,
+groups and subjects stay, and a new team with the same name takes them over.`,
 		Example: "  klamm team delete payments               # asks for confirmation\n  klamm team delete payments --dry-run",
 	}
 	harm := app.HarmFlags(c)

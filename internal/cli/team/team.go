@@ -13,7 +13,7 @@ import (
 
 // Noun returns klamm team.
 func Noun(a *app.App) *cobra.Command {
-	return app.Noun("team", "teams", "Give teams a login, a prefix and limits",
+	return app.Noun("team", "teams", "Give teams credentials, a prefix and limits",
 		`  klamm team create payments --produce 20MB --consume 40MB --storage 100GB --partitions 200
   klamm team list
   klamm team describe payments

@@ -20,7 +20,7 @@ import (
 
 // Noun returns klamm token.
 func Noun(a *app.App) *cobra.Command {
-	return app.Noun("token", "tokens", "Manage delegation tokens, with which programs log in as a user for some time", `  klamm token create
+	return app.Noun("token", "tokens", "Manage delegation tokens, with which programs authenticate as a user for some time", `  klamm token create
   klamm token list
   klamm token delete 4L6g3nShT-eMCtK--X86sw`,
 		list(a), create(a), renew(a), remove(a))
@@ -125,7 +125,7 @@ func list(a *app.App) *cobra.Command {
 func create(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "create", Short: "Create a token for yourself, or for another user", Args: app.Exactly(),
-		Long:    "Create a token for yourself, or for another user. A program logs in with SCRAM, with the id as its user\nname, the password, and tokenauth=true.",
+		Long:    "Create a token for yourself, or for another user. A program authenticates with SCRAM, with the id as its\nuser name, the password, and tokenauth=true.",
 		Example: "  klamm token create\n  klamm token create --lifetime 12h --renewer scheduler\n  klamm token create -o json >job.token",
 	}
 	f := c.Flags()
@@ -199,7 +199,7 @@ func renew(a *app.App) *cobra.Command {
 // remove returns klamm token delete.
 func remove(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete TOKEN", Short: "End a token, with which nobody can log in afterwards", Args: app.Exactly("TOKEN"), ValidArgsFunction: app.CompleteOnce(complete(a)),
+		Use: "delete TOKEN", Short: "End a token, so that nobody can authenticate with it", Args: app.Exactly("TOKEN"), ValidArgsFunction: app.CompleteOnce(complete(a)),
 		Example: "  klamm token delete 4L6g3nShT-eMCtK--X86sw      # asks for confirmation\n  klamm token delete 4L6g3nShT-eMCtK--X86sw -y\n  klamm token delete 4L6g3nShT-eMCtK--X86sw --dry-run",
 	}
 	harm := app.HarmFlags(c)

@@ -21,10 +21,10 @@ import (
 func config(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "config NAME [KEY...]", Short: "Show the configuration of a topic", Args: app.AtLeast("NAME"),
-		Example: "  klamm topic config orders                    # keys that differ from the default\n  klamm topic config orders --all\n  klamm topic config orders retention.ms -o wide   # with its documentation\n  klamm topic alter orders --set retention.ms=3600000",
+		Example: "  klamm topic config orders                    # settings that differ from the default\n  klamm topic config orders --all\n  klamm topic config orders retention.ms -o wide   # with its documentation\n  klamm topic alter orders --set retention.ms=3600000",
 	}
 	form := app.OutputFlag(c)
-	all := c.Flags().Bool("all", false, "include keys that have their default value")
+	all := c.Flags().Bool("all", false, "include settings that have their default value")
 	c.ValidArgsFunction = app.CompleteThen(a.CompleteTopics(), a.CompleteTopicConfigs(true))
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, keys := args[0], args[1:]

@@ -34,8 +34,8 @@ func complete(a *app.App) app.Completion {
 // list returns klamm user list.
 func list(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "list", Short: "List users and the mechanisms with which they log in", Args: app.Exactly(),
-		Long:    "List users and the mechanisms with which they log in. Users in a node's configuration file are not\namong them.",
+		Use: "list", Short: "List users and their authentication mechanisms", Args: app.Exactly(),
+		Long:    "List users and their authentication mechanisms. Users in a node's configuration file are not\namong them.",
 		Example: "  klamm user list\n  klamm user list -o json",
 	}
 	form := app.OutputFlag(c)
@@ -84,11 +84,11 @@ func (s *settings) check(c *cobra.Command) error {
 func add(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "add USER", Short: "Create a user with a password", Args: app.Exactly("USER"), ValidArgsFunction: cobra.NoFileCompletions,
-		Long:    "Create a user, who can log in with SCRAM-SHA-256 and SCRAM-SHA-512. The brokers keep only salted keys\nof the password. It is never an argument, because others could see it in the list of processes.",
+		Long:    "Create a user, who can authenticate with SCRAM-SHA-256 and SCRAM-SHA-512. The brokers keep only salted\nkeys of the password. It is never an argument, because others could see it in the list of processes.",
 		Example: "  klamm user add alice                              # asks for the password\n  klamm user add alice --password file:alice.txt\n  klamm user add alice --password env:ALICE_PASSWORD",
 	}
 	s := flags(c)
-	mechanisms := c.Flags().StringSlice("mechanism", []string{scram.SHA256.String(), scram.SHA512.String()}, "mechanism with which the user can log in (repeatable)")
+	mechanisms := c.Flags().StringSlice("mechanism", []string{scram.SHA256.String(), scram.SHA512.String()}, "mechanism with which the user can authenticate (repeatable)")
 	_ = c.RegisterFlagCompletionFunc("mechanism", cobra.FixedCompletions([]string{scram.SHA256.String(), scram.SHA512.String()}, cobra.ShellCompDirectiveNoFileComp))
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := s.check(c); err != nil {
@@ -169,8 +169,8 @@ func passwd(a *app.App) *cobra.Command {
 // remove returns klamm user delete.
 func remove(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete USER...", Short: "Delete users, who can then no longer log in", Args: app.AtLeast("USER"), ValidArgsFunction: complete(a),
-		Long:    "Delete users, who can then no longer log in. Connections that are open stay open.",
+		Use: "delete USER...", Short: "Delete users, who can then no longer authenticate", Args: app.AtLeast("USER"), ValidArgsFunction: complete(a),
+		Long:    "Delete users, who can then no longer authenticate. Connections that are open stay open.",
 		Example: "  klamm user delete alice                   # asks for confirmation\n  klamm user delete alice bob -y\n  klamm user delete alice --dry-run",
 	}
 	harm := app.HarmFlags(c)

@@ -12,7 +12,7 @@ func (o *Options) keys() service.Keys {
 	own := service.Keys{
 		o.HTTP.ListenersKey(DefaultURL),
 		o.HTTP.LoginKeys(),
-		o.HTTP.SSLKeys("One of Kafka's ssl keys, for the certificate of the https listeners."),
+		o.HTTP.SSLKeys("One of Kafka's ssl settings, for the certificate of the https listeners."),
 		{
 			Name: KeyReadOnly, Kind: config.Boolean, Default: "false",
 			Doc: "Whether the console refuses every change. Previews, searches, exports and SQL queries still work.",
@@ -35,7 +35,7 @@ func (o *Options) keys() service.Keys {
 		},
 		{
 			Name: keyClusters + "*",
-			Doc: "The id of a further cluster, a dot, and any key except listeners and path.prefix. " +
+			Doc: "The id of a further cluster, a dot, and any setting except listeners and path.prefix. " +
 				"Each needs bootstrap.servers.",
 			Set: refuseUndeclared(), // splitClusters has taken all except those nested in a further cluster
 		},

@@ -45,9 +45,9 @@ func (o *Options) keys() service.Keys {
 
 		// The warning about authentication.method covers these two.
 		service.KeysWithoutEffect("authentication.realm authentication.roles",
-			"users log in with the cluster's logins", nil),
+			"the cluster authenticates users", nil),
 		service.KeysWithoutEffect(plugins,
-			"plugins in Java are not loaded, and one that may check logins is refused", checkPlugins),
+			"plugins in Java are not loaded, and one that may authenticate users is refused", checkPlugins),
 		service.KeysWithoutEffect(withoutEffect,
 			"this registry needs no leader, cache or encryption, and has its own timeouts", nil),
 	)
@@ -106,7 +106,8 @@ func (o *Options) securityKeys() service.Keys {
 	return service.Keys{
 		{
 			Name: "authentication.method", Default: "NONE",
-			Doc: "With any value other than NONE, the registry refuses to start unless the brokers can check logins.",
+			Doc: "With any value other than NONE, " +
+				"the registry refuses to start unless the brokers can authenticate its users.",
 			Set: func(_, value string) error {
 				o.HTTP.RequireLogin = !strings.EqualFold(value, "NONE")
 				return nil
@@ -124,7 +125,7 @@ func (o *Options) securityKeys() service.Keys {
 		},
 		{
 			Name: "ssl.*", Includes: isSSLKey,
-			Doc: "One of Kafka's ssl keys, for the certificate of the https listeners.",
+			Doc: "One of Kafka's ssl settings, for the certificate of the https listeners.",
 			Set: service.SetEntry(o.HTTP.SSL, ""),
 		},
 	}

@@ -54,7 +54,7 @@ func (o *Options) keys() service.Keys {
 	own := service.Keys{
 		o.HTTP.ListenersKey(DefaultURL),
 		o.HTTP.LoginKeys(),
-		o.HTTP.SSLKeys("One of Kafka's ssl keys, for the certificate of the https listeners."),
+		o.HTTP.SSLKeys("One of Kafka's ssl settings, for the certificate of the https listeners."),
 		{
 			Name: keyOrigins, Kind: config.List,
 			Doc: "The websites whose pages may use the proxy, such as https://shop.example.com. " +

@@ -67,7 +67,7 @@ func (o *Options) keys() service.Keys {
 				return err
 			},
 		},
-		o.HTTP.SSLKeys("An ssl key of the https listeners, such as ssl.keystore.location."),
+		o.HTTP.SSLKeys("An ssl setting of the https listeners, such as ssl.keystore.location."),
 		o.HTTP.LoginKeys(),
 	}
 	return append(own, service.ClientKeys("", client.KnownProperty, service.SetEntry(o.Client, ""))...)

@@ -28,7 +28,7 @@ const noEffect service.Warning = "has no effect"
 func Keys() service.Keys { return newOptions().keys() }
 
 func (o *Options) keys() service.Keys {
-	const why = "users log in with the cluster's logins; a value that asks for logins requires those"
+	const why = "the cluster authenticates users; a value that asks for authentication makes it required"
 
 	return slices.Concat(
 		o.serverKeys(),
@@ -46,12 +46,12 @@ func (o *Options) serverKeys() service.Keys {
 	return service.Keys{
 		o.HTTP.ListenersKey(DefaultURL),
 		o.HTTP.LoginKeys(),
-		o.HTTP.SSLKeys("One of Kafka's ssl keys, for the certificate of the https listeners. By default, ssl.*."),
+		o.HTTP.SSLKeys("One of Kafka's ssl settings, for the certificate of the https listeners. By default, ssl.*."),
 		{
 			Name: keyPostgresListener, Default: defaultPostgresListener,
 			Allowed: "HOST:PORT, or nothing to turn it off",
 			Doc: "The address of the Postgres protocol. " +
-				"If the key is not set and the port is in use, a free one is taken.",
+				"If it is not set and the port is in use, a free one is taken.",
 			Set: service.SetParsed(&o.Postgres, parsePostgresListener),
 		},
 		{
@@ -67,7 +67,7 @@ func (o *Options) serverKeys() service.Keys {
 		},
 		{
 			Name: "ksql.schema.registry.*", Includes: service.IsRegistryKey,
-			Doc: "An ssl key or a login for the schema registry.",
+			Doc: "An ssl setting or credentials for the schema registry.",
 			Set: o.setRegistryProperty,
 		},
 		{
@@ -131,7 +131,8 @@ func (o *Options) compatibilityKeys() service.Keys {
 	return service.Keys{
 		{
 			Name: "authentication.method", Default: "NONE",
-			Doc: "With any value other than NONE, the server refuses to start unless the brokers can check logins.",
+			Doc: "With any value other than NONE, " +
+				"the server refuses to start unless the brokers can authenticate its users.",
 			Set: func(_, value string) error {
 				o.HTTP.RequireLogin = o.HTTP.RequireLogin || !strings.EqualFold(value, "NONE")
 				return nil

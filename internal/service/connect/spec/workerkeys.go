@@ -106,13 +106,17 @@ func workerDefinition() (definition connect.Definition) {
 func listenerKeys() []connect.Key {
 	return []connect.Key{
 		{Name: "listeners", Default: DefaultURL, Doc: "The URLs of the REST API, or nothing for none."},
-		{Name: "listeners.https.*", Doc: "One of Kafka's ssl keys, for the certificate of the https listeners. By default, ssl.*."},
-		{Name: "login.*", Doc: "A client property that replaces the worker's own when it checks its users' logins."},
+		{
+			Name: "listeners.https.*",
+			Doc:  "One of Kafka's ssl settings, for the certificate of the https listeners. By default, ssl.*.",
+		},
+		{Name: "login.*", Doc: "A client property that replaces the worker's own when it authenticates its users."},
 		{Name: "rest.advertised.host.name", Doc: "The host that names the worker in statuses. By default, the first listener's."},
 		{Name: "rest.advertised.port", Type: connect.KeyInt, Doc: "The port in that name. By default, the first listener's."},
 		{
 			Name: "rest.extension.classes", Type: connect.KeyList, Validate: onlyBasicAuth,
-			Doc: "Only BasicAuthSecurityRestExtension. With it, the worker refuses to start unless the brokers can check logins.",
+			Doc: "Only BasicAuthSecurityRestExtension. " +
+				"With it, the worker refuses to start unless the brokers can authenticate its users.",
 		},
 		{
 			Name: "admin.listeners", Unsupported: "the routes below /admin are on the usual listeners; remove the key",
@@ -130,9 +134,9 @@ func connectorDefaultKeys() []connect.Key {
 			Name: "header.converter", Default: "org.apache.kafka.connect.storage.SimpleHeaderConverter", Required: true,
 			Doc: "The format of headers, for connectors that name none.",
 		},
-		{Name: "key.converter.*", Doc: "A key of the worker's key.converter."},
-		{Name: "value.converter.*", Doc: "A key of the worker's value.converter."},
-		{Name: "header.converter.*", Doc: "A key of the worker's header.converter."},
+		{Name: "key.converter.*", Doc: "A setting of the worker's key.converter."},
+		{Name: "value.converter.*", Doc: "A setting of the worker's value.converter."},
+		{Name: "header.converter.*", Doc: "A setting of the worker's header.converter."},
 		{
 			Name: "exactly.once.source.support", Default: "enabled", Values: []string{"enabled", "preparing", "disabled"},
 			Doc: "Whether sources commit their offsets in transactions. Unless it is enabled, they are at least once.",
@@ -155,7 +159,7 @@ func policyKeys() []connect.Key {
 		},
 		{
 			Name: "topic.creation.enable", Type: connect.KeyBoolean, Default: "true",
-			Doc: "Whether sources create their topics by their topic.creation keys.",
+			Doc: "Whether sources create their topics by their topic.creation settings.",
 		},
 		{
 			Name: "topic.tracking.enable", Type: connect.KeyBoolean, Default: "true",
@@ -229,7 +233,7 @@ func storageKeys() []connect.Key {
 				Name: topic.prefix + "replication.factor", Type: connect.KeyInt, Default: "3", Validate: countOrDefault,
 				Doc: "The replicas of a new " + topic.prefix + "topic, up to the number of brokers, or -1 for the broker's default.",
 			},
-			connect.Key{Name: topic.prefix + "*", Doc: "A topic key for a new " + topic.prefix + "topic."},
+			connect.Key{Name: topic.prefix + "*", Doc: "A topic setting for a new " + topic.prefix + "topic."},
 		)
 	}
 	return keys
