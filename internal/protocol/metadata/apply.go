@@ -135,7 +135,7 @@ func (b *builder) apply(rec Record) error {
 	case *wire.RegisterBrokerRecord:
 		b.registerBroker(r)
 	case *wire.UnregisterBrokerRecord:
-		n.brokers.remove(b.edit, r.BrokerId)
+		removeItem(&n.brokers, b.edit, r.BrokerId)
 		b.brokers[r.BrokerId] = true
 	case *wire.FenceBrokerRecord:
 		return b.changeBroker(r.Id, r.Epoch, func(k *Broker) { k.Fenced = true })
@@ -159,42 +159,42 @@ func (b *builder) apply(rec Record) error {
 	case *wire.FeatureLevelRecord:
 		b.delta.Features = true
 		if r.FeatureLevel == 0 {
-			n.features.remove(b.edit, r.Name)
+			removeItem(&n.features, b.edit, r.Name)
 			break
 		}
 		name := strings.Clone(r.Name)
-		n.features.put(b.edit, name, feature{name, r.FeatureLevel})
+		putItem(&n.features, b.edit, name, feature{name, r.FeatureLevel})
 	case *wire.ProducerIdsRecord:
 		n.producerIDs = CloneRecord(r).(*wire.ProducerIdsRecord)
 		n.nextProducerID = r.NextProducerId
 		b.delta.ProducerIDs = true
 	case *wire.RegisterControllerRecord:
-		n.controllers.put(b.edit, r.ControllerId, controllerItem{CloneRecord(r).(*wire.RegisterControllerRecord)})
+		putItem(&n.controllers, b.edit, r.ControllerId, controllerItem{CloneRecord(r).(*wire.RegisterControllerRecord)})
 		b.delta.Controllers = true
 	case *wire.UnregisterControllerRecord:
-		n.controllers.remove(b.edit, r.ControllerId)
+		removeItem(&n.controllers, b.edit, r.ControllerId)
 		b.delta.Controllers = true
 	case *wire.AccessControlEntryRecord:
-		n.acls.put(b.edit, r.Id, aclItem{CloneRecord(r).(*wire.AccessControlEntryRecord)})
+		putItem(&n.acls, b.edit, r.Id, aclItem{CloneRecord(r).(*wire.AccessControlEntryRecord)})
 		b.delta.ACLs = append(b.delta.ACLs, r.Id)
 	case *wire.RemoveAccessControlEntryRecord:
-		n.acls.remove(b.edit, r.Id)
+		removeItem(&n.acls, b.edit, r.Id)
 		b.delta.ACLs = append(b.delta.ACLs, r.Id)
 	case *wire.ClientQuotaRecord:
 		b.quota(r)
 	case *wire.UserScramCredentialRecord:
 		c := CloneRecord(r).(*wire.UserScramCredentialRecord)
-		n.scrams.put(b.edit, scramKey{c.Name, c.Mechanism}, scramItem{c})
+		putItem(&n.scrams, b.edit, scramKey{c.Name, c.Mechanism}, scramItem{c})
 		b.delta.SCRAM = true
 	case *wire.RemoveUserScramCredentialRecord:
-		n.scrams.remove(b.edit, scramKey{r.Name, r.Mechanism})
+		removeItem(&n.scrams, b.edit, scramKey{r.Name, r.Mechanism})
 		b.delta.SCRAM = true
 	case *wire.DelegationTokenRecord:
 		c := CloneRecord(r).(*wire.DelegationTokenRecord)
-		n.tokens.put(b.edit, c.TokenId, tokenItem{c})
+		putItem(&n.tokens, b.edit, c.TokenId, tokenItem{c})
 		b.delta.Tokens = true
 	case *wire.RemoveDelegationTokenRecord:
-		n.tokens.remove(b.edit, r.TokenId)
+		removeItem(&n.tokens, b.edit, r.TokenId)
 		b.delta.Tokens = true
 	case *wire.ZkMigrationStateRecord:
 		n.zkMigration = CloneRecord(r).(*wire.ZkMigrationStateRecord)
@@ -221,8 +221,8 @@ func (b *builder) createTopic(r *wire.TopicRecord) error {
 		return corrupt("topic id %s is used again after its topic %q was deleted", t.ID, removed.before.Name)
 	}
 	b.topics[t.ID] = b.last
-	b.next.topics.put(b.edit, t.Name, byName{t})
-	b.next.ids.put(b.edit, t.ID, byID{t})
+	putItem(&b.next.topics, b.edit, t.Name, byName{t})
+	putItem(&b.next.ids, b.edit, t.ID, byID{t})
 	if !t.Origin.ID.IsZero() {
 		b.forget(t.Origin.ID[:])
 	}
@@ -241,8 +241,8 @@ func (b *builder) topic(id wire.UUID, rec Record) (*topicEdit, error) {
 			after.Partitions = slices.Clone(before.Partitions)
 			t = &topicEdit{before: before, after: &after}
 			b.topics[id] = t
-			b.next.topics.put(b.edit, after.Name, byName{&after})
-			b.next.ids.put(b.edit, id, byID{&after})
+			putItem(&b.next.topics, b.edit, after.Name, byName{&after})
+			putItem(&b.next.ids, b.edit, id, byID{&after})
 		}
 	}
 	if t == nil || t.after == nil {
@@ -394,14 +394,14 @@ func (b *builder) removeTopic(r *wire.RemoveTopicRecord) error {
 	if e.before == nil {
 		delete(b.topics, t.ID)
 	}
-	b.next.topics.remove(b.edit, t.Name)
-	b.next.ids.remove(b.edit, t.ID)
+	removeItem(&b.next.topics, b.edit, t.Name)
+	removeItem(&b.next.ids, b.edit, t.ID)
 	b.next.partitions -= len(t.Partitions)
 	resource := ConfigResource{TopicResource, t.Name}
 	if d, ok := parseDeletion(r.Tags); ok {
 		b.keep(t, b.next.Config(resource.Type, resource.Name), d)
 	}
-	if b.next.configs.remove(b.edit, resource) {
+	if removeItem(&b.next.configs, b.edit, resource) {
 		b.configs[resource] = true
 	}
 	return nil
@@ -439,7 +439,7 @@ func (b *builder) clearELR(r *wire.ClearElrRecord) error {
 
 func (b *builder) config(r *wire.ConfigRecord) {
 	resource := ConfigResource{r.ResourceType, r.ResourceName}
-	old, _ := b.next.configs.get(resource)
+	old, _ := getItem(&b.next.configs, resource)
 	item := configItem{ConfigResource{r.ResourceType, strings.Clone(r.ResourceName)}, old.values}
 	if !b.configs[resource] || item.values == nil {
 		item.values = maps.Clone(old.values)
@@ -454,10 +454,10 @@ func (b *builder) config(r *wire.ConfigRecord) {
 		item.values[strings.Clone(r.Name)] = strings.Clone(*r.Value)
 	}
 	if len(item.values) == 0 {
-		b.next.configs.remove(b.edit, resource)
+		removeItem(&b.next.configs, b.edit, resource)
 		return
 	}
-	b.next.configs.put(b.edit, item.resource, item)
+	putItem(&b.next.configs, b.edit, item.resource, item)
 }
 
 func (b *builder) registerBroker(r *wire.RegisterBrokerRecord) {
@@ -471,7 +471,7 @@ func (b *builder) registerBroker(r *wire.RegisterBrokerRecord) {
 		k.Features = append(k.Features, FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
 	}
 	slices.SortStableFunc(k.Features, func(a, b FeatureRange) int { return strings.Compare(a.Name, b.Name) })
-	b.next.brokers.put(b.edit, k.ID, brokerItem{k})
+	putItem(&b.next.brokers, b.edit, k.ID, brokerItem{k})
 	b.brokers[k.ID] = true
 }
 
@@ -485,7 +485,7 @@ func (b *builder) changeBroker(id int32, epoch int64, change func(*Broker)) erro
 	}
 	k := *old
 	change(&k)
-	b.next.brokers.put(b.edit, id, brokerItem{&k})
+	putItem(&b.next.brokers, b.edit, id, brokerItem{&k})
 	b.brokers[id] = true
 	return nil
 }
@@ -494,7 +494,7 @@ func (b *builder) quota(r *wire.ClientQuotaRecord) {
 	r = CloneRecord(r).(*wire.ClientQuotaRecord)
 	slices.SortStableFunc(r.Entity, func(a, b wire.ClientQuotaRecordEntityData) int { return strings.Compare(a.EntityType, b.EntityType) })
 	key := quotaKey(r.Entity)
-	item, _ := b.next.quotas.get(key)
+	item, _ := getItem(&b.next.quotas, key)
 	if !b.quotas[key] || item.values == nil {
 		item = quotaItem{key, r.Entity, maps.Clone(item.values)}
 		if item.values == nil {
@@ -509,8 +509,8 @@ func (b *builder) quota(r *wire.ClientQuotaRecord) {
 		item.values[r.KeyField] = r.Value
 	}
 	if len(item.values) == 0 {
-		b.next.quotas.remove(b.edit, key)
+		removeItem(&b.next.quotas, b.edit, key)
 		return
 	}
-	b.next.quotas.put(b.edit, key, item)
+	putItem(&b.next.quotas, b.edit, key, item)
 }

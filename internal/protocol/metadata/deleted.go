@@ -143,14 +143,14 @@ func (d deletedItem) compare(id wire.UUID) int { return bytes.Compare(d.ID[:], i
 
 // DeletedTopic returns the deleted topic of that id, or nil if there is none that can be restored.
 func (i *Image) DeletedTopic(id wire.UUID) *DeletedTopic {
-	d, _ := i.deleted.get(id)
+	d, _ := getItem(&i.deleted, id)
 	return d.DeletedTopic
 }
 
 // DeletedTopics yields the deleted topics that can be restored, sorted by id.
 func (i *Image) DeletedTopics() iter.Seq[*DeletedTopic] {
 	return func(yield func(*DeletedTopic) bool) {
-		for d := range i.deleted.all() {
+		for d := range allItems(&i.deleted) {
 			if !yield(d.DeletedTopic) {
 				return
 			}
@@ -172,14 +172,14 @@ func (i *Image) FindDeleted(name string) (found *DeletedTopic) {
 
 // keep remembers a topic that is being deleted.
 func (b *builder) keep(t *Topic, configs map[string]string, d Deletion) {
-	b.next.deleted.put(b.edit, t.ID, deletedItem{&DeletedTopic{t, configs, d}})
+	putItem(&b.next.deleted, b.edit, t.ID, deletedItem{&DeletedTopic{t, configs, d}})
 	b.delta.Kept = true
 }
 
 // forget removes deleted topics that were restored, or no longer can be.
 func (b *builder) forget(ids []byte) {
 	for ; len(ids) >= 16; ids = ids[16:] {
-		if b.next.deleted.remove(b.edit, wire.UUID(ids[:16])) {
+		if removeItem(&b.next.deleted, b.edit, wire.UUID(ids[:16])) {
 			b.delta.Kept = true
 		}
 	}

@@ -87,12 +87,12 @@ func Diff(before, after *Image) *Delta {
 			d.Configs = append(d.Configs, r)
 		}
 	}
-	for b := range after.brokers.all() {
+	for b := range allItems(&after.brokers) {
 		if !reflect.DeepEqual(b.Broker, before.Broker(b.ID)) {
 			d.Brokers = append(d.Brokers, b.ID)
 		}
 	}
-	for b := range before.brokers.all() {
+	for b := range allItems(&before.brokers) {
 		if after.Broker(b.ID) == nil {
 			d.Brokers = append(d.Brokers, b.ID)
 		}
@@ -129,10 +129,10 @@ func same[K any, V item[K]](a, b *index[K, V]) bool {
 		return false
 	}
 	var left, right []V
-	for v := range a.all() {
+	for v := range allItems(a) {
 		left = append(left, v)
 	}
-	for v := range b.all() {
+	for v := range allItems(b) {
 		right = append(right, v)
 	}
 	return reflect.DeepEqual(left, right)
@@ -152,10 +152,10 @@ func (i *Image) Equal(o *Image) bool {
 // keep and change the records.
 func (i *Image) Snapshot(emit func(Record)) {
 	i.snapshotFeatures(emit)
-	for b := range i.brokers.all() {
+	for b := range allItems(&i.brokers) {
 		emit(b.record())
 	}
-	for c := range i.controllers.all() {
+	for c := range allItems(&i.controllers) {
 		emit(CloneRecord(c.RegisterControllerRecord))
 	}
 	i.snapshotDeleted(emit)
@@ -168,7 +168,7 @@ func (i *Image) Snapshot(emit func(Record)) {
 	for t := range i.Tiers() {
 		emit(t.Record())
 	}
-	for q := range i.quotas.all() {
+	for q := range allItems(&i.quotas) {
 		for _, name := range slices.Sorted(maps.Keys(q.values)) {
 			emit(&wire.ClientQuotaRecord{Entity: slices.Clone(q.entity), KeyField: name, Value: q.values[name]})
 		}
@@ -182,7 +182,7 @@ func (i *Image) Snapshot(emit func(Record)) {
 	for s := range i.SCRAM() {
 		emit(CloneRecord(s))
 	}
-	for t := range i.tokens.all() {
+	for t := range allItems(&i.tokens) {
 		emit(CloneRecord(t.DelegationTokenRecord))
 	}
 	if i.zkMigration != nil {

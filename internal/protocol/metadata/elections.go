@@ -33,13 +33,13 @@ func (b *Broker) Reports() bool {
 
 // TracksUncleanElections reports whether all nodes keep Partition.UncleanEpoch. Otherwise it may miss an election.
 func (i *Image) TracksUncleanElections() bool {
-	for b := range i.brokers.all() {
+	for b := range allItems(&i.brokers) {
 		if !b.Reports() {
 			return false
 		}
 	}
 	isReports := func(f wire.RegisterControllerRecordControllerFeature) bool { return f.Name == ReportsFeature }
-	for c := range i.controllers.all() {
+	for c := range allItems(&i.controllers) {
 		if !slices.ContainsFunc(c.Features, isReports) {
 			return false
 		}

@@ -163,20 +163,20 @@ const (
 
 // Topic returns the topic of that name, or nil.
 func (i *Image) Topic(name string) *Topic {
-	t, _ := i.topics.get(name)
+	t, _ := getItem(&i.topics, name)
 	return t.Topic
 }
 
 // TopicByID returns the topic of that id, or nil.
 func (i *Image) TopicByID(id wire.UUID) *Topic {
-	t, _ := i.ids.get(id)
+	t, _ := getItem(&i.ids, id)
 	return t.Topic
 }
 
 // Topics yields all topics, sorted by name.
 func (i *Image) Topics() iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		for t := range i.topics.all() {
+		for t := range allItems(&i.topics) {
 			if !yield(t.Topic) {
 				return
 			}
@@ -187,7 +187,7 @@ func (i *Image) Topics() iter.Seq[*Topic] {
 // TopicsFrom yields the topics whose names are not before name, sorted by name.
 func (i *Image) TopicsFrom(name string) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		c, n, _ := i.topics.find(name)
+		c, n, _ := findItem(&i.topics, name)
 		for ; c < len(i.topics.chunks); c++ {
 			for items := i.topics.chunks[c].items; n < len(items); n++ {
 				if !yield(items[n].Topic) {
@@ -207,14 +207,14 @@ func (i *Image) NumPartitions() int { return i.partitions }
 
 // Broker returns the registered broker of that id, or nil.
 func (i *Image) Broker(id int32) *Broker {
-	b, _ := i.brokers.get(id)
+	b, _ := getItem(&i.brokers, id)
 	return b.Broker
 }
 
 // Brokers returns all registered brokers, sorted by id. The slice is the caller's.
 func (i *Image) Brokers() []*Broker {
 	list := make([]*Broker, 0, i.brokers.size)
-	for b := range i.brokers.all() {
+	for b := range allItems(&i.brokers) {
 		list = append(list, b.Broker)
 	}
 	return list
@@ -222,7 +222,7 @@ func (i *Image) Brokers() []*Broker {
 
 // NumActive returns how many brokers are registered and not fenced.
 func (i *Image) NumActive() (n int) {
-	for b := range i.brokers.all() {
+	for b := range allItems(&i.brokers) {
 		if !b.Fenced {
 			n++
 		}
@@ -233,7 +233,7 @@ func (i *Image) NumActive() (n int) {
 // Controllers returns the registrations of the controllers, sorted by id (KIP-919). The slice is the caller's.
 func (i *Image) Controllers() []*wire.RegisterControllerRecord {
 	list := make([]*wire.RegisterControllerRecord, 0, i.controllers.size)
-	for c := range i.controllers.all() {
+	for c := range allItems(&i.controllers) {
 		list = append(list, c.RegisterControllerRecord)
 	}
 	return list
@@ -241,20 +241,20 @@ func (i *Image) Controllers() []*wire.RegisterControllerRecord {
 
 // Controller returns the registration of a controller, or nil.
 func (i *Image) Controller(id int32) *wire.RegisterControllerRecord {
-	c, _ := i.controllers.get(id)
+	c, _ := getItem(&i.controllers, id)
 	return c.RegisterControllerRecord
 }
 
 // Feature returns the finalized level of a feature, 0 when it is not finalized.
 func (i *Image) Feature(name string) int16 {
-	f, _ := i.features.get(name)
+	f, _ := getItem(&i.features, name)
 	return f.level
 }
 
 // Features yields the finalized features with their levels, sorted by name.
 func (i *Image) Features() iter.Seq2[string, int16] {
 	return func(yield func(string, int16) bool) {
-		for f := range i.features.all() {
+		for f := range allItems(&i.features) {
 			if !yield(f.name, f.level) {
 				return
 			}
@@ -264,14 +264,14 @@ func (i *Image) Features() iter.Seq2[string, int16] {
 
 // Config returns the dynamic configs of a resource, or nil.
 func (i *Image) Config(resourceType int8, name string) map[string]string {
-	c, _ := i.configs.get(ConfigResource{resourceType, name})
+	c, _ := getItem(&i.configs, ConfigResource{resourceType, name})
 	return c.values
 }
 
 // ConfigResources yields the resources with dynamic configs, sorted by type and name, and their configs.
 func (i *Image) ConfigResources() iter.Seq2[ConfigResource, map[string]string] {
 	return func(yield func(ConfigResource, map[string]string) bool) {
-		for c := range i.configs.all() {
+		for c := range allItems(&i.configs) {
 			if !yield(c.resource, c.values) {
 				return
 			}
@@ -285,7 +285,7 @@ func (i *Image) NextProducerID() int64 { return i.nextProducerID }
 // ACLs yields the access control entries, sorted by id.
 func (i *Image) ACLs() iter.Seq[*wire.AccessControlEntryRecord] {
 	return func(yield func(*wire.AccessControlEntryRecord) bool) {
-		for a := range i.acls.all() {
+		for a := range allItems(&i.acls) {
 			if !yield(a.AccessControlEntryRecord) {
 				return
 			}
@@ -295,14 +295,14 @@ func (i *Image) ACLs() iter.Seq[*wire.AccessControlEntryRecord] {
 
 // ACL returns the access control entry of that id, or nil.
 func (i *Image) ACL(id wire.UUID) *wire.AccessControlEntryRecord {
-	a, _ := i.acls.get(id)
+	a, _ := getItem(&i.acls, id)
 	return a.AccessControlEntryRecord
 }
 
 // SCRAM yields the SCRAM credentials, sorted by user and mechanism.
 func (i *Image) SCRAM() iter.Seq[*wire.UserScramCredentialRecord] {
 	return func(yield func(*wire.UserScramCredentialRecord) bool) {
-		for s := range i.scrams.all() {
+		for s := range allItems(&i.scrams) {
 			if !yield(s.UserScramCredentialRecord) {
 				return
 			}

@@ -17,6 +17,8 @@ type item[K any] interface {
 
 // index is a sorted set. A change copies one chunk and the list of chunks: two kilobytes for one topic among ten
 // thousand. The zero value is empty.
+//
+// It has functions instead of methods, because every package that names Image would compile each method twelve times.
 type index[K any, V item[K]] struct {
 	chunks []*chunk[V]
 	size   int
@@ -32,8 +34,8 @@ type chunk[V any] struct {
 // edit identifies one change of an image, which can change its own copies in place.
 type edit struct{ _ byte }
 
-// find returns the chunk and the position of key, or where it would be.
-func (x *index[K, V]) find(key K) (c, i int, ok bool) {
+// findItem returns the chunk and the position of key, or where it would be.
+func findItem[K any, V item[K]](x *index[K, V], key K) (c, i int, ok bool) {
 	c = sort.Search(len(x.chunks), func(i int) bool { return x.chunks[i].items[0].compare(key) > 0 }) - 1
 	if c < 0 {
 		return 0, 0, false
@@ -43,17 +45,17 @@ func (x *index[K, V]) find(key K) (c, i int, ok bool) {
 	return c, i, i < len(items) && items[i].compare(key) == 0
 }
 
-// get returns the item with the key.
-func (x *index[K, V]) get(key K) (v V, ok bool) {
-	c, i, ok := x.find(key)
+// getItem returns the item with the key.
+func getItem[K any, V item[K]](x *index[K, V], key K) (v V, ok bool) {
+	c, i, ok := findItem(x, key)
 	if !ok {
 		return v, false
 	}
 	return x.chunks[c].items[i], true
 }
 
-// all yields the items in order.
-func (x *index[K, V]) all() iter.Seq[V] {
+// allItems yields the items in order.
+func allItems[K any, V item[K]](x *index[K, V]) iter.Seq[V] {
 	return func(yield func(V) bool) {
 		for _, c := range x.chunks {
 			for _, v := range c.items {
@@ -65,16 +67,16 @@ func (x *index[K, V]) all() iter.Seq[V] {
 	}
 }
 
-// put sets the item with the key.
-func (x *index[K, V]) put(e *edit, key K, v V) {
-	c, i, ok := x.find(key)
-	x.own(e)
+// putItem sets the item with the key.
+func putItem[K any, V item[K]](x *index[K, V], e *edit, key K, v V) {
+	c, i, ok := findItem(x, key)
+	ownChunks(x, e)
 	if len(x.chunks) == 0 {
 		x.chunks = append(x.chunks, &chunk[V]{items: []V{v}, owner: e})
 		x.size = 1
 		return
 	}
-	k := x.ownChunk(e, c)
+	k := ownChunk(x, e, c)
 	if ok {
 		k.items[i] = v
 		return
@@ -92,30 +94,30 @@ func (x *index[K, V]) put(e *edit, key K, v V) {
 	}
 }
 
-// remove removes the item with the key, and reports whether there was one.
-func (x *index[K, V]) remove(e *edit, key K) bool {
-	c, i, ok := x.find(key)
+// removeItem removes the item with the key, and reports whether there was one.
+func removeItem[K any, V item[K]](x *index[K, V], e *edit, key K) bool {
+	c, i, ok := findItem(x, key)
 	if !ok {
 		return false
 	}
-	x.own(e)
+	ownChunks(x, e)
 	x.size--
 	if len(x.chunks[c].items) == 1 {
 		x.chunks = slices.Delete(x.chunks, c, c+1)
 		return true
 	}
-	k := x.ownChunk(e, c)
+	k := ownChunk(x, e, c)
 	k.items = slices.Delete(k.items, i, i+1)
 	return true
 }
 
-func (x *index[K, V]) own(e *edit) {
+func ownChunks[K any, V item[K]](x *index[K, V], e *edit) {
 	if x.owner != e {
 		x.chunks, x.owner = slices.Clone(x.chunks), e
 	}
 }
 
-func (x *index[K, V]) ownChunk(e *edit, c int) *chunk[V] {
+func ownChunk[K any, V item[K]](x *index[K, V], e *edit, c int) *chunk[V] {
 	k := x.chunks[c]
 	if k.owner != e {
 		k = &chunk[V]{items: slices.Clone(k.items), owner: e}

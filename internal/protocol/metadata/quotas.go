@@ -9,7 +9,7 @@ import (
 // Quotas yields the entities that have client quotas, and their quotas. The parts of an entity are sorted by type.
 func (i *Image) Quotas() iter.Seq2[[]wire.ClientQuotaRecordEntityData, map[string]float64] {
 	return func(yield func([]wire.ClientQuotaRecordEntityData, map[string]float64) bool) {
-		for q := range i.quotas.all() {
+		for q := range allItems(&i.quotas) {
 			if !yield(q.entity, q.values) {
 				return
 			}
@@ -19,7 +19,7 @@ func (i *Image) Quotas() iter.Seq2[[]wire.ClientQuotaRecordEntityData, map[strin
 
 // QuotasOf returns the quotas of an entity whose parts are sorted by type, or nil.
 func (i *Image) QuotasOf(entity []wire.ClientQuotaRecordEntityData) map[string]float64 {
-	q, _ := i.quotas.get(quotaKey(entity))
+	q, _ := getItem(&i.quotas, quotaKey(entity))
 	return q.values
 }
 

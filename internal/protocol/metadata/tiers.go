@@ -84,14 +84,14 @@ func (t *Tier) Removal() Record {
 
 // Tier returns the entry of a partition, or nil.
 func (i *Image) Tier(id PartitionID) *Tier {
-	t, _ := i.tiers.get(id)
+	t, _ := getItem(&i.tiers, id)
 	return t.Tier
 }
 
 // Tiers yields all entries, sorted by topic id and partition.
 func (i *Image) Tiers() iter.Seq[*Tier] {
 	return func(yield func(*Tier) bool) {
-		for t := range i.tiers.all() {
+		for t := range allItems(&i.tiers) {
 			if !yield(t.Tier) {
 				return
 			}
@@ -131,13 +131,13 @@ func (b *builder) changeTier(tags *wire.Tags) error {
 		if err != nil {
 			return err
 		}
-		b.next.tiers.put(b.edit, t.Partition(), tierItem{t})
+		putItem(&b.next.tiers, b.edit, t.Partition(), tierItem{t})
 		b.delta.Tiers = append(b.delta.Tiers, t.Partition())
 	}
 
 	if data, _ := tags.Field(removedTierTag); len(data) == 20 {
 		id := PartitionID{wire.UUID(data[:16]), int32(binary.BigEndian.Uint32(data[16:]))}
-		b.next.tiers.remove(b.edit, id)
+		removeItem(&b.next.tiers, b.edit, id)
 		b.delta.Tiers = append(b.delta.Tiers, id)
 	}
 	return nil

@@ -8,20 +8,20 @@ import (
 
 // SCRAMCredential returns what is known of a user's password for a mechanism, or nil.
 func (i *Image) SCRAMCredential(user string, mechanism int8) *wire.UserScramCredentialRecord {
-	s, _ := i.scrams.get(scramKey{user, mechanism})
+	s, _ := getItem(&i.scrams, scramKey{user, mechanism})
 	return s.UserScramCredentialRecord
 }
 
 // Token returns the delegation token of that id, or nil (KIP-48).
 func (i *Image) Token(id string) *wire.DelegationTokenRecord {
-	t, _ := i.tokens.get(id)
+	t, _ := getItem(&i.tokens, id)
 	return t.DelegationTokenRecord
 }
 
 // Tokens yields the delegation tokens, sorted by id.
 func (i *Image) Tokens() iter.Seq[*wire.DelegationTokenRecord] {
 	return func(yield func(*wire.DelegationTokenRecord) bool) {
-		for t := range i.tokens.all() {
+		for t := range allItems(&i.tokens) {
 			if !yield(t.DelegationTokenRecord) {
 				return
 			}
