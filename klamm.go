@@ -82,7 +82,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 }
 
 // begin waits until the broker is ready, then creates its topics.
-func (b *Broker) begin(ctx context.Context, n *node.Node, o Options) error {
+func (b *Broker) begin(ctx context.Context, n node.Node, o Options) error {
 	select {
 	case <-n.Ready():
 		b.info = n.Info()

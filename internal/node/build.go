@@ -19,7 +19,7 @@ import (
 )
 
 // build opens the directories and creates the components of a node that has a cluster. It starts none of them.
-func (n *Node) build(ctx context.Context) (err error) {
+func (n *instance) build(ctx context.Context) (err error) {
 	defer func() {
 		if err != nil {
 			n.dirs.close(n.log)

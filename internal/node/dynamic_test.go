@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -61,13 +62,13 @@ func TestEveryKeyThatMayChangeWhileANodeRunsIsObeyed(t *testing.T) {
 			t.Errorf("%s %s: no other value than %q was found; add one to the candidates", k.Scope, k.Name, k.Default)
 			return
 		}
-		before := n.InForce()
+		before := node.InForce(n.Node)
 		c.alter(resource, name, k.Name, value)
-		if n.InForce() == before {
+		if node.InForce(n.Node) == before {
 			t.Errorf("%s %s=%s was taken, and nothing in the broker has changed; obey it, or make it read-only", k.Scope, k.Name, value)
 		}
 		c.reset(resource, name, k.Name)
-		if after := n.InForce(); after != before {
+		if after := node.InForce(n.Node); after != before {
 			t.Errorf("%s %s: deleting it does not bring the default back", k.Scope, k.Name)
 		}
 	}

@@ -12,7 +12,8 @@ import (
 
 // InForce describes what the running node obeys at this moment of all that may change while it runs: what
 // the server and the logs themselves hold, not what the configuration says.
-func (n *Node) InForce() string {
+func InForce(running Node) string {
+	n := running.(*instance)
 	var s strings.Builder
 	fmt.Fprintf(&s, "%+v\n%+v\n%v\n%+v\n", n.network.server.Limits(), n.data.replicas.Limits(), n.broker.CordonedPaths(), n.data.delivery.LetterRules("t"))
 	fmt.Fprintf(&s, "%+v\n%+v\n", n.data.cleaner.Options(), n.data.schemas.Validations("t"))
@@ -27,7 +28,7 @@ func (n *Node) InForce() string {
 }
 
 // balancerInForce describes what the balancer's next round obeys.
-func (n *Node) balancerInForce() string {
+func (n *instance) balancerInForce() string {
 	var survey controller.Survey
 	if err := n.control.quorum.Decide(context.Background(), survey.Take); err != nil {
 		return err.Error()

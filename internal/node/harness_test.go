@@ -41,14 +41,14 @@ type plan struct {
 
 // running is a node in the test's process.
 type running struct {
-	*node.Node
+	node.Node
 	addr string
 	said *book
 	end  func() error // stops it and returns what Run returned
 }
 
 // prepare builds the node of a plan and starts nothing.
-func prepare(p plan) (*node.Node, *book, error) {
+func prepare(p plan) (node.Node, *book, error) {
 	if p.listen == "" {
 		p.listen = "127.0.0.1:0"
 	}

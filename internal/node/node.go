@@ -15,6 +15,8 @@ import (
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/process/logging"
 	"github.com/klamm/klamm/internal/process/stages"
+	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
@@ -34,7 +36,42 @@ type environment struct {
 }
 
 // Node is a broker and a controller.
-type Node struct {
+//
+// It is an interface to hide the node's parts from the compiler: a package compiles every generic type that its own
+// types reach through fields and methods, and those of the coordinators would cost each user a second.
+type Node interface {
+	// Run runs the node until ctx ends, and then stops it cleanly. It returns the error that stopped it, or nil.
+	Run(ctx context.Context) error
+
+	// Ready returns a channel that is closed when clients can produce and consume.
+	Ready() <-chan struct{}
+
+	// Info describes the node. Call it after Ready.
+	Info() Info
+
+	// AdminAddr returns the address (host:port) of the admin listener, or "" if there is none. Call it after Ready.
+	AdminAddr() string
+
+	// CreateTopics creates topics on a node that is ready, and returns when they accept records. It does not change
+	// topics that already exist. The error names the first topic that could not be created.
+	CreateTopics(ctx context.Context, topics []Topic) error
+
+	// AwaitTopic returns nil once a node that is ready knows a topic. It returns an error if ctx ends or the node stops first.
+	AwaitTopic(ctx context.Context, name string) error
+
+	// AwaitDelayTopics returns the delay topics, sorted by name, once they differ from known. It fails only if ctx ends. The node
+	// must be ready.
+	AwaitDelayTopics(ctx context.Context, known []delay.Topic) ([]delay.Topic, error)
+
+	// Metadata returns the metadata as the node knows it. The node must be ready.
+	Metadata() *metadata.Image
+
+	// HasTopic reports whether a topic exists, or was deleted and can be restored. The node must be ready.
+	HasTopic(name string) bool
+}
+
+// instance implements Node.
+type instance struct {
 	environment
 	stages *stages.Group
 
@@ -77,7 +114,7 @@ type Info struct {
 
 // New returns a node that is not running yet. It checks that the directories belong to the node, and creates
 // those that do not exist.
-func New(cfg nodeconfig.Config, h Host, log *slog.Logger, reg prometheus.Registerer) (*Node, error) {
+func New(cfg nodeconfig.Config, h Host, log *slog.Logger, reg prometheus.Registerer) (Node, error) {
 	started := time.Now()
 	identity, err := membership.Identify(&cfg, h.Disk)
 	if err != nil {
@@ -92,11 +129,11 @@ func New(cfg nodeconfig.Config, h Host, log *slog.Logger, reg prometheus.Registe
 		cfg: &cfg, host: h, loggers: loggers, log: loggers.Logger("node"), reg: reg,
 		identity: identity, cluster: membership.NewCluster(&cfg), store: store,
 	}
-	return &Node{environment: e, started: started, ready: make(chan struct{})}, nil
+	return &instance{environment: e, started: started, ready: make(chan struct{})}, nil
 }
 
-// Run runs the node until ctx ends, and then stops it cleanly. It returns the error that stopped it, or nil.
-func (n *Node) Run(ctx context.Context) error {
+// Run implements Node.
+func (n *instance) Run(ctx context.Context) error {
 	n.stages = stages.NewGroup(ctx)
 	if err := n.start(ctx); errors.Is(err, errInterrupted) {
 		return n.stopStages()
@@ -110,17 +147,17 @@ func (n *Node) Run(ctx context.Context) error {
 	return n.stop()
 }
 
-// Ready returns a channel that is closed when clients can produce and consume.
-func (n *Node) Ready() <-chan struct{} { return n.ready }
+// Ready implements Node.
+func (n *instance) Ready() <-chan struct{} { return n.ready }
 
-// Info describes the node. Call it after Ready.
-func (n *Node) Info() Info { return n.info }
+// Info implements Node.
+func (n *instance) Info() Info { return n.info }
 
-// AdminAddr returns the address (host:port) of the admin listener, or "" if there is none. Call it after Ready.
-func (n *Node) AdminAddr() string { return n.admin.Addr() }
+// AdminAddr implements Node.
+func (n *instance) AdminAddr() string { return n.admin.Addr() }
 
 // stop lets the controller move the node's leaderships away, and then stops all stages. The logs come last.
-func (n *Node) stop() error {
+func (n *instance) stop() error {
 	n.admin.SetPhase(admin.Stopping)
 	if n.stages.Err() == nil && n.cfg.Broker {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
@@ -138,7 +175,7 @@ const serverStage, quorumStage = "server", "quorum"
 
 // stopStages stops all stages. A voter that leads first hands over to another one, for which it needs the server. The server
 // is next, so that no request finds a component that has ended.
-func (n *Node) stopStages() error {
+func (n *instance) stopStages() error {
 	if errors.Is(n.stages.Err(), quorum.ErrHung) {
 		return n.stages.Abandon() // the others wait for the disk too, and the process has to end so that clients turn to other nodes
 	}

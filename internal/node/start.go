@@ -12,7 +12,7 @@ import (
 var errInterrupted = errors.New("the start was interrupted")
 
 // start brings the node into its cluster and makes it ready. Each stage that a step starts depends on the earlier ones.
-func (n *Node) start(ctx context.Context) error {
+func (n *instance) start(ctx context.Context) error {
 	ctx, cancel := n.stages.CancelOnFailure(ctx)
 	defer cancel()
 	for _, step := range []func(context.Context) error{
@@ -38,7 +38,7 @@ func (n *Node) start(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) logConfigWarnings(context.Context) error {
+func (n *instance) logConfigWarnings(context.Context) error {
 	for _, w := range n.cfg.Warnings {
 		n.log.Warn("the configuration may not do what you want", "event", "config_warning", "warning", w)
 	}
@@ -47,7 +47,7 @@ func (n *Node) logConfigWarnings(context.Context) error {
 }
 
 // openNetwork starts the connections to other nodes and the admin listener, and answers other nodes if there are any.
-func (n *Node) openNetwork(context.Context) (err error) {
+func (n *instance) openNetwork(context.Context) (err error) {
 	if n.network, err = newNetwork(n.environment); err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (n *Node) openNetwork(context.Context) (err error) {
 }
 
 // joinCluster lets a node without metadata find the other nodes.
-func (n *Node) joinCluster(ctx context.Context) error {
+func (n *instance) joinCluster(ctx context.Context) error {
 	if !n.identity.Newcomer {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (n *Node) joinCluster(ctx context.Context) error {
 }
 
 // startMetadata starts the logs and the quorum, and waits until the node has the cluster's metadata.
-func (n *Node) startMetadata(ctx context.Context) error {
+func (n *instance) startMetadata(ctx context.Context) error {
 	net, control := n.network, n.control
 	n.stages.Start("log directories", func(ctx context.Context) error { return n.dirs.run(ctx, n.data.replicas.Run) })
 	n.stages.Start("metadata feed", control.feed.Run)
@@ -101,7 +101,7 @@ func (n *Node) startMetadata(ctx context.Context) error {
 	return await(ctx, control.feed.Ready())
 }
 
-func (n *Node) startCoordinators(context.Context) error {
+func (n *instance) startCoordinators(context.Context) error {
 	n.stages.Start("coordinator", n.data.groups.Run)
 	n.stages.Start("transactions", n.data.transactions.Run)
 	n.stages.Start("state of share groups", n.data.shares.Run)
@@ -110,10 +110,10 @@ func (n *Node) startCoordinators(context.Context) error {
 }
 
 // listenForClients opens the remaining listeners, so that the broker knows the addresses to register.
-func (n *Node) listenForClients(context.Context) error { return n.network.server.Listen() }
+func (n *instance) listenForClients(context.Context) error { return n.network.server.Listen() }
 
 // registerBroker registers the broker, starts replication and heartbeats, and waits until the controller unfences it.
-func (n *Node) registerBroker(ctx context.Context) error {
+func (n *instance) registerBroker(ctx context.Context) error {
 	if !n.cfg.Broker {
 		return nil
 	}
@@ -137,7 +137,7 @@ func (n *Node) registerBroker(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) registerController(context.Context) error {
+func (n *instance) registerController(context.Context) error {
 	if n.cfg.Controller {
 		n.stages.Start("controller registration", n.broker.Member.RegisterController)
 	}
@@ -145,7 +145,7 @@ func (n *Node) registerController(context.Context) error {
 }
 
 // serveClients enables all APIs and marks the node as ready.
-func (n *Node) serveClients(context.Context) error {
+func (n *instance) serveClients(context.Context) error {
 	n.network.server.Serve(n.handlers, true)
 	if n.identity.Alone {
 		n.stages.Start(serverStage, n.network.server.Run)
@@ -157,7 +157,7 @@ func (n *Node) serveClients(context.Context) error {
 }
 
 // serveNodes starts the server on the listener that other nodes use. The others open when the node is ready for clients.
-func (n *Node) serveNodes() error {
+func (n *instance) serveNodes() error {
 	if err := n.network.server.Listen(n.cfg.NodeListener()); err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func (n *Node) serveNodes() error {
 	return nil
 }
 
-func (n *Node) describe() Info {
+func (n *instance) describe() Info {
 	info := Info{
 		ClusterID: n.identity.ClusterID, New: n.identity.NewCluster, Topics: n.cluster.Image().NumTopics(),
 		Admin: n.admin.URL(), ReadyIn: time.Since(n.started),

@@ -58,7 +58,7 @@ func (p *dataPlane) storeAPI() api.Store {
 }
 
 // startBackup does not wait for the check of the store, because local records do not need it.
-func (n *Node) startBackup(context.Context) error {
+func (n *instance) startBackup(context.Context) error {
 	if n.data.backup != nil {
 		n.stages.Start("snapshots in the store", n.data.backup.Run)
 	}

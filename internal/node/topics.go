@@ -23,9 +23,8 @@ type Topic struct {
 	Configs map[string]string
 }
 
-// CreateTopics creates topics on a node that is ready, and returns when they accept records. It does not change
-// topics that already exist. The error names the first topic that could not be created.
-func (n *Node) CreateTopics(ctx context.Context, topics []Topic) error {
+// CreateTopics implements Node.
+func (n *instance) CreateTopics(ctx context.Context, topics []Topic) error {
 	req := wire.NewCreateTopicsRequest()
 	for _, t := range topics {
 		if t.Partitions < 0 {
@@ -58,8 +57,8 @@ func (n *Node) CreateTopics(ctx context.Context, topics []Topic) error {
 	return nil
 }
 
-// AwaitTopic returns nil once a node that is ready knows a topic. It returns an error if ctx ends or the node stops first.
-func (n *Node) AwaitTopic(ctx context.Context, name string) error {
+// AwaitTopic implements Node.
+func (n *instance) AwaitTopic(ctx context.Context, name string) error {
 	for image := n.control.feed.Image(); image.Topic(name) == nil; image = n.control.feed.Image() {
 		offset, _ := image.Offset()
 		if err := n.control.feed.Reached(ctx, offset+1); err != nil {
@@ -69,23 +68,22 @@ func (n *Node) AwaitTopic(ctx context.Context, name string) error {
 	return nil
 }
 
-// AwaitDelayTopics returns the delay topics, sorted by name, once they differ from known. It fails only if ctx ends. The node
-// must be ready.
-func (n *Node) AwaitDelayTopics(ctx context.Context, known []delay.Topic) ([]delay.Topic, error) {
+// AwaitDelayTopics implements Node.
+func (n *instance) AwaitDelayTopics(ctx context.Context, known []delay.Topic) ([]delay.Topic, error) {
 	return n.data.delays.Await(ctx, known)
 }
 
-// Metadata returns the metadata as the node knows it. The node must be ready.
-func (n *Node) Metadata() *metadata.Image { return n.control.feed.Image() }
+// Metadata implements Node.
+func (n *instance) Metadata() *metadata.Image { return n.control.feed.Image() }
 
-// HasTopic reports whether a topic exists, or was deleted and can be restored. The node must be ready.
-func (n *Node) HasTopic(name string) bool {
+// HasTopic implements Node.
+func (n *instance) HasTopic(name string) bool {
 	image := n.control.feed.Image()
 	return image.Topic(name) != nil || image.FindDeleted(name) != nil
 }
 
 // serviceProblems returns a line for each service in this process that cannot do its work.
-func (n *Node) serviceProblems() (lines []string) {
+func (n *instance) serviceProblems() (lines []string) {
 	if n.host.Services == nil {
 		return nil
 	}

@@ -92,7 +92,7 @@ func Cluster(t testing.TB, n int, overrides ...string) (brokers, controllers []s
 	for range n {
 		brokers, controllers = append(brokers, listen()), append(controllers, listen())
 	}
-	var ready []func() *node.Node
+	var ready []func() node.Node
 	for i := range n {
 		properties := append([]string{
 			fmt.Sprintf("node.id=%d", i+1), "process.roles=broker,controller", "controller.listener.names=CONTROLLER", "admin.listener=",
@@ -115,7 +115,7 @@ func Cluster(t testing.TB, n int, overrides ...string) (brokers, controllers []s
 }
 
 // run runs a node until the test ends. The function that it returns waits until the node is ready.
-func run(t testing.TB, cfg nodeconfig.Config, host node.Host) (ready func() *node.Node) {
+func run(t testing.TB, cfg nodeconfig.Config, host node.Host) (ready func() node.Node) {
 	t.Helper()
 	logs := new(output)
 	n, err := node.New(cfg, host, slog.New(slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelWarn})), prometheus.NewRegistry())
@@ -131,7 +131,7 @@ func run(t testing.TB, cfg nodeconfig.Config, host node.Host) (ready func() *nod
 			t.Errorf("the broker ended with %v\n%s", err, logs)
 		}
 	})
-	return func() *node.Node {
+	return func() node.Node {
 		t.Helper()
 		select {
 		case <-n.Ready():

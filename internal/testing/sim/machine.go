@@ -37,7 +37,7 @@ type Machine struct {
 	backedUp int       // how many starts there had been when backup was made
 	device   *device   // the running node's way to disk
 	seeds    uint64
-	node     *node.Node
+	node     node.Node
 	stop     context.CancelFunc
 	end      *ending
 	wanted   bool  // the node was started, and neither stopped nor killed since

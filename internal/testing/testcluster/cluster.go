@@ -64,7 +64,7 @@ type Node struct {
 	c       *Cluster
 	machine *machine
 	clock   clock
-	node    *node.Node // of the current life; nil if it is not running
+	node    node.Node // of the current life; nil if it is not running
 	stop    context.CancelFunc
 	ended   chan struct{}
 	err     error // what Run returned
@@ -216,7 +216,7 @@ func (n *Node) Ended() error {
 func (n *Node) Cancel() { n.stop() }
 
 // Run returns the running node.
-func (n *Node) Run() *node.Node { return n.node }
+func (n *Node) Run() node.Node { return n.node }
 
 // Stop stops nodes cleanly, one after another.
 func (c *Cluster) Stop(ids ...int32) {
