@@ -158,7 +158,8 @@ func Root(a *app.App) *cobra.Command {
 		run.Scheduler(a),
 		properties.Init(a), properties.Noun(a), run.Format(a))
 	add("data", topic.Noun(a), recordcmd.Produce(a), recordcmd.Consume(a), recordcmd.Tail(a), group.Noun(a),
-		share.Noun(a), sql.Noun(a), streams.Noun(a), schemacmd.Noun(a), connectcmd.Noun(a), txn.Noun(a))
+		share.Noun(a), sql.Noun(a, run.SQLServe(a)), streams.Noun(a), schemacmd.Noun(a), connectcmd.Noun(a),
+		txn.Noun(a))
 	add("operate", cluster.Noun(a), cluster.Nodes(a), partition.Noun(a), team.Noun(a), user.Noun(a), token.Noun(a),
 		acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a), benchcmd.Noun(a),
 		generate.Noun(a), dump.Noun(a), debug.Noun(a), profile.Noun(a))

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/run"
+	"github.com/klamm/klamm/internal/cli/nodefile"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
@@ -31,7 +31,7 @@ that is left, while its node is stopped. If several are left, choose the one wit
 	form := app.OutputFlag(c)
 	dry := app.DryRunFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		cfg, err := run.ReadConfig(c, nodeconfig.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: true})
+		cfg, err := nodefile.ReadConfig(c, nodeconfig.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: true})
 		if err != nil {
 			return err
 		}

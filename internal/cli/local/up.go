@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/run"
+	"github.com/klamm/klamm/internal/cli/nodefile"
 	"github.com/klamm/klamm/internal/cli/secure"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
@@ -136,7 +136,7 @@ func (f *upFlags) check(cmd *cobra.Command, c *cluster) error {
 			return app.Usage(cmd, "--override %s is not of the form key=value", o)
 		}
 	}
-	if err := run.RefuseSecrets(cmd, f.overrides, "klamm local up without it; then add it to the properties files in "+c.dir+", and restart the nodes"); err != nil {
+	if err := nodefile.RefuseSecrets(cmd, f.overrides, "klamm local up without it; then add it to the properties files in "+c.dir+", and restart the nodes"); err != nil {
 		return err
 	}
 	if strings.ContainsAny(c.dir, ",\n") {

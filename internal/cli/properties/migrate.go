@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/run"
+	"github.com/klamm/klamm/internal/cli/nodefile"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/foundation/config"
@@ -73,7 +73,7 @@ separate JAAS file.`,
 	controllers := c.Flags().String("controllers", "", "make it a node of a new cluster with these controllers, as host:port,host:port,host:port")
 	jaasFile := c.Flags().String("jaas", "", "file with the credentials of the old broker, which java.security.auth.login.config names")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		data, err := run.ReadFile(args[0], "the path of the Kafka broker's server.properties, which is usually in its config directory")
+		data, err := nodefile.ReadFile(args[0], "the path of the Kafka broker's server.properties, which is usually in its config directory")
 		if err != nil {
 			return err
 		}

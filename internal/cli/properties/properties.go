@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/run"
+	"github.com/klamm/klamm/internal/cli/nodefile"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
@@ -53,7 +53,7 @@ func check(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	overrides, insecure := source(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		cfg, err := run.ReadConfig(c, nodeconfig.Source{
+		cfg, err := nodefile.ReadConfig(c, nodeconfig.Source{
 			File: args[0], Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure, Strict: true,
 		})
 		if err != nil {
@@ -113,7 +113,7 @@ func show(a *app.App) *cobra.Command {
 	overrides, insecure := source(c)
 	set := c.Flags().Bool("set", false, "only the settings that you have set")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		cfg, err := run.ReadConfig(c, nodeconfig.Source{File: args[0], Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
+		cfg, err := nodefile.ReadConfig(c, nodeconfig.Source{File: args[0], Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
 		if err != nil {
 			return err
 		}

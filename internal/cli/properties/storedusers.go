@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/run"
+	"github.com/klamm/klamm/internal/cli/nodefile"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/node"
@@ -17,7 +17,7 @@ import (
 
 // storedUsers returns the users of a cluster in the store that a server's configuration names.
 func storedUsers(a *app.App, c *cobra.Command, file, cluster string) (all []node.StoredUser, err error) {
-	cfg, err := run.ReadConfig(c, nodeconfig.Source{File: file, Environment: a.Environ, InsecureListen: true})
+	cfg, err := nodefile.ReadConfig(c, nodeconfig.Source{File: file, Environment: a.Environ, InsecureListen: true})
 	if err != nil {
 		return nil, err
 	}

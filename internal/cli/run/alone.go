@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/nodefile"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
@@ -63,7 +64,7 @@ func (s *serveCommand) run(a *app.App, c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if err := RefuseSecrets(c, s.overrides, "write it into the file of --config"); err != nil {
+	if err := nodefile.RefuseSecrets(c, s.overrides, "write it into the file of --config"); err != nil {
 		return err
 	}
 	if s.kind.UsersOnly {

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/nodefile"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/data/registryconfig"
@@ -48,21 +49,6 @@ type beside struct {
 
 	mu        sync.Mutex           // guards instances
 	instances []*services.Instance // those that have started
-}
-
-// enabledServices returns the services that a node runs, in the order in which they start.
-func enabledServices(cfg nodeconfig.Config) []services.Kind {
-	return slices.DeleteFunc(services.All(), func(k services.Kind) bool { return cfg.Services[k.Name] == nil })
-}
-
-// checkServices checks the keys of a node's services.
-func checkServices(cfg nodeconfig.Config, environ []string) error {
-	for _, kind := range enabledServices(cfg) {
-		if _, err := kind.Parse(cfg.Services[kind.Name], services.Process{Environ: environ, Node: &services.Node{}}); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // equip gives a host the health of the services, and the validator of the registry that the configuration names, or else of the
@@ -113,7 +99,7 @@ func (s *beside) start(cfg nodeconfig.Config, i node.Info, log *slog.Logger, met
 		s.validator.LimitMemory(env.Memory)
 	}
 
-	for _, kind := range enabledServices(cfg) {
+	for _, kind := range nodefile.EnabledServices(cfg) {
 		env.Logger = log.With("service", kind.Name)
 		instance, err := s.open(kind, cfg, i, env)
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 
 	sdk "github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/nodefile"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/connector"
 	"github.com/klamm/klamm/internal/foundation/properties"
@@ -116,7 +117,7 @@ func (f *WorkerFlags) Read(a *app.App, c *cobra.Command, files []string) (*Worke
 	if err != nil {
 		return nil, err
 	}
-	if err := RefuseSecrets(c, f.overrides, "write it into the file of --config"); err != nil {
+	if err := nodefile.RefuseSecrets(c, f.overrides, "write it into the file of --config"); err != nil {
 		return nil, err
 	}
 	w, workerFile := &Worker{}, f.file

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/nodefile"
 	"github.com/klamm/klamm/internal/cli/secure"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
@@ -63,7 +64,7 @@ func Dev(a *app.App) *cobra.Command {
 			}
 			d.dir = "/memory" // in the node's own memory
 		}
-		if err := RefuseSecrets(c, *overrides, "klamm server --config FILE, with the value in the file"); err != nil {
+		if err := nodefile.RefuseSecrets(c, *overrides, "klamm server --config FILE, with the value in the file"); err != nil {
 			return err
 		}
 		cfg, err := d.config(d.listen, *overrides)
@@ -145,7 +146,7 @@ func (d *dev) config(listen string, overrides []string) (nodeconfig.Config, erro
 	all := nodeconfig.KeyServices + "=" + strings.Join(services.Names(), ",")
 	cfg, err := nodeconfig.Dev(d.dir, listen, slices.Concat([]string{all}, d.tierSettings(), overrides))
 	if err == nil {
-		err = checkServices(cfg, d.app.Environ)
+		err = nodefile.CheckServices(cfg, d.app.Environ)
 	}
 	if err != nil {
 		return cfg, &failure.Error{Code: failure.CodeConfig, Class: failure.CodeUsage, What: "klamm dev cannot start with these settings", Why: err.Error(), Try: "klamm dev --help"}

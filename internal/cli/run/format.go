@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/nodefile"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
@@ -35,7 +36,7 @@ func Format(a *app.App) *cobra.Command {
 	dry := app.DryRunFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		// Directories do not depend on listeners, so any address is fine.
-		cfg, err := ReadConfig(c, nodeconfig.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: true})
+		cfg, err := nodefile.ReadConfig(c, nodeconfig.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: true})
 		if err != nil {
 			return err
 		}

@@ -2,19 +2,15 @@ package run
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/nodefile"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/foundation/properties"
-	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/process/logging"
@@ -38,7 +34,7 @@ func Server(a *app.App) *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		postponeFirstCollection()
 
-		cfg, err := ReadConfig(c, nodeconfig.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
+		cfg, err := nodefile.ReadConfig(c, nodeconfig.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
 		if err != nil {
 			return err
 		}
@@ -93,71 +89,4 @@ func serverLogger(a *app.App, level slog.Level) *slog.Logger {
 		return slog.New(slog.NewTextHandler(a.Err, o))
 	}
 	return slog.New(logging.NewJSONHandler(a.Err, o))
-}
-
-// ReadConfig reads a node's configuration from a source.
-func ReadConfig(c *cobra.Command, s nodeconfig.Source) (nodeconfig.Config, error) {
-	if s.File == "" {
-		return nodeconfig.Config{}, app.Usage(c, "--config is missing")
-	}
-	if err := RefuseSecrets(c, s.Overrides, "write it into "+s.File+", or set it with a variable KAFKA_..."); err != nil {
-		return nodeconfig.Config{}, err
-	}
-	var err error
-	if s.Data, err = ReadFile(s.File, "klamm config init > "+s.File); err != nil {
-		return nodeconfig.Config{}, err
-	}
-	cfg, err := nodeconfig.Read(s)
-	if err == nil {
-		err = checkServices(cfg, s.Environment)
-	}
-	if err != nil {
-		return nodeconfig.Config{}, &failure.Error{
-			Code: failure.CodeConfig, What: fmt.Sprintf("%s is not a valid configuration", s.File), Why: strings.TrimSpace(err.Error()),
-			Try: "klamm config explain KEY",
-		}
-	}
-	return cfg, nil
-}
-
-// RefuseSecrets returns an error that advises to try something else if an override sets a key whose value must stay secret.
-func RefuseSecrets(c *cobra.Command, overrides []string, try string) error {
-	if len(overrides) == 0 {
-		return nil // collecting the keys would delay the start
-	}
-
-	keys, err := nodeconfig.Keys()
-	if err != nil {
-		return err
-	}
-	for _, o := range overrides {
-		name, value, _ := strings.Cut(o, "=")
-		// The keys of a service's connections are Kafka's, behind a prefix.
-		name = strings.TrimSpace(name)
-		name = strings.TrimPrefix(name, nodeconfig.ServicePrefix(nodeconfig.ServiceOf(name)))
-		for _, prefix := range []string{"kafkastore.", "login.", "producer.", "consumer.", "admin.", "listeners.https."} {
-			name = strings.TrimPrefix(name, prefix)
-		}
-		if name == "sasl.password" {
-			name = "sasl.jaas.config"
-		}
-		if k, ok := keys.LookupListener(name); ok && k.Secret() && value != "" && !strings.HasPrefix(value, "${") {
-			f := app.Usage(c, "the value of %s cannot be an argument, because others could see it in the list of processes", k.Name)
-			f.Try = try
-			return f
-		}
-	}
-	return nil
-}
-
-// ReadFile reads a configuration file. try is the advice if it does not exist.
-func ReadFile(name, try string) ([]byte, error) {
-	data, err := text.ReadFileBytes(name, properties.MaxBytes)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, failure.NotFound("file", name, try)
-	}
-	if err != nil {
-		return nil, failure.Input(err, "could not read %s", name)
-	}
-	return data, nil
 }

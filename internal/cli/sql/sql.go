@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/foundation/text"
 	service "github.com/klamm/klamm/internal/service/sql"
@@ -22,7 +21,8 @@ import (
 const maxScriptBytes = text.MaxConfig
 
 // Noun returns klamm sql.
-func Noun(a *app.App) *cobra.Command {
+// more are subcommands from other packages.
+func Noun(a *app.App, more ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sql [STATEMENTS]",
 		Short: "Query topics with SQL, and manage streams and tables",
@@ -84,7 +84,7 @@ The dialect is ksqlDB's. If you know Postgres, add --standard.`,
 		}
 		return r.run(c.Context(), s)
 	}
-	c.AddCommand(run.SQLServe(a), test(a))
+	c.AddCommand(append(more, test(a))...)
 	return c
 }
 
