@@ -13,6 +13,7 @@
 //   - shoppb: generated Protobuf messages for the tests of the serdes (shop/order.proto)
 //   - guide: checks that the Go code in the manual is code that tests run (guide.go)
 //   - mutate: the seeds of fuzz targets, varied in the same way in every test run (mutate.go)
+//   - seeds: the seed of a random test, which only `make long` changes (seeds.go)
 //   - race: tells tests whether the race detector runs
 //   - released: tests that the interfaces and the data of each release keep working (doc.go)
 //   - typecheck: a command that checks the types of the tree for another system, without compiling it (main.go)

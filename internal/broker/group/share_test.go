@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/testing/seeds"
 )
 
 // topicOf returns the records that create a topic, or give it more partitions.
@@ -207,8 +208,7 @@ func TestOffsetsOfAnEmptyShareGroupCanBeChanged(t *testing.T) {
 // Members come, go, are silent and change their minds, topics come and go, and requests to the share coordinators fail or
 // are lost. When all of this ends, every partition has its members.
 func TestShareGroupsSettle(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed=%d", seed)
+	seed := seeds.For(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for round := range 100 {
 		s := newShares(t, seed+uint64(round))
@@ -380,8 +380,7 @@ func checkShared(t *testing.T, round int, s *shares, topics map[string][]string,
 }
 
 func TestTheSimpleAssignorIsEvenAndSticky(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed=%d", seed)
+	seed := seeds.For(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	var all partitions
 	for id := range byte(3) {

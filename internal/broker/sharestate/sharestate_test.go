@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/testing/seeds"
 )
 
 var steps = flag.Int("sharestate.steps", 30_000, "steps of TestStateIsThatOfANaiveModel")
@@ -236,8 +237,7 @@ func (n *naive) batches() (list []Batch) {
 }
 
 func TestStateIsThatOfANaiveModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed=%d", seed)
+	seed := seeds.For(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	s := newShard(t, 2)
 	models := map[Key]*naive{}

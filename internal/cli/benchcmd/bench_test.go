@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/cli/topic"
+	"github.com/klamm/klamm/internal/testing/seeds"
 )
 
 // nouns is the tree that these tests run.
@@ -34,8 +35,7 @@ func TestBucketsFollowOneAnotherWithoutAGap(t *testing.T) {
 }
 
 func TestQuantilesAreThoseOfTheSortedDurations(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed=%d", seed)
+	seed := seeds.For(t)
 	random := rand.New(rand.NewPCG(seed, 1))
 	for _, n := range []int{1, 2, 3, 100, 10_000} {
 		var one, two Histogram

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/coder/websocket"
+
+	"github.com/klamm/klamm/internal/testing/seeds"
 )
 
 func TestEventsResumeOnAnyServerWithEachRecordOnce(t *testing.T) {
@@ -24,8 +26,7 @@ func TestEventsResumeOnAnyServerWithEachRecordOnce(t *testing.T) {
 		c.write("orders", partition, numbers("line\n\ndata: ", each)...)
 	}
 
-	seed := rand.Uint64()
-	t.Logf("seed=%d", seed)
+	seed := seeds.For(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	got := map[int32][]string{}
 	for left := partitions * each; left > 0; {

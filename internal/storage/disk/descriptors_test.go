@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+
+	"github.com/klamm/klamm/internal/testing/seeds"
 )
 
 // crowd is a disk with room for few descriptors.
@@ -232,8 +234,7 @@ func TestAnOpenWithoutADescriptorWaitsAndThenSaysWhy(t *testing.T) {
 // Goroutines read, write, sync, rename and close files of which a few have a descriptor at a time.
 func TestFilesKeepTheirBytesWhileTheirDescriptorsComeAndGo(t *testing.T) {
 	c := newCrowd(t, 12)
-	seed := rand.Uint64()
-	t.Logf("seed=%d", seed)
+	seed := seeds.For(t)
 	var wg sync.WaitGroup
 	for g := range 8 {
 		wg.Go(func() {
