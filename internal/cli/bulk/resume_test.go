@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
@@ -70,6 +71,47 @@ func TestResumeAddsTombstonesThatCompactionRemoved(t *testing.T) {
 		b.expect(t, app.ExitOK, "added 1 tombstone", "", export)
 		b.expect(t, app.ExitOK, "", "", "topic import copy"+topic+" --file "+file)
 		if got := fmt.Sprint(latest(b.read(t, "copy"+topic)[0])); got != "map[b:2 filler:x]" {
+			t.Error(got)
+		}
+	})
+}
+
+// writerFunc is an io.Writer that hands its text to a function.
+type writerFunc func(text string)
+
+func (w writerFunc) Write(p []byte) (int, error) {
+	w(string(p))
+	return len(p), nil
+}
+
+func TestResumeKeepsATombstoneThatCompactionRemovesDuringTheRun(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t, quickCleaner)
+	inEachFormat(t, b, compacting(), func(t *testing.T, topic, file, export string) {
+		b.put(t, topic, "a")
+		b.awaitCompaction(t, topic)
+		b.put(t, topic, "a") // it stays until another record follows
+
+		// The export reports a torn end after it has compared the keys, and before it reads the new records.
+		must(t, os.WriteFile(file, append(readFile(t, file), make([]byte, 100)...), 0o600))
+		var said string
+		a := apptest.Discard()
+		a.Err = writerFunc(func(text string) {
+			said += text
+			if strings.Contains(text, "removed 100 bytes") {
+				b.awaitCompaction(t, topic)
+			}
+		})
+
+		exit := apptest.RunApp(t, a, build, b.addr, strings.Fields(export)...)
+		if exit != app.ExitOK || !strings.Contains(said, "added 1 tombstone") {
+			t.Errorf("exit %d: %s", exit, said)
+		}
+
+		b.expect(t, app.ExitOK, "", "", "topic import copy"+topic+" --file "+file)
+		got := latest(b.read(t, "copy"+topic)[0])
+		delete(got, "filler")
+		if fmt.Sprint(got) != "map[b:2]" {
 			t.Error(got)
 		}
 	})

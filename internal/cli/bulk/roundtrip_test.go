@@ -107,11 +107,19 @@ func (b *broker) read(t *testing.T, topic string) map[int32][]*kgo.Record {
 	}
 }
 
-// awaitCompaction writes other records until the first partition has no tombstone.
+// awaitCompaction writes other records until no partition has a tombstone. A topic that keeps tombstones for no time
+// promises nothing to a reader while compaction is still removing them.
 func (b *broker) awaitCompaction(t *testing.T, topic string) {
 	t.Helper()
-	for slices.ContainsFunc(b.read(t, topic)[0], func(r *kgo.Record) bool { return r.Value == nil }) {
-		b.put(t, topic, "filler=x")
+	for waiting := true; waiting; {
+		waiting = false
+		for p, all := range b.read(t, topic) {
+			if slices.ContainsFunc(all, func(r *kgo.Record) bool { return r.Value == nil }) {
+				filler := &kgo.Record{Topic: topic, Partition: p, Key: []byte("filler"), Value: []byte("x")}
+				must(t, b.cl.ProduceSync(t.Context(), filler).FirstErr())
+				waiting = true
+			}
+		}
 	}
 }
 

@@ -18,19 +18,24 @@ import (
 // If a key is deleted after one run, and compaction removes its tombstone before the next, an import would bring the
 // key back. So a resumed export compares the file's keys with the topic's, and adds the missing tombstones.
 // It gives them unused offsets. There are enough, because each removed tombstone has left one.
+//
+// Compaction may also remove a tombstone after the comparison has seen it, and before the export reads it. Then the
+// export adds it at its own offset.
 
 // deletedKeys are the keys of a partition that need a tombstone.
 type deletedKeys struct {
 	keys []string
-	next int64     // the offset after the last exported record
-	time time.Time // of the last record of the earlier runs
+	seen map[int64]string // those whose tombstone the topic still had, by its offset
+	next int64            // the offset after the last exported record
+	time time.Time        // of the last record of the earlier runs
 }
 
 // storedKeys is what a partition has now.
 type storedKeys struct {
-	start  int64
-	hashes []uint64    // of its keys, sorted
-	newest *kgo.Record // the last record that is not after the end of the file
+	start      int64
+	hashes     []uint64         // of its keys, sorted; without those of the tombstones below
+	tombstones map[uint64]int64 // the offsets of those after the end of the file, by the hash of their key
+	newest     *kgo.Record      // the last record that is not after the end of the file
 }
 
 // findDeletedKeys finds the keys that have a value in the file, and that compaction has removed from the topic.
@@ -66,7 +71,16 @@ func (e *exporting) findDeletedKeys(ctx context.Context, f *exportFile) error {
 
 	e.deleted = map[int32]*deletedKeys{}
 	for p, keys := range deleted {
-		e.deleted[p] = &deletedKeys{keys: slices.Sorted(maps.Keys(keys)), next: f.next(p), time: f.last[p].Timestamp}
+		d := &deletedKeys{seen: map[int64]string{}, next: f.next(p), time: f.last[p].Timestamp}
+		for _, key := range slices.Sorted(maps.Keys(keys)) {
+			if offset, ok := stored[p].tombstones[hash.of([]byte(key))]; ok {
+				d.seen[offset] = key
+			} else {
+				d.keys = append(d.keys, key)
+			}
+		}
+
+		e.deleted[p] = d
 	}
 	return err
 }
@@ -81,7 +95,7 @@ func (e *exporting) readKeys(ctx context.Context, f *exportFile, hash keyHash) (
 			continue
 		}
 
-		stored[span.Partition] = &storedKeys{start: span.First}
+		stored[span.Partition] = &storedKeys{start: span.First, tombstones: map[uint64]int64{}}
 		span.Start, span.End = span.First, span.Next
 		spans = append(spans, span)
 	}
@@ -92,9 +106,18 @@ func (e *exporting) readKeys(ctx context.Context, f *exportFile, hash keyHash) (
 	o := records.ReadOptions{Committed: e.o.Committed, Skips: &records.Skips{Allowed: true}, Progress: bar.Add}
 	err := records.Read(ctx, e.cl, spans, o, func(r *kgo.Record) error {
 		s := stored[r.Partition]
-		s.hashes = hash.appendAll(s.hashes, r.Key)
-		if r.Offset < f.next(r.Partition) {
+		exported := r.Offset < f.next(r.Partition)
+		if exported {
 			s.newest = r
+		}
+
+		if exported || r.Value != nil {
+			s.hashes = hash.appendAll(s.hashes, r.Key)
+			return nil
+		}
+
+		for _, h := range hash.appendAll(nil, r.Key) {
+			s.tombstones[h] = r.Offset
 		}
 		return nil
 	})
@@ -136,19 +159,37 @@ func (e *exporting) addTombstones(partition int32, before int64) error {
 		return nil
 	}
 
-	for ; len(d.keys) > 0 && d.next < before; d.next++ {
-		r := &kgo.Record{Topic: e.of.topic, Partition: partition, Offset: d.next, Timestamp: d.time}
-		r.Key = []byte(d.keys[0])
+	for ; len(d.keys)+len(d.seen) > 0 && d.next < before; d.next++ {
+		key, ok := d.take()
+		if !ok {
+			continue
+		}
+
+		r := &kgo.Record{Topic: e.of.topic, Partition: partition, Offset: d.next, Timestamp: d.time, Key: []byte(key)}
 		if err := e.write(r); err != nil {
 			return err
 		}
-
-		d.keys = d.keys[1:]
 		e.tombstones++
 	}
 
+	delete(d.seen, before)
 	d.next = before + 1
 	return nil
+}
+
+// take removes and returns the key whose tombstone gets the unused offset next.
+func (d *deletedKeys) take() (key string, ok bool) {
+	if key, ok = d.seen[d.next]; ok {
+		delete(d.seen, d.next)
+		return key, true
+	}
+	if len(d.keys) == 0 {
+		return "", false
+	}
+
+	key = d.keys[0]
+	d.keys = d.keys[1:]
+	return key, true
 }
 
 // finishTombstones writes the tombstones that are left after the last records.
