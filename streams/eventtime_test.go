@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/testing/race"
 	"github.com/klamm/klamm/streams"
 	"github.com/klamm/klamm/streams/streamstest"
 )
@@ -222,8 +223,8 @@ func TestALateRecordNamesTheOneThatMovedTheClock(t *testing.T) {
 }
 
 func TestATaskThatIsFarAheadWaitsForAWorkingOneOnly(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it needs many records")
+	if testing.Short() && race.Enabled {
+		t.Skip("too slow under the race detector: it needs many records")
 	}
 
 	inBubble(t, func(b *bubble) {

@@ -6,14 +6,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/testing/race"
 	"github.com/klamm/klamm/internal/testing/testclient"
 	"github.com/klamm/klamm/streams"
 )
 
 // A batch of either input fills the memory for fetches while the join waits for the other. The second run restores in bulk.
 func TestAJoinFindsEveryKeyOfATableThatExceedsTheMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it processes 200,000 records")
+	if testing.Short() && race.Enabled {
+		t.Skip("too slow under the race detector: it processes 200,000 records")
 	}
 	const keys, lookups = 110_000, 10_000
 	c := startCluster(t)

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // other returns an allowed value of a key that differs from the default.
@@ -46,8 +47,8 @@ func isTierKey(name string) bool {
 // Every key that may be changed while a broker runs is changed, and something in the running broker has to
 // change with it. There is no list of keys here: one that says it is dynamic and is not obeyed fails.
 func TestEveryKeyThatMayChangeWhileANodeRunsIsObeyed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("hundreds of changes, one after another")
+	if testing.Short() && race.Enabled {
+		t.Skip("too slow under the race detector: hundreds of changes, one after another")
 	}
 	n := boot(t, plan{dir: "data", disk: disk.NewRAM()})
 	c := dialRaw(t, n.addr)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 func joinRequest(group, member string) *wire.JoinGroupRequest {
@@ -16,8 +17,8 @@ func joinRequest(group, member string) *wire.JoinGroupRequest {
 }
 
 func TestMemberIDsThatNobodyUsesLockNobodyOut(t *testing.T) {
-	if testing.Short() {
-		t.Skip("ten thousand requests, one after another")
+	if testing.Short() && race.Enabled {
+		t.Skip("too slow under the race detector: ten thousand requests, one after another")
 	}
 	n := boot(t, plan{dir: t.TempDir(), overrides: []string{"group.initial.rebalance.delay.ms=0"}})
 	c := dialRaw(t, n.addr)

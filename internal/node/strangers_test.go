@@ -148,7 +148,7 @@ func TestStrangersCostNobodyElse(t *testing.T) {
 	runtime.ReadMemStats(&was)
 	e := code.Error(mallory.produce("healthy", 1, 9, bomb).ErrorCode)
 	runtime.ReadMemStats(&is)
-	if spent := is.TotalAlloc - was.TotalAlloc; e != code.TopicAuthorizationFailed || spent > 8<<20 && !testing.Short() {
+	if spent := is.TotalAlloc - was.TotalAlloc; e != code.TopicAuthorizationFailed || spent > 8<<20 && !(testing.Short() && race.Enabled) {
 		t.Errorf("a batch that decompresses to 16 MiB is answered with %v, and cost %d bytes", e, spent)
 	}
 

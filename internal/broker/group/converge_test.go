@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // largeGroup is a consumer group whose members send a heartbeat every five seconds of virtual time, and another one as soon as
@@ -85,8 +86,8 @@ func (g *largeGroup) pass(end time.Time) {
 }
 
 func TestAThousandMembersConvergeWithinTwoHeartbeats(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a large group without goroutines")
+	if testing.Short() && race.Enabled {
+		t.Skip("too slow under the race detector: it has a large group, and no goroutines")
 	}
 	for _, c := range []struct {
 		name   string

@@ -54,7 +54,7 @@ func failure(t testing.TB, f func(testing.TB)) string {
 }
 
 func TestDriversCatchMutants(t *testing.T) {
-	if testing.Short() || race.Enabled {
+	if race.Enabled {
 		t.Skip("machines have no goroutines to race")
 	}
 	consumers := func(b bugs) func(testing.TB, uint64) {

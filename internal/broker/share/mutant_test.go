@@ -20,7 +20,7 @@ type bugs struct {
 }
 
 func TestTheDriverCatchesMutants(t *testing.T) {
-	if testing.Short() || race.Enabled {
+	if race.Enabled {
 		t.Skip("machines have no goroutines to race")
 	}
 	for name, b := range map[string]bugs{

@@ -25,9 +25,6 @@ func grownCluster(t testing.TB) *world {
 }
 
 func TestThreeHundredBrokersSettleWithLittleCopyingAndStayStill(t *testing.T) {
-	if testing.Short() {
-		t.Skip("models 100,000 partitions")
-	}
 	w := grownCluster(t)
 	if !*defaultLimits {
 		w.set(balancing.KeyMaxMoves, 3200)

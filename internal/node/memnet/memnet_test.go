@@ -31,8 +31,9 @@ func TestWhatIsWrittenIsReadInOrderWhateverTheSizes(t *testing.T) {
 			sent[i] = byte(rng.Uint32())
 		}
 		go func() {
+			sizes := rand.New(rand.NewPCG(1, 3))
 			for rest := sent; len(rest) > 0; {
-				k := min(len(rest), 1+rand.IntN(2*mostBetween))
+				k := min(len(rest), 1+sizes.IntN(2*mostBetween))
 				if n, err := a.Write(rest[:k]); n != k || err != nil {
 					t.Errorf("wrote %d of %d: %v", n, k, err)
 				}

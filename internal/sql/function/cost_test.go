@@ -312,8 +312,9 @@ func checkCharge(t *testing.T, f *function.Function, params []function.Param, ch
 
 // Each variant gets the largest argument that the limits allow in each place, and in all at once. Charges are in
 // proportion to the size, so the many combinations of awkward arguments are smaller, unless -largest is set.
+// With -short, all are.
 func TestEveryFunctionChargesWhatItAllocates(t *testing.T) {
-	if testing.Short() || race.Enabled {
+	if race.Enabled {
 		t.Skip("it is slow, and the race detector makes package regexp's pools forget")
 	}
 
@@ -323,6 +324,9 @@ func TestEveryFunctionChargesWhatItAllocates(t *testing.T) {
 		sizes[0].fewest = true
 		sizes = append(sizes, argumentsOf(16))
 	}
+	if testing.Short() {
+		sizes = []arguments{argumentsOf(64)}
+	}
 
 	ksql, _ := functionsOf(function.NewLibrary())
 	for _, f := range ksql {
@@ -331,7 +335,7 @@ func TestEveryFunctionChargesWhatItAllocates(t *testing.T) {
 }
 
 func TestEveryFunctionFromPostgresChargesWhatItAllocates(t *testing.T) {
-	if testing.Short() || race.Enabled {
+	if race.Enabled {
 		t.Skip("it is slow, and the race detector makes package regexp's pools forget")
 	}
 

@@ -15,6 +15,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 const keysPerCommit = 300
@@ -103,8 +105,8 @@ func damages(content []byte, random *rand.Rand) [][]byte {
 }
 
 func TestDamageToAnyFileIsReportedOrHarmless(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it opens hundreds of databases, which is slow under the race detector")
+	if testing.Short() && race.Enabled {
+		t.Skip("too slow under the race detector: it opens hundreds of databases")
 	}
 
 	whole := vfs.NewMem()

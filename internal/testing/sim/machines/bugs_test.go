@@ -62,7 +62,7 @@ func (b *bugs) records(recs []metadata.Record, before metadata.Partition, alive 
 }
 
 func TestDriversCatchMutants(t *testing.T) {
-	if testing.Short() || race.Enabled {
+	if race.Enabled {
 		t.Skip("takes minutes under the race detector")
 	}
 	set := keys(t)

@@ -292,12 +292,17 @@ func TestEveryOrder(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			found, deep, whole, err := search(t, set, 3, c.minISR, c.durable, c.left, bugs{}, max(*states, c.all))
+			limit := max(*states, c.all)
+			if testing.Short() {
+				limit = min(limit, 5000)
+			}
+
+			found, deep, whole, err := search(t, set, 3, c.minISR, c.durable, c.left, bugs{}, limit)
 			if err != nil {
 				t.Fatal(err)
 			}
 			t.Logf("%d states, every order of up to %d events, all there is: %t", found, deep, whole)
-			if deep < 4 || c.all > 0 && !whole {
+			if deep < 4 || c.all > 0 && c.all <= limit && !whole {
 				t.Error("the search does not get far enough")
 			}
 		})
