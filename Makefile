@@ -8,9 +8,9 @@ BENCHTIME ?= 1s
 ROUNDS ?= 1
 SEED ?= 1
 PAIRS ?= 10
-# Go caches a package once for each set of flags, so all targets use these. .ci/flags has them for scripts.
+# Go caches a package once for each set of flags, so all targets use those of the scripts.
 export CGO_ENABLED = 0
-GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
+GOFLAGS := $(shell GO='$(GO)'; . .ci/flags; echo "$$GOFLAGS")
 export GOFLAGS
 
 .PHONY: build test race interop nemesis bench fuzz lint cross release
@@ -26,8 +26,10 @@ console:
 	cd internal/service/console/web && npm ci --no-audit --no-fund && npm run build
 	$(GO) test ./internal/service/console -run TestBuiltFilesAreCurrent -record
 
+# Every test runs, but the seeded ones try fewer seeds unless FULL=1. Lint vets the tree, and checks the packages without tests.
+HAS_TESTS = '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}'
 test:
-	$(GO) test -p $(PARALLEL) $(TESTFLAGS) ./...
+	$(GO) test -p $(PARALLEL) -vet=off $(if $(FULL),,-short) $(TESTFLAGS) $$($(GO) list -f $(HAS_TESTS) ./...)
 
 # Lint, the tests of the packages that have changed since a commit, and their new and changed tests 20 times under load.
 .PHONY: check
@@ -103,4 +105,4 @@ oracle:
 		-seed $(SEED) -seeds $(SEEDS) $(ORACLEFLAGS)
 
 oracle-batches:
-	for seed in $$(seq 1000 200 5800); do $(MAKE) oracle SEED=$$seed SEEDS=200 || exit 1; done
+	for seed in $$(seq $(SEED) 200 $$(($(SEED) + 4800))); do $(MAKE) oracle SEED=$$seed SEEDS=200 || exit 1; done
