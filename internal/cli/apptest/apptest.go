@@ -18,6 +18,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/kafka/ready"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
@@ -77,7 +78,7 @@ func Broker(t testing.TB, overrides ...string) string {
 }
 
 // Cluster runs a cluster of n nodes in this process until the test ends, and returns the addresses of its brokers and of
-// its controllers, and the properties of the last node.
+// its controllers, and the properties of the last node. All brokers know each other by then.
 func Cluster(t testing.TB, n int, overrides ...string) (brokers, controllers []string, last string) {
 	t.Helper()
 	bound := map[string]net.Listener{} // the addresses must be known before the first node starts
@@ -92,7 +93,7 @@ func Cluster(t testing.TB, n int, overrides ...string) (brokers, controllers []s
 	for range n {
 		brokers, controllers = append(brokers, listen()), append(controllers, listen())
 	}
-	var ready []func() node.Node
+	var started []func() node.Node
 	for i := range n {
 		properties := append([]string{
 			fmt.Sprintf("node.id=%d", i+1), "process.roles=broker,controller", "controller.listener.names=CONTROLLER", "admin.listener=",
@@ -106,16 +107,27 @@ func Cluster(t testing.TB, n int, overrides ...string) (brokers, controllers []s
 		}
 		host := node.OSHost()
 		host.Listen = func(_, addr string) (net.Listener, error) { return bound[addr], nil }
-		ready = append(ready, run(t, cfg, host))
+		started = append(started, run(t, cfg, host))
 	}
-	for _, await := range ready {
+
+	cluster := ready.Cluster{Brokers: map[int32]string{}}
+	for i, await := range started {
 		await()
+		cluster.Brokers[int32(i+1)] = brokers[i]
 	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+
+	if err := cluster.Await(ctx); err != nil {
+		t.Fatal(err)
+	}
+
 	return brokers, controllers, last
 }
 
 // run runs a node until the test ends. The function that it returns waits until the node is ready.
-func run(t testing.TB, cfg nodeconfig.Config, host node.Host) (ready func() node.Node) {
+func run(t testing.TB, cfg nodeconfig.Config, host node.Host) (await func() node.Node) {
 	t.Helper()
 	logs := new(output)
 	n, err := node.New(cfg, host, slog.New(slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelWarn})), prometheus.NewRegistry())

@@ -64,7 +64,8 @@ type Node struct {
 	c       *Cluster
 	machine *machine
 	clock   clock
-	node    node.Node // of the current life; nil if it is not running
+	config  nodeconfig.Config // of the current life
+	node    node.Node         // of the current life; nil if it is not running
 	stop    context.CancelFunc
 	ended   chan struct{}
 	err     error // what Run returned
@@ -138,7 +139,9 @@ func (c *Cluster) Add(id int32, config ...string) *Node {
 	return n
 }
 
-// Start starts the given nodes, or all that are not running, at the same time, and returns when they are ready.
+// Start starts the given nodes, or all that are not running, at the same time. It returns when they are ready, and all
+// running brokers know each other. It does not ask brokers that need TLS or SASL. While a running node is cut off, use
+// Node.Start and Node.Await instead.
 func (c *Cluster) Start(ids ...int32) {
 	c.tb.Helper()
 	if len(ids) == 0 {
@@ -156,6 +159,8 @@ func (c *Cluster) Start(ids ...int32) {
 	for _, id := range ids {
 		c.Nodes[id].Await()
 	}
+
+	c.await(c.tb)
 }
 
 // Start starts a node and does not wait until it is ready.
@@ -164,6 +169,7 @@ func (n *Node) Start() error {
 	if err != nil {
 		return err
 	}
+	n.config = cfg
 	n.machine, n.Metrics = n.c.net.machine(), prometheus.NewRegistry()
 	host := node.Host{Listen: n.machine.listen, Dial: n.machine.dial, Disk: n.Disk, Now: n.clock.now, Store: n.c.Store}
 	if dial, machine := n.Dial, n.machine; dial != nil {
@@ -303,7 +309,7 @@ func (c *Cluster) Dial(ctx context.Context, network, addr string) (net.Conn, err
 	return c.clients.dial(ctx, network, addr)
 }
 
-// CreateTopic creates a topic with the given number of replicas.
+// CreateTopic creates a topic with the given number of replicas, and waits as InSync does.
 func (c *Cluster) CreateTopic(tb testing.TB, name string, partitions int32, replicas int16, configs ...string) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), Patience)
@@ -317,6 +323,8 @@ func (c *Cluster) CreateTopic(tb testing.TB, name string, partitions int32, repl
 	if err = errors.Join(err, r.Err); err != nil {
 		tb.Fatalf("create topic %s: %v", name, err)
 	}
+
+	c.await(tb, name)
 }
 
 // Leader waits until a partition has a leader, and returns its id.

@@ -75,13 +75,10 @@ func (c *cluster) klamm(ctx context.Context, args ...string) ([]byte, error) {
 	return out, nil
 }
 
-// createTopic retries until all three nodes have registered.
 func (c *cluster) createTopic(ctx context.Context, name string) error {
-	return procs.Retry(ctx, func() error {
-		_, err := c.klamm(ctx, "topic", "create", name, "--if-not-exists",
-			"-p", strconv.Itoa(partitions), "-r", strconv.Itoa(replicas), "-c", "min.insync.replicas=2")
-		return err
-	})
+	_, err := c.klamm(ctx, "topic", "create", name,
+		"-p", strconv.Itoa(partitions), "-r", strconv.Itoa(replicas), "-c", "min.insync.replicas=2")
+	return err
 }
 
 // fill writes records with the same kind of keys as a load.

@@ -44,6 +44,7 @@ func run(args []string) error {
 	flags := flag.NewFlagSet("launch", flag.ExitOnError)
 	flags.StringVar(&c.Broker, "broker", launcher.Klamm, "klamm or kafka")
 	flags.BoolVar(&c.DynamicVoters, "dynamic-voters", false, "allow controllers to be added and removed")
+	flags.BoolVar(&c.Groups, "groups", false, "also wait for the group coordinators")
 	port := flags.Int("port", 19092, "the first port; each node takes one for clients, and the controllers' follow")
 	nodes := flags.Int("nodes", 1, "the number of nodes")
 	file := flags.String("properties", "", "a `file` with more properties; those after DIR take precedence")

@@ -34,6 +34,8 @@ type Cluster struct {
 	Dir string
 	// DynamicVoters allows controllers to be added and removed (KIP-853).
 	DynamicVoters bool
+	// Groups makes Start wait for the group coordinators too, which creates their topic.
+	Groups bool
 	// Properties are lines for all nodes. They take precedence over the launcher's and the nodes' own.
 	Properties []string
 	Nodes      []Node
@@ -94,8 +96,7 @@ func (c Cluster) Prepare(ctx context.Context, n Node) ([]string, error) {
 	}
 
 	config := nodeFile(c.Dir, n.ID, "properties")
-	lines := slices.Concat(c.defaults(n), n.Properties, c.Properties)
-	if err := os.WriteFile(config, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(config, []byte(strings.Join(c.properties(n), "\n")+"\n"), 0o600); err != nil {
 		return nil, err
 	}
 
@@ -104,6 +105,11 @@ func (c Cluster) Prepare(ctx context.Context, n Node) ([]string, error) {
 	}
 
 	return []string{c.Binary, "server", "--config", config}, nil
+}
+
+// properties returns the lines of a node's configuration. If a key is repeated, the last value wins.
+func (c Cluster) properties(n Node) []string {
+	return slices.Concat(c.defaults(n), n.Properties, c.Properties)
 }
 
 func (c Cluster) defaults(n Node) []string {

@@ -12,9 +12,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
+	"github.com/klamm/klamm/internal/kafka/ready"
 	"github.com/klamm/klamm/interop/internal/procs"
 )
 
@@ -24,8 +26,8 @@ const (
 	pollInterval = 20 * time.Millisecond
 )
 
-// Start starts the nodes that are not running, and waits until they serve. They outlive the caller, who must call Stop,
-// also after an error.
+// Start starts the nodes that are not running, and waits until they serve and know each other. They outlive the
+// caller, who must call Stop, also after an error.
 //
 // Each node inherits a lock on its file N.pid. So any process can tell whether the node runs, and never signals a reused id.
 func (c Cluster) Start(ctx context.Context) error {
@@ -58,7 +60,7 @@ func (c Cluster) Start(ctx context.Context) error {
 		}
 	}
 
-	return nil
+	return c.awaitReady(ctx)
 }
 
 // Running reports whether the process that Start has started for a node still runs.
@@ -126,6 +128,41 @@ func (c Cluster) serves(n Node, logStart int64) bool {
 	// Kafka opens this port last.
 	conn, err := net.DialTimeout("tcp", n.Address, time.Second)
 	return err == nil && conn.Close() == nil
+}
+
+// awaitReady waits until the brokers know each other. It does not ask those that need TLS or SASL.
+func (c Cluster) awaitReady(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	cluster := ready.Cluster{Brokers: map[int32]string{}, Groups: c.Groups}
+	for _, n := range c.Nodes {
+		if c.servesPlaintext(n) {
+			cluster.Brokers[int32(n.ID)] = n.Address
+		}
+	}
+
+	return cluster.Await(ctx)
+}
+
+// servesPlaintext reports whether a node has a listener named PLAINTEXT on its port for clients.
+func (c Cluster) servesPlaintext(n Node) bool {
+	var listeners string
+	for _, line := range c.properties(n) {
+		if key, value, _ := strings.Cut(line, "="); strings.TrimSpace(key) == "listeners" {
+			listeners = value
+		}
+	}
+
+	_, port, _ := net.SplitHostPort(n.Address)
+	for listener := range strings.SplitSeq(listeners, ",") {
+		listener = strings.TrimSpace(listener)
+		if strings.HasPrefix(listener, "PLAINTEXT://") && strings.HasSuffix(listener, ":"+port) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // Stop sends a signal to the nodes that Start has started in dir, or only to those with the given ids, and waits until they have
@@ -223,13 +260,5 @@ func StartThree(ctx context.Context, klamm, dir string, port int, properties ...
 		processes = append(processes, p)
 	}
 
-	// A topic that is created before all brokers have registered would get too few replicas.
-	return processes, c.Bootstrap(), procs.Retry(ctx, func() error {
-		create := exec.Command(klamm, "topic", "create", "three-replicas", "-r", "3", "--if-not-exists", "-b", c.Bootstrap())
-		if out, err := create.CombinedOutput(); err != nil {
-			return fmt.Errorf("%w: %s", err, out)
-		}
-
-		return nil
-	})
+	return processes, c.Bootstrap(), c.awaitReady(ctx)
 }
