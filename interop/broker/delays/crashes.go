@@ -61,11 +61,12 @@ func (c *cluster) schedule(ctx context.Context, target string, count int, shorte
 	defer cl.Close()
 
 	first := kgo.AbortingFirstErrPromise(cl)
-	random := rand.NewChaCha8([32]byte{})
+	filler := rand.NewChaCha8([32]byte{})
+	delays := rand.New(rand.NewPCG(c.seed, 0))
 	for number := range count {
-		wait := (shortest + rand.N(longest-shortest)).Milliseconds()
+		wait := (shortest + time.Duration(delays.Int64N(int64(longest-shortest)))).Milliseconds()
 		value := make([]byte, valueBytes)
-		_, _ = random.Read(value)
+		_, _ = filler.Read(value)
 		binary.BigEndian.PutUint64(value, uint64(number))
 		binary.BigEndian.PutUint64(value[8:], uint64(time.Now().UnixMilli()+wait))
 

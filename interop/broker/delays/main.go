@@ -24,6 +24,7 @@ type options struct {
 	records int
 	spread  time.Duration
 	kills   int
+	seed    uint64
 	scale   bool
 }
 
@@ -43,6 +44,7 @@ func main() {
 	flag.IntVar(&o.records, "records", 30_000, "how many records get random delays")
 	flag.DurationVar(&o.spread, "spread", 12*time.Second, "the longest delay")
 	flag.IntVar(&o.kills, "kills", 1, "how often the scheduler and a broker are killed")
+	flag.Uint64Var(&o.seed, "seed", 1, "seed of the delays")
 	flag.BoolVar(&o.scale, "scale", false, "measure memory and restart time")
 	flag.Parse()
 

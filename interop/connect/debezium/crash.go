@@ -127,7 +127,7 @@ func (c *crashRun) attack(end int, reach func(least int) (int, error), groups ..
 		}
 		return err
 	}
-	if err := procs.Attack(rand.New(rand.NewPCG(1, uint64(end))), during, after, groups...); err != nil {
+	if err := procs.Attack(rand.New(rand.NewPCG(c.seed, uint64(end))), during, after, groups...); err != nil {
 		return err
 	}
 	for last < end && err == nil {

@@ -180,7 +180,7 @@ func (c *incrementalRun) progress(ctx context.Context) (running bool, done int, 
 
 // write changes ranges of rows, deletes rows and moves them to other keys, until stop is closed.
 func (c *incrementalRun) write(ctx context.Context, stop <-chan struct{}) error {
-	rng := rand.New(rand.NewPCG(1, uint64(c.rows)))
+	rng := rand.New(rand.NewPCG(c.seed, uint64(c.rows)))
 	return c.source.with(ctx, "klamm", func(conn *sql.Conn) error {
 		for ; ; c.writes++ {
 			select {

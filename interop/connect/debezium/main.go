@@ -25,6 +25,7 @@ import (
 type rig struct {
 	klamm, jars, dir, bootstrap string
 	port, changes, rows         int
+	seed                        uint64
 	brokers                     []*procs.Process
 	// variants matches the lines of variants.txt to compare, as in postgres_plain.
 	variants *regexp.Regexp
@@ -45,6 +46,7 @@ func main() {
 	flag.IntVar(&r.port, "port", 22000, "the first of ten ports")
 	flag.IntVar(&r.changes, "changes", 1_000_000, "the changes to capture under crashes")
 	flag.IntVar(&r.rows, "rows", 1_000_000, "the rows of an incremental snapshot under crashes, or 0")
+	flag.Uint64Var(&r.seed, "seed", 1, "seed of the faults")
 	flag.StringVar(&r.bootstrap, "smoke", "", "run only a short test, with the brokers at these addresses")
 	servers := flag.String("servers", "postgres mariadb mysql", "the servers to capture")
 	only := flag.String("only", "", "a pattern for the parts to run, which are named PART/SERVER")

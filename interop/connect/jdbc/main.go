@@ -32,6 +32,7 @@ func main() {
 	flag.StringVar(&p.klamm, "klamm", "klamm", "the binary")
 	flag.IntVar(&p.port, "port", 21900, "the first of ten ports")
 	flag.IntVar(&p.rows, "rows", 1_000_000, "the rows to copy")
+	flag.Uint64Var(&p.seed, "seed", 1, "seed for the choice of victims")
 	installed := flag.String("servers", "", "the servers that interop/internal/databases has installed")
 	flag.Parse()
 	procs.Main("jdbc", func(ctx context.Context, dir string) error {

@@ -26,6 +26,7 @@ const steps = 11
 type pipeline struct {
 	klamm, dir, bootstrap string
 	port, rows            int
+	seed                  uint64
 	from, to              *server
 	inserted              int
 }
@@ -68,7 +69,7 @@ func (p *pipeline) run(ctx context.Context) error {
 		return err
 	}
 	groups := [][]*procs.Process{{source}, {sink}, brokers, {&p.from.Process}, {&p.to.Process}}
-	if err := procs.Attack(rand.New(rand.NewPCG(1, 1)), during, after, groups...); err != nil {
+	if err := procs.Attack(rand.New(rand.NewPCG(p.seed, 1)), during, after, groups...); err != nil {
 		return err
 	}
 	return errors.Join(p.compareTables(ctx), p.checkTopic(ctx))

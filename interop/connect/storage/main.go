@@ -33,6 +33,7 @@ func main() {
 	flag.IntVar(&p.records, "records", 300_000, "the records to copy")
 	flag.IntVar(&p.rounds, "rounds", 3, "how often a worker is killed and paused")
 	flag.DurationVar(&p.outage, "outage", workerOutage, "how long a fault of a broker or store lasts")
+	flag.Uint64Var(&p.seed, "seed", 1, "seed of the faults")
 	short := flag.Bool("short", false, "let the sinks' tests break only a sample of their requests")
 	installed := flag.String("stores", "", "the stores that are installed")
 	flag.Parse()

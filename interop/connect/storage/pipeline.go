@@ -54,6 +54,7 @@ type pipeline struct {
 	port, records      int
 	rounds             int           // of faults for workers
 	outage             time.Duration // of a broker or store
+	seed               uint64
 	stores             []*store
 
 	client     *kgo.Client
@@ -141,12 +142,13 @@ func (p *pipeline) attack(ctx context.Context, workers, brokers []*procs.Process
 		}
 	}
 	part := p.records/(2*(p.rounds+len(groups))+1) + 1
+	rng := rand.New(rand.NewPCG(p.seed, 1))
 	after := func() error {
 		if err := p.awaitOffsets(ctx); err != nil {
 			return err
 		}
 		err := p.produce(ctx, part)
-		time.Sleep(rand.N(500 * time.Millisecond))
+		time.Sleep(time.Duration(rng.IntN(500)) * time.Millisecond)
 		return err
 	}
 	lasting := func(outage time.Duration) func() error {
@@ -159,7 +161,6 @@ func (p *pipeline) attack(ctx context.Context, workers, brokers []*procs.Process
 		return err
 	}
 
-	rng := rand.New(rand.NewPCG(1, 1))
 	for range p.rounds {
 		if err := procs.Attack(rng, lasting(workerOutage), after, workers); err != nil {
 			return err

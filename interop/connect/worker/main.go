@@ -24,6 +24,7 @@ import (
 type suite struct {
 	klamm, jars, bootstrap string
 	port, rounds, backlog  int
+	seed                   uint64
 	dir, prefix            string
 	brokers                []*procs.Process
 }
@@ -36,6 +37,7 @@ func main() {
 	flag.IntVar(&s.port, "port", 21800, "the first of ten ports")
 	flag.IntVar(&s.rounds, "rounds", 1, "rounds of faults")
 	flag.IntVar(&s.backlog, "backlog", 20_000, "the lines that wait to be copied when a fault begins")
+	flag.Uint64Var(&s.seed, "seed", 1, "seed for the choice of victims")
 	flag.Parse()
 	procs.Main("connect", s.run)
 }

@@ -257,7 +257,7 @@ func (s *suite) crash(ctx context.Context) error {
 		}
 		return step()
 	}
-	rng := rand.New(rand.NewPCG(rand.Uint64(), 0))
+	rng := rand.New(rand.NewPCG(s.seed, 0))
 	for range s.rounds {
 		first, second := []*procs.Process{workers[0].Process}, []*procs.Process{workers[1].Process}
 		if err := procs.Attack(rng, step, recovered, first, second, s.brokers); err != nil {

@@ -132,7 +132,7 @@ func (r *runner) environment(ctx context.Context, s suite, port int) ([]string, 
 		form = s.long
 	}
 
-	own := []string{"KLAMM=" + r.klamm, "WORK=" + work, fmt.Sprint("PORT=", port)}
+	own := []string{"KLAMM=" + r.klamm, "WORK=" + work, "SEED=" + r.seed, fmt.Sprint("PORT=", port)}
 	return slices.Concat(form, []string{"SKIP=" + skip}, os.Environ(), own), nil
 }
 

@@ -37,6 +37,7 @@ func main() {
 		bootstrap: os.Getenv("BOOTSTRAP"),
 		skips:     cmp.Or(os.Getenv("SKIPS"), "interop/skip-one-node"),
 		logs:      os.Getenv("LOGS"),
+		seed:      os.Getenv("SEED"),
 		ci:        os.Getenv("CI") == "true",
 	}
 

@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -31,6 +33,7 @@ type runner struct {
 	klamm     string // empty to build it
 	bootstrap string // the caller's broker; empty to start one for each suite that needs it
 	skips     string // the file with the tests to leave out, or "none"
+	seed      string // the caller's; empty to let the form choose
 	firstPort int
 	lanes     int
 	long      bool
@@ -92,7 +95,12 @@ func (r *runner) run(ctx context.Context, selected []suite) error {
 		return err
 	}
 
+	// The seed comes first, in case the run does not end, and last, beside its result.
+	r.seed = cmp.Or(r.seed, r.defaultSeed())
+	fmt.Fprintln(r.out, "SEED="+r.seed)
+
 	sum := r.summarize(r.runAll(ctx, selected), time.Since(began))
+	fmt.Fprintln(r.out, "SEED="+r.seed)
 	if sum.failed > 0 {
 		fmt.Fprintln(r.out, "logs:", r.logs)
 	} else if !keepLogs {
@@ -105,6 +113,15 @@ func (r *runner) run(ctx context.Context, selected []suite) error {
 	}
 
 	return nil
+}
+
+// defaultSeed makes the short forms repeatable, and lets each run of the long forms try something new.
+func (r *runner) defaultSeed() string {
+	if r.long {
+		return strconv.Itoa(2 + rand.IntN(1e9))
+	}
+
+	return "1"
 }
 
 func (r *runner) buildKlamm(ctx context.Context) error {

@@ -166,6 +166,28 @@ func TestTheCallersVariablesOverrideTheForm(t *testing.T) {
 	}
 }
 
+func TestOnlyTheLongFormsGetANewSeed(t *testing.T) {
+	seedOf := func(r runner) string {
+		out, err := runScript(t, r, suite{}, `echo "got $SEED"; echo '1 passed, 0 failed'`)
+		seeds := regexp.MustCompile(`(?s)^SEED=(\d+)\n.*got (\d+)\n`).FindStringSubmatch(out)
+		if err != nil || seeds == nil || seeds[1] != seeds[2] {
+			t.Fatalf("want the suite's seed in the first line, got %v:\n%s", err, out)
+		}
+
+		return seeds[1]
+	}
+
+	if seed := seedOf(runner{}); seed != "1" {
+		t.Errorf("a short form has the seed %s", seed)
+	}
+	if seed := seedOf(runner{long: true}); seed == seedOf(runner{long: true}) {
+		t.Errorf("two long forms have the seed %s", seed)
+	}
+	if seed := seedOf(runner{long: true, seed: "7"}); seed != "7" {
+		t.Errorf("the seed %s has replaced the caller's", seed)
+	}
+}
+
 func TestNoProcessIsLeftBehind(t *testing.T) {
 	// The first keeps only the session, and the second only the environment. Each prints its id once it has lost the other.
 	const script = `
