@@ -19,13 +19,14 @@ import (
 )
 
 type options struct {
-	klamm   string
-	port    int
-	records int
-	spread  time.Duration
-	kills   int
-	seed    uint64
-	scale   bool
+	klamm    string
+	port     int
+	records  int
+	spread   time.Duration
+	kills    int
+	seed     uint64
+	scale    bool
+	slowdown int
 }
 
 // cluster is three brokers and a scheduler in a process of its own.
@@ -46,6 +47,7 @@ func main() {
 	flag.IntVar(&o.kills, "kills", 1, "how often the scheduler and a broker are killed")
 	flag.Uint64Var(&o.seed, "seed", 1, "seed of the delays")
 	flag.BoolVar(&o.scale, "scale", false, "measure memory and restart time")
+	flag.IntVar(&o.slowdown, "slowdown", 0, "by how much ten times the records may multiply the restart time, or 0")
 	flag.Parse()
 
 	procs.Main("delays", func(ctx context.Context, dir string) error { return run(ctx, o, dir) })

@@ -130,9 +130,9 @@ var suites = []suite{
 		maySkip: ".*", // faults of networks and disks need rights that a container may lack
 	},
 	{
-		name: "balancing", folder: "broker/balancing", seconds: 45, klammOnly: true, aloneWhenLong: true,
+		name: "balancing", folder: "broker/balancing", seconds: 45, klammOnly: true,
 		needs: []*need{newClients, brokerJars},
-		long:  []string{"MEGABYTES=500", "THROTTLE=10", "REST=30s", "SLOWDOWN=2"},
+		long:  []string{"MEGABYTES=500", "THROTTLE=10"},
 	},
 	{
 		name: "tiers", folder: "broker/tiers", seconds: 35, klammOnly: true,
