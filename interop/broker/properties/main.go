@@ -27,7 +27,7 @@ func main() {
 		files[i] = randomFile(random)
 		fmt.Fprintf(&input, "%x\n", files[i])
 	}
-	java := exec.Command("java", "-XX:TieredStopAtLevel=1", *program)
+	java := exec.Command("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", *program)
 	java.Stdin, java.Stderr = &input, os.Stderr
 	output, err := java.Output()
 	answers := strings.Split(strings.TrimSuffix(string(output), "\n"), "\n")

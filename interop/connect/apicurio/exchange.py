@@ -14,6 +14,7 @@ import urllib.request
 from collections.abc import Callable, Iterator
 
 RECORDS = 20
+QUICK_JAVA = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 TIMEOUT_SECONDS = 300
 COPY = pathlib.Path(__file__).resolve().with_name("Copy.java")
 PACKAGE = "io.apicurio.registry.utils.converter."
@@ -117,7 +118,7 @@ def exchange() -> None:
 
     sources = [source(topic_of(case), case, {}) for case in CASES]
     files = [*sources, source(topic_of("plain"), "plain", {}), *(sink(topic, case) for topic, case in topics.items())]
-    java = ["java", "-XX:TieredStopAtLevel=1", "-cp", f"{home}/converter/*", str(COPY)]
+    java = ["java", *QUICK_JAVA, "-cp", f"{home}/converter/*", str(COPY)]
     with running(klamm, "connect", "run", *files, "-b", bootstrap, "--listen", ""):
         subprocess.run([*java, bootstrap, str(RECORDS), *sources], stdout=sys.stderr, timeout=TIMEOUT_SECONDS, check=True)
         with running(klamm, "connect", "run", *look_ups(), "-b", bootstrap, "--listen", ""):
@@ -129,7 +130,7 @@ def exchange() -> None:
 
 def main() -> None:
     server = next(home.glob("server/*-runner.jar"))
-    options = ["-Xmx512m", "-XX:TieredStopAtLevel=1", "-Dquarkus.http.host=127.0.0.1", f"-Dquarkus.http.port={port}"]
+    options = ["-Xmx512m", *QUICK_JAVA, "-Dquarkus.http.host=127.0.0.1", f"-Dquarkus.http.port={port}"]
     with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory), running("java", *options, "-jar", str(server)):
         wait("the registry answers", registry_answers)
         exchange()

@@ -120,7 +120,8 @@ func (s *suite) newWorker(kind, cluster string, number int, more ...string) (*wo
 	w.Args = []string{s.klamm, "connect", "serve", "--timeout", "3m", "--config", name + ".properties"}
 	if kind == java {
 		w.Args = []string{
-			"java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", s.jars,
+			"java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+			"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", s.jars,
 			"org.apache.kafka.connect.cli.ConnectDistributed", name + ".properties",
 		}
 	}

@@ -25,7 +25,8 @@ func ClientCommands(ctx context.Context, javaFile, pythonFile string) (map[strin
 
 	return map[string][]string{
 		"java": {
-			"java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+			"java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+			"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 			"-cp", strings.TrimSpace(string(classes)), javaFile,
 		},
 		"librdkafka": {filepath.Join(cache, "klamm-interop/new-clients/venv/bin/python"), pythonFile},

@@ -84,8 +84,13 @@ func run() error {
 	if err := os.WriteFile(input, script(rounds), 0o600); err != nil {
 		return err
 	}
-	java := exec.Command("java", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
-		"-cp", *classPath, "Reference", input, dir)
+
+	options := []string{"-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"}
+	if *total < 100_000 { // the optimizing compiler would cost more than it saves
+		options = append(options, "-XX:TieredStopAtLevel=1")
+	}
+
+	java := exec.Command("java", append(options, "-cp", *classPath, "Reference", input, dir)...)
 	java.Stderr = os.Stderr
 	output, err := java.StdoutPipe()
 	if err != nil {
