@@ -25,6 +25,7 @@ import (
 
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
@@ -309,7 +310,8 @@ func (c *Cluster) Dial(ctx context.Context, network, addr string) (net.Conn, err
 	return c.clients.dial(ctx, network, addr)
 }
 
-// CreateTopic creates a topic with the given number of replicas, and waits as InSync does.
+// CreateTopic creates a topic with the given number of replicas, and waits as InSync does. It does not wait for a
+// topic that is restored from the store, because that serves only later, or never.
 func (c *Cluster) CreateTopic(tb testing.TB, name string, partitions int32, replicas int16, configs ...string) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), Patience)
@@ -324,7 +326,9 @@ func (c *Cluster) CreateTopic(tb testing.TB, name string, partitions int32, repl
 		tb.Fatalf("create topic %s: %v", name, err)
 	}
 
-	c.await(tb, name)
+	if values[tiering.KeyRestoreFrom] == nil {
+		c.await(tb, name)
+	}
 }
 
 // Leader waits until a partition has a leader, and returns its id.
