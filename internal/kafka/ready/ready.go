@@ -106,7 +106,8 @@ func (c Cluster) checkBroker(ctx context.Context, id int32, broker *kgo.Broker) 
 	}
 
 	for other := range c.Brokers {
-		if !slices.ContainsFunc(metadata.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == other }) {
+		isOther := func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == other }
+		if !slices.ContainsFunc(metadata.Brokers, isOther) {
 			return fmt.Errorf("it does not list broker %d", other)
 		}
 	}
