@@ -52,8 +52,10 @@ def kafka_python(mechanism, tls, password):
     else:
         common.update(sasl_plain_username="alice", sasl_plain_password=password)
     topic = f"login-{uuid.uuid4().hex[:10]}"
+    # This client repeats a refused login until its timeout.
+    timeout = 60000 if password == "secret" else 3000
     try:
-        p = KafkaProducer(**common, max_block_ms=60000 if password == "secret" else 2000)
+        p = KafkaProducer(**common, bootstrap_timeout_ms=timeout, max_block_ms=timeout)
         p.send(topic, b"x").get(60)
     except KafkaError:
         if password == "secret":
