@@ -25,7 +25,7 @@ type fault struct {
 	end   func(ctx context.Context, c *cluster, n *node) error
 	hold  time.Duration // how long it lasts at least
 	fresh bool          // old clients wait for answers from the node, so look how new ones fare
-	short bool          // belongs to the short form, which CI runs
+	short bool          // belongs to the suite that interop/run runs
 	alone bool          // cannot be one of a pair
 	first bool          // can only be the first of a pair, because it needs a cluster that works
 	ends  bool          // the node may end itself, and is started again

@@ -35,7 +35,7 @@ func main() {
 	flag.DurationVar(&p.outage, "outage", workerOutage, "how long a fault of a broker or store lasts")
 	flag.Uint64Var(&p.seed, "seed", 1, "seed of the faults")
 	short := flag.Bool("short", false, "let the sinks' tests break only a sample of their requests")
-	installed := flag.String("stores", "", "the stores that are installed")
+	installed := flag.String("stores", "", "the stores to test, which must be installed")
 	flag.Parse()
 	procs.Main("storage", func(ctx context.Context, dir string) error {
 		p.dir = dir
@@ -44,7 +44,6 @@ func main() {
 			{name: "hdfs", class: "Hdfs3Sink", url: "webhdfs", port: p.port + 7, roles: []string{"namenode", "datanode"}},
 		} {
 			if !slices.Contains(strings.Fields(*installed), s.name) {
-				fmt.Println("skip", s.name, "it could not be installed")
 				continue
 			}
 			s.url += "://127.0.0.1:" + strconv.Itoa(s.port)

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,7 @@ type suite struct {
 	klamm, jars, bootstrap string
 	port, rounds, backlog  int
 	seed                   uint64
+	only                   *regexp.Regexp
 	dir, prefix            string
 	brokers                []*procs.Process
 }
@@ -38,7 +40,10 @@ func main() {
 	flag.IntVar(&s.rounds, "rounds", 1, "rounds of faults")
 	flag.IntVar(&s.backlog, "backlog", 20_000, "the lines that wait to be copied when a fault begins")
 	flag.Uint64Var(&s.seed, "seed", 1, "seed for the choice of victims")
+	only := flag.String("only", "", "a pattern for the tests to run")
 	flag.Parse()
+
+	s.only = regexp.MustCompile(*only)
 	procs.Main("connect", s.run)
 }
 
@@ -61,6 +66,10 @@ func (s *suite) run(ctx context.Context, dir string) (err error) {
 		{"take-over-from-java-and-back", true, s.takeOver},
 		{"crashes", false, s.crash},
 	} {
+		if !s.only.MatchString(test.name) {
+			continue
+		}
+
 		if test.needsJava && s.jars == "" {
 			fmt.Println("skip", test.name, "Java or Maven is missing")
 		} else if err := test.run(ctx); err != nil {

@@ -66,7 +66,7 @@ test('a page of another origin can neither read, change nor frame the console', 
   }
 });
 
-test('a read-only console offers no change, and refuses one', async ({ page, idle: klamm }) => {
+test('a read-only console offers no change, and refuses one', { tag: '@long' }, async ({ page, idle: klamm }) => {
   await klamm.dev();
   await klamm.serve(klamm.brokers, '--read-only', '--override=cluster.name=production', '--override=cluster.colour=red');
   klamm.run(['produce', 'orders'], 'an order\n');

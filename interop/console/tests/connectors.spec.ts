@@ -54,7 +54,9 @@ test('a connector is created with validation, paused, resumed, restarted and del
   await expect(page.getByText('No connectors yet')).toBeVisible();
 });
 
-test('a failed task shows its error, and an edit keeps the secret that the browser never gets', async ({ page, klamm }) => {
+test('a failed task shows its error, and an edit keeps the secret that the browser never gets', {
+  tag: '@long',
+}, async ({ page, klamm }) => {
   const secret = 'Bearer very-secret';
   const accepted: string[] = [];
   const endpoint = createServer((request, response) => {

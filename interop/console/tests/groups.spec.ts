@@ -62,7 +62,7 @@ test('a group that lags is explained, moved and moved back', { tag: '@kafka' }, 
   expect(klamm.run(['group', 'list', '-o', 'name'])).not.toContain('injected');
 });
 
-test('a group with members shows them, and is not moved', { tag: '@kafka' }, async ({ page, klamm }) => {
+test('a group with members shows them, and is not moved', { tag: ['@kafka', '@long'] }, async ({ page, klamm }) => {
   fallBehind(klamm, 'parcels', 'shipping');
   klamm.background(['consume', 'parcels', '-g', 'shipping', '-X', `client.id=${markup}`]);
   await page.goto(`${klamm.url}/groups/shipping/members`);
@@ -76,7 +76,7 @@ test('a group with members shows them, and is not moved', { tag: '@kafka' }, asy
   await inspect(page, 'group-busy');
 });
 
-test('a share group gets its dead letters again, and is moved', async ({ page, klamm }) => {
+test('a share group gets its dead letters again, and is moved', { tag: '@long' }, async ({ page, klamm }) => {
   klamm.run(['topic', 'create', 'images']);
   klamm.run(['topic', 'create', 'dlq.images', '--config', 'errors.deadletterqueue.group.enable=true']);
   klamm.run(['produce', 'images'], 'cat\ndog\nbroken\n');

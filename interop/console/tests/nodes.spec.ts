@@ -78,7 +78,9 @@ test('a node is drained after a preview of the plan', async ({ page, idle: klamm
   await expect(page.getByText('Up', { exact: true })).toBeVisible();
 });
 
-test('the balancer shows its loads, its moves and a stall, and can be paused', async ({ page, idle: klamm }) => {
+test('the balancer shows its loads, its moves and a stall, and can be paused', {
+  tag: '@long',
+}, async ({ page, idle: klamm }) => {
   const nodes = await startCluster(klamm);
   const settings = ['interval.ms=200', 'throttle.bytes.per.second=10000', 'heal.broker.failure.threshold.ms=1000'];
   klamm.run(['cluster', 'config', ...settings.flatMap((setting) => ['--set', `klamm.balancer.${setting}`])]);
@@ -111,7 +113,7 @@ test('the balancer shows its loads, its moves and a stall, and can be paused', a
   await expect(page.getByRole('region', { name: 'Health' })).toContainText('Balancer: stalled');
 });
 
-test('a move to a node that has died waits, and can be canceled', async ({ page, idle: klamm }) => {
+test('a move to a node that has died waits, and can be canceled', { tag: '@long' }, async ({ page, idle: klamm }) => {
   const nodes = await startCluster(klamm);
   klamm.run(['topic', 'create', 'orders', '-p', '3', '-r', '2']);
   klamm.run(['partition', 'move', 'orders:0', '--to', '1,2', '--wait']);

@@ -2,7 +2,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, freePort, inspect, markup, test } from '../fixtures';
 
-test('the history, clients, teams and tiers are shown, and a topic is trimmed', async ({ page, idle: klamm }) => {
+test('the history, clients, teams and tiers are shown, and a topic is trimmed', {
+  tag: '@long',
+}, async ({ page, idle: klamm }) => {
   const dialog = page.getByRole('dialog');
   await klamm.dev(
     `--override=admin.listener=localhost:${await freePort()}`, '--override=klamm.console.history.interval.ms=100',

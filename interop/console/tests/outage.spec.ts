@@ -2,7 +2,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, exported, freePort, inspect, test } from '../fixtures';
 
-test('a dead node, an offline partition, a failed connector and a stalled query are named', async ({ page, idle: klamm }) => {
+test('a dead node, an offline partition, a failed connector and a stalled query are named', {
+  tag: '@long',
+}, async ({ page, idle: klamm }) => {
   const health = page.getByRole('region', { name: 'Health' });
   const notes = page.getByRole('note');
   klamm.local(await freePort(3));

@@ -12,7 +12,9 @@ test('the overview shows health, rates and the groups furthest behind', { tag: '
   await inspect(page, 'overview');
 });
 
-test('a lost connection is visible, and the page recovers by itself', async ({ page, idle: klamm }) => {
+test('a lost connection is visible, and the page recovers by itself', {
+  tag: '@long',
+}, async ({ page, idle: klamm }) => {
   await klamm.dev();
   const listen = `--listen=http://localhost:${await freePort()}`;
   const server = await klamm.serve(klamm.brokers, listen);

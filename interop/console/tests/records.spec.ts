@@ -1,6 +1,8 @@
 import { expect, exported, inspect, openTransaction, test, writeInTransaction } from '../fixtures';
 
-test('records show what they mean, and those of failed transactions stay behind', async ({ page, klamm }) => {
+test('records show what they mean, and those of failed transactions stay behind', {
+  tag: '@long',
+}, async ({ page, klamm }) => {
   const dialog = page.getByRole('dialog');
   const rows = page.getByRole('grid').locator('tbody tr');
 

@@ -41,7 +41,9 @@ test('a listed website produces, and its events resume after a restart of the RE
   await expect(page.getByRole('listitem')).toHaveText(['first', 'second', 'third']);
 });
 
-test('a listed website works on a queue over a WebSocket, and another is refused', async ({ idle, page, site }) => {
+test('a listed website works on a queue over a WebSocket, and another is refused', {
+  tag: '@long',
+}, async ({ idle, page, site }) => {
   const { ready } = await idle.dev(`--override=klamm.rest.access.control.allow.origin=http://127.0.0.1:${site}`);
   const topic = `${ready.rest}/topics/jobs`;
   const socket = `${topic.replace('http', 'ws')}/socket?group=workers`;

@@ -69,7 +69,7 @@ test('a schema is registered, changed within its compatibility level, compared a
   expect(klamm.json(['schema', 'list', '--deleted'])).toEqual([]);
 });
 
-test('the server filters and pages the subjects', async ({ page, idle, request }) => {
+test('the server filters and pages the subjects', { tag: '@long' }, async ({ page, idle, request }) => {
   const { ready } = await idle.dev();
   for (let i = 100; i < 205; i++) {
     await request.post(`${ready.registry}/subjects/orders-${i}-value/versions`, { data: { schema: order() }, failOnStatusCode: true });
@@ -84,7 +84,7 @@ test('the server filters and pages the subjects', async ({ page, idle, request }
   await expect(page.getByRole('row')).toHaveCount(11);
 });
 
-test('the pages of services that are off say so', async ({ page, idle }) => {
+test('the pages of services that are off say so', { tag: '@long' }, async ({ page, idle }) => {
   await idle.dev();
   await idle.serve(idle.brokers, '--registry=', '--connect=', '--sql=');
   for (const [section, service] of [['schemas', 'schema registry'], ['connectors', 'Connect worker'], ['sql', 'SQL server']]) {

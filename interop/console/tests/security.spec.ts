@@ -12,7 +12,9 @@ async function logInAsOperator(page: Page, klamm: Klamm): Promise<void> {
   await logIn(page, 'operator', password);
 }
 
-test('a user is created, and loses the login when deleted', async ({ page, browser, idle: klamm }) => {
+test('a user is created, and loses the login when deleted', {
+  tag: '@long',
+}, async ({ page, browser, idle: klamm }) => {
   await logInAsOperator(page, klamm);
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'Create user' }).click();
@@ -111,7 +113,7 @@ test('a denied access is explained, granted and revoked', async ({ page, idle: k
   expect(left()).toBe(0);
 });
 
-test('quotas are set and removed, also without an authorizer', async ({ page, klamm }) => {
+test('quotas are set and removed, also without an authorizer', { tag: '@long' }, async ({ page, klamm }) => {
   const dialog = page.getByRole('dialog');
   await page.goto(`${klamm.url}/security`);
   await expect(page.getByText('No users yet')).toBeVisible();

@@ -1,6 +1,6 @@
 import { expect, inspect, test } from '../fixtures';
 
-test('the keyboard alone finds a record', async ({ page, klamm }) => {
+test('the keyboard alone finds a record', { tag: '@long' }, async ({ page, klamm }) => {
   klamm.run(['produce', 'payments'], 'first\nsecond\n');
   await page.goto(klamm.url);
   await expect(page.getByRole('heading', { name: 'Overview' })).toBeVisible();
@@ -19,7 +19,7 @@ test('the keyboard alone finds a record', async ({ page, klamm }) => {
   await expect(page.getByRole('complementary')).toBeHidden();
 });
 
-test('every page fits a narrow window, and the theme is remembered', async ({ page, klamm }) => {
+test('every page fits a narrow window, and the theme is remembered', { tag: '@long' }, async ({ page, klamm }) => {
   klamm.run(['produce', 'payments'], 'first\n');
   await page.setViewportSize({ width: 390, height: 800 });
   await page.goto(`${klamm.url}/topics/payments?record=0:0`);

@@ -58,7 +58,9 @@ test('a query is completed, corrected, run and exported with all its digits', as
   await expect(page.getByText('No results yet')).toBeVisible();
 });
 
-test('a push query keeps its newest rows, pauses on scrolling, and stops', async ({ page, klamm }) => {
+test('a push query keeps its newest rows, pauses on scrolling, and stops', {
+  tag: '@long',
+}, async ({ page, klamm }) => {
   const produce = (from: number, to: number): void =>
     void klamm.run(['produce', 'orders'], Array.from({ length: to - from }, (_, i) => `{"ID":${from + i}}\n`).join(''));
   klamm.run(['sql', createOrders]);
@@ -78,7 +80,7 @@ test('a push query keeps its newest rows, pauses on scrolling, and stops', async
   await expect(page.getByRole('cell').first()).toHaveText('5001');
 });
 
-test('a running query is paused and terminated, and DROP asks first', async ({ page, klamm }) => {
+test('a running query is paused and terminated, and DROP asks first', { tag: '@long' }, async ({ page, klamm }) => {
   const dialog = page.getByRole('dialog');
   await page.goto(`${klamm.url}/sql/queries`);
   await expect(page.getByText('No running queries yet')).toBeVisible();
@@ -104,7 +106,7 @@ test('a running query is paused and terminated, and DROP asks first', async ({ p
   expect(klamm.run(['sql', 'SHOW STREAMS'])).not.toContain('LARGE');
 });
 
-test('a read-only console runs queries, and refuses changes', async ({ page, idle: klamm }) => {
+test('a read-only console runs queries, and refuses changes', { tag: '@long' }, async ({ page, idle: klamm }) => {
   await klamm.dev('--override=klamm.console.read.only=true');
   klamm.run(['sql', createOrders]);
   await page.goto(`${klamm.url}/sql`);
@@ -114,7 +116,9 @@ test('a read-only console runs queries, and refuses changes', async ({ page, idl
   expect(klamm.json(['sql', 'SELECT id FROM orders'])).toEqual([]);
 });
 
-test('the services get the login of the user, and decide by their rights', async ({ page, idle: klamm }) => {
+test('the services get the login of the user, and decide by their rights', {
+  tag: '@long',
+}, async ({ page, idle: klamm }) => {
   await klamm.dev('--secure');
   klamm.run(['user', 'add', 'reader', '--password', 'cmd:echo correct horse']);
   for (const topic of ['open', 'closed']) {

@@ -41,7 +41,7 @@ test('an application shows its state, its topology, its stores and its tasks', a
   await expect(page).toHaveURL(/\/topics\/orders$/);
 });
 
-test('a stopped application shows its lag, and is reset', async ({ page, klamm }) => {
+test('a stopped application shows its lag, and is reset', { tag: '@long' }, async ({ page, klamm }) => {
   klamm.run(['topic', 'create', 'orders', 'shop-totals-changelog']);
   klamm.run(['produce', 'orders'], 'a\nb\nc\n');
   klamm.run(['group', 'seek', 'shop', '--topic', 'orders', '--to', 'start', '--apply']);
@@ -59,7 +59,7 @@ test('a stopped application shows its lag, and is reset', async ({ page, klamm }
 });
 
 // No application here has markup in its names, so this test supplies the answer.
-test('the names in a described topology stay text', async ({ page, klamm }) => {
+test('the names in a described topology stay text', { tag: '@long' }, async ({ page, klamm }) => {
   const nodes = [['topic', 'orders'], ['processor', 'KSTREAM-SOURCE-0000000000'], ['processor', markup], ['store', markup], ['topic', 'totals']];
   const graph = {
     described: true,

@@ -62,7 +62,9 @@ test('a topic is created, written, configured and deleted', { tag: '@kafka' }, a
   expect(klamm.run(['topic', 'list', '-o', 'name'])).not.toContain('life');
 });
 
-test('a record is found, and its numbers keep their digits', { tag: '@kafka' }, async ({ page, context, klamm }) => {
+test('a record is found, and its numbers keep their digits', {
+  tag: ['@kafka', '@long'],
+}, async ({ page, context, klamm }) => {
   await context.grantPermissions(['clipboard-read', 'clipboard-write']);
   klamm.run(['topic', 'create', 'orders', '-p', '3']);
   const began = Date.now() - 600_000;
@@ -143,7 +145,9 @@ test('odd records look like what they are', { tag: '@kafka' }, async ({ page, kl
   expect(readFileSync(await download.path(), 'utf8')).toBe('é'.repeat(300_000));
 });
 
-test('the tail shows new records, and pauses while the user scrolls', { tag: '@kafka' }, async ({ page, klamm }) => {
+test('the tail shows new records, and pauses while the user scrolls', {
+  tag: ['@kafka', '@long'],
+}, async ({ page, klamm }) => {
   klamm.run(['topic', 'create', 'clicks']);
   await page.goto(`${klamm.url}/topics/clicks`);
   await page.getByRole('button', { name: 'Live' }).click();
@@ -161,7 +165,7 @@ test('the tail shows new records, and pauses while the user scrolls', { tag: '@k
   await expect(rows(page).first()).toContainText('late 2');
 });
 
-test('records with a schema are written, shown and searched as JSON', async ({ page, klamm }) => {
+test('records with a schema are written, shown and searched as JSON', { tag: '@long' }, async ({ page, klamm }) => {
   const schema = join(klamm.dir, 'order.avsc');
   writeFileSync(schema, '{"type":"record","name":"Order","fields":[{"name":"id","type":"long"},{"name":"note","type":"string"}]}');
   klamm.run(['topic', 'create', 'avro']);
@@ -186,7 +190,7 @@ test('records with a schema are written, shown and searched as JSON', async ({ p
   await inspect(page, 'topic-schema');
 });
 
-test('a delay topic shows what is pending', async ({ page, klamm }) => {
+test('a delay topic shows what is pending', { tag: '@long' }, async ({ page, klamm }) => {
   klamm.run(['topic', 'create', 'emails']);
   klamm.run(['topic', 'create', 'emails.later', '-c', 'klamm.delay.target=emails']);
   await page.goto(`${klamm.url}/topics/emails.later/pending`);

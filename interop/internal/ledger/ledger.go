@@ -92,11 +92,14 @@ func (l *Ledger) Write(ctx context.Context, n int64) error {
 	return nil
 }
 
-// KeepWriting writes about 2,000 numbers a second until the ledger is closed.
-func (l *Ledger) KeepWriting(ctx context.Context) {
+// KeepWriting writes about so many numbers a second until the ledger is closed.
+func (l *Ledger) KeepWriting(ctx context.Context, perSecond int) {
+	const batch = 50
+	interval := batch * time.Second / time.Duration(perSecond)
+
 	l.running.Go(func() {
-		for tick := time.Tick(25 * time.Millisecond); l.stopped.Err() == nil; <-tick {
-			if err := l.Write(ctx, 50); err != nil {
+		for tick := time.Tick(interval); l.stopped.Err() == nil; <-tick {
+			if err := l.Write(ctx, batch); err != nil {
 				l.failure.CompareAndSwap(nil, &err)
 				return
 			}

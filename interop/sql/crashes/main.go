@@ -30,6 +30,7 @@ var (
 	klamm  = flag.String("klamm", os.Getenv("KLAMM"), "path of the klamm binary")
 	port   = flag.Int("port", 22000, "first port; uses eight")
 	rounds = flag.Int("rounds", 2, "how often each fault happens")
+	rate   = flag.Int("rate", 2000, "the numbers to write in a second")
 	seed   = flag.Uint64("seed", 1, "seed for the choice of victims")
 )
 
@@ -87,7 +88,7 @@ func run(ctx context.Context, dir string) error {
 		}
 	}
 	// The queries start at the end of their topics, and must miss nothing that was written after their statements.
-	l.KeepWriting(ctx)
+	l.KeepWriting(ctx, *rate)
 	await := func() error { return l.Await(ctx, 500) }
 	if err := await(); err != nil {
 		return err

@@ -1,7 +1,7 @@
 // Sql runs ksqlDB's cases for the REST API, which are not part of this repository. Each case gets a klamm dev of its own. A case
 // with several formats passes only if all of them do. Exactly the cases in known-failures must fail.
 //
-//	go run ./interop/sql/server -klamm ./klamm [-run PATTERN] [-v] FOLDER
+//	go run ./interop/sql/server -klamm ./klamm [-run PATTERN] [-every N] [-v] FOLDER
 package main
 
 import (
@@ -41,6 +41,7 @@ func main() {
 	klamm := flag.String("klamm", "klamm", "the binary")
 	port := flag.Int("port", 21600, "the first of three ports")
 	only := flag.String("run", "", "run only the cases whose file and name match this `pattern`")
+	every := flag.Int("every", 1, "run only every nth of those cases")
 	verbose := flag.Bool("v", false, "also print why each case fails, and each expected error beside Klamm's")
 	flag.Parse()
 	files, _ := filepath.Glob(filepath.Join(flag.Arg(0), "rest", "*.json"))
@@ -49,10 +50,16 @@ func main() {
 	}
 	selected := regexp.MustCompile(*only)
 	score := known.NewScore(os.Stdout, knownFailures)
+	matched := 0
 	for _, file := range files {
 		for _, variants := range readCases(file) {
 			name := filepath.Base(file) + ": " + variants[0].Name
 			if !selected.MatchString(name) {
+				continue
+			}
+
+			matched++
+			if matched%*every != 0 {
 				continue
 			}
 
@@ -64,7 +71,7 @@ func main() {
 		}
 	}
 
-	if *only == "" {
+	if *only == "" && *every == 1 {
 		score.CheckAllRan()
 	}
 	score.Report("rest-cases")

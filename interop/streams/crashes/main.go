@@ -32,6 +32,7 @@ type options struct {
 	port      int
 	protocols string
 	rounds    int
+	rate      int
 	seed      uint64
 	java      string
 }
@@ -43,6 +44,7 @@ func main() {
 	flag.IntVar(&o.port, "port", 21600, "first port; uses six")
 	flag.StringVar(&o.protocols, "protocols", "streams,classic", "the group protocols to try")
 	flag.IntVar(&o.rounds, "rounds", 1, "how often each fault happens")
+	flag.IntVar(&o.rate, "rate", 2000, "the numbers to write in a second")
 	flag.Uint64Var(&o.seed, "seed", 1, "seed for the choice of victims")
 	flag.StringVar(&o.java, "java", "", "class path with Kafka Streams and the class Takeover")
 	instance := flag.String("instance", "", "run as an instance of the application with this id, with the state directory as the argument")
@@ -123,7 +125,7 @@ func survive(ctx context.Context, o options, dir string, brokers []*procs.Proces
 				return err
 			}
 		}
-		l.KeepWriting(ctx)
+		l.KeepWriting(ctx, o.rate)
 	}
 	await := func() (err error) {
 		for _, l := range ledgers {
