@@ -22,7 +22,7 @@ import (
 func (r *runner) runSuite(ctx context.Context, s suite) result {
 	res := result{name: s.name}
 
-	complete, err := r.provide(ctx, s)
+	unavailable, err := r.provide(ctx, s)
 	switch {
 	case ctx.Err() != nil:
 		res.fail("the run was interrupted")
@@ -41,31 +41,34 @@ func (r *runner) runSuite(ctx context.Context, s suite) result {
 	}
 	res.elapsed = time.Since(began)
 
-	if r.ci && complete {
-		res.forbidSkips(s.maySkip)
+	if r.ci {
+		res.forbidSkips(slices.Concat(s.maySkip, unavailable))
 	}
 
 	return res
 }
 
-// provide returns why a suite cannot run, and whether it has what all its parts need.
-func (r *runner) provide(ctx context.Context, s suite) (complete bool, _ error) {
+// provide returns why a suite cannot run, or else the checks that lack something.
+func (r *runner) provide(ctx context.Context, s suite) (unavailable []string, _ error) {
 	for _, n := range slices.Concat([]*need{python}, s.needs) {
 		if err := n.provide(ctx); err != nil {
-			return false, err
+			return nil, err
 		}
 	}
 
-	complete = true
-	for _, n := range s.wants {
-		err := n.provide(ctx)
-		if err != nil && r.forbids(err) {
-			return false, err
+	for _, w := range s.wants {
+		err := w.need.provide(ctx)
+		if err == nil {
+			continue
 		}
-		complete = complete && err == nil
+		if r.forbids(err) {
+			return nil, err
+		}
+
+		unavailable = append(unavailable, w.checks...)
 	}
 
-	return complete, nil
+	return unavailable, nil
 }
 
 // forbids reports whether a missing need is a failure.

@@ -66,7 +66,11 @@ func needsOf(names []string) ([]*need, error) {
 			if err != nil {
 				return nil, err
 			}
-			more = slices.Concat(s.needs, s.wants)
+
+			more = slices.Clone(s.needs)
+			for _, w := range s.wants {
+				more = append(more, w.need)
+			}
 		}
 
 		for _, n := range more {

@@ -42,7 +42,7 @@ func main() {
 	}
 
 	flag.BoolVar(&r.long, "long", false, "run the long forms")
-	flag.IntVar(&r.lanes, "lanes", 3, "how many suites run at a time")
+	flag.IntVar(&r.lanes, "lanes", 0, "how many suites run at a time (default 4, or 3 with -long)")
 	list := flag.Bool("list", false, "print the suites and their folders")
 	installs := flag.Bool("install", false, "install what the suites need, and run nothing")
 	flag.Usage = func() {
@@ -80,8 +80,15 @@ func setDefaults(r *runner) error {
 	if r.broker != launcher.Klamm && r.broker != launcher.Kafka {
 		return fmt.Errorf("BROKER is %q: want klamm or kafka", r.broker)
 	}
-	if r.lanes < 1 {
+
+	// The short forms spend more of their time waiting.
+	switch {
+	case r.lanes < 0:
 		return errors.New("-lanes must be at least 1")
+	case r.lanes == 0 && r.long:
+		r.lanes = 3
+	case r.lanes == 0:
+		r.lanes = 4
 	}
 
 	var err error

@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,6 +54,9 @@ func (r *result) read(output string) bool {
 	r.failed, _ = strconv.Atoi(last[2])
 	r.skipped, _ = strconv.Atoi(last[3])
 
+	// A suite may print a skip that its totals leave out.
+	r.skipped = max(r.skipped, len(r.skippedChecks()))
+
 	return true
 }
 
@@ -66,12 +70,28 @@ func (r *result) skip(reason error) {
 	r.output += fmt.Sprintf("skip %s: %v\n", r.name, reason)
 }
 
-// forbidSkips adds a failure for each skipped check that the pattern does not match.
-func (r *result) forbidSkips(pattern string) {
-	allowed := regexp.MustCompile("^(" + pattern + ")$")
-	for line := range strings.Lines(r.output) {
-		if words := strings.Fields(line); len(words) > 1 && words[0] == "skip" && !allowed.MatchString(words[1]) {
-			r.fail("it has skipped %s, which must run in CI", words[1])
+// forbidSkips adds a failure for each skipped check that is not allowed, and one if some have no name.
+func (r *result) forbidSkips(allowed []string) {
+	names := r.skippedChecks()
+	for _, name := range names {
+		if !slices.Contains(allowed, name) {
+			r.fail("it has skipped %s, which must run in CI", name)
 		}
 	}
+
+	if unnamed := r.skipped - len(names); unnamed > 0 {
+		r.fail("it has skipped %d checks without naming them", unnamed)
+	}
+}
+
+// skippedChecks returns the names in the lines "skip NAME why".
+func (r *result) skippedChecks() []string {
+	var names []string
+	for line := range strings.Lines(r.output) {
+		if words := strings.Fields(line); len(words) > 1 && words[0] == "skip" {
+			names = append(names, words[1])
+		}
+	}
+
+	return names
 }

@@ -32,9 +32,6 @@ func TestEveryFolderIsInTheTable(t *testing.T) {
 		if info, err := os.Stat(filepath.Join(interop, s.folder, "suite")); err != nil || info.Mode()&0o100 == 0 {
 			t.Errorf("%s has no executable file named suite: %v", s.folder, err)
 		}
-		if _, err := regexp.Compile(s.maySkip); err != nil {
-			t.Errorf("%s: %v", s.name, err)
-		}
 	}
 
 	err := fs.WalkDir(os.DirFS(interop), ".", func(path string, entry fs.DirEntry, err error) error {
@@ -130,15 +127,34 @@ func TestOnlyASuiteThatRanToItsEndPasses(t *testing.T) {
 			says: "refused", totals: "0 passed, 0 failed, 1 skipped",
 		},
 		{name: "lacks a program in CI", runner: ci, suite: suite{needs: installable}, script: passes, totals: "0 passed, 1 failed"},
-		{name: "lacks a part in CI", runner: ci, suite: suite{wants: installable}, script: skips, totals: "0 passed, 1 failed"},
+		{
+			name: "lacks a part in CI", runner: ci, suite: suite{wants: []want{optional(installable[0], "part")}},
+			script: skips, totals: "0 passed, 1 failed",
+		},
 		{name: "cannot be installed", runner: ci, suite: suite{needs: manual}, totals: "0 passed, 0 failed, 1 skipped"},
 		{
-			name: "a part cannot be installed", runner: ci, suite: suite{wants: manual}, script: skips,
-			totals: "2 passed, 0 failed, 1 skipped",
+			name: "a part cannot be installed", runner: ci, suite: suite{wants: []want{optional(manual[0], "part")}},
+			script: skips, totals: "2 passed, 0 failed, 1 skipped",
+		},
+		{
+			name: "skips more than that part", runner: ci, suite: suite{wants: []want{optional(manual[0], "other")}},
+			script: skips, says: "skipped part", totals: "2 passed, 1 failed, 1 skipped",
+		},
+		{
+			name: "skips a part that is installed", runner: ci, suite: suite{wants: []want{optional(&need{}, "part")}},
+			script: skips, says: "skipped part", totals: "2 passed, 1 failed, 1 skipped",
+		},
+		{name: "does not count a skip", script: "echo skip part; " + passes, totals: "2 passed, 0 failed, 1 skipped"},
+		{
+			name: "does not name a skip", runner: ci, script: "echo '2 passed, 0 failed, 1 skipped'",
+			says: "without naming", totals: "2 passed, 1 failed, 1 skipped",
 		},
 		{name: "skips a check", script: skips, totals: "2 passed, 0 failed, 1 skipped"},
 		{name: "skips a check in CI", runner: ci, script: skips, says: "skipped part", totals: "2 passed, 1 failed, 1 skipped"},
-		{name: "may skip it", runner: ci, suite: suite{maySkip: "part"}, script: skips, totals: "2 passed, 0 failed, 1 skipped"},
+		{
+			name: "may skip it", runner: ci, suite: suite{maySkip: []string{"part"}}, script: skips,
+			totals: "2 passed, 0 failed, 1 skipped",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			out, err := runScript(t, c.runner, c.suite, c.script)

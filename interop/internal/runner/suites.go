@@ -12,8 +12,9 @@ import (
 type suite struct {
 	name   string
 	folder string // below interop
-	// needs must be installed, or the suite is skipped. Without one of wants, the suite skips a part.
-	needs, wants []*need
+	// needs must be installed, or the suite is skipped.
+	needs []*need
+	wants []want
 	// short and long are the variables of its two forms. The caller's variables take precedence.
 	short, long []string
 	// seconds is about how long the short form takes. The longest suites start first.
@@ -25,9 +26,18 @@ type suite struct {
 	klammOnly bool
 	// alone gives it all cores, and aloneWhenLong does so only for its long form.
 	alone, aloneWhenLong bool
-	// maySkip matches the checks that it may skip although everything is installed. In CI, any other skip is a failure.
-	maySkip string
+	// maySkip names the checks that it may skip although everything is installed. In CI, any other skip is a failure.
+	maySkip []string
 }
+
+// want is something that only a part of a suite needs.
+type want struct {
+	need *need
+	// checks are what the suite may skip without it in CI. They matter only if interop/install cannot install it.
+	checks []string
+}
+
+func optional(n *need, checks ...string) want { return want{need: n, checks: checks} }
 
 // brokerUse says when a suite gets a broker in BOOTSTRAP.
 type brokerUse int
@@ -46,7 +56,7 @@ const (
 
 var suites = []suite{
 	{
-		name: "kcat", folder: "clients/kcat", seconds: 45, broker: givenBroker,
+		name: "kcat", folder: "clients/kcat", seconds: 15, broker: givenBroker,
 		needs: []*need{kcat},
 	},
 	{
@@ -54,125 +64,148 @@ var suites = []suite{
 		needs: []*need{kcat, clientsOf("clients/old-clients", venv)},
 	},
 	{
-		name: "new-clients", folder: "clients/new-clients", seconds: 25, broker: givenBroker,
+		name: "new-clients", folder: "clients/new-clients", seconds: 30, broker: givenBroker,
 		needs: []*need{newClients},
 	},
 	{
-		name: "rest", folder: "clients/rest", seconds: 10, broker: givenBroker,
+		name: "rest", folder: "clients/rest", seconds: 5, broker: givenBroker,
 		needs: []*need{program("curl", "curl"), clientsOf("clients/rest", venv)},
-		wants: []*need{strimziOpenAPI},
+		wants: []want{optional(strimziOpenAPI, "generated")},
 	},
 	{
-		name: "kafka-tests", folder: "clients/kafka-tests", seconds: 50, broker: givenBroker,
-		maySkip: ".*", // the tests that need a fake broker
+		name: "kafka-tests", folder: "clients/kafka-tests", seconds: 15, broker: givenBroker,
+		// These intercept requests or inject faults, which needs a fake broker.
+		maySkip: []string{
+			"TestAssignConsumeFromEnd", "TestFetchOutOfRangeResetLatest", "Test848FencedEpochRecovery",
+			"Test848SessionTimeout",
+		},
 	},
 	{
-		name: "franz-go", folder: "clients/franz-go", seconds: 130, broker: givenBroker,
-		needs:   []*need{franzGo},
-		maySkip: ".*", // franz-go's tests decide that
+		name: "franz-go", folder: "clients/franz-go", seconds: 55, broker: givenBroker,
+		needs: []*need{franzGo},
+		short: []string{"RECORDS=5000"},
+		long:  []string{"RECORDS=20000"},
 	},
 	{
-		name: "java-tools", folder: "clients/java-tools", seconds: 135, broker: givenBroker,
+		name: "java-tools", folder: "clients/java-tools", seconds: 35, broker: givenBroker,
 		needs: []*need{toolJars, unzip},
+		// kafka-tools runs the tools for administration too, and all in one virtual machine.
+		short: []string{
+			"ONLY=topic-create-(in|out)|verifiable-.*|consumer-assignor-CooperativeSticky|txn-.*|transactions-describe",
+		},
 	},
 	{
-		name: "kafka-tools", folder: "clients/kafka-tools", seconds: 25, broker: givenBroker,
+		name: "kafka-tools", folder: "clients/kafka-tools", seconds: 50, broker: givenBroker,
 		needs: []*need{toolJars},
 	},
 	{
-		name: "kafka-streams", folder: "clients/kafka-streams", seconds: 35, broker: givenBroker,
+		name: "kafka-streams", folder: "clients/kafka-streams", seconds: 15, broker: givenBroker,
 		needs: []*need{streamsJars},
+		short: []string{"PROTOCOLS=streams"},
 	},
 	{
-		name: "events", folder: "clients/events", seconds: 55, broker: givenBroker,
+		name: "events", folder: "clients/events", seconds: 35, broker: givenBroker,
 		needs: []*need{kcat},
+		short: []string{"EVENTS=200000"},
+		long:  []string{"EVENTS=1000000"},
 	},
 	{
-		name: "command-line", folder: "clients/command-line", seconds: 40,
-		needs:   []*need{brokerJars},
-		maySkip: ".*", // the scripts that are only for Klamm
+		name: "command-line", folder: "clients/command-line", seconds: 115,
+		needs: []*need{brokerJars},
+		// These scripts are only for Klamm.
+		maySkip: []string{
+			"acl", "cluster", "cluster_recover", "cluster_restore", "connect", "connect_server", "group_history", "grow",
+			"local", "login", "node", "node_balancer", "records_csv_schema", "schema", "secure", "topic_pending",
+			"topic_restore",
+		},
 	},
 	{
-		name: "logins", folder: "clients/logins", seconds: 15, klammOnly: true,
+		name: "logins", folder: "clients/logins", seconds: 40, klammOnly: true,
 		needs: []*need{newClients, franzGo, kcat, openssl},
-		wants: []*need{kerberos, clientsOf("clients/logins", npm)},
+		wants: []want{optional(kerberos), optional(clientsOf("clients/logins", npm), "kafkajs")},
 	},
 	{
-		name: "teams", folder: "clients/teams", seconds: 70, klammOnly: true,
+		name: "teams", folder: "clients/teams", seconds: 65, klammOnly: true,
 		needs: []*need{toolJars, kcat},
 	},
 	{
-		name: "schemas", folder: "clients/schemas", seconds: 10,
+		name: "schemas", folder: "clients/schemas", seconds: 5,
 		needs: []*need{clientsOf("clients/schemas", venv)},
+		short: []string{"PAIRS=3000"},
+		long:  []string{"PAIRS=10000"},
 	},
 	{
-		name: "serializers", folder: "clients/serializers", seconds: 20, klammOnly: true,
+		name: "serializers", folder: "clients/serializers", seconds: 10, klammOnly: true,
 		needs:   []*need{clientsOf("clients/serializers", venv)},
-		wants:   []*need{npm},
-		maySkip: "javascript-reads-.*", // a fault of that client with nested messages
+		wants:   []want{optional(npm, "javascript")},
+		maySkip: []string{"javascript-reads-klamm-shop.Order.Item"}, // a fault of that client with nested messages
 	},
 
 	{
 		name: "conformance", folder: "broker/conformance", seconds: 50,
 	},
 	{
-		name: "dump-log", folder: "broker/dump-log", seconds: 50,
+		name: "dump-log", folder: "broker/dump-log", seconds: 30,
 		needs: []*need{toolJars, kcat},
 	},
 	{
-		name: "kill9", folder: "broker/kill9", seconds: 60,
-		short: []string{"ROUNDS=50"},
+		name: "kill9", folder: "broker/kill9", seconds: 15,
+		short: []string{"ROUNDS=15"},
 		long:  []string{"ROUNDS=300"},
 	},
 	{
-		name: "nemesis", folder: "broker/nemesis", seconds: 80,
-		wants:   []*need{faultTools},
-		maySkip: ".*", // faults of networks and disks need rights that a container may lack
+		name: "nemesis", folder: "broker/nemesis", seconds: 25,
+		wants:   []want{optional(faultTools)},
+		maySkip: []string{"deaf", "power-cut"}, // faults of networks and disks need rights that a container may lack
+		short:   []string{"FAULTS=kill-controller|deaf|power-cut"},
 	},
 	{
-		name: "balancing", folder: "broker/balancing", seconds: 45, klammOnly: true,
+		name: "balancing", folder: "broker/balancing", seconds: 35, klammOnly: true,
 		needs: []*need{newClients, brokerJars},
+		short: []string{"REST=1s"},
 		long:  []string{"MEGABYTES=500", "THROTTLE=10"},
 	},
 	{
-		name: "tiers", folder: "broker/tiers", seconds: 35, klammOnly: true,
+		name: "tiers", folder: "broker/tiers", seconds: 55, klammOnly: true,
 		needs: []*need{newClients, brokerJars},
-		wants: []*need{minIO},
+		wants: []want{optional(minIO, "minio", "seaweedfs")},
 		long:  []string{"STORES=minio seaweedfs", "ROUNDS=4", "OUTAGE=8s", "OBJECTS=2100"},
 	},
 	{
-		name: "delays", folder: "broker/delays", seconds: 25, klammOnly: true, aloneWhenLong: true,
+		name: "delays", folder: "broker/delays", seconds: 20, klammOnly: true, aloneWhenLong: true,
 		needs: []*need{newClients, brokerJars},
 		long:  []string{"RECORDS=1000000", "SPREAD=120s", "KILLS=3", "SCALE=true"},
 	},
 	{
-		name: "rules", folder: "broker/rules", seconds: 15,
+		name: "rules", folder: "broker/rules", seconds: 35,
 	},
 	{
-		name: "properties", folder: "broker/properties", seconds: 3,
+		name: "properties", folder: "broker/properties", seconds: 5,
 		needs: []*need{java},
 	},
 	{
-		name: "registry", folder: "broker/registry", seconds: 30, broker: givenOnKafka, klammOnly: true,
+		name: "registry", folder: "broker/registry", seconds: 15, broker: givenOnKafka, klammOnly: true,
 	},
 	{
-		name: "mirror-maker", folder: "broker/mirror-maker", seconds: 80, broker: givenBroker,
+		name: "mirror-maker", folder: "broker/mirror-maker", seconds: 55, broker: givenBroker,
 		needs: []*need{brokerJars, toolJars, mirrorJars, kcat},
 	},
 	{
-		name: "migrate", folder: "broker/migrate", seconds: 80, broker: givenBroker, klammOnly: true,
+		name: "migrate", folder: "broker/migrate", seconds: 35, broker: givenBroker, klammOnly: true,
 		needs: []*need{brokerJars, mirrorJars},
+		short: []string{"WAY_BACK=false", "FLUSH_MS=2000"},
 	},
 	{
-		name: "overload", folder: "broker/overload", seconds: 60, klammOnly: true, alone: true,
+		name: "overload", folder: "broker/overload", seconds: 15, klammOnly: true, alone: true,
 		needs: []*need{linux},
-		short: []string{"DURATION=30s"},
+		short: []string{"DURATION=5s"},
 		long:  []string{"DURATION=2m"},
 	},
 
 	{
-		name: "streams", folder: "streams/crashes", seconds: 90, broker: givenOnKafka, klammOnly: true,
-		wants: []*need{streamsJars},
+		name: "streams", folder: "streams/crashes", seconds: 80, broker: givenOnKafka, klammOnly: true,
+		wants: []want{optional(streamsJars)},
+		short: []string{"PROTOCOLS=streams", "RATE=500"},
 	},
 	{
 		name: "streams-differential", folder: "streams/differential", seconds: 20,
@@ -185,86 +218,92 @@ var suites = []suite{
 		needs: []*need{jars("flink")},
 	},
 	{
-		name: "examples", folder: "streams/examples", seconds: 10, klammOnly: true,
+		name: "examples", folder: "streams/examples", seconds: 50, klammOnly: true,
 		needs:   []*need{chromium, streamsJars, clientsOf("streams/examples", venv)},
-		wants:   []*need{npm},
-		maySkip: "TestEveryBidArrives/Ruby", // Debian lacks the gem
+		wants:   []want{optional(npm, "TestEachFirstClientReadsItsGreeting/Node")},
+		maySkip: []string{"TestEveryBidArrives/Ruby"}, // Debian lacks the gem
 	},
 
 	{
-		name: "connect", folder: "connect/worker", seconds: 120, broker: givenOnKafka, klammOnly: true,
-		wants: []*need{toolJars},
-		short: []string{"BACKLOG=3000"},
+		name: "connect", folder: "connect/worker", seconds: 95, broker: givenOnKafka, klammOnly: true,
+		wants: []want{optional(toolJars)},
+		short: []string{"BACKLOG=3000", "ONLY=same-rest-answers|crashes"},
 		long:  []string{"BACKLOG=20000"},
 	},
 	{
-		name: "connect-transforms", folder: "connect/transforms", seconds: 3, klammOnly: true,
+		name: "connect-transforms", folder: "connect/transforms", seconds: 5, klammOnly: true,
 		needs: []*need{toolJars},
 	},
 	{
-		name: "apicurio", folder: "connect/apicurio", seconds: 40, broker: givenBroker, klammOnly: true,
+		name: "apicurio", folder: "connect/apicurio", seconds: 20, broker: givenBroker, klammOnly: true,
 		needs: []*need{maven},
 		short: []string{"RELEASES=2.6.13.Final"},
 		long:  []string{"RELEASES=3.0.9 2.6.13.Final"},
 	},
 	{
-		name: "connect-systems", folder: "connect/systems", seconds: 150, klammOnly: true,
-		wants: []*need{mosquitto, rabbitMQ, searchServer("opensearch"), searchServer("elasticsearch")},
-		short: []string{"RECORDS=200", "SERVERS=mosquitto rabbitmq opensearch"},
+		name: "connect-systems", folder: "connect/systems", seconds: 70, klammOnly: true,
+		wants: []want{
+			optional(mosquitto), optional(rabbitMQ),
+			optional(searchServer("opensearch")), optional(searchServer("elasticsearch")),
+		},
+		short: []string{"RECORDS=200", "SERVERS=mosquitto rabbitmq"},
 		long:  []string{"RECORDS=1000"},
 	},
 	{
-		name: "logs", folder: "connect/logs", seconds: 15, broker: givenBroker, klammOnly: true,
+		name: "logs", folder: "connect/logs", seconds: 5, broker: givenBroker, klammOnly: true,
 		needs: []*need{logTools, openssl, venv},
 	},
 	{
-		name: "jdbc", folder: "connect/jdbc", seconds: 60, klammOnly: true,
+		name: "jdbc", folder: "connect/jdbc", seconds: 55, klammOnly: true,
 		needs: []*need{postgres, mariaDB},
-		wants: []*need{mySQL},
+		wants: []want{optional(mySQL, "mysql")},
 		short: []string{"ROWS=22000"},
 		long:  []string{"ROWS=1000000"},
 	},
 	{
-		name: "capture", folder: "connect/capture", seconds: 10, broker: givenBroker,
+		name: "capture", folder: "connect/capture", seconds: 5, broker: givenBroker,
 		needs: []*need{postgres, mariaDB},
 	},
 	{
-		name: "connect-oracle", folder: "connect/oracle", seconds: 35, broker: givenBroker, klammOnly: true,
+		name: "connect-oracle", folder: "connect/oracle", seconds: 20, broker: givenBroker, klammOnly: true,
 		needs: []*need{postgres, mariaDB},
-		wants: []*need{postgres18, mySQL, searchServer("opensearch")},
+		wants: []want{
+			optional(postgres18, "postgres18"), optional(mySQL, "mysql"), optional(searchServer("opensearch")),
+		},
 		short: []string{"STEPS=12", "ONLY=postgres/large-text|postgres18/(types|new-partition|publication-dropped)|mariadb/swap|mysql/types"},
 		long:  []string{"SEEDS=4", "STEPS=60", "SEARCH=opensearch"},
 	},
 	{
-		name: "debezium", folder: "connect/debezium", seconds: 160, klammOnly: true,
+		name: "debezium", folder: "connect/debezium", seconds: 150, klammOnly: true,
 		needs: []*need{postgres, mariaDB},
-		wants: []*need{mySQL, debezium},
+		wants: []want{optional(postgres18, "postgres18"), optional(mySQL, "mysql"), optional(debezium)},
 		short: []string{
-			"CHANGES=10000", "ROWS=0", "SERVERS=postgres mysql", "SHORT_TESTS=true", "ONLY=tests|debezium|crashes/postgres",
-			"VARIANTS=postgres_(plain|rewrite)|mysql_(plain|metadata)",
+			"ROWS=0", "SERVERS=postgres mysql", "SHORT_TESTS=true", "ONLY=tests|debezium/postgres",
+			"VARIANTS=postgres_(plain|rewrite)",
 		},
 		long: []string{"CHANGES=1000000"},
 	},
 	{
-		name: "storage", folder: "connect/storage", seconds: 200, klammOnly: true,
+		name: "storage", folder: "connect/storage", seconds: 50, klammOnly: true,
 		needs: []*need{clientsOf("connect/storage", venv)},
-		wants: []*need{minIO, hadoop},
-		short: []string{"RECORDS=10000", "ROUNDS=1", "OUTAGE=1s", "SHORT=true"},
+		wants: []want{optional(minIO, "minio"), optional(hadoop)},
+		short: []string{"RECORDS=10000", "ROUNDS=1", "OUTAGE=1s", "SHORT=true", "STORES=minio"},
 		long:  []string{"RECORDS=300000", "ROUNDS=3", "OUTAGE=8s"},
 	},
 
 	{
-		name: "sql", folder: "sql/server", seconds: 90, klammOnly: true,
+		name: "sql", folder: "sql/server", seconds: 25, klammOnly: true,
 		needs: []*need{clientsOf("sql/server", venv)},
-		wants: []*need{npm, ksqlCases},
+		wants: []want{optional(npm, "node"), optional(ksqlCases, "rest-cases")},
+		short: []string{"EVERY=4"},
 	},
 	{
 		name: "ksql-cases", folder: "sql/ksql-cases", seconds: 10, klammOnly: true,
 		needs: []*need{ksqlCases},
 	},
 	{
-		name: "sql-crashes", folder: "sql/crashes", seconds: 60, klammOnly: true,
-		short: []string{"ROUNDS=1"},
+		name: "sql-crashes", folder: "sql/crashes", seconds: 90, klammOnly: true,
+		short: []string{"ROUNDS=1", "RATE=500"},
 		long:  []string{"ROUNDS=2"},
 	},
 	{
@@ -280,20 +319,20 @@ var suites = []suite{
 		long:  []string{"SCALE=0.1"},
 	},
 	{
-		name: "sql-standard", folder: "sql/standard", seconds: 15, klammOnly: true,
+		name: "sql-standard", folder: "sql/standard", seconds: 10, klammOnly: true,
 		needs: []*need{postgres},
 		short: []string{"QUERIES=500"},
 		long:  []string{"QUERIES=10000"},
 	},
 	{
-		name: "sql-postgres", folder: "sql/postgres", seconds: 15, broker: givenBroker, klammOnly: true,
+		name: "sql-postgres", folder: "sql/postgres", seconds: 10, broker: givenBroker, klammOnly: true,
 		needs: []*need{psql, clientsOf("sql/postgres", venv, maven)},
 		short: []string{"TOOLS=false"},
 		long:  []string{"TOOLS=true"},
 	},
 
 	{
-		name: "console", folder: "console", seconds: 450, limit: 25 * time.Minute, klammOnly: true,
+		name: "console", folder: "console", seconds: 160, limit: 25 * time.Minute, klammOnly: true,
 		needs: []*need{chromium, brokerJars, clientsOf("console", npm)},
 		short: []string{"ON_KAFKA=false"},
 		long:  []string{"ON_KAFKA=true", "LONG=true"},
