@@ -34,7 +34,7 @@ func TestRecordsArriveOnceAndInOrderWhenRequestsFail(t *testing.T) {
 			{API: "Metadata", Error: "LEADER_NOT_AVAILABLE"},
 		}
 
-		c.compareWithModel(3*len(faults), func(step int) (undo func()) {
+		c.compareWithModel(passes()*len(faults), func(step int) (undo func()) {
 			fault := faults[step%len(faults)]
 			fault.Times = 2
 			return c.inject(fault)
@@ -50,7 +50,7 @@ func TestRecordsArriveOnceAndInOrderWhenNodesFail(t *testing.T) {
 		c.access = nodes.Options()
 		c.setLevel()
 
-		c.compareWithModel(9, func(step int) (undo func()) {
+		c.compareWithModel(passes()*3, func(step int) (undo func()) {
 			id := int32(1 + step%3)
 			nodes.PowerOff(id)
 
@@ -64,6 +64,14 @@ func TestRecordsArriveOnceAndInOrderWhenNodesFail(t *testing.T) {
 			}
 		})
 	})
+}
+
+// passes returns how often a test goes through its faults.
+func passes() int {
+	if testing.Short() {
+		return 1
+	}
+	return 3
 }
 
 // compareWithModel writes random transactions, each with a fault in its middle. Every fourth one is aborted, or left to the next

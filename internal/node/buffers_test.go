@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/testing/seeds"
 )
 
 // Case 53 of the failure catalogue (CVE-2026-35554): a buffer is not used again while a request that was abandoned still needs it, or
@@ -25,8 +26,7 @@ func TestRecordsStayInTheirTopicWhenClientsLeave(t *testing.T) {
 		batches[topic] = plain(t, strings.Repeat(topic, 3000))
 		c.put(topic, 1, batches[topic])
 	}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := seeds.For(t)
 	const clients, rounds, pipelined = 8, 30, 10
 	var all sync.WaitGroup
 	for i := range clients {

@@ -30,12 +30,12 @@ import (
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/testing/mutate"
 	"github.com/klamm/klamm/internal/testing/race"
+	"github.com/klamm/klamm/internal/testing/seeds"
 )
 
 func TestRepliesLeaveInOrderOfPipelinedCallsParkedOrNot(t *testing.T) {
 	r := start(t, nil)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed=%d", seed)
+	seed := seeds.For(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for range 20 {
 		c := r.dial()
@@ -155,15 +155,19 @@ func TestRangesArriveByteForByte(t *testing.T) {
 		"descriptor": func() {},
 		"none":       func() { r.toys.file = withoutDescriptor{r.toys.file} },
 	}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed=%d", seed)
+	seed := seeds.For(t)
+	rounds := 30
+	if testing.Short() {
+		rounds = 6
+	}
+
 	for _, kind := range []string{"descriptor", "none"} {
 		files[kind]()
 		for _, c := range []*client{r.dial(), r.dialMemory()} {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			held := int64(0)
 			r.toys.released.Store(0)
-			for round := range 30 {
+			for round := range rounds {
 				var all []byte
 				var want [][]byte
 				for i := range 1 + rng.IntN(4) {

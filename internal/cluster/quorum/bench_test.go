@@ -10,11 +10,12 @@ import (
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 func TestFiguresOnTheOperatingSystem(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes to the disk")
+	if testing.Short() && race.Enabled {
+		t.Skip("too slow under the race detector: it creates thousands of partitions")
 	}
 	n := newNode(t, disk.OS(), t.TempDir()+"/data", 1)
 	n.tweak = func(o *Options) { o.Defaults = controller.DefaultDefaults() }

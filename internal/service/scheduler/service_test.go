@@ -315,7 +315,12 @@ func TestOnlyCommittedRecordsArrive(t *testing.T) {
 
 func TestEachRecordArrivesOnceWhileSchedulersAndBrokersDie(t *testing.T) {
 	inBubble(t, 3, func(t *testing.T, f *fixture) {
-		const rounds, each = 6, 500
+		const each = 500
+		rounds := 6
+		if testing.Short() {
+			rounds = 2
+		}
+
 		r := rand.New(rand.NewPCG(1, 2))
 		f.createLater()
 		schedulers := []*scheduler{f.start(Options{}), f.start(Options{})}

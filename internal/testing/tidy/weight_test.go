@@ -24,3 +24,15 @@ func TestClientsOfASQLServerDoNotLinkItsEngine(t *testing.T) {
 		}
 	}
 }
+
+// Package cli/run links every service and connector.
+func TestOnlyCommandsThatRunServersImportThem(t *testing.T) {
+	allowed := []string{"cli", "cli/connect", "cli/demo"}
+
+	for _, p := range packages(t) {
+		name := strings.TrimPrefix(p.ImportPath, module+"/internal/")
+		if slices.Contains(p.Imports, module+"/internal/cli/run") && !slices.Contains(allowed, name) {
+			t.Errorf("%s imports cli/run; package cli/nodefile reads a node's configuration", name)
+		}
+	}
+}
