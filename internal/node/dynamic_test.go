@@ -19,6 +19,10 @@ import (
 
 // other returns an allowed value of a key that differs from the default.
 func other(keys *config.Set, k *config.Key) string {
+	if strings.HasSuffix(k.Name, "cleaner.threads") { // the node starts as many as it is told to
+		return "7"
+	}
+
 	lowest, highest := keys.Limits(k.Name, config.Layers{})
 	candidates := []string{"true", "false", "127.0.0.1:7", "RecordNameStrategy", "0.5"}
 	for _, n := range []int64{-1, 0, 1, 2, 7, 1 << 21, 1 << 40} {

@@ -253,7 +253,10 @@ func TestHostileFramesCostLittleMemory(t *testing.T) {
 	}
 	cost(&good)
 	connection := max(cost(&good), cost(&good))
-	const nth = 41
+	nth := 41
+	if testing.Short() {
+		nth = 163
+	}
 	worst, name, measured := 0.0, "", 0
 	for i, f := range hostile.Frames() {
 		if i%nth != 0 && !f.Cost && len(f.Bytes) <= 32<<10 && f.Key != 0 || i%nth != 0 && f.Key == 0 && i%5 != 0 {

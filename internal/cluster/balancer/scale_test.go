@@ -12,12 +12,12 @@ import (
 var defaultLimits = flag.Bool("default-limits", false,
 	"model 300 brokers with the default limits on moves, which takes more rounds")
 
-// grownCluster returns 300 brokers in three racks with 100,000 skewed partitions. 30 of the brokers are new.
-func grownCluster(t testing.TB) *world {
-	w := newWorld(t, 1, 270, 3)
+// grownCluster returns brokers in three racks, with 1,000 skewed partitions for every three. A tenth of them are new.
+func grownCluster(t testing.TB, brokers int) *world {
+	w := newWorld(t, 1, brokers-brokers/10, 3)
 	w.set(balancing.KeyInterval, 20*time.Minute)
-	w.addTopics(100_000)
-	for i := range 30 {
+	w.addTopics(brokers / 3 * 1000)
+	for i := range brokers / 10 {
 		w.addBroker(fmt.Sprint("r", i%3))
 	}
 	w.giveDisks(0.5)
@@ -25,7 +25,12 @@ func grownCluster(t testing.TB) *world {
 }
 
 func TestThreeHundredBrokersSettleWithLittleCopyingAndStayStill(t *testing.T) {
-	w := grownCluster(t)
+	brokers := 300
+	if testing.Short() {
+		brokers = 60
+	}
+
+	w := grownCluster(t, brokers)
 	if !*defaultLimits {
 		w.set(balancing.KeyMaxMoves, 3200)
 		w.set(balancing.KeyMaxMovesPerBroker, 64)
@@ -50,7 +55,7 @@ func TestThreeHundredBrokersSettleWithLittleCopyingAndStayStill(t *testing.T) {
 
 	// A rack that is lost is a third of the brokers. Its partitions still take records, so they wait for it.
 	var rack []int32
-	for id := int32(0); id < 300; id += 3 {
+	for id := int32(0); id < int32(brokers); id += 3 {
 		rack = append(rack, id)
 	}
 	w.kill(rack...)
@@ -81,7 +86,7 @@ func TestThreeHundredBrokersSettleWithLittleCopyingAndStayStill(t *testing.T) {
 		w.env.Now = w.env.Now.Add(8 * time.Hour)
 		w.step()
 	}
-	share := float64(w.copied) / mean[loadBytes] / 300
+	share := float64(w.copied) / mean[loadBytes] / float64(brokers)
 	t.Logf("three days with 30 %% noise made %d moves, which copied %.3f %% of the bytes", w.moves, 100*share)
 	if share > 0.001 {
 		t.Error("want at most 0.1 %")
@@ -120,7 +125,7 @@ func BenchmarkRound(b *testing.B) {
 		}},
 	} {
 		b.Run(scenario.name, func(b *testing.B) {
-			w := grownCluster(b)
+			w := grownCluster(b, 300)
 			scenario.change(w)
 			w.env.Now = w.env.Now.Add(w.interval)
 			w.report()

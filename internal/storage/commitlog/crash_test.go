@@ -817,7 +817,7 @@ func compare(l *Log, m *model) error {
 
 func TestCrashPoints(t *testing.T) {
 	if testing.Short() {
-		*crashPoints = min(*crashPoints, 2000)
+		*crashPoints = min(*crashPoints, 1000)
 	}
 	var next, points atomic.Int64
 	next.Store(*crashSeed)

@@ -2,12 +2,15 @@ package released
 
 import (
 	"encoding/json"
+	"io"
 	"maps"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/klamm/klamm/internal/cli"
 )
 
 const interfacesFile = "testdata/interfaces.txt"
@@ -71,7 +74,7 @@ var (
 func (p *program) addCommands(to entries) {
 	var visit func(path ...string)
 	visit = func(path ...string) {
-		help, _ := p.run("", append(slices.Clone(path), "--help")...) // Kafka's tools fail after their help
+		help := p.help(path)
 		name := strings.Join(append([]string{"klamm"}, path...), " ")
 		to.add("command", name)
 		for _, flag := range flagLine.FindAllStringSubmatch(help, -1) {
@@ -95,6 +98,19 @@ func (p *program) addCommands(to entries) {
 		}
 	}
 	visit()
+}
+
+// help returns a command's help. There are hundreds, so this version prints them without starting a process.
+func (p *program) help(path []string) string {
+	args := append(slices.Clone(path), "--help")
+	if p.path != "" {
+		help, _ := p.run("", args...) // Kafka's tools fail after their help
+		return help
+	}
+
+	var help strings.Builder
+	cli.Main(p.t.Context(), append([]string{"klamm"}, args...), strings.NewReader(""), &help, io.Discard)
+	return help.String()
 }
 
 // complete returns the words that a shell offers after args.

@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -52,6 +53,10 @@ func load(t *testing.T, c *testcluster.Cluster, topic string) (acked func() int,
 			mu.Lock()
 			list = append(list, value)
 			mu.Unlock()
+
+			if testing.Short() { // a lighter load, which leaves the processors to other tests
+				backoff.Sleep(ctx, 2*time.Millisecond)
+			}
 		}
 	}()
 	acked = func() int {
