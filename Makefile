@@ -10,7 +10,7 @@ SEED ?= 1
 PAIRS ?= 10
 # Go caches a package once for each set of flags, so all targets use those of the scripts.
 export CGO_ENABLED = 0
-GOFLAGS := $(shell GO='$(GO)'; . .ci/flags; echo "$$GOFLAGS")
+override GOFLAGS := $(shell export GO='$(GO)' GOFLAGS="$(GOFLAGS)"; . .ci/flags; echo "$$GOFLAGS")
 export GOFLAGS
 
 .PHONY: build test race interop nemesis bench fuzz lint cross release
