@@ -38,7 +38,7 @@ type environment struct {
 // Node is a broker and a controller.
 //
 // It is an interface to hide the node's parts from the compiler: a package compiles every generic type that its own
-// types reach through fields and methods, and those of the coordinators would cost each user a second.
+// types reach through fields and methods, and the coordinators' types would cost each user a second.
 type Node interface {
 	// Run runs the node until ctx ends, and then stops it cleanly. It returns the error that stopped it, or nil.
 	Run(ctx context.Context) error
@@ -56,11 +56,12 @@ type Node interface {
 	// topics that already exist. The error names the first topic that could not be created.
 	CreateTopics(ctx context.Context, topics []Topic) error
 
-	// AwaitTopic returns nil once a node that is ready knows a topic. It returns an error if ctx ends or the node stops first.
+	// AwaitTopic returns nil once a node that is ready knows a topic. It returns an error if ctx ends or the node
+	// stops first.
 	AwaitTopic(ctx context.Context, name string) error
 
-	// AwaitDelayTopics returns the delay topics, sorted by name, once they differ from known. It fails only if ctx ends. The node
-	// must be ready.
+	// AwaitDelayTopics returns the delay topics, sorted by name, once they differ from known. It fails only if ctx
+	// ends. The node must be ready.
 	AwaitDelayTopics(ctx context.Context, known []delay.Topic) ([]delay.Topic, error)
 
 	// Metadata returns the metadata as the node knows it. The node must be ready.

@@ -33,8 +33,8 @@ type deletedKeys struct {
 // storedKeys is what a partition has now.
 type storedKeys struct {
 	start      int64
-	hashes     []uint64         // of its keys, sorted; without those of the tombstones below
-	tombstones map[uint64]int64 // the offsets of those after the end of the file, by the hash of their key
+	hashes     []uint64         // of its keys, sorted; new tombstones do not count
+	tombstones map[uint64]int64 // the offsets of new tombstones, by the hash of their key
 	newest     *kgo.Record      // the last record that is not after the end of the file
 }
 

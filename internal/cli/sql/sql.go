@@ -20,8 +20,7 @@ import (
 // maxScriptBytes limits a file of statements.
 const maxScriptBytes = text.MaxConfig
 
-// Noun returns klamm sql.
-// more are subcommands from other packages.
+// Noun returns klamm sql, with more subcommands from other packages.
 func Noun(a *app.App, more ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sql [STATEMENTS]",
