@@ -166,6 +166,8 @@ func (b *Broker) tryRegister(ctx context.Context) error {
 	switch e := code.Error(r.ErrorCode); e {
 	case 0:
 		b.Epoch.Store(r.BrokerEpoch)
+		// The broker may be unfenced before any heartbeat is answered, and must notice if it is cut off from then on.
+		b.Replicas.HeardController(time.Now())
 		return nil
 	case code.DuplicateBrokerRegistration:
 		return fmt.Errorf("register broker %d: another broker with this id is alive; stop it, or give this one another node.id and empty log directories: %w", b.Config.NodeID, e)

@@ -3,6 +3,10 @@ package testcluster_test
 import (
 	"context"
 	"errors"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -53,6 +57,45 @@ func TestANodeThatIsCutOffSendsItsClientsAway(t *testing.T) {
 			}
 		}
 		return !errors.Is(err, context.DeadlineExceeded) // or a busy machine has moved all leaders away from it before
+	})
+}
+
+// losesAnswers is a connection that breaks when an answer arrives, once lose is set.
+type losesAnswers struct {
+	net.Conn
+	lose *atomic.Bool
+}
+
+func (c losesAnswers) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if c.lose.Load() {
+		return 0, io.ErrUnexpectedEOF
+	}
+	return n, err
+}
+
+// The metadata tells a broker that it is unfenced, so it may serve without any answer to a heartbeat.
+func TestABrokerWhoseHeartbeatsWereNeverAnsweredNoticesThatItIsCutOff(t *testing.T) {
+	t.Parallel()
+	c := testcluster.StartWithOneVoter(t, 2, "broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=300")
+	c.Stop(2)
+
+	n := c.Nodes[2]
+	n.Log = new(testcluster.Log)
+	n.Dial = func(_ context.Context, _ string, connect func() (net.Conn, error)) (net.Conn, error) {
+		conn, err := connect()
+		lose := new(atomic.Bool)
+		return requests{losesAnswers{conn, lose}, func(key int16) {
+			if key == kmsg.BrokerHeartbeat.Int16() {
+				lose.Store(true)
+			}
+		}}, err
+	}
+	c.Start(2)
+	c.Kill(1)
+
+	c.Until(t, "the broker says that it is cut off", func(context.Context) bool {
+		return strings.Contains(n.Log.String(), "event=broker_cut_off")
 	})
 }
 
