@@ -311,7 +311,8 @@ func (c *Cluster) Dial(ctx context.Context, network, addr string) (net.Conn, err
 }
 
 // CreateTopic creates a topic with the given number of replicas, and waits as InSync does. It does not wait for a
-// topic that is restored from the store, because that serves only later, or never.
+// topic that is restored from the store, because that serves only later, or never. Nor does it wait if all replicas may
+// be on brokers that are down: the controller places them there until it has noticed.
 func (c *Cluster) CreateTopic(tb testing.TB, name string, partitions int32, replicas int16, configs ...string) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), Patience)
@@ -326,7 +327,7 @@ func (c *Cluster) CreateTopic(tb testing.TB, name string, partitions int32, repl
 		tb.Fatalf("create topic %s: %v", name, err)
 	}
 
-	if values[tiering.KeyRestoreFrom] == nil {
+	if values[tiering.KeyRestoreFrom] == nil && max(int(replicas), 1) > c.brokersDown() {
 		c.await(tb, name)
 	}
 }

@@ -47,9 +47,26 @@ func (c *Cluster) await(tb testing.TB, topics ...string) {
 	}
 }
 
+// brokersDown counts the brokers that have run, and do not serve now.
+func (c *Cluster) brokersDown() int {
+	down := 0
+	for _, n := range c.Nodes {
+		if n.config.Broker && !n.serves() {
+			down++
+		}
+	}
+
+	return down
+}
+
+// serves reports whether the node has finished its start, and still runs.
+func (n *Node) serves() bool {
+	return n.node != nil && isClosed(n.node.Ready()) && !isClosed(n.ended)
+}
+
 // servesAnyClient reports whether the node is a broker that has finished its start, and needs neither TLS nor SASL.
 func (n *Node) servesAnyClient() bool {
-	if n.node == nil || !n.config.Broker || !isClosed(n.node.Ready()) || isClosed(n.ended) {
+	if !n.config.Broker || !n.serves() {
 		return false
 	}
 
