@@ -13,4 +13,6 @@
 //     (checkpoint.go)
 //   - tiering: what brokers, the controller and clients share about tiered storage: keys, the names and formats of
 //     objects, and the status (format.go, names.go)
+//   - points: what they share about restore points: keys, objects, the state in the metadata, and clients' queries
+//     (format.go, queries.go)
 package protocol

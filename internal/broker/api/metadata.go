@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/team"
@@ -46,6 +47,9 @@ func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.Metad
 	a := &wire.MetadataResponse{}
 	a.Default()
 	a.ClusterId = &api.clusterID
+	if incarnation := image.Backup().Incarnation(); incarnation != nil {
+		a.Tags = ownTag(points.Tag, incarnation)
+	}
 	var ids []int32
 	api.reachable(image, c.Conn, false, func(broker *metadata.Broker, host string, port int32) {
 		ids = append(ids, broker.ID)

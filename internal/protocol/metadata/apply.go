@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"encoding/binary"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -201,7 +202,7 @@ func (b *builder) apply(rec Record) error {
 	case *wire.NoOpRecord:
 		ids, _ := r.Tags.Field(forgottenTag)
 		b.forget(ids)
-		return b.changeTier(r.Tags)
+		return errors.Join(b.changeTier(r.Tags), b.changeBackup(r.Tags))
 	default:
 		return corrupt("metadata record %T of type %d cannot be applied by this build; a newer release wrote it", rec, rec.Key())
 	}

@@ -30,6 +30,7 @@ type Delta struct {
 	SCRAM       bool
 	Tokens      bool
 	Kept        bool // the deleted topics that can be restored
+	Backup      bool // the state of restore points
 
 	// Compared says that the delta is the difference between two images, and not made of records. What is
 	// missing in the second one may have been deleted, or lost with the metadata.
@@ -45,7 +46,7 @@ type TopicChange struct {
 // Empty reports whether the delta has no changes.
 func (d *Delta) Empty() bool {
 	return len(d.Created)+len(d.Deleted)+len(d.Changed)+len(d.Configs)+len(d.Brokers)+len(d.ACLs)+len(d.Tiers) == 0 &&
-		!(d.Features || d.Controllers || d.ProducerIDs || d.Quotas || d.SCRAM || d.Tokens || d.Kept)
+		!(d.Features || d.Controllers || d.ProducerIDs || d.Quotas || d.SCRAM || d.Tokens || d.Kept || d.Backup)
 }
 
 // Whole returns the delta from an empty image to this one.
@@ -106,6 +107,7 @@ func Diff(before, after *Image) *Delta {
 	d.SCRAM = !same(&before.scrams, &after.scrams)
 	d.Tokens = !same(&before.tokens, &after.tokens)
 	d.Kept = !same(&before.deleted, &after.deleted)
+	d.Backup = !reflect.DeepEqual(before.Backup(), after.Backup())
 	d.sort()
 	return d
 }
@@ -167,6 +169,9 @@ func (i *Image) Snapshot(emit func(Record)) {
 	}
 	for t := range i.Tiers() {
 		emit(t.Record())
+	}
+	if i.backup != nil {
+		emit(BackupRecord(i.backup))
 	}
 	for q := range allItems(&i.quotas) {
 		for _, name := range slices.Sorted(maps.Keys(q.values)) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -33,6 +34,7 @@ type Image struct {
 	quotas         index[string, quotaItem]
 	scrams         index[scramKey, scramItem]
 	tokens         index[string, tokenItem]
+	backup         *points.State // nil until a record sets it
 	producerIDs    *wire.ProducerIdsRecord
 	zkMigration    *wire.ZkMigrationStateRecord
 	nextProducerID int64

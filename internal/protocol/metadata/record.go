@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/balancing"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -67,6 +68,7 @@ func SupportedFeatures() []FeatureRange {
 	return []FeatureRange{
 		{ELRFeature, 0, MaxELR},
 		{GroupFeature, 0, MaxGroup},
+		{points.Feature, 0, points.MaxFeature},
 		{balancing.Feature, 0, MaxBalancer},
 		{QueueFeature, 0, MaxQueue},
 		{TeamsFeature, 0, MaxTeams},

@@ -1,0 +1,237 @@
+package points
+
+import (
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+// Tag is a tagged field of our own, with JSON. A [Query] in it gets an [Answer] from any broker with a store. It
+// travels in AlterPartitionReassignments, which needs alter on the cluster. A query for the status, or for the asked
+// cluster's own list, may also travel in ListPartitionReassignments, which needs describe. A broker without a store
+// answers INVALID_CONFIG. Older releases and Apache Kafka leave the field out of their responses.
+const Tag = 0x6b7a
+
+// Query has exactly one of its parts.
+type Query struct {
+	// Status asks for Answer.Status. It does not wait for the store.
+	Status bool `json:"status,omitempty"`
+	// List asks for Answer.Listing. It uses only the field Cluster.
+	List *Choice `json:"list,omitempty"`
+	// Create asks for Answer.Creation.
+	Create *CreateQuery `json:"create,omitempty"`
+	// Verify asks for Answer.Verification.
+	Verify *VerifyQuery `json:"verify,omitempty"`
+	// Delete deletes points of the asked cluster. One that does not exist is no error. The answer is empty.
+	Delete []ID `json:"delete,omitempty"`
+	// Restore asks for Answer.Plan.
+	Restore *RestoreQuery `json:"restore,omitempty"`
+}
+
+// Answer has the part that its query has asked for.
+type Answer struct {
+	// Store names the store.
+	Store        string        `json:"store"`
+	Status       *Status       `json:"status,omitempty"`
+	Listing      *Listing      `json:"listing,omitempty"`
+	Creation     *Creation     `json:"creation,omitempty"`
+	Verification *Verification `json:"verification,omitempty"`
+	Plan         *Plan         `json:"plan,omitempty"`
+}
+
+// Choice selects a point. With neither Point nor At, it is the newest complete one.
+type Choice struct {
+	// Cluster is ID or ID/GENERATION, as in tiering.CatalogQuery. It is empty for the asked cluster.
+	Cluster string `json:"cluster,omitempty"`
+	// Point names a point, which may be incomplete.
+	Point ID `json:"point,omitempty"`
+	// At chooses the newest complete point that was taken at that time or earlier.
+	At time.Time `json:"at,omitzero"`
+}
+
+// Summary describes a point.
+type Summary struct {
+	ID ID `json:"id"`
+	// TakenAt is a moment after its instant, so the point has nothing that happened later.
+	TakenAt time.Time `json:"taken_at"`
+	// HoldMicros is the longest time for which a broker held back acknowledgements for it.
+	HoldMicros int64 `json:"hold_micros"`
+	// Topics counts those whose records it has, and LeftOut the others. The coordinators' topics count as neither.
+	Topics  int `json:"topics"`
+	LeftOut int `json:"left_out"`
+	// Bytes is the size of its records, including the tiered ones, and Uploaded what was written for it.
+	Bytes    int64 `json:"bytes"`
+	Uploaded int64 `json:"uploaded"`
+	// Lacking counts the partitions that are not as of its instant, and Gaps has the first few.
+	Lacking int   `json:"lacking,omitempty"`
+	Gaps    []Gap `json:"gaps,omitempty"`
+}
+
+// Complete reports whether all included partitions are as of the point's instant.
+func (s *Summary) Complete() bool { return s.Lacking == 0 }
+
+// Gap is a partition of which a point has only older records, or none.
+type Gap struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Reason    string `json:"reason"`
+}
+
+// Status says how far a cluster's points have come.
+type Status struct {
+	// Off says why the cluster takes no points, with the remedy. It is empty if it does.
+	Off string `json:"off,omitempty"`
+	// Broker takes the points, after at most IntervalMs if anything has changed, and keeps them for RetentionMs.
+	Broker      int32 `json:"broker"`
+	IntervalMs  int64 `json:"interval_ms"`
+	RetentionMs int64 `json:"retention_ms"`
+
+	// Newest is the newest complete point, or nil if there is none or the broker has yet to find it.
+	Newest *Summary `json:"newest,omitempty"`
+	// UnsavedMs is for how long there may have been changes that Newest lacks. It stays small in an idle cluster.
+	UnsavedMs int64 `json:"unsaved_ms"`
+	// Late says why the next point is overdue. It is empty while all is well.
+	Late string `json:"late,omitempty"`
+	// Taking is the progress of the point that is being stored, or nil.
+	Taking *Progress `json:"taking,omitempty"`
+	// Cleanup says why expired points cannot be deleted, or is nil.
+	Cleanup *tiering.Failure `json:"cleanup_failure,omitempty"`
+
+	// Restored is nil unless the whole cluster comes from a point, or is being restored from one.
+	Restored *Restored `json:"restored,omitempty"`
+	// Restore is the restore that is under way, of the cluster or of a topic, or nil.
+	Restore *RestoreStatus `json:"restore,omitempty"`
+}
+
+// Progress says how many bytes of a transfer are done. Total is an estimate.
+type Progress struct {
+	Bytes int64 `json:"bytes"`
+	Total int64 `json:"total"`
+}
+
+// RestoreStatus describes a restore that is under way. It ends by itself, whether or not a client waits for it.
+type RestoreStatus struct {
+	Source
+	Whole bool `json:"whole"`
+	// Topic is the name of the new topic, unless Whole is set.
+	Topic string `json:"topic,omitempty"`
+	// Progress counts the bytes of all replicas.
+	Progress
+	// Waiting are the brokers that are not done.
+	Waiting []int32 `json:"waiting"`
+	// Problems say why brokers make no progress just now. They keep trying.
+	Problems []string `json:"problems,omitempty"`
+	// Damage has the objects among the causes that are missing or damaged, so that waiting does not help.
+	Damage []Damage `json:"damage,omitempty"`
+}
+
+// Listing has the points of a cluster.
+type Listing struct {
+	// Points are sorted from the oldest on. There are none for a cluster of release 0.5.
+	Points []Summary `json:"points"`
+	// LeftOut are the topics whose records the newest point lacks on purpose, sorted.
+	LeftOut []string `json:"left_out,omitempty"`
+	// Damage has the points that cannot be read.
+	Damage []Damage `json:"damage,omitempty"`
+}
+
+// CreateQuery asks for a new point. The client repeats it with the ticket of each answer, until the point is stored.
+type CreateQuery struct {
+	// Ticket is nil at first.
+	Ticket *ID `json:"ticket,omitempty"`
+	// Full uploads all untiered records again, so that the point shares no damaged object with earlier ones.
+	Full bool `json:"full,omitempty"`
+}
+
+// Creation is the answer to a [CreateQuery], which waits up to a second. A cluster that takes no points answers
+// POLICY_VIOLATION instead, with the reason and the remedy.
+type Creation struct {
+	Ticket ID `json:"ticket"`
+	// Point was taken after the first query, and is stored. It may be incomplete. It is nil until then.
+	Point *Summary `json:"point,omitempty"`
+	// Progress is nil unless records are being uploaded.
+	Progress *Progress `json:"progress,omitempty"`
+	// Failure says why the last attempt since the first query has failed. The cluster tries again.
+	Failure string `json:"failure,omitempty"`
+}
+
+// VerifyQuery has a broker read a part of a point, for about a second. The client continues with the next cursor.
+type VerifyQuery struct {
+	Choice
+	// Cursor is 0 at first. With any other, Choice must name the point.
+	Cursor int `json:"cursor,omitempty"`
+}
+
+// Verification is the answer to a [VerifyQuery].
+type Verification struct {
+	// Point is nil if the cluster has no such point. If it cannot be read, it has only its ID, and Damage says why.
+	Point *Summary `json:"point,omitempty"`
+	// Cursor is where to continue, or 0 at the end.
+	Cursor int `json:"cursor,omitempty"`
+	// Progress counts from the first query.
+	Progress
+	// Damage is what this part has found.
+	Damage []Damage `json:"damage,omitempty"`
+}
+
+// Damage is an object that is missing, or does not have the bytes that were written.
+type Damage struct {
+	// Object is its key.
+	Object string `json:"object"`
+	Reason string `json:"reason"`
+	// Topic and Partition say whose records it has. Topic is empty if it describes the point.
+	Topic     string `json:"topic,omitempty"`
+	Partition int32  `json:"partition,omitempty"`
+}
+
+// RestoreQuery plans a restore, and may begin it.
+type RestoreQuery struct {
+	Choice
+	// Topic is the name of the only topic to restore, or NAME/ID, and As its new name if it gets one.
+	Topic string `json:"topic,omitempty"`
+	As    string `json:"as,omitempty"`
+	// Configs override the configuration of that topic. For a whole cluster they apply to the topics whose records
+	// are restored, except for internal and compacted ones.
+	Configs map[string]string `json:"configs,omitempty"`
+	// Avoid are objects that are known to be damaged. They count as missing.
+	Avoid []string `json:"avoid,omitempty"`
+	// Begin starts the restore, unless the plan has an obstacle. It replaces the unfinished restore of a whole cluster
+	// from another point.
+	Begin bool `json:"begin,omitempty"`
+}
+
+// Plan says what a restore brings back. Making it lists the point's objects, and reads no records.
+type Plan struct {
+	// Point is nil if the cluster has no such point. Oldest then has its oldest complete one, if there is any.
+	Point  *Summary `json:"point,omitempty"`
+	Oldest *Summary `json:"oldest,omitempty"`
+	// Source identifies the point in Status.
+	Source Source `json:"source"`
+
+	// Topics are sorted by name, without the coordinators'. It is empty if the point lacks the topic that was asked for.
+	Topics []PlannedTopic `json:"topics"`
+	// Contents has the point's settings, ACLs, quotas, users and retention. The restore of a whole cluster creates the
+	// ACLs together with the topics, and leaves the rest to the client.
+	Contents *tiering.Contents `json:"contents,omitempty"`
+
+	// InUse is an obstacle for a whole cluster: it says what the asked one has that a restore would replace.
+	InUse string `json:"in_use,omitempty"`
+	// Damage is the other obstacle. Whole is then the newest complete point that lacks no object, or nil.
+	Damage []Damage `json:"damage,omitempty"`
+	Whole  *Summary `json:"whole,omitempty"`
+
+	// Begun says that this restore is under way, or has ended. A cluster is never restored from a point twice.
+	Begun bool `json:"begun,omitempty"`
+}
+
+// PlannedTopic is a topic in a [Plan].
+type PlannedTopic struct {
+	// Topic has the id of its home, as in tiering.StoredTopic, and the configuration that it will get.
+	tiering.Topic
+	// Replicas is its replication factor here, which is lower if there are too few brokers.
+	Replicas int16 `json:"replicas"`
+	// LeftOut says that it comes back empty, at its old end offsets.
+	LeftOut bool `json:"left_out,omitempty"`
+	// Stored has all its partitions. Their timestamps are -1 if there is none, and WrittenAt is the point's time.
+	Stored []tiering.StoredPartition `json:"stored"`
+}

@@ -1,0 +1,115 @@
+package points
+
+import (
+	"slices"
+
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// State is what the metadata knows about restore points. The store says which points exist. The zero value is a
+// cluster that has never had any.
+type State struct {
+	// Series tells this cluster's points from those of others with its id.
+	Series UUID `json:"series,omitzero"`
+	// Latest is the point that was begun last. It never moves back.
+	Latest ID `json:"latest,omitempty"`
+	// Kept says that the store may have points, which need the tiered objects of their time.
+	Kept bool `json:"kept,omitempty"`
+	// Purged are the topics that were deleted for good, and have yet to be removed from the points.
+	Purged []UUID `json:"purged,omitempty"`
+
+	// Restored is nil unless the whole cluster comes from a point.
+	Restored *Restored `json:"restored,omitempty"`
+	// Job is the restore that is under way, or nil.
+	Job *Job `json:"job,omitempty"`
+}
+
+// Source identifies a point in the store.
+type Source struct {
+	Folder Folder `json:"folder"`
+	Point  ID     `json:"point"`
+}
+
+// Restored describes the restore that a cluster has begun with.
+type Restored struct {
+	Source
+	// Incarnation is random, and so differs between two restores of the same point.
+	Incarnation UUID `json:"incarnation"`
+	// LeaderEpoch is the first leader epoch of all restored partitions. Restored batches have lower ones.
+	LeaderEpoch int32 `json:"leader_epoch"`
+	// ProducerID is the lowest producer id that this cluster may use. Lower ones belong to the lost cluster.
+	ProducerID int64 `json:"producer_id"`
+}
+
+// Job is a restore whose topics exist, and serve nobody until their replicas have copied the point.
+type Job struct {
+	Source
+	ID UUID `json:"id"`
+	// Whole says that it restores the cluster, and not one topic.
+	Whole bool `json:"whole,omitempty"`
+	// Topics has the id that each new topic has in the point.
+	Topics map[UUID]UUID `json:"topics"`
+	// Anew says that it replaces a job that was given up, whose records the logs may still have.
+	Anew bool `json:"anew,omitempty"`
+	// Loaded are the epochs of the brokers that have copied all their replicas, by their ids.
+	Loaded map[int32]int64 `json:"loaded,omitempty"`
+}
+
+// Loading reports whether a topic belongs to the restore that is under way.
+func (s *State) Loading(topic wire.UUID) bool {
+	if s.Job == nil {
+		return false
+	}
+
+	_, ok := s.Job.Topics[UUID(topic)]
+	return ok
+}
+
+// Restoring reports whether the whole cluster is being restored.
+func (s *State) Restoring() bool { return s.Job != nil && s.Job.Whole }
+
+// IsPurged reports whether a deleted topic has yet to be removed from the points.
+func (s *State) IsPurged(topic wire.UUID) bool { return slices.Contains(s.Purged, UUID(topic)) }
+
+// StoreID returns the id that a topic has in the names of tiered objects and in snapshots. Restored topics keep their
+// ids, and the cluster may have its old one too, so the incarnation keeps their objects apart from the old ones.
+func (s *State) StoreID(topic wire.UUID) wire.UUID {
+	if s.Restored == nil {
+		return topic
+	}
+
+	// The first byte stays, because no id may begin with a dash.
+	for i := 1; i < len(topic); i++ {
+		topic[i] ^= s.Restored.Incarnation[i]
+	}
+	return topic
+}
+
+// Incarnation tells any client that a cluster comes from a restore point. Whatever the client has kept from another
+// incarnation may be ahead of the cluster. It is JSON in the field [Tag] of each Metadata response of such a cluster.
+type Incarnation struct {
+	ID UUID `json:"id"`
+	// Restoring says that the restored topics serve nobody yet.
+	Restoring bool `json:"restoring,omitempty"`
+	// From is the id of the lost cluster.
+	From  string `json:"from"`
+	Point ID     `json:"point"`
+	// LeaderEpoch is above the epochs of all restored batches, and at most that of any later one in a restored topic.
+	LeaderEpoch int32 `json:"leader_epoch"`
+}
+
+// Incarnation returns what clients learn about the restore of the cluster, or nil if there was none.
+func (s *State) Incarnation() *Incarnation {
+	r := s.Restored
+	if r == nil {
+		return nil
+	}
+
+	return &Incarnation{
+		ID:          r.Incarnation,
+		Restoring:   s.Restoring(),
+		From:        r.Folder.Cluster(),
+		Point:       r.Point,
+		LeaderEpoch: r.LeaderEpoch,
+	}
+}
