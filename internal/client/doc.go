@@ -9,6 +9,7 @@
 //   - acls: finds, creates and deletes ACLs
 //   - admins: reads the admin listeners of Klamm's nodes
 //   - applications: finds and resets stream applications
+//   - backups: takes, lists, verifies and deletes restore points
 //   - balancer: reads and steers the balancer
 //   - decode: converts binary formats without a registry
 //   - delays: finds delay topics and their pending records
@@ -23,7 +24,7 @@
 //   - quotas: lists and changes quotas
 //   - reassign: moves replicas, as package placement plans it
 //   - records: searches, reads, writes and formats records
-//   - restore: restores topics and clusters from tiered storage
+//   - restore: restores topics and clusters from the store
 //   - settings: reads and changes the settings of topics, brokers and loggers
 //   - shares: describes share groups
 //   - statelog: keeps a service's state in a compacted topic, which any instance writes after fencing the others
