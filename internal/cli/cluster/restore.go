@@ -20,24 +20,28 @@ import (
 // restoreCluster returns klamm cluster restore.
 func restoreCluster(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "restore", Short: "Bring a lost cluster back from the store of tiered storage", Args: app.Exactly(),
+		Use: "restore", Short: "Bring a lost cluster back from the store", Args: app.Exactly(),
 		Example: `  klamm cluster stored                                              # which clusters the store has
   klamm cluster restore --from-store 4L6g3nShT-eMCtK--X86sw --dry-run
   klamm cluster restore --from-store 4L6g3nShT-eMCtK--X86sw         # also safe as a drill
+  klamm cluster restore --from-store 4L6g3nShT-eMCtK--X86sw --at 2026-01-31T15:00:00Z
   klamm cluster restore --from-store 4L6g3nShT-eMCtK--X86sw --take-over`,
-		Long: `Give this cluster the topics, settings, group offsets, quotas and ACLs that another one has left in the
-store of tiered storage. Both need the same rsm.config settings. Tiered topics come back with the records that
-were uploaded, and the others come back empty. Keep clients away until the command has finished.
+		Long: `Make this cluster what another one was at its newest complete restore point: topics, groups, transactions,
+schemas, connectors, queries, settings, quotas and ACLs. Both need the same rsm.config settings, and this one must
+be new. Keep clients away until the command has finished. Connectors come back paused.
 
-The cluster records what it has restored, so another run continues, and undoes no later change.
-It checks that the objects exist, and copies only the last one of each partition, if that is small. The topics
-read the others where they are, and delete them only with --take-over.
+Untiered records are copied to the disks. Tiered topics read the old cluster's objects where they are, and delete
+them only with --take-over. Another run continues, and undoes no later change.
+
+With --latest, without any point, or if this cluster is in use, each tiered partition comes back up to its last
+upload instead, and other topics come back empty. The topics then need not agree with each other.
 
 --take-over refuses while the old cluster writes to the store, and leaves out topics that lack newer uploads.
 After a complete restore, it changes only who owns the objects.`,
 	}
 	form := app.OutputFlag(c)
 	store := planning.AddStoreFlags(a, c)
+	c.Flags().BoolVar(&store.Latest, "latest", false, "restore the newest uploads of tiered topics instead of a point")
 	c.Flags().BoolVar(&store.Again, "again", false, "also restore what was restored before, and changed or deleted since")
 	dry := app.DryRunFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error { return store.Restore(a, c, form, *dry, restore.Cluster) }

@@ -3,11 +3,13 @@ package planning
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/backups"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/restore"
@@ -20,20 +22,28 @@ type StoreFlags struct {
 	// From is the value of --from-store.
 	From string
 	// Again is the value of --again, if the command has that flag.
-	Again    bool
+	Again bool
+	// Latest is the value of --latest, if the command has that flag.
+	Latest bool
+	// OwnPoints lets --at without --from-store choose a point of the cluster itself.
+	OwnPoints bool
+
+	at       string
 	takeOver bool
 	settings []string
 }
 
-// AddStoreFlags adds --from-store, --take-over and --set to a command.
+// AddStoreFlags adds --from-store, --at, --take-over and --set to a command.
 func AddStoreFlags(a *app.App, c *cobra.Command) *StoreFlags {
 	f := new(StoreFlags)
 	flags := c.Flags()
 	flags.StringVar(&f.From, "from-store", "",
 		"restore what `CLUSTER` has in the store; klamm cluster stored lists the ids")
+	flags.StringVar(&f.at, "at", "", "use this restore point, or the newest complete one of this `TIME` or earlier")
 	flags.BoolVar(&f.takeOver, "take-over", false, "let retention delete the old cluster's objects; never for a drill")
-	flags.StringArrayVar(&f.settings, "set", nil, "configuration of the tiered topics as key=value (repeatable)")
+	flags.StringArrayVar(&f.settings, "set", nil, "configuration of the restored topics as key=value (repeatable)")
 	_ = c.RegisterFlagCompletionFunc("from-store", CompleteStored(a))
+	_ = c.RegisterFlagCompletionFunc("at", CompletePoints(a, &f.From))
 	_ = c.RegisterFlagCompletionFunc("set", a.CompleteTopicConfigs(false))
 	return f
 }
@@ -51,9 +61,20 @@ func CompleteStored(a *app.App) app.Completion {
 	})
 }
 
+// CompletePoints completes the restore points of a cluster in the store, or of the cluster itself if that is "".
+func CompletePoints(a *app.App, cluster *string) app.Completion {
+	return a.Complete(func(ctx context.Context, cl *client.Client) []string {
+		listing, err := backups.List(ctx, cl, *cluster)
+		if err != nil {
+			return nil
+		}
+		return client.Map(listing.Points, func(p backups.Point) string { return p.Name })
+	})
+}
+
 // Used reports whether the command line has any of the flags.
 func (f *StoreFlags) Used(c *cobra.Command) bool {
-	return c.Flags().Changed("from-store") || f.takeOver || f.settings != nil
+	return c.Flags().Changed("from-store") || c.Flags().Changed("at") || f.takeOver || f.settings != nil
 }
 
 // Restore runs a restore with the flags' options, and prints its result.
@@ -61,7 +82,7 @@ func (f *StoreFlags) Restore(
 	a *app.App, c *cobra.Command, form *app.Form, dry bool,
 	run func(context.Context, *client.Client, restore.Options) (*restore.Result, error),
 ) error {
-	o, err := f.options(c)
+	o, err := f.options(c, a.Time())
 	if err != nil {
 		return err
 	}
@@ -103,10 +124,31 @@ func reportFailures(a *app.App, result *restore.Result, dry bool) error {
 	}
 }
 
-func (f *StoreFlags) options(c *cobra.Command) (restore.Options, error) {
-	o := restore.Options{From: f.From, TakeOver: f.takeOver, Again: f.Again, Configs: map[string]string{}}
-	if f.From == "" {
+func (f *StoreFlags) options(c *cobra.Command, now time.Time) (restore.Options, error) {
+	o := restore.Options{
+		From:     f.From,
+		Latest:   f.Latest,
+		TakeOver: f.takeOver,
+		Again:    f.Again,
+		Configs:  map[string]string{},
+	}
+
+	hasAt := c.Flags().Changed("at")
+	ownPoint := f.OwnPoints && hasAt && !f.takeOver && !c.Flags().Changed("from-store")
+	if f.From == "" && !ownPoint {
 		return o, app.Usage(c, "name the old cluster with --from-store CLUSTER; klamm cluster stored lists the ids")
+	}
+	if hasAt && f.Latest {
+		return o, app.Usage(c, "--at chooses a restore point, and --latest uses none; give one of them")
+	}
+
+	if hasAt {
+		choice, err := backups.ParseChoice(f.at, now)
+		if err != nil {
+			return o, app.Usage(c, "--at: %v", err)
+		}
+		o.Point = choice.Point
+		o.At = choice.At
 	}
 
 	for _, setting := range f.settings {

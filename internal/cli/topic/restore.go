@@ -14,7 +14,7 @@ import (
 // restore returns klamm topic restore.
 func restore(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "restore NAME", Short: "Bring a deleted topic back, with its records", Args: app.Exactly("NAME"),
+		Use: "restore NAME", Short: "Bring a topic back that was deleted, or as it was at a restore point", Args: app.Exactly("NAME"),
 		Example: "  klamm topic list --deleted                   # what can be restored, and until when\n  klamm topic restore orders\n  klamm topic restore orders --as orders-old   # if there is a new topic orders\n  klamm topic restore orders/tbOl4NQ8RcyKyhCkPp6pXg --dry-run",
 		Long: `Brings a deleted topic back, with its records and configuration.
 
@@ -56,7 +56,7 @@ func purge(a *app.App) *cobra.Command {
 		Use: "purge NAME...", Short: "Delete deleted topics for good, to free their space", Args: app.AtLeast("NAME"),
 		Example: "  klamm topic list --deleted                   # what can be restored, and how much space it takes\n  klamm topic purge orders                     # asks for confirmation\n  klamm topic purge orders/tbOl4NQ8RcyKyhCkPp6pXg -y",
 		Long: `Deletes deleted topics for good, to free their space. They can no longer be restored.
-A tiered topic loses its records in the store too.
+They lose their records in the store too, also in restore points.
 
 Of several deleted topics with the same name, this is the one that was deleted last. NAME/ID chooses another one.`,
 	}

@@ -67,10 +67,18 @@ func noteDisabling(ctx context.Context, cl *client.Client, t kadm.TopicDetail, p
 
 // orFromStore lets klamm topic restore bring a topic back from the store if the command line asks for that.
 func orFromStore(a *app.App, c *cobra.Command, form *app.Form, as *string, dry *bool) *cobra.Command {
-	c.Long += "\n\nWith --from-store, it brings back a tiered topic of another cluster instead, " +
-		"from the store that both use."
-	c.Example += "\n  klamm topic restore orders --from-store 4L6g3nShT-eMCtK--X86sw --dry-run"
+	c.Long += `
+
+With --at, it creates the topic as it was at a restore point instead, without the groups' offsets. One such
+restore runs at a time, and deleting the new topic gives it up.
+
+With --from-store, the topic is another cluster's, from the store that both use. Without --at, a tiered topic
+then comes back up to its last uploads, and any other from the newest point.`
+	c.Example += `
+  klamm topic restore orders --at -1h --as orders-before
+  klamm topic restore orders --from-store 4L6g3nShT-eMCtK--X86sw --dry-run`
 	store := planning.AddStoreFlags(a, c)
+	store.OwnPoints = true
 
 	undelete := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {

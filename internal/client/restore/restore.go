@@ -1,5 +1,6 @@
-// Package restore brings topics and whole clusters back from the store of tiered storage, with Kafka's ordinary
-// requests. The cluster records each step, so another run continues, and undoes no later change.
+// Package restore brings topics and whole clusters back from the store. From a restore point, the brokers do most of
+// that. Without one, it restores each partition's newest upload with Kafka's ordinary requests. The cluster records each
+// step, so another run continues, and undoes no later change.
 package restore
 
 import (
@@ -8,13 +9,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/backups"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
@@ -30,9 +34,14 @@ const (
 
 // Options say what to restore from, and how.
 type Options struct {
-	// From is the id of a cluster in the store, or ID/GENERATION.
+	// From is the id of a cluster in the store, or ID/GENERATION. For a topic with Point or At, it may be empty.
 	From string
-	// Configs override the configuration of the tiered topics.
+	// Point names a restore point, and At chooses the newest complete one of that time or earlier.
+	Point points.ID
+	At    time.Time
+	// Latest restores a cluster without a point.
+	Latest bool
+	// Configs override the configuration of the topics whose records are restored.
 	Configs map[string]string
 	// TakeOver lets the restored topics delete the old cluster's objects. Otherwise they only read them.
 	TakeOver bool
@@ -46,7 +55,7 @@ type Options struct {
 
 // Item is one thing that the old cluster had, and what became of it.
 type Item struct {
-	Kind   string `json:"kind"` // setting, topic, group, share group, quota, acl or user
+	Kind   string `json:"kind"` // point, setting, topic, group, share group, quota, acl or user
 	Name   string `json:"name"`
 	Result string `json:"result"`
 	Detail string `json:"detail"`
@@ -86,7 +95,8 @@ type restoration struct {
 	targets map[string]*target
 }
 
-// Cluster restores the topics, settings, offsets, quotas and ACLs of a cluster.
+// Cluster restores the topics, settings, offsets, quotas and ACLs of a cluster. It uses a point unless there is none, the
+// cluster is in use, or the options say otherwise; a note then says why.
 func Cluster(ctx context.Context, cl *client.Client, o Options) (*Result, error) {
 	r, err := begin(ctx, cl, o, "")
 	if err != nil {
@@ -96,8 +106,17 @@ func Cluster(ctx context.Context, cl *client.Client, o Options) (*Result, error)
 		return nil, &failure.Error{
 			Code: failure.CodeUsage,
 			What: o.From + " is this cluster",
-			Try:  "the id of the lost cluster; klamm cluster stored lists them",
+			Try: "the id of the lost cluster, which klamm cluster stored lists; to go back in time, run this against " +
+				"a new cluster, or use klamm topic restore --at",
 		}
+	}
+
+	p, why, err := r.choosePoint(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if p != nil {
+		return p.restoreCluster(ctx)
 	}
 
 	topics := slices.DeleteFunc(r.contents.Topics, func(t tiering.StoredTopic) bool { return t.Deleted })
@@ -112,6 +131,8 @@ func Cluster(ctx context.Context, cl *client.Client, o Options) (*Result, error)
 	if r.TakeOver && restored {
 		r.changeOwner(ctx, topics)
 	} else {
+		r.note("%s, so each tiered partition comes back up to its last upload, and the topics need not agree with "+
+			"each other", why)
 		r.restoreAll(ctx, topics)
 	}
 	return &r.Result, ctx.Err()
@@ -148,6 +169,8 @@ func (r *restoration) restoreAll(ctx context.Context, topics []tiering.StoredTop
 }
 
 // Topic restores one topic, without the groups' offsets. from is NAME or NAME/ID, and as is the new name, or empty.
+// Unless the options name a point or a time, a tiered topic comes back up to its last uploads, and any other from the
+// newest point.
 func Topic(ctx context.Context, cl *client.Client, from, as string, o Options) (*Result, error) {
 	name, id, _ := strings.Cut(from, "/")
 	r, err := begin(ctx, cl, o, name)
@@ -155,23 +178,27 @@ func Topic(ctx context.Context, cl *client.Client, from, as string, o Options) (
 		return nil, err
 	}
 
-	candidates := slices.DeleteFunc(r.contents.Topics, func(t tiering.StoredTopic) bool {
+	if backups.Explicit(r.choice()) {
+		return r.topicFromPoint(ctx, from, as, nil)
+	}
+
+	candidates := slices.DeleteFunc(slices.Clone(r.contents.Topics), func(t tiering.StoredTopic) bool {
 		return id != "" && t.ID != id
 	})
 	if len(candidates) == 0 {
 		f := failure.Missing("topic", from, "klamm cluster stored "+humanize.Quote(o.From), r.Cluster.Tiered)
 		f.What = fmt.Sprintf("cluster %s has no topic %s in the store", o.From, from)
 		f.Why = strings.Join(client.Map(r.Failures, func(f *failure.Error) string { return f.Why }), "\n")
-		return nil, f
+		return r.topicFromPoint(ctx, from, as, f)
 	}
 	topic := candidates[max(0, slices.IndexFunc(candidates, func(t tiering.StoredTopic) bool { return !t.Deleted }))]
 	if !tiering.Enabled(topic.Configs) {
-		return nil, &failure.Error{
+		return r.topicFromPoint(ctx, from, as, &failure.Error{
 			Code: failure.CodeNotFound,
 			What: fmt.Sprintf("the store has no records of topic %s", from),
-			Why:  "it did not have " + tiering.KeyEnable + "=true",
-			Try:  "klamm cluster restore, which creates it empty",
-		}
+			Why:  "it did not have " + tiering.KeyEnable + "=true, and no restore point has it",
+			Try:  "klamm cluster restore --latest, which creates it empty",
+		})
 	}
 	if topic.Deleted {
 		r.note("topic %s had been deleted; this is the one with the id %s", name, topic.ID)
@@ -191,16 +218,21 @@ func Topic(ctx context.Context, cl *client.Client, from, as string, o Options) (
 
 // begin reads what the store has, of one topic or of all, and what the cluster has.
 func begin(ctx context.Context, cl *client.Client, o Options, topic string) (*restoration, error) {
-	catalog, err := tiers.Catalog(ctx, cl, tiering.CatalogQuery{Cluster: o.From, Topic: topic})
-	if err != nil {
-		return nil, err
-	}
-	if err := checkGeneration(catalog.Contents.Cluster, o.From); err != nil {
-		return nil, err
-	}
 	cluster, err := cl.CurrentMetadata(ctx)
 	if err != nil {
 		return nil, failure.Wrap(err, "could not describe the cluster")
+	}
+
+	own := tiering.StoredCluster{ID: cluster.Cluster, Current: true}
+	catalog := &tiering.Catalog{Contents: &tiering.Contents{Cluster: own}}
+	if o.From != "" {
+		catalog, err = tiers.Catalog(ctx, cl, tiering.CatalogQuery{Cluster: o.From, Topic: topic})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if err := checkGeneration(catalog.Contents.Cluster, o.From); err != nil {
+		return nil, err
 	}
 
 	r := &restoration{
@@ -235,10 +267,14 @@ func checkGeneration(c tiering.StoredCluster, asked string) error {
 	}
 }
 
-func (r *restoration) noteSnapshot() {
+func (r *restoration) noteDrills() {
 	for _, id := range r.Cluster.DrillOf {
 		r.note("cluster %s had not taken over from %s, so the topics also depend on that one's objects", r.Cluster.ID, id)
 	}
+}
+
+func (r *restoration) noteSnapshot() {
+	r.noteDrills()
 	if r.Cluster.Generation == "" {
 		r.note("the store has no snapshot of cluster %s, so only its tiered topics come back", r.Cluster.ID)
 		return

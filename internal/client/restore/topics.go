@@ -62,17 +62,25 @@ func (r *restoration) restoreTopic(ctx context.Context, t tiering.StoredTopic) {
 	case exists:
 		r.recognize(t, source)
 	case t.Owner != "" && r.topic != "" && len(t.Stored) > 0: // the store may have records that the owner lacks
-		r.note("cluster %s has taken over topic %s, and deletes the objects that it has adopted", t.Owner.Cluster(), r.topic)
+		r.noteOwner(t.Owner, r.topic)
 		r.createTopic(ctx, t)
 	case t.Owner != "":
-		r.fail(&failure.Error{
-			Code: failure.CodeRefused,
-			What: fmt.Sprintf("cluster %s has taken over topic %s", t.Owner.Cluster(), cmp.Or(r.topic, t.Name)),
-			Why:  "that cluster has its records now, and deletes the old objects",
-			Try:  "--from-store=" + humanize.Quote(t.Owner.Cluster()),
-		})
+		r.fail(takenOver(t.Owner, cmp.Or(r.topic, t.Name)))
 	default:
 		r.createTopic(ctx, t)
+	}
+}
+
+func (r *restoration) noteOwner(owner tiering.Home, topic string) {
+	r.note("cluster %s has taken over topic %s, and deletes the objects that it has adopted", owner.Cluster(), topic)
+}
+
+func takenOver(owner tiering.Home, topic string) *failure.Error {
+	return &failure.Error{
+		Code: failure.CodeRefused,
+		What: fmt.Sprintf("cluster %s has taken over topic %s", owner.Cluster(), topic),
+		Why:  "that cluster has its records now, and deletes the old objects",
+		Try:  "--from-store=" + humanize.Quote(owner.Cluster()),
 	}
 }
 
@@ -166,7 +174,11 @@ func (r *restoration) configsOf(t tiering.StoredTopic) (map[string]string, time.
 	if len(t.Stored) > 0 {
 		configs[tiering.KeyRestoreFrom] = r.homeOf(t)
 	}
+	return configs, r.retentionOf(configs)
+}
 
+// retentionOf returns the retention of a new topic with this configuration. It is negative for no limit.
+func (r *restoration) retentionOf(configs map[string]string) time.Duration {
 	ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
 	if err != nil {
 		ms = r.contents.RetentionHere.Ms
@@ -174,7 +186,7 @@ func (r *restoration) configsOf(t tiering.StoredTopic) (map[string]string, time.
 			ms = r.contents.Retention.Ms
 		}
 	}
-	return configs, time.Duration(min(ms, int64(maxRetention/time.Millisecond))) * time.Millisecond
+	return time.Duration(min(ms, int64(maxRetention/time.Millisecond))) * time.Millisecond
 }
 
 // maxRetention fits into a time.Duration.
@@ -215,11 +227,7 @@ func (r *restoration) keepsRetention() bool {
 func (r *restoration) describeTopic(
 	t tiering.StoredTopic, spec topics.Spec, retention time.Duration, losses []tiering.Loss,
 ) {
-	shape := humanize.Count(t.Partitions, "partition")
-	if spec.Replicas < t.ReplicationFactor {
-		shape += fmt.Sprintf(" with %s instead of %d", humanize.Count(int(spec.Replicas), "replica"),
-			t.ReplicationFactor)
-	}
+	shape := shapeOf(t.Topic, spec.Replicas)
 	if !tiering.Enabled(t.Configs) {
 		r.add("topic", t.Name, Empty, shape, "it was not tiered")
 		return
@@ -242,9 +250,8 @@ func (r *restoration) describeTopic(
 	if lacking := int(t.Partitions) - len(t.Stored); lacking > 0 {
 		details = append(details, "the store has no manifest of "+humanize.Count(lacking, "partition"))
 	}
-	if cutoff := r.cl.Now().Add(-retention).UnixMilli(); retention >= 0 && extent.Records > 0 && extent.First < cutoff {
-		const warning = "records from before %s expire at once (--set retention.ms=-1 keeps them)"
-		details = append(details, fmt.Sprintf(warning, humanize.Time(cutoff)))
+	if expiry := r.expiry(extent, retention); expiry != "" {
+		details = append(details, expiry+keepRecords)
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.lostDefaults())) {
 		if t.Configs[key] == "" && r.Configs[key] == "" {
@@ -256,4 +263,25 @@ func (r *restoration) describeTopic(
 	item.Losses = losses
 	item.Partitions = t.Stored
 	item.UpTo = extent.UpTo()
+}
+
+// shapeOf describes a topic's partitions, and its replicas if it gets fewer than it had.
+func shapeOf(t tiering.Topic, replicas int16) string {
+	shape := humanize.Count(t.Partitions, "partition")
+	if replicas < t.ReplicationFactor {
+		shape += fmt.Sprintf(" with %s instead of %d", humanize.Count(int(replicas), "replica"), t.ReplicationFactor)
+	}
+	return shape
+}
+
+// keepRecords follows the text of expiry.
+const keepRecords = " (--set retention.ms=-1 keeps them)"
+
+// expiry says which records retention deletes at once, or returns "".
+func (r *restoration) expiry(extent tiers.Extent, retention time.Duration) string {
+	cutoff := r.cl.Now().Add(-retention).UnixMilli()
+	if retention < 0 || extent.Records == 0 || extent.First < 0 || extent.First >= cutoff {
+		return ""
+	}
+	return fmt.Sprintf("records from before %s expire at once", humanize.Time(cutoff))
 }
