@@ -30,7 +30,7 @@ const (
 type Result struct {
 	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions,
 	// single_copies, leaders, topics, log_dirs, disk_space, balancer, feature_levels, compaction, certificates, delay_topics,
-	// tiered_storage, services, connectors, queries or stuck_groups.
+	// tiered_storage, backups, services, connectors, queries or stuck_groups.
 	// Clusters of one broker have no quorum, single_copies and leaders.
 	Check  string `json:"check"`
 	Status string `json:"status"` // ok, bad, warning or unknown
@@ -66,7 +66,7 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 	report = slices.Concat(
 		report, s.checkBalancer(cl.Now()), checkFeatures(ctx, cl),
 		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), s.checkDelayTopics(ctx, cl),
-		checkTiers(ctx, cl), s.checkServices(ctx, cl, o.Services),
+		checkTiers(ctx, cl), checkBackups(ctx, cl), s.checkServices(ctx, cl, o.Services),
 	)
 
 	asking.Wait()
@@ -97,11 +97,11 @@ func (r Result) Headline() string {
 	return line
 }
 
-// OfNodes returns the checks without those for services and their jobs, delay topics, the balancer and tiered storage.
+// OfNodes returns the checks without those for services and their jobs, delay topics, the balancer and the store.
 // Only these decide whether a node may stop, because the others may need that restart, or an operator.
 func (checks Report) OfNodes() Report {
 	return slices.DeleteFunc(slices.Clone(checks), func(k Result) bool {
-		return slices.Contains([]string{Services, Connectors, Queries, DelayTopics, Balancer, TieredStorage}, k.Check)
+		return slices.Contains([]string{Services, Connectors, Queries, DelayTopics, Balancer, TieredStorage, Backups}, k.Check)
 	})
 }
 

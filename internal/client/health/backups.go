@@ -1,0 +1,71 @@
+package health
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/backups"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/protocol/points"
+)
+
+// Backups is the name of the check for restore points, and for a restore that is under way.
+const Backups = "backups"
+
+// checkBackups returns nothing if the cluster cannot have points, or if the brokers do not say; other checks report that.
+func checkBackups(ctx context.Context, cl *client.Client) []Result {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+
+	status, err := backups.Status(ctx, cl)
+	if err != nil {
+		return nil
+	}
+	return []Result{JudgeBackups(status, cl.Now())}
+}
+
+// JudgeBackups returns the result of the check [Backups]. The first line of the detail is short enough for a table.
+func JudgeBackups(s *points.Status, now time.Time) Result {
+	newest := "there is no complete point yet"
+	if s.Newest != nil {
+		newest = "the newest point is from " + humanize.Ago(now.Sub(s.Newest.TakenAt).Round(time.Second))
+	}
+
+	switch {
+	case s.Restore != nil:
+		return judgeRestore(s.Restore)
+	case s.Off != "":
+		return Result{Backups, statusOK, "off: " + s.Off, ""}
+	case s.Late != "":
+		return Result{Backups, statusBad, "the next point is late: " + s.Late + "\n" + newest, "klamm backup create"}
+	case s.Cleanup != nil:
+		detail := fmt.Sprintf("broker %d has not been able to delete expired points %s\n%s\n%s",
+			s.Broker, tiers.Since(*s.Cleanup, now), s.Cleanup.Error, newest)
+		return Result{Backups, StatusWarning, detail, "klamm doctor"}
+	}
+	return Result{Backups, statusOK, newest, ""}
+}
+
+func judgeRestore(r *points.RestoreStatus) Result {
+	what := "the cluster"
+	if !r.Whole {
+		what = "topic " + r.Topic
+	}
+
+	if len(r.Damage) > 0 {
+		detail := fmt.Sprintf("%s cannot be restored from point %s, which has %s\n%s",
+			what, r.Point, backups.CountDamage(r.Damage), backups.DescribeDamage(r.Damage))
+		return Result{Backups, statusBad, detail, "run the restore command again, which names the newest whole point"}
+	}
+
+	lines := []string{fmt.Sprintf("%s is being restored from point %s: %s", what, r.Point, backups.DescribeRestore(r))}
+	try := "wait; the restore ends by itself"
+	if len(r.Problems) > 0 {
+		try = "klamm doctor"
+	}
+	return Result{Backups, statusBad, strings.Join(append(lines, r.Problems...), "\n"), try}
+}
