@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/features"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/protocol/balancing"
+	"github.com/klamm/klamm/internal/protocol/points"
 )
 
 // upgrade returns klamm cluster upgrade.
@@ -42,25 +43,41 @@ func upgrade(a *app.App) *cobra.Command {
 // downgrade returns klamm cluster downgrade.
 func downgrade(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "downgrade", Short: "Turn off Klamm's own feature levels, before a rollback to release 0.4", Args: app.Exactly(),
-		Example: "  klamm cluster downgrade --dry-run\n  klamm cluster downgrade",
+		Use: "downgrade", Short: "Turn off Klamm's own feature levels, before a rollback to release 0.4 or 0.5",
+		Args:    app.Exactly(),
+		Example: "  klamm cluster downgrade --dry-run\n  klamm cluster downgrade\n  klamm cluster downgrade --to 0.5",
 		Long: "Lower the feature levels that begin with klamm. to 0, so that nodes of release 0.4 can join the\n" +
 			"cluster again. What depends on them stops, such as the balancer. Partitions stay where they are,\n" +
-			"and running moves finish. klamm cluster upgrade raises the levels again.",
+			"and running moves finish. klamm cluster upgrade raises the levels again.\n\n" +
+			"--to 0.5 lowers only the level of restore points, which is enough for that release.",
 	}
+	release := c.Flags().String("to", "0.4", "the `RELEASE` to roll back to: 0.4 or 0.5")
+	_ = c.RegisterFlagCompletionFunc("to", app.CompleteValues("0.4", "0.5"))
+
+	plans := map[string]func([]features.Feature) []features.Change{"0.4": features.Downgrade, "0.5": features.DowngradeTo05}
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		if plans[*release] == nil {
+			return app.Usage(c, "--to %s: write 0.4 or 0.5", *release)
+		}
+		return nil
+	}
+
+	plan := func(all []features.Feature) []features.Change { return plans[*release](all) }
 	conclude := func(_ []features.Feature, changes []features.Change, dry bool) error {
 		levels := humanize.Count(len(changes), "feature level")
 		switch {
+		case len(changes) == 0 && *release == "0.5":
+			a.Say("nothing to lower: release 0.5 knows all features that are on")
 		case len(changes) == 0:
 			a.Say("nothing to lower: none of Klamm's own features is on")
 		case dry:
 			a.Say("would lower %s", levels)
 		default:
-			a.Say("lowered %s; you can now install release 0.4, on one node at a time", levels)
+			a.Say("lowered %s; you can now install release %s, on one node at a time", levels, *release)
 		}
 		return nil
 	}
-	return changingLevels(a, c, features.Downgrade, conclude)
+	return changingLevels(a, c, plan, conclude)
 }
 
 // changingLevels lets c make the changes that plan returns, or only validate them in a dry run. It prints them, and
@@ -109,6 +126,9 @@ func printChanges(a *app.App, form *app.Form, changes []features.Change) error {
 func sayConsequences(a *app.App, changes []features.Change) {
 	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == balancing.Feature }) {
 		a.Say("this lets the balancer move partitions, unless it is paused; klamm cluster balancer shows what it does")
+	}
+	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == points.Feature }) {
+		a.Say("a cluster with a store now takes restore points; to roll back to release 0.5, run klamm cluster downgrade --to 0.5 first")
 	}
 	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Own }) {
 		a.Say("to roll back to release 0.4, run klamm cluster downgrade first")

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/protocol/points"
 )
 
 // timeout limits requests to every broker, so that one that does not answer does not delay the others.
@@ -135,6 +136,11 @@ func Downgrade(all []Feature) []Change {
 		}
 	}
 	return changes
+}
+
+// DowngradeTo05 returns those changes of [Downgrade] that release 0.5 needs. The result is never nil.
+func DowngradeTo05(all []Feature) []Change {
+	return slices.DeleteFunc(Downgrade(all), func(c Change) bool { return c.Feature != points.Feature })
 }
 
 // Unraised returns the names of Klamm's own features that all brokers support at a higher level.
