@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/cli/acls"
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/backup"
 	"github.com/klamm/klamm/internal/cli/benchcmd"
 	"github.com/klamm/klamm/internal/cli/cluster"
 	connectcmd "github.com/klamm/klamm/internal/cli/connect"
@@ -160,9 +161,9 @@ func Root(a *app.App) *cobra.Command {
 	add("data", topic.Noun(a), recordcmd.Produce(a), recordcmd.Consume(a), recordcmd.Tail(a), group.Noun(a),
 		share.Noun(a), sql.Noun(a, run.SQLServe(a)), streams.Noun(a), schemacmd.Noun(a), connectcmd.Noun(a),
 		txn.Noun(a))
-	add("operate", cluster.Noun(a), cluster.Nodes(a), partition.Noun(a), team.Noun(a), user.Noun(a), token.Noun(a),
-		acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a), benchcmd.Noun(a),
-		generate.Noun(a), dump.Noun(a), debug.Noun(a), profile.Noun(a))
+	add("operate", cluster.Noun(a), cluster.Nodes(a), partition.Noun(a), backup.Noun(a), team.Noun(a), user.Noun(a),
+		token.Noun(a), acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a),
+		benchcmd.Noun(a), generate.Noun(a), dump.Noun(a), debug.Noun(a), profile.Noun(a))
 	add(other, completion(a), man(a), version(a))
 	add(compat, kafka.Commands(a)...)
 	return newRoot(a, top...)

@@ -56,7 +56,7 @@ var printNothing = []string{
 	"local up", "local kill", "local pause", "local resume", "local split", "local heal", "local logs", "local down", "user add", "user passwd", "user delete", "token renew", "token delete",
 	"schema delete", "registry serve", "streams reset", "sql serve", "sql test", "console serve", "scheduler serve", "rest serve",
 	"connect run", "connect serve", "connect create", "connect pause", "connect resume", "connect stop", "connect restart", "connect delete",
-	"connect snapshot", "team delete", "cluster balancer pause", "cluster balancer resume",
+	"backup delete", "connect snapshot", "team delete", "cluster balancer pause", "cluster balancer resume",
 }
 
 // readRecords are the commands whose -o is the offset to start at and whose -f is the format.
@@ -117,7 +117,7 @@ func TestEveryCommandHasAScript(t *testing.T) {
 func TestListsAndPagesCanBeWatched(t *testing.T) {
 	leaves(func(path string, c *cobra.Command) {
 		noun, _, _ := strings.Cut(path, " ")
-		live := slices.Contains([]string{"topic", "group", "share", "txn", "cluster", "node", "client", "partition", "local"}, noun)
+		live := slices.Contains([]string{"topic", "group", "share", "txn", "cluster", "node", "client", "partition", "local", "backup"}, noun)
 		if live && slices.Contains([]string{"list", "describe", "health", "lag"}, c.Name()) && c.Flags().Lookup("watch") == nil {
 			t.Errorf("klamm %s has no --watch", path)
 		}
