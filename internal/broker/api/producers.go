@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/broker/txn"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -20,10 +21,11 @@ type producerIDs struct {
 }
 
 // take returns the next id, or a channel that is closed when another block has arrived. If mine is true, the caller has
-// to fetch that block.
-func (p *producerIDs) take() (id int64, wait chan struct{}, mine bool) {
+// to fetch that block. Ids below lowest are dropped: the restored logs may have them.
+func (p *producerIDs) take(lowest int64) (id int64, wait chan struct{}, mine bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.next = max(p.next, lowest)
 	if p.next < p.end {
 		p.next++
 		return p.next - 1, nil, false
@@ -47,7 +49,7 @@ func (p *producerIDs) fill(start, n int64) {
 // newProducerID returns a producer id that is unique in the cluster.
 func (api *producerAPIs) newProducerID(ctx context.Context, c *rpc.Call) (int64, error) {
 	for {
-		id, wait, mine := api.ids.take()
+		id, wait, mine := api.ids.take(txn.LowestProducerID(api.feed.Image()))
 		switch {
 		case wait == nil:
 			return id, nil

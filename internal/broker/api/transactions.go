@@ -395,6 +395,10 @@ func (api *transactionAPIs) enlistSlots(ctx context.Context, s *scratch, calls [
 			l.err = code.TransactionalIdAuthorizationFailed
 			continue
 		}
+		if txn.PredatesRestore(api.feed.Image(), id) { // also if the coordinator is not asked below
+			l.err = code.InvalidProducerEpoch
+			continue
+		}
 		open, guard := l.partition.Log().Transaction(id, epoch)
 		if open {
 			continue

@@ -177,6 +177,9 @@ func (c *Shards[M]) Observe(delta *metadata.Delta, image *metadata.Image) {
 			c.partitions.Store(0)
 		}
 	}
+	if t := image.Topic(c.topic); t != nil && delta.Backup { // a restore may have begun or ended
+		c.follow(t)
+	}
 	for _, t := range delta.Created {
 		c.follow(t)
 	}
@@ -191,6 +194,7 @@ func (c *Shards[M]) Observe(delta *metadata.Delta, image *metadata.Image) {
 }
 
 // follow takes over the leadership of t's partitions if t is the coordinator's topic.
+// No shard runs while the cluster is being restored, because its log may be incomplete.
 func (c *Shards[M]) follow(t *metadata.Topic) {
 	if t.Name != c.topic {
 		return
@@ -198,12 +202,18 @@ func (c *Shards[M]) follow(t *metadata.Topic) {
 	c.partitions.Store(int32(len(t.Partitions)))
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
-		if p.Leader == c.cfg.NodeID {
+		if p.Leader == c.cfg.NodeID && !c.restoring() {
 			c.lead(int32(i), p.LeaderEpoch)
 		} else {
 			c.leave(int32(i))
 		}
 	}
+}
+
+// restoring reports whether the cluster is being restored.
+func (c *Shards[M]) restoring() bool {
+	image := c.image.Load()
+	return image != nil && image.Backup().Restoring()
 }
 
 func (c *Shards[M]) lead(index, epoch int32) {
@@ -293,6 +303,9 @@ func (c *Shards[M]) shard(index int32) (*shard[M], error) {
 	if c.stopped {
 		return nil, code.CoordinatorNotAvailable
 	}
+	if c.restoring() {
+		return nil, code.CoordinatorLoadInProgress
+	}
 	return nil, code.NotCoordinator
 }
 
@@ -300,7 +313,7 @@ func (c *Shards[M]) shard(index int32) (*shard[M], error) {
 // anything. w receives the reply or one of these errors:
 //
 //	code.NotCoordinator             another broker leads the shard, or its log cannot be read
-//	code.CoordinatorLoadInProgress  the shard is still being loaded
+//	code.CoordinatorLoadInProgress  the shard is still being loaded, or the cluster is being restored
 //	code.CoordinatorNotAvailable    the broker is stopping, or the log cannot be written or replicated
 func (c *Shards[M]) Do(key string, d machine.Decision[M], w *Pending) {
 	c.do(c.PartitionFor(key), d, w)
@@ -336,6 +349,10 @@ func (c *Shards[M]) CallAt(ctx context.Context, index int32, d machine.Decision[
 // others and one of the errors. A shard that this broker has stopped leading is no
 // failure.
 func (c *Shards[M]) Each(ctx context.Context, d machine.Decision[M]) (replies []any, err error) {
+	if c.restoring() {
+		return nil, code.CoordinatorLoadInProgress
+	}
+
 	var waits []*Pending
 	for _, s := range c.all() {
 		if s.empty() {

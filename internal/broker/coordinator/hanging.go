@@ -160,6 +160,10 @@ func (w *Watchdog) late(now time.Time) int {
 func (w *Watchdog) look(ctx context.Context, before map[openKey]*sighting) map[openKey]*sighting {
 	found := time.Now()
 	seen := map[openKey]*sighting{}
+	if w.Image().Backup().Restoring() { // no coordinator has loaded its transactions yet
+		return seen
+	}
+
 	var suspects []replica.OpenTransaction
 	for _, t := range w.Open() {
 		key := openKey{t.Topic, t.Index, t.Producer, t.First}

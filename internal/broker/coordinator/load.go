@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/machine"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
@@ -27,7 +28,7 @@ func (s *shard[M]) load(ctx context.Context) {
 	begun := time.Now()
 	s.rolled.Store(false)
 	s.p.OnRoll(s.onRoll)
-	l := loader[M]{s: s, m: s.c.create()}
+	l := loader[M]{s: s, m: s.c.create(), restored: s.restore()}
 	if err := l.run(ctx); err != nil {
 		s.notLoaded(ctx, err)
 		return
@@ -47,6 +48,16 @@ func (s *shard[M]) load(ctx context.Context) {
 		level = slog.LevelInfo
 	}
 	s.logger().Log(ctx, level, "loaded a shard", "event", "coordinator_loaded", "records", l.records, "end_offset", l.offset, "took_ms", took.Milliseconds())
+}
+
+// restore returns the restore that the shard's log comes from, or nil. A topic that was created later has low epochs.
+func (s *shard[M]) restore() *points.Restored {
+	restored := s.c.image.Load().Backup().Restored
+	if restored == nil || s.epoch < restored.LeaderEpoch {
+		return nil
+	}
+
+	return restored
 }
 
 // notLoaded decides what becomes of a shard whose log could not be read. What may
@@ -80,6 +91,8 @@ type loader[M hosted] struct {
 	offset  int64 // the next to read
 	records int
 	bytes   int64
+	// restored is nil unless the log comes from a restore point.
+	restored *points.Restored
 }
 
 func (l *loader[M]) run(ctx context.Context) (err error) {
@@ -151,6 +164,7 @@ func (l *loader[M]) take(batches []byte) error {
 			producer = &machine.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}
 		}
 		from := l.offset
+		inherited := l.restored != nil && b.LeaderEpoch() < l.restored.LeaderEpoch
 		err = b.Each(l.s.c.cfg.Codecs, record.OutputLimit(l.s.c.cfg.BatchBytes), func(r record.Record) error {
 			if r.Offset < from {
 				return nil
@@ -159,7 +173,7 @@ func (l *loader[M]) take(batches []byte) error {
 			if b.IsControl() {
 				return l.control(r, producer)
 			}
-			return l.m.Apply(machine.Record{Key: r.Key, Value: r.Value, Producer: producer})
+			return l.m.Apply(machine.Record{Key: r.Key, Value: r.Value, Producer: producer, Inherited: inherited})
 		})
 		if err != nil {
 			return fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)

@@ -114,6 +114,9 @@ func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 		clear(s.settings)
 	}
 	s.mu.Unlock()
+	if delta.Backup && image.Backup().Restoring() { // their stored state is being replaced
+		s.drop(func(*Partition) bool { return true }, code.NotLeaderOrFollower)
+	}
 	if len(delta.Changed) > 0 || len(delta.Deleted) > 0 {
 		s.drop(func(p *Partition) bool {
 			epoch, leading := p.replica.Leading()

@@ -61,6 +61,8 @@ type anyGroup interface {
 
 	// loaded starts deadlines and other soft state after the last record of the log.
 	loaded(r *run) error
+	// evictInherited removes the members that come from a restore point. It is called after loaded.
+	evictInherited(r *run)
 	// snapshot emits the group's records, without its offsets.
 	snapshot(emit func(machine.Record))
 	// expired reports whether the group can be deleted: it has no members, and no offsets

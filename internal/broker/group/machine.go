@@ -55,8 +55,9 @@ type Machine struct {
 	changed       map[anyGroup]struct{} // groups that may be in another state than the one that stats has
 	offsets       offsets
 	kept          keptOffsets
-	foreign       map[string][]byte // records of other types, key to value
-	foreignGroups map[string]int    // how many of those belong to a group
+	foreign       map[string][]byte   // records of other types, key to value
+	foreignGroups map[string]int      // how many of those belong to a group
+	inherited     map[string]struct{} // the keys of the inherited records with members, until Loaded
 	pending       pendingMembers
 	deadlines     machine.Deadlines[func(*run)]
 	cleanup       deadline
@@ -84,6 +85,7 @@ func New(o Options) *Machine {
 		kept:          make(keptOffsets),
 		foreign:       make(map[string][]byte),
 		foreignGroups: make(map[string]int),
+		inherited:     make(map[string]struct{}),
 		pending:       pendingMembers{byHost: make(map[string]int)},
 		ended:         make(map[int64]ending),
 		cleanup:       deadline{Of: (*run).cleanup},
@@ -92,7 +94,7 @@ func New(o Options) *Machine {
 
 // Loaded implements machine.Machine. Groups become what their last records describe,
 // and their members have one session timeout to show that they are alive. A group that
-// is larger than group.max.size rebalances.
+// is larger than group.max.size rebalances. Members from before a restore of the cluster are removed.
 func (m *Machine) Loaded(env machine.Env) (machine.Output, error) {
 	r := run{m: m, env: env}
 	for _, id := range sortedKeys(m.groups) {
@@ -103,6 +105,7 @@ func (m *Machine) Loaded(env machine.Env) (machine.Output, error) {
 			m.journal(id).open(g)
 		}
 	}
+	r.evictInherited()
 	r.putBy()
 	r.settleKept()
 	if len(m.groups)+len(m.kept) > 0 {

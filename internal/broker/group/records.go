@@ -150,6 +150,7 @@ func (m *Machine) Apply(r machine.Record) error {
 	if !ok {
 		return fmt.Errorf("group: a record's key of %d bytes is too short for its type", len(r.Key))
 	}
+	m.noteInherited(kind, r)
 	var err error
 	switch kind {
 	case keyOffsetLegacy, keyOffset:

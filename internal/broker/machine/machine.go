@@ -79,6 +79,8 @@ type Record struct {
 	Producer *Producer
 	// Control marks the end of Producer's transaction.
 	Control Control
+	// Inherited says that the record comes from the restore point that this cluster began with.
+	Inherited bool
 }
 
 // Producer identifies a transactional producer.

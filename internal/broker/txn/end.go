@@ -21,6 +21,9 @@ func End(q *wire.EndTxnRequest, version int16, spare int64) Decision {
 		a := wire.NewEndTxnResponse()
 		t := r.m.txns[p.TransactionalID]
 		done, err := t.mayEnd(p, version, commit)
+		if r.predatesRestore(p.ID) {
+			err = code.ProducerFenced
+		}
 		if p.TransactionalID == "" {
 			err = code.InvalidRequest
 		}

@@ -147,12 +147,16 @@ func (e *entry) exhausted() bool { return e.epoch >= lastEpoch-1 }
 // bump moves to the next epoch, if there is one.
 func (e *entry) bump() { e.epoch = min(e.epoch, lastEpoch-1) + 1 }
 
-// Loaded implements machine.Machine. Markers that may be missing are written again.
+// Loaded implements machine.Machine. Markers that may be missing are written again. Transactions that were open in
+// a restore point are aborted.
 func (m *Machine) Loaded(env machine.Env) (machine.Output, error) {
 	r := run{m: m, env: env}
 	for _, id := range slices.Sorted(maps.Keys(m.txns)) {
-		if t := m.txns[id]; t.state.preparing() {
+		switch t := m.txns[id]; {
+		case t.state.preparing():
 			r.mark(t, &t.entry)
+		case t.state == Ongoing && r.predatesRestore(t.producer):
+			r.fence(t)
 		}
 	}
 	return r.out, nil

@@ -24,7 +24,7 @@ func (p Producer) owned() Producer {
 // true, or one of these errors. version is Classic or EpochPerTransaction. The decision copies parts.
 //
 //	code.InvalidProducerIdMapping  the transactional id belongs to another producer id, or to none
-//	code.ProducerFenced            a newer producer has the id
+//	code.ProducerFenced            a newer producer has the id, or the cluster was restored
 //	code.ConcurrentTransactions    the last transaction still gets its markers; try again
 func Add(p Producer, version int16, parts []Partition) Decision {
 	p = p.owned()
@@ -80,6 +80,8 @@ func (r *run) use(p Producer) (*transaction, code.Error) {
 	switch {
 	case p.TransactionalID == "":
 		return nil, code.InvalidRequest
+	case r.predatesRestore(p.ID):
+		return nil, code.ProducerFenced
 	case t == nil, t.producer != p.ID:
 		return nil, code.InvalidProducerIdMapping
 	case t.epoch != p.Epoch, t.epoch == lastEpoch && t.state != Ongoing: // nothing could fence a transaction in the last epoch

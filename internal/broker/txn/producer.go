@@ -18,6 +18,12 @@ func Init(q *wire.InitProducerIdRequest, spare int64) Decision {
 	id, timeout, producer, epoch := strings.Clone(*q.TransactionalId), q.TransactionTimeoutMs, q.ProducerId, q.ProducerEpoch
 	return decide(func(r *run) {
 		a := wire.NewInitProducerIdResponse()
+		if r.predatesRestore(producer) {
+			a.ErrorCode, a.ProducerId, a.ProducerEpoch = int16(code.ProducerFenced), noID, noEpoch
+			r.reply(a)
+			return
+		}
+
 		var e *entry
 		err := code.InvalidTransactionTimeout
 		t := r.m.txns[id]
@@ -71,7 +77,7 @@ func (r *run) init(t *transaction, producer int64, epoch int16, spare int64) (*e
 		return nil, code.ProducerFenced
 	case retry && t.epoch < lastEpoch:
 		return &e, code.None // its response was lost
-	case t.exhausted():
+	case t.exhausted(), r.predatesRestore(t.producer):
 		if spare == noID {
 			return nil, code.None
 		}
