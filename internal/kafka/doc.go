@@ -13,5 +13,7 @@
 //   - produce: the writer of streams and SQL, which encodes records straight into batches and sends Produce requests
 //     itself (writer.go, sender.go)
 //   - member: a member of a classic group whose protocol belongs to the caller (classic.go)
+//   - incarnation: whether a cluster comes from a restore point, so that a client's own state may be ahead
+//     (incarnation.go)
 //   - ready: lets tests and suites wait until a cluster serves (ready.go)
 package kafka

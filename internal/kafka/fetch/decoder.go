@@ -180,6 +180,7 @@ func (d *decoder) readBatch(limit int) error {
 		d.next = r.Offset + 1
 		out := d.nextRecord()
 		out.Offset, out.Timestamp = r.Offset, time.UnixMilli(r.Timestamp)
+		out.LeaderEpoch = d.batch.LeaderEpoch()
 		if out.Key, out.Value = r.Key, r.Value; r.Headers != nil || out.Headers != nil {
 			out.Headers = DecodeHeaders(r.Headers)
 		}

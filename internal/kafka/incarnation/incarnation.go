@@ -1,0 +1,78 @@
+// Package incarnation tells a client whether its cluster comes from a restore point.
+//
+// A restored cluster has the topics of the lost one, with their ids, but lacks whatever came after the point. So all
+// that a client has kept from another incarnation may be ahead of the cluster, and only the incarnation shows that.
+package incarnation
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// tag is points.Tag. This package does not import points, which would link the broker's codecs into every application.
+const tag = 0x6b7a
+
+var (
+	// ErrRestoring says that a client has to wait.
+	ErrRestoring = errors.New("the cluster is being restored; klamm cluster health shows the progress")
+	// ErrChanged says that a client has to drop what it has read, and start again.
+	ErrChanged = errors.New("the cluster was restored")
+)
+
+// Info is points.Incarnation as a client reads it. It is zero for a cluster that was never restored, and for Apache
+// Kafka.
+type Info struct {
+	// ID differs between any two restores.
+	ID string `json:"id"`
+	// Restoring says that the restored topics serve nobody yet.
+	Restoring bool `json:"restoring"`
+	// PointMs is when the restore point was begun, in ms since 1970.
+	PointMs int64 `json:"point"`
+	// LeaderEpoch is above the epochs of all restored batches, and at most that of any later one in their topics.
+	LeaderEpoch int32 `json:"leader_epoch"`
+}
+
+// Of returns the incarnation that a response names.
+func Of(resp *kmsg.MetadataResponse) (info Info, err error) {
+	resp.UnknownTags.Each(func(key uint32, value []byte) {
+		if key == tag {
+			err = json.Unmarshal(value, &info)
+		}
+	})
+	if err != nil {
+		return Info{}, fmt.Errorf("the broker's description of the cluster's restore is unreadable: %w", err)
+	}
+
+	return info, nil
+}
+
+// Fetch asks a broker for the incarnation. It needs no rights.
+func Fetch(ctx context.Context, cl kmsg.Requestor) (Info, error) {
+	q := kmsg.NewPtrMetadataRequest()
+	q.Topics = []kmsg.MetadataRequestTopic{} // not nil, which would ask for all
+
+	resp, err := q.RequestWith(ctx, cl)
+	if err != nil {
+		return Info{}, err
+	}
+
+	return Of(resp)
+}
+
+// Replaces reports whether a client that knows the incarnation with an id has to start again. A cluster without one
+// replaces nothing: it may be a new one that waits for its restore.
+func (i Info) Replaces(id string) bool { return i.ID != "" && i.ID != id }
+
+// FirstEpoch takes the current leader epoch of a partition, and returns the epoch below which its batches come from the
+// restore point. That is 0 if the topic was created later.
+func (i Info) FirstEpoch(current int32) int32 {
+	if current < i.LeaderEpoch {
+		return 0
+	}
+
+	return i.LeaderEpoch
+}
