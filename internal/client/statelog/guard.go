@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/incarnation"
 )
 
 const (
@@ -35,7 +36,12 @@ type TopicError struct {
 	Reason string
 	// Remedy says what an operator can do.
 	Remedy string
+
+	cause error
 }
+
+// Unwrap returns incarnation.ErrChanged if a restore of the cluster has replaced the topic, and otherwise nil.
+func (e *TopicError) Unwrap() error { return e.cause }
 
 // Error names the topic, the reason and the remedy.
 func (e *TopicError) Error() string {
@@ -61,7 +67,8 @@ type Guard struct {
 	mu          sync.Mutex // guards what follows
 	seen        bool
 	id          [16]byte
-	starts      *int64 // the sum of the log start offsets at the first check
+	incarnation incarnation.Info // of the cluster; it stays once the topic is seen
+	starts      *int64           // the sum of the log start offsets at the first check
 	deniedAt    time.Time
 	lost        error // stays
 	missing     error // until the same topic is back
@@ -82,6 +89,13 @@ func (g *Guard) Seen() bool {
 	return g.seen
 }
 
+// Incarnation returns the incarnation of the cluster in which the guard has seen the topic, or has last looked for it.
+func (g *Guard) Incarnation() incarnation.Info {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.incarnation
+}
+
 // Check calls Describe and then CheckCompaction.
 func (g *Guard) Check(ctx context.Context, cl *client.Client) error {
 	if _, err := g.Describe(ctx, cl); err != nil {
@@ -92,7 +106,7 @@ func (g *Guard) Check(ctx context.Context, cl *client.Client) error {
 }
 
 // Describe returns the metadata of the topic. Its error is a *TopicError if the topic is gone or is another one, and ErrNoTopic
-// if it has never been seen.
+// if it has never been seen. While the cluster is being restored, it is incarnation.ErrRestoring.
 func (g *Guard) Describe(ctx context.Context, cl *client.Client) (kmsg.MetadataResponseTopic, error) {
 	g.mu.Lock()
 	seen := g.seen
@@ -104,7 +118,7 @@ func (g *Guard) Describe(ctx context.Context, cl *client.Client) (kmsg.MetadataR
 		return kmsg.MetadataResponseTopic{}, lost
 	}
 
-	topic, err := DescribeTopic(ctx, cl, g.Topic)
+	topic, err := g.describe(ctx, cl)
 	switch {
 	case !errors.Is(err, kerr.UnknownTopicOrPartition):
 		return topic, g.accept(topic, err)
@@ -120,7 +134,7 @@ func (g *Guard) Describe(ctx context.Context, cl *client.Client) (kmsg.MetadataR
 // Expect is Describe for a topic that is known to have existed, even if this guard has not seen it.
 func (g *Guard) Expect(ctx context.Context, cl *client.Client) (topic kmsg.MetadataResponseTopic, err error) {
 	for range confirmations {
-		topic, err = DescribeTopic(ctx, cl, g.Topic)
+		topic, err = g.describe(ctx, cl)
 		if !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return topic, g.accept(topic, err)
 		}
@@ -210,6 +224,44 @@ func (g *Guard) checkStarts(ctx context.Context, cl *client.Client) error {
 	return nil
 }
 
+// describe is DescribeTopic, unless the cluster is being restored or has been since the topic was seen.
+func (g *Guard) describe(ctx context.Context, cl *client.Client) (kmsg.MetadataResponseTopic, error) {
+	topic, now, err := describeInCluster(ctx, cl, g.Topic)
+	if err != nil {
+		return topic, err
+	}
+	if err := g.checkIncarnation(now); err != nil {
+		return topic, err
+	}
+
+	return topic, kerr.ErrorForCode(topic.ErrorCode)
+}
+
+// checkIncarnation notices a restore, after which the topic may have its old id and lack records that were read.
+func (g *Guard) checkIncarnation(now incarnation.Info) error {
+	if now.Restoring {
+		return incarnation.ErrRestoring
+	}
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	if !g.seen {
+		g.incarnation = now
+	}
+	if !now.Replaces(g.incarnation.ID) {
+		return nil
+	}
+
+	g.lost = &TopicError{
+		Topic:  g.Topic,
+		Reason: "was replaced by a restore of the cluster",
+		Remedy: "try again once the service has loaded it",
+		cause:  incarnation.ErrChanged,
+	}
+	return g.lost
+}
+
 // accept checks that a topic that was described without an error is the one that the guard knows.
 func (g *Guard) accept(topic kmsg.MetadataResponseTopic, err error) error {
 	if err != nil {
@@ -272,18 +324,24 @@ func WasWritten(ctx context.Context, cl *client.Client, transactionalID string) 
 
 // DescribeTopic returns the metadata of a topic, and never creates it.
 func DescribeTopic(ctx context.Context, cl *client.Client, name string) (kmsg.MetadataResponseTopic, error) {
+	topic, _, err := describeInCluster(ctx, cl, name)
+	return topic, cmp.Or(err, kerr.ErrorForCode(topic.ErrorCode))
+}
+
+// describeInCluster returns a topic, with its error code, and the incarnation from the same response.
+func describeInCluster(ctx context.Context, cl *client.Client, name string) (kmsg.MetadataResponseTopic, incarnation.Info, error) {
 	q := kmsg.NewPtrMetadataRequest()
 	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
 	resp, err := q.RequestWith(ctx, cl)
+	if err == nil && len(resp.Topics) != 1 {
+		err = errors.New("the broker's response lacks the topic")
+	}
 	if err != nil {
-		return kmsg.MetadataResponseTopic{}, err
+		return kmsg.MetadataResponseTopic{}, incarnation.Info{}, err
 	}
 
-	if len(resp.Topics) != 1 {
-		return kmsg.MetadataResponseTopic{}, errors.New("the broker's response lacks the topic")
-	}
-
-	return resp.Topics[0], kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	now, err := incarnation.Of(resp)
+	return resp.Topics[0], now, err
 }
 
 // cleanupPolicy returns the cleanup.policy of a topic. If the broker does not report the key, it assumes compact.

@@ -5,6 +5,7 @@
 // commits, a writer also checks that no record lies between the state that it decided on and its own records.
 //
 // A log never switches from the topic that it has read to another, and never recreates a deleted topic. See Guard.
+// That includes a restore of the cluster, after which the service needs a new log.
 package statelog
 
 import (
@@ -32,6 +33,12 @@ type State interface {
 	Apply(key, value []byte) error
 	// Reset forgets all records.
 	Reset()
+}
+
+// Heir is a State that treats the records from a restore point differently.
+type Heir interface {
+	// Inherit is called instead of Apply for a record that was written before the cluster was restored.
+	Inherit(key, value []byte) error
 }
 
 // Record is a record to write. A nil value deletes the key.
@@ -151,6 +158,9 @@ func (l *Log) Verify(ctx context.Context) error {
 // Problem returns a *TopicError if the topic was not safe to write to when it was last checked. A log that is in use checks
 // every second. It keeps the state that it has read.
 func (l *Log) Problem() error { return l.guard.Problem() }
+
+// Incarnation returns the id of the cluster's incarnation that the state belongs to, or "". Update's decide may call it.
+func (l *Log) Incarnation() string { return l.guard.Incarnation().ID }
 
 // WasWritten reports whether the log had writers before this instance started, without starting to read it. It is for a topic that
 // does not exist, and asks the brokers only until they have said no.

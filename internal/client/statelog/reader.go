@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/kafka/incarnation"
 )
 
 // fetchWait is how long a fetch waits for a record that is expected.
@@ -22,6 +23,8 @@ type reader struct {
 	cl      *client.Client
 	topic   *fetch.Reader
 	located bool // topic knows the leader
+	// firstEpoch is the leader epoch below which records come from a restore point.
+	firstEpoch int32
 
 	searched bool      // it has looked for signs of a deleted topic
 	watched  time.Time // when it last checked the compaction
@@ -100,7 +103,7 @@ func (r *reader) catchUp(ctx context.Context, position int64) error {
 	for retried := false; ; {
 		caughtUp, err := r.fetch(ctx, position)
 		switch {
-		case errors.Is(err, ErrNoTopic), IsTopicError(err):
+		case errors.Is(err, ErrNoTopic), errors.Is(err, incarnation.ErrRestoring), IsTopicError(err):
 			r.located = false
 			return err
 		case err != nil && (retried || !r.located):
@@ -168,6 +171,7 @@ func (r *reader) findLeader(ctx context.Context) error {
 		return err
 	}
 
+	r.firstEpoch = r.log.guard.Incarnation().FirstEpoch(topic.Partitions[0].LeaderEpoch)
 	r.located = true
 	return nil
 }
@@ -217,7 +221,7 @@ func (r *reader) apply(records []*kgo.Record, next int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, record := range records {
-		if err := l.state.Apply(record.Key, record.Value); err != nil {
+		if err := r.applyRecord(record); err != nil {
 			l.o.Logger.Warn("skipped a record of the service's state", "event", "state_record_skipped",
 				"topic", l.o.Topic, "offset", record.Offset, "error", err)
 		}
@@ -225,6 +229,15 @@ func (r *reader) apply(records []*kgo.Record, next int64) {
 		l.revision++
 	}
 	l.position = next
+}
+
+func (r *reader) applyRecord(record *kgo.Record) error {
+	heir, isHeir := r.log.state.(Heir)
+	if isHeir && r.firstEpoch > 0 && record.LeaderEpoch < r.firstEpoch {
+		return heir.Inherit(record.Key, record.Value)
+	}
+
+	return r.log.state.Apply(record.Key, record.Value)
 }
 
 func (r *reader) close() {
