@@ -13,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/foundation/text"
+	"github.com/klamm/klamm/internal/kafka/incarnation"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
@@ -74,17 +75,22 @@ func (c *call) run(e endpoint) (any, error) {
 // refresh reads what other instances have written. If the cluster is away, the state that the registry has will do.
 func (c *call) refresh() error {
 	log, timeout := c.registry.log, writeTimeout
-	if log.Loaded() {
+	if log.Loaded() && !isRestore(log.Failure()) {
 		if c.stale, timeout = log.Failure(), refreshTimeout; c.stale != nil {
 			return nil
 		}
 	}
 	ctx, cancel := context.WithTimeout(c.request.Context(), timeout)
 	defer cancel()
-	if c.stale = log.Sync(ctx); !log.Loaded() {
+	if c.stale = log.Sync(ctx); !log.Loaded() || isRestore(c.stale) {
 		return c.stale
 	}
 	return nil
+}
+
+// isRestore reports whether a failure to read says that the registry's state is no longer the cluster's.
+func isRestore(err error) bool {
+	return errors.Is(err, incarnation.ErrRestoring) || errors.Is(err, incarnation.ErrChanged)
 }
 
 // view returns what f finds in the catalog. The result must not point to anything that later records change.

@@ -166,6 +166,7 @@ func (c *call) register() (any, error) {
 		ctx, cancel := c.work()
 		defer cancel()
 
+		q.Incarnation = c.registry.log.Incarnation()
 		v, records, err := cat.Register(ctx, subject, q)
 		if len(records) > 0 {
 			err = c.registry.checkRoom(cat)

@@ -22,6 +22,7 @@ type Catalog struct {
 	byGUID    map[schema.GUID][]*Schema
 	referrers map[versionID][]*Version // the versions whose schemas reference a version
 	maxIDs    map[string]int32         // by context: the highest id ever used
+	floor     floor                    // for new ids
 	contexts  map[string]bool          // except the default context
 	configs   map[string]Config        // by scope
 	modes     map[string]Mode          // by scope

@@ -101,6 +101,9 @@ func (c *Catalog) Apply(key, value []byte) error {
 			c.contexts[k.Context] = true
 		}
 	case keyNoop:
+		if subject == floorSubject {
+			return decode(value, c.applyFloor)
+		}
 		if context, name := Split(subject); name == maxIDSubject && value != nil {
 			return decode(value, func(v *maxIDValue) error { c.maxIDs[context] = max(c.maxIDs[context], v.MaxID); return nil })
 		}

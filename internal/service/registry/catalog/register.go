@@ -22,6 +22,8 @@ type Request struct {
 	Version int32 `json:"version"`
 	// Normalize says to store and compare the normalized text. The config of the subject can say so too.
 	Normalize bool `json:"-"`
+	// Incarnation identifies the restore that the cluster comes from, or is "". New ids jump once for each.
+	Incarnation string `json:"-"`
 }
 
 // CheckSize refuses a request that is too large, before anything is looked up for it.
@@ -102,7 +104,7 @@ func (c *Catalog) Register(ctx context.Context, subject string, q Request) (*Ver
 	if old, _ := c.find(subject, v.Number); old != nil && !old.Deleted {
 		return old, nil, nil // an import that is repeated
 	}
-	var records []statelog.Record
+	records := c.floorRecords(q.Incarnation)
 	if context := v.Schema.Context; context != DefaultContext && !c.contexts[context] {
 		records = append(records, newRecord(contextKey(context), contextValue{tenant, context}))
 	}
@@ -144,10 +146,11 @@ func (c *Catalog) nextVersion(ctx context.Context, v *Version, candidate *candid
 			return nil
 		}
 	}
-	if c.maxIDs[context] == math.MaxInt32 {
+	highest := max(c.maxIDs[context], c.floorIn(q.Incarnation).MaxID)
+	if highest == math.MaxInt32 {
 		return Errorf(NotPermitted, "Context %q has used the highest id. Register the schema in another context.", context)
 	}
-	v.Schema = newSchema(context, &schemaValue{ID: c.maxIDs[context] + 1, Definition: candidate.Definition})
+	v.Schema = newSchema(context, &schemaValue{ID: highest + 1, Definition: candidate.Definition})
 	return nil
 }
 
