@@ -1,6 +1,9 @@
 package connect
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // Sink is a connector that copies topics into another system, its target.
 type Sink interface {
@@ -22,6 +25,31 @@ type SinkEnv struct {
 	// it returns nil: the task continues with the others, and the worker writes the dead letter once Put has succeeded. Otherwise
 	// it returns an error with the record's position, which Put must return. Never reject a record because of an outage.
 	Reject func(record Record, reason error) error
+	// FindRestore may be nil, so call [SinkEnv.Restore] instead.
+	FindRestore func(ctx context.Context, partition TopicPartition) (Restore, error)
+}
+
+// Restore returns what a restore of the cluster has done to a partition, which is named as in [Record.Origin]. The worker
+// remembers the answer, so a task may ask for each record, but only in the methods that the worker calls.
+func (e SinkEnv) Restore(ctx context.Context, partition TopicPartition) (Restore, error) {
+	if e.FindRestore == nil {
+		return Restore{}, nil
+	}
+
+	return e.FindRestore(ctx, partition)
+}
+
+// Restore describes a partition of a cluster that comes from a restore point. It is zero for any other cluster.
+//
+// The lost cluster may have gone on after that point, and the offsets that it used then now belong to other records. A sink that
+// keeps offsets in its target must not take those records for ones that it has stored.
+type Restore struct {
+	// ID differs between any two restores.
+	ID string
+	// Point is the time of the restore point.
+	Point time.Time
+	// End is the offset of the first record that is not from the point. It is 0 if the topic was created later.
+	End int64
 }
 
 // SinkTask writes to a target. Records arrive at least once, and in order within each partition.
@@ -60,7 +88,8 @@ type Flusher interface {
 // PartitionOwner is a sink task that keeps state for each partition. Partitions are named as in [Record.Origin].
 type PartitionOwner interface {
 	// Assign is called before the first record of these partitions. It returns the offsets at which to continue, for example from
-	// the target's own state. Partitions that it leaves out continue at their committed offsets.
+	// the target's own state. Partitions that it leaves out continue at their committed offsets. An offset from the target
+	// that is above [Restore.End] would skip records, unless it was stored with the same [Restore.ID].
 	Assign(ctx context.Context, partitions []TopicPartition) (map[TopicPartition]int64, error)
 	// Revoke is called when the task loses partitions. The task discards what it has buffered for them.
 	Revoke(partitions []TopicPartition)

@@ -89,7 +89,7 @@ func newBuilder(c connect.Config, o options) builder {
 }
 
 // build returns an error for a record that gives no document. A tombstone becomes a delete.
-func (b builder) build(r connect.Record) (a action, err error) {
+func (b builder) build(r connect.Record, restore connect.Restore) (a action, err error) {
 	idSource := b.keyedID
 	if b.ignoreKeys || slices.Contains(b.keylessTopics, r.Topic) {
 		idSource = b.keylessID
@@ -99,7 +99,7 @@ func (b builder) build(r connect.Record) (a action, err error) {
 	if a.index, err = b.indexOf(r.Topic); err != nil {
 		return a, err
 	}
-	if a.id, err = documentID(r, idSource); err != nil {
+	if a.id, err = documentID(r, idSource, restore); err != nil {
 		return a, err
 	}
 	meta := metadata{Index: a.index, ID: a.id}
@@ -109,7 +109,7 @@ func (b builder) build(r connect.Record) (a action, err error) {
 	case a.op == opUpdate:
 		meta.RetryOnConflict = 3
 	case idSource == idFromKey && !b.upsert && b.stream == "":
-		version, err := b.version(r)
+		version, err := b.version(r, restore)
 		if err != nil {
 			return a, err
 		}
@@ -141,9 +141,9 @@ func (b builder) operation(r connect.Record) string {
 	return opIndex
 }
 
-func (b builder) version(r connect.Record) (int64, error) {
+func (b builder) version(r connect.Record, restore connect.Restore) (int64, error) {
 	if b.versionHeader == "" {
-		return r.Origin.Offset, nil
+		return firstVersion(restore) + r.Origin.Offset, nil
 	}
 	for _, h := range slices.Backward(r.Headers) {
 		if h.Key != b.versionHeader {
@@ -215,13 +215,12 @@ func indexName(stream, topic string) (string, error) {
 	return name, nil
 }
 
-func documentID(r connect.Record, source string) (id string, err error) {
+func documentID(r connect.Record, source string, restore connect.Restore) (id string, err error) {
 	switch source {
 	case idFromServer:
 		return "", nil
 	case idFromPosition:
-		// Two topics that a transform merges have the same offsets.
-		return fmt.Sprintf("%s+%d+%d", r.Origin.Topic, r.Origin.Partition, r.Origin.Offset), nil
+		return positionID(r.Origin, restore), nil
 	}
 	switch key := r.Key.(type) {
 	case nil:

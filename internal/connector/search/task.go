@@ -80,7 +80,13 @@ func (t *task) prepare(ctx context.Context, records []connect.Record) ([]action,
 		if r.Value == nil && onNull == "ignore" {
 			continue
 		}
-		a, err := t.builder.build(r)
+
+		restore, err := t.env.Restore(ctx, r.Origin.TopicPartition)
+		if err != nil {
+			return nil, err
+		}
+
+		a, err := t.builder.build(r, restore)
 		switch {
 		case r.Value == nil && onNull == "fail":
 			err = t.ledger.Reject(r, errors.New("it is a tombstone; set behavior.on.null.values to delete or ignore"))

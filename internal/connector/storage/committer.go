@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/klamm/klamm/connect"
 )
 
 const (
@@ -27,6 +29,8 @@ type state struct {
 	Sequence int64 `json:"sequence"`
 	// Next is the offset at which to continue, or -1 before the first commit.
 	Next int64 `json:"next"`
+	// Restore is the connect.Restore.ID of the cluster that Next is an offset in.
+	Restore string `json:"restore,omitempty"`
 	// Files are committed, and may not be published yet.
 	Files []stagedFile `json:"files,omitempty"`
 }
@@ -47,6 +51,7 @@ type committer struct {
 	layout *layout
 	home   string
 
+	restore  string // for the next state
 	state    state
 	version  string    // of state in the store
 	saved    time.Time // when state was read or written
@@ -66,10 +71,28 @@ func openCommitter(ctx context.Context, s store, l *layout, home string) (*commi
 		return nil, fmt.Errorf("the state %s is damaged or from a newer version of Klamm; without it, the task continues at the "+
 			"group's offset and may repeat records", home)
 	}
-	c.queueEnd = c.state.Next
+	c.restore, c.queueEnd = c.state.Restore, c.state.Next
 	err = c.commit(ctx)
 	c.swept = false // the files that were just published were the earlier task's
 	return c, err
+}
+
+// continueIn refuses a state that another incarnation of the cluster has taken past the restore point. The task would
+// skip the records that have those offsets now, and their files would replace the only copy of the lost ones.
+func (c *committer) continueIn(restore connect.Restore) error {
+	switch {
+	case c.state.Restore == restore.ID:
+	case restore.ID == "":
+		return fmt.Errorf("the state %s is from a restored copy of this cluster, whose offsets mean other records; "+
+			"choose another topics.dir", c.home)
+	case c.state.Next > restore.End:
+		return fmt.Errorf("the cluster was restored up to offset %d, and the files of the state %s reach offset %d, "+
+			"so new records would be skipped; choose another topics.dir, or move the later files away and delete the state",
+			restore.End, c.home, c.state.Next)
+	}
+
+	c.restore = restore.ID
+	return nil
 }
 
 // enqueue takes files that hold all records before end that no earlier file has.
@@ -98,7 +121,7 @@ func (c *committer) commit(ctx context.Context) (err error) {
 }
 
 func (c *committer) propose(next int64, files []stagedFile) {
-	c.proposed = &state{Format: stateFormat, Sequence: c.state.Sequence + 1, Next: next, Files: files}
+	c.proposed = &state{Format: stateFormat, Sequence: c.state.Sequence + 1, Next: next, Restore: c.restore, Files: files}
 }
 
 // stage uploads the queue, and proposes a state that lists it.

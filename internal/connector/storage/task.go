@@ -108,6 +108,15 @@ func (t *task) Assign(ctx context.Context, partitions []connect.TopicPartition) 
 		if err != nil {
 			return nil, err
 		}
+
+		restore, err := t.env.Restore(ctx, tp)
+		if err != nil {
+			return nil, err
+		}
+		if err := c.continueIn(restore); err != nil {
+			return nil, err
+		}
+
 		t.partitions[tp] = &partition{committer: c, next: c.state.Next}
 		if c.state.Next >= 0 {
 			starts[tp] = c.state.Next

@@ -32,6 +32,8 @@ type Options struct {
 	Worker *spec.Worker
 	// Mode says how the worker runs.
 	Mode herder.Mode
+	// Predecessor is for herder.Options.
+	Predecessor *herder.Herder
 }
 
 // Keys returns the keys that ParseOptions reads.
@@ -101,11 +103,12 @@ func New(o Options, env service.Env) (s *Service, err error) {
 	}
 	s.client.Name = "klamm-connect"
 	s.Herder, err = herder.New(herder.Options{
-		Worker:  o.Worker,
-		Mode:    o.Mode,
-		Logger:  env.Logger,
-		Metrics: env.Metrics,
-		Memory:  env.Memory,
+		Worker:      o.Worker,
+		Mode:        o.Mode,
+		Predecessor: o.Predecessor,
+		Logger:      env.Logger,
+		Metrics:     env.Metrics,
+		Memory:      env.Memory,
 	})
 	if err != nil {
 		return nil, err

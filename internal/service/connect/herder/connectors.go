@@ -152,6 +152,9 @@ func (h *Herder) put(ctx context.Context, name string, target store.Target,
 			// This also replaces a target state that compaction may have left of an earlier connector.
 			records = slices.Insert(records, 0, store.TargetRecord(name, target))
 		}
+		if c.PausedByRestore { // the configuration that this replaces may be its only inherited record
+			records = slices.Insert(records, 0, store.TargetRecord(name, store.Paused))
+		}
 		return records, nil
 	})
 	return info, created, err

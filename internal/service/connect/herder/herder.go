@@ -57,6 +57,9 @@ type Options struct {
 	Worker *spec.Worker
 	// Mode says how the worker runs.
 	Mode Mode
+	// Predecessor is the standalone worker that a restore of the cluster has stopped, or nil. This one inherits its
+	// connectors.
+	Predecessor *Herder
 	// Logger is the parent of all loggers.
 	Logger *slog.Logger
 	// Metrics receives the worker's metrics.
@@ -143,6 +146,12 @@ func New(o Options) (*Herder, error) {
 		}
 	}
 	h.configs = store.NewConfigs(log, h.notify)
+	if o.Predecessor != nil {
+		h.o.Predecessor = nil // so that it can be freed
+		if err := h.configs.InheritAll(o.Predecessor.configs.Snapshot()); err != nil {
+			return nil, err
+		}
+	}
 	if o.Mode == Distributed || o.Mode == Standalone {
 		h.activate()
 	}

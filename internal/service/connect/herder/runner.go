@@ -3,6 +3,7 @@ package herder
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -90,7 +91,7 @@ func (r *runner) outdated(c store.Connector) bool {
 	switch old := r.connector; {
 	case restarts.Always != before.Always, restarts.IfFailed != before.IfFailed && r.currentStatus().State == store.StateFailed:
 		return true
-	case c.Target != old.Target, !maps.Equal(c.Config, old.Config):
+	case c.Target != old.Target, c.PausedByRestore != old.PausedByRestore, !maps.Equal(c.Config, old.Config):
 		return true
 	default:
 		return r.job.IsTask() && (c.Generation != old.Generation || c.Fenced != old.Fenced)
@@ -101,6 +102,8 @@ func (r *runner) run(ctx context.Context) {
 	switch c := r.connector; {
 	case c.Target == store.Stopped && !r.job.IsTask():
 		r.set(store.StateStopped, nil)
+	case c.PausedByRestore:
+		r.reportRestore()
 	case c.Target == store.Paused:
 		r.set(store.StatePaused, nil)
 	case !r.job.IsTask():
@@ -111,6 +114,16 @@ func (r *runner) run(ctx context.Context) {
 		r.set(store.StateUnassigned, nil)
 	}
 	<-ctx.Done()
+}
+
+// reportRestore says why a job is paused although nobody has asked for that.
+func (r *runner) reportRestore() {
+	r.set(store.StatePaused, fmt.Errorf("paused because the cluster was restored, and the other system may have moved on "+
+		"since the restore point; unless this is a drill, continue with: klamm connect resume %s", r.job.Connector))
+
+	if !r.job.IsTask() {
+		r.log.Warn("paused, because the cluster was restored", "event", "connect_paused_by_restore")
+	}
 }
 
 // runWithinLimits supervises a job once the worker has room for it. Until then, the job shows as failed.

@@ -79,6 +79,8 @@ type Connector struct {
 	Config map[string]string
 	// Target is the state that the user wants.
 	Target Target
+	// PausedByRestore says that Target is Paused only because the cluster was restored.
+	PausedByRestore bool
 	// Tasks are the configurations of its tasks.
 	Tasks []map[string]string
 	// Generation changes with every commit of Tasks. It means nothing to other workers.
@@ -89,6 +91,7 @@ type Connector struct {
 	FencedTasks int
 
 	pending      map[int]map[string]string // task configurations that await their commit; only Configs uses it
+	origin       origin                    // of the target state, or without one of the configuration
 	restarts     Restarts
 	taskRestarts Restarts
 	oneTask      map[int]int
@@ -252,7 +255,9 @@ type configValue struct {
 }
 
 // Apply implements statelog.State.
-func (c *Configs) Apply(key, value []byte) error {
+func (c *Configs) Apply(key, value []byte) error { return c.apply(key, value, own) }
+
+func (c *Configs) apply(key, value []byte, from origin) error {
 	var v configValue
 	if value != nil && unmarshal(value, &v) != nil {
 		return fmt.Errorf("the value of key %q is not the expected JSON", key) // the parser's error could quote a secret
@@ -267,7 +272,7 @@ func (c *Configs) Apply(key, value []byte) error {
 			c.applyTombstone(prefix, name)
 			return nil
 		} else if ok {
-			return c.applyValue(prefix, name, v)
+			return c.applyValue(prefix, name, v, from)
 		}
 	}
 	if string(key) == "session-key" { // signs requests between Java's workers
@@ -285,13 +290,13 @@ func (c *Configs) applyTombstone(prefix, name string) {
 		// The count stays, because tasks of the deleted connector must be fenced before a new one of this name runs.
 		connector = Connector{FencedTasks: connector.FencedTasks}
 	case prefix == prefixTarget:
-		connector.Target = ""
+		connector.Target, connector.origin = "", own
 	}
 	c.connectors[name] = connector
 }
 
 // applyValue keeps task configurations that come before their connector's record, because compaction can leave them in that order.
-func (c *Configs) applyValue(prefix, name string, v configValue) (err error) {
+func (c *Configs) applyValue(prefix, name string, v configValue, from origin) (err error) {
 	job := ConnectorJob(name)
 	if prefix == prefixTask || prefix == prefixRestartTask {
 		if job, err = parseTask(name); err != nil {
@@ -302,6 +307,9 @@ func (c *Configs) applyValue(prefix, name string, v configValue) (err error) {
 	switch prefix {
 	case prefixConnector:
 		connector.Config = withoutNulls(v.Properties)
+		if from == inherited {
+			connector.origin = inherited
+		}
 	case prefixTask:
 		if connector.pending == nil {
 			connector.pending = map[int]map[string]string{}
@@ -311,7 +319,7 @@ func (c *Configs) applyValue(prefix, name string, v configValue) (err error) {
 		c.commits++
 		connector.commit(v.Tasks, c.commits)
 	case prefixTarget:
-		connector.Target = cmp.Or(v.StateV2, v.State)
+		connector.Target, connector.origin = cmp.Or(v.StateV2, v.State), from
 	case prefixFencing:
 		connector.Fenced, connector.FencedTasks = true, min(max(v.TaskCount, 0), MaxTasks)
 	case prefixRestart:
@@ -365,6 +373,7 @@ func (c *Configs) snapshot() Snapshot {
 	for name, connector := range c.connectors {
 		if connector.Config != nil {
 			connector.Name, connector.Target = name, cmp.Or(connector.Target, Started)
+			connector.pauseIfInherited()
 			s[name] = connector
 		}
 	}

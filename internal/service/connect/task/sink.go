@@ -48,6 +48,7 @@ type sink struct {
 	handled   offsets    // after the last record that was put, dropped or skipped
 	stored    offsets    // what may be committed
 	committed offsets
+	restores  map[connect.TopicPartition]connect.Restore
 	batch     []connect.Record // for reuse
 	polled    []*kgo.Record
 	rejected  []rejection // by the current call of Put
@@ -61,11 +62,13 @@ type rejection struct {
 
 func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err error) {
 	s := &sink{Task: t, stop: stop, work: work, starts: offsets{}, handled: offsets{}, stored: offsets{}, committed: offsets{}}
+	s.restores = map[connect.TopicPartition]connect.Restore{}
 	if s.deadLetters, err = openDeadLetters(stop, t); err != nil {
 		return KafkaError(err)
 	}
 	defer s.deadLetters.close()
-	if s.task, err = plugin.OpenSink(work, connect.SinkEnv{Env: t.env(), Reject: s.reject}); err != nil {
+	env := connect.SinkEnv{Env: t.env(), Reject: s.reject, FindRestore: s.findRestore}
+	if s.task, err = plugin.OpenSink(work, env); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.task.Close()) }()
@@ -461,6 +464,7 @@ func (s *sink) revoke(cl *kgo.Client, revoked map[string][]int32) {
 			for _, state := range []offsets{s.starts, s.handled, s.stored, s.committed} {
 				delete(state, p)
 			}
+			delete(s.restores, p) // a restore removes the task from its group
 		}
 	}
 	s.mu.Unlock()

@@ -1,0 +1,63 @@
+package search
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/connect/connecttest"
+)
+
+// restoredSink is a sink in a cluster that was restored.
+type restoredSink struct {
+	Elasticsearch
+	restore connect.Restore
+}
+
+func (s restoredSink) OpenSink(ctx context.Context, env connect.SinkEnv) (connect.SinkTask, error) {
+	env.FindRestore = func(context.Context, connect.TopicPartition) (connect.Restore, error) { return s.restore, nil }
+	return s.Elasticsearch.OpenSink(ctx, env)
+}
+
+// putRestored writes two documents in a cluster whose restore point has one record.
+func putRestored(t *testing.T, point time.Time, config string) *fake {
+	f := newFake(t, nil)
+	sink := restoredSink{restore: connect.Restore{ID: "x", Point: point, End: 1}}
+	task := connecttest.OpenSink(t, sink, connecttest.Config("connection.url="+f.url, config))
+	if err := task.Put(documents("a", "b")...); err != nil {
+		t.Fatal(err)
+	}
+
+	return f
+}
+
+func TestVersionsAfterARestoreAreAboveThoseOfTheLostCluster(t *testing.T) {
+	const lostRecords = 1_000_000
+	point := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+
+	lost := int64(lostRecords)
+	for _, point := range []time.Time{point, point.Add(time.Second)} {
+		var action map[string]metadata
+		lines := strings.Split(putRestored(t, point, "key.ignore=false").requests(), "\n")
+		if err := json.Unmarshal([]byte(lines[1]), &action); err != nil {
+			t.Fatal(err)
+		}
+
+		version := *action[opIndex].Version
+		if version <= lost {
+			t.Errorf("version %d follows %d", version, lost)
+		}
+		lost = version + lostRecords
+	}
+}
+
+func TestOnlyRecordsFromAfterARestoreGetOtherIDs(t *testing.T) {
+	got := putRestored(t, time.Now(), "key.ignore=true").ids()
+	if want := []string{"test+0+0", "test+0+1+x"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
