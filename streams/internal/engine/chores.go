@@ -3,8 +3,11 @@ package engine
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/klamm/klamm/internal/kafka/incarnation"
 )
 
 // doChores deletes the processed records of repartition topics, and ends the session if a topic has changed. Whatever fails
@@ -28,13 +31,19 @@ func (s *session) doChores() {
 	s.running.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, choreInterval)
 		defer cancel()
-		if len(processed) > 0 {
-			_, _ = kadm.NewClient(s.in.admin).DeleteRecords(ctx, processed)
-		}
+
+		// First the topics: in a restored cluster, the offsets would delete records that are not processed.
 		now, err := s.in.listTopics(ctx, names...)
+		if errors.Is(err, incarnation.ErrChanged) {
+			s.fail(err)
+		}
 		if err != nil {
 			return
 		}
+		if len(processed) > 0 {
+			_, _ = kadm.NewClient(s.in.admin).DeleteRecords(ctx, processed)
+		}
+
 		for _, name := range s.in.o.Topology.SourceTopics() {
 			if err := s.topics.checkSource(name, now); err != nil {
 				s.fail(err)

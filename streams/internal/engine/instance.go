@@ -22,6 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/kafka/incarnation"
 	"github.com/klamm/klamm/streams/internal/group"
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
@@ -90,11 +91,12 @@ type Instance struct {
 	warnings warnings
 
 	// Set by Run.
-	identity identity
-	db       *state.DB
-	admin    *kgo.Client
-	restorer *restorer
-	ended    atomic.Bool // the bounded input is processed
+	identity    identity
+	db          *state.DB
+	admin       *kgo.Client
+	restorer    *restorer
+	incarnation string      // of the cluster; db belongs to it
+	ended       atomic.Bool // the bounded input is processed
 }
 
 // New returns an instance that is not running yet.
@@ -131,7 +133,7 @@ func (in *Instance) Run(ctx context.Context) error {
 			if err := in.setStateAside(err); err != nil {
 				return err
 			}
-		case restart: // all threads are affected, as by a change of a global table's topic
+		case restart, errors.Is(err, incarnation.ErrChanged): // all threads are affected, as by a change of a global table's topic
 			if errors.Is(err, errSameID) {
 				if err := in.identity.renew(); err != nil {
 					return err
@@ -219,7 +221,7 @@ func (in *Instance) runOnState(ctx context.Context) (err error) {
 		}
 	})
 
-	err = in.runMatching(runCtx)
+	err = in.runInIncarnation(runCtx)
 	interrupted := ctx.Err() != nil && (errors.Is(err, context.Canceled) || errors.Is(err, ctx.Err()))
 	if err != nil && !interrupted {
 		return err
@@ -389,7 +391,7 @@ func (in *Instance) retry(ctx context.Context, what string, f func(context.Conte
 		if cancel(); ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if !errclass.IsTransient(err) {
+		if !errclass.IsTransient(err) || errors.Is(err, incarnation.ErrChanged) {
 			return wrap(what, err)
 		}
 		if !logged && time.Since(began) > requestTimeout {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/kafka/incarnation"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -72,7 +73,7 @@ func (in *Instance) runUntilNewMatches(ctx context.Context) (again bool, err err
 func (in *Instance) hasNewMatches(ctx context.Context) bool {
 	all, err := in.listTopics(ctx)
 	if err != nil {
-		return false
+		return errors.Is(err, incarnation.ErrChanged) // the next run reports it
 	}
 
 	expanded, err := in.expand(all)

@@ -141,18 +141,22 @@ func (in *Instance) listTopics(ctx context.Context, names ...string) (*topics, e
 		kerr.InvalidTopicException.Code,
 	}
 	all := &topics{sizes: task.Sizes{}, ids: map[string][16]byte{}}
-	return all, in.retry(ctx, "list the topics", func(ctx context.Context) error {
-		resp, err := q.RequestWith(ctx, in.admin)
-		if err != nil {
-			return err
-		}
-		for _, t := range resp.Topics {
-			if t.Topic != nil && !slices.Contains(absent, t.ErrorCode) {
-				all.sizes[*t.Topic], all.ids[*t.Topic] = int32(len(t.Partitions)), t.TopicID
-			}
-		}
-		return nil
+
+	var resp *kmsg.MetadataResponse
+	err := in.retry(ctx, "list the topics", func(ctx context.Context) (err error) {
+		resp, err = q.RequestWith(ctx, in.admin)
+		return err
 	})
+	if err != nil {
+		return all, err
+	}
+
+	for _, t := range resp.Topics {
+		if t.Topic != nil && !slices.Contains(absent, t.ErrorCode) {
+			all.sizes[*t.Topic], all.ids[*t.Topic] = int32(len(t.Partitions)), t.TopicID
+		}
+	}
+	return all, in.checkIncarnation(resp)
 }
 
 // internalTopicConfigs returns the configs of each internal topic, which are Java's.
