@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/process/stages"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
@@ -59,6 +60,10 @@ type Node interface {
 	// AwaitTopic returns nil once a node that is ready knows a topic. It returns an error if ctx ends or the node
 	// stops first.
 	AwaitTopic(ctx context.Context, name string) error
+
+	// AwaitRestore calls done with the cluster's incarnation, which is nil without a restore, until it returns true. It
+	// does so at once, and after each change of the metadata. It fails like AwaitTopic.
+	AwaitRestore(ctx context.Context, done func(*points.Incarnation) bool) error
 
 	// AwaitDelayTopics returns the delay topics, sorted by name, once they differ from known. It fails only if ctx
 	// ends. The node must be ready.

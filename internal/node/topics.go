@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -59,7 +60,17 @@ func (n *instance) CreateTopics(ctx context.Context, topics []Topic) error {
 
 // AwaitTopic implements Node.
 func (n *instance) AwaitTopic(ctx context.Context, name string) error {
-	for image := n.control.feed.Image(); image.Topic(name) == nil; image = n.control.feed.Image() {
+	return n.await(ctx, func(image *metadata.Image) bool { return image.Topic(name) != nil })
+}
+
+// AwaitRestore implements Node.
+func (n *instance) AwaitRestore(ctx context.Context, done func(*points.Incarnation) bool) error {
+	return n.await(ctx, func(image *metadata.Image) bool { return done(image.Backup().Incarnation()) })
+}
+
+// await returns nil once done accepts the metadata.
+func (n *instance) await(ctx context.Context, done func(*metadata.Image) bool) error {
+	for image := n.control.feed.Image(); !done(image); image = n.control.feed.Image() {
 		offset, _ := image.Offset()
 		if err := n.control.feed.Reached(ctx, offset+1); err != nil {
 			return err

@@ -6,7 +6,8 @@
 //
 // Start reading each package at the files in parentheses:
 //
-//   - services: the table of services, from which dev, server and each serve start them (services.go)
+//   - services: the table of services, from which dev, server and each serve start them, and their restart
+//     after a restore of the cluster (services.go, instance.go)
 //   - access: checks a user's credentials and permissions by logging in to a broker as that user, and again while a
 //     session lasts (logins.go)
 //   - registry: the schema registry: routes and permissions; catalog has its state, its rules and the format of

@@ -24,6 +24,7 @@ type Reason string
 // The reasons of a Problem.
 const (
 	Starting    Reason = "it is starting"
+	Restoring   Reason = "it waits until the cluster is restored"
 	Unreachable Reason = "it cannot use the cluster"
 	UnsafeTopic Reason = "a topic with its state is lost or unsafe"
 	Behind      Reason = "it has not caught up with its state"

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/klamm/klamm/internal/kafka/incarnation"
 	"github.com/klamm/klamm/internal/process/budget"
 )
 
@@ -23,13 +24,22 @@ type Env struct {
 	// Logger receives the service's events.
 	Logger *slog.Logger
 	// Metrics receives the service's metrics.
-	Metrics *prometheus.Registry
+	Metrics Metrics
 	// Memory is the budget that all services of the process share. If it is nil, memory has no limit.
 	Memory *budget.Pool
 	// Health is what /healthz reports. If it is nil, there is no such page.
 	Health *Monitor
 	// HasTopic is set if the cluster is the node in this process, and health checks can ask it without a connection.
 	HasTopic func(name string) bool
+	// AwaitIncarnation is set if the cluster is the node in this process. It returns the cluster's incarnation once that
+	// differs from known, or at once if known is nil. It fails only if ctx ends or the node stops.
+	AwaitIncarnation func(ctx context.Context, known *incarnation.Info) (incarnation.Info, error)
+}
+
+// Metrics are the metrics of a process. A *prometheus.Registry has its methods.
+type Metrics interface {
+	prometheus.Registerer
+	prometheus.Gatherer
 }
 
 // Endpoint is an address at which a service listens.

@@ -188,7 +188,7 @@ func runAlone(c *cobra.Command, config *services.Config, env service.Env, prepar
 	defer stop()
 	running.Go(func() { instance.Run(ctx) })
 
-	err = prepare(ctx, instance.Service)
+	err = instance.Prepare(ctx, prepare)
 	if err == nil {
 		instance.Health.Check(ctx) // so that /healthz agrees with the event
 	}
@@ -203,7 +203,7 @@ func runAlone(c *cobra.Command, config *services.Config, env service.Env, prepar
 	for _, e := range instance.Endpoints() {
 		log = log.With(e.Name, e.URL)
 	}
-	log.Info("ready", "event", "ready", "version", app.Version, "login", instance.Service.RequiresLogin())
+	log.Info("ready", "event", "ready", "version", app.Version, "login", instance.Service().RequiresLogin())
 	<-ctx.Done()
 	return nil
 }

@@ -20,9 +20,11 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/data/registryconfig"
+	"github.com/klamm/klamm/internal/kafka/incarnation"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/registry"
 	"github.com/klamm/klamm/internal/service/services"
@@ -42,7 +44,8 @@ type beside struct {
 	private []string
 	// validator is the node's, or nil.
 	validator *validation.Validator
-	// awaitTopic, hasTopic and awaitDelayTopics are the node's.
+	// awaitRestore, awaitTopic, hasTopic and awaitDelayTopics are the node's.
+	awaitRestore     func(context.Context, func(*points.Incarnation) bool) error
 	awaitTopic       func(context.Context, string) error
 	hasTopic         func(string) bool
 	awaitDelayTopics func(context.Context, []delay.Topic) ([]delay.Topic, error)
@@ -78,7 +81,7 @@ func (s *beside) equip(host *node.Host, cfg nodeconfig.Config, log *slog.Logger)
 // RoundTrip passes a request to the registry in this process.
 func (s *beside) RoundTrip(q *http.Request) (*http.Response, error) {
 	for _, i := range s.started() {
-		if r, ok := i.Service.(*registry.Registry); ok && !i.Health.Stopped() {
+		if r, ok := i.Service().(*registry.Registry); ok && !i.Health.Stopped() {
 			return r.RoundTrip(q)
 		}
 	}
@@ -132,11 +135,27 @@ func (s *beside) open(kind services.Kind, cfg nodeconfig.Config, i node.Info, en
 		env.HasTopic = s.hasTopic
 	}
 
+	if config.Client["bootstrap.servers"] == "" { // otherwise it may serve another cluster
+		env.AwaitIncarnation = s.awaitIncarnation
+	}
+
 	instance, err := config.Open(env)
 	if errors.Is(err, service.ErrCertificate) {
 		return nil, fmt.Errorf("%w; %s has its own ssl keys, with the prefix %s", err, kind.Title, kind.Prefix()+kind.TLSPrefix)
 	}
 	return instance, err
+}
+
+// awaitIncarnation implements service.Env.AwaitIncarnation.
+func (s *beside) awaitIncarnation(ctx context.Context, known *incarnation.Info) (now incarnation.Info, err error) {
+	err = s.awaitRestore(ctx, func(i *points.Incarnation) bool {
+		now = incarnation.Info{} // also after a restore was given up
+		if i != nil {
+			now = incarnation.Info{ID: i.ID.String(), Restoring: i.Restoring, PointMs: int64(i.Point), LeaderEpoch: i.LeaderEpoch}
+		}
+		return known == nil || now != *known
+	})
+	return now, err
 }
 
 // process describes this process to the service that starts next.
@@ -185,7 +204,7 @@ func (s *beside) urls() map[string]string {
 
 func (s *beside) health() (all []node.ServiceHealth) {
 	for _, i := range s.started() {
-		health := node.ServiceHealth{Name: i.Kind.Name, URL: i.Service.URL()}
+		health := node.ServiceHealth{Name: i.Kind.Name, URL: i.Service().URL()}
 		if problem := i.Health.Problem(); problem != nil {
 			health.Problem = problem.Error()
 			health.Unknown = problem.Reason == service.Starting

@@ -61,6 +61,7 @@ func (p *process) run(ctx context.Context) error {
 		p.announce(i)
 	}
 	p.services.awaitTopic = n.AwaitTopic
+	p.services.awaitRestore = n.AwaitRestore
 	p.services.hasTopic = n.HasTopic
 	p.services.awaitDelayTopics = n.AwaitDelayTopics
 	stopServices, err := p.services.start(p.cfg, i, p.log, metrics)

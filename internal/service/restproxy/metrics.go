@@ -8,7 +8,7 @@ type metrics struct {
 }
 
 // newMetrics registers the proxy's metrics. registry may be nil.
-func newMetrics(registry *prometheus.Registry, instances, streams *quota) metrics {
+func newMetrics(registry prometheus.Registerer, instances, streams *quota) metrics {
 	records := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "klamm_rest_records_total",
 		Help: "Records that the REST proxy has produced, has failed to produce, or has delivered to clients.",

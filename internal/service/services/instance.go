@@ -3,9 +3,11 @@ package services
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/service"
 )
 
@@ -22,24 +24,28 @@ type Config struct {
 	open func(service.Env) (Service, error)
 }
 
-// Instance is a service with open listeners.
+// Instance is a service with open listeners. When its cluster is restored, it stops the service and opens a new one on
+// the same sockets, so that nothing remains of what the old one has read or cached.
 type Instance struct {
-	Kind    Kind
-	Service Service
-	Health  *service.Monitor
+	Kind   Kind
+	Health *service.Monitor
+
+	config  *Config
+	env     service.Env
+	sockets sockets
+
+	life      atomic.Pointer[life]
+	restoring atomic.Bool
+	failure   atomic.Pointer[error] // why the service cannot be opened again, or nil
 }
 
 // Open opens the service's listeners. The caller must call Run.
 func (c *Config) Open(env service.Env) (*Instance, error) {
-	i := &Instance{Kind: c.Kind}
-	i.Health = service.NewMonitor(func(ctx context.Context) *service.Problem { return i.Service.Health(ctx) }, env.Logger)
-	env.Health = i.Health
-
-	opened, err := c.open(env)
-	if err != nil {
+	i := &Instance{Kind: c.Kind, config: c, env: env, sockets: sockets{listen: env.Listen}}
+	i.Health = service.NewMonitor(i.check, env.Logger)
+	if err := i.open(); err != nil {
 		return nil, err
 	}
-	i.Service = opened
 
 	env.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name:        "klamm_service_healthy",
@@ -49,24 +55,111 @@ func (c *Config) Open(env service.Env) (*Instance, error) {
 	return i, nil
 }
 
+// Service returns the current service.
+func (i *Instance) Service() Service { return i.life.Load().service }
+
 // Run serves and watches the service's health until ctx ends.
 func (i *Instance) Run(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer stop()
+	defer i.sockets.release()
 
 	watching.Go(func() { i.Health.Run(ctx) })
-	i.Service.Run(ctx)
+	watching.Go(func() { i.followRestores(ctx) })
+
+	for {
+		current := i.life.Load()
+		current.run(ctx, i.sockets.keep)
+		if !current.isOutdated() || !i.reopen(ctx) {
+			return
+		}
+	}
+}
+
+// Prepare calls f with the service. If that fails because of a restore of the cluster, it calls f again. It needs Run.
+func (i *Instance) Prepare(ctx context.Context, f func(context.Context, Service) error) error {
+	for {
+		current := i.life.Load()
+		wasRestoring := i.restoring.Load()
+
+		limited, cancel := current.limit(ctx)
+		err := f(limited, current.service)
+		cancel()
+
+		interrupted := wasRestoring || i.restoring.Load() || current.isOutdated()
+		if err == nil || !interrupted || !client.Sleep(ctx, restoreInterval) {
+			return err
+		}
+	}
 }
 
 // Endpoints returns where the service listens. The first is its HTTP API, whose URL may be "".
 func (i *Instance) Endpoints() []service.Endpoint {
-	endpoints := []service.Endpoint{{Name: i.Kind.Name, Label: i.Kind.Label, URL: i.Service.URL()}}
-	if s, ok := i.Service.(interface{ OtherEndpoints() []service.Endpoint }); ok {
+	current := i.Service()
+	endpoints := []service.Endpoint{{Name: i.Kind.Name, Label: i.Kind.Label, URL: current.URL()}}
+	if s, ok := current.(interface{ OtherEndpoints() []service.Endpoint }); ok {
 		endpoints = append(endpoints, s.OtherEndpoints()...)
 	}
 	return endpoints
+}
+
+// open begins the next life.
+func (i *Instance) open() (err error) {
+	next := newLife(i.env.Metrics)
+	env := i.env
+	env.Health, env.Listen, env.Metrics = i.Health, i.sockets.Listen, next.metrics
+
+	i.sockets.begin()
+	next.service, err = i.config.open(env)
+	i.sockets.end()
+	if err != nil {
+		next.metrics.unregisterAll()
+		return err
+	}
+
+	i.life.Store(next)
+	return nil
+}
+
+// reopen replaces a service that has stopped. It returns false if ctx ends first.
+func (i *Instance) reopen(ctx context.Context) bool {
+	i.life.Load().metrics.unregisterAll()
+	defer i.failure.Store(nil)
+
+	for ctx.Err() == nil {
+		err := i.open()
+		if err == nil {
+			return true
+		}
+
+		i.failure.Store(&err)
+		client.Sleep(ctx, restoreInterval)
+	}
+	return false
+}
+
+func (i *Instance) check(ctx context.Context) *service.Problem {
+	current := i.life.Load()
+
+	problem := &service.Problem{Reason: service.Starting}
+	if !i.restoring.Load() && !current.isOutdated() {
+		limited, cancel := current.limit(ctx)
+		defer cancel()
+		problem = current.service.Health(limited)
+	}
+
+	// A restore may have begun during the check.
+	switch failure := i.failure.Load(); {
+	case failure != nil:
+		return &service.Problem{Reason: service.Stopped, Cause: *failure}
+	case i.restoring.Load():
+		return &service.Problem{Reason: service.Restoring}
+	case current.isOutdated():
+		return &service.Problem{Reason: service.Starting}
+	}
+	return problem
 }
 
 func (i *Instance) healthy() float64 {

@@ -42,7 +42,7 @@ func TestARestartDoesNotHideThatAStateTopicIsLost(t *testing.T) {
 			client := map[string]string{"bootstrap.servers": broker.Addr()}
 
 			first, stop := start(t, kind, client)
-			post(t, first.Service.URL()+write.path, write.body)
+			post(t, first.Service().URL()+write.path, write.body)
 			stop()
 			deleteTopic(t, broker.Addr(), write.topic)
 

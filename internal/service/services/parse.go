@@ -53,11 +53,19 @@ func parseConnect(properties map[string]string, prefix string, p Process) (*Conf
 
 // Worker returns the Config of a Connect worker whose options the caller has read, to check connectors with them first.
 func Worker(o connect.Options) *Config {
+	open := func(env service.Env) (Service, error) {
+		worker, err := connect.New(o, env)
+		if err == nil && o.Mode == herder.Standalone {
+			o.Predecessor = worker.Herder // only its memory has the connectors
+		}
+		return worker, err
+	}
+
 	return &Config{
 		Kind:   Named(Connect),
 		HTTP:   &o.HTTP,
 		Client: o.Worker.Client,
-		open:   func(env service.Env) (Service, error) { return connect.New(o, env) },
+		open:   open,
 	}
 }
 

@@ -50,6 +50,8 @@ type Kind struct {
 	UsersOnly bool
 	// ProcessesRecords says that it allocates much and keeps little.
 	ProcessesRecords bool
+	// Stateless says that it keeps nothing that a restore of the cluster outdates, so that it need not start again.
+	Stateless bool
 	// Keys explains its keys.
 	Keys func() service.Keys
 
@@ -112,6 +114,7 @@ func All() []Kind {
 			DefaultURL: console.DefaultURL,
 			TLSPrefix:  httpsKeys,
 			UsersOnly:  true,
+			Stateless:  true,
 			Keys:       console.Keys,
 			defaults:   consoleDefaults,
 			parse:      parseConsole,

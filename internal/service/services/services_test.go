@@ -99,7 +99,7 @@ func TestEveryServiceSaysThatItCannotReachTheCluster(t *testing.T) {
 			t.Run(kind.Name+"/"+protocol, func(t *testing.T) {
 				t.Parallel()
 				instance, stop := startWithoutBrokers(t, kind, protocol)
-				url, open := instance.Service.URL(), protocol == "PLAINTEXT"
+				url, open := instance.Service().URL(), protocol == "PLAINTEXT"
 				instance.Health.Check(t.Context())
 
 				status, text := get(t, url+"/healthz")

@@ -64,7 +64,7 @@ type call struct {
 }
 
 // New returns the API of a server.
-func New(server Server, serviceID string, metrics *prometheus.Registry) http.Handler {
+func New(server Server, serviceID string, metrics prometheus.Registerer) http.Handler {
 	a := &api{server: server, serviceID: serviceID, mux: http.NewServeMux()}
 	a.requests = promauto.With(metrics).NewCounterVec(prometheus.CounterOpts{
 		Name: "klamm_sql_requests_total", Help: "Requests to the SQL server's REST API, by the status that fits their outcome.",

@@ -33,7 +33,7 @@ type Options struct {
 	MemoryBytes       int64
 	ReplicationFactor int16
 	Logger            *slog.Logger
-	Metrics           *prometheus.Registry
+	Metrics           prometheus.Registerer
 }
 
 // Supervisor keeps the queries of one server running. It is safe for concurrent use.
