@@ -53,7 +53,7 @@ func (n *instance) build(ctx context.Context) (err error) {
 	authorizer, observers := newAuthorizer(e.cfg)
 	observers = append(observers,
 		data.schemas, data.delays, data.replicas, data.groups, data.transactions, data.shares, data.delivery,
-		data.tiers, data.telemetry, data.teams,
+		data.tiers, observer(data.observePoints), data.telemetry, data.teams,
 		&reconfigurer{keys: e.cfg.Keys, dynamic: data.dynamic, server: net.server, cleaner: data.cleaner, broker: n.broker, log: e.log},
 		n.quotas, observer(data.noticeRestoredTopics), e.cluster, n.broker, data.brokers.fences)
 	if n.control, err = openControlPlane(ctx, e, net, addresses, &n.dirs, observers); err != nil {
@@ -98,7 +98,7 @@ func newHandlers(
 		Endpoint: func(b *metadata.Broker, conn *rpc.Conn) (string, int32, bool) { return clientEndpoint(cfg, b, conn) },
 
 		Dirs: dirs, Replicas: data.replicas, Codecs: data.codecs, Delivery: data.delivery, Telemetry: data.telemetry, Schemas: data.schemas,
-		Delays: data.delays, Store: data.storeAPI(),
+		Delays: data.delays, Store: data.storeAPI(), Points: data.pointsAPI(),
 		Services: e.host.Services, Teams: &data.teams.meters, TeamListeners: teamListeners(cfg),
 		Groups: data.groups, Transactions: data.transactions, Shares: data.shares, Router: data.router, Send: data.brokers.send,
 

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/delivery"
 	"github.com/klamm/klamm/internal/broker/group"
 	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/broker/restorepoint"
 	"github.com/klamm/klamm/internal/broker/sharestate"
 	"github.com/klamm/klamm/internal/broker/telemetry"
 	"github.com/klamm/klamm/internal/broker/tier"
@@ -44,7 +45,8 @@ type dataPlane struct {
 	delivery     *delivery.Set
 	telemetry    *telemetry.Manager
 	teams        *teams
-	backup       *backup.Engine // nil without a store
+	backup       *backup.Engine       // nil without a store
+	points       *restorepoint.Engine // likewise
 }
 
 // newDataPlane creates the engines. epoch returns the epoch of the broker's registration.
@@ -72,7 +74,7 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 		NodeID: cfg.NodeID, Epoch: epoch, Store: e.store, CacheBytes: cacheBytes, Replicas: p.replicas, Dirs: dirs,
 		Codecs: p.codecs, Keys: cfg.Keys, Layers: p.dynamic.Layers, Ask: e.cluster.Ask,
 		Incarnation: e.identity.Incarnation, MarkInterval: cfg.Duration(tiering.KeySnapshotInterval),
-		Logger: e.loggers.Logger("tier"), Registerer: e.reg,
+		Point: p.restoredPartition, Logger: e.loggers.Logger("tier"), Registerer: e.reg,
 	})
 	if p.cleaner, err = commitlog.NewCleaner(dirs, commitlog.CleanerOptionsFrom(cfg.Value), e.reg); err != nil {
 		return nil, err
@@ -89,6 +91,7 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 		Logger: e.loggers.Logger("telemetry"), Registerer: e.reg,
 	})
 	p.backup = newBackup(e, p)
+	p.points = newRestorePoints(e, p, epoch)
 	p.teams = newTeams(cfg.NodeID, p.replicas, e.log)
 	e.reg.MustRegister(newTeamMetrics(p.teams))
 	return p, nil

@@ -2,11 +2,15 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/klamm/klamm/internal/broker/api"
 	"github.com/klamm/klamm/internal/broker/backup"
+	"github.com/klamm/klamm/internal/broker/restorepoint"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
@@ -57,10 +61,57 @@ func (p *dataPlane) storeAPI() api.Store {
 	return p.backup
 }
 
+// newRestorePoints returns the engine of restore points, or nil if the node needs none.
+func newRestorePoints(e environment, data *dataPlane, epoch func() int64) *restorepoint.Engine {
+	if data.backup == nil {
+		return nil
+	}
+	return restorepoint.New(restorepoint.Config{
+		NodeID:     e.cfg.NodeID,
+		Epoch:      epoch,
+		Store:      e.store,
+		Replicas:   data.replicas,
+		Tiers:      data.tiers,
+		Snapshots:  data.backup,
+		Queues:     backup.ShareGroups(data.shares),
+		Ended:      data.watchdog.Restored,
+		InTouch:    e.cluster.InTouch,
+		Keys:       e.cfg.Keys,
+		Layers:     data.dynamic.Layers,
+		Ask:        e.cluster.Ask,
+		Send:       data.brokers.send,
+		Logger:     e.loggers.Logger("tier"),
+		Registerer: e.reg,
+	})
+}
+
+func (p *dataPlane) observePoints(delta *metadata.Delta, image *metadata.Image) {
+	if p.points != nil {
+		p.points.Observe(delta, image)
+	}
+}
+
+// restoredPartition connects the tier to the engine of restore points, which is created after it.
+func (p *dataPlane) restoredPartition(ctx context.Context, id points.PartitionID) (points.Span, *tiering.Manifest, error) {
+	if p.points == nil {
+		return points.Span{}, nil, errors.New("this broker has no store")
+	}
+	return p.points.Point(ctx, id)
+}
+
+// pointsAPI returns what answers questions about restore points, or nil.
+func (p *dataPlane) pointsAPI() api.RestorePoints {
+	if p.points == nil {
+		return nil
+	}
+	return p.points
+}
+
 // startBackup does not wait for the check of the store, because local records do not need it.
 func (n *instance) startBackup(context.Context) error {
 	if n.data.backup != nil {
 		n.stages.Start("snapshots in the store", n.data.backup.Run)
+		n.stages.Start("restore points", n.data.points.Run)
 	}
 	return nil
 }

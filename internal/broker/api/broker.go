@@ -41,6 +41,8 @@ type Deps struct {
 	Services func() []ServiceHealth
 	// Store describes the store of tiered storage. It is nil if the broker has none.
 	Store Store
+	// Points is nil if Store is.
+	Points RestorePoints
 	// Balancer returns the balancer's status. It may be nil.
 	Balancer     func(context.Context) *balancing.Status
 	Controller   Controller
@@ -176,7 +178,7 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 	}
 	all.quotas.teams = &teamAPI{permissions: p, failures: f, endpoints: e, settings: s, controller: cc,
 		listeners: d.TeamListeners}
-	store := &storeAPI{permissions: p, failures: f, store: d.Store, nodeID: d.NodeID}
+	store := &storeAPI{permissions: p, failures: f, store: d.Store, points: d.Points, nodeID: d.NodeID}
 	all.topics.store, all.operations.store = store, store
 	all.transactions = &transactionAPIs{groupAPIs: all.groups, producers: all.producers}
 	all.shareGroups = &shareGroupAPIs{groupAPIs: all.groups, replicas: d.Replicas, send: d.Send}

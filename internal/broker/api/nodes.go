@@ -17,6 +17,7 @@ const (
 	keyMeet = wire.FirstPrivate
 	keyRaft = wire.FirstPrivate + 1
 	keyFind = wire.FirstPrivate + 2
+	keyStep = wire.FirstPrivate + 8
 )
 
 // privateTable returns the private APIs by key, without those that d does not serve.
@@ -53,6 +54,16 @@ func privateTable(d *Deps) []*rpc.API {
 				return &wire.FindTransactionsResponse{ErrorCode: int16(code.Of(err))}
 			}
 			return d.Transactions.Find(ctx, q)
+		}))
+	}
+	if d.Points != nil {
+		serve(keyStep, await(func(ctx context.Context, c *rpc.Call, q *wire.BackupStepRequest, _ *rpc.Reply) wire.Message {
+			if err := n.trust(c); err != nil {
+				a := new(wire.BackupStepResponse)
+				a.ErrorCode, a.ErrorMessage = n.failure(err)
+				return a
+			}
+			return d.Points.Serve(ctx, q)
 		}))
 	}
 	return table
@@ -171,8 +182,10 @@ func (b *Broker) lookupForNodes(listener string, key int16) *rpc.API {
 	if key >= wire.FirstPrivate {
 		table, i = b.private, i-wire.FirstPrivate
 	}
-	// Meet is also a probe of brokers, whose other listeners the controller may not know, and only brokers coordinate transactions.
-	if i < 0 || i >= len(table) || !b.forNodes(listener) && (key != keyMeet && key != keyFind || listener != b.interBroker) {
+	// Meet is also a probe of brokers, whose other listeners the controller may not know, and only brokers coordinate transactions
+	// and take restore points.
+	betweenBrokers := key == keyMeet || key == keyFind || key == keyStep
+	if i < 0 || i >= len(table) || !b.forNodes(listener) && (!betweenBrokers || listener != b.interBroker) {
 		return nil
 	}
 	return table[i]

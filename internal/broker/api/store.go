@@ -28,11 +28,12 @@ type Store interface {
 	Catalog(context.Context, tiering.CatalogQuery) (*tiering.Catalog, error)
 }
 
-// storeAPI serves the queries that travel in tiering.Tag.
+// storeAPI serves the queries that travel in tiering.Tag and points.Tag.
 type storeAPI struct {
 	permissions
 	failures
-	store  Store // nil without tiered storage
+	store  Store         // nil without tiered storage
+	points RestorePoints // likewise
 	nodeID int32
 }
 

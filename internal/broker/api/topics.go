@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -272,6 +273,9 @@ func (api *topicAPIs) listPartitionReassignments(
 	}
 	if query, asked := q.Tags.Field(tiering.Tag); asked {
 		return api.store.report(ctx, api.feed.Image(), query)
+	}
+	if query, asked := q.Tags.Field(points.Tag); asked {
+		return api.store.describePoints(ctx, query, q.TimeoutMs)
 	}
 	if _, asked := q.Tags.Field(balancing.StatusTag); asked && api.balancer != nil {
 		a.Tags = ownTag(balancing.StatusTag, api.balancer(ctx))

@@ -141,7 +141,7 @@ func (r *reader) describe(id, name string, snapshot *tiering.ClusterSnapshot) *g
 	}
 
 	for _, t := range snapshot.Topics {
-		if !isCoordinators(t.Name) {
+		if !IsCoordinators(t.Name) {
 			g.Topics++
 		}
 		if tiering.Enabled(t.Configs) {
@@ -152,10 +152,11 @@ func (r *reader) describe(id, name string, snapshot *tiering.ClusterSnapshot) *g
 }
 
 // choose returns the generation with a name, or nil. Without a name it returns the newest one, but prefers
-// other clusters to the asking one, and then clusters with tiered topics to attempts that never got any.
+// other clusters to the asking one, and then clusters with tiered or users' topics to attempts that never got any.
 func choose(all []*generation, name string) *generation {
 	preferences := []func(*generation) bool{
 		func(g *generation) bool { return !g.Current && len(g.Tiered) > 0 },
+		func(g *generation) bool { return !g.Current && slices.ContainsFunc(g.snapshot.Topics, isUsers) },
 		func(g *generation) bool { return !g.Current },
 		func(*generation) bool { return true },
 	}
@@ -211,17 +212,17 @@ func (r *reader) contents(ctx context.Context, q tiering.CatalogQuery) (*tiering
 }
 
 func newContents(g *generation, here tiering.Retention) *tiering.Contents {
-	c := &tiering.Contents{
-		Cluster:       g.StoredCluster,
-		RetentionHere: here,
-		Settings:      g.snapshot.Settings,
-		ACLs:          g.snapshot.ACLs,
-		Quotas:        g.snapshot.Quotas,
+	c := ContentsOf(g.snapshot, here)
+	if c.Cluster = g.StoredCluster; g.Generation == "" {
+		c.Retention = nil
 	}
-	if g.Generation != "" {
-		c.Retention = &g.snapshot.Retention
-	}
-	for _, u := range g.snapshot.Users {
+	return c
+}
+
+// ContentsOf returns what a client may see of a snapshot, without the topics. here is the asked broker's retention.
+func ContentsOf(s *tiering.ClusterSnapshot, here tiering.Retention) *tiering.Contents {
+	c := &tiering.Contents{Retention: &s.Retention, RetentionHere: here, Settings: s.Settings, ACLs: s.ACLs, Quotas: s.Quotas}
+	for _, u := range s.Users {
 		c.Users = append(c.Users, tiering.User{Name: u.Name}) // with the keys, a client could guess passwords offline
 	}
 	return c
@@ -256,8 +257,13 @@ func isElement(name string) bool {
 	return name != "" && len(name) < 256 && name[0] != '.' && !strings.ContainsAny(name, "\\\x00")
 }
 
-// isCoordinators reports whether a topic belongs to a coordinator, which creates it itself.
-func isCoordinators(topic string) bool {
+// isUsers reports whether a topic is none of those that coordinators and services create by default.
+func isUsers(t tiering.Topic) bool {
+	return !strings.HasPrefix(t.Name, "_") && !strings.HasPrefix(t.Name, "connect-")
+}
+
+// IsCoordinators reports whether a topic belongs to a coordinator, which creates it itself.
+func IsCoordinators(topic string) bool {
 	return topic == coordinator.OffsetsTopic || topic == coordinator.TransactionsTopic ||
 		topic == coordinator.SharesTopic
 }

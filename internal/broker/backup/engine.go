@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
@@ -61,7 +62,8 @@ type Config struct {
 
 // Engine runs on each broker that has a store.
 type Engine struct {
-	cfg Config
+	cfg    Config
+	writer *writer
 	// checking and cataloging have room for one token each, which the only running check or query holds.
 	checking, cataloging chan struct{}
 
@@ -73,19 +75,42 @@ type Engine struct {
 
 // New returns an engine that is not running yet.
 func New(cfg Config) *Engine {
-	return &Engine{cfg: cfg, checking: make(chan struct{}, 1), cataloging: make(chan struct{}, 1)}
+	e := &Engine{cfg: cfg, checking: make(chan struct{}, 1), cataloging: make(chan struct{}, 1)}
+	e.writer = &writer{Config: &e.cfg, turn: make(chan struct{}, 1)}
+	return e
+}
+
+// Publish uploads the snapshot of the metadata now, if it has changed. Other clusters find the restore points by it.
+func (e *Engine) Publish(ctx context.Context) error { return e.writer.writeCluster(ctx) }
+
+// FindPoints returns where a cluster in the store has its restore points, or "" if it has none. cluster is ID or
+// ID/GENERATION.
+func (e *Engine) FindPoints(ctx context.Context, cluster string) (points.Folder, error) {
+	image := e.cfg.Image()
+	r := &reader{store: e.cfg.Store, ownID: e.cfg.ClusterID, own: Snapshot(image, e.cfg.Keys, e.cfg.Layers(image))}
+
+	id, name, _ := strings.Cut(cluster, "/")
+	all, err := r.generations(ctx, id)
+	if err != nil {
+		return "", err
+	}
+
+	var series points.UUID
+	if g := choose(all, name); g == nil || series.UnmarshalText([]byte(g.snapshot.Points)) != nil {
+		return "", nil
+	}
+	return points.FolderOf(id, series), nil
 }
 
 // Run checks the store, and uploads snapshots until ctx ends. It repeats a check until it succeeds.
 func (e *Engine) Run(ctx context.Context) error {
-	w := &writer{Config: &e.cfg}
 	for {
 		if e.needsCheck() {
 			e.check(ctx)
 		}
 
 		hadTopics := e.cfg.Image().NumTopics() > 0
-		err := w.round(ctx)
+		err := e.writer.round(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -159,7 +184,7 @@ func (e *Engine) Catalog(ctx context.Context, q tiering.CatalogQuery) (catalog *
 		return catalog, restores.add(ctx, q.Cluster, q.Record)
 	}
 
-	own := snapshotOf(image, e.cfg.Keys, e.cfg.Layers(image))
+	own := Snapshot(image, e.cfg.Keys, e.cfg.Layers(image))
 	r := &reader{store: e.cfg.Store, ownID: e.cfg.ClusterID, own: own}
 	catalog, err = r.answer(ctx, q)
 	if err == nil && catalog.Contents != nil {

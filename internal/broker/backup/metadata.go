@@ -8,12 +8,13 @@ import (
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/scram"
 	"github.com/klamm/klamm/internal/security/team"
 )
 
-// snapshotOf returns what a restore needs of the metadata. layers are the broker's.
-func snapshotOf(image *metadata.Image, keys *config.Set, layers config.Layers) *tiering.ClusterSnapshot {
+// Snapshot returns what a restore needs of the metadata. layers are the broker's.
+func Snapshot(image *metadata.Image, keys *config.Set, layers config.Layers) *tiering.ClusterSnapshot {
 	s := &tiering.ClusterSnapshot{
 		Version:   tiering.Version,
 		Deleted:   deletedIDs(image),
@@ -23,28 +24,28 @@ func snapshotOf(image *metadata.Image, keys *config.Set, layers config.Layers) *
 		Quotas:    quotasOf(image),
 		Users:     usersOf(image),
 	}
+	if state := image.Backup(); state.Latest != 0 {
+		s.Points = state.Series.String()
+	}
 
 	for t := range image.Topics() {
 		s.Topics = append(s.Topics, tiering.Topic{
 			Name:              t.Name,
-			ID:                t.ID.String(),
+			ID:                storeID(image, t.ID),
 			Partitions:        int32(len(t.Partitions)),
 			ReplicationFactor: int16(team.Copies(t.Partitions[0])),
 			Configs:           portable(image.Config(metadata.TopicResource, t.Name)),
 		})
 	}
 	for a := range image.ACLs() {
-		s.ACLs = append(s.ACLs, tiering.ACL{
-			ResourceType: a.ResourceType,
-			ResourceName: a.ResourceName,
-			PatternType:  a.PatternType,
-			Principal:    a.Principal,
-			Host:         a.Host,
-			Operation:    a.Operation,
-			Permission:   a.PermissionType,
-		})
+		s.ACLs = append(s.ACLs, metadata.StoredACL(a))
 	}
 	return s
+}
+
+// storeID returns the id that a topic has in the store.
+func storeID(image *metadata.Image, topic wire.UUID) string {
+	return image.Backup().StoreID(topic).String()
 }
 
 // portable returns a topic's configuration without the keys that have a meaning only in its own cluster.
@@ -59,10 +60,10 @@ func portable(configs map[string]string) map[string]string {
 
 func deletedIDs(image *metadata.Image) (ids []string) {
 	for id := range image.Heirs() {
-		ids = append(ids, id.String())
+		ids = append(ids, storeID(image, id))
 	}
 	for d := range image.DeletedTopics() {
-		ids = append(ids, d.ID.String())
+		ids = append(ids, storeID(image, d.ID))
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
@@ -161,8 +162,13 @@ func topicIDs(s *tiering.ClusterSnapshot) map[string]bool {
 	return ids
 }
 
-// sameCluster reports whether two snapshots share a topic. Topic ids are random, whereas operators reuse cluster ids.
+// sameCluster reports whether two snapshots share a topic or a series of points. Their ids are random, whereas
+// operators reuse cluster ids.
 func sameCluster(a, b *tiering.ClusterSnapshot) bool {
+	if a.Points != "" && a.Points == b.Points {
+		return true
+	}
+
 	ids := topicIDs(a)
 	for id := range topicIDs(b) {
 		if ids[id] {

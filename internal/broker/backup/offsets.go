@@ -38,7 +38,7 @@ func Groups(groups *coordinator.Groups) Coordinator {
 				found.add(g.ID, image.Topic(o.Topic), offset)
 			}
 		}
-		return found.sorted(), nil
+		return found.sorted(image), nil
 	}
 	return Coordinator{Topic: coordinator.OffsetsTopic, Read: read}
 }
@@ -62,7 +62,7 @@ func ShareGroups(shares *coordinator.Shares) Coordinator {
 				tiering.Offset{Partition: key.Partition, Offset: start})
 		}
 
-		list := found.sorted()
+		list := found.sorted(image)
 		for i := range list {
 			list[i].Share = true
 		}
@@ -87,7 +87,7 @@ func (p positions) add(group string, topic *metadata.Topic, o tiering.Offset) {
 }
 
 // sorted returns the same list for the same offsets.
-func (p positions) sorted() []tiering.Position {
+func (p positions) sorted(image *metadata.Image) []tiering.Position {
 	places := slices.SortedFunc(maps.Keys(p), func(a, b place) int {
 		return cmp.Or(strings.Compare(a.group, b.group), strings.Compare(a.topic.Name, b.topic.Name))
 	})
@@ -97,7 +97,8 @@ func (p positions) sorted() []tiering.Position {
 		slices.SortFunc(p[at], func(a, b tiering.Offset) int {
 			return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
 		})
-		list[i] = tiering.Position{Group: at.group, Topic: at.topic.Name, TopicID: at.topic.ID.String(), Offsets: p[at]}
+		id := storeID(image, at.topic.ID)
+		list[i] = tiering.Position{Group: at.group, Topic: at.topic.Name, TopicID: id, Offsets: p[at]}
 	}
 	return list
 }

@@ -29,7 +29,7 @@ func (r restores) prefix(cluster, generation string) string {
 func (r restores) witnesses() map[string]bool {
 	ids := map[string]bool{}
 	for t := range r.image.Topics() {
-		ids[t.ID.String()] = true
+		ids[storeID(r.image, t.ID)] = true
 	}
 	for _, id := range deletedIDs(r.image) {
 		ids[id] = true

@@ -43,7 +43,7 @@ func (r *reader) topics(
 		return nil, err
 	}
 	return slices.DeleteFunc(merge(g.snapshot, homes), func(t tiering.StoredTopic) bool {
-		return isCoordinators(t.Name) || only != "" && t.Name != only
+		return IsCoordinators(t.Name) || only != "" && t.Name != only
 	}), nil
 }
 

@@ -16,9 +16,11 @@ import (
 // generationLayout is the name of a generation: when it began, in UTC.
 const generationLayout = "20060102-150405"
 
-// writer uploads the snapshots for which this broker is responsible. One goroutine uses it.
+// writer uploads the snapshots for which this broker is responsible.
 type writer struct {
 	*Config
+	// turn has room for one token, which guards cluster. Only the engine's rounds use shards.
+	turn    chan struct{}
 	cluster *series // nil until the generation is known
 	shards  map[shardTerm]*series
 }
@@ -35,27 +37,36 @@ func (w *writer) round(ctx context.Context) error {
 		return nil
 	}
 	image := w.Image()
-	return errors.Join(w.writeCluster(ctx, image), w.writeShards(ctx, image))
+	return errors.Join(w.writeCluster(ctx), w.writeShards(ctx, image))
 }
 
-// writesCluster reports whether this is the active broker with a store that has the lowest id. Controllers need no
-// store, so they cannot do it.
-func (w *writer) writesCluster(image *metadata.Image) bool {
+// Keeper returns the broker that writes the snapshots of the metadata and takes the restore points, or -1. It is the
+// active one with a store that has the lowest id. Controllers need no store, so they cannot do it. self has a store.
+func Keeper(image *metadata.Image, self int32) int32 {
 	for _, b := range image.Brokers() {
-		if b.Active() && (b.ID == w.NodeID || b.HasStore()) {
-			return b.ID == w.NodeID
+		if b.Active() && (b.ID == self || b.HasStore()) {
+			return b.ID
 		}
 	}
-	return false
+	return -1
 }
 
-func (w *writer) writeCluster(ctx context.Context, image *metadata.Image) error {
-	// Without a topic, nothing would tell this cluster from an earlier one with the same id.
-	if !w.writesCluster(image) || w.cluster == nil && image.NumTopics() == 0 {
+func (w *writer) writeCluster(ctx context.Context) error {
+	select {
+	case w.turn <- struct{}{}:
+		defer func() { <-w.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+
+	// Without a topic or a point, nothing would tell this cluster from an earlier one with the same id.
+	image := w.Image()
+	anonymous := image.NumTopics() == 0 && image.Backup().Latest == 0
+	if Keeper(image, w.NodeID) != w.NodeID || w.cluster == nil && anonymous {
 		return nil
 	}
 
-	snapshot := snapshotOf(image, w.Keys, w.Layers(image))
+	snapshot := Snapshot(image, w.Keys, w.Layers(image))
 	if w.cluster == nil {
 		generation, err := w.claimGeneration(ctx, snapshot)
 		if err != nil {
@@ -111,11 +122,12 @@ func (w *writer) writeShards(ctx context.Context, image *metadata.Image) (failur
 			continue
 		}
 
+		id := storeID(image, topic.ID)
 		for index, p := range topic.Partitions {
 			if p.Leader != w.NodeID {
 				continue
 			}
-			term := shardTerm{fmt.Sprintf("%s%s/%d/", shardsOf(w.ClusterID), topic.ID, index), p.LeaderEpoch}
+			term := shardTerm{fmt.Sprintf("%s%s/%d/", shardsOf(w.ClusterID), id, index), p.LeaderEpoch}
 			s := w.shards[term]
 			if s == nil {
 				s = &series{store: w.Store, prefix: term.prefix}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/isr"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
@@ -23,7 +24,11 @@ func (p *Partition) follow(d isr.Partition, now time.Time) {
 		return
 	}
 	p.become(d, now)
-	p.setLeader(p.state.Leader(), p.state.LeaderEpoch())
+	leader := p.state.Leader()
+	if p.filling.Load() {
+		leader = metadata.NoLeader
+	}
+	p.setLeader(leader, p.state.LeaderEpoch())
 	p.mu.Unlock()
 	p.wakeAll(false)
 }

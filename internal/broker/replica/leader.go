@@ -54,6 +54,10 @@ func (p *Partition) lead(d isr.Partition, now time.Time) (err error) {
 // advance moves the high watermark as far as the log and the in-sync replicas
 // allow, and reports whether it moved. mu is held.
 func (p *Partition) advance() bool {
+	if p.frozen {
+		return false
+	}
+
 	o, b := p.Log().Options(), p.Log().Bounds()
 	own := b.End
 	if o.FlushBeforeAck || p.flushEvery.Load() == 1 {

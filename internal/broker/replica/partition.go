@@ -46,6 +46,7 @@ type Partition struct {
 
 	tier      atomic.Pointer[metadata.Tier] // nil unless the partition is tiered
 	restoring atomic.Bool
+	filling   atomic.Bool // see fill.go
 	untiered  atomic.Bool // its tiering was turned off, even if that is not complete yet
 	evicting  sync.Mutex  // held across the fsync of Evict; only the end of tiering waits for it
 	// current says that the replica has led or followed since it was opened, so it is no old copy with old metadata.
@@ -70,6 +71,7 @@ type Partition struct {
 	keepsCommitted bool
 	// flushDeferred says that the last append with acks=all has requested no flush; see deferFlush.
 	flushDeferred bool
+	frozen        bool // the high watermark stands still; see Freeze
 	handover      handover
 
 	fetcher *fetcher // copies the partition in the leader epoch fetched; both are guarded by the replicator's mu

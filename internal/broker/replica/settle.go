@@ -50,7 +50,7 @@ func (p *Partition) Settle(tier *metadata.Tier, seed func() commitlog.Seed) erro
 }
 
 func (p *Partition) mustSettle() bool {
-	return p.behindTier() || p.tier.Load() != nil && !p.current.Load()
+	return p.filling.Load() || p.behindTier() || p.tier.Load() != nil && !p.current.Load()
 }
 
 // behindTier reports whether the log does not continue the uploaded records.

@@ -80,6 +80,7 @@ func (s *Set) observeTiers(delta *metadata.Delta, image *metadata.Image) {
 func (p *Partition) setTier(image *metadata.Image) {
 	configs := image.Config(metadata.TopicResource, p.topic)
 	tier := image.Tier(metadata.PartitionID{Topic: p.id, Index: p.index})
+	p.filling.Store(image.Backup().Loading(p.id))
 	p.untiered.Store(!tiering.Enabled(configs) && (tier.Disabling() || tiering.IsTrue(configs[tiering.KeyDeleteOnDisable])))
 	if !tiering.Enabled(configs) {
 		// The next leader epoch comes after this, so the start that a follower reports in it is final.
@@ -95,7 +96,7 @@ func (p *Partition) setTier(image *metadata.Image) {
 	}
 
 	p.tier.Store(tier)
-	p.restoring.Store(tier == nil && configs[tiering.KeyRestoreFrom] != "")
+	p.restoring.Store(tier == nil && (configs[tiering.KeyRestoreFrom] != "" || p.filling.Load()))
 }
 
 // Evict deletes the log's records before an offset, which the store has. Once tiering is turned off, it deletes only those

@@ -65,7 +65,7 @@ func (e *Engine) visitUploads(
 	// This cluster writes and deletes in its own homes, and in those that it has inherited.
 	own := map[tiering.Home]bool{}
 	for topic := range image.Topics() {
-		own[tiering.HomeOf(image.ClusterID(), topic.ID)] = true
+		own[image.Home(topic.ID)] = true
 	}
 	for tier := range image.Tiers() {
 		for _, home := range e.homesOf(tier) {

@@ -171,7 +171,7 @@ func (l *leader) newestComplete(ctx context.Context, home tiering.Home, keys []t
 		if err == nil {
 			needed, err = store.keysOf(ctx, m)
 		}
-		if err != nil && !isLost(err) {
+		if err != nil && !IsLost(err) {
 			return nil, nil, err
 		}
 

@@ -14,7 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
-// bucket gives every call of the store a deadline, so that a call that hangs stops nothing for good, and counts them.
+// bucket gives every call of the store a deadline, and counts them.
 type bucket struct {
 	store objectstore.Store // may be nil
 
@@ -23,28 +23,16 @@ type bucket struct {
 	failed               atomic.Int64
 }
 
-const (
-	// callTimeout limits a call that carries few bytes, and the wait for the next object of a list.
-	callTimeout = 30 * time.Second
-	// slowestRate is the rate in bytes per second below which a transfer counts as hanging.
-	slowestRate = 512 << 10
-)
-
 var errNoStore = errors.New("this broker has no store; set remote.log.storage.system.enable=true and the " +
 	"rsm.config. keys in its file, and restart it")
 
-// call runs f with a deadline for a transfer of that many bytes.
-func (b *bucket) call(ctx context.Context, size int, f func(ctx context.Context) error) error {
+// call runs f with the store, and counts its failure.
+func (b *bucket) call(ctx context.Context, f func(store objectstore.Store) error) error {
 	if b.store == nil {
 		return errNoStore
 	}
 
-	limited, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(size/slowestRate)*time.Second)
-	defer cancel()
-	return b.count(ctx, f(limited))
-}
-
-func (b *bucket) count(ctx context.Context, err error) error {
+	err := f(objectstore.Timely{Store: b.store})
 	if err != nil && ctx.Err() == nil {
 		b.failed.Add(1)
 	}
@@ -52,8 +40,8 @@ func (b *bucket) count(ctx context.Context, err error) error {
 }
 
 func (b *bucket) put(ctx context.Context, key string, data []byte) error {
-	err := b.call(ctx, len(data), func(ctx context.Context) error {
-		return b.store.Put(ctx, key, bytes.NewReader(data), int64(len(data)))
+	err := b.call(ctx, func(store objectstore.Store) error {
+		return store.Put(ctx, key, bytes.NewReader(data), int64(len(data)))
 	})
 	if err == nil {
 		b.uploaded.Add(int64(len(data)))
@@ -63,8 +51,8 @@ func (b *bucket) put(ctx context.Context, key string, data []byte) error {
 
 // getChunk fills into with a chunk of an extent, and checks it.
 func (b *bucket) getChunk(ctx context.Context, e tiering.Extent, c tiering.Chunk, into []byte) error {
-	err := b.call(ctx, len(into), func(ctx context.Context) error {
-		return b.store.GetRange(ctx, e.Object, e.Position+c.Position, into)
+	err := b.call(ctx, func(store objectstore.Store) error {
+		return store.GetRange(ctx, e.Object, e.Position+c.Position, into)
 	})
 	if err != nil {
 		return err
@@ -78,18 +66,24 @@ func (b *bucket) getChunk(ctx context.Context, e tiering.Extent, c tiering.Chunk
 	return nil
 }
 
-// getDocument fills in a manifest, a page or an index, and returns its size in the store.
-func getDocument[D tiering.Document](ctx context.Context, b *bucket, key string, document D) (int, error) {
-	var data []byte
-	err := b.call(ctx, 0, func(ctx context.Context) (err error) {
-		data, err = b.store.Get(ctx, key, tiering.MaxDocumentBytes)
+// get returns the bytes of a document.
+func (b *bucket) get(ctx context.Context, key string) (data []byte, err error) {
+	err = b.call(ctx, func(store objectstore.Store) (err error) {
+		data, err = store.Get(ctx, key, tiering.MaxDocumentBytes)
 		return err
 	})
+
+	b.downloaded.Add(int64(len(data)))
+	return data, err
+}
+
+// getDocument fills in a manifest, a page or an index, and returns its size in the store.
+func getDocument[D tiering.Document](ctx context.Context, b *bucket, key string, document D) (int, error) {
+	data, err := b.get(ctx, key)
 	if err != nil {
 		return 0, err
 	}
 
-	b.downloaded.Add(int64(len(data)))
 	if err := tiering.Decode(data, document); err != nil {
 		return 0, b.damaged(key, err)
 	}
@@ -152,25 +146,12 @@ func (b *bucket) list(ctx context.Context, prefix string) (keys []string, err er
 
 // visit calls f for all objects below a prefix, sorted by key.
 func (b *bucket) visit(ctx context.Context, prefix string, f func(objectstore.Object)) error {
-	if b.store == nil {
-		return errNoStore
-	}
-
-	// A long list is slow without hanging.
-	limited, cancel := context.WithCancel(ctx)
-	defer cancel()
-	hanging := time.AfterFunc(callTimeout, cancel)
-	defer hanging.Stop()
-
-	err := b.store.List(limited, prefix, func(o objectstore.Object) error {
-		hanging.Reset(callTimeout)
-		f(o)
-		return nil
+	return b.call(ctx, func(store objectstore.Store) error {
+		return store.List(ctx, prefix, func(o objectstore.Object) error {
+			f(o)
+			return nil
+		})
 	})
-	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		err = fmt.Errorf("the store has not answered for %s: %w", callTimeout, err)
-	}
-	return b.count(ctx, err)
 }
 
 // listPartition returns the keys of a partition in a home. The manifests come first, because they have to be deleted
@@ -186,7 +167,7 @@ func (b *bucket) listPartition(ctx context.Context, home tiering.Home, partition
 }
 
 func (b *bucket) delete(ctx context.Context, key string) error {
-	return b.call(ctx, 0, func(ctx context.Context) error { return b.store.Delete(ctx, key) })
+	return b.call(ctx, func(store objectstore.Store) error { return store.Delete(ctx, key) })
 }
 
 // damaged returns the error of an object that cannot be used.
@@ -199,8 +180,8 @@ func (b *bucket) damaged(key string, reason error) error {
 	return err
 }
 
-// isLost reports whether an object is missing or damaged, so that waiting does not help.
-func isLost(err error) bool {
+// IsLost reports whether an object is missing or damaged, so that waiting does not help.
+func IsLost(err error) bool {
 	return errors.Is(err, tiering.ErrDamaged) || errors.Is(err, objectstore.ErrNotFound) ||
 		errors.Is(err, objectstore.ErrTooShort) || errors.Is(err, objectstore.ErrTooLarge)
 }

@@ -127,7 +127,7 @@ func (c *cleaner) deleteObjects(ctx context.Context, image *metadata.Image, tier
 		return err
 	}
 
-	own := tiering.HomeOf(image.ClusterID(), tier.TopicId)
+	own := image.Home(tier.TopicId)
 
 	// This image may be old, and the topic tiered again. Its new sequences then begin above the image's offset.
 	newest := int64(math.MaxInt64)
@@ -142,13 +142,12 @@ func (c *cleaner) deleteObjects(ctx context.Context, image *metadata.Image, tier
 			return err
 		}
 
-		for _, key := range keys {
-			if name, _ := tiering.ParseName(key); home == own && name.Sequence > newest || !owned.covers(key) {
-				continue
-			}
-			if err := c.engine.store.delete(ctx, key); err != nil {
-				return err
-			}
+		keys = slices.DeleteFunc(keys, func(key string) bool {
+			name, _ := tiering.ParseName(key)
+			return home == own && name.Sequence > newest || !owned.covers(key)
+		})
+		if err := c.engine.discard(ctx, tier, keys); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -64,7 +64,7 @@ func (l *leader) beginDraft(ctx context.Context) (*draft, error) {
 // outdated reports whether the manifest has to be written again, although there is nothing to upload.
 func (l *leader) outdated(tier *metadata.Tier) bool {
 	c := l.committed.Load()
-	if c == nil || c.key != tier.Manifest || c.topic != l.replica.TopicID() || l.floor > tier.Sequence {
+	if c == nil || c.key != tier.Manifest || c.home != l.home || l.floor > tier.Sequence {
 		return true
 	}
 
@@ -160,7 +160,7 @@ func (d *draft) trim(ctx context.Context, start int64) error {
 func (d *draft) trimFirstPage(ctx context.Context) (done bool, err error) {
 	page := d.Pages[0]
 	extents, err := d.leader.engine.store.unfold(ctx, page)
-	if err != nil && (page.End > d.Start || !isLost(err)) { // a sweep finds the objects of a lost page
+	if err != nil && (page.End > d.Start || !IsLost(err)) { // a sweep finds the objects of a lost page
 		return false, err
 	}
 
@@ -233,7 +233,7 @@ func (d *draft) commit(ctx context.Context, action controller.TierAction) error 
 		return err
 	}
 
-	l.committed.Store(&committed{key: key.String(), manifest: &manifest, topic: l.replica.TopicID()})
+	l.committed.Store(&committed{key: key.String(), manifest: &manifest, home: l.home})
 	l.garbage.add(time.Now().Add(l.engine.options().deleteDelay()), l.deletable(&manifest, d.obsolete))
 	l.failures = 0
 	return nil

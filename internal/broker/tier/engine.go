@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -42,6 +43,8 @@ type Config struct {
 	Layers func(*metadata.Image) config.Layers
 	// Ask asks the controller, and returns once this broker has applied the result.
 	Ask func(ctx context.Context, q wire.Message) (wire.Message, error)
+	// Point returns a partition of the restore that is under way, and its manifest in the point, which may be nil.
+	Point func(ctx context.Context, id points.PartitionID) (points.Span, *tiering.Manifest, error)
 	// Epoch returns the epoch of the broker's registration.
 	Epoch      func() int64
 	Logger     *slog.Logger

@@ -46,7 +46,7 @@ type leader struct {
 type committed struct {
 	key      string
 	manifest *tiering.Manifest
-	topic    wire.UUID // zero unless this leader has written it, or it is in the topic's home
+	home     tiering.Home // where it is; empty if it was not read
 }
 
 // errResigned ends the work of a leader whose epoch is over.
@@ -57,7 +57,7 @@ const firstRetry = 250 * time.Millisecond
 
 func newLeader(p *partition, epoch int32, now time.Time) *leader {
 	v := p.engine.view.Load()
-	l := &leader{partition: p, epoch: epoch, home: tiering.HomeOf(v.image.ClusterID(), p.replica.TopicID())}
+	l := &leader{partition: p, epoch: epoch, home: v.image.Home(p.replica.TopicID())}
 	l.ctx, l.cancel = context.WithCancel(p.engine.tasks.ctx)
 	l.garbage.sweepSoon(now, v.options)
 
@@ -105,6 +105,8 @@ func (l *leader) next(now time.Time) func(ctx context.Context) error {
 	switch {
 	case l.replica.Restoring():
 		return limited(l.restore)
+	case l.replica.Filling():
+		return nil
 	case unsettled:
 		return l.settle
 	case tier.Disabling() && !now.Before(l.disableAt):
@@ -190,8 +192,8 @@ func (l *leader) current(ctx context.Context) (*metadata.Tier, *tiering.Manifest
 		switch {
 		case err == nil:
 			key, _ := tiering.ParseManifestKey(tier.Manifest)
-			c.manifest, c.topic = m, key.Home.Topic()
-		case !isLost(err) || tier.Start < tier.End: // after a trim to the end, it lists nothing that is needed
+			c.manifest, c.home = m, key.Home
+		case !IsLost(err) || tier.Start < tier.End: // after a trim to the end, it lists nothing that is needed
 			return nil, nil, err
 		}
 	}

@@ -76,7 +76,7 @@ func (l *leader) merge(ctx context.Context, parts []tiering.Extent, buffer []byt
 	b := newBuilder(buffer, l.engine.options().chunkBytes(), parts[0].Base)
 	for _, e := range parts {
 		err := l.loadExtent(ctx, b, e)
-		if isLost(err) {
+		if IsLost(err) {
 			l.log.Error("an uploaded object is missing or damaged", "event", "tier_object_lost", "error", err)
 		} else if err != nil {
 			return nil, err

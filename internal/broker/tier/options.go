@@ -64,6 +64,9 @@ func readOptions(keys *config.Set, layers config.Layers) options {
 	}
 }
 
+// ObjectBytes returns the size of the broker's tiered objects.
+func (e *Engine) ObjectBytes() int64 { return e.options().objectBytes }
+
 // chunkBytes is the most that consumers load at a time, unless one batch is larger: 4 MiB by default.
 func (o options) chunkBytes() int64 { return o.objectBytes / 16 }
 

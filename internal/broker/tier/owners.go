@@ -39,10 +39,13 @@ func (o ownership) covers(key string) bool {
 
 // check asks the store who owns a partition. It comes before each deletion, and may return an *otherOwnerError.
 func (o *owners) check(ctx context.Context, tier *metadata.Tier) (ownership, error) {
+	return o.checkHomes(ctx, o.engine.homesOf(tier), tier.PartitionIndex)
+}
+
+func (o *owners) checkHomes(ctx context.Context, homes []tiering.Home, partition int32) (ownership, error) {
 	var all []tiering.Claim
-	homes := o.engine.homesOf(tier)
 	for _, home := range homes {
-		claims, err := o.engine.store.claims(ctx, home.Claims(tier.PartitionIndex))
+		claims, err := o.engine.store.claims(ctx, home.Claims(partition))
 		if err != nil {
 			return nil, err
 		}
@@ -99,7 +102,7 @@ func findRival(claims []tiering.Claim, homes []tiering.Home) (tiering.Claim, boo
 
 // homesOf returns the homes that a partition has inherited, and then its own.
 func (e *Engine) homesOf(tier *metadata.Tier) []tiering.Home {
-	return append(homes(tier.Inherited), tiering.HomeOf(e.clusterID(), tier.TopicId))
+	return append(homes(tier.Inherited), e.view.Load().image.Home(tier.TopicId))
 }
 
 func (b *bucket) claims(ctx context.Context, prefix string) (found []tiering.Claim, err error) {

@@ -115,6 +115,12 @@ func (f *failure) succeeded() bool {
 	return f.clear(func(error, time.Time) bool { return true })
 }
 
+func (f *failure) latest() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.err
+}
+
 func (f *failure) status() *tiering.Failure {
 	f.mu.Lock()
 	defer f.mu.Unlock()

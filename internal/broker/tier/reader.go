@@ -59,7 +59,7 @@ func (r *reader) Read(p *replica.Partition, tier *metadata.Tier, q *replica.Read
 		it, err = r.chunks.get(r.chunkRequest(at), p)
 	}
 	if err != nil {
-		out.Loading = !isLost(err)
+		out.Loading = !IsLost(err)
 		return r.report(p, err)
 	}
 
@@ -91,7 +91,7 @@ func (r *reader) report(p *replica.Partition, err error) error {
 	switch {
 	case state == nil:
 	case err == nil: // that says nothing about an object that is lost
-		state.reads.clear(func(err error, _ time.Time) bool { return !isLost(err) })
+		state.reads.clear(func(err error, _ time.Time) bool { return !IsLost(err) })
 	case state.reads.note(time.Now(), err):
 		state.log.Error("consumers cannot read uploaded records", "event", "tier_read_failed", "error", err)
 	}
@@ -99,7 +99,7 @@ func (r *reader) report(p *replica.Partition, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case isLost(err):
+	case IsLost(err):
 		return code.Errorf(code.CorruptMessage, "%v", err)
 	}
 	return code.Errorf(code.KafkaStorageError, "%v", err)

@@ -17,6 +17,10 @@ func (l *leader) restore(ctx context.Context) error {
 		return err
 	}
 
+	if l.replica.Filling() {
+		return l.restorePoint(ctx)
+	}
+
 	source := l.topicOptions().restoreFrom
 	found, err := l.findSource(ctx, source)
 	if err != nil {
@@ -26,7 +30,7 @@ func (l *leader) restore(ctx context.Context) error {
 	d := l.newDraft(found.manifest, -1)
 	d.Sources = append([]tiering.Home{source}, found.manifest.Inherited...)
 	d.Inherited = nil
-	d.RestoredEnd = new(d.End)
+	d.RestoredEnd, d.SourceEnd = new(d.End), nil
 	d.Ancestors = found.manifest.Borrowed()
 	d.aboveEpoch = found.key.LeaderEpoch
 	if err := l.copyTail(ctx, d); err != nil {
@@ -89,24 +93,38 @@ func (l *leader) copyTail(ctx context.Context, d *draft) error {
 	d.Extents = d.Extents[:len(d.Extents)-len(tail)]
 
 	for _, e := range tail {
-		b := newBuilder(nil, l.engine.options().chunkBytes(), e.Base)
-		err := l.loadExtent(ctx, b, e)
-		if isLost(err) && l.sourceEndsAt(ctx, d.Sources[0], end) {
+		err := l.copyExtent(ctx, d, e)
+		if IsLost(err) && l.sourceEndsAt(ctx, d.Sources[0], end) {
 			d.Extents = append(d.Extents, e)
 			continue
 		}
 		if err != nil {
 			return err
 		}
-
-		b.meta.Sealed = true // this cluster may have given out the same producer ids already
-		if err := d.putExtent(ctx, b); err != nil {
-			return err
-		}
-		d.Extents[len(d.Extents)-1].LastUpload = e.LastUpload
 	}
 
 	d.End = end
+	return nil
+}
+
+// copyExtent adds a copy of an extent to a draft.
+func (l *leader) copyExtent(ctx context.Context, d *draft, e tiering.Extent) error {
+	buffer, err := l.engine.buffers.take(ctx, e.Bytes)
+	if err != nil {
+		return err
+	}
+	defer l.engine.buffers.give(buffer)
+
+	b := newBuilder(buffer.bytes()[:0], l.engine.options().chunkBytes(), e.Base)
+	if err := l.loadExtent(ctx, b, e); err != nil {
+		return err
+	}
+
+	b.meta.Sealed = true // this cluster may have given out the same producer ids already
+	if err := d.putExtent(ctx, b); err != nil {
+		return err
+	}
+	d.Extents[len(d.Extents)-1].LastUpload = e.LastUpload
 	return nil
 }
 

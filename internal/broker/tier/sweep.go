@@ -64,12 +64,18 @@ func (l *leader) collect(ctx context.Context) error {
 		return l.sweep(ctx, l.engine.homesOf(tier), owned)
 	}
 
-	for n := 0; n < deletesPerStep && g.deleteDue(now); n++ {
-		if err := l.engine.store.delete(ctx, g.queue[0].key); err != nil {
-			return err
+	var keys []string
+	for _, o := range g.queue[:min(len(g.queue), deletesPerStep)] {
+		if now.Before(o.at) {
+			break
 		}
-		g.queue = g.queue[1:]
+		keys = append(keys, o.key)
 	}
+	if err := l.engine.discard(ctx, tier, keys); err != nil {
+		return err
+	}
+
+	g.queue = g.queue[len(keys):]
 	return nil
 }
 

@@ -50,7 +50,7 @@ func (l *leader) tryTakeOver(ctx context.Context, o topicOptions) error {
 	if err != nil {
 		return err
 	}
-	origins := append([]tiering.Origin{{Home: o.restoreFrom, End: m.RestoredEnd}}, m.Ancestors...)
+	origins := append([]tiering.Origin{{Home: o.restoreFrom, End: m.RestoredEnd, SourceEnd: m.SourceEnd}}, m.Ancestors...)
 
 	query := tiering.WatchQuery{UploadIntervalMs: o.uploadInterval.Milliseconds()}
 	for _, origin := range origins {
@@ -152,6 +152,14 @@ func (l *leader) checkAdopted(ctx context.Context, own *tiering.Manifest, origin
 	keys, err := l.manifestKeys(ctx, source)
 	if err != nil {
 		return 0, err
+	}
+
+	// A point was chosen although the source had later records, or had deleted the topic. Claims leave those alone.
+	if known := origin.SourceEnd; known != nil && origin.End != nil {
+		newer := func(k tiering.ManifestKey) bool { return k.End > *known }
+		if (len(keys) > 0 || *known < 0) && !slices.ContainsFunc(keys, newer) {
+			return *origin.End, nil
+		}
 	}
 
 	if len(keys) == 0 {

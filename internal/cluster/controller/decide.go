@@ -35,6 +35,8 @@ func Decide(q wire.Message, by Asker) (Decision, error) {
 	switch q := q.(type) {
 	case *wire.AllocateProducerIdsRequest:
 		return allocateProducerIDs(q), nil
+	case *wire.AlterBackupRequest:
+		return alterBackup(q), nil
 	case *wire.AlterClientQuotasRequest:
 		return alterClientQuotas(q), nil
 	case *wire.AlterConfigsRequest:

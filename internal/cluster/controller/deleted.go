@@ -53,7 +53,8 @@ func Forget(ids []wire.UUID) *wire.DeleteTopicsRequest {
 // deletionRecord returns the record that deletes a topic, and until when the topic can be restored: 0 if it cannot.
 func deletionRecord(img *metadata.Image, env *Env, t *metadata.Topic, by string, forGood bool) (*wire.RemoveTopicRecord, int64) {
 	keep := env.Keys.Int64(config.Broker, KeyDeleteRetention, env.layers(img, nil))
-	if forGood || keep <= 0 || isGrowing(t.Name) || !everyReplica(img, t, keepsDeleted) {
+	partial := img.Backup().Loading(t.ID) // its logs have only a part of a restore point
+	if forGood || keep <= 0 || isGrowing(t.Name) || partial || !everyReplica(img, t, keepsDeleted) {
 		return &wire.RemoveTopicRecord{TopicId: t.ID}, 0
 	}
 	now := env.Now.UnixMilli()

@@ -146,8 +146,8 @@ func checkRestoreSource(img *metadata.Image, from string, values map[string]stri
 	}
 
 	// A cluster may have the id of a lost one. But it deletes the objects of the topics that it knows.
-	home, _ := tiering.ParseHome(from) // the key's check has passed
-	id := home.Topic()
+	home, _ := tiering.ParseHome(from)       // the key's check has passed
+	id := img.Backup().StoreID(home.Topic()) // which is its own inverse
 	known := img.TopicByID(id) != nil || img.DeletedTopic(id) != nil || img.Tier(metadata.PartitionID{Topic: id}) != nil
 	if known && home.Cluster() == img.ClusterID() {
 		return code.Errorf(code.InvalidConfig,

@@ -6,7 +6,6 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -146,7 +145,7 @@ func continueAbove(img *metadata.Image, req *wire.AlterTierRequest, id metadata.
 
 // inheritTiers returns the records that give a restored topic, with the id heir, the objects of the deleted one.
 func inheritTiers(img *metadata.Image, deleted *metadata.DeletedTopic, heir wire.UUID) (recs []metadata.Record) {
-	home := string(tiering.HomeOf(img.ClusterID(), deleted.ID))
+	home := string(img.Home(deleted.ID))
 	for n := range deleted.Partitions {
 		old := img.Tier(metadata.PartitionID{Topic: deleted.ID, Index: int32(n)})
 		if old == nil {

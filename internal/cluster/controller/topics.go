@@ -389,6 +389,7 @@ func deleteTopics(req *wire.DeleteTopicsRequest, by Asker) Decision {
 			}
 		}
 		var recs []metadata.Record
+		var deleted []*metadata.Topic
 		resp := &wire.DeleteTopicsResponse{Responses: []wire.DeleteTopicsResponseDeletableTopicResult{}}
 		for _, t := range topics {
 			result := wire.DeleteTopicsResponseDeletableTopicResult{Name: t.Name, TopicId: t.TopicId}
@@ -419,6 +420,7 @@ func deleteTopics(req *wire.DeleteTopicsRequest, by Asker) Decision {
 				if old := img.DeletedTopic(t.TopicId); old != nil && forGood {
 					result.Name = &old.Name
 					recs = append(recs, metadata.ForgetDeleted(old.ID))
+					deleted = append(deleted, old.Topic)
 					resp.Responses = append(resp.Responses, result)
 					continue
 				}
@@ -442,12 +444,16 @@ func deleteTopics(req *wire.DeleteTopicsRequest, by Asker) Decision {
 			if err != nil {
 				result.ErrorCode, result.ErrorMessage = int16(code.Of(err)), code.Message(err)
 			} else {
+				deleted = append(deleted, topic)
 				r, until := deletionRecord(img, env, topic, by.Principal, forGood)
 				if recs = append(recs, r); tells {
 					result.Tags = untilTag(until)
 				}
 			}
 			resp.Responses = append(resp.Responses, result)
+		}
+		if forGood && by.Principal != "" { // a broker that is short of space purges nothing from the store
+			recs = append(recs, purgeFromPoints(img, deleted)...)
 		}
 		resp.ThrottleTimeMs = quota.wait
 		return recs, resp, nil

@@ -152,6 +152,9 @@ func unsent(err error) error {
 	return fmt.Errorf("%w: %w", ErrNotSent, err)
 }
 
+// backupStep is the key of wire.BackupStepRequest.
+const backupStep = wire.FirstPrivate + 8
+
 // pick returns the shared connection for the next call: one that nobody uses, a new one, or the one with the fewest calls.
 func (c *Client) pick(addr string, key int16) (*shared, error) {
 	c.mu.Lock()
@@ -161,6 +164,7 @@ func (c *Client) pick(addr string, key int16) (*shared, error) {
 	}
 	first, end := firstOther, lanes
 	switch {
+	case key == backupStep: // it may be large, and must not hold up raft
 	case key >= wire.FirstPrivate:
 		first, end = 0, 1
 	case key == brokerHeartbeat:

@@ -7,6 +7,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/delivery"
 	"github.com/klamm/klamm/internal/broker/group"
 	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/broker/restorepoint"
 	"github.com/klamm/klamm/internal/broker/server"
 	"github.com/klamm/klamm/internal/broker/sharestate"
 	"github.com/klamm/klamm/internal/broker/telemetry"
@@ -48,6 +49,7 @@ func declaredKeys() [][]config.Key {
 		objectstore.ConfigKeys(),
 		quorum.ConfigKeys(),
 		replica.ConfigKeys(),
+		restorepoint.ConfigKeys(),
 		sasl.ConfigKeys(),
 		server.ConfigKeys(),
 		sharestate.ConfigKeys(),

@@ -57,3 +57,42 @@ func (b *builder) changeBackup(tags *wire.Tags) error {
 	b.delta.Backup = true
 	return nil
 }
+
+// Stored returns the origin as a point has it, or nil if the topic was never deleted.
+func (o *Origin) Stored() *points.Origin {
+	if o.ID.IsZero() {
+		return nil
+	}
+
+	stored := &points.Origin{Epoch: o.Epoch, DeletedAt: o.DeletedAt, Away: o.Away}
+	for _, id := range o.IDs() {
+		stored.IDs = append(stored.IDs, points.UUID(id))
+	}
+	return stored
+}
+
+// OriginFrom reverses Origin.Stored.
+func OriginFrom(stored *points.Origin) Origin {
+	if stored == nil || len(stored.IDs) == 0 {
+		return Origin{}
+	}
+
+	o := Origin{ID: wire.UUID(stored.IDs[0]), Epoch: stored.Epoch, DeletedAt: stored.DeletedAt, Away: stored.Away}
+	for _, id := range stored.IDs[1:] {
+		o.Earlier = append(o.Earlier, wire.UUID(id))
+	}
+	return o
+}
+
+// StoredACL returns an access control entry as snapshots and points have it.
+func StoredACL(a *wire.AccessControlEntryRecord) tiering.ACL {
+	return tiering.ACL{
+		ResourceType: a.ResourceType,
+		ResourceName: a.ResourceName,
+		PatternType:  a.PatternType,
+		Principal:    a.Principal,
+		Host:         a.Host,
+		Operation:    a.Operation,
+		Permission:   a.PermissionType,
+	}
+}

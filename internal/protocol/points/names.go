@@ -43,7 +43,7 @@ func (f Folder) Heads() string { return string(f) + "heads/" }
 // Data returns the prefix of the objects that a [Piece] names.
 func (f Folder) Data() string { return string(f) + "data/" }
 
-// Purged returns the prefix of the empty objects that each name a purged topic by its id.
+// Purged returns the prefix of the empty objects by which [NewLog] names the purged topics.
 func (f Folder) Purged() string { return string(f) + "purged/" }
 
 // Trash returns the prefix of the lists of tiered objects that only points still need.

@@ -49,8 +49,6 @@ type Job struct {
 	Whole bool `json:"whole,omitempty"`
 	// Topics has the id that each new topic has in the point.
 	Topics map[UUID]UUID `json:"topics"`
-	// Anew says that it replaces a job that was given up, whose records the logs may still have.
-	Anew bool `json:"anew,omitempty"`
 	// Loaded are the epochs of the brokers that have copied all their replicas, by their ids.
 	Loaded map[int32]int64 `json:"loaded,omitempty"`
 }

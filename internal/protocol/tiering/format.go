@@ -45,6 +45,9 @@ type Manifest struct {
 	Sources []Home `json:"sources,omitempty"`
 	// RestoredEnd is the offset after the last record that it has adopted from there. Release 0.5 leaves it out.
 	RestoredEnd *int64 `json:"restored_end,omitempty"`
+	// SourceEnd is where the source's own manifests ended when the partition was restored from a point, or -1 if it had
+	// none. The operator has chosen to leave the records between RestoredEnd and it.
+	SourceEnd *int64 `json:"source_end,omitempty"`
 	// Ancestors are the homes that the source was restored from in turn, and had not taken over.
 	Ancestors []Origin `json:"ancestors,omitempty"`
 }
@@ -54,6 +57,8 @@ type Origin struct {
 	Home Home `json:"home"`
 	// End is the offset after the last of them, or nil if release 0.5 has restored them.
 	End *int64 `json:"end,omitempty"`
+	// SourceEnd is as in Manifest.
+	SourceEnd *int64 `json:"source_end,omitempty"`
 }
 
 // Epoch says at which offset the records of a leader epoch begin.
@@ -127,7 +132,10 @@ type Document interface {
 func Checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
 
 // Encode returns a document as one line of JSON, followed by a line with its checksum.
-func Encode[D Document](document D) []byte {
+func Encode[D Document](document D) []byte { return Seal(document) }
+
+// Seal is Encode for the documents of other packages.
+func Seal(document any) []byte {
 	line, err := json.Marshal(document)
 	if err != nil {
 		panic(fmt.Sprintf("tiering: a %T cannot be encoded: %v", document, err))
@@ -138,6 +146,11 @@ func Encode[D Document](document D) []byte {
 
 // Decode fills in a document from what Encode has returned. Unless a newer release wrote it, the error is ErrDamaged.
 func Decode[D Document](b []byte, document D) error {
+	return Unseal(b, Version, document, document.check)
+}
+
+// Unseal is Decode for the documents of other packages. check is called once the document is filled in.
+func Unseal(b []byte, version int, document any, check func() error) error {
 	line, sum, _ := bytes.Cut(b, []byte("\n"))
 	if string(sum) != fmt.Sprintf("%08x\n", Checksum(line)) {
 		return fmt.Errorf("%w: its checksum is wrong", ErrDamaged)
@@ -149,14 +162,14 @@ func Decode[D Document](b []byte, document D) error {
 	if err := json.Unmarshal(line, &header); err != nil {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
-	if header.Version != Version {
+	if header.Version != version {
 		return fmt.Errorf("it has format %d, and this release reads format %d; use the release that wrote it",
-			header.Version, Version)
+			header.Version, version)
 	}
 
 	err := json.Unmarshal(line, document)
 	if err == nil {
-		err = document.check()
+		err = check()
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)

@@ -24,7 +24,7 @@ func (m *Manifest) Borrowed() []Origin {
 		return nil
 	}
 
-	all := append([]Origin{{Home: m.Sources[0], End: m.RestoredEnd}}, m.Ancestors...)
+	all := append([]Origin{{Home: m.Sources[0], End: m.RestoredEnd, SourceEnd: m.SourceEnd}}, m.Ancestors...)
 	return slices.DeleteFunc(all, func(o Origin) bool { return slices.Contains(m.Inherited, o.Home) })
 }
 

@@ -14,6 +14,8 @@ type ClusterSnapshot struct {
 	Version   int   `json:"version"`
 	WrittenAt int64 `json:"written_at"` // ms since 1970
 
+	// Points is the series of the cluster's restore points. It is empty until the first one is begun.
+	Points string `json:"points,omitempty"`
 	// Topics are sorted by name, and include the coordinators' topics.
 	Topics []Topic `json:"topics"`
 	// Deleted are the ids of the deleted topics that could be restored, and the earlier ids of those that were.

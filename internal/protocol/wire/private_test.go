@@ -64,6 +64,10 @@ var privateVectors = []privateVector{
 		NextProducerId: 5, AboveEpoch: 6},
 		"00000002 0000000000000007 00000003 01 0000000000000004 0209 0000000000000005 00000006 00"},
 	{1, 1006, &AlterTierResponse{}, "00"},
+	{0, 1007, &AlterBackupRequest{BrokerId: 2, BrokerEpoch: 7, Change: []byte("{}")}, "00000002 0000000000000007 03 7b7d 00"},
+	{1, 1007, &AlterBackupResponse{Point: 9}, "0000000000000009 00"},
+	{0, 1008, &BackupStepRequest{Step: []byte("{}")}, "03 7b7d 00"},
+	{1, 1008, &BackupStepResponse{ErrorCode: 31, Result: []byte("{}")}, "001f 00 03 7b7d 00"},
 }
 
 // Nodes of different versions must understand each other, so the bytes of a version never change.

@@ -106,6 +106,8 @@ var privateAPIs = [...]API{
 	4: {1004, "DescribeBalancer", 0, 0, 0, ListenerController | ListenerBroker},
 	5: {1005, "ReportTeams", 0, 0, 0, ListenerController | ListenerBroker},
 	6: {1006, "AlterTier", 0, 0, 0, ListenerController | ListenerBroker},
+	7: {1007, "AlterBackup", 0, 0, 0, ListenerController | ListenerBroker},
+	8: {1008, "BackupStep", 0, 0, 0, ListenerBroker},
 }
 
 // NewRequest returns the request of an API with its defaults, or nil if there is none.
@@ -307,6 +309,10 @@ func NewRequest(key int16) Message {
 		return NewReportTeamsRequest()
 	case 1006:
 		return NewAlterTierRequest()
+	case 1007:
+		return NewAlterBackupRequest()
+	case 1008:
+		return NewBackupStepRequest()
 	}
 	return nil
 }
@@ -510,6 +516,10 @@ func NewResponse(key int16) Message {
 		return NewReportTeamsResponse()
 	case 1006:
 		return NewAlterTierResponse()
+	case 1007:
+		return NewAlterBackupResponse()
+	case 1008:
+		return NewBackupStepResponse()
 	}
 	return nil
 }

@@ -22,7 +22,8 @@ type segmentStore struct {
 	// together with the offsets. It is never held across I/O.
 	st sync.Mutex
 	segmentState
-	cuts uint32 // counts truncations since the log was opened
+	cuts  uint32  // counts truncations since the log was opened
+	views []*View // the open ones
 }
 
 // epochAt implements Log.EpochAt.
@@ -256,6 +257,7 @@ func (ss *segmentStore) replace(old []*segment, with *segment, start int64, sinc
 	}
 	publish()
 	for _, s := range old {
+		ss.keepForViews(s)
 		ss.remove(s)
 	}
 	return nil

@@ -1,0 +1,244 @@
+package restorepoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/storage/objectstore"
+)
+
+// restFactor is how many times as long as its last round a collector rests, however often topics are purged.
+const restFactor = 10
+
+// collector deletes the expired points, the objects that no point needs, and what points have of purged topics. It runs
+// in the keeper's goroutine.
+type collector struct {
+	keeper *keeper
+	asked  atomic.Bool
+
+	ranAt, restUntil time.Time
+	failed           bool
+	// scrubbed are the purged topics that the metadata still lists.
+	scrubbed map[points.UUID]bool
+}
+
+// work collects if that is due, and returns when it will be next.
+func (c *collector) work(ctx context.Context, o options) time.Time {
+	e, began := c.keeper.engine, time.Now()
+	if next := c.next(o); began.Before(next) {
+		return next
+	}
+	if c.ranAt = began; !e.image().Backup().Kept {
+		c.asked.Store(false)
+		return began.Add(o.housekeeping())
+	}
+
+	c.asked.Store(false)
+	err := c.collect(ctx, o)
+	c.restUntil = time.Now().Add(min(restFactor*time.Since(began), o.housekeeping()))
+
+	// Another keeper, or a failure that the points report too, is no news.
+	superseded := e.image().Backup().Latest != c.keeper.latest
+	if c.failed = err != nil; ctx.Err() == nil && !superseded && c.keeper.board.cleaned(err) {
+		e.log.Warn("expired restore points cannot be deleted; trying again", "event", "backup_cleanup_failed", "error", err)
+	}
+	return c.next(o)
+}
+
+func (c *collector) next(o options) time.Time {
+	state := c.keeper.engine.image().Backup()
+	unscrubbed := slices.ContainsFunc(state.Purged, func(id points.UUID) bool { return !c.scrubbed[id] })
+
+	switch {
+	case c.failed:
+		return c.ranAt.Add(min(o.housekeeping(), longestRetry))
+	case state.Kept && (unscrubbed || c.asked.Load()):
+		return c.restUntil
+	case c.restUntil.After(c.ranAt.Add(o.housekeeping())):
+		return c.restUntil
+	}
+	return c.ranAt.Add(o.housekeeping())
+}
+
+func (c *collector) collect(ctx context.Context, o options) error {
+	k, e := c.keeper, c.keeper.engine
+	image := e.image()
+	s := &sweep{shelf: e.shelf(image.PointsFolder())}
+	if err := k.readStock(ctx, image); err != nil {
+		return err
+	}
+
+	if err := c.markPurged(ctx, s.shelf, image.Backup()); err != nil {
+		return err
+	}
+	heads, err := c.expire(ctx, s.shelf, o)
+	if err != nil {
+		return err
+	}
+
+	// A keeper that begins after this finds only the heads that are left.
+	if _, err := e.alter(ctx, points.Change{Confirm: k.latest}); err != nil {
+		return fmt.Errorf("confirm with the controller: %w", err)
+	}
+
+	// A failed attempt's objects may be of use to the next one, and another keeper may still be writing its last point.
+	s.heads, s.below = heads, k.stock.newest
+	oldest := k.latest
+	if k.owned && !k.stock.ahead || o.off != "" {
+		s.below, oldest = k.latest+1, k.latest+1
+	}
+	if len(heads) > 0 {
+		oldest = heads[0].ID
+	}
+
+	if err := s.run(ctx); err != nil {
+		return err
+	}
+	if err := c.scrub(ctx, s, image.Backup().Purged, oldest); err != nil {
+		return err
+	}
+	latestTrash, err := e.cfg.Tiers.EmptyTrash(ctx, s.folder, oldest)
+	if err != nil {
+		return err
+	}
+
+	k.stock.outdated = k.stock.outdated || latestTrash >= k.stock.newest && latestTrash != 0
+	if o.off != "" && len(heads) == 0 {
+		k.stock = stock{}
+		_, err = e.alter(ctx, points.Change{Emptied: k.latest})
+		return err
+	}
+	return c.inspect(ctx, s)
+}
+
+// expire deletes the heads whose time is over, and returns the others.
+func (c *collector) expire(ctx context.Context, s shelf, o options) ([]points.Head, error) {
+	k := c.keeper
+	heads, err := k.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	keep := map[points.ID]bool{}
+	if newest := k.board.status(k.engine, time.Now()).Newest; newest != nil && o.off == "" {
+		keep[newest.ID] = true
+	}
+	if o.off == "" {
+		keep[k.stock.newest] = true
+	}
+	if job := k.engine.image().Backup().Job; job != nil && job.Folder == s.folder {
+		keep[job.Point] = true
+	}
+
+	expired := slices.DeleteFunc(slices.Clone(heads), func(h points.Head) bool {
+		return keep[h.ID] || time.Since(time.UnixMilli(int64(h.ID))) < o.retention
+	})
+	if len(expired) == 0 {
+		return heads, nil
+	}
+
+	err = inParallel(ctx, expired, func(ctx context.Context, h points.Head) error {
+		return s.store.Delete(ctx, s.folder.Key(h))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return k.list(ctx)
+}
+
+// markPurged tells every reader of the points which topics they no longer have.
+func (c *collector) markPurged(ctx context.Context, s shelf, state *points.State) error {
+	fresh := slices.DeleteFunc(slices.Clone(state.Purged), func(id points.UUID) bool { return c.scrubbed[id] })
+	return inParallel(ctx, fresh, func(ctx context.Context, topic points.UUID) error {
+		return s.put(ctx, s.folder.Purged()+string(points.NewLog(state.Latest, topic)), nil)
+	})
+}
+
+// scrub overwrites the records of purged topics in the packs. The sweep has deleted their own objects.
+func (c *collector) scrub(ctx context.Context, s *sweep, purged []points.UUID, oldest points.ID) error {
+	fresh := slices.DeleteFunc(slices.Clone(purged), func(id points.UUID) bool { return c.scrubbed[id] })
+	if len(fresh) > 0 {
+		packs := slices.DeleteFunc(slices.Collect(maps.Keys(s.sizes)), func(o points.Object) bool { return !o.Shared() })
+		err := inParallel(ctx, packs, func(ctx context.Context, o points.Object) error { return s.scrubPack(ctx, o, fresh) })
+		if err != nil {
+			return err
+		}
+	}
+
+	c.scrubbed = map[points.UUID]bool{}
+	for _, id := range purged {
+		c.scrubbed[id] = true
+	}
+	if len(purged) > 0 {
+		if _, err := c.keeper.engine.alter(ctx, points.Change{Scrubbed: purged}); err != nil {
+			return err
+		}
+	}
+
+	marks, err := s.objects(ctx, s.folder.Purged())
+	for mark := range marks {
+		if err == nil && mark.Point() < oldest {
+			err = s.store.Delete(ctx, s.folder.Purged()+string(mark))
+		}
+	}
+	return err
+}
+
+func (s shelf) scrubPack(ctx context.Context, o points.Object, topics []points.UUID) error {
+	pack, err := s.store.Get(ctx, s.keyOf(o), points.MaxPieceBytes)
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	found, err := points.Scrub(pack, topics)
+	if err != nil {
+		return fmt.Errorf("purge topics from %s: %w; delete it, and run klamm backup create --full", s.keyOf(o), err)
+	}
+	if !found {
+		return nil
+	}
+	return s.put(ctx, s.keyOf(o), pack)
+}
+
+// inspect compares the newest point with the objects that the sweep has listed.
+func (c *collector) inspect(ctx context.Context, s *sweep) error {
+	k := c.keeper
+	if k.stock.base == nil {
+		return nil
+	}
+
+	pieces, err := s.pieces(ctx, k.stock.base, s.purgedTopics)
+	used := map[points.Object]int64{}
+	for _, p := range pieces {
+		used[p.Object] += points.FrameBytes + p.Bytes
+		if s.sizes[p.Object] < p.Position+p.Bytes {
+			err = readError(s.keyOf(p.Object), fmt.Errorf("%w: it is missing or too short", tiering.ErrDamaged))
+		}
+	}
+	if _, lost := damageOf(err); lost {
+		k.distrust(err)
+		return nil
+	}
+
+	// A pack of the last while is mostly tails, which uploads are going to merge anyway.
+	young := points.ID(c.ranAt.Add(-k.engine.options(k.engine.image()).housekeeping()).UnixMilli())
+	k.stock.sparse = map[points.Object]bool{}
+	for _, p := range k.stock.base.parts {
+		for _, r := range p.Ranges {
+			if r.Object.Shared() && r.Object.Point() < young && used[r.Object] < s.sizes[r.Object] && !s.purgedTopics[p.Topic] {
+				k.stock.sparse[r.Object] = true
+			}
+		}
+	}
+	return err
+}

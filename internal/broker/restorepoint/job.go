@@ -1,0 +1,123 @@
+package restorepoint
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/klamm/klamm/internal/broker/backup"
+	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+// newJob returns what the controller needs to restore some topics of a point, and adds them to the plan.
+func (p *planner) newJob(image *metadata.Image, c *contents, topics []points.Topic) (*points.NewJob, error) {
+	for _, key := range slices.Sorted(maps.Keys(p.Configs)) {
+		if err := p.engine.cfg.Keys.Validate(config.Topic, key, p.Configs[key]); err != nil {
+			return nil, err
+		}
+	}
+
+	here := backup.Snapshot(image, p.engine.cfg.Keys, p.engine.cfg.Layers(image))
+	p.plan.Contents = backup.ContentsOf(&c.metadata.ClusterSnapshot, here.Retention)
+	job := &points.NewJob{
+		Source:         p.plan.Source,
+		Whole:          p.whole(),
+		NextProducerID: c.point.NextProducerID,
+		LeaderEpoch:    c.point.LeaderEpoch,
+	}
+	if p.whole() {
+		job.ACLs = c.metadata.ACLs
+	}
+
+	defaults := p.lostDefaults(c.metadata, here.Retention)
+	for _, t := range topics {
+		planned := points.PlannedTopic{Topic: t.Topic, LeftOut: t.LeftOut, Stored: storedPartitions(c, &t)}
+		planned.Replicas = int16(max(1, min(int(t.ReplicationFactor), len(image.Brokers()))))
+
+		var err error
+		if planned.Configs, err = p.configsOf(image, &t, defaults); err != nil {
+			return nil, err
+		}
+		if !backup.IsCoordinators(t.Name) {
+			p.plan.Topics = append(p.plan.Topics, planned)
+		}
+
+		t.Name, t.Configs, t.ReplicationFactor = cmp.Or(p.As, t.Name), planned.Configs, planned.Replicas
+		job.Topics = append(job.Topics, t)
+	}
+	return job, nil
+}
+
+func storedPartitions(c *contents, t *points.Topic) (all []tiering.StoredPartition) {
+	for _, p := range c.partsOf([]points.Topic{*t}) {
+		totals := p.Totals()
+		all = append(all, tiering.StoredPartition{
+			Partition:      p.Index,
+			Start:          p.Start,
+			End:            p.End,
+			Bytes:          totals.Size,
+			FirstTimestamp: totals.FirstTimestamp,
+			MaxTimestamp:   totals.MaxTimestamp,
+			WrittenAt:      c.point.TakenAt.UnixMilli(),
+		})
+	}
+	return all
+}
+
+// lostDefaults returns the retention that the old brokers gave to topics, and that these will not. Without it, a
+// forgotten line in server.properties would delete records.
+func (p *planner) lostDefaults(old *points.Metadata, here tiering.Retention) map[string]string {
+	var restored map[string]string // the client sets these
+	for _, s := range old.Settings {
+		if p.whole() && s.Type == metadata.BrokerResource && s.Name == "" {
+			restored = s.Values
+		}
+	}
+
+	lost := map[string]string{}
+	if old.Retention.Ms != here.Ms && restored["log.retention.ms"] == "" {
+		lost["retention.ms"] = strconv.FormatInt(old.Retention.Ms, 10)
+	}
+	if old.Retention.Bytes != here.Bytes && restored["log.retention.bytes"] == "" {
+		lost["retention.bytes"] = strconv.FormatInt(old.Retention.Bytes, 10)
+	}
+	return lost
+}
+
+// configsOf returns the configuration of a restored topic.
+func (p *planner) configsOf(image *metadata.Image, t *points.Topic, defaults map[string]string) (map[string]string, error) {
+	const keyPolicy = "cleanup.policy"
+	configs := map[string]string{}
+	if slices.Contains(config.SplitList(t.Policy), "delete") {
+		maps.Copy(configs, defaults)
+	}
+	if t.Policy != p.engine.cfg.Keys.String(config.Topic, keyPolicy, p.engine.cfg.Layers(image)) {
+		configs[keyPolicy] = t.Policy
+	}
+	maps.Copy(configs, t.Configs)
+
+	// Without the scheduler's checkpoint, a delay topic would deliver its records a second time.
+	if !p.whole() {
+		delete(configs, delay.KeyTarget)
+		delete(configs, delay.KeyMaxDelay)
+	}
+	if !p.whole() || !t.LeftOut && !isCompacted(t) && !isInternal(t.Name) {
+		maps.Copy(configs, p.Configs)
+	}
+	delete(configs, tiering.KeyRestoreFrom)
+
+	switch wasTiered := tiering.Enabled(t.Configs); {
+	case wasTiered && !tiering.Enabled(configs):
+		return nil, code.Errorf(code.InvalidConfig, "topic %s has records in tiered storage, so it keeps %s=true",
+			t.Name, tiering.KeyEnable)
+	case wasTiered && !p.series.own && !t.LeftOut:
+		configs[tiering.KeyRestoreFrom] = p.series.folder.Cluster() + "/" + t.ID
+	}
+	return configs, nil
+}

@@ -1,0 +1,346 @@
+package restorepoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/broker/backup"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
+)
+
+const (
+	// patience is how long attempts fail for want of a partition before a point is written without it.
+	patience = 5 * time.Second
+	// firstRetry is the delay after the first failure. It doubles up to longestRetry.
+	firstRetry   = 100 * time.Millisecond
+	longestRetry = 10 * time.Second
+	// never is a wait that only a change of the metadata ends.
+	never = time.Duration(-1)
+)
+
+// keeper takes the points and deletes the expired ones, while this broker is backup.Keeper. It does one thing at a time,
+// so that no point is built on objects that are being deleted.
+type keeper struct {
+	engine *Engine
+	wake   chan struct{}
+	board  board
+
+	// Its goroutine owns the rest.
+	barrier   barrier
+	collector collector
+	stock     stock
+	// latest is the point that was begun last when the stock was read, and owned says that this keeper has begun it.
+	latest      points.ID
+	read, owned bool
+
+	triedAt, retryAt time.Time
+	failures         int       // in a row
+	failingSince     time.Time // or when the last incomplete point was written
+}
+
+func newKeeper(e *Engine) *keeper {
+	k := &keeper{engine: e, wake: make(chan struct{}, 1), barrier: barrier{engine: e}}
+	k.collector.keeper = k
+	return k
+}
+
+func (k *keeper) run(ctx context.Context) {
+	for {
+		var due <-chan time.Time
+		if wait := k.work(ctx); wait != never {
+			due = time.After(wait)
+		}
+
+		select {
+		case <-ctx.Done():
+			return
+		case <-k.wake:
+		case <-due:
+		}
+	}
+}
+
+func (k *keeper) keeps(image *metadata.Image) bool {
+	return backup.Keeper(image, k.engine.cfg.NodeID) == k.engine.cfg.NodeID
+}
+
+// work does what is due, and returns the time until more is.
+func (k *keeper) work(ctx context.Context) time.Duration {
+	e, image := k.engine, k.engine.image()
+	if !k.keeps(image) || image.Backup().Restoring() {
+		k.resign()
+		return never
+	}
+
+	o := e.options(image)
+	k.board.begin(o.off == "")
+	if o.off != "" && !image.Backup().Kept {
+		return never
+	}
+	if !e.cfg.InTouch(time.Now()) { // another broker may have taken over
+		k.board.failed(errors.New("the broker that takes them cannot reach the controller"))
+		return time.Second
+	}
+
+	if o.off == "" && (k.board.takeUrgency() || !time.Now().Before(k.nextAttempt(o))) {
+		k.triedAt = time.Now()
+		k.conclude(ctx, o, k.attempt(ctx, o))
+	}
+
+	next := k.collector.work(ctx, o)
+	if o.off == "" && k.nextAttempt(o).Before(next) {
+		next = k.nextAttempt(o)
+	}
+	return max(0, time.Until(next))
+}
+
+// resign frees the stock, which another keeper is going to outdate.
+func (k *keeper) resign() {
+	k.stock, k.read, k.owned = stock{}, false, false
+	k.triedAt, k.failures = time.Time{}, 0
+	k.board.resign()
+}
+
+func (k *keeper) nextAttempt(o options) time.Time {
+	switch {
+	case k.failures > 0:
+		return k.retryAt
+	case k.triedAt.IsZero() || k.board.wish().point:
+		return time.Time{}
+	}
+	return cadence.Next(k.triedAt, cadence.Round(o.interval))
+}
+
+func (k *keeper) conclude(ctx context.Context, o options, err error) {
+	log := k.engine.log
+	if err == nil {
+		k.failures = 0
+		if k.board.succeeded() {
+			log.Info("restore points are taken again", "event", "backup_resumed")
+		}
+		return
+	}
+	if ctx.Err() != nil {
+		return
+	}
+
+	if k.failures++; k.failures == 1 {
+		k.failingSince = k.triedAt
+	}
+	k.retryAt = time.Now().Add(backoff.Nth(k.failures, firstRetry, min(max(o.interval, time.Second), longestRetry)))
+
+	k.board.failed(err)
+	if k.board.turnsLate(o, time.Now()) {
+		log.Warn("no complete restore point can be taken, so a restore would lose more; trying again",
+			"event", "backup_late", "error", err)
+	}
+}
+
+// readStock finds out what the store has, unless this keeper knows.
+func (k *keeper) readStock(ctx context.Context, image *metadata.Image) error {
+	latest := image.Backup().Latest
+	if k.read && k.latest == latest {
+		return nil
+	}
+
+	k.stock, k.read, k.owned = stock{}, false, false
+	if latest != 0 {
+		if _, err := k.list(ctx); err != nil {
+			return err
+		}
+	}
+
+	k.latest, k.read = latest, true
+	return nil
+}
+
+// list returns the points in the store, and brings the stock and the board in line with them.
+func (k *keeper) list(ctx context.Context) ([]points.Head, error) {
+	from := k.engine.shelf(k.engine.image().PointsFolder())
+	heads, err := from.heads(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := k.stock.follow(ctx, from, heads); err != nil {
+		return nil, err
+	}
+
+	for _, head := range slices.Backward(heads) {
+		summary, err := k.engine.catalog.summary(ctx, from, head)
+		if _, lost := damageOf(err); err != nil && !lost {
+			return nil, err
+		}
+		if err == nil && summary.Complete() {
+			k.board.found(summary)
+			return heads, nil
+		}
+	}
+
+	k.board.found(nil)
+	return heads, nil
+}
+
+// attempt takes a point if anything has changed, or somebody wants one. An incomplete point is an error too.
+func (k *keeper) attempt(ctx context.Context, o options) error {
+	e, image, began := k.engine, k.engine.image(), time.Now()
+	wish := k.board.wish()
+	if image.NumTopics() == 0 && image.Backup().Latest == 0 && !wish.point {
+		k.board.isCurrent(began)
+		return nil
+	}
+	if err := k.readStock(ctx, image); err != nil {
+		return err
+	}
+
+	survey := e.askAll(ctx, participants(image), &step{Kind: stepSurvey})
+	queues := k.stock.queues(survey)
+	describe := func(image *metadata.Image) *points.Metadata { return e.describe(image, o.scope, queues) }
+
+	m, now := describe(image), newCensus(image, survey, func(r *result) []part { return r.Parts })
+	wanted := wish.point || k.stock.lacks(m, now, o)
+	lenient := k.failures > 0 && began.Sub(k.failingSince) >= patience
+
+	switch gaps := now.gaps(m); {
+	case len(gaps) > 0 && !(wanted && lenient):
+		return gapError(gaps)
+	case !wanted && k.stock.base.point.Complete():
+		k.board.isCurrent(began)
+		return nil
+	}
+
+	if err := k.begin(ctx); err != nil {
+		return err
+	}
+	defer e.askAll(ctx, survey.responders(), &step{Kind: stepEnd, Point: k.latest})
+
+	c, err := k.barrier.take(ctx, k.latest, survey.responders(), describe)
+	if err != nil {
+		return err
+	}
+	return k.store(ctx, c, o, lenient)
+}
+
+// begin gets the id of the next point. The controller refuses if another keeper has begun one since the stock was read.
+func (k *keeper) begin(ctx context.Context) error {
+	id, err := k.engine.alter(ctx, points.Change{Begin: &k.latest})
+	if err != nil {
+		return fmt.Errorf("begin a point with the controller: %w", err)
+	}
+	k.latest = id
+
+	// Until now, the last keeper was free to write another point, and to delete what only the older ones need.
+	if !k.owned {
+		if _, err := k.list(ctx); err != nil {
+			return err
+		}
+		k.owned = true
+	}
+
+	if wish := k.board.wish(); wish.full && k.stock.emptiedAt <= wish.ticket {
+		k.stock.discard()
+		k.stock.emptiedAt = id
+	}
+	return nil
+}
+
+// store uploads a cut. Unless lenient is set, it writes no incomplete point.
+func (k *keeper) store(ctx context.Context, c *cut, o options, lenient bool) error {
+	d := newDraft(k.engine, c)
+	if err := d.copyManifests(ctx, k.stock.parts); err != nil {
+		return err
+	}
+
+	defer k.board.uploading(nil)
+	d.upload(ctx, d.plan(k.stock.parts, o), k.board.uploading)
+	k.stock.parts, k.stock.ahead = d.parts, true
+
+	gaps := d.gaps()
+	if len(gaps) > 0 && !lenient {
+		return gapError(gaps)
+	}
+	if err := k.write(ctx, d); err != nil {
+		return err
+	}
+
+	if len(gaps) > 0 {
+		k.failingSince = time.Now()
+		if !k.board.wish().point {
+			k.failingSince = k.failingSince.Add(o.interval - patience)
+		}
+		return gapError(gaps)
+	}
+	return nil
+}
+
+func (k *keeper) write(ctx context.Context, d *draft) error {
+	c, err := d.writeIndex(ctx, &k.stock)
+	if _, lost := damageOf(err); lost {
+		k.distrust(err)
+	}
+	if err != nil {
+		return err
+	}
+
+	// Other clusters find the folder by the snapshot.
+	if err := k.engine.cfg.Snapshots.Publish(ctx); err != nil {
+		return err
+	}
+	if k.engine.image().Backup().Latest != d.point {
+		return errors.New("another broker has begun to take the points")
+	}
+
+	// After a failure the head may exist all the same, or appear later. The next point's base tells which one it shares.
+	if err := d.shelf.put(ctx, d.shelf.folder.Key(c.head), points.Encode(c.point)); err != nil {
+		return err
+	}
+
+	emptiedAt := k.stock.emptiedAt
+	k.stock = stockOf(c)
+	k.stock.emptiedAt = emptiedAt
+	k.board.stored(&c.point.Summary, emptiedAt)
+
+	k.engine.log.Debug("stored a restore point", "event", "backup_stored", "point", d.point.String(),
+		"uploaded_bytes", c.point.Uploaded, "lacking", c.point.Lacking, "hold_us", c.point.HoldMicros)
+	return nil
+}
+
+// distrust has the next point upload everything, because it would inherit a loss.
+func (k *keeper) distrust(reason error) {
+	k.engine.log.Error("an object of the newest restore point is missing or damaged, so the next one uploads everything",
+		"event", "backup_object_lost", "error", reason)
+	k.stock.discard()
+}
+
+// create takes a client's wish for a point, and says what has become of it. Any goroutine may call it.
+func (k *keeper) create(q *points.CreateQuery) (*result, error) {
+	e, image := k.engine, k.engine.image()
+	switch off := e.options(image).off; {
+	case q == nil:
+		return nil, code.Errorf(code.InvalidRequest, "the step lacks its query")
+	case off != "":
+		return nil, code.Errorf(code.PolicyViolation, "%s", off)
+	case image.Backup().Restoring():
+		return nil, code.Errorf(code.PolicyViolation, "the cluster is being restored; wait until klamm cluster health passes")
+	case !k.keeps(image):
+		return nil, code.Errorf(code.NotController, "broker %d no longer takes the points", e.cfg.NodeID)
+	}
+
+	creation, fresh := k.board.ask(q, image.Backup().Latest)
+	if fresh {
+		cadence.Wake(k.wake)
+	}
+	return &result{Creation: creation}, nil
+}
+
+// noteDeletion has the keeper look at the store soon. Any goroutine may call it.
+func (k *keeper) noteDeletion() {
+	k.collector.asked.Store(true)
+	cadence.Wake(k.wake)
+}

@@ -1,0 +1,176 @@
+package restorepoint
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/broker/backup"
+	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// ConfigKeys returns the keys of restore points.
+func ConfigKeys() []config.Key {
+	return []config.Key{
+		{Name: points.KeyScope, Scope: config.Broker, Kind: config.String, Default: points.ScopeState, Since: "0.6",
+			Update: config.ClusterWide, Check: config.OneOf(points.ScopeState, points.ScopeAll, points.ScopeNone),
+			Doc: "Which topics' records the restore points of a cluster with a store include: all, none, or state for " +
+				"tiered and compacted topics, queues, delay topics and their targets, and internal ones."},
+		{Name: points.KeyRetention, Scope: config.Broker, Kind: config.Long, Default: "86400000", Since: "0.6",
+			Update: config.ClusterWide, Check: config.NotNegative(),
+			Doc: "How long restore points are kept, in milliseconds. The newest complete one stays in any case. " +
+				"Deleted records stay in the store for that long."},
+		{Name: points.KeyInclude, Scope: config.Topic, Kind: config.String, Default: points.IncludeByScope, Since: "0.6",
+			Check: config.OneOf(points.IncludeByScope, "true", "false"),
+			Doc:   "Whether restore points include the topic's records; scope leaves that to " + points.KeyScope + "."},
+	}
+}
+
+// options are the broker's, for one image.
+type options struct {
+	// off says why no points are taken, or is empty.
+	off       string
+	scope     string
+	interval  time.Duration
+	retention time.Duration
+}
+
+func (e *Engine) options(image *metadata.Image) options {
+	keys, layers := e.cfg.Keys, e.cfg.Layers(image)
+	o := options{
+		scope:     strings.TrimSpace(keys.String(config.Broker, points.KeyScope, layers)),
+		interval:  millis(keys.Int64(config.Broker, tiering.KeySnapshotInterval, layers)),
+		retention: millis(keys.Int64(config.Broker, points.KeyRetention, layers)),
+	}
+
+	anyIncluded := o.scope != points.ScopeNone
+	for resource, values := range image.ConfigResources() {
+		if resource.Type != metadata.TopicResource {
+			continue
+		}
+
+		anyIncluded = anyIncluded || tiering.IsTrue(values[points.KeyInclude])
+		if layers.Resource = values; tiering.Enabled(values) {
+			o.interval = min(o.interval, millis(keys.Int64(config.Topic, tiering.KeyUploadInterval, layers)))
+		}
+	}
+	o.interval = max(o.interval, shortestInterval)
+
+	switch {
+	case image.Feature(points.Feature) == 0:
+		o.off = fmt.Sprintf("restore points need the feature level %s=1; once all nodes run this release, "+
+			"run klamm cluster upgrade", points.Feature)
+	case !anyIncluded:
+		o.off = fmt.Sprintf("%s is %s; set it to %s or %s", points.KeyScope, o.scope, points.ScopeState, points.ScopeAll)
+	}
+	return o
+}
+
+// shortestInterval is the least time between two points, whatever a topic's upload interval is.
+const shortestInterval = 100 * time.Millisecond
+
+// housekeeping is the time between two looks for expired points.
+func (o options) housekeeping() time.Duration { return min(max(o.retention/24, o.interval), time.Hour) }
+
+// millis converts milliseconds, and limits them so that a few times the result is still a duration.
+func millis(ms int64) time.Duration {
+	const longest = 50 * 365 * 24 * time.Hour
+	return time.Duration(min(ms, longest.Milliseconds())) * time.Millisecond
+}
+
+// sizes follow the size of tiered objects, so that tests reach them with few records.
+type sizes struct {
+	// full is the size of an object: 8 MiB by default. A range below small, an eighth of that, shares one.
+	full, small int
+	// page is how many ranges go into a page.
+	page int
+}
+
+func (e *Engine) sizes() sizes {
+	const largest = 16 << 20
+	full := int(min(e.cfg.Tiers.ObjectBytes()/8, largest))
+	return sizes{full: full, small: full / 8, page: min(max(full>>15, 4), 256)}
+}
+
+// keyDeadLetters is the group key with a share group's dead letter topic.
+const keyDeadLetters = "errors.deadletterqueue.topic.name"
+
+// internalSuffixes end the names of stream applications' internal topics.
+var internalSuffixes = []string{
+	"-repartition", "-changelog", "-subscription-registration-topic", "-subscription-response-topic",
+}
+
+func isInternal(topic string) bool {
+	hasSuffix := func(suffix string) bool { return strings.HasSuffix(topic, suffix) }
+	return strings.HasPrefix(topic, "_") || slices.ContainsFunc(internalSuffixes, hasSuffix)
+}
+
+func isCompacted(t *points.Topic) bool { return slices.Contains(config.SplitList(t.Policy), "compact") }
+
+// describe returns the metadata of a point, and decides which topics it includes. queues are read by share groups.
+func (e *Engine) describe(image *metadata.Image, scope string, queues map[points.UUID]bool) *points.Metadata {
+	layers := e.cfg.Layers(image)
+	m := &points.Metadata{ClusterSnapshot: *backup.Snapshot(image, e.cfg.Keys, layers)}
+	m.Version = points.Version
+
+	targets := map[string]bool{}
+	for resource, values := range image.ConfigResources() {
+		if resource.Type == metadata.GroupResource {
+			targets[values[keyDeadLetters]] = true
+		} else {
+			targets[values[delay.KeyTarget]] = true
+		}
+	}
+
+	for _, stored := range m.ClusterSnapshot.Topics {
+		topic := image.Topic(stored.Name)
+		if image.Backup().Loading(topic.ID) {
+			continue
+		}
+
+		layers.Resource = stored.Configs
+		t := points.Topic{
+			Topic:   stored,
+			KafkaID: points.UUID(topic.ID),
+			Policy:  e.cfg.Keys.String(config.Topic, "cleanup.policy", layers),
+			Origin:  topic.Origin.Stored(),
+		}
+		t.LeftOut = !includes(scope, &t, targets[t.Name] || queues[t.KafkaID])
+		m.Topics = append(m.Topics, t)
+	}
+
+	m.ClusterSnapshot.Topics = nil
+	return m
+}
+
+func includes(scope string, t *points.Topic, queue bool) bool {
+	switch own := strings.TrimSpace(t.Configs[points.KeyInclude]); {
+	case backup.IsCoordinators(t.Name):
+		return true
+	case own != "" && own != points.IncludeByScope:
+		return tiering.IsTrue(own)
+	case scope != points.ScopeState:
+		return scope == points.ScopeAll
+	}
+	return queue || tiering.Enabled(t.Configs) || isCompacted(t) || isInternal(t.Name) || t.Configs[delay.KeyTarget] != ""
+}
+
+// partitionsOf returns the partitions of a topic.
+func partitionsOf(t *points.Topic) []points.PartitionID {
+	all := make([]points.PartitionID, t.Partitions)
+	for i := range all {
+		all[i] = points.PartitionID{Topic: t.KafkaID, Index: int32(i)}
+	}
+	return all
+}
+
+// placementOf returns what the controller has decided about a partition of the image.
+func placementOf(image *metadata.Image, id points.PartitionID) *metadata.Partition {
+	return &image.TopicByID(wire.UUID(id.Topic)).Partitions[id.Index]
+}

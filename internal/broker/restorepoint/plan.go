@@ -1,0 +1,275 @@
+package restorepoint
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/broker/backup"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+// planner answers one RestoreQuery.
+type planner struct {
+	*points.RestoreQuery
+	catalog *catalog
+	engine  *Engine
+	series  series
+	purged  map[points.UUID]bool
+	lister  *lister
+	plan    points.Plan
+}
+
+func (c *catalog) plan(ctx context.Context, q *points.RestoreQuery) (*points.Plan, error) {
+	p := &planner{RestoreQuery: q, catalog: c, engine: c.engine, plan: points.Plan{Topics: []points.PlannedTopic{}}}
+	return &p.plan, c.exclusively(ctx, func() error { return p.run(ctx) })
+}
+
+func (p *planner) whole() bool { return p.Topic == "" }
+
+func (p *planner) run(ctx context.Context) (err error) {
+	if p.series, err = p.catalog.find(ctx, p.Cluster); err != nil || p.series.folder == "" {
+		return err
+	}
+	if p.purged, err = p.catalog.purgedOf(ctx, p.series); err != nil {
+		return err
+	}
+	p.lister = newLister(p.series.shelf, p.Avoid)
+
+	// A repeated command means the same point, even if the source has taken others since.
+	choice, state := p.Choice, p.engine.image().Backup()
+	if r := state.Restored; p.whole() && r != nil && r.Folder == p.series.folder && choice.At.IsZero() && choice.Point == 0 {
+		choice.Point = r.Point
+		p.plan.Source = r.Source
+	}
+
+	head, found, err := p.catalog.choose(ctx, p.series, choice)
+	if err != nil {
+		return err
+	}
+	if found {
+		p.plan.Source = points.Source{Folder: p.series.folder, Point: head.ID}
+	}
+	p.plan.Begun = p.isBegun(state)
+	if !found {
+		return p.describeAbsence(ctx)
+	}
+
+	c, err := p.series.open(ctx, head)
+	if damage, lost := damageOf(err); lost {
+		p.plan.Point, p.plan.Damage = &points.Summary{ID: head.ID}, []points.Damage{damage}
+		return p.findWhole(ctx, head)
+	}
+	if err != nil {
+		return err
+	}
+	return p.planPoint(ctx, c)
+}
+
+func (p *planner) isBegun(state *points.State) bool {
+	if p.whole() {
+		return state.Restored != nil && state.Restored.Source == p.plan.Source
+	}
+
+	name, _, _ := strings.Cut(p.Topic, "/")
+	if p.As != "" {
+		name = p.As
+	}
+	topic := p.engine.image().Topic(name)
+	return topic != nil && state.Loading(topic.ID) && !state.Job.Whole && state.Job.Source == p.plan.Source
+}
+
+// describeAbsence says what there is instead of the point that was asked for.
+func (p *planner) describeAbsence(ctx context.Context) error {
+	if p.plan.Begun { // it has expired since
+		p.plan.Point, p.plan.Contents = &points.Summary{ID: p.plan.Source.Point}, new(tiering.Contents)
+		return nil
+	}
+
+	for _, head := range p.series.heads {
+		summary, err := p.catalog.summary(ctx, p.series.shelf, head)
+		if _, lost := damageOf(err); err != nil && !lost {
+			return err
+		}
+		if err == nil && summary.Complete() {
+			p.plan.Oldest = summary
+			break
+		}
+	}
+	return nil
+}
+
+func (p *planner) planPoint(ctx context.Context, c *contents) error {
+	image, topics := p.engine.image(), p.topicsOf(c)
+	p.plan.Point = &c.point.Summary
+
+	job, err := p.newJob(image, c, topics)
+	if err != nil || len(topics) == 0 && !p.whole() || p.plan.Begun && image.Backup().Job == nil {
+		return err
+	}
+
+	if p.whole() && !p.plan.Begun {
+		if job.Unused, p.plan.InUse, err = p.findUnused(ctx); err != nil || p.plan.InUse != "" {
+			return err
+		}
+	}
+
+	if p.plan.Damage, err = p.lacking(ctx, c); err != nil {
+		return err
+	}
+	if len(p.plan.Damage) > 0 {
+		return p.findWhole(ctx, c.head)
+	}
+	if !p.Begin || p.plan.Begun {
+		return nil
+	}
+	return p.begin(ctx, job)
+}
+
+// topicsOf returns the topics of a point that were asked for.
+func (p *planner) topicsOf(c *contents) []points.Topic {
+	name, id, _ := strings.Cut(p.Topic, "/")
+	return slices.DeleteFunc(c.topicsWithout(p.purged), func(t points.Topic) bool {
+		other := t.Name != name || id != "" && id != t.ID && id != t.KafkaID.String()
+		return !p.whole() && (other || backup.IsCoordinators(t.Name))
+	})
+}
+
+func (p *planner) lacking(ctx context.Context, c *contents) ([]points.Damage, error) {
+	all, err := p.series.inventory(ctx, c, p.topicsOf(c))
+	if err != nil {
+		return nil, err
+	}
+	return p.lister.lacking(ctx, all)
+}
+
+// searchTime limits the search for a point that is whole.
+const searchTime = 15 * time.Second
+
+// findWhole looks for the newest complete point that lacks nothing. With a time or a point in the query, it is an older one.
+func (p *planner) findWhole(ctx context.Context, damaged points.Head) error {
+	before, until := firstAffected(damaged.ID, p.plan.Damage), time.Now().Add(searchTime)
+	for _, head := range slices.Backward(p.series.heads) {
+		if head.ID >= before || time.Now().After(until) {
+			continue
+		}
+
+		var damage []points.Damage
+		c, err := p.series.open(ctx, head)
+		if err == nil && c.point.Complete() {
+			damage, err = p.lacking(ctx, c)
+		}
+		if _, lost := damageOf(err); err != nil && !lost {
+			return err
+		}
+
+		if err == nil && c.point.Complete() && len(damage) == 0 {
+			p.plan.Whole = &c.point.Summary
+			break
+		}
+		before = firstAffected(head.ID, damage)
+	}
+	return nil
+}
+
+// firstAffected returns the oldest point that is known to have damage which a later one has. A point has a topic's own
+// object without a break from the one that has written it.
+func firstAffected(point points.ID, damage []points.Damage) points.ID {
+	for _, d := range damage {
+		object := points.Object(path.Base(d.Object))
+		if _, single := object.Topic(); single && object.Point() != 0 {
+			point = min(point, object.Point())
+		}
+	}
+	return point
+}
+
+// surveyTime is how long a plan waits for the leaders of the topics that the cluster has.
+const surveyTime = 5 * time.Second
+
+// findUnused returns the cluster's topics, or what shows that it is in use.
+func (p *planner) findUnused(ctx context.Context) (unused []points.UUID, inUse string, err error) {
+	pause := backoff.New(10*time.Millisecond, time.Second)
+	for until := time.Now().Add(surveyTime); ; {
+		image := p.engine.image()
+		if inUse := p.historyOf(image); inUse != "" {
+			return nil, inUse, nil
+		}
+
+		survey := p.engine.askAll(ctx, participants(image), &step{Kind: stepSurvey})
+		unused, inUse, err = unusedTopics(newCensus(image, survey, func(r *result) []part { return r.Parts }))
+		if err == nil || time.Now().After(until) || !pause.Wait(ctx) {
+			return unused, inUse, err
+		}
+	}
+}
+
+// historyOf returns what the metadata says against restoring a whole cluster, or "".
+func (p *planner) historyOf(image *metadata.Image) string {
+	state := image.Backup()
+	switch {
+	case p.series.own:
+		return "the point is its own"
+	case state.Restoring():
+		return ""
+	case state.Restored != nil:
+		return fmt.Sprintf("it was restored from point %s of cluster %s", state.Restored.Point, state.Restored.Folder.Cluster())
+	case image.Feature(points.Feature) == 0:
+		return fmt.Sprintf("it lacks the feature level %s=1, which klamm cluster upgrade raises", points.Feature)
+	}
+
+	for t := range image.Topics() {
+		if image.NeedsStore(t.Name) {
+			return "it has the tiered topic " + t.Name
+		}
+	}
+	for range image.Tiers() {
+		return "it has had tiered topics"
+	}
+	return ""
+}
+
+func unusedTopics(now *census) (unused []points.UUID, inUse string, unknown error) {
+	for t := range now.image.Topics() {
+		if backup.IsCoordinators(t.Name) || now.image.Backup().Loading(t.ID) {
+			continue
+		}
+
+		unused = append(unused, points.UUID(t.ID))
+		for i := range t.Partitions {
+			part, err := now.find(points.PartitionID{Topic: points.UUID(t.ID), Index: int32(i)})
+			if err != nil {
+				unknown = code.Errorf(code.LeaderNotAvailable, "it is unknown whether %s:%d has records, because %v; "+
+					"wait until klamm cluster health passes", t.Name, i, err)
+			} else if part.End > 0 {
+				return nil, fmt.Sprintf("topic %s has records", t.Name), nil
+			}
+		}
+	}
+	return unused, "", unknown
+}
+
+func (p *planner) begin(ctx context.Context, job *points.NewJob) error {
+	e := p.engine
+	if state := e.image().Backup(); p.whole() && state.Restoring() {
+		// In a change of its own, because the topics come back with the same ids.
+		if _, err := e.alter(ctx, points.Change{Cancel: state.Job.ID}); err != nil {
+			return err
+		}
+	}
+	if _, err := e.alter(ctx, points.Change{Restore: job}); err != nil {
+		return err
+	}
+
+	p.plan.Begun = true
+	e.log.Info("began a restore from a point", "event", "backup_restore_begun", "cluster", job.Folder.Cluster(),
+		"point", job.Point.String(), "topics", len(job.Topics))
+	return nil
+}

@@ -1,0 +1,105 @@
+package restorepoint
+
+import (
+	"context"
+	"crypto/sha256"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/points"
+)
+
+// stock is what the store has that the next point can share. The zero value has nothing.
+type stock struct {
+	// newest is the newest point, or 0. base is its contents, or nil if they cannot be used.
+	newest points.ID
+	base   *contents
+
+	// parts and pieces are the base's. Attempts that have failed since may have added to parts, which ahead says.
+	parts  map[points.PartitionID]*points.Partition
+	pieces map[digest]points.Piece
+	ahead  bool
+
+	// sparse are the packs that also have records which the base no longer needs.
+	sparse map[points.Object]bool
+	// outdated asks for a point although nothing has changed, so that the base can expire.
+	outdated bool
+	// emptiedAt is the point that has begun with nothing, if this keeper has begun it.
+	emptiedAt points.ID
+}
+
+func stockOf(c *contents) stock {
+	return stock{newest: c.head.ID, base: c, parts: c.parts, pieces: c.pieces}
+}
+
+// follow makes the newest of the heads the base, unless it is already.
+func (s *stock) follow(ctx context.Context, from shelf, heads []points.Head) error {
+	if len(heads) == 0 {
+		if s.newest != 0 {
+			*s = stock{}
+		}
+		return nil
+	}
+
+	head := heads[len(heads)-1]
+	if head.ID == s.newest {
+		return nil
+	}
+
+	c, err := from.open(ctx, head)
+	if _, lost := damageOf(err); lost {
+		*s = stock{newest: head.ID}
+		return nil
+	}
+	if err == nil {
+		*s = stockOf(c)
+	}
+	return err
+}
+
+// discard has the next point upload everything.
+func (s *stock) discard() { *s = stock{newest: s.newest} }
+
+// queues returns the topics that share groups read. If a coordinator is silent, none that the base has drops out.
+func (s *stock) queues(survey answers) map[points.UUID]bool {
+	all, unsure := map[points.UUID]bool{}, len(survey.errors) > 0
+	for _, r := range survey.results {
+		unsure = unsure || r.Unsure
+		for _, id := range r.Queues {
+			all[id] = true
+		}
+	}
+
+	if unsure && s.base != nil {
+		for _, t := range s.base.metadata.Topics {
+			all[t.KafkaID] = all[t.KafkaID] || !t.LeftOut
+		}
+	}
+	return all
+}
+
+// lacks reports whether a new point would differ from the base, as far as the leaders have answered.
+func (s *stock) lacks(m *points.Metadata, now *census, o options) bool {
+	if s.base == nil || s.ahead || s.outdated || len(s.sparse) > 0 {
+		return true
+	}
+	if _, same := s.pieces[sha256.Sum256(points.Encode(m))]; !same {
+		return true
+	}
+
+	changed := func(id points.PartitionID) bool {
+		p, err := now.find(id)
+		if err != nil {
+			return false
+		}
+
+		old, manifest := s.parts[id], ""
+		if old.Tier != nil {
+			manifest = old.Tier.Manifest
+		}
+		return old.Span != p.Span || manifest != p.Manifest || isStale(old, p, o, time.Now())
+	}
+	return slices.ContainsFunc(m.Topics, func(t points.Topic) bool {
+		return !t.LeftOut && slices.ContainsFunc(partitionsOf(&t), changed)
+	})
+}

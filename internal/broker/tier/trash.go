@@ -1,0 +1,107 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/storage/objectstore"
+)
+
+const (
+	// trashKeys is how many objects one list of the trash has at most.
+	trashKeys = 1000
+	// trashWorkers is how many lists are worked off at a time.
+	trashWorkers = 8
+)
+
+// discard is the only way by which a partition's objects leave the store. A restore point that was begun earlier may
+// need them, so they go to the trash while there are any. Points have their own copies of manifests.
+func (e *Engine) discard(ctx context.Context, tier *metadata.Tier, keys []string) error {
+	image := e.view.Load().image
+	state := image.Backup()
+
+	var later []string
+	for _, key := range keys {
+		if state.Kept && !state.IsPurged(tier.TopicId) && !strings.HasSuffix(key, tiering.ManifestExtension) {
+			later = append(later, key)
+		} else if err := e.store.delete(ctx, key); err != nil {
+			return err
+		}
+	}
+
+	for part := range slices.Chunk(later, trashKeys) {
+		list := &points.Trash{Version: points.Version, Homes: e.homesOf(tier), Partition: tier.PartitionIndex, Keys: part}
+		key := image.PointsFolder().Trash() + string(points.NewObject(state.Latest, points.TrashExtension))
+		if err := e.store.put(ctx, key, points.Encode(list)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// EmptyTrash deletes the objects that were discarded before the oldest restore point was begun. It returns the latest
+// point that the others wait for, or 0.
+func (e *Engine) EmptyTrash(ctx context.Context, folder points.Folder, oldest points.ID) (latest points.ID, err error) {
+	var due []string
+	err = e.store.visit(ctx, folder.Trash(), func(o objectstore.Object) {
+		switch id := points.Object(path.Base(o.Key)).Point(); {
+		case id >= oldest:
+			latest = max(latest, id)
+		case id != 0:
+			due = append(due, o.Key)
+		}
+	})
+	if err != nil {
+		return 0, err
+	}
+
+	workers, ctx := errgroup.WithContext(ctx)
+	workers.SetLimit(trashWorkers)
+	for _, key := range due {
+		workers.Go(func() error { return e.emptyList(ctx, key) })
+	}
+	return latest, workers.Wait()
+}
+
+func (e *Engine) emptyList(ctx context.Context, key string) error {
+	var list points.Trash
+	data, err := e.store.get(ctx, key)
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := points.Decode(data, &list); err != nil {
+		return fmt.Errorf("read %s: %w; delete it, which leaves the objects in it to the next sweep", key, err)
+	}
+
+	_, err = e.owners.checkHomes(ctx, list.Homes, list.Partition)
+	if _, taken := errors.AsType[*otherOwnerError](err); taken {
+		return nil // the new owner may need them
+	}
+	if err != nil {
+		return err
+	}
+
+	for _, object := range append(list.Keys, key) {
+		if err := e.store.delete(ctx, object); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// PaceUpload waits until another upload fits into the broker's rate.
+func (e *Engine) PaceUpload(ctx context.Context, size int) error {
+	return e.store.uploads.wait(ctx, int64(size), e.options().copyRate)
+}

@@ -1,0 +1,37 @@
+package points
+
+import "github.com/klamm/klamm/internal/protocol/tiering"
+
+// Change is what a broker asks of the controller, as JSON in AlterBackup. It has exactly one of its parts.
+type Change struct {
+	// Begin gives out the id of the next point, if this is still the latest one.
+	Begin *ID `json:"begin,omitempty"`
+	// Confirm commits a record if this is still the latest point. So the broker learns of all earlier elections.
+	Confirm ID `json:"confirm,omitempty"`
+	// Emptied says that the store has no point left, up to this one, which must be the latest.
+	Emptied ID `json:"emptied,omitempty"`
+	// Scrubbed are purged topics that the points no longer have.
+	Scrubbed []UUID `json:"scrubbed,omitempty"`
+
+	// Restore begins a job.
+	Restore *NewJob `json:"restore,omitempty"`
+	// Cancel gives up the job with this id, and removes its topics.
+	Cancel UUID `json:"cancel,omitzero"`
+	// Loaded says that the broker has copied all its replicas for the job with this id. The last one ends it.
+	Loaded UUID `json:"loaded,omitzero"`
+}
+
+// NewJob has what the controller needs of a point to begin its restore.
+type NewJob struct {
+	Source
+	Whole bool `json:"whole,omitempty"`
+	// Topics have their new names, configurations and replication factors.
+	Topics []Topic `json:"topics"`
+	// NextProducerID and LeaderEpoch are the point's.
+	NextProducerID int64 `json:"next_producer_id"`
+	LeaderEpoch    int32 `json:"leader_epoch"`
+
+	// Unused are the topics that a whole cluster's may replace, and ACLs are created with them.
+	Unused []UUID        `json:"unused,omitempty"`
+	ACLs   []tiering.ACL `json:"acls,omitempty"`
+}
