@@ -211,7 +211,7 @@ func (c *Config) Outage(ctx context.Context) (down map[int32]string, leaderless 
 		for _, b := range meta.Brokers {
 			probes.Go(func() {
 				addr := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-				if end, _ := ctx.Deadline(); !Listens(addr, time.Until(end)) {
+				if !c.listens(ctx, addr) {
 					mu.Lock()
 					defer mu.Unlock()
 					down[b.NodeID] = addr
@@ -251,6 +251,20 @@ func QuorumRequest() *kmsg.DescribeQuorumRequest {
 // Listens reports whether something accepts a connection at addr within some time.
 func Listens(addr string, within time.Duration) bool {
 	conn, err := net.DialTimeout("tcp", addr, within)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
+}
+
+// listens is like Listens, but uses the network of UseDialer if there is one.
+func (c *Config) listens(ctx context.Context, addr string) bool {
+	dial := c.network
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+
+	conn, err := dial(ctx, "tcp", addr)
 	if err == nil {
 		_ = conn.Close()
 	}
