@@ -191,3 +191,23 @@ func TestProduceNamesTheStorageLimit(t *testing.T) {
 	}
 	member.expect(app.ExitFailed, "has reached its storage limit of 50 bytes", "produce payments.a")
 }
+
+func TestTheLongestRetentionBoundsTheDelay(t *testing.T) {
+	t.Parallel()
+	admin := operator(t, "PLAIN,SCRAM-SHA-256")
+	admin.expect(0, "", "team create audit --max-retention 30d --dir "+filepath.Join(t.TempDir(), "files"))
+	admin.expect(0, "", "topic create audit.jobs -p 1")
+
+	const create = "topic create audit.later -c klamm.delay.target=audit.jobs"
+	admin.expect(app.ExitFailed, "longest retention of 2592000000 ms", create+" -c klamm.delay.max.ms=2592000001")
+	admin.expect(0, "", create)
+	admin.expect(0, "", "produce audit.later --delay 29d")
+	admin.expect(app.ExitFailed, "klamm.delay.max.ms", "produce audit.later --delay 31d")
+	admin.expect(app.ExitFailed, "longest retention", "topic alter audit.later --set klamm.delay.max.ms=2592000001")
+	if out := admin.expect(0, "", "team describe audit").Out; strings.Contains(out, "too long") {
+		t.Error(out)
+	}
+
+	admin.expect(0, "", "topic delete audit.later -y")
+	admin.expect(0, "", "topic restore audit.later")
+}

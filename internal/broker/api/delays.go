@@ -119,6 +119,17 @@ func (d *DelayTopics) describe(image *metadata.Image, name string) (delayTopic, 
 	return t, true
 }
 
+// feeds reports whether source is a delay topic whose scheduler writes to a topic: to the target, or to source itself when it
+// appends old records again. d may be nil.
+func (d *DelayTopics) feeds(source, topic string) bool {
+	if d == nil {
+		return false
+	}
+
+	t, ok := d.current.Load().topics[source]
+	return ok && (topic == t.Target || topic == source)
+}
+
 // check checks the records for a partition if it belongs to a delay topic, and notes the invalid ones in produced. It returns the
 // topic's target, or "" for other topics. d may be nil.
 func (d *DelayTopics) check(p *replica.Partition, produced *replica.Produced, now time.Time) (target string, err error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -146,7 +147,7 @@ func (api *produceAPI) readProduce(ctx context.Context, s *scratch, i int32, c *
 		l.produced.Records, l.produced.Multi = records, c.Header.Version < 3
 		s.transactional = s.transactional || l.produced.Transactional()
 		if l.err == nil {
-			l.err = api.admit(c, l)
+			l.err = api.admit(c, l, s.reader.TransactionalID)
 		}
 		if l.err == nil {
 			l.err = api.checkRecords(ctx, c, l)
@@ -177,7 +178,7 @@ func (api *produceAPI) checkRecords(ctx context.Context, c *rpc.Call, l *slot) e
 }
 
 // admit looks up the slot's partition and makes all checks that do not need its log.
-func (api *produceAPI) admit(c *rpc.Call, l *slot) (err error) {
+func (api *produceAPI) admit(c *rpc.Call, l *slot, transactionalID string) (err error) {
 	if c.Header.Version >= 13 {
 		l.partition, err = api.replicas.PartitionByID(l.id, l.index)
 	} else {
@@ -204,13 +205,25 @@ func (api *produceAPI) admit(c *rpc.Call, l *slot) (err error) {
 	}
 	if owner := api.teams.OfTopic(name); owner != nil {
 		// Brokers write dead letters, which would be lost if they were refused.
-		if exempt(api.nodes, c.Conn) {
+		if exempt(api.nodes, c.Conn) || api.movesWithinTeam(l, transactionalID) {
 			owner.Touch()
 		} else if err := owner.Admit(); err != nil {
 			return err
 		}
 	}
 	return zstdAllowed(c.Header.Version, l.produced.Records)
+}
+
+// movesWithinTeam reports whether a scheduler writes records that the topic's team has stored in a delay topic already. If they
+// were refused, that topic could never shrink. The permission on the transactional id is checked with the transaction.
+func (api *produceAPI) movesWithinTeam(l *slot, transactionalID string) bool {
+	source, isScheduler := delay.TopicOf(transactionalID)
+	if !isScheduler || !l.produced.Transactional() {
+		return false
+	}
+
+	topic := l.partition.Topic()
+	return api.delays.feeds(source, topic) && api.teams.OfTopic(source) == api.teams.OfTopic(topic)
 }
 
 // zstdAllowed returns an error if a version that predates zstd uses it (KIP-110).

@@ -115,7 +115,7 @@ func (api *teamAPI) describeTeam(image *metadata.Image, t team.Team, usage team.
 		d.Usage.Partitions += int64(len(topic.Partitions))
 
 		layers.Resource = image.Config(metadata.TopicResource, topic.Name)
-		for _, key := range team.RetentionKeys() {
+		for _, key := range team.RetentionKeys(layers.Resource) {
 			note(t.CheckRetention(topic.Name, key, api.keys.String(config.Topic, key, layers)))
 		}
 

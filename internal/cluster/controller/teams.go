@@ -117,7 +117,7 @@ func (g *teamGrowth) restore(topic string, id wire.UUID, old *metadata.DeletedTo
 		return take(len(old.Partitions))
 	}
 
-	for _, key := range team.RetentionKeys() {
+	for _, key := range team.RetentionKeys(old.Configs) {
 		value := g.env.Keys.String(config.Topic, key, g.env.layers(g.img, old.Configs))
 		if err := t.CheckRetention(topic, key, value); err != nil {
 			return err
@@ -189,7 +189,7 @@ func limitTeamTopic(img *metadata.Image, env *Env, topic string, old, next map[s
 		return nil
 	}
 
-	for _, key := range team.RetentionKeys() {
+	for _, key := range team.RetentionKeys(next) {
 		was, had := old[key]
 		value, set := next[key]
 		if exists && had == set && was == value {

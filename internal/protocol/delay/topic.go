@@ -27,6 +27,9 @@ const (
 // groupPrefix begins the group ids and the transactional ids of schedulers.
 const groupPrefix = "klamm-scheduler-"
 
+// NodeClientPrefix begins the client id of a scheduler beside a node, and is followed by the node's id.
+const NodeClientPrefix = "klamm-scheduler-node-"
+
 // ProtocolType is the protocol type of the schedulers' groups.
 const ProtocolType = "klamm-scheduler"
 
@@ -46,6 +49,9 @@ func Group(topic string) string { return groupPrefix + topic }
 
 // IsGroup reports whether Group may have returned an id.
 func IsGroup(id string) bool { return strings.HasPrefix(id, groupPrefix) }
+
+// TopicOf returns the delay topic for which Group returns an id, if there can be one.
+func TopicOf(id string) (topic string, ok bool) { return strings.CutPrefix(id, groupPrefix) }
 
 // Target returns the target among a topic's configs, or "" if it is not a delay topic.
 func Target(configs map[string]string) string { return strings.TrimSpace(configs[KeyTarget]) }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
 // Keys of topics that decide how long a record stays.
@@ -15,10 +16,16 @@ const (
 	CleanupPolicy = "cleanup.policy"
 )
 
-// RetentionKeys returns the keys of topics that the longest retention bounds. Retention deletes whole segments by their newest
-// timestamp, so a segment that stays open, or a timestamp in the future, would keep records for longer than retention.ms.
-func RetentionKeys() []string {
-	return []string{RetentionMs, "segment.ms", "message.timestamp.after.max.ms", CleanupPolicy}
+// RetentionKeys returns the keys that the longest retention bounds in a topic with some configs. Retention deletes whole segments
+// by their newest timestamp, so a segment that stays open, or a timestamp in the future, would keep records for longer than
+// retention.ms. A delay topic keeps its records until they are due.
+func RetentionKeys(configs map[string]string) []string {
+	lifetime := RetentionMs
+	if delay.Target(configs) != "" {
+		lifetime = delay.KeyMaxDelay
+	}
+
+	return []string{lifetime, "segment.ms", "message.timestamp.after.max.ms", CleanupPolicy}
 }
 
 // CheckRetention returns POLICY_VIOLATION if the value of one of RetentionKeys keeps records for longer than the team may.
