@@ -113,6 +113,24 @@ func TestAnUnsafeStateTopicFailsHealthButNotTheBrokersReadiness(t *testing.T) {
 	d.awaitPage(d.urls[services.Registry]+"/healthz", 200, "ok")
 }
 
+func TestHealthKnowsTheQueriesOfAServerBesideABroker(t *testing.T) {
+	t.Parallel()
+	d := startDevWithServices(t)
+	script := filepath.Join(t.TempDir(), "q.sql")
+	statements := `CREATE STREAM e (k STRING) WITH (KAFKA_TOPIC='e', VALUE_FORMAT='JSON', PARTITIONS=1);
+		CREATE STREAM a AS SELECT * FROM e;`
+	if err := os.WriteFile(script, []byte(statements), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	d.mustRun("sql -f " + script + " --server " + d.urls[services.SQL])
+	d.mustRun("produce e --file " + script) // no line of it is JSON
+	d.awaitPage("http://"+d.node+"/metrics", 200, "klamm_sql_skipped_records_total 2")
+
+	if out := d.mustRun("cluster health"); !strings.Contains(out, "has skipped 2 unreadable records") {
+		t.Error(out)
+	}
+}
+
 func TestHealthAsksTheServicesThatTheUserNames(t *testing.T) {
 	t.Parallel()
 	d := startDevWithServices(t)

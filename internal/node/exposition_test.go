@@ -235,6 +235,19 @@ func TestTheLagInSecondsIsThatOfTheFirstRecordNotCommitted(t *testing.T) {
 	}
 }
 
+func TestRecordsThatWaitForTheirTimeAreNoLag(t *testing.T) {
+	w := watch(t)
+	w.topic(t, "later", 1)
+	w.produce(t, "later", 0, 2, time.Now())
+	w.commit(t, "klamm-scheduler-later", "later", 0, 0)
+
+	for series := range w.page(t, "/metrics").series {
+		if strings.Contains(series, "consumergroup_lag") {
+			t.Errorf("%s is on /metrics", series)
+		}
+	}
+}
+
 func TestBeyondTwoThousandPartitionsTheDetailPageHasTheirSeries(t *testing.T) {
 	w := watch(t)
 	w.topic(t, "many", 2001)

@@ -12,4 +12,8 @@ type ServiceHealth struct {
 	Problem string
 	// Unknown is set while it starts.
 	Unknown bool
+	// Topic is where a Connect worker keeps its connectors, or a SQL server its queries.
+	Topic string `json:",omitempty"`
+	// Queries are the persistent queries of a SQL server, in the form that the client reads. It may be nil.
+	Queries any `json:",omitempty"`
 }

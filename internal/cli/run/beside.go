@@ -26,8 +26,10 @@ import (
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/registry"
 	"github.com/klamm/klamm/internal/service/services"
+	"github.com/klamm/klamm/internal/service/sql"
 	"github.com/klamm/klamm/internal/service/validation"
 )
 
@@ -208,6 +210,13 @@ func (s *beside) health() (all []node.ServiceHealth) {
 		if problem := i.Health.Problem(); problem != nil {
 			health.Problem = problem.Error()
 			health.Unknown = problem.Reason == service.Starting
+		}
+		switch s := i.Service().(type) {
+		case *connect.Service:
+			health.Topic = s.ConfigTopic()
+		case *sql.Service:
+			health.Topic = s.CommandTopic()
+			health.Queries = s.QueryStates()
 		}
 		all = append(all, health)
 	}

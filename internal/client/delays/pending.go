@@ -78,8 +78,10 @@ func FindPending(ctx context.Context, cl *client.Client, name string, o PendingO
 		options: o,
 		now:     cl.Now(),
 	}
-	if s.checkpoints, err = Checkpoints(ctx, cl, topic); err == nil {
-		s.Scheduler, err = Served(ctx, cl, name)
+	schedulers, err := Schedulers(ctx, cl, name)
+	s.Scheduler = len(schedulers) > 0
+	if err == nil {
+		s.checkpoints, err = Checkpoints(ctx, cl, topic)
 	}
 	if err == nil {
 		err = s.read(ctx, cl)

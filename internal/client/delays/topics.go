@@ -109,18 +109,18 @@ func Checkpoints(ctx context.Context, cl *client.Client, topic delay.Topic) ([]d
 	return checkpoints, nil
 }
 
-// Served reports whether a scheduler is in the group of a delay topic.
-func Served(ctx context.Context, cl *client.Client, topic string) (bool, error) {
+// Schedulers returns the members of the group of a delay topic.
+func Schedulers(ctx context.Context, cl *client.Client, topic string) ([]kadm.DescribedGroupMember, error) {
 	group := delay.Group(topic)
 	described, err := cl.Admin.DescribeGroups(ctx, group)
 	if err == nil {
 		err = described[group].Err
 	}
 	if errors.Is(err, kerr.GroupIDNotFound) {
-		return false, nil
+		return nil, nil
 	}
 
-	return len(described[group].Members) > 0, err
+	return described[group].Members, err
 }
 
 func fetchOffsets(ctx context.Context, cl *client.Client, group string) (kadm.OffsetResponses, error) {

@@ -211,9 +211,13 @@ func (e *explainer) causesOfGroups(
 			return !behind[g.Group].Lookup(p.Topic, p.Partition)
 		})
 		found, held := groupCauses(g, own, advances[g.Group])
+		found = slices.Concat(streamsCauses(g, topics), found, eventTimeCauses(g))
+		if k, isScheduler := schedulerCause(ctx, e.cl, g.Group); isScheduler {
+			found = []Cause{k}
+		}
 
 		var one explainer
-		one.add("group", g.Group, slices.Concat(streamsCauses(g, topics), found, eventTimeCauses(g)), groupFine(g))
+		one.add("group", g.Group, found, groupFine(g))
 		one.addPartitions(held)
 		causes[g.Group] = one.causes
 	}

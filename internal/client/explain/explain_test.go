@@ -102,7 +102,7 @@ func TestAGroupSaysWhatHoldsItUp(t *testing.T) {
 		"a transaction is open": {groups.Description{Group: "g", State: "Stable", Lag: 60, Members: []groups.Member{member("a", 1)},
 			Offsets: []groups.Offset{{Topic: "t", Committed: 40, End: 100, Lag: 60, LagSeconds: &old, MemberID: "a"}}}, []*facts{held}, Waiting, "read everything that is committed", "", 1},
 		"nobody is subscribed": {groups.Description{Group: "g", State: "Stable", Lag: 3, Members: []groups.Member{member("a", 1)},
-			Offsets: []groups.Offset{{Topic: "t", Committed: 7, End: 10, Lag: 3, LagSeconds: &old}}}, nil, Stuck, "No member reads t/0, where 3 records are waiting", "klamm group forget g --topic t", 0},
+			Offsets: []groups.Offset{{Topic: "t", Committed: 7, End: 10, Lag: 3, LagSeconds: &old}}}, nil, Stuck, "No member reads t/0, where 3 records are waiting", "klamm group forget g t", 0},
 	} {
 		found, held := groupCauses(c.g, c.facts, nil)
 		if len(found) != 1 || len(held) != c.held {

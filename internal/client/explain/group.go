@@ -74,7 +74,7 @@ func groupCauses(g groups.Description, all []*facts, advancing advancing) (list 
 		}
 		if o.MemberID == "" {
 			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("No member reads %s/%d, where %s waiting.", o.Topic, o.Partition, areText(int(o.Lag), "record")),
-				Try: fmt.Sprintf("subscribe to %s again; if it is no longer needed: klamm group forget %s --topic %[1]s", o.Topic, humanize.Quote(g.Group))})
+				Try: fmt.Sprintf("subscribe to %s again; if it is no longer needed: klamm group forget %s %[1]s", o.Topic, humanize.Quote(g.Group))})
 			continue
 		}
 		if i, ok := worst[o.MemberID]; ok {

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/shares"
+	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
 // StuckGroups is the name of the check that CheckGroups makes.
@@ -128,6 +129,9 @@ func behind(ctx context.Context, cl *client.Client) []groups.Summary {
 	rows, _, _ := groups.List(ctx, cl) // other checks say why brokers do not answer
 	shares.AddLags(ctx, cl, rows, groups.WithOffsets)
 	rows = slices.DeleteFunc(rows, func(g groups.Summary) bool {
+		if delay.IsGroup(g.Group) { // the check of delay topics covers it
+			return true
+		}
 		return client.Deref(g.Lag) == 0 && len(g.Unknown) == 0 && g.State != "NotReady"
 	})
 

@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
 // Description describes a group.
@@ -92,6 +93,9 @@ const NoLeader = "the partition has no leader"
 
 // NoCommit is the Note of an Offset whose lag is unknown, because its member has not committed, although there are records.
 const NoCommit = "no offset is committed yet"
+
+// Checkpoint is the Note of an Offset that has no lag, because the records after it wait for their time.
+const Checkpoint = "a scheduler's checkpoint, which has no lag"
 
 // Key returns the partition.
 func (o Offset) Key() Partition { return Partition{o.Topic, o.Partition} }
@@ -314,6 +318,10 @@ func (c *cluster) lags(ctx context.Context, pages []Description, deep Depth) err
 			end, too := ends[o.Key()]
 			_, exists := c.leader(o.Key())
 			o.place(start.offset, end.offset, ok && too, exists)
+			if o.Lag >= 0 && pages[i].Group == delay.Group(o.Topic) {
+				o.Lag = -1
+				o.Note = Checkpoint
+			}
 		}
 		pages[i].sum(nil, WithOffsets, c.cl.Now())
 	}
@@ -645,6 +653,8 @@ func (t TopicLag) Note() string {
 	for _, o := range t.Partitions {
 		switch o.Note {
 		case "":
+		case Checkpoint:
+			return Checkpoint
 		case NoLeader:
 			offline = append(offline, o.Partition)
 		case NoCommit:

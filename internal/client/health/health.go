@@ -44,7 +44,7 @@ type Report []Result
 // Options configure Check.
 type Options struct {
 	MinFree int // the free space that each disk needs, in percent
-	// Services are checked besides those in the brokers' processes.
+	// Services are checked besides those that the cluster knows.
 	Services NamedServices
 }
 
@@ -57,20 +57,19 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 	s.askBalancer(ctx, cl)
 
 	// A service that hangs must not add its timeouts to the brokers'.
-	var connectors, queries []Result
+	var services []Result
 	var asking sync.WaitGroup
-	asking.Go(func() { connectors = checkConnectors(ctx, cl, o.Services.Connect) })
-	asking.Go(func() { queries = checkQueries(ctx, cl, o.Services.SQL) })
+	asking.Go(func() { services = s.checkServices(ctx, cl, o.Services) })
 
 	report := s.checks(Versions(ctx, cl, s.Answering()), minISRs(ctx, cl, s.Topics), LogDirs(ctx, cl), o.MinFree)
 	report = slices.Concat(
 		report, s.checkBalancer(cl.Now()), checkFeatures(ctx, cl),
 		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), s.checkDelayTopics(ctx, cl),
-		checkTiers(ctx, cl), checkBackups(ctx, cl), s.checkServices(ctx, cl, o.Services),
+		checkTiers(ctx, cl), checkBackups(ctx, cl),
 	)
 
 	asking.Wait()
-	return slices.Concat(report, connectors, queries), nil
+	return slices.Concat(report, services), nil
 }
 
 // Err returns a failure if a check is bad.

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/process/budget"
 )
@@ -21,58 +23,15 @@ const (
 	Queries    = "queries"
 )
 
+// The states that connectors and queries share.
+const (
+	running = "RUNNING"
+	// Paused is the state of a connector or a query that a user has paused.
+	Paused = "PAUSED"
+)
+
 // maxListBytes limits a service's list of connectors or queries.
 const maxListBytes = 16 << 20
-
-// jobState is the state of a connector or a task. The trace is not shown, because Java's workers leave secrets in it.
-type jobState struct{ State, Trace string }
-
-// checkConnectors looks for connectors that have failed, or wait for an outage to end. It returns nothing if there are no
-// connectors.
-func checkConnectors(ctx context.Context, cl *client.Client, url string) []Result {
-	if url == "" {
-		return nil
-	}
-
-	var all map[string]struct {
-		Status struct {
-			Connector jobState
-			Tasks     []jobState
-		}
-	}
-	if err := askService(ctx, cl.Config.HTTPClient(), url+"/connectors?expand=status", "", &all); err != nil {
-		return []Result{{Connectors, statusUnknown, "the worker does not list them: " + ErrorText(err), ""}}
-	}
-
-	var failed, retrying []string
-	for name, c := range all {
-		states := append(c.Status.Tasks, c.Status.Connector)
-		switch {
-		case slices.ContainsFunc(states, func(s jobState) bool { return s.State == "FAILED" }):
-			failed = append(failed, name)
-		case slices.ContainsFunc(states, func(s jobState) bool { return s.State == "RUNNING" && s.Trace != "" }):
-			retrying = append(retrying, name)
-		}
-	}
-	slices.Sort(failed)
-	slices.Sort(retrying)
-
-	describe := func(name string) string {
-		return fmt.Sprintf("klamm connect status %s --url %s", humanize.Quote(name), humanize.Quote(url))
-	}
-	switch {
-	case len(all) == 0:
-		return nil
-	case len(failed) > 0:
-		detail := fmt.Sprintf("%s failed: %s", humanize.Have(len(failed), len(all), "connector"), humanize.List(failed))
-		return []Result{{Connectors, statusBad, detail, describe(failed[0])}}
-	case len(retrying) > 0:
-		detail := fmt.Sprintf("%s retrying after an error: %s",
-			humanize.Are(len(retrying), len(all), "connector"), humanize.List(retrying))
-		return []Result{{Connectors, StatusWarning, detail, describe(retrying[0])}}
-	}
-	return []Result{{Connectors, statusOK, fmt.Sprintf("none of %d has failed", len(all)), ""}}
-}
 
 // askService parses the answer to a GET, or to a POST if there is a body.
 func askService(ctx context.Context, web *http.Client, url, body string, answer any) error {
@@ -103,4 +62,31 @@ func askService(ctx context.Context, web *http.Client, url, body string, answer 
 		return err
 	}
 	return json.Unmarshal(data, answer)
+}
+
+// readState passes the committed records of a service's compacted topic to apply, in order within a partition.
+func readState(ctx context.Context, cl *client.Client, topic string, apply func(*kgo.Record)) error {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+
+	query := records.Query{Topics: []string{topic}, Range: records.Whole(), ReadOptions: records.ReadOptions{Committed: true}}
+	err := records.Scan(ctx, cl, query, func(r *kgo.Record) error {
+		apply(r)
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("topic %s cannot be read: %s", topic, ErrorText(err))
+	}
+
+	return nil
+}
+
+// noneFailed is the detail for a number of connectors or queries that work, apart from the paused ones.
+func noneFailed(count int, paused []string) string {
+	detail := fmt.Sprintf("none of %d has failed", count)
+	if len(paused) > 0 {
+		detail += "; paused: " + humanize.Some(paused, 3, "and others")
+	}
+
+	return detail
 }

@@ -27,17 +27,16 @@ func TestAFailedConnectorOrQueryIsAProblemThatNoRestartWaitsFor(t *testing.T) {
 	defer server.Close()
 
 	ctx, cl := t.Context(), &client.Client{}
+	checkConnectors := func(url string) Report {
+		return new(Cluster).findConnectors(ctx, cl, url, nil, serviceGroups{}).check()
+	}
+	checkQueries := func(url string) Report { return new(Cluster).findQueries(ctx, cl, url, nil).check() }
 	for want, got := range map[string]Report{
-		"bad: 1 of 2 connectors has failed: a": checkConnectors(ctx, cl,
-			server.URL),
-		"warning: 1 of 1 connector is retrying after an error: a": checkConnectors(ctx, cl,
-			server.URL+"/retrying"),
-		"bad: query B has failed": checkQueries(ctx, cl,
-			server.URL),
-		"warning: query A has skipped 1 unreadable record and dropped 2 late rows; query B has 1 warning": checkQueries(ctx, cl,
-			server.URL+"/losing"),
-		"unknown: the SQL server does not list them: it answers with HTTP status 403 Forbidden": checkQueries(ctx, cl,
-			server.URL+"/x"),
+		"bad: 1 of 2 connectors has failed: a":                    checkConnectors(server.URL),
+		"warning: 1 of 1 connector is retrying after an error: a": checkConnectors(server.URL + "/retrying"),
+		"bad: query B has failed":                                 checkQueries(server.URL),
+		"warning: query A has skipped 1 unreadable record and dropped 2 late rows; query B has 1 warning": checkQueries(server.URL + "/losing"),
+		"unknown: the SQL server does not list them: it answers with HTTP status 403 Forbidden":           checkQueries(server.URL + "/x"),
 	} {
 		if len(got) != 1 || got[0].Status+": "+got[0].Detail != want || len(got.OfNodes()) > 0 {
 			t.Errorf("%+v is not %q", got, want)

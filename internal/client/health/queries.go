@@ -2,11 +2,8 @@ package health
 
 import (
 	"context"
-	"fmt"
 	"net/http"
-	"strings"
 
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
 
@@ -23,7 +20,7 @@ type Query struct {
 // Trouble says why the results of a running query may be incomplete, as in "has dropped 2 late rows". It returns "" if nothing
 // is known.
 func (q Query) Trouble() string {
-	if q.State != "RUNNING" {
+	if q.State != running {
 		return ""
 	}
 
@@ -47,6 +44,18 @@ func (q Query) Trouble() string {
 	return ""
 }
 
+// QueryState is what a SQL server tells the broker beside it about a query. It has nothing from the query's records.
+type QueryState struct {
+	ID, State string
+	// Trouble is the result of Query.Trouble.
+	Trouble string `json:",omitempty"`
+}
+
+// Summary returns the state of the query.
+func (q Query) Summary() QueryState {
+	return QueryState{ID: q.ID, State: q.State, Trouble: q.Trouble()}
+}
+
 // ListQueries asks a SQL server for its persistent queries.
 func ListQueries(ctx context.Context, web *http.Client, url string) ([]Query, error) {
 	var answers []struct{ Queries []Query }
@@ -55,46 +64,4 @@ func ListQueries(ctx context.Context, web *http.Client, url string) ([]Query, er
 	}
 
 	return answers[0].Queries, nil
-}
-
-// checkQueries looks for persistent queries that have failed or lose rows. It returns nothing if there are no queries.
-func checkQueries(ctx context.Context, cl *client.Client, url string) []Result {
-	if url == "" {
-		return nil
-	}
-
-	all, err := ListQueries(ctx, cl.Config.HTTPClient(), url)
-	if err != nil {
-		return []Result{{Queries, statusUnknown, "the SQL server does not list them: " + ErrorText(err), ""}}
-	}
-	if len(all) == 0 {
-		return nil
-	}
-
-	var failed, troubles []string
-	for _, q := range all {
-		if q.State == "ERROR" {
-			failed = append(failed, q.ID)
-		}
-		if trouble := q.Trouble(); trouble != "" {
-			troubles = append(troubles, fmt.Sprintf("query %s %s", q.ID, trouble))
-		}
-	}
-
-	const maxTroubles = 3
-	if more := len(troubles) - maxTroubles; more > 1 {
-		troubles = append(troubles[:maxTroubles], fmt.Sprintf("%d more queries have faults or warnings", more))
-	}
-
-	server := " --server " + humanize.Quote(url)
-	switch {
-	case len(failed) > 0:
-		detail := fmt.Sprintf("%s %s %s failed", humanize.Pick(len(failed), "query", "queries"), humanize.List(failed),
-			humanize.Pick(len(failed), "has", "have"))
-		detail = strings.Join(append([]string{detail}, troubles...), "; ")
-		return []Result{{Queries, statusBad, detail, "klamm sql 'SHOW QUERIES'" + server}}
-	case len(troubles) > 0:
-		return []Result{{Queries, StatusWarning, strings.Join(troubles, "; "), "klamm sql 'SHOW QUERIES EXTENDED'" + server}}
-	}
-	return []Result{{Queries, statusOK, fmt.Sprintf("none of %d has failed", len(all)), ""}}
 }

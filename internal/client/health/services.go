@@ -21,7 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/config"
 )
 
-// Services is the name of the check for the registry, Connect, SQL and the console.
+// Services is the name of the check for the registry, Connect, SQL and the other services.
 const Services = "services"
 
 // servicesTag is a tagged field of DescribeLogDirs that only Klamm knows: an empty one in the request asks for the health of the
@@ -45,18 +45,43 @@ type serviceHealth struct {
 	Problem   string // "" if it works
 	Unknown   bool   // Problem says why its health is not known
 
+	// Topic has the connectors or the queries of a service beside a broker, and Queries says how those are doing there.
+	Topic   string
+	Queries []QueryState
+
 	place string // such as "on node 1"
 }
 
-// checkServices asks the brokers for the services beside them, and then the named services that are not among those. It returns
-// nothing if there are no services.
+// checkServices checks the services, their connectors and their queries, and leaves out each check that has nothing to look at.
+//
+// It connects only to the brokers and to the named services. What else it knows comes from groups and topics, because the address
+// that some member of a group gives out must not get the user's login.
 func (s *Cluster) checkServices(ctx context.Context, cl *client.Client, named NamedServices) []Result {
-	all := s.servicesBesideBrokers(ctx, cl)
-	all = append(all, askServices(ctx, cl, named, all)...)
+	var beside []serviceHealth
+	var members serviceGroups
+	var requests sync.WaitGroup
+	requests.Go(func() { beside = s.servicesBesideBrokers(ctx, cl) })
+	requests.Go(func() { members = findServiceGroups(ctx, cl) })
+	requests.Wait()
+
+	var asked []serviceHealth
+	var connectors, queries []Result
+	requests.Go(func() { asked = askServices(ctx, cl, named, beside) })
+	requests.Go(func() { connectors = s.findConnectors(ctx, cl, named.Connect, beside, members).check() })
+	requests.Go(func() { queries = s.findQueries(ctx, cl, named.SQL, beside).check() })
+	requests.Wait()
+
+	all := slices.Concat(beside, asked, members.services())
 	if len(all) == 0 {
-		return nil
+		return slices.Concat(connectors, queries)
 	}
-	return []Result{summarizeServices(all)}
+
+	return slices.Concat([]Result{summarizeServices(all)}, connectors, queries)
+}
+
+// keepsTopic reports whether one of some services has its connectors or queries in a topic.
+func keepsTopic(services []serviceHealth, topic string) bool {
+	return slices.ContainsFunc(services, func(h serviceHealth) bool { return h.Topic == topic })
 }
 
 func summarizeServices(all []serviceHealth) Result {

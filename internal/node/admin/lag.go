@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/group"
 	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
 // The limits of a survey.
@@ -132,6 +133,9 @@ func (l *groupLag) compare(summaries []group.Summary, now time.Time) groupSurvey
 	slices.SortStableFunc(summaries, func(a, b group.Summary) int { return strings.Compare(a.ID, b.ID) })
 	for i := range summaries {
 		sum := &summaries[i]
+		if delay.IsGroup(sum.ID) { // the records after a scheduler's checkpoint wait for their time, which is no lag
+			sum.Offsets = nil
+		}
 		s.offsets += len(sum.Offsets)
 		slices.SortStableFunc(sum.Offsets, func(a, b group.CommittedOffset) int {
 			return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))

@@ -141,6 +141,9 @@ func (s *Service) URL() string {
 	return s.http.URL()
 }
 
+// ConfigTopic returns the topic that has the worker's connectors.
+func (s *Service) ConfigTopic() string { return s.config.String("config.storage.topic") }
+
 // RequiresLogin reports whether users have to log in.
 func (s *Service) RequiresLogin() bool { return s.logins }
 

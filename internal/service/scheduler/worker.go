@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/service"
@@ -19,8 +20,6 @@ const (
 	// The pause after a failure doubles between these.
 	firstRetry = 50 * time.Millisecond
 	lastRetry  = 5 * time.Second
-	// overdue is how late a record must be before that is a problem.
-	overdue = 30 * time.Second
 )
 
 // worker serves one delay topic. It competes for the topic with the other schedulers, and runs one session after another while
@@ -146,7 +145,7 @@ func (w *worker) problem() *service.Problem {
 			Cause: fmt.Errorf("group %s: %w", delay.Group(w.topic.Name), w.groupFailure)}
 	case w.current.active && w.full():
 		cause = fmt.Errorf("%d records are pending, so newer ones are not read; raise %s", w.total.Load(), keyMaxPending)
-	case w.current.nextDue != 0 && late > overdue:
+	case w.current.nextDue != 0 && late > delays.StalledAfter:
 		cause = fmt.Errorf("a record has been due for %s", late.Round(time.Second))
 	default:
 		return nil

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/connect/herder"
@@ -110,7 +111,7 @@ func parseREST(properties map[string]string, prefix string, _ Process) (*Config,
 func parseScheduler(properties map[string]string, prefix string, p Process) (*Config, error) {
 	o, err := scheduler.ParseOptions(properties, prefix)
 	if n := p.Node; n != nil && o.Client["bootstrap.servers"] == "" { // otherwise it may serve another cluster
-		o.Name = "klamm-scheduler-node-" + strconv.Itoa(int(n.ID))
+		o.Name = delay.NodeClientPrefix + strconv.Itoa(int(n.ID))
 		o.AwaitTopics = n.AwaitDelayTopics
 	}
 

@@ -111,7 +111,7 @@ func (s *Service) Load(ctx context.Context) error { return s.log.Sync(ctx) }
 
 // Health returns why the server cannot carry out statements, or nil.
 func (s *Service) Health(ctx context.Context) *service.Problem {
-	return s.env.CheckState(ctx, s.config, catalog.Topic(s.o.Engine.ServiceID), s.log)
+	return s.env.CheckState(ctx, s.config, s.CommandTopic(), s.log)
 }
 
 // OtherEndpoints returns the address of the Postgres protocol.

@@ -17,6 +17,8 @@ type report struct {
 	Running []store.Job `json:"running"`
 	// Plan is the last plan that the member received, with the delay that remains. A new leader continues from it.
 	Plan plan `json:"plan"`
+	// Topics are for klamm cluster health, which reads the members' reports and the plan.
+	Topics Topics `json:"topics,omitzero"`
 }
 
 // plan is what the leader sends to every member.

@@ -42,10 +42,19 @@ type Worker interface {
 	Unavailable(err error)
 }
 
+// Topics name the internal topics of a cluster of workers.
+type Topics struct {
+	// Config has the connectors, and Status their states.
+	Config string `json:"config"`
+	Status string `json:"status"`
+}
+
 // Options configure a Member.
 type Options struct {
 	// Group is the group's id.
 	Group string
+	// Topics are published in the member's metadata.
+	Topics Topics
 	// SessionTimeout is how long a silent member stays in the group.
 	SessionTimeout time.Duration
 	// HeartbeatInterval is the time between two heartbeats.
@@ -129,6 +138,7 @@ func (m *Member) join(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, m.o.RebalanceTimeout+m.o.SessionTimeout)
 	defer cancel()
 	r := report{Generation: m.generation, Running: slices.Concat(m.assigned, m.worker.Running()), Plan: m.plan}
+	r.Topics = m.o.Topics
 	r.Plan.DelayMillis = max(0, m.plan.DelayMillis-time.Since(m.planned).Milliseconds())
 	slices.SortStableFunc(r.Running, store.Job.Compare)
 	r.Running = slices.Compact(r.Running)

@@ -308,6 +308,7 @@ func (h *Herder) start(ctx context.Context) bool {
 	h.statuses = store.NewStatuses(h.cl, h.statusGuard)
 	h.member = group.NewMember(group.Options{
 		Group:             w.Config.String("group.id"),
+		Topics:            group.Topics{Config: w.Topic("config").Name, Status: w.Topic("status").Name},
 		SessionTimeout:    w.Config.Millis("session.timeout.ms"),
 		HeartbeatInterval: w.Config.Millis("heartbeat.interval.ms"),
 		RebalanceTimeout:  w.Config.Millis("rebalance.timeout.ms"),

@@ -1,0 +1,186 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/humanize"
+)
+
+const (
+	// queryStartTime is how long a query that was created or resumed may take to join its group.
+	queryStartTime = 15 * time.Second
+	// maxTroubles is how many queries with faults a result names.
+	maxTroubles = 3
+)
+
+// querySurvey is what is known about the persistent queries of all SQL servers.
+type querySurvey struct {
+	url     string       // of the server that the user has named, or ""
+	states  []QueryState // one for each query and each server that reports it
+	unrun   []string     // queries whose groups have no members
+	unknown error        // why some queries may be missing
+}
+
+// storedQuery is the part of a query's record in the command topic that says whether it should run.
+type storedQuery struct {
+	ID, Application string
+	Paused          bool
+
+	written time.Time
+}
+
+// findQueries asks the servers beside the brokers, the named server, and the command topics of the other servers.
+func (s *Cluster) findQueries(ctx context.Context, cl *client.Client, url string, beside []serviceHealth) *querySurvey {
+	q := &querySurvey{url: url}
+	for _, h := range beside {
+		q.states = append(q.states, h.Queries...)
+	}
+	answered := url != "" && q.askServer(ctx, cl)
+
+	topics := slices.DeleteFunc(s.Topics.Names(), func(name string) bool { return !isCommandTopic(name) })
+	for _, topic := range topics {
+		if !keepsTopic(beside, topic) && (!answered || len(topics) > 1) {
+			q.readCommands(ctx, cl, topic)
+		}
+	}
+
+	return q
+}
+
+func isCommandTopic(name string) bool {
+	return strings.HasPrefix(name, "_klamm-sql-") && strings.HasSuffix(name, "commands")
+}
+
+// askServer reports whether the named server has listed its queries.
+func (q *querySurvey) askServer(ctx context.Context, cl *client.Client) bool {
+	all, err := ListQueries(ctx, cl.Config.HTTPClient(), q.url)
+	if err != nil {
+		q.unknown = fmt.Errorf("the SQL server does not list them: %s", ErrorText(err))
+		return false
+	}
+
+	q.states = append(q.states, client.Map(all, Query.Summary)...)
+	return true
+}
+
+// readCommands adds the queries of a command topic.
+func (q *querySurvey) readCommands(ctx context.Context, cl *client.Client, topic string) {
+	stored := map[string]storedQuery{}
+	err := readState(ctx, cl, topic, func(r *kgo.Record) {
+		var value struct{ Entry storedQuery }
+		if key := string(r.Key); strings.HasPrefix(key, "query/") && json.Unmarshal(r.Value, &value) == nil {
+			value.Entry.written = r.Timestamp
+			stored[key] = value.Entry
+		} else {
+			delete(stored, key)
+		}
+	})
+	if err != nil {
+		q.unknown = cmp.Or(q.unknown, err)
+		return
+	}
+
+	due := map[string]string{} // the ids of the queries that should run by now, by their groups
+	for _, query := range stored {
+		state := QueryState{ID: query.ID, State: running}
+		if query.Paused {
+			state.State = Paused
+		} else if cl.Now().Sub(query.written) > queryStartTime {
+			due[query.Application] = query.ID
+		}
+		q.states = append(q.states, state)
+	}
+
+	q.addUnrun(ctx, cl, due)
+}
+
+// addUnrun adds the queries whose groups have no members. A query that has failed leaves its group too.
+func (q *querySurvey) addUnrun(ctx context.Context, cl *client.Client, byGroup map[string]string) {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+
+	described, fails := groups.Describe(ctx, cl, slices.Collect(maps.Keys(byGroup)), groups.WithMembers)
+	for _, f := range fails {
+		if f.Code != failure.CodeNotFound {
+			q.unknown = cmp.Or[error](q.unknown, f)
+			return
+		}
+	}
+
+	for _, g := range described {
+		if len(g.Members) > 0 {
+			delete(byGroup, g.Group)
+		}
+	}
+	q.unrun = slices.AppendSeq(q.unrun, maps.Values(byGroup))
+}
+
+// check looks for queries that have failed, have no server, or lose rows. It returns nothing if there are no queries.
+func (q *querySurvey) check() []Result {
+	all := q.with(func(QueryState) bool { return true })
+	failed := q.with(func(s QueryState) bool { return s.State == "ERROR" })
+	paused := q.with(func(s QueryState) bool { return s.State == Paused })
+	troubles := q.troubles()
+
+	server := " --server " + humanize.Quote(cmp.Or(q.url, "URL"))
+	switch {
+	case len(failed) > 0:
+		detail := fmt.Sprintf("%s %s failed", nameQueries(failed), humanize.Pick(len(failed), "has", "have"))
+		detail = strings.Join(append([]string{detail}, troubles...), "; ")
+		return []Result{{Queries, statusBad, detail, "klamm sql 'SHOW QUERIES'" + server}}
+	case len(q.unrun) > 0:
+		slices.Sort(q.unrun)
+		try := "add sql to klamm.services, or run klamm sql serve; if a server runs, klamm sql 'SHOW QUERIES'" + server
+		return []Result{{Queries, statusBad, "no SQL server runs " + nameQueries(q.unrun), try}}
+	case len(troubles) > 0:
+		return []Result{{Queries, StatusWarning, strings.Join(troubles, "; "), "klamm sql 'SHOW QUERIES EXTENDED'" + server}}
+	case q.unknown != nil:
+		return []Result{{Queries, statusUnknown, q.unknown.Error(), ""}}
+	case len(all) > 0:
+		return []Result{{Queries, statusOK, noneFailed(len(all), paused), ""}}
+	}
+
+	return nil
+}
+
+// with returns the sorted ids of the queries that are in some state on any server.
+func (q *querySurvey) with(matches func(QueryState) bool) (ids []string) {
+	for _, s := range q.states {
+		if matches(s) {
+			ids = append(ids, s.ID)
+		}
+	}
+
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// troubles describes the faults of the first queries, each as the first server that has some counts them.
+func (q *querySurvey) troubles() (troubles []string) {
+	for _, id := range q.with(func(s QueryState) bool { return s.Trouble != "" }) {
+		first := slices.IndexFunc(q.states, func(s QueryState) bool { return s.ID == id && s.Trouble != "" })
+		troubles = append(troubles, fmt.Sprintf("query %s %s", id, q.states[first].Trouble))
+	}
+
+	if more := len(troubles) - maxTroubles; more > 1 {
+		troubles = append(troubles[:maxTroubles], fmt.Sprintf("%d more queries have faults or warnings", more))
+	}
+
+	return troubles
+}
+
+func nameQueries(ids []string) string {
+	return humanize.Pick(len(ids), "query ", "queries ") + humanize.List(ids)
+}

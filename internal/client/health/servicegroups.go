@@ -1,0 +1,121 @@
+package health
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/protocol/delay"
+)
+
+const (
+	// workersProtocolType is the protocol type of Connect's groups, with Klamm's workers and with Java's.
+	workersProtocolType = "connect"
+	// defaultWorkersGroup and defaultStatusTopic are for workers that do not publish their topics.
+	defaultWorkersGroup = "connect-cluster"
+	defaultStatusTopic  = "connect-status"
+)
+
+// serviceGroups is what the groups with members say about the services, wherever those run.
+type serviceGroups struct {
+	complete  bool // all groups could be listed and described
+	workers   []workerGroup
+	sql       bool
+	scheduler bool
+}
+
+// workerGroup is a group of Connect workers. Klamm's workers publish the exported fields in their metadata and their assignment,
+// which are empty during a rebalance.
+type workerGroup struct {
+	name   string
+	Topics struct{ Config, Status string }
+	Slots  []workerSlot
+}
+
+// workerSlot says where a connector or a task runs.
+type workerSlot struct {
+	Job struct {
+		Connector string
+		Task      int // -1 for the connector itself
+	}
+	Owner string // "" while it waits for a worker that has left
+}
+
+func findServiceGroups(ctx context.Context, cl *client.Client) (found serviceGroups) {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+
+	rows, some, err := groups.List(ctx, cl) // other checks say why brokers do not answer
+	found.complete = some == nil && err == nil
+
+	var names []string
+	for _, g := range rows {
+		switch {
+		case g.State == "Empty" || g.State == "Dead":
+		case g.ProtocolType == workersProtocolType:
+			names = append(names, g.Group)
+		case g.ProtocolType == delay.ProtocolType:
+			found.scheduler = true
+		case g.Query != "":
+			found.sql = true
+		}
+	}
+	if len(names) == 0 {
+		return found
+	}
+
+	// Package kadm would parse the members' bytes in Java's format.
+	request := kmsg.NewPtrDescribeGroupsRequest()
+	request.Groups = names
+	response, err := request.RequestWith(ctx, cl)
+	if err != nil {
+		found.complete = false
+		return found
+	}
+
+	for _, g := range response.Groups {
+		found.workers = append(found.workers, newWorkerGroup(g.Group, g.Members))
+	}
+
+	return found
+}
+
+func newWorkerGroup(name string, members []kmsg.DescribeGroupsResponseGroupMember) workerGroup {
+	g := workerGroup{name: name}
+	if name == defaultWorkersGroup {
+		g.Topics.Status = defaultStatusTopic
+	}
+
+	// Java's workers have a binary format, and leave the fields as they are.
+	for _, m := range members {
+		_ = json.Unmarshal(m.ProtocolMetadata, &g)
+		_ = json.Unmarshal(m.MemberAssignment, &g)
+	}
+
+	return g
+}
+
+// mayKeep reports whether some workers may have their connectors in a topic.
+func (f serviceGroups) mayKeep(topic string) bool {
+	keeps := func(g workerGroup) bool { return g.Topics.Config == topic || g.Topics.Config == "" }
+	return !f.complete || slices.ContainsFunc(f.workers, keeps)
+}
+
+// services returns the services that have members.
+func (f serviceGroups) services() (found []serviceHealth) {
+	if len(f.workers) > 0 {
+		found = append(found, serviceHealth{Name: "connect"})
+	}
+	if f.sql {
+		found = append(found, serviceHealth{Name: "sql"})
+	}
+	if f.scheduler {
+		found = append(found, serviceHealth{Name: "scheduler"})
+	}
+
+	return found
+}
