@@ -55,6 +55,7 @@ func routes() []route {
 		clientRoutes(),
 		teamRoutes(),
 		tierRoutes(),
+		backupRoutes(),
 	)
 }
 

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, freePort, inspect, markup, test } from '../fixtures';
 
-test('the history, clients, teams and tiers are shown, and a topic is trimmed', {
+test('the history, clients, teams, tiers and backups are shown, and a topic is trimmed', {
   tag: '@long',
 }, async ({ page, idle: klamm }) => {
   const dialog = page.getByRole('dialog');
@@ -33,6 +33,13 @@ test('the history, clients, teams and tiers are shown, and a topic is trimmed', 
     await page.getByRole('link', { name: 'Tiers' }).click();
     await expect(page.getByRole('main')).toContainText(join(klamm.dir, 'store'));
     await inspect(page, 'tiers');
+  });
+
+  await test.step('backups', async () => {
+    const point = klamm.run(['backup', 'create', '-o', 'name']).trim();
+    await page.getByRole('link', { name: 'Backups' }).click();
+    await expect(page.getByRole('row', { name: point })).toContainText('Complete');
+    await inspect(page, 'backups');
   });
 
   await test.step('a trim has a preview', async () => {

@@ -1,6 +1,6 @@
 import {
-  Activity, Archive, ArrowLeftRight, Building2, Cable, Code, FileJson, Layers, Plug, Server, Shield, Users, Workflow,
-  type LucideIcon,
+  Activity, Archive, ArrowLeftRight, Building2, Cable, Code, DatabaseBackup, FileJson, Layers, Plug, Server, Shield, Users,
+  Workflow, type LucideIcon,
 } from 'lucide-react';
 import { lazy, type ComponentType } from 'react';
 
@@ -43,6 +43,7 @@ export const sections: Section[] = [
   section('sql', 'SQL', 'Processing', Code),
   section('nodes', 'Nodes', 'Cluster', Server),
   section('tiers', 'Tiers', 'Cluster', Archive),
+  section('backups', 'Backups', 'Cluster', DatabaseBackup),
   section('clients', 'Clients', 'Cluster', Plug),
   section('teams', 'Teams', 'Cluster', Building2),
   section('security', 'Security', 'Cluster', Shield, { route: '/users', field: 'principal', noun: 'user' }),

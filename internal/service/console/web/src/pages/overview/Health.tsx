@@ -34,6 +34,7 @@ const pages: Record<string, [url: string, label: string]> = {
   under_min_isr_partitions: troubledTopics,
   balancer: ['/nodes/balancer', 'Show the balancer'],
   tiered_storage: ['/tiers', 'Show the tiers'],
+  backups: ['/backups', 'Show the restore points'],
   connectors: ['/connectors', 'Show the connectors'],
   queries: ['/sql/queries', 'Show the queries'],
   stuck_groups: ['/groups?sort=-lag', 'Show the groups'],
