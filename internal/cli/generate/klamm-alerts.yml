@@ -148,6 +148,16 @@ groups:
           summary: "Uploads or reads of tiered storage fail in {{ $value }} partitions of {{ $labels.topic }}."
           description: "While uploads fail, the disks fill, and a restore would lose more. While reads fail, consumers of old records wait."
           runbook: "`klamm cluster health` names the reason, and says how long the disks last; `klamm doctor` checks the credentials and the rights."
+      - alert: KlammBackupIsLate
+        expr: >-
+          max(klamm_backup_late) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The next restore point is overdue."
+          description: "A restore would lose everything since the newest complete point."
+          runbook: "`klamm cluster health` names the reason, and `klamm backup list` shows the points."
       - alert: KlammSlowDisk
         expr: >-
           histogram_quantile(0.99, sum by (instance, directory, le) (rate(klamm_log_fsync_seconds_bucket[10m]))) > 0.5
