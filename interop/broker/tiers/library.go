@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,6 +27,7 @@ const recordsInTransaction = 12
 //
 //	start      write numbered transactions, abort every third, and follow the topic in a group of the same name.
 //	           It reports "committed N" or "aborted N". Record I of transaction N has the key N:I.
+//	write      the same without the group. Only librdkafka has it.
 //	stop       end both, and report "stopped".
 //	sum TOPIC  read the committed records from offset 0 to the end, and report "sum TOPIC COUNT:CRC ...", with a pair
 //	           for each partition. It fails if it is told that an offset is out of range.
@@ -135,6 +137,13 @@ func (l *library) awaitCommits(ctx context.Context, more int) error {
 	goal := len(l.committed) + more
 	l.mu.Unlock()
 	return l.await(ctx, "commit", func() bool { return len(l.committed) >= goal })
+}
+
+// commits returns the numbers of the committed transactions, in order.
+func (l *library) commits() []int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Sorted(maps.Keys(l.committed))
 }
 
 func (l *library) stop(ctx context.Context) error {

@@ -3,6 +3,9 @@
 // Command tiers tests tiered storage on a real store. Java and librdkafka write and read with transactions, while nodes
 // and the store are killed and paused. Then all log directories are deleted, and a new cluster is restored.
 //
+// With -points, it tests restore points instead. They are taken while librdkafka and Kafka Streams run transactions, and
+// each is restored into a new cluster, where the results must be exact.
+//
 // It prints a line `ok NAME ...` for each step, or `FAIL NAME: why`.
 package main
 
@@ -29,6 +32,7 @@ type trial struct {
 	port            int
 	seed            uint64
 	rounds, objects int
+	points          int
 	outage          time.Duration
 
 	dir       string
@@ -51,6 +55,7 @@ func main() {
 	flag.Uint64Var(&t.seed, "seed", 1, "chooses the nodes that fail")
 	flag.IntVar(&t.rounds, "rounds", 1, "how often a node and the store are each killed and paused")
 	flag.IntVar(&t.objects, "objects", 10, "how many objects the check of the store lists")
+	flag.IntVar(&t.points, "points", 0, "test this many restore points instead")
 	flag.DurationVar(&t.outage, "outage", time.Second, "how long each fault lasts")
 	flag.Parse()
 
@@ -67,10 +72,31 @@ func (t *trial) run(ctx context.Context, dir string) (err error) {
 	}
 	defer t.close()
 
-	for _, step := range []struct {
-		name string
-		do   func(context.Context) error
-	}{
+	steps := t.steps()
+	if t.points > 0 {
+		backups := &backupTrial{trial: t}
+		defer backups.stopStreams()
+		steps = backups.steps()
+	}
+
+	for _, step := range steps {
+		began := time.Now()
+		if err := step.do(ctx); err != nil {
+			return fmt.Errorf("%s, with seed %d: %w", step.name, t.seed, err)
+		}
+		fmt.Printf("ok %s/%s after %.1f s\n", t.name, step.name, time.Since(began).Seconds())
+	}
+	return nil
+}
+
+// step is a part of a trial that is reported by itself.
+type step struct {
+	name string
+	do   func(context.Context) error
+}
+
+func (t *trial) steps() []step {
+	return []step{
 		{"start", t.start},
 		{"faults", t.attack},
 		{"records", t.finishWriting},
@@ -82,14 +108,7 @@ func (t *trial) run(ctx context.Context, dir string) (err error) {
 		{"continue", t.writeAgain},
 		{"drill", func(ctx context.Context) error { return t.store.checkUnchanged(ctx, t.oldID+"/", t.oldKeys) }},
 		{"answers", func(ctx context.Context) error { return t.store.checkAnswers(ctx, t.objects) }},
-	} {
-		began := time.Now()
-		if err := step.do(ctx); err != nil {
-			return fmt.Errorf("%s, with seed %d: %w", step.name, t.seed, err)
-		}
-		fmt.Printf("ok %s/%s after %.1f s\n", t.name, step.name, time.Since(began).Seconds())
 	}
-	return nil
 }
 
 func (t *trial) close() {
@@ -239,6 +258,9 @@ func (t *trial) loseAllDisks(ctx context.Context) (err error) {
 		return fmt.Errorf("the groups have only the offsets %v", t.offsets)
 	}
 	if err := t.cluster.awaitSnapshots(ctx, t.offsets); err != nil {
+		return err
+	}
+	if _, err := t.cluster.klamm(ctx, "backup", "create"); err != nil {
 		return err
 	}
 

@@ -23,12 +23,25 @@ type content struct {
 
 // read returns what franz-go finds in a topic that has no open transaction.
 func (c *cluster) read(ctx context.Context, topic string) (*content, error) {
+	found := &content{keys: map[string]int{}}
+	for i := range found.sums {
+		found.sums[i] = []uint32{0}
+	}
+	return found, c.each(ctx, topic, found.add)
+}
+
+// each calls f with the committed records of a topic, up to its present end. It waits for open transactions.
+func (c *cluster) each(ctx context.Context, topic string, f func(*kgo.Record)) error {
 	ends, err := c.client.Admin.ListEndOffsets(ctx, topic)
 	if err := errors.Join(err, ends.Error()); err != nil {
-		return nil, err
+		return err
 	}
 	reading := map[int32]int64{}
-	ends.Each(func(end kadm.ListedOffset) { reading[end.Partition] = end.Offset })
+	ends.Each(func(end kadm.ListedOffset) {
+		if end.Offset > 0 {
+			reading[end.Partition] = end.Offset
+		}
+	})
 
 	reader, err := kgo.NewClient(
 		kgo.SeedBrokers(strings.Split(c.bootstrap, ",")...),
@@ -37,29 +50,25 @@ func (c *cluster) read(ctx context.Context, topic string) (*content, error) {
 		kgo.KeepControlRecords(), // each partition ends with one
 	)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer reader.Close()
 
-	found := &content{keys: map[string]int{}}
-	for i := range found.sums {
-		found.sums[i] = []uint32{0}
-	}
 	for len(reading) > 0 {
 		fetches := reader.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
-			return nil, fmt.Errorf("read %s: %w", topic, err)
+			return fmt.Errorf("read %s: %w", topic, err)
 		}
 		for r := range fetches.RecordsAll() {
 			if !r.Attrs.IsControl() {
-				found.add(r)
+				f(r)
 			}
 			if r.Offset+1 >= reading[r.Partition] {
 				delete(reading, r.Partition)
 			}
 		}
 	}
-	return found, nil
+	return nil
 }
 
 func (c *content) add(r *kgo.Record) {

@@ -117,9 +117,10 @@ def main() -> None:
     running: list[threading.Thread] = []
     for line in sys.stdin:
         words = line.split()
-        if words[0] == "start":
+        if words[0] in ("start", "write"):
             stopping.clear()
-            running = [threading.Thread(target=work, daemon=True) for work in (write, follow)]
+            works = (write, follow) if words[0] == "start" else (write,)
+            running = [threading.Thread(target=work, daemon=True) for work in works]
             for thread in running:
                 thread.start()
         elif words[0] == "stop":

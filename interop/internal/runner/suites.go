@@ -114,7 +114,7 @@ var suites = []suite{
 		needs: []*need{brokerJars},
 		// These scripts are only for Klamm.
 		maySkip: []string{
-			"acl", "cluster", "cluster_recover", "cluster_restore", "connect", "connect_server", "group_history", "grow",
+			"acl", "backup", "cluster", "cluster_recover", "cluster_restore", "connect", "connect_server", "group_history", "grow",
 			"local", "login", "node", "node_balancer", "records_csv_schema", "schema", "secure", "topic_pending",
 			"topic_restore",
 		},
@@ -166,10 +166,10 @@ var suites = []suite{
 		long:  []string{"MEGABYTES=500", "THROTTLE=10"},
 	},
 	{
-		name: "tiers", folder: "broker/tiers", seconds: 55, klammOnly: true,
-		needs: []*need{newClients, brokerJars},
+		name: "tiers", folder: "broker/tiers", seconds: 95, klammOnly: true,
+		needs: []*need{newClients, brokerJars, streamsJars},
 		wants: []want{optional(minIO, "minio", "seaweedfs")},
-		long:  []string{"STORES=minio seaweedfs", "ROUNDS=4", "OUTAGE=8s", "OBJECTS=2100"},
+		long:  []string{"STORES=minio seaweedfs", "ROUNDS=4", "OUTAGE=8s", "OBJECTS=2100", "POINTS=5"},
 	},
 	{
 		name: "delays", folder: "broker/delays", seconds: 20, klammOnly: true, aloneWhenLong: true,
