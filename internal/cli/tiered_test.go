@@ -108,12 +108,12 @@ func TestARestoreSaysWhatIsLost(t *testing.T) {
 		`why: missing or too short: ` + id + `/.*\.log$`,
 	}
 	drill.expect("topic restore orders --dry-run"+from, lost...)
-	drill.expect("cluster restore"+from, append(lost, `unsent +empty .*any records that it had are lost`)...)
+	drill.expect("cluster restore --latest"+from, append(lost, `unsent +empty .*any records that it had are lost`)...)
 	drill.await("cluster stored", `DRILL OF\n(.*\n)*.* yes .* `+id+`$`)
 
 	other := startTiered(t, store)
 	other.expect("topic create orders", "created")
-	for _, command := range []string{"topic restore orders", "cluster restore"} {
+	for _, command := range []string{"topic restore orders", "cluster restore --latest"} {
 		other.expect(command+" --dry-run"+from, "^error K1014: topic orders exists already")
 	}
 }

@@ -18,12 +18,14 @@ import (
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
+	"github.com/klamm/klamm/internal/client/backups"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/quotas"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/client/users"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/testing/testclient"
@@ -35,12 +37,14 @@ type cluster struct {
 	t *testing.T
 }
 
+// start starts a broker that takes no restore points, unless the overrides say so.
 func start(t *testing.T, store string, overrides ...string) cluster {
 	addr := apptest.Broker(t, append([]string{
 		"remote.log.storage.system.enable=true",
 		"rsm.config.storage.root=" + store,
 		"remote.log.manager.task.interval.ms=50",
 		tiering.KeySnapshotInterval + "=100",
+		points.KeyScope + "=" + points.ScopeNone,
 		"offsets.topic.num.partitions=2",
 		"share.coordinator.state.topic.num.partitions=2",
 		"authorizer.class.name=" + acl.StandardAuthorizer,
@@ -118,9 +122,9 @@ func (c cluster) restore(o Options) (*Result, string) {
 }
 
 // lose runs a cluster until the store has all of it, and returns its id. One group is past the uploaded records.
-func lose(t *testing.T, store string) (id string) {
+func lose(t *testing.T, store string, overrides ...string) (id string) {
 	t.Run("the old cluster", func(t *testing.T) {
-		c, ctx := start(t, store, "log.retention.hours=87600"), t.Context()
+		c, ctx := start(t, store, append(overrides, "log.retention.hours=87600")...), t.Context()
 		c.create("orders", map[string]*string{tiering.KeyEnable: new("true"), tiering.KeyUploadInterval: new("100")})
 		c.create("plain", map[string]*string{"cleanup.policy": new("delete,compact")})
 		c.produce("orders", 10)
@@ -147,6 +151,9 @@ func lose(t *testing.T, store string) (id string) {
 
 		id = c.id()
 		c.until("the snapshots are uploaded", func() bool { return c.storedOffsets(id) == 4 })
+		if backups.CheckCreate(ctx, c.Client) == nil {
+			c.takePoint()
+		}
 	})
 	if t.Failed() {
 		t.FailNow()
