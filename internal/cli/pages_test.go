@@ -43,6 +43,12 @@ var firstGuides = []string{
 	"docs/sql.md",
 }
 
+// The pages whose broker has a store.
+const (
+	tieredPage = "docs/tiered-storage.md"
+	backupPage = "docs/backup.md"
+)
+
 // moduleRoot is the folder that the paths of pages start from.
 const moduleRoot = "../.."
 
@@ -159,12 +165,15 @@ func startPage(t *testing.T, path string) *page {
 			"--override", "super.users=User:ANONYMOUS")
 	case "docs/secure.md":
 		args = append(args, "--secure="+filepath.Join(p.dir, "klamm-secure"))
-	case "docs/tiered-storage.md":
+	case tieredPage, backupPage:
 		args = []string{
 			"--tier", filepath.Join(p.dir, "klamm-tier"),
 			"--override", "admin.listener=",
 			"--override", "klamm.services=",
 		}
+	}
+
+	if path == backupPage {
 		p.twin = dev("drill", args...)
 	}
 
@@ -266,7 +275,7 @@ func (p *page) run() {
 			cs := transcript.Commands(b.Text)
 			var now strings.Builder
 			for i := range cs {
-				if p.twin != "" {
+				if p.path == tieredPage {
 					awaitUploads(p.t, p.addr)
 				}
 				cs[i].Want = p.console(b.Line, cs[i], third == "fails")

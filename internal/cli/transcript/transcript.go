@@ -80,6 +80,7 @@ func Normal(text string) string {
 	for _, r := range []struct{ pattern, by string }{
 		{`\x1b\[[0-9;]*[A-Za-z]`, ""},
 		{`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?`, "TIME"},
+		{`\b\d{8}-\d{6}\.\d{3}\b`, "POINT"},
 		{`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`, "UUID"},
 		{`(^|[^A-Za-z0-9_-])[A-Za-z0-9_-]{22}($|[^A-Za-z0-9_-])`, "${1}ID$2"},
 		{`\b\d{13}\b`, "TIME"},
