@@ -16,6 +16,7 @@
 //   - seeds: the seed of a random test, which only `make long` changes (seeds.go)
 //   - race: tells tests whether the race detector runs
 //   - released: tests that the interfaces and the data of each release keep working (doc.go)
+//   - survivors: tests of the clients, services and applications that run through the restore of a cluster (site_test.go)
 //   - typecheck: a command that checks the types of the tree for another system, without compiling it (main.go)
 //   - tidy: tests for the rules of the source tree
 package testing
