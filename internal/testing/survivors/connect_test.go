@@ -2,16 +2,22 @@ package survivors
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/kafka/incarnation"
 	worker "github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/connect/herder"
+	"github.com/klamm/klamm/internal/service/connect/store"
 	"github.com/klamm/klamm/internal/service/services"
+	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
 const (
@@ -68,12 +74,13 @@ func (targetTask) Close() error { return nil }
 
 func (s *site) startWorker(mode herder.Mode, to *target) server {
 	o, err := worker.ParseOptions(map[string]string{
-		"listeners":                 "http://127.0.0.1:0",
-		"key.converter":             "StringConverter",
-		"value.converter":           "StringConverter",
-		"offset.storage.partitions": "2",
-		"heartbeat.interval.ms":     "50",
-		"session.timeout.ms":        fmt.Sprint(forever.Milliseconds()),
+		"listeners":                         "http://127.0.0.1:0",
+		"key.converter":                     "StringConverter",
+		"value.converter":                   "StringConverter",
+		"offset.storage.partitions":         "2",
+		"task.shutdown.graceful.timeout.ms": "100",
+		"heartbeat.interval.ms":             "50",
+		"session.timeout.ms":                fmt.Sprint(forever.Milliseconds()),
 	}, "", nil, []connect.Connector{to})
 	s.must(err)
 
@@ -143,5 +150,36 @@ func TestASurvivingWorkerPausesItsConnectors(t *testing.T) {
 			w.want("PUT /connectors/c/resume", "202 ")
 			s.awaitEvent(to, "new, restored up to 1")
 		})
+	}
+}
+
+// Clients may reach the restored cluster at once, before their worker has noticed the restore.
+func TestASurvivingSourceStoresNoOffset(t *testing.T) {
+	s := newSite(t)
+	link := new(store.Link)
+	cl := testclient.Connect(t, s.addr, append(link.Options(), kgo.ProducerLinger(0))...)
+	topic := store.Topic{Name: "offsets", Partitions: 1, ReplicationFactor: 1}
+	offsets := store.NewOffsets(cl, link, topic, store.NewOffsetsGuard(topic.Name, nil))
+	positions, err := offsets.Read(s.ctx, "c")
+	s.must(err)
+
+	write := func(position int) error {
+		records, err := positions.Records([]store.Offset{{Partition: map[string]any{}, Offset: map[string]any{"at": position}}})
+		s.must(err)
+		return offsets.Write(s.ctx, records)
+	}
+	s.must(write(1))
+	s.takePoint()
+	s.must(write(2))
+
+	s.lose()
+	s.restore(nil)
+	if err := write(3); !errors.Is(err, incarnation.ErrChanged) {
+		t.Errorf("the write returns %v", err)
+	}
+
+	s.produce(topic.Name, "end")
+	if got := s.read(topic.Name, "end"); got != `{"at":1} end` {
+		t.Errorf("the topic has %s", got)
 	}
 }

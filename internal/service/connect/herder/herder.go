@@ -85,6 +85,7 @@ type Herder struct {
 	capacity    *capacity
 	offsetGuard *statelog.Guard
 	statusGuard *statelog.Guard
+	link        store.Link // of cl
 
 	// These are set before the herder first becomes available.
 	id       string
@@ -297,7 +298,7 @@ func (h *Herder) start(ctx context.Context) bool {
 		client.Sleep(ctx, retryDelay)
 	}
 	w := h.o.Worker
-	h.offsets = store.NewOffsets(h.cl, w.Topic("offset"), h.offsetGuard)
+	h.offsets = store.NewOffsets(h.cl, &h.link, w.Topic("offset"), h.offsetGuard)
 	if h.o.Mode == Standalone {
 		if file := w.Config.String("offset.storage.file.filename"); file != "" {
 			h.offsets = store.NewFileOffsets(file)
@@ -323,7 +324,8 @@ func (h *Herder) connect(ctx context.Context) (err error) {
 	defer cancel()
 	if h.cl == nil {
 		byKey := kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil))
-		if h.cl, err = h.client.Connect(ctx, kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1), byKey); err != nil {
+		opts := append(h.link.Options(), kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1), byKey)
+		if h.cl, err = h.client.Connect(ctx, opts...); err != nil {
 			return err
 		}
 	}

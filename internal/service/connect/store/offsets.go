@@ -3,17 +3,23 @@ package store
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/kafka/errclass"
 )
+
+// confirmPause is the pause between two attempts to reach the cluster before a write.
+const confirmPause = 250 * time.Millisecond
 
 // Offset is a source's position in one of its partitions.
 type Offset struct {
@@ -26,9 +32,12 @@ type Offset struct {
 // Offsets holds the offsets of all sources, in a topic or in a file. It is safe for concurrent use.
 type Offsets struct {
 	cl    *client.Client // nil for a file
+	link  *Link          // of cl
 	topic Topic
 	guard *statelog.Guard
 	file  string
+	// confirmed is the link's context in which the guard has last accepted the cluster.
+	confirmed atomic.Value
 
 	turn    turn // guards what follows
 	ready   bool // the topic exists, or the file was read
@@ -42,8 +51,9 @@ type entry struct {
 }
 
 // NewOffsets returns offsets in a topic, which the first use creates unless guard has seen it.
-func NewOffsets(cl *client.Client, topic Topic, guard *statelog.Guard) *Offsets {
-	o := &Offsets{cl: cl, topic: topic, guard: guard, turn: make(turn, 1), entries: map[string]entry{}}
+// cl must have link's options.
+func NewOffsets(cl *client.Client, link *Link, topic Topic, guard *statelog.Guard) *Offsets {
+	o := &Offsets{cl: cl, link: link, topic: topic, guard: guard, turn: make(turn, 1), entries: map[string]entry{}}
 	o.reader = reader{topic: topic.Name, guard: guard, apply: o.apply, reset: func() { clear(o.entries) }}
 	return o
 }
@@ -94,7 +104,7 @@ func (o *Offsets) Write(ctx context.Context, records []*kgo.Record) error {
 		return err
 	}
 	if o.cl != nil {
-		return Produce(ctx, o.cl, records...)
+		return o.produce(ctx, records)
 	}
 	if err := o.turn.take(ctx); err != nil {
 		return err
@@ -110,11 +120,57 @@ func (o *Offsets) Write(ctx context.Context, records []*kgo.Record) error {
 	return nil
 }
 
+// produce writes records, but never to a cluster that was restored since the offsets were read. There, they would skip
+// what the source has written after the restore point. So after a lost connection, it asks the guard and starts again.
+func (o *Offsets) produce(ctx context.Context, records []*kgo.Record) error {
+	for {
+		intact := o.link.untilLoss()
+		if err := o.confirm(ctx, intact); err != nil {
+			return err
+		}
+
+		// The library may still have the records of the last attempt.
+		copies := client.Map(records, func(r *kgo.Record) *kgo.Record {
+			return &kgo.Record{Topic: r.Topic, Key: r.Key, Value: r.Value}
+		})
+		sending, cancel := context.WithCancel(intact)
+		err := produceUntil(ctx, sending, o.cl, copies)
+		cancel()
+		if err == nil || ctx.Err() != nil || !errors.Is(err, context.Canceled) {
+			return err
+		}
+	}
+}
+
+// confirm waits until the guard has accepted the cluster, unless it has done so since the last lost connection.
+func (o *Offsets) confirm(ctx, intact context.Context) error {
+	for o.confirmed.Load() != intact {
+		limited, cancel := context.WithTimeout(ctx, fetchTimeout)
+		_, err := o.guard.Describe(limited, o.cl)
+		cancel()
+
+		switch {
+		case err == nil:
+			o.confirmed.Store(intact)
+			return nil
+		case statelog.IsTopicError(err), errclass.IsPermanent(err), !client.Sleep(ctx, confirmPause):
+			return err
+		}
+	}
+
+	return nil
+}
+
 // Produce writes records and waits for them, but no longer than ctx, which the library ignores for a record in flight.
 func Produce(ctx context.Context, cl *client.Client, records ...*kgo.Record) error {
+	return produceUntil(ctx, ctx, cl, records)
+}
+
+// produceUntil is Produce, but the library tries until sending ends, and ctx only limits the wait.
+func produceUntil(ctx, sending context.Context, cl *client.Client, records []*kgo.Record) error {
 	results := make(chan error, len(records))
 	for _, r := range records {
-		cl.Produce(ctx, r, func(_ *kgo.Record, err error) { results <- err })
+		cl.Produce(sending, r, func(_ *kgo.Record, err error) { results <- err })
 	}
 	for _, r := range records {
 		select {

@@ -45,11 +45,14 @@ func OpenSourceOffsets(ctx context.Context, c *spec.Connector, worker *store.Off
 	if !own {
 		return o, nil
 	}
-	if o.cl, err = dial(ctx, c, "producer", 0, kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil))); err != nil {
+
+	link := new(store.Link)
+	opts := append(link.Options(), kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)))
+	if o.cl, err = dial(ctx, c, "producer", 0, opts...); err != nil {
 		return nil, err
 	}
 	o.guard = cmp.Or(guard, store.NewOffsetsGuard(topic.Name, nil))
-	o.primary = store.NewOffsets(o.cl, topic, o.guard)
+	o.primary = store.NewOffsets(o.cl, link, topic, o.guard)
 	return o, nil
 }
 
