@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 const (
@@ -65,6 +65,7 @@ type Monitor struct {
 
 	turn            chan struct{} // holds a value during a check
 	checked         chan struct{} // closed after the first check
+	found           chan struct{} // signals that a check has found a problem
 	problem         atomic.Pointer[Problem]
 	failedListeners atomic.Int32
 	stopped         atomic.Bool
@@ -72,7 +73,13 @@ type Monitor struct {
 
 // NewMonitor returns a monitor that calls check once it runs. check returns nil for a healthy service.
 func NewMonitor(check func(context.Context) *Problem, logger *slog.Logger) *Monitor {
-	m := &Monitor{check: check, logger: logger, turn: make(chan struct{}, 1), checked: make(chan struct{})}
+	m := &Monitor{
+		check:   check,
+		logger:  logger,
+		turn:    make(chan struct{}, 1),
+		checked: make(chan struct{}),
+		found:   make(chan struct{}, 1),
+	}
 	m.problem.Store(&Problem{Reason: Starting})
 	return m
 }
@@ -89,10 +96,14 @@ func (m *Monitor) Run(ctx context.Context) {
 		if m.Problem() != nil {
 			pause = recheckInterval
 		}
-		if !client.Sleep(ctx, pause) {
+
+		select {
+		case <-time.After(pause):
+			m.Check(ctx)
+		case <-m.found: // perhaps another caller's check, so the pause is too long
+		case <-ctx.Done():
 			return
 		}
-		m.Check(ctx)
 	}
 }
 
@@ -113,6 +124,10 @@ func (m *Monitor) Check(ctx context.Context) {
 	}
 
 	before := m.problem.Swap(now)
+	if now != nil {
+		cadence.Wake(m.found)
+	}
+
 	switch {
 	case now.failed() && (before == nil || before.Reason != now.Reason):
 		m.logger.Warn("a service cannot do its work", "event", "service_unhealthy", "reason", string(now.Reason), "error", now.Cause)

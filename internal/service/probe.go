@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/kafka/incarnation"
 	"github.com/klamm/klamm/internal/service/access"
 )
 
@@ -69,6 +70,9 @@ func (e Env) CheckState(ctx context.Context, config *client.Config, topic string
 	}
 	if statelog.IsTopicError(err) {
 		return &Problem{Reason: UnsafeTopic, Cause: err}
+	}
+	if errors.Is(err, incarnation.ErrRestoring) {
+		return &Problem{Reason: Restoring}
 	}
 	if err == nil {
 		return nil

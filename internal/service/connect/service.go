@@ -15,6 +15,7 @@ import (
 	sdk "github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/kafka/incarnation"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/connect/rest"
@@ -162,7 +163,7 @@ func (s *Service) Health(ctx context.Context) *service.Problem {
 	switch err := s.Herder.Health(); {
 	case err == nil:
 		return nil
-	case errors.Is(err, herder.ErrStarting):
+	case errors.Is(err, herder.ErrStarting), errors.Is(err, incarnation.ErrRestoring): // its last attempt was too early
 		return &service.Problem{Reason: service.Starting}
 	default:
 		return &service.Problem{Reason: service.NotMember, Cause: err}

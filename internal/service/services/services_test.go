@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -146,6 +147,24 @@ func TestAMonitorFollowsItsServiceAndLogsEachChangeOnce(t *testing.T) {
 		events := regexp.MustCompile(`event=\w+`).FindAllString(log.String(), -1)
 		if !slices.Equal(events, []string{"event=service_unhealthy", "event=service_healthy"}) {
 			t.Error(log.String())
+		}
+	})
+}
+
+func TestAProblemThatAnotherCallerFindsIsCheckedAgainSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var problem atomic.Pointer[service.Problem]
+		check := func(context.Context) *service.Problem { return problem.Swap(nil) }
+		monitor := service.NewMonitor(check, slog.New(slog.DiscardHandler))
+		go monitor.Run(t.Context())
+		synctest.Wait()
+
+		problem.Store(&service.Problem{Reason: service.Restoring})
+		monitor.Check(t.Context())
+
+		time.Sleep(2 * time.Second)
+		if left := monitor.Problem(); left != nil {
+			t.Error(left)
 		}
 	})
 }
