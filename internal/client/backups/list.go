@@ -9,7 +9,9 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
 // Listing has the points of a cluster.
@@ -30,6 +32,12 @@ func List(ctx context.Context, cl *client.Client, cluster string) (*Listing, err
 		return nil, err
 	}
 
+	if len(answer.Listing.Points)+len(answer.Listing.Damage) == 0 {
+		if err := checkStored(ctx, cl, cluster); err != nil {
+			return nil, err
+		}
+	}
+
 	l := &Listing{Cluster: cluster, Store: answer.Store, Points: []Point{}, Damage: answer.Listing.Damage}
 	for _, s := range answer.Listing.Points {
 		l.Points = append(l.Points, PointOf(s))
@@ -41,6 +49,16 @@ func List(ctx context.Context, cl *client.Client, cluster string) (*Listing, err
 		}
 	}
 	return l, nil
+}
+
+// checkStored tells a cluster without points from one that the store does not have.
+func checkStored(ctx context.Context, cl *client.Client, cluster string) error {
+	if cluster == "" {
+		return nil
+	}
+
+	_, err := tiers.Catalog(ctx, cl, tiering.CatalogQuery{Cluster: cluster})
+	return err
 }
 
 // Newest returns the newest point, which may be incomplete, or nil.

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -82,7 +83,7 @@ func verifyOne(ctx context.Context, cl *client.Client, choice points.Choice, pro
 
 		part := answer.Verification
 		if part.Point == nil {
-			return nil, NoSuchPoint(q.Choice, nil)
+			return nil, cmp.Or(checkStored(ctx, cl, choice.Cluster), error(NoSuchPoint(q.Choice, nil)))
 		}
 
 		v.Point = PointOf(*part.Point)

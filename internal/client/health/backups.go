@@ -32,7 +32,7 @@ func checkBackups(ctx context.Context, cl *client.Client) []Result {
 func JudgeBackups(s *points.Status, now time.Time) Result {
 	newest := "there is no complete point yet"
 	if s.Newest != nil {
-		newest = "the newest point is from " + humanize.Ago(now.Sub(s.Newest.TakenAt).Round(time.Second))
+		newest = "the newest point is from " + humanize.Ago(now.Sub(s.Newest.TakenAt).Round(time.Millisecond))
 	}
 
 	switch {

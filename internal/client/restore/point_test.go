@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/backups"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/topics"
@@ -262,6 +263,61 @@ func flipBits(name string) error {
 		data[i] ^= 1
 	}
 	return os.WriteFile(name, data, 0o600)
+}
+
+func TestARestoreEndsWithoutTheCommand(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	old := start(t, store, withPoints, onRequest)
+	old.create("orders", included)
+	old.produce("orders", 2)
+	point := old.takePoint()
+
+	// The damage keeps the job from ending.
+	object := recordsOf(t, filepath.Join(store, old.id()), point)
+	old.must(flipBits(object))
+
+	c := start(t, store, withPoints)
+	_, err := Topic(t.Context(), c.Client, "orders", "first", Options{From: old.id(), Point: point})
+	expectFailure(t, err, failure.CodeUnhealthy, "klamm topic delete first")
+	_, err = Topic(t.Context(), c.Client, "orders", "second", Options{From: old.id(), Point: point})
+	expectFailure(t, err, failure.CodeRefused, "one restore runs at a time")
+	_, err = c.Admin.DeleteTopic(t.Context(), "first")
+	c.must(err)
+	c.awaitRestore()
+
+	c = start(t, store, withPoints)
+	_, err = Cluster(t.Context(), c.Client, Options{From: old.id()})
+	expectFailure(t, err, failure.CodeUnhealthy, filepath.Base(object))
+	_, err = Cluster(t.Context(), c.Client, Options{From: old.id(), Latest: true})
+	expectFailure(t, err, failure.CodeRefused, "is being restored")
+
+	old.must(flipBits(object))
+	c.awaitRestore()
+	if result, _ := c.restore(Options{From: old.id()}); result.Failures != nil || c.span("orders") != "0:2" {
+		t.Errorf("it has %s: %v", c.span("orders"), result.Failures)
+	}
+}
+
+func (c cluster) awaitRestore() {
+	c.until("no restore is under way", func() bool {
+		status, err := backups.Status(c.t.Context(), c.Client)
+		return err == nil && status.Restore == nil
+	})
+}
+
+func TestRestoredACLsThatLockTheClientOutAreNamed(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	old := start(t, store, withPoints, onRequest)
+	entries, _ := acls.Rule{Principal: "admin", Operations: []string{"all"}, Resources: []string{"cluster"}}.Entries()
+	old.must(acls.Create(t.Context(), old.Client, entries))
+	old.create("orders", included)
+	old.takePoint()
+
+	c := start(t, store, withPoints, "super.users=User:root", "allow.everyone.if.no.acl.found=true")
+	_, err := Cluster(t.Context(), c.Client, Options{From: old.id()})
+	expectFailure(t, err, failure.CodeAuth, "ends by itself", "restored ACLs")
 }
 
 func TestNewerTieredRecordsAreCountedAndDoNotBlockTakingOver(t *testing.T) {
