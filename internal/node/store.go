@@ -74,7 +74,7 @@ func newRestorePoints(e environment, data *dataPlane, epoch func() int64) *resto
 		Tiers:      data.tiers,
 		Snapshots:  data.backup,
 		Queues:     backup.ShareGroups(data.shares),
-		Ended:      data.watchdog.Restored,
+		Codecs:     data.codecs,
 		InTouch:    e.cluster.InTouch,
 		Keys:       e.cfg.Keys,
 		Layers:     data.dynamic.Layers,

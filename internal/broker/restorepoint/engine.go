@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
@@ -37,8 +38,7 @@ type Config struct {
 	Snapshots *backup.Engine
 	// Queues has the state of the share groups.
 	Queues backup.Coordinator
-	// Ended is called when a restore is over.
-	Ended func()
+	Codecs *record.Codecs
 
 	// InTouch reports whether the broker's metadata can be trusted to be current.
 	InTouch func(now time.Time) bool

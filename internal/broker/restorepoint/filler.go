@@ -29,6 +29,8 @@ type filler struct {
 	targets map[*replica.Partition]*target
 	room    *semaphore.Weighted
 	idle    chan []byte
+	// outcomes is nil if the point's coordinators come back too.
+	outcomes *outcomes
 
 	bytes, total atomic.Int64
 }
@@ -99,7 +101,7 @@ func (f *filler) fill(ctx context.Context, all []*target) (problems []error) {
 	// Each needs an fsync, and those of different logs overlap.
 	_ = inParallel(ctx, open, func(_ context.Context, t *target) error {
 		if t.err == nil {
-			t.err = t.finish()
+			t.err = t.finish(f.outcomes)
 			t.done = t.err == nil
 		}
 		return nil
@@ -224,13 +226,18 @@ func (t *target) begin(start int64) error {
 	return err
 }
 
-func (t *target) finish() error {
+func (t *target) finish(outcomes *outcomes) error {
 	if err := t.begin(t.part.From); err != nil {
 		return err
 	}
 	if end := t.replica.Log().Bounds().End; end != t.part.End {
 		t.begun, t.next = false, t.part.From
 		return fmt.Errorf("its log ends at offset %d instead of %d", end, t.part.End)
+	}
+	if outcomes != nil {
+		if err := outcomes.end(t.replica); err != nil {
+			return err
+		}
 	}
 	return t.replica.EndFill(t.part.From)
 }

@@ -87,7 +87,6 @@ func (l *loader) end(ctx context.Context, job *points.Job) {
 
 	if ctx.Err() == nil {
 		l.engine.log.Info("a restore from a point is over", "event", "backup_restore_ended", "point", job.Point.String())
-		l.engine.cfg.Ended()
 	}
 }
 
@@ -170,6 +169,11 @@ func (l *loader) open(ctx context.Context, job *points.Job) (*contents, error) {
 	c, err := s.open(ctx, heads[i])
 	if err != nil {
 		return nil, err
+	}
+	if !job.Whole {
+		if l.filler.outcomes, err = readOutcomes(ctx, s, c, l.engine.cfg.Codecs); err != nil {
+			return nil, err
+		}
 	}
 
 	l.mu.Lock()

@@ -2,7 +2,6 @@ package restorepoint
 
 import (
 	"context"
-	"sync"
 
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
@@ -15,7 +14,8 @@ type packer struct {
 	extension string
 	size      int
 
-	mu      sync.Mutex // guards what follows, and is held during an upload
+	// turn has room for one token, which guards what follows. It is held during an upload, so there is one buffer.
+	turn    chan struct{}
 	object  points.Object
 	data    []byte
 	stored  map[points.Object]bool
@@ -23,13 +23,20 @@ type packer struct {
 }
 
 func newPacker(s shelf, point points.ID, extension string, size int) *packer {
-	return &packer{shelf: s, point: point, extension: extension, size: size, stored: map[points.Object]bool{}}
+	return &packer{
+		shelf:     s,
+		point:     point,
+		extension: extension,
+		size:      size,
+		turn:      make(chan struct{}, 1),
+		stored:    map[points.Object]bool{},
+	}
 }
 
 // add returns where content will be. It is there only once has says so.
 func (p *packer) add(ctx context.Context, topic points.UUID, content []byte) (points.Piece, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.turn <- struct{}{}
+	defer func() { <-p.turn }()
 
 	if len(p.data)+len(content) > p.size {
 		if err := p.write(ctx); err != nil {
@@ -47,8 +54,8 @@ func (p *packer) add(ctx context.Context, topic points.UUID, content []byte) (po
 
 // flush writes the rest.
 func (p *packer) flush(ctx context.Context) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.turn <- struct{}{}
+	defer func() { <-p.turn }()
 	return p.write(ctx)
 }
 

@@ -73,6 +73,17 @@ func parse(b []byte) (e entry, err error) {
 	return e, nil
 }
 
+// Committing reads the value of a record, which may be a tombstone. It reports whether the producer's transaction is
+// committed, and may still lack markers.
+func Committing(value []byte) (producer int64, commits bool, err error) {
+	if value == nil {
+		return noID, false, nil
+	}
+
+	e, err := parse(value)
+	return e.producer, err == nil && e.state == PrepareCommit, err
+}
+
 // Apply implements machine.Machine.
 func (m *Machine) Apply(r machine.Record) error {
 	if r.Control != machine.Data {

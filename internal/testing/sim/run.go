@@ -44,6 +44,7 @@ type run struct {
 	queues   *queues      // nil in runs without delayed records and retries
 	accounts *accounts    // nil in runs without an operator
 	tiers    *tiers       // nil in runs without a store
+	relay    *relay       // likewise
 	thin     *thin        // nil in runs without an operator
 	switched *switched    // nil unless the run has both an operator and a store
 	// degraded says that a copy of the data or a vote was lost, and that the cluster has not been seen in sync since.
@@ -143,6 +144,11 @@ func (r *run) run(length time.Duration) []string {
 			return []string{"no queues: " + err.Error()}
 		}
 	}
+	if r.relay != nil {
+		if err := r.prepareRelay(); err != nil {
+			return []string{"no topic: " + err.Error()}
+		}
+	}
 	if r.operated() {
 		if err := r.prepareOperator(); err != nil {
 			return []string{"no topic: " + err.Error()}
@@ -174,6 +180,9 @@ func (r *run) run(length time.Duration) []string {
 		sending.Go(func() { r.accounts.write(ctx, late, r.load) })
 		sending.Go(func() { r.load.commitAndDelete(ctx) })
 		sending.Go(func() { r.thin.write(ctx, late, r.load) })
+	}
+	if r.relay != nil {
+		sending.Go(func() { r.relay.write(ctx, late, r.load) })
 	}
 	if r.switched != nil {
 		sending.Go(func() { r.switched.write(ctx, late, r.load) })
@@ -299,8 +308,11 @@ func (r *run) run(length time.Duration) []string {
 	if r.tiers != nil && len(r.problems) == 0 {
 		r.checkManifests()
 		r.checkUploaded()
+		r.checkCuts()
+		r.checkPointsGoOn()
 		r.checkSwept()
 		r.checkRestore()
+		r.checkPointDrill()
 	}
 	r.c.Close()
 	r.check()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -22,6 +23,7 @@ type Store struct {
 	objects *objectstore.Memory
 	dice    *rand.Rand
 	trouble storeTrouble
+	watcher func(key string, get func(key string) []byte)
 }
 
 // storeTrouble is what happens to requests. The zero value is none.
@@ -52,6 +54,25 @@ func (s *Store) setTrouble(t storeTrouble) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.trouble = t
+}
+
+// watch has f called after each write, while the store stands still.
+func (s *Store) watch(f func(key string, get func(key string) []byte)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.watcher = f
+}
+
+// put writes an object. mu is held.
+func (s *Store) put(ctx context.Context, key string, data []byte) error {
+	err := s.objects.Put(ctx, key, bytes.NewReader(data), int64(len(data)))
+	if err == nil && s.watcher != nil {
+		s.watcher(key, func(key string) []byte {
+			found, _ := s.objects.Get(ctx, key, math.MaxInt32) // nil if it does not exist
+			return found
+		})
+	}
+	return err
 }
 
 // snapshot returns all objects by their keys, as they are at one moment.
@@ -125,9 +146,7 @@ func (c storeClient) Put(ctx context.Context, key string, body io.ReaderAt, size
 	if err != nil {
 		return err
 	}
-	return c.store.do(ctx, c.machine, true, func(ctx context.Context) error {
-		return c.store.objects.Put(ctx, key, bytes.NewReader(data), size)
-	})
+	return c.store.do(ctx, c.machine, true, func(ctx context.Context) error { return c.store.put(ctx, key, data) })
 }
 
 // GetRange implements objectstore.Store.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
@@ -36,6 +37,8 @@ const sweepPatience = 15 * time.Minute
 func (r *run) tier() {
 	r.tiers, r.c.Store = new(tiers), NewStore(r.c.seed)
 	r.c.keys = append(r.c.keys, tierKeys(1024<<(2*r.rand.IntN(3)))...)
+	r.relay = &relay{seen: map[points.ID]seenPoint{}}
+	r.c.keys = append(r.c.keys, pointKeys()...)
 	for range 1 + len(r.faults)/4 {
 		r.faults = append(r.faults, troubleStore)
 	}
@@ -265,19 +268,8 @@ func (r *run) checkRestore() {
 		return
 	}
 
-	drill := newRun(0, true)
-	drill.c = NewCluster(r.c.seed, 3, tierKeys(16<<10)...)
-	drill.c.Store = NewStore(r.c.seed)
-	drill.load = &load{c: drill.c, began: time.Now()}
-	defer drill.c.Net.Wait()
-	defer drill.c.Close()
-
-	for key, data := range r.tiers.lost {
-		_ = drill.c.Store.objects.Put(context.Background(), key, bytes.NewReader(data), int64(len(data)))
-	}
-	for _, m := range drill.c.Machines {
-		m.revive()
-	}
+	drill := r.newDrill()
+	defer r.endDrill(drill)
 
 	for _, name := range []string{r.load.topic, paid} {
 		if topic := r.tiers.promised.Topic(name); topic != nil {
@@ -286,10 +278,34 @@ func (r *run) checkRestore() {
 			}
 		}
 	}
+}
+
+// newDrill starts an empty cluster on the store as it was during the faults.
+func (r *run) newDrill() *run {
+	drill := newRun(0, true)
+	drill.c = NewCluster(r.c.seed, 3, tierKeys(16<<10)...)
+	drill.c.Store = NewStore(r.c.seed)
+	drill.load = &load{c: drill.c, began: time.Now()}
+	drill.rand = r.rand
+
+	for key, data := range r.tiers.lost {
+		_ = drill.c.Store.objects.Put(context.Background(), key, bytes.NewReader(data), int64(len(data)))
+	}
+	for _, m := range drill.c.Machines {
+		m.revive()
+	}
+	return drill
+}
+
+// endDrill stops that cluster, and checks that it has left the old objects alone.
+func (r *run) endDrill(drill *run) {
+	drill.c.Close()
+	drill.c.Net.Wait()
+	drill.c.Store.late.Wait()
 
 	after := drill.c.Store.snapshot()
 	for key, data := range r.tiers.lost {
-		if !bytes.Equal(after[key], data) {
+		if found, ok := after[key]; !ok || !bytes.Equal(found, data) {
 			r.problem("tier-drill: the restored cluster has changed %s", key)
 			return
 		}

@@ -1,0 +1,102 @@
+package restorepoint
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/broker/coordinator"
+	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/broker/txn"
+	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog"
+)
+
+// outcomes ends the open transactions of a topic that is restored alone, and so has no coordinator that knows them. Each
+// replica writes the same markers.
+type outcomes struct {
+	// committing has the producers whose commit was decided at the point's instant. Some partitions may have its marker.
+	committing map[int64]bool
+	at         time.Time
+}
+
+// readOutcomes replays the point's transactions.
+func readOutcomes(ctx context.Context, s shelf, c *contents, codecs *record.Codecs) (*outcomes, error) {
+	topics := slices.DeleteFunc(slices.Clone(c.metadata.Topics), func(t points.Topic) bool {
+		return t.Name != coordinator.TransactionsTopic
+	})
+
+	byID := map[string]int64{}
+	apply := func(r record.Record) error {
+		producer, commits, err := txn.Committing(r.Value)
+		if delete(byID, string(r.Key)); commits {
+			byID[string(r.Key)] = producer
+		}
+		return err
+	}
+	for _, p := range c.partsOf(topics) {
+		if err := s.replay(ctx, p, codecs, apply); err != nil {
+			return nil, fmt.Errorf("read the point's transactions: %w", err)
+		}
+	}
+
+	o := &outcomes{committing: map[int64]bool{}, at: c.point.TakenAt}
+	for _, producer := range byID {
+		o.committing[producer] = true
+	}
+	return o, nil
+}
+
+// replay calls f for the records of an untiered partition.
+func (s shelf) replay(ctx context.Context, p *points.Partition, codecs *record.Codecs, f func(record.Record) error) error {
+	ranges, err := s.ranges(ctx, p)
+
+	var data []byte
+	for i := 0; i < len(ranges) && err == nil; i++ {
+		data, err = s.read(ctx, ranges[i].Piece, data)
+		for rest := data; len(rest) > 0 && err == nil; {
+			var b record.Batch
+			if b, rest, err = record.Next(rest); err == nil && !b.IsControl() {
+				err = b.Each(codecs, record.MinOutputLimit, f)
+			}
+		}
+	}
+	return err
+}
+
+// end appends a marker for each open transaction of a replica that is being filled.
+func (o *outcomes) end(p *replica.Partition) error {
+	log := p.Log()
+	open := log.OpenTransactions()
+	slices.SortFunc(open, func(a, b commitlog.OpenTransaction) int { return cmp.Compare(a.Producer, b.Producer) })
+
+	for _, t := range open {
+		kind := record.ControlAbort
+		if o.committing[t.Producer] {
+			kind = record.ControlCommit
+		}
+
+		var b record.Builder
+		end := log.Bounds().End
+		b.Reset(nil, record.BuilderOptions{
+			BaseOffset:    end,
+			LeaderEpoch:   log.EpochAt(end - 1),
+			Control:       true,
+			Transactional: true,
+			Producer:      &record.Producer{ID: t.Producer, Epoch: t.Epoch, Sequence: record.NoSequence},
+		})
+		b.AppendEndTxn(o.at.UnixMilli(), kind, max(0, t.Coordinator))
+
+		marker, err := b.Finish()
+		if err == nil {
+			err = p.Fill(marker)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

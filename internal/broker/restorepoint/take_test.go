@@ -1,0 +1,226 @@
+package restorepoint_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/testing/testcluster"
+)
+
+var compacted = []string{
+	"cleanup.policy=compact", "segment.ms=1", "min.cleanable.dirty.ratio=0.01", "delete.retention.ms=0",
+}
+
+func TestTheDefaultScopeIncludesState(t *testing.T) {
+	w := start(t, 1, "klamm.backup.scope=state")
+	for topic, configs := range map[string][]string{
+		"plain": nil, "app-words-repartition": nil, "_service": nil, "jobs": nil, "queue": nil,
+		"tiered": tiered, "compacted": compacted, "chosen": {"klamm.backup.include=true"},
+		"cache": {"cleanup.policy=compact", "klamm.backup.include=false"},
+	} {
+		w.create(topic, 1, configs...)
+	}
+	w.create("later", 1, "klamm.delay.target=jobs")
+
+	worker := w.Client(t, kgo.ShareGroup("workers"), kgo.ConsumeTopics("queue"))
+	var served bool
+	polled := make(chan struct{})
+	go func() {
+		defer close(polled)
+		served = worker.PollFetches(w.ctx).NumRecords() > 0
+	}()
+	w.until("the worker has a job", func() bool {
+		w.write("queue", 0, "job")
+		select {
+		case <-polled:
+			return true
+		default:
+			return false
+		}
+	})
+
+	w.point()
+	leftOut := w.ask(points.Query{List: &points.Choice{}}).Listing.LeftOut
+	if !served || !slices.Equal(leftOut, []string{"cache", "plain"}) {
+		t.Errorf("left out are %v", leftOut)
+	}
+}
+
+func TestPointsAreIncremental(t *testing.T) {
+	w := start(t, 1)
+	w.create("large", 1)
+	w.create("many", 400)
+	w.write("large", 0, numbered("large", 100, 1000)...)
+	first := w.point()
+
+	w.write("many", 7, "one")
+	if second := w.point(); second.Uploaded > first.Uploaded/20 || second.Bytes <= first.Bytes {
+		t.Errorf("the first point has uploaded %d bytes, and one after one record %d", first.Uploaded, second.Uploaded)
+	}
+	if third := w.point(); third.Uploaded != 0 {
+		t.Errorf("a point without changes has uploaded %d bytes", third.Uploaded)
+	}
+	if full := w.await(&points.CreateQuery{Full: true}); full.Uploaded < first.Uploaded {
+		t.Errorf("a full point has uploaded %d bytes, and the first %d", full.Uploaded, first.Uploaded)
+	}
+}
+
+func TestEveryPointOfAGrowingTopicComesBack(t *testing.T) {
+	w := start(t, 1)
+	w.create("events", 1)
+
+	want := map[points.ID][]string{}
+	for i := range 40 {
+		w.write("events", 0, numbered(fmt.Sprint("r", i), 1+i%3, []int{10, 10, 10, 900, 3000}[i%5])...)
+		if i%13 == 12 {
+			w.trim("events", 0, int64(i))
+		}
+		if p := w.point(); i%8 == 7 {
+			want[p.ID] = w.read("events", 0)
+		}
+	}
+
+	for id, records := range want {
+		name := fmt.Sprint("events-", int64(id))
+		w.beginRestore(points.RestoreQuery{Choice: points.Choice{Point: id}, Topic: "events", As: name})
+		w.awaitRestore()
+		w.expect(name, 0, records)
+	}
+}
+
+func TestACutOutlivesTrimsAndCompaction(t *testing.T) {
+	w := start(t, 1)
+	w.create("events", 1, "segment.ms=1")
+	w.create("state", 1, compacted...)
+	for i := range 6 { // more partitions than a broker uploads at a time, so that the others wait unread
+		name := fmt.Sprint("a", i)
+		w.create(name, 1)
+		w.write(name, 0, numbered("filler", 3, 1000)...)
+	}
+	w.write("events", 0, numbered("event", 20, 100)...)
+	w.write("state", 0, "a1", "b1")
+	events := w.read("events", 0)
+
+	gate, q := w.store.holdUp(true), &points.CreateQuery{}
+	q.Ticket = &w.ask(points.Query{Create: q}).Creation.Ticket
+	<-gate.reached
+
+	w.trim("events", 0, 20)
+	w.write("state", 0, "a2", "b-")
+	w.until("the old values are compacted", func() bool {
+		w.write("state", 0, "c1")
+		return !slices.Contains(w.read("state", 0), "0=a1")
+	})
+	close(gate.open)
+
+	next := w.restored(w.await(q).ID, 1)
+	next.expect("events", 0, events)
+	next.expect("state", 0, []string{"0=a1", "1=b1"})
+}
+
+func TestAKeyStaysDeletedIfNoPointHasSeenItsTombstone(t *testing.T) {
+	w := start(t, 1)
+	w.create("state", 1, compacted...)
+	w.write("state", 0, "a1", "b1")
+	w.point()
+
+	w.write("state", 0, "a-")
+	w.until("the tombstone is purged", func() bool {
+		w.write("state", 0, "c1")
+		return w.read("state", 0)[0] == "1=b1" && !slices.Contains(w.read("state", 0), "2=")
+	})
+
+	if got := w.restored(w.point().ID, 1).read("state", 0); got[0] != "1=b1" {
+		t.Errorf("the restored topic has %v", got)
+	}
+}
+
+func TestAPointWithoutAnOfflinePartitionSaysSo(t *testing.T) {
+	w := start(t, 3, often)
+	w.CreateTopic(t, "single", 3, 1)
+	lost := int32(slices.IndexFunc([]int32{0, 1, 2}, func(p int32) bool { return w.Leader(t, "single", p) == 3 }))
+	w.write("single", lost, "old")
+	complete := w.point()
+	w.Stop(3)
+
+	p := w.await(&points.CreateQuery{})
+	if p.Lacking != 1 || p.Gaps[0] != (points.Gap{Topic: "single", Partition: lost, Reason: "it has no leader"}) {
+		t.Errorf("the point lacks %d partitions: %+v", p.Lacking, p.Gaps)
+	}
+	if s := w.status(); s.Newest.ID < complete.ID || !s.Newest.Complete() {
+		t.Errorf("the newest complete point is %+v", s.Newest)
+	}
+
+	next := w.second(1)
+	plan := next.ask(points.Query{Restore: &points.RestoreQuery{Choice: points.Choice{Cluster: w.id()}}}).Plan
+	if !plan.Point.Complete() {
+		t.Errorf("a restore chooses %+v", plan.Point)
+	}
+	next.beginRestore(points.RestoreQuery{Choice: points.Choice{Cluster: w.id(), Point: p.ID}})
+	next.awaitRestore()
+	next.expect("single", lost, []string{"0=old"})
+
+	w.Start(3)
+	w.until("points are complete again", func() bool { return w.status().Newest.ID > p.ID })
+}
+
+func TestAnotherKeeperContinuesThePoints(t *testing.T) {
+	w := start(t, 3)
+	w.create("events", 3)
+	w.write("events", 0, numbered("event", 50, 1000)...)
+	first := w.point()
+
+	w.Stop(1)
+	var second *points.Summary
+	w.Until(t, "node 2 has taken a point", func(ctx context.Context) bool {
+		a, err := testcluster.AskPoints(ctx, w.client.Broker(3), points.Query{Create: &points.CreateQuery{Ticket: &first.ID}})
+		if err == nil {
+			second = a.Creation.Point
+		}
+		return second != nil
+	})
+
+	if !second.Complete() || second.Uploaded > first.Uploaded/10 {
+		t.Errorf("the first point has uploaded %d bytes, and the next keeper's is %+v", first.Uploaded, second)
+	}
+}
+
+func TestPointsCanBeTurnedOffAgain(t *testing.T) {
+	w := start(t, 1, often)
+	w.create("events", 1)
+	w.write("events", 0, "one")
+	w.point()
+
+	lower := func() error {
+		response, err := w.admin.UpdateFeatures(w.ctx, false,
+			kadm.FeatureUpdate{Feature: points.Feature, MaxVersionLevel: 0, UpgradeType: 2})
+		if err == nil && len(response) > 0 {
+			err = response.Error()
+		}
+		return err
+	}
+	if err := lower(); !errors.Is(err, kerr.InvalidUpdateVersion) {
+		t.Errorf("lowering the feature level while there are points: %v", err)
+	}
+
+	w.set("", points.KeyScope, points.ScopeNone)
+	if _, err := w.try(points.Query{Create: &points.CreateQuery{}}); err == nil || !strings.Contains(err.Error(), points.KeyScope) {
+		t.Errorf("a point without a scope: %v", err)
+	}
+	w.set("", points.KeyRetention, "0")
+	w.until("the points are gone", func() bool { return !w.image().Backup().Kept })
+
+	if left := w.store.keys("/points/"); len(left) > 0 {
+		t.Errorf("the store still has %v", left)
+	}
+	w.must(lower())
+}
