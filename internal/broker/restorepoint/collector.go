@@ -33,6 +33,9 @@ type collector struct {
 func (c *collector) work(ctx context.Context, o options) time.Time {
 	e, began := c.keeper.engine, time.Now()
 	if next := c.next(o); began.Before(next) {
+		if !c.failed { // this need not wait for the rest, and the next round reports a failure
+			_ = e.cfg.Tiers.MarkPurged(ctx, e.image())
+		}
 		return next
 	}
 	if c.ranAt = began; !e.image().Backup().Kept {
@@ -75,7 +78,7 @@ func (c *collector) collect(ctx context.Context, o options) error {
 		return err
 	}
 
-	if err := c.markPurged(ctx, s.shelf, image.Backup()); err != nil {
+	if err := e.cfg.Tiers.MarkPurged(ctx, image); err != nil {
 		return err
 	}
 	heads, err := c.expire(ctx, s.shelf, o)
@@ -151,14 +154,6 @@ func (c *collector) expire(ctx context.Context, s shelf, o options) ([]points.He
 		return nil, err
 	}
 	return k.list(ctx)
-}
-
-// markPurged tells every reader of the points which topics they no longer have.
-func (c *collector) markPurged(ctx context.Context, s shelf, state *points.State) error {
-	fresh := slices.DeleteFunc(slices.Clone(state.Purged), func(id points.UUID) bool { return c.scrubbed[id] })
-	return inParallel(ctx, fresh, func(ctx context.Context, topic points.UUID) error {
-		return s.put(ctx, s.folder.Purged()+string(points.NewLog(state.Latest, topic)), nil)
-	})
 }
 
 // scrub overwrites the records of purged topics in the packs. The sweep has deleted their own objects.

@@ -124,6 +124,7 @@ type world struct {
 	store  *store
 	client *kgo.Client
 	admin  *kadm.Client
+	last   *metadata.Image
 }
 
 // often makes a cluster take points, and look for expired ones, all the time.
@@ -174,7 +175,19 @@ func (w *world) until(what string, holds func() bool) {
 	w.Until(w.t, what, func(context.Context) bool { return holds() })
 }
 
-func (w *world) image() *metadata.Image { return w.Nodes[1].Run().Metadata() }
+// image returns the metadata of node 1, also after its end.
+func (w *world) image() *metadata.Image {
+	if n := w.Nodes[1].Run(); n != nil {
+		w.last = n.Metadata()
+	}
+	return w.last
+}
+
+// Stop remembers the metadata first.
+func (w *world) Stop(ids ...int32) {
+	w.image()
+	w.Cluster.Stop(ids...)
+}
 
 func (w *world) id() string { return w.image().ClusterID() }
 

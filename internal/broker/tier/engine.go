@@ -64,6 +64,7 @@ type Engine struct {
 	marker  *marker
 	owners  *owners
 	watches watches
+	purges  purges
 
 	// steps limits how many leaders use the store at a time for anything except records. Those that must not wait
 	// for it take their turns in settling.
@@ -113,6 +114,7 @@ func New(cfg Config) *Engine {
 	e.marker = &marker{engine: e}
 	e.owners = &owners{engine: e}
 	e.watches = watches{turn: make(chan struct{}, 1), all: map[watchKey]*watch{}}
+	e.purges = purges{turn: make(chan struct{}, 1), marked: map[points.UUID]bool{}}
 
 	cfg.Replicas.UseRemote(e.reader)
 	if cfg.Registerer != nil && cfg.Store != nil {

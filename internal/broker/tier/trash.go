@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"maps"
 	"context"
 	"errors"
 	"fmt"
@@ -29,9 +30,16 @@ func (e *Engine) discard(ctx context.Context, tier *metadata.Tier, keys []string
 	image := e.view.Load().image
 	state := image.Backup()
 
+	needed := state.Kept && !state.IsPurged(tier.TopicId)
+	if state.Kept && !needed { // first, or the points would seem damaged
+		if err := e.MarkPurged(ctx, image); err != nil {
+			return err
+		}
+	}
+
 	var later []string
 	for _, key := range keys {
-		if state.Kept && !state.IsPurged(tier.TopicId) && !strings.HasSuffix(key, tiering.ManifestExtension) {
+		if needed && !strings.HasSuffix(key, tiering.ManifestExtension) {
 			later = append(later, key)
 		} else if err := e.store.delete(ctx, key); err != nil {
 			return err
@@ -46,6 +54,31 @@ func (e *Engine) discard(ctx context.Context, tier *metadata.Tier, keys []string
 		}
 	}
 	return nil
+}
+
+// purges remembers which of the purged topics this broker has marked in the store.
+type purges struct {
+	turn   chan struct{} // has room for one token, which guards marked
+	marked map[points.UUID]bool
+}
+
+// MarkPurged tells every reader of the restore points which topics they no longer have.
+func (e *Engine) MarkPurged(ctx context.Context, image *metadata.Image) error {
+	state := image.Backup()
+	return withSlot(ctx, e.purges.turn, func(ctx context.Context) error {
+		maps.DeleteFunc(e.purges.marked, func(id points.UUID, _ bool) bool { return !slices.Contains(state.Purged, id) })
+
+		for _, id := range state.Purged {
+			if e.purges.marked[id] {
+				continue
+			}
+			if err := e.store.put(ctx, image.PointsFolder().Purged()+string(points.NewLog(state.Latest, id)), nil); err != nil {
+				return err
+			}
+			e.purges.marked[id] = true
+		}
+		return nil
+	})
 }
 
 // EmptyTrash deletes the objects that were discarded before the oldest restore point was begun. It returns the latest
