@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 	"github.com/klamm/klamm/internal/testing/testcluster"
@@ -102,7 +103,8 @@ func startOn(t *testing.T, store *flakyStore, nodes int) *world {
 	c := testcluster.New(t, nodes, "remote.log.storage.system.enable=true", "remote.log.manager.task.interval.ms=20",
 		"klamm.remote.object.bytes=2048", "klamm.remote.upload.interval.ms=20", "offsets.topic.num.partitions=1",
 		"transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
-		tiering.KeySnapshotInterval+"=100", "log.retention.check.interval.ms=100")
+		tiering.KeySnapshotInterval+"=100", "log.retention.check.interval.ms=100",
+		points.KeyRetention+"=0") // so garbage passes through the trash, and does not stay there
 	c.Store = store
 	c.Start()
 
