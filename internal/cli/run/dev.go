@@ -52,7 +52,7 @@ func Dev(a *app.App) *cobra.Command {
 	f.StringVar(&d.listen, "listen", app.DefaultBroker, "host:port to listen on; the host must be a loopback address")
 	f.StringVar(&d.secure, "secure", "", "use TLS, authentication and ACLs, with the files of klamm init --secure in `DIR`, which is created if it does not exist")
 	f.Lookup("secure").NoOptDefVal = secure.DefaultDir
-	f.StringVar(&d.tier, "tier", "", "keep the records of topics with remote.storage.enable=true in `DIR`, as in a bucket")
+	f.StringVar(&d.tier, "tier", "", "keep restore points and the records of tiered topics in `DIR`, as in a bucket")
 	overrides := f.StringArray("override", nil, "broker property as key=value (repeatable)")
 	level := levelFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {

@@ -166,7 +166,7 @@ var suites = []suite{
 		long:  []string{"MEGABYTES=500", "THROTTLE=10"},
 	},
 	{
-		name: "tiers", folder: "broker/tiers", seconds: 95, klammOnly: true,
+		name: "tiers", folder: "broker/tiers", seconds: 80, klammOnly: true,
 		needs: []*need{newClients, brokerJars, streamsJars},
 		wants: []want{optional(minIO, "minio", "seaweedfs")},
 		long:  []string{"STORES=minio seaweedfs", "ROUNDS=4", "OUTAGE=8s", "OBJECTS=2100", "POINTS=5"},
