@@ -62,7 +62,10 @@ func (c *cluster) prepare(ctx context.Context) error {
 	if err := c.step(ctx, "create the topics", c.createTopics); err != nil {
 		return err
 	}
-	return c.step(ctx, "write to every partition", produce(c, "before"))
+	if err := c.step(ctx, "write to every partition", produce(c, "before")); err != nil || *pointCount == 0 {
+		return err
+	}
+	return c.step(ctx, "take restore points", c.takePoints)
 }
 
 // verify checks that there has been no election. It then kills the controller, and checks that the others have all records.
@@ -161,15 +164,19 @@ func (c *cluster) startNode(id int32) error {
 	for voter := range int32(min(c.size, 3)) {
 		voters = append(voters, c.controllerAddress(voter+1))
 	}
-	properties := strings.Join([]string{
+	store, err := c.storeProperties()
+	if err != nil {
+		return err
+	}
+	properties := strings.Join(append(store,
 		fmt.Sprint("node.id=", id),
 		"process.roles=broker,controller",
-		"listeners=PLAINTEXT://" + c.clientAddress(id) + ",CONTROLLER://" + c.controllerAddress(id),
+		"listeners=PLAINTEXT://"+c.clientAddress(id)+",CONTROLLER://"+c.controllerAddress(id),
 		"controller.listener.names=CONTROLLER",
-		"controller.quorum.bootstrap.servers=" + strings.Join(voters, ","),
-		"log.dirs=" + filepath.Join(dir, "data"),
+		"controller.quorum.bootstrap.servers="+strings.Join(voters, ","),
+		"log.dirs="+filepath.Join(dir, "data"),
 		"admin.listener=",
-	}, "\n")
+	), "\n")
 	config := filepath.Join(dir, "server.properties")
 	if err := os.WriteFile(config, []byte(properties), 0o644); err != nil {
 		return err

@@ -19,14 +19,15 @@ import (
 )
 
 var (
-	klamm    = flag.String("klamm", "./klamm", "the klamm binary")
-	against  = flag.String("against", "", "another klamm binary, whose clusters run at the same time")
-	sizes    = flag.String("sizes", "10,100", "the numbers of nodes, separated by commas")
-	replicas = flag.Int("replicas", 90, "the replicas on each node; with 0, the clusters have no topics and no node is killed")
-	settle   = flag.Duration("settle", 15*time.Second, "how long a cluster is idle before it is measured")
-	idle     = flag.Duration("idle", 30*time.Second, "how long it is measured")
-	port     = flag.Int("port", 24000, "the first port; each node takes two")
-	keep     = flag.Bool("keep", false, "keep the nodes' data and logs also when nothing fails")
+	klamm      = flag.String("klamm", "./klamm", "the klamm binary")
+	against    = flag.String("against", "", "another klamm binary, whose clusters run at the same time")
+	sizes      = flag.String("sizes", "10,100", "the numbers of nodes, separated by commas")
+	replicas   = flag.Int("replicas", 90, "the replicas on each node; with 0, the clusters have no topics and no node is killed")
+	settle     = flag.Duration("settle", 15*time.Second, "how long a cluster is idle before it is measured")
+	idle       = flag.Duration("idle", 30*time.Second, "how long it is measured")
+	port       = flag.Int("port", 24000, "the first port; each node takes two")
+	pointCount = flag.Int("points", 0, "give the nodes a store, and take this many restore points")
+	keep       = flag.Bool("keep", false, "keep the nodes' data and logs also when nothing fails")
 )
 
 func main() {

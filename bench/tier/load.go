@@ -31,8 +31,8 @@ const (
 )
 
 // produce writes records as fast as it can. acked, unless it is nil, gets the bytes that are acknowledged so far.
-func produce(ctx context.Context, n *node, topic string, bytes int64, acked func(total int64)) error {
-	cl, err := n.connect(ctx, kgo.MaxBufferedBytes(16<<20))
+func produce(ctx context.Context, n *node, topic string, bytes int64, acked func(total int64), options ...kgo.Opt) error {
+	cl, err := n.connect(ctx, append(options, kgo.MaxBufferedBytes(16<<20))...)
 	if err != nil {
 		return err
 	}

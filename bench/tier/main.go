@@ -1,8 +1,8 @@
 //go:build linux
 
 // Command tier measures what tiered storage costs, as ratios within one run: uploads, cold reads, a move, a start with
-// much remote data, and topics that are not tiered. It needs Linux and the repository's root as its working directory,
-// and uses only 127.0.0.1. bench/README.md describes the method.
+// much remote data, topics that are not tiered, restore points and restores. It needs Linux and the repository's root as
+// its working directory, and uses only 127.0.0.1. bench/README.md describes the method.
 //
 //	go run ./bench/tier -klamm ./klamm -against ./klamm-0.4
 package main
@@ -23,7 +23,7 @@ var (
 	klamm     = flag.String("klamm", "./klamm", "the klamm binary")
 	against   = flag.String("against", "", "a klamm binary without tiered storage, to compare untiered topics with")
 	storeKind = flag.String("store", "minio", "minio or directory")
-	parts     = flag.String("parts", "uploads,history,untiered", "what to measure")
+	parts     = flag.String("parts", "uploads,history,untiered,points,restores", "what to measure")
 	megabytes = flag.Int64("megabytes", 512, "the MiB that each pass writes")
 	history   = flag.Int64("history", 2048, "the MiB in the partition that is read and moved")
 	rounds    = flag.Int("rounds", 3, "how often the sides of a comparison take turns")
@@ -71,11 +71,13 @@ func run() (err error) {
 		"uploads":  b.measureUploads,
 		"history":  b.measureHistory,
 		"untiered": b.measureUntiered,
+		"points":   b.measurePoints,
+		"restores": b.measureRestores,
 	}
 	fmt.Println("| measure | result | compared with | which has | ratio | goal |\n|---|--:|---|--:|--:|---|")
 	for name := range strings.SplitSeq(*parts, ",") {
 		if all[name] == nil {
-			return fmt.Errorf("-parts: %q is not uploads, history or untiered", name)
+			return fmt.Errorf("-parts: %q is not uploads, history, untiered, points or restores", name)
 		}
 		if err := all[name](ctx); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
