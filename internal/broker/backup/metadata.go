@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/tiering"
@@ -53,7 +54,7 @@ func portable(configs map[string]string) map[string]string {
 	configs = maps.Clone(configs)
 	maps.DeleteFunc(configs, func(key, _ string) bool {
 		ofRestore := key == tiering.KeyRestoreFrom || key == tiering.KeyTakeOver
-		return ofRestore || strings.HasSuffix(key, ".replication.throttled.replicas")
+		return ofRestore || key == controller.KeyDurableSince || strings.HasSuffix(key, ".replication.throttled.replicas")
 	})
 	return configs
 }
@@ -104,7 +105,7 @@ func settingsOf(image *metadata.Image, keys *config.Set) (all []tiering.Settings
 		}
 
 		s := tiering.Settings{Type: resource.Type, Name: resource.Name, Values: map[string]string{}}
-		for _, name := range slices.Sorted(maps.Keys(values)) {
+		for _, name := range slices.Sorted(maps.Keys(portable(values))) {
 			key, known := keys.Lookup(scope, name)
 			if scope == config.Broker {
 				key, known = keys.LookupListener(name)

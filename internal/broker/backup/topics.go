@@ -148,6 +148,7 @@ func merge(snapshot *tiering.ClusterSnapshot, homes map[string]*home) []tiering.
 		partitions := max(h.Partitions, t.Partitions)
 		if h.writtenAt <= snapshot.WrittenAt {
 			h.Topic = t
+			h.Configs = portable(t.Configs) // release 0.5 has left a note of its controller in them
 			h.writtenAt = snapshot.WrittenAt
 		}
 		h.Partitions = partitions

@@ -22,6 +22,8 @@ func TestAClusterComesBackAsItWas(t *testing.T) {
 	w.create("plain", 2)
 	w.create("tiered", 2, tiered...)
 	w.create("left", 1, "klamm.backup.include=false")
+	w.set("plain", "flush.before.ack", "false")
+	w.set("plain", "flush.before.ack", "true") // the controller notes the time among the keys
 	w.write("plain", 0, numbered("plain", 30, 200)...)
 	w.trim("plain", 0, 7)
 	w.write("left", 0, "one", "two")

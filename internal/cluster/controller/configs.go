@@ -156,7 +156,7 @@ func becomesDurable(img *metadata.Image, env *Env, a *alteration, changes []*wir
 		return nil
 	}
 	since := strconv.FormatInt(env.NextOffset, 10)
-	return &wire.ConfigRecord{ResourceType: a.kind, ResourceName: a.name, Name: durableSince, Value: &since}
+	return &wire.ConfigRecord{ResourceType: a.kind, ResourceName: a.name, Name: KeyDurableSince, Value: &since}
 }
 
 // scopeOf returns the scope of a resource type's keys; false when such resources have no configs to alter.
@@ -188,8 +188,8 @@ func (a *alteration) decide(img *metadata.Image, env *Env, receiver int32) ([]*w
 	next := map[string]string{}
 	if !a.replace {
 		next = maps.Clone(old)
-	} else if since, ok := old[durableSince]; ok {
-		next[durableSince] = since
+	} else if since, ok := old[KeyDurableSince]; ok {
+		next[KeyDurableSince] = since
 	}
 	if next == nil {
 		next = map[string]string{}

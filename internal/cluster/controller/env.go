@@ -120,7 +120,7 @@ func (e *Env) durable(img *metadata.Image, topic string, old *metadata.Broker, p
 		return false
 	}
 	for _, values := range []map[string]string{own, img.Config(metadata.BrokerResource, "")} {
-		if since, err := strconv.ParseInt(values[durableSince], 10, 64); err == nil && old.Epoch < since {
+		if since, err := strconv.ParseInt(values[KeyDurableSince], 10, 64); err == nil && old.Epoch < since {
 			return false
 		}
 	}

@@ -13,9 +13,9 @@ const (
 	flushBeforeAck        = "flush.before.ack"
 )
 
-// durableSince is not a config but a note of the controller among them: the offset at which a topic, or the default of all
+// KeyDurableSince is not a config but a note of the controller among them: the offset at which a topic, or the default of all
 // topics, became durable. Earlier records were perhaps never synced by brokers that have run since then.
-const durableSince = "klamm.durable.since"
+const KeyDurableSince = "klamm.durable.since"
 
 // defaultReplicationFactor is the broker config that counts if it is set in the controller's file.
 const defaultReplicationFactor = "default.replication.factor"
