@@ -87,6 +87,10 @@ func notAlways() map[string]string {
 		"failing_partitions", "uploaded_bytes_total", "downloaded_bytes_total", "errors_total"} {
 		m["klamm_tier_"+name] = "the node has no store; the tests of package tier read them"
 	}
+	for _, name := range []string{"newest_timestamp_seconds", "unsaved_seconds", "late", "hold_seconds",
+		"uploaded_bytes_total", "restoring"} {
+		m["klamm_backup_"+name] = "the node has no store; the tests of package restorepoint read them"
+	}
 	if _, err := os.ReadFile("/proc/self/io"); err != nil {
 		m["kafka_server_kafkaserver_linux_disk_read_bytes"] = "the system does not tell"
 		m["kafka_server_kafkaserver_linux_disk_write_bytes"] = "the system does not tell"

@@ -74,6 +74,29 @@ func TestPointsAreIncremental(t *testing.T) {
 	}
 }
 
+func TestTheKeeperHasMetricsAndWarnsOfNothing(t *testing.T) {
+	w := start(t, 1)
+	w.create("events", 1)
+	p := w.point()
+
+	families, err := w.Nodes[1].Metrics.Gather()
+	w.must(err)
+	got := map[string]float64{}
+	for _, f := range families {
+		if name, ok := strings.CutPrefix(f.GetName(), "klamm_backup_"); ok {
+			got[name] = f.Metric[0].GetGauge().GetValue() + f.Metric[0].GetCounter().GetValue()
+		}
+	}
+
+	taken := float64(p.TakenAt.UnixMilli()) / 1e3
+	if len(got) != 6 || got["newest_timestamp_seconds"] != taken || got["uploaded_bytes_total"] == 0 || got["late"] != 0 {
+		t.Errorf("the metrics are %v", got)
+	}
+	if said := w.Nodes[1].Log.String(); strings.Contains(said, "backup_late") || strings.Contains(said, "backup_cleanup_failed") {
+		t.Error("the node has warned")
+	}
+}
+
 func TestEveryPointOfAGrowingTopicComesBack(t *testing.T) {
 	w := start(t, 1)
 	w.create("events", 1)
