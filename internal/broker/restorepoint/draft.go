@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
 // draft is a point while its records are stored.
@@ -176,13 +179,28 @@ func (d *draft) await(ctx context.Context, broker int32, tasks []task, note func
 
 		switch {
 		case err == nil && r.Done:
-			return r.Uploads, nil
+			return r.Uploads, d.checkShared(ctx, broker, r.Uploads)
 		case missed == missedPolls:
 			return nil, err
 		case !pause.Wait(ctx):
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// checkShared reads a byte that a broker has uploaded. Its store may be a directory on its own disk.
+func (d *draft) checkShared(ctx context.Context, broker int32, uploads []upload) error {
+	i := slices.IndexFunc(uploads, func(u upload) bool { return len(u.Ranges) > 0 })
+	if i < 0 || broker == d.engine.cfg.NodeID {
+		return nil
+	}
+
+	err := d.shelf.store.GetRange(ctx, d.shelf.keyOf(uploads[i].Ranges[0].Object), 0, make([]byte, 1))
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return fmt.Errorf("broker %d does not find what broker %d has uploaded; give all brokers the same store",
+			d.engine.cfg.NodeID, broker)
+	}
+	return err
 }
 
 // accept takes a leader's uploads, which are in the order of its tasks. What a failed one has stored is kept too, so that
@@ -192,7 +210,7 @@ func (d *draft) accept(tasks []task, uploads []upload, err error) {
 	defer d.mu.Unlock()
 
 	for i, t := range tasks {
-		if i >= len(uploads) {
+		if err != nil || i >= len(uploads) {
 			d.failures[t.PartitionID] = cmp.Or(err, errLeaderChanges)
 			continue
 		}

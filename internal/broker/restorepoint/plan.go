@@ -115,16 +115,19 @@ func (p *planner) planPoint(ctx context.Context, c *contents) error {
 		return err
 	}
 
+	damage, err := p.lacking(ctx, c)
+	if err != nil {
+		return err
+	}
+
+	// This comes after the slow part, so that clients have little time to write to a topic that is replaced.
 	if p.whole() && !p.plan.Begun {
 		if job.Unused, p.plan.InUse, err = p.findUnused(ctx); err != nil || p.plan.InUse != "" {
 			return err
 		}
 	}
 
-	if p.plan.Damage, err = p.lacking(ctx, c); err != nil {
-		return err
-	}
-	if len(p.plan.Damage) > 0 {
+	if p.plan.Damage = damage; len(damage) > 0 {
 		return p.findWhole(ctx, c.head)
 	}
 	if !p.Begin || p.plan.Begun {

@@ -196,6 +196,25 @@ func TestAPointWithoutAnOfflinePartitionSaysSo(t *testing.T) {
 	w.until("points are complete again", func() bool { return w.status().Newest.ID > p.ID })
 }
 
+func TestNoPointIsCompleteIfTheBrokersHaveDifferentStores(t *testing.T) {
+	w := start(t, 2)
+	w.Stop(2)
+	w.Store = newStore()
+	w.Start(2)
+	w.CreateTopic(t, "events", 2, 1)
+	w.write("events", 0, "one")
+	w.write("events", 1, "two")
+
+	q := &points.CreateQuery{}
+	w.until("the keeper names the cause", func() bool {
+		c := w.ask(points.Query{Create: q}).Creation
+		if q.Ticket = &c.Ticket; c.Point != nil && c.Point.Complete() {
+			t.Fatalf("the point is %+v", c.Point)
+		}
+		return strings.Contains(fmt.Sprint(c.Failure, c.Point), "the same store")
+	})
+}
+
 func TestAnotherKeeperContinuesThePoints(t *testing.T) {
 	w := start(t, 3)
 	w.create("events", 3)
