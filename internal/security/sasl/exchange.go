@@ -22,6 +22,7 @@ type Exchange struct {
 	who     *Identity // nil before the first login
 	ends    time.Time // of the session; zero for never
 	begun   time.Time // when the client last began to authenticate again
+	early   bool      // not all users were known when the login began
 	failed  error
 }
 
@@ -56,6 +57,8 @@ func (e *Exchange) Handshake(q *wire.SaslHandshakeRequest, now time.Time) *wire.
 		a.ErrorCode = int16(code.IllegalSaslState)
 		return a
 	}
+	// SCRAM looks the user up at its first token, and fails only at the second. By then, the node may know more.
+	e.early = !e.l.knowsAllUsers()
 	a.Mechanisms = e.l.o.Mechanisms
 	machine := e.l.start(q.Mechanism)
 	switch {
@@ -113,7 +116,7 @@ func (e *Exchange) Authenticate(q *wire.SaslAuthenticateRequest, now time.Time) 
 // after the last token how long the session may last; 0 means forever.
 func (e *Exchange) Token(token []byte, now time.Time) (reply []byte, left time.Duration, err error) {
 	reply, who, err := e.machine.next(token, now)
-	if errors.Is(err, errCredentials) && e.l.o.Known != nil && !e.l.o.Known() {
+	if errors.Is(err, errCredentials) && e.early {
 		err = errUsers
 	}
 	if err == nil && who != nil && e.who != nil && who.Principal != e.who.Principal {

@@ -102,6 +102,7 @@ func (l *Listener) Begin() *Exchange { return &Exchange{l: l} }
 
 // Password returns who has a name and a password, for protocols other than Kafka's. It takes a while by design.
 func (l *Listener) Password(name, password string, now time.Time) (*Identity, error) {
+	early := !l.knowsAllUsers() // before the user is looked up
 	if slices.Contains(l.o.Mechanisms, Plain) {
 		if _, who, err := (plain{l.o.Passwords}).next([]byte("\x00"+name+"\x00"+password), now); err == nil {
 			return who, nil
@@ -128,11 +129,13 @@ func (l *Listener) Password(name, password string, now time.Time) (*Identity, er
 	if same := subtle.ConstantTimeCompare(family.Credential(salted, c.Salt, c.Iterations).StoredKey, c.StoredKey) == 1; same && who != nil {
 		return who, nil
 	}
-	if l.o.Known != nil && !l.o.Known() {
+	if early {
 		return nil, errUsers
 	}
 	return nil, errCredentials
 }
+
+func (l *Listener) knowsAllUsers() bool { return l.o.Known == nil || l.o.Known() }
 
 // Bearer returns who has a token of the OAuth provider, for protocols other than Kafka's.
 func (l *Listener) Bearer(token string, now time.Time) (*Identity, error) {

@@ -259,6 +259,24 @@ func TestUsersAreNotRefusedBeforeAllAreKnown(t *testing.T) {
 	}
 }
 
+func TestAUserIsNotRefusedIfAllBecomeKnownDuringTheLogin(t *testing.T) {
+	known := false
+	e := listener(t, Options{Mechanisms: []string{"SCRAM-SHA-512"}, Known: func() bool { return known }}).Begin()
+	e.Handshake(&wire.SaslHandshakeRequest{Mechanism: "SCRAM-SHA-512"}, time.Now())
+
+	c := &scramClient{family: scram.SHA512, name: "late", password: "right", nonce: "x"}
+	challenge := e.Authenticate(&wire.SaslAuthenticateRequest{AuthBytes: c.first()}, time.Now())
+	proof, err := c.next(challenge.AuthBytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	known = true
+	if a := e.Authenticate(&wire.SaslAuthenticateRequest{AuthBytes: proof}, time.Now()); a != nil {
+		t.Errorf("the client gets the code %d instead of a closed connection", a.ErrorCode)
+	}
+}
+
 func TestSessionsEndUnlessTheClientAuthenticatesAgain(t *testing.T) {
 	l := listener(t, Options{Mechanisms: []string{Plain, "SCRAM-SHA-256"}, Passwords: map[string]string{"alice": "a", "bob": "b"}, MaxSession: map[string]time.Duration{Plain: time.Hour}})
 	now := time.Unix(1000, 0)
