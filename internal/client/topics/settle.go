@@ -11,6 +11,8 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
+const settleTimeout = 3 * time.Second
+
 // Settle waits up to three seconds until a broker knows about new and deleted topics, so that the next command sees them.
 // Kafka's brokers learn about a change shortly after the request returns. wanted is the number of partitions that need a
 // leader, or 0 for a deleted topic.
@@ -18,13 +20,26 @@ func Settle(ctx context.Context, cl *client.Client, wanted map[string]int) {
 	if len(wanted) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	req := metadataOf(wanted)
 	delays := backoff.New(5*time.Millisecond, 200*time.Millisecond)
 	for {
 		resp, err := req.RequestWith(ctx, cl)
 		if err != nil || settled(resp, wanted) || !delays.Wait(ctx) {
+			return
+		}
+	}
+}
+
+// SettleEverywhere is like Settle, but waits for every broker.
+func SettleEverywhere(ctx context.Context, cl *client.Client, wanted map[string]int) {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+
+	delays := backoff.New(5*time.Millisecond, 200*time.Millisecond)
+	for !SettledEverywhere(ctx, cl, wanted) {
+		if !delays.Wait(ctx) {
 			return
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
+	topicadmin "github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
@@ -138,7 +139,10 @@ func (r remote) CreateTopic(ctx context.Context, name string, spec plan.TopicSpe
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return explain(failure.WithMessage(err, created.ErrMessage), "create", name)
 	}
-	for { // Kafka's brokers learn of a topic after its creation has succeeded
+
+	// Brokers learn of a topic one by one, after its creation has succeeded, and the next request may go to any of them.
+	topicadmin.SettleEverywhere(ctx, r.client, map[string]int{name: 1})
+	for {
 		if _, err := r.Topic(ctx, name); !errors.Is(err, ErrNoTopic) || !client.Sleep(ctx, records.FetchWait/10) {
 			return err
 		}
