@@ -131,7 +131,8 @@ func (p *dataPlane) addCoordinators(e environment) error {
 	p.router.Connect(p.groups, p.transactions, p.shares)
 	p.watchdog = coordinator.NewWatchdog(coordinator.WatchdogConfig{
 		Open: p.replicas.OpenTransactions, Image: e.cluster.Image, Send: p.router.Send, Abort: p.router.AbortHanging,
-		After: cfg.Duration(txn.KeyAbortHanging), MaxTimeout: cfg.Duration("transaction.max.timeout.ms"), Logger: log, Registerer: e.reg,
+		Commit: p.router.CommitMissed,
+		After:  cfg.Duration(txn.KeyAbortHanging), MaxTimeout: cfg.Duration("transaction.max.timeout.ms"), Logger: log, Registerer: e.reg,
 	})
 	return nil
 }

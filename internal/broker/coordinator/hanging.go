@@ -35,6 +35,8 @@ type WatchdogConfig struct {
 	Send func(ctx context.Context, node int32, request wire.Message) (wire.Message, error)
 	// Abort ends a transaction in one partition, unless it has got more records since it was found.
 	Abort func(ctx context.Context, t replica.OpenTransaction, found time.Time) error
+	// Commit is like Abort, for a transaction that is known to be committed.
+	Commit func(ctx context.Context, t replica.OpenTransaction) error
 	// After is how long a transaction may hang before it is aborted; 0 means for ever.
 	After time.Duration
 	// MaxTimeout is the longest timeout that a transaction can have.
@@ -86,7 +88,7 @@ func (w *Watchdog) Run(ctx context.Context) error {
 	for seen := map[openKey]*sighting{}; ; {
 		select {
 		case <-w.restored:
-			if again = nil; !w.abortDeleted(ctx) {
+			if again = nil; !w.endDeleted(ctx) {
 				again = time.After(time.Second)
 			}
 			continue
@@ -97,7 +99,7 @@ func (w *Watchdog) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		w.abortDeleted(ctx) // this broker may lead others now
+		w.endDeleted(ctx) // this broker may lead others now
 		seen = w.look(ctx, seen)
 		n := 0
 		for _, s := range seen {
@@ -109,36 +111,12 @@ func (w *Watchdog) Run(ctx context.Context) error {
 	}
 }
 
-// Restored says that topics were restored. Transactions that were open in them when they were deleted are aborted.
+// Restored says that topics were restored. Transactions that were open in them when they were deleted are ended.
 func (w *Watchdog) Restored() {
 	select {
 	case w.restored <- struct{}{}:
 	default:
 	}
-}
-
-// abortDeleted aborts the transactions in restored topics that were open when the topics were deleted: their coordinators have not counted
-// these partitions since. It returns false if it has to be called again.
-func (w *Watchdog) abortDeleted(ctx context.Context) (done bool) {
-	done = true
-	image, now := w.Image(), time.Now()
-	for _, t := range w.Open() {
-		topic := image.Topic(t.Topic)
-		if topic == nil || topic.Origin.ID.IsZero() || t.LeaderEpoch >= topic.Origin.Epoch {
-			continue
-		}
-		log := w.Logger.With("topic", t.Topic, "partition", t.Index, "producer", t.Producer, "offset", t.First)
-		ctx, cancel := context.WithTimeout(ctx, lookEvery)
-		err := w.Abort(ctx, t, now)
-		cancel()
-		if err != nil {
-			log.Debug("a transaction from before the topic was deleted could not be aborted yet", "event", "transaction_abort_failed", "error", err)
-			done = false
-			continue
-		}
-		log.Info("aborted a transaction that was open when the topic was deleted", "event", "transaction_of_deleted_aborted")
-	}
-	return done
 }
 
 // late returns the number of partitions with a transaction that should have ended long ago.
@@ -212,25 +190,12 @@ func (w *Watchdog) look(ctx context.Context, before map[openKey]*sighting) map[o
 // maybeCommitted reports whether a hanging transaction may have been committed and lost its marker, so that only a person
 // may end it: its producer's last transaction was committed, or it is in the last epoch, in which release 0.3 lost markers.
 func (w *Watchdog) maybeCommitted(ctx context.Context, t replica.OpenTransaction) bool {
-	topic := w.Image().Topic(TransactionsTopic)
-	if t.Epoch == math.MaxInt16 || topic == nil {
-		return t.Epoch == math.MaxInt16
+	if t.Epoch == math.MaxInt16 {
+		return true
 	}
-	asked := map[int32]bool{}
-	for i := range topic.Partitions {
-		leader := topic.Partitions[i].Leader
-		if asked[leader] {
-			continue
-		}
-		asked[leader] = true
-		q := wire.NewListTransactionsRequest()
-		q.StateFilters, q.ProducerIdFilters = []string{txn.CompleteCommit.String()}, []int64{t.Producer}
-		response, err := w.Send(ctx, leader, q)
-		if a, ok := response.(*wire.ListTransactionsResponse); err != nil || !ok || a.ErrorCode != 0 || len(a.TransactionStates) > 0 {
-			return true
-		}
-	}
-	return false
+
+	ids, err := w.committedIDs(ctx, t.Producer)
+	return err != nil || len(ids) > 0
 }
 
 // ask asks all coordinators which of some transactions they know. It fails unless each partition of TransactionsTopic has a

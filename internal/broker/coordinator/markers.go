@@ -87,3 +87,14 @@ func (r *Router) AbortHanging(ctx context.Context, t replica.OpenTransaction, fo
 	}
 	return p.EndTransaction(ctx, replica.Marker{ProducerID: t.Producer, Epoch: t.Epoch, Coordinator: epoch, Idle: t.Idle})
 }
+
+// CommitMissed gives an open transaction in one partition the commit marker that it has missed while its topic was deleted.
+func (r *Router) CommitMissed(ctx context.Context, t replica.OpenTransaction) error {
+	p, err := r.cfg.Replicas.Partition(t.Topic, t.Index)
+	if err != nil {
+		return err
+	}
+
+	marker := replica.Marker{ProducerID: t.Producer, Epoch: t.Epoch, Commit: true, Coordinator: max(t.Coordinator, 0), Idle: t.Idle}
+	return p.EndTransaction(ctx, marker)
+}

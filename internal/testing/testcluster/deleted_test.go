@@ -134,6 +134,49 @@ func TestADeletedTopicIsRestoredWithRecordsAndOffsets(t *testing.T) {
 	}
 }
 
+// The other partitions of a transaction have its outcome, so the restored ones must get the same.
+func TestATransactionEndsInARestoredTopicAsItsProducerDecided(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, 3)
+	c.CreateTopic(t, "orders", 1, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
+	defer cancel()
+
+	check := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write := func(value string) *kgo.Client {
+		producer := c.Client(t, kgo.TransactionalID(value), kgo.DefaultProduceTopic("orders"))
+		check(producer.BeginTransaction(), producer.ProduceSync(ctx, kgo.StringRecord(value)).FirstErr())
+		return producer
+	}
+	aborted, meanwhile, afterward := write("aborted"), write("committed meanwhile"), write("committed afterward")
+
+	admin := kadm.NewClient(c.Client(t))
+	_, err := admin.DeleteTopic(ctx, "orders")
+	check(err, aborted.EndTransaction(ctx, kgo.TryAbort), meanwhile.EndTransaction(ctx, kgo.TryCommit))
+	c.Until(t, "both transactions are complete", func(ctx context.Context) bool {
+		ending, err := admin.ListTransactions(ctx, nil, []string{"PrepareCommit", "PrepareAbort"})
+		return err == nil && len(ending) == 0
+	})
+
+	restoreTopic(t, c, "orders", "orders")
+	c.InSync(t, "orders")
+	check(afterward.EndTransaction(ctx, kgo.TryCommit), write("last").EndTransaction(ctx, kgo.TryCommit))
+
+	var got []string
+	reader := c.Client(t, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	for !slices.Contains(got, "last") && ctx.Err() == nil {
+		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+	}
+	if want := []string{"committed meanwhile", "committed afterward", "last"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // A broker cannot read the logs of a topic when it is restored. The others lead it, until the broker has restarted and can.
 func TestARestoredLogThatCannotBeReadIsLedElsewhere(t *testing.T) {
 	t.Parallel()
