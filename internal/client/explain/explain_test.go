@@ -88,6 +88,8 @@ func TestAGroupSaysWhatHoldsItUp(t *testing.T) {
 		held            int
 	}{
 		"nobody reads":         {groups.Description{Group: "g", State: "Empty", Lag: 5, LagSeconds: &old}, nil, Stuck, "no members, so nobody reads the 5 records", "klamm group delete g", 0},
+		"a sink is paused":     {groups.Description{Group: "connect-a", State: "Empty", Lag: 5}, nil, Stuck, "no members", "klamm connect status a", 0},
+		"a query is paused":    {groups.Description{Query: "Q", State: "Empty", Lag: 5}, nil, Stuck, "no members", "SHOW QUERIES", 0},
 		"members join":         {groups.Description{State: "PreparingRebalance"}, nil, Waiting, "max.poll.interval.ms", "klamm group members", 0},
 		"more than partitions": {groups.Description{State: "Stable", ProtocolType: "consumer", Members: []groups.Member{member("a", 1), member("b", 0)}}, nil, Waiting, "1 of 2 members read nothing, because the group has only 1 partition: b at h", "add partitions", 0},
 		"a member must give up a partition": {groups.Description{State: "Reconciling", Members: []groups.Member{func() groups.Member {

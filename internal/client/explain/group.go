@@ -31,7 +31,7 @@ func groupCauses(g groups.Description, all []*facts, advancing advancing) (list 
 	case "Empty":
 		if g.Lag > 0 {
 			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("It has no members, so nobody reads the %s that it has not handled. The oldest has waited for %s.", humanize.Count(g.Lag, "record"), age(g.LagSeconds)),
-				Try: "start the application; if the group is no longer used: klamm group delete " + humanize.Quote(g.Group)})
+				Try: startAdvice(g)})
 		}
 		return list, held
 	case "PreparingRebalance":
@@ -99,6 +99,20 @@ func groupCauses(g groups.Description, all []*facts, advancing advancing) (list 
 		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("It is %s behind.", age(g.LagSeconds)), Try: describe})
 	}
 	return list, held
+}
+
+// startAdvice says how to give a group members again. That of a query or a sink has none while it is paused.
+func startAdvice(g groups.Description) string {
+	if g.Query != "" {
+		return "klamm sql 'SHOW QUERIES'   # shows whether it is paused or has failed"
+	}
+
+	remove := "if the group is no longer used: klamm group delete " + humanize.Quote(g.Group)
+	if sink, ok := strings.CutPrefix(g.Group, "connect-"); ok {
+		return fmt.Sprintf("klamm connect status %s, which may be paused; %s", humanize.Quote(sink), remove)
+	}
+
+	return "start the application; " + remove
 }
 
 // keeps returns the partitions that a member still has and must give up.

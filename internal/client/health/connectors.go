@@ -152,6 +152,7 @@ func (c *connectorSurvey) check() []Result {
 	failed := c.with(func(s jobState) bool { return s.State == "FAILED" })
 	retrying := c.with(func(s jobState) bool { return s.State == running && s.Trace != "" })
 	paused := c.with(func(s jobState) bool { return s.State == Paused || s.State == "STOPPED" })
+	restored := c.with(func(s jobState) bool { return s.State == Paused && s.Trace != "" }) // a user gives no reason
 	waiting := c.with(func(s jobState) bool { return s.State == abandoned })
 	waiting = slices.DeleteFunc(waiting, func(name string) bool { return slices.Contains(paused, name) })
 
@@ -169,6 +170,11 @@ func (c *connectorSurvey) check() []Result {
 	case len(retrying) > 0:
 		detail := fmt.Sprintf("%s retrying after an error: %s", humanize.Are(len(retrying), count, "connector"), humanize.List(retrying))
 		return []Result{{Connectors, StatusWarning, detail, c.describe(retrying[0])}}
+	case len(restored) > 0:
+		detail := fmt.Sprintf("%s paused since the cluster was restored: %s",
+			humanize.Are(len(restored), count, "connector"), humanize.List(restored))
+		try := fmt.Sprintf("unless this is a drill, klamm connect resume %s --url %s", humanize.Quote(restored[0]), c.quotedURL())
+		return []Result{{Connectors, StatusWarning, detail, try}}
 	case c.unknown != nil:
 		return []Result{{Connectors, statusUnknown, c.unknown.Error(), ""}}
 	case count > 0:
@@ -186,5 +192,7 @@ func (c *connectorSurvey) with(state func(jobState) bool) []string {
 
 // describe returns the command that shows a connector's status.
 func (c *connectorSurvey) describe(name string) string {
-	return fmt.Sprintf("klamm connect status %s --url %s", humanize.Quote(name), humanize.Quote(cmp.Or(c.url, "URL")))
+	return fmt.Sprintf("klamm connect status %s --url %s", humanize.Quote(name), c.quotedURL())
 }
+
+func (c *connectorSurvey) quotedURL() string { return humanize.Quote(cmp.Or(c.url, "URL")) }

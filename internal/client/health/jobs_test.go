@@ -15,6 +15,7 @@ func TestAFailedConnectorOrQueryIsAProblemThatNoRestartWaitsFor(t *testing.T) {
 			"/connectors": `{"a":{"status":{"connector":{"state":"RUNNING"},"tasks":[{"state":"FAILED","trace":"secret"}]}},
 				"b":{"status":{"connector":{"state":"PAUSED"}}}}`,
 			"/retrying/connectors": `{"a":{"status":{"tasks":[{"state":"RUNNING","trace":"secret"}]}}}`,
+			"/restored/connectors": `{"a":{"status":{"connector":{"state":"PAUSED","trace":"the reason"}}}}`,
 			"/ksql":                `[{"queries":[{"id":"A","state":"RUNNING"},{"id":"B","state":"ERROR"}]}]`,
 			"/losing/ksql": `[{"queries":[{"id":"A","state":"RUNNING","queryFaults":{"unreadableRecords":1,"lateRows":2}},
 				{"id":"B","state":"RUNNING","queryWarnings":["w"]},{"id":"C","state":"RUNNING"}]}]`,
@@ -32,9 +33,10 @@ func TestAFailedConnectorOrQueryIsAProblemThatNoRestartWaitsFor(t *testing.T) {
 	}
 	checkQueries := func(url string) Report { return new(Cluster).findQueries(ctx, cl, url, nil).check() }
 	for want, got := range map[string]Report{
-		"bad: 1 of 2 connectors has failed: a":                    checkConnectors(server.URL),
-		"warning: 1 of 1 connector is retrying after an error: a": checkConnectors(server.URL + "/retrying"),
-		"bad: query B has failed":                                 checkQueries(server.URL),
+		"bad: 1 of 2 connectors has failed: a":                                                            checkConnectors(server.URL),
+		"warning: 1 of 1 connector is retrying after an error: a":                                         checkConnectors(server.URL + "/retrying"),
+		"warning: 1 of 1 connector is paused since the cluster was restored: a":                           checkConnectors(server.URL + "/restored"),
+		"bad: query B has failed":                                                                         checkQueries(server.URL),
 		"warning: query A has skipped 1 unreadable record and dropped 2 late rows; query B has 1 warning": checkQueries(server.URL + "/losing"),
 		"unknown: the SQL server does not list them: it answers with HTTP status 403 Forbidden":           checkQueries(server.URL + "/x"),
 	} {
