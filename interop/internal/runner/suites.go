@@ -177,6 +177,11 @@ var suites = []suite{
 		long:  []string{"RECORDS=1000000", "SPREAD=120s", "KILLS=3", "SCALE=true"},
 	},
 	{
+		name: "platform", folder: "broker/platform", seconds: 120, klammOnly: true, aloneWhenLong: true,
+		needs: []*need{postgres},
+		long:  []string{"DURATION=30m", "LAST=5f6459a2"},
+	},
+	{
 		name: "rules", folder: "broker/rules", seconds: 35,
 	},
 	{

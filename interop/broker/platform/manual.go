@@ -1,0 +1,61 @@
+//go:build unix
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// everywhere matches the flags that any command has, which a page need not print.
+var everywhere = regexp.MustCompile(`^(-o|-X|--timeout|--command-config)$`)
+
+// command is a command line from the manual.
+type command struct {
+	page  string   // the file in docs that prints it
+	name  string   // its words before the first argument, such as "topic delete"
+	args  []string // arguments and flags
+	env   []string // more variables
+	input string
+}
+
+// from returns a command that a page of the manual prints.
+func from(page, name string, args ...string) command {
+	return command{page: page, name: name, args: args}
+}
+
+// String returns the command line.
+func (c command) String() string {
+	return strings.Join(append([]string{"klamm", c.name}, c.args...), " ")
+}
+
+// checkPrinted returns an error unless the page has the command and each of its flags. So the operator knows only the manual, and
+// a page that loses a command fails the suite.
+func (c command) checkPrinted() error {
+	path := filepath.Join("docs", c.page)
+	page, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+
+	// A list of subcommands, as in `klamm connect pause`, `resume`, names the noun once.
+	words := strings.Fields("klamm " + c.name)
+	noun := strings.Join(words[:len(words)-1], " ")
+	patterns := []string{fmt.Sprintf("%s (\\S+`(, `\\S+`)*, `)?%s\\b", noun, words[len(words)-1])}
+	for _, arg := range c.args {
+		if strings.HasPrefix(arg, "-") && !everywhere.MatchString(arg) {
+			patterns = append(patterns, "[ `]"+regexp.QuoteMeta(arg)+`[^\w-]`)
+		}
+	}
+
+	for _, pattern := range patterns {
+		if !regexp.MustCompile(pattern).Match(page) {
+			return fmt.Errorf("%s does not print %s: nothing matches %s; correct the page or the step", path, c, pattern)
+		}
+	}
+
+	return nil
+}

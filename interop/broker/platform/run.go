@@ -1,0 +1,144 @@
+//go:build unix
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/foundation/backoff"
+)
+
+// busyTime is how long customers order before a step begins, so that it finds work on its way.
+const busyTime = 500 * time.Millisecond
+
+// run is one run of the suite.
+type run struct {
+	options
+	rng       *rand.Rand // the operator's
+	site      *site
+	database  *database
+	model     *model
+	customers *customers
+
+	// settled is when all answers were last the model's. No order was on its way then.
+	settled time.Time
+	// names counts the temporary topics and sites.
+	names int
+}
+
+// operate sets everything up, and takes the operator's steps. A check that fails is an error only if the run cannot go on, so that
+// a known failure does not hide the later steps.
+func operate(ctx context.Context, o options) (err error) {
+	r := &run{options: o, rng: rand.New(rand.NewPCG(o.seed, 0)), model: newModel()}
+	store := filepath.Join(o.dir, "store")
+	if err := os.Mkdir(store, 0o700); err != nil {
+		return err
+	}
+
+	r.database, err = startDatabase(ctx, o.dir, o.port+2*sitePorts)
+	defer r.database.close()
+	if err != nil {
+		return err
+	}
+
+	r.site = newSite(filepath.Join(o.dir, "production"), o.port, o.klamm, store)
+	r.site.release = cmp.Or(o.earlier, o.klamm)
+	defer r.site.kill()
+
+	r.customers = &customers{model: r.model, site: r.site, database: r.database, rng: rand.New(rand.NewPCG(o.seed, 1))}
+	defer r.customers.stop()
+
+	if err := r.setUp(ctx); err != nil {
+		return fmt.Errorf("set up: %w", err)
+	}
+
+	return r.takeSteps(ctx)
+}
+
+// takeSteps takes each step once in a random order, and then in other orders until the time is over.
+func (r *run) takeSteps(ctx context.Context) error {
+	deadline := time.Now().Add(r.duration)
+	chosen := slices.DeleteFunc(slices.Clone(steps), func(s step) bool { return !r.steps.MatchString(s.name) })
+	if len(chosen) == 0 {
+		return fmt.Errorf("no step matches %s; README.md lists them", r.steps)
+	}
+
+	first := step{"open", func(*run, context.Context) error { return nil }}
+	if r.earlier != "" {
+		first = step{"upgrade", (*run).upgrade}
+	}
+	if err := r.take(ctx, first); err != nil {
+		return err
+	}
+
+	for round := 0; round == 0 || time.Now().Before(deadline); round++ {
+		for _, i := range r.rng.Perm(len(chosen)) {
+			if round > 0 && time.Now().After(deadline) {
+				break
+			}
+			if err := r.take(ctx, chosen[i]); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
+}
+
+// take takes a step while customers order, and then checks the invariant. It returns an error if the run cannot go on, because
+// the answers are not the model's.
+func (r *run) take(ctx context.Context, s step) error {
+	began := time.Now()
+	r.site.note("\n===== %s\n", s.name)
+
+	r.customers.start(ctx)
+	backoff.Sleep(ctx, busyTime)
+	stepErr := s.take(r, ctx)
+	r.customers.stop()
+	report(s.name, stepErr)
+
+	found := r.awaitAnswers(ctx, r.audit())
+	r.settled = time.Now()
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		report(s.name+"/"+name, found[name])
+	}
+	if len(found) > 0 {
+		checks, err := r.site.health(ctx)
+		said := cmp.Or(err, complaints(checks), errors.New("all is well"))
+		return fmt.Errorf("after %s, the answers are not the model's, and health says: %w", s.name, said)
+	}
+
+	healthErr := r.awaitWell(ctx, r.site)
+	report(s.name+"/health", healthErr)
+	if stepErr == nil && healthErr == nil {
+		fmt.Printf("ok %s %.1f s, %d orders so far\n", s.name, time.Since(began).Seconds(), len(r.model.all()))
+	}
+
+	return ctx.Err()
+}
+
+// report prints a check that has failed.
+func report(name string, err error) {
+	if err != nil {
+		fmt.Printf("FAIL %s: %s\n", name, strings.ReplaceAll(err.Error(), "\n", " | "))
+	}
+}
+
+// audit returns an audit of the production site.
+func (r *run) audit() audit { return audit{site: r.site, model: r.model, database: r.database} }
+
+// newName returns a name that the run has not used yet.
+func (r *run) newName(prefix string) string {
+	r.names++
+	return fmt.Sprint(prefix, "-", r.names)
+}

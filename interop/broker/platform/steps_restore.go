@@ -1,0 +1,130 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/klamm/klamm/internal/foundation/backoff"
+)
+
+// uploadTime is several times the nodes' upload interval.
+const uploadTime = 6 * time.Second
+
+// drill restores a point at a second site while the first goes on, and runs the shop's programs there. The drill's answers must
+// be the model's at that point. The checks after the step show whether it has touched the first site or the database.
+func (r *run) drill(ctx context.Context) error {
+	old, err := r.site.id(ctx)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := r.backUp(ctx); err != nil {
+		return err
+	}
+
+	s := newSite(filepath.Join(r.dir, r.newName("drill")), r.port+sitePorts, r.klamm, r.site.store)
+	s.services = allServices
+	s.teamPassword = r.site.teamPassword
+	defer s.kill()
+
+	// Users keep their passwords, so the new files need those of the administrator and the nodes.
+	if err := os.MkdirAll(s.path(secureDir, "clients"), 0o700); err != nil {
+		return err
+	}
+	for _, secret := range []string{"clients/password", "node.password"} {
+		if err := os.Link(r.site.path(secureDir, secret), s.path(secureDir, secret)); err != nil {
+			return err
+		}
+	}
+	if err := s.writeFiles(ctx, firstNodes); err != nil {
+		return err
+	}
+	if err := errors.Join(s.restore(ctx, old), r.crashProgram()); err != nil {
+		return err
+	}
+
+	r.customers.stop()
+	if err := s.startPrograms(); err != nil {
+		return err
+	}
+	if err := r.awaitAnswers(ctx, audit{site: s, model: r.model.forkAt(began, r.settled)}).err(); err != nil {
+		return fmt.Errorf("in the drill: %w", err)
+	}
+
+	// The connectors must stay paused, so nobody reads the sink's topic.
+	paused := []string{"^2 of 2 connectors are paused since the cluster was restored", `^group connect-` + sink + ` \(no members\) is stuck$`}
+	if err := r.awaitWell(ctx, s, paused...); err != nil {
+		return fmt.Errorf("in the drill: %w", err)
+	}
+
+	return nil
+}
+
+// disaster loses all nodes with their disks while customers order, and restores the cluster at the same addresses.
+func (r *run) disaster(ctx context.Context) error {
+	s := r.site
+	old, err := s.id(ctx)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := r.backUp(ctx); err != nil {
+		return err
+	}
+
+	backoff.Sleep(ctx, time.Duration(r.rng.Int64N(int64(time.Second)))) // so that there is something to lose
+	if err := s.lose(ctx); err != nil {
+		return err
+	}
+	r.customers.stop()
+	r.model.rewind(began)
+
+	if err := s.restore(ctx, old); err != nil {
+		return err
+	}
+
+	// The database has totals that include lost orders, until each customer's next one.
+	return errors.Join(
+		s.do(ctx, s.withServices(from("connect.md", "connect resume", capture))),
+		s.do(ctx, s.withServices(from("connect.md", "connect resume", sink))),
+		s.startPrograms(),
+		r.orderOnceEach(ctx, 0),
+		s.createQuery(ctx), // a deployment runs its statements again
+		s.do(ctx, from("backup.md", "cluster restore", "--from-store", old, "--take-over")),
+	)
+}
+
+// backUp returns when the store has what was confirmed before. A release without restore points only has its uploads.
+func (r *run) backUp(ctx context.Context) error {
+	if !r.site.hasPoints() {
+		backoff.Sleep(ctx, uploadTime)
+		return nil
+	}
+
+	return r.site.do(ctx, from("backup.md", "backup create"), from("backup.md", "backup verify"))
+}
+
+// restore starts a new cluster with its services, and restores another one from the store.
+func (s *site) restore(ctx context.Context, old string) (err error) {
+	if err := s.configureNode(1); err != nil {
+		return err
+	}
+	if s.users, err = s.output(ctx, from("backup.md", "config users", nodeConfig(1), "--from-store", old)); err != nil {
+		return err
+	}
+	if err := s.startCluster(ctx); err != nil {
+		return err
+	}
+
+	return s.do(ctx,
+		from("backup.md", "cluster stored"),
+		from("backup.md", "cluster restore", "--from-store", old, "--dry-run"),
+		from("backup.md", "cluster restore", "--from-store", old),
+	)
+}

@@ -1,0 +1,85 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/interop/broker/platform/business"
+)
+
+// limitDelay is the delay of the jobs that wait while the team reaches its limit. That takes about a second.
+const limitDelay = 4 * time.Second
+
+// changeSettings changes settings of a topic, the cluster and the team while a node is down. No answer depends on them.
+func (r *run) changeSettings(ctx context.Context) error {
+	codecs := []string{"producer", "zstd", "lz4", "gzip"}
+	topics := []string{business.WebOrders, business.Orders, business.Balances, business.Jobs, business.LaterJobs}
+	commands := []command{
+		from("topics.md", "topic alter", topics[r.rng.IntN(len(topics))], "--set", "compression.type="+codecs[r.rng.IntN(len(codecs))]),
+		from("balancing.md", "cluster config", "--set", fmt.Sprintf("klamm.balancer.throttle.bytes.per.second=%d", 1e7+r.rng.IntN(1e8))),
+		from("teams.md", "team alter", business.Team, "--consume", fmt.Sprintf("%dMB", 20+r.rng.IntN(20))),
+	}
+
+	return r.withNodeKilled(ctx, func() error { return r.site.do(ctx, commands...) })
+}
+
+// revokeRights takes the scheduler's permission on the queue away for a while. Health must name the topic.
+func (r *run) revokeRights(ctx context.Context) error {
+	queue := "topic:" + business.Jobs
+	if err := r.site.do(ctx, from("acls.md", "acl revoke", string(scheduler), "write", queue)); err != nil {
+		return err
+	}
+
+	return errors.Join(
+		r.awaitLoud(ctx, "scheduler on node .*"+regexp.QuoteMeta(business.Jobs)+".*(?i:authoriz)"),
+		r.crashProgram(),
+		r.site.do(ctx, grant(string(scheduler), "write", queue)),
+	)
+}
+
+// reachLimit lowers the team's storage limit below its use while jobs wait. New records must be refused with the reason, and the
+// jobs must arrive.
+func (r *run) reachLimit(ctx context.Context) error {
+	r.customers.stop()
+	if err := r.awaitAnswers(ctx, r.audit()).err(); err != nil {
+		return err
+	}
+	if err := r.orderOnceEach(ctx, limitDelay); err != nil {
+		return err
+	}
+	if err := r.awaitAnswers(ctx, r.audit(), "web-orders", "database-orders", "merged-orders", "database-totals").err(); err != nil {
+		return err
+	}
+
+	notes := business.Team + "." + r.newName("notes")
+	err := r.site.do(ctx,
+		from("topics.md", "topic create", notes),
+		from("teams.md", "team alter", business.Team, "--storage", "1kB"),
+	)
+	if err == nil {
+		err = errors.Join(r.awaitRefusal(ctx, notes), r.awaitAnswers(ctx, r.audit()).err())
+	}
+
+	return errors.Join(err, r.site.do(ctx, from("teams.md", "team alter", business.Team, "--storage", storageLimit), purge(notes)))
+}
+
+// awaitRefusal waits until a write to a topic is refused because of the storage limit.
+func (r *run) awaitRefusal(ctx context.Context, topic string) error {
+	produce := from("job-queue.md", "produce", topic)
+	produce.input = "a note\n"
+
+	return r.until(ctx, func() error {
+		err := r.site.do(ctx, produce)
+		if err == nil || !strings.Contains(err.Error(), "storage limit") {
+			return errors.Join(errors.New("no refusal names the team's storage limit"), err)
+		}
+
+		return nil
+	})
+}
