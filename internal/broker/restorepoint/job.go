@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/klamm/klamm/internal/broker/backup"
+	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/delay"
@@ -19,6 +20,12 @@ import (
 func (p *planner) newJob(image *metadata.Image, c *contents, topics []points.Topic) (*points.NewJob, error) {
 	for _, key := range slices.Sorted(maps.Keys(p.Configs)) {
 		if err := p.engine.cfg.Keys.Validate(config.Topic, key, p.Configs[key]); err != nil {
+			return nil, err
+		}
+	}
+
+	if p.As != "" {
+		if err := controller.ValidateTopicName(p.As); err != nil {
 			return nil, err
 		}
 	}
