@@ -182,8 +182,8 @@ func (b *Broker) lookupForNodes(listener string, key int16) *rpc.API {
 	if key >= wire.FirstPrivate {
 		table, i = b.private, i-wire.FirstPrivate
 	}
-	// Meet is also a probe of brokers, whose other listeners the controller may not know, and only brokers coordinate transactions
-	// and take restore points.
+	// Meet is also a probe of brokers, whose other listeners the controller may not know, and only brokers
+	// coordinate transactions and take restore points.
 	betweenBrokers := key == keyMeet || key == keyFind || key == keyStep
 	if i < 0 || i >= len(table) || !b.forNodes(listener) && (!betweenBrokers || listener != b.interBroker) {
 		return nil

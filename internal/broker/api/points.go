@@ -24,7 +24,8 @@ type RestorePoints interface {
 func (api *storeAPI) describePoints(ctx context.Context, text []byte, timeoutMs int32) wire.Message {
 	a := &wire.ListPartitionReassignmentsResponse{}
 	tags, err := api.answerPoints(ctx, text, timeoutMs, false)
-	if a.Tags = tags; err != nil {
+	a.Tags = tags
+	if err != nil {
 		a.ErrorCode, a.ErrorMessage = api.failure(err)
 	}
 	return a
@@ -39,7 +40,8 @@ func (api *storeAPI) alterPoints(ctx context.Context, c *rpc.Call, text []byte, 
 	}
 
 	tags, err := api.answerPoints(ctx, text, timeoutMs, true)
-	if a.Tags = tags; err != nil {
+	a.Tags = tags
+	if err != nil {
 		a.ErrorCode, a.ErrorMessage = api.failure(err)
 	}
 	return a

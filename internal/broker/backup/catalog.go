@@ -213,7 +213,8 @@ func (r *reader) contents(ctx context.Context, q tiering.CatalogQuery) (*tiering
 
 func newContents(g *generation, here tiering.Retention) *tiering.Contents {
 	c := ContentsOf(g.snapshot, here)
-	if c.Cluster = g.StoredCluster; g.Generation == "" {
+	c.Cluster = g.StoredCluster
+	if g.Generation == "" {
 		c.Retention = nil
 	}
 	return c

@@ -52,7 +52,9 @@ func (b *board) change(f func()) {
 func (b *board) begin(takes bool) {
 	b.change(func() {
 		if !takes {
-			b.since, b.failure, b.wanted = time.Time{}, nil, wish{}
+			b.since = time.Time{}
+			b.failure = nil
+			b.wanted = wish{}
 		} else if b.since.IsZero() {
 			b.since = time.Now()
 		}
@@ -70,7 +72,8 @@ func (b *board) found(newest *points.Summary) {
 		if b.newest != nil && (newest == nil || newest.ID < b.newest.ID) && !b.since.IsZero() {
 			b.since = time.Now() // somebody has deleted it, so the next one is not late yet
 		}
-		if b.newest = newest; newest != nil && b.currentAt.IsZero() {
+		b.newest = newest
+		if newest != nil && b.currentAt.IsZero() {
 			b.currentAt = newest.TakenAt
 		}
 	})
@@ -205,7 +208,9 @@ func (b *board) status(e *Engine, now time.Time) *points.Status {
 	}
 
 	b.change(func() {
-		s.Newest, s.Taking, s.Cleanup = b.newest, b.taking, b.cleanup
+		s.Newest = b.newest
+		s.Taking = b.taking
+		s.Cleanup = b.cleanup
 		s.UnsavedMs, s.Late = b.unsaved(now).Milliseconds(), b.late(o, now)
 	})
 	return s

@@ -38,7 +38,8 @@ func (c *collector) work(ctx context.Context, o options) time.Time {
 		}
 		return next
 	}
-	if c.ranAt = began; !e.image().Backup().Kept {
+	c.ranAt = began
+	if !e.image().Backup().Kept {
 		c.asked.Store(false)
 		return began.Add(o.housekeeping())
 	}
@@ -49,7 +50,8 @@ func (c *collector) work(ctx context.Context, o options) time.Time {
 
 	// Another keeper, or a failure that the points report too, is no news.
 	superseded := e.image().Backup().Latest != c.keeper.latest
-	if c.failed = err != nil; ctx.Err() == nil && !superseded && c.keeper.board.cleaned(err) {
+	c.failed = err != nil
+	if ctx.Err() == nil && !superseded && c.keeper.board.cleaned(err) {
 		e.log.Warn("expired restore points cannot be deleted; trying again", "event", "backup_cleanup_failed", "error", err)
 	}
 	return c.next(o)

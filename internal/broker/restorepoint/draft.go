@@ -97,7 +97,9 @@ func (d *draft) include(id points.PartitionID, old *points.Partition, o options)
 		return t
 	}
 
-	t.End, t.Epoch, t.Bytes = old.End, old.Epoch, old.Local().Size
+	t.End = old.End
+	t.Epoch = old.Epoch
+	t.Bytes = old.Local().Size
 	for _, r := range tailOf(old) {
 		t.Tail = append(t.Tail, tailPart{Base: r.Base, Bytes: r.Bytes})
 	}
@@ -215,7 +217,9 @@ func (d *draft) accept(tasks []task, uploads []upload, err error) {
 			continue
 		}
 
-		u, old, span := uploads[i], d.parts[t.PartitionID], d.held.parts[t.PartitionID].Span
+		u := uploads[i]
+		old := d.parts[t.PartitionID]
+		span := d.held.parts[t.PartitionID].Span
 		if u.Error != "" {
 			d.failures[t.PartitionID] = errors.New(u.Error)
 		}

@@ -98,7 +98,7 @@ func (f *filler) fill(ctx context.Context, all []*target) (problems []error) {
 	}
 	reads.Wait()
 
-	// Each needs an fsync, and those of different logs overlap.
+	// Each log needs an fsync, and these can overlap.
 	_ = inParallel(ctx, open, func(_ context.Context, t *target) error {
 		if t.err == nil {
 			t.err = t.finish(f.outcomes)

@@ -244,7 +244,8 @@ func (w *world) read(topic string, partition int32) (all []string) {
 		fetches := reader.PollFetches(w.ctx)
 		w.must(fetches.Err())
 		for r := range fetches.RecordsAll() {
-			if next = r.Offset + 1; !r.Attrs.IsControl() {
+			next = r.Offset + 1
+			if !r.Attrs.IsControl() {
 				all = append(all, fmt.Sprintf("%d=%s", r.Offset, r.Value))
 			}
 		}

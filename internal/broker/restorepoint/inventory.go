@@ -17,7 +17,7 @@ type item struct {
 	topic     string
 	partition int32
 	key       string
-	// position, bytes and crc are those of a range. An extent's checksums are in the index with the key meta.
+	// Only a range has a crc. An extent's checksums are in the index with the key meta.
 	position, bytes int64
 	crc             uint32
 	meta            string
@@ -70,7 +70,10 @@ func (s shelf) itemsOf(ctx context.Context, p *points.Partition, of item) (all [
 	}
 	for _, e := range extents {
 		next := of
-		next.key, next.meta, next.position, next.bytes = e.Object, e.Meta, e.Position, e.Bytes
+		next.key = e.Object
+		next.meta = e.Meta
+		next.position = e.Position
+		next.bytes = e.Bytes
 		all = append(all, next)
 	}
 

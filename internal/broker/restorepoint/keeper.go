@@ -103,9 +103,15 @@ func (k *keeper) work(ctx context.Context) time.Duration {
 
 // resign frees the stock, which another keeper is going to outdate.
 func (k *keeper) resign() {
-	k.stock, k.read, k.owned = stock{}, false, false
+	k.forgetStock()
 	k.triedAt, k.failures = time.Time{}, 0
 	k.board.resign()
+}
+
+func (k *keeper) forgetStock() {
+	k.stock = stock{}
+	k.read = false
+	k.owned = false
 }
 
 func (k *keeper) nextAttempt(o options) time.Time {
@@ -150,7 +156,7 @@ func (k *keeper) readStock(ctx context.Context, image *metadata.Image) error {
 		return nil
 	}
 
-	k.stock, k.read, k.owned = stock{}, false, false
+	k.forgetStock()
 	if latest != 0 {
 		if _, err := k.list(ctx); err != nil {
 			return err

@@ -82,7 +82,10 @@ func (l *loader) begin(ctx context.Context) (*points.Job, context.Context) {
 func (l *loader) end(ctx context.Context, job *points.Job) {
 	l.mu.Lock()
 	l.cancel()
-	l.cancel, l.contents, l.filler, l.problems = nil, nil, nil, nil
+	l.cancel = nil
+	l.contents = nil
+	l.filler = nil
+	l.problems = nil
 	l.mu.Unlock()
 
 	if ctx.Err() == nil {

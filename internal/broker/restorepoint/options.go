@@ -56,7 +56,8 @@ func (e *Engine) options(image *metadata.Image) options {
 		}
 
 		anyIncluded = anyIncluded || tiering.IsTrue(values[points.KeyInclude])
-		if layers.Resource = values; tiering.Enabled(values) {
+		layers.Resource = values
+		if tiering.Enabled(values) {
 			o.interval = min(o.interval, millis(keys.Int64(config.Topic, tiering.KeyUploadInterval, layers)))
 		}
 	}

@@ -127,7 +127,8 @@ func (p *planner) planPoint(ctx context.Context, c *contents) error {
 		}
 	}
 
-	if p.plan.Damage = damage; len(damage) > 0 {
+	p.plan.Damage = damage
+	if len(damage) > 0 {
 		return p.findWhole(ctx, c.head)
 	}
 	if !p.Begin || p.plan.Begun {

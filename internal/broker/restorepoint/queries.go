@@ -140,7 +140,8 @@ func describeWait(image *metadata.Image, t *metadata.Topic, s *points.RestoreSta
 
 	for i, p := range t.Partitions {
 		if p.Leader == metadata.NoLeader {
-			s.Problems = append(s.Problems, fmt.Sprintf("%s:%d has no leader; start one of the brokers %v", t.Name, i, p.Replicas))
+			problem := fmt.Sprintf("%s:%d has no leader; start one of the brokers %v", t.Name, i, p.Replicas)
+			s.Problems = append(s.Problems, problem)
 		}
 
 		for _, id := range p.ISR {

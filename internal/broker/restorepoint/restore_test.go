@@ -131,7 +131,8 @@ func TestOneTopicComesBackWithWholeTransactions(t *testing.T) {
 	w.awaitRestore()
 	w.purge("orders")
 	w.until("the first topic's objects are deleted", func() bool {
-		return len(w.store.holding("mistake")) == 0 && !slices.ContainsFunc(slices.Collect(w.image().Tiers()), w.image().Abandoned)
+		image := w.image()
+		return len(w.store.holding("mistake")) == 0 && !slices.ContainsFunc(slices.Collect(image.Tiers()), image.Abandoned)
 	})
 
 	w.expect("before", 0, want)
@@ -164,7 +165,8 @@ func TestDamageIsNamedWithTheNewestWholePoint(t *testing.T) {
 		damage := next.status().Restore.Damage
 		return len(damage) == 1 && damage[0].Object == key
 	})
-	if plan := next.ask(points.Query{Restore: &points.RestoreQuery{Choice: choice, Avoid: []string{key}}}).Plan; plan.Whole.ID != whole.ID {
+	plan := next.ask(points.Query{Restore: &points.RestoreQuery{Choice: choice, Avoid: []string{key}}}).Plan
+	if plan.Whole.ID != whole.ID {
 		t.Errorf("the newest whole point is %+v", plan.Whole)
 	}
 
@@ -174,7 +176,8 @@ func TestDamageIsNamedWithTheNewestWholePoint(t *testing.T) {
 	next.expect("events", 0, want)
 
 	w.must(w.store.Delete(w.ctx, key))
-	plan := w.second(1).ask(points.Query{Restore: &points.RestoreQuery{Choice: points.Choice{Cluster: w.id(), Point: newest.ID}, Begin: true}}).Plan
+	choice.Point = newest.ID
+	plan = w.second(1).ask(points.Query{Restore: &points.RestoreQuery{Choice: choice, Begin: true}}).Plan
 	if plan.Begun || len(plan.Damage) != 1 || plan.Damage[0].Object != key || plan.Whole.ID != whole.ID {
 		t.Errorf("without the object, the plan is %+v", plan)
 	}

@@ -44,7 +44,9 @@ func partOf(p *replica.Partition, epoch int32, start, end int64, tier *metadata.
 		out.Start = max(start, tier.Start)
 		out.From = out.Start
 	default:
-		out.Start, out.From, out.Manifest = tier.Start, tier.End, tier.Manifest
+		out.Start = tier.Start
+		out.From = tier.End
+		out.Manifest = tier.Manifest
 	}
 
 	if out.End = max(end, out.From); out.End > out.From {

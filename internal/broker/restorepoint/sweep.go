@@ -89,7 +89,7 @@ func (s *sweep) inherited(ctx context.Context) (map[points.Object]bool, error) {
 	return objects, nil
 }
 
-// pieces returns all pieces of a point, without those of purged topics. It returns the others too if a page is lost.
+// pieces returns a point's pieces, except for purged topics. If a page is lost, it returns the rest with the error.
 func (s shelf) pieces(ctx context.Context, c *contents, purged map[points.UUID]bool) ([]points.Piece, error) {
 	all := append([]points.Piece{c.point.Metadata}, c.point.Blocks...)
 

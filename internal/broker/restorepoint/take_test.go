@@ -208,7 +208,8 @@ func TestNoPointIsCompleteIfTheBrokersHaveDifferentStores(t *testing.T) {
 	q := &points.CreateQuery{}
 	w.until("the keeper names the cause", func() bool {
 		c := w.ask(points.Query{Create: q}).Creation
-		if q.Ticket = &c.Ticket; c.Point != nil && c.Point.Complete() {
+		q.Ticket = &c.Ticket
+		if c.Point != nil && c.Point.Complete() {
 			t.Fatalf("the point is %+v", c.Point)
 		}
 		return strings.Contains(fmt.Sprint(c.Failure, c.Point), "the same store")
@@ -255,7 +256,8 @@ func TestPointsCanBeTurnedOffAgain(t *testing.T) {
 	}
 
 	w.set("", points.KeyScope, points.ScopeNone)
-	if _, err := w.try(points.Query{Create: &points.CreateQuery{}}); err == nil || !strings.Contains(err.Error(), points.KeyScope) {
+	_, err := w.try(points.Query{Create: &points.CreateQuery{}})
+	if err == nil || !strings.Contains(err.Error(), points.KeyScope) {
 		t.Errorf("a point without a scope: %v", err)
 	}
 	w.set("", points.KeyRetention, "0")

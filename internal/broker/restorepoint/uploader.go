@@ -160,7 +160,9 @@ func (u *uploader) plan(t task, m member, out *upload, fail func(error)) *copier
 
 // mergeFrom returns the base of the small ranges that an upload of some fresh bytes takes in, so that few remain.
 func mergeFrom(t task, fresh, purged, small int64) int64 {
-	from, total, largest := t.End, fresh, int64(0)
+	from := t.End
+	total := fresh
+	largest := int64(0)
 	for _, r := range slices.Backward(t.Tail) {
 		if r.Base < purged { // the earlier ranges need a tombstone in it, which the log no longer has
 			break

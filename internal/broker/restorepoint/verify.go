@@ -59,7 +59,8 @@ func (c *catalog) verifyPart(ctx context.Context, q *points.VerifyQuery) (*point
 	}
 
 	v, err := list.check(ctx, s.shelf, q.Cursor)
-	if c.checking = list; err != nil || v.Cursor == 0 {
+	c.checking = list
+	if err != nil || v.Cursor == 0 {
 		c.checking = nil
 	}
 	return v, err

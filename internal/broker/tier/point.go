@@ -22,7 +22,9 @@ func (l *leader) restorePoint(ctx context.Context) error {
 	}
 
 	d := l.newDraft(m, -1)
-	d.Inherited, d.Sources, d.Ancestors = nil, nil, nil
+	d.Inherited = nil
+	d.Sources = nil
+	d.Ancestors = nil
 	d.RestoredEnd, d.SourceEnd = nil, nil
 	if err := d.trim(ctx, span.Start); err != nil {
 		return err

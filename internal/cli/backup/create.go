@@ -17,7 +17,8 @@ import (
 func create(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "create", Short: "Take a restore point, and wait until it is stored", Args: app.Exactly(),
-		Example: "  klamm backup create\n  klamm backup create -o name     # for a script\n  klamm backup create --full      # after verify has found damage",
+		Example: "  klamm backup create\n  klamm backup create -o name     # for a script\n" +
+			"  klamm backup create --full      # after verify has found damage",
 		Long: `Take a restore point, which has everything that was committed before, and wait until it is stored.
 It uploads only what the store lacks. The cluster also takes points by itself.
 

@@ -65,7 +65,7 @@ func (p *pointRestore) adopt() {
 	}
 	p.Store = p.plan.Store
 
-	// So far, these are about snapshots and manifests, of which the point has its own.
+	// So far, these are about snapshots and manifests, and the point has its own copies.
 	for _, f := range p.Failures {
 		p.note("an object that the point does not need cannot be read: %s", f.Why)
 	}

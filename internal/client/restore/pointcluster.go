@@ -124,7 +124,9 @@ func (r *restoration) checkNoPoints(ctx context.Context, status *points.Status) 
 func (p *pointRestore) restoreCluster(ctx context.Context) (*Result, error) {
 	tiered := p.tiered()
 	if p.plan.Contents == nil { // it can no longer be read, but was restored
-		tiered = slices.DeleteFunc(slices.Clone(p.contents.Topics), func(t tiering.StoredTopic) bool { return len(t.Stored) == 0 })
+		tiered = slices.DeleteFunc(slices.Clone(p.contents.Topics), func(t tiering.StoredTopic) bool {
+			return len(t.Stored) == 0
+		})
 		p.plan.Contents = new(tiering.Contents)
 	}
 	p.adopt()

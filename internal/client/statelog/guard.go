@@ -329,7 +329,9 @@ func DescribeTopic(ctx context.Context, cl *client.Client, name string) (kmsg.Me
 }
 
 // describeInCluster returns a topic, with its error code, and the incarnation from the same response.
-func describeInCluster(ctx context.Context, cl *client.Client, name string) (kmsg.MetadataResponseTopic, incarnation.Info, error) {
+func describeInCluster(
+	ctx context.Context, cl *client.Client, name string,
+) (kmsg.MetadataResponseTopic, incarnation.Info, error) {
 	q := kmsg.NewPtrMetadataRequest()
 	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
 	resp, err := q.RequestWith(ctx, cl)

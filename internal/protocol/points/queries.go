@@ -70,7 +70,7 @@ type Summary struct {
 // Complete reports whether all included partitions are as of the point's instant.
 func (s *Summary) Complete() bool { return s.Lacking == 0 }
 
-// Gap is a partition of which a point has only older records, or none.
+// Gap is a partition whose latest records a point lacks.
 type Gap struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`

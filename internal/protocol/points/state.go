@@ -9,7 +9,7 @@ import (
 // State is what the metadata knows about restore points. The store says which points exist. The zero value is a
 // cluster that has never had any.
 type State struct {
-	// Series tells this cluster's points from those of others with its id.
+	// Series keeps this cluster's points apart if another one has had its id.
 	Series UUID `json:"series,omitzero"`
 	// Latest is the point that was begun last. It never moves back.
 	Latest ID `json:"latest,omitempty"`

@@ -109,7 +109,9 @@ func (i *Instance) Endpoints() []service.Endpoint {
 func (i *Instance) open() (err error) {
 	next := newLife(i.env.Metrics)
 	env := i.env
-	env.Health, env.Listen, env.Metrics = i.Health, i.sockets.Listen, next.metrics
+	env.Health = i.Health
+	env.Listen = i.sockets.Listen
+	env.Metrics = next.metrics
 
 	i.sockets.begin()
 	next.service, err = i.config.open(env)

@@ -267,7 +267,7 @@ func (d *pointDrill) copiersOffsets() (offsets kadm.OffsetResponses, err error) 
 	return offsets, err
 }
 
-// checkWhole returns an error if only some records of a transaction are among the committed values, or any of one that has failed.
+// checkWhole returns an error if the committed values include a part of a transaction, or one that has failed.
 func (l *load) checkWhole(committed map[int64]bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -69,7 +69,9 @@ func (y *relay) write(ctx, patience context.Context, l *load) {
 	for n := 0; ctx.Err() == nil; n++ {
 		record := &kgo.Record{Topic: relayTopic, Partition: dice.Int32N(relayParts), Value: binary.AppendVarint(nil, int64(n))}
 		if dice.IntN(4) == 0 {
-			record.Topic, record.Partition, record.Key = ledgerTopic, 0, []byte{byte('a' + dice.IntN(ledgerKeys))}
+			record.Topic = ledgerTopic
+			record.Partition = 0
+			record.Key = []byte{byte('a' + dice.IntN(ledgerKeys))}
 			if dice.IntN(3) == 0 {
 				record.Value = nil
 			}

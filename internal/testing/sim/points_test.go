@@ -60,7 +60,10 @@ func (t dawdling) Lookup(listener string, key int16) *rpc.API {
 func runWithDawdlers(seed uint64, unbarred bool) []string {
 	r := newRun(4*seed+3, true)
 	r.faults, r.careful, r.transactions = []fault{func(*run) (string, func()) { return "nothing", nothing }}, true, false
-	r.sharers, r.members, r.counters, r.revived = 0, 0, 0, nil
+	r.sharers = 0
+	r.members = 0
+	r.counters = 0
+	r.revived = nil
 	r.c.Between = dawdler{unbarred}
 	r.tier()
 	r.faults = r.faults[:1]
