@@ -40,6 +40,7 @@ func (p *planner) newJob(image *metadata.Image, c *contents, topics []points.Top
 	}
 	if p.whole() {
 		job.ACLs = c.metadata.ACLs
+		p.plan.Contents.Settings = p.withFileSettings(image, c.metadata)
 	}
 
 	defaults := p.lostDefaults(c.metadata, here.Retention)
@@ -59,6 +60,33 @@ func (p *planner) newJob(image *metadata.Image, c *contents, topics []points.Top
 		job.Topics = append(job.Topics, t)
 	}
 	return job, nil
+}
+
+// withFileSettings returns a point's settings. Those for all brokers also get what the old files said about points, unless
+// this cluster has a say of its own. Otherwise a forgotten line would leave the restored topics without a backup.
+func (p *planner) withFileSettings(image *metadata.Image, m *points.Metadata) []tiering.Settings {
+	lost := maps.Clone(m.FileSettings)
+	maps.DeleteFunc(lost, func(key, old string) bool {
+		value, _, source := p.engine.cfg.Keys.Value(config.Broker, key, p.engine.cfg.Layers(image))
+		return source != config.Default || value == old
+	})
+	if len(lost) == 0 {
+		return m.Settings
+	}
+
+	all := slices.Clone(m.Settings)
+	i := slices.IndexFunc(all, isForAllBrokers)
+	if i < 0 {
+		return append(all, tiering.Settings{Type: metadata.BrokerResource, Values: lost})
+	}
+
+	maps.Copy(lost, all[i].Values)
+	all[i].Values = lost
+	return all
+}
+
+func isForAllBrokers(s tiering.Settings) bool {
+	return s.Type == metadata.BrokerResource && s.Name == ""
 }
 
 func storedPartitions(c *contents, t *points.Topic) (all []tiering.StoredPartition) {
@@ -82,7 +110,7 @@ func storedPartitions(c *contents, t *points.Topic) (all []tiering.StoredPartiti
 func (p *planner) lostDefaults(old *points.Metadata, here tiering.Retention) map[string]string {
 	var restored map[string]string // the client sets these
 	for _, s := range old.Settings {
-		if p.whole() && s.Type == metadata.BrokerResource && s.Name == "" {
+		if p.whole() && isForAllBrokers(s) {
 			restored = s.Values
 		}
 	}

@@ -119,6 +119,12 @@ func (e *Engine) describe(image *metadata.Image, scope string, queues map[points
 	layers := e.cfg.Layers(image)
 	m := &points.Metadata{ClusterSnapshot: *backup.Snapshot(image, e.cfg.Keys, layers)}
 	m.Version = points.Version
+	m.FileSettings = map[string]string{}
+	for _, key := range []string{points.KeyScope, points.KeyRetention} {
+		if value, _, source := e.cfg.Keys.Value(config.Broker, key, layers); source == config.StaticBroker {
+			m.FileSettings[key] = value
+		}
+	}
 
 	targets := map[string]bool{}
 	for resource, values := range image.ConfigResources() {

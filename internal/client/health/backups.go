@@ -17,15 +17,16 @@ import (
 const Backups = "backups"
 
 // checkBackups returns nothing if the cluster cannot have points, or if the brokers do not say; other checks report that.
-func checkBackups(ctx context.Context, cl *client.Client) []Result {
+// It also reports whether the whole cluster is being restored.
+func checkBackups(ctx context.Context, cl *client.Client) (results []Result, restoring bool) {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 
 	status, err := backups.Status(ctx, cl)
 	if err != nil {
-		return nil
+		return nil, false
 	}
-	return []Result{JudgeBackups(status, cl.Now())}
+	return []Result{JudgeBackups(status, cl.Now())}, status.Restore != nil && status.Restore.Whole
 }
 
 // JudgeBackups returns the result of the check [Backups]. The first line of the detail is short enough for a table.

@@ -56,16 +56,22 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 	}
 	s.askBalancer(ctx, cl)
 
+	// During a restore, services and groups wait for it, and so would their checks.
+	backups, restoring := checkBackups(ctx, cl)
+
 	// A service that hangs must not add its timeouts to the brokers'.
-	var services []Result
+	var services, delays []Result
 	var asking sync.WaitGroup
-	asking.Go(func() { services = s.checkServices(ctx, cl, o.Services) })
+	if !restoring {
+		asking.Go(func() { services = s.checkServices(ctx, cl, o.Services) })
+		delays = s.checkDelayTopics(ctx, cl)
+	}
 
 	report := s.checks(Versions(ctx, cl, s.Answering()), minISRs(ctx, cl, s.Topics), LogDirs(ctx, cl), o.MinFree)
 	report = slices.Concat(
 		report, s.checkBalancer(cl.Now()), checkFeatures(ctx, cl),
-		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), s.checkDelayTopics(ctx, cl),
-		checkTiers(ctx, cl), checkBackups(ctx, cl),
+		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), delays,
+		checkTiers(ctx, cl), backups,
 	)
 
 	asking.Wait()

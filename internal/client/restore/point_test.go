@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/backups"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
@@ -386,4 +387,43 @@ func TestOneTopicComesBackFromAPoint(t *testing.T) {
 	if got := c.span("orders"); got != "0:5" {
 		t.Errorf("another cluster gets %s", got)
 	}
+}
+
+func TestARestoredClusterKeepsTheScopeOfTheOldFile(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	old := start(t, store, points.KeyScope+"="+points.ScopeAll, onRequest)
+	old.create("clicks", nil)
+	old.produce("clicks", 2)
+	old.takePoint()
+
+	for want, c := range []cluster{start(t, store, withPoints, onRequest), startWithDefaultScope(t, store, onRequest)} {
+		c.restore(Options{From: old.id()})
+		point, err := backups.Create(t.Context(), c.Client, backups.CreateOptions{})
+		c.must(err)
+		if point.Topics != want {
+			t.Errorf("the next point has %d topics instead of %d", point.Topics, want)
+		}
+	}
+}
+
+func TestHealthNamesARestoreThatIsStuck(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	id := lose(t, store, withPoints)
+	for _, name := range files(filepath.Join(store, id)) {
+		if object := points.Object(filepath.Base(name)); object.Shared() {
+			if err := flipBits(name); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+
+	c := start(t, store, withPoints)
+	_, err := Cluster(t.Context(), c.Client, Options{From: id})
+	expectFailure(t, err, failure.CodeUnhealthy)
+
+	report, err := health.Check(t.Context(), c.Client, health.Options{})
+	c.must(err)
+	expectFailure(t, report.Err(), failure.CodeUnhealthy, "the cluster cannot be restored from point")
 }

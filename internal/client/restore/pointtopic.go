@@ -70,7 +70,7 @@ func (p *pointRestore) checkTopic(status *points.Status) error {
 		return &failure.Error{
 			Code: failure.CodeNotFound,
 			What: fmt.Sprintf("point %s has no topic %s", p.query.Point, p.query.Topic),
-			Why:  "the topic did not exist then, or has been purged",
+			Why:  "the topic did not exist then, has been purged, or is a coordinator's, which comes back only with the cluster",
 			Try:  "another --at; " + backups.ListCommand(p.From) + " lists the points",
 		}
 	case p.plan.Topics[0].LeftOut:

@@ -39,12 +39,15 @@ type cluster struct {
 
 // start starts a broker that takes no restore points, unless the overrides say so.
 func start(t *testing.T, store string, overrides ...string) cluster {
+	return startWithDefaultScope(t, store, append([]string{points.KeyScope + "=" + points.ScopeNone}, overrides...)...)
+}
+
+func startWithDefaultScope(t *testing.T, store string, overrides ...string) cluster {
 	addr := apptest.Broker(t, append([]string{
 		"remote.log.storage.system.enable=true",
 		"rsm.config.storage.root=" + store,
 		"remote.log.manager.task.interval.ms=50",
 		tiering.KeySnapshotInterval + "=100",
-		points.KeyScope + "=" + points.ScopeNone,
 		"offsets.topic.num.partitions=2",
 		"share.coordinator.state.topic.num.partitions=2",
 		"authorizer.class.name=" + acl.StandardAuthorizer,

@@ -90,7 +90,11 @@ func (r *restoration) watch(ctx context.Context, q tiering.WatchQuery) (time.Dur
 
 		r.progress("watching for %s that cluster %s no longer writes", humanize.Duration(wait.Round(time.Second)), r.Cluster.ID)
 		if !client.Sleep(ctx, min(max(wait/10, pollInterval), longestWatchPause)) {
-			return 0, ctx.Err()
+			f := failure.Wrap(ctx.Err(), "cluster %s does not count as gone yet, so nothing is taken over", r.Cluster.ID)
+			f.Why = "it has written to the store lately, and must stay silent for another " +
+				humanize.Duration(wait.Round(time.Second))
+			f.Try = "this command again, without --timeout; a restore without --take-over does not wait"
+			return 0, f
 		}
 	}
 }

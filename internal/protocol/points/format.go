@@ -39,6 +39,8 @@ type Metadata struct {
 	tiering.ClusterSnapshot
 	// Topics are sorted by name. They take the place of the snapshot's.
 	Topics []Topic `json:"topics"`
+	// FileSettings has KeyScope and KeyRetention if they came from the file of the broker that took the point.
+	FileSettings map[string]string `json:"file_settings,omitempty"`
 }
 
 // Topic is a topic in a point.
