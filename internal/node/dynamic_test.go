@@ -43,9 +43,10 @@ func other(keys *config.Set, k *config.Key) string {
 	return ""
 }
 
-// isTierKey reports whether a key only counts in a tiered topic. The tests of package tier change those.
+// isTierKey reports whether a key only counts with a store. The tests of packages tier and restorepoint change those.
 func isTierKey(name string) bool {
-	return strings.Contains(name, "remote.") || strings.Contains(name, "local.retention.")
+	return strings.Contains(name, "remote.") || strings.Contains(name, "local.retention.") ||
+		strings.HasPrefix(name, "klamm.backup.")
 }
 
 // Every key that may be changed while a broker runs is changed, and something in the running broker has to
