@@ -16,7 +16,7 @@ import (
 // SourceOffsets are the offsets of one source. They are in the worker's topic, unless the connector names its own or writes
 // exactly once to another cluster. Then the worker's only supply the partitions that its own topic lacks (KIP-618).
 type SourceOffsets struct {
-	name            string
+	spec            *spec.Connector
 	primary, worker *store.Offsets
 	cl              *client.Client  // for its own topic, or nil
 	guard           *statelog.Guard // of its own topic
@@ -40,7 +40,7 @@ func OwnOffsetsTopic(c *spec.Connector) (topic store.Topic, ok bool) {
 // be nil.
 func OpenSourceOffsets(ctx context.Context, c *spec.Connector, worker *store.Offsets,
 	guard *statelog.Guard) (o *SourceOffsets, err error) {
-	o = &SourceOffsets{name: c.Name, primary: worker, worker: worker}
+	o = &SourceOffsets{spec: c, primary: worker, worker: worker}
 	topic, own := OwnOffsetsTopic(c)
 	if !own {
 		return o, nil
@@ -75,11 +75,11 @@ func (o *SourceOffsets) Verify(ctx context.Context) error {
 
 // Read returns the committed offsets.
 func (o *SourceOffsets) Read(ctx context.Context) (*store.Positions, error) {
-	positions, err := o.primary.Read(ctx, o.name)
+	positions, err := o.primary.Read(ctx, o.spec.Name)
 	if err != nil || o.primary == o.worker {
 		return positions, err
 	}
-	inherited, err := o.worker.Read(ctx, o.name)
+	inherited, err := o.worker.Read(ctx, o.spec.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (o *SourceOffsets) Alter(ctx context.Context, offsets []store.Offset) error
 		stores = append(stores, o.primary)
 	}
 	for _, s := range stores {
-		positions, err := s.Read(ctx, o.name)
+		positions, err := s.Read(ctx, o.spec.Name)
 		if err != nil {
 			return err
 		}
@@ -106,5 +106,15 @@ func (o *SourceOffsets) Alter(ctx context.Context, offsets []store.Offset) error
 			return err
 		}
 	}
-	return nil
+
+	if !o.worker.InFile() {
+		return nil
+	}
+
+	// The user has chosen these offsets for the cluster as it is now.
+	restoreID, err := currentRestore(ctx, o.spec)
+	if err != nil {
+		return err
+	}
+	return o.worker.NoteRestore(ctx, o.spec.Name, restoreID)
 }

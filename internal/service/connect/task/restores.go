@@ -13,7 +13,25 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/kafka/incarnation"
+	"github.com/klamm/klamm/internal/service/connect/spec"
 )
+
+// currentRestore returns the id of the restore that a source's cluster comes from, or "" if there was none.
+func currentRestore(ctx context.Context, c *spec.Connector) (id string, err error) {
+	var now incarnation.Info
+	err = WithClient(ctx, c, "producer", func(cl *client.Client) (err error) {
+		now, err = incarnation.Fetch(ctx, cl)
+		return err
+	})
+
+	switch {
+	case err != nil:
+		return "", KafkaError(fmt.Errorf("find out whether the cluster was restored: %w", err))
+	case now.Restoring:
+		return "", connect.Retriable(incarnation.ErrRestoring)
+	}
+	return now.ID, nil
+}
 
 // findRestore is connect.SinkEnv.FindRestore. It runs within a call of the plugin, so the lock is held.
 func (s *sink) findRestore(ctx context.Context, p connect.TopicPartition) (connect.Restore, error) {

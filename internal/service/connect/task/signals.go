@@ -35,7 +35,7 @@ func IsSignal(o store.Offset) bool {
 
 // AddSignal stores a signal, which the first task gets when it next starts.
 func (o *SourceOffsets) AddSignal(ctx context.Context, signal []byte) error {
-	positions, err := o.primary.Read(ctx, o.name)
+	positions, err := o.primary.Read(ctx, o.spec.Name)
 	if err != nil {
 		return err
 	}

@@ -42,6 +42,13 @@ func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err
 	if s.positions, err = s.offsets.Read(stop); err != nil {
 		return KafkaError(err)
 	}
+	restoreID, err := currentRestore(stop, t.Spec)
+	if err != nil {
+		return err
+	}
+	if err := t.Offsets.ContinueIn(stop, t.Spec.Name, restoreID); err != nil {
+		return err
+	}
 	if s.signals, err = openSignals(stop, t, s.positions); err != nil {
 		return err
 	}
@@ -52,7 +59,13 @@ func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err
 			err = errors.Join(err, t.Session.Close())
 		}
 	}()
-	env := connect.SourceEnv{Env: t.env(), Offset: s.positions.Get, Progress: t.Observer.Progress, Signals: s.signals.take}
+	env := connect.SourceEnv{
+		Env:      t.env(),
+		Offset:   s.positions.Get,
+		Progress: t.Observer.Progress,
+		Signals:  s.signals.take,
+		Restored: restoreID != "",
+	}
 	if err := t.Session.open(stop, plugin, env); err != nil {
 		return err
 	}
