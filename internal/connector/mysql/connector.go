@@ -195,7 +195,7 @@ func (s Source) OpenSource(ctx context.Context, env connect.SourceEnv) (connect.
 	if err != nil {
 		return nil, err
 	}
-	t := &task{server: db, progress: env.Progress}
+	t := &task{server: db, progress: env.Progress, restored: env.Restored}
 	t.chunks = chunkReader{server: db, position: &t.position}
 	offset := env.Offset(db.events.Partition)
 	if t.incremental, err = debezium.NewIncremental(env, db.events, &t.chunks, offset); err == nil {

@@ -10,10 +10,17 @@ import (
 	"github.com/klamm/klamm/internal/connector/debezium"
 )
 
+// startsAtEnd is only a warning, because a new connector without a snapshot starts there in any cluster.
+const startsAtEnd = "the cluster was restored and the connector has no offset, so it starts at the end of the log, " +
+	"after whatever the lost cluster has read; to copy the tables, stop it, delete its offsets and set " +
+	debezium.KeySnapshotMode + "=initial"
+
 // task alternates between the log and a snapshot, as the package's comment describes.
 type task struct {
 	*server
 	progress func(connect.Progress)
+	// restored is set if the cluster comes from a restore point.
+	restored bool
 	position position
 	// stored is the place in the last offset.
 	stored   place
@@ -102,6 +109,9 @@ func (t *task) startAfresh(ctx context.Context) (err error) {
 		}
 	default:
 		t.position, err = t.lastPosition(ctx, t.db)
+		if err == nil && t.restored {
+			t.events.Differences.Warn(debezium.TableName{}, startsAtEnd, "event", "connect_log_inexact")
+		}
 	}
 	if err == nil {
 		t.position.identity, err = t.identify(ctx, t.position.file)

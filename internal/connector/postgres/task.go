@@ -26,6 +26,8 @@ type task struct {
 	batch       debezium.Batch
 	// ownsSlot is set if this task has created the slot.
 	ownsSlot bool
+	// owesOffset is set until the task has returned the position at which it has created the slot.
+	owesOffset bool
 }
 
 // open starts at an offset, which may be nil.
@@ -85,6 +87,8 @@ func (t *task) start(ctx context.Context, offset map[string]any) error {
 	} else if slot != nil && slot.Active && !t.DryRun {
 		// The reader may also be this connector's previous task, which the server has not missed yet.
 		return connect.Retriable(fmt.Errorf("the replication slot %s is in use; %s", t.Config.String(keySlot), ownSlot))
+	} else if slot != nil && t.env.Restored && !t.wantsSnapshot() {
+		return t.errNoRestoredOffset(slot)
 	}
 
 	// The server decodes each change with the catalog of its time, so the publication must be older than the slot's changes.
@@ -108,6 +112,7 @@ func (t *task) start(ctx context.Context, offset map[string]any) error {
 
 	wantsSnapshot := stored == nil && t.wantsSnapshot() || t.position.cursor != nil || t.snapshotMode() == "always"
 	if slot == nil || wantsSnapshot {
+		t.owesOffset = t.env.Restored && !wantsSnapshot // the next task would refuse the slot without one
 		return t.createSlot(ctx, slot != nil, wantsSnapshot, p.viaRoot)
 	}
 	if stored == nil {
@@ -160,6 +165,9 @@ func (t *task) resume(ctx context.Context, stored position, slot *slot) error {
 		stored.written = max(stored.resume, stored.lsn, stored.commit)
 	}
 	if err := h.follow(&stored, slot.Confirmed); err != nil {
+		return err
+	}
+	if err := t.checkRestoredOffset(stored, slot); err != nil {
 		return err
 	}
 	if stored.inherited && slot.Restart > max(stored.lsn, stored.commit) || !stored.inherited && slot.Confirmed > stored.resume {
@@ -256,6 +264,9 @@ func (t *task) Poll(ctx context.Context) ([]connect.Record, error) {
 	t.batch.Reset()
 	var err error
 	switch {
+	case t.owesOffset:
+		t.owesOffset = false
+		t.batch.Records = append(t.batch.Records, connect.Record{SourcePartition: t.events.Partition})
 	case t.snapshot != nil && t.position.resume >= t.snapshot.lsn:
 		err = t.copyRows(ctx)
 	case t.DryRun: // reading the log would need a slot

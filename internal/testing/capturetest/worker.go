@@ -35,6 +35,8 @@ type Worker struct {
 	Task connect.SourceTask
 	// Offset is the committed offset, or nil.
 	Offset map[string]any
+	// Restored tells the next tasks that the cluster comes from a restore point.
+	Restored bool
 	// Progress and Messages have what all tasks so far have reported and logged.
 	Progress []connect.Progress
 	Messages strings.Builder
@@ -93,6 +95,7 @@ func (w *Worker) Open(env connect.Env) (err error) {
 		Offset:   w.offsetOf,
 		Progress: func(p connect.Progress) { w.Progress = append(w.Progress, p) },
 		Signals:  w.takeSignals,
+		Restored: w.Restored,
 	})
 	return err
 }
