@@ -21,6 +21,7 @@ type sinkTask struct {
 	env      connect.SinkEnv
 	detector *unavailable.Detector
 	writer   *writer
+	guard    *positionGuard
 	layouts  map[layoutKey]*layout
 	ignored  connect.Tally[ignored]
 	rounding rounding
@@ -43,6 +44,7 @@ func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect
 		env:         env,
 		detector:    unavailable.NewDetector(env.Config),
 		writer:      &writer{db: db, maxRows: max(int(env.Config.Int("batch.size")), 1), reject: env.Reject},
+		guard:       &positionGuard{db: db, env: env, ends: map[tablePartition]int64{}},
 		layouts:     map[layoutKey]*layout{},
 		rounding:    rounding{env: env.Env},
 	}, nil
@@ -68,6 +70,14 @@ func (t *sinkTask) Put(ctx context.Context, records []connect.Record) error {
 		r.record = &records[i]
 		t.hadGaps = t.hadGaps || r.whole != nil
 		rows = append(rows, r)
+	}
+
+	// An update is meant to change the row that another writer has stored.
+	if t.keyMode == keyFromPosition && t.insertMode != opUpdate {
+		if err := t.guard.check(ctx, rows); err != nil {
+			clear(t.layouts)
+			return err
+		}
 	}
 
 	if err := t.writer.write(ctx, rows); err != nil {
