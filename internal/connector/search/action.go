@@ -38,9 +38,10 @@ type document struct{ index, id string }
 // action is what a record becomes in a bulk request.
 type action struct {
 	document
-	record connect.Record
-	op     string
-	lines  []byte
+	record  connect.Record
+	restore connect.Restore // of the record's partition
+	op      string
+	lines   []byte
 
 	// gaps names the fields that change data capture has left out, and available then holds the others.
 	gaps      []string
@@ -94,7 +95,7 @@ func (b builder) build(r connect.Record, restore connect.Restore) (a action, err
 	if b.ignoreKeys || slices.Contains(b.keylessTopics, r.Topic) {
 		idSource = b.keylessID
 	}
-	a = action{record: r, op: b.operation(r)}
+	a = action{record: r, restore: restore, op: b.operation(r)}
 	a.leavesKey = a.op == opDelete && b.upsert && unavailable.LeavesKey(&r)
 	if a.index, err = b.indexOf(r.Topic); err != nil {
 		return a, err
@@ -143,7 +144,7 @@ func (b builder) operation(r connect.Record) string {
 
 func (b builder) version(r connect.Record, restore connect.Restore) (int64, error) {
 	if b.versionHeader == "" {
-		return firstVersion(restore) + r.Origin.Offset, nil
+		return offsetVersion(r.Origin.Offset, restore), nil
 	}
 	for _, h := range slices.Backward(r.Headers) {
 		if h.Key != b.versionHeader {

@@ -2,21 +2,56 @@ package search
 
 import (
 	"fmt"
+	"hash/crc32"
+	"regexp"
+	"strconv"
 
 	"github.com/klamm/klamm/connect"
 )
 
-// versionsPerMilli is more records than a partition gets in a millisecond.
-const versionsPerMilli = 1_000_000
+// In a restored cluster, a version is (point in ms * recordsPerMilli + offset) * tags + the tag of the restore.
+const (
+	// recordsPerMilli is more records than a partition gets in a millisecond, on average.
+	recordsPerMilli = 1000
+	// tags is how many restores the versions can tell apart.
+	tags = 1024
+	// minRestoredVersion is above any offset, and below any version of a restored cluster.
+	minRestoredVersion = 1 << 56
+	// noTag stands for a cluster that was never restored.
+	noTag = -1
+)
 
-// firstVersion returns the version of a document from offset 0. After a restore, it is above every version that the
+// currentVersion finds the version of the stored document in the reason for a conflict.
+var currentVersion = regexp.MustCompile(`version conflict, current version \[(\d+)\]`)
+
+// offsetVersion returns the version of a document from an offset. After a restore, it is above every version that the
 // lost cluster has written, even if that was itself restored from an earlier point.
-func firstVersion(restore connect.Restore) int64 {
+func offsetVersion(offset int64, restore connect.Restore) int64 {
 	if restore.ID == "" {
-		return 0
+		return offset
 	}
 
-	return restore.Point.UnixMilli() * versionsPerMilli
+	return (restore.Point.UnixMilli()*recordsPerMilli+offset)*tags + tagOf(restore)
+}
+
+// isFromOtherRestore reports whether the reason for a conflict names a version that another restored cluster has written.
+// Otherwise the record may just be repeated after a crash.
+func isFromOtherRestore(reason string, restore connect.Restore) bool {
+	match := currentVersion.FindStringSubmatch(reason)
+	if match == nil {
+		return false
+	}
+
+	version, err := strconv.ParseInt(match[1], 10, 64)
+	return err == nil && version >= minRestoredVersion && version%tags != tagOf(restore)
+}
+
+func tagOf(restore connect.Restore) int64 {
+	if restore.ID == "" {
+		return noTag
+	}
+
+	return int64(crc32.ChecksumIEEE([]byte(restore.ID)) % tags)
 }
 
 // positionID returns the id of a document that is named after its record's position.

@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -40,7 +41,7 @@ func TestVersionsAfterARestoreAreAboveThoseOfTheLostCluster(t *testing.T) {
 	point := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
 	lost := int64(lostRecords)
-	for _, point := range []time.Time{point, point.Add(time.Second)} {
+	for _, point := range []time.Time{point, point.Add(time.Minute)} {
 		var action map[string]metadata
 		lines := strings.Split(putRestored(t, point, "key.ignore=false").requests(), "\n")
 		if err := json.Unmarshal([]byte(lines[1]), &action); err != nil {
@@ -51,7 +52,34 @@ func TestVersionsAfterARestoreAreAboveThoseOfTheLostCluster(t *testing.T) {
 		if version <= lost {
 			t.Errorf("version %d follows %d", version, lost)
 		}
-		lost = version + lostRecords
+		lost = version + lostRecords*tags
+	}
+}
+
+func TestAVersionFromAnotherRestoreStopsTheTask(t *testing.T) {
+	point := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	first := connect.Restore{ID: "first", Point: point}
+	conflict := fmt.Sprintf("409 version_conflict_engine_exception [a]: version conflict, current version [%d] is higher "+
+		"than the one provided [1]", offsetVersion(5, first))
+
+	for name, c := range map[string]struct {
+		restore connect.Restore
+		stops   bool
+	}{
+		"a repeat in that cluster": {first, false},
+		"the same point":           {connect.Restore{ID: "second", Point: point}, true},
+		"an earlier point":         {connect.Restore{ID: "second", Point: point.Add(-time.Hour)}, true},
+		"the original cluster":     {connect.Restore{}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFake(t, map[string][]string{"a": {conflict}})
+			task := connecttest.OpenSink(t, restoredSink{restore: c.restore}, connecttest.Config("connection.url="+f.url))
+
+			err := task.Put(documents("a")...)
+			if stops := err != nil; stops != c.stops || stops && !strings.Contains(err.Error(), "another restore") {
+				t.Errorf("Put returns %v", err)
+			}
+		})
 	}
 }
 

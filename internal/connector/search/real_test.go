@@ -1,6 +1,7 @@
 package search
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -61,6 +62,22 @@ func (s realServer) want(path, part string) {
 	s.Helper()
 	if got := s.do(http.MethodGet, path, ""); !strings.Contains(got, part) {
 		s.Errorf("%s: got %s, want %s", path, got, part)
+	}
+}
+
+func TestARealServerNamesTheVersionOfAnotherRestore(t *testing.T) {
+	s := newRealServer(t)
+	point := time.Now()
+	put := func(restoreID string, keys ...string) error {
+		sink := restoredSink{restore: connect.Restore{ID: restoreID, Point: point}}
+		return connecttest.OpenSink(t, sink, connecttest.Config("connection.url="+s.url)).Put(documents(keys...)...)
+	}
+
+	if err := errors.Join(put("first", "a", "a"), put("first", "a")); err != nil {
+		t.Fatal(err)
+	}
+	if err := put("second", "a"); err == nil || !strings.Contains(err.Error(), "another restore") {
+		t.Errorf("Put returns %v", err)
 	}
 }
 

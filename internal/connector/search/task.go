@@ -205,6 +205,11 @@ func (i item) isTemporary(op string) bool {
 
 // conflict reports that the server kept a newer version, unless a later action is for the same document and so decides.
 func (t *task) conflict(a action, later []action, reason error) error {
+	if t.builder.versionHeader == "" && isFromOtherRestore(reason.Error(), a.restore) {
+		return fmt.Errorf("the index %s has newer versions from another restore of the cluster, so it would drop this "+
+			"cluster's documents; write to a new index, and reset the connector's offsets to fill it: %w", a.index, reason)
+	}
+
 	if slices.ContainsFunc(later, func(b action) bool { return b.document == a.document }) {
 		t.ledger.Done(a.record)
 		return nil
