@@ -88,7 +88,8 @@ func (w *Watchdog) Run(ctx context.Context) error {
 	for seen := map[openKey]*sighting{}; ; {
 		select {
 		case <-w.restored:
-			if again = nil; !w.endDeleted(ctx) {
+			again = nil
+			if !w.endDeleted(ctx) {
 				again = time.After(time.Second)
 			}
 			continue
