@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"strings"
 	"errors"
 	"sync"
 	"testing"
@@ -96,5 +97,59 @@ func TestATornJournalDoesNotBringADeletedLogBack(t *testing.T) {
 	defer m.OnChange(nil)
 	if err := d.checkpointNow(logs[1:]); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// failDeletion deletes a log while the journal cannot be written. The journal has an old unit of it, and the log ends at 3.
+func failDeletion(t *testing.T) (*disk.Mem, *Dir, ID) {
+	m, d, l, id := oneLog(t)
+	appendOne(t, l, batch(t, plain(), 1, 1, 100), true)
+	if err := d.checkpointNow([]*Log{l}); err != nil {
+		t.Fatal(err)
+	}
+	appendOne(t, l, batch(t, plain(), 1, 2, 100), true)
+
+	m.Fail(func(o disk.Op, path string) error {
+		if o == disk.OpWrite && strings.HasSuffix(path, journalFile) {
+			return disk.ErrFull
+		}
+		return nil
+	})
+	defer m.Fail(nil)
+	if err := d.Delete(id); !errors.Is(err, disk.ErrFull) {
+		t.Fatalf("the deletion returns %v", err)
+	}
+	return m, d, id
+}
+
+func TestALogThatCouldNotBeDeletedIsReadAgain(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		m, d, id := failDeletion(t)
+		if restart {
+			if err := errors.Join(d.stop(), d.Close()); err != nil {
+				t.Fatal(err)
+			}
+			d = openTestDir(t, m, "data", DirOptions{})
+		}
+
+		l, err := d.Open(id, DefaultOptions(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		d.leaveAgain()
+		if l.Bounds().End != 3 || l.deleted() {
+			t.Errorf("restart=%t: the log ends at %d; deleted: %t", restart, l.Bounds().End, l.deleted())
+		}
+		d.Close()
+	}
+}
+
+func TestADeletionEndsOnceTheDiskHasRoom(t *testing.T) {
+	_, d, _ := failDeletion(t)
+	defer d.Close()
+
+	d.leaveAgain()
+	if found := d.Found(); len(found) > 0 {
+		t.Errorf("the directory still has %v", found)
 	}
 }

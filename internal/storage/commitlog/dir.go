@@ -116,6 +116,7 @@ type Dir struct {
 	wake        chan struct{} // there is work for maintain
 	failed      chan struct{}
 	logFailed   chan struct{} // see LogFailures
+	leavers     leavers
 
 	mu      sync.Mutex
 	logs    map[string]*Log
@@ -552,6 +553,7 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 		return nil, fmt.Errorf("open log: %q is not the name of a topic with a partition %d", id.Topic, id.Partition)
 	}
 	opts := d.intern(o)
+	d.leavers.cancel(name)
 	d.mu.Lock()
 	if d.logs[name] != nil {
 		d.mu.Unlock()
@@ -675,40 +677,6 @@ func (d *Dir) all() iter.Seq[*Log] {
 // immediately, and removed after Options.FileDeleteDelayMs. Deleting a partition that does not
 // exist is not an error.
 func (d *Dir) Delete(id ID) error { return d.leave(id, deleted) }
-
-// leave ends a log and renames its directory.
-func (d *Dir) leave(id ID, why string) error {
-	l, err := d.detach(id)
-	if err == nil {
-		err = d.moveAside(l, why)
-	}
-	if err != nil {
-		return storageError(fmt.Errorf("move %s aside: %w", id.dir(), err))
-	}
-	return nil
-}
-
-// detach forgets a log, which may not be open, and returns it.
-func (d *Dir) detach(id ID) (*Log, error) {
-	name := id.dir()
-	d.mu.Lock()
-	l := d.logs[name]
-	if l == nil {
-		l = d.found[name]
-	}
-	delete(d.logs, name)
-	delete(d.found, name)
-	d.mu.Unlock()
-	if l == nil {
-		l = d.newLog(id)
-		u, err := d.journal.unit(name)
-		if err != nil {
-			return nil, err
-		}
-		l.store.made = u != nil && len(u.segs) > 0
-	}
-	return l, nil
-}
 
 // Close closes the directory without marking it clean. Run does it by itself.
 func (d *Dir) Close() error {

@@ -35,6 +35,7 @@ func (d *Dir) maintain(ctx context.Context) {
 			now := d.opt.Now()
 			d.lookForFiles(now)
 			d.lookAtSpace()
+			d.leaveAgain()
 			d.takeOut(now)
 			d.removeStrays(now)
 			d.flushOverdue(ctx, now)
