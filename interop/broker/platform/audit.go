@@ -29,7 +29,7 @@ type audit struct {
 
 	cl       *client.Client
 	registry *serde.Registry
-	// orders are those that have entered the platform. The questions about the sources add them, and all later answers follow
+	// orders are those that the platform must have. The questions about the sources add them, and all later answers follow
 	// from them.
 	orders []business.Order
 }

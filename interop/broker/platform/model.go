@@ -5,6 +5,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -62,6 +63,17 @@ func (m *model) all() []purchase {
 	return slices.Clone(m.purchases)
 }
 
+// confirmed returns the orders that a topic must have.
+func (m *model) confirmed(topic string) (orders []business.Order) {
+	for _, p := range m.all() {
+		if p.topic == topic && !p.confirmed.IsZero() {
+			orders = append(orders, p.Order)
+		}
+	}
+
+	return orders
+}
+
 // rewind makes it the model of a cluster that was restored from a point after some time. The database has kept its orders.
 func (m *model) rewind(to time.Time) {
 	m.mu.Lock()
@@ -91,31 +103,25 @@ func (m *model) forkAt(at, captured time.Time) *model {
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for id, schema := range m.schemas {
-		fork.schemas[id] = schema
-	}
+	maps.Copy(fork.schemas, m.schemas)
 
 	return fork
 }
 
-// admit checks the orders that a topic has against those that were sent to it. It returns each of them once, and an error if they
-// differ.
-func (m *model) admit(topic string, found []business.Order) (orders []business.Order, err error) {
+// admit checks the orders that a topic has against those that were sent to it. Uncertain ones among them are confirmed.
+func (m *model) admit(topic string, found []business.Order) error {
 	purchases := m.all()
 	copies := map[int64]int{}
 	for _, o := range found {
 		if o.ID < 0 || o.ID >= int64(len(purchases)) || purchases[o.ID].Order != o || purchases[o.ID].topic != topic {
-			return nil, fmt.Errorf("%w: %s has %+v, which nobody has sent there", errWrong, topic, o)
+			return fmt.Errorf("%w: %s has %+v, which nobody has sent there", errWrong, topic, o)
 		}
 
 		copies[o.ID]++
-		switch n := copies[o.ID]; {
-		case n > purchases[o.ID].copies:
-			return nil, fmt.Errorf("%w: %s has order %d %d times", errWrong, topic, o.ID, n)
-		case n == 1:
-			m.confirm(o.ID)
-			orders = append(orders, o)
+		if n := copies[o.ID]; n > purchases[o.ID].copies {
+			return fmt.Errorf("%w: %s has order %d %d times", errWrong, topic, o.ID, n)
 		}
+		m.confirm(o.ID)
 	}
 
 	var missing []int64
@@ -125,7 +131,7 @@ func (m *model) admit(topic string, found []business.Order) (orders []business.O
 		}
 	}
 
-	return orders, lacks(topic, missing)
+	return lacks(topic, missing)
 }
 
 // admitSchemas checks that the registry has all earlier schemas under their ids, and notes the new ones.

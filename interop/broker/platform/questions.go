@@ -39,12 +39,11 @@ var questions = []question{
 
 func (a *audit) askSource(ctx context.Context, topic string) error {
 	found, err := a.readOrders(ctx, topic)
-	if err != nil {
-		return err
+	if err == nil {
+		err = a.model.admit(topic, found)
 	}
 
-	orders, err := a.model.admit(topic, found)
-	a.orders = append(a.orders, orders...)
+	a.orders = append(a.orders, a.model.confirmed(topic)...)
 	return err
 }
 

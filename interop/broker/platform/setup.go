@@ -36,7 +36,7 @@ func (r *run) setUp(ctx context.Context) error {
 		r.startPlatform,
 		r.createTopics,
 		r.startCapture,
-		r.startProcessing,
+		r.deploy,
 		r.startSink,
 	} {
 		if err := part(ctx); err != nil {
@@ -88,13 +88,9 @@ func grant(user, operations string, resources ...string) command {
 	return from("acls.md", "acl grant", append([]string{user, operations}, resources...)...)
 }
 
-// createTopics creates tiered, plain and compacted topics, the queue, and the schema of the web shop.
+// createTopics creates tiered, plain and compacted topics, and the queue.
 func (r *run) createTopics(ctx context.Context) error {
 	s := r.site
-	if err := s.writeLines("order.avsc", business.OrderSchema); err != nil {
-		return err
-	}
-
 	create := func(topic string, configs ...string) command {
 		args := []string{topic, "-p", "2"}
 		for _, config := range configs {
@@ -116,7 +112,6 @@ func (r *run) createTopics(ctx context.Context) error {
 		from("job-queue.md", "kafka-configs",
 			"--bootstrap-server", s.address(1), "--command-config", s.clientProperties(),
 			"--alter", "--group", business.Workers, "--add-config", queue),
-		s.withRegistry(from("schemas.md", "schema create", business.WebOrders+"-value", "order.avsc")),
 	)
 }
 
@@ -139,25 +134,25 @@ func (r *run) startCapture(ctx context.Context) error {
 	)
 }
 
-// startProcessing starts the programs and the query, which takes its columns from the schema of the first order.
-func (r *run) startProcessing(ctx context.Context) error {
-	if err := r.site.startPrograms(); err != nil {
+// deploy registers the web shop's schema, starts the programs and creates the query. Like any deployment, it may run again.
+func (r *run) deploy(ctx context.Context) error {
+	s := r.site
+	if err := errors.Join(s.writeLines("order.avsc", business.OrderSchema), s.writeLines("totals.sql", statements)); err != nil {
 		return err
 	}
+	if err := s.do(ctx, s.withRegistry(from("schemas.md", "schema create", business.WebOrders+"-value", "order.avsc"))); err != nil {
+		return err
+	}
+	if err := s.startPrograms(); err != nil {
+		return err
+	}
+
+	// The stream takes its columns from the schema that the application registers with its first order.
 	if err := r.orderOnceEach(ctx, shortDelay); err != nil {
 		return err
 	}
-
-	schema := r.site.withRegistry(from("schemas.md", "schema list", business.Orders+"-value"))
-	if err := r.until(ctx, func() error { return r.site.do(ctx, schema) }); err != nil {
-		return err
-	}
-
-	return r.site.createQuery(ctx)
-}
-
-func (s *site) createQuery(ctx context.Context) error {
-	if err := s.writeLines("totals.sql", statements); err != nil {
+	schema := s.withRegistry(from("schemas.md", "schema list", business.Orders+"-value"))
+	if err := r.until(ctx, func() error { return s.do(ctx, schema) }); err != nil {
 		return err
 	}
 

@@ -42,12 +42,12 @@ type site struct {
 	// teamPassword is the shop's.
 	teamPassword string
 
-	nodes    map[int]*procs.Process // the members of the cluster, whether they run or not
+	nodes    map[int]*node // the members of the cluster, whether they run or not
 	programs []*procs.Process
 }
 
 func newSite(dir string, port int, klamm, store string) *site {
-	return &site{dir: dir, port: port, klamm: klamm, store: store, release: klamm, nodes: map[int]*procs.Process{}}
+	return &site{dir: dir, port: port, klamm: klamm, store: store, release: klamm, nodes: map[int]*node{}}
 }
 
 func (s *site) path(names ...string) string {
@@ -86,6 +86,12 @@ func (s *site) startCluster(ctx context.Context) error {
 
 // awaitNodes waits until the next node may stop.
 func (s *site) awaitNodes(ctx context.Context) error {
+	if s.release != s.klamm { // until it is ready, a node of release 0.5 may refuse a right password
+		if err := procs.Retry(ctx, s.checkReady); err != nil {
+			return err
+		}
+	}
+
 	return s.do(ctx, from("clusters.md", "cluster health", "--wait", "--timeout", "3m"))
 }
 
@@ -122,8 +128,8 @@ func (s *site) lose(ctx context.Context) (err error) {
 
 // kill ends all processes of the site.
 func (s *site) kill() {
-	for _, node := range s.nodes {
-		node.Kill()
+	for _, n := range s.nodes {
+		n.Kill()
 	}
 	clear(s.nodes)
 	s.killPrograms()

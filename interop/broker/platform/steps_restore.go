@@ -89,13 +89,11 @@ func (r *run) disaster(ctx context.Context) error {
 		return err
 	}
 
-	// The database has totals that include lost orders, until each customer's next one.
+	// The database has totals that include lost orders, until each customer's next one, which deploy places.
 	return errors.Join(
 		s.do(ctx, s.withServices(from("connect.md", "connect resume", capture))),
 		s.do(ctx, s.withServices(from("connect.md", "connect resume", sink))),
-		s.startPrograms(),
-		r.orderOnceEach(ctx, 0),
-		s.createQuery(ctx), // a deployment runs its statements again
+		r.deploy(ctx),
 		s.do(ctx, from("backup.md", "cluster restore", "--from-store", old, "--take-over")),
 	)
 }

@@ -73,8 +73,7 @@ func (r *run) checkCopy(ctx context.Context, topic string, upTo time.Time) error
 		return err
 	}
 
-	_, err = r.model.forkAt(upTo, r.settled).admit(business.WebOrders, found)
-	return err
+	return r.model.forkAt(upTo, r.settled).admit(business.WebOrders, found)
 }
 
 // purge returns the command that deletes a topic for good.
