@@ -42,17 +42,23 @@ func (c *credentials) Token(id string, now time.Time) (password string, who sasl
 	return base64.StdEncoding.EncodeToString(controller.TokenHMAC(c.tokenSecret, id)), who, true
 }
 
-// Known reports whether the metadata has all users that existed when the node started.
+// Known reports whether the metadata has all users that existed when the node started, or that a new cluster begins with.
 func (c *credentials) Known() bool {
 	if !c.attached.Load() {
 		return false
 	}
 	select {
 	case <-c.feed.Ready():
-		return true
 	default:
 		return false
 	}
+
+	// In a new cluster, the feed may be ready before the first controller has written the first users. Brokers come after those.
+	image := c.feed.Image()
+	for range image.SCRAM() {
+		return true
+	}
+	return len(image.Brokers()) > 0
 }
 
 // Secret returns what all nodes of the cluster know and strangers do not: the ids of the voters' directories. It changes only with the voters.
