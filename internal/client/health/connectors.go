@@ -162,7 +162,8 @@ func (c *connectorSurvey) check() []Result {
 		return []Result{{Connectors, statusBad, detail, c.describe(failed[0])}}
 	case len(c.unrun) > 0:
 		detail := fmt.Sprintf("no worker runs %s %s", humanize.Pick(len(c.unrun), "connector", "connectors"), humanize.List(c.unrun))
-		try := "add connect to klamm.services, or run klamm connect serve; if they are no longer needed, delete topic " + c.topic
+		try := "add connect to klamm.services, or run klamm connect serve; " +
+			"if they are no longer needed, delete topic " + c.topic
 		return []Result{{Connectors, statusBad, detail, try}}
 	case len(waiting) > 0:
 		detail := fmt.Sprintf("tasks of %s wait for a worker that has left", humanize.List(waiting))

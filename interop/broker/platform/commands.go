@@ -52,7 +52,8 @@ func (s *site) output(ctx context.Context, c command) (string, error) {
 
 	began := time.Now()
 	err := process.Run()
-	s.note("%s $ %s\n%s%s[%v after %s]\n", began.Format(time.TimeOnly), c, &stdout, &stderr, err, time.Since(began).Round(time.Millisecond))
+	took := time.Since(began).Round(time.Millisecond)
+	s.note("%s $ %s\n%s%s[%v after %s]\n", began.Format(time.TimeOnly), c, &stdout, &stderr, err, took)
 	if err != nil {
 		return stdout.String(), fmt.Errorf("%s: %w: %s", c, err, strings.TrimSpace(stderr.String()))
 	}

@@ -20,6 +20,9 @@ import (
 // lookInterval is the pause between two looks at the answers or at the cluster's health.
 const lookInterval = 250 * time.Millisecond
 
+// errAllWell stands for a report without complaints, in a message about what health says.
+var errAllWell = errors.New("all is well")
+
 // until calls check until it passes, and returns its last error when the run's patience is over.
 func (r *run) until(ctx context.Context, check func() error) error {
 	deadline := time.Now().Add(r.patience)
@@ -134,7 +137,7 @@ func namesAll(report health.Report, causes []string) error {
 
 	for _, cause := range causes {
 		if !regexp.MustCompile(cause).MatchString(strings.Join(failed, "\n")) {
-			return fmt.Errorf("no failed check of health matches %q; it says: %w", cause, cmp.Or(complaints(report), errors.New("all is well")))
+			return fmt.Errorf("no failed check of health matches %q; it says: %w", cause, cmp.Or(complaints(report), errAllWell))
 		}
 	}
 

@@ -5,7 +5,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -114,7 +113,7 @@ func (r *run) take(ctx context.Context, s step) error {
 	}
 	if len(found) > 0 {
 		checks, err := r.site.health(ctx)
-		said := cmp.Or(err, complaints(checks), errors.New("all is well"))
+		said := cmp.Or(err, complaints(checks), errAllWell)
 		return fmt.Errorf("after %s, the answers are not the model's, and health says: %w", s.name, said)
 	}
 

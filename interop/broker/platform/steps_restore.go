@@ -58,7 +58,10 @@ func (r *run) drill(ctx context.Context) error {
 	}
 
 	// The connectors must stay paused, so nobody reads the sink's topic.
-	paused := []string{"^2 of 2 connectors are paused since the cluster was restored", `^group connect-` + sink + ` \(no members\) is stuck$`}
+	paused := []string{
+		"^2 of 2 connectors are paused since the cluster was restored",
+		`^group connect-` + sink + ` \(no members\) is stuck$`,
+	}
 	if err := r.awaitWell(ctx, s, paused...); err != nil {
 		return fmt.Errorf("in the drill: %w", err)
 	}

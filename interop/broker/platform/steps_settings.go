@@ -20,10 +20,14 @@ const limitDelay = 4 * time.Second
 func (r *run) changeSettings(ctx context.Context) error {
 	codecs := []string{"producer", "zstd", "lz4", "gzip"}
 	topics := []string{business.WebOrders, business.Orders, business.Balances, business.Jobs, business.LaterJobs}
+	topic := topics[r.rng.IntN(len(topics))]
+	codec := codecs[r.rng.IntN(len(codecs))]
+	rate := 20 + r.rng.IntN(20) // MB/s
+
 	commands := []command{
-		from("topics.md", "topic alter", topics[r.rng.IntN(len(topics))], "--set", "compression.type="+codecs[r.rng.IntN(len(codecs))]),
-		from("balancing.md", "cluster config", "--set", fmt.Sprintf("klamm.balancer.throttle.bytes.per.second=%d", 1e7+r.rng.IntN(1e8))),
-		from("teams.md", "team alter", business.Team, "--consume", fmt.Sprintf("%dMB", 20+r.rng.IntN(20))),
+		from("topics.md", "topic alter", topic, "--set", "compression.type="+codec),
+		from("balancing.md", "cluster config", "--set", fmt.Sprint("klamm.balancer.throttle.bytes.per.second=", rate*1e6)),
+		from("teams.md", "team alter", business.Team, "--consume", fmt.Sprint(rate, "MB")),
 	}
 
 	return r.withNodeKilled(ctx, func() error { return r.site.do(ctx, commands...) })
