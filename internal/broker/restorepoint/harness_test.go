@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -279,6 +280,22 @@ func (w *world) set(topic, key, value string) {
 	}
 	w.must(err)
 	w.must(responses[0].Err)
+}
+
+func (w *world) delete(topic string) {
+	w.t.Helper()
+	_, err := w.admin.DeleteTopic(w.ctx, topic)
+	w.must(err)
+}
+
+func (w *world) undelete(topic string) {
+	w.t.Helper()
+	q := kmsg.NewPtrCreateTopicsRequest()
+	q.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: topic}}
+	q.Topics[0].UnknownTags.Set(0x6b72, []byte(topic))
+	r, err := q.RequestWith(w.ctx, w.client)
+	w.must(err)
+	w.must(kerr.ErrorForCode(r.Topics[0].ErrorCode))
 }
 
 // purge deletes a topic for good.

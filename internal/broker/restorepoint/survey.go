@@ -74,7 +74,9 @@ func (e *Engine) queues(ctx context.Context) (topics []points.UUID, unsure bool)
 		positions, err := e.cfg.Queues.Read(ctx, image, int32(shard))
 		unsure = unsure || err != nil
 		for _, at := range positions {
-			topics = append(topics, points.UUID(image.Topic(at.Topic).ID))
+			if topic := image.Topic(at.Topic); topic != nil { // a restored topic may have been deleted again
+				topics = append(topics, points.UUID(topic.ID))
+			}
 		}
 	}
 	return topics, unsure

@@ -53,6 +53,12 @@ func TestTheDefaultScopeIncludesState(t *testing.T) {
 	if !served || !slices.Equal(leftOut, []string{"cache", "plain"}) {
 		t.Errorf("left out are %v", leftOut)
 	}
+
+	// The group's state follows a restored topic, also when that is deleted again.
+	w.delete("queue")
+	w.undelete("queue")
+	w.delete("queue")
+	w.point()
 }
 
 func TestPointsAreIncremental(t *testing.T) {
