@@ -151,7 +151,7 @@ func (r *restoration) takeOver(ctx context.Context) {
 	incomplete := r.Failures != nil
 	names := r.withoutNewerRecords()
 	switch {
-	case names == nil:
+	case names == nil, ctx.Err() != nil:
 		return
 	case !r.TakeOver:
 		r.note("the old cluster's objects are only read, and must stay; with --take-over, retention deletes them")
@@ -166,9 +166,11 @@ func (r *restoration) takeOver(ctx context.Context) {
 		return
 	}
 
-	taken, refused := r.awaitTakeOver(ctx, r.setTakeOver(ctx, names, "true"))
-	if refused != nil { // or they would take over later, when nobody expects it
-		r.setTakeOver(ctx, refused, "false")
+	// An interruption must not leave the key set, or the topics would take over later, when nobody expects it.
+	names = r.setTakeOver(context.WithoutCancel(ctx), names, "true")
+	taken, others := r.awaitTakeOver(ctx, names)
+	if others != nil {
+		r.setTakeOver(context.WithoutCancel(ctx), others, "false")
 	}
 	if taken > 0 {
 		r.note("%s took over the old objects, so the old cluster must never run again", humanize.Count(taken, "topic"))
@@ -203,6 +205,9 @@ func (r *restoration) withoutNewerRecords() (names []string) {
 
 // setTakeOver sets the key on topics, and returns those that have accepted it.
 func (r *restoration) setTakeOver(ctx context.Context, names []string, value string) (accepted []string) {
+	ctx, cancel := context.WithTimeout(ctx, r.cl.Timeout)
+	defer cancel()
+
 	changes := []settings.Change{{Key: tiering.KeyTakeOver, Value: &value}}
 	for _, o := range settings.Alter(ctx, r.cl, kmsg.ConfigResourceTypeTopic, names, changes, false) {
 		if f := o.Failure("could not set %s=%s on topic %s", tiering.KeyTakeOver, value, o.Name); f != nil {
@@ -214,32 +219,33 @@ func (r *restoration) setTakeOver(ctx context.Context, names []string, value str
 	return accepted
 }
 
-// awaitTakeOver waits for the leaders' verdicts. It returns how many topics have taken over, and which have refused.
-func (r *restoration) awaitTakeOver(ctx context.Context, names []string) (taken int, refused []string) {
+// awaitTakeOver waits for the leaders' verdicts. It returns how many topics have taken over, and which have not.
+func (r *restoration) awaitTakeOver(ctx context.Context, names []string) (taken int, others []string) {
 	targets := slices.DeleteFunc(r.adoptingTargets(), func(t *target) bool { return !slices.Contains(names, t.name) })
 	status := r.await(ctx, targets, "are taking over", (*target).undecided)
 
 	for _, t := range targets {
 		switch problem := status.Topic(t.name).Find(tiering.TakeOverRefused); {
 		case problem != nil:
-			refused = append(refused, t.name)
+			others = append(others, t.name)
 			r.fail(&failure.Error{
 				Code: failure.CodeRefused,
 				What: fmt.Sprintf("%s:%d does not take over the old objects", t.name, problem.Partition),
 				Why:  problem.Error,
 			})
 		case t.undecided(status) > 0:
+			others = append(others, t.name)
 			r.fail(&failure.Error{
 				Code: failure.CodeTimeout,
-				What: fmt.Sprintf("topic %s has not taken over yet", t.name),
-				Why:  "its leaders keep trying",
-				Try:  "klamm topic describe " + t.name,
+				What: fmt.Sprintf("topic %s has not taken over", t.name),
+				Why:  "its leaders have not finished their checks, or a cluster that it comes from has written to the store lately",
+				Try:  "klamm cluster stored, and this command again once that cluster has been silent for three minutes",
 			})
 		default:
 			taken++
 		}
 	}
-	return taken, refused
+	return taken, others
 }
 
 // undecided returns how many partitions have yet to take over, or 0 if one has refused.

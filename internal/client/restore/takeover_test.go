@@ -1,6 +1,8 @@
 package restore
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -140,6 +142,38 @@ func TestTakingOverFromARunningClusterChangesNothing(t *testing.T) {
 	_, err := Cluster(t.Context(), c.Client, Options{From: id, TakeOver: true, Progress: renew})
 	if err == nil || failure.From(err).Code != failure.CodeRefused || len(client.AllTopics(t.Context(), c.Client)) > 0 {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestAnInterruptedTakeOverIsWithdrawn(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	first := lose(t, store)
+
+	var drill string
+	t.Run("a drill", func(t *testing.T) {
+		c := start(t, store, withPoints)
+		c.restore(Options{From: first})
+		c.takePoint()
+		drill = c.id()
+	})
+
+	// The command watches only the drill, and the leaders wait for the first cluster.
+	mark := tiering.Mark{Cluster: first, Process: "p", Interval: time.Hour}
+	c := start(t, store, withPoints)
+	c.must(os.WriteFile(filepath.Join(store, mark.String()), nil, 0o600))
+
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	_, err := Cluster(ctx, c.Client, Options{From: drill, TakeOver: true, Progress: func(text string) {
+		if strings.Contains(text, "are taking over") {
+			interrupt()
+		}
+	}})
+
+	armed := c.value(kmsg.ConfigResourceTypeTopic, "orders", tiering.KeyTakeOver)
+	if !errors.Is(err, context.Canceled) || armed != "false" {
+		t.Errorf("the key is %s after %v", armed, err)
 	}
 }
 
