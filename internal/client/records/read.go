@@ -255,7 +255,7 @@ func (r *reader) run(ctx context.Context) error {
 		// A response that is held up is no silence of the broker, and looking into that would need a turn too.
 		heldUp := r.memory.turns.busy()
 		release := r.memory.polled()
-		var fail error
+		fail := r.checkHistory(fetches)
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if fail == nil {
 				err := r.take(ctx, p)
