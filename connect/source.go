@@ -22,8 +22,9 @@ type SourceEnv struct {
 	// They count as handled once the next result of Poll that has records is committed; until then, a new task gets them again.
 	// It may be nil.
 	Signals func() ([][]byte, error)
-	// Restored reports whether the cluster that the task writes to comes from a restore point. The lost cluster may then have read
-	// past the offsets, or may have read where there is no offset, and the other system may have discarded that data.
+	// Restored reports whether the cluster that the task writes to comes from a restore point. The lost cluster may then
+	// have read past the offsets, or may have read where there is no offset, and the other system may have discarded that
+	// data.
 	Restored bool
 }
 

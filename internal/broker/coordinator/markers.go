@@ -95,6 +95,7 @@ func (r *Router) CommitMissed(ctx context.Context, t replica.OpenTransaction) er
 		return err
 	}
 
-	marker := replica.Marker{ProducerID: t.Producer, Epoch: t.Epoch, Commit: true, Coordinator: max(t.Coordinator, 0), Idle: t.Idle}
-	return p.EndTransaction(ctx, marker)
+	return p.EndTransaction(ctx, replica.Marker{
+		ProducerID: t.Producer, Epoch: t.Epoch, Commit: true, Coordinator: max(t.Coordinator, 0), Idle: t.Idle,
+	})
 }

@@ -6,7 +6,7 @@ import "github.com/klamm/klamm/internal/broker/machine"
 // the lost cluster, or have read further than the restored logs reach. So Loaded removes every member whose record is
 // inherited. That needs no mark: it replaces those records, and a later load finishes what an earlier one has left.
 
-// noteInherited keeps track of which records with members are inherited.
+// noteInherited tracks which members' records are from before a restore.
 func (m *Machine) noteInherited(kind int16, r machine.Record) {
 	switch kind {
 	case keyGroupMetadata, keyConsumerMember, keyShareMember, keyStreamsMember:

@@ -346,7 +346,8 @@ func (s *Set) deleteLog(d *commitlog.Dir, id commitlog.ID) {
 		away = d.PutAside
 	}
 	if err := away(id); err != nil {
-		s.log.Error("partition could not be deleted, its files stay for now", "event", "partition_not_deleted", "topic", id.Topic, "partition", id.Partition, "error", err)
+		s.log.Error("partition could not be deleted, its files stay for now", "event", "partition_not_deleted",
+			"topic", id.Topic, "partition", id.Partition, "error", err)
 	}
 	delete(s.found, commitlog.ID{Topic: id.Topic, Partition: id.Partition})
 }

@@ -165,7 +165,8 @@ func (l *leader) checkAdopted(ctx context.Context, own *tiering.Manifest, origin
 	if len(keys) == 0 {
 		if origin.End != nil && *origin.End > 0 || origin.End == nil && !l.wroteAll(own) {
 			return 0, refuse("the manifests below %s are gone, so another topic may own the objects now; "+
-				"look for it with klamm cluster stored, and if the old cluster has purged the topic, delete it here too", source.Manifests(l.replica.Index()))
+				"look for it with klamm cluster stored, and if the old cluster has purged the topic, delete it here too",
+				source.Manifests(l.replica.Index()))
 		}
 		return 0, nil // the source did not have this partition
 	}

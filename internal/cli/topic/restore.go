@@ -14,7 +14,9 @@ import (
 // restore returns klamm topic restore.
 func restore(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "restore NAME", Short: "Bring a topic back that was deleted, or as it was at a restore point", Args: app.Exactly("NAME"),
+		Use:     "restore NAME",
+		Short:   "Bring a topic back that was deleted, or as it was at a restore point",
+		Args:    app.Exactly("NAME"),
 		Example: "  klamm topic list --deleted                   # what can be restored, and until when\n  klamm topic restore orders\n  klamm topic restore orders --as orders-old   # if there is a new topic orders\n  klamm topic restore orders/tbOl4NQ8RcyKyhCkPp6pXg --dry-run",
 		Long: `Brings a deleted topic back, with its records and configuration.
 

@@ -161,7 +161,8 @@ func (c *connectorSurvey) check() []Result {
 		detail := fmt.Sprintf("%s failed: %s", humanize.Have(len(failed), count, "connector"), humanize.List(failed))
 		return []Result{{Connectors, statusBad, detail, c.describe(failed[0])}}
 	case len(c.unrun) > 0:
-		detail := fmt.Sprintf("no worker runs %s %s", humanize.Pick(len(c.unrun), "connector", "connectors"), humanize.List(c.unrun))
+		noun := humanize.Pick(len(c.unrun), "connector", "connectors")
+		detail := fmt.Sprintf("no worker runs %s %s", noun, humanize.List(c.unrun))
 		try := "add connect to klamm.services, or run klamm connect serve; " +
 			"if they are no longer needed, delete topic " + c.topic
 		return []Result{{Connectors, statusBad, detail, try}}

@@ -72,8 +72,8 @@ func (s *Cluster) checkDelayTopic(ctx context.Context, cl *client.Client, topic 
 	return Result{Check: DelayTopics, Status: statusOK}
 }
 
-// findStall returns how late the records of a delay topic are, or 0 if they are on time or cannot be read. It reads nothing if all
-// schedulers run beside nodes, which report their health.
+// findStall returns how late the records of a delay topic are, or 0 if they are on time or cannot be read. It reads
+// nothing if all schedulers run beside nodes, which report their health.
 func findStall(ctx context.Context, cl *client.Client, topic string, schedulers []kadm.DescribedGroupMember) time.Duration {
 	alone := func(m kadm.DescribedGroupMember) bool { return !strings.HasPrefix(m.ClientID, delay.NodeClientPrefix) }
 	if !slices.ContainsFunc(schedulers, alone) {

@@ -238,7 +238,7 @@ func (r *restoration) awaitTakeOver(ctx context.Context, names []string) (taken 
 			r.fail(&failure.Error{
 				Code: failure.CodeTimeout,
 				What: fmt.Sprintf("topic %s has not taken over", t.name),
-				Why:  "its leaders have not finished their checks, or a cluster that it comes from has written to the store lately",
+				Why:  "its leaders are still checking, or a cluster that it comes from has written to the store lately",
 				Try:  "klamm cluster stored, and this command again once that cluster has been silent for three minutes",
 			})
 		default:

@@ -35,8 +35,8 @@ type run struct {
 	names int
 }
 
-// operate sets everything up, and takes the operator's steps. A check that fails is an error only if the run cannot go on, so that
-// a known failure does not hide the later steps.
+// operate sets everything up, and takes the operator's steps. A check that fails is an error only if the run cannot go
+// on, so that a known failure does not hide the later steps.
 func operate(ctx context.Context, o options) (err error) {
 	r := &run{options: o, rng: rand.New(rand.NewPCG(o.seed, 0)), model: newModel()}
 	store := filepath.Join(o.dir, "store")

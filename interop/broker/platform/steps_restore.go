@@ -33,7 +33,7 @@ func (r *run) drill(ctx context.Context) error {
 	s.teamPassword = r.site.teamPassword
 	defer s.kill()
 
-	// Users keep their passwords, so the new files need those of the administrator and the nodes.
+	// Users keep their passwords, so the new site needs the administrator's and the nodes'.
 	if err := os.MkdirAll(s.path(secureDir, "clients"), 0o700); err != nil {
 		return err
 	}

@@ -133,7 +133,7 @@ func (in *Instance) Run(ctx context.Context) error {
 			if err := in.setStateAside(err); err != nil {
 				return err
 			}
-		case restart, errors.Is(err, incarnation.ErrChanged): // all threads are affected, as by a change of a global table's topic
+		case restart, errors.Is(err, incarnation.ErrChanged): // this affects all threads
 			if errors.Is(err, errSameID) {
 				if err := in.identity.renew(); err != nil {
 					return err
