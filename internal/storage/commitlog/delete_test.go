@@ -1,8 +1,8 @@
 package commitlog
 
 import (
-	"strings"
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"time"

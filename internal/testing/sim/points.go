@@ -64,7 +64,7 @@ func (y *relay) write(ctx, patience context.Context, l *load) {
 
 	var trims sync.WaitGroup
 	defer trims.Wait()
-	trims.Go(func() { y.trim(ctx, cl) })
+	trims.Go(func() { y.trim(ctx, patience, cl) })
 
 	for n := 0; ctx.Err() == nil; n++ {
 		record := &kgo.Record{Topic: relayTopic, Partition: dice.Int32N(relayParts), Value: binary.AppendVarint(nil, int64(n))}
@@ -88,14 +88,20 @@ func (y *relay) write(ctx, patience context.Context, l *load) {
 }
 
 // trim deletes all records of the first partition again and again, as the readers of repartition topics do.
-func (y *relay) trim(ctx context.Context, cl *kgo.Client) {
+// It ends with a trim that is confirmed after ctx has ended, because an unconfirmed one may reach a deposed leader alone.
+func (y *relay) trim(ctx, patience context.Context, cl *kgo.Client) {
 	var all kadm.Offsets
 	all.AddOffset(relayTopic, 0, -1, -1)
 
-	for ; ctx.Err() == nil; time.Sleep(700 * time.Millisecond) {
-		once, cancel := context.WithTimeout(ctx, 5*time.Second)
-		_, _ = kadm.NewClient(cl).DeleteRecords(once, all) // the next one makes up for it
+	for ; patience.Err() == nil; time.Sleep(700 * time.Millisecond) {
+		last := ctx.Err() != nil
+		once, cancel := context.WithTimeout(patience, 5*time.Second)
+		deleted, err := kadm.NewClient(cl).DeleteRecords(once, all)
 		cancel()
+
+		if last && err == nil && deleted.Error() == nil {
+			return
+		}
 	}
 }
 
