@@ -49,6 +49,7 @@ func TestClustersKeepWhatTheyAcknowledged(t *testing.T) {
 				for n := begun.Add(1); n <= count && !failed.Load(); n = begun.Add(1) {
 					synctest.Test(t, func(t *testing.T) { simulate(t, *firstSeed+uint64(n)-1) })
 					ended.Add(1)
+					runtime.GC() // pools keep a cluster alive for two collections, which would become ever rarer
 				}
 			})
 		}
