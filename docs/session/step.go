@@ -101,7 +101,7 @@ func attempt(ctx context.Context, klamm string, lines []string) ([]step, error) 
 	}
 	defer broker.end()
 	first, err := broker.read(func(said string) bool { return strings.Contains(said, readyText) })
-	if strings.Contains(step{out: first}.text(), "is taken") {
+	if strings.Contains(step{out: first}.text(), "address already in use") {
 		return nil, errTaken
 	}
 	if err != nil {
