@@ -134,10 +134,11 @@ func (p *dataPlane) addCoordinators(e environment) error {
 		Commit: p.router.CommitMissed,
 		After:  cfg.Duration(txn.KeyAbortHanging), MaxTimeout: cfg.Duration("transaction.max.timeout.ms"), Logger: log, Registerer: e.reg,
 	})
+	p.router.SetWatchdog(p.watchdog)
 	return nil
 }
 
-// noticeRestoredTopics tells the watchdog when deleted topics were restored.
+// noticeRestoredTopics tells the watchdog when deleted topics were restored. It comes after the image is published.
 func (p *dataPlane) noticeRestoredTopics(delta *metadata.Delta, _ *metadata.Image) {
 	if slices.ContainsFunc(delta.Created, func(t *metadata.Topic) bool { return !t.Origin.ID.IsZero() }) {
 		p.watchdog.Restored()

@@ -399,6 +399,10 @@ func (api *transactionAPIs) enlistSlots(ctx context.Context, s *scratch, calls [
 			l.err = code.InvalidProducerEpoch
 			continue
 		}
+		if err := api.router.BeforeAppend(ctx, l.partition, id, epoch); err != nil {
+			l.err = err
+			continue
+		}
 		open, guard := l.partition.Log().Transaction(id, epoch)
 		if open {
 			continue

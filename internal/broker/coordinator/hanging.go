@@ -3,7 +3,9 @@ package coordinator
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -195,8 +197,8 @@ func (w *Watchdog) maybeCommitted(ctx context.Context, t replica.OpenTransaction
 		return true
 	}
 
-	ids, err := w.committedIDs(ctx, t.Producer)
-	return err != nil || len(ids) > 0
+	outcomes, err := w.outcomes(ctx, t.Producer)
+	return err != nil || slices.Contains(slices.Collect(maps.Values(outcomes)), true)
 }
 
 // ask asks all coordinators which of some transactions they know. It fails unless each partition of TransactionsTopic has a

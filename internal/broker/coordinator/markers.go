@@ -70,6 +70,9 @@ func (r *Router) writeMarker(ctx context.Context, m *wire.WriteTxnMarkersRequest
 	if err != nil {
 		return err
 	}
+	if err := r.endMissed(ctx, p, m.ProducerId, func(int16) bool { return true }); err != nil { // an end may raise the epoch
+		return err
+	}
 	return p.EndTransaction(ctx, replica.Marker{ProducerID: m.ProducerId, Epoch: m.ProducerEpoch, Commit: m.TransactionResult, Coordinator: m.CoordinatorEpoch, NewEpoch: newEpoch})
 }
 

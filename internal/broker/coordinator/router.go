@@ -36,6 +36,7 @@ type Router struct {
 	groups       *Groups
 	transactions *Transactions
 	shares       *Shares
+	watchdog     *Watchdog
 	// uncreated is why a topic could not be created the last time. Clients ask again and again, and each reason is logged once.
 	uncreated atomic.Pointer[string]
 }
@@ -47,6 +48,9 @@ func NewRouter(cfg RouterConfig) *Router { return &Router{cfg: cfg} }
 func (r *Router) Connect(groups *Groups, transactions *Transactions, shares *Shares) {
 	r.groups, r.transactions, r.shares = groups, transactions, shares
 }
+
+// SetWatchdog gives the router this broker's watchdog. Call it before the broker serves requests.
+func (r *Router) SetWatchdog(w *Watchdog) { r.watchdog = w }
 
 // Send makes a request to a broker. Markers and questions about transactions reach this broker without a connection. A request about
 // the state of share groups goes to the brokers that keep it, whatever node is.

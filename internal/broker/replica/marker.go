@@ -111,3 +111,12 @@ func (s *Set) OpenTransactions() (all []OpenTransaction) {
 	}
 	return all
 }
+
+// OpenTransaction returns a producer's open transaction in the partition, if it has one.
+func (p *Partition) OpenTransaction(producer int64) (OpenTransaction, bool) {
+	t, open := p.Log().OpenTransaction(producer)
+	if !open {
+		return OpenTransaction{}, false
+	}
+	return OpenTransaction{p.topic, p.index, p.Log().EpochAt(t.First), t}, true
+}

@@ -140,7 +140,7 @@ func (r *run) mark(t *transaction, e *entry) {
 	for _, p := range slices.SortedFunc(maps.Keys(t.unmarked), comparePartitions) {
 		topic := r.env.Image.Topic(p.Topic)
 		if topic == nil || int(p.Index) >= len(topic.Partitions) { // deleted
-			r.noteMissedCommit(e, p)
+			r.noteMissedMarker(e, p)
 			delete(t.unmarked, p)
 			continue
 		}

@@ -58,13 +58,29 @@ func (l *Log) OpenTransactions() (list []OpenTransaction) {
 	return l.prod.openTransactions()
 }
 
+// OpenTransaction returns a producer's transaction that has not ended, if it has one.
+func (l *Log) OpenTransaction(producer int64) (OpenTransaction, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	p := l.prod.m[producer]
+	if p == nil || p.txnStart < 0 {
+		return OpenTransaction{}, false
+	}
+	return p.openTransaction(), true
+}
+
+func (p *producer) openTransaction() OpenTransaction {
+	return OpenTransaction{p.id, p.epoch, p.coordinator, p.txnStart, p.lastTime, p.idle()}
+}
+
 func (s *producers) openTransactions() (list []OpenTransaction) {
 	if s.open == 0 {
 		return nil
 	}
 	for _, p := range s.m {
 		if p.txnStart >= 0 {
-			list = append(list, OpenTransaction{p.id, p.epoch, p.coordinator, p.txnStart, p.lastTime, p.idle()})
+			list = append(list, p.openTransaction())
 		}
 	}
 	return list

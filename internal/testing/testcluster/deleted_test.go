@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/testing/testcluster"
@@ -131,6 +132,63 @@ func TestADeletedTopicIsRestoredWithRecordsAndOffsets(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A marker ends all open records of its producer, so those from before the deletion have to get their own first.
+func TestAProducersNextTransactionDoesNotDecideForARestoredTopic(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
+	defer cancel()
+	admin := kadm.NewClient(c.Client(t))
+
+	check := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for i, versions := range []*kversion.Versions{kversion.Stable(), kversion.V3_9_0()} {
+		for _, commit := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
+			topic := fmt.Sprintf("orders-%d-%t", i, commit)
+			c.CreateTopic(t, topic, 1, 3)
+			write := func(value string) *kgo.Client {
+				cl := c.Client(t, kgo.TransactionalID(topic), kgo.DefaultProduceTopic(topic), kgo.MaxVersions(versions))
+				check(cl.BeginTransaction(), cl.ProduceSync(ctx, kgo.StringRecord(value)).FirstErr())
+				return cl
+			}
+
+			before := write("before")
+			_, err := admin.DeleteTopic(ctx, topic)
+			check(err, before.EndTransaction(ctx, commit))
+			c.Until(t, "the transaction is complete", func(ctx context.Context) bool {
+				ending, err := admin.ListTransactions(ctx, nil, []string{"PrepareCommit", "PrepareAbort"})
+				return err == nil && len(ending) == 0
+			})
+
+			// After a restart, the replicas are compared first. So the watchdog finds no leader when the topic is restored.
+			c.KillAll()
+			c.Start()
+			restoreTopic(t, c, topic, topic)
+			check(write("next").EndTransaction(ctx, !commit))
+			check(write("last").EndTransaction(ctx, kgo.TryCommit))
+
+			var got []string
+			reader := c.Client(t, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+			for !slices.Contains(got, "last") && ctx.Err() == nil {
+				reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+			}
+
+			want := []string{"next", "last"}
+			if commit {
+				want[0] = "before"
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("%s has %q, want %q", topic, got, want)
+			}
+		}
 	}
 }
 
