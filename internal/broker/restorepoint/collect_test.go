@@ -1,6 +1,7 @@
 package restorepoint_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -109,6 +110,32 @@ func TestDeletingAPointLeavesTheOthersWhole(t *testing.T) {
 	w.ask(points.Query{Delete: all})
 	w.until("all objects are deleted", func() bool { return len(w.store.holding("shared")) == 0 })
 	w.restored(w.point().ID, 1).expect("events", 1, w.read("events", 1))
+}
+
+func TestAnIncompletePointKeepsTheTieredObjectsOfAnEarlierOne(t *testing.T) {
+	w := start(t, 3)
+	w.CreateTopic(t, "single", 3, 1, tiered...)
+	lost := int32(slices.IndexFunc([]int32{0, 1, 2}, func(p int32) bool { return w.Leader(t, "single", p) == 3 }))
+	w.write("single", lost, numbered("old", 30, 500)...)
+	w.upload("single", lost)
+	complete := w.point()
+
+	w.trim("single", lost, 30)
+	w.until("the tier has let go", func() bool { return len(w.store.keys(points.TrashExtension)) > 0 })
+	w.Stop(3)
+	incomplete := w.await(&points.CreateQuery{})
+
+	orphan := w.image().PointsFolder().Data() + string(points.NewObject(complete.ID, points.IndexExtension))
+	w.ask(points.Query{Delete: []points.ID{complete.ID}})
+	w.store.set(orphan, []byte("orphan"))
+	w.ask(points.Query{Delete: []points.ID{1}}) // so that the keeper looks at the store
+	w.until("the keeper collects", func() bool { return len(w.store.holding("orphan")) == 0 })
+	w.Start(3)
+	w.await(&points.CreateQuery{}) // the keeper does one thing at a time
+
+	if damage := w.verify(incomplete.ID); incomplete.Complete() || len(damage) > 0 {
+		t.Errorf("the point lacks %+v, and has lost %+v", incomplete.Gaps, damage)
+	}
 }
 
 func TestALostObjectIsNotInherited(t *testing.T) {

@@ -109,6 +109,12 @@ func (c *collector) collect(ctx context.Context, o options) error {
 	if err := c.scrub(ctx, s, image.Backup().Purged, oldest); err != nil {
 		return err
 	}
+	switch inherits, err := c.inherits(ctx, s.shelf, heads, o); {
+	case err != nil:
+		return err
+	case inherits:
+		oldest = 0
+	}
 	latestTrash, err := e.cfg.Tiers.EmptyTrash(ctx, s.folder, oldest)
 	if err != nil {
 		return err
@@ -121,6 +127,20 @@ func (c *collector) collect(ctx context.Context, o options) error {
 		return err
 	}
 	return c.inspect(ctx, s)
+}
+
+// inherits reports whether the oldest point, or else the next one, may need trash from before it was begun. An incomplete
+// point keeps an earlier attempt's manifests for the partitions that it lacks.
+func (c *collector) inherits(ctx context.Context, s shelf, heads []points.Head, o options) (bool, error) {
+	if len(heads) == 0 {
+		return c.keeper.stock.ahead && o.off == "", nil
+	}
+
+	summary, err := c.keeper.engine.catalog.summary(ctx, s, heads[0])
+	if _, lost := damageOf(err); lost {
+		return false, nil
+	}
+	return err == nil && !summary.Complete(), err
 }
 
 // expire deletes the heads whose time is over, and returns the others.
