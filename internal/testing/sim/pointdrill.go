@@ -107,7 +107,10 @@ func (d *pointDrill) restoreAndCompare() error {
 		return fmt.Errorf("it has not begun: %q, %+v", plan.InUse, plan.Damage)
 	}
 
-	faults := []fault{kill, powerOffAll, isolate, troubleStore}
+	faults := []fault{kill, isolate, troubleStore}
+	if d.old.durable { // the restore may be over by then, and other topics may lose the markers that follow it
+		faults = append(faults, powerOffAll)
+	}
 	for range d.old.rand.IntN(3) {
 		time.Sleep(d.old.upTo(500 * time.Millisecond))
 		what, end := faults[d.old.rand.IntN(len(faults))](d.run)
@@ -174,7 +177,7 @@ func (d *pointDrill) checkRelay() error {
 	defer y.mu.Unlock()
 
 	written := map[string][]*kgo.Record{}
-	for _, w := range y.writes {
+	for _, w := range slices.Concat(y.writes, y.doubtful) {
 		if key := keyOf(w.Topic, w.Partition); w.Offset < y.seen[d.choice.Point].ends[key] {
 			written[key] = append(written[key], w)
 		}

@@ -32,6 +32,8 @@ const (
 type relay struct {
 	mu     sync.Mutex
 	writes []*kgo.Record // the acknowledged ones, in order
+	// doubtful is the last write if it has failed, with the only offset that it can have.
+	doubtful []*kgo.Record
 	// seen are the complete points that the store has had.
 	seen map[points.ID]seenPoint
 }
@@ -55,7 +57,7 @@ func (r *run) prepareRelay() error {
 		r.create(ledgerTopic, 1, append(slices.Clone(compacted), "delete.retention.ms=0")...))
 }
 
-// write goes on until ctx ends. It never gives up a record, so each one is known to be written.
+// write goes on until ctx ends, or the client gives up a record.
 func (y *relay) write(ctx, patience context.Context, l *load) {
 	dice := rand.New(rand.NewPCG(l.seed, 200))
 	cl := l.client("relay", kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()),
@@ -77,6 +79,7 @@ func (y *relay) write(ctx, patience context.Context, l *load) {
 			}
 		}
 		if cl.ProduceSync(patience, record).FirstErr() != nil {
+			y.doubt(record)
 			return
 		}
 
@@ -85,6 +88,20 @@ func (y *relay) write(ctx, patience context.Context, l *load) {
 		y.mu.Unlock()
 		time.Sleep(time.Duration(dice.IntN(60)) * time.Millisecond)
 	}
+}
+
+// doubt notes a record that may have been written.
+func (y *relay) doubt(record *kgo.Record) {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+
+	record.Offset = 0
+	for _, w := range y.writes {
+		if w.Topic == record.Topic && w.Partition == record.Partition {
+			record.Offset = w.Offset + 1
+		}
+	}
+	y.doubtful = append(y.doubtful, record)
 }
 
 // trim deletes all records of the first partition again and again, as the readers of repartition topics do.
