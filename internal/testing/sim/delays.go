@@ -39,6 +39,7 @@ type delayed struct {
 	mu       sync.Mutex // guards what follows
 	records  []*delayedRecord
 	problems []string
+	probeErr error // of the last probe that could not be sent
 }
 
 type delayedRecord struct {
@@ -214,7 +215,8 @@ func (d *delayed) finish(ctx context.Context) []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if best > time.Second {
-		d.problems = append(d.problems, fmt.Sprintf("delayed-late: in a healthy cluster, records are %s late", best))
+		const late = "delayed-late: in a healthy cluster, records are %s late; the producer's error is %v"
+		d.problems = append(d.problems, fmt.Sprintf(late, best, d.probeErr))
 	}
 
 	return d.problems[:min(len(d.problems), 10)]
@@ -226,7 +228,13 @@ func (d *delayed) probe(ctx context.Context) time.Duration {
 	defer producer.Close()
 
 	sent, err := d.transact(ctx, producer, []time.Duration{3 * time.Second}, true)
-	if err != nil || d.await() > 0 {
+	if err != nil {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.probeErr = err
+		return patience
+	}
+	if d.await() > 0 {
 		return patience
 	}
 
