@@ -115,9 +115,9 @@ func (d *delayed) write(ctx, patience context.Context, process int) {
 	}
 }
 
-func (d *delayed) newProducer() *transact.Producer {
+func (d *delayed) newProducer(more ...kgo.Opt) *transact.Producer {
 	opts := append(transact.Options("delayer", txnTimeout), kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	return transact.NewProducer(d.load.client("delayer", opts...))
+	return transact.NewProducer(d.load.client("delayer", append(opts, more...)...))
 }
 
 // transact writes a record for each delay in one transaction.
@@ -224,7 +224,12 @@ func (d *delayed) finish(ctx context.Context) []string {
 
 // probe returns how late a new record arrives.
 func (d *delayed) probe(ctx context.Context) time.Duration {
-	producer := d.newProducer()
+	// A new client gives up its first request if it meets a spare machine among the seeds.
+	var seeds []string
+	for _, m := range d.load.c.Running() {
+		seeds = append(seeds, m.Name+":9092")
+	}
+	producer := d.newProducer(kgo.SeedBrokers(seeds...))
 	defer producer.Close()
 
 	sent, err := d.transact(ctx, producer, []time.Duration{3 * time.Second}, true)
