@@ -11,6 +11,8 @@
 //   - balancing: what the balancer shares with clients: its keys and its status (status.go)
 //   - delay: what brokers, the scheduler and clients share about delay topics: keys, headers and the checkpoint
 //     (checkpoint.go)
+//   - mirroring: what brokers and the mirror share: the keys of a mirror topic, and the append that keeps offsets
+//     (mirroring.go)
 //   - tiering: what brokers, the controller and clients share about tiered storage: keys, the names and formats of
 //     objects, and the status (format.go, names.go)
 //   - points: what they share about restore points: keys, objects, the state in the metadata, and clients' queries

@@ -1,0 +1,79 @@
+// Package mirroring has what brokers and the mirror agree on: the keys of a mirror topic, the append that keeps offsets, and the
+// producer ids of its batches.
+package mirroring
+
+import (
+	"encoding/binary"
+	"errors"
+	"strings"
+)
+
+// Feature is the feature whose level 1 says that all nodes know mirror topics.
+const Feature = "klamm.mirror.version"
+
+// The keys of a mirror topic.
+const (
+	// KeyName names the mirror that writes the topic. The topic then accepts only an Append with that name.
+	KeyName = "klamm.mirror.name"
+	// KeyPromoting says that the topic is about to become writable, so that producers get an error that they retry.
+	KeyPromoting = "klamm.mirror.promoting"
+	// KeySourceIDs lists the ids of the topics that this one is a copy of, as Kafka prints them. It outlasts the promotion.
+	KeySourceIDs = "klamm.mirror.source.ids"
+)
+
+// Name returns the mirror among a topic's configs, or "" if it is not a mirror topic.
+func Name(configs map[string]string) string { return strings.TrimSpace(configs[KeyName]) }
+
+// ProducerBit is set in the producer id of each mirrored batch that has one. No client gets such an id, so a producer of this
+// cluster is never taken for one of the source.
+const ProducerBit = int64(1) << 62
+
+// IsMirrored reports whether a producer id comes from another cluster.
+func IsMirrored(producerID int64) bool { return producerID >= 0 && producerID&ProducerBit != 0 }
+
+// Tag is the tagged field of a partition in a Produce request that holds an Append.
+const Tag = 0x6b6d
+
+// Append asks a leader to store any number of batches at the offsets that they have.
+type Append struct {
+	// Mirror must be the topic's KeyName.
+	Mirror string
+	// End is the log end that the sender expects. With another one, nothing changes, and the error is OFFSET_OUT_OF_RANGE.
+	End int64
+	// Start is the source's log start. The log's start moves up to it, but not past the log's end after the append.
+	Start int64
+}
+
+// An Append is its version, End, Start and then the name.
+const (
+	appendVersion = 1
+	appendHead    = 1 + 8 + 8
+)
+
+// ErrAppend says that a tagged field is not an Append of a known version.
+var ErrAppend = errors.New("the field of a mirrored append is damaged, or has an unknown version")
+
+// Encode appends the field's value to dst.
+func (a Append) Encode(dst []byte) []byte {
+	dst = append(dst, appendVersion)
+	dst = binary.BigEndian.AppendUint64(dst, uint64(a.End))
+	dst = binary.BigEndian.AppendUint64(dst, uint64(a.Start))
+	return append(dst, a.Mirror...)
+}
+
+// DecodeAppend parses the field's value.
+func DecodeAppend(value []byte) (Append, error) {
+	if len(value) <= appendHead || value[0] != appendVersion {
+		return Append{}, ErrAppend
+	}
+
+	a := Append{
+		Mirror: string(value[appendHead:]),
+		End:    int64(binary.BigEndian.Uint64(value[1:])),
+		Start:  int64(binary.BigEndian.Uint64(value[9:])),
+	}
+	if a.End < 0 || a.Start < 0 {
+		return Append{}, ErrAppend
+	}
+	return a, nil
+}
