@@ -19,6 +19,7 @@
 //   - groups: describes groups, and moves their offsets
 //   - health: checks a cluster
 //   - humanize: formats and parses sizes, counts, times and durations
+//   - mirrors: defines, steers and describes mirrors
 //   - nodes: describes and drains brokers
 //   - offsetmap: records the original offsets of imported records
 //   - quotas: lists and changes quotas

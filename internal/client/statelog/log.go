@@ -58,6 +58,8 @@ type Options struct {
 	ReplicationFactor int16
 	// MaxRecordBytes is max.message.bytes of a new topic, and the most that a write may have.
 	MaxRecordBytes int32
+	// SegmentBytes is segment.bytes of a new topic. Zero leaves the cluster's default.
+	SegmentBytes int32
 	// Logger receives what is skipped, and when the topic becomes unavailable.
 	Logger *slog.Logger
 }

@@ -108,6 +108,10 @@ func createAndAwait(ctx context.Context, cl *client.Client, o Options, guard *Gu
 
 func createTopic(ctx context.Context, cl *client.Client, o Options) error {
 	configs := map[string]*string{"cleanup.policy": new("compact"), "max.message.bytes": new(strconv.Itoa(int(o.MaxRecordBytes)))}
+	if o.SegmentBytes > 0 {
+		configs["segment.bytes"] = new(strconv.Itoa(int(o.SegmentBytes)))
+	}
+
 	_, err := cl.Admin.CreateTopic(ctx, 1, o.ReplicationFactor, configs, o.Topic)
 	if errors.Is(err, kerr.InvalidReplicationFactor) {
 		brokers, listErr := cl.Admin.ListBrokers(ctx)

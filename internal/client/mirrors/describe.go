@@ -1,0 +1,227 @@
+package mirrors
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/humanize"
+)
+
+const (
+	// ReportInterval is how often the service stores a status although nothing has changed.
+	ReportInterval = 15 * time.Second
+	// silence is how long a mirror may lack a new status before the service counts as absent.
+	silence = 4 * ReportInterval
+)
+
+// tryService is the remedy if no instance runs.
+const tryService = "start the service with klamm mirror serve, or add mirror to klamm.services on a node"
+
+// severity orders states from the best to the worst.
+var severity = []string{
+	StatePromoted, StateCopying, string(Promoting), string(FailingOver), string(Reversing), string(Resyncing),
+	StateStarting, StateWaiting, StatePaused, StateStopped,
+}
+
+// describer describes one mirror.
+type describer struct {
+	*Description
+	stored *Stored
+	status *Status // never nil
+	now    time.Time
+	// held is the state and the reason of everything that would otherwise be copying, or empty.
+	held, heldReason string
+	waits            map[PartitionID]string
+}
+
+// Describe describes a mirror as of now.
+func Describe(m *Stored, now time.Time) *Description {
+	d := describer{
+		Description: &Description{
+			Name:          m.Name,
+			Source:        m.Mirror.Properties[keyBrokers],
+			SourceCluster: m.Mirror.SourceCluster,
+			Config:        m.Mirror.Properties,
+			Created:       m.Mirror.Created,
+			Lag:           Lag{Offsets: new(int64)},
+			Topics:        []TopicDescription{},
+			Groups:        []GroupDescription{},
+			Notes:         []Note{},
+		},
+		stored: m,
+		status: cmp.Or(m.Status(), &Status{}),
+		now:    now,
+		waits:  waitsOf(m),
+	}
+	if !d.status.At.IsZero() {
+		d.Checked = &d.status.At
+	}
+
+	d.findHold()
+	for _, name := range slices.Sorted(maps.Keys(m.Topics)) {
+		t := d.topic(name)
+		d.Topics = append(d.Topics, t)
+		d.Lag.add(t.Lag)
+		worsen(&d.State, &d.Reason, t.State, t.Reason)
+	}
+	if d.State != StatePromoted || m.Mirror.Paused {
+		worsen(&d.State, &d.Reason, cmp.Or(d.held, StateCopying), d.heldReason)
+	}
+
+	d.addGroups()
+	d.Notes = append(d.Notes, d.status.Notes...)
+	return d.Description
+}
+
+// findHold finds what keeps the whole mirror from copying.
+func (d *describer) findHold() {
+	m := d.stored.Mirror
+	_, unusable := d.stored.Definition()
+	quiet := d.now.Sub(cmp.Or(d.status.At, m.Created))
+
+	switch {
+	case unusable != nil:
+		d.hold(StateStopped, unusable.Error(), "use the release that wrote it", true)
+	case m.Restored:
+		d.hold(StatePaused, "the cluster was restored", "klamm mirror resume "+d.Name+", once no other cluster runs this mirror", true)
+	case m.Paused:
+		d.hold(StatePaused, "an operator has paused it", "klamm mirror resume "+d.Name, false)
+	case quiet > silence:
+		d.hold(StateWaiting, "the service mirror has not reported for "+humanize.Duration(quiet.Round(time.Second)), tryService, true)
+	case d.status.Problem != nil:
+		d.hold(StateWaiting, d.status.Problem.What, d.status.Problem.Try, d.status.Problem.Problem)
+	case !d.status.Listed:
+		d.held = StateStarting
+	}
+}
+
+func (d *describer) hold(state, reason, try string, problem bool) {
+	d.held, d.heldReason = state, reason
+	d.Notes = append(d.Notes, Note{Kind: "mirror", Name: d.Name, What: reason, Try: try, Problem: problem})
+}
+
+func (d *describer) topic(name string) TopicDescription {
+	record := d.stored.Topics[name]
+	t := TopicDescription{
+		Name:       name,
+		State:      string(record.Phase),
+		Reversed:   record.Reversed,
+		Lag:        Lag{Offsets: new(int64)},
+		Partitions: []PartitionDescription{},
+		Aborted:    []Transaction{},
+	}
+	if record.Phase == Promoted {
+		t.Aborted = append(t.Aborted, record.Cut.Aborted...)
+		for i, end := range record.Cut.Original {
+			p := PartitionDescription{Partition: int32(i), State: StatePromoted, End: end, Copied: end, Lag: Lag{Offsets: new(int64)}}
+			t.Partitions = append(t.Partitions, p)
+		}
+		return t
+	}
+
+	status, reported := d.status.Topics[name]
+	if !reported || status.Round != record.Round {
+		status, t.Offsets = TopicStatus{}, nil
+	}
+	if status.Phase == record.Phase {
+		t.Reason = status.Waiting
+	}
+
+	for i := range status.Ends {
+		p := d.partition(PartitionID{name, int32(i)}, status)
+		t.Partitions = append(t.Partitions, p)
+		t.Lag.add(p.Lag)
+		if record.Phase == Copying || record.Phase == Promoting {
+			worsen(&t.State, &t.Reason, p.State, p.Reason)
+		}
+	}
+
+	switch {
+	case record.Stop != "":
+		t.State, t.Reason = StateStopped, record.Stop
+		d.Notes = append(d.Notes, Note{Kind: "topic", Name: name, What: record.Stop, Try: d.tryStopped(name), Problem: true})
+	case record.Phase == Copying && len(t.Partitions) == 0:
+		t.State, t.Reason = cmp.Or(d.held, StateStarting), d.heldReason
+	}
+	return t
+}
+
+func (d *describer) partition(id PartitionID, status TopicStatus) PartitionDescription {
+	p := PartitionDescription{Partition: id.Index, State: StateCopying, End: status.Ends[id.Index], Copied: status.Copied[id.Index]}
+
+	complete := status.Complete[id.Index]
+	if d.held != "" && d.held != StateStarting && complete == 0 {
+		complete = d.status.At.Unix()
+	}
+	if complete > 0 {
+		p.Seconds = max(d.now.Unix()-complete, 0)
+	}
+
+	// An old status would show a mirror that nobody runs as being up to date.
+	if p.End >= 0 && p.Copied >= 0 && d.now.Sub(d.status.At) <= silence {
+		p.Offsets = new(max(p.End-p.Copied, 0))
+	}
+
+	switch stop := d.stored.Partition(id).Stop; {
+	case d.stored.Topics[id.Topic].Stop != "":
+		p.State, p.Reason = StateStopped, d.stored.Topics[id.Topic].Stop
+	case stop != "":
+		p.State, p.Reason = StateStopped, stop
+		d.Notes = append(d.Notes, Note{Kind: "partition", Name: id.String(), What: stop, Try: d.tryStopped(id.Topic), Problem: true})
+	case d.held != "":
+		p.State, p.Reason = d.held, d.heldReason
+	case d.waits[id] != "":
+		p.State, p.Reason = StateWaiting, d.waits[id]
+		d.Notes = append(d.Notes, Note{Kind: "partition", Name: id.String(), What: p.Reason, Problem: true})
+	}
+	return p
+}
+
+func (d *describer) tryStopped(topic string) string {
+	return fmt.Sprintf("klamm mirror failover %[1]s %[2]s keeps what is copied; klamm mirror resync %[1]s %[2]s copies it again",
+		d.Name, topic)
+}
+
+func (d *describer) addGroups() {
+	for _, g := range d.status.Groups {
+		if d.held != "" && g.State != GroupMoved {
+			g.State, g.Reason = GroupWaiting, cmp.Or(d.heldReason, "the mirror is starting")
+		}
+		if g.State == GroupSplit {
+			d.Notes = append(d.Notes, Note{Kind: "group", Name: g.Name, What: g.Reason, Try: "stop its members in one cluster", Problem: true})
+		}
+		d.Groups = append(d.Groups, g)
+	}
+}
+
+func waitsOf(m *Stored) map[PartitionID]string {
+	reasons := map[PartitionID]string{}
+	for _, instance := range m.Waits {
+		for _, w := range instance.Waits {
+			for _, index := range w.Partitions {
+				reasons[PartitionID{w.Topic, index}] = w.Reason
+			}
+		}
+	}
+	return reasons
+}
+
+// worsen replaces a state and its reason if another state is worse.
+func worsen(state, reason *string, other, otherReason string) {
+	if slices.Index(severity, other) > slices.Index(severity, *state) {
+		*state, *reason = other, otherReason
+	}
+}
+
+// add adds the lag of a part. A sum with an unknown part is unknown.
+func (l *Lag) add(part Lag) {
+	l.Seconds = max(l.Seconds, part.Seconds)
+	if l.Offsets == nil || part.Offsets == nil {
+		l.Offsets = nil
+		return
+	}
+	*l.Offsets += *part.Offsets
+}

@@ -1,0 +1,194 @@
+package mirrors
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/statelog"
+)
+
+// Step is a change of topics that a command asks for, and the service carries out.
+type Step struct {
+	// Verb is the command's name.
+	Verb string
+
+	// from are the phases in which it can begin. The topic is in phase meanwhile, and then in goal.
+	from        []Phase
+	phase, goal Phase
+	// needsSource says that it cannot finish while the mirror is paused.
+	needsSource bool
+}
+
+// The steps.
+var (
+	// Promote makes copies writable once nothing is missing.
+	Promote = Step{"promote", []Phase{Copying}, Promoting, Promoted, true}
+	// CancelPromotion takes back a Promote that has not finished.
+	CancelPromotion = Step{"cancel the promotion of", []Phase{Promoting}, Copying, Copying, false}
+	// Failover makes copies writable at once, and aborts the transactions that are open in them.
+	Failover = Step{"fail over", []Phase{Copying, Promoting}, FailingOver, Promoted, false}
+	// Reverse keeps the originals of promoted topics up to date.
+	Reverse = Step{"reverse", []Phase{Promoted}, Reversing, Copying, true}
+	// Resync deletes copies, and copies them again. Without names, it takes the topics that have stopped.
+	Resync = Step{"resync", []Phase{Copying, Promoting, Reversing}, Resyncing, Copying, true}
+)
+
+// Select returns the topics that a step would change. Without names, those are all that it applies to. A named topic that has
+// taken the step already is no error, so that a command can be repeated.
+func (s *Store) Select(ctx context.Context, mirror string, step Step, names []string) (topics []string, err error) {
+	err = s.view(ctx, func() error {
+		_, topics, err = s.selectTopics(mirror, step, names)
+		return err
+	})
+	return topics, err
+}
+
+// Begin asks the service for a step, and returns the topics to wait for.
+func (s *Store) Begin(ctx context.Context, mirror string, step Step, names []string) (topics []string, err error) {
+	err = s.update(ctx, func() (records []statelog.Record, err error) {
+		var m *Stored
+		if m, topics, err = s.selectTopics(mirror, step, names); err != nil {
+			return nil, err
+		}
+
+		for _, name := range topics {
+			if t := step.begin(*m.Topics[name]); t != nil {
+				records = append(records, m.PutTopic(name, t))
+			}
+		}
+		return records, nil
+	})
+	return topics, err
+}
+
+// Await waits until topics have taken a step, and returns them. progress, which may be nil, gets them whenever it has looked. The
+// step continues if ctx ends. A topic that has stopped is an error, once the others are done.
+func (s *Store) Await(ctx context.Context, mirror string, step Step, topics []string, progress func([]TopicDescription)) (
+	described []TopicDescription, err error,
+) {
+	err = s.await(ctx, func() (bool, error) {
+		m, err := s.find(mirror)
+		if err != nil {
+			return false, err
+		}
+
+		d := Describe(m, s.cl.Now())
+		described = slices.DeleteFunc(d.Topics, func(t TopicDescription) bool {
+			_, wanted := slices.BinarySearch(topics, t.Name)
+			return !wanted
+		})
+		if progress != nil {
+			progress(described)
+		}
+		return step.outcome(m, described)
+	})
+	return described, err
+}
+
+// outcome reports whether no topic is on its way any more, and returns the first failure then.
+func (step Step) outcome(m *Stored, topics []TopicDescription) (done bool, err error) {
+	for _, t := range slices.Backward(topics) {
+		what := fmt.Sprintf("could not %s topic %s", step.Verb, t.Name)
+		try := "klamm mirror describe " + m.Name
+
+		switch phase := m.Topics[t.Name].Phase; {
+		case phase == step.goal:
+		case phase != step.phase:
+			err = &failure.Error{Code: failure.CodeStopped, What: what, Why: "another command has changed it to " + string(phase), Try: try}
+		case t.State == StateStopped, m.Mirror.Paused && step.needsSource:
+			err = &failure.Error{Code: failure.CodeUnhealthy, What: what, Why: "it is " + t.State + ": " + t.Reason, Try: try}
+		default:
+			return false, nil
+		}
+	}
+	return true, err
+}
+
+// begin returns the record of a topic at the beginning of the step, or nil if it stays as it is.
+func (step Step) begin(t Topic) *Topic {
+	if !slices.Contains(step.from, t.Phase) && (t.Phase != step.phase || t.Stop == "") {
+		return nil
+	}
+
+	if step.phase == Resyncing && t.Phase == Reversing {
+		t.Reversed = !t.Reversed // the reversal was refused, and the old original becomes the copy anyway
+	}
+
+	if step.phase != Promoting && step.phase != Copying {
+		t.Stop = ""
+	}
+	t.Phase = step.phase
+	return &t
+}
+
+func (s *Store) selectTopics(mirror string, step Step, names []string) (*Stored, []string, error) {
+	m, err := s.findUsable(mirror)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	if m.Mirror.Paused && step.needsSource {
+		return nil, nil, refuse("klamm mirror resume "+mirror, "cannot %s topics while mirror %s is paused", step.Verb, mirror)
+	}
+	if len(names) == 0 {
+		topics, err := step.all(m)
+		return m, topics, err
+	}
+
+	for _, name := range names {
+		t := m.Topics[name]
+		if t == nil {
+			return nil, nil, failure.Missing("mirrored topic", name, "klamm mirror describe "+mirror, slices.Sorted(maps.Keys(m.Topics)))
+		}
+		if !step.accepts(t) {
+			return nil, nil, refuse("klamm mirror describe "+mirror, "cannot %s topic %s, because it is %s", step.Verb, name, t.Phase)
+		}
+	}
+	return m, slices.Compact(slices.Sorted(slices.Values(names))), nil
+}
+
+// accepts reports whether a topic can take the step, is taking it, or has just taken it.
+func (step Step) accepts(t *Topic) bool {
+	if step.phase == Reversing && t.Phase == Copying {
+		return t.Round > 0
+	}
+	return slices.Contains(step.from, t.Phase) || t.Phase == step.phase || t.Phase == step.goal
+}
+
+// all returns the topics that the step takes if none is named.
+func (step Step) all(m *Stored) ([]string, error) {
+	topics := topicsWhere(m, func(t *Topic) bool { return slices.Contains(step.from, t.Phase) || t.Phase == step.phase })
+
+	switch step.phase {
+	case Resyncing:
+		d := Describe(m, m.Mirror.Created)
+		return slices.DeleteFunc(topics, func(name string) bool {
+			stopped := func(t TopicDescription) bool { return t.Name == name && t.State == StateStopped }
+			return m.Topics[name].Phase != Resyncing && !slices.ContainsFunc(d.Topics, stopped)
+		}), nil
+	case Copying:
+		return topicsWhere(m, func(t *Topic) bool { return t.Phase == Promoting }), nil
+	case Promoting:
+		if status := m.Status(); status == nil || !status.Listed {
+			return nil, refuse("klamm mirror describe "+m.Name+", and try again", "mirror %s has not found all of its topics yet", m.Name)
+		}
+	}
+	return oneDirection(m, topics), nil
+}
+
+// oneDirection leaves out the reversed topics if there are others. Otherwise promoting the rest of a mirror would also send the
+// topics that have moved earlier back to the source.
+func oneDirection(m *Stored, topics []string) []string {
+	forward := slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return m.Topics[name].Reversed })
+	if len(forward) > 0 {
+		return forward
+	}
+	return topics
+}
+
+func topicsWhere(m *Stored, wanted func(*Topic) bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.Topics)), func(name string) bool { return !wanted(m.Topics[name]) })
+}

@@ -1,0 +1,172 @@
+package mirrors
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/klamm/klamm/internal/security/acl"
+)
+
+// Mirror is the record of a mirror. Commands write it.
+type Mirror struct {
+	// ID tells it from an earlier mirror of the same name.
+	ID         string            `json:"id"`
+	Properties map[string]string `json:"properties"`
+	Created    time.Time         `json:"created"`
+	// SourceCluster is the id that the source had at first. Another cluster at the same address is not the source.
+	SourceCluster string `json:"source_cluster"`
+	Paused        bool   `json:"paused,omitempty"`
+	// Restored says that it is paused because the record comes from a restore point. It is not stored.
+	Restored bool `json:"-"`
+}
+
+// Phase is where a topic is on its way from one cluster to the other.
+type Phase string
+
+// A command sets one of the phases that end in "ing", and the service leads on from there.
+const (
+	Copying     Phase = "copying"
+	Promoting   Phase = "promoting"
+	FailingOver Phase = "failing over"
+	Promoted    Phase = "promoted"
+	Reversing   Phase = "reversing"
+	Resyncing   Phase = "resyncing"
+)
+
+// Topic is the record of a mirror's topic.
+type Topic struct {
+	Phase Phase `json:"phase"`
+	// Reversed says that the home has the original, and the source the copy. A promotion leaves it as it is.
+	Reversed bool `json:"reversed,omitempty"`
+	// Round counts the reversals and resyncs. What is stored about the partitions holds for one round.
+	Round int `json:"round"`
+	// SourceID and HomeID are the topic's ids. The first is zero before Kafka 2.8.
+	SourceID TopicID `json:"source_id"`
+	HomeID   TopicID `json:"home_id"`
+	// Producer is set while the source has the copy and cannot keep offsets.
+	Producer *Producer `json:"producer,omitempty"`
+	// Cut is set from the promotion until the topic is copied again.
+	Cut *Cut `json:"cut,omitempty"`
+	// Stop says why nothing is copied until an operator decides, or is empty.
+	Stop string `json:"stop,omitempty"`
+}
+
+// Producer writes to a cluster that cannot keep offsets. A record's sequence number is its distance from Starts, so that the log
+// refuses a record that it has already, whichever instance sends it.
+type Producer struct {
+	ID int64 `json:"id"`
+	// Starts are the ends that the partitions of the copy had before its first record. Later partitions begin at 0.
+	Starts []int64 `json:"starts"`
+	// From are the offsets in the original that Starts stand for.
+	From []int64 `json:"from"`
+}
+
+// Cut is where the partitions ended when the copy became writable.
+type Cut struct {
+	// Original is the offset up to which the original was copied, and Copy the end of the copy.
+	Original []int64 `json:"original"`
+	Copy     []int64 `json:"copy"`
+	// Failover says that the original may have had more.
+	Failover bool          `json:"failover,omitempty"`
+	Aborted  []Transaction `json:"aborted,omitempty"`
+}
+
+// PartitionID names a partition.
+type PartitionID struct {
+	Topic string
+	Index int32
+}
+
+// String returns the partition as commands print it.
+func (p PartitionID) String() string { return p.Topic + "/" + strconv.Itoa(int(p.Index)) }
+
+// Partition is the record of a mirror's partition. The instance that copies it writes it.
+type Partition struct {
+	// Round is the topic's at the time of writing. A record of another round means nothing.
+	Round int `json:"round"`
+	// Epochs are the latest leader epochs of the original. Each is stored before its first batch is copied.
+	Epochs []Epoch `json:"epochs,omitempty"`
+	// Stop says how the original has lost or changed its history, or is empty.
+	Stop string `json:"stop,omitempty"`
+}
+
+// Epoch is a leader epoch, and the first offset of it that was copied.
+type Epoch struct {
+	Epoch  int32 `json:"epoch"`
+	Offset int64 `json:"offset"`
+}
+
+// Shifts is the record of some consecutive shifts of a partition. Its key has the Copy of the first.
+type Shifts struct {
+	Round int `json:"round"`
+	// Pairs hold, for each shift, an offset of the copy and the offset of the original that it stands for. They increase together
+	// until the next shift.
+	Pairs [][2]int64 `json:"pairs"`
+}
+
+// Offsets are a group's offsets, by topic and partition.
+type Offsets map[string]map[int32]int64
+
+// Group is the record of a group. It tells the offsets that the mirror has written from those that the group has committed.
+type Group struct {
+	// Home says that the group has moved to the home.
+	Home bool `json:"home,omitempty"`
+	// Left are the offsets in the cluster that the group does not run in, as the mirror has last seen them. They are nil if it
+	// has not looked since the group moved.
+	Left Offsets `json:"left"`
+	// Sent are the offsets that the mirror was about to write there.
+	Sent Offsets `json:"sent,omitempty"`
+}
+
+// ACLs is the record of the ACLs that a mirror has created.
+type ACLs struct {
+	Created []acl.Entry `json:"created"`
+}
+
+// Waits is the record of what holds up the partitions of one instance.
+type Waits struct {
+	Waits []Wait `json:"waits"`
+}
+
+// Wait is a cause that holds up some partitions of a topic.
+type Wait struct {
+	Topic      string  `json:"topic"`
+	Partitions []int32 `json:"partitions"`
+	Reason     string  `json:"reason"`
+}
+
+// Status is the record of what the service has last seen of a mirror.
+type Status struct {
+	At time.Time `json:"at"`
+	// Problem says why the service cannot work on the mirror as a whole, or is nil.
+	Problem *Note `json:"problem,omitempty"`
+	// Listed says that Topics has all topics that the source had, and not only the first ones.
+	Listed bool                   `json:"listed,omitempty"`
+	Topics map[string]TopicStatus `json:"topics"`
+	Groups []GroupDescription     `json:"groups"`
+	Notes  []Note                 `json:"notes"`
+}
+
+// TopicStatus is what the service has last seen of a topic.
+type TopicStatus struct {
+	// Phase and Round are those that the rest is about.
+	Phase Phase `json:"phase"`
+	Round int   `json:"round"`
+	// Waiting says what its phase waits for, or is empty.
+	Waiting string `json:"waiting,omitempty"`
+	// Ends and Copied are PartitionDescription's, by partition.
+	Ends   []int64 `json:"ends"`
+	Copied []int64 `json:"copied"`
+	// Complete is, for each partition, the latest time in Unix seconds by which everything that the original had is copied now.
+	// It is 0 while there is no lag.
+	Complete []int64 `json:"complete"`
+}
+
+// Check is the record of a dry run. A command asks, and the service answers, because only it has the secrets and the rights.
+type Check struct {
+	Name       string            `json:"name"`
+	Properties map[string]string `json:"properties"`
+	Asked      time.Time         `json:"asked"`
+	// Plan is the answer, or nil.
+	Plan *Plan `json:"plan,omitempty"`
+}

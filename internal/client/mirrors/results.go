@@ -1,0 +1,138 @@
+package mirrors
+
+import "time"
+
+// Note is something that a mirror does not copy, or cannot do.
+type Note struct {
+	// Kind is mirror, topic, partition, group, setting, acl, quota, user, token, schema or right.
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	// What says what is the matter, and Try what to do about it. Try may be empty.
+	What string `json:"what"`
+	Try  string `json:"try"`
+	// Problem says that somebody should act. Other notes only inform.
+	Problem bool `json:"problem"`
+}
+
+// Plan is the result of a dry run.
+type Plan struct {
+	// SourceCluster is the source's id.
+	SourceCluster string `json:"source_cluster"`
+	// Items will be copied.
+	Items []Item `json:"items"`
+	// Notes say what will not be, and which rights are missing.
+	Notes []Note `json:"notes"`
+	// Refusal says why the mirror cannot work at all, or is nil.
+	Refusal *Note `json:"refusal"`
+}
+
+// Item is something that a mirror will copy.
+type Item struct {
+	// Kind is as in a Note.
+	Kind   string `json:"kind"`
+	Name   string `json:"name"`
+	Detail string `json:"detail"`
+}
+
+// The states of mirrors, topics and partitions. Topics may also be in one of the other phases.
+const (
+	StateStarting = "starting" // the service has not reported yet
+	StateCopying  = "copying"
+	StatePaused   = "paused"
+	StateWaiting  = "waiting" // something holds it up, and it continues by itself once that ends
+	StateStopped  = "stopped" // it needs failover or resync
+	StatePromoted = "promoted"
+)
+
+// The states of groups.
+const (
+	GroupReady   = "ready"   // it has no members, and its offsets are copied: it can move
+	GroupRunning = "running" // its offsets are being copied, and it can move once its members have stopped
+	GroupWaiting = "waiting" // its latest offsets are not copied yet
+	GroupMoved   = "moved"   // it has had members or commits of its own in the new cluster, and is left alone
+	GroupSplit   = "split"   // it has members in both clusters, which process the same records
+)
+
+// Description is what is known about a mirror.
+type Description struct {
+	Name string `json:"name"`
+	// State is the worst state of its topics, and Reason explains it unless all is well.
+	State  string `json:"state"`
+	Reason string `json:"reason"`
+	// Source is the source's brokers, and SourceCluster its id.
+	Source        string `json:"source"`
+	SourceCluster string `json:"source_cluster"`
+	// Config is the definition. It has no secrets.
+	Config  map[string]string `json:"config"`
+	Created time.Time         `json:"created"`
+	// Checked is when the service has last reported, or nil.
+	Checked *time.Time `json:"checked"`
+	Lag
+	Topics []TopicDescription `json:"topics"`
+	Groups []GroupDescription `json:"groups"`
+	// Notes include every problem of the mirror, its topics, partitions and groups.
+	Notes []Note `json:"notes"`
+}
+
+// Lag says how far a copy is behind.
+type Lag struct {
+	// Offsets is how many are not copied yet, or nil if that is not known now.
+	Offsets *int64 `json:"lag"`
+	// Seconds is how long ago the source had only what is copied by now. It is 0 without a lag.
+	Seconds int64 `json:"lag_seconds"`
+}
+
+// TopicDescription is a topic of a mirror.
+type TopicDescription struct {
+	Name string `json:"name"`
+	// State is a state, or a Phase other than Copying.
+	State  string `json:"state"`
+	Reason string `json:"reason"`
+	// Reversed says that its records go, or last went, from this cluster to the source.
+	Reversed bool `json:"reversed"`
+	Lag
+	Partitions []PartitionDescription `json:"partitions"`
+	// Aborted are the transactions that were open at a failover.
+	Aborted []Transaction `json:"aborted"`
+}
+
+// PartitionDescription is a partition of a mirror.
+type PartitionDescription struct {
+	Partition int32  `json:"partition"`
+	State     string `json:"state"`
+	Reason    string `json:"reason"`
+	// End is where the original ends, and Copied the offset in it up to which records are copied. Each is -1 if it is not known.
+	End    int64 `json:"end"`
+	Copied int64 `json:"copied"`
+	Lag
+}
+
+// GroupDescription says whether a group can move.
+type GroupDescription struct {
+	Name string `json:"name"`
+	// Type is consumer or share.
+	Type   string `json:"type"`
+	State  string `json:"state"`
+	Reason string `json:"reason"`
+	// Reversed says that its offsets go from this cluster to the source.
+	Reversed bool     `json:"reversed"`
+	Topics   []string `json:"topics"`
+}
+
+// Transaction is the part of a source's transaction that lies in one partition.
+type Transaction struct {
+	Partition int32 `json:"partition"`
+	// ProducerID is the id that the producer has in the source.
+	ProducerID  int64 `json:"producer_id"`
+	FirstOffset int64 `json:"first_offset"`
+}
+
+// Problems returns the notes that somebody should act on.
+func (d *Description) Problems() (problems []Note) {
+	for _, n := range d.Notes {
+		if n.Problem {
+			problems = append(problems, n)
+		}
+	}
+	return problems
+}
