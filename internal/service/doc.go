@@ -10,6 +10,8 @@
 //     after a restore of the cluster (services.go, instance.go)
 //   - access: checks a user's credentials and permissions by logging in to a broker as that user, and again while a
 //     session lasts (logins.go)
+//   - secrets: limits the local files that connectors and mirrors may name, and keeps their secrets out of messages
+//     (files.go, scrubber.go)
 //   - registry: the schema registry: routes and permissions; catalog has its state, its rules and the format of
 //     _schemas (routes.go, catalog/catalog.go)
 //   - scheduler: copies the records of delay topics to their targets when they are due; the machine queue orders one

@@ -142,5 +142,5 @@ func (c *Connector) checkOverride(name, value string) error {
 		return errors.New("the property is unknown, and the connection could be less secure without it; " +
 			"check its spelling and letter case, or remove it")
 	}
-	return c.checkFiles(name, value)
+	return c.files().CheckProperty(name, value)
 }

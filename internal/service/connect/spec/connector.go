@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/process/version"
 	"github.com/klamm/klamm/internal/service/connect/transform"
+	"github.com/klamm/klamm/internal/service/secrets"
 )
 
 // Connector is the checked configuration of a connector or of one of its tasks. Its converters and transforms serve one task.
@@ -36,7 +37,7 @@ type Connector struct {
 	Worker *Worker
 
 	trusted  bool
-	scrubber scrubber
+	scrubber secrets.Scrubber
 	groups   []topicGroup
 	defaults []*connect.Defaults // of the converters
 }
@@ -101,28 +102,25 @@ func Version(d connect.Definition) string { return cmp.Or(d.Version, version.Cur
 
 // resolve expands references, and notes what must not be shown.
 func (c *Connector) resolve(raw map[string]string) (values map[string]string, problems []*connect.KeyError) {
-	providers, secretKeys := c.Worker.providers(), c.Worker.secretKeys(raw)
-	providers.CheckFile = c.checkProviderPath
-	secrets := c.Worker.secrets()
+	providers := c.Worker.providers()
+	providers.CheckFile = c.files().CheckProvided
+
+	hidden := c.Worker.secrets()
 	values = make(map[string]string, len(raw))
 	for _, key := range slices.Sorted(maps.Keys(raw)) {
-		value, err := providers.Expand(raw[key])
+		value, provided, err := secrets.Expand(providers, raw[key])
 		if err != nil {
 			problems = append(problems, &connect.KeyError{Key: key, Reason: err.Error()})
 		}
-		values[key] = value
-		if value != raw[key] {
-			secrets = append(secrets, value)
-			for _, ref := range reference().FindAllString(raw[key], -1) {
-				part, _ := providers.Expand(ref)
-				secrets = append(secrets, part)
-			}
-		} else {
+		if value == raw[key] {
 			c.warnOfUnresolved(key, value)
 		}
-		secrets = append(secrets, secretsIn(key, value, secretKeys)...)
+
+		values[key] = value
+		hidden = append(hidden, provided...)
 	}
-	c.scrubber = newScrubber(secrets)
+
+	c.scrubber = secrets.NewScrubber(append(hidden, secretsOf(values, c.Worker.secretKeys(raw))...))
 	if values["name"] != raw["name"] {
 		problems = append(problems, &connect.KeyError{Key: "name", Reason: "a name cannot refer to a config provider"})
 	}

@@ -2,31 +2,15 @@ package spec
 
 import (
 	"log/slog"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/service/secrets"
 )
 
 // Hidden replaces a secret in what users see.
-const Hidden = "[hidden]"
-
-var (
-	reference   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{[^}:]+:[^}]*\}`) })
-	secretName  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(secretNames) })
-	addressName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(addressNames) })
-)
-
-const (
-	// secretNames finds secrets among keys that no definition describes, such as the overrides and the keys of Java's connectors.
-	// It includes misspellings of "password".
-	secretNames = `(?i)(pas+w[or]*[dt]|pwd|\.pass|passphrase|secret|secret\.(access\.)?key|\.token|api\.?key|credentials|` +
-		`jaas\.config|user\.info|keystore\.key|\.key\.pem|private\.key|authorization)$`
-	// addressNames finds the keys that name servers.
-	addressNames = `(?i)(url|uri|host|hostname|server|endpoint)s?$`
-)
+const Hidden = secrets.Hidden
 
 // Mask hides the secrets of a configuration: keys with the names of secrets, passwords in URLs, and the keys in Passwords.
 type Mask struct{ Passwords []connect.Key }
@@ -42,7 +26,7 @@ func (m Mask) Redact(raw map[string]string) map[string]string {
 
 // Scrub removes the secrets of a configuration from a message.
 func (m Mask) Scrub(message string, raw map[string]string) string {
-	return newScrubber(secretsOf(raw, m.Passwords)).scrub(message)
+	return secrets.NewScrubber(secretsOf(raw, m.Passwords)).Scrub(message)
 }
 
 // Restore puts the stored secrets back into a configuration that a user has read, edited and sent again. It returns the keys that
@@ -71,14 +55,14 @@ func (w *Worker) Restore(sent, stored map[string]string) (unknown []string) {
 }
 
 // Scrub removes the connector's secrets, and everything that came from a config provider, from a message.
-func (c *Connector) Scrub(message string) string { return c.scrubber.scrub(message) }
+func (c *Connector) Scrub(message string) string { return c.scrubber.Scrub(message) }
 
 // Logger returns a logger that passes events on to log without the secrets that Scrub removes.
 func (c *Connector) Logger(log *slog.Logger) *slog.Logger {
 	if log == nil {
 		return nil
 	}
-	return slog.New(scrubbingHandler{log.Handler(), c.scrubber})
+	return c.scrubber.Logger(log)
 }
 
 // secrets returns the worker's own secrets. Connectors inherit its converters and its login, and so may repeat them.
@@ -95,35 +79,19 @@ func (w *Worker) secretKeys(raw map[string]string) []connect.Key {
 	return slices.DeleteFunc(slices.Clone(plugin.Definition().Keys), func(k connect.Key) bool { return k.Type != connect.KeyPassword })
 }
 
-func secretsOf(raw map[string]string, secretKeys []connect.Key) (secrets []string) {
+func secretsOf(raw map[string]string, secretKeys []connect.Key) (found []string) {
 	for key, value := range raw {
-		secrets = append(secrets, secretsIn(key, value, secretKeys)...)
+		found = append(found, secrets.In(key, value)...)
+		if defines(secretKeys, key) {
+			found = append(found, value)
+		}
 	}
-	return secrets
-}
-
-// secretsIn returns the parts of a value that are secret. A URL that is secret as a whole also has its passwords there, because
-// drivers repeat only parts of it.
-func secretsIn(key, value string, secretKeys []connect.Key) (secrets []string) {
-	if defines(secretKeys, key) || secretName().MatchString(key) {
-		secrets = append(secrets, value)
-	}
-	for _, s := range findURLPasswords(value, addressName().MatchString(key)) {
-		secrets = append(secrets, urlSpellings(value[s.start:s.end])...)
-	}
-	return secrets
+	return found
 }
 
 func redact(key, value string, secretKeys []connect.Key) string {
-	if defines(secretKeys, key) || secretName().MatchString(key) {
-		return hideUnlessReference(value)
+	if defines(secretKeys, key) {
+		return secrets.HideUnlessReference(value)
 	}
-	return replaceSpans(value, findURLPasswords(value, addressName().MatchString(key)), hideUnlessReference)
-}
-
-func hideUnlessReference(secret string) string {
-	if reference().ReplaceAllString(secret, "") == "" {
-		return secret
-	}
-	return Hidden
+	return secrets.Redact(key, value)
 }

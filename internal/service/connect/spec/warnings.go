@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/service/secrets"
 )
 
 // maxTypos is the most letters in which a misspelt key differs from the intended one.
@@ -47,7 +48,7 @@ func (c *Connector) warnOfUnlisted(kind string) {
 // warnOfUnresolved warns of a value that is still a reference after expansion. It ignores a value with other text around the
 // reference, which may be a password that only looks like one.
 func (c *Connector) warnOfUnresolved(key, value string) {
-	if value = strings.TrimSpace(value); value != "" && reference().FindString(value) == value {
+	if value = strings.TrimSpace(value); slices.Contains(secrets.References(value), value) {
 		provider, _, _ := strings.Cut(strings.TrimPrefix(value, "${"), ":")
 		c.Warnings = append(c.Warnings, fmt.Sprintf("%s refers to the config provider %s, which the worker lacks, so its text is used "+
 			"as it is; set config.providers in the worker's file", key, provider))

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/convert"
 	"github.com/klamm/klamm/internal/foundation/properties"
+	"github.com/klamm/klamm/internal/service/secrets"
 )
 
 // Worker is the configuration of a worker, and what it lends to its connectors.
@@ -31,8 +31,10 @@ type Worker struct {
 	// outside the data of nodes.
 	Trusted []map[string]string
 
-	environ  []string
-	reserved []client.File // out of reach for connectors
+	// Reserved is out of reach for connectors.
+	secrets.Reserved
+
+	environ []string
 }
 
 // clientKinds are the prefixes of the client properties for connectors.
@@ -44,7 +46,8 @@ func ParseWorker(values map[string]string, prefix string, environ []string) (*Wo
 	definition := workerDefinition()
 	config, err := definition.Parse(values)
 	w := &Worker{Config: config, Client: map[string]string{}, environ: environ}
-	w.reserveOwn()
+	w.ReserveOwn(config.Prefixed(""), environ)
+	w.Reserve(config.String("offset.storage.file.filename"))
 	problems := KeyErrors(err)
 
 	// Unlike Keys.Parse, a worker leaves the spaces around a client property, and removes secrets from its errors.
@@ -70,10 +73,10 @@ func ParseWorker(values map[string]string, prefix string, environ []string) (*Wo
 		problems = new(Connector).setConverters(connect.Config{}, config)
 	}
 
-	scrubber := newScrubber(w.secrets())
+	scrubber := secrets.NewScrubber(w.secrets())
 	var errs []error
 	for _, p := range problems {
-		errs = append(errs, fmt.Errorf("%s%w", prefix, &connect.KeyError{Key: p.Key, Reason: scrubber.scrub(p.Reason)}))
+		errs = append(errs, fmt.Errorf("%s%w", prefix, &connect.KeyError{Key: p.Key, Reason: scrubber.Scrub(p.Reason)}))
 	}
 	return w, errors.Join(errs...)
 }
@@ -172,7 +175,7 @@ func (c *Connector) setConverters(own, worker connect.Config) (problems []*conne
 func (c *Connector) checkConverterFiles(props map[string]string) error {
 	var problems []error
 	for _, name := range slices.Sorted(maps.Keys(props)) {
-		if err := c.checkFiles(name, props[name]); err != nil {
+		if err := c.files().CheckProperty(name, props[name]); err != nil {
 			problems = append(problems, &connect.KeyError{Key: name, Reason: err.Error()})
 		}
 	}

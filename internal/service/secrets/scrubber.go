@@ -1,4 +1,4 @@
-package spec
+package secrets
 
 import (
 	"cmp"
@@ -21,10 +21,11 @@ const minScrubbed = 4
 
 var word = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[^\s"]*[@=][^\s"]*`) })
 
-// scrubber removes secrets from messages. Every message about a connector leaves the worker through one.
-type scrubber struct{ known *strings.Replacer }
+// Scrubber removes secrets from messages. Every message about a connector or a mirror leaves its service through one.
+type Scrubber struct{ known *strings.Replacer }
 
-func newScrubber(secrets []string) scrubber {
+// NewScrubber returns a scrubber for some secrets.
+func NewScrubber(secrets []string) Scrubber {
 	replacements := map[string]string{}
 	for _, secret := range secrets {
 		secret = strings.TrimSpace(secret)
@@ -53,29 +54,34 @@ func newScrubber(secrets []string) scrubber {
 	for _, text := range slices.SortedFunc(maps.Keys(replacements), longestFirst) {
 		pairs = append(pairs, text, replacements[text])
 	}
-	return scrubber{strings.NewReplacer(pairs...)}
+	return Scrubber{strings.NewReplacer(pairs...)}
 }
 
-// scrub also removes the passwords of URLs that are not in the configuration, such as the target of a redirect.
-func (s scrubber) scrub(message string) string {
+// Scrub removes the secrets, and the passwords of URLs that are not in the configuration, such as the target of a redirect.
+func (s Scrubber) Scrub(message string) string {
 	if s.known != nil {
 		message = s.known.Replace(message)
 	}
 
 	return word().ReplaceAllStringFunc(message, func(text string) string {
-		return replaceSpans(text, findURLPasswords(text, false), hideUnlessReference)
+		return replaceSpans(text, findURLPasswords(text, false), HideUnlessReference)
 	})
+}
+
+// Logger returns a logger that passes events on to log without the secrets.
+func (s Scrubber) Logger(log *slog.Logger) *slog.Logger {
+	return slog.New(scrubbingHandler{log.Handler(), s})
 }
 
 // scrubbingHandler removes secrets from log events.
 type scrubbingHandler struct {
 	slog.Handler
-	scrubber scrubber
+	scrubber Scrubber
 }
 
 // Handle implements slog.Handler.
 func (h scrubbingHandler) Handle(ctx context.Context, r slog.Record) error {
-	clean := slog.NewRecord(r.Time, r.Level, h.scrubber.scrub(r.Message), r.PC)
+	clean := slog.NewRecord(r.Time, r.Level, h.scrubber.Scrub(r.Message), r.PC)
 	for attr := range r.Attrs {
 		clean.AddAttrs(h.scrubAttr(attr))
 	}
@@ -103,7 +109,7 @@ func (h scrubbingHandler) scrubAttr(attr slog.Attr) slog.Attr {
 	case slog.KindString, slog.KindAny:
 		// A value without secrets keeps its type.
 		text := fmt.Sprint(value.Any())
-		if clean := h.scrubber.scrub(text); clean != text {
+		if clean := h.scrubber.Scrub(text); clean != text {
 			attr.Value = slog.StringValue(clean)
 		}
 	}
