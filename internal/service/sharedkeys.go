@@ -22,6 +22,24 @@ func (o *HTTPOptions) ListenersKey(defaultURL string) Key {
 	}
 }
 
+// OptionalListenerKeys returns all keys of a service that listens only for /healthz and /metrics, and by default not at all.
+func (o *HTTPOptions) OptionalListenerKeys() Keys {
+	return Keys{
+		{
+			Name: "listeners", Kind: config.List,
+			Doc: "The URLs of /healthz and /metrics, with http or https. By default there are none.",
+			Set: func(_, value string) (err error) {
+				if value != "" {
+					o.Listeners, err = ParseListeners(value)
+				}
+				return err
+			},
+		},
+		o.SSLKeys("An ssl setting of the https listeners, such as ssl.keystore.location."),
+		o.LoginKeys(),
+	}
+}
+
 // SSLKeys returns the family that sets SSL.
 func (o *HTTPOptions) SSLKeys(doc string) Key {
 	return Key{Name: "listeners.https.*", Doc: doc, Set: SetEntry(o.SSL, "listeners.https.")}
@@ -58,8 +76,8 @@ func ClientKeys(prefix string, includes func(string) bool, set Setter) Keys {
 	}
 }
 
-// RegistryAndClientKeys returns the keys with which a service that acts for its users reaches a schema registry and the
-// cluster. They fill the two maps. title is what they call the service.
+// RegistryAndClientKeys returns the keys with which a service reaches a schema registry and the cluster. They fill the two maps.
+// title is what they call a service that acts for its users, and "" for one that always acts for itself.
 func RegistryAndClientKeys(title string, registry, cluster map[string]string) Keys {
 	// Client properties include the registry's, so the name decides where a value goes.
 	set := func(name, value string) error {
@@ -69,6 +87,11 @@ func RegistryAndClientKeys(title string, registry, cluster map[string]string) Ke
 			cluster[name] = value
 		}
 		return nil
+	}
+
+	condition := ""
+	if title != "" {
+		condition = ", if " + title + " does not authenticate its users"
 	}
 
 	keys := Keys{
@@ -84,12 +107,12 @@ func RegistryAndClientKeys(title string, registry, cluster map[string]string) Ke
 		},
 		{
 			Name: registryclient.KeyLogin, Kind: config.Password,
-			Doc: "NAME:PASSWORD for the registry, if " + title + " does not authenticate its users.",
+			Doc: "NAME:PASSWORD for the registry" + condition + ".",
 			Set: set,
 		},
 		{
 			Name: registryclient.KeyToken, Kind: config.Password,
-			Doc: "A token for the registry, if " + title + " does not authenticate its users.",
+			Doc: "A token for the registry" + condition + ".",
 			Set: set,
 		},
 	}

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/klamm/klamm/internal/client"
@@ -57,20 +58,10 @@ func (o *Options) keys() service.Keys {
 				"At the limit it reads no newer ones, and is unhealthy.",
 			Set: service.SetParsed(&o.MaxPending, parsePositive),
 		},
-		{
-			Name: "listeners", Kind: config.List,
-			Doc: "The URLs of /healthz and /metrics, with http or https. By default there are none.",
-			Set: func(_, value string) (err error) {
-				if value != "" { // a scheduler needs none
-					o.HTTP.Listeners, err = service.ParseListeners(value)
-				}
-				return err
-			},
-		},
-		o.HTTP.SSLKeys("An ssl setting of the https listeners, such as ssl.keystore.location."),
-		o.HTTP.LoginKeys(),
 	}
-	return append(own, service.ClientKeys("", client.KnownProperty, service.SetEntry(o.Client, ""))...)
+
+	connection := service.ClientKeys("", client.KnownProperty, service.SetEntry(o.Client, ""))
+	return slices.Concat(own, o.HTTP.OptionalListenerKeys(), connection)
 }
 
 func parsePositive(text string) (int64, error) {
