@@ -1,15 +1,32 @@
 package api
 
-import "github.com/klamm/klamm/internal/broker/rpc"
+import (
+	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/protocol/record"
+)
 
 // produced records what a run of Produce requests wrote, for the list of clients.
 func (s *scratch) produced(conn *rpc.Conn) {
 	for i := range s.slots {
 		l := &s.slots[i]
-		if e := &l.produced.Entry; l.took() {
-			conn.Did.Produced(l.partition.Topic(), e.LastOffset-e.BaseOffset+1, int64(len(l.produced.Records)))
+		if l.took() {
+			conn.Did.Produced(l.partition.Topic(), l.records(), int64(len(l.produced.Records)))
 		}
 	}
+}
+
+// records returns how many records the log has taken from the slot.
+func (l *slot) records() (n int64) {
+	if l.mirror == nil {
+		return l.produced.Entry.LastOffset - l.produced.Entry.BaseOffset + 1
+	}
+
+	for rest := l.produced.Records; len(rest) > 0; {
+		var b record.Batch
+		b, rest, _ = record.Next(rest)
+		n += int64(b.Count())
+	}
+	return n
 }
 
 // took reports whether the log accepted the slot's records as new ones.

@@ -28,11 +28,11 @@ func newMetrics(r prometheus.Registerer) *metrics {
 
 // appended counts one partition of a Produce request. It does not allocate or lock.
 func (m *metrics) appended(l *slot) {
-	t, e := l.partition.Stats(), &l.produced.Entry
+	t := l.partition.Stats()
 	t.ProduceRequests.Add(1)
 	if l.err == nil {
 		if l.took() {
-			t.MessagesIn.Add(e.LastOffset - e.BaseOffset + 1)
+			t.MessagesIn.Add(l.records())
 			t.BytesIn.Add(int64(len(l.produced.Records)))
 		}
 		return

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -47,6 +48,7 @@ type scratch struct {
 	slots         []slot
 	pieces        []*replica.Produced
 	groups        map[*replica.Partition]int32
+	mirrored      bool      // a slot of the run is a mirror's
 	transactional bool      // a request of the run has transactional records
 	began         time.Time // when the time began that the next response is charged for; zero if it is not measured
 }
@@ -80,8 +82,12 @@ type slot struct {
 	id        wire.UUID
 	partition *replica.Partition
 	produced  replica.Produced
+	mirror    *mirroring.Append // nil for a producer's records
 	err       error
 }
+
+// pending reports whether the slot has a producer's records that nothing has refused so far.
+func (l *slot) pending() bool { return l.err == nil && l.mirror == nil }
 
 // keepSlots limits the scratch that a connection keeps between requests.
 const keepSlots = 256
@@ -91,11 +97,15 @@ const keepSlots = 256
 func (api *produceAPI) produce(ctx context.Context, calls []rpc.Call, replies []*rpc.Reply) {
 	s := scratchOf(calls[0].Conn)
 	s.slots, s.heads, s.transactional, s.began = s.slots[:0], s.heads[:0], false, api.throttles.now()
+	s.mirrored = false
 	for i := range calls {
 		api.readProduce(ctx, s, int32(i), &calls[i], replies[i])
 	}
 	if s.transactional {
 		api.transactions.enlistSlots(ctx, s, calls)
+	}
+	if s.mirrored {
+		api.appendMirrored(ctx, s, calls)
 	}
 	api.appendAll(s, &calls[0])
 	s.produced(calls[0].Conn)
@@ -145,6 +155,12 @@ func (api *produceAPI) readProduce(ctx context.Context, s *scratch, i int32, c *
 		s.slots = append(s.slots, slot{call: i, next: -1, index: index, first: s.reader.First(), count: s.reader.TopicPartitions(), topic: topic, id: id, err: all})
 		l := &s.slots[len(s.slots)-1]
 		l.produced.Records, l.produced.Multi = records, c.Header.Version < 3
+		if field, ok := s.reader.Tags().Field(mirroring.Tag); ok {
+			s.mirrored = true
+			api.admitMirrored(c, l, field)
+			continue
+		}
+
 		s.transactional = s.transactional || l.produced.Transactional()
 		if l.err == nil {
 			l.err = api.admit(c, l, s.reader.TransactionalID)
@@ -197,11 +213,21 @@ func (api *produceAPI) admit(c *rpc.Call, l *slot, transactionalID string) (err 
 	if !api.allowed(c, auth.Write, auth.Topic, name) {
 		return code.TopicAuthorizationFailed
 	}
+	if l.mirror != nil && !api.allowed(c, auth.Alter, auth.Topic, name) {
+		return code.Errorf(code.TopicAuthorizationFailed, "not allowed to alter topic %s, and so not to choose its offsets", name)
+	}
 	if err != nil {
 		return err
 	}
 	if isInternal(name) && c.Header.ClientID != "__admin_client" {
 		return code.Errorf(code.InvalidTopicException, "topic %s is internal, and clients cannot write to it", name)
+	}
+	if l.mirror == nil {
+		if err := l.partition.CheckWritable(); err != nil { // before a coordinator learns of the partition
+			return err
+		}
+	} else if len(l.produced.Records) == 0 { // it can only free storage
+		return nil
 	}
 	if owner := api.teams.OfTopic(name); owner != nil {
 		// Brokers write dead letters, which would be lost if they were refused.
@@ -240,7 +266,7 @@ func zstdAllowed(version int16, records []byte) error {
 // appendAll groups the slots by partition, in order, and appends each group at once. c is the run's first call.
 func (api *produceAPI) appendAll(s *scratch, c *rpc.Call) {
 	if len(s.slots) == 1 {
-		if s.slots[0].err == nil {
+		if s.slots[0].pending() {
 			api.appendGroup(s, 0, c, true)
 		}
 		return
@@ -248,7 +274,7 @@ func (api *produceAPI) appendAll(s *scratch, c *rpc.Call) {
 	clear(s.groups)
 	for i := range s.slots {
 		l := &s.slots[i]
-		if l.err != nil {
+		if !l.pending() {
 			continue
 		}
 		head, seen := s.groups[l.partition]
@@ -261,7 +287,7 @@ func (api *produceAPI) appendAll(s *scratch, c *rpc.Call) {
 		s.slots[head].last = int32(i)
 	}
 	for i := range s.slots {
-		if l := &s.slots[i]; l.err == nil && s.groups[l.partition] == int32(i) {
+		if l := &s.slots[i]; l.pending() && s.groups[l.partition] == int32(i) {
 			api.appendGroup(s, int32(i), c, len(s.groups) == 1)
 		}
 	}
@@ -327,7 +353,9 @@ func (api *produceAPI) answerProduce(s *scratch, h *produceHead, slots []slot, c
 				park.waits = append(park.waits, produceWait{partition: l.partition, last: e.LastOffset, cuts: l.produced.Cuts, place: i, code: w.Len() + 4})
 			}
 		} else {
-			noteRefusal(c, l)
+			if l.mirror == nil {
+				noteRefusal(c, l)
+			}
 			endpoints = api.failProduce(a, l, c, endpoints)
 		}
 		w.Partition(a)

@@ -26,6 +26,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -251,6 +252,12 @@ func TestTheTableNamesEveryCheckThatHandlersMake(t *testing.T) {
 		}
 		if asked.refuses = nil; special[row.Key] != nil {
 			call(&row, min(row.Max, 9), special[row.Key])
+		}
+		if row.Key == keyProduce {
+			tags := wire.OneTag(mirroring.Tag, mirroring.Append{Mirror: "m"}.Encode(nil))
+			call(&row, 9, &wire.ProduceRequest{Acks: 1, TopicData: []wire.ProduceRequestTopicProduceData{
+				{Name: "t", PartitionData: []wire.ProduceRequestPartitionProduceData{{Tags: tags}}},
+			}})
 		}
 		if row.Key == keyDescribeCluster {
 			listener = "CONTROLLER"

@@ -386,7 +386,7 @@ func (api *transactionAPIs) enlistSlots(ctx context.Context, s *scratch, calls [
 	var all []enlisting
 	for i := range s.slots {
 		l := &s.slots[i]
-		if l.err != nil || !l.produced.Transactional() {
+		if !l.pending() || !l.produced.Transactional() {
 			continue
 		}
 		c, h := &calls[l.call], &s.heads[l.call]

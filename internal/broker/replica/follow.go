@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/isr"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
@@ -92,17 +94,18 @@ func (p *Partition) receive(at position, d *wire.FetchResponsePartitionData) (ch
 			return false, err
 		}
 	}
+	compacted := compactedTo(d)
 	p.mu.Lock()
 	if !p.stands(at) {
 		p.mu.Unlock()
 		return false, errMoved
 	}
-	if err = p.Log().AppendAsFollower(batches); err != nil {
+	if err = p.Log().AppendCopied(batches, compacted); err != nil {
 		p.mu.Unlock()
 		return false, err
 	}
 	p.current.Store(true)
-	p.mirrored(func(l *commitlog.Log) error { return l.AppendAsFollower(batches) })
+	p.mirrored(func(l *commitlog.Log) error { return l.AppendCopied(batches, compacted) })
 	moved := p.state.Follow(d.HighWatermark, p.Log().Bounds().End)
 	if moved {
 		p.setHighWatermark()
@@ -119,6 +122,14 @@ func (p *Partition) receive(at position, d *wire.FetchResponsePartitionData) (ch
 		changed, err = true, p.Log().AdvanceStart(min(d.LogStartOffset, b.HighWatermark))
 	}
 	return changed, err
+}
+
+// compactedTo returns what the leader says about the gaps in its records; see commitlog.Log.CompactedTo.
+func compactedTo(d *wire.FetchResponsePartitionData) int64 {
+	if value, _ := d.Tags.Field(mirroring.CompactedTag); len(value) == 8 {
+		return int64(binary.BigEndian.Uint64(value))
+	}
+	return commitlog.AnyGap
 }
 
 // wholeBatches checks the batches in records, and leaves out an incomplete one at the end.

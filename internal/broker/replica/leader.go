@@ -41,6 +41,8 @@ func (p *Partition) lead(d isr.Partition, now time.Time) (err error) {
 		p.state.Raise(tier.End)
 		p.setHighWatermark()
 	}
+	p.writer.clean = false // as a follower, it may have got mirrored batches
+	_ = p.abortMirrored()  // the next append tries again, and reports the error
 	p.advance()
 	if p.Log().Options().FlushBeforeAck { // what this broker got as a follower may not be on disk yet
 		p.Log().RequestFlush()
@@ -174,9 +176,14 @@ func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
 	moved := wrote && p.advance()
 	deferred := wrote && o.Acks == -1 && opts.FlushBeforeAck && p.deferFlush()
 	p.mu.Unlock()
-	if !wrote {
-		return err
+	if wrote {
+		p.announce(&opts, &o, moved, deferred)
 	}
+	return err
+}
+
+// announce wakes those who wait for an append, and has it flushed unless that is deferred. moved says that the high watermark has.
+func (p *Partition) announce(opts *commitlog.Options, o *AppendOptions, moved, deferred bool) {
 	woken := o.Woken
 	if opts.FlushBeforeAck && p.followed.Load() {
 		woken = nil // the followers write to their disks while this broker writes to its own
@@ -199,7 +206,6 @@ func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
 			}
 		}
 	}
-	return err
 }
 
 // deferFlush reports whether an append with acks=all can do without a flush of its own. Its producer has to wait for a follower
@@ -211,25 +217,38 @@ func (p *Partition) deferFlush() bool {
 	return ok
 }
 
+// accepts returns why this broker cannot append now, or nil. mu is held.
+func (p *Partition) accepts(o *AppendOptions) error {
+	switch {
+	case !p.state.Leading(), p.shortening:
+		return code.NotLeaderOrFollower
+	case o.Epoch >= 0 && o.Epoch != p.state.LeaderEpoch():
+		return code.FencedLeaderEpoch
+	case o.Acks == -1 && p.state.UnderMinISR():
+		return code.NotEnoughReplicas
+	case o.Acks == 1 && !o.Internal && p.handover.active():
+		return code.NotLeaderOrFollower
+	}
+	return nil
+}
+
 // write appends the good entries to the log. mu is held. If the disk fills up
 // after some of them were written, those count, and only the others fail.
 func (p *Partition) write(entries []*Produced, o *AppendOptions) (wrote bool, err error) {
-	epoch := p.state.LeaderEpoch()
-	switch {
-	case !p.state.Leading():
-		return false, code.NotLeaderOrFollower
-	case o.Epoch >= 0 && o.Epoch != epoch:
-		return false, code.FencedLeaderEpoch
-	case o.Acks == -1 && p.state.UnderMinISR():
-		return false, code.NotEnoughReplicas
-	case o.Acks == 1 && !o.Internal && p.handover.active():
-		return false, code.NotLeaderOrFollower
+	if err := p.accepts(o); err != nil {
+		return false, err
 	}
+	if err := p.abortMirrored(); err != nil {
+		return false, err
+	}
+
+	epoch := p.state.LeaderEpoch()
 	var few [16]*commitlog.Entry // on the stack, large enough for most calls
 	list := few[:0]
 	cuts := p.cuts.Load()
 	for _, e := range entries {
-		if e.Cuts = cuts; e.good() {
+		e.Cuts = cuts
+		if e.good() && (p.writer.mirror == "" || p.admitToMirror(&e.Entry)) {
 			list = append(list, &e.Entry)
 		}
 	}
@@ -346,16 +365,24 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (start int6
 	if offset < 0 || offset > hw {
 		return -1, code.Errorf(code.OffsetOutOfRange, "cannot delete records of %s-%d before offset %d: the high watermark is %d; use a smaller offset, or -1 to delete everything up to it", p.topic, p.index, offset, hw)
 	}
+	if err := p.advanceStart(ctx, offset); err != nil {
+		return -1, err
+	}
+	return p.Start(), nil
+}
+
+// advanceStart moves the leader's start to an offset that is at most the high watermark, and tells the followers.
+func (p *Partition) advanceStart(ctx context.Context, offset int64) error {
 	if p.Log().Options().Tiered && offset > p.Start() {
 		if err := p.remote().Trim(ctx, p, offset); err != nil {
-			return -1, err
+			return err
 		}
 	}
 	if err := p.Log().AdvanceStart(offset); err != nil {
-		return -1, p.unlessGone(err)
+		return p.unlessGone(err)
 	}
 	p.wake(OnEnd|OnWatermark, nil)
-	return p.Start(), nil
+	return nil
 }
 
 // AwaitStart waits until the logs of all in-sync replicas start at offset or later.

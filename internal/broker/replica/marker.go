@@ -2,8 +2,10 @@ package replica
 
 import (
 	"context"
+	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
@@ -21,23 +23,31 @@ type Marker struct {
 	Idle commitlog.Guard
 }
 
+// batch returns the marker as a control batch.
+func (m Marker) batch(now time.Time) (record.Batch, error) {
+	kind := record.ControlAbort
+	if m.Commit {
+		kind = record.ControlCommit
+	}
+
+	producer := record.Producer{ID: m.ProducerID, Epoch: m.Epoch, Sequence: record.NoSequence}
+	var b record.Builder
+	b.Reset(nil, record.BuilderOptions{Control: true, Transactional: true, Producer: &producer})
+	b.AppendEndTxn(now.UnixMilli(), kind, m.Coordinator)
+	return b.Finish()
+}
+
 // EndTransaction writes a marker, and waits until the in-sync replicas have it. Writing one again does no harm.
 //
 //	code.NotLeaderOrFollower, code.NotEnoughReplicas, code.KafkaStorageError  as Append
 //	code.InvalidProducerEpoch          a newer producer, or transaction, has written to the partition
 //	code.TransactionCoordinatorFenced  a newer coordinator has
 //	code.ConcurrentTransactions        the transaction has ended or got more records, contrary to Marker.Idle
+//	code.PolicyViolation               only the source of a mirror topic can end that transaction
 //	code.RequestTimedOut               ctx has ended; the marker may be written
 func (p *Partition) EndTransaction(ctx context.Context, m Marker) error {
 	now := p.Log().Now()
-	var b record.Builder
-	b.Reset(nil, record.BuilderOptions{Control: true, Transactional: true, Producer: &record.Producer{ID: m.ProducerID, Epoch: m.Epoch, Sequence: record.NoSequence}})
-	kind := record.ControlAbort
-	if m.Commit {
-		kind = record.ControlCommit
-	}
-	b.AppendEndTxn(now.UnixMilli(), kind, m.Coordinator)
-	batch, err := b.Finish()
+	batch, err := m.batch(now)
 	if err != nil {
 		return err
 	}
@@ -100,12 +110,16 @@ type OpenTransaction struct {
 }
 
 // OpenTransactions returns the open transactions in all partitions that this broker leads, in no particular order.
+// It leaves out those that a mirror is copying, which no coordinator of this cluster knows.
 func (s *Set) OpenTransactions() (all []OpenTransaction) {
 	for _, p := range s.unsorted() {
 		if _, leads := p.Leading(); !leads {
 			continue
 		}
 		for _, t := range p.Log().OpenTransactions() {
+			if mirroring.IsMirrored(t.Producer) && p.Log().Mirror() != "" {
+				continue
+			}
 			all = append(all, OpenTransaction{p.topic, p.index, p.Log().EpochAt(t.First), t})
 		}
 	}

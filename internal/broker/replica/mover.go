@@ -429,7 +429,7 @@ func transfer(from, to *commitlog.Log) (int, error) {
 		}
 	}
 	b := s.Bytes()
-	return len(b), to.AppendAsFollower(b)
+	return len(b), to.AppendCopied(b, from.CompactedTo())
 }
 
 // reflect copies the last records, and has the partition write to both logs from now on.

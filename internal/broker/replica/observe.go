@@ -277,6 +277,7 @@ func (s *Set) open(m *metadata.Topic, index int32, home *commitlog.Dir, opts com
 	p.state = isr.New(s.cfg.NodeID, min(b.HighWatermark, b.End), s.cfg.MaxLag)
 	p.state.Raise(b.Start) // the journal that remembers the high watermark may be lost
 	p.state.SetMinISR(int(opts.MinInsyncReplicas))
+	p.setWriter(&opts)
 	p.setHighWatermark()
 	return p, nil
 }

@@ -73,6 +73,7 @@ type Partition struct {
 	flushDeferred bool
 	frozen        bool // the high watermark stands still; see Freeze
 	handover      handover
+	writer        writer // who may append; see mirrored.go
 
 	fetcher *fetcher // copies the partition in the leader epoch fetched; both are guarded by the replicator's mu
 	fetched int32
@@ -196,6 +197,8 @@ func (p *Partition) configure(o commitlog.Options) {
 	}
 	p.mu.Lock()
 	p.state.SetMinISR(int(o.MinInsyncReplicas))
+	p.setWriter(&o)
+	_ = p.abortMirrored() // the next append tries again, and reports the error
 	p.advance()
 	p.mu.Unlock()
 	p.wakeAll(false)

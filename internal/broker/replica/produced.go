@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
@@ -95,6 +96,10 @@ func (p *Partition) prepareBatches(e *Produced, opts *commitlog.Options, o *Appe
 		}
 		if b.ProducerID() >= 0 && b.ProducerEpoch() < 0 {
 			return code.Errorf(code.InvalidProducerEpoch, "batch for %s-%d has producer id %d and epoch %d; epochs start at 0", p.topic, p.index, b.ProducerID(), b.ProducerEpoch())
+		}
+		if mirroring.IsMirrored(b.ProducerID()) {
+			return code.Errorf(code.InvalidRecord, "batch for %s-%d has producer id %d, which is reserved for mirrors; "+
+				"get an id with InitProducerId", p.topic, p.index, b.ProducerID())
 		}
 		if err := b.Validate(record.FromClient); err != nil {
 			return err

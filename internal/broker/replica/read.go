@@ -33,6 +33,8 @@ type ReadResult struct {
 	Aborted []commitlog.AbortedTxn
 	// Remote says that the records are in the store, and Loading that they have yet to arrive. Readers are woken then.
 	Remote, Loading bool
+	// CompactedTo comes with the records for a follower; see commitlog.Log.CompactedTo.
+	CompactedTo int64
 	// Seed comes with code.OffsetMovedToTieredStorage.
 	Seed commitlog.Seed
 	// Diverging reports that the reader's log is not a prefix of this one. It must
@@ -162,6 +164,7 @@ func (p *Partition) readLog(l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, 
 			out.Data.Release()
 			return err
 		}
+		out.CompactedTo = l.CompactedTo()
 	}
 
 	if q.Committed && out.Data.Len() > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
@@ -136,6 +137,10 @@ func (p *planner) configsOf(image *metadata.Image, t *points.Topic, defaults map
 		configs[keyPolicy] = t.Policy
 	}
 	maps.Copy(configs, t.Configs)
+
+	if p.As != "" && p.As != t.Name { // a mirror knows its topics by their names
+		configs = mirroring.WithoutKeys(configs)
+	}
 
 	// Without the scheduler's checkpoint, a delay topic would deliver its records a second time.
 	if !p.whole() {

@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/txn"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog"
@@ -74,6 +75,10 @@ func (o *outcomes) end(p *replica.Partition) error {
 	slices.SortFunc(open, func(a, b commitlog.OpenTransaction) int { return cmp.Compare(a.Producer, b.Producer) })
 
 	for _, t := range open {
+		if mirroring.IsMirrored(t.Producer) { // the mirror brings its marker, or else the leader aborts it
+			continue
+		}
+
 		kind := record.ControlAbort
 		if o.committing[t.Producer] {
 			kind = record.ControlCommit

@@ -35,7 +35,7 @@ func (l *leader) open(ctx context.Context) error {
 
 	// Replicas apply retention at different offsets until the topic is tiered.
 	tier, start := l.replica.Tier(), log.Bounds().Start
-	if tier != nil && start > tier.End {
+	if tier != nil && start > tier.End && (tier.Start < tier.End || log.Mirror() == "") { // an empty mirror skips ahead
 		l.log.Warn("the log begins after the uploaded records, so the partition now starts there", "event", "tier_gap",
 			"from", tier.Start, "tiered_end", tier.End, "to", start)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
@@ -65,7 +66,9 @@ func (b *builder) index(batch record.Batch) {
 	if n := len(b.epochs); n == 0 || b.epochs[n-1].Epoch < batch.LeaderEpoch() {
 		b.epochs = append(b.epochs, tiering.Epoch{Epoch: batch.LeaderEpoch(), Start: e.End})
 	}
-	b.maxProducerID = max(b.maxProducerID, batch.ProducerID())
+	if id := batch.ProducerID(); !mirroring.IsMirrored(id) {
+		b.maxProducerID = max(b.maxProducerID, id)
+	}
 
 	e.Bytes += size
 	e.End = batch.NextOffset()

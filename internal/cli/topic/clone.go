@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
 // clone returns klamm topic clone.
@@ -49,7 +50,8 @@ func clone(a *app.App) *cobra.Command {
 			}
 			for _, r := range of.Rows {
 				// Copy only the topic's own settings. The others come from the brokers, for the new topic too.
-				if _, other := others[r.Key]; !other && r.From() == kmsg.ConfigSourceDynamicTopicConfig {
+				_, other := others[r.Key]
+				if !other && r.From() == kmsg.ConfigSourceDynamicTopicConfig && !mirroring.IsKey(r.Key) {
 					spec.Configs[r.Key] = r.Value
 				}
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/points"
 )
 
@@ -140,7 +141,9 @@ func Downgrade(all []Feature) []Change {
 
 // DowngradeTo05 returns those changes of [Downgrade] that release 0.5 needs. The result is never nil.
 func DowngradeTo05(all []Feature) []Change {
-	return slices.DeleteFunc(Downgrade(all), func(c Change) bool { return c.Feature != points.Feature })
+	return slices.DeleteFunc(Downgrade(all), func(c Change) bool {
+		return c.Feature != points.Feature && c.Feature != mirroring.Feature
+	})
 }
 
 // Unraised returns the names of Klamm's own features that all brokers support at a higher level.

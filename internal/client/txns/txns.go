@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
 // The states of a transactional id that this package treats in a special way.
@@ -231,6 +232,9 @@ const (
 	Unknown = "unknown" // its coordinator did not answer
 )
 
+// Mirrored is the state of an open transaction that a mirror is copying from another cluster.
+const Mirrored = "Mirrored"
+
 // lateAfter is how long after its timeout a transaction is late. Apache Kafka looks for such transactions every 10 seconds.
 const lateAfter = time.Minute
 
@@ -312,6 +316,8 @@ func judge(ctx context.Context, cl *client.Client, list []Producer, now time.Tim
 func newOpen(p Producer, id string, d kadm.DescribedTransaction, complete bool, now time.Time) Open {
 	o := Open{Producer: p, TransactionalID: id, State: d.State, Finding: Fine, IdleSeconds: Since(p.LastTimestamp, now)}
 	switch {
+	case mirroring.IsMirrored(p.ProducerID): // the source ends it, or the leader does at the promotion
+		o.State = Mirrored
 	case !complete, d.Err != nil && !errors.Is(d.Err, kerr.TransactionalIDNotFound):
 		o.Finding = Unknown
 	case id == "", d.Err != nil, !IsOpen(d.State) || d.ProducerID != p.ProducerID || !d.Topics.Lookup(p.Topic, p.Partition):

@@ -227,6 +227,9 @@ func (a *alteration) decide(img *metadata.Image, env *Env, receiver int32) ([]*w
 		if err := alterDelayTopic(a.name, old, next); err != nil {
 			return nil, err
 		}
+		if err := checkMirrorTopic(img, a.name, next); err != nil {
+			return nil, err
+		}
 		if err := limitTeamTopic(img, env, a.name, old, next); err != nil {
 			return nil, err
 		}

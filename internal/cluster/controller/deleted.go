@@ -124,13 +124,17 @@ func (c *creation) restore(t *wire.CreateTopicsRequestCreatableTopic, from strin
 	if err := checkDelayRestoration(c.img, old, t.Name); err != nil {
 		return err
 	}
+	configs := restoredConfigs(old, t.Name)
+	if err := checkMirrorTopic(c.img, t.Name, configs); err != nil {
+		return err
+	}
 	epoch := int32(0)
 	for _, p := range old.Partitions {
 		epoch = max(epoch, p.LeaderEpoch+1)
 	}
 	id := c.unusedID()
 	recs := []metadata.Record{metadata.RestoredTopic(t.Name, id, old.From(epoch, c.env.Now.UnixMilli()))}
-	recs = append(recs, metadata.ConfigRecords(metadata.ConfigResource{Type: metadata.TopicResource, Name: t.Name}, old.Configs)...)
+	recs = append(recs, metadata.ConfigRecords(metadata.ConfigResource{Type: metadata.TopicResource, Name: t.Name}, configs)...)
 	for n := range old.Partitions {
 		p, err := c.restorePartition(old, n)
 		if err != nil {
@@ -150,7 +154,7 @@ func (c *creation) restore(t *wire.CreateTopicsRequestCreatableTopic, from strin
 	if len(old.Partitions) > 0 {
 		result.ReplicationFactor = int16(len(old.Partitions[0].Replicas))
 	}
-	result.Configs = c.effective(old.Configs)
+	result.Configs = c.effective(configs)
 	return nil
 }
 

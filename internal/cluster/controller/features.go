@@ -8,6 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -165,6 +166,8 @@ func needed(img *metadata.Image, name string, level int16) string {
 		return tiersNeeded(img)
 	case points.Feature:
 		return backupNeeded(img)
+	case mirroring.Feature:
+		return mirrorsNeeded(img)
 	case metadata.VersionFeature:
 	default:
 		return ""

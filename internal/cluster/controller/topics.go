@@ -118,6 +118,9 @@ func (c *creation) create(t *wire.CreateTopicsRequestCreatableTopic, result *wir
 	if err != nil {
 		return err
 	}
+	if err := checkMirrorTopic(c.img, t.Name, values); err != nil {
+		return err
+	}
 	if err := limitTeamTopic(c.img, c.env, t.Name, nil, values); err != nil {
 		return err
 	}

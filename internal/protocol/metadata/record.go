@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/balancing"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -70,6 +71,7 @@ func SupportedFeatures() []FeatureRange {
 		{GroupFeature, 0, MaxGroup},
 		{points.Feature, 0, points.MaxFeature},
 		{balancing.Feature, 0, MaxBalancer},
+		{mirroring.Feature, 0, mirroring.MaxFeature},
 		{QueueFeature, 0, MaxQueue},
 		{TeamsFeature, 0, MaxTeams},
 		{tiering.Feature, 0, tiering.MaxFeature},

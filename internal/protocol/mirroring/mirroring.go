@@ -5,11 +5,17 @@ package mirroring
 import (
 	"encoding/binary"
 	"errors"
+	"maps"
 	"strings"
+
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // Feature is the feature whose level 1 says that all nodes know mirror topics.
 const Feature = "klamm.mirror.version"
+
+// MaxFeature is the level of new clusters.
+const MaxFeature int16 = 1
 
 // The keys of a mirror topic.
 const (
@@ -24,6 +30,35 @@ const (
 // Name returns the mirror among a topic's configs, or "" if it is not a mirror topic.
 func Name(configs map[string]string) string { return strings.TrimSpace(configs[KeyName]) }
 
+// IsKey reports whether a key is one of a mirror topic.
+func IsKey(key string) bool { return key == KeyName || key == KeyPromoting || key == KeySourceIDs }
+
+// WithoutKeys returns a copy of a topic's configs for another topic, which is no mirror.
+func WithoutKeys(configs map[string]string) map[string]string {
+	configs = maps.Clone(configs)
+	maps.DeleteFunc(configs, func(key, _ string) bool { return IsKey(key) })
+	return configs
+}
+
+// ConfigKeys returns the keys of mirror topics.
+func ConfigKeys() []config.Key {
+	return []config.Key{
+		{
+			Name: KeyName, Scope: config.Topic, Kind: config.String, Default: "", Since: "0.6",
+			Doc: "The mirror that writes the topic. Producers are refused, and the log start follows the source " +
+				"instead of retention. klamm mirror sets and removes it.",
+		},
+		{
+			Name: KeyPromoting, Scope: config.Topic, Kind: config.Boolean, Default: "false", Since: "0.6",
+			Doc: "Whether a mirror topic is about to become writable, so that producers get an error that they retry.",
+		},
+		{
+			Name: KeySourceIDs, Scope: config.Topic, Kind: config.List, Default: "", Since: "0.6",
+			Doc: "The ids of the topics that this one is a copy of, with the same offsets. It stays after a promotion.",
+		},
+	}
+}
+
 // ProducerBit is set in the producer id of each mirrored batch that has one. No client gets such an id, so a producer of this
 // cluster is never taken for one of the source.
 const ProducerBit = int64(1) << 62
@@ -34,6 +69,10 @@ func IsMirrored(producerID int64) bool { return producerID >= 0 && producerID&Pr
 // Tag is the tagged field of a partition in a Produce request that holds an Append.
 const Tag = 0x6b6d
 
+// CompactedTag is the tagged field of a partition in a Fetch response by which the leader of a mirror topic tells a follower
+// how far it has compacted its log, as an int64. Later gaps are those of the source.
+const CompactedTag = 0x6b63
+
 // Append asks a leader to store any number of batches at the offsets that they have.
 type Append struct {
 	// Mirror must be the topic's KeyName.
@@ -41,6 +80,7 @@ type Append struct {
 	// End is the log end that the sender expects. With another one, nothing changes, and the error is OFFSET_OUT_OF_RANGE.
 	End int64
 	// Start is the source's log start. The log's start moves up to it, but not past the log's end after the append.
+	// Without batches, an empty log continues at Start.
 	Start int64
 }
 

@@ -243,6 +243,14 @@ func (b Batch) SetLogAppendTime(now int64) { b.SetMaxTimestamp(LogAppendTime, no
 // ProducerID returns the id of the idempotent producer, or [NoProducerID].
 func (b Batch) ProducerID() int64 { return int64(binary.BigEndian.Uint64(b[offProducerID:])) }
 
+// SetProducerID sets the producer id, and updates the CRC.
+func (b Batch) SetProducerID(id int64) {
+	if b.ProducerID() != id {
+		binary.BigEndian.PutUint64(b[offProducerID:], uint64(id))
+		b.Seal()
+	}
+}
+
 // ProducerEpoch returns the epoch of the idempotent producer, or [NoProducerEpoch].
 func (b Batch) ProducerEpoch() int16 { return int16(binary.BigEndian.Uint16(b[offProducerEpoch:])) }
 

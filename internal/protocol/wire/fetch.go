@@ -335,7 +335,7 @@ func (w *FetchResponseWriter) Len() int { return len(w.b) }
 // partitionTags appends the tagged fields of a partition.
 func (w *FetchResponseWriter) partitionTags(b []byte, p *FetchResponsePartitionData) []byte {
 	count := len(b)
-	b = append(b, 0) // at most three fields
+	b = append(b, byte(p.Tags.len())) // the fields are few
 	var at int
 	if !p.DivergingEpoch.isDefault() {
 		b[count]++
@@ -352,7 +352,7 @@ func (w *FetchResponseWriter) partitionTags(b []byte, p *FetchResponsePartitionD
 		b, at = beginTag(b, 2)
 		b = endTag(p.SnapshotId.encode(b, w.version), at)
 	}
-	return b
+	return p.Tags.rest(b, 0)
 }
 
 func (w *FetchResponseWriter) endTopic() {

@@ -68,6 +68,7 @@ func (r *FetchResponseReader) Next() (topic string, id UUID, p *FetchResponsePar
 			d.skipTagsOf(fetchedTopicList)
 		}
 	}
+	r.part.Tags, d.tags = nil, 0 // each of any number of partitions may have one of ours
 	if r.part.decode(d, r.version); d.err != nil {
 		return "", UUID{}, nil
 	}

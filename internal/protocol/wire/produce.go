@@ -127,6 +127,7 @@ func (r *ProduceReader) Next() (topic string, topicID UUID, partition int32, rec
 		}
 	}
 	r.part = ProduceRequestPartitionProduceData{}
+	r.d.tags = 0 // each of any number of partitions may have one of ours
 	if r.part.decode(&r.d, r.version); r.d.err != nil {
 		return "", UUID{}, 0, nil, false
 	}
@@ -147,6 +148,9 @@ func (r *ProduceReader) endTopic() {
 
 // First reports whether the partition that Next returned last is the first of its topic.
 func (r *ProduceReader) First() bool { return r.first }
+
+// Tags returns the unknown tagged fields of the partition that Next returned last. Only these need memory.
+func (r *ProduceReader) Tags() *Tags { return r.part.Tags }
 
 // TopicPartitions returns the number of partitions of the current topic.
 func (r *ProduceReader) TopicPartitions() int { return r.count }

@@ -375,7 +375,10 @@ func (l *Log) checkpointStep(o *Options) int64 {
 // AppendAsFollower appends batches with the offsets and epochs that the leader gave them.
 // Offsets must increase, and epochs must not decrease. A log cleaner on the leader may have
 // left gaps between batches. The caller has checked the bytes.
-func (l *Log) AppendAsFollower(batches []byte) error {
+func (l *Log) AppendAsFollower(batches []byte) error { return l.AppendCopied(batches, AnyGap) }
+
+// AppendCopied is AppendAsFollower for batches in which only the gaps before offset compacted count as purges; see CompactedTo.
+func (l *Log) AppendCopied(batches []byte, compacted int64) error {
 	if len(batches) == 0 {
 		return nil
 	}
@@ -388,7 +391,7 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 	sc := l.d.scratch.Get().(*scratch)
 	l.mu.Lock()
 	a := appending{l: l, o: o, sc: sc, now: now.UnixMilli(), clock: l.d.clock(now)}
-	err := a.follow(batches)
+	err := a.follow(batches, compacted)
 	l.mu.Unlock()
 	sc.reset()
 	l.d.scratch.Put(sc)
@@ -398,7 +401,7 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 	return err
 }
 
-func (a *appending) follow(batches []byte) error {
+func (a *appending) follow(batches []byte, compacted int64) error {
 	l := a.l
 	if err := l.shut(); err != nil {
 		return err
@@ -420,12 +423,14 @@ func (a *appending) follow(batches []byte) error {
 		case b.LeaderEpoch() < epoch:
 			return code.Errorf(code.CorruptMessage, "the batch at offset %d of %s has leader epoch %d, after epoch %d", b.BaseOffset(), l.name(), b.LeaderEpoch(), epoch)
 		}
-		gaps.observe(b, next)
+		if next < compacted {
+			gaps.observe(b, next)
+		}
 		next, epoch, rest = b.NextOffset(), b.LeaderEpoch(), r
 	}
 	if gaps.end > 0 {
 		l.store.st.Lock()
-		l.compactor.cleaned.purges.end = max(l.compactor.cleaned.purges.end, gaps.end)
+		l.compactor.cleaned.purges.end = max(l.compactor.cleaned.purges.end, min(gaps.end, compacted))
 		l.store.st.Unlock()
 	}
 	for rest := batches; len(rest) > 0; {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
@@ -297,6 +298,10 @@ func OptionsFrom(get func(name string) string) (Options, error) {
 	if o.Tiered || tiering.IsTrue(get(tiering.KeyDeleteOnDisable)) { // they decide what stays when tiering is turned off
 		o.LocalRetentionMs = localLimit(number("local.retention.ms"), o.RetentionMs)
 		o.LocalRetentionBytes = localLimit(number("local.retention.bytes"), o.RetentionBytes)
+	}
+	if o.Mirror = strings.TrimSpace(get(mirroring.KeyName)); o.Mirror != "" {
+		o.Promoting = tiering.IsTrue(get(mirroring.KeyPromoting))
+		o.RetentionMs, o.RetentionBytes = -1, -1 // its start follows the source
 	}
 	o.FileDeleteDelayMs = number("file.delete.delay.ms")
 	o.FlushBeforeAck, o.Preallocate = get("flush.before.ack") == "true", get("preallocate") == "true"

@@ -54,6 +54,10 @@ type Options struct {
 	// means no limit (local.retention.ms, local.retention.bytes).
 	Tiered                                bool
 	LocalRetentionMs, LocalRetentionBytes int64
+	// Mirror names the mirror that writes the log, or is empty (klamm.mirror.name). The gaps in what it appends are no purges.
+	// Promoting says that it is about to stop (klamm.mirror.promoting).
+	Mirror    string
+	Promoting bool
 	// DeletedAt is when the topic was deleted, in ms since 1970, and AwayMs for how long, if it was restored. Older records do not age
 	// in that time, or RetentionMs could delete them as soon as they are back.
 	DeletedAt, AwayMs int64

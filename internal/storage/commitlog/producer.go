@@ -8,6 +8,7 @@ import (
 	"sort"
 
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
@@ -222,7 +223,8 @@ func (s *producers) checkMarker(e *Entry, b record.Batch) (repeated int64, err e
 // the previous state. now is the broker's time in ms.
 func (s *producers) apply(b record.Batch, now int64, u *[]undo) {
 	id := b.ProducerID()
-	if id < 0 {
+	mirrored := mirroring.IsMirrored(id)
+	if id < 0 || mirrored && !b.IsTransactional() { // nobody checks a mirror's sequence numbers
 		return
 	}
 	p := s.m[id]
@@ -240,7 +242,7 @@ func (s *producers) apply(b record.Batch, now int64, u *[]undo) {
 	if u != nil {
 		*u = append(*u, undo{p, *p, created, s.open, len(s.ended), len(s.aborted)})
 	}
-	if e := b.ProducerEpoch(); e > p.epoch {
+	if e := b.ProducerEpoch(); e > p.epoch || mirrored && e < p.epoch { // in a chain of mirrors, the id may be another cluster's
 		p.epoch, p.n, p.former = e, 0, nil
 	}
 	p.lastTime, p.appended = max(b.MaxTimestamp(), p.lastTime), now

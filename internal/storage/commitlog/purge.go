@@ -39,6 +39,21 @@ type pin struct {
 // are committed.
 func (l *Log) Purged() int64 { return l.compactor.purged() }
 
+// AnyGap is the CompactedTo of a log in which every gap may be a purge.
+const AnyGap int64 = math.MaxInt64
+
+// CompactedTo returns an offset from which on no cleaner of this cluster has left a gap. It is AnyGap except in a mirror, which
+// gets gaps from its source: no replica has had those records, so none lacks their tombstones. Call it after the read for a copy.
+func (l *Log) CompactedTo() int64 {
+	if l.Mirror() == "" {
+		return AnyGap
+	}
+
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+	return max(l.compactor.cleaned.to, l.compactor.cleaned.purges.end)
+}
+
 // PinEmpty is Pin for a copy that has no records yet, and so cannot have missed anything.
 func (l *Log) PinEmpty(c Copy, offset int64, ttl time.Duration) {
 	l.compactor.pinEmpty(c, offset, ttl)

@@ -1,0 +1,59 @@
+package controller
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
+)
+
+// mirrorKey returns the first of a topic's keys that needs mirroring.Feature, or "".
+func mirrorKey(values map[string]string) string {
+	keys := slices.Sorted(maps.Keys(values))
+	if i := slices.IndexFunc(keys, mirroring.IsKey); i >= 0 {
+		return keys[i]
+	}
+	return ""
+}
+
+// checkMirrorTopic checks the configs of any topic that concern mirrors.
+func checkMirrorTopic(img *metadata.Image, name string, values map[string]string) error {
+	switch key := mirrorKey(values); {
+	case key == "":
+		return nil
+	case isGrowing(name):
+		return code.Errorf(code.InvalidConfig, "The internal topic '%s' cannot be a mirror; leave %s out.", name, key)
+	case img.Feature(mirroring.Feature) == 0:
+		return code.Errorf(code.InvalidConfig,
+			"%s needs the feature level %s=1. Once all nodes run this release, run klamm cluster upgrade.",
+			key, mirroring.Feature)
+	}
+	return nil
+}
+
+// restoredConfigs returns the configs of a deleted topic that is restored under a name. A mirror knows its topics by their
+// names, so under another one nobody would write to the topic, or promote it.
+func restoredConfigs(old *metadata.DeletedTopic, name string) map[string]string {
+	if name == old.Name {
+		return old.Configs
+	}
+	return mirroring.WithoutKeys(old.Configs)
+}
+
+// mirrorsNeeded returns what keeps mirroring.Feature from being lowered, or "".
+func mirrorsNeeded(img *metadata.Image) string {
+	for resource, values := range img.ConfigResources() {
+		if key := mirrorKey(values); key != "" && resource.Type == metadata.TopicResource {
+			return fmt.Sprintf("topic %s has %s; promote it if it is a mirror, and remove that key", resource.Name, key)
+		}
+	}
+	for d := range img.DeletedTopics() {
+		if key := mirrorKey(d.Configs); key != "" {
+			return fmt.Sprintf("the deleted topic %s has %s, and can be restored; delete it for good", d.Name, key)
+		}
+	}
+	return ""
+}
