@@ -18,13 +18,9 @@ ssl.key.password ssl.keystore.password ssl.truststore.password`
 // holds the environment as NAME=value. People pass such files around and do not expect them to run anything, so a secret
 // that begins with cmd: is an error.
 func LoadProperties(path string, environ []string) (map[string]string, error) {
-	f, err := properties.ReadFile(path)
+	values, err := ReadProperties(path)
 	if err != nil {
 		return nil, err
-	}
-	values := f.Map()
-	if err := dropStrays(f, values); err != nil {
-		return nil, fmt.Errorf("%s:%w", path, err)
 	}
 	if err := ResolveProviders(values, environ); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
@@ -40,6 +36,20 @@ func LoadProperties(path string, environ []string) (map[string]string, error) {
 		}
 	}
 	return values, addJAASFile(values, environ)
+}
+
+// ReadProperties reads a client's properties from a file as they are written, for another process to resolve.
+func ReadProperties(path string) (map[string]string, error) {
+	f, err := properties.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+
+	values := f.Map()
+	if err := dropStrays(f, values); err != nil {
+		return nil, fmt.Errorf("%s:%w", path, err)
+	}
+	return values, nil
 }
 
 // dropStrays removes the lines that lost their backslash from values, because messages name unknown properties and these can be parts of

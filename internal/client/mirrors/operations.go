@@ -51,8 +51,8 @@ func (s *Store) Check(ctx context.Context, d *Definition) (*Plan, error) {
 	return plan, err
 }
 
-// Create checks a definition and stores it. It returns the plan also with an error, if there is one.
-func (s *Store) Create(ctx context.Context, d *Definition) (*Plan, error) {
+// CheckNew is the dry run of Create. It returns the plan also with an error, if there is one.
+func (s *Store) CheckNew(ctx context.Context, d *Definition) (*Plan, error) {
 	if err := s.view(ctx, func() error { return s.checkUnused(d.Name) }); err != nil {
 		return nil, err
 	}
@@ -61,7 +61,13 @@ func (s *Store) Create(ctx context.Context, d *Definition) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := plan.Err(d.Name); err != nil {
+	return plan, plan.Err(d.Name)
+}
+
+// Create checks a definition and stores it. It returns the plan also with an error, if there is one.
+func (s *Store) Create(ctx context.Context, d *Definition) (*Plan, error) {
+	plan, err := s.CheckNew(ctx, d)
+	if err != nil {
 		return plan, err
 	}
 
@@ -71,9 +77,8 @@ func (s *Store) Create(ctx context.Context, d *Definition) (*Plan, error) {
 	})
 }
 
-// Alter checks a new definition of a mirror, and stores it. The source must be the same cluster. Topics that the mirror copies
-// already stay in it.
-func (s *Store) Alter(ctx context.Context, d *Definition) (*Plan, error) {
+// CheckChange is the dry run of Alter.
+func (s *Store) CheckChange(ctx context.Context, d *Definition) (*Plan, error) {
 	plan, err := s.Check(ctx, d)
 	if err != nil {
 		return nil, err
@@ -82,14 +87,35 @@ func (s *Store) Alter(ctx context.Context, d *Definition) (*Plan, error) {
 		return plan, err
 	}
 
-	return plan, s.change(ctx, d.Name, func(m *Mirror) error {
-		if plan.SourceCluster != m.SourceCluster {
-			return refuse("a new mirror for that cluster", "mirror %s copies cluster %s, but %s belongs to cluster %s",
-				d.Name, m.SourceCluster, d.Source(), plan.SourceCluster)
+	return plan, s.view(ctx, func() error {
+		m, err := s.findUsable(d.Name)
+		if err != nil {
+			return err
 		}
-		m.Properties = maps.Clone(d.Properties)
-		return nil
+		return checkSource(m.Mirror, d, plan)
 	})
+}
+
+// Alter checks a new definition of a mirror, and stores it. The source must be the same cluster. Topics that the mirror copies
+// already stay in it.
+func (s *Store) Alter(ctx context.Context, d *Definition) (*Plan, error) {
+	plan, err := s.CheckChange(ctx, d)
+	if err != nil {
+		return plan, err
+	}
+
+	return plan, s.change(ctx, d.Name, func(m *Mirror) error {
+		m.Properties = maps.Clone(d.Properties)
+		return checkSource(m, d, plan)
+	})
+}
+
+func checkSource(m *Mirror, d *Definition, plan *Plan) error {
+	if plan.SourceCluster == m.SourceCluster {
+		return nil
+	}
+	return refuse("a new mirror for that cluster", "mirror %s copies cluster %s, but %s belongs to cluster %s",
+		d.Name, m.SourceCluster, d.Source(), plan.SourceCluster)
 }
 
 // Err returns the plan's refusal as an error, or nil.
@@ -117,19 +143,35 @@ func (s *Store) setPaused(ctx context.Context, name string, paused bool) error {
 // those topics, which stay read-only until somebody removes mirroring.KeyName from them.
 func (s *Store) Delete(ctx context.Context, name string, force bool) (readOnly []string, err error) {
 	err = s.update(ctx, func() ([]statelog.Record, error) {
-		m, err := s.find(name)
-		if err != nil {
+		if readOnly, err = s.checkDelete(name, force); err != nil {
 			return nil, err
 		}
-
-		readOnly = topicsWhere(m, func(t *Topic) bool { return t.Phase != Promoted })
-		if len(readOnly) > 0 && !force {
-			try := fmt.Sprintf("klamm mirror promote %[1]s or klamm mirror failover %[1]s first, or --force to leave them so", name)
-			return nil, refuse(try, "mirror %s still has %s: %s", name, humanize.Count(len(readOnly), "read-only topic"), some(readOnly))
-		}
-		return m.drop(), nil
+		return s.state.Mirror(name).drop(), nil
 	})
 	return readOnly, err
+}
+
+// CheckDelete is the dry run of Delete.
+func (s *Store) CheckDelete(ctx context.Context, name string, force bool) (readOnly []string, err error) {
+	err = s.view(ctx, func() error {
+		readOnly, err = s.checkDelete(name, force)
+		return err
+	})
+	return readOnly, err
+}
+
+func (s *Store) checkDelete(name string, force bool) (readOnly []string, err error) {
+	m, err := s.find(name)
+	if err != nil {
+		return nil, err
+	}
+
+	readOnly = topicsWhere(m, func(t *Topic) bool { return t.Phase != Promoted })
+	if len(readOnly) > 0 && !force {
+		try := fmt.Sprintf("klamm mirror promote %[1]s or klamm mirror failover %[1]s first, or --force to leave them so", name)
+		return readOnly, refuse(try, "mirror %s still has %s: %s", name, humanize.Count(len(readOnly), "read-only topic"), some(readOnly))
+	}
+	return readOnly, nil
 }
 
 func (s *Store) change(ctx context.Context, name string, edit func(*Mirror) error) error {

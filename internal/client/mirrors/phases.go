@@ -36,6 +36,33 @@ var (
 	Resync = Step{"resync", []Phase{Copying, Promoting, Reversing}, Resyncing, Copying, true}
 )
 
+// Taken reports whether a topic that Await has described is no longer on its way.
+func (step Step) Taken(t TopicDescription) bool {
+	if step.goal == Promoted {
+		return t.State == StatePromoted
+	}
+	return step.phase == step.goal || t.State != string(step.phase)
+}
+
+// AwaitTopics waits until a new mirror has found the named topics, or all of its topics. waiting gets the reason for the mirror's
+// state, which may be empty, whenever it has looked in vain. It does not wait for a mirror that is paused or unreadable.
+func (s *Store) AwaitTopics(ctx context.Context, mirror string, names []string, waiting func(reason string)) error {
+	return s.await(ctx, func() (bool, error) {
+		m, err := s.findUsable(mirror)
+		if err != nil {
+			return false, err
+		}
+
+		named := len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return m.Topics[name] == nil })
+		if status := m.Status(); named || m.Mirror.Paused || status != nil && status.Listed {
+			return true, nil
+		}
+
+		waiting(Describe(m, s.cl.Now()).Reason)
+		return false, nil
+	})
+}
+
 // Select returns the topics that a step would change. Without names, those are all that it applies to. A named topic that has
 // taken the step already is no error, so that a command can be repeated.
 func (s *Store) Select(ctx context.Context, mirror string, step Step, names []string) (topics []string, err error) {

@@ -1,6 +1,9 @@
 package mirrors
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // Note is something that a mirror does not copy, or cannot do.
 type Note struct {
@@ -13,6 +16,9 @@ type Note struct {
 	// Problem says that somebody should act. Other notes only inform.
 	Problem bool `json:"problem"`
 }
+
+// String names the subject, and says what is the matter.
+func (n Note) String() string { return strings.TrimSpace(n.Kind+" "+n.Name) + ": " + n.What }
 
 // Plan is the result of a dry run.
 type Plan struct {

@@ -17,6 +17,15 @@ var secretPatterns = sync.OnceValue(func() (p struct{ key, option, login, refere
 
 // checkSecret refuses a secret that is written out. Everybody who may read StateTopic could see it, and so could its backups.
 func checkSecret(key, value string) error {
+	if !HoldsSecret(key, value) {
+		return nil
+	}
+	return invalidKey(key, "it holds a secret, and a mirror's configuration is stored in a topic",
+		"put the secret into a file that the service mirror may read, and write ${file:PATH:KEY} in its place")
+}
+
+// HoldsSecret reports whether a property has a secret that is not a reference to a config provider.
+func HoldsSecret(key, value string) bool {
 	p := secretPatterns()
 	rest := p.reference.ReplaceAllString(value, "")
 
@@ -30,11 +39,7 @@ func checkSecret(key, value string) error {
 		}
 	}
 
-	if strings.TrimSpace(strings.Join(secrets, "")) == "" {
-		return nil
-	}
-	return invalidKey(key, "it holds a secret, and a mirror's configuration is stored in a topic",
-		"put the secret into a file that the service mirror may read, and write ${file:PATH:KEY} in its place")
+	return strings.TrimSpace(strings.Join(secrets, "")) != ""
 }
 
 // withoutUser returns the password of a value that has the form USER:PASSWORD, and any other value as it is.

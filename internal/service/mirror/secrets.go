@@ -51,7 +51,7 @@ func (s *Secrets) Resolve(values map[string]string) (resolved map[string]string,
 			return nil, scrub, &failure.Error{Code: failure.CodeConfig, What: "cannot use the mirror's " + key, Why: scrub(err.Error())}
 		}
 
-		resolved[key] = value
+		resolved[key] = strings.TrimRight(value, "\r\n") // a directory provider leaves the end of a file's last line
 	}
 	return resolved, secrets.NewScrubber(hidden).Scrub, nil
 }
