@@ -24,6 +24,7 @@
 //   - offsetmap: records the original offsets of imported records
 //   - quotas: lists and changes quotas
 //   - reassign: moves replicas, as package placement plans it
+//   - reconcile: reads the settings of a cluster, compares them with others, and applies the difference
 //   - records: searches, reads, writes and formats records
 //   - restore: restores topics and clusters from the store
 //   - settings: reads and changes the settings of topics, brokers and loggers

@@ -2,7 +2,9 @@
 package acls
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -55,6 +57,11 @@ func Find(ctx context.Context, cl *client.Client, f Filter) (found []acl.Entry, 
 
 // Create creates entries. Those that exist already are no error.
 func Create(ctx context.Context, cl *client.Client, entries []acl.Entry) error {
+	return cmp.Or(CreateEach(ctx, cl, entries)...)
+}
+
+// CreateEach is like Create, and returns nil or an error for each entry.
+func CreateEach(ctx context.Context, cl *client.Client, entries []acl.Entry) []error {
 	q := kmsg.NewPtrCreateACLsRequest()
 	for _, e := range entries {
 		c := kmsg.NewCreateACLsRequestCreation()
@@ -62,32 +69,37 @@ func Create(ctx context.Context, cl *client.Client, entries []acl.Entry) error {
 		c.Principal, c.Host, c.Operation, c.PermissionType = e.Principal, e.Host, kmsg.ACLOperation(e.Operation), kmsg.ACLPermissionType(e.PermissionType)
 		q.Creations = append(q.Creations, c)
 	}
+
 	a, err := q.RequestWith(ctx, cl)
-	if err != nil {
-		return err
+	if err != nil || len(a.Results) != len(entries) {
+		return slices.Repeat([]error{cmp.Or(err, errIncomplete)}, len(entries))
 	}
-	for _, r := range a.Results {
-		if err := failure.OfCode(r.ErrorCode, r.ErrorMessage); err != nil {
-			return err
-		}
-	}
-	return nil
+	return client.Map(a.Results, func(r kmsg.CreateACLsResponseResult) error { return failure.OfCode(r.ErrorCode, r.ErrorMessage) })
 }
+
+var errIncomplete = errors.New("the broker's response does not have a result for each ACL")
 
 // Delete deletes the entries that any of the filters finds.
 func Delete(ctx context.Context, cl *client.Client, filters ...Filter) error {
+	return cmp.Or(DeleteEach(ctx, cl, filters)...)
+}
+
+// DeleteEach is like Delete, and returns nil or an error for each filter.
+func DeleteEach(ctx context.Context, cl *client.Client, filters []Filter) []error {
 	q := kmsg.NewPtrDeleteACLsRequest()
 	q.Filters = filters
+
 	a, err := q.RequestWith(ctx, cl)
-	if err != nil {
-		return err
+	if err != nil || len(a.Results) != len(filters) {
+		return slices.Repeat([]error{cmp.Or(err, errIncomplete)}, len(filters))
 	}
-	for _, r := range a.Results {
-		if err := failure.OfCode(r.ErrorCode, r.ErrorMessage); err != nil {
-			return err
+	return client.Map(a.Results, func(r kmsg.DeleteACLsResponseResult) error {
+		err := failure.OfCode(r.ErrorCode, r.ErrorMessage)
+		for _, m := range r.MatchingACLs {
+			err = cmp.Or(err, failure.OfCode(m.ErrorCode, m.ErrorMessage))
 		}
-	}
-	return nil
+		return err
+	})
 }
 
 // Sentence says what an entry means.

@@ -178,8 +178,14 @@ func Request(kind kmsg.ConfigResourceType, names []string, changes []Change, val
 // Alter makes the changes in every named resource. With validate, the broker only checks them. The outcomes are in the
 // order of names.
 func Alter(ctx context.Context, cl *client.Client, kind kmsg.ConfigResourceType, names []string, changes []Change, validate bool) []Outcome {
+	return Send(ctx, cl, Request(kind, names, changes, validate))
+}
+
+// Send sends a request for resources of one kind. The outcomes are in the order of its resources.
+func Send(ctx context.Context, cl *client.Client, req *kmsg.IncrementalAlterConfigsRequest) []Outcome {
+	names := client.Map(req.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) string { return r.ResourceName })
 	got := make(map[string]Outcome, len(names))
-	for _, shard := range cl.RequestSharded(ctx, Request(kind, names, changes, validate)) {
+	for _, shard := range cl.RequestSharded(ctx, req) {
 		if shard.Err != nil {
 			if asked, ok := shard.Req.(*kmsg.IncrementalAlterConfigsRequest); ok {
 				for _, r := range asked.Resources {

@@ -54,6 +54,20 @@ func (r Row) IsDefault() bool { return r.from == kmsg.ConfigSourceDefaultConfig 
 // From returns the layer that the value comes from.
 func (r Row) From() kmsg.ConfigSource { return r.from }
 
+// Inherited returns the value that applies to a topic that does not set the key. It is nil if the broker does not report it;
+// see LookBehind.
+func (r Row) Inherited() *string {
+	if r.from != kmsg.ConfigSourceDynamicTopicConfig {
+		return r.Value
+	}
+	for _, l := range r.layers {
+		if l.source != r.from {
+			return l.value
+		}
+	}
+	return nil
+}
+
 // Text returns the value for people.
 func (r Row) Text() string { return ValueText(r.Value, r.Sensitive) }
 
