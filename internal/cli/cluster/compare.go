@@ -39,7 +39,7 @@ records are missing. While producers write, a mirror is always a little behind.`
 		if err != nil {
 			return err
 		}
-		return both(a, b, c, func(ctx context.Context, from, to end) error {
+		return both(a, b, c, func(ctx context.Context, from, to *client.Client) error {
 			delays := backoff.New(100*time.Millisecond, 2*time.Second)
 			for {
 				rows, n, err := lacking(ctx, a, b, from, to, topics)
@@ -82,23 +82,23 @@ type lack struct {
 }
 
 // lacking compares the newest records of topics, or of all. It also returns the number of partitions that have any.
-func lacking(ctx context.Context, a, b *app.App, from, to end, topics []string) (rows []lack, n int, err error) {
+func lacking(ctx context.Context, a, b *app.App, from, to *client.Client, topics []string) (rows []lack, n int, err error) {
 	if len(topics) == 0 {
-		all, err := from.cl.Admin.ListTopics(ctx)
+		all, err := from.Admin.ListTopics(ctx)
 		if err != nil {
 			return nil, 0, failure.Wrap(err, "could not list the topics")
 		}
 		topics = all.Names()
 	}
-	there, err := to.cl.Admin.ListTopics(ctx, topics...)
+	there, err := to.Admin.ListTopics(ctx, topics...)
 	if err != nil {
 		return nil, 0, failure.Wrap(err, "could not list the topics of the other cluster")
 	}
-	old, err := newest(ctx, a, from.cl, topics)
+	old, err := newest(ctx, a, from, topics)
 	if err != nil {
 		return nil, 0, err
 	}
-	now, err := newest(ctx, b, to.cl, slices.DeleteFunc(slices.Clone(topics), func(t string) bool { return !there.Has(t) }))
+	now, err := newest(ctx, b, to, slices.DeleteFunc(slices.Clone(topics), func(t string) bool { return !there.Has(t) }))
 	if err != nil {
 		return nil, 0, err
 	}

@@ -1,30 +1,25 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/client/settings"
-	"github.com/klamm/klamm/internal/client/topics"
-	"github.com/klamm/klamm/internal/security/acl"
-	"github.com/klamm/klamm/internal/security/team"
+	"github.com/klamm/klamm/internal/client/reconcile"
 )
+
+// otherCluster is how messages name the second cluster.
+const otherCluster = "the other cluster"
 
 // copyCluster returns klamm cluster copy.
 func copyCluster(a *app.App) *cobra.Command {
@@ -48,13 +43,17 @@ klamm config users copies them.`,
 		if err != nil {
 			return err
 		}
-		return both(a, b, c, func(ctx context.Context, from, to end) error {
-			p := copying{from: from, to: to, dry: *dry}
-			if err := p.run(ctx); err != nil {
+		return both(a, b, c, func(ctx context.Context, from, to *client.Client) error {
+			var p copying
+			if err := p.run(ctx, from, to, *dry); err != nil {
 				return err
 			}
-			if same := p.compared - len(p.rows) - len(p.fails); same > 0 {
-				a.Say("already the same in both clusters: %s", humanize.Count(same, "item"))
+
+			if p.same > 0 {
+				a.Say("already the same in both clusters: %s", humanize.Count(p.same, "item"))
+			}
+			if names := p.appendTimes(); len(names) > 0 {
+				a.Say(appendTimeWarning, humanize.List(names))
 			}
 			return app.PrintFound(a, form, app.List[copied]{
 				Items:   p.rows,
@@ -79,7 +78,7 @@ func otherFlags(c *cobra.Command) func(*app.App) (*app.App, error) {
 }
 
 // both runs f with clients of two clusters, and refuses if they are the same one.
-func both(a, b *app.App, c *cobra.Command, f func(ctx context.Context, from, to end) error) error {
+func both(a, b *app.App, c *cobra.Command, f func(ctx context.Context, from, to *client.Client) error) error {
 	return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 		return b.Run(c, func(ctx context.Context, toCl *client.Client) error {
 			from, err := cl.Admin.BrokerMetadata(ctx)
@@ -93,7 +92,7 @@ func both(a, b *app.App, c *cobra.Command, f func(ctx context.Context, from, to 
 			if from.Cluster == to.Cluster && from.Cluster != "" {
 				return &failure.Error{Code: failure.CodeUsage, What: "both addresses belong to the same cluster, " + from.Cluster, Try: "name another one with --to-brokers or --to-profile"}
 			}
-			return f(ctx, end{cl, len(from.Brokers)}, end{toCl, len(to.Brokers)})
+			return f(ctx, cl, toCl)
 		})
 	})
 }
@@ -106,338 +105,143 @@ type copied struct {
 	Detail string `json:"detail"`
 }
 
-// end is one of the two clusters.
-type end struct {
-	cl      *client.Client
-	brokers int
-}
-
 // copying is one run of copy.
 type copying struct {
-	from, to end
-	dry      bool
-	compared int // everything that could be copied
+	from, to *reconcile.State
+	same     int // what both clusters have already
 	rows     []copied
 	fails    []*failure.Error
 }
 
-// note adds a row for something that was copied.
-func (p *copying) note(kind, name, result string, details ...string) {
-	p.rows = append(p.rows, copied{kind, name, result, strings.Join(slices.DeleteFunc(details, func(s string) bool { return s == "" }), "; ")})
-}
-
-// fail adds a failure.
-func (p *copying) fail(err error, message, format string, args ...any) {
-	p.fails = append(p.fails, failure.Refusal(err, message, format, args...))
-}
-
 // run copies everything. What cannot be copied does not hold up the rest.
-func (p *copying) run(ctx context.Context) error {
-	if err := p.topics(ctx); err != nil {
-		return err
+func (p *copying) run(ctx context.Context, from, to *client.Client, dry bool) error {
+	all := func(string) bool { return true }
+	p.from = reconcile.Read(ctx, from, reconcile.Scope{Topics: all, Brokers: true, ACLs: true, Quotas: true, Users: true})
+	if u := p.from.Failed(reconcile.KindTopic); u != nil {
+		return u.Failure("")
 	}
-	p.settings(ctx)
-	p.acls(ctx)
-	p.quotas(ctx)
-	p.users(ctx)
-	return nil
-}
 
-// topics creates the topics that the other cluster lacks, and updates the others.
-func (p *copying) topics(ctx context.Context) error {
-	from, err := p.from.cl.Admin.ListTopics(ctx)
-	if err != nil {
-		return failure.Wrap(err, "could not list the topics")
+	p.to = reconcile.Read(ctx, to, reconcile.Scope{
+		Topics:  reconcile.Named(slices.Collect(maps.Keys(p.from.Topics))),
+		Brokers: true,
+		ACLs:    len(p.from.ACLs) > 0,
+		Quotas:  len(p.from.Quotas) > 0,
+		Users:   len(p.from.Users) > 0,
+	})
+	if u := p.to.Failed(reconcile.KindTopic); u != nil {
+		return u.Failure(otherCluster)
 	}
-	to, err := p.to.cl.Admin.ListTopics(ctx)
-	if err != nil {
-		return failure.Wrap(err, "could not list the topics of the other cluster")
-	}
-	names := from.Names()
-	old := settings.Describe(ctx, p.from.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names})
-	var both []string
-	for _, name := range names {
-		if to.Has(name) {
-			both = append(both, name)
+
+	want := p.from.For(p.to)
+	changes := reconcile.Compare(want, p.to, nil)
+	p.same = 1 + len(want.Topics) + len(want.ACLs) + len(want.Quotas) + len(want.Users) - len(changes)
+	p.failForUnread()
+
+	var refusedACLs []error
+	for _, r := range reconcile.Apply(ctx, to, changes, reconcile.Options{DryRun: dry, Optional: all}) {
+		switch {
+		case r.Err == nil:
+			p.note(r)
+		case r.Kind == reconcile.KindACL:
+			refusedACLs = append(refusedACLs, r.Err)
+		default:
+			p.fails = append(p.fails, r.Failure(otherCluster))
 		}
 	}
-	now := settings.Describe(ctx, p.to.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: both})
-	for _, name := range names {
-		p.compared++
-		if f := old[name].Failure("could not read the configuration of topic %s", name); f != nil {
-			p.fails = append(p.fails, f)
-			continue
-		}
-		if !to.Has(name) {
-			p.create(ctx, from[name], own(old[name], kmsg.ConfigSourceDynamicTopicConfig))
-			continue
-		}
-		if f := now[name].Failure("could not read the configuration of topic %s in the other cluster", name); f != nil {
-			p.fails = append(p.fails, f)
-			continue
-		}
-		detail, err := p.grow(ctx, name, len(to[name].Partitions), len(from[name].Partitions))
-		if err != nil {
-			p.fails = append(p.fails, err)
-			continue
-		}
-		p.change(ctx, "topic", kmsg.ConfigResourceTypeTopic, name, old[name], now[name], kmsg.ConfigSourceDynamicTopicConfig, detail)
+	if len(refusedACLs) > 0 {
+		p.failForACLs(refusedACLs[0], len(refusedACLs))
 	}
 	return nil
 }
 
-// minISRKey is how many replicas confirm a record.
-const minISRKey = "min.insync.replicas"
-
-// own returns the values that are set in one layer of a resource. It leaves out secrets, which brokers do not tell, and keys
-// whose values name the brokers of this cluster.
-func own(of *settings.Resource, in kmsg.ConfigSource) map[string]string {
-	values := map[string]string{}
-	for _, r := range of.Rows {
-		if r.From() == in && r.Value != nil && !r.Sensitive && !strings.HasSuffix(r.Key, ".replication.throttled.replicas") {
-			values[r.Key] = *r.Value
+// failForUnread adds the failures for what could not be read, which does not count as the same.
+func (p *copying) failForUnread() {
+	for _, u := range p.from.Unread {
+		if !u.Absent() {
+			p.fails = append(p.fails, u.Failure(""))
 		}
 	}
-	return values
+
+	if p.from.Failed(reconcile.KindBrokers) != nil || p.to.Failed(reconcile.KindBrokers) != nil {
+		p.same--
+	}
+	items := map[reconcile.Kind]int{
+		reconcile.KindTopic: 1,
+		reconcile.KindACL:   len(p.from.ACLs),
+		reconcile.KindQuota: len(p.from.Quotas),
+		reconcile.KindUser:  len(p.from.Users),
+	}
+
+	for _, u := range p.to.Unread {
+		p.same -= items[u.Kind]
+		if u.Kind == reconcile.KindACL {
+			p.failForACLs(u.Err, len(p.from.ACLs))
+		} else {
+			p.fails = append(p.fails, u.Failure(otherCluster))
+		}
+	}
 }
 
-// without calls try with values until the other cluster refuses none of them, and returns the keys that it does not support: a
-// release of Kafka has keys that another one has not.
-func without(values map[string]string, try func() (message string, err error)) (left, message string, err error) {
-	var refused []string
-	for {
-		message, err = try()
-		key := settings.RefusedKey(message)
-		if _, ours := values[key]; err == nil || !ours {
-			break
-		}
-		refused = append(refused, key+"="+values[key])
-		delete(values, key)
+// failForACLs adds one failure for a number of ACLs.
+func (p *copying) failForACLs(err error, count int) {
+	f := failure.Wrap(err, "could not copy %s", humanize.Count(count, "ACL"))
+	if errors.Is(err, kerr.SecurityDisabled) {
+		f.Try = "set authorizer.class.name and super.users on the nodes of the other cluster, restart them, and run the command again"
 	}
-	if len(refused) > 0 {
-		left = "without " + strings.Join(refused, ", ") + ", which the other cluster does not support"
-	}
-	return left, message, err
+	p.fails = append(p.fails, f)
 }
 
-// create creates a topic.
-func (p *copying) create(ctx context.Context, t kadm.TopicDetail, values map[string]string) {
-	replicas := min(t.Partitions.NumReplicas(), p.to.brokers)
-	if p.from.brokers == 1 {
-		replicas = -1 // there was no choice, so the other cluster has one
-	}
-	left, message, err := without(values, func() (string, error) {
-		spec := topics.Spec{Partitions: int32(len(t.Partitions)), Replicas: int16(replicas), Configs: map[string]*string{}}
-		for k, v := range values {
-			spec.Configs[k] = &v
-		}
-		req := spec.Request(t.Topic)
-		req.TimeoutMillis, req.ValidateOnly = 15_000, p.dry
-		resp, err := req.RequestWith(ctx, p.to.cl)
-		if err != nil || len(resp.Topics) == 0 {
-			return "", err
-		}
-		if n := int(resp.Topics[0].ReplicationFactor); n > 0 {
-			replicas = n
-		}
-		return client.Deref(resp.Topics[0].ErrorMessage), kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-	})
-	if err != nil {
-		p.fail(err, message, "could not create topic %s in the other cluster", t.Topic)
-		return
-	}
-	detail := humanize.Count(len(t.Partitions), "partition")
-	if replicas > 0 {
-		detail += fmt.Sprintf(", replication factor %d", replicas)
-	}
-	if old := t.Partitions.NumReplicas(); old > replicas && replicas > 0 {
-		detail += fmt.Sprintf(" instead of %d, as there are no more brokers", old)
-	}
-	p.note("topic", t.Topic, "created", detail, pairs(values), left)
-}
-
-// pairs formats values, sorted by key.
-func pairs(values map[string]string) string {
-	list := client.Map(slices.Sorted(maps.Keys(values)), func(k string) string { return k + "=" + values[k] })
-	return strings.Join(list, " ")
-}
-
-// grow adds the partitions that a topic lacks, and says so.
-func (p *copying) grow(ctx context.Context, name string, has, wants int) (string, *failure.Error) {
+// note adds the row for a change that was made.
+func (p *copying) note(r reconcile.Result) {
+	var details []string
 	switch {
-	case has == wants:
-		return "", nil
-	case has > wants:
-		return "", &failure.Error{
-			Code: failure.CodeExists, What: fmt.Sprintf("topic %s has %s in the other cluster instead of %d", name, humanize.Count(has, "partition"), wants),
-			Why: "partitions cannot be removed, and records would be in other partitions than before", Try: "delete the topic there if it is not in use yet, and run the command again",
-		}
+	case r.Kind == reconcile.KindUser:
+		details = append(details, "klamm user add "+humanize.Quote(r.Name)+", or klamm config users for all")
+	case r.Kind == reconcile.KindTopic && r.Action == reconcile.Create:
+		details = append(details, p.shape(r))
+	case r.Partitions != r.OldPartitions:
+		details = append(details, fmt.Sprintf("partitions %d -> %d", r.OldPartitions, r.Partitions))
+	case r.Kind != reconcile.KindACL && len(r.Set) == 0: // it lacks only keys that it does not support
+		p.same++
+		return
 	}
-	update := p.to.cl.Admin.UpdatePartitions
-	if p.dry {
-		update = p.to.cl.Admin.ValidateUpdatePartitions
+
+	if len(r.Set) > 0 {
+		details = append(details, r.Set.String())
 	}
-	res, err := update(ctx, wants, name)
-	if err := cmp.Or(err, res[name].Err); err != nil {
-		return "", failure.Refusal(err, res[name].ErrMessage, "could not add partitions to topic %s in the other cluster", name)
+	if len(r.Refused) > 0 {
+		pairs := client.Map(r.Refused.Keys(), func(key string) string { return key + "=" + r.Refused[key] })
+		details = append(details, "without "+strings.Join(pairs, ", ")+", which the other cluster does not support")
 	}
-	return fmt.Sprintf("partitions %d -> %d", has, wants), nil
+	p.rows = append(p.rows, copied{Kind: string(r.Kind), Name: r.Name, Result: string(r.Action), Detail: strings.Join(details, "; ")})
 }
 
-// change sets what differs in one layer of a resource. detail says what else has changed.
-func (p *copying) change(ctx context.Context, kind string, of kmsg.ConfigResourceType, name string, old, now *settings.Resource, in kmsg.ConfigSource, detail string) {
-	values, there := own(old, in), own(now, in)
-	if of == kmsg.ConfigResourceTypeBroker && values[minISRKey] == "1" {
-		delete(values, minISRKey) // Kafka 4 writes its default there, which would weaken topics of a cluster with a better one
+// shape describes the partitions and replicas of a new topic.
+func (p *copying) shape(r reconcile.Result) string {
+	shape := humanize.Count(r.Partitions, "partition")
+	if r.Replicas <= 0 {
+		return shape
 	}
-	maps.DeleteFunc(values, func(k, v string) bool { has, ok := there[k]; return ok && has == v })
-	left, message, err := without(values, func() (string, error) {
-		var changes []settings.Change
-		for _, k := range slices.Sorted(maps.Keys(values)) {
-			changes = append(changes, settings.Change{Key: k, Op: kmsg.IncrementalAlterConfigOpSet, Value: kmsg.StringPtr(values[k])})
-		}
-		if len(changes) == 0 {
-			return "", nil
-		}
-		o := settings.Alter(ctx, p.to.cl, of, []string{name}, changes, p.dry)[0]
-		return o.Message, o.Err
-	})
-	title := cmp.Or(name, "all brokers")
-	switch {
-	case err != nil:
-		p.fail(err, message, "could not change the configuration of %s in the other cluster", title)
-	case detail != "" || len(values) > 0:
-		p.note(kind, title, "changed", detail, pairs(values), left)
+
+	shape += fmt.Sprintf(", replication factor %d", r.Replicas)
+	if old := p.from.Topics[r.Name].Replicas; old > r.Replicas {
+		shape += fmt.Sprintf(" instead of %d, as there are no more brokers", old)
 	}
+	return shape
 }
 
-// settings copies what was set at run time for all brokers.
-func (p *copying) settings(ctx context.Context) {
-	q := settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: []string{""}}
-	old, now := settings.Describe(ctx, p.from.cl, q)[""], settings.Describe(ctx, p.to.cl, q)[""]
-	p.compared++
-	for _, f := range []*failure.Error{old.Failure("could not read the configuration of all brokers"), now.Failure("could not read the configuration of all brokers in the other cluster")} {
-		if f != nil {
-			p.fails = append(p.fails, f)
-			return
-		}
-	}
-	p.change(ctx, "setting", kmsg.ConfigResourceTypeBroker, "", old, now, kmsg.ConfigSourceDynamicDefaultBrokerConfig, "")
-}
+const appendTimeWarning = `warning: message.timestamp.type is LogAppendTime in %s, so MirrorMaker and klamm topic replay give each record the time of its copy
+try: klamm mirror, which keeps the times; or set CreateTime in the other cluster until the records are copied`
 
-// acls copies ACLs.
-func (p *copying) acls(ctx context.Context) {
-	old, err := acls.Find(ctx, p.from.cl, acls.Any())
-	if errors.Is(err, kerr.SecurityDisabled) || err == nil && len(old) == 0 {
-		return
-	}
-	if err != nil {
-		p.fail(err, "", "could not list the ACLs")
-		return
-	}
-	p.compared += len(old)
-	now, err := acls.Find(ctx, p.to.cl, acls.Any())
-	missing := slices.DeleteFunc(old, func(e acl.Entry) bool { return slices.Contains(now, e) })
-	if err == nil && len(missing) > 0 && !p.dry {
-		err = acls.Create(ctx, p.to.cl, missing)
-	}
-	if err != nil {
-		f := failure.Wrap(err, "could not copy %s", humanize.Count(len(missing), "ACL"))
-		if errors.Is(err, kerr.SecurityDisabled) {
-			f.Try = "set authorizer.class.name and super.users on the nodes of the other cluster, restart them, and run the command again"
-		}
-		p.compared -= len(missing) - 1 // one failure stands for all of them
-		p.fails = append(p.fails, f)
-		return
-	}
-	for _, e := range missing {
-		p.note("acl", acls.Sentence(e), "created")
-	}
-}
-
-// quotas copies quotas.
-func (p *copying) quotas(ctx context.Context) {
-	old, err := p.from.cl.Admin.DescribeClientQuotas(ctx, false, nil)
-	if errors.Is(err, kerr.UnsupportedVersion) { // before Kafka 2.6
-		return
-	}
-	if err != nil {
-		p.fail(err, "", "could not list the quotas")
-		return
-	}
-	now, err := p.to.cl.Admin.DescribeClientQuotas(ctx, false, nil)
-	if err != nil {
-		p.fail(err, "", "could not list the quotas of the other cluster")
-		return
-	}
-	there := map[string]map[string]float64{}
-	for _, q := range now {
-		there[humanize.QuotaEntity(q.Entity)] = limits(q)
-	}
-	for _, q := range old {
-		p.compared++
-		name, entry, said := humanize.QuotaEntity(q.Entity), kadm.AlterClientQuotaEntry{Entity: q.Entity}, []string(nil)
-		for _, v := range q.Values {
-			if v.Key == team.KeyFull { // it describes the records of this cluster, which are not copied
-				continue
-			}
-			if has, ok := there[name][v.Key]; !ok || has != v.Value {
-				entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: v.Key, Value: v.Value})
-				said = append(said, v.Key+"="+strconv.FormatFloat(v.Value, 'f', -1, 64))
-			}
-		}
-		if len(entry.Ops) == 0 {
-			continue
-		}
-		alter := p.to.cl.Admin.AlterClientQuotas
-		if p.dry {
-			alter = p.to.cl.Admin.ValidateAlterClientQuotas
-		}
-		res, err := alter(ctx, []kadm.AlterClientQuotaEntry{entry})
-		message := ""
-		if err == nil && len(res) > 0 {
-			err, message = res[0].Err, res[0].ErrMessage
-		}
-		if err != nil {
-			p.fail(err, message, "could not set the quotas of %s in the other cluster", name)
-			continue
-		}
-		result := "created"
-		if there[name] != nil {
-			result = "changed"
-		}
-		p.note("quota", name, result, strings.Join(said, " "))
-	}
-}
-
-// limits returns the values of a quota by key.
-func limits(q kadm.DescribedClientQuota) map[string]float64 {
-	values := map[string]float64{}
-	for _, v := range q.Values {
-		values[v.Key] = v.Value
-	}
-	return values
-}
-
-// users names the users who cannot log in to the other cluster.
-func (p *copying) users(ctx context.Context) {
-	old, err := p.from.cl.Admin.DescribeUserSCRAMs(ctx)
-	if errors.Is(err, kerr.UnsupportedVersion) || err == nil && len(old) == 0 { // before Kafka 2.7
-		return
-	}
-	if err != nil {
-		p.fail(err, "", "could not list the users")
-		return
-	}
-	now, err := p.to.cl.Admin.DescribeUserSCRAMs(ctx)
-	if err != nil {
-		p.fail(err, "", "could not list the users of the other cluster")
-		return
-	}
-	for _, u := range old.Sorted() {
-		p.compared++
-		if _, ok := now[u.User]; !ok {
-			p.note("user", u.User, "missing", "klamm user add "+humanize.Quote(u.User)+", or klamm config users for all")
+// appendTimes returns the topics whose records would get new timestamps when a producer copies them.
+func (p *copying) appendTimes() (names []string) {
+	const key, appendTime = "message.timestamp.type", "LogAppendTime"
+	for _, name := range slices.Sorted(maps.Keys(p.from.Topics)) {
+		here, _ := p.from.Effective(name, key)
+		there, _ := p.to.Effective(name, key)
+		if here == appendTime || there == appendTime {
+			names = append(names, name)
 		}
 	}
+	return names
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/cli/topic"
 	"github.com/klamm/klamm/internal/cli/user"
-	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/security/acl"
 )
 
@@ -72,21 +71,6 @@ user     alice                                             missing  klamm user a
 	}
 	if r := apptest.Run(t, all, old, "", "cluster", "copy"); r.Exit != app.ExitUsage {
 		t.Errorf("%+v", r)
-	}
-}
-
-func TestSettingsThatTheOtherClusterDoesNotSupportAreLeftOut(t *testing.T) {
-	values := map[string]string{"retention.ms": "1", "message.format.version": "2.8", "confluent.tier.enable": "true"}
-	left, message, err := without(values, func() (string, error) {
-		for _, key := range []string{"message.format.version", "confluent.tier.enable"} {
-			if _, ok := values[key]; ok {
-				return "Unknown topic config name: " + key, failure.NotFound("key", key, "")
-			}
-		}
-		return "", nil
-	})
-	if err != nil || message != "" || len(values) != 1 || left != "without message.format.version=2.8, confluent.tier.enable=true, which the other cluster does not support" {
-		t.Errorf("%q %q %v %v", left, message, err, values)
 	}
 }
 
