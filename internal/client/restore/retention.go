@@ -5,11 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/foundation/config"
-	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
 // deletingKeys are the keys of topics that decide which records are deleted. Their defaults begin with "log.".
@@ -24,30 +21,30 @@ func (r *restoration) protectOwnTopics(ctx context.Context, defaults map[string]
 		return true
 	}
 
-	all := settings.Describe(ctx, r.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names, Keys: keys})
-	for _, name := range names {
-		configs := all[name]
-		if f := configs.Failure("could not read the configuration of topic %s", name); f != nil {
-			r.fail(f)
-			return false
-		}
+	have := reconcile.Read(ctx, r.cl, reconcile.Scope{Topics: reconcile.Named(names)})
+	if len(have.Unread) > 0 {
+		r.fail(have.Unread[0].Failure(""))
+		return false
+	}
 
-		kept := map[string]string{}
+	want := reconcile.Settings{Topics: map[string]reconcile.Topic{}}
+	for name, t := range have.Topics {
+		kept := reconcile.Values{}
 		for _, key := range keys {
-			row, _ := configs.Row(key)
-			inherited := row.From() != kmsg.ConfigSourceDynamicTopicConfig
-			if inherited && deletesMore(defaults["log."+key], configs.Value(key)) {
-				kept[key] = configs.Value(key)
+			_, own := t.Configs[key]
+			if value, _ := have.Effective(name, key); !own && deletesMore(defaults["log."+key], value) {
+				kept[key] = value
 			}
 		}
-		if len(kept) == 0 {
-			continue
-		}
+		want.Topics[name] = reconcile.Topic{Partitions: t.Partitions, Configs: kept}
+	}
 
-		if !r.set(ctx, "topic "+name, tiering.Settings{Type: int8(kmsg.ConfigResourceTypeTopic), Name: name, Values: kept}) {
-			return false
-		}
-		r.note("topic %s keeps %s, because the old brokers' default would delete more of its records", name, pairs(kept))
+	changes := reconcile.Compare(want, have, nil)
+	if !r.apply(ctx, changes...) {
+		return false
+	}
+	for _, c := range changes {
+		r.note("topic %s keeps %s, because the old brokers' default would delete more of its records", c.Name, c.Set)
 	}
 	return true
 }

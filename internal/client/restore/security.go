@@ -1,145 +1,115 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/client/quotas"
-	"github.com/klamm/klamm/internal/client/users"
+	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/security/acl"
 )
-
-// aclsAtOnce is how many ACLs one request creates.
-const aclsAtOnce = 1000
 
 // restoreQuotas sets the quotas that differ, and with them the teams.
 func (r *restoration) restoreQuotas(ctx context.Context) {
 	if len(r.contents.Quotas) == 0 {
 		return
 	}
-	described, err := r.cl.Admin.DescribeClientQuotas(ctx, false, nil)
-	if err != nil {
-		r.fail(failure.Wrap(err, "could not list the quotas"))
+	have := reconcile.Read(ctx, r.cl, reconcile.Scope{Quotas: true})
+	if u := have.Failed(reconcile.KindQuota); u != nil {
+		r.fail(u.Failure(""))
 		return
 	}
-	current := map[string][]kadm.ClientQuotaValue{}
-	for _, q := range described {
-		current[humanize.QuotaEntity(q.Entity)] = q.Values
-	}
 
+	var want reconcile.Settings
 	for _, q := range r.contents.Quotas {
-		r.restoreQuota(ctx, q, current)
-	}
-}
-
-func (r *restoration) restoreQuota(ctx context.Context, q tiering.Quota, current map[string][]kadm.ClientQuotaValue) {
-	var change quotas.Change
-	for _, kind := range slices.Sorted(maps.Keys(q.Entity)) {
-		change.Entity = append(change.Entity, kadm.ClientQuotaEntityComponent{Type: kind, Name: q.Entity[kind]})
-	}
-	name := humanize.QuotaEntity(change.Entity)
-
-	var steps []string
-	lacking, skipped := map[string]string{}, map[string]string{}
-	entity, _ := json.Marshal(q.Entity) // it has only strings
-	for _, key := range slices.Sorted(maps.Keys(q.Values)) {
-		value := strconv.FormatFloat(q.Values[key], 'f', -1, 64)
-		step := stepOf("quota", string(entity), key, value)
-		steps = append(steps, step)
-
-		switch {
-		case slices.Contains(current[name], kadm.ClientQuotaValue{Key: key, Value: q.Values[key]}):
-		case r.journal.done[step]:
-			skipped[key] = value
-		default:
-			lacking[key] = value
-			change.Ops = append(change.Ops, kadm.AlterClientQuotaOp{Key: key, Value: q.Values[key]})
+		quota := reconcile.Quota{Limits: q.Values}
+		for _, kind := range slices.Sorted(maps.Keys(q.Entity)) {
+			quota.Entity = append(quota.Entity, kadm.ClientQuotaEntityComponent{Type: kind, Name: q.Entity[kind]})
 		}
+		want.Quotas = append(want.Quotas, quota)
 	}
 
-	apply := quotas.Apply
-	if r.DryRun {
-		apply = quotas.Validate
+	differences := map[string][]reconcile.Change{}
+	for _, c := range reconcile.Compare(want, have, nil) {
+		differences[reconcile.EntityKey(c.Entity)] = []reconcile.Change{c}
 	}
-	if change.Ops != nil {
-		if err := apply(ctx, r.cl, change); err != nil {
-			r.fail(failure.From(err))
-			return
-		}
+
+	for i, q := range want.Quotas {
+		entity, _ := json.Marshal(r.contents.Quotas[i].Entity) // it has only strings
+		step := func(key, value string) string { return stepOf("quota", string(entity), key, value) }
+		r.restoreKeys(ctx, "quota", q.Name(), r.planKeys(q.Values(), differences[reconcile.EntityKey(q.Entity)], step))
 	}
-	r.journal.add(steps...)
-	r.addValues("quota", name, lacking, skipped)
 }
 
 func (r *restoration) restoreACLs(ctx context.Context) {
 	if len(r.contents.ACLs) == 0 {
 		return
 	}
-	current, err := acls.Find(ctx, r.cl, acls.Any())
-	if err != nil {
-		r.failForACLs(err)
+	have := reconcile.Read(ctx, r.cl, reconcile.Scope{ACLs: true})
+	if u := have.Failed(reconcile.KindACL); u != nil {
+		r.failForACLs(u.Err)
 		return
 	}
-	lacking := r.lackingACLs(current)
 
-	// Denials come first, so that an interruption allows nobody more than the old cluster did.
-	slices.SortStableFunc(lacking, func(a, b acl.Entry) int { return int(a.PermissionType - b.PermissionType) })
-	for part := range slices.Chunk(lacking, aclsAtOnce) {
-		for _, e := range part {
-			r.journal.add(aclStep("acl sent", e))
+	// The journal records each request before it is sent.
+	for part := range slices.Chunk(r.lackingACLs(have), reconcile.AtOnce) {
+		for _, c := range part {
+			r.journal.add(aclStep("acl sent", c.ACL))
 		}
 		r.saveJournal(ctx)
 
-		if !r.DryRun {
-			if err := acls.Create(ctx, r.cl, part); err != nil {
-				r.failForACLs(err)
-				return
-			}
+		results := reconcile.Apply(ctx, r.cl, part, reconcile.Options{DryRun: r.DryRun})
+		if err := cmp.Or(client.Map(results, func(r reconcile.Result) error { return r.Err })...); err != nil {
+			r.failForACLs(err)
+			return
 		}
-		for _, e := range part {
-			r.add("acl", acls.Sentence(e), Restored)
-			r.journal.add(aclStep("acl", e))
+		for _, c := range part {
+			r.add("acl", c.Name, Restored)
+			r.journal.add(aclStep("acl", c.ACL))
 		}
 	}
 }
 
-// lackingACLs returns the entries to create, and adds the items for the others.
-func (r *restoration) lackingACLs(current []acl.Entry) (lacking []acl.Entry) {
+// lackingACLs returns the changes to make, and adds the items for the other entries.
+func (r *restoration) lackingACLs(have *reconcile.State) []reconcile.Change {
 	// A request may take away the right to record that it has succeeded. It has if one of its entries exists.
 	unconfirmed := func(e acl.Entry) bool {
 		return r.journal.done[aclStep("acl sent", e)] && !r.journal.done[aclStep("acl", e)]
 	}
-	arrived := slices.ContainsFunc(current, unconfirmed)
+	arrived := slices.ContainsFunc(have.ACLs, unconfirmed)
 
-	exists := map[acl.Entry]bool{}
-	for _, e := range current {
-		exists[e] = true
+	want := reconcile.Settings{ACLs: client.Map(r.contents.ACLs, entryOf)}
+	missing := map[acl.Entry]reconcile.Change{}
+	for _, c := range reconcile.Compare(want, have, nil) {
+		missing[c.ACL] = c
 	}
 
-	for _, a := range r.contents.ACLs {
-		e := entryOf(a)
-		switch {
-		case exists[e]:
+	var lacking []reconcile.Change
+	for _, e := range want.ACLs {
+		switch change, isMissing := missing[e]; {
+		case !isMissing:
 			r.add("acl", acls.Sentence(e), Exists)
 		case r.journal.done[aclStep("acl", e)] || arrived && unconfirmed(e):
 			r.add("acl", acls.Sentence(e), Skipped, changedSince)
 		default:
-			lacking = append(lacking, e)
+			lacking = append(lacking, change)
 			continue
 		}
 		r.journal.add(aclStep("acl", e))
 	}
+
+	slices.SortStableFunc(lacking, reconcile.DenialsFirst)
 	return lacking
 }
 
@@ -172,15 +142,15 @@ func (r *restoration) nameMissingUsers(ctx context.Context) {
 	if len(r.contents.Users) == 0 {
 		return
 	}
-	current, err := users.List(ctx, r.cl)
-	if err != nil {
-		r.fail(failure.From(err))
+	have := reconcile.Read(ctx, r.cl, reconcile.Scope{Users: true})
+	if u := have.Failed(reconcile.KindUser); u != nil {
+		r.fail(u.Failure(""))
 		return
 	}
 
-	names, missing := current.Names(), false
+	missing := false
 	for _, u := range r.contents.Users {
-		if _, ok := slices.BinarySearch(names, u.Name); ok {
+		if _, ok := slices.BinarySearch(have.Users, u.Name); ok {
 			r.add("user", u.Name, Exists)
 		} else {
 			r.add("user", u.Name, Missing, "klamm user add "+humanize.Quote(u.Name))

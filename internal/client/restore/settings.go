@@ -2,18 +2,13 @@ package restore
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
-
-// allBrokers is the name of the item for the defaults of all brokers.
-const allBrokers = "all brokers"
 
 func isForBrokers(s tiering.Settings) bool {
 	return kmsg.ConfigResourceType(s.Type) == kmsg.ConfigResourceTypeBroker
@@ -43,7 +38,7 @@ func (r *restoration) restoreSettings(ctx context.Context, wanted func(tiering.S
 		switch {
 		case len(s.Values) == 0:
 		case isForBrokers(s) && s.Name != "":
-			r.add("setting", name, Missing, "it may not suit the new broker with this id: "+pairs(s.Values))
+			r.add("setting", name, Missing, "it may not suit the new broker with this id: "+reconcile.Values(s.Values).String())
 		default:
 			r.restoreResource(ctx, name, s)
 		}
@@ -51,80 +46,98 @@ func (r *restoration) restoreSettings(ctx context.Context, wanted func(tiering.S
 }
 
 func (r *restoration) restoreResource(ctx context.Context, name string, s tiering.Settings) {
-	kind := kmsg.ConfigResourceType(s.Type)
-	current := settings.Describe(ctx, r.cl, settings.Query{Kind: kind, Names: []string{s.Name}})[s.Name]
-
-	var steps []string
-	lacking, skipped := map[string]string{}, map[string]string{}
-	for key, value := range s.Values {
-		step := stepOf("setting", s.Type, s.Name, key, value)
-		steps = append(steps, step)
-
-		switch row, ok := current.Row(key); { // if that has failed, all keys differ
-		case ok && !row.IsDefault() && current.Value(key) == value:
-		case r.journal.done[step]:
-			skipped[key] = value
-			delete(s.Values, key) // so that brokerDefaults does not promise it to new topics
-		default:
-			lacking[key] = value
-		}
+	var want reconcile.Settings
+	var scope reconcile.Scope
+	switch kmsg.ConfigResourceType(s.Type) {
+	case kmsg.ConfigResourceTypeBroker:
+		want.Brokers = s.Values
+		scope.Brokers = true
+	case kmsg.ConfigResourceTypeGroupConfig:
+		want.Groups = map[string]reconcile.Values{s.Name: s.Values}
+		scope.GroupNames = []string{s.Name}
+	default:
+		want.ClientMetrics = map[string]reconcile.Values{s.Name: s.Values}
+		scope.ClientMetrics = []string{s.Name}
 	}
 
-	if len(lacking) > 0 {
-		s.Values = lacking
-		if isForBrokers(s) && !r.protectOwnTopics(ctx, lacking) || !r.set(ctx, name, s) {
-			return
-		}
+	have := reconcile.Read(ctx, r.cl, scope)
+	have.Unread = nil // if that has failed, all keys differ
+	step := func(key, value string) string { return stepOf("setting", s.Type, s.Name, key, value) }
+	keys := r.planKeys(s.Values, reconcile.Compare(want, have, nil), step)
+	for key := range keys.skipped {
+		delete(s.Values, key) // so that brokerDefaults does not promise it to new topics
 	}
-	r.journal.add(steps...)
-	r.addValues("setting", name, lacking, skipped)
+
+	if isForBrokers(s) && !r.protectOwnTopics(ctx, keys.change.Set) {
+		return
+	}
+	r.restoreKeys(ctx, "setting", name, keys)
 }
 
-// set sets the keys of a resource, and reports whether that has worked.
-func (r *restoration) set(ctx context.Context, name string, s tiering.Settings) bool {
-	var changes []settings.Change
-	for _, key := range slices.Sorted(maps.Keys(s.Values)) {
-		changes = append(changes, settings.Change{Key: key, Value: new(s.Values[key])})
-	}
-
-	outcome := settings.Alter(ctx, r.cl, kmsg.ConfigResourceType(s.Type), []string{s.Name}, changes, r.DryRun)[0]
-	f := outcome.Failure("could not restore the settings of %s", name)
-	if f != nil {
-		r.fail(f)
-	}
-	return f == nil
+// plannedKeys is what a run does with the keys of one resource or entity.
+type plannedKeys struct {
+	// change has the keys to set, and skipped those that an earlier run has set and that were changed since.
+	change  reconcile.Change
+	skipped reconcile.Values
+	// steps record all keys as restored.
+	steps []string
 }
 
-// addValues adds the items for the keys of a resource or an entity.
-func (r *restoration) addValues(kind, name string, restored, skipped map[string]string) {
+// planKeys takes what earlier runs have done out of the difference, which has at most one change.
+func (r *restoration) planKeys(
+	all reconcile.Values, difference []reconcile.Change, step func(key, value string) string,
+) (keys plannedKeys) {
+	for _, key := range all.Keys() {
+		keys.steps = append(keys.steps, step(key, all[key]))
+	}
+
+	for _, c := range difference {
+		isDone := func(key string) bool { return r.journal.done[step(key, all[key])] }
+		keys.change = c
+		keys.change.Set = c.Set.Without(isDone)
+		keys.skipped = c.Set.Without(func(key string) bool { return !isDone(key) })
+	}
+	return keys
+}
+
+// restoreKeys sets the keys, and adds their items.
+func (r *restoration) restoreKeys(ctx context.Context, kind, name string, keys plannedKeys) {
+	restored := keys.change.Set
+	if len(restored) > 0 && !r.apply(ctx, keys.change) {
+		return
+	}
+
+	r.journal.add(keys.steps...)
 	if len(restored) > 0 {
-		r.add(kind, name, Restored, pairs(restored))
+		r.add(kind, name, Restored, restored.String())
 	}
-	if len(skipped) > 0 {
-		r.add(kind, name, Skipped, pairs(skipped), changedSince)
+	if len(keys.skipped) > 0 {
+		r.add(kind, name, Skipped, keys.skipped.String(), changedSince)
 	}
-	if len(restored)+len(skipped) == 0 {
+	if len(restored)+len(keys.skipped) == 0 {
 		r.add(kind, name, Exists)
 	}
+}
+
+// apply makes changes, and reports whether all have worked.
+func (r *restoration) apply(ctx context.Context, changes ...reconcile.Change) bool {
+	before := len(r.Failures)
+	for _, result := range reconcile.Apply(ctx, r.cl, changes, reconcile.Options{DryRun: r.DryRun}) {
+		if f := result.Failure(""); f != nil {
+			r.fail(f)
+		}
+	}
+	return len(r.Failures) == before
 }
 
 func resourceName(s tiering.Settings) string {
 	switch {
 	case isForBrokers(s) && s.Name == "":
-		return allBrokers
+		return reconcile.AllBrokers
 	case isForBrokers(s):
 		return "broker " + s.Name
 	case kmsg.ConfigResourceType(s.Type) == kmsg.ConfigResourceTypeGroupConfig:
 		return "group " + s.Name
 	}
 	return "client metrics " + s.Name
-}
-
-// pairs formats values, sorted by key.
-func pairs(values map[string]string) string {
-	var list []string
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		list = append(list, key+"="+values[key])
-	}
-	return strings.Join(list, " ")
 }

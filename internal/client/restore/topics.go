@@ -13,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/client/topics"
@@ -217,7 +218,7 @@ func (r *restoration) keepsRetention() bool {
 	if restored["log.retention.ms"] == "" && restored["log.retention.bytes"] == "" {
 		return true
 	}
-	if slices.ContainsFunc(r.Items, func(i Item) bool { return i.Name == allBrokers && i.Result != Missing }) {
+	if slices.ContainsFunc(r.Items, func(i Item) bool { return i.Name == reconcile.AllBrokers && i.Result != Missing }) {
 		return true
 	}
 	r.note("no topic is restored until the settings of all brokers are, because these decide how long records stay")
