@@ -149,3 +149,39 @@ func (c *Config) oauth() (sasl.Mechanism, error) {
 		return oauth.Auth{Token: token, Extensions: extensions}, err
 	}), nil
 }
+
+// User returns the name that brokers with the default rules know this client by. It is empty if only they can tell, as with a
+// token.
+func (c *Config) User() string {
+	mechanism := strings.ToUpper(c.values["sasl.mechanism"])
+	switch {
+	case !strings.HasPrefix(strings.ToUpper(c.values["security.protocol"]), "SASL_"):
+		return c.certifiedUser()
+	case mechanism == logins.OAuthBearer || strings.EqualFold(c.module.Options["tokenauth"], "true"):
+		return ""
+	case mechanism == logins.GSSAPI || mechanism == "":
+		principal, _, _ := strings.Cut(cmp.Or(c.module.Options["principal"], c.values["sasl.kerberos.principal"]), "@")
+		name, _, _ := strings.Cut(principal, "/")
+		return name
+	}
+	return cmp.Or(c.module.Options["username"], c.values["sasl.username"])
+}
+
+// certifiedUser returns the name of a client that does not use SASL.
+func (c *Config) certifiedUser() string {
+	const anonymous = "ANONYMOUS"
+	if !c.encrypted() {
+		return anonymous
+	}
+
+	conf, err := c.tls()
+	switch {
+	case err != nil:
+		return ""
+	case len(conf.Certificates) > 0 && conf.Certificates[0].Leaf != nil:
+		return conf.Certificates[0].Leaf.Subject.String()
+	case len(conf.Certificates) > 0 || conf.GetClientCertificate != nil:
+		return ""
+	}
+	return anonymous
+}

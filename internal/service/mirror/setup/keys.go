@@ -1,0 +1,88 @@
+package setup
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/client/reconcile"
+	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
+)
+
+// The keys about timestamps. Kafka 3.6 has split keyMaxDifference into the two others.
+const (
+	keyTimestampType = "message.timestamp.type"
+	keyMaxBefore     = "message.timestamp.before.max.ms"
+	keyMaxAfter      = "message.timestamp.after.max.ms"
+	keyMaxDifference = "message.timestamp.difference.max.ms"
+)
+
+// decidingKeys decide what a topic keeps and accepts. They must have the source's values even if those are its brokers' defaults,
+// or the destination would delete records that the source keeps, and refuse records that it accepts.
+var decidingKeys = []string{
+	"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
+	"max.message.bytes", "compression.type", keyTimestampType, keyMaxBefore, keyMaxAfter,
+}
+
+// Each cluster decides about its own replicas and storage.
+var (
+	ownKeys = []string{
+		"min.insync.replicas", "unclean.leader.election.enable", "confluent.placement.constraints",
+		"preallocate", "file.delete.delay.ms", "index.interval.bytes", "segment.index.bytes",
+	}
+	ownPrefixes = []string{"flush.", "remote.", "local.retention.", "klamm.remote.", "klamm.backup.", "confluent.tier."}
+)
+
+// staysHome reports whether a key of topics is neither copied nor removed.
+func staysHome(key string) bool {
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
+	return reconcile.IsLocal(key) || slices.Contains(ownKeys, key) || slices.ContainsFunc(ownPrefixes, hasPrefix)
+}
+
+// isOptional reports whether a topic may do without a key that the destination refuses. One that lacks the limits of
+// timestamps is an old Kafka, which accepts all by default.
+func isOptional(key string) bool {
+	return key == keyMaxBefore || key == keyMaxAfter || !slices.Contains(decidingKeys, key) && !reconcile.IsLocal(key)
+}
+
+// wantedConfigs returns the keys that the copy of a topic should set. inherited has the values that it gets otherwise, as far
+// as they are known.
+func wantedConfigs(from *reconcile.State, topic string, inherited reconcile.Values) reconcile.Values {
+	own := from.Topics[topic].Configs
+	wanted := own.Without(func(key string) bool { return staysHome(key) || key == keyMaxDifference })
+
+	for _, key := range decidingKeys {
+		value, known := effective(from, topic, key)
+		_, isOwn := own[key]
+		if other, ok := inherited[key]; known && (isOwn || !ok || other != value) {
+			wanted[key] = value
+		}
+	}
+	return wanted
+}
+
+// effective returns the value of a key in the source, in today's terms.
+func effective(from *reconcile.State, topic, key string) (string, bool) {
+	value, known := from.Effective(topic, key)
+	unlimited := !known || value == strconv.FormatInt(math.MaxInt64, 10)
+	if difference, old := from.Effective(topic, keyMaxDifference); old && unlimited && (key == keyMaxBefore || key == keyMaxAfter) {
+		return difference, true
+	}
+	return value, known
+}
+
+// sourceIDs returns the ids of the topics that a topic is a copy of.
+func sourceIDs(t reconcile.Topic) []string {
+	return config.SplitList(t.Configs[mirroring.KeySourceIDs])
+}
+
+// idOf returns the id of a topic as Kafka prints it, or "" if its cluster is too old to have one.
+func idOf(state *reconcile.State, topic string) string {
+	if id := state.Details[topic].ID; id != ([16]byte{}) {
+		return mirrors.TopicID(id).String()
+	}
+	return ""
+}
