@@ -15,5 +15,6 @@
 //   - member: a member of a classic group whose protocol belongs to the caller (classic.go)
 //   - incarnation: whether a cluster comes from a restore point, so that a client's own state may be ahead
 //     (incarnation.go)
+//   - mirrored: which topics are read-only copies, so that a program leaves its work to the source cluster (mirrored.go)
 //   - ready: lets tests and suites wait until a cluster serves (ready.go)
 package kafka

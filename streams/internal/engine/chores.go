@@ -25,7 +25,7 @@ func (s *session) doChores() {
 	// Other topics are left out, because their number grows with the number of applications.
 	names := s.in.o.Topology.SourceTopics()
 	for _, sub := range s.in.o.Topology.Subtopologies {
-		names = append(names, s.writtenTopics(sub)...)
+		names = append(names, s.in.writtenTopics(sub)...)
 	}
 
 	s.running.Go(func() {

@@ -16,7 +16,7 @@ import (
 func (s *session) checkWrittenTopics(now *topics) error {
 	before := s.latestTopics.Load()
 	for _, sub := range s.in.o.Topology.Subtopologies {
-		for _, name := range s.writtenTopics(sub) {
+		for _, name := range s.in.writtenTopics(sub) {
 			if id, existed := before.ids[name]; existed && now.ids[name] != id {
 				return restartError{fmt.Errorf("topic %s was deleted", name)}
 			}
@@ -31,7 +31,7 @@ func (s *session) checkWrittenTopics(now *topics) error {
 func (s *session) checkSinks(sl *slot) {
 	for _, sink := range s.subtopology(sl.id).Sinks {
 		topic := s.env.Topology.TopicName(sink)
-		if w := sl.written(topic); w.known && w.id != shortID(s.topics.ids[topic]) {
+		if w := s.written(sl, topic); w.known && w.id != shortID(s.topics.ids[topic]) {
 			s.warn("streams_output_deleted",
 				"a topic that the task writes was deleted or replaced, and may lack its earlier records",
 				"task", sl.id, "topic", topic)
@@ -42,7 +42,7 @@ func (s *session) checkSinks(sl *slot) {
 // checkChangelog compares a store with the offsets of its task. It is called before the local copy is replaced, so that a refusal
 // keeps that copy, and again when the store is restored.
 func (s *session) checkChangelog(ctx context.Context, sl *slot, c *changelog, restored bool) error {
-	w := sl.written(c.topic)
+	w := s.written(sl, c.topic)
 	replaced := w.end > 0 && w.id != shortID(c.position.TopicID) || !w.known && c.replaced
 	if !slices.ContainsFunc(sl.ownOffsets(), func(o task.Offset) bool { return keepsFormat(o, c.store) }) {
 		replaced = false // its owner has dropped the state of another kind of operator, or has reset the application

@@ -114,7 +114,7 @@ func (s *session) restore(ctx context.Context, sl *slot) (err error) {
 
 	sl.changelogEnds = map[string]int64{}
 	for _, c := range changelogs {
-		sl.changelogEnds[c.topic] = min(max(sl.written(c.topic).end, c.afterLast), c.end)
+		sl.changelogEnds[c.topic] = min(max(s.written(sl, c.topic).end, c.afterLast), c.end)
 	}
 
 	sl.restored.Store(true)
@@ -133,7 +133,7 @@ func (s *session) restoreStore(ctx context.Context, sl *slot, store *task.Store)
 	}
 
 	// Reading from the last commit on shows whether the state is ahead of the offsets. Usually only a transaction marker follows.
-	if w := sl.written(c.topic); w.id == shortID(c.position.TopicID) && w.end >= c.start {
+	if w := s.written(sl, c.topic); w.id == shortID(c.position.TopicID) && w.end >= c.start {
 		c.position.Offset = min(c.position.Offset, w.end)
 	}
 

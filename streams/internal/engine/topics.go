@@ -24,10 +24,17 @@ import (
 type topics struct {
 	sizes task.Sizes
 	ids   map[string][16]byte
+	// sourceIDs has the ids that written topics had in the clusters that they were mirrored from.
+	sourceIDs map[string][][16]byte
 }
 
 // prepareTopics checks that the topology fits the cluster, and creates the internal topics that are missing.
 func (in *Instance) prepareTopics(ctx context.Context) (*topics, error) {
+	sourceIDs, err := in.awaitPromotion(ctx)
+	if err != nil {
+		return nil, err
+	}
+
 	t := in.o.Topology
 	existing, err := in.awaitTopics(ctx, t.SourceTopics())
 	if err != nil {
@@ -73,7 +80,7 @@ func (in *Instance) prepareTopics(ctx context.Context) (*topics, error) {
 			return in.prepareTopics(ctx)
 		}
 	}
-	found := &topics{sizes, existing.ids}
+	found := &topics{sizes, existing.ids, sourceIDs}
 	in.board.setTopics(found)
 	return found, nil
 }

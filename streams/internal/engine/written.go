@@ -39,11 +39,16 @@ func writtenIn(metadata, topic string) written {
 }
 
 // written returns what the offsets that a task starts from say about a topic.
-func (sl *slot) written(topic string) (w written) {
+// It gives the topic's id here in place of one that the topic was mirrored from.
+func (s *session) written(sl *slot, topic string) (w written) {
 	for _, start := range sl.starts {
 		if found := writtenIn(start.Metadata, topic); found.known && found.end >= w.end {
 			w = found
 		}
+	}
+
+	if slices.ContainsFunc(s.topics.sourceIDs[topic], func(id [16]byte) bool { return shortID(id) == w.id }) {
+		w.id = shortID(s.topics.ids[topic])
 	}
 
 	return w
@@ -56,7 +61,7 @@ func (s *session) notes(sl *slot, in *input) (notes []taskmeta.Entry) {
 	}
 
 	ids := s.latestTopics.Load().ids
-	for _, topic := range s.writtenTopics(s.subtopology(sl.id)) {
+	for _, topic := range s.in.writtenTopics(s.subtopology(sl.id)) {
 		if id, exists := ids[topic]; exists {
 			notes = append(notes, taskmeta.Entry{Name: writtenPrefix(topic) + shortID(id), Value: sl.changelogEnds[topic]})
 		}
@@ -66,8 +71,8 @@ func (s *session) notes(sl *slot, in *input) (notes []taskmeta.Entry) {
 }
 
 // writtenTopics returns the changelogs and the sinks of a subtopology.
-func (s *session) writtenTopics(sub *task.Subtopology) (names []string) {
-	t := s.in.o.Topology
+func (in *Instance) writtenTopics(sub *task.Subtopology) (names []string) {
+	t := in.o.Topology
 	for _, store := range sub.Stores {
 		names = append(names, t.Changelog(store))
 	}
