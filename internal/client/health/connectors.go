@@ -46,7 +46,7 @@ func (s *Cluster) findConnectors(
 	}
 
 	for _, t := range s.Topics.Sorted() {
-		if mayHaveConnectors(t) && !keepsTopic(beside, t.Topic) && !groups.mayKeep(t.Topic) {
+		if mayHaveConnectors(t) && !keepsTopic(beside, t.Topic) && !groups.mayKeep(t.Topic) && !isMirror(ctx, cl, t.Topic) {
 			c.readUnrun(ctx, cl, t.Topic)
 		}
 	}

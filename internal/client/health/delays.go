@@ -18,12 +18,13 @@ import (
 // DelayTopics is the name of the check that each delay topic has a scheduler and a target.
 const DelayTopics = "delay_topics"
 
-// checkDelayTopics returns nothing if there are no delay topics, or if the brokers do not say; other checks report that.
+// checkDelayTopics returns nothing if there are no writable delay topics, or if the brokers do not say; other checks report that.
 func (s *Cluster) checkDelayTopics(ctx context.Context, cl *client.Client) []Result {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 
 	topics, _ := delays.Among(ctx, cl, s.Topics)
+	topics = slices.DeleteFunc(topics, func(t delay.Topic) bool { return isMirror(ctx, cl, t.Name, t.Target) })
 	if len(topics) == 0 {
 		return nil
 	}

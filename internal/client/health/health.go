@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
 // The states of a check.
@@ -30,7 +31,7 @@ const (
 type Result struct {
 	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions,
 	// single_copies, leaders, topics, log_dirs, disk_space, balancer, feature_levels, compaction, certificates, delay_topics,
-	// tiered_storage, backups, services, connectors, queries or stuck_groups.
+	// tiered_storage, backups, mirrors, services, connectors, queries or stuck_groups.
 	// Clusters of one broker have no quorum, single_copies and leaders.
 	Check  string `json:"check"`
 	Status string `json:"status"` // ok, bad, warning or unknown
@@ -60,14 +61,19 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 	backups, restoring := checkBackups(ctx, cl)
 
 	// A service that hangs must not add its timeouts to the brokers'.
-	var services, delays []Result
+	var services, delays, mirrors []Result
 	var asking sync.WaitGroup
 	if !restoring {
 		asking.Go(func() { services = s.checkServices(ctx, cl, o.Services) })
 		delays = s.checkDelayTopics(ctx, cl)
 	}
 
-	report := s.checks(Versions(ctx, cl, s.Answering()), minISRs(ctx, cl, s.Topics), LogDirs(ctx, cl), o.MinFree)
+	minISRs, copies := topicSettings(ctx, cl, s.Topics)
+	if !restoring {
+		asking.Go(func() { mirrors = s.checkMirrors(ctx, cl, copies) })
+	}
+
+	report := s.checks(Versions(ctx, cl, s.Answering()), minISRs, LogDirs(ctx, cl), o.MinFree)
 	report = slices.Concat(
 		report, s.checkBalancer(cl.Now()), checkFeatures(ctx, cl),
 		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), delays,
@@ -75,7 +81,7 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 	)
 
 	asking.Wait()
-	return slices.Concat(report, services), nil
+	return slices.Concat(report, mirrors, services), nil
 }
 
 // Err returns a failure if a check is bad.
@@ -102,11 +108,11 @@ func (r Result) Headline() string {
 	return line
 }
 
-// OfNodes returns the checks without those for services and their jobs, delay topics, the balancer and the store.
+// OfNodes returns the checks without those for services and their jobs, delay topics, mirrors, the balancer and the store.
 // Only these decide whether a node may stop, because the others may need that restart, or an operator.
 func (checks Report) OfNodes() Report {
 	return slices.DeleteFunc(slices.Clone(checks), func(k Result) bool {
-		return slices.Contains([]string{Services, Connectors, Queries, DelayTopics, Balancer, TieredStorage, Backups}, k.Check)
+		return slices.Contains([]string{Services, Connectors, Queries, DelayTopics, Mirrors, Balancer, TieredStorage, Backups}, k.Check)
 	})
 }
 
@@ -124,18 +130,24 @@ func (s *Cluster) checkCompaction(ctx context.Context, cl *client.Client) []Resu
 	return nil
 }
 
-// minISRs returns min.insync.replicas of all topics for which the brokers report it.
-func minISRs(ctx context.Context, cl *client.Client, topics kadm.TopicDetails) map[string]int {
-	const atOnce = 2000
-	got := make(map[string]int, len(topics))
+// topicSettings returns min.insync.replicas of all topics for which the brokers report it, and the mirror of each read-only one.
+func topicSettings(ctx context.Context, cl *client.Client, topics kadm.TopicDetails) (minISRs map[string]int, copies map[string]string) {
+	const atOnce, keyMinISR = 2000, "min.insync.replicas"
+	minISRs = make(map[string]int, len(topics))
+	copies = map[string]string{}
+
 	for part := range slices.Chunk(topics.Names(), atOnce) {
-		for name, of := range settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: part, Keys: []string{"min.insync.replicas"}}) {
-			if n, ok := of.Int("min.insync.replicas"); ok {
-				got[name] = int(n)
+		query := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: part, Keys: []string{keyMinISR, mirroring.KeyName}}
+		for name, of := range settings.Describe(ctx, cl, query) {
+			if n, ok := of.Int(keyMinISR); ok {
+				minISRs[name] = int(n)
+			}
+			if mirror := strings.TrimSpace(of.Value(mirroring.KeyName)); mirror != "" {
+				copies[name] = mirror
 			}
 		}
 	}
-	return got
+	return minISRs, copies
 }
 
 // checks returns the result of every check.

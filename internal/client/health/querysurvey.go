@@ -51,7 +51,7 @@ func (s *Cluster) findQueries(ctx context.Context, cl *client.Client, url string
 
 	topics := slices.DeleteFunc(s.Topics.Names(), func(name string) bool { return !isCommandTopic(name) })
 	for _, topic := range topics {
-		if !keepsTopic(beside, topic) && (!answered || len(topics) > 1) {
+		if !keepsTopic(beside, topic) && (!answered || len(topics) > 1) && !isMirror(ctx, cl, topic) {
 			q.readCommands(ctx, cl, topic)
 		}
 	}

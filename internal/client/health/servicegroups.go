@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
@@ -26,6 +27,7 @@ type serviceGroups struct {
 	workers   []workerGroup
 	sql       bool
 	scheduler bool
+	mirror    bool
 }
 
 // workerGroup is a group of Connect workers. Klamm's workers publish the exported fields in their metadata and their assignment,
@@ -60,6 +62,8 @@ func findServiceGroups(ctx context.Context, cl *client.Client) (found serviceGro
 			names = append(names, g.Group)
 		case g.ProtocolType == delay.ProtocolType:
 			found.scheduler = true
+		case g.ProtocolType == mirrors.ServiceGroup:
+			found.mirror = true
 		case g.Query != "":
 			found.sql = true
 		}
@@ -115,6 +119,9 @@ func (f serviceGroups) services() (found []serviceHealth) {
 	}
 	if f.scheduler {
 		found = append(found, serviceHealth{Name: "scheduler"})
+	}
+	if f.mirror {
+		found = append(found, serviceHealth{Name: "mirror"})
 	}
 
 	return found

@@ -21,17 +21,20 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
 // Description describes a topic in detail.
 type Description struct {
-	Name     string   `json:"name"`
-	TopicID  string   `json:"topic_id"`
-	Internal bool     `json:"internal"`
-	Healthy  bool     `json:"healthy"`
-	Health   string   `json:"health"`
-	Notes    []string `json:"notes,omitempty"`
-	Records  int64    `json:"records"` // upper bound: the offsets between start and end
+	Name     string `json:"name"`
+	TopicID  string `json:"topic_id"`
+	Internal bool   `json:"internal"`
+	// Mirror names the mirror that writes the topic, which is then read-only. It is "" for other topics.
+	Mirror  string   `json:"mirror"`
+	Healthy bool     `json:"healthy"`
+	Health  string   `json:"health"`
+	Notes   []string `json:"notes,omitempty"`
+	Records int64    `json:"records"` // upper bound: the offsets between start and end
 	// Unread are the partitions that the counts, sizes and rates leave out, because their offsets are unknown.
 	Unread []int32 `json:"unread_partitions,omitempty"`
 	Bytes  int64   `json:"bytes"` // -1 if unknown
@@ -292,6 +295,11 @@ func problemOf(partitions []kadm.PartitionDetail, minISR int) (problem string, s
 
 // configured adds the keys that differ from the default.
 func (p *Description) configured(of *settings.Resource) {
+	if p.Mirror = strings.TrimSpace(of.Value(mirroring.KeyName)); p.Mirror != "" {
+		p.Notes = append(p.Notes, fmt.Sprintf("read-only: mirror %s writes it until it is promoted; klamm mirror describe %[1]s %s",
+			p.Mirror, p.Name))
+	}
+
 	p.Configs = []Setting{}
 	for _, r := range of.Rows {
 		if !r.IsDefault() {

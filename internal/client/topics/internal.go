@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// OfService reports whether a topic holds the state of a schema registry, a Connect worker or a SQL server. It knows only their
-// default names.
+// OfService reports whether a topic holds the state of a schema registry, a Connect worker, a SQL server or the mirror service.
+// It knows only their default names.
 func OfService(name string) bool {
-	return strings.HasPrefix(name, "_klamm-") || strings.HasPrefix(name, "_confluent-") ||
+	return strings.HasPrefix(name, "_klamm-") || strings.HasPrefix(name, "_klamm_") || strings.HasPrefix(name, "_confluent-") ||
 		slices.Contains([]string{"_schemas", "connect-configs", "connect-offsets", "connect-status"}, name)
 }
