@@ -59,7 +59,9 @@ func printPending(w io.Writer, p delays.Pending) {
 	if !p.Complete {
 		fmt.Fprintln(w, "only a part of the topic was read; a longer --timeout reads more")
 	}
-	if !p.Scheduler {
+	if p.Mirror != "" {
+		fmt.Fprintf(w, "nothing is delivered here until the topic and its target are promoted with klamm mirror promote %s\n", p.Mirror)
+	} else if !p.Scheduler {
 		fmt.Fprintln(w, "no scheduler serves this topic; add scheduler to klamm.services, or run klamm scheduler serve")
 	}
 	if len(p.Next) == 0 {

@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
@@ -32,8 +33,10 @@ type Pending struct {
 	Topic  string `json:"topic"`
 	Target string `json:"target"`
 	// Scheduler says whether a scheduler serves the topic.
-	Scheduler bool  `json:"scheduler"`
-	Records   int64 `json:"records"`
+	Scheduler bool `json:"scheduler"`
+	// Mirror names the mirror that writes the topic or its target, or is "". The scheduler of its source delivers then.
+	Mirror  string `json:"mirror"`
+	Records int64  `json:"records"`
 	// Overdue counts the records that were due more than a second ago.
 	Overdue int64 `json:"overdue"`
 	// LastDue is when the last record is due, or nil.
@@ -78,6 +81,10 @@ func FindPending(ctx context.Context, cl *client.Client, name string, o PendingO
 		options: o,
 		now:     cl.Now(),
 	}
+	if readOnly, ok := errors.AsType[*mirrored.Error](mirrored.Check(ctx, cl, name, topic.Target)); ok {
+		s.Mirror = readOnly.Mirror
+	}
+
 	schedulers, err := Schedulers(ctx, cl, name)
 	s.Scheduler = len(schedulers) > 0
 	if err == nil {

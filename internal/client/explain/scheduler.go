@@ -24,6 +24,9 @@ func schedulerCause(ctx context.Context, cl *client.Client, group string) (Cause
 	case err != nil:
 		why := fmt.Sprintf("It holds the scheduler's checkpoints for %s, whose pending records could not be read.", topic)
 		return Cause{State: Waiting, Why: why, Try: list}, true
+	case pending.Mirror != "":
+		why := fmt.Sprintf("The delay topic %s or its target is a mirror, so nothing is delivered here before a promotion.", topic)
+		return Cause{State: Waiting, Why: why, Try: "klamm mirror describe " + pending.Mirror}, true
 	case !pending.Scheduler:
 		why := fmt.Sprintf("No scheduler serves the delay topic %s, so its records are not delivered.", topic)
 		return Cause{State: Stuck, Why: why, Try: delays.StartScheduler}, true

@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/kafka/incarnation"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 )
 
 const (
@@ -23,6 +24,8 @@ const (
 	// deniedPause is how long a guard waits to ask again after it was denied a topic's config. Brokers log each
 	// refusal.
 	deniedPause = 10 * time.Minute
+
+	keyPolicy = "cleanup.policy"
 )
 
 // ErrNoTopic says that a topic does not exist, and that nothing shows that it ever did.
@@ -73,6 +76,7 @@ type Guard struct {
 	lost        error // stays
 	missing     error // until the same topic is back
 	uncompacted error // until it is compacted again
+	mirror      error // until it is promoted
 }
 
 // Problem returns the *TopicError that the latest checks have found, or nil.
@@ -80,6 +84,14 @@ func (g *Guard) Problem() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return cmp.Or(g.lost, g.missing, g.uncompacted)
+}
+
+// Mirror returns a *mirrored.Error if the topic was a mirror when it was last checked. That is no problem: the service reads its
+// state, and leaves the work to its twin in the mirror's source.
+func (g *Guard) Mirror() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.mirror
 }
 
 // Seen reports whether the guard has seen the topic. From then on, nobody may create it.
@@ -155,8 +167,8 @@ func (g *Guard) Lose(reason string) error {
 	return g.note(&g.lost, reason, g.withStakes(remedy))
 }
 
-// CheckCompaction returns a *TopicError if the topic's records can expire or have expired. Without the right to
-// describe the topic's config, it finds nothing.
+// CheckCompaction returns a *TopicError if the topic's records can expire or have expired. It also updates Mirror. Without
+// the right to describe the topic's config, it finds nothing.
 func (g *Guard) CheckCompaction(ctx context.Context, cl *client.Client) error {
 	g.mu.Lock()
 	deniedAt := g.deniedAt
@@ -168,7 +180,7 @@ func (g *Guard) CheckCompaction(ctx context.Context, cl *client.Client) error {
 		return g.Problem()
 	}
 
-	policy, err := cleanupPolicy(ctx, cl, g.Topic)
+	configs, err := describeConfigs(ctx, cl, g.Topic)
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		g.mu.Lock()
 		g.deniedAt = time.Now()
@@ -179,6 +191,12 @@ func (g *Guard) CheckCompaction(ctx context.Context, cl *client.Client) error {
 		return err
 	}
 
+	g.noteMirror(mirrored.Of(g.Topic, configs).Err())
+
+	policy, reported := configs[keyPolicy]
+	if !reported {
+		policy = "compact"
+	}
 	if policy != "compact" {
 		reason := fmt.Sprintf("has cleanup.policy=%s, with which its records expire", policy)
 		_ = g.note(&g.uncompacted, reason, "set cleanup.policy=compact on the topic")
@@ -302,6 +320,21 @@ func (g *Guard) note(field *error, reason, remedy string) error {
 	return problem
 }
 
+func (g *Guard) noteMirror(now error) {
+	g.mu.Lock()
+	before := g.mirror
+	g.mirror = now
+	g.mu.Unlock()
+
+	switch {
+	case g.Logger == nil:
+	case before == nil && now != nil:
+		g.Logger.Info("the service only reads its state", "event", "state_mirrored", "topic", g.Topic, "reason", now)
+	case before != nil && now == nil:
+		g.Logger.Info("the topic with the service's state was promoted", "event", "state_promoted", "topic", g.Topic)
+	}
+}
+
 func (g *Guard) withStakes(remedy string) string {
 	if g.Stakes == "" {
 		return remedy
@@ -346,29 +379,16 @@ func describeInCluster(
 	return resp.Topics[0], now, err
 }
 
-// cleanupPolicy returns the cleanup.policy of a topic. If the broker does not report the key, it assumes compact.
-func cleanupPolicy(ctx context.Context, cl *client.Client, topic string) (string, error) {
-	const key = "cleanup.policy"
+// describeConfigs returns the keys of a topic that a guard looks at.
+func describeConfigs(ctx context.Context, cl *client.Client, topic string) (map[string]string, error) {
 	q := kmsg.NewPtrDescribeConfigsRequest()
 	q.Resources = []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{key}},
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: append(mirrored.Keys(), keyPolicy)},
 	}
 	resp, err := q.RequestWith(ctx, cl)
-	if err != nil {
-		return "", err
+	if err != nil || len(resp.Resources) == 0 {
+		return nil, err
 	}
 
-	for _, resource := range resp.Resources {
-		if err := kerr.ErrorForCode(resource.ErrorCode); err != nil {
-			return "", err
-		}
-
-		for _, c := range resource.Configs {
-			if c.Name == key {
-				return client.Deref(c.Value), nil
-			}
-		}
-	}
-
-	return "compact", nil
+	return mirrored.Values(resp.Resources[0]), kerr.ErrorForCode(resp.Resources[0].ErrorCode)
 }

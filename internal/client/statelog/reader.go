@@ -27,6 +27,7 @@ type reader struct {
 	firstEpoch int32
 
 	searched bool      // it has looked for signs of a deleted topic
+	checked  bool      // the guard knows whether the topic is a mirror
 	watched  time.Time // when it last checked the compaction
 }
 
@@ -44,7 +45,7 @@ func (r *reader) sync(ctx context.Context, q syncRequest) error {
 
 		return r.searchDeleted(ctx, q)
 	}
-	if err != nil || !q.verify {
+	if err != nil || r.checked && !q.verify {
 		return err
 	}
 
@@ -56,6 +57,7 @@ func (r *reader) sync(ctx context.Context, q syncRequest) error {
 		return fmt.Errorf("check topic %s: %w", r.log.o.Topic, err)
 	}
 
+	r.checked = true
 	return nil
 }
 

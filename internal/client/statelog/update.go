@@ -1,6 +1,7 @@
 package statelog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 )
 
 const (
@@ -32,7 +34,8 @@ func (e *permanentError) Unwrap() error { return e.error }
 
 // Update calls decide with the current state and writes its records, all or none. No other write comes in between: if one does,
 // Update calls decide again. When it returns nil, the state has the records of the last call. An error of decide is returned as it
-// is, and so is a *TopicError. Other failures are retried until ctx ends; the records may have been written then.
+// is, and so are a *TopicError and a *mirrored.Error. Other failures are retried until ctx ends; the records may have been
+// written then.
 func (l *Log) Update(ctx context.Context, decide func() ([]Record, error)) error {
 	select {
 	case l.turn <- struct{}{}:
@@ -90,7 +93,7 @@ func (u *update) attempt(ctx context.Context) error {
 	if u.refusal != nil || len(records) == 0 {
 		return nil
 	}
-	if err := l.Problem(); err != nil {
+	if err := cmp.Or(l.Problem(), l.Mirror()); err != nil {
 		return err
 	}
 	if l.writer == nil {
@@ -173,5 +176,5 @@ func (l *Log) dropWriter() {
 
 func isPermanent(err error) bool {
 	_, marked := errors.AsType[*permanentError](err)
-	return marked || errors.Is(err, ErrTooLarge) || IsTopicError(err) || errclass.IsPermanent(err)
+	return marked || errors.Is(err, ErrTooLarge) || IsTopicError(err) || mirrored.IsError(err) || errclass.IsPermanent(err)
 }

@@ -1,6 +1,7 @@
 package statelog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/kafka/transact"
 )
 
@@ -38,7 +40,7 @@ func openWriter(ctx context.Context, o Options, guard *Guard) (*writer, error) {
 	defer context.AfterFunc(ctx, w.Close)()
 	if err := ensureTopic(ctx, cl, o, guard); err != nil {
 		w.Close()
-		if IsTopicError(err) {
+		if IsTopicError(err) || mirrored.IsError(err) {
 			return nil, err
 		}
 		return nil, fmt.Errorf("topic %s: %w", o.Topic, err)
@@ -85,11 +87,11 @@ func ensureTopic(ctx context.Context, cl *client.Client, o Options, guard *Guard
 	}
 
 	// The guard does not need this right, but a writer has to know.
-	if _, err := cleanupPolicy(ctx, cl, o.Topic); errors.Is(err, kerr.TopicAuthorizationFailed) {
+	if _, err := describeConfigs(ctx, cl, o.Topic); errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return fmt.Errorf("a writer needs the right describe-configs, to check cleanup.policy: %w", err)
 	}
 
-	return guard.CheckCompaction(ctx, cl)
+	return cmp.Or(guard.CheckCompaction(ctx, cl), guard.Mirror())
 }
 
 // createAndAwait returns once the guard has seen the new topic. Until then, a used transactional id would look like a deletion.

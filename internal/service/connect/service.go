@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/kafka/incarnation"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/connect/rest"
@@ -35,6 +36,8 @@ type Options struct {
 	Mode herder.Mode
 	// Predecessor is for herder.Options.
 	Predecessor *herder.Herder
+	// AwaitTopic is for herder.Options.
+	AwaitTopic func(ctx context.Context, name string) error
 }
 
 // Keys returns the keys that ParseOptions reads.
@@ -107,6 +110,7 @@ func New(o Options, env service.Env) (s *Service, err error) {
 		Worker:      o.Worker,
 		Mode:        o.Mode,
 		Predecessor: o.Predecessor,
+		AwaitTopic:  o.AwaitTopic,
 		Logger:      env.Logger,
 		Metrics:     env.Metrics,
 		Memory:      env.Memory,
@@ -148,8 +152,13 @@ func (s *Service) ConfigTopic() string { return s.config.String("config.storage.
 // RequiresLogin reports whether users have to log in.
 func (s *Service) RequiresLogin() bool { return s.logins }
 
-// Load makes the worker start, and waits until it can run connectors.
-func (s *Service) Load(ctx context.Context) error { return s.Herder.Ready(ctx) }
+// Load makes the worker start, and waits until it can run connectors, or knows that it has to wait for a promotion.
+func (s *Service) Load(ctx context.Context) error {
+	if err := s.Herder.Ready(ctx); !mirrored.IsError(err) {
+		return err
+	}
+	return nil
+}
 
 // Health returns why the worker cannot run connectors, or nil. A connector that has failed shows that in its own status.
 func (s *Service) Health(ctx context.Context) *service.Problem {

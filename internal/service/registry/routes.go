@@ -17,6 +17,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/process/version"
 	"github.com/klamm/klamm/internal/service/access"
@@ -221,6 +222,8 @@ func asRefusal(err error) *catalog.Error {
 		return &catalog.Error{Code: catalog.Unauthenticated, Message: "Unauthorized: " + err.Error() + "."}
 	case errors.Is(err, statelog.ErrTooLarge):
 		return &catalog.Error{Code: catalog.SchemaTooLarge, Message: "The schema exceeds max.message.bytes of the registry's topic."}
+	case mirrored.IsError(err):
+		return &catalog.Error{Code: catalog.NotPermitted, Message: "The registry only reads, because " + err.Error() + "."}
 	case errors.Is(err, errTimeout):
 		return &catalog.Error{Code: catalog.Timeout, Message: "The cluster did not confirm the change in time. It is safe to repeat it. " + err.Error()}
 	}

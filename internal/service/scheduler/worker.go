@@ -72,7 +72,7 @@ func (w *worker) run(ctx context.Context) {
 
 	e := &election{cl: w.cl.Client, group: delay.Group(w.topic.Name), name: w.options.Name, lead: w.lead,
 		report: w.setGroupFailure}
-	e.run(ctx)
+	w.whileWritable(ctx, e.run)
 }
 
 // lead runs sessions until ctx ends.

@@ -42,6 +42,7 @@ func parseConnect(properties map[string]string, prefix string, p Process) (*Conf
 		o.Mode = herder.OnDemand
 		if n.Dev {
 			o.Mode = herder.OnDemandAlone
+			o.AwaitTopic = n.AwaitTopic
 		}
 
 		o.Worker.Reserve(n.PrivatePaths...)

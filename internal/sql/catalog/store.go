@@ -22,6 +22,7 @@ const maxChangeBytes = 8 << 20
 type Log interface {
 	Sync(ctx context.Context) error
 	View(f func())
+	Mirror() error
 	Update(ctx context.Context, decide func() ([]statelog.Record, error)) error
 }
 
@@ -85,6 +86,9 @@ func (s *Store) Read(ctx context.Context) (*Catalog, error) {
 	return c, nil
 }
 
+// Mirror returns a *mirrored.Error if the command topic is a mirror. Nothing can change then, and its queries run in the source.
+func (s *Store) Mirror() error { return s.log.Mirror() }
+
 // Commit writes records that were decided on a catalog, all or none. It returns ErrStale if that is no longer the latest.
 func (s *Store) Commit(ctx context.Context, base *Catalog, records []statelog.Record) error {
 	head := Head{Sequence: base.Head.Sequence + 1, Token: rand.Text()}
@@ -134,6 +138,9 @@ type memoryLog struct {
 
 // Sync implements Log.
 func (*memoryLog) Sync(context.Context) error { return nil }
+
+// Mirror implements Log.
+func (*memoryLog) Mirror() error { return nil }
 
 // View implements Log.
 func (l *memoryLog) View(f func()) {

@@ -72,7 +72,7 @@ func (s QueryState) String() string {
 	if s.Warned > 0 {
 		text += fmt.Sprintf(", records with warnings %d", s.Warned)
 	}
-	if s.Stall != "" && s.State == QueryRunning {
+	if s.Stall != "" && s.State != QueryError {
 		text += ", stalled: " + s.Stall
 	}
 	for _, warning := range s.Warnings {

@@ -24,7 +24,7 @@ type QueryState struct {
 	// Late counts the rows that came after their windows had closed, Dropped the ones that it could not write or store, and
 	// Warned the records that it has processed with a warning.
 	Late, Dropped, Warned int64
-	// Stall says why it makes no progress at the moment, or is empty.
+	// Stall says why it makes no progress at the moment, or is empty. A query that is paused by a user has none.
 	Stall string
 	// Warnings says what may have changed its results since this server started it.
 	Warnings []string
@@ -137,7 +137,11 @@ func (x *execution) showQueries(s *syntax.Show) (Result, error) {
 		return nil, err
 	}
 	for _, q := range sorted(c.Queries) {
-		if !s.Extended && len(x.stateOf(q).Warnings) > 0 {
+		switch state := x.stateOf(q); {
+		case s.Extended:
+		case state.State == QueryPaused && state.Stall != "":
+			x.warn(fmt.Sprintf("the query %s waits, because %s", q.ID, state.Stall))
+		case len(state.Warnings) > 0:
 			x.warn(fmt.Sprintf("the query %s has warnings; EXPLAIN %[1]s shows them", q.ID))
 		}
 	}

@@ -20,7 +20,7 @@ import (
 
 // commit writes the records of a change. entity, name and action make up its command id.
 func (x *execution) commit(entity, name, action string, status catalog.Status, records ...statelog.Record) (Result, error) {
-	if err := x.catalog.CheckReadable(); err != nil {
+	if err := x.checkChangeable(); err != nil {
 		return nil, err
 	}
 	id := strings.ToLower(entity) + "/" + types.Quote(name) + "/" + action
@@ -28,6 +28,11 @@ func (x *execution) commit(entity, name, action string, status catalog.Status, r
 		return nil, fmt.Errorf("write to the command topic %s: %w", catalog.Topic(x.ServiceID), err)
 	}
 	return &Status{CommandID: id, Sequence: x.catalog.Head.Sequence, Message: status.Message, QueryID: status.QueryID, Warnings: x.planner.Warnings}, nil
+}
+
+// checkChangeable returns an error if no change could be committed.
+func (x *execution) checkChangeable() error {
+	return cmp.Or(x.catalog.CheckReadable(), x.Store.Mirror())
 }
 
 // unchanged is the result of IF EXISTS or IF NOT EXISTS when there is nothing to do.
@@ -118,7 +123,7 @@ func (x *execution) checkReplacement(old, source *plan.Source, name syntax.Name)
 // prepareTopic creates the topic of a source if it is missing, and registers its schemas. A new topic is like another unless the
 // statement says otherwise.
 func (x *execution) prepareTopic(s *plan.Source, spec plan.TopicSpec, like Topic) error {
-	if err := x.catalog.CheckReadable(); err != nil {
+	if err := x.checkChangeable(); err != nil {
 		return err
 	}
 	if s.Topic == catalog.Topic(x.ServiceID) {

@@ -3,6 +3,7 @@
 package herder
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/connect/group"
 	"github.com/klamm/klamm/internal/service/connect/spec"
@@ -60,6 +62,9 @@ type Options struct {
 	// Predecessor is the standalone worker that a restore of the cluster has stopped, or nil. This one inherits its
 	// connectors.
 	Predecessor *Herder
+	// AwaitTopic returns nil once a topic exists. With it, an OnDemandAlone worker notices a config topic that a mirror has
+	// created. It may be nil.
+	AwaitTopic func(ctx context.Context, name string) error
 	// Logger is the parent of all loggers.
 	Logger *slog.Logger
 	// Metrics receives the worker's metrics.
@@ -173,6 +178,13 @@ func (h *Herder) Run(ctx context.Context, id string) {
 		}
 	}()
 	wg.Go(func() { h.configs.Run(background) })
+	if h.o.AwaitTopic != nil {
+		wg.Go(func() {
+			if h.o.AwaitTopic(background, h.o.Worker.Topic("config").Name) == nil {
+				h.activate()
+			}
+		})
+	}
 	if !h.awaitUse(ctx) || !h.start(ctx) {
 		return
 	}
@@ -208,7 +220,7 @@ func (h *Herder) Run(ctx context.Context, id string) {
 func (h *Herder) Ready(ctx context.Context) error {
 	h.activate()
 	for {
-		if err := h.topicProblem(); err != nil {
+		if err := cmp.Or(h.topicProblem(), h.mirror()); err != nil {
 			return err
 		}
 
@@ -226,9 +238,9 @@ func (h *Herder) Ready(ctx context.Context) error {
 	}
 }
 
-// Health returns why the worker cannot run jobs, or nil. An unused worker is healthy.
+// Health returns why the worker cannot run jobs, or nil. An unused worker is healthy, and so is one that waits for a promotion.
 func (h *Herder) Health() error {
-	if err := h.topicProblem(); err != nil {
+	if err := h.topicProblem(); err != nil || h.mirror() != nil {
 		return err
 	}
 
@@ -239,6 +251,9 @@ func (h *Herder) Health() error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if mirrored.IsError(h.problem) { // it has just been promoted
+		return ErrStarting
+	}
 	return h.problem
 }
 
@@ -341,7 +356,7 @@ func (h *Herder) setProblem(err error) {
 	if fmt.Sprint(err) == fmt.Sprint(h.problem) {
 		return
 	}
-	if err != nil {
+	if err != nil && !mirrored.IsError(err) {
 		h.log.Warn("the Connect worker cannot run connectors, and keeps trying", "event", "connect_unavailable", "error", err)
 	}
 	h.problem = err

@@ -20,7 +20,7 @@ func (h *Herder) reconcile(ctx context.Context) {
 	snapshot := h.configs.Snapshot()
 	jobs := snapshot.Jobs()
 	slices.SortStableFunc(jobs, store.Job.Compare)
-	mayRun := ctx.Err() == nil && h.topicProblem() == nil
+	mayRun := ctx.Err() == nil && h.topicProblem() == nil && h.mirror() == nil
 
 	h.mu.Lock()
 	defer h.mu.Unlock()

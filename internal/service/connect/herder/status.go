@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
 
@@ -63,11 +64,19 @@ func (h *Herder) Statuses(ctx context.Context, connectors store.Snapshot) (map[s
 	if len(connectors) == 0 {
 		return nil, nil
 	}
-	if err := h.syncStatuses(ctx); err != nil {
-		return nil, err
+	var reported map[store.Job]store.Status
+	readOnly := h.syncStatuses(ctx)
+	if readOnly == nil {
+		reported = h.statuses.All()
+	} else if !mirrored.IsError(readOnly) {
+		return nil, readOnly
 	}
-	reported := h.statuses.All()
+
 	of := func(name string, task int) JobStatus {
+		if readOnly != nil { // the topic's statuses are about the workers of another cluster
+			return JobStatus{State: store.StateUnassigned, Trace: "it does not run here, because " + readOnly.Error()}
+		}
+
 		s := reported[store.Job{Connector: name, Task: task}]
 		return JobStatus{cmp.Or(s.State, store.StateUnassigned), s.Worker, s.Version, s.Trace, s.Progress, s.WarningList()}
 	}
@@ -91,7 +100,9 @@ func (h *Herder) Topics(ctx context.Context, name string) ([]string, error) {
 	if _, exists := snapshot[name]; err != nil || !exists {
 		return []string{}, err
 	}
-	if err := h.syncStatuses(ctx); err != nil {
+	if err := h.syncStatuses(ctx); mirrored.IsError(err) { // it has used none here
+		return []string{}, nil
+	} else if err != nil {
 		return nil, err
 	}
 	return append([]string{}, h.statuses.Topics(name)...), nil

@@ -14,10 +14,22 @@ func (h *Herder) topicProblem() error {
 	return cmp.Or(h.configs.Problem(), h.offsetGuard.Problem(), h.statusGuard.Problem())
 }
 
-// createTopics creates the internal topics, except one that is known to have been deleted.
+// mirror returns a *mirrored.Error if one of the internal topics is a mirror. The workers of its source run the jobs then.
+func (h *Herder) mirror() error {
+	return cmp.Or(h.configs.Mirror(), h.offsetGuard.Mirror(), h.statusGuard.Mirror())
+}
+
+// createTopics creates the internal topics, except one that is known to have been deleted. It fails if one is a mirror.
 func (h *Herder) createTopics(ctx context.Context) error {
 	snapshot, err := h.configs.Sync(ctx)
 	if err != nil {
+		return err
+	}
+
+	// A mirror that has created one of the topics needs the names of the others.
+	_ = h.offsetGuard.Check(ctx, h.cl) // CreateCompacted reports its errors
+	_ = h.statusGuard.Check(ctx, h.cl)
+	if err := h.mirror(); err != nil {
 		return err
 	}
 
@@ -43,7 +55,7 @@ func (h *Herder) createTopics(ctx context.Context) error {
 	}
 
 	_, err = h.configs.Sync(ctx)
-	return err
+	return cmp.Or(err, h.mirror())
 }
 
 func (h *Herder) hasSourceTasks(snapshot store.Snapshot) bool {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/foundation/text"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
@@ -154,6 +155,8 @@ func fail(w http.ResponseWriter, err error) {
 	case errors.Is(err, access.ErrNoCredentials), errors.Is(err, access.ErrRejected):
 		refusal.Status = http.StatusUnauthorized
 		w.Header().Set("WWW-Authenticate", `Basic realm="Klamm Connect"`)
+	case mirrored.IsError(err): // not 409, which clients repeat as they do during a rebalance
+		refusal.Status = http.StatusBadRequest
 	case errors.Is(err, group.ErrMixed):
 		refusal.Status = http.StatusConflict
 	case errors.Is(err, statelog.ErrTooLarge):

@@ -186,6 +186,15 @@ func (c *Configs) Problem() error {
 	return c.log.Problem()
 }
 
+// Mirror returns a *mirrored.Error if the topic was a mirror when it was last checked.
+func (c *Configs) Mirror() error {
+	if c.log == nil {
+		return nil
+	}
+
+	return c.log.Mirror()
+}
+
 // Snapshot returns the connectors as far as they have been read.
 func (c *Configs) Snapshot() (s Snapshot) {
 	if c.log == nil {

@@ -21,11 +21,13 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/streams"
@@ -60,7 +62,8 @@ type job struct {
 	failure  atomic.Pointer[failure]           // the latest, or nil
 	earlier  atomic.Pointer[[]streams.Warning] // of the attempts that have ended
 
-	uncompacted atomic.Bool // the result is a table whose topic lacked compaction at the last start
+	readOnly    atomic.Pointer[mirrored.Error] // set while it waits for the promotion of a topic
+	uncompacted atomic.Bool                    // the result is a table whose topic lacked compaction at the last start
 }
 
 type attempt struct {
@@ -74,6 +77,10 @@ type failure struct {
 }
 
 func (j *job) state() engine.QueryState {
+	if err := j.readOnly.Load(); err != nil {
+		return awaitingPromotion(err)
+	}
+
 	s := engine.QueryState{
 		State:   engine.QueryRunning,
 		Skipped: j.faults.Count(exec.Unreadable),
@@ -110,6 +117,11 @@ func (j *job) state() engine.QueryState {
 	return s
 }
 
+// awaitingPromotion returns the state of a query that runs in the source of a mirror.
+func awaitingPromotion(reason error) engine.QueryState {
+	return engine.QueryState{State: engine.QueryPaused, Stall: reason.Error()}
+}
+
 // warnings returns the latest warning of package streams for each event, from all attempts up to one, which may be nil.
 func (j *job) warnings(a *attempt) []streams.Warning {
 	all := slices.Clone(client.Deref(j.earlier.Load()))
@@ -139,6 +151,13 @@ func (j *job) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+		if readOnly, ok := errors.AsType[*mirrored.Error](err); ok {
+			j.readOnly.Store(readOnly)
+			backoff.Sleep(ctx, minBackoff)
+			continue
+		}
+
+		j.readOnly.Store(nil)
 		err = exec.Reason(err)
 		if time.Since(began) > maxBackoff {
 			delays.Reset()
@@ -159,6 +178,8 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
+	j.readOnly.Store(nil)
 
 	// A row that takes long must not keep the query from ending, but the others get time to commit.
 	account := j.engine.Memory.Open()
@@ -250,6 +271,12 @@ func (j *job) prepare(ctx context.Context) (_ exec.TopicLimits, err error) {
 		return exec.TopicLimits{}, err
 	}
 	defer cl.Close()
+
+	// The mirror would take the first offsets for the group's own, and stop copying those of the source.
+	inputs := client.Map(j.query.Plan.Sources(), func(s *plan.Source) string { return s.Topic })
+	if _, err := mirrored.CheckMove(ctx, cl, inputs, []string{j.query.Plan.Sink.Topic}); err != nil {
+		return exec.TopicLimits{}, err
+	}
 
 	if err := j.commitStart(ctx, cl); err != nil {
 		return exec.TopicLimits{}, fmt.Errorf("set the first offsets of group %s: %w", j.query.Application, err)

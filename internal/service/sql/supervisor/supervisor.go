@@ -27,6 +27,8 @@ type Options struct {
 	// Client and Registry, which may be nil, act as the service's own user.
 	Client   *client.Config
 	Registry format.Registry
+	// Store is the engine's.
+	Store *catalog.Store
 	// StateDir holds the local state. If it is "", that is kept in memory.
 	StateDir string
 	// MemoryBytes is the budget of each thread, and ReplicationFactor is for internal topics. 0 means the default.
@@ -60,6 +62,9 @@ func New(o Options) *Supervisor {
 
 // StateOf returns how a query is doing. One that is about to start counts as running.
 func (s *Supervisor) StateOf(q *catalog.Query) engine.QueryState {
+	if err := s.o.Store.Mirror(); err != nil {
+		return awaitingPromotion(err)
+	}
 	if j := s.snapshot()[q.Application]; j != nil && j.query.Revision == q.Revision {
 		return j.state()
 	}
@@ -83,6 +88,8 @@ func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
 	var known map[string]*catalog.Query
 	for ctx.Err() == nil {
 		_, changed := e.Store.Current()
+		wasMirror := e.Store.Mirror() != nil // the catalog is complete only if it is read after the promotion
+
 		// Queries go on as they are while the catalog is unavailable.
 		if c, err := e.Store.Read(ctx); err == nil {
 			s.updateWriters(c)
@@ -90,7 +97,12 @@ func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
 			for _, q := range c.Queries {
 				wanted[q.Application] = q
 			}
-			if s.reconcile(ctx, wanted, &running, ended) || known == nil || hasLost(known, wanted) {
+			if wasMirror || e.Store.Mirror() != nil {
+				wanted = nil
+			}
+
+			gone := s.reconcile(ctx, wanted, &running, ended)
+			if wanted != nil && (gone || known == nil || hasLost(known, wanted)) {
 				cadence.Wake(s.sweeps)
 			}
 			known = wanted

@@ -80,7 +80,7 @@ func (s *Supervisor) sweep(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.o.Client.Timeout)
 	defer cancel()
 	c, err := s.engine.Store.Read(ctx)
-	if err != nil || c.Head.Sequence == 0 {
+	if err != nil || c.Head.Sequence == 0 || s.engine.Store.Mirror() != nil {
 		return err
 	}
 	if err := c.CheckReadable(); err != nil {
