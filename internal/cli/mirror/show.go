@@ -7,13 +7,11 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/mirrors"
@@ -59,7 +57,7 @@ LAG counts the offsets that are not copied yet. BEHIND is how long ago the sourc
 		return run(a, c, func(ctx context.Context, store *mirrors.Store) error {
 			d, err := store.Describe(ctx, args[0])
 			if err == nil {
-				err = narrow(d, args[1:])
+				err = d.Narrow(args[1:])
 			}
 			if err != nil {
 				return err
@@ -75,34 +73,6 @@ LAG counts the offsets that are not copied yet. BEHIND is how long ago the sourc
 	}
 	a.Watchable(c)
 	return c
-}
-
-// narrow leaves only some topics in a description, with their groups and notes. Without topics, it leaves all.
-func narrow(d *mirrors.Description, topics []string) error {
-	if len(topics) == 0 {
-		return nil
-	}
-
-	all := client.Map(d.Topics, topicName)
-	for _, name := range topics {
-		if !slices.Contains(all, name) {
-			return failure.Missing("mirrored topic", name, "klamm mirror describe "+d.Name, all)
-		}
-	}
-
-	wanted := func(name string) bool { return slices.Contains(topics, name) }
-	d.Topics = slices.DeleteFunc(d.Topics, func(t mirrors.TopicDescription) bool { return !wanted(t.Name) })
-	d.Groups = slices.DeleteFunc(d.Groups, func(g mirrors.GroupDescription) bool { return !slices.ContainsFunc(g.Topics, wanted) })
-	d.Notes = slices.DeleteFunc(d.Notes, func(n mirrors.Note) bool {
-		switch topic, _, _ := strings.Cut(n.Name, "/"); n.Kind {
-		case "topic", "partition":
-			return !wanted(topic)
-		case "group":
-			return !slices.ContainsFunc(d.Groups, func(g mirrors.GroupDescription) bool { return g.Name == n.Name })
-		}
-		return false
-	})
-	return nil
 }
 
 func mirrorList(all []*mirrors.Description) app.List[*mirrors.Description] {

@@ -124,7 +124,7 @@ func (r *stepRun) selectTopics(ctx context.Context) ([]string, error) {
 func (r *stepRun) announce(ctx context.Context, topics []string) error {
 	d, err := r.store.Describe(ctx, r.mirror)
 	if err == nil {
-		err = narrow(d, topics)
+		err = d.Narrow(topics)
 	}
 	if err != nil {
 		return err

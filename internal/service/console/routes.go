@@ -56,6 +56,7 @@ func routes() []route {
 		teamRoutes(),
 		tierRoutes(),
 		backupRoutes(),
+		mirrorRoutes(),
 	)
 }
 

@@ -1,5 +1,5 @@
 import {
-  Activity, Archive, ArrowLeftRight, Building2, Cable, Code, DatabaseBackup, FileJson, Layers, Plug, Server, Shield, Users,
+  Activity, Archive, ArrowLeftRight, Building2, Cable, Code, Copy, DatabaseBackup, FileJson, Layers, Plug, Server, Shield, Users,
   Workflow, type LucideIcon,
 } from 'lucide-react';
 import { lazy, type ComponentType } from 'react';
@@ -44,6 +44,7 @@ export const sections: Section[] = [
   section('nodes', 'Nodes', 'Cluster', Server),
   section('tiers', 'Tiers', 'Cluster', Archive),
   section('backups', 'Backups', 'Cluster', DatabaseBackup),
+  section('mirrors', 'Mirrors', 'Cluster', Copy),
   section('clients', 'Clients', 'Cluster', Plug),
   section('teams', 'Teams', 'Cluster', Building2),
   section('security', 'Security', 'Cluster', Shield, { route: '/users', field: 'principal', noun: 'user' }),

@@ -33,6 +33,7 @@ const pages: Record<string, [url: string, label: string]> = {
   under_replicated_partitions: troubledTopics,
   under_min_isr_partitions: troubledTopics,
   balancer: ['/nodes/balancer', 'Show the balancer'],
+  mirrors: ['/mirrors', 'Show the mirrors'],
   tiered_storage: ['/tiers', 'Show the tiers'],
   backups: ['/backups', 'Show the restore points'],
   connectors: ['/connectors', 'Show the connectors'],
