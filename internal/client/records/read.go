@@ -206,6 +206,8 @@ type cursor struct {
 	awaited int64
 	// loading is the offset after the one that findStalled has seen waiting for the store, or 0.
 	loading int64
+	// checked is the end of the last batch that missed has found readable. Gaps before it need no look.
+	checked int64
 	arrived time.Time // when records last did, or the read began
 	probed  time.Time // when findStalled last fetched from the partition
 }
@@ -460,7 +462,7 @@ func (r *reader) missed(ctx context.Context, c *cursor, to int64) error {
 	if s := c.spans[0]; s.End != Open {
 		to = min(to, s.End)
 	}
-	if c.spans[0].Start >= to || r.mayHaveGaps(ctx, c.topic) {
+	if c.spans[0].Start >= to || to <= c.checked || r.mayHaveGaps(ctx, c.topic) {
 		return nil
 	}
 	details, err := r.cl.Admin.ListTopicsWithInternal(ctx, c.topic)
@@ -484,7 +486,10 @@ func (r *reader) missed(ctx context.Context, c *cursor, to int64) error {
 			}
 			continue
 		}
-		c.spans[0].Start = max(at+1, afterBatch(got.RecordBatches))
+
+		// The batch may have the record at to, and later ones.
+		c.checked = max(at+1, afterBatch(got.RecordBatches))
+		c.spans[0].Start = min(c.checked, to)
 	}
 	return nil
 }
