@@ -46,6 +46,9 @@ func (p *Partition) refuseProducer() error {
 	case w.promoting: // all clients retry after this code, and know that nothing was written
 		return code.Errorf(code.NotEnoughReplicas, "mirror %s is being promoted, and topic %s accepts records after that",
 			w.mirror, p.topic)
+	case mirroring.IsImport(w.mirror):
+		return code.Errorf(code.PolicyViolation, "topic %s is read-only until its import or replay with --keep-offsets is "+
+			"complete; if that was interrupted, run it again", p.topic)
 	default:
 		return code.Errorf(code.PolicyViolation, "topic %s is a read-only copy that mirror %s writes; "+
 			"produce to its source, or make it writable with: klamm mirror promote %[2]s", p.topic, w.mirror)
@@ -136,7 +139,7 @@ func (p *Partition) AppendMirrored(ctx context.Context, e *Produced, a mirroring
 	end := a.End
 	if p.Start() == end && a.Start > end {
 		if len(batches) == 0 {
-			batches = commitlog.EmptyBatch(a.Start-1, record.NoLeaderEpoch)
+			batches = record.EmptyBatch(a.Start-1, record.NoLeaderEpoch)
 		}
 		end = max(end, min(a.Start, record.Batch(batches).BaseOffset()))
 	}

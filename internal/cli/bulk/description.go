@@ -29,8 +29,9 @@ type description struct {
 	Inherited configs `json:"inherited,omitempty"`
 	// Records is the number of records in the export.
 	Records int64 `json:"records"`
-	// Ends has the offset up to which each partition was read.
-	Ends map[int32]int64 `json:"ends"`
+	// Starts and Ends have the offsets from and up to which each partition was read.
+	Starts map[int32]int64 `json:"starts,omitempty"`
+	Ends   map[int32]int64 `json:"ends"`
 	// Schemas has a fingerprint for each schema id of the records that the registry knew.
 	Schemas map[int32]string `json:"schemas,omitempty"`
 	// Losses say in sentences what the export has missed.

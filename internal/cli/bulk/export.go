@@ -182,6 +182,7 @@ func (e *exporting) look(ctx context.Context, topic string) error {
 	e.of = source{topic: d.Topic, id: d.ID, partitions: int32(len(d.Partitions))}
 
 	e.description = e.of.describe()
+	e.description.Starts = map[int32]int64{}
 	e.description.Ends = map[int32]int64{}
 	e.description.Replicas = math.MaxInt16
 	for _, p := range d.Partitions { // one that is being moved has more
@@ -242,6 +243,9 @@ func (e *exporting) copy(ctx context.Context) (err error) {
 	}
 
 	for _, span := range e.spans {
+		if _, known := e.description.Starts[span.Partition]; !known {
+			e.description.Starts[span.Partition] = span.Start
+		}
 		e.description.Ends[span.Partition] = max(e.description.Ends[span.Partition], span.End)
 	}
 	return e.finishTombstones()

@@ -37,6 +37,7 @@ func importCommand(a *app.App) *cobra.Command {
   klamm topic import orders --file orders.klamm
   klamm topic import orders --file orders.klamm --resume    # continue an interrupted import
   klamm topic import orders --file orders.klamm -c retention.ms=-1
+  klamm topic import orders --file orders.klamm --keep-offsets
   klamm topic import orders -p 12 --repartition < orders.jsonl
   klamm topic import orders --file orders.klamm --dry-run`,
 		Long: `Import records that klamm topic export wrote, in either format. Partitions, timestamps, keys,
@@ -49,13 +50,16 @@ move groups to the right records.
 With --file, the command saves its starting point in FILE.klamm-import. After an interruption or a
 crash, --resume imports the rest, so that each record is in the topic exactly once. This works as
 long as nothing else writes to the topic in the meantime. If you always use --resume, a repeated
-import of the same file writes only the records that were added to it.`,
+import of the same file writes only the records that were added to it.
+
+` + keepOffsetsHelp,
 	}
 	f := c.Flags()
 	i := importing{app: a}
 	f.StringVar(&i.file, "file", "", "input file (default: standard input)")
 	f.Int32VarP(&i.partitions, "partitions", "p", 0, "number of partitions if the topic is created (default: as in the export)")
 	f.BoolVar(&i.repartition, "repartition", false, "choose partitions by key instead of keeping those of the export")
+	f.BoolVar(&i.keepOffsets, "keep-offsets", false, "keep the records' offsets; needs a new or unused topic")
 	f.BoolVar(&i.resume, "resume", false, "continue an interrupted import of the same input")
 	f.StringVar(&i.state, "state", "", "file for the starting point (default: FILE.klamm-import)")
 	f.BoolVar(&i.allowExpiry, "allow-expiry", false, "import even if the topic's retention will delete records")
@@ -66,10 +70,14 @@ import of the same file writes only the records that were added to it.`,
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
 	c.RunE = func(c *cobra.Command, args []string) error {
 		i.topic = args[0]
-		if i.state == "" && i.file != "" {
+		if i.state == "" && i.file != "" && !i.keepOffsets {
 			i.state = i.file + ".klamm-import"
 		}
 		switch {
+		case i.keepOffsets && i.repartition:
+			return app.Usage(c, "--keep-offsets and --repartition cannot be combined")
+		case i.keepOffsets && (i.resume || i.state != ""):
+			return app.Usage(c, "--keep-offsets needs neither --resume nor --state: the same command continues an interrupted import")
 		case i.resume && i.state == "":
 			return app.Usage(c, "--resume with standard input needs --state FILE")
 		case f.Changed("partitions") && i.partitions < 1:
@@ -100,6 +108,7 @@ type importing struct {
 	file, state string
 	partitions  int32
 	repartition bool
+	keepOffsets bool
 	resume      bool
 	allowExpiry bool
 	configs     configs // from -c
@@ -181,7 +190,7 @@ func (i *importing) run(c *cobra.Command) error {
 	}
 
 	// A pipe is only copied to a file if necessary, because it may be large or endless.
-	i.surveyed = canSeek(in) || *i.dry || i.begun.Done || i.topic == registryTopic
+	i.surveyed = canSeek(in) || *i.dry || i.begun.Done || i.topic == registryTopic || i.keepOffsets
 	if !i.surveyed && !there {
 		buffered := bufio.NewReader(in)
 		in = buffered
@@ -205,6 +214,9 @@ func (i *importing) run(c *cobra.Command) error {
 	}
 	if err := i.checkRegistrations(ctx); err != nil {
 		return err
+	}
+	if i.keepOffsets {
+		return i.importKept(ctx, in, where, there)
 	}
 	if err := i.prepareTopic(ctx, there); err != nil || *i.dry {
 		return err

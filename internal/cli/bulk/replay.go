@@ -36,7 +36,7 @@ are placed by key otherwise. The command creates the target topic if it does not
 With --state, the command saves its position, and continues there when you run it again. After a
 crash, it can copy the last second's records twice.
 
-` + recordcmd.RangeHelp + "\n\n" + celHelp,
+` + keepOffsetsHelp + "\n\n" + recordcmd.RangeHelp + "\n\n" + celHelp,
 	}
 	f := c.Flags()
 	r := replaying{scan: newScan(a, c, "copied", "range", "range to copy", "read_committed")}
@@ -46,6 +46,7 @@ crash, it can copy the last second's records twice.
 	f.StringVar(&r.cel, "cel", "", "copy only records for which this CEL expression is true")
 	f.StringVar(&r.rate, "rate", "", "maximum number of records per second")
 	f.StringVar(&r.state, "state", "", "file in which to save the position")
+	f.BoolVar(&r.keepOffsets, "keep-offsets", false, "keep the records' offsets; needs a new or unused topic")
 	r.dry = app.DryRunFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -53,6 +54,9 @@ crash, it can copy the last second's records twice.
 		r.from, r.to = args[0], args[1]
 		if r.perSec, err = recordcmd.ParseRate(r.rate); err != nil {
 			return app.Usage(c, "--rate %s: %s", r.rate, err)
+		}
+		if r.keepOffsets && r.state != "" {
+			return app.Usage(c, "--keep-offsets needs no --state: the same command continues an interrupted replay")
 		}
 		if r.grep != "" && r.cel != "" {
 			return app.Usage(c, "--grep and --cel cannot be combined")
@@ -81,7 +85,8 @@ type replaying struct {
 	source, target             kadm.TopicDetail
 	fromCluster, targetCluster string
 	there                      bool
-	keep                       bool
+	keep                       bool // the partitions
+	keepOffsets                bool
 	note                       replayed
 	mu                         sync.Mutex // guards marks
 	marks                      map[int32]*mark
@@ -124,21 +129,37 @@ func (r *replaying) run(c *cobra.Command) error {
 	if err := r.look(ctx, r.cl, to); err != nil {
 		return err
 	}
+	if r.match != nil {
+		r.o.Filter = r.match.Match
+	}
+	if r.keepOffsets {
+		return r.replayKept(ctx, other, to)
+	}
 	over, err := r.goOn()
 	if err != nil || over {
 		return err
 	}
 	r.plan()
+	if r.there {
+		r.checkTimestamps(ctx, to)
+	}
 	if *r.dry {
 		return nil
 	}
 	if err := r.create(ctx, other, to); err != nil {
 		return err
 	}
-	if r.match != nil {
-		r.o.Filter = r.match.Match
+	if !r.there {
+		r.checkTimestamps(ctx, to)
 	}
 	return r.copy(ctx, other, to)
+}
+
+// checkTimestamps warns if the target topic replaces them. Whoever may not read its settings can still write to it.
+func (r *replaying) checkTimestamps(ctx context.Context, to *client.Client) {
+	if _, actual, _ := describeConfigs(ctx, to, r.to); actual[keyTimestampType] == "LogAppendTime" {
+		warnOfAppendTime(r.App, r.to)
+	}
 }
 
 // look looks up both topics and their clusters.
@@ -316,6 +337,11 @@ func (r *replaying) copy(ctx context.Context, other *app.App, to *client.Client)
 		}
 		return f
 	}
+	return r.report(records, bytes, began)
+}
+
+// report says what a complete run has copied, and returns the failure for what it has skipped.
+func (r *replaying) report(records, bytes int64, began time.Time) error {
 	if r.match != nil {
 		sayFailures(r.App, r.match)
 	}

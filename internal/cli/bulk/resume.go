@@ -119,6 +119,7 @@ func (e *exporting) inherit(f *exportFile) {
 	now.Records = f.records
 	now.Schemas = earlier.Schemas
 	now.Losses = earlier.Losses
+	maps.Copy(now.Starts, earlier.Starts)
 	maps.Copy(now.Ends, earlier.Ends)
 
 	if earlier.Partitions > 0 && now.Partitions > earlier.Partitions {

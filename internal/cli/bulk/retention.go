@@ -7,6 +7,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
@@ -40,11 +41,16 @@ func (i *importing) checkExisting(ctx context.Context) error {
 			i.topic, wanted.alterCommand(i.topic))
 	}
 
-	if actual[keyTimestampType] == "LogAppendTime" && !i.summary.oldest.IsZero() {
-		i.app.Say("warning: topic %s replaces the records' timestamps, because it uses LogAppendTime", i.topic)
+	if actual[keyTimestampType] == "LogAppendTime" && !i.summary.oldest.IsZero() && !i.keepOffsets {
+		warnOfAppendTime(i.app, i.topic)
 		delete(actual, keyRetentionMs)
 	}
 	return i.checkRetention(actual)
+}
+
+func warnOfAppendTime(a *app.App, topic string) {
+	a.Say("warning: topic %s replaces the records' timestamps, because it uses LogAppendTime; to keep them, "+
+		"use --keep-offsets, or set %s=CreateTime until the records are copied", topic, keyTimestampType)
 }
 
 // checkRetention refuses a topic that would delete records which the original kept. A log always has some records

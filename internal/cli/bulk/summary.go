@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"fmt"
 	"math"
 	"time"
 
@@ -19,6 +20,11 @@ type summary struct {
 	// oldest and newest are zero if no record has a timestamp.
 	oldest, newest time.Time
 	keyless        bool // a record has no key
+
+	// firsts and ends have the offsets of each partition's first record, and after its last.
+	firsts, ends map[int32]int64
+	// misplaced says why the records cannot keep their offsets, or is empty.
+	misplaced string
 }
 
 func (s *summary) add(r *records.JSONRecord) {
@@ -45,6 +51,7 @@ func (s *summary) add(r *records.JSONRecord) {
 	}
 	s.counts[partition]++
 	s.sizes[partition] += recordOverhead + size
+	s.place(r)
 
 	if !r.HasTime || r.Timestamp.UnixMilli() < 0 {
 		return
@@ -55,6 +62,25 @@ func (s *summary) add(r *records.JSONRecord) {
 	if r.Timestamp.After(s.newest) {
 		s.newest = r.Timestamp
 	}
+}
+
+// place notes a record's offset.
+func (s *summary) place(r *records.JSONRecord) {
+	if s.ends == nil {
+		s.firsts, s.ends = map[int32]int64{}, map[int32]int64{}
+	}
+
+	switch end, seen := s.ends[r.Partition]; {
+	case s.misplaced != "":
+	case !r.HasPartition || !r.HasOffset || r.Partition < 0 || r.Offset < 0:
+		s.misplaced = fmt.Sprintf("record %d of the input has no partition or no offset", s.records)
+	case r.Offset < end:
+		s.misplaced = fmt.Sprintf("record %d of the input has offset %d in partition %d, after offset %d",
+			s.records, r.Offset, r.Partition, end-1)
+	case !seen:
+		s.firsts[r.Partition] = r.Offset
+	}
+	s.ends[r.Partition] = r.Offset + 1
 }
 
 // partitions returns how many partitions the records need.

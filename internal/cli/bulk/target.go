@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
 // topicPlan is how a topic will be created.
@@ -48,6 +49,10 @@ func (i *importing) planTopic(ctx context.Context) (topicPlan, error) {
 
 	if err := i.adopt(ctx, &p, wanted.with(i.configs)); err != nil {
 		return p, err
+	}
+
+	if i.keepOffsets { // no setting refuses or changes its records
+		return p, nil
 	}
 
 	p.relaxed = i.relax(p.effective())
@@ -96,7 +101,7 @@ func (i *importing) dropLocalConfigs(c configs) {
 
 	maps.DeleteFunc(c, func(key, _ string) bool {
 		return key == delay.KeyTarget || strings.HasPrefix(key, "klamm.remote.restore.") ||
-			strings.HasSuffix(key, ".throttled.replicas")
+			strings.HasSuffix(key, ".throttled.replicas") || mirroring.IsKey(key)
 	})
 }
 

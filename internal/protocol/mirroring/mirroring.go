@@ -30,6 +30,12 @@ const (
 // Name returns the mirror among a topic's configs, or "" if it is not a mirror topic.
 func Name(configs map[string]string) string { return strings.TrimSpace(configs[KeyName]) }
 
+// ImportPrefix begins the KeyName of a topic while an import or a replay writes it. No mirror has such a name.
+const ImportPrefix = "_import-"
+
+// IsImport reports whether a KeyName is that of an import or a replay.
+func IsImport(name string) bool { return strings.HasPrefix(name, ImportPrefix) }
+
 // IsKey reports whether a key is one of a mirror topic.
 func IsKey(key string) bool { return key == KeyName || key == KeyPromoting || key == KeySourceIDs }
 

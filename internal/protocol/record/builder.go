@@ -204,6 +204,12 @@ func (b *Builder) Finish() (Batch, error) {
 	return batch, nil
 }
 
+// EmptyBatch returns a batch without records that takes up one offset.
+func EmptyBatch(offset int64, epoch int32) Batch {
+	b, _ := NewBuilder(nil, BuilderOptions{BaseOffset: offset, LeaderEpoch: epoch}).Finish() // only codecs fail
+	return b
+}
+
 func sizeNullable(v []byte) int {
 	if v == nil {
 		return 1

@@ -54,7 +54,7 @@ func (l *Log) Adopt(batches []byte, epoch int32) []byte {
 
 		bridge := func(offset int64) {
 			bridged = append(bridged, batches[copied:at]...)
-			bridged = append(bridged, EmptyBatch(offset, epoch)...)
+			bridged = append(bridged, record.EmptyBatch(offset, epoch)...)
 			copied, next = at, offset+1
 		}
 		if opensEpoch && batch.BaseOffset() > next {
@@ -63,6 +63,9 @@ func (l *Log) Adopt(batches []byte, epoch int32) []byte {
 		for batch.BaseOffset() > next && batch.LastOffset()-next > maxHole {
 			bridge(min(next+maxHole, batch.BaseOffset()) - 1)
 		}
+		if batch.BaseOffset() > next && batch.IsTransactional() && l.opts.Load().Tiered {
+			bridge(batch.BaseOffset() - 1) // an upload has to reach the last stable offset
+		}
 		next = batch.NextOffset()
 	}
 
@@ -70,10 +73,4 @@ func (l *Log) Adopt(batches []byte, epoch int32) []byte {
 		return batches
 	}
 	return append(bridged, batches[copied:]...)
-}
-
-// EmptyBatch returns a batch without records that takes up one offset.
-func EmptyBatch(offset int64, epoch int32) record.Batch {
-	b, _ := record.NewBuilder(nil, record.BuilderOptions{BaseOffset: offset, LeaderEpoch: epoch}).Finish() // only codecs fail
-	return b
 }
