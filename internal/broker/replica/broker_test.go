@@ -15,6 +15,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
@@ -176,6 +177,8 @@ func topicOptions(image *metadata.Image, topic string) (commitlog.Options, error
 			o.MaxMessageBytes, _ = strconv.Atoi(v)
 		case "message.timestamp.before.max.ms":
 			o.TimestampBeforeMaxMs, _ = strconv.ParseInt(v, 10, 64)
+		case mirroring.KeyName:
+			o.Mirror = v
 		case "segment.bytes":
 			o.SegmentBytes, _ = strconv.ParseInt(v, 10, 64)
 		default:

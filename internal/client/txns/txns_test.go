@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
 func TestATransactionInTheLastEpochMayBeCommitted(t *testing.T) {
@@ -49,5 +51,12 @@ func TestATransactionHangsOnlyIfItsCoordinatorDoesNotKnowIt(t *testing.T) {
 		if got := newOpen(p, c.id, c.d, c.complete, now).Finding; got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
+	}
+}
+
+func TestAMirroredTransactionDoesNotHang(t *testing.T) {
+	o := newOpen(Producer{ProducerID: 7 | mirroring.ProducerBit}, "", kadm.DescribedTransaction{}, true, time.Now())
+	if o.Finding != Fine || o.State != Mirrored {
+		t.Errorf("%+v", o)
 	}
 }

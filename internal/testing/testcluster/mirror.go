@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -53,16 +52,18 @@ func (c *Cluster) AppendMirrored(tb testing.TB, cl *kgo.Client, topic string, a 
 	}
 
 	c.Until(tb, "the leader answers a mirror", func(ctx context.Context) bool {
-		leader := c.Leader(tb, topic, 0)
-		known, failed := kadm.NewClient(cl).ListTopics(ctx, topic)
-		if failed != nil || !known.Has(topic) {
+		ask := kmsg.NewPtrMetadataRequest()
+		ask.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+		known, failed := ask.RequestWith(ctx, cl)
+		if failed != nil || len(known.Topics[0].Partitions) == 0 {
 			return false
 		}
+		id, leader := known.Topics[0].TopicID, known.Topics[0].Partitions[0].Leader
 
 		q := kmsg.NewPtrProduceRequest()
 		q.Acks, q.TimeoutMillis = -1, int32(Patience.Milliseconds())
 		q.Topics = []kmsg.ProduceRequestTopic{
-			{Topic: topic, TopicID: known[topic].ID, Partitions: []kmsg.ProduceRequestTopicPartition{part}},
+			{Topic: topic, TopicID: id, Partitions: []kmsg.ProduceRequestTopicPartition{part}},
 		}
 		response, failed := q.RequestWith(ctx, cl.Broker(int(leader)))
 		if failed != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/team"
 	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
@@ -462,4 +465,90 @@ func TestAnUndeletedTopicIsAMirrorOnlyUnderItsName(t *testing.T) {
 	undelete("copy")
 	m.bounds(far, far+3, far+3)
 	m.expect(far + 1)
+}
+
+func TestAMirrorNeedsTheRightsToWriteAndToAlter(t *testing.T) {
+	t.Parallel()
+	c, as := mutualTLS(t, "authorizer.class.name="+acl.StandardAuthorizer, "super.users=User:node1;User:node2;User:node3;User:admin")
+	admin := kadm.NewClient(c.Client(t, as("admin")))
+	if _, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{mirroring.KeyName: new("west")}, "orders"); err != nil {
+		t.Fatal(err)
+	}
+
+	// The last ACL works only after the earlier ones.
+	allow := func(user string, op kadm.ACLOperation) {
+		create(t, t.Context(), admin, kadm.NewACLs().Topics("orders").Allow("User:"+user).AllowHosts("*").
+			Operations(op).ResourcePatternType(kadm.ACLPatternLiteral))
+	}
+	allow("alice", kadm.OpWrite)
+	allow("bob", kadm.OpAlter)
+	allow("carol", kadm.OpWrite)
+	allow("carol", kadm.OpAlter)
+
+	for _, user := range []string{"carol", "alice", "bob"} {
+		cl := c.Client(t, as(user))
+		c.Until(t, "the leader answers "+user+" as it should", func(context.Context) bool {
+			err := c.AppendMirrored(t, cl, "orders", mirroring.Append{Mirror: "west"})
+			return user == "carol" && err == nil || user != "carol" && errors.Is(err, kerr.TopicAuthorizationFailed)
+		})
+	}
+}
+
+func TestAMirrorStopsAtItsTeamsStorageLimit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startTeamCluster(t, team.Limits{Storage: 100_000})
+		cl := c.as("payments")
+		_, err := kadm.NewClient(cl).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: mirroring.KeyName, Value: new("west")}}, teamTopic)
+		synctest.Wait()
+
+		end := int64(0)
+		for ; err == nil && end < 10_000; end += 100 {
+			var batches [][]byte
+			for n := range int64(100) {
+				batches = append(batches, batchAt(end+n))
+			}
+			err = c.AppendMirrored(t, cl, teamTopic, mirroring.Append{Mirror: "west", End: end}, batches...)
+			time.Sleep(time.Second)
+		}
+		if !errors.Is(err, kerr.PolicyViolation) || !strings.Contains(err.Error(), "storage limit") {
+			t.Fatalf("at offset %d: %v", end, err)
+		}
+
+		// The start can still move, which makes room.
+		if err := c.AppendMirrored(t, cl, teamTopic, mirroring.Append{Mirror: "west", End: end - 100, Start: end}); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestMirrorTopicsNeedTheirFeature(t *testing.T) {
+	m := startMirror(t, 1, mirroring.KeySourceIDs+"=abc")
+	lower := func() error {
+		q := kmsg.NewPtrUpdateFeaturesRequest()
+		q.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: mirroring.Feature, UpgradeType: 2}}
+		a, err := q.RequestWith(m.ctx, m.client)
+		m.must(err)
+		return kerr.ErrorForCode(a.ErrorCode)
+	}
+	key := []kadm.AlterConfig{{Name: mirroring.KeyName, Value: new("west")}}
+	refusesKey := func(topic, reason string) {
+		t.Helper()
+		altered, err := m.admin.AlterTopicConfigs(m.ctx, key, topic)
+		m.must(err)
+		m.refused(fmt.Errorf("%w: %s", altered[0].Err, altered[0].ErrMessage), kerr.InvalidConfig, reason)
+	}
+
+	m.must(m.admin.CommitAllOffsets(m.ctx, "billing", kadm.OffsetsList{{Topic: m.name}}.Offsets()))
+	refusesKey("__consumer_offsets", "cannot be a mirror")
+
+	for _, key := range []string{mirroring.KeyName, mirroring.KeySourceIDs} {
+		m.refused(lower(), kerr.InvalidUpdateVersion, "")
+		m.set(key, "")
+	}
+	m.must(lower())
+
+	refusesKey(m.name, "klamm cluster upgrade")
+	_, err := m.admin.CreateTopic(m.ctx, 1, 1, map[string]*string{mirroring.KeyName: new("west")}, "new")
+	m.refused(err, kerr.InvalidConfig, "")
 }
