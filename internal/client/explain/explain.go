@@ -212,6 +212,9 @@ func (e *explainer) causesOfGroups(
 		})
 		found, held := groupCauses(g, own, advances[g.Group])
 		found = slices.Concat(streamsCauses(g, topics), found, eventTimeCauses(g))
+		if k, isCopy := mirrorCause(ctx, e.cl, len(g.Members), own); isCopy {
+			found = []Cause{k}
+		}
 		if k, isScheduler := schedulerCause(ctx, e.cl, g.Group); isScheduler {
 			found = []Cause{k}
 		}

@@ -31,6 +31,10 @@ func (e *explainer) shareGroup(ctx context.Context, g shares.Description, topics
 	const isolation = "share.isolation.level"
 	config := settings.Describe(ctx, e.cl, settings.Query{Kind: kmsg.ConfigResourceTypeGroupConfig, Names: []string{g.Group}, Keys: []string{isolation}})[g.Group]
 	found, held := shareCauses(g, shares.Ask(ctx, e.cl, g.Group), facts, config != nil && config.Value(isolation) == "read_committed", e.cl.Now())
+	if k, isCopy := mirrorCause(ctx, e.cl, len(g.Members), facts); isCopy {
+		found = []Cause{k}
+	}
+
 	fine := "It has no members, and has processed everything."
 	if len(g.Members) > 0 {
 		fine = fmt.Sprintf("Nothing holds it up: it has %s, and has processed everything.", humanize.Count(len(g.Members), "member"))

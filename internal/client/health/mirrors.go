@@ -68,9 +68,9 @@ func judgeMirrors(all []*mirrors.Description, copies map[string]string) []Result
 
 	names := client.Map(all, func(d *mirrors.Description) string { return d.Name })
 	for _, topic := range slices.Sorted(maps.Keys(copies)) {
-		if !slices.Contains(names, copies[topic]) {
+		if !slices.Contains(names, copies[topic]) && !mirroring.IsImport(copies[topic]) {
 			detail := fmt.Sprintf("topic %s is read-only, but this cluster has no mirror %s", topic, copies[topic])
-			try := fmt.Sprintf("unless an import or another cluster's mirror writes it, klamm topic alter %s --unset %s",
+			try := fmt.Sprintf("unless another cluster's mirror writes it, klamm topic alter %s --unset %s",
 				topic, mirroring.KeyName)
 			return []Result{{Mirrors, StatusWarning, detail, try}}
 		}

@@ -16,7 +16,7 @@ func TestAMirrorIsUnhealthyWithAProblemAndWarnsOfLag(t *testing.T) {
 	}{
 		"ok 1 mirror": {
 			mirrors.Description{Lag: mirrors.Lag{Seconds: 60}, Notes: []mirrors.Note{{What: "passwords are not copied"}}},
-			map[string]string{"orders": "old"},
+			map[string]string{"orders": "old", "imported": "_import-1"},
 		},
 		"bad mirror old has 1 problem: partition orders/0": {mirror: mirrors.Description{Notes: []mirrors.Note{stopped}}},
 		"warning mirror old is copying, and 10 min":        {mirror: mirrors.Description{State: "copying", Lag: mirrors.Lag{Seconds: 600}}},

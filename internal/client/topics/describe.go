@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
@@ -296,8 +297,8 @@ func problemOf(partitions []kadm.PartitionDetail, minISR int) (problem string, s
 // configured adds the keys that differ from the default.
 func (p *Description) configured(of *settings.Resource) {
 	if p.Mirror = strings.TrimSpace(of.Value(mirroring.KeyName)); p.Mirror != "" {
-		p.Notes = append(p.Notes, fmt.Sprintf("read-only: mirror %s writes it until it is promoted; klamm mirror describe %[1]s %s",
-			p.Mirror, p.Name))
+		readOnly := mirrored.Error{Topic: p.Name, Mirror: p.Mirror}
+		p.Notes = append(p.Notes, readOnly.Error())
 	}
 
 	p.Configs = []Setting{}

@@ -28,6 +28,9 @@ type Error struct {
 
 // Error names the topic, the mirror and the remedy.
 func (e *Error) Error() string {
+	if mirroring.IsImport(e.Mirror) {
+		return fmt.Sprintf("topic %s is read-only until its import or replay with --keep-offsets is complete", e.Topic)
+	}
 	return fmt.Sprintf("topic %s is a read-only copy until it is promoted with klamm mirror promote %s", e.Topic, e.Mirror)
 }
 
