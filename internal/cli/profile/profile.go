@@ -148,7 +148,7 @@ func create(a *app.App) *cobra.Command {
 	protect := c.Flags().Bool("protect", false, "require --confirm NAME for commands that delete something")
 	colour := c.Flags().String("colour", "", "colour of the profile's name on a terminal: red, yellow, green or blue")
 	registry := c.Flags().String("registry", "", "URL of the cluster's schema registry")
-	use := c.Flags().Bool("use", false, "make it the current profile")
+	use := c.Flags().Bool("use", false, "make it the current profile; the first one becomes that unless you add --use=false")
 	force := c.Flags().Bool("force", false, "replace a profile with the same name")
 	_ = c.RegisterFlagCompletionFunc("colour", app.CompleteValues("red", "yellow", "green", "blue"))
 	c.RunE = withProfiles(a, func(all *app.Profiles, args []string) error {
@@ -168,11 +168,15 @@ func create(a *app.App) *cobra.Command {
 			return app.Usage(c, "could not create profile %s: %s", name, err)
 		}
 		all.All[name] = p
-		if *use || len(all.All) == 1 {
+		isFirst := len(all.All) == 1 && !c.Flags().Changed("use") && all.Current != name
+		if *use || isFirst {
 			all.Current = name
 		}
 		if *dry {
 			a.Say("would create profile %s in %s", name, all.Path())
+			if isFirst {
+				a.Say("it would become the current profile, because it is the first; --use=false prevents that")
+			}
 			return nil
 		}
 		if err := all.Save(); err != nil {
@@ -181,6 +185,10 @@ func create(a *app.App) *cobra.Command {
 		a.Say("created profile %s", name)
 		if all.Current == name {
 			a.Say("it is now the current profile, which commands use by default")
+		}
+		if isFirst {
+			a.Say("every command without -b or --profile now goes to %s, because this is your first profile", strings.Join(p.Brokers, ","))
+			a.Say("to undo that: klamm profile use ''; to avoid it: --use=false")
 		}
 		return nil
 	})
