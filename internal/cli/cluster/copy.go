@@ -43,7 +43,7 @@ klamm config users copies them.`,
 		if err != nil {
 			return err
 		}
-		return both(a, b, c, func(ctx context.Context, from, to *client.Client) error {
+		return both(limited(a), limited(b), c, func(ctx context.Context, from, to *client.Client) error {
 			var p copying
 			if err := p.run(ctx, from, to, *dry); err != nil {
 				return err
@@ -77,10 +77,18 @@ func otherFlags(c *cobra.Command) func(*app.App) (*app.App, error) {
 	}
 }
 
+// runner runs a function with a client of one cluster.
+type runner func(*cobra.Command, func(context.Context, *client.Client) error) error
+
+// limited returns a runner that gives up after --timeout.
+func limited(a *app.App) runner {
+	return func(c *cobra.Command, f func(context.Context, *client.Client) error) error { return a.Run(c, f) }
+}
+
 // both runs f with clients of two clusters, and refuses if they are the same one.
-func both(a, b *app.App, c *cobra.Command, f func(ctx context.Context, from, to *client.Client) error) error {
-	return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-		return b.Run(c, func(ctx context.Context, toCl *client.Client) error {
+func both(here, there runner, c *cobra.Command, f func(ctx context.Context, from, to *client.Client) error) error {
+	return here(c, func(ctx context.Context, cl *client.Client) error {
+		return there(c, func(ctx context.Context, toCl *client.Client) error {
 			from, err := cl.Admin.BrokerMetadata(ctx)
 			if err != nil {
 				return failure.Wrap(err, "could not describe the cluster")

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/cli/topic"
 	"github.com/klamm/klamm/internal/cli/user"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/security/acl"
 )
 
@@ -91,15 +92,36 @@ func TestCompareFindsWhatAMirrorHasNotCopied(t *testing.T) {
 	run(0, "1\n2\n", old, "produce", "orders", "-p", "0", "--timestamp", "2026-01-31T10:00:00Z")
 	run(0, "3\n", old, "produce", "orders", "-p", "1", "--timestamp", "2026-01-31T11:00:00Z")
 	r := run(app.ExitUnhealthy, "", old, "cluster", "compare", "--to-brokers", now, "-o", "jsonl")
-	if want := `{"topic":"orders","partition":0,"newest":"2026-01-31T10:00:00.000Z","there":null}` + "\n" + `{"topic":"orders","partition":1,"newest":"2026-01-31T11:00:00.000Z","there":null}` + "\n"; r.Out != want {
-		t.Errorf("got %s, want %s", r.Out, want)
+	for _, want := range []string{
+		`{"topic":"orders","partition":0,"newest":"2026-01-31T10:00:00.000Z","there":null,"state":"behind","reason":"the topic does not`,
+		`"same_records":0,"range":{"first":0,"last":1,"records":2,"checksum":"`,
+		`{"topic":"orders","partition":1,"newest":"2026-01-31T11:00:00.000Z","there":null,`,
+	} {
+		if !strings.Contains(r.Out, want) || strings.Count(r.Out, "\n") != 2 {
+			t.Errorf("got %s, want %s", r.Out, want)
+		}
+	}
+	r = run(app.ExitUnhealthy, "", old, "cluster", "compare", "--to-brokers", now, "--wait", "--timeout", "2s")
+	if !strings.Contains(r.Err, "waiting for orders/0 and orders/1") {
+		t.Errorf("%+v", r)
 	}
 	run(0, "", old, "topic", "replay", "orders", "orders", "--to-brokers", now)
-	if r = run(0, "", old, "cluster", "compare", "--to-brokers", now, "--wait"); !strings.Contains(r.Err, "has the newest record of 2 partitions") {
+	if r = run(0, "", old, "cluster", "compare", "--to-brokers", now, "--wait"); !strings.Contains(r.Err, "the same 3 records in 2 partitions, at the same offsets") {
 		t.Errorf("%+v", r)
 	}
 	run(0, "4\n", old, "produce", "orders", "-p", "1", "--timestamp", "2026-01-31T11:00:00Z")
 	if r = run(app.ExitUnhealthy, "", old, "cluster", "compare", "orders", "--to-brokers", now, "-o", "name"); r.Out != "orders/1\n" {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestCopyLeavesTheKeysOfMirrorsBehindAndWarnsOfAppendTimes(t *testing.T) {
+	all := func(a *app.App) []*cobra.Command { return append(nouns(a), topic.Noun(a)) }
+	old, now := apptest.Broker(t), apptest.Broker(t)
+	apptest.Run(t, all, old, "", "topic", "create", "audit", "-c", "message.timestamp.type=LogAppendTime", "-c", mirroring.KeyName+"=m")
+
+	r := apptest.Run(t, all, old, "", "cluster", "copy", "--to-brokers", now)
+	if r.Exit != 0 || strings.Contains(r.Out, mirroring.KeyName) || !strings.Contains(r.Err, "LogAppendTime in audit") {
 		t.Errorf("%+v", r)
 	}
 }
