@@ -66,7 +66,9 @@ func Compare(want Settings, have *State, prune *Prune) []Change {
 	for _, name := range slices.Sorted(maps.Keys(want.Topics)) {
 		c.topic(name, want.Topics[name], have.Topics)
 	}
-	c.values(Change{Kind: KindBrokers, Name: AllBrokers, Action: Update}, want.Brokers, have.Brokers)
+	if want.Brokers != nil {
+		c.values(Change{Kind: KindBrokers, Name: AllBrokers, Action: Update}, want.Brokers, have.Brokers)
+	}
 	c.resources(KindGroup, want.Groups, have.Groups)
 	c.resources(KindClientMetrics, want.ClientMetrics, have.ClientMetrics)
 	c.acls(want.ACLs, have.ACLs)

@@ -237,8 +237,7 @@ func configurableGroups(ctx context.Context, cl *client.Client) ([]string, error
 		return nil, err
 	}
 
-	// Groups have a configuration since Kafka 4.0, which also added version 1 of this request. Older brokers close the
-	// connection when they are asked for one.
+	// Groups have a configuration since Kafka 4.0, which also added version 1 of this request.
 	if !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 		return k.ApiKey == int16(kmsg.ConsumerGroupHeartbeat) && k.MaxVersion >= 1
 	}) {

@@ -50,9 +50,10 @@ func TestAppliedSettingsLeaveNoDifference(t *testing.T) {
 		Quotas:  []Quota{{Entity: alice, Limits: map[string]float64{"request_percentage": 0.1}}},
 	}
 	second := Settings{
-		Topics: map[string]Topic{"orders": {Partitions: 3, Configs: Values{"segment.ms": "60000"}}},
-		Groups: map[string]Values{"jobs": {}},
-		Quotas: []Quota{{Entity: alice, Limits: map[string]float64{"producer_byte_rate": 1000}}},
+		Topics:  map[string]Topic{"orders": {Partitions: 3, Configs: Values{"segment.ms": "60000"}}},
+		Brokers: Values{},
+		Groups:  map[string]Values{"jobs": {}},
+		Quotas:  []Quota{{Entity: alice, Limits: map[string]float64{"producer_byte_rate": 1000}}},
 	}
 	all := &Prune{Key: func(Kind, string, string) bool { return true }, ACL: func(acl.Entry) bool { return true }}
 

@@ -29,7 +29,7 @@ const AtOnce = 1000
 type Settings struct {
 	// Topics are by name.
 	Topics map[string]Topic
-	// Brokers are the defaults that were set for all brokers at run time.
+	// Brokers are the defaults that were set for all brokers at run time. Nil leaves them alone, and prunes none.
 	Brokers Values
 	// Groups and ClientMetrics are the configurations of groups and of subscriptions to metrics, by name.
 	Groups, ClientMetrics map[string]Values
