@@ -55,9 +55,10 @@ func (r Result) Failure(cluster string) *failure.Error {
 	case errors.Is(r.Err, errFewer):
 		return &failure.Error{
 			Code: failure.CodeExists,
-			What: fmt.Sprintf("topic %s has %s%s instead of %d", r.Name, humanize.Count(r.OldPartitions, "partition"), in, r.Partitions),
-			Why:  r.Err.Error(),
-			Try:  "delete the topic there if it is not in use yet, and run the command again",
+			What: fmt.Sprintf("topic %s has %s%s instead of %d",
+				r.Name, humanize.Count(r.OldPartitions, "partition"), in, r.Partitions),
+			Why: r.Err.Error(),
+			Try: "delete the topic there if it is not in use yet, and run the command again",
 		}
 	case r.growing:
 		return refusal(r.Err, "could not add partitions to topic %s%s", r.Name, in)

@@ -99,7 +99,8 @@ func TestManyTopicsShareTheirRequests(t *testing.T) {
 	for partitions := range int32(2) {
 		want := Settings{Topics: map[string]Topic{}}
 		for i := range count {
-			want.Topics[fmt.Sprint("t", i)] = Topic{Partitions: partitions + 1, Replicas: 1, Configs: Values{"retention.ms": fmt.Sprint(i + int(partitions))}}
+			configs := Values{"retention.ms": fmt.Sprint(i + int(partitions))}
+			want.Topics[fmt.Sprint("t", i)] = Topic{Partitions: partitions + 1, Replicas: 1, Configs: configs}
 		}
 		if results := apply(t, cl, want, nil, Options{}); len(results) != count {
 			t.Errorf("%d topics have changed", len(results))

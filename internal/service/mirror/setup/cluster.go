@@ -99,7 +99,8 @@ func (c *clusters) copySettings(ctx context.Context, dry bool) (done []reconcile
 
 func (c *clusters) noteRefusal(r reconcile.Result) {
 	if _, isTeam := r.Set[team.KeyVersion]; isTeam && !c.Keeps {
-		c.inform(r.Kind, r.Name, "klamm quota set in the destination", "%s has no teams, so this one has no limits there", destination)
+		c.inform(r.Kind, r.Name, "klamm quota set in the destination",
+			"%s has no teams, so this one has no limits there", destination)
 		return
 	}
 	c.fail(r.Kind, r.Name, r.Failure(destination))

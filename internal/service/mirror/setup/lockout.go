@@ -44,18 +44,8 @@ var needs = map[auth.ResourceType][]auth.Operation{
 // of a resource that was open to everybody. It then returns only those that revoke other users' rights. To create the rest
 // without a denial would allow more than the source does.
 func (c *clusters) withoutLockout(ctx context.Context, changes []reconcile.Change) []reconcile.Change {
-	user := c.To.Config.User()
-	self := auth.Principal{Type: "User", Name: user}
-	needed, err := c.neededResources(ctx)
-
-	if err != nil {
-		c.fail(reconcile.KindACL, "", failure.Wrap(err, "could not find out whether the source's ACLs would lock the mirror out"))
-	} else if lost := lostRights(c.to.ACLs, changes, authorizerOf(ctx, c.To), self, needed); len(lost) > 0 {
-		try := fmt.Sprintf("add User:%s to super.users in %s; unless an ACL denies it, klamm acl grant %[1]s all %[3]s is enough",
-			cmp.Or(user, "NAME"), destination, humanize.Quote(lost[0].String()))
-		c.problem(reconcile.KindACL, "", try, "no ACL is created, because the source's would take the mirror's own rights to %s away",
-			humanize.List(client.Map(lost, resource.String)))
-	} else {
+	self := auth.Principal{Type: "User", Name: c.To.Config.User()}
+	if c.isHarmless(ctx, changes, self) {
 		return changes
 	}
 
@@ -63,6 +53,31 @@ func (c *clusters) withoutLockout(ctx context.Context, changes []reconcile.Chang
 		isOwn := change.ACL.Principal == self.String() || change.ACL.Principal == "User:*"
 		return change.Action != reconcile.Remove || change.ACL.PermissionType == acl.Deny || isOwn
 	})
+}
+
+// isHarmless reports whether changes leave the mirror its rights, and adds a note if not, or if it cannot be sure.
+func (c *clusters) isHarmless(ctx context.Context, changes []reconcile.Change, self auth.Principal) bool {
+	needed, err := c.neededResources(ctx)
+	if err != nil {
+		c.fail(reconcile.KindACL, "", failure.Wrap(err, "could not find out whether the source's ACLs would lock the mirror out"))
+		return false
+	}
+
+	try := fmt.Sprintf("add User:%s to super.users in %s", cmp.Or(self.Name, "NAME"), destination)
+	if lost := lostRights(c.to.ACLs, changes, authorizerOf(ctx, c.To), self, needed); len(lost) > 0 {
+		try += fmt.Sprintf("; unless an ACL denies it, klamm acl grant %s all %s is enough",
+			humanize.Quote(cmp.Or(self.Name, "NAME")), humanize.Quote(lost[0].String()))
+		c.problem(reconcile.KindACL, "", try, "no ACL is created, because the source's would take the mirror's own rights to %s away",
+			humanize.List(client.Map(lost, resource.String)))
+		return false
+	}
+
+	denies := func(c reconcile.Change) bool { return c.Action == reconcile.Create && c.ACL.PermissionType == acl.Deny }
+	if self.Name == "" && slices.ContainsFunc(changes, denies) {
+		c.inform(reconcile.KindACL, "", try,
+			"the mirror logs in with a token, and cannot tell whether the source's denials apply to it")
+	}
+	return true
 }
 
 // neededResources returns what the mirror uses in the destination, or will use.

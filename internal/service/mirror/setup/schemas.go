@@ -50,7 +50,8 @@ func (s *schemaCopy) compare(ctx context.Context) bool {
 		return false
 	}
 	if s.To == nil {
-		s.problem(kindSchema, "", "set "+registryclient.KeyURL+" for the service", "the service knows no registry to copy the schemas to")
+		s.problem(kindSchema, "", "set "+registryclient.KeyURL+" for the service",
+			"the service knows no registry to copy the schemas to")
 		return false
 	}
 
@@ -168,7 +169,8 @@ func (s *schemaCopy) isSame(ctx context.Context, v, copied version) bool {
 
 func (s *schemaCopy) conflict(v version, why string) {
 	s.failed[v.Subject] = true
-	s.problem(kindSchema, v.Subject, "use an empty registry in the destination, or delete the other schema permanently if no record uses it",
+	s.problem(kindSchema, v.Subject,
+		"use an empty registry in the destination, or delete the other schema permanently if no record uses it",
 		"%s cannot be copied, so consumers in %s would misread its records: %s", v.key(), destination, why)
 }
 
@@ -189,7 +191,8 @@ func (r Registries) check(ctx context.Context) (items []mirrors.Item, _ notes) {
 		counts[v.Subject]++
 	}
 	for _, subject := range slices.Sorted(maps.Keys(counts)) {
-		items = append(items, mirrors.Item{Kind: string(kindSchema), Name: subject, Detail: humanize.Count(counts[subject], "version")})
+		detail := humanize.Count(counts[subject], "version")
+		items = append(items, mirrors.Item{Kind: string(kindSchema), Name: subject, Detail: detail})
 	}
 	return items, s.notes
 }

@@ -81,7 +81,8 @@ func (c cluster) set(want reconcile.Settings) {
 
 func (c cluster) topic(name string, partitions int32, configs ...string) {
 	c.t.Helper()
-	c.set(reconcile.Settings{Topics: map[string]reconcile.Topic{name: {Partitions: partitions, Replicas: 1, Configs: values(configs...)}}})
+	topic := reconcile.Topic{Partitions: partitions, Replicas: 1, Configs: values(configs...)}
+	c.set(reconcile.Settings{Topics: map[string]reconcile.Topic{name: topic}})
 }
 
 func (c cluster) produce(topic string) {
@@ -108,7 +109,8 @@ func (c cluster) sentences() string {
 // entry returns an ACL. An operation that begins with ! is denied.
 func entry(t *testing.T, principal, operation, resource string) acl.Entry {
 	operation, deny := strings.CutPrefix(operation, "!")
-	entries, err := acls.Rule{Principal: principal, Operations: []string{operation}, Resources: []string{resource}, Deny: deny}.Entries()
+	rule := acls.Rule{Principal: principal, Operations: []string{operation}, Resources: []string{resource}, Deny: deny}
+	entries, err := rule.Entries()
 	must(t, err)
 	return entries[0]
 }
@@ -154,12 +156,14 @@ func TestANewTopicKeepsWhatTheSourcesBrokersKeep(t *testing.T) {
 	from.topic("orders", 3, "segment.ms=60000", "min.insync.replicas=1", "flush.before.ack=false")
 
 	create(t, link(from, to), "orders")
-	expect(t, to.configs("orders"), "cleanup.policy=delete klamm.mirror.name=old max.message.bytes=5000000 retention.ms=-1 segment.ms=60000")
+	expect(t, to.configs("orders"),
+		"cleanup.policy=delete klamm.mirror.name=old max.message.bytes=5000000 retention.ms=-1 segment.ms=60000")
 	expect(t, to.read().Topics["orders"].Partitions, 3)
 
 	third := start(t)
 	create(t, link(to, third), "orders")
-	expect(t, third.read().Topics["orders"].Configs[mirroring.KeySourceIDs], idOf(from.read(), "orders")+","+idOf(to.read(), "orders"))
+	expect(t, third.read().Topics["orders"].Configs[mirroring.KeySourceIDs],
+		idOf(from.read(), "orders")+","+idOf(to.read(), "orders"))
 }
 
 func TestADelayTopicIsCreatedAfterItsTarget(t *testing.T) {
@@ -211,7 +215,8 @@ func TestATopicThatGetsARecordWhileItIsTakenOverIsGivenBack(t *testing.T) {
 	to.topic("orders", 1, "retention.ms=50000")
 	to.produce("orders")
 
-	want := reconcile.Settings{Topics: map[string]reconcile.Topic{"orders": {Partitions: 1, Configs: values("segment.ms=60000", "retention.ms=-1")}}}
+	configs := values("segment.ms=60000", "retention.ms=-1")
+	want := reconcile.Settings{Topics: map[string]reconcile.Topic{"orders": {Partitions: 1, Configs: configs}}}
 	taken := reconcile.Apply(t.Context(), to.Client, reconcile.Compare(want, to.read(), nil), reconcile.Options{})
 
 	fails := pair{Link: link(from, to)}.giveBackUsed(t.Context(), taken)
@@ -327,10 +332,12 @@ func TestQuotasAndGroupSettingsAreNotReplacedInSilence(t *testing.T) {
 	t.Parallel()
 	from, to := start(t), start(t)
 	quota := func(user *string, rate float64) []reconcile.Quota {
-		return []reconcile.Quota{{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: user}}, Limits: map[string]float64{"producer_byte_rate": rate}}}
+		entity := kadm.ClientQuotaEntity{{Type: "user", Name: user}}
+		return []reconcile.Quota{{Entity: entity, Limits: map[string]float64{"producer_byte_rate": rate}}}
 	}
 	earliest := values("share.auto.offset.reset=earliest")
-	from.set(reconcile.Settings{Quotas: quota(new("alice"), 1000), Groups: map[string]reconcile.Values{"jobs": earliest, "local": earliest}})
+	groups := map[string]reconcile.Values{"jobs": earliest, "local": earliest}
+	from.set(reconcile.Settings{Quotas: quota(new("alice"), 1000), Groups: groups})
 
 	s := &syncer{Link: link(from, to), t: t}
 	expectNotes(t, s.sync("groups.exclude=local"))

@@ -266,7 +266,8 @@ func (l Link) SyncTopics(ctx context.Context, names []string) []mirrors.Note {
 		}
 	}
 
-	for _, r := range reconcile.Apply(ctx, l.To, reconcile.Compare(want, p.to, p.prune()), reconcile.Options{Optional: isOptional}) {
+	changes := reconcile.Compare(want, p.to, p.prune())
+	for _, r := range reconcile.Apply(ctx, l.To, changes, reconcile.Options{Optional: isOptional}) {
 		if r.Err != nil {
 			n.fail(r.Kind, r.Name, r.Failure(destination))
 		}
