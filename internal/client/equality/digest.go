@@ -11,8 +11,12 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 )
 
-// digestsAtOnce is how many digests a cursor hands over at a time.
-const digestsAtOnce = 1024
+const (
+	// digestsAtOnce is how many digests a cursor hands over at a time.
+	digestsAtOnce = 1024
+	// fetchBytes is small, because several reads run at once, and decoded records can take fifty times their compressed size.
+	fetchBytes = 128 << 10
+)
 
 // digest stands for a record.
 type digest struct {
@@ -69,7 +73,7 @@ func writeLength(h *xxhash.Digest, length int) {
 // scan passes the digests of a span's committed records to each, which may end it with records.ErrStop.
 func (c *comparison) scan(ctx context.Context, cl *client.Client, span records.Span, each func(digest) error) error {
 	h := xxhash.New()
-	options := records.ReadOptions{Committed: true, Progress: c.Progress}
+	options := records.ReadOptions{Committed: true, PartitionBytes: fetchBytes, Progress: c.Progress}
 	return records.Read(ctx, cl, []records.Span{span}, options, func(r *kgo.Record) error { return each(digestOf(h, r)) })
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 )
 
@@ -54,7 +53,7 @@ func (p *partition) compareSequence(ctx context.Context) error {
 		p.found(Different, first, nil, "offset %d is missing there", original.offset)
 	case more:
 		p.at.copy = max(p.at.copy, p.copy.End)
-		p.found(Behind, first, nil, "it lacks the last %s", humanize.Count(p.source.End-original.offset, "offset"))
+		p.found(Behind, first, nil, "it lacks the offsets from %d to %d", original.offset, p.source.End-1)
 	case moreThere && p.exact && copied.offset < p.source.End:
 		p.found(Different, nil, second, "offset %d is a committed record only there", copied.offset)
 	case moreThere:

@@ -101,7 +101,8 @@ func (c *comparison) chooseTopics(here, there kadm.TopicDetails) (names []string
 }
 
 func isMirrorMakers(name string) bool {
-	return strings.HasPrefix(name, "mm2-") && strings.HasSuffix(name, ".internal") || strings.HasSuffix(name, ".checkpoints.internal")
+	return strings.HasPrefix(name, "mm2-") && strings.HasSuffix(name, ".internal") ||
+		strings.HasSuffix(name, ".checkpoints.internal")
 }
 
 // describe returns the configurations of topics. A client that may only read them still gets a result.
@@ -160,7 +161,8 @@ func (c *comparison) findCopies(ctx context.Context, names []string) error {
 		return failure.Wrap(err, "could not list the topics of the other cluster")
 	}
 
-	for name, topic := range c.describe(ctx, c.to, slices.DeleteFunc(missing, func(name string) bool { return !there.Topics.Has(name) })) {
+	found := slices.DeleteFunc(missing, func(name string) bool { return !there.Topics.Has(name) })
+	for name, topic := range c.describe(ctx, c.to, found) {
 		r := c.rules[name]
 		r.missing = false
 		r.learn(topic, c.to.Now())
