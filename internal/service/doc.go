@@ -16,7 +16,7 @@
 //     _schemas (routes.go, catalog/catalog.go)
 //   - scheduler: copies the records of delay topics to their targets when they are due; the machine queue orders one
 //     partition (queue.go, session.go)
-//   - mirror/setup: copies the topics, settings, ACLs, quotas and schemas of a mirror (topics.go, cluster.go)
+//   - mirror: copies another cluster; setup copies its topics, settings, ACLs, quotas and schemas (setup/topics.go)
 //   - validation: checks produced records against a registry; cli/run hands it to the node (validator.go)
 //   - connect: the Connect worker, which joins the packages below it (DESIGN.md, service.go)
 //   - sql: the SQL server, which joins the packages below it and gives each user a session (service.go, sessions.go)
