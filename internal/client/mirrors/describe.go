@@ -113,6 +113,9 @@ func (d *describer) topic(name string) TopicDescription {
 		Partitions: []PartitionDescription{},
 		Aborted:    []Transaction{},
 	}
+	if record.Refusal != nil {
+		d.Notes = append(d.Notes, *record.Refusal)
+	}
 	if record.Phase == Promoted {
 		t.Aborted = append(t.Aborted, record.Cut.Aborted...)
 		for i, end := range record.Cut.Original {
@@ -140,7 +143,7 @@ func (d *describer) topic(name string) TopicDescription {
 	}
 
 	switch {
-	case record.Stop != "":
+	case record.Stop != "" && (record.Phase == Copying || record.Phase == Promoting):
 		t.State, t.Reason = StateStopped, record.Stop
 		d.Notes = append(d.Notes, Note{Kind: "topic", Name: name, What: record.Stop, Try: d.tryStopped(name), Problem: true})
 	case record.Phase == Copying && len(t.Partitions) == 0:
@@ -165,7 +168,13 @@ func (d *describer) partition(id PartitionID, status TopicStatus) PartitionDescr
 		p.Offsets = new(max(p.End-p.Copied, 0))
 	}
 
-	switch stop := d.stored.Partition(id).Stop; {
+	record := d.stored.Partition(id)
+	if record.Skipped > 0 {
+		what := "the original deleted " + humanize.Count(record.Skipped, "offset") + " before they were copied"
+		d.Notes = append(d.Notes, Note{Kind: "partition", Name: id.String(), What: what})
+	}
+
+	switch stop := record.Stop; {
 	case d.stored.Topics[id.Topic].Stop != "":
 		p.State, p.Reason = StateStopped, d.stored.Topics[id.Topic].Stop
 	case stop != "":

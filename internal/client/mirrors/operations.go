@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"maps"
-	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
@@ -20,6 +19,8 @@ const (
 	pollInterval = 200 * time.Millisecond
 	// CheckTimeout is how long the service may take for a dry run.
 	CheckTimeout = 2 * time.Minute
+	// NoticeTime is how long the instances take to act on a change of StateTopic.
+	NoticeTime = 1500 * time.Millisecond
 	// serviceGrace is how long a command waits for the first instance to join its group.
 	serviceGrace = 15 * time.Second
 )
@@ -126,8 +127,15 @@ func (p *Plan) Err(mirror string) error {
 	return &failure.Error{Code: failure.CodeConfig, What: "mirror " + mirror + " cannot work", Why: p.Refusal.What, Try: p.Refusal.Try}
 }
 
-// Pause stops a mirror's copying within a second or two.
-func (s *Store) Pause(ctx context.Context, name string) error { return s.setPaused(ctx, name, true) }
+// Pause stops a mirror's copying. It returns once the instances have had the time to notice.
+func (s *Store) Pause(ctx context.Context, name string) error {
+	if err := s.setPaused(ctx, name, true); err != nil {
+		return err
+	}
+
+	client.Sleep(ctx, NoticeTime)
+	return nil
+}
 
 // Resume lets a paused mirror continue.
 func (s *Store) Resume(ctx context.Context, name string) error { return s.setPaused(ctx, name, false) }
@@ -169,7 +177,7 @@ func (s *Store) checkDelete(name string, force bool) (readOnly []string, err err
 	readOnly = topicsWhere(m, func(t *Topic) bool { return t.Phase != Promoted })
 	if len(readOnly) > 0 && !force {
 		try := fmt.Sprintf("klamm mirror promote %[1]s or klamm mirror failover %[1]s first, or --force to leave them so", name)
-		return readOnly, refuse(try, "mirror %s still has %s: %s", name, humanize.Count(len(readOnly), "read-only topic"), some(readOnly))
+		return readOnly, refuse(try, "mirror %s still has %s: %s", name, humanize.Count(len(readOnly), "read-only topic"), humanize.Some(readOnly, 5, "and more"))
 	}
 	return readOnly, nil
 }
@@ -254,13 +262,4 @@ func (s *Store) requireFeature(ctx context.Context) error {
 
 func refuse(try, format string, args ...any) error {
 	return &failure.Error{Code: failure.CodeBroker, What: fmt.Sprintf(format, args...), Try: try}
-}
-
-// some lists the first few names.
-func some(names []string) string {
-	const shown = 5
-	if len(names) <= shown {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }

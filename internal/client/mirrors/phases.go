@@ -2,6 +2,7 @@ package mirrors
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"maps"
 	"slices"
@@ -33,7 +34,7 @@ var (
 	// Reverse keeps the originals of promoted topics up to date.
 	Reverse = Step{"reverse", []Phase{Promoted}, Reversing, Copying, true}
 	// Resync deletes copies, and copies them again. Without names, it takes the topics that have stopped.
-	Resync = Step{"resync", []Phase{Copying, Promoting, Reversing}, Resyncing, Copying, true}
+	Resync = Step{"resync", []Phase{Copying, Promoting}, Resyncing, Copying, true}
 )
 
 // Taken reports whether a topic that Await has described is no longer on its way.
@@ -75,6 +76,7 @@ func (s *Store) Select(ctx context.Context, mirror string, step Step, names []st
 
 // Begin asks the service for a step, and returns the topics to wait for.
 func (s *Store) Begin(ctx context.Context, mirror string, step Step, names []string) (topics []string, err error) {
+	command := rand.Text()
 	err = s.update(ctx, func() (records []statelog.Record, err error) {
 		var m *Stored
 		if m, topics, err = s.selectTopics(mirror, step, names); err != nil {
@@ -82,8 +84,9 @@ func (s *Store) Begin(ctx context.Context, mirror string, step Step, names []str
 		}
 
 		for _, name := range topics {
-			if t := step.begin(*m.Topics[name]); t != nil {
-				records = append(records, m.PutTopic(name, t))
+			if t := *m.Topics[name]; step.begins(&t) {
+				t.Phase, t.Command, t.Refusal = step.phase, command, nil
+				records = append(records, m.PutTopic(name, &t))
 			}
 		}
 		return records, nil
@@ -121,11 +124,14 @@ func (step Step) outcome(m *Stored, topics []TopicDescription) (done bool, err e
 		what := fmt.Sprintf("could not %s topic %s", step.Verb, t.Name)
 		try := "klamm mirror describe " + m.Name
 
+		refusal := m.Topics[t.Name].Refusal
 		switch phase := m.Topics[t.Name].Phase; {
+		case refusal != nil && (step.phase == Reversing || step.phase == Resyncing):
+			err = &failure.Error{Code: failure.CodeUnhealthy, What: what, Why: refusal.What, Try: refusal.Try}
 		case phase == step.goal:
 		case phase != step.phase:
 			err = &failure.Error{Code: failure.CodeStopped, What: what, Why: "another command has changed it to " + string(phase), Try: try}
-		case t.State == StateStopped, m.Mirror.Paused && step.needsSource:
+		case t.State == StateStopped && phase == Promoting, m.Mirror.Paused && step.needsSource:
 			err = &failure.Error{Code: failure.CodeUnhealthy, What: what, Why: "it is " + t.State + ": " + t.Reason, Try: try}
 		default:
 			return false, nil
@@ -134,21 +140,14 @@ func (step Step) outcome(m *Stored, topics []TopicDescription) (done bool, err e
 	return true, err
 }
 
-// begin returns the record of a topic at the beginning of the step, or nil if it stays as it is.
-func (step Step) begin(t Topic) *Topic {
-	if !slices.Contains(step.from, t.Phase) && (t.Phase != step.phase || t.Stop == "") {
-		return nil
+// begins reports whether a topic can begin the step.
+func (step Step) begins(t *Topic) bool {
+	if t.Phase == Promoted && step.phase == Resyncing {
+		return t.Refusal != nil // only a reversal that was refused justifies deleting the old original
 	}
 
-	if step.phase == Resyncing && t.Phase == Reversing {
-		t.Reversed = !t.Reversed // the reversal was refused, and the old original becomes the copy anyway
-	}
-
-	if step.phase != Promoting && step.phase != Copying {
-		t.Stop = ""
-	}
-	t.Phase = step.phase
-	return &t
+	// A promotion with a Cut is decided, because the copy may be writable already.
+	return slices.Contains(step.from, t.Phase) && (t.Phase != Promoting || t.Cut == nil)
 }
 
 func (s *Store) selectTopics(mirror string, step Step, names []string) (*Stored, []string, error) {
@@ -182,22 +181,22 @@ func (step Step) accepts(t *Topic) bool {
 	if step.phase == Reversing && t.Phase == Copying {
 		return t.Round > 0
 	}
-	return slices.Contains(step.from, t.Phase) || t.Phase == step.phase || t.Phase == step.goal
+	return step.begins(t) || t.Phase == step.phase || t.Phase == step.goal
 }
 
 // all returns the topics that the step takes if none is named.
 func (step Step) all(m *Stored) ([]string, error) {
-	topics := topicsWhere(m, func(t *Topic) bool { return slices.Contains(step.from, t.Phase) || t.Phase == step.phase })
+	topics := topicsWhere(m, func(t *Topic) bool { return step.begins(t) || t.Phase == step.phase })
 
 	switch step.phase {
 	case Resyncing:
-		d := Describe(m, m.Mirror.Created)
+		stopped := m.Stopped()
 		return slices.DeleteFunc(topics, func(name string) bool {
-			stopped := func(t TopicDescription) bool { return t.Name == name && t.State == StateStopped }
-			return m.Topics[name].Phase != Resyncing && !slices.ContainsFunc(d.Topics, stopped)
+			phase := m.Topics[name].Phase
+			return phase != Resyncing && phase != Promoted && !stopped[name]
 		}), nil
 	case Copying:
-		return topicsWhere(m, func(t *Topic) bool { return t.Phase == Promoting }), nil
+		return topicsWhere(m, step.begins), nil
 	case Promoting:
 		if status := m.Status(); status == nil || !status.Listed {
 			return nil, refuse("klamm mirror describe "+m.Name+", and try again", "mirror %s has not found all of its topics yet", m.Name)

@@ -47,8 +47,16 @@ type Topic struct {
 	Producer *Producer `json:"producer,omitempty"`
 	// Cut is set from the promotion until the topic is copied again.
 	Cut *Cut `json:"cut,omitempty"`
-	// Stop says why nothing is copied until an operator decides, or is empty.
+	// Since is when the copy was last complete before this round. It is zero if the round began with an empty copy.
+	Since time.Time `json:"since,omitzero"`
+	// Command is the same for the topics that one command has named. They are promoted together.
+	Command string `json:"command,omitempty"`
+	// Flagged says that the copy may have mirroring.KeyPromoting.
+	Flagged bool `json:"flagged,omitempty"`
+	// Stop says that the original or the copy is gone, or is empty.
 	Stop string `json:"stop,omitempty"`
+	// Refusal says why the latest step was not taken, or is nil.
+	Refusal *Note `json:"refusal,omitempty"`
 }
 
 // Producer writes to a cluster that cannot keep offsets. A record's sequence number is its distance from Starts, so that the log
@@ -64,8 +72,9 @@ type Producer struct {
 // Cut is where the partitions ended when the copy became writable.
 type Cut struct {
 	// Original is the offset up to which the original was copied, and Copy the end of the copy.
-	Original []int64 `json:"original"`
-	Copy     []int64 `json:"copy"`
+	Original []int64   `json:"original"`
+	Copy     []int64   `json:"copy"`
+	At       time.Time `json:"at"`
 	// Failover says that the original may have had more.
 	Failover bool          `json:"failover,omitempty"`
 	Aborted  []Transaction `json:"aborted,omitempty"`
@@ -86,6 +95,13 @@ type Partition struct {
 	Round int `json:"round"`
 	// Epochs are the latest leader epochs of the original. Each is stored before its first batch is copied.
 	Epochs []Epoch `json:"epochs,omitempty"`
+	// Began is when its first record was fetched.
+	Began time.Time `json:"began,omitzero"`
+	// Whole says that the copy has had everything once. Until then, it may skip what the original deletes meanwhile.
+	Whole bool `json:"whole,omitempty"`
+	// Skipped counts the offsets that it has skipped, and SkippedTo is the offset after the last of them.
+	Skipped   int64 `json:"skipped,omitempty"`
+	SkippedTo int64 `json:"skipped_to,omitempty"`
 	// Stop says how the original has lost or changed its history, or is empty.
 	Stop string `json:"stop,omitempty"`
 }
@@ -114,8 +130,8 @@ type Group struct {
 	// Left are the offsets in the cluster that the group does not run in, as the mirror has last seen them. They are nil if it
 	// has not looked since the group moved.
 	Left Offsets `json:"left"`
-	// Sent are the offsets that the mirror was about to write there.
-	Sent Offsets `json:"sent,omitempty"`
+	// Sent are the offsets of the commits that the mirror was about to send there, and has not seen arrive.
+	Sent []Offsets `json:"sent,omitempty"`
 }
 
 // ACLs is the record of the ACLs that a mirror has created.

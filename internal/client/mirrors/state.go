@@ -214,6 +214,21 @@ func (m *Stored) Partition(id PartitionID) Partition {
 	return Partition{Round: round}
 }
 
+// Stopped returns the topics that have stopped, or have a partition that has.
+func (m *Stored) Stopped() map[string]bool {
+	stopped := map[string]bool{}
+	for name, t := range m.Topics {
+		stopped[name] = t.Stop != ""
+	}
+
+	for id, p := range m.partitions {
+		if t := m.Topics[id.Topic]; t != nil && p.Round == t.Round && p.Stop != "" {
+			stopped[id.Topic] = true
+		}
+	}
+	return stopped
+}
+
 // Shifts returns the records with the shifts of a partition, in order. The topic must exist.
 func (m *Stored) Shifts(id PartitionID) (records []*Shifts) {
 	for _, first := range slices.Sorted(maps.Keys(m.shifts[id])) {
@@ -267,8 +282,14 @@ func (m *Stored) PutWaits(instance string, w *Waits) statelog.Record {
 // PutCheck returns the record that stores a dry run.
 func PutCheck(id string, c *Check) statelog.Record { return encode(c, kindCheck, id) }
 
-// DropShifts returns the records that delete all shifts of a topic.
-func (m *Stored) DropShifts(topic string) (records []statelog.Record) {
+// DropPartitions returns the records that delete what is stored about the partitions of a topic.
+func (m *Stored) DropPartitions(topic string) (records []statelog.Record) {
+	for id := range m.partitions {
+		if id.Topic == topic {
+			records = append(records, m.PutPartition(id, nil))
+		}
+	}
+
 	for id, all := range m.shifts {
 		for first := range all {
 			if id.Topic == topic {

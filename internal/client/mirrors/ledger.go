@@ -1,0 +1,47 @@
+package mirrors
+
+import (
+	"context"
+	"errors"
+
+	"github.com/klamm/klamm/internal/client/statelog"
+)
+
+// ErrGone says that a mirror was deleted, or has records that this release cannot read.
+var ErrGone = errors.New("the mirror is gone")
+
+// Ledger is the service's access to the records of one mirror. It never touches a later mirror of the same name.
+type Ledger struct {
+	// Log and State are those of NewLog.
+	Log   *statelog.Log
+	State *State
+	// Name and ID are the mirror's.
+	Name, ID string
+}
+
+// View calls read with what this instance has read so far, unless the mirror is gone.
+func (l Ledger) View(read func(*Stored)) {
+	l.Log.View(func() {
+		if m := l.find(); m != nil {
+			read(m)
+		}
+	})
+}
+
+// Update writes the records that decide returns for the current state. It may call decide again.
+func (l Ledger) Update(ctx context.Context, decide func(*Stored) []statelog.Record) error {
+	return l.Log.Update(ctx, func() ([]statelog.Record, error) {
+		m := l.find()
+		if m == nil {
+			return nil, ErrGone
+		}
+		return decide(m), nil
+	})
+}
+
+func (l Ledger) find() *Stored {
+	if m := l.State.Mirror(l.Name); m != nil && m.Mirror.ID == l.ID && !m.Unreadable() {
+		return m
+	}
+	return nil
+}

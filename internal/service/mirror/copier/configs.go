@@ -1,0 +1,87 @@
+package copier
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
+)
+
+// configAge is how long the settings of a topic are used before they are read again.
+const configAge = 30 * time.Second
+
+// topicConfig is what a copier has to know about a topic's settings.
+type topicConfig struct {
+	compacted  bool
+	tombstones time.Duration // how long compaction keeps them
+	maxBatch   int
+	readAt     time.Time
+}
+
+// topicConfigs reads settings on demand. Most partitions never need them.
+type topicConfigs struct {
+	mu    sync.Mutex
+	known map[topicIn]topicConfig
+}
+
+type topicIn struct {
+	cluster *client.Client
+	name    string
+}
+
+func (all *topicConfigs) of(ctx context.Context, cl *client.Client, topic string) (topicConfig, error) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+
+	key := topicIn{cl, topic}
+	if config := all.known[key]; time.Since(config.readAt) < configAge {
+		return config, nil
+	}
+
+	config, err := readConfig(ctx, cl, topic)
+	if err != nil {
+		return config, fmt.Errorf("describe the topic's settings: %w", err)
+	}
+
+	if all.known == nil {
+		all.known = map[topicIn]topicConfig{}
+	}
+	all.known[key] = config
+	return config, nil
+}
+
+func readConfig(ctx context.Context, cl *client.Client, topic string) (topicConfig, error) {
+	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
+	defer cancel()
+
+	config := topicConfig{tombstones: 24 * time.Hour, maxBatch: 1_000_000, readAt: time.Now()}
+	all, err := cl.Admin.DescribeTopicConfigs(ctx, topic)
+	if err != nil {
+		return config, err
+	}
+
+	described, err := all.On(topic, nil)
+	if err != nil {
+		return config, err
+	}
+
+	for _, entry := range described.Configs {
+		number, notNumber := strconv.ParseInt(entry.MaybeValue(), 10, 64)
+		switch {
+		case entry.Key == "cleanup.policy":
+			config.compacted = strings.Contains(entry.MaybeValue(), "compact")
+		case notNumber != nil:
+		case entry.Key == "delete.retention.ms":
+			config.tombstones = time.Duration(min(number, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+		case entry.Key == "max.message.bytes":
+			config.maxBatch = int(number)
+		}
+	}
+	return config, described.Err
+}

@@ -1,0 +1,254 @@
+// Package copier copies the records of some partitions from one cluster to another.
+//
+// The copy's log is the checkpoint. A partition is first located: the copy's end says where to continue, and the original must
+// still have the history that was copied. Then a lane, of which each leader of the originals has one, fetches and appends it. After
+// any error, the lane drops what it has fetched and hands the partition back, to be located again. So a lane never appends a record
+// from a leader whose history has not been checked.
+//
+// Start reading at copier.go, locate.go and lane.go.
+package copier
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/protocol/record"
+)
+
+const (
+	firstRetry = 50 * time.Millisecond
+	lastRetry  = 2 * time.Second
+	// patience is how long a partition may fail before it counts as waiting. An election takes less.
+	patience = 10 * time.Second
+	// transferTimeout limits a request with records.
+	transferTimeout = 30 * time.Second
+)
+
+// Options configure a Copier.
+type Options struct {
+	Ledger mirrors.Ledger
+	// From has the originals, and To the copies. The copier opens its own connections for records.
+	From, To *client.Client
+	// Reversed says that To is the mirror's source, whose id SourceCluster is.
+	Reversed      bool
+	SourceCluster string
+	// Codecs decompress what has to be converted or compared.
+	Codecs *record.Codecs
+	// Memory is charged for each fetch.
+	Memory *budget.Pool
+	// Pace limits the bytes of all copiers of a mirror.
+	Pace *Pace
+	// Copied gets the number of bytes and records of each append, and Skipped the offsets that the original deleted first.
+	Copied  func(bytes, records int)
+	Skipped func(offsets int64)
+	Logger  *slog.Logger
+}
+
+// Copier copies the partitions that it is given. Its methods are safe for concurrent use.
+type Copier struct {
+	Options
+	configs *topicConfigs
+	wake    chan struct{}
+
+	mu         sync.Mutex // guards what follows
+	partitions map[mirrors.PartitionID]*partition
+	idle       []*partition // those that no lane has
+}
+
+// New returns a copier, which needs Run.
+func New(o Options) *Copier {
+	return &Copier{
+		Options:    o,
+		configs:    &topicConfigs{},
+		wake:       make(chan struct{}, 1),
+		partitions: map[mirrors.PartitionID]*partition{},
+	}
+}
+
+// Assign replaces the partitions to copy. Each comes with the record of its topic.
+func (c *Copier) Assign(wanted map[mirrors.PartitionID]*mirrors.Topic) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for id, p := range c.partitions {
+		if t := wanted[id]; t == nil || t.Round != p.topic.Round {
+			p.dropped.Store(true)
+			delete(c.partitions, id)
+		}
+	}
+
+	for id, t := range wanted {
+		if c.partitions[id] == nil {
+			p := newPartition(id, t, c.Reversed)
+			c.partitions[id] = p
+			c.idle = append(c.idle, p)
+			cadence.Wake(c.wake)
+		}
+	}
+}
+
+// Waiting returns the partitions that have failed for a while, with the latest cause.
+func (c *Copier) Waiting() map[mirrors.PartitionID]error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	waiting := map[mirrors.PartitionID]error{}
+	for id, p := range c.partitions {
+		if t := p.trouble.Load(); t != nil && time.Since(t.since) > patience {
+			waiting[id] = t.cause
+		}
+	}
+	return waiting
+}
+
+// Run copies until ctx ends.
+func (c *Copier) Run(ctx context.Context) {
+	lanes := &lanes{copier: c, byLeader: map[laneID]*lane{}}
+	defer lanes.close()
+
+	for ctx.Err() == nil {
+		due, next := c.takeDue()
+		if len(due) > 0 {
+			c.dispatch(ctx, lanes, due)
+			continue
+		}
+
+		select {
+		case <-c.wake:
+		case <-next:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// takeDue returns the idle partitions whose pause has ended, and a signal for when to look again.
+func (c *Copier) takeDue() (due []*partition, next <-chan time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	now := time.Now()
+	c.idle = slices.DeleteFunc(c.idle, func(p *partition) bool {
+		if !p.dropped.Load() && !p.retryAt.After(now) {
+			due = append(due, p)
+			return true
+		}
+		return p.dropped.Load()
+	})
+
+	if len(c.idle) > 0 {
+		next = time.After(firstRetry)
+	}
+	return due, next
+}
+
+// dispatch locates partitions, and passes them to their lanes.
+func (c *Copier) dispatch(ctx context.Context, lanes *lanes, due []*partition) {
+	if err := lanes.connect(ctx); err != nil {
+		failAll(due, err)
+		c.handBack(ctx, due)
+		return
+	}
+
+	failed := c.locate(ctx, due, func(p *partition) { lanes.of(ctx, laneID{p.from.Broker, p.rewrites()}).add(p) })
+	c.handBack(ctx, failed)
+}
+
+// handBack takes partitions that have failed. It stores why some of them stop, and lets the others try again.
+func (c *Copier) handBack(ctx context.Context, partitions []*partition) {
+	if len(partitions) == 0 {
+		return
+	}
+	c.storeStops(ctx, partitions)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for _, p := range partitions {
+		since := time.Now()
+		if earlier := p.trouble.Load(); earlier != nil {
+			since = earlier.since
+		}
+		p.trouble.Store(&trouble{since, p.err})
+
+		p.pause = backoff.After(p.pause, firstRetry, lastRetry)
+		p.retryAt = time.Now().Add(p.pause)
+		c.idle = append(c.idle, p)
+	}
+	cadence.Wake(c.wake)
+}
+
+// storeStops stores the stops among the errors of some partitions. The next Assign then takes those away.
+func (c *Copier) storeStops(ctx context.Context, partitions []*partition) {
+	var changes []change
+	for _, p := range partitions {
+		if stop, ok := errors.AsType[stopError](p.err); ok && !p.dropped.Load() {
+			changes = append(changes, change{p, func(r *mirrors.Partition) { r.Stop = string(stop) }, nil})
+		}
+	}
+	if len(changes) == 0 || c.store(ctx, changes) != nil {
+		return
+	}
+
+	for _, ch := range changes {
+		c.Logger.Error("a partition of a mirror has stopped", "event", "mirror_stopped",
+			"topic", ch.partition.id.Topic, "partition", ch.partition.id.Index, "error", ch.partition.err)
+	}
+}
+
+// lanes are the lanes of a copier, and their connections. A fetch that waits for records would hold up any other on its
+// connection, so they have their own.
+type lanes struct {
+	copier   *Copier
+	from, to *client.Client
+	byLeader map[laneID]*lane
+	running  sync.WaitGroup
+}
+
+func (all *lanes) connect(ctx context.Context) (err error) {
+	options := []kgo.Opt{kgo.RequestTimeoutOverhead(transferTimeout), kgo.RequiredAcks(kgo.AllISRAcks())}
+	if all.from == nil {
+		if all.from, err = all.copier.From.Config.Connect(ctx, options...); err != nil {
+			return err
+		}
+	}
+	if all.to == nil {
+		all.to, err = all.copier.To.Config.Connect(ctx, options...)
+	}
+	return err
+}
+
+// laneID keeps the partitions that are rewritten apart, because they read only what is committed.
+type laneID struct {
+	leader   int32
+	rewrites bool
+}
+
+func (all *lanes) of(ctx context.Context, id laneID) *lane {
+	l := all.byLeader[id]
+	if l == nil {
+		l = newLane(all.copier, all.from.Broker(int(id.leader)), all.to)
+		all.byLeader[id] = l
+		all.running.Go(func() { l.run(ctx) })
+	}
+	return l
+}
+
+func (all *lanes) close() {
+	for _, cl := range []*client.Client{all.from, all.to} {
+		if cl != nil {
+			cl.Close()
+		}
+	}
+	all.running.Wait()
+}

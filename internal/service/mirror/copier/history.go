@@ -1,0 +1,196 @@
+package copier
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
+	"github.com/klamm/klamm/internal/service/mirror/shift"
+)
+
+const (
+	// keptEpochs is how many epochs before the copy's end are stored. The older ones only matter if the copy loses its own tail.
+	keptEpochs = 4
+	// firstCopyTime is how long the first copy of a compacted partition may always take. Cleaners need longer to remove a tombstone.
+	firstCopyTime = time.Minute
+)
+
+// errLoading says that a leader has answered without the record that it has.
+var errLoading = errors.New("the leader has not sent its last record yet")
+
+// maySkip reports whether the partition may continue at the original's start if that has passed it. Nobody can rely on a copy that
+// has never been whole, and stream applications delete what they have read from their repartition topics.
+func (p *partition) maySkip() bool {
+	return !p.record.Whole && p.topic.Since.IsZero() || strings.HasSuffix(p.id.Topic, "-repartition")
+}
+
+// epochAt returns the stored epoch of an offset, or -1.
+func epochAt(epochs []mirrors.Epoch, offset int64) int32 {
+	for _, e := range slices.Backward(epochs) {
+		if e.Offset <= offset {
+			return e.Epoch
+		}
+	}
+	return record.NoLeaderEpoch
+}
+
+// withEpochs returns the stored epochs with new ones, which begin at the copy's position or later. A stored epoch from there on
+// was never appended, or is the work of an instance that is ahead, which has the greater epochs.
+func withEpochs(stored, fresh []mirrors.Epoch) []mirrors.Epoch {
+	first, last := fresh[0], fresh[len(fresh)-1]
+	before := slices.DeleteFunc(slices.Clone(stored), func(e mirrors.Epoch) bool { return e.Offset >= first.Offset })
+	after := slices.DeleteFunc(slices.Clone(stored), func(e mirrors.Epoch) bool { return e.Offset <= last.Offset || e.Epoch <= last.Epoch })
+	return slices.Concat(before[max(len(before)-keptEpochs, 0):], fresh, after)
+}
+
+// checkEpochs stops the partitions whose originals no longer have all that was copied of the last epoch.
+func (l *locator) checkEpochs(ctx context.Context, starts layout.Answers[int64]) {
+	epochs := map[mirrors.PartitionID]int32{}
+	for _, p := range l.pending() {
+		if epoch := epochAt(p.record.Epochs, p.next-1); epoch >= 0 && p.from.Epoch >= 0 && p.next > starts[p.id].Value {
+			epochs[p.id] = epoch
+		}
+	}
+	ends := l.originals.EpochEnds(ctx, epochs)
+
+	for _, p := range l.pending() {
+		switch end, asked := ends[p.id]; {
+		case !asked:
+		case end.Err != nil:
+			p.fail(reading(end.Err))
+		case end.Value >= 0 && end.Value < p.next:
+			p.fail(stop("the original has lost offsets %d to %d after they were copied, as in an unclean election", end.Value, p.next-1))
+		case end.Value < 0 && p.from.Epoch < epochs[p.id]:
+			// The metadata may be as old as the leader that has answered, so the last record decides.
+			p.appended = -1
+		}
+	}
+}
+
+// checkTail checks a copy whose end this instance has not written. Epochs cannot show that an instance has appended what it had
+// fetched before an election, nor that somebody else has written to the copy.
+func (l *locator) checkTail(ctx context.Context, p *partition, originalStart int64) error {
+	if p.end <= p.start || p.rewrites() && p.end == shift.Base(p.topic.Producer, p.id.Index)[0] {
+		return nil
+	}
+
+	copied, err := l.batchAt(ctx, l.copies, p.id, p.end-1)
+	switch {
+	case err != nil:
+		return writing(err)
+	case p.rewrites():
+		return p.checkSequence(copied)
+	case p.end <= originalStart:
+		return nil
+	}
+
+	original, err := l.batchAt(ctx, l.originals, p.id, p.end-1)
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		p.outOfRange = true
+	}
+	if err != nil {
+		return reading(err)
+	}
+	return l.compare(original, copied)
+}
+
+// batchAt returns the batch that has an offset, or the first one after it.
+func (l *locator) batchAt(ctx context.Context, in *layout.Layout, id mirrors.PartitionID, offset int64) (record.Batch, error) {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+
+	leader, err := in.Leader(id)
+	if err != nil {
+		return nil, err
+	}
+
+	topic := fetch.Topic{Name: id.Topic, ID: in.Topics[id.Topic].ID}
+	probe := fetch.Probe{Topic: topic, Partition: id.Index, Offset: offset, MaxBytes: 1}
+	response, err := probe.Send(ctx, in.Client.Broker(int(leader.Broker)))
+	if err != nil {
+		return nil, err
+	}
+	if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
+		return nil, err
+	}
+
+	data, err := wholeBatches(response.RecordBatches, offset, l.Codecs)
+	if err != nil {
+		return nil, err
+	}
+	for batch := range batches(data) {
+		return batch, nil
+	}
+	if response.HighWatermark <= offset {
+		return nil, kerr.OffsetOutOfRange
+	}
+	return nil, errLoading
+}
+
+// compare stops a partition if the original has another record in place of the last one copied. Compaction may have removed either.
+func (l *locator) compare(original, copied record.Batch) error {
+	last := record.Record{Offset: -1}
+	err := copied.Each(l.Codecs, maxDecompressed, func(r record.Record) error {
+		last = record.Record{
+			Offset:    r.Offset,
+			Timestamp: r.Timestamp,
+			Key:       append(last.Key[:0], r.Key...),
+			Value:     append(last.Value[:0], r.Value...),
+			Headers:   append(last.Headers[:0], r.Headers...),
+		}
+		return nil
+	})
+	if err != nil {
+		return writing(err)
+	}
+
+	var differs error
+	err = original.Each(l.Codecs, maxDecompressed, func(r record.Record) error {
+		if r.Offset == last.Offset && !sameRecord(r, last) {
+			differs = stop("the original and the copy have different records at offset %d", r.Offset)
+		}
+		return nil
+	})
+	if err != nil {
+		return reading(err)
+	}
+	return differs
+}
+
+func sameRecord(a, b record.Record) bool {
+	sameHeaders := a.Headers.Len() == 0 && b.Headers.Len() == 0 || bytes.Equal(a.Headers, b.Headers)
+	return a.Timestamp == b.Timestamp && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) && sameHeaders
+}
+
+// checkGap stops a compacted partition at a gap if the copy is so far behind that tombstones may have been there. The copy would
+// keep the keys that they have deleted.
+func (c *Copier) checkGap(ctx context.Context, p *partition, offset int64) error {
+	if p.end == p.start || p.complete.IsZero() {
+		return nil // there is no key to keep
+	}
+
+	config, err := c.configs.of(ctx, c.From, p.id.Topic)
+	if err != nil {
+		return reading(err)
+	}
+
+	limit := config.tombstones
+	if !p.record.Whole && p.topic.Since.IsZero() {
+		limit = max(limit, firstCopyTime)
+	}
+	if behind := time.Since(p.complete); config.compacted && behind > limit {
+		return stop("the original was compacted at offset %d while the copy was %s behind, which is more than delete.retention.ms, "+
+			"so it may lack deletions", offset, humanize.Duration(behind.Round(time.Millisecond)))
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+package copier
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"sync/atomic"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
+	"github.com/klamm/klamm/internal/service/mirror/shift"
+)
+
+// partition is a partition that this instance copies. Only the goroutine that has it uses the fields that are not atomic.
+type partition struct {
+	id    mirrors.PartitionID
+	topic *mirrors.Topic
+	// originalID and copyID are the topic's ids in the two clusters.
+	originalID, copyID mirrors.TopicID
+
+	dropped atomic.Bool
+	trouble atomic.Pointer[trouble] // nil once it has made progress
+
+	// err is why it has to be located again, at retryAt.
+	err     error
+	pause   time.Duration
+	retryAt time.Time
+
+	from, to layout.Leader
+	record   mirrors.Partition
+	// start and end are the copy's bounds once the appends that are on their way have succeeded, and position is the offset in
+	// the original that end stands for.
+	start, end, position int64
+	// next is the offset to fetch. It is position, unless the original begins later.
+	next int64
+	// appended is the copy's end after this instance's latest append, or -1.
+	appended int64
+	// outOfRange says that the latest fetch was refused for its offset.
+	outOfRange bool
+
+	// Everything that the original had at complete is fetched. That will hold for mark.at once next reaches mark.end.
+	complete time.Time
+	// confirmed is what complete was when the appends had last succeeded.
+	confirmed time.Time
+	mark      struct {
+		at  time.Time
+		end int64
+	}
+}
+
+// trouble is a series of failures.
+type trouble struct {
+	since time.Time
+	cause error
+}
+
+// stopError says how the original has lost or changed what was copied, or how the copy was changed. No retry can mend that.
+type stopError string
+
+func (e stopError) Error() string { return string(e) }
+
+func stop(format string, args ...any) error { return stopError(fmt.Sprintf(format, args...)) }
+
+func newPartition(id mirrors.PartitionID, t *mirrors.Topic, reversed bool) *partition {
+	p := &partition{id: id, topic: t, originalID: t.SourceID, copyID: t.HomeID, appended: -1}
+	if reversed {
+		p.originalID, p.copyID = t.HomeID, t.SourceID
+	}
+	return p
+}
+
+// rewrites reports whether the copy cannot keep offsets, and gets only the committed records.
+func (p *partition) rewrites() bool { return p.topic.Producer != nil }
+
+// fail keeps the first error.
+func (p *partition) fail(err error) {
+	if p.err == nil {
+		p.err = err
+	}
+}
+
+// progress notes that the partition works.
+func (p *partition) progress() {
+	p.pause, p.confirmed = 0, p.complete
+	p.trouble.Store(nil)
+}
+
+func failAll(partitions []*partition, err error) {
+	for _, p := range partitions {
+		p.fail(err)
+	}
+}
+
+// change is what has to be stored about a partition. edit and shifts may be nil.
+type change struct {
+	partition *partition
+	edit      func(*mirrors.Partition)
+	shifts    *shift.Run
+}
+
+// store stores changes with one write. It edits the stored records, because another instance may have changed them.
+func (c *Copier) store(ctx context.Context, changes []change) error {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+
+	stored := make([]mirrors.Partition, len(changes))
+	var outdated []*partition
+	err := c.Ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
+		outdated = nil
+		for i, ch := range changes {
+			id := ch.partition.id
+			if t := m.Topics[id.Topic]; t == nil || t.Round != ch.partition.topic.Round {
+				outdated = append(outdated, ch.partition)
+				continue
+			}
+
+			stored[i] = m.Partition(id)
+			if ch.edit != nil {
+				ch.edit(&stored[i])
+			}
+			if !reflect.DeepEqual(stored[i], m.Partition(id)) {
+				records = append(records, m.PutPartition(id, &stored[i]))
+			}
+			if ch.shifts != nil {
+				records = append(records, ch.shifts.Records(m, id)...)
+			}
+		}
+		return records
+	})
+	if err != nil {
+		return fmt.Errorf("store its progress: %w", err)
+	}
+
+	for i, ch := range changes {
+		ch.partition.record = stored[i]
+	}
+	failAll(outdated, errOutdated)
+	return nil
+}
