@@ -264,6 +264,14 @@ func OfCode(code int16, message *string) error {
 	return WithMessage(kerr.ErrorForCode(code), *message)
 }
 
+// Text returns the text of an error, with the message that WithMessage has added.
+func Text(err error) string {
+	if message := Message(err); message != "" {
+		return err.Error() + " (" + message + ")"
+	}
+	return err.Error()
+}
+
 // Message returns the message that WithMessage has added to an error, or "".
 func Message(err error) string {
 	r, _ := errors.AsType[refused](err)

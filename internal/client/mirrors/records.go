@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -51,13 +52,16 @@ type Topic struct {
 	Since time.Time `json:"since,omitzero"`
 	// Command is the same for the topics that one command has named. They are promoted together.
 	Command string `json:"command,omitempty"`
-	// Flagged says that the copy may have mirroring.KeyPromoting.
+	// Flagged says that a step may have set a key that has to go if the step is taken back.
 	Flagged bool `json:"flagged,omitempty"`
 	// Stop says that the original or the copy is gone, or is empty.
 	Stop string `json:"stop,omitempty"`
 	// Refusal says why the latest step was not taken, or is nil.
 	Refusal *Note `json:"refusal,omitempty"`
 }
+
+// Flows reports whether the original's records are still meant to be copied.
+func (t *Topic) Flows() bool { return t.Phase == Copying || t.Phase == Promoting && t.Cut == nil }
 
 // Producer writes to a cluster that cannot keep offsets. A record's sequence number is its distance from Starts, so that the log
 // refuses a record that it has already, whichever instance sends it.
@@ -76,7 +80,9 @@ type Cut struct {
 	Copy     []int64   `json:"copy"`
 	At       time.Time `json:"at"`
 	// Failover says that the original may have had more.
-	Failover bool          `json:"failover,omitempty"`
+	Failover bool `json:"failover,omitempty"`
+	// Diverged says that the topic had stopped, so that equal ends prove nothing.
+	Diverged bool          `json:"diverged,omitempty"`
 	Aborted  []Transaction `json:"aborted,omitempty"`
 }
 
@@ -88,6 +94,11 @@ type PartitionID struct {
 
 // String returns the partition as commands print it.
 func (p PartitionID) String() string { return p.Topic + "/" + strconv.Itoa(int(p.Index)) }
+
+// Compare orders partitions by topic and number.
+func (p PartitionID) Compare(other PartitionID) int {
+	return cmp.Or(cmp.Compare(p.Topic, other.Topic), cmp.Compare(p.Index, other.Index))
+}
 
 // Partition is the record of a mirror's partition. The instance that copies it writes it.
 type Partition struct {

@@ -52,6 +52,7 @@ type Stored struct {
 	shifts     map[PartitionID]map[int64]*Shifts
 	status     []byte           // decoded on demand, because most of the topic's records are outdated ones of this kind
 	keys       map[string]error // of all its records, with the reason why one cannot be read
+	statuses   int
 	unreadable int
 }
 
@@ -137,6 +138,7 @@ func (m *Stored) apply(kind, rest string, value []byte) (err error) {
 		m.ACLs, err = decode[ACLs](value)
 	case kindStatus:
 		m.status = slices.Clone(value)
+		m.statuses++
 	case kindTopic:
 		err = set(m.Topics, rest, value)
 	case kindGroup:
@@ -244,6 +246,9 @@ func (m *Stored) Status() *Status {
 	status, _ := decode[Status](m.status) // one that cannot be read is as good as none
 	return status
 }
+
+// StatusVersion changes whenever Status may have changed.
+func (m *Stored) StatusVersion() int { return m.statuses }
 
 // PutMirror returns the record that stores the mirror.
 func (m *Stored) PutMirror(r *Mirror) statelog.Record { return encode(r, kindMirror, m.Name) }

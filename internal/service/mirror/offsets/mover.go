@@ -1,0 +1,320 @@
+// Package offsets copies the offsets of groups from the cluster that they run in to the other one.
+//
+// The caller takes a Reading, waits until the records behind it are copied, and then has it applied. Which cluster a group runs in
+// is decided in owner.go.
+package offsets
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/client/statelog"
+)
+
+const (
+	// recordsPerWrite keeps a write to the ledger below its limit.
+	recordsPerWrite = 200
+	// parallelCommits is how many groups commit at a time.
+	parallelCommits = 16
+)
+
+var (
+	// ErrStays says that an offset is not copied, and that the group need not wait for it.
+	ErrStays = errors.New("the offset is not copied")
+
+	errRaced = errors.New("another instance has changed the group's record")
+)
+
+// Translate returns what an offset of one cluster is in the other. toHome says that the source has it.
+type Translate func(id mirrors.PartitionID, offset int64, toHome bool) (int64, error)
+
+// Mover copies the offsets of one mirror's groups. One goroutine may use it.
+type Mover struct {
+	Ledger       mirrors.Ledger
+	Definition   *mirrors.Definition
+	Source, Home *client.Client
+
+	latest   *Reading
+	failures map[string]error // of each group's latest commit
+}
+
+// Reading is the groups of both clusters at one time.
+type Reading struct {
+	topics map[string]*mirrors.Topic
+	// back says that offsets are also copied to the source.
+	back         bool
+	types        map[string]string
+	source, home map[string]*presence
+}
+
+// Read reads the groups' offsets in some topics, and stores which groups have moved.
+func (m *Mover) Read(ctx context.Context, topics map[string]*mirrors.Topic) (*Reading, error) {
+	r := &Reading{topics: topics, types: map[string]string{}}
+	for _, t := range topics {
+		r.back = r.back || t.Reversed
+	}
+
+	// The records come first. Another instance stores one before it commits, so a later one might explain what is read.
+	records, err := m.records(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	inSource, err := m.list(ctx, m.Source)
+	if err != nil {
+		return nil, fmt.Errorf("in the source, %w", err)
+	}
+	atHome, err := m.list(ctx, m.Home)
+	if err != nil {
+		return nil, err
+	}
+
+	for name := range records {
+		if m.Definition.CopiesGroup(name) {
+			r.types[name] = typeConsumer
+		}
+	}
+	for name, g := range atHome {
+		if r.back || records[name] != nil {
+			r.types[name] = g.kind()
+		}
+	}
+	for name, g := range inSource {
+		r.types[name] = g.kind()
+	}
+
+	r.source = read(ctx, m.Source, r.types, inSource, topics)
+	r.home = read(ctx, m.Home, r.types, atHome, topics)
+	m.latest = r
+	return r, m.noteMoves(ctx, r, records)
+}
+
+func (l listing) kind() string {
+	if l.share {
+		return typeShare
+	}
+	return typeConsumer
+}
+
+// records returns the current records of the groups.
+func (m *Mover) records(ctx context.Context) (records map[string]*mirrors.Group, err error) {
+	if err := m.Ledger.Log.Sync(ctx); err != nil {
+		return nil, err
+	}
+
+	m.Ledger.View(func(stored *mirrors.Stored) { records = maps.Clone(stored.Groups) })
+	return records, nil
+}
+
+func (m *Mover) noteMoves(ctx context.Context, r *Reading, records map[string]*mirrors.Group) error {
+	changed := map[string]*mirrors.Group{}
+	for name := range r.types {
+		if len(r.source[name].offsets)+len(r.home[name].offsets) == 0 && records[name] == nil {
+			continue
+		}
+		if next := nextRecord(records[name], r.source[name], r.home[name]); next != records[name] {
+			changed[name] = next
+		}
+	}
+
+	_, err := m.replace(ctx, records, changed)
+	return err
+}
+
+// replace stores records in place of old ones. It returns the groups whose records were no longer those.
+func (m *Mover) replace(ctx context.Context, old, next map[string]*mirrors.Group) (raced map[string]bool, err error) {
+	raced = map[string]bool{}
+	for names := range slices.Chunk(slices.Collect(maps.Keys(next)), recordsPerWrite) {
+		err := m.Ledger.Update(ctx, func(stored *mirrors.Stored) (records []statelog.Record) {
+			for _, name := range names {
+				if raced[name] = stored.Groups[name] != old[name]; !raced[name] {
+					records = append(records, stored.PutGroup(name, next[name]))
+				}
+			}
+			return records
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return raced, nil
+}
+
+// sides returns the cluster that offsets are copied from, and the other one.
+func (r *Reading) sides(toHome bool) (from, to map[string]*presence) {
+	if toHome {
+		return r.source, r.home
+	}
+	return r.home, r.source
+}
+
+// follows reports whether the offsets of a group are copied in a direction.
+func (r *Reading) follows(record *mirrors.Group, toHome bool) bool {
+	if record != nil && record.Home {
+		return !toHome && r.back
+	}
+	return toHome
+}
+
+// Apply copies the offsets of a reading in one direction. Its error is that of the first group that could not be copied.
+func (m *Mover) Apply(ctx context.Context, r *Reading, toHome bool, translate Translate) error {
+	records, err := m.records(ctx)
+	if err != nil {
+		return err
+	}
+
+	from, _ := r.sides(toHome)
+	failures := map[string]error{}
+	types := map[string]string{}
+	wanted := map[string]kadm.Offsets{}
+	for name, p := range from {
+		if !r.follows(records[name], toHome) {
+			continue
+		}
+
+		offsets, err := p.translated(translate, toHome)
+		if failures[name] = err; len(offsets) > 0 {
+			wanted[name], types[name] = offsets, r.types[name]
+		}
+	}
+
+	if len(wanted) > 0 {
+		a := &applying{Mover: m, toHome: toHome, types: types, records: records, failures: failures}
+		if err := a.run(ctx, r.topics, wanted); err != nil {
+			return err
+		}
+	}
+
+	if m.failures == nil {
+		m.failures = map[string]error{}
+	}
+	maps.Copy(m.failures, failures)
+	for _, name := range slices.Sorted(maps.Keys(failures)) {
+		if failures[name] != nil {
+			return fmt.Errorf("group %s: %w", name, failures[name])
+		}
+	}
+	return nil
+}
+
+// translated returns the offsets that the other cluster should have, and why some are missing.
+func (p *presence) translated(translate Translate, toHome bool) (offsets kadm.Offsets, missing error) {
+	if p.err != nil {
+		return nil, p.err
+	}
+
+	p.offsets.Each(func(o kadm.Offset) {
+		at, err := translate(mirrors.PartitionID{Topic: o.Topic, Index: o.Partition}, o.At, toHome)
+		if err == nil {
+			// The other cluster has its own epochs, and a consumer would wait for this one.
+			o.At, o.LeaderEpoch = at, -1
+			offsets.Add(o)
+		} else if !errors.Is(err, ErrStays) {
+			missing = cmp.Or(missing, err)
+		}
+	})
+	return offsets, missing
+}
+
+// lacking returns those of some offsets that a cluster does not have.
+func (p *presence) lacking(wanted kadm.Offsets) (lacking kadm.Offsets) {
+	wanted.Each(func(o kadm.Offset) {
+		if has, ok := p.offsets.Lookup(o.Topic, o.Partition); !ok || has.At != o.At || has.Metadata != o.Metadata {
+			lacking.Add(o)
+		}
+	})
+	return lacking
+}
+
+// applying is one call of Apply.
+type applying struct {
+	*Mover
+	toHome   bool
+	types    map[string]string
+	records  map[string]*mirrors.Group
+	failures map[string]error
+}
+
+func (a *applying) run(ctx context.Context, topics map[string]*mirrors.Topic, wanted map[string]kadm.Offsets) error {
+	cl := a.Source
+	if a.toHome {
+		cl = a.Home
+	}
+
+	// The reading may be old, and a group may have moved since.
+	listed, err := a.list(ctx, cl)
+	if err != nil {
+		return err
+	}
+	present := read(ctx, cl, a.types, listed, topics)
+
+	next, commits := map[string]*mirrors.Group{}, map[string]kadm.Offsets{}
+	for name, p := range present {
+		record := a.records[name]
+		first := record != nil && record.Home && record.Left == nil // the source still has the group's own old offsets
+		switch lacking := p.lacking(wanted[name]); {
+		case p.err != nil:
+			a.failures[name] = p.err
+		case p.members, !first && p.taken(record):
+		case first, len(lacking) > 0:
+			next[name], commits[name] = sending(record, p.offsets, lacking), lacking
+		}
+	}
+
+	// Without its record, a commit would look like one of the group's own.
+	raced, err := a.replace(ctx, a.records, next)
+	if err != nil {
+		return err
+	}
+	for name := range commits {
+		if raced[name] {
+			a.failures[name] = errRaced
+			delete(commits, name)
+		}
+	}
+
+	a.commitAll(ctx, cl, commits)
+	return nil
+}
+
+func (a *applying) commitAll(ctx context.Context, cl *client.Client, commits map[string]kadm.Offsets) {
+	_, shown := a.latest.sides(a.toHome)
+
+	var mu sync.Mutex
+	var committing sync.WaitGroup
+	turns := make(chan struct{}, parallelCommits)
+	for name, offsets := range commits {
+		if len(offsets) == 0 {
+			continue
+		}
+
+		turns <- struct{}{}
+		committing.Go(func() {
+			defer func() { <-turns }()
+			err := commit(ctx, cl, name, a.types[name], offsets)
+
+			mu.Lock()
+			defer mu.Unlock()
+			a.failures[name] = cmp.Or(err, a.failures[name])
+			if p := shown[name]; err == nil && p != nil {
+				offsets.Each(func(o kadm.Offset) { p.set(o) })
+			}
+		})
+	}
+	committing.Wait()
+}
+
+// set replaces an offset. Offsets.Add would keep a greater one.
+func (p *presence) set(o kadm.Offset) {
+	p.offsets.Delete(o.Topic, o.Partition)
+	p.offsets.Add(o)
+}

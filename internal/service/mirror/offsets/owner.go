@@ -1,0 +1,91 @@
+package offsets
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/klamm/klamm/internal/client/mirrors"
+)
+
+// keptDoubts is how many commits without an answer a group's record remembers.
+const keptDoubts = 4
+
+// nextRecord returns the record of a group after a look at both clusters. It returns r, which may be nil, if that still holds.
+//
+// A group runs in the source until the home has members of it, or offsets that the mirror has not written. It returns to the source
+// in the same way, but only once the mirror has begun to copy its offsets there, or if the home has forgotten it.
+func nextRecord(r *mirrors.Group, source, home *presence) *mirrors.Group {
+	switch {
+	case source.err != nil || home.err != nil:
+		return r
+	case source.absent() && home.absent():
+		return nil
+	case r == nil || !r.Home:
+		if home.taken(r) {
+			return &mirrors.Group{Home: true}
+		}
+	case home.absent(), r.Left != nil && !home.members && source.taken(r):
+		return &mirrors.Group{Left: plain(home.offsets)}
+	}
+	return r
+}
+
+func (p *presence) absent() bool { return !p.members && len(p.offsets) == 0 }
+
+// taken reports whether a group uses the cluster that the mirror writes its offsets to.
+func (p *presence) taken(r *mirrors.Group) bool {
+	var known []mirrors.Offsets
+	if r != nil {
+		known = append(slices.Clone(r.Sent), r.Left)
+	}
+
+	taken := p.members
+	p.offsets.Each(func(o kadm.Offset) {
+		taken = taken || !slices.ContainsFunc(known, func(offsets mirrors.Offsets) bool { return has(offsets, o) })
+	})
+	return taken
+}
+
+// sending returns the record to store before a commit to a cluster that has the present offsets.
+func sending(r *mirrors.Group, present, commit kadm.Offsets) *mirrors.Group {
+	next := &mirrors.Group{Left: plain(present)}
+	if r != nil {
+		next.Home = r.Home
+		next.Sent = slices.DeleteFunc(slices.Clone(r.Sent), func(sent mirrors.Offsets) bool { return arrived(sent, next.Left) })
+		next.Sent = next.Sent[max(len(next.Sent)-keptDoubts, 0):]
+	}
+
+	if len(commit) > 0 {
+		next.Sent = append(next.Sent, plain(commit))
+	}
+	return next
+}
+
+func arrived(sent, present mirrors.Offsets) bool {
+	for topic, partitions := range sent {
+		for partition, at := range partitions {
+			if !has(present, kadm.Offset{Topic: topic, Partition: partition, At: at}) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func has(offsets mirrors.Offsets, o kadm.Offset) bool {
+	at, ok := offsets[o.Topic][o.Partition]
+	return ok && at == o.At
+}
+
+// plain never returns nil.
+func plain(offsets kadm.Offsets) mirrors.Offsets {
+	all := mirrors.Offsets{}
+	offsets.Each(func(o kadm.Offset) {
+		if all[o.Topic] == nil {
+			all[o.Topic] = map[int32]int64{}
+		}
+		all[o.Topic][o.Partition] = o.At
+	})
+	return all
+}

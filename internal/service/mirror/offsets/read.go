@@ -1,0 +1,139 @@
+package offsets
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/mirrors"
+)
+
+// The types of groups. A streams group commits as a consumer group does.
+const (
+	typeConsumer = "consumer"
+	typeShare    = "share"
+)
+
+// presence is what one cluster has of a group.
+type presence struct {
+	members bool
+	// offsets has only mirrored topics.
+	offsets kadm.Offsets
+	err     error
+}
+
+// listing is what a cluster's list says about a group.
+type listing struct{ share, members bool }
+
+// list returns the groups of a cluster that the mirror includes.
+func (m *Mover) list(ctx context.Context, cl *client.Client) (map[string]listing, error) {
+	listed, err := cl.Admin.ListGroups(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the groups: %w", err)
+	}
+
+	all := map[string]listing{}
+	var stateless []string // brokers before Kafka 2.6 list no state
+	for name, g := range listed {
+		if !m.Definition.CopiesGroup(name) {
+			continue
+		}
+
+		all[name] = listing{g.ProtocolType == typeShare, g.State != "Empty" && g.State != "Dead"}
+		if g.State == "" {
+			stateless = append(stateless, name)
+		}
+	}
+	if len(stateless) == 0 {
+		return all, nil
+	}
+
+	described, err := cl.Admin.DescribeGroups(ctx, stateless...)
+	if err != nil {
+		return nil, fmt.Errorf("describe the groups: %w", err)
+	}
+	for name, g := range described {
+		all[name] = listing{members: g.Err != nil || len(g.Members) > 0}
+	}
+	return all, nil
+}
+
+// read returns what a cluster has of some groups, which types gives by name.
+func read(ctx context.Context, cl *client.Client, types map[string]string, listed map[string]listing,
+	topics map[string]*mirrors.Topic,
+) map[string]*presence {
+	all := map[string]*presence{}
+	byType := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(types)) {
+		all[name] = &presence{members: listed[name].members, err: errNoAnswer}
+		byType[types[name]] = append(byType[types[name]], name)
+	}
+
+	readCommitted(ctx, cl, byType[typeConsumer], all)
+	readStarts(ctx, cl, byType[typeShare], all)
+
+	for _, p := range all {
+		p.offsets.KeepFunc(func(o kadm.Offset) bool { return o.At >= 0 && topics[o.Topic] != nil })
+		if errors.Is(p.err, kerr.GroupIDNotFound) {
+			p.err = nil
+		}
+	}
+	return all
+}
+
+var errNoAnswer = errors.New("its coordinator has not answered")
+
+func readCommitted(ctx context.Context, cl *client.Client, names []string, into map[string]*presence) {
+	if len(names) == 0 {
+		return
+	}
+
+	for name, fetched := range cl.Admin.FetchManyOffsets(ctx, names...) {
+		if p := into[name]; p != nil {
+			p.offsets, p.err = fetched.Fetched.Offsets(), cmp.Or(fetched.Err, fetched.Fetched.Error())
+		}
+	}
+}
+
+func readStarts(ctx context.Context, cl *client.Client, names []string, into map[string]*presence) {
+	if len(names) == 0 {
+		return
+	}
+
+	described, err := cl.Admin.DescribeShareGroupOffsets(ctx, slices.Clone(names)...)
+	for _, name := range names {
+		p := into[name]
+		g, answered := described[name]
+		if !answered {
+			p.err = cmp.Or(err, p.err)
+			continue
+		}
+
+		p.err = g.Err
+		g.Offsets.Each(func(o kadm.ShareOffset) {
+			p.err = cmp.Or(p.err, o.Err)
+			p.offsets.Add(kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset})
+		})
+	}
+}
+
+// commit sets offsets of a group without members.
+func commit(ctx context.Context, cl *client.Client, name, kind string, offsets kadm.Offsets) error {
+	if kind == typeConsumer {
+		return cl.Admin.CommitAllOffsets(ctx, name, offsets)
+	}
+
+	results, err := cl.Admin.AlterShareGroupOffsets(ctx, name, offsets)
+	offsets.Each(func(o kadm.Offset) {
+		refusal, _ := results.Lookup(o.Topic, o.Partition)
+		err = cmp.Or(err, refusal)
+	})
+	return err
+}

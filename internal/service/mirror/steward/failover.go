@@ -1,0 +1,112 @@
+package steward
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
+	"github.com/klamm/klamm/internal/service/mirror/shift"
+)
+
+// runFailovers makes copies writable without a look at their originals.
+func (s *Steward) runFailovers(ctx context.Context) {
+	for backoff.Sleep(ctx, tick) {
+		topics, _ := s.topics()
+		if len(where(topics, in(mirrors.FailingOver))) == 0 {
+			continue
+		}
+
+		// The instances stop copying meanwhile, so that the cut is where the copies end.
+		backoff.Sleep(ctx, mirrors.NoticeTime)
+
+		var waiting string
+		for _, reversed := range []bool{false, true} {
+			names := where(topics, func(t *mirrors.Topic) bool { return t.Phase == mirrors.FailingOver && t.Reversed == reversed })
+			if err := s.failOver(ctx, topics, names, reversed); err != nil {
+				waiting = failure.Text(err)
+			}
+		}
+		s.failoverWaiting.Store(&waiting)
+	}
+}
+
+func (s *Steward) failOver(ctx context.Context, topics map[string]*mirrors.Topic, names []string, reversed bool) (err error) {
+	if len(names) == 0 {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+
+	cl := s.Home
+	if reversed {
+		if cl, err = s.Source(ctx); err != nil {
+			return err
+		}
+	}
+
+	// The cut comes first, because the leaders abort the open transactions as soon as the topics are writable.
+	uncut := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return topics[name].Cut != nil })
+	cuts, err := s.cutsOf(ctx, cl, uncut)
+	if err != nil {
+		return err
+	}
+	if !s.edit(ctx, topics, uncut, func(name string, t *mirrors.Topic) { t.Cut = cuts[name] }) {
+		return errNotStored
+	}
+
+	keeping := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return topics[name].Producer != nil })
+	if err := unlock(ctx, cl, keeping); err != nil {
+		return err
+	}
+
+	if !s.edit(ctx, topics, names, func(_ string, t *mirrors.Topic) { t.Phase, t.Flagged, t.Stop = mirrors.Promoted, false, "" }) {
+		return errNotStored
+	}
+	for _, name := range names {
+		s.Logger.Info("a mirror has promoted a topic", "event", "mirror_promoted", "topic", name, "failover", true)
+	}
+	return nil
+}
+
+// cutsOf returns where some copies end. A partition without a leader has the end -1, since a failover cannot wait for it.
+func (s *Steward) cutsOf(ctx context.Context, cl *client.Client, names []string) (map[string]*mirrors.Cut, error) {
+	copies, err := layout.Of(ctx, cl, names)
+	if err != nil {
+		return nil, err
+	}
+
+	all := copies.Partitions(names...)
+	ends, open := copies.Offsets(ctx, all, layout.End), copies.OpenTransactions(ctx, all)
+
+	var stopped map[string]bool
+	s.Ledger.View(func(m *mirrors.Stored) { stopped = m.Stopped() })
+
+	cuts := map[string]*mirrors.Cut{}
+	for _, name := range names {
+		ids := copies.Partitions(name)
+		cut := &mirrors.Cut{Original: values(ends, ids), Copy: values(ends, ids), At: time.Now().UTC(), Failover: true}
+		cut.Diverged = stopped[name]
+		for _, id := range ids {
+			cut.Aborted = append(cut.Aborted, open[id].Value...)
+			cut.Original[id.Index] = s.original(id, cut.Copy[id.Index])
+		}
+		cuts[name] = cut
+	}
+	return cuts, nil
+}
+
+// original returns the offset in the original that the end of a copy stands for.
+func (s *Steward) original(id mirrors.PartitionID, end int64) int64 {
+	s.Ledger.View(func(m *mirrors.Stored) {
+		if t := m.Topics[id.Topic]; t != nil && t.Producer != nil && end >= 0 {
+			end, _ = shift.Of(m, id).Original(end)
+		}
+	})
+	return end
+}

@@ -1,0 +1,100 @@
+package steward
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
+)
+
+// resync replaces copies with empty ones.
+func (s *Steward) resync(ctx context.Context, v *survey) {
+	for _, name := range where(v.topics, in(mirrors.Resyncing)) {
+		s.conclude(ctx, v, name, s.resyncOne(ctx, v, name))
+	}
+}
+
+func (s *Steward) resyncOne(ctx context.Context, v *survey, name string) error {
+	t := v.topics[name]
+	next := &mirrors.Topic{Phase: mirrors.Copying, Reversed: t.Reversed, Round: t.Round + 1}
+	original, copied := v.sides(name)
+	if t.Cut != nil { // its reversal was refused
+		original, copied, next.Reversed = copied, original, !t.Reversed
+	}
+
+	if err := original.Topics[name].Err; original.Topics[name].Missing() {
+		return refusedError{"the original does not exist, so the copy was kept", fmt.Sprintf("klamm mirror failover %s %s", s.Ledger.Name, name)}
+	} else if err != nil {
+		return fmt.Errorf("the original cannot be described: %w", err)
+	}
+
+	keeps, err := mirrors.KeepsOffsets(ctx, copied.Client)
+	if err != nil {
+		return err
+	}
+	if err := deleteCopy(ctx, copied, name, keeps); err != nil {
+		return err
+	}
+
+	// A topic that somebody else has created in the meantime is refused here, unless it is empty.
+	if err := v.link(next.Reversed, keeps).CreateTopics(ctx, []string{name})[name]; err != nil {
+		return err
+	}
+	created, err := layout.Of(ctx, copied.Client, []string{name})
+	if err != nil {
+		return err
+	}
+	if now := created.Topics[name]; now.Err != nil || now.ID == copied.id && keeps {
+		return errors.New("the new copy is being created")
+	}
+
+	next.SourceID, next.HomeID = original.Topics[name].ID, created.Topics[name].ID
+	if next.Reversed {
+		next.SourceID, next.HomeID = next.HomeID, next.SourceID
+	}
+	if !keeps {
+		if next.Producer, err = newProducer(ctx, copied.Client, nil, nil); err != nil {
+			return err
+		}
+	}
+
+	if !s.replace(ctx, v.topics, map[string]*mirrors.Topic{name: next}) {
+		return errNotStored
+	}
+	s.Logger.Info("a mirror copies a topic again", "event", "mirror_resynced", "topic", name)
+	return nil
+}
+
+// deleteCopy deletes a copy by its id, so that a repeated step cannot hit its successor. It deletes nothing in a cluster that
+// could not bring it back.
+func deleteCopy(ctx context.Context, copied side, name string, keeps bool) error {
+	switch {
+	case copied.lost(name):
+		return nil
+	case !keeps:
+		return refusedError{
+			"the other cluster cannot restore a deleted topic, so the mirror deletes none there",
+			"delete topic " + name + " there yourself, and run the command again",
+		}
+	}
+
+	request := kmsg.NewPtrDeleteTopicsRequest()
+	request.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: copied.id}}
+	response, err := request.RequestWith(ctx, copied.Client)
+	if err != nil {
+		return fmt.Errorf("cannot delete the copy: %w", err)
+	}
+
+	for _, t := range response.Topics {
+		if err := failure.OfCode(t.ErrorCode, t.ErrorMessage); err != nil && !errors.Is(err, kerr.UnknownTopicID) {
+			return fmt.Errorf("cannot delete the copy: %w", err)
+		}
+	}
+	return nil
+}

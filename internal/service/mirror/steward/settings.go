@@ -1,0 +1,63 @@
+package steward
+
+import (
+	"context"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/security/acl"
+)
+
+// settingsTimeout limits one copy of the settings, which may include thousands of schemas. The next one continues it.
+const settingsTimeout = 5 * time.Minute
+
+func (s *Steward) runSettings(ctx context.Context) {
+	for pause := tick; backoff.Sleep(ctx, pause); {
+		pause = hurriedInterval
+		if _, paused := s.topics(); paused {
+			continue
+		}
+
+		round, cancel := context.WithTimeout(ctx, settingsTimeout)
+		if v, err := s.look(round); err == nil { // otherwise the survey reports it
+			notes := v.syncTopics(round, where(v.topics, (*mirrors.Topic).Flows))
+			s.settingsNotes.Store(new(append(notes, s.syncCluster(round, v)...)))
+			pause = settingsInterval
+		}
+		cancel()
+	}
+}
+
+// syncCluster copies ACLs, quotas, schemas and the settings of groups. It leaves them alone once every topic has moved, because
+// whoever then tidies up the source does not mean this cluster.
+func (s *Steward) syncCluster(ctx context.Context, v *survey) []mirrors.Note {
+	arriving := where(v.topics, func(t *mirrors.Topic) bool { return t.Flows() && !t.Reversed })
+	if len(v.topics) > 0 && len(arriving) == 0 {
+		return nil
+	}
+
+	s.copyingCluster.Lock()
+	defer s.copyingCluster.Unlock()
+
+	var notes []mirrors.Note
+	registries, err := s.Registries()
+	if err != nil {
+		notes = append(notes, mirrors.Note{Kind: "schema", What: "no schemas are copied: " + err.Error(), Problem: true})
+	}
+
+	var created []acl.Entry
+	s.Ledger.View(func(m *mirrors.Stored) {
+		if m.ACLs != nil {
+			created = m.ACLs.Created
+		}
+	})
+
+	remember := func(entries []acl.Entry) error {
+		return s.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+			return []statelog.Record{m.PutACLs(&mirrors.ACLs{Created: entries})}
+		})
+	}
+	return append(notes, v.link(false, true).SyncCluster(ctx, s.Definition, registries, created, remember)...)
+}

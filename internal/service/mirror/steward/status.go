@@ -1,0 +1,240 @@
+package steward
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
+)
+
+// progress tells how old a copy is.
+type progress struct {
+	round int
+	// complete is the latest time from before which everything is copied. That will be at once the copy reaches end.
+	complete, at time.Time
+	end          int64
+}
+
+// recall takes over what the previous steward has reported.
+func (s *Steward) recall() {
+	s.reported = &mirrors.Status{}
+	s.Ledger.View(func(m *mirrors.Stored) {
+		if status := m.Status(); status != nil {
+			s.reported = status
+		}
+	})
+
+	s.listed = s.reported.Listed
+	for name, t := range s.reported.Topics {
+		for i, seconds := range t.Complete {
+			p := &progress{round: t.Round, complete: s.reported.At}
+			if seconds > 0 {
+				p.complete = time.Unix(seconds, 0)
+			}
+			s.marks[mirrors.PartitionID{Topic: name, Index: int32(i)}] = p
+		}
+	}
+}
+
+// report stores the status if it has changed, or is about to look old.
+func (s *Steward) report(ctx context.Context) {
+	status := s.status()
+	status.At = s.reported.At
+	if reflect.DeepEqual(status, s.reported) && time.Since(status.At) < mirrors.ReportInterval {
+		return
+	}
+
+	// A partition without a lag was complete when its end was read, not now.
+	status.At = time.Now().UTC()
+	if s.latest != nil {
+		status.At = s.latest.at.UTC()
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
+	defer cancel()
+
+	err := s.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+		records := []statelog.Record{m.PutStatus(status)}
+		for instance := range m.Waits {
+			if index, err := strconv.Atoi(instance); err != nil || index >= s.Instances {
+				records = append(records, m.PutWaits(instance, nil))
+			}
+		}
+		return records
+	})
+	if err == nil { // otherwise readers see that the status is old
+		s.reported = status
+	}
+}
+
+func (s *Steward) status() *mirrors.Status {
+	topics, _ := s.topics()
+	if s.latest != nil {
+		topics = s.latest.topics
+	}
+
+	status := &mirrors.Status{Listed: s.listed, Problem: s.problem(topics), Topics: map[string]mirrors.TopicStatus{}}
+	marks := map[mirrors.PartitionID]*progress{}
+	for _, name := range where(topics, func(t *mirrors.Topic) bool { return t.Phase != mirrors.Promoted }) {
+		status.Topics[name] = s.topicStatus(name, topics[name], marks)
+	}
+	s.marks = marks
+
+	status.Groups, status.Notes = s.describeGroups()
+	status.Notes = slices.Concat(s.lateWrites(topics), s.refusedNotes(), status.Notes)
+	if notes := s.settingsNotes.Load(); notes != nil {
+		status.Notes = append(status.Notes, *notes...)
+	}
+
+	s.scrub(status)
+	return status
+}
+
+// problem returns why the survey fails. That is no reason to act for a moment, or once every topic has moved.
+func (s *Steward) problem(topics map[string]*mirrors.Topic) *mirrors.Note {
+	lasts := s.doubts.lasts("survey", s.failure != nil)
+	if s.failure == nil {
+		return nil
+	}
+
+	note := &mirrors.Note{Kind: "mirror", Name: s.Ledger.Name, What: failure.Text(s.failure), Try: failure.From(s.failure).Try}
+	note.Problem = lasts && (len(topics) == 0 || len(where(topics, in(mirrors.Promoted))) < len(topics))
+	return note
+}
+
+// topicStatus also puts the progress of the topic's partitions into marks.
+func (s *Steward) topicStatus(name string, t *mirrors.Topic, marks map[mirrors.PartitionID]*progress) mirrors.TopicStatus {
+	status := mirrors.TopicStatus{Phase: t.Phase, Round: t.Round, Waiting: s.waiting[name]}
+	if waiting := s.failoverWaiting.Load(); waiting != nil && t.Phase == mirrors.FailingOver {
+		status.Waiting = *waiting
+	} else if s.failure != nil && onItsWay(t) {
+		status.Waiting = failure.Text(s.failure)
+	}
+	if !t.Flows() {
+		return status
+	}
+
+	v := s.latest
+	if v == nil {
+		v = &survey{}
+	}
+
+	ids := s.partitionsOf(name, t)
+	status.Ends, status.Copied = values(v.ends, ids), values(v.copied, ids)
+	for i, id := range ids {
+		p := s.marks[id]
+		if p == nil || p.round != t.Round {
+			p = &progress{round: t.Round, complete: t.Since}
+		}
+
+		marks[id] = p
+		status.Complete = append(status.Complete, p.advance(v.at, status.Ends[i], status.Copied[i]))
+	}
+	return status
+}
+
+// partitionsOf returns the partitions of a topic, also while its original cannot be described.
+func (s *Steward) partitionsOf(name string, t *mirrors.Topic) (ids []mirrors.PartitionID) {
+	if s.latest != nil {
+		ids = s.latest.partitions(name)
+	}
+
+	if old := s.reported.Topics[name]; len(ids) == 0 && old.Round == t.Round {
+		for i := range old.Ends {
+			ids = append(ids, mirrors.PartitionID{Topic: name, Index: int32(i)})
+		}
+	}
+	return ids
+}
+
+// advance takes where the original ended at a time, and how far it was copied after that. Each may be -1. It returns the value for
+// TopicStatus.Complete.
+func (p *progress) advance(at time.Time, end, copied int64) int64 {
+	if p.complete.IsZero() {
+		p.complete = time.Now()
+	}
+	if !p.at.IsZero() && copied >= p.end {
+		p.complete, p.at = p.at, time.Time{}
+	}
+
+	switch {
+	case end < 0:
+	case copied >= end:
+		p.complete, p.at = at, time.Time{}
+		return 0
+	case p.at.IsZero():
+		p.at, p.end = at, end
+	}
+	return p.complete.Unix()
+}
+
+// lateWrites returns a note for each promoted topic whose original has more than was copied.
+func (s *Steward) lateWrites(topics map[string]*mirrors.Topic) (notes []mirrors.Note) {
+	for _, name := range where(topics, in(mirrors.Promoted)) {
+		cut := topics[name].Cut
+		if more, known := s.beyond(name, cut); known {
+			s.late[name] = more
+		}
+		if s.late[name] == 0 {
+			continue
+		}
+
+		count := humanize.Count(s.late[name], "offset")
+		note := mirrors.Note{Kind: "topic", Name: name, Problem: true}
+		note.What = fmt.Sprintf("the old topic has %s that were written after the promotion, and are not copied", count)
+		note.Try = "move its producers, and copy those records with klamm topic replay; klamm mirror describe shows where it was promoted"
+		if cut.Failover {
+			note.What = fmt.Sprintf("the old topic has %s that were not copied before the failover", count)
+		}
+		notes = append(notes, note)
+	}
+	return notes
+}
+
+// beyond returns how many offsets an original has after a cut, if the survey tells.
+func (s *Steward) beyond(name string, cut *mirrors.Cut) (more int64, known bool) {
+	v := s.latest
+	if v == nil {
+		return 0, false
+	}
+
+	for _, id := range v.partitions(name) {
+		var promoted int64
+		if int(id.Index) < len(cut.Original) {
+			promoted = cut.Original[id.Index]
+		}
+
+		if v.ends[id].Err != nil {
+			return 0, false
+		}
+		if promoted >= 0 {
+			more += max(v.ends[id].Value-promoted, 0)
+		}
+	}
+	return more, true
+}
+
+// scrub removes secrets, which the errors of a login may repeat.
+func (s *Steward) scrub(status *mirrors.Status) {
+	if status.Problem != nil {
+		status.Problem.What = s.Scrub(status.Problem.What)
+	}
+	for i := range status.Notes {
+		status.Notes[i].What = s.Scrub(status.Notes[i].What)
+	}
+	for i := range status.Groups {
+		status.Groups[i].Reason = s.Scrub(status.Groups[i].Reason)
+	}
+	for name, t := range status.Topics {
+		t.Waiting = s.Scrub(t.Waiting)
+		status.Topics[name] = t
+	}
+}

@@ -1,0 +1,266 @@
+// Package steward does for a mirror everything but copy records: it finds topics, copies settings and the offsets of groups, carries
+// out the steps that commands ask for, and reports the status.
+//
+// One instance has a mirror's steward, but two may overlap. So a steward changes a topic's record only if that is still the one
+// that it has acted on, and each step can be repeated.
+//
+// Start reading at steward.go, survey.go and promote.go.
+package steward
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/service/mirror/offsets"
+	"github.com/klamm/klamm/internal/service/mirror/setup"
+)
+
+const (
+	// tick is how often a steward looks whether anything is due.
+	tick = 250 * time.Millisecond
+	// surveyInterval is the pause between two looks at both clusters, and hurriedInterval the one during a step.
+	surveyInterval  = 5 * time.Second
+	hurriedInterval = time.Second
+	// settingsInterval is the pause between two copies of the settings.
+	settingsInterval = 30 * time.Second
+	// roundTimeout limits a survey with all that follows from it. The status is then stored before it counts as old.
+	roundTimeout = 30 * time.Second
+	// patience is how long something may fail or be missing before it is reported. An election takes less.
+	patience = 10 * time.Second
+)
+
+// Options configure a Steward.
+type Options struct {
+	Ledger     mirrors.Ledger
+	Definition *mirrors.Definition
+	// SourceCluster is the id that the source must have.
+	SourceCluster string
+	Home          *client.Client
+	// Source connects to the source, unless it has already.
+	Source func(context.Context) (*client.Client, error)
+	// Registries returns the schema registries.
+	Registries func() (setup.Registries, error)
+	// Instances is how many instances there are.
+	Instances int
+	// Scrub removes secrets from a message.
+	Scrub  func(string) string
+	Codecs *record.Codecs
+	Logger *slog.Logger
+}
+
+// Steward looks after one mirror.
+type Steward struct {
+	Options
+
+	// settingsNotes are those of the latest copy of the settings.
+	settingsNotes atomic.Pointer[[]mirrors.Note]
+	// failoverWaiting is what the latest failover has waited for.
+	failoverWaiting atomic.Pointer[string]
+	copyingCluster  sync.Mutex // held by syncCluster, which reads and writes the list of created ACLs
+
+	// The rest belongs to the goroutine that surveys.
+	mover         *offsets.Mover
+	pending       map[bool]*cutOfGroups // by whether the offsets go to the home
+	latest        *survey
+	failure       error // of the latest survey
+	groupsFailure error
+	doubts        doubts
+	refused       map[string]refusal // the source's topics that cannot be mirrored
+	listed        bool
+	still         map[string]standstill
+	waiting       map[string]string    // what the step of each topic waits for
+	locked        map[string]time.Time // when a reversal has made each old original read-only
+	marks         map[mirrors.PartitionID]*progress
+	late          map[string]int64 // the offsets that the old original of each promoted topic has beyond its cut
+	reported      *mirrors.Status
+}
+
+// New returns a steward, which needs Run.
+func New(o Options) *Steward {
+	return &Steward{
+		Options: o,
+		pending: map[bool]*cutOfGroups{},
+		doubts:  doubts{},
+		refused: map[string]refusal{},
+		still:   map[string]standstill{},
+		waiting: map[string]string{},
+		locked:  map[string]time.Time{},
+		late:    map[string]int64{},
+		marks:   map[mirrors.PartitionID]*progress{},
+	}
+}
+
+// Run looks after the mirror until ctx ends.
+func (s *Steward) Run(ctx context.Context) {
+	s.recall()
+
+	// A failover must not wait for a survey of a source that does not answer.
+	var running sync.WaitGroup
+	running.Go(func() { s.runFailovers(ctx) })
+	running.Go(func() { s.runSettings(ctx) })
+	s.runSurveys(ctx)
+	running.Wait()
+}
+
+func (s *Steward) runSurveys(ctx context.Context) {
+	var surveyed, looked time.Time
+	var known map[string]*mirrors.Topic
+	for backoff.Sleep(ctx, tick) {
+		topics, paused := s.topics()
+		interval := surveyInterval
+		if len(where(topics, onItsWay)) > 0 || s.failure != nil {
+			interval = hurriedInterval
+		}
+
+		round, cancel := context.WithTimeout(ctx, roundTimeout)
+		switch {
+		case time.Since(surveyed) >= interval, !maps.Equal(topics, known):
+			known, surveyed = topics, time.Now()
+			s.failure = s.round(round, paused)
+			s.report(ctx)
+			looked = time.Now()
+		case len(s.pending) > 0 && !paused && time.Since(looked) >= hurriedInterval:
+			if s.retryPending(round) {
+				s.report(ctx)
+			}
+			looked = time.Now()
+		}
+		cancel()
+	}
+}
+
+// round looks at both clusters, and does what follows from it.
+func (s *Steward) round(ctx context.Context, paused bool) error {
+	v, err := s.look(ctx)
+	if err != nil {
+		s.latest = nil
+		return err
+	}
+
+	var groups *offsets.Reading
+	if !paused {
+		s.discover(ctx, v)
+		groups = s.readGroups(ctx, v)
+	}
+
+	// The ends come after the groups, so that they are behind everything that those offsets stand for.
+	v.readEnds(ctx)
+	v.readCopies(ctx)
+	s.latest = v
+	if paused {
+		clear(s.pending)
+		return nil
+	}
+
+	s.watchTopics(ctx, v)
+	s.moveGroups(ctx, v, groups)
+
+	clear(s.waiting)
+	s.promote(ctx, v)
+	s.reverse(ctx, v)
+	s.resync(ctx, v)
+	return nil
+}
+
+// topics returns the records of the topics, and whether the mirror is paused.
+func (s *Steward) topics() (topics map[string]*mirrors.Topic, paused bool) {
+	s.Ledger.View(func(m *mirrors.Stored) { topics, paused = maps.Clone(m.Topics), m.Mirror.Paused })
+	return topics, paused
+}
+
+// replace stores the records of some topics, where nil deletes one, unless any of them is no longer as in old. It then also puts
+// them into old, and reports true.
+func (s *Steward) replace(ctx context.Context, old, next map[string]*mirrors.Topic) bool {
+	if len(next) == 0 {
+		return true
+	}
+
+	var raced bool
+	err := s.Ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
+		for name, t := range next {
+			if raced = m.Topics[name] != old[name]; raced {
+				return nil
+			}
+
+			records = append(records, m.PutTopic(name, t))
+			if t == nil || old[name] != nil && t.Round != old[name].Round {
+				records = append(records, m.DropPartitions(name)...)
+			}
+		}
+		return records
+	})
+	if err != nil || raced {
+		return false
+	}
+
+	// The ledger has decoded its own copies. A command may have changed one since, so only an equal one counts.
+	s.Ledger.View(func(m *mirrors.Stored) {
+		for name, t := range next {
+			switch stored := m.Topics[name]; {
+			case t == nil:
+				delete(old, name)
+			case stored != nil && stored.Phase == t.Phase && stored.Command == t.Command && stored.Round == t.Round:
+				old[name] = stored
+			default:
+				old[name] = t
+			}
+		}
+	})
+	return true
+}
+
+// edit is replace for the same change of several topics.
+func (s *Steward) edit(ctx context.Context, old map[string]*mirrors.Topic, names []string, change func(string, *mirrors.Topic)) bool {
+	next := map[string]*mirrors.Topic{}
+	for _, name := range names {
+		next[name] = new(*old[name])
+		change(name, next[name])
+	}
+	return s.replace(ctx, old, next)
+}
+
+// where returns the sorted names of the topics that meet a condition.
+func where(topics map[string]*mirrors.Topic, wanted func(*mirrors.Topic) bool) (names []string) {
+	for name, t := range topics {
+		if wanted(t) {
+			names = append(names, name)
+		}
+	}
+
+	slices.Sort(names)
+	return names
+}
+
+func in(phase mirrors.Phase) func(*mirrors.Topic) bool {
+	return func(t *mirrors.Topic) bool { return t.Phase == phase }
+}
+
+func onItsWay(t *mirrors.Topic) bool {
+	return t.Phase != mirrors.Copying && t.Phase != mirrors.Promoted
+}
+
+// doubts remember since when something has been wrong.
+type doubts map[string]time.Time
+
+// lasts notes whether something is wrong now, and reports whether it has been so for a while.
+func (d doubts) lasts(what string, wrong bool) bool {
+	if !wrong {
+		delete(d, what)
+		return false
+	}
+
+	if d[what].IsZero() {
+		d[what] = time.Now()
+	}
+	return time.Since(d[what]) >= patience
+}

@@ -1,0 +1,196 @@
+package steward
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
+	"github.com/klamm/klamm/internal/service/mirror/setup"
+	"github.com/klamm/klamm/internal/service/mirror/shift"
+)
+
+// survey is one look at both clusters.
+type survey struct {
+	ledger       mirrors.Ledger
+	topics       map[string]*mirrors.Topic
+	source, home *layout.Layout
+
+	// ends are the high watermarks of the originals at a time.
+	ends layout.Answers[int64]
+	at   time.Time
+	// copied are the offsets in the originals up to which they are copied, and decided those before which no transaction is open
+	// in the copies.
+	copied, decided layout.Answers[int64]
+}
+
+// look describes the source's topics, and the home's that are mirrored.
+func (s *Steward) look(ctx context.Context) (v *survey, err error) {
+	source, err := s.Source(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	v = &survey{ledger: s.Ledger}
+	v.topics, _ = s.topics()
+	names := slices.Collect(maps.Keys(v.topics))
+
+	if v.source, err = layout.All(ctx, source); err != nil {
+		return nil, fmt.Errorf("cannot describe the source: %w", err)
+	}
+	if v.source.Cluster != s.SourceCluster {
+		return nil, fmt.Errorf("the source's address leads to cluster %s instead of %s", v.source.Cluster, s.SourceCluster)
+	}
+
+	// A list leaves out the topics that the client may not see. Only a question by name tells those from deleted ones.
+	unlisted := slices.DeleteFunc(slices.Clone(names), func(name string) bool { _, ok := v.source.Topics[name]; return ok })
+	if len(unlisted) > 0 {
+		asked, err := layout.Of(ctx, source, unlisted)
+		if err != nil {
+			return nil, fmt.Errorf("cannot describe the source: %w", err)
+		}
+		maps.Copy(v.source.Topics, asked.Topics)
+	}
+
+	if v.home, err = layout.Of(ctx, s.Home, names); err != nil {
+		return nil, fmt.Errorf("cannot describe this cluster: %w", err)
+	}
+	return v, nil
+}
+
+// side is where a topic has its original or its copy.
+type side struct {
+	*layout.Layout
+	// id is the one that the topic must have there.
+	id mirrors.TopicID
+}
+
+// sides returns where a topic has its original, and where its copy.
+func (v *survey) sides(name string) (original, copied side) {
+	t := v.topics[name]
+	source, home := side{v.source, t.SourceID}, side{v.home, t.HomeID}
+	if t.Reversed {
+		return home, source
+	}
+	return source, home
+}
+
+// has reports whether the side has the topic that the record names.
+func (s side) has(name string) bool {
+	t, ok := s.Topics[name]
+	return ok && t.Err == nil && (s.id == mirrors.TopicID{} || t.ID == s.id)
+}
+
+// lost reports whether the topic is certainly not the one that the record names.
+func (s side) lost(name string) bool {
+	t, ok := s.Topics[name]
+	return t.Missing() || ok && t.Err == nil && !s.has(name)
+}
+
+// partitions returns the partitions that the originals of some topics have.
+func (v *survey) partitions(names ...string) (ids []mirrors.PartitionID) {
+	for _, name := range names {
+		if original, _ := v.sides(name); original.has(name) {
+			ids = append(ids, original.Partitions(name)...)
+		}
+	}
+	return ids
+}
+
+// offsets returns a bound of some partitions of the originals, or of the copies.
+func (v *survey) offsets(ctx context.Context, ids []mirrors.PartitionID, ofCopies bool, bound layout.Bound) layout.Answers[int64] {
+	all := layout.Answers[int64]{}
+	bySide := map[*layout.Layout][]mirrors.PartitionID{}
+	for _, id := range ids {
+		s, other := v.sides(id.Topic)
+		if ofCopies {
+			s = other
+		}
+
+		all[id] = layout.Answer[int64]{Err: layout.ErrNoAnswer}
+		if s.has(id.Topic) {
+			bySide[s.Layout] = append(bySide[s.Layout], id)
+		}
+	}
+
+	for l, ids := range bySide {
+		maps.Copy(all, l.Offsets(ctx, ids, bound))
+	}
+	return all
+}
+
+func (v *survey) readEnds(ctx context.Context) {
+	v.at = time.Now()
+	v.ends = v.offsets(ctx, v.partitions(slices.Collect(maps.Keys(v.topics))...), false, layout.End)
+}
+
+func (v *survey) readCopies(ctx context.Context) {
+	ids := v.partitions(where(v.topics, (*mirrors.Topic).Flows)...)
+	v.copied, v.decided = v.offsets(ctx, ids, true, layout.End), v.offsets(ctx, ids, true, layout.Stable)
+
+	rewritten := slices.DeleteFunc(ids, func(id mirrors.PartitionID) bool { return v.topics[id.Topic].Producer == nil })
+	if len(rewritten) == 0 {
+		return
+	}
+
+	// The shifts come after the ends, so that they cover them.
+	err := v.ledger.Log.Sync(ctx)
+	for _, id := range rewritten {
+		answer := v.copied[id]
+		if shifts, ok := v.shifts(id); ok && err == nil && answer.Err == nil {
+			answer.Value, _ = shifts.Original(answer.Value)
+		} else {
+			answer.Err = layout.ErrNoAnswer
+		}
+		v.copied[id], v.decided[id] = answer, answer
+	}
+}
+
+// shifts returns the shifts of a partition that is rewritten, unless its round has ended.
+func (v *survey) shifts(id mirrors.PartitionID) (shifts shift.Map, ok bool) {
+	v.ledger.View(func(m *mirrors.Stored) {
+		if t := m.Topics[id.Topic]; t != nil && t.Round == v.topics[id.Topic].Round {
+			shifts, ok = shift.Of(m, id), true
+		}
+	})
+	return shifts, ok
+}
+
+// link returns the way of the settings of topics that are reversed or not. keeps says that the copies keep offsets.
+func (v *survey) link(reversed, keeps bool) setup.Link {
+	if reversed {
+		return setup.Link{Name: v.ledger.Name, From: v.home.Client, To: v.source.Client, Keeps: keeps}
+	}
+	return setup.Link{Name: v.ledger.Name, From: v.source.Client, To: v.home.Client, Keeps: keeps}
+}
+
+// syncTopics copies the settings of those of some topics that exist on both sides.
+func (v *survey) syncTopics(ctx context.Context, names []string) (notes []mirrors.Note) {
+	byLink := map[setup.Link][]string{}
+	for _, name := range names {
+		if original, copied := v.sides(name); original.has(name) && copied.has(name) {
+			link := v.link(v.topics[name].Reversed, v.topics[name].Producer == nil)
+			byLink[link] = append(byLink[link], name)
+		}
+	}
+
+	for link, names := range byLink {
+		notes = append(notes, link.SyncTopics(ctx, names)...)
+	}
+	return notes
+}
+
+// values returns the offsets of some partitions, with -1 for one that is unknown.
+func values(answers layout.Answers[int64], ids []mirrors.PartitionID) []int64 {
+	all := make([]int64, len(ids))
+	for i, id := range ids {
+		all[i] = -1
+		if answer, ok := answers[id]; ok && answer.Err == nil {
+			all[i] = answer.Value
+		}
+	}
+	return all
+}

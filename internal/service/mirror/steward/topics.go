@@ -1,0 +1,126 @@
+package steward
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
+)
+
+// topicsPerRound limits the new topics of one round, so that a large source shows progress.
+const topicsPerRound = 500
+
+// refusal says why a topic of the source is not mirrored.
+type refusal struct {
+	err error
+	at  time.Time
+}
+
+// discover creates the copies of new topics, and adds partitions to the others.
+func (s *Steward) discover(ctx context.Context, v *survey) {
+	maps.DeleteFunc(s.refused, func(name string, _ refusal) bool { _, ok := v.source.Topics[name]; return !ok })
+
+	var fresh []string
+	for _, name := range slices.Sorted(maps.Keys(v.source.Topics)) {
+		t := v.source.Topics[name]
+		wanted := v.topics[name] == nil && !t.Internal && t.Err == nil && s.Definition.CopiesTopic(name)
+		if wanted && time.Since(s.refused[name].at) >= patience {
+			fresh = append(fresh, name)
+		}
+	}
+
+	complete := len(fresh) <= topicsPerRound
+	if s.adopt(ctx, v, fresh[:min(len(fresh), topicsPerRound)]) && complete {
+		s.listed = true
+	}
+
+	grown := slices.DeleteFunc(where(v.topics, (*mirrors.Topic).Flows), func(name string) bool {
+		original, copied := v.sides(name)
+		return len(original.Topics[name].Leaders) <= len(copied.Topics[name].Leaders)
+	})
+	v.syncTopics(ctx, grown) // the next copy of all settings reports what fails
+}
+
+// adopt creates the copies of some topics, and stores their records. It reports false if it has to try again.
+func (s *Steward) adopt(ctx context.Context, v *survey, names []string) bool {
+	if len(names) == 0 {
+		return true
+	}
+
+	var created []string
+	for name, err := range v.link(false, true).CreateTopics(ctx, names) {
+		delete(s.refused, name)
+		if err != nil {
+			s.refused[name] = refusal{err, time.Now()}
+		} else {
+			created = append(created, name)
+		}
+	}
+
+	copies, err := layout.Of(ctx, s.Home, created)
+	if err != nil {
+		return false
+	}
+
+	records := map[string]*mirrors.Topic{}
+	for name, t := range copies.Topics {
+		if t.Err == nil {
+			records[name] = &mirrors.Topic{Phase: mirrors.Copying, SourceID: v.source.Topics[name].ID, HomeID: t.ID}
+		}
+	}
+	if !s.replace(ctx, v.topics, records) {
+		return false
+	}
+
+	maps.Copy(v.home.Topics, copies.Topics)
+	return len(records) == len(created)
+}
+
+// watchTopics stops the topics whose original or copy is gone, and forgets those that have neither.
+func (s *Steward) watchTopics(ctx context.Context, v *survey) {
+	for name, t := range maps.Clone(v.topics) {
+		original, copied := v.sides(name)
+
+		// A broker's metadata may be old, so a topic must be missing for a while.
+		noOriginal := s.doubts.lasts("original "+name, original.lost(name))
+		noCopy := s.doubts.lasts("copy "+name, copied.lost(name))
+
+		next := *t
+		switch {
+		case onItsWay(t) && !t.Flows():
+		case noCopy && (noOriginal || !s.Definition.CopiesTopic(name)):
+			s.replace(ctx, v.topics, map[string]*mirrors.Topic{name: nil})
+		case !t.Flows():
+		case noOriginal:
+			next.Stop = "the original " + lossOf(original, name)
+		case noCopy:
+			next.Stop = "the copy " + lossOf(copied, name)
+		case original.has(name) && copied.has(name) && t.SourceID != mirrors.TopicID{}:
+			next.Stop = "" // it was restored
+		}
+
+		if next.Stop != t.Stop && s.replace(ctx, v.topics, map[string]*mirrors.Topic{name: &next}) && next.Stop != "" {
+			s.Logger.Error("a topic of a mirror has stopped", "event", "mirror_stopped", "topic", name, "error", next.Stop)
+		}
+	}
+}
+
+func lossOf(s side, name string) string {
+	if s.Topics[name].Missing() {
+		return "was deleted"
+	}
+	return "was deleted and created again: it has the id " + s.Topics[name].ID.String() + " instead of " + s.id.String()
+}
+
+// refusedNotes returns a note for each topic that cannot be mirrored.
+func (s *Steward) refusedNotes() (notes []mirrors.Note) {
+	for _, name := range slices.Sorted(maps.Keys(s.refused)) {
+		f := failure.From(s.refused[name].err)
+		notes = append(notes, mirrors.Note{Kind: "topic", Name: name, What: f.Error(), Try: f.Try, Problem: true})
+	}
+	return notes
+}
