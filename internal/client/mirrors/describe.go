@@ -94,7 +94,7 @@ func (d *describer) findHold() {
 	case d.status.Problem != nil:
 		d.hold(StateWaiting, d.status.Problem.What, d.status.Problem.Try, d.status.Problem.Problem)
 	case !d.status.Listed:
-		d.held = StateStarting
+		d.held, d.Offsets = StateStarting, nil
 	}
 }
 

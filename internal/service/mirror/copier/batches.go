@@ -146,11 +146,3 @@ func trimmed(batch record.Batch, offset int64, codecs *record.Codecs) (record.Ba
 	builder.SetLastOffset(batch.LastOffset())
 	return builder.Finish()
 }
-
-// emptyBatch returns a batch that takes up an offset, and has no record.
-func emptyBatch(offset int64) record.Batch {
-	builder := record.NewBuilder(nil, record.BuilderOptions{BaseOffset: offset, LeaderEpoch: record.NoLeaderEpoch})
-	builder.SetLastOffset(offset)
-	batch, _ := builder.Finish() // only compression can fail
-	return batch
-}

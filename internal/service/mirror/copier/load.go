@@ -167,7 +167,7 @@ func withoutOverlap(data []byte, end int64, codecs *record.Codecs) ([]byte, erro
 // keep fills the load of a copy that keeps offsets.
 func (p *partition) keep(load *load, c contents) {
 	if len(c.data) == 0 && c.next > p.end {
-		c.data = emptyBatch(c.next - 1) // the original begins after the copy's end, and has no record yet
+		c.data = record.EmptyBatch(c.next-1, record.NoLeaderEpoch) // the original begins after the copy's end, and has no record yet
 	}
 
 	start := max(min(load.start, c.next), p.start)

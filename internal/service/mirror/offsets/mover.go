@@ -260,12 +260,11 @@ func (a *applying) run(ctx context.Context, topics map[string]*mirrors.Topic, wa
 	next, commits := map[string]*mirrors.Group{}, map[string]kadm.Offsets{}
 	for name, p := range present {
 		record := a.records[name]
-		first := record != nil && record.Home && record.Left == nil // the source still has the group's own old offsets
 		switch lacking := p.lacking(wanted[name]); {
 		case p.err != nil:
 			a.failures[name] = p.err
-		case p.members, !first && p.taken(record):
-		case first, len(lacking) > 0:
+		case p.members, !unseen(record) && p.taken(record):
+		case unseen(record), len(lacking) > 0:
 			next[name], commits[name] = sending(record, p.offsets, lacking), lacking
 		}
 	}

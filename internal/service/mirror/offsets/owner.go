@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/client/statelog"
 )
 
 // keptDoubts is how many commits without an answer a group's record remembers.
@@ -22,13 +23,28 @@ func nextRecord(r *mirrors.Group, source, home *presence) *mirrors.Group {
 	case source.absent() && home.absent():
 		return nil
 	case r == nil || !r.Home:
-		if home.taken(r) {
+		if home.members || !unseen(r) && home.taken(r) {
 			return &mirrors.Group{Home: true}
 		}
-	case home.absent(), r.Left != nil && !home.members && source.taken(r):
+	case home.absent(), !unseen(r) && !home.members && source.taken(r):
 		return &mirrors.Group{Left: plain(home.offsets)}
 	}
 	return r
+}
+
+// unseen reports whether the cluster that a group has left still has the group's own old offsets.
+func unseen(r *mirrors.Group) bool { return r != nil && r.Left == nil }
+
+// Disown returns the records that give the groups of a topic to the cluster that it has failed over to. Their offsets in the other
+// one may stand for work whose results were lost, and must not be copied once the topic is.
+func Disown(m *mirrors.Stored, topic string, toHome bool) (records []statelog.Record) {
+	for name, r := range m.Groups {
+		reads := func(offsets mirrors.Offsets) bool { return offsets[topic] != nil }
+		if r.Home != toHome && (reads(r.Left) || slices.ContainsFunc(r.Sent, reads)) {
+			records = append(records, m.PutGroup(name, &mirrors.Group{Home: toHome}))
+		}
+	}
+	return records
 }
 
 func (p *presence) absent() bool { return !p.members && len(p.offsets) == 0 }

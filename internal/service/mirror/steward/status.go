@@ -189,10 +189,10 @@ func (s *Steward) lateWrites(topics map[string]*mirrors.Topic) (notes []mirrors.
 
 		count := humanize.Count(s.late[name], "offset")
 		note := mirrors.Note{Kind: "topic", Name: name, Problem: true}
-		note.What = fmt.Sprintf("the old topic has %s that were written after the promotion, and are not copied", count)
+		note.What = fmt.Sprintf("the old topic has %s from after the promotion, which the mirror does not copy", count)
 		note.Try = "move its producers, and copy those records with klamm topic replay; klamm mirror describe shows where it was promoted"
 		if cut.Failover {
-			note.What = fmt.Sprintf("the old topic has %s that were not copied before the failover", count)
+			note.What = fmt.Sprintf("the old topic has %s beyond what was copied before the failover", count)
 		}
 		notes = append(notes, note)
 	}

@@ -193,8 +193,8 @@ func (s *Steward) replace(ctx context.Context, old, next map[string]*mirrors.Top
 			}
 
 			records = append(records, m.PutTopic(name, t))
-			if t == nil || old[name] != nil && t.Round != old[name].Round {
-				records = append(records, m.DropPartitions(name)...)
+			if before := old[name]; before != nil && (t == nil || t.Round != before.Round) {
+				records = append(records, endOfRound(m, name, before)...)
 			}
 		}
 		return records
@@ -217,6 +217,15 @@ func (s *Steward) replace(ctx context.Context, old, next map[string]*mirrors.Top
 		}
 	})
 	return true
+}
+
+// endOfRound returns the records that go with the end of a topic's round.
+func endOfRound(m *mirrors.Stored, name string, t *mirrors.Topic) []statelog.Record {
+	records := m.DropPartitions(name)
+	if t.Cut != nil && t.Cut.Failover {
+		records = append(records, offsets.Disown(m, name, !t.Reversed)...)
+	}
+	return records
 }
 
 // edit is replace for the same change of several topics.
