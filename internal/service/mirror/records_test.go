@@ -112,7 +112,7 @@ func (f *fixture) stopsAndKeeps(cause string, kept []entry) {
 	if got := f.new.read("orders", 0, false); !slices.Equal(got, kept) || d.State != mirrors.StateStopped {
 		f.t.Fatalf("the copy has %v instead of %v in %+v", got, kept, d)
 	}
-	if _, err := f.try(mirrors.Promote); err == nil || !strings.Contains(err.Error(), cause) {
+	if _, err := f.try(mirrors.Promote, "orders"); err == nil || !strings.Contains(err.Error(), cause) {
 		f.t.Fatalf("the promotion gave %v", err)
 	}
 
