@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/testing/race"
 )
@@ -63,6 +64,9 @@ func TestEveryKeyThatMayChangeWhileANodeRunsIsObeyed(t *testing.T) {
 		t.Fatal(err)
 	}
 	change := func(resource int8, name string, k *config.Key) {
+		if k.Name == mirroring.KeySourceIDs { // only clients read it
+			return
+		}
 		value := other(keys, k)
 		if value == "" {
 			t.Errorf("%s %s: no other value than %q was found; add one to the candidates", k.Scope, k.Name, k.Default)

@@ -17,7 +17,7 @@ func (s *scratch) produced(conn *rpc.Conn) {
 
 // records returns how many records the log has taken from the slot.
 func (l *slot) records() (n int64) {
-	if l.mirror == nil {
+	if !l.mirrored {
 		return l.produced.Entry.LastOffset - l.produced.Entry.BaseOffset + 1
 	}
 

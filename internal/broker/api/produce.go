@@ -48,7 +48,7 @@ type scratch struct {
 	slots         []slot
 	pieces        []*replica.Produced
 	groups        map[*replica.Partition]int32
-	mirrored      bool      // a slot of the run is a mirror's
+	mirrored      []mirroredSlot
 	transactional bool      // a request of the run has transactional records
 	began         time.Time // when the time began that the next response is charged for; zero if it is not measured
 }
@@ -77,17 +77,17 @@ type slot struct {
 	last      int32 // in the first slot of a partition: the last one
 	index     int32
 	first     bool // of its topic
+	mirrored  bool // it is in scratch.mirrored
 	count     int  // partitions of its topic
 	topic     string
 	id        wire.UUID
 	partition *replica.Partition
 	produced  replica.Produced
-	mirror    *mirroring.Append // nil for a producer's records
 	err       error
 }
 
 // pending reports whether the slot has a producer's records that nothing has refused so far.
-func (l *slot) pending() bool { return l.err == nil && l.mirror == nil }
+func (l *slot) pending() bool { return l.err == nil && !l.mirrored }
 
 // keepSlots limits the scratch that a connection keeps between requests.
 const keepSlots = 256
@@ -97,14 +97,13 @@ const keepSlots = 256
 func (api *produceAPI) produce(ctx context.Context, calls []rpc.Call, replies []*rpc.Reply) {
 	s := scratchOf(calls[0].Conn)
 	s.slots, s.heads, s.transactional, s.began = s.slots[:0], s.heads[:0], false, api.throttles.now()
-	s.mirrored = false
 	for i := range calls {
 		api.readProduce(ctx, s, int32(i), &calls[i], replies[i])
 	}
 	if s.transactional {
 		api.transactions.enlistSlots(ctx, s, calls)
 	}
-	if s.mirrored {
+	if len(s.mirrored) > 0 {
 		api.appendMirrored(ctx, s, calls)
 	}
 	api.appendAll(s, &calls[0])
@@ -127,7 +126,7 @@ func (api *produceAPI) produce(ctx context.Context, calls []rpc.Call, replies []
 func (s *scratch) release() {
 	clear(s.slots)
 	clear(s.pieces)
-	s.pieces = s.pieces[:0]
+	s.pieces, s.mirrored = s.pieces[:0], nil
 	if cap(s.slots) > keepSlots {
 		s.slots, s.pieces = nil, nil
 	}
@@ -156,8 +155,7 @@ func (api *produceAPI) readProduce(ctx context.Context, s *scratch, i int32, c *
 		l := &s.slots[len(s.slots)-1]
 		l.produced.Records, l.produced.Multi = records, c.Header.Version < 3
 		if field, ok := s.reader.Tags().Field(mirroring.Tag); ok {
-			s.mirrored = true
-			api.admitMirrored(c, l, field)
+			api.admitMirrored(s, c, field)
 			continue
 		}
 
@@ -213,7 +211,7 @@ func (api *produceAPI) admit(c *rpc.Call, l *slot, transactionalID string) (err 
 	if !api.allowed(c, auth.Write, auth.Topic, name) {
 		return code.TopicAuthorizationFailed
 	}
-	if l.mirror != nil && !api.allowed(c, auth.Alter, auth.Topic, name) {
+	if l.mirrored && !api.allowed(c, auth.Alter, auth.Topic, name) {
 		return code.Errorf(code.TopicAuthorizationFailed, "not allowed to alter topic %s, and so not to choose its offsets", name)
 	}
 	if err != nil {
@@ -222,7 +220,7 @@ func (api *produceAPI) admit(c *rpc.Call, l *slot, transactionalID string) (err 
 	if isInternal(name) && c.Header.ClientID != "__admin_client" {
 		return code.Errorf(code.InvalidTopicException, "topic %s is internal, and clients cannot write to it", name)
 	}
-	if l.mirror == nil {
+	if !l.mirrored {
 		if err := l.partition.CheckWritable(); err != nil { // before a coordinator learns of the partition
 			return err
 		}
@@ -353,7 +351,7 @@ func (api *produceAPI) answerProduce(s *scratch, h *produceHead, slots []slot, c
 				park.waits = append(park.waits, produceWait{partition: l.partition, last: e.LastOffset, cuts: l.produced.Cuts, place: i, code: w.Len() + 4})
 			}
 		} else {
-			if l.mirror == nil {
+			if !l.mirrored {
 				noteRefusal(c, l)
 			}
 			endpoints = api.failProduce(a, l, c, endpoints)

@@ -182,7 +182,8 @@ func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
 	return err
 }
 
-// announce wakes those who wait for an append, and has it flushed unless that is deferred. moved says that the high watermark has.
+// announce wakes those who wait for an append, and has it flushed unless that is deferred.
+// moved says that the high watermark has.
 func (p *Partition) announce(opts *commitlog.Options, o *AppendOptions, moved, deferred bool) {
 	woken := o.Woken
 	if opts.FlushBeforeAck && p.followed.Load() {

@@ -36,7 +36,8 @@ func FuzzAppendMirrored(f *testing.F) {
 		b := startBroker(t)
 		b.topic("t", 1, 1, sole, mirroring.KeyName+"=m")
 		p := b.get("t", 0)
-		err := p.AppendMirrored(t.Context(), &Produced{Records: batches}, mirroring.Append{Mirror: "m", Start: int64(start)}, plain())
+		a := mirroring.Append{Mirror: "m", Start: int64(start)}
+		err := p.AppendMirrored(t.Context(), &Produced{Records: batches}, a, plain())
 		if err != nil {
 			if c := code.Of(err); c != code.CorruptMessage && c != code.InvalidRecord || p.Log().Bounds().End != 0 {
 				t.Fatalf("the log ends at %d after %v", p.Log().Bounds().End, err)

@@ -148,6 +148,7 @@ func TestANewLeaderAbortsWhatAMirrorHasLeftOpen(t *testing.T) {
 		c := newCluster(t, 3)
 		c.topic("t", 1, 1, all, isMirror)
 		c.brokers[1].mirror(0, transactional, 3)
+		c.expectLogs(1, 3)
 		if open := c.brokers[1].set.OpenTransactions(); len(open) > 0 {
 			t.Errorf("the search for hanging transactions finds %+v", open)
 		}

@@ -77,7 +77,7 @@ import of the same file writes only the records that were added to it.
 		case i.keepOffsets && i.repartition:
 			return app.Usage(c, "--keep-offsets and --repartition cannot be combined")
 		case i.keepOffsets && (i.resume || i.state != ""):
-			return app.Usage(c, "--keep-offsets needs neither --resume nor --state: the same command continues an interrupted import")
+			return app.Usage(c, "--keep-offsets needs neither --resume nor --state: the same command continues")
 		case i.resume && i.state == "":
 			return app.Usage(c, "--resume with standard input needs --state FILE")
 		case f.Changed("partitions") && i.partitions < 1:

@@ -168,7 +168,8 @@ func (k *keeper) alter(ctx context.Context, change settings.Change) error {
 	ctx, cancel := context.WithTimeout(ctx, k.to.cl.Timeout)
 	defer cancel()
 
-	outcome := settings.Alter(ctx, k.to.cl, kmsg.ConfigResourceTypeTopic, []string{k.to.topic}, []settings.Change{change}, false)[0]
+	changes := []settings.Change{change}
+	outcome := settings.Alter(ctx, k.to.cl, kmsg.ConfigResourceTypeTopic, []string{k.to.topic}, changes, false)[0]
 	if f := outcome.Failure("could not change %s of topic %s", change.Key, k.to.topic); f != nil {
 		return f
 	}
@@ -247,8 +248,8 @@ func (k *keeper) awaitRelease(ctx context.Context) {
 
 // stopped returns the failure of a run that has begun and not finished.
 func (k *keeper) stopped(err error) *failure.Error {
-	k.to.app.Say("warning: topic %s refuses producers until this is complete; to use it as it is: klamm topic alter %[1]s --unset %s",
-		k.to.topic, mirroring.KeyName)
+	k.to.app.Say("warning: topic %s refuses producers until this is complete; "+
+		"to use it as it is: klamm topic alter %[1]s --unset %s", k.to.topic, mirroring.KeyName)
 
 	f := failure.From(err)
 	f.Try = cmp.Or(f.Try, "the same command, which continues there")
@@ -298,22 +299,26 @@ func (k *keeper) append(ctx context.Context, due map[int32]*keptPartition, build
 			progressed = time.Now()
 		}
 
-		// A leader may not know the topic's key yet, and the high watermark may be behind the end.
-		var refusal *kerr.Error
-		final := errors.As(err, &refusal) && !refusal.Retriable && refusal != kerr.PolicyViolation && refusal != kerr.OffsetOutOfRange
 		switch f, explained := errors.AsType[*failure.Error](err); {
 		case err == nil:
 		case explained:
 			return f
 		case ctx.Err() != nil:
 			return failure.From(ctx.Err())
-		case final || time.Since(progressed) > k.to.cl.Timeout:
+		case isFinal(err) || time.Since(progressed) > k.to.cl.Timeout:
 			return failure.Refusal(err, err.Error(), "could not write to topic %s", k.to.topic)
 		default:
 			delays.Wait(ctx)
 		}
 	}
 	return nil
+}
+
+// isFinal reports whether another attempt would get the same answer. A leader may not know the topic's key yet, and the high
+// watermark may be behind the end.
+func isFinal(err error) bool {
+	refusal, ok := errors.AsType[*kerr.Error](err)
+	return ok && !refusal.Retriable && refusal != kerr.PolicyViolation && refusal != kerr.OffsetOutOfRange
 }
 
 // attempt sends one request to each leader, and returns one of the errors.

@@ -85,7 +85,8 @@ func (i *importing) writeKept(ctx context.Context, k *keeper, in *input, where s
 
 	i.saveOffsets(ctx) // the groups of a damaged export can be restored too
 	if !errors.Is(unreadable, io.EOF) {
-		return failure.Input(unreadable, "imported %s, and could not read the rest of %s", humanize.Count(k.records, "record"), where)
+		return failure.Input(unreadable, "imported %s, and could not read the rest of %s",
+			humanize.Count(k.records, "record"), where)
 	}
 	return k.finish(ctx)
 }

@@ -38,10 +38,12 @@ func (b *broker) expectBounds(t *testing.T, topic string, partition int32, start
 func (b *broker) gappedTopic(t *testing.T, name string) {
 	t.Helper()
 	b.topic(t, name, 2, 2)
-	deleted, err := b.adm.DeleteRecords(t.Context(), kadm.OffsetsList{{Topic: name, At: 2}, {Topic: name, Partition: 1, At: 2}}.Offsets())
+	starts := kadm.OffsetsList{{Topic: name, At: 2}, {Topic: name, Partition: 1, At: 2}}
+	deleted, err := b.adm.DeleteRecords(t.Context(), starts.Offsets())
 	must(t, err, deleted.Error())
 
-	producer, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.TransactionalID(name), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	producer, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.TransactionalID(name),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	must(t, err)
 	defer producer.Close()
 	for _, commit := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryCommit, kgo.TryAbort} {
@@ -113,7 +115,8 @@ func TestAKeeperContinuesWhereverItsLogEnds(t *testing.T) {
 	}
 	write := func(k *keeper, value string, offsets ...int64) error {
 		for _, offset := range offsets {
-			if err := k.write(t.Context(), &kgo.Record{Offset: offset, Value: []byte(value), Timestamp: time.UnixMilli(1)}, true); err != nil {
+			r := &kgo.Record{Offset: offset, Value: []byte(value), Timestamp: time.UnixMilli(1)}
+			if err := k.write(t.Context(), r, true); err != nil {
 				return err
 			}
 		}

@@ -299,8 +299,9 @@ func OptionsFrom(get func(name string) string) (Options, error) {
 		o.LocalRetentionMs = localLimit(number("local.retention.ms"), o.RetentionMs)
 		o.LocalRetentionBytes = localLimit(number("local.retention.bytes"), o.RetentionBytes)
 	}
-	if o.Mirror = strings.TrimSpace(get(mirroring.KeyName)); o.Mirror != "" {
-		o.Promoting = tiering.IsTrue(get(mirroring.KeyPromoting))
+	o.Mirror = strings.TrimSpace(get(mirroring.KeyName))
+	o.Promoting = tiering.IsTrue(get(mirroring.KeyPromoting))
+	if o.Mirror != "" {
 		o.RetentionMs, o.RetentionBytes = -1, -1 // its start follows the source
 	}
 	o.FileDeleteDelayMs = number("file.delete.delay.ms")

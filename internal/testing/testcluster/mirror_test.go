@@ -194,7 +194,8 @@ func TestAMirrorTopicKeepsOffsetsGapsAndCodecs(t *testing.T) {
 
 	from := map[string]map[int32]kgo.Offset{m.name: {0: kgo.NewOffset().At(22)}}
 	r := m.Client(t, kgo.ConsumePartitions(from)).PollFetches(m.ctx).Records()[0]
-	if r.ProducerID != mirroring.ProducerBit || r.Timestamp.UnixMilli() != 1234 || r.Attrs.CompressionType() != 4 || r.LeaderEpoch != 0 {
+	if r.ProducerID != mirroring.ProducerBit || r.Timestamp.UnixMilli() != 1234 ||
+		r.Attrs.CompressionType() != 4 || r.LeaderEpoch != 0 {
 		t.Errorf("the record has changed in other ways than its producer and leader epoch: %+v", r)
 	}
 }
@@ -469,7 +470,8 @@ func TestAnUndeletedTopicIsAMirrorOnlyUnderItsName(t *testing.T) {
 
 func TestAMirrorNeedsTheRightsToWriteAndToAlter(t *testing.T) {
 	t.Parallel()
-	c, as := mutualTLS(t, "authorizer.class.name="+acl.StandardAuthorizer, "super.users=User:node1;User:node2;User:node3;User:admin")
+	c, as := mutualTLS(t, "authorizer.class.name="+acl.StandardAuthorizer,
+		"super.users=User:node1;User:node2;User:node3;User:admin")
 	admin := kadm.NewClient(c.Client(t, as("admin")))
 	if _, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{mirroring.KeyName: new("west")}, "orders"); err != nil {
 		t.Fatal(err)
@@ -499,7 +501,8 @@ func TestAMirrorStopsAtItsTeamsStorageLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startTeamCluster(t, team.Limits{Storage: 100_000})
 		cl := c.as("payments")
-		_, err := kadm.NewClient(cl).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: mirroring.KeyName, Value: new("west")}}, teamTopic)
+		key := []kadm.AlterConfig{{Name: mirroring.KeyName, Value: new("west")}}
+		_, err := kadm.NewClient(cl).AlterTopicConfigs(t.Context(), key, teamTopic)
 		synctest.Wait()
 
 		end := int64(0)
