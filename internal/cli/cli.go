@@ -28,6 +28,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/group"
 	"github.com/klamm/klamm/internal/cli/kafka"
 	"github.com/klamm/klamm/internal/cli/local"
+	"github.com/klamm/klamm/internal/cli/mirror"
 	"github.com/klamm/klamm/internal/cli/partition"
 	"github.com/klamm/klamm/internal/cli/profile"
 	"github.com/klamm/klamm/internal/cli/properties"
@@ -161,7 +162,8 @@ func Root(a *app.App) *cobra.Command {
 	add("data", topic.Noun(a), recordcmd.Produce(a), recordcmd.Consume(a), recordcmd.Tail(a), group.Noun(a),
 		share.Noun(a), sql.Noun(a, run.SQLServe(a)), streams.Noun(a), schemacmd.Noun(a), connectcmd.Noun(a),
 		txn.Noun(a))
-	add("operate", cluster.Noun(a), cluster.Nodes(a), partition.Noun(a), backup.Noun(a), team.Noun(a), user.Noun(a),
+	add("operate", cluster.Noun(a), cluster.Nodes(a), partition.Noun(a), backup.Noun(a),
+		mirror.Noun(a, run.MirrorServe(a)), team.Noun(a), user.Noun(a),
 		token.Noun(a), acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a),
 		benchcmd.Noun(a), generate.Noun(a), dump.Noun(a), debug.Noun(a), profile.Noun(a))
 	add(other, completion(a), man(a), version(a))

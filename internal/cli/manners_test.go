@@ -30,7 +30,7 @@ func leaves(f func(path string, c *cobra.Command)) {
 var verbsThatChange = []string{
 	"abort", "create", "alter", "clone", "delete", "redrive", "add-partitions", "trim", "empty", "import", "replay", "seek", "forget", "log-level", "use", "edit", "init", "man", "format", "produce",
 	"passwd", "renew", "move", "cancel", "elect", "add", "drain", "undrain", "remove", "rebalance", "up", "kill", "pause", "resume", "split", "heal", "down", "restore", "purge",
-	"upgrade", "downgrade",
+	"upgrade", "downgrade", "promote", "failover", "reverse", "resync",
 }
 
 // TestEveryCommandThatChangesSomethingHasADryRun covers commands with such a name, and those that are marked.
@@ -57,6 +57,7 @@ var printNothing = []string{
 	"schema delete", "registry serve", "streams reset", "sql serve", "sql test", "console serve", "scheduler serve", "rest serve",
 	"connect run", "connect serve", "connect create", "connect pause", "connect resume", "connect stop", "connect restart", "connect delete",
 	"backup delete", "connect snapshot", "team delete", "cluster balancer pause", "cluster balancer resume",
+	"mirror pause", "mirror resume", "mirror delete", "mirror serve",
 }
 
 // readRecords are the commands whose -o is the offset to start at and whose -f is the format.
@@ -117,7 +118,7 @@ func TestEveryCommandHasAScript(t *testing.T) {
 func TestListsAndPagesCanBeWatched(t *testing.T) {
 	leaves(func(path string, c *cobra.Command) {
 		noun, _, _ := strings.Cut(path, " ")
-		live := slices.Contains([]string{"topic", "group", "share", "txn", "cluster", "node", "client", "partition", "local", "backup"}, noun)
+		live := slices.Contains([]string{"topic", "group", "share", "txn", "cluster", "node", "client", "partition", "local", "backup", "mirror"}, noun)
 		if live && slices.Contains([]string{"list", "describe", "health", "lag"}, c.Name()) && c.Flags().Lookup("watch") == nil {
 			t.Errorf("klamm %s has no --watch", path)
 		}

@@ -21,7 +21,6 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/foundation/properties"
-	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/services"
 )
@@ -100,19 +99,21 @@ func (s *serveCommand) read(a *app.App, c *cobra.Command) (*services.Config, err
 		overrides = append(overrides, "listeners="+s.listen)
 	}
 
-	values, err := readServiceProperties(s.kind.Name, s.file, a.Environ, variables, overrides, s.override)
+	values, err := readServiceProperties(s.kind, s.file, a.Environ, variables, overrides, s.override)
 	if err == nil && s.complete != nil {
 		err = s.complete(c, values)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return s.kind.Parse(values, services.Process{Environ: a.Environ, Insecure: s.insecure})
+
+	private := append(configFiles(s.file, nil, overrides), userFiles(a)...)
+	return s.kind.Parse(values, services.Process{Environ: a.Environ, Insecure: s.insecure, PrivatePaths: private})
 }
 
 // readServiceProperties reads the file of a service, if there is one, and then variables and overrides. Keys may have the prefix
 // that they need in a node's file. example is an override for an error to show.
-func readServiceProperties(name, file string, environ []string, variables map[string]string, overrides []string,
+func readServiceProperties(kind services.Kind, file string, environ []string, variables map[string]string, overrides []string,
 	example string) (values map[string]string, err error) {
 	values = map[string]string{}
 	if file != "" {
@@ -128,10 +129,13 @@ func readServiceProperties(name, file string, environ []string, variables map[st
 		}
 		values[strings.TrimSpace(key)] = value
 	}
+
+	// Most services need the providers only for their own file.
+	_, hasProviders := kind.Key(properties.KeyProviders + "*")
 	unprefixed := map[string]string{}
 	for key, value := range values {
-		if !strings.HasPrefix(key, properties.KeyProviders) {
-			unprefixed[strings.TrimPrefix(key, nodeconfig.ServicePrefix(name))] = value
+		if hasProviders || !strings.HasPrefix(key, properties.KeyProviders) {
+			unprefixed[strings.TrimPrefix(key, kind.Prefix())] = value
 		}
 	}
 	return unprefixed, nil

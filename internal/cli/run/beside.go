@@ -164,9 +164,11 @@ func (s *beside) awaitIncarnation(ctx context.Context, known *incarnation.Info) 
 func (s *beside) process(cfg nodeconfig.Config) services.Process {
 	paths, configs := nodeFiles(cfg)
 	return services.Process{
-		Environ:    s.app.Environ,
-		Connectors: Connectors(s.app),
-		Insecure:   s.insecure,
+		Environ:        s.app.Environ,
+		Connectors:     Connectors(s.app),
+		Insecure:       s.insecure,
+		PrivatePaths:   slices.Concat(s.private, paths, userFiles(s.app)),
+		PrivateConfigs: configs,
 		Node: &services.Node{
 			ID:               cfg.NodeID,
 			Dev:              s.dev,
@@ -175,8 +177,6 @@ func (s *beside) process(cfg nodeconfig.Config) services.Process {
 			AwaitTopic:       s.awaitTopic,
 			AwaitDelayTopics: s.awaitDelayTopics,
 			URLs:             s.urls(),
-			PrivatePaths:     slices.Concat(s.private, paths, userFiles(s.app)),
-			PrivateConfigs:   configs,
 		},
 	}
 }

@@ -11,7 +11,7 @@ const KeyServices = "klamm.services"
 
 // ServiceNames returns what KeyServices may list. The table in package services has a row for each, but a node must not link that.
 func ServiceNames() []string {
-	return []string{"registry", "connect", "sql", "scheduler", "console", "rest"}
+	return []string{"registry", "connect", "sql", "scheduler", "mirror", "console", "rest"}
 }
 
 // ServicePrefix returns the prefix that the keys of a service have in a node's configuration.

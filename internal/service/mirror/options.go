@@ -70,7 +70,7 @@ func (o *Options) keys() service.Keys {
 		{
 			Name: properties.KeyProviders + "*",
 			Doc: "Kafka's file, directory and environment providers, for the secrets of mirrors. " +
-				"By default none, and a file provider named file in klamm dev.",
+				"By default none, and in klamm dev the providers file and dir.",
 			Set: service.SetEntry(o.Secrets.providers, ""),
 		},
 		{

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/console"
+	"github.com/klamm/klamm/internal/service/mirror"
 	"github.com/klamm/klamm/internal/service/registry"
 	"github.com/klamm/klamm/internal/service/restproxy"
 	"github.com/klamm/klamm/internal/service/scheduler"
@@ -163,6 +164,9 @@ func optionsInForce(t *testing.T, kind Kind, properties map[string]string) (any,
 
 	case Scheduler:
 		return scheduler.ParseOptions(properties, "")
+
+	case Mirror:
+		return mirror.ParseOptions(properties, "", nil)
 
 	case Console:
 		return console.ParseOptions(properties, "")

@@ -4,12 +4,14 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/console"
+	"github.com/klamm/klamm/internal/service/mirror"
 	"github.com/klamm/klamm/internal/service/registry"
 	"github.com/klamm/klamm/internal/service/restproxy"
 	"github.com/klamm/klamm/internal/service/scheduler"
@@ -44,12 +46,9 @@ func parseConnect(properties map[string]string, prefix string, p Process) (*Conf
 			o.Mode = herder.OnDemandAlone
 			o.AwaitTopic = n.AwaitTopic
 		}
-
-		o.Worker.Reserve(n.PrivatePaths...)
-		for _, config := range n.PrivateConfigs {
-			o.Worker.ReserveFilesOf(config)
-		}
 	}
+
+	p.reserve(&o.Worker.Reserved)
 	return Worker(o), err
 }
 
@@ -122,6 +121,33 @@ func parseScheduler(properties map[string]string, prefix string, p Process) (*Co
 		State:  "the list of delay topics",
 		open:   func(env service.Env) (Service, error) { return scheduler.New(o, env) },
 	}, err
+}
+
+func mirrorDefaults(n *Node) map[string]string {
+	properties := map[string]string{registryclient.KeyURL: n.URLs[Registry]}
+	if n.Dev {
+		const classes = "org.apache.kafka.common.config.provider."
+		properties[mirror.KeyAllowedPaths] = "."
+		properties["config.providers"] = "file,dir"
+		properties["config.providers.file.class"] = classes + "FileConfigProvider"
+		properties["config.providers.dir.class"] = classes + "DirectoryConfigProvider"
+	}
+	return properties
+}
+
+func parseMirror(properties map[string]string, prefix string, p Process) (*Config, error) {
+	o, err := mirror.ParseOptions(properties, prefix, p.Environ)
+	p.reserve(&o.Secrets.Reserved)
+	if n := p.Node; n != nil && o.Client["bootstrap.servers"] == "" { // otherwise it may serve another cluster
+		o.Name = mirrors.ServiceGroup + "-node-" + strconv.Itoa(int(n.ID))
+		o.AwaitTopic = n.AwaitTopic
+	}
+
+	open := func(env service.Env) (Service, error) {
+		o.Secrets.ReserveFilesOf(env.Client)
+		return mirror.New(o, env)
+	}
+	return &Config{HTTP: &o.HTTP, Client: o.Client, State: "topic " + mirrors.StateTopic, open: open}, err
 }
 
 func consoleDefaults(n *Node) map[string]string {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/service/secrets"
 )
 
 // Process is what a service's configuration depends on, besides its keys.
@@ -15,15 +16,27 @@ type Process struct {
 	Connectors []connect.Connector
 	// Insecure allows services without logins that other machines can reach.
 	Insecure bool
+	// PrivatePaths are out of reach for connectors and mirrors, and so are the files that Kafka's security keys name in
+	// PrivateConfigs.
+	PrivatePaths   []string
+	PrivateConfigs []map[string]string
 	// Node is nil for a service that runs alone.
 	Node *Node
+}
+
+func (p Process) reserve(r *secrets.Reserved) {
+	r.Reserve(p.PrivatePaths...)
+	for _, config := range p.PrivateConfigs {
+		r.ReserveFilesOf(config)
+	}
 }
 
 // Node is the node that services run beside.
 type Node struct {
 	// ID is the node's id.
 	ID int32
-	// Dev makes a service take a free port if its default one is in use, and lets connectors use the current directory.
+	// Dev makes a service take a free port if its default one is in use, and lets connectors and mirrors use the current
+	// directory.
 	Dev bool
 	// Ephemeral says that the node keeps its data in memory.
 	Ephemeral bool
@@ -35,7 +48,4 @@ type Node struct {
 	AwaitDelayTopics func(ctx context.Context, known []delay.Topic) ([]delay.Topic, error)
 	// URLs has the services that have started, by name.
 	URLs map[string]string
-	// PrivatePaths are out of reach for connectors, and so are the files that Kafka's security keys name in PrivateConfigs.
-	PrivatePaths   []string
-	PrivateConfigs []map[string]string
 }

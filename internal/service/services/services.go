@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/console"
+	"github.com/klamm/klamm/internal/service/mirror"
 	"github.com/klamm/klamm/internal/service/registry"
 	"github.com/klamm/klamm/internal/service/restproxy"
 	"github.com/klamm/klamm/internal/service/scheduler"
@@ -27,6 +28,7 @@ const (
 	Connect   = "connect"
 	SQL       = "sql"
 	Scheduler = "scheduler"
+	Mirror    = "mirror"
 	Console   = "console"
 	REST      = "rest"
 )
@@ -105,6 +107,16 @@ func All() []Kind {
 			TLSPrefix: httpsKeys,
 			Keys:      scheduler.Keys,
 			parse:     parseScheduler,
+		},
+		{
+			Name:      Mirror,
+			Title:     "the mirror service",
+			Label:     "Mirror",
+			Since:     "0.6",
+			TLSPrefix: httpsKeys,
+			Keys:      mirror.Keys,
+			defaults:  mirrorDefaults,
+			parse:     parseMirror,
 		},
 		{
 			Name:       Console,

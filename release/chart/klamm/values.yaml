@@ -109,6 +109,18 @@ scheduler: # delivers delayed records; port 9030 has its health and metrics
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 1Gi}
+mirror: # copies other clusters; port 9031 has its health and metrics
+  enabled: false
+  replicas: 1
+  # Secrets with the passwords and trust stores of the sources. Each is mounted at /etc/klamm/sources/NAME, and a mirror refers
+  # to a key as ${dir:/etc/klamm/sources/NAME:KEY}.
+  secrets: []
+  config: {}
+  env: []
+  sasl: {}
+  resources:
+    requests: {cpu: 250m, memory: 256Mi}
+    limits: {memory: 1Gi}
 console: # port 9021; one pod, as it keeps its users' sessions in memory
   enabled: false
   config: {}

@@ -19,7 +19,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 
 {{- /* The ports of the enabled services by name, as YAML. helm upgrade --reuse-values may bring values that lack the services. */}}
 {{- define "klamm.services" -}}
-{{- range $name, $port := dict "registry" 8081 "connect" 8083 "sql" 8088 "rest" 8082 "scheduler" 9030 "console" 9021 }}
+{{- range $name, $port := dict "registry" 8081 "connect" 8083 "sql" 8088 "rest" 8082 "scheduler" 9030 "mirror" 9031 "console" 9021 }}
 {{- if (index $.Values $name | default dict).enabled }}
 {{ $name }}: {{ $port }}
 {{- end }}

@@ -18,6 +18,7 @@
 {{- end }}
 {{- $links := dict
   "sql" (dict "registry" "ksql.schema.registry.url" "connect" "ksql.connect.url")
+  "mirror" (dict "registry" "schema.registry.url")
   "rest" (dict "registry" "schema.registry.url")
   "console" (dict "registry" "schema.registry.url" "connect" "connect.url" "sql" "sql.url") }}
 {{- $keystore := printf "/etc/klamm/tls/%s" .Values.tls.keystore }}
@@ -38,6 +39,8 @@
 {{- /* The console and the REST proxy only ever act as the user who has logged in. */}}
 {{- $ownUser := and $logins (not (has $name (list "console" "rest"))) }}
 {{- $sasl := $values.sasl | default $.Values.sasl }}
+{{- $sources := $values.secrets | default list }}
+{{- if and $sources (ne $name "mirror") }}{{ fail (printf "only mirror has secrets; remove %s.secrets" $name) }}{{ end }}
 {{- $c := dict "listeners" (printf "%s://0.0.0.0:%d" $scheme (int $port)) }}
 {{- if $tls }}
 {{- $_ := set $c (ternary "ssl.keystore.location" "listeners.https.ssl.keystore.location" (eq $name "registry")) $keystore }}
@@ -48,6 +51,11 @@
 {{- if eq $name "sql" }}
 {{- $_ := set $c "klamm.postgres.listener" "0.0.0.0:5433" }}
 {{- $_ := set $c "ksql.streams.state.dir" "/var/lib/klamm/sql" }}
+{{- else if eq $name "mirror" }}
+{{- $_ := set $c "allowed.paths" "/etc/klamm/sources" }}
+{{- $_ := set $c "config.providers" "file,dir" }}
+{{- $_ := set $c "config.providers.file.class" "org.apache.kafka.common.config.provider.FileConfigProvider" }}
+{{- $_ := set $c "config.providers.dir.class" "org.apache.kafka.common.config.provider.DirectoryConfigProvider" }}
 {{- else if eq $name "console" }}
 {{- $_ := set $c "cluster.name" (printf "%s/%s" $.Release.Namespace $.Release.Name) }}
 {{- $c = merge $c $client (dict "bootstrap.servers" $brokers) }}
@@ -149,6 +157,9 @@ spec:
             {{- if $ownUser }}
             - {name: sasl, mountPath: /etc/klamm/sasl, readOnly: true}
             {{- end }}
+            {{- range $i, $secret := $sources }}
+            - {name: source-{{ $i }}, mountPath: /etc/klamm/sources/{{ $secret }}, readOnly: true}
+            {{- end }}
       volumes:
         - {name: scratch, emptyDir: {}}
         - {name: config, configMap: {name: {{ $fullName }}}}
@@ -159,5 +170,9 @@ spec:
         {{- if $ownUser }}
         - name: sasl
           secret: {secretName: {{ $sasl.secret }}, defaultMode: 0440}
+        {{- end }}
+        {{- range $i, $secret := $sources }}
+        - name: source-{{ $i }}
+          secret: {secretName: {{ $secret | quote }}, defaultMode: 0440}
         {{- end }}
 {{- end }}
