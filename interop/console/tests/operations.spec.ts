@@ -82,3 +82,27 @@ test('the history, clients, teams, tiers and backups are shown, and a topic is t
     await inspect(page, 'second-cluster');
   });
 });
+
+test('a mirror is shown with its lag, its groups and its partitions', { tag: '@long' }, async ({ page, idle: klamm }) => {
+  const from = await klamm.start(['dev', '--ephemeral', '--listen=localhost:0', '--override=admin.listener=', '--override=klamm.services=']);
+  const source = `localhost:${from.ready.addr?.split(':').pop()}`;
+  klamm.run(['topic', 'create', 'orders', '-p', '2', '-b', source]);
+  klamm.run(['produce', 'orders', '-b', source], 'a\nb\nc\n');
+  klamm.run(['consume', 'orders', '-g', 'billing', '-o', 'start', '-n', '2', '-b', source]);
+
+  await klamm.dev();
+  await page.goto(`${klamm.url}/mirrors`);
+  await expect(page.getByRole('main')).toContainText('No mirrors yet');
+
+  klamm.run(['mirror', 'create', 'old', '--set', `bootstrap.servers=${source}`]);
+  await expect(page.getByRole('row', { name: /^old/ })).toContainText('Copying');
+  await inspect(page, 'mirrors');
+
+  await page.getByRole('link', { name: 'old', exact: true }).click();
+  await expect(page.getByRole('row', { name: /^billing/ })).toContainText('Yes');
+  await inspect(page, 'mirror');
+
+  await page.getByRole('link', { name: 'orders' }).click();
+  await expect(page.getByRole('table', { name: 'Partitions' }).getByRole('row')).toHaveCount(3);
+  await inspect(page, 'mirror-topic');
+});
