@@ -12,7 +12,7 @@
 //     abort (producer.go)
 //   - produce: the writer of streams and SQL, which encodes records straight into batches and sends Produce requests
 //     itself (writer.go, sender.go)
-//   - member: a member of a classic group whose protocol belongs to the caller (classic.go)
+//   - member: a member of a classic group whose protocol belongs to the caller (classic.go, stay.go)
 //   - incarnation: whether a cluster comes from a restore point, so that a client's own state may be ahead
 //     (incarnation.go)
 //   - mirrored: which topics are read-only copies, so that a program leaves its work to the source cluster (mirrored.go)

@@ -63,6 +63,12 @@ type Topic struct {
 // Flows reports whether the original's records are still meant to be copied.
 func (t *Topic) Flows() bool { return t.Phase == Copying || t.Phase == Promoting && t.Cut == nil }
 
+func (t *Topic) consistent() bool {
+	needsCut := t.Phase == Promoted || t.Phase == Reversing
+	return (t.Cut == nil && !needsCut || t.Cut != nil && len(t.Cut.Original) == len(t.Cut.Copy)) &&
+		(t.Producer == nil || len(t.Producer.Starts) == len(t.Producer.From))
+}
+
 // Producer writes to a cluster that cannot keep offsets. A record's sequence number is its distance from Starts, so that the log
 // refuses a record that it has already, whichever instance sends it.
 type Producer struct {
@@ -172,6 +178,15 @@ type Status struct {
 	Topics map[string]TopicStatus `json:"topics"`
 	Groups []GroupDescription     `json:"groups"`
 	Notes  []Note                 `json:"notes"`
+}
+
+func (s *Status) consistent() bool {
+	for _, t := range s.Topics {
+		if len(t.Copied) != len(t.Ends) || len(t.Complete) != len(t.Ends) {
+			return false
+		}
+	}
+	return true
 }
 
 // TopicStatus is what the service has last seen of a topic.

@@ -2,6 +2,7 @@ package mirrors
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -334,6 +335,9 @@ func decode[T any](value []byte) (*T, error) {
 	decoded := new(T)
 	if err := json.Unmarshal(value[1:], decoded); err != nil {
 		return nil, err
+	}
+	if record, ok := any(decoded).(interface{ consistent() bool }); ok && !record.consistent() {
+		return nil, errors.New("its fields contradict each other")
 	}
 	return decoded, nil
 }

@@ -16,9 +16,9 @@ const (
 	StaySession = 6 * time.Second
 
 	stayHeartbeat  = 2 * time.Second
-	stayFirstRetry = 100 * time.Millisecond
+	stayFirstRetry = 50 * time.Millisecond
 	// stayJoinTimeout allows for a rebalance that waits for a dead member, and for one more.
-	stayJoinTimeout = 2*StaySession + 10*time.Second
+	stayJoinTimeout = 2*StaySession + 5*time.Second
 )
 
 // Stay is a membership for work that two members can safely do at the same time for a moment. A member keeps its assignment during

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 func TestRecordsKeepTheirOffsetsAndTransactions(t *testing.T) {
@@ -309,4 +311,27 @@ func noise(n int) string {
 		fmt.Fprintf(&b, "%x", rand.Uint64())
 	}
 	return b.String()
+}
+
+func TestAFirstAppendThatFailsIsNoLossOfRecords(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "orders", 1, 1)
+		f.old.mustWrite("orders", 0, numbered("a", 10)...)
+		f.old.trim("orders", 4)
+
+		f.new.Nodes[1].Disk.Fail(func(op disk.Op, path string) error {
+			if strings.Contains(path, "orders-0") && op == disk.OpCreate {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		f.start()
+		f.create()
+		f.awaitProblem("cannot write the copy")
+
+		f.new.Nodes[1].Disk.Fail(nil)
+		if f.caughtUp(); f.same("orders", 1) != 6 {
+			t.Error("records are missing")
+		}
+	})
 }

@@ -2,25 +2,18 @@ package scheduler
 
 import (
 	"context"
-	"errors"
 	"hash/crc32"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
 const (
-	// sessionTimeout is how long a topic waits for a scheduler that has died. Brokers allow no less by default.
-	sessionTimeout    = 6 * time.Second
-	heartbeatInterval = 2 * time.Second
 	// protocol names the format of the members' metadata and assignments: each is either empty or leading.
 	protocol = "v1"
 	leading  = "leading"
@@ -40,78 +33,23 @@ type election struct {
 	resign func() // ends lead and waits for it; nil while lead does not run
 }
 
-// run takes part until ctx ends.
+// run takes part until ctx ends. The winner continues while it cannot reach the coordinator. If another one is chosen meanwhile,
+// the two fence each other until this one hears of it.
 func (e *election) run(ctx context.Context) {
-	coordinator := member.NewCoordinator(e.cl, e.group)
-	m := member.NewClassic(coordinator, member.Options{
-		Group:            e.group,
-		ProtocolType:     delay.ProtocolType,
-		Protocol:         protocol,
-		SessionTimeout:   sessionTimeout,
-		RebalanceTimeout: sessionTimeout,
-		Assign:           e.assign,
-	})
-
-	retry := backoff.New(firstRetry, heartbeatInterval)
-	for ctx.Err() == nil {
-		err := e.join(ctx, m)
-		for err == nil {
-			retry.Reset()
-			e.report(nil)
-			err = heartbeat(ctx, m)
-		}
-
-		switch {
-		case member.MustRejoin(err), ctx.Err() != nil:
-		case errors.Is(err, kerr.UnknownMemberID):
-			e.setLeading(ctx, false)
-			m.Reset()
-		default:
-			// The winner continues. If another one is chosen meanwhile, the two fence each other until this one hears of it.
-			coordinator.Forget()
-			if retry.Last() >= heartbeatInterval { // longer than the election of a coordinator takes
-				e.report(err)
-			}
-			backoff.Sleep(ctx, retry.Next())
-		}
-	}
-
-	e.setLeading(ctx, false)
-	leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-	defer cancel()
-	_ = m.Leave(leaving) // otherwise its session expires
+	member.Stay{
+		Options:  member.Options{Group: e.group, ProtocolType: delay.ProtocolType, Protocol: protocol, Assign: e.assign},
+		Name:     e.name,
+		Metadata: e.metadata,
+		Assigned: func(assignment []byte) { e.setLeading(ctx, string(assignment) == leading) },
+		Report:   e.report,
+	}.Run(ctx, e.cl)
 }
 
-func (e *election) join(ctx context.Context, m *member.Classic) error {
-	joining, cancel := context.WithTimeout(ctx, 2*sessionTimeout+requestTimeout)
-	defer cancel()
-
-	if id, _ := m.Identity(); id == "" && e.name != "" {
-		_ = m.RemovePredecessor(joining, e.name) // otherwise its session expires
+func (e *election) metadata() []byte {
+	if e.resign == nil {
+		return nil
 	}
-
-	var metadata []byte
-	if e.resign != nil {
-		metadata = []byte(leading)
-	}
-
-	joined, err := m.Join(joining, metadata)
-	if err == nil {
-		e.setLeading(ctx, string(joined.Assignment) == leading)
-	}
-
-	return err
-}
-
-// heartbeat waits for the time of the next heartbeat, and sends it.
-func heartbeat(ctx context.Context, m *member.Classic) error {
-	if !backoff.Sleep(ctx, heartbeatInterval) {
-		return ctx.Err()
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, heartbeatInterval)
-	defer cancel()
-	return m.Heartbeat(ctx)
+	return []byte(leading)
 }
 
 // assign keeps the winner. A new one depends on the group, so that topics spread over the schedulers.

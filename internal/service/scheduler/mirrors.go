@@ -3,10 +3,14 @@ package scheduler
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/mirrored"
 )
+
+// mirrorInterval is how often a worker looks whether its topics are mirrors.
+const mirrorInterval = 2 * time.Second
 
 // whileWritable calls serve for as long as neither the delay topic nor its target is a mirror, until ctx ends. The scheduler of
 // the mirror's source delivers meanwhile, and its checkpoints are copied only to a group without members.
@@ -17,7 +21,7 @@ func (w *worker) whileWritable(ctx context.Context, serve func(context.Context))
 		serving.Go(func() { serve(writable) })
 
 		// A reversal turns the topics into mirrors.
-		for backoff.Sleep(ctx, heartbeatInterval) && !mirrored.IsError(w.checkWritable(ctx)) {
+		for backoff.Sleep(ctx, mirrorInterval) && !mirrored.IsError(w.checkWritable(ctx)) {
 		}
 
 		stop()
@@ -27,7 +31,7 @@ func (w *worker) whileWritable(ctx context.Context, serve func(context.Context))
 
 // awaitWritable returns false if ctx ends first.
 func (w *worker) awaitWritable(ctx context.Context) bool {
-	retry := backoff.New(firstRetry, heartbeatInterval)
+	retry := backoff.New(firstRetry, mirrorInterval)
 	for logged := false; ; {
 		switch err := w.checkWritable(ctx); {
 		case err == nil:

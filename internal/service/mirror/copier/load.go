@@ -104,15 +104,15 @@ func (l *lane) prepareOne(ctx context.Context, a answer, at time.Time) (*load, c
 
 	load.lag = end - c.next
 	p.next = c.next
-	ch := change{p, p.edit(c, skipped, p.advance(at, end), at), shifts}
+	p.advance(at, end)
 
 	if len(load.parts) == 0 {
 		if !load.behind() {
 			p.progress()
 		}
-		return nil, ch, nil
+		load = nil
 	}
-	return load, ch, nil
+	return load, change{p, p.edit(c, skipped, at), shifts}, nil
 }
 
 // examine reads the headers of an answer's batches.
@@ -190,27 +190,27 @@ func (l *lane) noteSkip(p *partition) int64 {
 	return skipped
 }
 
-// advance notes where the original ended at a time. It reports whether everything from an earlier look, or this one, is fetched.
-func (p *partition) advance(at time.Time, end int64) (reached bool) {
+// advance notes where the original ended at a time.
+func (p *partition) advance(at time.Time, end int64) {
 	if p.complete.IsZero() {
 		p.complete = at
 	}
 
 	if !p.mark.at.IsZero() && p.next >= p.mark.end {
-		p.complete, p.mark.at, reached = p.mark.at, time.Time{}, true
+		p.complete, p.mark.at, p.reached = p.mark.at, time.Time{}, true
 	}
 
 	switch {
 	case p.next >= end:
-		p.complete, p.mark.at, reached = at, time.Time{}, true
+		p.complete, p.mark.at, p.reached = at, time.Time{}, true
 	case p.mark.at.IsZero():
 		p.mark.at, p.mark.end = at, end
 	}
-	return reached
 }
 
 // edit returns what has to change in the partition's record before some contents are appended, or nil.
-func (p *partition) edit(c contents, skipped int64, whole bool, at time.Time) func(*mirrors.Partition) {
+func (p *partition) edit(c contents, skipped int64, at time.Time) func(*mirrors.Partition) {
+	whole := p.whole
 	begins := p.record.Began.IsZero() && len(c.data) > 0
 	if len(c.epochs) == 0 && skipped == 0 && !begins && (p.record.Whole || !whole) {
 		return nil

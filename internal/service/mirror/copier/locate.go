@@ -188,7 +188,7 @@ func (p *partition) load(m *mirrors.Stored, status *mirrors.Status) error {
 		return errors.New(p.record.Stop)
 	}
 
-	p.mark.at, p.complete = time.Time{}, p.storedComplete(status)
+	p.mark.at, p.reached, p.complete = time.Time{}, false, p.storedComplete(status)
 	if p.end >= p.appended && p.confirmed.After(p.complete) {
 		p.complete = p.confirmed
 	}

@@ -44,7 +44,9 @@ type partition struct {
 	complete time.Time
 	// confirmed is what complete was when the appends had last succeeded.
 	confirmed time.Time
-	mark      struct {
+	// reached says that it has fetched up to an end of the original, and whole that those records are appended.
+	reached, whole bool
+	mark           struct {
 		at  time.Time
 		end int64
 	}
@@ -83,7 +85,7 @@ func (p *partition) fail(err error) {
 
 // progress notes that the partition works.
 func (p *partition) progress() {
-	p.pause, p.confirmed = 0, p.complete
+	p.pause, p.confirmed, p.whole = 0, p.complete, p.whole || p.reached
 	p.trouble.Store(nil)
 }
 

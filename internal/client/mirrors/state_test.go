@@ -1,0 +1,102 @@
+package mirrors
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// version1 is what the first release with mirrors writes. Every later one has to read it.
+var version1 = [][2]string{
+	{"mirror/move", `1{"id":"A","properties":{"bootstrap.servers":"old:9092"},"created":"2026-01-31T10:00:00Z","source_cluster":"c"}`},
+	{"topic/move/orders", `1{"phase":"copying","round":0,"source_id":"AAAAAAAAAAAAAAAAAAAAAQ","home_id":"AAAAAAAAAAAAAAAAAAAAAg"}`},
+	{"partition/move/orders/1", `1{"round":0,"epochs":[{"epoch":3,"offset":7}],"whole":true,"stop":"the original has lost records"}`},
+	{"topic/move/stock", `1{"phase":"promoted","reversed":true,"round":1,"source_id":"AAAAAAAAAAAAAAAAAAAAAw",` +
+		`"home_id":"AAAAAAAAAAAAAAAAAAAABA","producer":{"id":5,"starts":[4],"from":[4]},"cut":{"original":[9],"copy":[8]}}`},
+	{"shifts/move/stock/0/4", `1{"round":1,"pairs":[[4,4],[6,7]]}`},
+	{"group/move/a/b", `1{"left":{"orders":{"0":3}},"sent":[{"orders":{"0":4}}]}`},
+	{"acls/move", `1{"created":[]}`},
+	{"status/move", `1{"at":"2026-01-31T11:00:00Z","listed":true,` +
+		`"topics":{"orders":{"phase":"copying","round":0,"ends":[5,9],"copied":[5,7],"complete":[0,1769857140]}}}`},
+}
+
+var reported = time.Date(2026, 1, 31, 11, 0, 0, 0, time.UTC)
+
+func load(t *testing.T, apply func(key, value []byte) error) {
+	for _, r := range version1 {
+		if err := apply([]byte(r[0]), []byte(r[1])); err != nil {
+			t.Fatal(r[0], err)
+		}
+	}
+}
+
+func TestRecordsOfFormat1AreRead(t *testing.T) {
+	s := NewState()
+	load(t, s.Apply)
+
+	m := s.Mirror("move")
+	d := Describe(m, reported)
+	if d.State != StateStopped || *d.Offsets != 2 || d.Seconds != 60 || len(d.Problems()) != 1 || d.Topics[1].State != StatePromoted {
+		t.Errorf("%+v", d)
+	}
+	if m.Groups["a/b"].Sent[0]["orders"][0] != 4 || m.Shifts(PartitionID{"stock", 0})[0].Pairs[1] != [2]int64{6, 7} {
+		t.Errorf("%+v", m)
+	}
+
+	for _, r := range m.drop() {
+		_ = s.Apply(r.Key, r.Value)
+	}
+	if len(s.mirrors) > 0 {
+		t.Errorf("after its deletion, there is %+v", s.mirrors["move"])
+	}
+}
+
+func TestARestoredMirrorIsPausedUntilItIsResumed(t *testing.T) {
+	s := NewState()
+	load(t, s.Inherit)
+
+	m := s.Mirror("move")
+	if d := Describe(m, reported); d.State != StatePaused || d.Offsets != nil || !strings.Contains(d.Problems()[0].What, "restored") {
+		t.Errorf("%+v", d)
+	}
+
+	resumed := *m.Mirror
+	resumed.Paused = false
+	r := m.PutMirror(&resumed)
+	if err := s.Apply(r.Key, r.Value); err != nil || m.Mirror.Paused || m.Mirror.Restored {
+		t.Errorf("%+v, %v", m.Mirror, err)
+	}
+}
+
+func TestAMirrorWithARecordOfALaterReleaseIsLeftAlone(t *testing.T) {
+	for _, r := range [][2]string{{"topic/move/orders", `2{}`}, {"mirror/move", `2{}`}, {"other/move/x", `1{}`}} {
+		s := NewState()
+		load(t, s.Apply)
+
+		err := s.Apply([]byte(r[0]), []byte(r[1]))
+		ledger := Ledger{State: s, Name: "move", ID: "A"}
+		if d := Describe(s.Mirror("move"), reported); err == nil || ledger.find() != nil || !strings.Contains(d.Problems()[0].What, r[0]) {
+			t.Errorf("%s: %v, %+v", r[0], err, d)
+		}
+	}
+}
+
+func FuzzApply(f *testing.F) {
+	for _, r := range version1 {
+		f.Add([]byte(r[0]), []byte(r[1]))
+	}
+	f.Add([]byte("topic/move/orders"), []byte(`1{"phase":"promoted"}`))
+	f.Add([]byte("status/move"), []byte(`1{"topics":{"orders":{"ends":[1]}}}`))
+
+	f.Fuzz(func(t *testing.T, key, value []byte) {
+		s := NewState()
+		load(t, s.Apply)
+		_ = s.Apply(key, value)
+
+		for _, name := range s.Names() {
+			if d := Describe(s.Mirror(name), reported); d.State == "" {
+				t.Errorf("%+v", d)
+			}
+		}
+	})
+}
