@@ -320,7 +320,7 @@ func TestAFirstAppendThatFailsIsNoLossOfRecords(t *testing.T) {
 		f.old.trim("orders", 4)
 
 		f.new.Nodes[1].Disk.Fail(func(op disk.Op, path string) error {
-			if strings.Contains(path, "orders-0") && op == disk.OpCreate {
+			if strings.Contains(path, "orders-0") && op == disk.OpWrite {
 				return syscall.ENOSPC
 			}
 			return nil
