@@ -129,8 +129,9 @@ type GroupDescription struct {
 type Transaction struct {
 	Partition int32 `json:"partition"`
 	// ProducerID is the id that the producer has in the source.
-	ProducerID  int64 `json:"producer_id"`
-	FirstOffset int64 `json:"first_offset"`
+	ProducerID    int64 `json:"producer_id"`
+	ProducerEpoch int16 `json:"producer_epoch"`
+	FirstOffset   int64 `json:"first_offset"`
 }
 
 // Problems returns the notes that somebody should act on.

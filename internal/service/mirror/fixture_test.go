@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,6 +40,8 @@ type fixture struct {
 	store    *mirrors.Store
 	log      testcluster.Log
 	memory   *budget.Pool
+	// losesAppends breaks each connection on which the service sends the record a9.
+	losesAppends atomic.Bool
 }
 
 type cluster struct {
@@ -85,7 +89,8 @@ func (f *fixture) startCluster(first int32, nodes int, config []string) *cluster
 	f.check(err)
 	f.t.Cleanup(c.cl.Close)
 
-	c.producer = c.Client(f.t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
+	c.producer = c.Client(f.t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	return c
 }
 
@@ -133,7 +138,7 @@ func (f *fixture) start() *instance {
 			return nil, errors.Join(net.ErrClosed, conn.Close())
 		}
 		s.conns = append(s.conns, conn)
-		return conn, nil
+		return lossy{conn, f}, nil
 	}
 
 	var err error
@@ -150,6 +155,18 @@ func (f *fixture) start() *instance {
 	}
 	f.t.Cleanup(s.stop)
 	return s
+}
+
+type lossy struct {
+	net.Conn
+	f *fixture
+}
+
+func (c lossy) Write(p []byte) (int, error) {
+	if c.f.losesAppends.Load() && bytes.Contains(p, []byte("a9")) {
+		return 0, errors.Join(net.ErrClosed, c.Close())
+	}
+	return c.Conn.Write(p)
 }
 
 func (s *instance) kill() {

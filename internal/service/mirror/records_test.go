@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -15,7 +14,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 func TestRecordsKeepTheirOffsetsAndTransactions(t *testing.T) {
@@ -319,17 +317,12 @@ func TestAFirstAppendThatFailsIsNoLossOfRecords(t *testing.T) {
 		f.old.mustWrite("orders", 0, numbered("a", 10)...)
 		f.old.trim("orders", 4)
 
-		f.new.Nodes[1].Disk.Fail(func(op disk.Op, path string) error {
-			if strings.Contains(path, "orders-0") && op == disk.OpWrite {
-				return syscall.ENOSPC
-			}
-			return nil
-		})
+		f.losesAppends.Store(true)
 		f.start()
 		f.create()
 		f.awaitProblem("cannot write the copy")
 
-		f.new.Nodes[1].Disk.Fail(nil)
+		f.losesAppends.Store(false)
 		if f.caughtUp(); f.same("orders", 1) != 6 {
 			t.Error("records are missing")
 		}

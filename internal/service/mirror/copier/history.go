@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,12 +26,6 @@ const (
 
 // errLoading says that a leader has answered without the record that it has.
 var errLoading = errors.New("the leader has not sent its last record yet")
-
-// maySkip reports whether the partition may continue at the original's start if that has passed it. Nobody can rely on a copy that
-// has never been whole, and stream applications delete what they have read from their repartition topics.
-func (p *partition) maySkip() bool {
-	return !p.record.Whole && p.topic.Since.IsZero() || strings.HasSuffix(p.id.Topic, "-repartition")
-}
 
 // epochAt returns the stored epoch of an offset, or -1.
 func epochAt(epochs []mirrors.Epoch, offset int64) int32 {

@@ -141,8 +141,9 @@ func (l *lane) examine(a answer) (contents, error) {
 		c.records += countOf(batch)
 	}
 
-	if len(data) > 0 && !p.rewrites() && record.Batch(data).BaseOffset() < p.end {
-		c.data, err = withoutOverlap(data, p.end, l.Codecs)
+	free := p.end + int64(len(p.cutOff))
+	if len(data) > 0 && !p.rewrites() && record.Batch(data).BaseOffset() < free {
+		c.data, err = withoutOverlap(data, free, l.Codecs)
 	}
 	return c, reading(err)
 }
@@ -166,8 +167,11 @@ func withoutOverlap(data []byte, end int64, codecs *record.Codecs) ([]byte, erro
 
 // keep fills the load of a copy that keeps offsets.
 func (p *partition) keep(load *load, c contents) {
-	if len(c.data) == 0 && c.next > p.end {
+	if len(c.data) == 0 && c.next > p.end+int64(len(p.cutOff)) {
 		c.data = record.EmptyBatch(c.next-1, record.NoLeaderEpoch) // the original begins after the copy's end, and has no record yet
+	}
+	if len(p.cutOff) > 0 {
+		c.data, p.cutOff = append(aborts(p.cutOff, p.end), c.data...), nil
 	}
 
 	start := max(min(load.start, c.next), p.start)
@@ -175,19 +179,6 @@ func (p *partition) keep(load *load, c contents) {
 		load.parts = []part{{c.data, p.end, c.records}}
 	}
 	p.start, p.end, p.position = start, c.next, c.next
-}
-
-// noteSkip counts and returns the offsets that the original has deleted before they were copied. An empty copy misses none.
-func (l *lane) noteSkip(p *partition) int64 {
-	skipped := p.next - max(p.position, p.record.SkippedTo)
-	if skipped <= 0 || p.position == 0 {
-		return 0
-	}
-
-	l.Skipped(skipped)
-	l.Logger.Info("a mirror continues after offsets that the original has deleted", "event", "mirror_skipped",
-		"topic", p.id.Topic, "partition", p.id.Index, "from", p.position, "to", p.next-1)
-	return skipped
 }
 
 // advance notes where the original ended at a time.

@@ -65,6 +65,7 @@ func (c *Copier) locate(ctx context.Context, partitions []*partition, ready func
 	l.readLedger(ctx) // after the ends, so that it has the epochs and shifts of everything before them
 	starts := l.checkBounds(ctx)
 	l.checkEpochs(ctx, starts)
+	l.findCutOff(ctx, starts)
 
 	var mu sync.Mutex
 	var checking sync.WaitGroup
@@ -239,7 +240,7 @@ func (l *locator) checkBounds(ctx context.Context) layout.Answers[int64] {
 		case start.Err != nil || end.Err != nil:
 			p.fail(reading(cmp.Or(start.Err, end.Err)))
 		case p.next < start.Value && !p.maySkip():
-			p.fail(stop("the original has deleted offsets %d to %d before they were copied", p.next, start.Value-1))
+			p.fail(trimmedPast(p.next, start.Value))
 		case p.next > end.Value && p.outOfRange: // alone, a lower high watermark may be that of a new leader
 			p.fail(stop("the original ends at offset %d, but was copied up to %d: it has lost records", end.Value, p.next))
 		}

@@ -37,6 +37,8 @@ type partition struct {
 	next int64
 	// appended is the copy's end after this instance's latest append, or -1.
 	appended int64
+	// cutOff are the open transactions of the copy if it skips offsets.
+	cutOff []mirrors.Transaction
 	// outOfRange says that the latest fetch was refused for its offset.
 	outOfRange bool
 

@@ -123,9 +123,10 @@ func openIn(p kmsg.DescribeProducersResponseTopicPartition) (open []mirrors.Tran
 	for _, producer := range p.ActiveProducers {
 		if producer.CurrentTxnStartOffset >= 0 && mirroring.IsMirrored(producer.ProducerID) {
 			open = append(open, mirrors.Transaction{
-				Partition:   p.Partition,
-				ProducerID:  producer.ProducerID &^ mirroring.ProducerBit,
-				FirstOffset: producer.CurrentTxnStartOffset,
+				Partition:     p.Partition,
+				ProducerID:    producer.ProducerID &^ mirroring.ProducerBit,
+				ProducerEpoch: int16(producer.ProducerEpoch),
+				FirstOffset:   producer.CurrentTxnStartOffset,
 			})
 		}
 	}

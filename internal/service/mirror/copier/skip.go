@@ -1,0 +1,76 @@
+package copier
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
+)
+
+// maySkip reports whether the partition may continue at the original's start if that has passed it. Nobody can rely on a copy that
+// has never been whole, and stream applications delete what they have read from their repartition topics.
+func (p *partition) maySkip() bool {
+	return !p.record.Whole && p.topic.Since.IsZero() || strings.HasSuffix(p.id.Topic, "-repartition")
+}
+
+// noteSkip counts and returns the offsets that the original has deleted before they were copied. An empty copy misses none.
+func (l *lane) noteSkip(p *partition) int64 {
+	skipped := p.next - max(p.position, p.record.SkippedTo)
+	if skipped <= 0 || p.position == 0 {
+		return 0
+	}
+
+	l.Skipped(skipped)
+	l.Logger.Info("a mirror continues after offsets that the original has deleted", "event", "mirror_skipped",
+		"topic", p.id.Topic, "partition", p.id.Index, "from", p.position, "to", p.next-1)
+	return skipped
+}
+
+// findCutOff finds the open transactions of the copies that are about to skip offsets. Their markers may be among those, and they
+// would hold up readers for ever. Aborting them hides nothing, since their records are deleted as the copy's start follows.
+func (l *locator) findCutOff(ctx context.Context, starts layout.Answers[int64]) {
+	var ids []mirrors.PartitionID
+	for _, p := range l.pending() {
+		if p.cutOff = nil; !p.rewrites() && p.end > 0 && p.end < starts[p.id].Value {
+			ids = append(ids, p.id)
+		}
+	}
+	found := l.copies.OpenTransactions(ctx, ids)
+
+	for _, p := range l.pending() {
+		open, start := found[p.id], starts[p.id].Value
+		switch {
+		case open.Err != nil:
+			p.fail(writing(open.Err))
+		case len(open.Value) > 0 && p.end+int64(len(open.Value)) > start: // the markers would not fit
+			p.fail(trimmedPast(p.next, start))
+		default:
+			p.cutOff = open.Value
+		}
+	}
+}
+
+func trimmedPast(next, start int64) error {
+	return stop("the original has deleted offsets %d to %d before they were copied", next, start-1)
+}
+
+// aborts returns the markers that abort some transactions, from an offset on.
+func aborts(transactions []mirrors.Transaction, offset int64) (markers []byte) {
+	for i, t := range transactions {
+		builder := record.NewBuilder(nil, record.BuilderOptions{
+			BaseOffset:    offset + int64(i),
+			LeaderEpoch:   record.NoLeaderEpoch,
+			Producer:      &record.Producer{ID: t.ProducerID, Epoch: t.ProducerEpoch, Sequence: record.NoSequence},
+			Transactional: true,
+			Control:       true,
+		})
+		builder.AppendEndTxn(time.Now().UnixMilli(), record.ControlAbort, 0)
+
+		marker, _ := builder.Finish() // only compression can fail
+		markers = append(markers, marker...)
+	}
+	return markers
+}
