@@ -95,7 +95,11 @@ func (r *stepRun) run(ctx context.Context, store *mirrors.Store) error {
 		r.names = topics // no others than the user has confirmed
 	}
 
-	if topics, err = store.Begin(ctx, r.mirror, r.Step, r.names); err != nil {
+	topics, err = store.Begin(ctx, r.mirror, r.Step, r.names)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return r.interrupted(ctx, "the "+r.noun+" may have begun, and if so it continues", "", r.undo)
+	case err != nil:
 		return err
 	}
 	return r.finish(ctx, topics)
