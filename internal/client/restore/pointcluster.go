@@ -250,7 +250,8 @@ func (p *pointRestore) describeCluster(ctx context.Context) {
 	p.noteNewerRecords()
 	p.noteNewerPoints(ctx)
 	p.noteDrills()
-	p.note("connectors come back paused, so that a drill touches no other system; klamm connect resume NAME resumes one")
+	p.note("connectors and mirrors come back paused, so that a drill touches no other system; " +
+		"klamm connect resume NAME and klamm mirror resume NAME resume one")
 }
 
 // noteNewerPoints says so if the newest complete point is not the newest one.
