@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"sync"
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/client"
@@ -19,18 +18,19 @@ type source struct {
 	definition *mirrors.Definition
 	scrubber   atomic.Pointer[func(string) string]
 
-	connecting sync.Mutex // guards resolved, and is held while client is set
-	resolved   map[string]string
-	client     atomic.Pointer[client.Client]
+	connection atomic.Pointer[connection]
+}
+
+// connection is a client, and the properties that it was made from.
+type connection struct {
+	*client.Client
+	resolved map[string]string
 }
 
 // connect returns the source's client, and connects if there is none yet.
 func (s *source) connect(ctx context.Context) (*client.Client, error) {
-	s.connecting.Lock()
-	defer s.connecting.Unlock()
-
-	if cl := s.client.Load(); cl != nil {
-		return cl, nil
+	if c := s.connection.Load(); c != nil {
+		return c.Client, nil
 	}
 
 	resolved, err := s.resolve()
@@ -51,11 +51,14 @@ func (s *source) connect(ctx context.Context) (*client.Client, error) {
 	}
 
 	cl, err := config.Connect(ctx)
-	if err == nil {
-		s.resolved = resolved
-		s.client.Store(cl)
+	if err != nil {
+		return nil, err
 	}
-	return cl, err
+
+	if !s.connection.CompareAndSwap(nil, &connection{cl, resolved}) { // another caller was faster
+		cl.Close()
+	}
+	return s.connection.Load().Client, nil
 }
 
 // resolve returns the definition's properties for the source and its registry, with their secrets.
@@ -76,15 +79,13 @@ func (s *source) resolve() (map[string]string, error) {
 
 // outdated reports whether a secret has changed since the client connected.
 func (s *source) outdated() bool {
-	if s.client.Load() == nil {
+	c := s.connection.Load()
+	if c == nil {
 		return false
 	}
 
-	s.connecting.Lock()
-	defer s.connecting.Unlock()
-
 	resolved, err := s.resolve()
-	return err == nil && !maps.Equal(resolved, s.resolved)
+	return err == nil && !maps.Equal(resolved, c.resolved)
 }
 
 // scrub removes the source's secrets from a message.
@@ -104,18 +105,16 @@ func (s *source) registries() (r setup.Registries, err error) {
 		return r, errors.New("the service mirror knows no schema registry of this cluster; set " + registryclient.KeyURL + " for it")
 	}
 
-	s.connecting.Lock()
-	defer s.connecting.Unlock()
-
+	c := s.connection.Load()
 	properties := map[string]string{}
-	for key, value := range s.resolved {
+	for key, value := range c.resolved {
 		if short, ok := client.RegistryProperty(key); ok {
 			properties[short] = value
 		}
 	}
 
 	// Nobody has said that the source's registry may see the login of its brokers.
-	if r.From, err = registryOf(s.client.Load().Config, properties, false); err != nil {
+	if r.From, err = registryOf(c.Config, properties, false); err != nil {
 		return setup.Registries{}, err
 	}
 	if r.To, err = registryOf(s.service.config, s.service.options.Registry, true); err != nil {
@@ -136,7 +135,7 @@ func registryOf(config *client.Config, properties map[string]string, sameCluster
 }
 
 func (s *source) close() {
-	if cl := s.client.Load(); cl != nil {
-		cl.Close()
+	if c := s.connection.Load(); c != nil {
+		c.Close()
 	}
 }

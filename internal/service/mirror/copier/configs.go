@@ -36,11 +36,11 @@ type topicIn struct {
 }
 
 func (all *topicConfigs) of(ctx context.Context, cl *client.Client, topic string) (topicConfig, error) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-
 	key := topicIn{cl, topic}
-	if config := all.known[key]; time.Since(config.readAt) < configAge {
+	all.mu.Lock()
+	config := all.known[key]
+	all.mu.Unlock()
+	if time.Since(config.readAt) < configAge {
 		return config, nil
 	}
 
@@ -48,6 +48,9 @@ func (all *topicConfigs) of(ctx context.Context, cl *client.Client, topic string
 	if err != nil {
 		return config, fmt.Errorf("describe the topic's settings: %w", err)
 	}
+
+	all.mu.Lock()
+	defer all.mu.Unlock()
 
 	if all.known == nil {
 		all.known = map[topicIn]topicConfig{}

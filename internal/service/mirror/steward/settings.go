@@ -38,8 +38,12 @@ func (s *Steward) syncCluster(ctx context.Context, v *survey) []mirrors.Note {
 		return nil
 	}
 
-	s.copyingCluster.Lock()
-	defer s.copyingCluster.Unlock()
+	select {
+	case s.copyingCluster <- struct{}{}:
+		defer func() { <-s.copyingCluster }()
+	case <-ctx.Done():
+		return nil
+	}
 
 	var notes []mirrors.Note
 	registries, err := s.Registries()

@@ -66,7 +66,7 @@ type Steward struct {
 	settingsNotes atomic.Pointer[[]mirrors.Note]
 	// failoverWaiting is what the latest failover has waited for.
 	failoverWaiting atomic.Pointer[string]
-	copyingCluster  sync.Mutex // held by syncCluster, which reads and writes the list of created ACLs
+	copyingCluster  chan struct{} // full during syncCluster, which reads and writes the list of created ACLs
 
 	// The rest belongs to the goroutine that surveys.
 	mover         *offsets.Mover
@@ -88,15 +88,16 @@ type Steward struct {
 // New returns a steward, which needs Run.
 func New(o Options) *Steward {
 	return &Steward{
-		Options: o,
-		pending: map[bool]*cutOfGroups{},
-		doubts:  doubts{},
-		refused: map[string]refusal{},
-		still:   map[string]standstill{},
-		waiting: map[string]string{},
-		locked:  map[string]time.Time{},
-		late:    map[string]int64{},
-		marks:   map[mirrors.PartitionID]*progress{},
+		Options:        o,
+		copyingCluster: make(chan struct{}, 1),
+		pending:        map[bool]*cutOfGroups{},
+		doubts:         doubts{},
+		refused:        map[string]refusal{},
+		still:          map[string]standstill{},
+		waiting:        map[string]string{},
+		locked:         map[string]time.Time{},
+		late:           map[string]int64{},
+		marks:          map[mirrors.PartitionID]*progress{},
 	}
 }
 
