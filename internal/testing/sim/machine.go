@@ -275,13 +275,17 @@ func (c *Cluster) Servers() (all []string) {
 // journal keeps the last lines that nodes log.
 type journal struct {
 	began time.Time
-	mu    sync.Mutex // guards lines
+	watch func(line string) // gets each line; may be nil
+	mu    sync.Mutex        // guards lines
 	lines []string
 }
 
 const mostLines = 400
 
 func (j *journal) add(line string) {
+	if j.watch != nil {
+		j.watch(line)
+	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if len(j.lines) >= 2*mostLines {

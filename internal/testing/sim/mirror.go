@@ -1,0 +1,336 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+)
+
+// A mirrored run has two clusters that fail independently. This file starts and ends it. mirrorfaults.go has the service's
+// instances and the additional faults, mirrorload.go the applications, mirrorsteps.go their operators, and mirrorcheck.go the oracle.
+
+const (
+	mirrorName = "move"
+	// oldPrefix begins the names of the source's machines.
+	oldPrefix = "old-"
+)
+
+// mirrorRun is two clusters, a mirror between them, and an application for each topic.
+type mirrorRun struct {
+	seed      uint64
+	old, home *run
+	apps      []*application
+	store     *mirrors.Store
+
+	// likeKafka says that the source cannot keep offsets.
+	likeKafka bool
+	// hasty says that records and tombstones expire so soon that the mirror may have to stop.
+	hasty bool
+	// uncleaned says that the home compacts nothing and never crashes, so that no follower there has a reason to resync.
+	uncleaned bool
+	// steady says that no instance of the service fails, and that nobody pauses the mirror.
+	steady    bool
+	instances int
+	rate      int // in bytes per second, or 0
+
+	// faults ends with the faults, and late once the rest has taken too long or a problem is found.
+	faults, late context.Context
+	giveUp       context.CancelFunc
+
+	mu       sync.Mutex // guards what follows
+	notes    *run       // has only what is said, and the problems
+	journals map[string]*journal
+	done     map[string]int // how often each step was taken
+}
+
+func newMirrorRun(seed uint64) *mirrorRun {
+	m := &mirrorRun{
+		seed:      seed,
+		likeKafka: seed%3 == 1,
+		hasty:     seed%5 == 3,
+		uncleaned: seed%5 == 4,
+		instances: 1 + int(seed/2%3),
+		rate:      [...]int{0, 0, 0, 8000}[seed/3%4],
+		notes:     &run{load: &load{began: time.Now()}},
+		journals:  map[string]*journal{},
+		done:      map[string]int{},
+	}
+	m.old, m.home = newSide(2*seed+1<<20, oldPrefix, seed%7 < 2), newSide(2*seed+1<<20+1, "", seed%7%3 == 1)
+	m.apps = newApplications(m)
+
+	if seed%2 == 0 {
+		m.addUncleanElections()
+	}
+	if m.uncleaned {
+		m.watchResyncs()
+	}
+	if m.home.tiers != nil {
+		m.home.faults = append(m.home.faults, m.tierCopies, m.tierCopies, m.tierCopies)
+	}
+	return m
+}
+
+// newSide returns one of the clusters.
+func newSide(seed uint64, prefix string, tiered bool) *run {
+	dice := rand.New(rand.NewPCG(seed, 8))
+	durable := dice.IntN(3) > 0
+	c := NewCluster(seed, 3+dice.IntN(3)/2, "offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2",
+		"default.replication.factor=3", "min.insync.replicas=2", fmt.Sprint("log.flush.before.ack=", durable),
+		"auto.create.topics.enable=false", "group.initial.rebalance.delay.ms=0",
+		"log.cleaner.backoff.ms=2000", "log.retention.check.interval.ms=5000")
+	for _, machine := range c.Machines {
+		machine.Name = prefix + machine.Name
+	}
+
+	r := &run{c: c, rand: dice, durable: durable, careful: !durable, degraded: true, faults: append(faultsOf(durable), moveAny, moveAny)}
+	r.load = &load{c: c, seed: seed, topic: plainTopic, partitions: 3, began: time.Now()}
+	if tiered {
+		r.tiers, c.Store = new(tiers), NewStore(seed)
+		c.keys = append(c.keys, tierKeys(4096)...)
+		r.faults = append(r.faults, troubleStore, troubleStore, troubleStore)
+	}
+	return r
+}
+
+func (m *mirrorRun) say(format string, args ...any) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.notes.say(format, args...)
+}
+
+// problem ends the run. It keeps only the first problem, because others follow from that end.
+func (m *mirrorRun) problem(format string, args ...any) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	if len(m.notes.problems) == 0 {
+		m.notes.say(format, args...)
+		m.notes.problem(format, args...)
+	}
+	m.giveUp()
+}
+
+func (m *mirrorRun) count(step string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.done[step]++
+}
+
+// run returns what went wrong.
+func (m *mirrorRun) run(length time.Duration) []string {
+	m.late, m.giveUp = context.WithCancel(context.Background())
+	for _, side := range []*run{m.old, m.home} {
+		defer side.c.Net.Wait()
+		defer side.c.Close()
+		for _, machine := range side.c.Machines[:3] {
+			machine.revive()
+		}
+	}
+	m.say("seed %d: likeKafka=%t hasty=%t uncleaned=%t instances=%d rate=%d",
+		m.seed, m.likeKafka, m.hasty, m.uncleaned, m.instances, m.rate)
+
+	if err := m.prepare(); err != nil {
+		m.problem("no backlog: %v", err)
+	}
+	m.operate(length)
+	m.giveUp()
+	m.closeClients()
+	return m.notes.problems
+}
+
+// prepare creates the source's topics, and writes a backlog.
+func (m *mirrorRun) prepare() error {
+	m.old.recover()
+	m.home.recover()
+	if m.likeKafka {
+		m.old.insist("take the feature away", func() error { return m.old.administer(dropMirrorFeature) })
+	}
+
+	for _, a := range m.apps {
+		if err := m.old.create(a.topic, a.partitions, a.config...); err != nil {
+			return err
+		}
+	}
+
+	ctx, cancel := context.WithTimeout(m.late, patience)
+	defer cancel()
+	for _, a := range m.apps {
+		if err := a.writeBacklog(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// operate runs the service, the applications and the faults, until each topic is promoted for the last time.
+func (m *mirrorRun) operate(length time.Duration) {
+	var cancel context.CancelFunc
+	m.faults, cancel = context.WithTimeout(m.late, length)
+	defer cancel()
+
+	var serving, failing, operating sync.WaitGroup
+	defer serving.Wait()
+	defer m.giveUp()
+	for i := range m.instances {
+		serving.Go(func() { m.serve(i) })
+	}
+
+	closeStore, err := m.create()
+	if err != nil {
+		m.problem("no mirror: %v", err)
+		return
+	}
+	defer closeStore()
+
+	failing.Go(func() { m.disturb(m.old) })
+	failing.Go(func() { m.disturb(m.home) })
+	failing.Go(m.pauseNowAndThen)
+	for _, a := range m.apps {
+		operating.Go(a.operate)
+	}
+
+	<-m.faults.Done()
+	stuck := time.AfterFunc(3*patience, m.reportStuck)
+	defer stuck.Stop()
+	defer context.AfterFunc(m.late, m.closeClients)()
+	failing.Wait()
+	operating.Wait()
+}
+
+func (m *mirrorRun) closeClients() {
+	m.old.load.closeClients()
+	m.home.load.closeClients()
+}
+
+// create creates the mirror, and opens the store that the operators share.
+func (m *mirrorRun) create() (closeStore func(), err error) {
+	values := bootstrap(m.old)
+	if m.rate > 0 {
+		values[mirrors.KeyRate] = fmt.Sprint(m.rate)
+	}
+	definition, err := mirrors.Parse(mirrorName, values)
+	if err != nil {
+		return nil, err
+	}
+
+	config, err := client.NewConfig(bootstrap(m.home), nil)
+	if err != nil {
+		return nil, err
+	}
+	config.UseDialer(m.spawn("commands"))
+
+	ctx, cancel := context.WithTimeout(m.late, patience)
+	defer cancel()
+	cl, err := config.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	m.store = mirrors.Open(cl)
+	closeStore = func() {
+		m.store.Close()
+		cl.Close()
+	}
+	for {
+		_, err := m.store.Create(ctx, definition)
+		if _, missing := m.store.Describe(ctx, mirrorName); missing == nil {
+			return closeStore, nil
+		}
+		if !backoff.Sleep(ctx, time.Second) {
+			closeStore()
+			return nil, err
+		}
+	}
+}
+
+func bootstrap(side *run) map[string]string {
+	return map[string]string{"bootstrap.servers": strings.Join(side.c.Servers()[:3], ",")}
+}
+
+// spawn starts a process on a host that reaches both clusters, and returns how it connects.
+func (m *mirrorRun) spawn(host string) func(ctx context.Context, network, addr string) (net.Conn, error) {
+	old, home := m.old.c.Net.Spawn(host), m.home.c.Net.Spawn(host)
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // a machine without power never answers
+		defer cancel()
+
+		if strings.HasPrefix(addr, oldPrefix) {
+			return old.Dial(ctx, network, addr)
+		}
+		return home.Dial(ctx, network, addr)
+	}
+}
+
+// disturb lets faults happen to one cluster, and waits until it has recovered from the last one.
+func (m *mirrorRun) disturb(side *run) {
+	for len(side.problems) == 0 && backoff.Sleep(m.faults, side.upTo(10*time.Second)) {
+		if side.careful {
+			side.recover()
+		}
+		side.disturb()
+	}
+
+	if side.tiers != nil {
+		side.c.Store.setTrouble(storeTrouble{})
+	}
+	if m.late.Err() == nil {
+		side.recover()
+	}
+	if len(side.problems) > 0 {
+		m.problem("%s", side.problems[0])
+	}
+}
+
+// reportStuck says what the operators still wait for long after the last fault.
+func (m *mirrorRun) reportStuck() {
+	var waits []string
+	for _, a := range m.apps {
+		if what := a.waiting.Load(); what != nil {
+			waits = append(waits, a.topic+": "+*what)
+		}
+	}
+
+	ctx, cancel := context.WithTimeout(m.late, 10*time.Second)
+	defer cancel()
+	d, err := m.store.Describe(ctx, mirrorName)
+	m.problem("stuck: %s after the last fault, %s; the mirror is %+v (%v)", 3*patience, strings.Join(waits, "; "), d, err)
+}
+
+// save writes down what happened, and returns where.
+func (m *mirrorRun) save() (dir string, err error) {
+	dir = filepath.Join(os.TempDir(), fmt.Sprintf("klamm-sim-mirror-%d", m.seed))
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", err
+	}
+
+	files := map[string]string{
+		"steps":       strings.Join(m.notes.said, "\n"),
+		"old-faults":  strings.Join(m.old.said, "\n"),
+		"home-faults": strings.Join(m.home.said, "\n"),
+		"goroutines":  m.notes.goroutines.String(),
+	}
+	for _, machine := range slices.Concat(m.old.c.Machines, m.home.c.Machines) {
+		files[machine.Name+".log"] = machine.Said()
+	}
+	for host, said := range m.journals {
+		files[host+".log"] = said.String()
+	}
+
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text+"\n"), 0o644); err != nil {
+			return "", err
+		}
+	}
+	return dir, nil
+}
