@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
@@ -60,8 +63,8 @@ func newMirrorRun(seed uint64) *mirrorRun {
 		likeKafka: seed%3 == 1,
 		hasty:     seed%5 == 3,
 		uncleaned: seed%5 == 4,
-		instances: 1 + int(seed/2%3),
-		rate:      [...]int{0, 0, 0, 8000}[seed/3%4],
+		instances: [...]int{1, 2, 3, 2}[seed/2%4],
+		rate:      [...]int{0, 0, 0, 4000}[seed/3%4],
 		notes:     &run{load: &load{began: time.Now()}},
 		journals:  map[string]*journal{},
 		done:      map[string]int{},
@@ -193,6 +196,7 @@ func (m *mirrorRun) operate(length time.Duration) {
 	}
 	defer closeStore()
 
+	serving.Go(m.followLedger)
 	failing.Go(func() { m.disturb(m.old) })
 	failing.Go(func() { m.disturb(m.home) })
 	failing.Go(m.pauseNowAndThen)
@@ -289,6 +293,21 @@ func (m *mirrorRun) disturb(side *run) {
 	}
 	if len(side.problems) > 0 {
 		m.problem("%s", side.problems[0])
+	}
+}
+
+// followLedger puts the mirror's records among the steps, to explain a failure. The oracle does not use them.
+func (m *mirrorRun) followLedger() {
+	cl := m.home.load.client("ledger", kgo.ConsumeTopics(mirrors.StateTopic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.FetchMinBytes(1<<20))
+	defer cl.Close()
+
+	for m.late.Err() == nil {
+		cl.PollFetches(m.late).EachRecord(func(r *kgo.Record) {
+			if !bytes.HasPrefix(r.Key, []byte("status/")) {
+				m.say("    %s at %s: %.400s", r.Key, r.Timestamp.Sub(m.notes.load.began), r.Value)
+			}
+		})
 	}
 }
 

@@ -3,8 +3,11 @@
 package sim
 
 import (
+	"bytes"
+	"encoding/binary"
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"runtime"
 	"sync"
@@ -12,6 +15,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 var realtime = flag.Duration("for", 0, "begin new mirrored runs for this long in real time, whatever -simtime says")
@@ -69,4 +76,129 @@ func simulateMirror(t *testing.T, seed uint64) map[string]int {
 
 	t.Logf("seed %d: %v", seed, m.done)
 	return m.done
+}
+
+// TestTheSimulatorCatchesMutantsOfMirrors takes one safeguard after another from the mirror and the brokers.
+func TestTheSimulatorCatchesMutantsOfMirrors(t *testing.T) {
+	for name, c := range map[string]struct {
+		change  func(m *mirrorRun)
+		anomaly string
+	}{
+		"the source's history is not checked": {ignoreHistory, "diverged-copy"},
+		"producer ids are kept":               {keepProducerIDs, "lost-write"},
+		"offsets are copied ahead of records": {hurryOffsets, "group-ahead"},
+		"gaps count as purges":                {mistakeGaps, "follower-resync"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			catch(t, []string{c.anomaly}, func(seed uint64) []string {
+				m := newMirrorRun(30*seed + 5) // between two Klamm clusters that keep their records
+				m.steady, m.instances, m.rate = true, 1, 0
+				m.old.faults, m.home.faults = []fault{slow}, []fault{slow}
+				c.change(m)
+				return m.run(40 * time.Second)
+			})
+		})
+	}
+}
+
+// onlyStep leaves one application, whose operator takes only one kind of step.
+func (m *mirrorRun) onlyStep(index int, s step) *application {
+	a := m.apps[index]
+	m.apps, a.steps = []*application{a}, []step{s}
+	return a
+}
+
+// ignoreHistory lets every epoch last forever, and answers the question for the last record with the first one.
+func ignoreHistory(m *mirrorRun) {
+	m.addUncleanElections()
+	m.old.faults = []fault{m.onlyStep(len(m.apps)-1, (*application).compare).electUnclean}
+
+	m.old.c.Between = &mutant{key: epochEndKey, response: func(a wire.Message) {
+		for _, topic := range a.(*wire.OffsetForLeaderEpochResponse).Topics {
+			for i := range topic.Partitions {
+				topic.Partitions[i].EndOffset = math.MaxInt64
+			}
+		}
+	}}
+	m.home.c.Between = &mutant{key: fetchKey, request: func(q wire.Message) wire.Message {
+		for _, topic := range q.(*wire.FetchRequest).Topics {
+			for i, p := range topic.Partitions {
+				if p.PartitionMaxBytes == 1 {
+					topic.Partitions[i].FetchOffset = 0
+				}
+			}
+		}
+		return nil
+	}}
+}
+
+// keepProducerIDs has the home take a producer's batch for a duplicate of a mirrored one with the same id and sequence number.
+func keepProducerIDs(m *mirrorRun) {
+	m.onlyStep(0, (*application).promote)
+
+	type identity struct {
+		topic               wire.UUID
+		partition, sequence int32
+		producer            int64
+	}
+	var offsets sync.Map
+
+	m.home.c.Between = &mutant{key: produceKey, request: func(q wire.Message) wire.Message {
+		for _, topic := range q.(*wire.ProduceRequest).TopicData {
+			for _, p := range topic.PartitionData {
+				_, mirrored := p.Tags.Field(mirroring.Tag)
+				for batch, rest, err := record.Next(p.Records); err == nil; batch, rest, err = record.Next(rest) {
+					id := identity{topic.TopicId, p.Index, batch.BaseSequence(), batch.ProducerID()}
+					if mirrored {
+						offsets.Store(id, batch.BaseOffset())
+					} else if offset, ok := offsets.Load(id); ok {
+						answers := []wire.ProduceResponsePartitionProduceResponse{{Index: p.Index, BaseOffset: offset.(int64)}}
+						topics := []wire.ProduceResponseTopicProduceResponse{{TopicId: topic.TopicId, PartitionResponses: answers}}
+						return &wire.ProduceResponse{Responses: topics}
+					}
+				}
+			}
+		}
+		return nil
+	}}
+}
+
+// hurryOffsets has the home say that a slow copy has everything.
+func hurryOffsets(m *mirrorRun) {
+	m.rate = 100
+	m.onlyStep(0, func(a *application) {
+		time.Sleep(20 * time.Second)
+		a.failOver()
+	})
+
+	m.home.c.Between = &mutant{key: listOffsetsKey, request: func(message wire.Message) wire.Message {
+		q, a := message.(*wire.ListOffsetsRequest), &wire.ListOffsetsResponse{}
+		if q.IsolationLevel == 0 || q.Topics[0].Name != plainTopic {
+			return nil
+		}
+
+		for _, topic := range q.Topics {
+			answer := wire.ListOffsetsResponseListOffsetsTopicResponse{Name: topic.Name}
+			for _, p := range topic.Partitions {
+				end := wire.ListOffsetsResponseListOffsetsPartitionResponse{PartitionIndex: p.PartitionIndex, Offset: math.MaxInt64}
+				answer.Partitions = append(answer.Partitions, end)
+			}
+			a.Topics = append(a.Topics, answer)
+		}
+		return a
+	}}
+}
+
+// mistakeGaps hides from followers how far their leader has compacted its log.
+func mistakeGaps(m *mirrorRun) {
+	m.onlyStep(2, (*application).compare)
+	m.watchResyncs()
+	m.home.faults = []fault{m.lateFollower}
+
+	field := append(binary.AppendUvarint(nil, mirroring.CompactedTag), 8)
+	m.home.c.Net.tamper = func(packet []byte) {
+		for i := bytes.Index(packet, field); i >= 0; i = bytes.Index(packet, field) {
+			packet[i]++ // to a tag that nobody knows
+		}
+	}
 }

@@ -361,6 +361,11 @@ func (a *application) checkStop() {
 				return err
 			}
 
+			// A coordinator also writes the marker of an old transaction to a topic that was created again.
+			if a.rewritten() && slices.ContainsFunc(c.copied.records, func(r *kgo.Record) bool { return r.Attrs.IsControl() }) {
+				return nil
+			}
+
 			// An instance that was cut off may append what it had fetched before the original deleted it.
 			if a.m.hasty && c.source.start > 0 || len(a.elections) > 0 && c.checkNothingElse() != nil {
 				return nil

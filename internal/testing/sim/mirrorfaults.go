@@ -2,18 +2,23 @@ package sim
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/service"
@@ -32,7 +37,8 @@ func (m *mirrorRun) serve(index int) {
 	m.mu.Unlock()
 
 	for m.late.Err() == nil {
-		env := service.Env{Client: bootstrap(m.home), Logger: slog.New(said), Metrics: prometheus.NewRegistry(), Dial: m.spawn(host)}
+		ambush := &ambush{dial: m.spawn(host)}
+		env := service.Env{Client: bootstrap(m.home), Logger: slog.New(said), Metrics: prometheus.NewRegistry(), Dial: ambush.connect}
 		s, err := mirror.New(mirror.Options{}, env)
 		if err != nil {
 			panic(err) // the options are wrong
@@ -42,7 +48,7 @@ func (m *mirrorRun) serve(index int) {
 		var running sync.WaitGroup
 		running.Go(func() { s.Run(life) })
 
-		if m.steady || !m.harass(host, dice) {
+		if m.steady || !m.harass(host, ambush, dice) {
 			<-m.late.Done()
 		}
 		if m.late.Err() != nil || dice.IntN(3) > 0 { // otherwise it stops cleanly
@@ -57,15 +63,17 @@ func (m *mirrorRun) serve(index int) {
 }
 
 // harass freezes an instance and cuts its links. It reports true when the instance is to end, and false when the faults have.
-func (m *mirrorRun) harass(host string, dice *rand.Rand) bool {
+func (m *mirrorRun) harass(host string, ambush *ambush, dice *rand.Rand) bool {
 	upTo := func(seconds int) time.Duration { return time.Duration(dice.IntN(1000*seconds)) * time.Millisecond }
 	sides := []*run{m.old, m.home}
 
-	for backoff.Sleep(m.faults, upTo(25)) {
+	for backoff.Sleep(m.faults, upTo(15)) {
 		length, side := upTo(25), sides[dice.IntN(2)]
-		switch dice.IntN(4) {
+		switch dice.IntN(7) {
 		case 0:
 			return true
+		case 4, 5, 6:
+			m.freezeAtRequest(host, ambush, fatefulRequests()[dice.IntN(len(fatefulRequests()))], upTo(40))
 		case 1: // the others take over, and what it has sent arrives when it wakes up
 			m.say("freeze %s for %s", host, length)
 			m.freeze(host, length, sides...)
@@ -89,6 +97,70 @@ func (m *mirrorRun) freeze(host string, length time.Duration, sides ...*run) {
 		defer side.c.Net.Pause(host, false)
 	}
 	backoff.Sleep(m.faults, length)
+}
+
+// fatefulRequests are those with which an instance changes a cluster, and those on which it bases a decision.
+func fatefulRequests() []kmsg.Key {
+	return []kmsg.Key{
+		kmsg.IncrementalAlterConfigs, kmsg.IncrementalAlterConfigs, kmsg.IncrementalAlterConfigs, kmsg.OffsetCommit, kmsg.Produce,
+		kmsg.DeleteTopics, kmsg.CreateTopics, kmsg.ListOffsets, kmsg.ListGroups, kmsg.OffsetForLeaderEpoch,
+	}
+}
+
+// freezeAtRequest freezes an instance just before it sends a request of one kind, unless it sends none for a while.
+func (m *mirrorRun) freezeAtRequest(host string, a *ambush, key kmsg.Key, length time.Duration) {
+	sprung := make(chan struct{})
+	a.trap.Store(&requestTrap{key, func() {
+		m.old.c.Net.Pause(host, true)
+		m.home.c.Net.Pause(host, true)
+		close(sprung)
+	}})
+
+	select {
+	case <-sprung:
+	case <-time.After(15 * time.Second):
+		if a.trap.Swap(nil) != nil {
+			return
+		}
+		<-sprung
+	}
+
+	m.say("freeze %s at %s for %s", host, key.Name(), length)
+	m.freeze(host, length, m.old, m.home)
+}
+
+// ambush watches the requests of an instance.
+type ambush struct {
+	dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	trap atomic.Pointer[requestTrap]
+}
+
+// requestTrap springs once, before the next request with its key.
+type requestTrap struct {
+	key    kmsg.Key
+	spring func()
+}
+
+func (a *ambush) connect(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, err := a.dial(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	return watchedConn{conn, a}, nil
+}
+
+type watchedConn struct {
+	net.Conn
+	by *ambush
+}
+
+// Write implements net.Conn. The client writes each request in one piece, with its key after its size.
+func (c watchedConn) Write(request []byte) (int, error) {
+	t := c.by.trap.Load()
+	if t != nil && len(request) >= 6 && kmsg.Key(binary.BigEndian.Uint16(request[4:])) == t.key && c.by.trap.CompareAndSwap(t, nil) {
+		t.spring()
+	}
+	return c.Conn.Write(request)
 }
 
 // pauseNowAndThen pauses and resumes the mirror until the faults end.
@@ -178,6 +250,7 @@ func (m *mirrorRun) addUncleanElections() {
 	a := newApplication(m, lossyTopic, 1)
 	a.steps = []step{(*application).compare, (*application).compare, (*application).compare, (*application).hesitate}
 	m.apps = append(m.apps, a)
+	m.old.c.keys = append(m.old.c.keys, balancing.KeyEnable+"=false") // it would move the replicas that a fault has chosen
 
 	for range len(m.old.faults) / 4 {
 		m.old.faults = append(m.old.faults, a.electUnclean)

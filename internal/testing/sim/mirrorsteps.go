@@ -223,22 +223,23 @@ func (a *application) moveGroupFirst() {
 		return
 	}
 
-	ready := false
+	var state string
 	a.await("the group to be ready", func(t mirrors.TopicDescription, d *mirrors.Description) bool {
-		ready = d.Checked != nil && d.Checked.After(stopped.Add(groupsAge)) &&
-			slices.ContainsFunc(d.Groups, func(g mirrors.GroupDescription) bool {
-				return g.Name == a.group() && (g.State == mirrors.GroupReady || g.State == mirrors.GroupMoved)
-			})
-
-		unlisted := !slices.ContainsFunc(d.Groups, func(g mirrors.GroupDescription) bool { return g.Name == a.group() })
-		offsets, err := map[int32]int64(nil), error(nil)
-		if unlisted {
-			offsets, err = a.offsets(a.groupIn) // they go with a topic that is copied again
+		i := slices.IndexFunc(d.Groups, func(g mirrors.GroupDescription) bool { return g.Name == a.group() })
+		switch {
+		case t.State == mirrors.StateStopped:
+			return true
+		case i < 0: // its offsets may have gone with a topic that was copied again
+			offsets, err := a.offsets(a.groupIn)
+			return err == nil && len(offsets) == 0
+		case d.Checked.After(stopped.Add(groupsAge)):
+			state = d.Groups[i].State
 		}
-		return ready || t.State == mirrors.StateStopped || unlisted && err == nil && len(offsets) == 0
+		return state == mirrors.GroupReady || state == mirrors.GroupMoved
 	})
 
-	if ready {
+	if state == mirrors.GroupReady || state == mirrors.GroupMoved {
+		a.m.say("%s: the group is %s", a.topic, state)
 		a.moveGroup(a.copy(), exactly)
 		a.m.count("ready group")
 	}

@@ -45,7 +45,11 @@ func (t mutated) Lookup(listener string, key int16) *rpc.API {
 	if a == nil || key != t.by.key {
 		return a
 	}
-	changed := *a
+	changed, handle := *a, a.Handle
+	if a.Run != nil {
+		changed.Run = nil
+		handle = func(ctx context.Context, c *rpc.Call, r *rpc.Reply) { a.Run(ctx, []rpc.Call{*c}, []*rpc.Reply{r}) }
+	}
 	changed.Handle = func(ctx context.Context, c *rpc.Call, r *rpc.Reply) {
 		other := *c
 		if t.by.request != nil {
@@ -59,7 +63,7 @@ func (t mutated) Lookup(listener string, key int16) *rpc.API {
 			other.Body = q.Append(nil, c.Header.Version)
 		}
 		before := len(r.Buf)
-		a.Handle(ctx, &other, r)
+		handle(ctx, &other, r)
 		switch parked := r.Parked(); {
 		case t.by.response == nil:
 		case parked != nil:
@@ -99,7 +103,10 @@ func (l later) Finish(r *rpc.Reply, now time.Time) bool {
 
 // The keys of the APIs that mutants change.
 const (
+	produceKey           = 0
 	fetchKey             = 1
+	listOffsetsKey       = 2
+	epochEndKey          = 23
 	commitKey            = 8
 	addPartitionsKey     = 24
 	endTxnKey            = 26

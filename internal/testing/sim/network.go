@@ -29,6 +29,8 @@ import (
 type Network struct {
 	// Instant delivers packets without a delay. Set it before the network is used.
 	Instant bool
+	// tamper may change packets, for a mutant. It may be nil.
+	tamper func(packet []byte)
 
 	mu        sync.Mutex // guards the fields below
 	rand      *rand.Rand
@@ -296,6 +298,9 @@ func (n *Network) carry(c *connection, from, to *memnet.Conn, sender, receiver s
 		}
 		if !n.pass(context.Background(), sender, receiver, alive) {
 			break
+		}
+		if n.tamper != nil {
+			n.tamper(buf[:k])
 		}
 		if k > 0 {
 			sent.Add(int64(k))
