@@ -51,7 +51,8 @@ func TestOffsetsMayNameTheIDsThatTopicsWereMirroredFrom(t *testing.T) {
 					return
 				}
 
-				ids := kadm.AlterConfig{Name: mirroring.KeySourceIDs, Value: new(base64.RawURLEncoding.EncodeToString(sourceID[:]))}
+				text := base64.RawURLEncoding.EncodeToString(sourceID[:])
+				ids := kadm.AlterConfig{Name: mirroring.KeySourceIDs, Value: &text}
 				testclient.AlterTopic(b, b.admin, "out", ids)
 				testclient.AlterTopic(b, b.admin, changelog, ids)
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -105,7 +106,9 @@ must remain the same cluster, and topics that the mirror copies already stay in 
 }
 
 // altered returns the definition of a mirror with some properties changed, and others removed.
-func altered(ctx context.Context, store *mirrors.Store, name string, changes map[string]string, unset []string) (*mirrors.Definition, error) {
+func altered(
+	ctx context.Context, store *mirrors.Store, name string, changes map[string]string, unset []string,
+) (*mirrors.Definition, error) {
 	current, err := store.Describe(ctx, name)
 	if err != nil {
 		return nil, err
@@ -146,7 +149,9 @@ func check(ctx context.Context, a *app.App, form *app.Form, d *mirrors.Definitio
 
 	page := func(w io.Writer, plan *mirrors.Plan) {
 		fmt.Fprintf(w, "mirror %s would copy %s from %s\n", d.Name, summary(plan), d.Source())
-		printSection(w, false, plan.Items, []app.Column[mirrors.Item]{{Name: "kind"}, {Name: "name"}, {Name: "detail", Sparse: true}})
+		printSection(w, false, plan.Items, []app.Column[mirrors.Item]{
+			{Name: "kind"}, {Name: "name"}, {Name: "detail", Sparse: true},
+		})
 		printNotes(w, plan.Notes)
 	}
 	return cmp.Or(app.PrintPages(a, form, 1, planList(d, plan), page), problemError(d.Name, "would have", plan.Notes))
@@ -169,7 +174,13 @@ func refused(a *app.App, plan *mirrors.Plan, err error) error {
 	if plan != nil && !a.Quiet() {
 		printNotes(a.Err, plan.Notes)
 	}
-	return err
+
+	// The remedies of a connection name -X, which is for this cluster and not for the source.
+	f := failure.From(err)
+	if plan != nil && plan.Refusal != nil {
+		f.Try = strings.ReplaceAll(f.Try, "-X ", "--set ")
+	}
+	return f
 }
 
 func planList(d *mirrors.Definition, plan *mirrors.Plan) app.List[*mirrors.Plan] {

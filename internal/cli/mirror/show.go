@@ -30,7 +30,9 @@ func list(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return app.PrintFound(a, form, mirrorList(all), nil, "no mirrors yet; create one with klamm mirror create NAME --config FILE")
+
+			const none = "no mirrors yet; create one with klamm mirror create NAME --config FILE"
+			return app.PrintFound(a, form, mirrorList(all), nil, none)
 		})
 	}
 	a.Watchable(c)
@@ -39,7 +41,8 @@ func list(a *app.App) *cobra.Command {
 
 func describe(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "describe NAME [TOPIC...]", Short: "Show a mirror's lag, its problems, and which groups can move", Args: app.AtLeast("NAME"),
+		Use: "describe NAME [TOPIC...]", Short: "Show a mirror's lag, its problems, and which groups can move",
+		Args: app.AtLeast("NAME"),
 		Long: `Show the state and the lag of a mirror's topics, which groups can move, and what the mirror does not copy. With
 topics, it shows their partitions and only their groups. The exit code is 6 if the mirror has a problem.
 
@@ -112,7 +115,8 @@ func topicList(topics []mirrors.TopicDescription) app.List[mirrors.TopicDescript
 type page struct{ wide, partitions bool }
 
 func (p page) print(w io.Writer, d *mirrors.Description) {
-	fmt.Fprintf(w, "%s   %s   from %s   lag %s", d.Name, d.State, d.Source, humanize.Or(d.Offsets, "unknown", humanize.Number[int64]))
+	lag := humanize.Or(d.Offsets, "unknown", humanize.Number[int64])
+	fmt.Fprintf(w, "%s   %s   from %s   lag %s", d.Name, d.State, d.Source, lag)
 	if d.Seconds > 0 {
 		fmt.Fprintf(w, ", %s behind", behind(d.Lag))
 	}
@@ -171,8 +175,10 @@ func printAborted(w io.Writer, topics []mirrors.TopicDescription) {
 		return
 	}
 
-	fmt.Fprintln(w, "\nThese transactions were open at the failover, and are aborted here. Other partitions may have committed them.")
-	_ = app.PrintTable(w, false, rows, []app.Column[row]{{Name: "topic"}, {Name: "partition"}, {Name: "producer_id"}, {Name: "first_offset"}})
+	fmt.Fprintln(w, "\nThe failover has aborted these open transactions. Other partitions may have committed them.")
+	_ = app.PrintTable(w, false, rows, []app.Column[row]{
+		{Name: "topic"}, {Name: "partition"}, {Name: "producer_id"}, {Name: "first_offset"},
+	})
 }
 
 func printGroups(w io.Writer, groups []mirrors.GroupDescription) {

@@ -25,7 +25,8 @@ const keyBrokers = "bootstrap.servers"
 
 // ownKeys are completed after --set and --unset.
 var ownKeys = []string{
-	keyBrokers, mirrors.KeyTopicsInclude, mirrors.KeyTopicsExclude, mirrors.KeyGroupsInclude, mirrors.KeyGroupsExclude, mirrors.KeyRate,
+	keyBrokers, mirrors.KeyTopicsInclude, mirrors.KeyTopicsExclude, mirrors.KeyGroupsInclude, mirrors.KeyGroupsExclude,
+	mirrors.KeyRate,
 }
 
 // source has the flags that a mirror's properties come from. A later one overrides an earlier one.
@@ -43,7 +44,8 @@ func addSourceFlags(a *app.App, c *cobra.Command) *source {
 	flags.StringArrayVar(&s.topics, "topics", nil, "regular expressions for the topics to copy, with commas (topics.include)")
 
 	keys := client.Map(ownKeys, func(key string) string { return key + "=" })
-	_ = c.RegisterFlagCompletionFunc("set", cobra.FixedCompletions(keys, cobra.ShellCompDirectiveNoSpace|cobra.ShellCompDirectiveNoFileComp))
+	const unfinished = cobra.ShellCompDirectiveNoSpace | cobra.ShellCompDirectiveNoFileComp
+	_ = c.RegisterFlagCompletionFunc("set", cobra.FixedCompletions(keys, unfinished))
 	_ = c.RegisterFlagCompletionFunc("from-profile", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		all, err := a.Profiles()
 		if err != nil {
@@ -152,12 +154,13 @@ func (s *source) refuseSecret(key string, inFile bool) error {
 
 	try := fmt.Sprintf("write the line %s=... into a file that the mirror service may read, and add %s", key, flag("PATH"))
 	if inFile {
-		try = fmt.Sprintf("add %s, if the mirror service may read that file; otherwise give it a copy, and name that", flag(absolute(s.file)))
+		try = fmt.Sprintf("add %s, if the mirror service may read that file; otherwise give it a copy, and name that",
+			flag(absolute(s.file)))
 	}
 	return &failure.Error{
 		Code: failure.CodeConfig,
 		What: key + " holds a secret",
-		Why:  "a mirror's configuration is stored in a topic, so it may only refer to secrets through the service's config providers",
+		Why:  "a mirror's configuration is stored in a topic, so it must refer to secrets through config providers",
 		Try:  try,
 	}
 }
@@ -178,7 +181,8 @@ func providerReference(key, value string) string {
 	}
 
 	user, secret := "", strings.TrimSpace(value)
-	if name, password, ok := strings.Cut(secret, ":"); ok && strings.HasSuffix(key, registryclient.KeyLogin) && !app.IsReference(secret) {
+	name, password, hasUser := strings.Cut(secret, ":")
+	if hasUser && strings.HasSuffix(key, registryclient.KeyLogin) && !app.IsReference(secret) {
 		user, secret = name+":", password
 	}
 

@@ -13,7 +13,8 @@ var (
 		undo: "--cancel",
 	}
 	cancellation = step{
-		Step: mirrors.CancelPromotion, noun: "cancellation", did: "cancelled the promotion of", none: "no topic is being promoted",
+		Step: mirrors.CancelPromotion, noun: "cancellation", did: "cancelled the promotion of",
+		none: "no topic is being promoted",
 	}
 	failingOver = step{
 		Step: mirrors.Failover, noun: "failover", did: "failed over", none: "no topic to fail over",
@@ -23,7 +24,8 @@ var (
 		Step: mirrors.Reverse, noun: "reversal", did: "reversed", none: "no topic to reverse; promote them first",
 	}
 	resynchronization = step{
-		Step: mirrors.Resync, noun: "resync", did: "began to copy again", none: "no topic has stopped; name the topics to copy again",
+		Step: mirrors.Resync, noun: "resync", did: "began to copy again",
+		none:    "no topic has stopped; name the topics to copy again",
 		warning: "The copies will be deleted, and copied again",
 		after: "Klamm keeps the old records for a day; to get them back under another name: " +
 			"klamm topic restore TOPIC --as NAME",

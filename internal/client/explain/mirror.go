@@ -27,6 +27,6 @@ func mirrorCause(ctx context.Context, cl *client.Client, members int, behind []*
 		return Cause{}, false
 	}
 
-	why := fmt.Sprintf("It has no members here, and reads copies that mirror %s writes. It may still run in the source.", first.Mirror)
+	why := fmt.Sprintf("It has no members here, and may still run in the source of mirror %s.", first.Mirror)
 	return Cause{State: Waiting, Why: why, Try: "klamm mirror describe " + first.Mirror}, true
 }

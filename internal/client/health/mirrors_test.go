@@ -19,8 +19,10 @@ func TestAMirrorIsUnhealthyWithAProblemAndWarnsOfLag(t *testing.T) {
 			map[string]string{"orders": "old", "imported": "_import-1"},
 		},
 		"bad mirror old has 1 problem: partition orders/0": {mirror: mirrors.Description{Notes: []mirrors.Note{stopped}}},
-		"warning mirror old is copying, and 10 min":        {mirror: mirrors.Description{State: "copying", Lag: mirrors.Lag{Seconds: 600}}},
-		"warning topic orders is read-only":                {copies: map[string]string{"orders": "deleted"}},
+		"warning mirror old is copying, and 10 min": {
+			mirror: mirrors.Description{State: "copying", Lag: mirrors.Lag{Seconds: 600}},
+		},
+		"warning topic orders is read-only": {copies: map[string]string{"orders": "deleted"}},
 	} {
 		c.mirror.Name = "old"
 		if got := fmt.Sprint(judgeMirrors([]*mirrors.Description{&c.mirror}, c.copies)); !strings.Contains(got, want) {

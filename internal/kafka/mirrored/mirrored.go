@@ -89,8 +89,9 @@ func Describe(ctx context.Context, cl kmsg.Requestor, names ...string) (topics T
 
 	q := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
-		q.Resources = append(q.Resources,
-			kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: Keys()})
+		q.Resources = append(q.Resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: Keys(),
+		})
 	}
 	resp, err := q.RequestWith(ctx, cl)
 	if err != nil {

@@ -28,7 +28,7 @@ type Secrets struct {
 // Resolve replaces the references in a mirror's properties, and checks the files that they name. scrub removes the secrets from a
 // message, and is never nil. The error shows none.
 //
-// Pass the result to client.NewConfig without a function for secrets, which would run cmd: and read file: for the mirror's author.
+// Pass the result to client.NewConfig without a function for secrets, which would run cmd: and read file: for any user.
 func (s *Secrets) Resolve(values map[string]string) (resolved map[string]string, scrub func(string) string, err error) {
 	if s == nil {
 		s = new(Secrets)
@@ -48,7 +48,8 @@ func (s *Secrets) Resolve(values map[string]string) (resolved map[string]string,
 		}
 		if err != nil {
 			scrub = secrets.NewScrubber(provided).Scrub
-			return nil, scrub, &failure.Error{Code: failure.CodeConfig, What: "cannot use the mirror's " + key, Why: scrub(err.Error())}
+			what := "cannot use the mirror's " + key
+			return nil, scrub, &failure.Error{Code: failure.CodeConfig, What: what, Why: scrub(err.Error())}
 		}
 
 		resolved[key] = strings.TrimRight(value, "\r\n") // a directory provider leaves the end of a file's last line
@@ -78,7 +79,8 @@ func (s *Secrets) checkDeclared(value string) error {
 	for _, reference := range secrets.References(value) {
 		name, rest, _ := strings.Cut(strings.Trim(reference, "${}"), ":")
 		if !slices.Contains(declared, name) {
-			return fmt.Errorf("the mirror service has no config provider %s; add these lines to its configuration, and restart it: %s",
+			return fmt.Errorf("the mirror service has no config provider %s; "+
+				"add these lines to its configuration, and restart it: %s",
 				name, strings.Join(s.declaration(declared, name, rest), "  "))
 		}
 	}

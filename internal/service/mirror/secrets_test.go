@@ -33,7 +33,8 @@ func secretFile(t *testing.T) string {
 
 func TestTheRemedyForAnUndeclaredProviderDeclaresIt(t *testing.T) {
 	file := secretFile(t)
-	for _, reference := range []string{"${file:" + file + ":password}", "${env:SOURCE_PASSWORD}", "${dir:" + filepath.Dir(file) + ":source}"} {
+	references := []string{"${file:" + file + ":password}", "${env:SOURCE_PASSWORD}", "${dir:" + filepath.Dir(file) + ":source}"}
+	for _, reference := range references {
 		values := map[string]string{"sasl.password": reference}
 		_, _, err := secretsOf(t).Resolve(values)
 		if err == nil {

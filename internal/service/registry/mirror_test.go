@@ -24,7 +24,8 @@ func TestARegistryOnAMirrorTopicOnlyReads(t *testing.T) {
 	want("GET /subjects", "200", "[]")
 
 	// The topic appears while the registry runs, with the records of Confluent's.
-	if _, err := cl.Admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "_schemas"); err != nil {
+	compacted := map[string]*string{"cleanup.policy": new("compact")}
+	if _, err := cl.Admin.CreateTopic(t.Context(), 1, 1, compacted, "_schemas"); err != nil {
 		t.Fatal(err)
 	}
 	noop := &kgo.Record{Topic: "_schemas", Key: []byte(`{"keytype":"NOOP","magic":0}`)}

@@ -41,7 +41,7 @@ func (w *worker) awaitWritable(ctx context.Context) bool {
 		default:
 			w.setGroupFailure(nil)
 			if !logged {
-				w.logger.Info("this scheduler delivers nothing before a promotion", "event", "delay_topic_mirrored", "reason", err)
+				w.logger.Info("this scheduler waits for a promotion", "event", "delay_topic_mirrored", "reason", err)
 			}
 			logged = true
 		}

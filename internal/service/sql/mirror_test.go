@@ -32,8 +32,8 @@ func TestAQueryWaitsWhileTheCommandTopicOrItsResultIsAMirror(t *testing.T) {
 			}
 
 			if topic != "copies" {
-				refused := s.do("/ksql", script("CREATE STREAM more (n INT) WITH (KAFKA_TOPIC='more', PARTITIONS=1, VALUE_FORMAT='JSON');"))
-				s.want(refused, "400 ", "klamm mirror promote old")
+				const create = "CREATE STREAM more (n INT) WITH (KAFKA_TOPIC='more', PARTITIONS=1, VALUE_FORMAT='JSON');"
+				s.want(s.do("/ksql", script(create)), "400 ", "klamm mirror promote old")
 				if strings.Contains(c.topics(), "more") {
 					t.Error("the refused statement has created its topic")
 				}
