@@ -28,7 +28,7 @@ func restoreCluster(a *app.App) *cobra.Command {
   klamm cluster restore --from-store 4L6g3nShT-eMCtK--X86sw --take-over`,
 		Long: `Make this cluster what another one was at its newest complete restore point: topics, groups, transactions,
 schemas, connectors, queries, settings, quotas and ACLs. Both need the same rsm.config settings, and this one must
-be new. Keep clients away until the command has finished. Connectors come back paused.
+be new. Keep clients away until the command has finished. Connectors and mirrors come back paused.
 
 Untiered records are copied to the disks. Tiered topics read the old cluster's objects where they are, and delete
 them only with --take-over. Another run continues, and undoes no later change.
