@@ -52,7 +52,7 @@ func operate(ctx context.Context, o options) (err error) {
 
 	r.site = newSite(filepath.Join(o.dir, "production"), o.port, o.klamm, store)
 	r.site.release = cmp.Or(o.earlier, o.klamm)
-	defer r.site.kill()
+	defer func() { r.site.kill() }() // a move replaces it
 
 	r.customers = &customers{model: r.model, site: r.site, database: r.database, rng: rand.New(rand.NewPCG(o.seed, 1))}
 	defer r.customers.stop()
@@ -135,6 +135,29 @@ func report(name string, err error) {
 
 // audit returns an audit of the production site.
 func (r *run) audit() audit { return audit{site: r.site, model: r.model, database: r.database} }
+
+// prepareSite writes the files of a second site, at the ports that the present one does not use.
+func (r *run) prepareSite(ctx context.Context, name string) (*site, error) {
+	port := r.port
+	if r.site.port == port {
+		port += sitePorts
+	}
+
+	s := newSite(filepath.Join(r.dir, r.newName(name)), port, r.klamm, r.site.store)
+	s.services = allServices
+	s.teamPassword = r.site.teamPassword
+
+	// Users keep their passwords, so the new site needs the administrator's and the nodes'.
+	if err := os.MkdirAll(s.path(secureDir, "clients"), 0o700); err != nil {
+		return nil, err
+	}
+	for _, secret := range []string{"clients/password", "node.password"} {
+		if err := os.Link(r.site.path(secureDir, secret), s.path(secureDir, secret)); err != nil {
+			return nil, err
+		}
+	}
+	return s, s.writeFiles(ctx, firstNodes)
+}
 
 // newName returns a name that the run has not used yet.
 func (r *run) newName(prefix string) string {

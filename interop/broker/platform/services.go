@@ -18,6 +18,8 @@ const (
 	scheduler service = "scheduler"
 	rest      service = "rest"
 	console   service = "console"
+	// mirror runs only at a site that the business moves to, so it is not among allServices.
+	mirror service = "mirror"
 )
 
 var (
@@ -70,9 +72,9 @@ func (s *site) settingsOf(name service, id int) []string {
 
 	switch name {
 	case registry:
-		return append(login("kafkastore.", servicesUser), listener[0], certificate)
+		return append(login("kafkastore.", servicesUser, servicePassword), listener[0], certificate)
 	case connect:
-		return slices.Concat(listener, login("", servicesUser), []string{
+		return slices.Concat(listener, login("", servicesUser, servicePassword), []string{
 			"allowed.paths=" + s.path(publicDir),
 			"offset.storage.partitions=2",
 			"status.storage.partitions=2",
@@ -82,22 +84,25 @@ func (s *site) settingsOf(name service, id int) []string {
 			"scheduled.rebalance.max.delay.ms=3000",
 		})
 	case sql:
-		return slices.Concat(listener, login("", servicesUser), []string{
+		return slices.Concat(listener, login("", servicesUser, servicePassword), []string{
 			"klamm.postgres.listener=",
 			"ksql.streams.state.dir=" + s.path(nodeDir(id)+"-sql-state"),
 			"ksql.schema.registry.url=" + strings.Join(s.urls(registry), ","),
 		})
 	case scheduler:
-		return login("", string(scheduler))
+		return login("", string(scheduler), servicePassword)
+	case mirror:
+		return append(login("", "admin", s.adminPassword()), "allowed.paths="+s.path(sourcesDir), "config.providers=file",
+			"config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider")
 	}
 
 	return listener // it has only its users' logins
 }
 
-func login(prefix, user string) []string {
+func login(prefix, user, password string) []string {
 	const module = "org.apache.kafka.common.security.scram.ScramLoginModule"
 	return []string{
 		prefix + "sasl.mechanism=SCRAM-SHA-512",
-		fmt.Sprintf("%ssasl.jaas.config=%s required username=%q password=%q;", prefix, module, user, servicePassword),
+		fmt.Sprintf("%ssasl.jaas.config=%s required username=%q password=%q;", prefix, module, user, password),
 	}
 }

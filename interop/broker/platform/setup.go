@@ -24,6 +24,9 @@ const (
 	sink    = "totals"
 )
 
+// tiered are the settings of the tiered topics.
+var tiered = []string{"remote.storage.enable=true", "local.retention.ms=5000"}
+
 // statements create the persistent query. Running them again changes nothing.
 const statements = `SET 'auto.offset.reset'='earliest';
 CREATE STREAM IF NOT EXISTS orders WITH (KAFKA_TOPIC='` + business.Orders + `', VALUE_FORMAT='AVRO');
@@ -98,7 +101,6 @@ func (r *run) createTopics(ctx context.Context) error {
 		}
 		return from("topics.md", "topic create", args...)
 	}
-	tiered := []string{"remote.storage.enable=true", "local.retention.ms=5000"}
 	const queue = "share.auto.offset.reset=earliest,share.isolation.level=read_committed,share.delivery.count.limit=10"
 
 	return s.do(ctx,
@@ -175,7 +177,7 @@ func (r *run) startSink(ctx context.Context) error {
 	)
 }
 
-// createConnector creates a connector with text keys and Avro values.
+// createConnector creates or replaces a connector with text keys and Avro values.
 func (r *run) createConnector(ctx context.Context, name string, settings ...string) error {
 	s := r.site
 	authority, err := os.ReadFile(s.authority())
@@ -202,5 +204,5 @@ func (r *run) createConnector(ctx context.Context, name string, settings ...stri
 		return err
 	}
 
-	return s.do(ctx, s.withServices(from("connect.md", "connect create", file)))
+	return s.do(ctx, s.withServices(from("connect.md", "connect create", file, "--replace")))
 }

@@ -164,6 +164,12 @@ func (s *site) shopAccess() business.Access {
 	return a
 }
 
+// adminPassword returns "" if the file is missing, and the login then fails.
+func (s *site) adminPassword() string {
+	password, _ := os.ReadFile(s.path(secureDir, "clients", "password"))
+	return strings.TrimSpace(string(password))
+}
+
 func (s *site) clientProperties() string { return s.path(secureDir, "clients", "client.properties") }
 
 func (s *site) authority() string { return s.path(secureDir, "clients", "ca.pem") }

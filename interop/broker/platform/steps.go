@@ -24,4 +24,5 @@ var steps = []step{
 	{"rewind-topic", (*run).rewindTopic},
 	{"drill", (*run).drill},
 	{"disaster", (*run).disaster},
+	{"move", (*run).move},
 }

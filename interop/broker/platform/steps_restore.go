@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
@@ -28,23 +26,12 @@ func (r *run) drill(ctx context.Context) error {
 		return err
 	}
 
-	s := newSite(filepath.Join(r.dir, r.newName("drill")), r.port+sitePorts, r.klamm, r.site.store)
-	s.services = allServices
-	s.teamPassword = r.site.teamPassword
+	s, err := r.prepareSite(ctx, "drill")
+	if err != nil {
+		return err
+	}
 	defer s.kill()
 
-	// Users keep their passwords, so the new site needs the administrator's and the nodes'.
-	if err := os.MkdirAll(s.path(secureDir, "clients"), 0o700); err != nil {
-		return err
-	}
-	for _, secret := range []string{"clients/password", "node.password"} {
-		if err := os.Link(r.site.path(secureDir, secret), s.path(secureDir, secret)); err != nil {
-			return err
-		}
-	}
-	if err := s.writeFiles(ctx, firstNodes); err != nil {
-		return err
-	}
 	if err := errors.Join(s.restore(ctx, old), r.crashProgram()); err != nil {
 		return err
 	}
