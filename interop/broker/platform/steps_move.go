@@ -151,7 +151,9 @@ func (r *run) promote(ctx context.Context, old *site) error {
 	}
 
 	err = s.do(ctx,
-		from("migrate.md", "profile create", mirrorName, "--use=false", "--command-config", old.clientProperties()),
+		from("migrate.md", "profile create", mirrorName, "--use=false", "-b", old.address(1),
+			"-X", "security.protocol=SASL_SSL", "-X", "ssl.ca.location="+old.authority(), "-X", "sasl.mechanism=SCRAM-SHA-512",
+			"-X", "sasl.username=admin", "-X", "sasl.password=file:"+old.path(secureDir, "clients", "password")),
 		from("migrate.md", "cluster compare", "--profile", mirrorName, "--to-profile", secureDir, "--wait", "--timeout", "2m"),
 	)
 	if err != nil {
