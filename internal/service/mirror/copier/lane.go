@@ -28,7 +28,7 @@ const (
 	maxWait = 500 * time.Millisecond
 	// A lane that has caught up lets records gather, because each request costs as much as many of them, and more so with many
 	// partitions or with shifts to store.
-	gatherTime         = 10 * time.Millisecond
+	gatherTime         = 40 * time.Millisecond
 	gatherPerPartition = 50 * time.Microsecond
 	gatherForRewrite   = 200 * time.Millisecond
 )
@@ -122,11 +122,15 @@ func (l *lane) round(ctx context.Context) {
 	l.sending = l.send(ctx, loads, memory)
 	l.rotate(loads)
 
+	behind := slices.ContainsFunc(loads, (*load).behind)
 	switch {
 	case bytes >= size/2:
 		l.size = min(2*l.size, maxFetch)
-	case !slices.ContainsFunc(loads, (*load).behind):
+	case bytes < size/8 && !behind:
 		l.size = max(l.size*3/4, minFetch)
+	}
+
+	if !behind && bytes < size*3/4 {
 		backoff.Sleep(ctx, time.Until(began.Add(l.gatherTime())))
 	}
 }

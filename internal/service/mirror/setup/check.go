@@ -121,7 +121,7 @@ func (c *check) addTopic(p pair, name string, r reconcile.Result) {
 
 	if tiering.Enabled(p.from.Topics[name].Configs) && !tiering.Enabled(p.to.Topics[name].Configs) {
 		c.inform(reconcile.KindTopic, name,
-			fmt.Sprintf("klamm topic config %s --set %s=true in the destination", name, tiering.KeyEnable),
+			fmt.Sprintf("klamm topic alter %s --set %s=true in the destination", name, tiering.KeyEnable),
 			"it has tiered storage in the source, but its copy keeps all records on the brokers' disks")
 	}
 }
