@@ -328,3 +328,21 @@ func TestAFirstAppendThatFailsIsNoLossOfRecords(t *testing.T) {
 		}
 	})
 }
+
+func TestACopyThatHasLostItsOldRecordsIsAProblem(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "orders", 1, 1)
+		f.old.mustWrite("orders", 0, numbered("a", 10)...)
+		f.start()
+		f.create()
+		f.caughtUp()
+
+		f.new.trim("orders", 10)
+		f.awaitProblem("lacks offsets 0 to 9")
+
+		f.take(mirrors.Resync, "orders")
+		if d := f.caughtUp(); f.same("orders", 1) != 10 || len(d.Problems()) > 0 {
+			t.Errorf("%+v", d)
+		}
+	})
+}

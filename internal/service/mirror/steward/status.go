@@ -89,7 +89,7 @@ func (s *Steward) status() *mirrors.Status {
 	s.marks = marks
 
 	status.Groups, status.Notes = s.describeGroups()
-	status.Notes = slices.Concat(s.lateWrites(topics), s.refusedNotes(), status.Notes)
+	status.Notes = slices.Concat(s.lateWrites(topics), s.startNotes, s.refusedNotes(), status.Notes)
 	if notes := s.settingsNotes.Load(); notes != nil {
 		status.Notes = append(status.Notes, *notes...)
 	}

@@ -77,6 +77,7 @@ type Steward struct {
 	doubts        doubts
 	refused       map[string]refusal // the source's topics that cannot be mirrored
 	listed        bool
+	startNotes    []mirrors.Note
 	still         map[string]standstill
 	waiting       map[string]string    // what the step of each topic waits for
 	locked        map[string]time.Time // when a reversal has made each old original read-only
@@ -164,6 +165,7 @@ func (s *Steward) round(ctx context.Context, paused bool) error {
 	}
 
 	s.watchTopics(ctx, v)
+	s.startNotes = s.compareStarts(ctx, v)
 	s.moveGroups(ctx, v, groups)
 
 	clear(s.waiting)
