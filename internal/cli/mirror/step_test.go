@@ -106,10 +106,24 @@ func TestAFailoverListsTheTransactionsThatItAborts(t *testing.T) {
 	wait := f.start(t.Context(), "failover", "old", "-y")
 
 	f.awaitPhase(mirrors.FailingOver)
-	cut := &mirrors.Cut{Original: []int64{9}, Failover: true, Aborted: []mirrors.Transaction{{ProducerID: 1234, FirstOffset: 7}}}
+	aborted := []mirrors.Transaction{{ProducerID: 1234, FirstOffset: 7}}
+	cut := &mirrors.Cut{Original: []int64{9}, Copy: []int64{10}, Failover: true, Aborted: aborted}
 	f.write(f.old.PutTopic("orders", &mirrors.Topic{Phase: mirrors.Promoted, Cut: cut}))
 
 	if out, err := wait(); err != nil || !strings.Contains(strings.Join(strings.Fields(out), " "), "orders 0 1234 7") {
+		t.Errorf("got %v:\n%s", err, out)
+	}
+}
+
+func TestAStepFailsIfItsTopicLeavesTheMirror(t *testing.T) {
+	f := newFixture(t)
+	f.listOrders()
+	wait := f.start(t.Context(), "failover", "old", "-y")
+
+	f.awaitPhase(mirrors.FailingOver)
+	f.write(f.old.PutTopic("orders", nil))
+
+	if out, err := wait(); err == nil || !strings.Contains(err.Error(), "orders") {
 		t.Errorf("got %v:\n%s", err, out)
 	}
 }

@@ -100,9 +100,12 @@ func (s *Store) Await(ctx context.Context, mirror string, step Step, topics []st
 	described []TopicDescription, err error,
 ) {
 	err = s.await(ctx, func() (bool, error) {
-		m, err := s.find(mirror)
+		m, err := s.findUsable(mirror)
 		if err != nil {
 			return false, err
+		}
+		if i := slices.IndexFunc(topics, func(name string) bool { return m.Topics[name] == nil }); i >= 0 {
+			return false, refuse("klamm mirror describe "+mirror, "could not %s topic %s: it has left the mirror", step.Verb, topics[i])
 		}
 
 		d := Describe(m, s.cl.Now())
