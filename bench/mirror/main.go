@@ -1,7 +1,7 @@
 //go:build linux
 
-// Command mirror compares the CPU time and the memory that the service mirror and MirrorMaker 2 need to copy the same records from
-// Apache Kafka to Klamm. It needs Linux, java and mvn, and uses only 127.0.0.1. Run it in the root of the tree:
+// Command mirror compares the CPU time and the memory that the mirror service and MirrorMaker 2 need to copy the same records
+// from Apache Kafka to Klamm. It needs Linux, java and mvn, and uses only 127.0.0.1. Run it in the root of the tree:
 //
 //	go run ./bench/mirror -klamm ./klamm
 package main

@@ -118,7 +118,8 @@ func TestEveryCommandHasAScript(t *testing.T) {
 func TestListsAndPagesCanBeWatched(t *testing.T) {
 	leaves(func(path string, c *cobra.Command) {
 		noun, _, _ := strings.Cut(path, " ")
-		live := slices.Contains([]string{"topic", "group", "share", "txn", "cluster", "node", "client", "partition", "local", "backup", "mirror"}, noun)
+		live := slices.Contains([]string{"topic", "group", "share", "txn", "cluster", "node", "client", "partition", "local",
+			"backup", "mirror"}, noun)
 		if live && slices.Contains([]string{"list", "describe", "health", "lag"}, c.Name()) && c.Flags().Lookup("watch") == nil {
 			t.Errorf("klamm %s has no --watch", path)
 		}

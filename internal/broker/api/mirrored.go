@@ -67,6 +67,10 @@ func (api *produceAPI) appendMirroredSlot(ctx context.Context, s *scratch, m mir
 	ctx, cancel := context.WithDeadline(ctx, arrived.Add(head.timeout))
 	defer cancel()
 
-	l.err = l.partition.AppendMirrored(ctx, &l.produced, m.Append, replica.AppendOptions{Acks: head.acks, Epoch: -1, Now: arrived})
+	l.err = l.partition.AppendMirrored(ctx, &l.produced, m.Append, replica.AppendOptions{
+		Acks:  head.acks,
+		Epoch: -1,
+		Now:   arrived,
+	})
 	api.metrics.appended(l)
 }

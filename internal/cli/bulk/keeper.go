@@ -103,7 +103,8 @@ func (k *keeper) check(ctx context.Context, there bool) (interrupted bool, err e
 	ends, err := k.to.ends(ctx)
 	for _, p := range slices.Sorted(maps.Keys(ends)) {
 		if ends[p] > 0 {
-			return false, k.refuse("a topic that does not exist yet", "its partition %d has used the offsets below %d", p, ends[p])
+			return false, k.refuse("a topic that does not exist yet",
+				"its partition %d has used the offsets below %d", p, ends[p])
 		}
 	}
 	return false, err

@@ -45,7 +45,12 @@ retention has deleted on one side are no difference.`,
 
 		return both(a.RunLong, b.RunLong, c, func(ctx context.Context, from, to *client.Client) error {
 			progress := a.Progress("read", 0)
-			o := equality.Options{Topics: topics, SameOffsets: *sameOffsets, Progress: progress.Add, Waiting: sayWaiting(a, progress)}
+			o := equality.Options{
+				Topics:      topics,
+				SameOffsets: *sameOffsets,
+				Progress:    progress.Add,
+				Waiting:     sayWaiting(a, progress),
+			}
 			if *wait {
 				o.Wait = a.Timeout()
 			}
@@ -71,7 +76,8 @@ func sayWaiting(a *app.App, progress *app.Progress) func([]equality.Difference) 
 		said = a.Time()
 
 		progress.Done()
-		a.Say("waiting for %s; %s: %s", humanize.List(client.Map(behind, partitionName)), partitionName(behind[0]), behind[0].Reason)
+		a.Say("waiting for %s; %s: %s", humanize.List(client.Map(behind, partitionName)), partitionName(behind[0]),
+			behind[0].Reason)
 	}
 }
 

@@ -221,7 +221,12 @@ func (p *copying) note(r reconcile.Result) {
 		pairs := client.Map(r.Refused.Keys(), func(key string) string { return key + "=" + r.Refused[key] })
 		details = append(details, "without "+strings.Join(pairs, ", ")+", which the other cluster does not support")
 	}
-	p.rows = append(p.rows, copied{Kind: string(r.Kind), Name: r.Name, Result: string(r.Action), Detail: strings.Join(details, "; ")})
+	p.rows = append(p.rows, copied{
+		Kind:   string(r.Kind),
+		Name:   r.Name,
+		Result: string(r.Action),
+		Detail: strings.Join(details, "; "),
+	})
 }
 
 // shape describes the partitions and replicas of a new topic.

@@ -106,7 +106,8 @@ func TestCompareFindsWhatAMirrorHasNotCopied(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	run(0, "", old, "topic", "replay", "orders", "orders", "--to-brokers", now)
-	if r = run(0, "", old, "cluster", "compare", "--to-brokers", now, "--wait"); !strings.Contains(r.Err, "the same 3 records in 2 partitions, at the same offsets") {
+	if r = run(0, "", old, "cluster", "compare", "--to-brokers", now, "--wait"); !strings.Contains(r.Err,
+		"the same 3 records in 2 partitions, at the same offsets") {
 		t.Errorf("%+v", r)
 	}
 	run(0, "4\n", old, "produce", "orders", "-p", "1", "--timestamp", "2026-01-31T11:00:00Z")
@@ -118,7 +119,8 @@ func TestCompareFindsWhatAMirrorHasNotCopied(t *testing.T) {
 func TestCopyLeavesTheKeysOfMirrorsBehindAndWarnsOfAppendTimes(t *testing.T) {
 	all := func(a *app.App) []*cobra.Command { return append(nouns(a), topic.Noun(a)) }
 	old, now := apptest.Broker(t), apptest.Broker(t)
-	apptest.Run(t, all, old, "", "topic", "create", "audit", "-c", "message.timestamp.type=LogAppendTime", "-c", mirroring.KeyName+"=m")
+	apptest.Run(t, all, old, "", "topic", "create", "audit", "-c", "message.timestamp.type=LogAppendTime", "-c",
+		mirroring.KeyName+"=m")
 
 	r := apptest.Run(t, all, old, "", "cluster", "copy", "--to-brokers", now)
 	if r.Exit != 0 || strings.Contains(r.Out, mirroring.KeyName) || !strings.Contains(r.Err, "LogAppendTime in audit") {

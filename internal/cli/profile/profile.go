@@ -187,7 +187,8 @@ func create(a *app.App) *cobra.Command {
 			a.Say("it is now the current profile, which commands use by default")
 		}
 		if isFirst {
-			a.Say("every command without -b or --profile now goes to %s, because this is your first profile", strings.Join(p.Brokers, ","))
+			a.Say("every command without -b or --profile now goes to %s, because this is your first profile",
+				strings.Join(p.Brokers, ","))
 			a.Say("to undo that: klamm profile use ''; to avoid it: --use=false")
 		}
 		return nil

@@ -60,7 +60,8 @@ func printPending(w io.Writer, p delays.Pending) {
 		fmt.Fprintln(w, "only a part of the topic was read; a longer --timeout reads more")
 	}
 	if p.Mirror != "" {
-		fmt.Fprintf(w, "nothing is delivered here until the topic and its target are promoted with klamm mirror promote %s\n", p.Mirror)
+		fmt.Fprintf(w, "nothing is delivered here until the topic and its target are promoted with klamm mirror promote %s\n",
+			p.Mirror)
 	} else if !p.Scheduler {
 		fmt.Fprintln(w, "no scheduler serves this topic; add scheduler to klamm.services, or run klamm scheduler serve")
 	}

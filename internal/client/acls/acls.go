@@ -74,7 +74,9 @@ func CreateEach(ctx context.Context, cl *client.Client, entries []acl.Entry) []e
 	if err != nil || len(a.Results) != len(entries) {
 		return slices.Repeat([]error{cmp.Or(err, errIncomplete)}, len(entries))
 	}
-	return client.Map(a.Results, func(r kmsg.CreateACLsResponseResult) error { return failure.OfCode(r.ErrorCode, r.ErrorMessage) })
+	return client.Map(a.Results, func(r kmsg.CreateACLsResponseResult) error {
+		return failure.OfCode(r.ErrorCode, r.ErrorMessage)
+	})
 }
 
 var errIncomplete = errors.New("the broker's response does not have a result for each ACL")

@@ -197,7 +197,11 @@ func TestOnlyTheSameCommittedRecordsAreEqual(t *testing.T) {
 			from.create(t, topic, c.config, c.here)
 			to.create(t, topic, c.config, c.there)
 
-			r, err := Compare(t.Context(), from.Client, to.Client, Options{Topics: []string{topic}, SameOffsets: c.exact, maxKeys: 4})
+			r, err := Compare(t.Context(), from.Client, to.Client, Options{
+				Topics:      []string{topic},
+				SameOffsets: c.exact,
+				maxKeys:     4,
+			})
 			must(t, err)
 			if got := strings.ReplaceAll(summary(r), topic, "T"); got != c.want {
 				t.Errorf("got %q, want %q: %+v", got, c.want, r.Differences)

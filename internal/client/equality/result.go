@@ -129,7 +129,8 @@ func (c *comparison) result() *Result {
 		}
 		if total > 0 {
 			slices.Sort(topics)
-			r.Warnings = append(r.Warnings, fmt.Sprintf(format, humanize.Count(total, noun), humanize.List(slices.Compact(topics))))
+			r.Warnings = append(r.Warnings, fmt.Sprintf(format, humanize.Count(total, noun),
+				humanize.List(slices.Compact(topics))))
 		}
 	}
 	warn("retention has deleted %s of %s only in the other cluster", "old record", func(p *partition) int64 { return p.expired })

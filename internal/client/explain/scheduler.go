@@ -25,7 +25,8 @@ func schedulerCause(ctx context.Context, cl *client.Client, group string) (Cause
 		why := fmt.Sprintf("It holds the scheduler's checkpoints for %s, whose pending records could not be read.", topic)
 		return Cause{State: Waiting, Why: why, Try: list}, true
 	case pending.Mirror != "":
-		why := fmt.Sprintf("The delay topic %s or its target is a mirror, so nothing is delivered here before a promotion.", topic)
+		why := fmt.Sprintf("The delay topic %s or its target is a mirror, so nothing is delivered here before a promotion.",
+			topic)
 		return Cause{State: Waiting, Why: why, Try: "klamm mirror describe " + pending.Mirror}, true
 	case !pending.Scheduler:
 		why := fmt.Sprintf("No scheduler serves the delay topic %s, so its records are not delivered.", topic)

@@ -112,7 +112,8 @@ func (r Result) Headline() string {
 // Only these decide whether a node may stop, because the others may need that restart, or an operator.
 func (checks Report) OfNodes() Report {
 	return slices.DeleteFunc(slices.Clone(checks), func(k Result) bool {
-		return slices.Contains([]string{Services, Connectors, Queries, DelayTopics, Mirrors, Balancer, TieredStorage, Backups}, k.Check)
+		return slices.Contains([]string{Services, Connectors, Queries, DelayTopics, Mirrors, Balancer, TieredStorage, Backups},
+			k.Check)
 	})
 }
 
@@ -131,7 +132,9 @@ func (s *Cluster) checkCompaction(ctx context.Context, cl *client.Client) []Resu
 }
 
 // topicSettings returns min.insync.replicas of all topics for which the brokers report it, and the mirror of each read-only one.
-func topicSettings(ctx context.Context, cl *client.Client, topics kadm.TopicDetails) (minISRs map[string]int, copies map[string]string) {
+func topicSettings(ctx context.Context, cl *client.Client, topics kadm.TopicDetails) (
+	minISRs map[string]int, copies map[string]string,
+) {
 	const atOnce, keyMinISR = 2000, "min.insync.replicas"
 	minISRs = make(map[string]int, len(topics))
 	copies = map[string]string{}

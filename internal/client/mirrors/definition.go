@@ -163,7 +163,8 @@ func splitPatterns(list string) (patterns []string) {
 func (d *Definition) setRate(value string) error {
 	rate, err := humanize.ParseSize(strings.TrimSpace(value))
 	if err != nil || rate < 0 {
-		return invalidKey(KeyRate, fmt.Sprintf("%q is not a number of bytes", value), "write a size such as 50MB, or 0 for no limit")
+		return invalidKey(KeyRate, fmt.Sprintf("%q is not a number of bytes", value),
+			"write a size such as 50MB, or 0 for no limit")
 	}
 
 	d.BytesPerSecond = rate
@@ -177,7 +178,7 @@ func checkName(name string) error {
 	return &failure.Error{
 		Code: failure.CodeUsage,
 		What: fmt.Sprintf("%q cannot be the name of a mirror", name),
-		Why:  fmt.Sprintf("a name has up to %d letters, digits, dots, hyphens and underscores, and begins with a letter or a digit", maxName),
+		Why:  fmt.Sprintf("use up to %d letters, digits, dots, hyphens and underscores, with a letter or a digit first", maxName),
 		Try:  "a name such as old-cluster",
 	}
 }
@@ -187,7 +188,8 @@ func unknownKey(key string) error {
 	if similar := failure.Nearest(key, own); similar != "" {
 		return invalidKey(key, "a mirror has no such key", "write "+similar)
 	}
-	return invalidKey(key, client.CheckProperty(key).Error(), "correct or remove it; a mirror's own keys are "+strings.Join(own, ", "))
+	return invalidKey(key, client.CheckProperty(key).Error(),
+		"correct or remove it; a mirror's own keys are "+strings.Join(own, ", "))
 }
 
 func invalidKey(key, why, try string) error {

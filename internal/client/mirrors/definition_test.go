@@ -73,7 +73,8 @@ func TestWhatIsWrongInADefinitionIsNamedWithoutItsSecret(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add("topics.include", `a,b{1,2},\{,`)
 	f.Fuzz(func(t *testing.T, key, value string) {
-		if d, err := Parse("move", map[string]string{"bootstrap.servers": "old", key: value}); err == nil && d.CopiesTopic(StateTopic) {
+		if d, err := Parse("move", map[string]string{"bootstrap.servers": "old", key: value}); err == nil &&
+			d.CopiesTopic(StateTopic) {
 			t.Error("the state topic is copied")
 		}
 	})

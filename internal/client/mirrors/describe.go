@@ -86,11 +86,13 @@ func (d *describer) findHold() {
 	case unusable != nil:
 		d.hold(StateStopped, unusable.Error(), "use the release that wrote it", true)
 	case m.Restored:
-		d.hold(StatePaused, "the cluster was restored", "klamm mirror resume "+d.Name+", once no other cluster runs this mirror", true)
+		try := "klamm mirror resume " + d.Name + ", once no other cluster runs this mirror"
+		d.hold(StatePaused, "the cluster was restored", try, true)
 	case m.Paused:
 		d.hold(StatePaused, "an operator has paused it", "klamm mirror resume "+d.Name, false)
 	case quiet > silence:
-		d.hold(StateWaiting, "the service mirror has not reported for "+humanize.Duration(quiet.Round(time.Second)), tryService, true)
+		reason := "the mirror service has not reported for " + humanize.Duration(quiet.Round(time.Second))
+		d.hold(StateWaiting, reason, tryService, true)
 	case d.status.Problem != nil:
 		d.hold(StateWaiting, d.status.Problem.What, d.status.Problem.Try, d.status.Problem.Problem)
 	case !d.status.Listed:
@@ -101,6 +103,10 @@ func (d *describer) findHold() {
 func (d *describer) hold(state, reason, try string, problem bool) {
 	d.held, d.heldReason = state, reason
 	d.Notes = append(d.Notes, Note{Kind: "mirror", Name: d.Name, What: reason, Try: try, Problem: problem})
+}
+
+func (d *describer) problem(kind, name, what, try string) {
+	d.Notes = append(d.Notes, Note{Kind: kind, Name: name, What: what, Try: try, Problem: true})
 }
 
 func (d *describer) topic(name string) TopicDescription {
@@ -119,7 +125,13 @@ func (d *describer) topic(name string) TopicDescription {
 	if record.Phase == Promoted {
 		t.Aborted = append(t.Aborted, record.Cut.Aborted...)
 		for i, end := range record.Cut.Original {
-			p := PartitionDescription{Partition: int32(i), State: StatePromoted, End: end, Copied: end, Lag: Lag{Offsets: new(int64)}}
+			p := PartitionDescription{
+				Partition: int32(i),
+				State:     StatePromoted,
+				End:       end,
+				Copied:    end,
+				Lag:       Lag{Offsets: new(int64)},
+			}
 			t.Partitions = append(t.Partitions, p)
 		}
 		return t
@@ -145,7 +157,7 @@ func (d *describer) topic(name string) TopicDescription {
 	switch {
 	case record.Stop != "" && (record.Phase == Copying || record.Phase == Promoting):
 		t.State, t.Reason = StateStopped, record.Stop
-		d.Notes = append(d.Notes, Note{Kind: "topic", Name: name, What: record.Stop, Try: d.tryStopped(name), Problem: true})
+		d.problem("topic", name, record.Stop, d.tryStopped(name))
 	case record.Phase == Copying && len(t.Partitions) == 0:
 		t.State, t.Reason = cmp.Or(d.held, StateStarting), d.heldReason
 	}
@@ -153,7 +165,12 @@ func (d *describer) topic(name string) TopicDescription {
 }
 
 func (d *describer) partition(id PartitionID, status TopicStatus) PartitionDescription {
-	p := PartitionDescription{Partition: id.Index, State: StateCopying, End: status.Ends[id.Index], Copied: status.Copied[id.Index]}
+	p := PartitionDescription{
+		Partition: id.Index,
+		State:     StateCopying,
+		End:       status.Ends[id.Index],
+		Copied:    status.Copied[id.Index],
+	}
 
 	complete := status.Complete[id.Index]
 	if d.held != "" && d.held != StateStarting && complete == 0 {
@@ -179,12 +196,12 @@ func (d *describer) partition(id PartitionID, status TopicStatus) PartitionDescr
 		p.State, p.Reason = StateStopped, d.stored.Topics[id.Topic].Stop
 	case stop != "":
 		p.State, p.Reason = StateStopped, stop
-		d.Notes = append(d.Notes, Note{Kind: "partition", Name: id.String(), What: stop, Try: d.tryStopped(id.Topic), Problem: true})
+		d.problem("partition", id.String(), stop, d.tryStopped(id.Topic))
 	case d.held != "":
 		p.State, p.Reason = d.held, d.heldReason
 	case d.waits[id] != "":
 		p.State, p.Reason = StateWaiting, d.waits[id]
-		d.Notes = append(d.Notes, Note{Kind: "partition", Name: id.String(), What: p.Reason, Problem: true})
+		d.problem("partition", id.String(), p.Reason, "")
 	}
 	return p
 }
@@ -200,7 +217,7 @@ func (d *describer) addGroups() {
 			g.State, g.Reason = GroupWaiting, cmp.Or(d.heldReason, "the mirror is starting")
 		}
 		if g.State == GroupSplit {
-			d.Notes = append(d.Notes, Note{Kind: "group", Name: g.Name, What: g.Reason, Try: "stop its members in one cluster", Problem: true})
+			d.problem("group", g.Name, g.Reason, "stop its members in one cluster")
 		}
 		d.Groups = append(d.Groups, g)
 	}

@@ -44,7 +44,11 @@ func (s *Store) Check(ctx context.Context, d *Definition) (*Plan, error) {
 	err := s.await(ctx, func() (bool, error) {
 		c := s.state.Checks[id]
 		if c == nil {
-			return false, &failure.Error{Code: failure.CodeTimeout, What: "the service mirror has not answered in time", Try: "read its log"}
+			return false, &failure.Error{
+				Code: failure.CodeTimeout,
+				What: "the mirror service has not answered in time",
+				Try:  "read its log",
+			}
 		}
 		plan = c.Plan
 		return plan != nil, nil
@@ -124,7 +128,12 @@ func (p *Plan) Err(mirror string) error {
 	if p.Refusal == nil {
 		return nil
 	}
-	return &failure.Error{Code: failure.CodeConfig, What: "mirror " + mirror + " cannot work", Why: p.Refusal.What, Try: p.Refusal.Try}
+	return &failure.Error{
+		Code: failure.CodeConfig,
+		What: "mirror " + mirror + " cannot work",
+		Why:  p.Refusal.What,
+		Try:  p.Refusal.Try,
+	}
 }
 
 // Pause stops a mirror's copying. It returns once the instances have had the time to notice.
@@ -177,7 +186,8 @@ func (s *Store) checkDelete(name string, force bool) (readOnly []string, err err
 	readOnly = topicsWhere(m, func(t *Topic) bool { return t.Phase != Promoted })
 	if len(readOnly) > 0 && !force {
 		try := fmt.Sprintf("klamm mirror promote %[1]s or klamm mirror failover %[1]s first, or --force to leave them so", name)
-		return readOnly, refuse(try, "mirror %s still has %s: %s", name, humanize.Count(len(readOnly), "read-only topic"), humanize.Some(readOnly, 5, "and more"))
+		return readOnly, refuse(try, "mirror %s still has %s: %s", name, humanize.Count(len(readOnly), "read-only topic"),
+			humanize.Some(readOnly, 5, "and more"))
 	}
 	return readOnly, nil
 }
@@ -208,7 +218,11 @@ func (s *Store) checkUnused(name string) error {
 	if s.state.Mirror(name) == nil {
 		return nil
 	}
-	return &failure.Error{Code: failure.CodeExists, What: "mirror " + name + " exists already", Try: "klamm mirror describe " + name}
+	return &failure.Error{
+		Code: failure.CodeExists,
+		What: "mirror " + name + " exists already",
+		Try:  "klamm mirror describe " + name,
+	}
 }
 
 // await returns once done reports true or fails. It also fails if no instance of the service runs.
@@ -230,7 +244,11 @@ func (s *Store) await(ctx context.Context, done func() (bool, error)) error {
 		case absent && err != nil:
 			return failure.Wrap(err, "could not read the mirrors from topic %s", StateTopic)
 		case absent:
-			return &failure.Error{Code: failure.CodeNotHere, What: "the service mirror does not run in this cluster", Try: tryService}
+			return &failure.Error{
+				Code: failure.CodeNotHere,
+				What: "the mirror service does not run in this cluster",
+				Try:  tryService,
+			}
 		case !client.Sleep(ctx, pollInterval):
 			return ctx.Err()
 		}

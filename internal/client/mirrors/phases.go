@@ -105,7 +105,8 @@ func (s *Store) Await(ctx context.Context, mirror string, step Step, topics []st
 			return false, err
 		}
 		if i := slices.IndexFunc(topics, func(name string) bool { return m.Topics[name] == nil }); i >= 0 {
-			return false, refuse("klamm mirror describe "+mirror, "could not %s topic %s: it has left the mirror", step.Verb, topics[i])
+			return false, refuse("klamm mirror describe "+mirror,
+				"could not %s topic %s: it has left the mirror", step.Verb, topics[i])
 		}
 
 		d := Describe(m, s.cl.Now())
@@ -133,7 +134,12 @@ func (step Step) outcome(m *Stored, topics []TopicDescription) (done bool, err e
 			err = &failure.Error{Code: failure.CodeUnhealthy, What: what, Why: refusal.What, Try: refusal.Try}
 		case phase == step.goal:
 		case phase != step.phase:
-			err = &failure.Error{Code: failure.CodeStopped, What: what, Why: "another command has changed it to " + string(phase), Try: try}
+			err = &failure.Error{
+				Code: failure.CodeStopped,
+				What: what,
+				Why:  "another command has changed it to " + string(phase),
+				Try:  try,
+			}
 		case t.State == StateStopped && phase == Promoting, m.Mirror.Paused && step.needsSource:
 			err = &failure.Error{Code: failure.CodeUnhealthy, What: what, Why: "it is " + t.State + ": " + t.Reason, Try: try}
 		default:
@@ -170,10 +176,12 @@ func (s *Store) selectTopics(mirror string, step Step, names []string) (*Stored,
 	for _, name := range names {
 		t := m.Topics[name]
 		if t == nil {
-			return nil, nil, failure.Missing("mirrored topic", name, "klamm mirror describe "+mirror, slices.Sorted(maps.Keys(m.Topics)))
+			return nil, nil, failure.Missing("mirrored topic", name, "klamm mirror describe "+mirror,
+				slices.Sorted(maps.Keys(m.Topics)))
 		}
 		if !step.accepts(t) {
-			return nil, nil, refuse("klamm mirror describe "+mirror, "cannot %s topic %s, because it is %s", step.Verb, name, t.Phase)
+			return nil, nil, refuse("klamm mirror describe "+mirror,
+				"cannot %s topic %s, because it is %s", step.Verb, name, t.Phase)
 		}
 	}
 	return m, slices.Compact(slices.Sorted(slices.Values(names))), nil
@@ -202,7 +210,8 @@ func (step Step) all(m *Stored) ([]string, error) {
 		return topicsWhere(m, step.begins), nil
 	case Promoting:
 		if status := m.Status(); status == nil || !status.Listed {
-			return nil, refuse("klamm mirror describe "+m.Name+", and try again", "mirror %s has not found all of its topics yet", m.Name)
+			return nil, refuse("klamm mirror describe "+m.Name+", and try again",
+				"mirror %s has not found all of its topics yet", m.Name)
 		}
 	}
 	return oneDirection(m, topics), nil

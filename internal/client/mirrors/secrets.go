@@ -21,7 +21,7 @@ func checkSecret(key, value string) error {
 		return nil
 	}
 	return invalidKey(key, "it holds a secret, and a mirror's configuration is stored in a topic",
-		"put the secret into a file that the service mirror may read, and write ${file:PATH:KEY} in its place")
+		"put the secret into a file that the mirror service may read, and write ${file:PATH:KEY} in its place")
 }
 
 // HoldsSecret reports whether a property has a secret that is not a reference to a config provider.

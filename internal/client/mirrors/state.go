@@ -102,8 +102,8 @@ func (s *State) Apply(key, value []byte) error {
 	return err
 }
 
-// Inherit implements statelog.Heir. A restored mirror is paused: the cluster that the point was taken of may still run it, and the
-// source may have moved on.
+// Inherit implements statelog.Heir. A restored mirror is paused: the cluster that the point was taken of may still run it, and
+// the source may have moved on.
 func (s *State) Inherit(key, value []byte) error {
 	kind, name, _ := strings.Cut(string(key), "/")
 	if kind == kindCheck || kind == kindStatus || kind == kindWaits {

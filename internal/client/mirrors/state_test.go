@@ -36,7 +36,8 @@ func TestRecordsOfFormat1AreRead(t *testing.T) {
 
 	m := s.Mirror("move")
 	d := Describe(m, reported)
-	if d.State != StateStopped || *d.Offsets != 2 || d.Seconds != 60 || len(d.Problems()) != 1 || d.Topics[1].State != StatePromoted {
+	if d.State != StateStopped || *d.Offsets != 2 || d.Seconds != 60 || len(d.Problems()) != 1 ||
+		d.Topics[1].State != StatePromoted {
 		t.Errorf("%+v", d)
 	}
 	if m.Groups["a/b"].Sent[0]["orders"][0] != 4 || m.Shifts(PartitionID{"stock", 0})[0].Pairs[1] != [2]int64{6, 7} {
@@ -56,7 +57,8 @@ func TestARestoredMirrorIsPausedUntilItIsResumed(t *testing.T) {
 	load(t, s.Inherit)
 
 	m := s.Mirror("move")
-	if d := Describe(m, reported); d.State != StatePaused || d.Offsets != nil || !strings.Contains(d.Problems()[0].What, "restored") {
+	if d := Describe(m, reported); d.State != StatePaused || d.Offsets != nil ||
+		!strings.Contains(d.Problems()[0].What, "restored") {
 		t.Errorf("%+v", d)
 	}
 
@@ -75,7 +77,8 @@ func TestAMirrorWithARecordOfALaterReleaseIsLeftAlone(t *testing.T) {
 
 		err := s.Apply([]byte(r[0]), []byte(r[1]))
 		ledger := Ledger{State: s, Name: "move", ID: "A"}
-		if d := Describe(s.Mirror("move"), reported); err == nil || ledger.find() != nil || !strings.Contains(d.Problems()[0].What, r[0]) {
+		if d := Describe(s.Mirror("move"), reported); err == nil || ledger.find() != nil ||
+			!strings.Contains(d.Problems()[0].What, r[0]) {
 			t.Errorf("%s: %v, %+v", r[0], err, d)
 		}
 	}

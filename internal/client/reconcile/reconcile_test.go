@@ -114,7 +114,9 @@ func TestManyTopicsShareTheirRequests(t *testing.T) {
 
 func TestWhatCouldNotBeReadIsLeftAlone(t *testing.T) {
 	want := Settings{Topics: map[string]Topic{"a": {Partitions: 1}, "b": {Partitions: 1}}, ACLs: []acl.Entry{{}}}
-	have := &State{Unread: []Unread{{Kind: KindTopic, Name: "a", Err: net.ErrClosed}, {Kind: KindACL, Err: errors.New("refused")}}}
+	have := &State{
+		Unread: []Unread{{Kind: KindTopic, Name: "a", Err: net.ErrClosed}, {Kind: KindACL, Err: errors.New("refused")}},
+	}
 	if changes := Compare(want, have, nil); len(changes) != 1 || changes[0].Name != "b" {
 		t.Errorf("%+v", changes)
 	}

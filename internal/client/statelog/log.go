@@ -161,8 +161,8 @@ func (l *Log) Verify(ctx context.Context) error {
 // every second. It keeps the state that it has read.
 func (l *Log) Problem() error { return l.guard.Problem() }
 
-// Mirror returns a *mirrored.Error if the topic was a mirror when it was last checked, which is before the first Sync that finds it
-// returns. Update writes nothing then.
+// Mirror returns a *mirrored.Error if the topic was a mirror when it was last checked, which is before the first Sync that finds
+// it returns. Update writes nothing then.
 func (l *Log) Mirror() error { return l.guard.Mirror() }
 
 // Incarnation returns the id of the cluster's incarnation that the state belongs to, or "". Update's decide may call it.

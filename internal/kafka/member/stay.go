@@ -21,8 +21,8 @@ const (
 	stayJoinTimeout = 2*StaySession + 5*time.Second
 )
 
-// Stay is a membership for work that two members can safely do at the same time for a moment. A member keeps its assignment during
-// a rebalance, and while it cannot reach the coordinator.
+// Stay is a membership for work that two members can safely do at the same time for a moment. A member keeps its assignment
+// during a rebalance, and while it cannot reach the coordinator.
 type Stay struct {
 	// Options need no timeouts.
 	Options

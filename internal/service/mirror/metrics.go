@@ -34,11 +34,14 @@ func newMetrics(r prometheus.Registerer, describe func() []*mirrors.Description)
 			"Offsets that the original deleted before the first copy reached them, or in a repartition topic."),
 
 		describe: describe,
-		state:    gauge("klamm_mirror_partition_state", "1 for the state that a mirror's partition is in.", "topic", "partition", "state"),
-		lag:      gauge("klamm_mirror_lag_offsets", "Offsets of a partition that are not copied yet, if known.", "topic", "partition"),
+		state: gauge("klamm_mirror_partition_state", "1 for the state that a mirror's partition is in.", "topic", "partition",
+			"state"),
+		lag: gauge("klamm_mirror_lag_offsets", "Offsets of a partition that are not copied yet, if known.", "topic",
+			"partition"),
 		age: gauge("klamm_mirror_lag_seconds", "At most how long ago the original had only what is copied of a partition.",
 			"topic", "partition"),
-		groupState:   gauge("klamm_mirror_group_state", "1 for the state that a group is in. It can move when that is ready.", "group", "state"),
+		groupState: gauge("klamm_mirror_group_state", "1 for the state that a group is in. It can move when that is ready.",
+			"group", "state"),
 		problemCount: gauge("klamm_mirror_problems", "Problems of a mirror that somebody should act on."),
 	}
 

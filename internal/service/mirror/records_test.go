@@ -57,7 +57,8 @@ func TestRecordsKeepTheirOffsetsAndTransactions(t *testing.T) {
 		for _, family := range families {
 			series[family.GetName()] = len(family.Metric)
 		}
-		if series["klamm_mirror_lag_offsets"] != 5 || series["klamm_mirror_partition_state"] != 5 || series["klamm_mirror_problems"] != 1 {
+		if series["klamm_mirror_lag_offsets"] != 5 || series["klamm_mirror_partition_state"] != 5 ||
+			series["klamm_mirror_problems"] != 1 {
 			t.Errorf("the metrics are %v", series)
 		}
 		if said := f.log.String(); strings.Contains(said, "WARN") || strings.Contains(said, "ERROR") || s.Health(f.ctx) != nil {
@@ -199,7 +200,9 @@ func TestRetentionThatPassesTheMirrorStopsIt(t *testing.T) {
 			f.old.mustWrite(topic, 0, numbered("b", 7)...)
 			f.old.trim(topic, 6)
 		}
-		if d := f.await("a lag", func(d *mirrors.Description) bool { return d.Offsets != nil && *d.Offsets == 15 }); len(d.Problems()) > 0 {
+		if d := f.await("a lag", func(d *mirrors.Description) bool {
+			return d.Offsets != nil && *d.Offsets == 15
+		}); len(d.Problems()) > 0 {
 			t.Errorf("a pause is a problem: %+v", d)
 		}
 
@@ -239,7 +242,8 @@ func TestACompactedTopicStopsOnlyIfItMayHaveMissedATombstone(t *testing.T) {
 		f.old.CreateTopic(t, "orders", 1, 1, "cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0",
 			"delete.retention.ms=300000")
 		compact := func(gone string) {
-			for i := 0; slices.ContainsFunc(texts(f.old.read("orders", 0, false)), func(s string) bool { return strings.HasPrefix(s, gone) }); i++ {
+			for i := 0; slices.ContainsFunc(texts(f.old.read("orders", 0, false)),
+				func(s string) bool { return strings.HasPrefix(s, gone) }); i++ {
 				f.old.mustWrite("orders", 0, fmt.Sprint("tick=", i))
 				time.Sleep(20 * time.Second)
 			}
@@ -276,7 +280,9 @@ func TestWhatHoldsAMirrorUpShowsInItsStatus(t *testing.T) {
 		f.caughtUp()
 
 		hog := f.memory.Open()
-		f.new.Until(t, "the budget is taken", func(context.Context) bool { return hog.Charge("a test", 1<<20-f.memory.Used()) == nil })
+		f.new.Until(t, "the budget is taken", func(context.Context) bool {
+			return hog.Charge("a test", 1<<20-f.memory.Used()) == nil
+		})
 		f.await("no memory", func(d *mirrors.Description) bool {
 			_ = hog.Charge("a test", 1<<20-f.memory.Used())
 			f.old.mustWrite("orders", 0, "big="+noise(200_000))

@@ -192,7 +192,10 @@ func (s *session) connect(ctx context.Context, wanted map[bool]map[mirrors.Parti
 	s.unconnected = err
 	s.own = slices.AppendSeq(slices.Collect(maps.Keys(wanted[false])), maps.Keys(wanted[true]))
 	if err == nil {
-		s.copiers = map[bool]*copier.Copier{false: s.startCopier(ctx, from, s.home, false), true: s.startCopier(ctx, s.home, from, true)}
+		s.copiers = map[bool]*copier.Copier{
+			false: s.startCopier(ctx, from, s.home, false),
+			true:  s.startCopier(ctx, s.home, from, true),
+		}
 	}
 	return s.copiers
 }

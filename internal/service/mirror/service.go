@@ -158,7 +158,12 @@ func (s *Service) awaitUse(ctx context.Context) *client.Client {
 
 func (s *Service) takePart(ctx context.Context, home *client.Client) {
 	member.Stay{
-		Options:  member.Options{Group: mirrors.ServiceGroup, ProtocolType: mirrors.ServiceGroup, Protocol: protocol, Assign: assign},
+		Options: member.Options{
+			Group:        mirrors.ServiceGroup,
+			ProtocolType: mirrors.ServiceGroup,
+			Protocol:     protocol,
+			Assign:       assign,
+		},
 		Name:     s.options.Name,
 		Assigned: func(assignment []byte) { s.share.Store(new(parseShare(assignment))) },
 		Report:   func(err error) { s.notMember.Store(&err) },
@@ -171,7 +176,8 @@ func (s *Service) runMirrors(ctx context.Context) {
 	for ctx.Err() == nil {
 		wanted, own := s.usable(), *s.share.Load()
 		for name, r := range runners {
-			if m := wanted[name]; m == nil || m.ID != r.mirror.ID || own != r.share || !maps.Equal(m.Properties, r.mirror.Properties) {
+			if m := wanted[name]; m == nil || m.ID != r.mirror.ID || own != r.share ||
+				!maps.Equal(m.Properties, r.mirror.Properties) {
 				r.stop()
 				delete(runners, name)
 			}

@@ -102,7 +102,7 @@ func (s *source) registries() (r setup.Registries, err error) {
 		return r, nil
 	}
 	if s.service.options.Registry[keyRegistryURL] == "" {
-		return r, errors.New("the service mirror knows no schema registry of this cluster; set " + registryclient.KeyURL + " for it")
+		return r, errors.New("the mirror service knows no schema registry here; give it " + registryclient.KeyURL)
 	}
 
 	c := s.connection.Load()

@@ -19,7 +19,9 @@ import (
 func (f *fixture) awaitReason(topic, part string) {
 	f.t.Helper()
 	f.await("a reason: "+part, func(d *mirrors.Description) bool {
-		return slices.ContainsFunc(d.Topics, func(t mirrors.TopicDescription) bool { return t.Name == topic && strings.Contains(t.Reason, part) })
+		return slices.ContainsFunc(d.Topics, func(t mirrors.TopicDescription) bool {
+			return t.Name == topic && strings.Contains(t.Reason, part)
+		})
 	})
 }
 
@@ -59,7 +61,8 @@ func TestAPromotionWaitsUntilNothingIsMissing(t *testing.T) {
 		early.Wait()
 
 		want, got := f.old.read("orders", 0, true), f.new.read("orders", 0, true)
-		if len(got) != 27 || !slices.Equal(got[:26], want) || !strings.HasPrefix(got[26].text, "new=1") || f.new.offset("billing", "orders") != 27 {
+		if len(got) != 27 || !slices.Equal(got[:26], want) || !strings.HasPrefix(got[26].text, "new=1") ||
+			f.new.offset("billing", "orders") != 27 {
 			t.Errorf("got %v, want %v and one more", got, want)
 		}
 
@@ -292,7 +295,8 @@ func TestTheWayBackToKafkaTranslatesGroupsExactly(t *testing.T) {
 
 		f.take(mirrors.Promote)
 		back := f.old.read("orders", 0, true)
-		if !slices.Equal(texts(back), texts(records)) || !slices.Equal(f.old.read("orders", 1, true), f.new.read("orders", 1, true)) {
+		if !slices.Equal(texts(back), texts(records)) ||
+			!slices.Equal(f.old.read("orders", 1, true), f.new.read("orders", 1, true)) {
 			t.Fatalf("the old cluster has\n%v\ninstead of\n%v", back, records)
 		}
 
@@ -339,7 +343,8 @@ func TestAnotherProducerStopsTheWayBackToKafka(t *testing.T) {
 				f.caughtUp()
 
 				f.old.cl.PurgeTopicsFromClient("orders")
-				if got, want := texts(f.old.read("orders", 0, true)), texts(f.new.read("orders", 0, true)); !slices.Equal(got, want) {
+				if got, want := texts(f.old.read("orders", 0, true)),
+					texts(f.new.read("orders", 0, true)); !slices.Equal(got, want) {
 					t.Errorf("got %v, want %v", got, want)
 				}
 			})
@@ -359,7 +364,8 @@ func TestADryRunChangesNothingAndNamesWhatCannotWork(t *testing.T) {
 		plan, err := f.store.CheckNew(f.ctx, f.definition())
 		f.check(err)
 		topics, _ := f.new.cl.Admin.ListTopics(f.ctx)
-		if text := fmt.Sprint(plan.Items); topics.Has("orders") || !strings.Contains(text, "orders") || strings.Contains(text, "taken") {
+		if text := fmt.Sprint(plan.Items); topics.Has("orders") || !strings.Contains(text, "orders") ||
+			strings.Contains(text, "taken") {
 			t.Errorf("%+v", plan)
 		}
 

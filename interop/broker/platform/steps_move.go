@@ -116,7 +116,8 @@ func (s *site) writeSource(old *site) error {
 			"ssl.truststore.type=PEM",
 			"ssl.truststore.location="+s.path(sourcesDir, "ca.pem"),
 			"sasl.mechanism=SCRAM-SHA-512",
-			fmt.Sprintf(`sasl.jaas.config=%s required username="admin" password="${file:%s:password}";`, module, s.path(sourcesDir, "old")),
+			fmt.Sprintf(`sasl.jaas.config=%s required username="admin" password="${file:%s:password}";`, module,
+				s.path(sourcesDir, "old")),
 		),
 	)
 }
@@ -165,7 +166,8 @@ func (r *run) promote(ctx context.Context, old *site) error {
 	s.note("kill -9 node %d\n", id)
 	s.nodes[id].Kill()
 
-	return errors.Join(s.startNode(id), s.do(ctx, promote, from("migrate.md", "mirror delete", mirrorName, "--confirm", mirrorName)))
+	return errors.Join(s.startNode(id), s.do(ctx, promote,
+		from("migrate.md", "mirror delete", mirrorName, "--confirm", mirrorName)))
 }
 
 // awaitMirror waits until the site's mirror has no problem, and a condition holds.

@@ -1,5 +1,5 @@
-// Package layout asks a cluster who leads some partitions, and where they begin and end. Unlike the library, it caches and retries
-// nothing, so that a partition without a leader holds up no other.
+// Package layout asks a cluster who leads some partitions, and where they begin and end. Unlike the library, it caches and
+// retries nothing, so that a partition without a leader holds up no other.
 package layout
 
 import (

@@ -48,7 +48,8 @@ func (l *Layout) Offsets(ctx context.Context, ids []mirrors.PartitionID, bound B
 		for _, t := range response.Topics {
 			for _, p := range t.Partitions {
 				if p.ErrorCode != 0 || p.Offset >= 0 {
-					answers[mirrors.PartitionID{Topic: t.Topic, Index: p.Partition}] = Answer[int64]{p.Offset, kerr.ErrorForCode(p.ErrorCode)}
+					id := mirrors.PartitionID{Topic: t.Topic, Index: p.Partition}
+					answers[id] = Answer[int64]{p.Offset, kerr.ErrorForCode(p.ErrorCode)}
 				}
 			}
 		}
@@ -86,7 +87,8 @@ func (l *Layout) EpochEnds(ctx context.Context, epochs map[mirrors.PartitionID]i
 		answers := Answers[int64]{}
 		for _, t := range response.Topics {
 			for _, p := range t.Partitions {
-				answers[mirrors.PartitionID{Topic: t.Topic, Index: p.Partition}] = Answer[int64]{p.EndOffset, kerr.ErrorForCode(p.ErrorCode)}
+				id := mirrors.PartitionID{Topic: t.Topic, Index: p.Partition}
+				answers[id] = Answer[int64]{p.EndOffset, kerr.ErrorForCode(p.ErrorCode)}
 			}
 		}
 		return answers, nil

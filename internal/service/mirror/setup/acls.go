@@ -39,7 +39,8 @@ func (c *clusters) copyACLs(ctx context.Context, created []acl.Entry, remember f
 		case r.Action == reconcile.Remove:
 			delete(present, r.ACL)
 		case ours[r.ACL]:
-			c.inform(r.Kind, r.Name, "revoke it in the source instead", "it was missing in %s, and the mirror has created it again",
+			c.inform(r.Kind, r.Name, "revoke it in the source instead",
+				"it was missing in %s, and the mirror has created it again",
 				destination)
 		}
 	}

@@ -140,7 +140,8 @@ func (c *check) noteUnmatched(from *reconcile.State) {
 	isName := regexp.MustCompile(`^[A-Za-z0-9._-]+$`).MatchString
 	for _, name := range config.SplitList(c.definition.Properties[mirrors.KeyTopicsInclude]) {
 		if _, exists := from.Topics[name]; !exists && isName(name) && c.definition.CopiesTopic(name) {
-			c.inform(reconcile.KindTopic, name, try, "%s names it, but the source has no such topic yet", mirrors.KeyTopicsInclude)
+			c.inform(reconcile.KindTopic, name, try,
+				"%s names it, but the source has no such topic yet", mirrors.KeyTopicsInclude)
 		}
 	}
 }

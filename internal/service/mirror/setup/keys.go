@@ -68,7 +68,8 @@ func wantedConfigs(from *reconcile.State, topic string, inherited reconcile.Valu
 func effective(from *reconcile.State, topic, key string) (string, bool) {
 	value, known := from.Effective(topic, key)
 	unlimited := !known || value == strconv.FormatInt(math.MaxInt64, 10)
-	if difference, old := from.Effective(topic, keyMaxDifference); old && unlimited && (key == keyMaxBefore || key == keyMaxAfter) {
+	if difference, old := from.Effective(topic, keyMaxDifference); old && unlimited &&
+		(key == keyMaxBefore || key == keyMaxAfter) {
 		return difference, true
 	}
 	return value, known

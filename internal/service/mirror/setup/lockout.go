@@ -67,7 +67,8 @@ func (c *clusters) isHarmless(ctx context.Context, changes []reconcile.Change, s
 	if lost := lostRights(c.to.ACLs, changes, authorizerOf(ctx, c.To), self, needed); len(lost) > 0 {
 		try += fmt.Sprintf("; unless an ACL denies it, klamm acl grant %s all %s is enough",
 			humanize.Quote(cmp.Or(self.Name, "NAME")), humanize.Quote(lost[0].String()))
-		c.problem(reconcile.KindACL, "", try, "no ACL is created, because the source's would take the mirror's own rights to %s away",
+		c.problem(reconcile.KindACL, "", try,
+			"no ACL is created, because the source's would take the mirror's own rights to %s away",
 			humanize.List(client.Map(lost, resource.String)))
 		return false
 	}
@@ -155,7 +156,9 @@ func lostRights(
 
 	for _, r := range needed {
 		old, now := before.applying(r), after.applying(r)
-		if slices.ContainsFunc(needs[r.kind], func(op auth.Operation) bool { return allowed(old, r, op) && !allowed(now, r, op) }) {
+		if slices.ContainsFunc(needs[r.kind], func(op auth.Operation) bool {
+			return allowed(old, r, op) && !allowed(now, r, op)
+		}) {
 			lost = append(lost, r)
 		}
 	}

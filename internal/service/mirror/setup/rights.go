@@ -54,7 +54,9 @@ func (c *check) topicRightsIn(ctx context.Context, cl *client.Client, cluster st
 		// Brokers also answer for a topic that does not exist yet.
 		req := kmsg.NewPtrMetadataRequest()
 		req.IncludeTopicAuthorizedOperations = true
-		req.Topics = client.Map(part, func(name string) kmsg.MetadataRequestTopic { return kmsg.MetadataRequestTopic{Topic: &name} })
+		req.Topics = client.Map(part, func(name string) kmsg.MetadataRequestTopic {
+			return kmsg.MetadataRequestTopic{Topic: &name}
+		})
 
 		resp, err := req.RequestWith(ctx, cl)
 		if err != nil {

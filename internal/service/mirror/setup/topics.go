@@ -187,7 +187,8 @@ func (p pair) refuseUsed(ctx context.Context, names []string) map[string]*failur
 		case used:
 			fails[name] = exists(name, "it has had records, so the source's cannot keep their offsets")
 		case t.Partitions > partitions:
-			fails[name] = exists(name, fmt.Sprintf("it has %s instead of %d", humanize.Count(t.Partitions, "partition"), partitions))
+			fails[name] = exists(name, fmt.Sprintf("it has %s instead of %d", humanize.Count(t.Partitions, "partition"),
+				partitions))
 		case !known:
 			fails[name] = failure.Wrap(cmp.Or(err, error(kerr.LeaderNotAvailable)),
 				"could not find out whether topic %s has records in %s", name, destination)
