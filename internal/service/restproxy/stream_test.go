@@ -8,6 +8,8 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/testing/seeds"
 )
 
@@ -75,6 +77,22 @@ func TestEventsSayWhatTheyCannotSend(t *testing.T) {
 
 	c.recreateTopic("orders", 1)
 	p.expect("GET /topics/orders/events?last_event_id="+id, "", 410, "created again")
+}
+
+func TestEventsResumeInTheCopyOfTheirTopic(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	original := mirrors.TopicID{0x5f, 0x3a, 0x09, 0xc1, 7}
+	c.createTopic("orders", 1, mirroring.KeySourceIDs+"="+original.String())
+	c.write("orders", 0, "read", "unread")
+	p := c.startProxy()
+
+	p.expect("GET /topics/orders/events?limit=1&last_event_id=5f3a09c1,0:1", "", 200, `"value":"unread"`)
+	p.expect("GET /topics/orders/events?limit=1&last_event_id=5f3a09c2,0:1", "", 410, "created again")
+	p.expect("GET /topics/orders/events?limit=1&last_event_id=5f3a09c1,0:3", "", 410, "ends at offset 2")
+
+	c.createTopic("behind", 1, mirroring.KeySourceIDs+"="+original.String(), mirroring.KeyName+"=old")
+	p.expect("GET /topics/behind/events?last_event_id=5f3a09c1,0:1", "", 503, "not copied up to offset 1")
 }
 
 func TestEventsIncludeNewPartitions(t *testing.T) {

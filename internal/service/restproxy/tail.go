@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 )
 
 // maxTailPartitions keeps an event id within the size of a header.
@@ -73,7 +75,7 @@ func (t *tail) start(ctx context.Context, from records.Range, chosen []int32, la
 	if err != nil {
 		return err
 	}
-	t.topicID = hex.EncodeToString(topic.ID[:4])
+	t.topicID = shortID(topic.ID)
 	t.topicIDs[t.topic] = topic.ID
 
 	spans, err := records.Resolve(ctx, t.client, []string{t.topic}, chosen, from, true)
@@ -98,7 +100,9 @@ func (t *tail) start(ctx context.Context, from records.Range, chosen []int32, la
 			return invalid("%.40q is not the id of an event; leave it out to begin anew", lastID)
 		}
 		if topicID != t.topicID {
-			return errRecreated(t.topic)
+			if err := t.checkCopy(ctx, topicID, resumed, spans); err != nil {
+				return err
+			}
 		}
 		for index := range offsets {
 			offsets[index] = resumed[index] // a partition that the id lacks is newer
@@ -108,6 +112,35 @@ func (t *tail) start(ctx context.Context, from records.Range, chosen []int32, la
 	t.follow(offsets)
 	return nil
 }
+
+// checkCopy accepts a position in another topic if a mirror has copied this one from it, and has got that far.
+func (t *tail) checkCopy(ctx context.Context, topicID string, offsets map[int32]int64, spans []records.Span) error {
+	topics, err := mirrored.Describe(ctx, t.client, t.topic)
+	if err != nil {
+		return err
+	}
+
+	isNamed := func(id [16]byte) bool { return shortID(id) == topicID }
+	if len(topics) == 0 || !slices.ContainsFunc(topics[0].SourceIDs, isNamed) {
+		return errRecreated(t.topic)
+	}
+
+	for _, s := range spans {
+		switch {
+		case offsets[s.Partition] <= s.Next:
+		case topics[0].Mirror != "":
+			return refuse(http.StatusServiceUnavailable, "partition %d of %s is not copied up to offset %d yet; try again",
+				s.Partition, t.topic, offsets[s.Partition])
+		default:
+			return refuse(http.StatusGone, "partition %d of %s ends at offset %d, before the position in its original; begin anew",
+				s.Partition, t.topic, s.Next)
+		}
+	}
+	return nil
+}
+
+// shortID returns a topic's part of an event id.
+func shortID(id [16]byte) string { return hex.EncodeToString(id[:4]) }
 
 func parseEventID(id string) (topicID string, offsets map[int32]int64, ok bool) {
 	topicID, list, _ := strings.Cut(id, ",")
