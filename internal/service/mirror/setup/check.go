@@ -39,6 +39,12 @@ func (l Link) Check(ctx context.Context, d *mirrors.Definition, registries Regis
 	c.cluster(ctx)
 	c.leftBehind(ctx)
 
+	if inTopic, _ := l.copiesSchemasTopic(ctx, d, registries); inTopic {
+		c.inform(kindSchema, "", "if that registry keeps its schemas elsewhere, add "+schemasTopic+" to "+mirrors.KeyTopicsExclude,
+			"the schemas come with topic %s, so the URL of the source's registry is not used", schemasTopic)
+		registries = Registries{}
+	}
+
 	items, schemaNotes := registries.check(ctx)
 	return mirrors.Plan{SourceCluster: id, Items: append(c.items, items...), Notes: append(c.notes, schemaNotes...)}
 }

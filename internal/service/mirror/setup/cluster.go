@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/security/acl"
@@ -23,7 +24,11 @@ func (l Link) SyncCluster(
 ) []mirrors.Note {
 	c := l.readCluster(ctx, d, len(created) > 0)
 	c.copySettings(ctx, false)
-	c.notes = append(c.notes, registries.copy(ctx, l.To.Now())...)
+	if inTopic, err := l.copiesSchemasTopic(ctx, d, registries); err != nil {
+		c.fail(kindSchema, "", failure.Wrap(err, "could not find out whether %s has the topic %s", source, schemasTopic))
+	} else if !inTopic {
+		c.notes = append(c.notes, registries.copy(ctx, l.To.Now())...)
+	}
 
 	// ACLs come last, as they may take rights away from this client.
 	c.copyACLs(ctx, created, remember)

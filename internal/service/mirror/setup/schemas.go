@@ -16,12 +16,16 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
 const (
 	// No request lists the subjects' settings. Each call looks at those of subjectsAtOnce, and the clock says whose turn it is.
 	subjectsAtOnce = 100
 	turn           = 30 * time.Second
+
+	// schemasTopic is where Klamm's and Confluent's registries keep their schemas by default.
+	schemasTopic = "_schemas"
 
 	modeImport = "IMPORT"
 	// cleanupTimeout limits the request that ends the mode IMPORT, which is sent even if the caller has given up.
@@ -32,6 +36,23 @@ const (
 
 // Registries are the schema registries of both clusters. Both are nil unless the definition names the source's.
 type Registries struct{ From, To *registryclient.Client }
+
+// copiesSchemasTopic reports whether a mirror that names a registry also copies the topic of one. It must then import nothing: that
+// would give the destination's topic records of its own, or be refused once the topic is a copy.
+func (l Link) copiesSchemasTopic(ctx context.Context, d *mirrors.Definition, r Registries) (bool, error) {
+	if r.From == nil || !d.CopiesTopic(schemasTopic) {
+		return false, nil
+	}
+
+	// A list leaves out what the mirror may not see, and so does not copy.
+	all, err := layout.All(ctx, l.From)
+	if err != nil {
+		return false, err
+	}
+
+	_, exists := all.Topics[schemasTopic]
+	return exists, nil
+}
 
 // schemaCopy is one comparison of two registries.
 type schemaCopy struct {

@@ -19,18 +19,19 @@ import (
 // registry is a client of a registry in this process. It counts the requests that are no GET.
 type registry struct {
 	*registryclient.Client
-	t      *testing.T
-	writes atomic.Int64
+	t       *testing.T
+	cluster cluster
+	writes  atomic.Int64
 	// old hides the route that lists all schemas.
 	old bool
 }
 
 func startRegistry(t *testing.T) *registry {
-	server, err := registrytest.Start(t.Context(), registrytest.Options{Brokers: []string{start(t).addr}})
+	r := &registry{t: t, cluster: start(t)}
+	server, err := registrytest.Start(t.Context(), registrytest.Options{Brokers: []string{r.cluster.addr}})
 	must(t, err)
 	t.Cleanup(server.Close)
 
-	r := &registry{t: t}
 	r.Client, err = registryclient.New(registryclient.Options{URLs: []string{server.URL()}, Transport: r})
 	must(t, err)
 	return r
@@ -102,6 +103,20 @@ func TestSchemasKeepTheirIDsAndTheRegistryStaysWritable(t *testing.T) {
 
 	to.register("zone", "Zone", "double")
 	to.register("orders/eu", "Order", "string")
+}
+
+func TestSchemasThatComeWithTheirTopicAreNotImportedToo(t *testing.T) {
+	t.Parallel()
+	from, to := startRegistry(t), startRegistry(t)
+	from.register("zone", "Zone", "int")
+	l, both := link(from.cluster, to.cluster), Registries{From: from.Client, To: to.Client}
+
+	expectNotes(t, l.Check(t.Context(), define(t), both).Notes, "the schemas come with topic _schemas")
+	expectNotes(t, l.SyncCluster(t.Context(), define(t), both, nil, nil))
+	expect(t, to.writes.Load(), 0)
+
+	expectNotes(t, l.SyncCluster(t.Context(), define(t, "topics.exclude=_schemas"), both, nil, nil))
+	expect(t, to.contents(), from.contents())
 }
 
 func TestASchemaThatMeansSomethingElseInTheDestinationIsAProblem(t *testing.T) {

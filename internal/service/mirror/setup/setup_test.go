@@ -209,6 +209,18 @@ func TestOnlyATopicThatNeverHadRecordsIsTakenOver(t *testing.T) {
 	expect(t, to.configs("used")+to.configs("wide"), "")
 }
 
+func TestAnOriginalIsNotMadeACopyOfItsOwnCopy(t *testing.T) {
+	t.Parallel()
+	first, second := start(t), start(t)
+	first.topic("orders", 1)
+	create(t, link(first, second), "orders")
+
+	back := Link{Name: "back", From: second.Client, To: first.Client, Keeps: true}
+	expectNotes(t, back.Check(t.Context(), define(t), Registries{}).Notes, "!it is the original")
+	expect(t, back.CreateTopics(t.Context(), []string{"orders"})["orders"] != nil, true)
+	first.produce("orders")
+}
+
 func TestATopicThatGetsARecordWhileItIsTakenOverIsGivenBack(t *testing.T) {
 	t.Parallel()
 	from, to := start(t), start(t)

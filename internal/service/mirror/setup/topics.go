@@ -184,6 +184,9 @@ func (p pair) refuseUsed(ctx context.Context, names []string) map[string]*failur
 		switch other, partitions := mirroring.Name(t.Configs), p.from.Topics[name].Partitions; {
 		case other != "":
 			fails[name] = exists(name, "it belongs to mirror "+other)
+		case p.isOriginal(name):
+			fails[name] = exists(name, "it is the original, and the source has a read-only copy of it")
+			fails[name].Try = "add it to " + mirrors.KeyTopicsExclude + "; to turn a mirror around, use klamm mirror reverse"
 		case used:
 			fails[name] = exists(name, "it has had records, so the source's cannot keep their offsets")
 		case t.Partitions > partitions:
@@ -195,6 +198,13 @@ func (p pair) refuseUsed(ctx context.Context, names []string) map[string]*failur
 		}
 	}
 	return fails
+}
+
+// isOriginal reports whether another mirror copies the destination's topic to the source. As a copy of its own copy, it would be
+// read-only in both clusters.
+func (p pair) isOriginal(name string) bool {
+	t := p.from.Topics[name]
+	return mirroring.Name(t.Configs) != "" && slices.Contains(sourceIDs(t), idOf(p.to, name))
 }
 
 // hasHadRecords reports whether a partition of a topic has had a record. known says that ends has all partitions.
@@ -260,7 +270,8 @@ func (l Link) SyncTopics(ctx context.Context, names []string) []mirrors.Note {
 		switch {
 		case l.Keeps && mirroring.Name(p.to.Topics[name].Configs) != l.Name: // it was promoted meanwhile
 		case p.isReplaced(name):
-			n.problem(reconcile.KindTopic, name, fmt.Sprintf("klamm mirror failover or klamm mirror resync %s %s", l.Name, name),
+			try := fmt.Sprintf("klamm mirror failover %[1]s %[2]s, or klamm mirror resync %[1]s %[2]s", l.Name, name)
+			n.problem(reconcile.KindTopic, name, try,
 				"the source has another topic with this name now, whose settings are not copied")
 		default:
 			want.Topics[name] = p.wantExisting(name, &n)
