@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,6 +15,9 @@ const (
 	noEpoch  = -1
 	// earliest is the timestamp with which ListOffsets asks for the start of a partition.
 	earliest = -2
+	// deposedTime is how long a reader ignores a leader that is older than one it has read from. After that, the cluster itself may
+	// have gone back, as with old copies of its disks.
+	deposedTime = time.Minute
 )
 
 // Topic is a topic as the caller knows it.
@@ -51,6 +55,8 @@ type position struct {
 	next      int64
 	lastEpoch int32 // of the batch before next, or noEpoch
 	seenEpoch int32 // of the last leader that has accepted next, or noEpoch
+
+	deposedSince time.Time // since when the metadata has named only older leaders than that one, or zero
 
 	outage *StoreError // why the fetches have failed since the last answer, if the store is to blame
 }
@@ -102,7 +108,7 @@ func (p *position) locate(topic *kmsg.MetadataResponseTopic) error {
 			continue
 		}
 
-		if p.leader == noLeader || partition.LeaderEpoch > p.leaderEpoch {
+		if !p.deposed(partition.LeaderEpoch) && (p.leader == noLeader || partition.LeaderEpoch > p.leaderEpoch) {
 			p.leader = partition.Leader
 			p.leaderEpoch = partition.LeaderEpoch
 		}
@@ -114,6 +120,20 @@ func (p *position) locate(topic *kmsg.MetadataResponseTopic) error {
 	}
 
 	return kerr.UnknownTopicOrPartition
+}
+
+// deposed reports whether a leader has been replaced by one that the position has read from. A broker that was cut off may still
+// name itself, and its shorter log would look like a loss of records.
+func (p *position) deposed(epoch int32) bool {
+	if epoch == noEpoch || epoch >= p.seenEpoch || p.topic.ID == [16]byte{} { // without an id, it may be a new topic
+		p.deposedSince = time.Time{}
+		return false
+	}
+
+	if p.deposedSince.IsZero() {
+		p.deposedSince = time.Now()
+	}
+	return time.Since(p.deposedSince) < deposedTime
 }
 
 // advance moves past the batches of a result, and reports whether there were any. After an error, the leader is in doubt.
