@@ -216,11 +216,21 @@ func (d *describer) addGroups() {
 		if d.held != "" && g.State != GroupMoved {
 			g.State, g.Reason = GroupWaiting, cmp.Or(d.heldReason, "the mirror is starting")
 		}
+		if i := slices.IndexFunc(g.Topics, d.replaced); i >= 0 && (g.State == GroupReady || g.State == GroupRunning) {
+			g.State, g.Reason = GroupWaiting, "its offsets wait until topic "+g.Topics[i]+" is copied again"
+		}
 		if g.State == GroupSplit {
 			d.problem("group", g.Name, g.Reason, "stop its members in one cluster")
 		}
 		d.Groups = append(d.Groups, g)
 	}
+}
+
+// replaced reports whether the copy that the status is about may be deleted, and with it the offsets of its groups.
+func (d *describer) replaced(topic string) bool {
+	t := d.stored.Topics[topic]
+	status, reported := d.status.Topics[topic]
+	return t != nil && (t.Phase == Resyncing || reported && status.Round != t.Round)
 }
 
 func waitsOf(m *Stored) map[PartitionID]string {

@@ -40,6 +40,7 @@ type fixture struct {
 	store    *mirrors.Store
 	log      testcluster.Log
 	memory   *budget.Pool
+	held     atomic.Pointer[hold]
 	// losesAppends breaks each connection on which the service sends the record a9.
 	losesAppends atomic.Bool
 }
@@ -138,7 +139,7 @@ func (f *fixture) start() *instance {
 			return nil, errors.Join(net.ErrClosed, conn.Close())
 		}
 		s.conns = append(s.conns, conn)
-		return lossy{conn, f}, nil
+		return heldConn{lossy{conn, f}, in}, nil
 	}
 
 	var err error

@@ -9,6 +9,7 @@
 package copier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -24,6 +25,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
 const (
@@ -190,10 +192,12 @@ func (c *Copier) handBack(ctx context.Context, partitions []*partition) {
 
 // storeStops stores the stops among the errors of some partitions. The next Assign then takes those away.
 func (c *Copier) storeStops(ctx context.Context, partitions []*partition) {
+	c.confirmBehind(ctx, partitions)
+
 	var changes []change
 	for _, p := range partitions {
 		if stop, ok := errors.AsType[stopError](p.err); ok && !p.dropped.Load() {
-			changes = append(changes, change{p, func(r *mirrors.Partition) { r.Stop = string(stop) }, nil})
+			changes = append(changes, change{p, func(r *mirrors.Partition) { r.Stop = stop.cause }, nil})
 		}
 	}
 	if len(changes) == 0 || c.store(ctx, changes) != nil {
@@ -201,8 +205,38 @@ func (c *Copier) storeStops(ctx context.Context, partitions []*partition) {
 	}
 
 	for _, ch := range changes {
-		c.Logger.Error("a partition of a mirror has stopped", "event", "mirror_stopped",
-			"topic", ch.partition.id.Topic, "partition", ch.partition.id.Index, "error", ch.partition.err)
+		if p := ch.partition; p.record.Stop != "" { // otherwise a step has come first
+			c.Logger.Error("a partition of a mirror has stopped", "event", "mirror_stopped",
+				"topic", p.id.Topic, "partition", p.id.Index, "error", p.err)
+		}
+	}
+}
+
+// confirmBehind reads the ends of the copies that seem to be too far behind once more. Those that have grown are located again.
+func (c *Copier) confirmBehind(ctx context.Context, partitions []*partition) {
+	behind := slices.DeleteFunc(slices.Clone(partitions), func(p *partition) bool {
+		stop, _ := errors.AsType[stopError](p.err)
+		return !stop.behind
+	})
+	if len(behind) == 0 {
+		return
+	}
+
+	ids := client.Map(behind, func(p *partition) mirrors.PartitionID { return p.id })
+	topics := client.Map(ids, func(id mirrors.PartitionID) string { return id.Topic })
+	copies, err := layout.Of(ctx, c.To, slices.Compact(slices.Sorted(slices.Values(topics))))
+
+	var ends layout.Answers[int64]
+	if err == nil {
+		ends = copies.Offsets(ctx, ids, layout.End)
+	}
+
+	for _, p := range behind {
+		if err := cmp.Or(err, ends[p.id].Err); err != nil {
+			p.err = writing(err)
+		} else if ends[p.id].Value > p.end {
+			p.err = errOvertaken
+		}
 	}
 }
 

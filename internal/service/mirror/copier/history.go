@@ -182,8 +182,8 @@ func (c *Copier) checkGap(ctx context.Context, p *partition, offset int64) error
 		limit = max(limit, firstCopyTime)
 	}
 	if behind := time.Since(p.complete); config.compacted && behind > limit {
-		return stop("the original was compacted at offset %d while the copy was %s behind, which is more than delete.retention.ms, "+
-			"so it may lack deletions", offset, humanize.Duration(behind.Round(time.Millisecond)))
+		return stopBehind("the original was compacted at offset %d while the copy was %s behind, which is more than "+
+			"delete.retention.ms, so it may lack deletions", offset, humanize.Duration(behind.Round(time.Millisecond)))
 	}
 	return nil
 }

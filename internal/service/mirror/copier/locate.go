@@ -20,7 +20,8 @@ import (
 const tailChecks = 8
 
 var (
-	errOutdated   = errors.New("the topic has been reversed or copied anew")
+	errOutdated   = errors.New("the topic has been promoted, reversed or copied anew")
+	errOvertaken  = errors.New("another instance has continued the copy")
 	errOtherTopic = errors.New("the topic has another id")
 )
 
@@ -181,12 +182,16 @@ func (l *locator) readLedger(ctx context.Context) {
 
 // load sets what follows from the copy's end and the ledger.
 func (p *partition) load(m *mirrors.Stored, status *mirrors.Status) error {
-	if t := m.Topics[p.id.Topic]; t == nil || t.Round != p.topic.Round {
+	if p.outdated(m) {
 		return errOutdated
 	}
 
+	own := epochAt(p.record.Epochs, p.end-1)
 	if p.record = m.Partition(p.id); p.record.Stop != "" {
 		return errors.New(p.record.Stop)
+	}
+	if epochAt(p.record.Epochs, p.end-1) != own {
+		p.appended = -1 // another instance has fetched these offsets from another leader, so the stored epoch is not theirs
 	}
 
 	p.mark.at, p.reached, p.complete = time.Time{}, false, p.storedComplete(status)
@@ -201,7 +206,7 @@ func (p *partition) load(m *mirrors.Stored, status *mirrors.Status) error {
 
 	next, known := shift.Of(m, p.id).Original(p.end)
 	if base := shift.Base(p.topic.Producer, p.id.Index); !known || p.end < base[0] {
-		return stop("the copy has lost records, and ends at offset %d now", p.end)
+		return stopBehind("the copy has lost records, and ends at offset %d now", p.end)
 	}
 	p.next = next
 	return nil

@@ -61,11 +61,19 @@ type trouble struct {
 }
 
 // stopError says how the original has lost or changed what was copied, or how the copy was changed. No retry can mend that.
-type stopError string
+type stopError struct {
+	cause string
+	// behind says that it holds only if the copy ends where this instance believes. Another one may have continued it meanwhile.
+	behind bool
+}
 
-func (e stopError) Error() string { return string(e) }
+func (e stopError) Error() string { return e.cause }
 
-func stop(format string, args ...any) error { return stopError(fmt.Sprintf(format, args...)) }
+func stop(format string, args ...any) error { return stopError{cause: fmt.Sprintf(format, args...)} }
+
+func stopBehind(format string, args ...any) error {
+	return stopError{cause: fmt.Sprintf(format, args...), behind: true}
+}
 
 func newPartition(id mirrors.PartitionID, t *mirrors.Topic, reversed bool) *partition {
 	p := &partition{id: id, topic: t, originalID: t.SourceID, copyID: t.HomeID, appended: -1}
@@ -77,6 +85,12 @@ func newPartition(id mirrors.PartitionID, t *mirrors.Topic, reversed bool) *part
 
 // rewrites reports whether the copy cannot keep offsets, and gets only the committed records.
 func (p *partition) rewrites() bool { return p.topic.Producer != nil }
+
+// outdated reports whether a step has ended the copying, although Assign may not have said so yet.
+func (p *partition) outdated(m *mirrors.Stored) bool {
+	t := m.Topics[p.id.Topic]
+	return t == nil || t.Round != p.topic.Round || !t.Flows()
+}
 
 // fail keeps the first error.
 func (p *partition) fail(err error) {
@@ -115,7 +129,7 @@ func (c *Copier) store(ctx context.Context, changes []change) error {
 		outdated = nil
 		for i, ch := range changes {
 			id := ch.partition.id
-			if t := m.Topics[id.Topic]; t == nil || t.Round != ch.partition.topic.Round {
+			if ch.partition.outdated(m) {
 				outdated = append(outdated, ch.partition)
 				continue
 			}

@@ -54,7 +54,7 @@ func (l *locator) findCutOff(ctx context.Context, starts layout.Answers[int64]) 
 }
 
 func trimmedPast(next, start int64) error {
-	return stop("the original has deleted offsets %d to %d before they were copied", next, start-1)
+	return stopBehind("the original has deleted offsets %d to %d before they were copied", next, start-1)
 }
 
 // aborts returns the markers that abort some transactions, from an offset on.

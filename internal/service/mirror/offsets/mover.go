@@ -31,7 +31,7 @@ var (
 	// ErrStays says that an offset is not copied, and that the group need not wait for it.
 	ErrStays = errors.New("the offset is not copied")
 
-	errRaced = errors.New("another instance has changed the group's record")
+	errRaced = errors.New("another instance or a step has come in between")
 )
 
 // Translate returns what an offset of one cluster is in the other. toHome says that the source has it.
@@ -45,10 +45,17 @@ type Mover struct {
 
 	latest   *Reading
 	failures map[string]error // of each group's latest commit
+
+	// Another instance stores a group's record before it commits offsets, which may be newer than those of this one's readings. known
+	// has the records as this one has last read or written them, and validFrom the first reading after another one's write.
+	known     map[string]*mirrors.Group
+	validFrom map[string]int
+	readings  int
 }
 
 // Reading is the groups of both clusters at one time.
 type Reading struct {
+	number int
 	topics map[string]*mirrors.Topic
 	// back says that offsets are also copied to the source.
 	back         bool
@@ -68,6 +75,7 @@ func (m *Mover) Read(ctx context.Context, topics map[string]*mirrors.Topic) (*Re
 	if err != nil {
 		return nil, err
 	}
+	m.begin(r, records)
 
 	inSource, err := m.list(ctx, m.Source)
 	if err != nil {
@@ -98,6 +106,23 @@ func (m *Mover) Read(ctx context.Context, topics map[string]*mirrors.Topic) (*Re
 	return r, m.noteMoves(ctx, r, records)
 }
 
+// begin numbers a reading, and notes which records somebody else has written since the previous one.
+func (m *Mover) begin(r *Reading, records map[string]*mirrors.Group) {
+	m.readings++
+	r.number = m.readings
+
+	validFrom := map[string]int{}
+	for name, record := range records {
+		validFrom[name] = m.validFrom[name]
+		if !sameRecord(record, m.known[name]) {
+			validFrom[name] = r.number
+		}
+	}
+
+	m.known, m.validFrom = map[string]*mirrors.Group{}, validFrom
+	maps.Copy(m.known, records)
+}
+
 func (l listing) kind() string {
 	if l.share {
 		return typeShare
@@ -126,17 +151,19 @@ func (m *Mover) noteMoves(ctx context.Context, r *Reading, records map[string]*m
 		}
 	}
 
-	_, err := m.replace(ctx, records, changed)
+	_, err := m.replace(ctx, r, records, changed)
 	return err
 }
 
-// replace stores records in place of old ones. It returns the groups whose records were no longer those.
-func (m *Mover) replace(ctx context.Context, old, next map[string]*mirrors.Group) (raced map[string]bool, err error) {
+// replace stores records in place of old ones. It returns the groups whose records were no longer those, or all if the
+// reading is outdated.
+func (m *Mover) replace(ctx context.Context, r *Reading, old, next map[string]*mirrors.Group) (raced map[string]bool, err error) {
 	raced = map[string]bool{}
 	for names := range slices.Chunk(slices.Collect(maps.Keys(next)), recordsPerWrite) {
 		err := m.Ledger.Update(ctx, func(stored *mirrors.Stored) (records []statelog.Record) {
+			outdated := r.outdated(stored)
 			for _, name := range names {
-				if raced[name] = stored.Groups[name] != old[name]; !raced[name] {
+				if raced[name] = outdated || stored.Groups[name] != old[name]; !raced[name] {
 					records = append(records, stored.PutGroup(name, next[name]))
 				}
 			}
@@ -145,8 +172,24 @@ func (m *Mover) replace(ctx context.Context, old, next map[string]*mirrors.Group
 		if err != nil {
 			return nil, err
 		}
+
+		for _, name := range names {
+			if !raced[name] {
+				m.known[name] = next[name]
+			}
+		}
 	}
 	return raced, nil
+}
+
+// outdated reports whether a topic has been reversed or copied anew since the reading.
+func (r *Reading) outdated(stored *mirrors.Stored) bool {
+	for name, then := range r.topics {
+		if now := stored.Topics[name]; now != nil && now.Round != then.Round {
+			return true
+		}
+	}
+	return false
 }
 
 // sides returns the cluster that offsets are copied from, and the other one.
@@ -189,7 +232,7 @@ func (m *Mover) Apply(ctx context.Context, r *Reading, toHome bool, translate Tr
 
 	if len(wanted) > 0 {
 		a := &applying{Mover: m, toHome: toHome, types: types, records: records, failures: failures}
-		if err := a.run(ctx, r.topics, wanted); err != nil {
+		if err := a.run(ctx, r, wanted); err != nil {
 			return err
 		}
 	}
@@ -244,7 +287,7 @@ type applying struct {
 	failures map[string]error
 }
 
-func (a *applying) run(ctx context.Context, topics map[string]*mirrors.Topic, wanted map[string]kadm.Offsets) error {
+func (a *applying) run(ctx context.Context, r *Reading, wanted map[string]kadm.Offsets) error {
 	cl := a.Source
 	if a.toHome {
 		cl = a.Home
@@ -255,7 +298,7 @@ func (a *applying) run(ctx context.Context, topics map[string]*mirrors.Topic, wa
 	if err != nil {
 		return err
 	}
-	present := read(ctx, cl, a.types, listed, topics)
+	present := read(ctx, cl, a.types, listed, r.topics)
 
 	next, commits := map[string]*mirrors.Group{}, map[string]kadm.Offsets{}
 	for name, p := range present {
@@ -264,13 +307,16 @@ func (a *applying) run(ctx context.Context, topics map[string]*mirrors.Topic, wa
 		case p.err != nil:
 			a.failures[name] = p.err
 		case p.members, !unseen(record) && p.taken(record):
-		case unseen(record), len(lacking) > 0:
+		case !unseen(record) && len(lacking) == 0:
+		case r.number < a.validFrom[name] || !sameRecord(record, a.known[name]):
+			a.failures[name] = errRaced
+		default:
 			next[name], commits[name] = sending(record, p.offsets, lacking), lacking
 		}
 	}
 
 	// Without its record, a commit would look like one of the group's own.
-	raced, err := a.replace(ctx, a.records, next)
+	raced, err := a.replace(ctx, r, a.records, next)
 	if err != nil {
 		return err
 	}

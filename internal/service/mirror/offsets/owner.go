@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"reflect"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -30,6 +31,16 @@ func nextRecord(r *mirrors.Group, source, home *presence) *mirrors.Group {
 		return &mirrors.Group{Left: plain(home.offsets)}
 	}
 	return r
+}
+
+// sameRecord compares records, which may be nil, as they are stored.
+func sameRecord(a, b *mirrors.Group) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+
+	equal := func(a, b mirrors.Offsets) bool { return reflect.DeepEqual(a, b) }
+	return a.Home == b.Home && equal(a.Left, b.Left) && slices.EqualFunc(a.Sent, b.Sent, equal)
 }
 
 // unseen reports whether the cluster that a group has left still has the group's own old offsets.

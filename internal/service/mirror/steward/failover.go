@@ -60,6 +60,9 @@ func (s *Steward) failOver(ctx context.Context, topics map[string]*mirrors.Topic
 		return errNotStored
 	}
 
+	if err := s.confirm(ctx, topics, names...); err != nil {
+		return err
+	}
 	keeping := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return topics[name].Producer != nil })
 	if err := unlock(ctx, cl, keeping); err != nil {
 		return err

@@ -34,7 +34,8 @@ func (s *Steward) readGroups(ctx context.Context, v *survey) *offsets.Reading {
 	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
 	defer cancel()
 
-	groups, err := s.mover.Read(ctx, maps.Clone(v.topics))
+	s.groupsTopics = maps.Clone(v.topics)
+	groups, err := s.mover.Read(ctx, s.groupsTopics)
 	if s.groupsFailure = err; err != nil {
 		return nil
 	}
@@ -202,25 +203,25 @@ func (v *survey) shifted(id mirrors.PartitionID, offset int64, toCopy bool) (int
 
 // describeGroups returns the states of the groups, and a note for each that has failed for a while.
 func (s *Steward) describeGroups() (groups []mirrors.GroupDescription, notes []mirrors.Note) {
-	if s.mover == nil || s.latest == nil {
-		return slices.Clone(s.reported.Groups), nil
-	}
-
-	groups = s.mover.Describe(s.latest.translator(s.latest.ends), func(toHome bool) string {
-		if cut := s.pending[toHome]; cut != nil {
-			return cut.held
-		}
-		return ""
-	})
-
-	if s.groupsFailure != nil {
-		reason := "cannot read the groups: " + s.groupsFailure.Error()
-		for i := range groups {
-			if groups[i].State != mirrors.GroupMoved {
-				groups[i].State, groups[i].Reason = mirrors.GroupWaiting, reason
+	groups = slices.Clone(s.reported.Groups)
+	if s.mover != nil && s.latest != nil {
+		groups = s.mover.Describe(s.latest.translator(s.latest.ends), func(toHome bool) string {
+			if cut := s.pending[toHome]; cut != nil {
+				return cut.held
 			}
+			return ""
+		})
+	}
+
+	for i, g := range groups {
+		if reason := s.doubtAbout(g); reason != "" && g.State != mirrors.GroupMoved {
+			groups[i].State, groups[i].Reason = mirrors.GroupWaiting, reason
 		}
 	}
+	if s.mover == nil || s.latest == nil {
+		return groups, nil
+	}
+
 	if s.doubts.lasts("groups", s.groupsFailure != nil) {
 		notes = append(notes, mirrors.Note{Kind: "group", What: "cannot read the groups: " + s.groupsFailure.Error(), Problem: true})
 	}
@@ -233,6 +234,24 @@ func (s *Steward) describeGroups() (groups []mirrors.GroupDescription, notes []m
 		}
 	}
 	return groups, notes
+}
+
+// doubtAbout returns why the latest reading cannot tell whether a group can move, or "".
+func (s *Steward) doubtAbout(g mirrors.GroupDescription) string {
+	switch {
+	case s.groupsTopics == nil || s.latest == nil:
+		return "its offsets have not been read again yet"
+	case s.groupsFailure != nil:
+		return "cannot read the groups: " + s.groupsFailure.Error()
+	}
+
+	for _, name := range g.Topics {
+		then, now := s.groupsTopics[name], s.latest.topics[name]
+		if then != nil && now != nil && now.Round != then.Round {
+			return "its offsets in topic " + name + " have not been read again yet"
+		}
+	}
+	return ""
 }
 
 // only limits a translation to some topics, whose names are sorted.

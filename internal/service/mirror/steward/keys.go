@@ -4,15 +4,78 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
+
+// mendKeys undoes a lock or an unlock that has arrived after a later step, as from an instance that was frozen. None can be wrong
+// in a topic's first round.
+func (s *Steward) mendKeys(ctx context.Context, v *survey) {
+	names := where(v.topics, func(t *mirrors.Topic) bool { return t.Round > 0 && (t.Flows() || t.Phase == mirrors.Promoted) })
+	names = slices.DeleteFunc(names, func(name string) bool {
+		original, copied := v.sides(name)
+		return !original.has(name) || !copied.has(name)
+	})
+	if len(names) == 0 {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
+	defer cancel()
+
+	for _, l := range []*layout.Layout{v.source, v.home} {
+		described, _ := l.Client.Admin.DescribeTopicConfigs(ctx, names...) // the next round tries again
+		for _, topic := range described {
+			if topic.Err == nil {
+				s.mendKeysOf(ctx, v, l, topic)
+			}
+		}
+	}
+}
+
+func (s *Steward) mendKeysOf(ctx context.Context, v *survey, in *layout.Layout, topic kadm.ResourceConfig) {
+	values := map[string]string{}
+	for _, c := range topic.Configs {
+		values[c.Key] = c.MaybeValue()
+	}
+
+	t := v.topics[topic.Name]
+	other, copied := v.sides(topic.Name)
+	isCopy := copied.Layout == in
+	if !isCopy {
+		other = copied
+	}
+
+	// In a chain, the original belongs to another cluster's mirror, which may have the same name.
+	paired := slices.Contains(config.SplitList(values[mirroring.KeySourceIDs]), other.id.String())
+	wanted := isCopy && t.Flows() && t.Producer == nil
+
+	var mend func() error
+	switch owner := mirroring.Name(values); {
+	case wanted && owner == "":
+		mend = func() error { return lock(ctx, in.Client, topic.Name, s.Ledger.Name, other.id.String()) }
+	case !wanted && owner == s.Ledger.Name && paired:
+		mend = func() error { return unlock(ctx, in.Client, []string{topic.Name}) }
+	default:
+		return
+	}
+
+	if s.confirm(ctx, v.topics, topic.Name) == nil && mend() == nil {
+		s.Logger.Warn("a mirror has corrected whether a topic is read-only", "event", "mirror_key_corrected",
+			"topic", topic.Name, "cluster", in.Cluster, "read_only", wanted)
+	}
+}
 
 // flag makes the producers of some mirror topics retry.
 func flag(ctx context.Context, cl *client.Client, names []string) error {

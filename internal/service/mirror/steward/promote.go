@@ -63,7 +63,8 @@ func (s *Steward) promote(ctx context.Context, v *survey) {
 	}
 
 	for _, name := range where(v.topics, func(t *mirrors.Topic) bool { return t.Phase == mirrors.Copying && t.Flagged }) {
-		if _, copied := v.sides(name); unflag(ctx, copied.Client, []string{name}) == nil { // its promotion was cancelled
+		_, copied := v.sides(name)
+		if s.confirm(ctx, v.topics, name) == nil && unflag(ctx, copied.Client, []string{name}) == nil { // its promotion was cancelled
 			s.edit(ctx, v.topics, []string{name}, func(_ string, t *mirrors.Topic) { t.Flagged = false })
 		}
 	}
@@ -80,6 +81,9 @@ func (p promotion) advance(ctx context.Context) error {
 		}
 	}
 
+	if err := p.confirm(ctx, topics, p.names...); err != nil {
+		return err
+	}
 	_, copied := p.sides(p.names[0])
 	if err := unlock(ctx, copied.Client, p.keeping()); err != nil {
 		return err

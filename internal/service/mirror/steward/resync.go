@@ -50,7 +50,7 @@ func (s *Steward) resyncOne(ctx context.Context, v *survey, name string) error {
 	if err != nil {
 		return err
 	}
-	if now := created.Topics[name]; now.Err != nil || now.ID == copied.id && keeps {
+	if now := created.Topics[name]; now.Err != nil || now.ID == copied.id && now.ID != (mirrors.TopicID{}) {
 		return errors.New("the new copy is being created")
 	}
 

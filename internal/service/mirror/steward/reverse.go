@@ -62,7 +62,13 @@ func (s *Steward) reverseOne(ctx context.Context, v *survey, name string, stable
 
 	if err := s.checkReversal(v, name, stable, keeps); err != nil {
 		if _, refused := errors.AsType[refusedError](err); refused && keeps && t.Flagged {
-			err = errors.Join(unlock(ctx, old.Client, []string{name}), err)
+			// The old topic also grows once another instance has reversed it.
+			if err := s.confirm(ctx, v.topics, name); err != nil {
+				return err
+			}
+			if err := unlock(ctx, old.Client, []string{name}); err != nil {
+				return err
+			}
 		}
 		return err
 	}

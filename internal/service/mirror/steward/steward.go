@@ -9,6 +9,8 @@ package steward
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -74,6 +76,7 @@ type Steward struct {
 	latest        *survey
 	failure       error // of the latest survey
 	groupsFailure error
+	groupsTopics  map[string]*mirrors.Topic // as of the latest reading of the groups; nil after a pause
 	doubts        doubts
 	refused       map[string]refusal // the source's topics that cannot be mirrored
 	listed        bool
@@ -161,6 +164,7 @@ func (s *Steward) round(ctx context.Context, paused bool) error {
 	s.latest = v
 	if paused {
 		clear(s.pending)
+		s.groupsTopics = nil
 		return nil
 	}
 
@@ -172,6 +176,7 @@ func (s *Steward) round(ctx context.Context, paused bool) error {
 	s.promote(ctx, v)
 	s.reverse(ctx, v)
 	s.resync(ctx, v)
+	s.mendKeys(ctx, v)
 	return nil
 }
 
@@ -220,6 +225,20 @@ func (s *Steward) replace(ctx context.Context, old, next map[string]*mirrors.Top
 		}
 	})
 	return true
+}
+
+// confirm fails unless the records of some topics are still those in old. Nothing makes a change of a topic's keys depend on its
+// record, so this comes just before each.
+func (s *Steward) confirm(ctx context.Context, old map[string]*mirrors.Topic, names ...string) error {
+	if err := s.Ledger.Log.Sync(ctx); err != nil {
+		return fmt.Errorf("read topic %s: %w", mirrors.StateTopic, err)
+	}
+
+	now, _ := s.topics()
+	if slices.ContainsFunc(names, func(name string) bool { return now[name] != old[name] }) {
+		return errors.New("a command or another instance has just changed the topic")
+	}
+	return nil
 }
 
 // endOfRound returns the records that go with the end of a topic's round.
