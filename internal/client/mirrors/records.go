@@ -149,6 +149,8 @@ type Group struct {
 	Left Offsets `json:"left"`
 	// Sent are the offsets of the commits that the mirror was about to send there, and has not seen arrive.
 	Sent []Offsets `json:"sent,omitempty"`
+	// Topics are those that it reads. They are stored only while Left does not tell.
+	Topics []string `json:"topics,omitempty"`
 }
 
 // ACLs is the record of the ACLs that a mirror has created.

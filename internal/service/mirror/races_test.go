@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/service/mirror/copier"
@@ -192,13 +193,47 @@ func TestALockAndAnUnlockThatArriveLateAreUndone(t *testing.T) {
 			f.check(results[0].Err)
 		}
 
-		f.await("two corrections", func(*mirrors.Description) bool { return strings.Count(f.log.String(), "mirror_key_corrected") == 2 })
+		f.await("two corrections", func(*mirrors.Description) bool {
+			return strings.Count(f.log.String(), "mirror_key_corrected") == 2
+		})
 		f.new.mustWrite("orders", 0, "after=1")
 		if err := f.old.write("orders", 1, "x=1"); !errors.Is(err, kerr.PolicyViolation) {
 			t.Errorf("a producer of the old cluster got %v", err)
 		}
 		if f.caughtUp(); f.same("orders", 2) != 8 {
 			t.Error("a record is missing")
+		}
+	})
+}
+
+func TestAGroupWithoutMembersFollowsEachFailover(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		ledger, _ := f.ledger(f.billed())
+
+		// The mirror gets no chance to look at the group in between.
+		f.check(f.store.Pause(f.ctx, name))
+		for _, toHome := range []bool{true, false, true} {
+			f.check(ledger.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record { return offsets.Disown(m, "orders", toHome) }))
+		}
+
+		ledger.View(func(m *mirrors.Stored) {
+			if !m.Groups["billing"].Home {
+				t.Errorf("the group stays behind: %+v", m.Groups["billing"])
+			}
+		})
+	})
+}
+
+func TestAGroupGetsItsOffsetsBackInASourceThatHasForgottenThem(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.billed()
+		f.take(mirrors.Promote)
+		f.take(mirrors.Reverse)
+		f.take(mirrors.Resync, "orders")
+
+		f.caughtUp()
+		if f.awaitGroup("billing", mirrors.GroupReady); f.old.offset("billing", "orders") != 2 {
+			t.Errorf("the group is ready at offset %d", f.old.offset("billing", "orders"))
 		}
 	})
 }

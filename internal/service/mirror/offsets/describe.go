@@ -23,13 +23,12 @@ func (m *Mover) Describe(translate Translate, held func(toHome bool) string) (gr
 
 	for _, name := range slices.Sorted(maps.Keys(r.types)) {
 		source, home := r.source[name], r.home[name]
-		topics := slices.Concat(slices.Collect(maps.Keys(source.offsets)), slices.Collect(maps.Keys(home.offsets)))
+		topics := topicsOf(source, home)
 		if len(topics) == 0 && source.err == nil {
 			continue
 		}
 
-		slices.Sort(topics)
-		g := mirrors.GroupDescription{Name: name, Type: r.types[name], Topics: append([]string{}, slices.Compact(topics)...)}
+		g := mirrors.GroupDescription{Name: name, Type: r.types[name], Topics: append([]string{}, topics...)}
 		g.Reversed = r.follows(records[name], false)
 		g.State, g.Reason = m.state(name, records[name], translate, held)
 		groups = append(groups, g)

@@ -146,7 +146,7 @@ func (m *Mover) noteMoves(ctx context.Context, r *Reading, records map[string]*m
 		if len(r.source[name].offsets)+len(r.home[name].offsets) == 0 && records[name] == nil {
 			continue
 		}
-		if next := nextRecord(records[name], r.source[name], r.home[name]); next != records[name] {
+		if next := nextRecord(records[name], r.source[name], r.home[name], r.topics); next != records[name] {
 			changed[name] = next
 		}
 	}

@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 
@@ -15,17 +16,21 @@ const keptDoubts = 4
 
 // nextRecord returns the record of a group after a look at both clusters. It returns r, which may be nil, if that still holds.
 //
-// A group runs in the source until the home has members of it, or offsets that the mirror has not written. It returns to the source
-// in the same way, but only once the mirror has begun to copy its offsets there, or if the home has forgotten it.
-func nextRecord(r *mirrors.Group, source, home *presence) *mirrors.Group {
+// A group runs in the source until the home has members of it, or offsets that the mirror has not written, or until the source has
+// forgotten it and its topic is reversed. It returns to the source in the same way, but only once the mirror has begun to copy its
+// offsets there, or if the home has forgotten it.
+func nextRecord(r *mirrors.Group, source, home *presence, topics map[string]*mirrors.Topic) *mirrors.Group {
+	reads := topicsOf(source, home)
+	reversed := slices.ContainsFunc(reads, func(name string) bool { return topics[name].Reversed })
+
 	switch {
 	case source.err != nil || home.err != nil:
 		return r
 	case source.absent() && home.absent():
 		return nil
 	case r == nil || !r.Home:
-		if home.members || !unseen(r) && home.taken(r) {
-			return &mirrors.Group{Home: true}
+		if home.members || !unseen(r) && home.taken(r) || source.absent() && reversed {
+			return &mirrors.Group{Home: true, Topics: reads}
 		}
 	case home.absent(), !unseen(r) && !home.members && source.taken(r):
 		return &mirrors.Group{Left: plain(home.offsets)}
@@ -50,12 +55,24 @@ func unseen(r *mirrors.Group) bool { return r != nil && r.Left == nil }
 // one may stand for work whose results were lost, and must not be copied once the topic is.
 func Disown(m *mirrors.Stored, topic string, toHome bool) (records []statelog.Record) {
 	for name, r := range m.Groups {
-		reads := func(offsets mirrors.Offsets) bool { return offsets[topic] != nil }
-		if r.Home != toHome && (reads(r.Left) || slices.ContainsFunc(r.Sent, reads)) {
-			records = append(records, m.PutGroup(name, &mirrors.Group{Home: toHome}))
+		reads := slices.AppendSeq(slices.Clone(r.Topics), maps.Keys(r.Left))
+		for _, sent := range r.Sent {
+			reads = slices.AppendSeq(reads, maps.Keys(sent))
+		}
+
+		slices.Sort(reads)
+		if r.Home != toHome && slices.Contains(reads, topic) {
+			records = append(records, m.PutGroup(name, &mirrors.Group{Home: toHome, Topics: slices.Compact(reads)}))
 		}
 	}
 	return records
+}
+
+// topicsOf returns the sorted topics in which a group has offsets in either cluster.
+func topicsOf(source, home *presence) []string {
+	topics := slices.AppendSeq(slices.Collect(maps.Keys(source.offsets)), maps.Keys(home.offsets))
+	slices.Sort(topics)
+	return slices.Compact(topics)
 }
 
 func (p *presence) absent() bool { return !p.members && len(p.offsets) == 0 }
