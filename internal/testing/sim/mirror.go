@@ -21,7 +21,8 @@ import (
 )
 
 // A mirrored run has two clusters that fail independently. This file starts and ends it. mirrorfaults.go has the service's
-// instances and the additional faults, mirrorload.go the applications, mirrorsteps.go their operators, and mirrorcheck.go the oracle.
+// instances and the additional faults, mirrorload.go the applications, mirrorsteps.go their operators, and mirrorcheck.go the
+// oracle.
 
 const (
 	mirrorName = "move"
@@ -96,7 +97,8 @@ func newSide(seed uint64, prefix string, tiered bool) *run {
 		machine.Name = prefix + machine.Name
 	}
 
-	r := &run{c: c, rand: dice, durable: durable, careful: !durable, degraded: true, faults: append(faultsOf(durable), moveAny, moveAny)}
+	r := &run{c: c, rand: dice, durable: durable, careful: !durable, degraded: true}
+	r.faults = append(faultsOf(durable), moveAny, moveAny)
 	r.load = &load{c: c, seed: seed, topic: plainTopic, partitions: 3, began: time.Now()}
 	if tiered {
 		r.tiers, c.Store = new(tiers), NewStore(seed)

@@ -18,8 +18,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
-// The oracle of a mirrored run reads both clusters as a consumer does, and knows what the applications have written and processed.
-// It believes nothing that the mirror says.
+// The oracle of a mirrored run reads both clusters as a consumer does, and knows what the applications have written and
+// processed. It believes nothing that the mirror says.
 
 // The isolation levels.
 const (
@@ -94,9 +94,10 @@ func (a *application) read(side *run, partition int32, from int64, level int8) (
 		v.start = start.Offset
 	}
 
-	options := kgo.ProcessFetchPartitionOpts{Offset: max(from, v.start), KeepControlRecords: true, Topic: a.topic, Partition: partition}
+	options := kgo.ProcessFetchPartitionOpts{Offset: max(from, v.start), Topic: a.topic, Partition: partition}
+	options.KeepControlRecords = level == uncommittedLevel
 	if level == committedLevel {
-		options.IsolationLevel, options.KeepControlRecords = kgo.ReadCommitted(), false
+		options.IsolationLevel = kgo.ReadCommitted()
 	}
 	return v, v.fetch(ctx, cl, topic.TopicID, options, level)
 }
@@ -436,7 +437,8 @@ func (a *application) writeAsStranger(id int64) int64 {
 	}
 
 	builder := record.NewBuilder(nil, record.BuilderOptions{Producer: &record.Producer{ID: id}})
-	builder.Append(time.Now().UnixMilli(), r.Key, r.Value, record.Header{Key: []byte(r.Headers[0].Key), Value: r.Headers[0].Value})
+	header := record.Header{Key: []byte(r.Headers[0].Key), Value: r.Headers[0].Value}
+	builder.Append(time.Now().UnixMilli(), r.Key, r.Value, header)
 	batch, err := builder.Finish()
 	if err != nil {
 		panic(err) // it is not compressed

@@ -52,8 +52,8 @@ type application struct {
 	inherited bool
 	// elections has the last number before each unclean election since the copy was empty.
 	elections []int64
-	// trims has the offsets before which the operator has deleted records, and processed the group's greatest numbers.
-	trims, processed map[int32]int64
+	// processed has the greatest number that the group has processed in each partition.
+	processed map[int32]int64
 
 	mu sync.Mutex // guards what follows
 	// acked are the records that the original must have, unless they have expired or are overwritten.
@@ -73,7 +73,6 @@ func newApplication(m *mirrorRun, topic string, partitions int32, config ...stri
 		dice:       rand.New(rand.NewPCG(m.seed, uint64(320+int(topic[0])+int(topic[1])))),
 		clients:    map[*run]*kgo.Client{m.old: m.old.load.client(topic), m.home: m.home.load.client(topic)},
 		original:   m.old,
-		trims:      map[int32]int64{},
 		processed:  map[int32]int64{},
 		latest:     map[string]int64{},
 	}
@@ -170,8 +169,8 @@ func (a *application) newSession() *session {
 
 func (s *session) connect() {
 	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.SnappyCompression(), kgo.Lz4Compression()}
-	opts := []kgo.Opt{kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProduceRequestTimeout(5 * time.Second),
-		kgo.ProducerBatchCompression(codecs[s.dice.IntN(len(codecs))])}
+	opts := []kgo.Opt{kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProduceRequestTimeout(5 * time.Second), kgo.ProducerBatchCompression(codecs[s.dice.IntN(len(codecs))])}
 	if s.transactional {
 		opts = append(opts, transact.Options("payer", txnTimeout)...)
 	}

@@ -199,8 +199,6 @@ func (a *application) trim() {
 	}
 
 	offset := max(v.high-a.dice.Int64N(5), 0)
-	a.trims[partition] = max(a.trims[partition], offset)
-
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: a.topic, Partition: partition, At: offset})
 	a.retry("the deletion of records", func() error {
