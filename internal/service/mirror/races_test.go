@@ -214,13 +214,12 @@ func TestAGroupWithoutMembersFollowsEachFailover(t *testing.T) {
 		f.check(f.store.Pause(f.ctx, name))
 		for _, toHome := range []bool{true, false, true} {
 			f.check(ledger.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record { return offsets.Disown(m, "orders", toHome) }))
+			ledger.View(func(m *mirrors.Stored) {
+				if m.Groups["billing"].Home != toHome {
+					t.Errorf("the group stays behind: %+v", m.Groups["billing"])
+				}
+			})
 		}
-
-		ledger.View(func(m *mirrors.Stored) {
-			if !m.Groups["billing"].Home {
-				t.Errorf("the group stays behind: %+v", m.Groups["billing"])
-			}
-		})
 	})
 }
 

@@ -46,8 +46,8 @@ type Mover struct {
 	latest   *Reading
 	failures map[string]error // of each group's latest commit
 
-	// Another instance stores a group's record before it commits offsets, which may be newer than those of this one's readings. known
-	// has the records as this one has last read or written them, and validFrom the first reading after another one's write.
+	// Another instance stores a group's record before it commits offsets, which may be newer than this one's readings. known has
+	// the records as this one has last read or written them, and validFrom the first reading after another one's write.
 	known     map[string]*mirrors.Group
 	validFrom map[string]int
 	readings  int
