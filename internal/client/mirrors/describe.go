@@ -213,7 +213,11 @@ func (d *describer) tryStopped(topic string) string {
 
 func (d *describer) addGroups() {
 	for _, g := range d.status.Groups {
-		if d.held != "" && g.State != GroupMoved {
+		switch {
+		case d.held == "" || g.State == GroupMoved:
+		case d.failedOver(g.Topics): // no more offsets will come, so there is nothing to wait for
+			g.State, g.Reason = GroupReady, "it continues at the offsets that were copied before the failover"
+		default:
 			g.State, g.Reason = GroupWaiting, cmp.Or(d.heldReason, "the mirror is starting")
 		}
 		if i := slices.IndexFunc(g.Topics, d.replaced); i >= 0 && (g.State == GroupReady || g.State == GroupRunning) {
@@ -231,6 +235,14 @@ func (d *describer) replaced(topic string) bool {
 	t := d.stored.Topics[topic]
 	status, reported := d.status.Topics[topic]
 	return t != nil && (t.Phase == Resyncing || reported && status.Round != t.Round)
+}
+
+// failedOver reports whether there are some topics, and a failover has promoted them all.
+func (d *describer) failedOver(topics []string) bool {
+	return len(topics) > 0 && !slices.ContainsFunc(topics, func(name string) bool {
+		t := d.stored.Topics[name]
+		return t == nil || t.Phase != Promoted || !t.Cut.Failover
+	})
 }
 
 func waitsOf(m *Stored) map[PartitionID]string {

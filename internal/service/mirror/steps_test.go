@@ -86,6 +86,44 @@ func TestAPromotionWaitsUntilNothingIsMissing(t *testing.T) {
 	})
 }
 
+func TestAPromotionWaitsForACopyThatLacksOldRecords(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "orders", 1, 1)
+		f.old.mustWrite("orders", 0, numbered("a", 10)...)
+		f.start()
+		f.create()
+		f.caughtUp()
+		f.new.trim("orders", 4)
+
+		topics, err := f.store.Begin(f.ctx, name, mirrors.Promote, nil)
+		f.check(err)
+		f.awaitReason("orders", "lacks offsets 0 to 3")
+
+		f.old.trim("orders", 4)
+		_, err = f.store.Await(f.ctx, name, mirrors.Promote, topics, nil)
+		f.check(err)
+	})
+}
+
+func TestAProblemWithSettingsEndsWithTheResyncThatSolvesIt(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "orders", 1, 1)
+		f.start()
+		f.create()
+		f.caughtUp()
+
+		_, err := f.new.cl.Admin.UpdatePartitions(f.ctx, 2, "orders")
+		f.check(err)
+		f.awaitProblem("2 partitions in the destination")
+
+		f.take(mirrors.Resync, "orders")
+		f.caughtUp()
+		if problems := f.caughtUp().Problems(); len(problems) > 0 {
+			t.Error(problems)
+		}
+	})
+}
+
 func TestACancelledPromotionLeavesAMirrorTopic(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
 		f.old.CreateTopic(t, "orders", 1, 1)
@@ -134,7 +172,7 @@ func TestAFailoverNeedsNoSourceAndAbortsWhatIsOpen(t *testing.T) {
 			t.Errorf("got %v", got)
 		}
 		time.Sleep(2 * time.Minute)
-		if d := f.describe(); d.State != mirrors.StatePromoted || len(d.Problems()) > 0 {
+		if d := f.describe(); d.State != mirrors.StatePromoted || len(d.Problems()) > 0 || d.Groups[0].State != mirrors.GroupReady {
 			t.Errorf("%+v", d)
 		}
 

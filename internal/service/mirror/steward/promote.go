@@ -171,6 +171,9 @@ func (p promotion) obstacle(name string, stable layout.Answers[int64]) string {
 	if len(ids) == 0 {
 		return "the original cannot be described"
 	}
+	if lacking := p.lacking[name]; lacking != "" {
+		return lacking + "; run promote with --cancel and then resync, or trim the original too"
+	}
 
 	for _, id := range ids {
 		end, copied := p.ends[id], p.copied[id]

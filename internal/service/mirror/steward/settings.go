@@ -2,6 +2,7 @@ package steward
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
@@ -14,9 +15,13 @@ import (
 const settingsTimeout = 5 * time.Minute
 
 func (s *Steward) runSettings(ctx context.Context) {
-	for pause := tick; backoff.Sleep(ctx, pause); {
-		pause = hurriedInterval
-		if _, paused := s.topics(); paused {
+	var due time.Time
+	var known map[string]*mirrors.Topic
+	for pause := tick; backoff.Sleep(ctx, pause); pause = hurriedInterval {
+		topics, paused := s.topics()
+		notes := s.settingsNotes.Load()
+		outdated := notes != nil && len(*notes) > 0 && !maps.Equal(topics, known) // a step may have been their remedy
+		if paused || time.Now().Before(due) && !outdated {
 			continue
 		}
 
@@ -24,7 +29,7 @@ func (s *Steward) runSettings(ctx context.Context) {
 		if v, err := s.look(round); err == nil { // otherwise the survey reports it
 			notes := v.syncTopics(round, where(v.topics, (*mirrors.Topic).Flows))
 			s.settingsNotes.Store(new(append(notes, s.syncCluster(round, v)...)))
-			pause = settingsInterval
+			known, due = topics, time.Now().Add(settingsInterval)
 		}
 		cancel()
 	}

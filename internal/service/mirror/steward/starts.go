@@ -17,6 +17,7 @@ func (s *Steward) compareStarts(ctx context.Context, v *survey) (notes []mirrors
 	copies := v.offsets(ctx, v.partitions(names...), true, layout.Start)
 	originals := v.offsets(ctx, v.partitions(names...), false, layout.Start)
 
+	v.lacking = map[string]string{}
 	for _, name := range names {
 		var what string
 		for _, id := range v.partitions(name) {
@@ -26,6 +27,7 @@ func (s *Steward) compareStarts(ctx context.Context, v *survey) (notes []mirrors
 			}
 		}
 
+		v.lacking[name] = what
 		if s.doubts.lasts("start "+name, what != "") {
 			try := fmt.Sprintf("klamm mirror resync %s %s", s.Ledger.Name, name)
 			notes = append(notes, mirrors.Note{Kind: "topic", Name: name, What: what, Try: try, Problem: true})

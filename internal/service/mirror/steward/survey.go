@@ -25,6 +25,8 @@ type survey struct {
 	// copied are the offsets in the originals up to which they are copied, and decided those before which no transaction is open
 	// in the copies.
 	copied, decided layout.Answers[int64]
+	// lacking says which old records each copy lacks, or is "".
+	lacking map[string]string
 }
 
 // look describes the source's topics, and the home's that are mirrored.
