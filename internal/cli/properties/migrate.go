@@ -209,6 +209,10 @@ func (m *migration) property(p javaprops.Entry, lines []string) {
 		m.note(p.Line, p.Key, "renamed", "it is now "+now)
 		m.add(now, p.Value)
 	}
+	if last := m.lastLine(p.Key); last > p.Line && p.Continues == "" {
+		comment("dropped", fmt.Sprintf("line %d sets it again, and the last value wins", last))
+		return
+	}
 	if why, ok := m.replaced[p.Key]; ok {
 		comment("dropped", why)
 		return
@@ -314,6 +318,16 @@ func (m *migration) property(p javaprops.Entry, lines []string) {
 		}
 	}
 	keep("kept", "")
+}
+
+// lastLine returns the line of the entry that sets a key.
+func (m *migration) lastLine(key string) (line int) {
+	for _, p := range m.props {
+		if p.Key == key {
+			line = p.Line
+		}
+	}
+	return line
 }
 
 // refused returns why a node refuses one entry, or "". It checks the entry together with the keys that it depends on.

@@ -75,6 +75,8 @@ func TestAMigratedFileIsOneThatANodeObeys(t *testing.T) {
 		{"a broker of a cluster of three", "broker.id=1\nlog.dirs=/d\ndefault.replication.factor=3\noffsets.topic.replication.factor=3\nmin.insync.replicas=2\ntransaction.state.log.replication.factor=3\ntransaction.state.log.min.isr=2\n", 0,
 			[]string{"default.replication.factor=1", "offsets.topic.replication.factor=1", "min.insync.replicas=2"}, []string{"default.replication.factor=3", "offsets.topic.replication.factor=3"},
 			[]string{"now 1, because the file names no other node; set it to 3 again when the cluster has 3 nodes"}},
+		{"only the last value of a key counts", "broker.id=1\nlog.dirs=/d\nnum.partitions=many\nnum.partitions=3\n", 0,
+			[]string{"#num.partitions=many", "num.partitions=3"}, nil, []string{"line 4 sets it again"}},
 		{"nothing at all", "", 0, []string{"node.id=1", "log.dirs=/var/lib/klamm"}, nil, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
