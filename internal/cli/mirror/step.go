@@ -85,6 +85,12 @@ func (r *stepRun) run(ctx context.Context, store *mirrors.Store) error {
 		return app.PrintFound(r.app, r.form, topicList(nil), nil, r.none)
 	}
 
+	if r.Verb == mirrors.Promote.Verb {
+		if err := r.announceWayBack(ctx, topics); err != nil {
+			return err
+		}
+	}
+
 	if r.dry || r.harm != nil {
 		if err := r.announce(ctx, topics); err != nil || r.dry {
 			return err
@@ -122,6 +128,26 @@ func (r *stepRun) selectTopics(ctx context.Context) ([]string, error) {
 	}
 
 	return r.store.Select(ctx, r.mirror, r.Step, r.names)
+}
+
+// announceWayBack names the topics that a promotion hands back to the source, because the same command has moved them here.
+func (r *stepRun) announceWayBack(ctx context.Context, topics []string) error {
+	d, err := r.store.Describe(ctx, r.mirror)
+	if err != nil {
+		return err
+	}
+
+	var reversed []string
+	for _, t := range d.Topics {
+		if t.Reversed && slices.Contains(topics, t.Name) {
+			reversed = append(reversed, t.Name)
+		}
+	}
+
+	if len(reversed) > 0 {
+		r.app.Say("this is the way back to %s, where producers must then write %s", d.Source, nameTopics(reversed))
+	}
+	return nil
 }
 
 // announce says which topics the step would change, and what a failover would lose. A dry run also prints them.
