@@ -90,6 +90,9 @@ func (d *Definition) CopiesTopic(name string) bool {
 	return !slices.Contains(ownTopics, name) && d.includes(KeyTopicsInclude, KeyTopicsExclude, name)
 }
 
+// IsRepartition reports whether a topic has the name of one from which a stream application deletes what it has read.
+func IsRepartition(topic string) bool { return strings.HasSuffix(topic, "-repartition") }
+
 // CopiesGroup reports whether the mirror includes a group.
 func (d *Definition) CopiesGroup(name string) bool {
 	return name != ServiceGroup && d.includes(KeyGroupsInclude, KeyGroupsExclude, name)

@@ -188,6 +188,9 @@ func (d *describer) partition(id PartitionID, status TopicStatus) PartitionDescr
 	record := d.stored.Partition(id)
 	if record.Skipped > 0 {
 		what := "the original deleted " + humanize.Count(record.Skipped, "offset") + " before they were copied"
+		if IsRepartition(id.Topic) {
+			what += "; that is normal, because a stream application deletes what it has read from a repartition topic"
+		}
 		d.Notes = append(d.Notes, Note{Kind: "partition", Name: id.String(), What: what})
 	}
 

@@ -210,7 +210,8 @@ func TestRetentionThatPassesTheMirrorStopsIt(t *testing.T) {
 		f.stopsAndKeeps("deleted offsets 3 to 5", kept)
 
 		// The marker of the open transaction was among the skipped offsets.
-		if d := f.describe(); f.same("app-x-repartition", 1) != 6 || !strings.Contains(fmt.Sprint(d.Notes), "deleted 2 offsets") {
+		const note = "deleted 2 offsets before they were copied; that is normal"
+		if d := f.describe(); f.same("app-x-repartition", 1) != 6 || !strings.Contains(fmt.Sprint(d.Notes), note) {
 			t.Errorf("%+v", d)
 		}
 	})

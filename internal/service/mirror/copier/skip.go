@@ -2,7 +2,6 @@ package copier
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
@@ -13,7 +12,7 @@ import (
 // maySkip reports whether the partition may continue at the original's start if that has passed it. Nobody can rely on a copy that
 // has never been whole, and stream applications delete what they have read from their repartition topics.
 func (p *partition) maySkip() bool {
-	return !p.record.Whole && p.topic.Since.IsZero() || strings.HasSuffix(p.id.Topic, "-repartition")
+	return !p.record.Whole && p.topic.Since.IsZero() || mirrors.IsRepartition(p.id.Topic)
 }
 
 // noteSkip counts and returns the offsets that the original has deleted before they were copied. An empty copy misses none.
