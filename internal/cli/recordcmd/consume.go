@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/kafka/fetch"
 )
 
 // rangeFailure returns the failure for an invalid -o, which is the output format in other commands.
@@ -323,6 +324,7 @@ func (o *consuming) asMember(ctx context.Context, c *cobra.Command, topics []str
 	opts := []kgo.Opt{
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { seen.Reset() }), // another member may have read on
 		kgo.ConsumerGroup(o.group), kgo.ConsumeResetOffset(reset), kgo.FetchMaxWait(records.FetchWait), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),
+		kgo.WithDecompressor(fetch.NewDecompressor()),
 		// Commit offsets after control records too. Otherwise the group would never reach the end.
 		kgo.KeepControlRecords(),
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/record"
 )
@@ -49,7 +50,7 @@ func newFetchMemory(ctx context.Context, refuse context.CancelCauseFunc) *fetchM
 // options returns the options that make a consumer charge its memory. It must connect as cl does.
 func (m *fetchMemory) options(cl *client.Client) []kgo.Opt {
 	if m.account == nil {
-		return nil
+		return []kgo.Opt{kgo.WithDecompressor(fetch.NewDecompressor())}
 	}
 
 	dial := cl.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))

@@ -116,7 +116,7 @@ func New(cl *kgo.Client, o Options) *Fetcher {
 	return &Fetcher{
 		cl:           cl,
 		o:            o,
-		decompressor: kgo.DefaultDecompressor(),
+		decompressor: NewDecompressor(),
 		lookup:       make(chan struct{}, 1),
 		brokers:      map[int32]chan struct{}{},
 		rests:        map[int32]rest{},

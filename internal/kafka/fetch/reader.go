@@ -29,7 +29,7 @@ type Reader struct {
 
 // NewReader returns a reader that waits for a response for timeout, and longer once it has found the link to be slow.
 func NewReader(timeout time.Duration) *Reader {
-	return &Reader{timeout: timeout, decompressor: kgo.DefaultDecompressor(), links: map[int32]*link{}}
+	return &Reader{timeout: timeout, decompressor: NewDecompressor(), links: map[int32]*link{}}
 }
 
 // Update takes the partitions and their leaders from a broker's description of the topic. The first call decides which topic
