@@ -196,9 +196,9 @@ var suites = []suite{
 		needs: []*need{brokerJars, toolJars, mirrorJars, kcat},
 	},
 	{
-		name: "migrate", folder: "broker/migrate", seconds: 35, broker: givenBroker, klammOnly: true,
-		needs: []*need{brokerJars, mirrorJars},
-		short: []string{"WAY_BACK=false", "FLUSH_MS=2000"},
+		name: "migrate", folder: "broker/migrate", seconds: 150, klammOnly: true,
+		needs: []*need{brokerJars, streamsJars, clientsOf("broker/migrate", venv, maven)},
+		long:  []string{"RELEASES=3.9.2 4.4.0", "PARTS=page histories formats", "UPTIME=20s"},
 	},
 	{
 		name: "overload", folder: "broker/overload", seconds: 15, klammOnly: true, alone: true,
