@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -174,13 +173,7 @@ func refused(a *app.App, plan *mirrors.Plan, err error) error {
 	if plan != nil && !a.Quiet() {
 		printNotes(a.Err, plan.Notes)
 	}
-
-	// The remedies of a connection name -X, which is for this cluster and not for the source.
-	f := failure.From(err)
-	if plan != nil && plan.Refusal != nil {
-		f.Try = strings.ReplaceAll(f.Try, "-X ", "--set ")
-	}
-	return f
+	return err
 }
 
 func planList(d *mirrors.Definition, plan *mirrors.Plan) app.List[*mirrors.Plan] {

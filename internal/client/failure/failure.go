@@ -134,7 +134,7 @@ func From(err error) *Error {
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &op) && op.Timeout(), errors.As(err, &dns) && dns.Timeout():
 		return &Error{Code: CodeTimeout, What: "no answer in time", Why: lastLine(err), Try: TryTimeout}
 	case errors.As(err, &dns), errors.As(err, &op), errors.Is(err, kgo.ErrClientClosed):
-		return &Error{Code: CodeUnreachable, What: "no broker answers", Why: lastLine(err), Try: "klamm cluster health"}
+		return &Error{Code: CodeUnreachable, What: "no broker answers", Why: lastLine(err), Try: TryHealth}
 	case errors.Is(err, context.Canceled):
 		return &Error{Code: CodeStopped, What: "interrupted"}
 	}
@@ -194,6 +194,9 @@ func Nearest(name string, words []string) string {
 
 // TryTimeout is the advice after a timeout.
 const TryTimeout = "a longer --timeout, or another broker with -b HOST:PORT"
+
+// TryHealth is the remedy if no broker answers.
+const TryHealth = "klamm cluster health"
 
 // stranger explains errors of connecting to a server that is not a Kafka broker, or that expects other security
 // settings. It returns nil for every other error.

@@ -1,9 +1,11 @@
 package mirrors
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
 
@@ -31,6 +33,14 @@ var defaultPatterns = map[string]string{
 	KeyTopicsExclude: `__.*,mm2-.*\.internal,.*\.checkpoints\.internal`,
 	KeyGroupsInclude: `.*`,
 	KeyGroupsExclude: `console-consumer-.*`,
+}
+
+// mirrorMakerKeys are MirrorMaker's names for the patterns. The nearest spelling may mean the opposite.
+var mirrorMakerKeys = map[string]string{
+	"topics":           KeyTopicsInclude,
+	"topics.blacklist": KeyTopicsExclude,
+	"groups":           KeyGroupsInclude,
+	"groups.blacklist": KeyGroupsExclude,
 }
 
 // ownTopics are never copied, because every cluster has its own.
@@ -130,8 +140,15 @@ func (d *Definition) set(key, value string) error {
 func (d *Definition) setPatterns(key, list string) error {
 	var alternatives []string
 	for _, pattern := range splitPatterns(list) {
-		if _, err := regexp.Compile(pattern); err != nil {
-			return invalidKey(key, err.Error(), `write regular expressions without lookaround, such as orders,billing\..*`)
+		parsed, err := syntax.Parse(pattern, syntax.Perl)
+		if err != nil {
+			return invalidKey(key, err.Error(), `write .* for any text, and no lookaround, as in orders,billing\..*`)
+		}
+
+		// A pattern that never matches would silently leave a topic out, or copy one that was to stay.
+		if stray := strayCharacter(parsed); stray != "" && (key == KeyTopicsInclude || key == KeyTopicsExclude) {
+			why := fmt.Sprintf("%q has %q, which no topic's name has", pattern, stray)
+			return invalidKey(key, why, "put commas between the patterns, use no quotes, and give a comment its own line")
 		}
 		alternatives = append(alternatives, "(?:"+pattern+")")
 	}
@@ -143,6 +160,20 @@ func (d *Definition) setPatterns(key, list string) error {
 
 	d.patterns[key] = joined
 	return nil
+}
+
+// strayCharacter returns a literal character of a pattern that no topic's name can have, or "".
+func strayCharacter(pattern *syntax.Regexp) string {
+	if pattern.Op == syntax.OpLiteral {
+		return regexp.MustCompile(`[^A-Za-z0-9._-]`).FindString(string(pattern.Rune))
+	}
+
+	for _, part := range pattern.Sub {
+		if stray := strayCharacter(part); stray != "" {
+			return stray
+		}
+	}
+	return ""
 }
 
 // splitPatterns splits at the commas that are not part of a repetition such as {1,3}.
@@ -188,7 +219,7 @@ func checkName(name string) error {
 
 func unknownKey(key string) error {
 	own := append(slices.Sorted(maps.Keys(defaultPatterns)), KeyRate)
-	if similar := failure.Nearest(key, own); similar != "" {
+	if similar := cmp.Or(mirrorMakerKeys[key], failure.Nearest(key, own)); similar != "" {
 		return invalidKey(key, "a mirror has no such key", "write "+similar)
 	}
 	return invalidKey(key, client.CheckProperty(key).Error(),

@@ -98,5 +98,6 @@ func (s *source) check(ctx context.Context, home *client.Client) mirrors.Plan {
 
 func refused(name string, err error) mirrors.Plan {
 	f := failure.From(err)
-	return mirrors.Plan{Refusal: &mirrors.Note{Kind: "mirror", Name: name, What: f.Error(), Try: f.Try, Problem: true}}
+	try := mirrors.SourceRemedy(err)
+	return mirrors.Plan{Refusal: &mirrors.Note{Kind: "mirror", Name: name, What: f.Error(), Try: try, Problem: true}}
 }

@@ -176,6 +176,10 @@ func TestAFailoverNeedsNoSourceAndAbortsWhatIsOpen(t *testing.T) {
 			t.Errorf("%+v", d)
 		}
 
+		if notes := f.describe().Notes; len(notes) != 1 || !strings.Contains(notes[0].Try, "can reach the source") {
+			t.Errorf("%#v", notes)
+		}
+
 		// The old cluster returns with a transaction that it has yet to end.
 		f.old.Start()
 		f.take(mirrors.Reverse, "input")
@@ -410,11 +414,12 @@ func TestADryRunChangesNothingAndNamesWhatCannotWork(t *testing.T) {
 		for change, want := range map[string]string{
 			"bootstrap.servers=node1:9092":       "same cluster",
 			"bootstrap.servers=node99:9092":      "node99",
+			"bootstrap.servers=node98:9092":      "can reach the source",
 			"sasl.password=${file:/secrets:old}": "config.providers",
 		} {
 			ctx, cancel := context.WithTimeout(f.ctx, 3*time.Minute)
 			plan, err := f.store.Create(ctx, f.definition(change))
-			if cancel(); err == nil || plan == nil || !strings.Contains(fmt.Sprint(*plan.Refusal), want) {
+			if cancel(); err == nil || plan == nil || !strings.Contains(plan.Refusal.What+plan.Refusal.Try, want) {
 				t.Errorf("%s gave %v", change, err)
 			}
 		}

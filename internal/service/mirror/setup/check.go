@@ -53,7 +53,9 @@ func (l Link) Check(ctx context.Context, d *mirrors.Definition, registries Regis
 func (l Link) identify(ctx context.Context) (string, *failure.Error) {
 	from, err := l.From.Admin.BrokerMetadata(ctx)
 	if err != nil {
-		return "", failure.Wrap(err, "could not describe %s", source)
+		f := failure.Wrap(err, "could not describe %s", source)
+		f.Try = mirrors.SourceRemedy(f)
+		return "", f
 	}
 
 	to, err := l.To.Admin.BrokerMetadata(ctx)

@@ -2,6 +2,7 @@ package steward
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -106,6 +107,9 @@ func (s *Steward) problem(topics map[string]*mirrors.Topic) *mirrors.Note {
 	}
 
 	note := &mirrors.Note{Kind: "mirror", Name: s.Ledger.Name, What: failure.Text(s.failure), Try: failure.From(s.failure).Try}
+	if !errors.Is(s.failure, errHome) {
+		note.Try = mirrors.SourceRemedy(s.failure)
+	}
 	note.Problem = lasts && (len(topics) == 0 || len(where(topics, in(mirrors.Promoted))) < len(topics))
 	return note
 }

@@ -2,6 +2,7 @@ package steward
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +13,9 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/setup"
 	"github.com/klamm/klamm/internal/service/mirror/shift"
 )
+
+// errHome marks the only failure of a survey that is not the source's.
+var errHome = errors.New("cannot describe this cluster")
 
 // survey is one look at both clusters.
 type survey struct {
@@ -58,7 +62,7 @@ func (s *Steward) look(ctx context.Context) (v *survey, err error) {
 	}
 
 	if v.home, err = layout.Of(ctx, s.Home, names); err != nil {
-		return nil, fmt.Errorf("cannot describe this cluster: %w", err)
+		return nil, fmt.Errorf("%w: %w", errHome, err)
 	}
 	return v, nil
 }
