@@ -353,3 +353,27 @@ func TestACopyThatHasLostItsOldRecordsIsAProblem(t *testing.T) {
 		}
 	})
 }
+
+func TestAFirstCopyThatMayHaveMissedATombstoneStopsToo(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "orders", 1, 1, "cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0",
+			"delete.retention.ms=3000")
+		for _, value := range append(numbered("a", 20), "a0=null") {
+			f.old.mustWrite("orders", 0, value)
+		}
+
+		f.start()
+		f.create(mirrors.KeyRate + "=100")
+		f.await("the first record", func(*mirrors.Description) bool {
+			ends, _ := f.new.cl.Admin.ListEndOffsets(f.ctx, "orders")
+			return ends["orders"][0].Offset > 0
+		})
+
+		f.check(f.store.Pause(f.ctx, name))
+		for slices.ContainsFunc(texts(f.old.read("orders", 0, false)), func(s string) bool { return strings.HasPrefix(s, "a0=") }) {
+			f.old.mustWrite("orders", 0, "tick=1")
+		}
+		f.check(f.store.Resume(f.ctx, name))
+		f.awaitProblem("delete.retention.ms")
+	}, "log.cleaner.backoff.ms=1000")
+}

@@ -17,12 +17,8 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/shift"
 )
 
-const (
-	// keptEpochs is how many epochs before the copy's end are stored. The older ones only matter if the copy loses its own tail.
-	keptEpochs = 4
-	// firstCopyTime is how long the first copy of a compacted partition may always take. Cleaners need longer to remove a tombstone.
-	firstCopyTime = time.Minute
-)
+// keptEpochs is how many epochs before the copy's end are stored. The older ones only matter if the copy loses its own tail.
+const keptEpochs = 4
 
 // errLoading says that a leader has answered without the record that it has.
 var errLoading = errors.New("the leader has not sent its last record yet")
@@ -177,13 +173,10 @@ func (c *Copier) checkGap(ctx context.Context, p *partition, offset int64) error
 		return reading(err)
 	}
 
-	limit := config.tombstones
-	if !p.record.Whole && p.topic.Since.IsZero() {
-		limit = max(limit, firstCopyTime)
-	}
-	if behind := time.Since(p.complete); config.compacted && behind > limit {
+	if behind := time.Since(p.complete); config.compacted && behind > config.tombstones {
 		return stopBehind("the original was compacted at offset %d while the copy was %s behind, which is more than "+
-			"delete.retention.ms, so it may lack deletions", offset, humanize.Duration(behind.Round(time.Millisecond)))
+			"delete.retention.ms, so it may lack deletions; raise that key before a resync",
+			offset, humanize.Duration(behind.Round(time.Millisecond)))
 	}
 	return nil
 }
