@@ -114,7 +114,7 @@ func (l *link) exchange(ctx context.Context, broker *kgo.Broker, positions []pos
 	defer cancel()
 
 	began := time.Now()
-	resp, err := q.RequestWith(limited, broker)
+	resp, err := Send(limited, broker, q)
 	switch {
 	case err == nil:
 		l.speedUp(time.Since(began), timeout)

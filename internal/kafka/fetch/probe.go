@@ -28,7 +28,7 @@ func (p Probe) Send(ctx context.Context, leader kmsg.Requestor) (*kmsg.FetchResp
 		q.IsolationLevel = readCommitted
 	}
 
-	resp, err := q.RequestWith(ctx, leader)
+	resp, err := Send(ctx, leader, q)
 	if err != nil {
 		return nil, err
 	}

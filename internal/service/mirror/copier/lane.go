@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/process/budget"
 )
 
@@ -192,7 +193,7 @@ func (l *lane) fetch(ctx context.Context, memory *budget.Account, size int) (ans
 	}
 
 	request, asked := l.request(size)
-	response, err := request.RequestWith(ctx, l.leader)
+	response, err := fetch.Send(ctx, l.leader, request)
 	if err == nil {
 		err = kerr.ErrorForCode(response.ErrorCode)
 	}
