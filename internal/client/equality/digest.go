@@ -33,6 +33,9 @@ type digest struct {
 func digestOf(h *xxhash.Digest, r *kgo.Record) digest {
 	const logAppendTime = 1
 	d := digest{offset: r.Offset, time: r.Timestamp.UnixMilli(), appended: r.Attrs.TimestampType() == logAppendTime}
+	if r.Timestamp.IsZero() { // message format 0 has none, which later formats write as -1
+		d.time = -1
+	}
 
 	h.Reset()
 	writeField(h, r.Key)
