@@ -74,7 +74,10 @@ func (s *site) writeClientFiles(c *cluster) error {
 			"basic.auth.user.info": "shop:" + shopPassword,
 		},
 	})
-	return errors.Join(err, s.write(c.name+"-shop.properties", strings.Join(java, "\n")), s.write(c.name+"-shop.json", string(python)))
+	if err != nil {
+		return err
+	}
+	return errors.Join(s.write(c.name+"-shop.properties", strings.Join(java, "\n")), s.write(c.name+"-shop.json", string(python)))
 }
 
 // writeSecrets writes the passwords and the certificate that the page expects, and returns the certificate.

@@ -37,7 +37,7 @@ func main() {
 	flag.StringVar(&o.dir, "dir", "", "a new directory for data and logs")
 	flag.IntVar(&o.port, "port", 22600, "the first of twenty ports")
 	flag.Uint64Var(&o.seed, "seed", 1, "the seed of the kills")
-	flag.DurationVar(&o.uptime, "uptime", 30*time.Second, "the longest time between two kills of the service")
+	flag.DurationVar(&o.uptime, "uptime", 45*time.Second, "the longest time between two kills of the service")
 	flag.Parse()
 
 	if err := run(o, *part); err != nil {

@@ -210,7 +210,8 @@ func (m *move) changesSchema(c *cluster) action {
 
 // comparesTheRest compares the topics that have just gone back, before their producers start.
 func (m *move) comparesTheRest(ctx context.Context) error {
-	return m.do(ctx, "klamm cluster compare payments prices shipments totals totals-sums-changelog _schemas --profile new --to-profile old")
+	const topics = "payments prices shipments totals totals-sums-changelog _schemas"
+	return m.do(ctx, "klamm cluster compare "+topics+" --profile new --to-profile old")
 }
 
 func (m *move) deletesLocalState(context.Context) error { return os.RemoveAll(m.path("state")) }

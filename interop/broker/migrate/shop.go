@@ -85,8 +85,11 @@ func (h *shop) program(name string, args func(c *cluster, output string) []strin
 	return a
 }
 
+// roundFunc does a little of an application's work, and adds it to the journal.
+type roundFunc func(context.Context, *kgo.Client, *journal) error
+
 // loop returns an application that repeats some work with a client. Each round ends even if the application is being stopped.
-func (h *shop) loop(name string, options func() []kgo.Opt, round func(context.Context, *kgo.Client, *journal) error) *application {
+func (h *shop) loop(name string, options func() []kgo.Opt, round roundFunc) *application {
 	a := &application{name: name, journal: h.journal(name)}
 	a.launch = func(c *cluster) (func() error, error) {
 		cl, err := c.connect(options()...)

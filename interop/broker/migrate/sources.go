@@ -101,7 +101,7 @@ func (s *sources) recreate(ctx context.Context) error {
 	return s.awaitStop(ctx, "recreated", "deleted", 100)
 }
 
-// electUncleanly makes a replica the leader that lacks 100 copied records. It then gets more than that, so its end proves nothing.
+// electUncleanly elects a replica that lacks 100 copied records. It then gets more than that, so its end proves nothing.
 func (s *sources) electUncleanly(ctx context.Context) error {
 	if err := launcher.Stop(s.kafka.Dir, syscall.SIGTERM, 3); err != nil {
 		return err
@@ -161,20 +161,21 @@ func (s *sources) writeOldFormats(ctx context.Context) error {
 		return err
 	}
 
+	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression()}
 	for topic, release := range map[string]string{"format0": "0.9.0", "format1": "0.10.2"} {
 		create := "klamm topic create " + topic + " -c message.format.version=" + release + s.old()
 		if err := eventually(ctx, func() error { return s.do(ctx, create) }); err != nil {
 			return err
 		}
 
-		for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression()} {
+		for _, codec := range codecs {
 			if err := s.writeBatch(ctx, topic, codec); err != nil {
 				return err
 			}
 		}
 	}
 
-	// The format is the 17th byte of a segment. The topics then begin within a compressed message set.
+	// The format is the 17th byte of a segment. One topic then begins within a compressed message set.
 	return s.do(ctx,
 		`test "$(od -An -j16 -N1 -td1 kafka/format0-0/*0.log)" -eq 0`,
 		`test "$(od -An -j16 -N1 -td1 kafka/format1-0/*0.log)" -eq 1`,
@@ -194,8 +195,9 @@ func (s *sources) startWithZooKeeper(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.start("zookeeper", slices.Concat(java, []string{"org.apache.zookeeper.server.ZooKeeperServerMain", s.path("zookeeper.cfg")})...)
-	if err != nil {
+
+	server := []string{"org.apache.zookeeper.server.ZooKeeperServerMain", s.path("zookeeper.cfg")}
+	if _, err := s.start("zookeeper", slices.Concat(java, server)...); err != nil {
 		return err
 	}
 
@@ -221,7 +223,11 @@ func (s *sources) writeBatch(ctx context.Context, topic string, codec kgo.Compre
 	defer cancel()
 
 	cl, err := kgo.NewClient(
-		kgo.SeedBrokers(s.address(0)), kgo.DefaultProduceTopic(topic), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(codec))
+		kgo.SeedBrokers(s.address(0)),
+		kgo.DefaultProduceTopic(topic),
+		kgo.DisableIdempotentWrite(),
+		kgo.ProducerBatchCompression(codec),
+	)
 	if err != nil {
 		return err
 	}
