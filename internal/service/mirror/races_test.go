@@ -236,3 +236,30 @@ func TestAGroupGetsItsOffsetsBackInASourceThatHasForgottenThem(t *testing.T) {
 		}
 	})
 }
+
+func TestALateLockIsUndoneAfterAResyncButAnotherMirrorsLockStays(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		lock := func(original mirrors.TopicID) {
+			results, err := f.new.cl.Admin.AlterTopicConfigs(f.ctx, []kadm.AlterConfig{
+				{Op: kadm.SetConfig, Name: mirroring.KeyName, Value: new(name)},
+				{Op: kadm.AppendConfig, Name: mirroring.KeySourceIDs, Value: new(original.String())},
+			}, "orders")
+			f.check(err)
+			f.check(results[0].Err)
+
+			f.caughtUp()
+			f.caughtUp()
+		}
+
+		_, topics := f.ledger(f.moved())
+		f.take(mirrors.Resync, "orders")
+		lock(topics["orders"].SourceID)
+		f.new.mustWrite("orders", 0, "after=1")
+
+		// A third cluster has a mirror of the same name, which copies the topic back.
+		lock(mirrors.TopicID{1})
+		if err := f.new.write("orders", 0, "x=1"); !errors.Is(err, kerr.PolicyViolation) {
+			t.Errorf("a producer got %v", err)
+		}
+	})
+}

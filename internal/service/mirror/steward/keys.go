@@ -57,8 +57,10 @@ func (s *Steward) mendKeysOf(ctx context.Context, v *survey, in *layout.Layout, 
 		other = copied
 	}
 
-	// In a chain, the original belongs to another cluster's mirror, which may have the same name.
-	paired := slices.Contains(config.SplitList(values[mirroring.KeySourceIDs]), other.id.String())
+	// In a chain, the topic may belong to another cluster's mirror of the same name. That has added the id of its own original.
+	ids := config.SplitList(values[mirroring.KeySourceIDs])
+	own := append(client.Map(t.FormerIDs, mirrors.TopicID.String), other.id.String())
+	paired := len(ids) > 0 && slices.Contains(own, ids[len(ids)-1])
 	wanted := isCopy && t.Flows() && t.Producer == nil
 
 	var mend func() error

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,6 +13,9 @@ import (
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
+
+// keptIDs is how many ids of replaced copies a topic's record has.
+const keptIDs = 8
 
 // resync replaces copies with empty ones.
 func (s *Steward) resync(ctx context.Context, v *survey) {
@@ -27,6 +31,8 @@ func (s *Steward) resyncOne(ctx context.Context, v *survey, name string) error {
 	if t.Cut != nil { // its reversal was refused
 		original, copied, next.Reversed = copied, original, !t.Reversed
 	}
+
+	next.FormerIDs = append(slices.Clone(t.FormerIDs[max(len(t.FormerIDs)-keptIDs+1, 0):]), copied.id)
 
 	if err := original.Topics[name].Err; original.Topics[name].Missing() {
 		return refusedError{"the original does not exist, so the copy was kept", fmt.Sprintf("klamm mirror failover %s %s", s.Ledger.Name, name)}

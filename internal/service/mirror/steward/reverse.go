@@ -88,12 +88,13 @@ func (s *Steward) reverseOne(ctx context.Context, v *survey, name string, stable
 	}
 
 	next := &mirrors.Topic{
-		Phase:    mirrors.Copying,
-		Reversed: !t.Reversed,
-		Round:    t.Round + 1,
-		SourceID: t.SourceID,
-		HomeID:   t.HomeID,
-		Since:    t.Cut.At,
+		Phase:     mirrors.Copying,
+		Reversed:  !t.Reversed,
+		Round:     t.Round + 1,
+		SourceID:  t.SourceID,
+		HomeID:    t.HomeID,
+		FormerIDs: t.FormerIDs,
+		Since:     t.Cut.At,
 	}
 	if !keeps {
 		if next.Producer, err = newProducer(ctx, old.Client, t.Cut.Original, t.Cut.Copy); err != nil {
