@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -45,6 +46,20 @@ func (p *Partition) bury(ctx context.Context) {
 		}
 		s := p.settings
 		p.mu.Unlock()
+
+		// Workers move to a cluster before its topics are promoted, so a copy is no wrong configuration.
+		if mirror := mirroring.Name(p.set.latest().Config(metadata.TopicResource, s.LetterTopic)); mirror != "" {
+			p.log.Warn("dead letters wait until their topic is promoted", "event", "dead_letters_waiting",
+				"dead_letter_topic", s.LetterTopic, "mirror", mirror)
+			select {
+			case <-time.After(lastPause):
+				continue
+			case <-p.life.Done():
+			case <-ctx.Done():
+			}
+			return // the next leader does it
+		}
+
 		l.Last = min(l.Last, l.First+lettersAtOnce-1)
 		if s.LetterTopic != "" {
 			if err := p.send(ctx, &s, l); ctx.Err() != nil {

@@ -12,8 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/client/settings"
 )
 
 func (f *fixture) awaitReason(topic, part string) {
@@ -264,6 +266,36 @@ func TestAShareGroupKeepsItsStart(t *testing.T) {
 		described, err := f.new.cl.Admin.DescribeShareGroupOffsets(f.ctx, "workers")
 		if o, _ := described["workers"].Offsets.Lookup("jobs", 0); err != nil || o.StartOffset != 7 {
 			t.Errorf("%+v, %v", described, err)
+		}
+	})
+}
+
+func TestADeadLetterWaitsUntilItsTopicIsPromoted(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "jobs", 1, 1)
+		f.old.mustWrite("jobs", 0, "a=1")
+		allowed := map[string]*string{"errors.deadletterqueue.group.enable": new("true")}
+		_, err := f.old.cl.Admin.CreateTopic(f.ctx, 1, 1, allowed, "dlq.jobs")
+		f.check(err)
+		f.start()
+		f.create()
+		f.caughtUp()
+
+		changes := []settings.Change{
+			{Key: "share.auto.offset.reset", Value: new("earliest")},
+			{Key: "errors.deadletterqueue.topic.name", Value: new("dlq.jobs")},
+		}
+		f.check(settings.Alter(f.ctx, f.new.cl, kmsg.ConfigResourceTypeGroupConfig, []string{"workers"}, changes, false)[0].Err)
+
+		worker := f.new.Client(t, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+		worker.PollFetches(f.ctx).Records()[0].Ack(kgo.AckReject)
+		f.check(worker.FlushAcks(f.ctx))
+		time.Sleep(time.Minute)
+
+		f.take(mirrors.Promote)
+		time.Sleep(time.Minute)
+		if letters := f.new.read("dlq.jobs", 0, false); len(letters) != 1 {
+			t.Errorf("the dead letters are %v", letters)
 		}
 	})
 }
