@@ -177,7 +177,7 @@ func (r *stepRun) announce(ctx context.Context, topics []string) error {
 func (r *stepRun) loss(t mirrors.TopicDescription) string {
 	switch {
 	case r.Verb == mirrors.Resync.Verb && (t.Reversed != (t.State == string(mirrors.Reversing))):
-		return "its copy is in the other cluster; if that is Apache Kafka, the old records cannot be restored"
+		return "its copy is in the other cluster; if that is Apache Kafka, you have to delete it there first"
 	case r.Verb != mirrors.Failover.Verb:
 	case t.Offsets == nil:
 		return "it is not known how much is missing"

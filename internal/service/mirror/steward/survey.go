@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 	"github.com/klamm/klamm/internal/service/mirror/setup"
@@ -48,7 +49,11 @@ func (s *Steward) look(ctx context.Context) (v *survey, err error) {
 		return nil, fmt.Errorf("cannot describe the source: %w", err)
 	}
 	if v.source.Cluster != s.SourceCluster {
-		return nil, fmt.Errorf("the source's address leads to cluster %s instead of %s", v.source.Cluster, s.SourceCluster)
+		return nil, &failure.Error{
+			Code: failure.CodeConfig,
+			What: fmt.Sprintf("the source's address leads to cluster %s instead of %s", v.source.Cluster, s.SourceCluster),
+			Try:  "correct bootstrap.servers; or, if the source was restored or replaced, klamm mirror failover " + s.Ledger.Name,
+		}
 	}
 
 	// A list leaves out the topics that the client may not see. Only a question by name tells those from deleted ones.
