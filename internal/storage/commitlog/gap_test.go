@@ -291,3 +291,48 @@ func TestTruncationBelowTheStartSurvivesTwoCrashes(t *testing.T) {
 		}
 	}
 }
+
+// DeleteRecords makes the start durable, but not the records around it.
+func TestRecordsBeforeTheStartThatWereNeverSyncedAreNoDamage(t *testing.T) {
+	for seed := range uint64(60) {
+		m := disk.NewMem(seed)
+		initDir(t, m, "data")
+		o := DefaultOptions()
+		o.FlushBeforeAck = false
+
+		d := openTestDir(t, m, "data", DirOptions{})
+		l, err := d.Open(ID{Topic: "t"}, o, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		appendOne(t, l, batch(t, plain(), 1, 1, 600), true)
+		if err := errors.Join(l.Sync(), d.checkpointNow([]*Log{l})); err != nil {
+			t.Fatal(err)
+		}
+
+		for range 6 {
+			appendOne(t, l, batch(t, plain(), 1, 1, 600), true)
+		}
+		l.mu.Lock()
+		err = l.writer.roll(l.store.end)
+		l.mu.Unlock()
+		appendOne(t, l, batch(t, plain(), 1, 1, 600), true)
+		l.SetHighWatermark(8)
+		if err := errors.Join(err, l.AdvanceStart(4)); err != nil {
+			t.Fatal(err)
+		}
+
+		for range 2 {
+			m.Crash()
+			if l, err = openTestDir(t, m, "data", DirOptions{}).Open(ID{Topic: "t"}, o, nil); err != nil {
+				t.Fatal(err)
+			}
+			if b := l.Bounds(); b.Start != 4 || len(l.Damage()) > 0 {
+				t.Fatalf("seed %d: %+v, %v", seed, b, l.Damage())
+			}
+
+			appendOne(t, l, batch(t, plain(), 1, 1, 600), true)
+			readAll(t, l)
+		}
+	}
+}

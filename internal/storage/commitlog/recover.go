@@ -74,7 +74,7 @@ func (r *recovery) run(u, recent *unit) error {
 		}
 	}
 	if known {
-		r.known, r.durable = u.segs, max(u.point, start)
+		r.known, r.durable = u.segs, u.point // a later start does not say that the records before it were synced
 		for _, f := range have.segments {
 			switch {
 			case f.gen <= u.gen:
