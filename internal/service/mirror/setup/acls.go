@@ -7,6 +7,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reconcile"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/security/acl"
 )
 
@@ -63,10 +64,31 @@ func (c *clusters) planACLs(ctx context.Context, created []acl.Entry) []reconcil
 	ours := setOf(created)
 	prune := &reconcile.Prune{ACL: func(e acl.Entry) bool { return ours[e] }}
 	changes := reconcile.Compare(reconcile.Settings{ACLs: c.want.ACLs}, c.to, prune)
+
+	// Two mirrors would give each other back whatever is revoked in one cluster.
+	creates := func(change reconcile.Change) bool { return change.Action == reconcile.Create }
+	if slices.ContainsFunc(changes, creates) && c.isMirroredBack(ctx) {
+		c.inform(reconcile.KindACL, "", "grant and revoke rights in both clusters",
+			"the source mirrors this cluster too, so its ACLs are not copied")
+		changes = slices.DeleteFunc(changes, creates)
+	}
+
 	if len(changes) == 0 {
 		return nil
 	}
 	return c.withoutLockout(ctx, changes)
+}
+
+// isMirroredBack reports whether another mirror copies a topic of the destination to the source.
+func (l Link) isMirroredBack(ctx context.Context) bool {
+	p := l.readTopics(ctx, func(string) bool { return true })
+	for name, t := range p.to.Topics {
+		reversed := mirroring.Name(p.from.Topics[name].Configs) == l.Name && len(sourceIDs(t)) > 0
+		if p.isOriginal(name) && !reversed {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *clusters) store(remember func([]acl.Entry) error, list []acl.Entry) bool {

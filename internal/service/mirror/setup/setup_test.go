@@ -321,6 +321,24 @@ func TestOnlyTheMirrorsOwnACLsAreRevoked(t *testing.T) {
 	expectNotes(t, s.sync(), "!has no authorizer")
 }
 
+func TestARevokedACLDoesNotComeBackThroughAMirrorInTheOtherDirection(t *testing.T) {
+	t.Parallel()
+	east, west := start(t, guarded...), start(t, guarded...)
+	alice := entry(t, "alice", "read", "topic:orders")
+	east.topic("orders", 1)
+	east.grant(alice)
+
+	there := &syncer{Link: link(east, west), t: t}
+	create(t, there.Link, "orders")
+	expectNotes(t, there.sync())
+	east.revoke(alice)
+
+	back := &syncer{Link: link(west, east), t: t}
+	expectNotes(t, back.sync(), "the source mirrors this cluster too")
+	expectNotes(t, there.sync())
+	expect(t, east.sentences()+west.sentences(), "")
+}
+
 func TestACLsThatWouldLockTheMirrorOutAreHeldBack(t *testing.T) {
 	t.Parallel()
 	from, to := start(t, guarded...), start(t, open...)
