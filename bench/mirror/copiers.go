@@ -14,7 +14,8 @@ import (
 // startService starts an instance of the service, and replaces the previous mirror with one for a topic.
 func (c *clusters) startService(ctx context.Context, _ row, topic string) (*process, error) {
 	config := filepath.Join(c.dir, "source.properties")
-	if err := os.WriteFile(config, fmt.Appendf(nil, "bootstrap.servers=%s\ntopics.include=%s\n", c.from, topic), 0o644); err != nil {
+	if err := os.WriteFile(config, fmt.Appendf(nil, "bootstrap.servers=%s\ntopics.include=%s\n", c.from, topic),
+		0o644); err != nil {
 		return nil, err
 	}
 
@@ -23,7 +24,8 @@ func (c *clusters) startService(ctx context.Context, _ row, topic string) (*proc
 		return nil, err
 	}
 
-	_ = exec.CommandContext(ctx, *klamm, "mirror", "delete", "bench", "--force", "--yes", "-b", c.to).Run() // the first row has none
+	_ = exec.CommandContext(ctx, *klamm, "mirror", "delete", "bench", "--force", "--yes", "-b",
+		c.to).Run() // the first row has none
 	create := exec.CommandContext(ctx, *klamm, "mirror", "create", "bench", "--config", config, "-b", c.to)
 	if out, err := create.CombinedOutput(); err != nil {
 		service.stop()
@@ -32,8 +34,8 @@ func (c *clusters) startService(ctx context.Context, _ row, topic string) (*proc
 	return service, nil
 }
 
-// startMirrorMaker starts MirrorMaker 2 for a topic, with Kafka's flags for the JVM. Its batches are as large as its buffer allows,
-// which makes it cheaper than with its defaults.
+// startMirrorMaker starts MirrorMaker 2 for a topic, with Kafka's flags for the JVM. Its batches are as large as its buffer
+// allows, which makes it cheaper than with its defaults.
 func (c *clusters) startMirrorMaker(ctx context.Context, r row, topic string) (*process, error) {
 	jars, err := exec.CommandContext(ctx, "interop/internal/kafka/kafka", "cp", "mirror").Output()
 	if err != nil {
@@ -51,11 +53,13 @@ func (c *clusters) startMirrorMaker(ctx context.Context, r row, topic string) (*
 		from + "->new.enabled=true", from + "->new.topics=" + topic, "new->" + from + ".enabled=false",
 		"replication.policy.class=org.apache.kafka.connect.mirror.IdentityReplicationPolicy",
 		"emit.heartbeats.enabled=false", "sync.topic.acls.enabled=false", "sync.topic.configs.enabled=false",
-		"new.producer.compression.type=" + r.codec, "new.producer.linger.ms=50", fmt.Sprint("new.producer.buffer.memory=", buffer),
+		"new.producer.compression.type=" + r.codec, "new.producer.linger.ms=50",
+		fmt.Sprint("new.producer.buffer.memory=", buffer),
 		fmt.Sprint("new.producer.batch.size=", min(buffer/4/r.partitions, 256<<10)), from + ".consumer.max.poll.records=5000",
 		"replication.factor=1",
 	}
-	for _, kind := range []string{"offset.storage", "status.storage", "config.storage", "offset-syncs.topic", "checkpoints.topic"} {
+	for _, kind := range []string{"offset.storage", "status.storage", "config.storage", "offset-syncs.topic",
+		"checkpoints.topic"} {
 		lines = append(lines, kind+".replication.factor=1")
 	}
 

@@ -6,8 +6,8 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 )
 
-// SourceRemedy returns what to try about a failed request to a mirror's source. The usual remedies are about the connection of the
-// command, which leads to the other cluster.
+// SourceRemedy returns what to try about a failed request to a mirror's source. The usual remedies are about the connection of
+// the command, which leads to the other cluster.
 func SourceRemedy(err error) string {
 	switch f := failure.From(err); {
 	case f.Try == failure.TryHealth, f.Try == failure.TryTimeout:

@@ -9,8 +9,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
-// NewDecompressor returns the library's decompressor, which then also reads LZ4 in message format 0. Kafka writes a wrong checksum
-// into the header of those frames (KAFKA-3160). The checksum of the message or batch covers that header too.
+// NewDecompressor returns the library's decompressor, which then also reads LZ4 in message format 0. Kafka writes a wrong
+// checksum into the header of those frames (KAFKA-3160). The checksum of the message or batch covers that header too.
 func NewDecompressor() kgo.Decompressor { return decompressor{kgo.DefaultDecompressor()} }
 
 type decompressor struct{ library kgo.Decompressor }

@@ -15,8 +15,8 @@ const (
 	noEpoch  = -1
 	// earliest is the timestamp with which ListOffsets asks for the start of a partition.
 	earliest = -2
-	// deposedTime is how long a reader ignores a leader that is older than one it has read from. After that, the cluster itself may
-	// have gone back, as with old copies of its disks.
+	// deposedTime is how long a reader ignores a leader that is older than one it has read from. After that, the cluster itself
+	// may have gone back, as with old copies of its disks.
 	deposedTime = time.Minute
 )
 

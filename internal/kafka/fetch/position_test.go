@@ -13,7 +13,9 @@ import (
 func TestAReaderDoesNotReturnToADeposedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ledBy := func(broker, epoch int32) *kmsg.MetadataResponseTopic {
-			return &kmsg.MetadataResponseTopic{Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: broker, LeaderEpoch: epoch}}}
+			return &kmsg.MetadataResponseTopic{
+				Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: broker, LeaderEpoch: epoch}},
+			}
 		}
 
 		p := newPosition(Topic{Name: "t", ID: [16]byte{1}}, 0, 0)

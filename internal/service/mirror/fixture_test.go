@@ -284,7 +284,8 @@ func (c *cluster) mustWrite(topic string, partition int32, values ...string) {
 
 // begin leaves a transaction with some records open.
 func (c *cluster) begin(id, topic string, values ...string) (end func(commit bool)) {
-	cl := c.Client(c.f.t, kgo.TransactionalID(id), kgo.TransactionTimeout(15*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	cl := c.Client(c.f.t, kgo.TransactionalID(id), kgo.TransactionTimeout(15*time.Minute),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	c.f.check(cl.BeginTransaction())
 	for _, v := range values {
 		c.f.check(cl.ProduceSync(c.f.ctx, &kgo.Record{Topic: topic, Key: []byte(v), Value: []byte(v)}).FirstErr())
@@ -324,7 +325,8 @@ func (c *cluster) read(topic string, partition int32, committed bool) (entries [
 
 		for _, r := range records {
 			if r.Offset < end.Offset {
-				entries = append(entries, entry{r.Offset, fmt.Sprintf("%s=%s %v at %d", r.Key, r.Value, r.Headers, r.Timestamp.UnixMilli())})
+				entries = append(entries, entry{r.Offset,
+					fmt.Sprintf("%s=%s %v at %d", r.Key, r.Value, r.Headers, r.Timestamp.UnixMilli())})
 			}
 		}
 		if len(records) == 0 {

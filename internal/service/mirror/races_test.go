@@ -213,7 +213,9 @@ func TestAGroupWithoutMembersFollowsEachFailover(t *testing.T) {
 		// The mirror gets no chance to look at the group in between.
 		f.check(f.store.Pause(f.ctx, name))
 		for _, toHome := range []bool{true, false, true} {
-			f.check(ledger.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record { return offsets.Disown(m, "orders", toHome) }))
+			f.check(ledger.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record {
+				return offsets.Disown(m, "orders", toHome)
+			}))
 			ledger.View(func(m *mirrors.Stored) {
 				if m.Groups["billing"].Home != toHome {
 					t.Errorf("the group stays behind: %+v", m.Groups["billing"])

@@ -370,7 +370,8 @@ func TestAFirstCopyThatMayHaveMissedATombstoneStopsToo(t *testing.T) {
 		})
 
 		f.check(f.store.Pause(f.ctx, name))
-		for slices.ContainsFunc(texts(f.old.read("orders", 0, false)), func(s string) bool { return strings.HasPrefix(s, "a0=") }) {
+		for slices.ContainsFunc(texts(f.old.read("orders", 0, false)),
+			func(s string) bool { return strings.HasPrefix(s, "a0=") }) {
 			f.old.mustWrite("orders", 0, "tick=1")
 		}
 		f.check(f.store.Resume(f.ctx, name))

@@ -174,7 +174,8 @@ func TestAFailoverNeedsNoSourceAndAbortsWhatIsOpen(t *testing.T) {
 			t.Errorf("got %v", got)
 		}
 		time.Sleep(2 * time.Minute)
-		if d := f.describe(); d.State != mirrors.StatePromoted || len(d.Problems()) > 0 || d.Groups[0].State != mirrors.GroupReady {
+		if d := f.describe(); d.State != mirrors.StatePromoted || len(d.Problems()) > 0 ||
+			d.Groups[0].State != mirrors.GroupReady {
 			t.Errorf("%+v", d)
 		}
 

@@ -153,7 +153,8 @@ func keepProducerIDs(m *mirrorRun) {
 						offsets.Store(id, batch.BaseOffset())
 					} else if offset, ok := offsets.Load(id); ok {
 						answers := []wire.ProduceResponsePartitionProduceResponse{{Index: p.Index, BaseOffset: offset.(int64)}}
-						topics := []wire.ProduceResponseTopicProduceResponse{{TopicId: topic.TopicId, PartitionResponses: answers}}
+						topics := []wire.ProduceResponseTopicProduceResponse{{TopicId: topic.TopicId,
+							PartitionResponses: answers}}
 						return &wire.ProduceResponse{Responses: topics}
 					}
 				}
@@ -180,7 +181,10 @@ func hurryOffsets(m *mirrorRun) {
 		for _, topic := range q.Topics {
 			answer := wire.ListOffsetsResponseListOffsetsTopicResponse{Name: topic.Name}
 			for _, p := range topic.Partitions {
-				end := wire.ListOffsetsResponseListOffsetsPartitionResponse{PartitionIndex: p.PartitionIndex, Offset: math.MaxInt64}
+				end := wire.ListOffsetsResponseListOffsetsPartitionResponse{
+					PartitionIndex: p.PartitionIndex,
+					Offset:         math.MaxInt64,
+				}
 				answer.Partitions = append(answer.Partitions, end)
 			}
 			a.Topics = append(a.Topics, answer)

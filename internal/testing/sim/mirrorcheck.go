@@ -108,7 +108,8 @@ func (v *view) fetch(ctx context.Context, cl *kgo.Client, id [16]byte, options k
 		asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = options.Partition, options.Offset, 1<<20
 		q := kmsg.NewPtrFetchRequest()
 		q.IsolationLevel, q.MinBytes, q.MaxBytes, q.MaxWaitMillis = level, 1, 1<<20, wait
-		q.Topics = []kmsg.FetchRequestTopic{{Topic: options.Topic, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
+		q.Topics = []kmsg.FetchRequestTopic{{Topic: options.Topic, TopicID: id,
+			Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
 
 		response, err := q.RequestWith(ctx, cl.Broker(int(v.broker)))
 		if err != nil {
@@ -427,8 +428,8 @@ func (a *application) checkAcked() {
 	})
 }
 
-// writeAsStranger writes the first record of a producer with an id, or with a new one for 0, and returns the id. A cluster may give
-// a producer an id that the other one has used. No writer runs.
+// writeAsStranger writes the first record of a producer with an id, or with a new one for 0, and returns the id. A cluster may
+// give a producer an id that the other one has used. No writer runs.
 func (a *application) writeAsStranger(id int64) int64 {
 	r := a.newRecord(a.dice)
 	r.Partition = 0
@@ -491,7 +492,8 @@ func (a *application) checkGroup(to *run, promise promise) func() error {
 	return func() error {
 		for partition := range a.partitions {
 			if err := a.checkPosition(to, partition, before[partition], after[partition], promise); err != nil {
-				return fmt.Errorf("%w (%s, offset %d instead of %d)", err, keyOf(a.topic, partition), after[partition], before[partition])
+				return fmt.Errorf("%w (%s, offset %d instead of %d)", err, keyOf(a.topic, partition), after[partition],
+					before[partition])
 			}
 		}
 		return nil

@@ -38,7 +38,12 @@ func (m *mirrorRun) serve(index int) {
 
 	for m.late.Err() == nil {
 		ambush := &ambush{dial: m.spawn(host)}
-		env := service.Env{Client: bootstrap(m.home), Logger: slog.New(said), Metrics: prometheus.NewRegistry(), Dial: ambush.connect}
+		env := service.Env{
+			Client:  bootstrap(m.home),
+			Logger:  slog.New(said),
+			Metrics: prometheus.NewRegistry(),
+			Dial:    ambush.connect,
+		}
 		s, err := mirror.New(mirror.Options{}, env)
 		if err != nil {
 			panic(err) // the options are wrong
@@ -157,7 +162,8 @@ type watchedConn struct {
 // Write implements net.Conn. The client writes each request in one piece, with its key after its size.
 func (c watchedConn) Write(request []byte) (int, error) {
 	t := c.by.trap.Load()
-	if t != nil && len(request) >= 6 && kmsg.Key(binary.BigEndian.Uint16(request[4:])) == t.key && c.by.trap.CompareAndSwap(t, nil) {
+	if t != nil && len(request) >= 6 && kmsg.Key(binary.BigEndian.Uint16(request[4:])) == t.key &&
+		c.by.trap.CompareAndSwap(t, nil) {
 		t.spring()
 	}
 	return c.Conn.Write(request)

@@ -40,7 +40,9 @@ func (a *application) operate() {
 	a.withTurn(func(*application) {
 		a.startWriter()
 		a.startReader()
-		a.await("the first status", func(t mirrors.TopicDescription, _ *mirrors.Description) bool { return len(t.Partitions) > 0 })
+		a.await("the first status", func(t mirrors.TopicDescription, _ *mirrors.Description) bool {
+			return len(t.Partitions) > 0
+		})
 	})
 
 	for pause := time.Second; backoff.Sleep(a.m.faults, pause); {

@@ -195,7 +195,8 @@ func (s *site) startSecureKafka(ctx context.Context, c *cluster) error {
 			"klamm quota set --user shop --produce 50MB"+asNode,
 			"klamm topic create orders payments totals -p 3"+asNode,
 			"klamm topic create shipments -p 2 -c message.timestamp.type=LogAppendTime"+asNode,
-			"klamm topic create prices -p 2 -c cleanup.policy=compact -c segment.ms=1000 -c min.cleanable.dirty.ratio=0.01"+asNode,
+			"klamm topic create prices -p 2 -c cleanup.policy=compact -c segment.ms=1000 -c min.cleanable.dirty.ratio=0.01"+
+				asNode,
 		),
 	)
 }

@@ -67,7 +67,8 @@ func price(n int) *kgo.Record {
 
 func (h *shop) java(name string, c *cluster, path string) []string {
 	return slices.Concat([]string{"java"}, launcher.QuickJava("128m"), []string{
-		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", h.classes, "Shop", name, h.path(c.name + "-shop.properties"), path,
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", h.classes, "Shop", name, h.path(c.name + "-shop.properties"),
+		path,
 	})
 }
 

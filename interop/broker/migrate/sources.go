@@ -145,7 +145,8 @@ func (s *sources) awaitStop(ctx context.Context, topic, cause string, last int) 
 	if err != nil {
 		return err
 	}
-	return s.do(ctx, fmt.Sprintf("seq %d > wanted", last), "klamm consume "+topic+` -o start:end -f '%v\n'`+s.next()+" | cmp wanted")
+	return s.do(ctx, fmt.Sprintf("seq %d > wanted", last),
+		"klamm consume "+topic+` -o start:end -f '%v\n'`+s.next()+" | cmp wanted")
 }
 
 // formats copies topics with the message formats 0 and 1. Only Kafka 3 with ZooKeeper still writes them.

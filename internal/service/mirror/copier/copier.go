@@ -1,9 +1,9 @@
 // Package copier copies the records of some partitions from one cluster to another.
 //
 // The copy's log is the checkpoint. A partition is first located: the copy's end says where to continue, and the original must
-// still have the history that was copied. Then a lane, of which each leader of the originals has one, fetches and appends it. After
-// any error, the lane drops what it has fetched and hands the partition back, to be located again. So a lane never appends a record
-// from a leader whose history has not been checked.
+// still have the history that was copied. Then a lane, of which each leader of the originals has one, fetches and appends it.
+// After any error, the lane drops what it has fetched and hands the partition back, to be located again. So a lane never appends
+// a record from a leader whose history has not been checked.
 //
 // Start reading at copier.go, locate.go and lane.go.
 package copier

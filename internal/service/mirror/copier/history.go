@@ -38,7 +38,9 @@ func epochAt(epochs []mirrors.Epoch, offset int64) int32 {
 func withEpochs(stored, fresh []mirrors.Epoch) []mirrors.Epoch {
 	first, last := fresh[0], fresh[len(fresh)-1]
 	before := slices.DeleteFunc(slices.Clone(stored), func(e mirrors.Epoch) bool { return e.Offset >= first.Offset })
-	after := slices.DeleteFunc(slices.Clone(stored), func(e mirrors.Epoch) bool { return e.Offset <= last.Offset || e.Epoch <= last.Epoch })
+	after := slices.DeleteFunc(slices.Clone(stored), func(e mirrors.Epoch) bool {
+		return e.Offset <= last.Offset || e.Epoch <= last.Epoch
+	})
 	return slices.Concat(before[max(len(before)-keptEpochs, 0):], fresh, after)
 }
 
@@ -58,7 +60,8 @@ func (l *locator) checkEpochs(ctx context.Context, starts layout.Answers[int64])
 		case end.Err != nil:
 			p.fail(reading(end.Err))
 		case end.Value >= 0 && end.Value < p.next:
-			p.fail(stop("the original has lost offsets %d to %d after they were copied, as in an unclean election", end.Value, p.next-1))
+			p.fail(stop("the original has lost offsets %d to %d after they were copied, as in an unclean election", end.Value,
+				p.next-1))
 		case end.Value < 0 && p.from.Epoch < epochs[p.id]:
 			// The metadata may be as old as the leader that has answered, so the last record decides.
 			p.appended = -1
@@ -126,7 +129,8 @@ func (l *locator) batchAt(ctx context.Context, in *layout.Layout, id mirrors.Par
 	return nil, errLoading
 }
 
-// compare stops a partition if the original has another record in place of the last one copied. Compaction may have removed either.
+// compare stops a partition if the original has another record in place of the last one copied. Compaction may have removed
+// either.
 func (l *locator) compare(original, copied record.Batch) error {
 	last := record.Record{Offset: -1}
 	err := copied.Each(l.Codecs, maxDecompressed, func(r record.Record) error {

@@ -138,7 +138,8 @@ func (l *locator) findLeaders(ctx context.Context) (err error) {
 	return nil
 }
 
-// leaderOf does not stop a partition whose topic has another id, because a broker's metadata may be old. The steward decides that.
+// leaderOf does not stop a partition whose topic has another id, because a broker's metadata may be old. The steward decides
+// that.
 func leaderOf(l *layout.Layout, id mirrors.PartitionID, topic mirrors.TopicID) (layout.Leader, error) {
 	leader, err := l.Leader(id)
 	if err == nil && topic != (mirrors.TopicID{}) && l.Topics[id.Topic].ID != topic {

@@ -39,7 +39,12 @@ func (l *lane) rewrite(ctx context.Context, load *load, a answer, next int64) (*
 	}
 
 	// The margin is for a codec that makes records larger.
-	w := &rewriter{load: load, codecs: l.Codecs, limit: min(config.maxBatch*7/8, maxRewritten), shifts: shift.Begin(p.end, p.position)}
+	w := &rewriter{
+		load:   load,
+		codecs: l.Codecs,
+		limit:  min(config.maxBatch*7/8, maxRewritten),
+		shifts: shift.Begin(p.end, p.position),
+	}
 	if err := w.addAll(a); err != nil {
 		return nil, reading(err)
 	}

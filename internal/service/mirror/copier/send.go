@@ -85,7 +85,8 @@ func (l *lane) produceRequest(loads map[mirrors.PartitionID]*load, turn int) (*k
 		part := load.parts[turn]
 		data := kmsg.ProduceRequestTopicPartition{Partition: id.Index, Records: part.data}
 		if !load.partition.rewrites() {
-			data.UnknownTags.Set(mirroring.Tag, mirroring.Append{Mirror: l.Ledger.Name, End: part.end, Start: load.start}.Encode(nil))
+			data.UnknownTags.Set(mirroring.Tag,
+				mirroring.Append{Mirror: l.Ledger.Name, End: part.end, Start: load.start}.Encode(nil))
 		}
 		request.Topics[place].Partitions = append(request.Topics[place].Partitions, data)
 	}

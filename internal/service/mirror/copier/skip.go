@@ -9,8 +9,8 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
-// maySkip reports whether the partition may continue at the original's start if that has passed it. Nobody can rely on a copy that
-// has never been whole, and stream applications delete what they have read from their repartition topics.
+// maySkip reports whether the partition may continue at the original's start if that has passed it. Nobody can rely on a copy
+// that has never been whole, and stream applications delete what they have read from their repartition topics.
 func (p *partition) maySkip() bool {
 	return !p.record.Whole && p.topic.Since.IsZero() || mirrors.IsRepartition(p.id.Topic)
 }

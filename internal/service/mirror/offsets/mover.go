@@ -1,7 +1,7 @@
 // Package offsets copies the offsets of groups from the cluster that they run in to the other one.
 //
-// The caller takes a Reading, waits until the records behind it are copied, and then has it applied. Which cluster a group runs in
-// is decided in owner.go.
+// The caller takes a Reading, waits until the records behind it are copied, and then has it applied. Which cluster a group runs
+// in is decided in owner.go.
 package offsets
 
 import (

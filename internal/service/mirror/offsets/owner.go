@@ -16,9 +16,9 @@ const keptDoubts = 4
 
 // nextRecord returns the record of a group after a look at both clusters. It returns r, which may be nil, if that still holds.
 //
-// A group runs in the source until the home has members of it, or offsets that the mirror has not written, or until the source has
-// forgotten it and its topic is reversed. It returns to the source in the same way, but only once the mirror has begun to copy its
-// offsets there, or if the home has forgotten it.
+// A group runs in the source until the home has members of it, or offsets that the mirror has not written, or until the source
+// has forgotten it and its topic is reversed. It returns to the source in the same way, but only once the mirror has begun to
+// copy its offsets there, or if the home has forgotten it.
 func nextRecord(r *mirrors.Group, source, home *presence, topics map[string]*mirrors.Topic) *mirrors.Group {
 	reads := topicsOf(source, home)
 	reversed := slices.ContainsFunc(reads, func(name string) bool { return topics[name].Reversed })
@@ -51,8 +51,8 @@ func sameRecord(a, b *mirrors.Group) bool {
 // unseen reports whether the cluster that a group has left still has the group's own old offsets.
 func unseen(r *mirrors.Group) bool { return r != nil && r.Left == nil }
 
-// Disown returns the records that give the groups of a topic to the cluster that it has failed over to. Their offsets in the other
-// one may stand for work whose results were lost, and must not be copied once the topic is.
+// Disown returns the records that give the groups of a topic to the cluster that it has failed over to. Their offsets in the
+// other one may stand for work whose results were lost, and must not be copied once the topic is.
 func Disown(m *mirrors.Stored, topic string, toHome bool) (records []statelog.Record) {
 	for name, r := range m.Groups {
 		reads := slices.AppendSeq(slices.Clone(r.Topics), maps.Keys(r.Left))

@@ -40,7 +40,8 @@ func (l Link) Check(ctx context.Context, d *mirrors.Definition, registries Regis
 	c.leftBehind(ctx)
 
 	if inTopic, _ := l.copiesSchemasTopic(ctx, d, registries); inTopic {
-		c.inform(kindSchema, "", "if that registry keeps its schemas elsewhere, add "+schemasTopic+" to "+mirrors.KeyTopicsExclude,
+		c.inform(kindSchema, "", "if that registry keeps its schemas elsewhere, add "+schemasTopic+" to "+
+			mirrors.KeyTopicsExclude,
 			"the schemas come with topic %s, so the URL of the source's registry is not used", schemasTopic)
 		registries = Registries{}
 	}

@@ -37,8 +37,8 @@ const (
 // Registries are the schema registries of both clusters. Both are nil unless the definition names the source's.
 type Registries struct{ From, To *registryclient.Client }
 
-// copiesSchemasTopic reports whether a mirror that names a registry also copies the topic of one. It must then import nothing: that
-// would give the destination's topic records of its own, or be refused once the topic is a copy.
+// copiesSchemasTopic reports whether a mirror that names a registry also copies the topic of one. It must then import nothing:
+// that would give the destination's topic records of its own, or be refused once the topic is a copy.
 func (l Link) copiesSchemasTopic(ctx context.Context, d *mirrors.Definition, r Registries) (bool, error) {
 	if r.From == nil || !d.CopiesTopic(schemasTopic) {
 		return false, nil

@@ -26,7 +26,9 @@ func (s *Steward) runFailovers(ctx context.Context) {
 
 		var waiting string
 		for _, reversed := range []bool{false, true} {
-			names := where(topics, func(t *mirrors.Topic) bool { return t.Phase == mirrors.FailingOver && t.Reversed == reversed })
+			names := where(topics, func(t *mirrors.Topic) bool {
+				return t.Phase == mirrors.FailingOver && t.Reversed == reversed
+			})
 			if err := s.failOver(ctx, topics, names, reversed); err != nil {
 				waiting = failure.Text(err)
 			}
@@ -68,7 +70,10 @@ func (s *Steward) failOver(ctx context.Context, topics map[string]*mirrors.Topic
 		return err
 	}
 
-	if !s.edit(ctx, topics, names, func(_ string, t *mirrors.Topic) { t.Phase, t.Flagged, t.Stop = mirrors.Promoted, false, "" }) {
+	if !s.edit(ctx, topics, names, func(_ string, t *mirrors.Topic) {
+		t.Phase, t.Flagged, t.Stop = mirrors.Promoted, false,
+			""
+	}) {
 		return errNotStored
 	}
 	for _, name := range names {

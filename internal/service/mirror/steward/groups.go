@@ -15,8 +15,8 @@ import (
 // errTooOld says that the shifts for an offset are no longer kept.
 var errTooOld = errors.New("it is too far behind for its offsets to be translated; let it catch up")
 
-// cutOfGroups is the offsets of the groups, and where the originals ended just after. The offsets are copied once everything up to
-// those ends is. So a group that moves after a failover may repeat work, but skips none whose results were lost.
+// cutOfGroups is the offsets of the groups, and where the originals ended just after. The offsets are copied once everything up
+// to those ends is. So a group that moves after a failover may repeat work, but skips none whose results were lost.
 type cutOfGroups struct {
 	groups *offsets.Reading
 	topics map[string]*mirrors.Topic
@@ -223,7 +223,11 @@ func (s *Steward) describeGroups() (groups []mirrors.GroupDescription, notes []m
 	}
 
 	if s.doubts.lasts("groups", s.groupsFailure != nil) {
-		notes = append(notes, mirrors.Note{Kind: "group", What: "cannot read the groups: " + s.groupsFailure.Error(), Problem: true})
+		notes = append(notes, mirrors.Note{
+			Kind:    "group",
+			What:    "cannot read the groups: " + s.groupsFailure.Error(),
+			Problem: true,
+		})
 	}
 
 	failing := s.mover.Failing()

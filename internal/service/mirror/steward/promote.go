@@ -64,7 +64,8 @@ func (s *Steward) promote(ctx context.Context, v *survey) {
 
 	for _, name := range where(v.topics, func(t *mirrors.Topic) bool { return t.Phase == mirrors.Copying && t.Flagged }) {
 		_, copied := v.sides(name)
-		if s.confirm(ctx, v.topics, name) == nil && unflag(ctx, copied.Client, []string{name}) == nil { // its promotion was cancelled
+		if s.confirm(ctx, v.topics, name) == nil &&
+			unflag(ctx, copied.Client, []string{name}) == nil { // its promotion was cancelled
 			s.edit(ctx, v.topics, []string{name}, func(_ string, t *mirrors.Topic) { t.Flagged = false })
 		}
 	}
@@ -145,7 +146,8 @@ func (p promotion) decide(ctx context.Context) error {
 	return nil
 }
 
-// flagCopies lets producers that have moved already wait for the promotion. The record comes first, so that a cancellation finds it.
+// flagCopies lets producers that have moved already wait for the promotion. The record comes first, so that a cancellation finds
+// it.
 func (p promotion) flagCopies(ctx context.Context) error {
 	keeping := p.keeping()
 	unmarked := slices.DeleteFunc(slices.Clone(keeping), func(name string) bool { return p.survey.topics[name].Flagged })
@@ -221,7 +223,8 @@ func (p promotion) verify(ctx context.Context, ids []mirrors.PartitionID) error 
 			return fmt.Errorf("%s: %w", id, err)
 		}
 		if positions[id].Value != p.ends[id].Value {
-			return fmt.Errorf("%s is copied up to offset %d, but its original ends at %d", id, positions[id].Value, p.ends[id].Value)
+			return fmt.Errorf("%s is copied up to offset %d, but its original ends at %d", id, positions[id].Value,
+				p.ends[id].Value)
 		}
 	}
 	return nil

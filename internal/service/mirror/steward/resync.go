@@ -35,7 +35,8 @@ func (s *Steward) resyncOne(ctx context.Context, v *survey, name string) error {
 	next.FormerIDs = append(slices.Clone(t.FormerIDs[max(len(t.FormerIDs)-keptIDs+1, 0):]), copied.id)
 
 	if err := original.Topics[name].Err; original.Topics[name].Missing() {
-		return refusedError{"the original does not exist, so the copy was kept", fmt.Sprintf("klamm mirror failover %s %s", s.Ledger.Name, name)}
+		return refusedError{"the original does not exist, so the copy was kept",
+			fmt.Sprintf("klamm mirror failover %s %s", s.Ledger.Name, name)}
 	} else if err != nil {
 		return fmt.Errorf("the original cannot be described: %w", err)
 	}

@@ -139,7 +139,8 @@ func (s *Steward) checkReversal(v *survey, name string, stable layout.Answers[in
 		case stable[id].Value < end.Value:
 			return refuse("partition %d has an open transaction from offset %d", id.Index, stable[id].Value)
 		case keeps && promoted != cut.Copy[id.Index]:
-			return refuse("partition %d was promoted at offset %d, which is %d in the other cluster", id.Index, promoted, cut.Copy[id.Index])
+			return refuse("partition %d was promoted at offset %d, which is %d in the other cluster", id.Index, promoted,
+				cut.Copy[id.Index])
 		}
 	}
 

@@ -21,7 +21,8 @@ func (s *Steward) compareStarts(ctx context.Context, v *survey) (notes []mirrors
 	for _, name := range names {
 		var what string
 		for _, id := range v.partitions(name) {
-			if copied, original := copies[id], originals[id]; copied.Err == nil && original.Err == nil && copied.Value > original.Value {
+			if copied, original := copies[id], originals[id]; copied.Err == nil && original.Err == nil &&
+				copied.Value > original.Value {
 				what = fmt.Sprintf("partition %d of the copy lacks offsets %d to %d, which the original has",
 					id.Index, original.Value, copied.Value-1)
 			}

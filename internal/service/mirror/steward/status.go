@@ -159,8 +159,8 @@ func (s *Steward) partitionsOf(name string, t *mirrors.Topic) (ids []mirrors.Par
 	return ids
 }
 
-// advance takes where the original ended at a time, and how far it was copied after that. Each may be -1. It returns the value for
-// TopicStatus.Complete.
+// advance takes where the original ended at a time, and how far it was copied after that. Each may be -1. It returns the value
+// for TopicStatus.Complete.
 func (p *progress) advance(at time.Time, end, copied int64) int64 {
 	if p.complete.IsZero() {
 		p.complete = time.Now()

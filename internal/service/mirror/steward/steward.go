@@ -1,5 +1,5 @@
-// Package steward does for a mirror everything but copy records: it finds topics, copies settings and the offsets of groups, carries
-// out the steps that commands ask for, and reports the status.
+// Package steward does for a mirror everything but copy records: it finds topics, copies settings and the offsets of groups,
+// carries out the steps that commands ask for, and reports the status.
 //
 // One instance has a mirror's steward, but two may overlap. So a steward changes a topic's record only if that is still the one
 // that it has acted on, and each step can be repeated.
@@ -251,7 +251,8 @@ func endOfRound(m *mirrors.Stored, name string, t *mirrors.Topic) []statelog.Rec
 }
 
 // edit is replace for the same change of several topics.
-func (s *Steward) edit(ctx context.Context, old map[string]*mirrors.Topic, names []string, change func(string, *mirrors.Topic)) bool {
+func (s *Steward) edit(ctx context.Context, old map[string]*mirrors.Topic, names []string,
+	change func(string, *mirrors.Topic)) bool {
 	next := map[string]*mirrors.Topic{}
 	for _, name := range names {
 		next[name] = new(*old[name])

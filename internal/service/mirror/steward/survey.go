@@ -112,7 +112,8 @@ func (v *survey) partitions(names ...string) (ids []mirrors.PartitionID) {
 }
 
 // offsets returns a bound of some partitions of the originals, or of the copies.
-func (v *survey) offsets(ctx context.Context, ids []mirrors.PartitionID, ofCopies bool, bound layout.Bound) layout.Answers[int64] {
+func (v *survey) offsets(ctx context.Context, ids []mirrors.PartitionID, ofCopies bool,
+	bound layout.Bound) layout.Answers[int64] {
 	all := layout.Answers[int64]{}
 	bySide := map[*layout.Layout][]mirrors.PartitionID{}
 	for _, id := range ids {
