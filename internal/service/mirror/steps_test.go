@@ -464,3 +464,25 @@ func TestADryRunChangesNothingAndNamesWhatCannotWork(t *testing.T) {
 		}
 	})
 }
+
+func TestAStepThatCannotContinueIsAProblem(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "orders", 1, 1)
+		f.start()
+		f.create()
+		f.caughtUp()
+		f.take(mirrors.Promote)
+
+		f.old.Stop(11)
+		topics, err := f.store.Begin(f.ctx, name, mirrors.Reverse, nil)
+		f.check(err)
+		f.awaitProblem("it is still reversing")
+
+		f.old.Start()
+		_, err = f.store.Await(f.ctx, name, mirrors.Reverse, topics, nil)
+		f.check(err)
+		if d := f.caughtUp(); len(d.Problems()) > 0 {
+			t.Errorf("%+v", d)
+		}
+	})
+}

@@ -168,7 +168,8 @@ func withoutOverlap(data []byte, end int64, codecs *record.Codecs) ([]byte, erro
 // keep fills the load of a copy that keeps offsets.
 func (p *partition) keep(load *load, c contents) {
 	if len(c.data) == 0 && c.next > p.end+int64(len(p.cutOff)) {
-		c.data = record.EmptyBatch(c.next-1, record.NoLeaderEpoch) // the original begins after the copy's end, and has no record yet
+		// The original begins after the copy's end, and has no record yet.
+		c.data = record.EmptyBatch(c.next-1, record.NoLeaderEpoch)
 	}
 	if len(p.cutOff) > 0 {
 		c.data, p.cutOff = append(aborts(p.cutOff, p.end), c.data...), nil

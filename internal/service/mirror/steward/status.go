@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -90,7 +91,7 @@ func (s *Steward) status() *mirrors.Status {
 	s.marks = marks
 
 	status.Groups, status.Notes = s.describeGroups()
-	status.Notes = slices.Concat(s.lateWrites(topics), s.startNotes, s.refusedNotes(), status.Notes)
+	status.Notes = slices.Concat(s.lateWrites(topics), s.stalledSteps(status), s.startNotes, s.refusedNotes(), status.Notes)
 	if notes := s.settingsNotes.Load(); notes != nil {
 		status.Notes = append(status.Notes, *notes...)
 	}
@@ -180,6 +181,19 @@ func (p *progress) advance(at time.Time, end, copied int64) int64 {
 	return p.complete.Unix()
 }
 
+// stalledSteps returns a note for each step that has failed for a while. A promotion is left out: it waits for the operator.
+func (s *Steward) stalledSteps(status *mirrors.Status) (notes []mirrors.Note) {
+	for _, name := range slices.Sorted(maps.Keys(status.Topics)) {
+		t := status.Topics[name]
+		if s.doubts.lasts("step "+name, t.Waiting != "" && t.Phase != mirrors.Promoting) {
+			what := fmt.Sprintf("it is still %s: %s", t.Phase, t.Waiting)
+			try := "remove the cause; the step continues by itself"
+			notes = append(notes, mirrors.Note{Kind: "topic", Name: name, What: what, Try: try, Problem: true})
+		}
+	}
+	return notes
+}
+
 // lateWrites returns a note for each promoted topic whose original has more than was copied.
 func (s *Steward) lateWrites(topics map[string]*mirrors.Topic) (notes []mirrors.Note) {
 	for _, name := range where(topics, in(mirrors.Promoted)) {
@@ -194,7 +208,8 @@ func (s *Steward) lateWrites(topics map[string]*mirrors.Topic) (notes []mirrors.
 		count := humanize.Count(s.late[name], "offset")
 		note := mirrors.Note{Kind: "topic", Name: name, Problem: true}
 		note.What = fmt.Sprintf("the old topic has %s from after the promotion, which the mirror does not copy", count)
-		note.Try = "move its producers, and copy those records with klamm topic replay; klamm mirror describe shows where it was promoted"
+		note.Try = "move its producers, and copy those records with klamm topic replay; " +
+			"klamm mirror describe shows where it was promoted"
 		if cut.Failover {
 			note.What = fmt.Sprintf("the old topic has %s beyond what was copied before the failover", count)
 		}
