@@ -41,7 +41,7 @@ type fixture struct {
 	log      testcluster.Log
 	memory   *budget.Pool
 	held     atomic.Pointer[hold]
-	// losesAppends breaks each connection on which the service sends the record a9.
+	// losesAppends breaks each connection on which the service sends the record with the key doomed record.
 	losesAppends atomic.Bool
 }
 
@@ -164,7 +164,7 @@ type lossy struct {
 }
 
 func (c lossy) Write(p []byte) (int, error) {
-	if c.f.losesAppends.Load() && bytes.Contains(p, []byte("a9")) {
+	if c.f.losesAppends.Load() && bytes.Contains(p, []byte("doomed record")) {
 		return 0, errors.Join(net.ErrClosed, c.Close())
 	}
 	return c.Conn.Write(p)

@@ -321,7 +321,7 @@ func noise(n int) string {
 func TestAFirstAppendThatFailsIsNoLossOfRecords(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
 		f.old.CreateTopic(t, "orders", 1, 1)
-		f.old.mustWrite("orders", 0, numbered("a", 10)...)
+		f.old.mustWrite("orders", 0, append(numbered("a", 9), "doomed record=1")...)
 		f.old.trim("orders", 4)
 
 		f.losesAppends.Store(true)
