@@ -215,7 +215,11 @@ func (d *describer) tryStopped(topic string) string {
 }
 
 func (d *describer) addGroups() {
+	reversed := slices.ContainsFunc(d.Topics, func(t TopicDescription) bool { return t.Reversed })
 	for _, g := range d.status.Groups {
+		if g.State == GroupMoved && reversed { // the status is older than the reversal, after which no group is left alone
+			g.State, g.Reason, g.Reversed = GroupWaiting, "its offsets have not been copied back yet", true
+		}
 		switch {
 		case d.held == "" || g.State == GroupMoved:
 		case d.failedOver(g.Topics): // no more offsets will come, so there is nothing to wait for

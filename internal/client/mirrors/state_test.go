@@ -52,6 +52,20 @@ func TestRecordsOfFormat1AreRead(t *testing.T) {
 	}
 }
 
+func TestAGroupIsNotShownAsMovedAfterAReversal(t *testing.T) {
+	s := NewState()
+	load(t, s.Apply)
+
+	m := s.Mirror("move")
+	r := m.PutStatus(&Status{At: reported, Listed: true, Groups: []GroupDescription{{Name: "billing", State: GroupMoved}}})
+	if err := s.Apply(r.Key, r.Value); err != nil {
+		t.Fatal(err)
+	}
+	if g := Describe(m, reported).Groups[0]; g.State != GroupWaiting || !g.Reversed {
+		t.Errorf("%+v", g)
+	}
+}
+
 func TestARestoredMirrorIsPausedUntilItIsResumed(t *testing.T) {
 	s := NewState()
 	load(t, s.Inherit)
