@@ -280,6 +280,14 @@ func (m *mirrorRun) spawn(host string) func(ctx context.Context, network, addr s
 
 // disturb lets faults happen to one cluster, and waits until it has recovered from the last one.
 func (m *mirrorRun) disturb(side *run) {
+	mendStore := func() {
+		if side.tiers != nil {
+			side.c.Store.setTrouble(storeTrouble{})
+		}
+	}
+
+	// A fault that reads records waits for the store, so a lasting trouble of the store cannot wait for that fault.
+	defer context.AfterFunc(m.faults, mendStore)()
 	for len(side.problems) == 0 && backoff.Sleep(m.faults, side.upTo(10*time.Second)) {
 		if side.careful {
 			side.recover()
@@ -287,9 +295,7 @@ func (m *mirrorRun) disturb(side *run) {
 		side.disturb()
 	}
 
-	if side.tiers != nil {
-		side.c.Store.setTrouble(storeTrouble{})
-	}
+	mendStore()
 	if m.late.Err() == nil {
 		side.recover()
 	}
