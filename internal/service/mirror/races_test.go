@@ -265,3 +265,17 @@ func TestALateLockIsUndoneAfterAResyncButAnotherMirrorsLockStays(t *testing.T) {
 		}
 	})
 }
+
+func TestAnInstanceThatHasMissedATopicForgetsNoGroup(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		ledger, _ := f.ledger(f.billed())
+		frozen := &offsets.Mover{Ledger: ledger, Definition: f.definition(), Source: f.old.cl, Home: f.new.cl}
+		_, err := frozen.Read(f.ctx, map[string]*mirrors.Topic{})
+		f.check(err)
+
+		f.old.commit("billing", "orders", 7)
+		if f.awaitGroup("billing", mirrors.GroupReady); f.new.offset("billing", "orders") != 7 {
+			t.Error("the group is no longer copied")
+		}
+	})
+}

@@ -182,10 +182,11 @@ func (m *Mover) replace(ctx context.Context, r *Reading, old, next map[string]*m
 	return raced, nil
 }
 
-// outdated reports whether a topic has been reversed or copied anew since the reading.
+// outdated reports whether a topic has been added, reversed or copied anew since the reading. A record that left out the offsets
+// in a new topic would make them look like the group's own.
 func (r *Reading) outdated(stored *mirrors.Stored) bool {
-	for name, then := range r.topics {
-		if now := stored.Topics[name]; now != nil && now.Round != then.Round {
+	for name, now := range stored.Topics {
+		if then := r.topics[name]; then == nil || now.Round != then.Round {
 			return true
 		}
 	}
@@ -298,6 +299,7 @@ func (a *applying) run(ctx context.Context, r *Reading, wanted map[string]kadm.O
 	if err != nil {
 		return err
 	}
+	r = a.withNewTopics(r)
 	present := read(ctx, cl, a.types, listed, r.topics)
 
 	next, commits := map[string]*mirrors.Group{}, map[string]kadm.Offsets{}
@@ -329,6 +331,15 @@ func (a *applying) run(ctx context.Context, r *Reading, wanted map[string]kadm.O
 
 	a.commitAll(ctx, cl, commits)
 	return nil
+}
+
+// withNewTopics returns a reading that also covers the topics that were added since. Otherwise a source that keeps getting topics
+// would have no reading applied.
+func (a *applying) withNewTopics(r *Reading) *Reading {
+	extended := &Reading{number: r.number, topics: map[string]*mirrors.Topic{}}
+	a.Ledger.View(func(stored *mirrors.Stored) { maps.Copy(extended.topics, stored.Topics) })
+	maps.Copy(extended.topics, r.topics)
+	return extended
 }
 
 func (a *applying) commitAll(ctx context.Context, cl *client.Client, commits map[string]kadm.Offsets) {
