@@ -149,7 +149,7 @@ type Group struct {
 	// Left are the offsets in the cluster that the group does not run in, as the mirror has last seen them. They are nil if it
 	// has not looked since the group moved.
 	Left Offsets `json:"left"`
-	// Sent are the offsets of the commits that the mirror was about to send there, and has not seen arrive.
+	// Sent are the offsets of the commits that the mirror has sent there last, and of earlier ones that got no answer.
 	Sent []Offsets `json:"sent,omitempty"`
 	// Topics are those that it reads. They are stored only while Left does not tell.
 	Topics []string `json:"topics,omitempty"`

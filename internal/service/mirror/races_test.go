@@ -279,3 +279,20 @@ func TestAnInstanceThatHasMissedATopicForgetsNoGroup(t *testing.T) {
 		}
 	})
 }
+
+func TestACommitThatArrivesLateIsNotTakenForTheGroupsOwn(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		s := f.billed()
+		s.kill()
+		f.start()
+		for _, offset := range []int64{4, 7} {
+			f.old.commit("billing", "orders", offset)
+			f.awaitGroup("billing", mirrors.GroupReady)
+		}
+
+		f.new.commit("billing", "orders", 2) // as the first instance has sent it
+		if f.awaitGroup("billing", mirrors.GroupReady); f.new.offset("billing", "orders") != 7 {
+			t.Error("the group stays at the old offset")
+		}
+	})
+}

@@ -16,8 +16,12 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/shift"
 )
 
-// tailChecks is how many partitions compare their last records at a time.
-const tailChecks = 8
+const (
+	// tailChecks is how many partitions compare their last records at a time.
+	tailChecks = 8
+	// shortTime is how long an original may end before its copy. A replaced leader learns of its successor sooner.
+	shortTime = 30 * time.Second
+)
 
 var (
 	errOutdated   = errors.New("the topic has been promoted, reversed or copied anew")
@@ -247,12 +251,29 @@ func (l *locator) checkBounds(ctx context.Context) layout.Answers[int64] {
 			p.fail(reading(cmp.Or(start.Err, end.Err)))
 		case p.next < start.Value && !p.maySkip():
 			p.fail(trimmedPast(p.next, start.Value))
-		case p.next > end.Value && p.outOfRange: // alone, a lower high watermark may be that of a new leader
-			p.fail(stop("the original ends at offset %d, but was copied up to %d: it has lost records", end.Value, p.next))
+		default:
+			p.fail(p.checkEnd(end.Value))
 		}
-		p.outOfRange = false
 	}
 	return starts
+}
+
+// checkEnd stops a partition whose original has refused its offset, and has ended before it for a while. For a moment, that may be
+// a leader that has been replaced, or a new one whose high watermark lags.
+func (p *partition) checkEnd(end int64) error {
+	refused := p.outOfRange
+	p.outOfRange = false
+
+	switch {
+	case end >= p.next || !refused && p.shortSince.IsZero():
+		p.shortSince = time.Time{}
+		return nil
+	case p.shortSince.IsZero():
+		p.shortSince, p.appended = time.Now(), -1 // if it grows again, it may have other records
+	case time.Since(p.shortSince) > shortTime:
+		return stop("the original ends at offset %d, but was copied up to %d: it has lost records", end, p.next)
+	}
+	return reading(fmt.Errorf("it ends at offset %d, but was copied up to %d", end, p.next))
 }
 
 // reading and writing say which side an error comes from. They return nil for nil.

@@ -41,6 +41,8 @@ type partition struct {
 	cutOff []mirrors.Transaction
 	// outOfRange says that the latest fetch was refused for its offset.
 	outOfRange bool
+	// shortSince is since when the original has ended before next after such a refusal, or zero.
+	shortSince time.Time
 
 	// Everything that the original had at complete is fetched. That will hold for mark.at once next reaches mark.end.
 	complete time.Time

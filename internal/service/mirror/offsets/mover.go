@@ -51,6 +51,8 @@ type Mover struct {
 	known     map[string]*mirrors.Group
 	validFrom map[string]int
 	readings  int
+	// answered has the records whose last commit this instance has seen succeed.
+	answered map[string]*mirrors.Group
 }
 
 // Reading is the groups of both clusters at one time.
@@ -121,6 +123,12 @@ func (m *Mover) begin(r *Reading, records map[string]*mirrors.Group) {
 
 	m.known, m.validFrom = map[string]*mirrors.Group{}, validFrom
 	maps.Copy(m.known, records)
+
+	answered := map[string]*mirrors.Group{}
+	for name := range records {
+		answered[name] = m.answered[name]
+	}
+	m.answered = answered
 }
 
 func (l listing) kind() string {
@@ -313,7 +321,8 @@ func (a *applying) run(ctx context.Context, r *Reading, wanted map[string]kadm.O
 		case r.number < a.validFrom[name] || !sameRecord(record, a.known[name]):
 			a.failures[name] = errRaced
 		default:
-			next[name], commits[name] = sending(record, p.offsets, lacking), lacking
+			answered := record != nil && sameRecord(record, a.answered[name])
+			next[name], commits[name] = sending(record, answered, p.offsets, lacking), lacking
 		}
 	}
 
@@ -361,6 +370,9 @@ func (a *applying) commitAll(ctx context.Context, cl *client.Client, commits map
 			mu.Lock()
 			defer mu.Unlock()
 			a.failures[name] = cmp.Or(err, a.failures[name])
+			if err == nil {
+				a.answered[name] = a.known[name]
+			}
 			if p := shown[name]; err == nil && p != nil {
 				offsets.Each(func(o kadm.Offset) { p.set(o) })
 			}

@@ -91,12 +91,16 @@ func (p *presence) taken(r *mirrors.Group) bool {
 	return taken
 }
 
-// sending returns the record to store before a commit to a cluster that has the present offsets.
-func sending(r *mirrors.Group, present, commit kadm.Offsets) *mirrors.Group {
+// sending returns the record to store before a commit to a cluster that has the present offsets. answered says that the
+// record's last commit was this instance's, and has succeeded. Any other may still arrive, even if the cluster has its offsets.
+func sending(r *mirrors.Group, answered bool, present, commit kadm.Offsets) *mirrors.Group {
 	next := &mirrors.Group{Left: plain(present)}
 	if r != nil {
 		next.Home = r.Home
-		next.Sent = slices.DeleteFunc(slices.Clone(r.Sent), func(sent mirrors.Offsets) bool { return arrived(sent, next.Left) })
+		next.Sent = slices.Clone(r.Sent)
+		if answered {
+			next.Sent = next.Sent[:len(next.Sent)-1]
+		}
 		next.Sent = next.Sent[max(len(next.Sent)-keptDoubts, 0):]
 	}
 
@@ -104,17 +108,6 @@ func sending(r *mirrors.Group, present, commit kadm.Offsets) *mirrors.Group {
 		next.Sent = append(next.Sent, plain(commit))
 	}
 	return next
-}
-
-func arrived(sent, present mirrors.Offsets) bool {
-	for topic, partitions := range sent {
-		for partition, at := range partitions {
-			if !has(present, kadm.Offset{Topic: topic, Partition: partition, At: at}) {
-				return false
-			}
-		}
-	}
-	return true
 }
 
 func has(offsets mirrors.Offsets, o kadm.Offset) bool {

@@ -137,8 +137,11 @@ func (v *survey) translator(ends layout.Answers[int64]) offsets.Translate {
 		}
 
 		original, copied := v.sides(id.Topic)
-		if original.lost(id.Topic) || copied.lost(id.Topic) || t.Phase == mirrors.Resyncing || t.Phase == mirrors.FailingOver {
+		switch lost := original.lost(id.Topic) || copied.lost(id.Topic); {
+		case lost && t.Phase == mirrors.Promoted:
 			return 0, offsets.ErrStays
+		case lost, t.Phase == mirrors.Resyncing, t.Phase == mirrors.FailingOver:
+			return 0, fmt.Errorf("topic %s is missing in a cluster, or about to change", id.Topic)
 		}
 
 		if toHome != t.Reversed {

@@ -1,0 +1,29 @@
+package copier
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestAnOriginalThatIsShortOnlyForAMomentStopsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &partition{next: 64, appended: 64, outOfRange: true}
+		stops := func(err error) bool { _, ok := errors.AsType[stopError](err); return ok }
+
+		if err := p.checkEnd(61); err == nil || stops(err) {
+			t.Errorf("at first: %v", err)
+		}
+		if err := p.checkEnd(64); err != nil || p.appended != -1 {
+			t.Errorf("once it has grown: %v, and its last record is checked unless %d is its end", err, p.appended)
+		}
+
+		p.outOfRange = true
+		_ = p.checkEnd(61)
+		time.Sleep(2 * shortTime)
+		if err := p.checkEnd(61); !stops(err) {
+			t.Errorf("after a while: %v", err)
+		}
+	})
+}
