@@ -296,3 +296,29 @@ func TestACommitThatArrivesLateIsNotTakenForTheGroupsOwn(t *testing.T) {
 		}
 	})
 }
+
+func TestAnAppendToKafkaThatArrivesAfterAFailoverIsRefused(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.likeKafka()
+		s := f.moved()
+		f.caughtUp()
+		_, topics := f.ledger(s)
+		f.take(mirrors.Failover)
+
+		next := &record.Producer{ID: topics["orders"].Producer.ID, Sequence: 1}
+		builder := record.NewBuilder(nil, record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch, Producer: next})
+		builder.Append(1, nil, []byte("late"))
+		batch, err := builder.Finish()
+		f.check(err)
+
+		request := kmsg.NewPtrProduceRequest()
+		partitions := []kmsg.ProduceRequestTopicPartition{{Records: batch}}
+		request.Topics = []kmsg.ProduceRequestTopic{{Topic: "orders", TopicID: topics["orders"].SourceID, Partitions: partitions}}
+		response, err := request.RequestWith(f.ctx, f.old.cl.Broker(11))
+		f.check(err)
+
+		if err := kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode); !errors.Is(err, kerr.InvalidProducerEpoch) {
+			t.Errorf("the append got %v", err)
+		}
+	})
+}

@@ -134,3 +134,30 @@ func openIn(p kmsg.DescribeProducersResponseTopicPartition) (open []mirrors.Tran
 	}
 	return open
 }
+
+// Fence makes some partitions refuse the batches that a producer has sent with epoch 0. It takes one offset of each, for a marker.
+func (l *Layout) Fence(ctx context.Context, ids []mirrors.PartitionID, producer int64) Answers[bool] {
+	return Ask(ctx, l, ids, func(ctx context.Context, leader *kgo.Broker, partitions map[string][]int32) (Answers[bool], error) {
+		marker := kmsg.NewWriteTxnMarkersRequestMarker()
+		marker.ProducerID, marker.ProducerEpoch = producer, 1
+		for name, indexes := range partitions {
+			marker.Topics = append(marker.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: name, Partitions: indexes})
+		}
+
+		request := kmsg.NewPtrWriteTxnMarkersRequest()
+		request.Markers = append(request.Markers, marker)
+		response, err := request.RequestWith(ctx, leader)
+		if err != nil || len(response.Markers) == 0 {
+			return nil, err
+		}
+
+		answers := Answers[bool]{}
+		for _, t := range response.Markers[0].Topics {
+			for _, p := range t.Partitions {
+				id := mirrors.PartitionID{Topic: t.Topic, Index: p.Partition}
+				answers[id] = Answer[bool]{p.ErrorCode == 0, kerr.ErrorForCode(p.ErrorCode)}
+			}
+		}
+		return answers, nil
+	})
+}

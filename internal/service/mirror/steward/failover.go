@@ -2,8 +2,12 @@ package steward
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
@@ -69,6 +73,11 @@ func (s *Steward) failOver(ctx context.Context, topics map[string]*mirrors.Topic
 	if err := unlock(ctx, cl, keeping); err != nil {
 		return err
 	}
+	for _, name := range names {
+		if err := s.fence(ctx, cl, name, topics[name].Producer); err != nil {
+			return err
+		}
+	}
 
 	if !s.edit(ctx, topics, names, func(_ string, t *mirrors.Topic) {
 		t.Phase, t.Flagged, t.Stop = mirrors.Promoted, false,
@@ -78,6 +87,32 @@ func (s *Steward) failOver(ctx context.Context, topics map[string]*mirrors.Topic
 	}
 	for _, name := range names {
 		s.Logger.Info("a mirror has promoted a topic", "event", "mirror_promoted", "topic", name, "failover", true)
+	}
+	return nil
+}
+
+// fence keeps an append that is still on its way out of a copy that has no key to remove. It would follow the records of the
+// producers that have moved there. producer is nil for any other copy.
+func (s *Steward) fence(ctx context.Context, cl *client.Client, name string, producer *mirrors.Producer) error {
+	if producer == nil {
+		return nil
+	}
+
+	copies, err := layout.Of(ctx, cl, []string{name})
+	if err != nil {
+		return err
+	}
+
+	for id, answer := range copies.Fence(ctx, copies.Partitions(name), producer.ID) {
+		switch {
+		case answer.Err == nil:
+		case kerr.IsRetriable(answer.Err) || !errors.As(answer.Err, new(*kerr.Error)):
+			return fmt.Errorf("cannot end the mirror's writes to %s: %w", id, answer.Err)
+		default: // most logins may not write markers, and a failover must not depend on that
+			s.Logger.Warn("a mirror could not rule out a late append to a topic that has failed over", "event", "mirror_unfenced",
+				"topic", name, "error", answer.Err)
+			return nil
+		}
 	}
 	return nil
 }
