@@ -44,7 +44,7 @@ type Topic struct {
 	// SourceID and HomeID are the topic's ids. The first is zero before Kafka 2.8.
 	SourceID TopicID `json:"source_id"`
 	HomeID   TopicID `json:"home_id"`
-	// FormerIDs are those of the latest copies that a resync has replaced.
+	// FormerIDs are the ids of the latest copies that a resync has replaced.
 	FormerIDs []TopicID `json:"former_ids,omitempty"`
 	// Producer is set while the source has the copy and cannot keep offsets.
 	Producer *Producer `json:"producer,omitempty"`

@@ -125,7 +125,7 @@ type GroupDescription struct {
 	Topics   []string `json:"topics"`
 }
 
-// Transaction is the part of a source's transaction that lies in one partition.
+// Transaction is the part of a source's transaction in one partition.
 type Transaction struct {
 	Partition int32 `json:"partition"`
 	// ProducerID is the id that the producer has in the source.

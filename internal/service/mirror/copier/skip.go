@@ -33,7 +33,8 @@ func (l *lane) noteSkip(p *partition) int64 {
 func (l *locator) findCutOff(ctx context.Context, starts layout.Answers[int64]) {
 	var ids []mirrors.PartitionID
 	for _, p := range l.pending() {
-		if p.cutOff = nil; !p.rewrites() && p.end > 0 && p.end < starts[p.id].Value {
+		p.cutOff = nil
+		if !p.rewrites() && p.end > 0 && p.end < starts[p.id].Value {
 			ids = append(ids, p.id)
 		}
 	}

@@ -217,7 +217,7 @@ func (r *Reading) follows(record *mirrors.Group, toHome bool) bool {
 	return toHome
 }
 
-// Apply copies the offsets of a reading in one direction. Its error is that of the first group that could not be copied.
+// Apply copies the offsets of a reading in one direction. Its error names the first group that could not be copied.
 func (m *Mover) Apply(ctx context.Context, r *Reading, toHome bool, translate Translate) error {
 	records, err := m.records(ctx)
 	if err != nil {
@@ -234,7 +234,8 @@ func (m *Mover) Apply(ctx context.Context, r *Reading, toHome bool, translate Tr
 		}
 
 		offsets, err := p.translated(translate, toHome)
-		if failures[name] = err; len(offsets) > 0 {
+		failures[name] = err
+		if len(offsets) > 0 {
 			wanted[name], types[name] = offsets, r.types[name]
 		}
 	}
@@ -277,7 +278,7 @@ func (p *presence) translated(translate Translate, toHome bool) (offsets kadm.Of
 	return offsets, missing
 }
 
-// lacking returns those of some offsets that a cluster does not have.
+// lacking returns the wanted offsets that a cluster does not have.
 func (p *presence) lacking(wanted kadm.Offsets) (lacking kadm.Offsets) {
 	wanted.Each(func(o kadm.Offset) {
 		if has, ok := p.offsets.Lookup(o.Topic, o.Partition); !ok || has.At != o.At || has.Metadata != o.Metadata {
