@@ -305,20 +305,54 @@ func TestAnAppendToKafkaThatArrivesAfterAFailoverIsRefused(t *testing.T) {
 		_, topics := f.ledger(s)
 		f.take(mirrors.Failover)
 
-		next := &record.Producer{ID: topics["orders"].Producer.ID, Sequence: 1}
-		builder := record.NewBuilder(nil, record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch, Producer: next})
-		builder.Append(1, nil, []byte("late"))
-		batch, err := builder.Finish()
-		f.check(err)
-
-		request := kmsg.NewPtrProduceRequest()
-		partitions := []kmsg.ProduceRequestTopicPartition{{Records: batch}}
-		request.Topics = []kmsg.ProduceRequestTopic{{Topic: "orders", TopicID: topics["orders"].SourceID, Partitions: partitions}}
-		response, err := request.RequestWith(f.ctx, f.old.cl.Broker(11))
-		f.check(err)
-
-		if err := kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode); !errors.Is(err, kerr.InvalidProducerEpoch) {
+		if err := f.appendAsMirror(topics["orders"], "late"); !errors.Is(err, kerr.InvalidProducerEpoch) {
 			t.Errorf("the append got %v", err)
+		}
+	})
+}
+
+// appendAsMirror writes the second batch of the way back to Kafka, as another instance would.
+func (f *fixture) appendAsMirror(topic *mirrors.Topic, values ...string) error {
+	next := &record.Producer{ID: topic.Producer.ID, Sequence: 1}
+	builder := record.NewBuilder(nil, record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch, Producer: next})
+	for _, value := range values {
+		builder.Append(1, nil, []byte(value))
+	}
+	batch, err := builder.Finish()
+	f.check(err)
+
+	request := kmsg.NewPtrProduceRequest()
+	partitions := []kmsg.ProduceRequestTopicPartition{{Records: batch}}
+	request.Topics = []kmsg.ProduceRequestTopic{{Topic: "orders", TopicID: topic.SourceID, Partitions: partitions}}
+	response, err := request.RequestWith(f.ctx, f.old.cl.Broker(11))
+	f.check(err)
+	return kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
+}
+
+func TestAnInstanceThatIsBehindStoresNoShifts(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.likeKafka()
+		s := f.moved()
+		f.caughtUp()
+		ledger, topics := f.ledger(s)
+
+		// Another instance has copied three records, of which this one finds only the last, as after a compaction.
+		reached, release := f.new.hold(kmsg.Fetch, topics["orders"].HomeID[:])
+		<-reached
+		f.new.begin("t", "orders", "gone")(false)
+		f.new.mustWrite("orders", 0, "kept=1")
+		f.check(f.appendAsMirror(topics["orders"], "first", "second", "kept"))
+		release()
+
+		f.new.mustWrite("orders", 0, "next=1")
+		f.caughtUp()
+		ledger.View(func(m *mirrors.Stored) {
+			if shifts := m.Shifts(mirrors.PartitionID{Topic: "orders"}); len(shifts) > 0 {
+				t.Errorf("the shifts are %v", shifts[0].Pairs)
+			}
+		})
+		if got := f.old.read("orders", 0, true); !strings.HasPrefix(got[len(got)-1].text, "next=1") {
+			t.Errorf("the old cluster has %v", got)
 		}
 	})
 }

@@ -218,11 +218,18 @@ func (c *Copier) confirmBehind(ctx context.Context, partitions []*partition) {
 		stop, _ := errors.AsType[stopError](p.err)
 		return !stop.behind
 	})
-	if len(behind) == 0 {
-		return
+	for p, err := range c.overtaken(ctx, behind) {
+		p.err = err
+	}
+}
+
+// overtaken returns an error for each partition whose copy may end later than this instance believes.
+func (c *Copier) overtaken(ctx context.Context, partitions []*partition) map[*partition]error {
+	if len(partitions) == 0 {
+		return nil
 	}
 
-	ids := client.Map(behind, func(p *partition) mirrors.PartitionID { return p.id })
+	ids := client.Map(partitions, func(p *partition) mirrors.PartitionID { return p.id })
 	topics := client.Map(ids, func(id mirrors.PartitionID) string { return id.Topic })
 	copies, err := layout.Of(ctx, c.To, slices.Compact(slices.Sorted(slices.Values(topics))))
 
@@ -231,13 +238,15 @@ func (c *Copier) confirmBehind(ctx context.Context, partitions []*partition) {
 		ends = copies.Offsets(ctx, ids, layout.End)
 	}
 
-	for _, p := range behind {
+	errs := map[*partition]error{}
+	for _, p := range partitions {
 		if err := cmp.Or(err, ends[p.id].Err); err != nil {
-			p.err = writing(err)
+			errs[p] = writing(err)
 		} else if ends[p.id].Value > p.end {
-			p.err = errOvertaken
+			errs[p] = errOvertaken
 		}
 	}
+	return errs
 }
 
 // lanes are the lanes of a copier, and their connections. A fetch that waits for records would hold up any other on its

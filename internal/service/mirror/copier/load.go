@@ -43,6 +43,8 @@ type contents struct {
 
 // prepare returns the loads of a response that was asked for at a time. What they need in the ledger is stored by then.
 func (l *lane) prepare(ctx context.Context, answers []answer, at time.Time) (loads []*load) {
+	l.confirmEnds(ctx, answers)
+
 	var changes []change
 	for _, a := range answers {
 		p := a.partition

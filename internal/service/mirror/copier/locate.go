@@ -25,6 +25,7 @@ const (
 
 var (
 	errOutdated   = errors.New("the topic has been promoted, reversed or copied anew")
+	errLate       = errors.New("storing its shifts has taken too long")
 	errOvertaken  = errors.New("another instance has continued the copy")
 	errOtherTopic = errors.New("the topic has another id")
 )

@@ -37,6 +37,8 @@ type partition struct {
 	next int64
 	// appended is the copy's end after this instance's latest append, or -1.
 	appended int64
+	// endConfirmed is when the copy last had end, if it is rewritten.
+	endConfirmed time.Time
 	// cutOff are the open transactions of the copy if it skips offsets.
 	cutOff []mirrors.Transaction
 	// outOfRange says that the latest fetch was refused for its offset.
@@ -126,9 +128,9 @@ func (c *Copier) store(ctx context.Context, changes []change) error {
 	defer cancel()
 
 	stored := make([]mirrors.Partition, len(changes))
-	var outdated []*partition
+	var outdated, late []*partition
 	err := c.Ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
-		outdated = nil
+		outdated, late = nil, nil
 		for i, ch := range changes {
 			id := ch.partition.id
 			if ch.partition.outdated(m) {
@@ -137,6 +139,10 @@ func (c *Copier) store(ctx context.Context, changes []change) error {
 			}
 
 			stored[i] = m.Partition(id)
+			if ch.shifts != nil && time.Since(ch.partition.endConfirmed) > confirmedTime {
+				late = append(late, ch.partition)
+				continue
+			}
 			if ch.edit != nil {
 				ch.edit(&stored[i])
 			}
@@ -157,5 +163,6 @@ func (c *Copier) store(ctx context.Context, changes []change) error {
 		ch.partition.record = stored[i]
 	}
 	failAll(outdated, errOutdated)
+	failAll(late, errLate)
 	return nil
 }

@@ -4,14 +4,19 @@ import (
 	"bytes"
 	"context"
 	"math"
+	"time"
 
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/service/mirror/shift"
 )
 
-// maxRewritten limits a rewritten batch before compression.
-const maxRewritten = 1 << 20
+const (
+	// maxRewritten limits a rewritten batch before compression.
+	maxRewritten = 1 << 20
+	// confirmedTime is how long after a look at the copy's end its shifts may be stored. No instance takes over sooner.
+	confirmedTime = 5 * time.Second
+)
 
 // rewriter puts committed records into the batches of an idempotent producer. Kafka takes one batch of a partition in each
 // request, so it joins the original's.
@@ -126,4 +131,20 @@ func (p *partition) checkSequence(last record.Batch) error {
 		return nil
 	}
 	return stop("another producer has written to the copy, at offset %d or before", last.BaseOffset())
+}
+
+// confirmEnds fails the rewritten partitions that another instance has continued. Compaction may have changed the original since,
+// so this one's shifts would not describe the records that the copy has.
+func (l *lane) confirmEnds(ctx context.Context, answers []answer) {
+	var continuing []*partition
+	for _, a := range answers {
+		if p := a.partition; p.rewrites() && !p.leaves() && (len(a.RecordBatches) > 0 || p.next > p.position) {
+			p.endConfirmed = time.Now()
+			continuing = append(continuing, p)
+		}
+	}
+
+	for p, err := range l.overtaken(ctx, continuing) {
+		p.fail(err)
+	}
 }
