@@ -275,3 +275,10 @@ func (c *Config) listens(ctx context.Context, addr string) bool {
 func (c *Client) CurrentMetadata(ctx context.Context) (kadm.Metadata, error) {
 	return c.Admin.Metadata(kadm.WithAuthorizedOps(ctx)) // the library's only way past its cache
 }
+
+// VersionsRequest returns an ApiVersions request that brokers accept. They refuse one without the name of its software.
+func VersionsRequest() *kmsg.ApiVersionsRequest {
+	request := kmsg.NewPtrApiVersionsRequest()
+	request.ClientSoftwareName, request.ClientSoftwareVersion = "klamm", "0"
+	return request
+}

@@ -14,10 +14,7 @@ import (
 
 // KeepsOffsets reports whether a cluster has mirror topics. Any other would ignore the field that asks it to keep offsets.
 func KeepsOffsets(ctx context.Context, cl *client.Client) (bool, error) {
-	request := kmsg.NewPtrApiVersionsRequest()
-	request.ClientSoftwareName, request.ClientSoftwareVersion = "klamm", "0"
-
-	response, err := client.Checked(request.RequestWith(ctx, cl))
+	response, err := client.Checked(client.VersionsRequest().RequestWith(ctx, cl))
 	if err != nil {
 		return false, err
 	}

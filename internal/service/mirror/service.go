@@ -12,6 +12,7 @@
 //   - offsets: copies the offsets of groups (mover.go, owner.go)
 //   - setup: copies settings, ACLs, quotas and schemas, and makes dry runs
 //   - shift: translates offsets for a copy that cannot keep them (shift.go)
+//   - pipe: sends the requests with records through buffers that are used again (pipe.go)
 //   - layout: asks for the leaders and the bounds of partitions (layout.go)
 package mirror
 

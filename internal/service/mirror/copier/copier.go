@@ -17,8 +17,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/foundation/backoff"
@@ -26,6 +24,7 @@ import (
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
+	"github.com/klamm/klamm/internal/service/mirror/pipe"
 )
 
 const (
@@ -61,6 +60,7 @@ type Options struct {
 type Copier struct {
 	Options
 	configs *topicConfigs
+	buffers pipe.Buffers
 	wake    chan struct{}
 
 	mu         sync.Mutex // guards what follows
@@ -117,7 +117,7 @@ func (c *Copier) Waiting() map[mirrors.PartitionID]error {
 // Run copies until ctx ends.
 func (c *Copier) Run(ctx context.Context) {
 	lanes := &lanes{copier: c, byLeader: map[laneID]*lane{}}
-	defer lanes.close()
+	defer lanes.running.Wait()
 
 	for ctx.Err() == nil {
 		due, next := c.takeDue()
@@ -156,12 +156,6 @@ func (c *Copier) takeDue() (due []*partition, next <-chan time.Time) {
 
 // dispatch locates partitions, and passes them to their lanes.
 func (c *Copier) dispatch(ctx context.Context, lanes *lanes, due []*partition) {
-	if err := lanes.connect(ctx); err != nil {
-		failAll(due, err)
-		c.handBack(ctx, due)
-		return
-	}
-
 	failed := c.locate(ctx, due, func(p *partition) { lanes.of(ctx, laneID{p.from.Broker, p.rewrites()}).add(p) })
 	c.handBack(ctx, failed)
 }
@@ -249,26 +243,11 @@ func (c *Copier) overtaken(ctx context.Context, partitions []*partition) map[*pa
 	return errs
 }
 
-// lanes are the lanes of a copier, and their connections. A fetch that waits for records would hold up any other on its
-// connection, so they have their own.
+// lanes are the lanes of a copier.
 type lanes struct {
 	copier   *Copier
-	from, to *client.Client
 	byLeader map[laneID]*lane
 	running  sync.WaitGroup
-}
-
-func (all *lanes) connect(ctx context.Context) (err error) {
-	options := []kgo.Opt{kgo.RequestTimeoutOverhead(transferTimeout), kgo.RequiredAcks(kgo.AllISRAcks())}
-	if all.from == nil {
-		if all.from, err = all.copier.From.Config.Connect(ctx, options...); err != nil {
-			return err
-		}
-	}
-	if all.to == nil {
-		all.to, err = all.copier.To.Config.Connect(ctx, options...)
-	}
-	return err
 }
 
 // laneID keeps the partitions that are rewritten apart, because they read only what is committed.
@@ -280,18 +259,9 @@ type laneID struct {
 func (all *lanes) of(ctx context.Context, id laneID) *lane {
 	l := all.byLeader[id]
 	if l == nil {
-		l = newLane(all.copier, all.from.Broker(int(id.leader)), all.to)
+		l = newLane(all.copier, id.leader)
 		all.byLeader[id] = l
 		all.running.Go(func() { l.run(ctx) })
 	}
 	return l
-}
-
-func (all *lanes) close() {
-	for _, cl := range []*client.Client{all.from, all.to} {
-		if cl != nil {
-			cl.Close()
-		}
-	}
-	all.running.Wait()
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
@@ -16,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/service/mirror/pipe"
 )
 
 const (
@@ -37,8 +37,8 @@ const (
 // lane copies the partitions that one broker leads. It fetches while its previous response is being appended.
 type lane struct {
 	*Copier
-	leader *kgo.Broker
-	to     *client.Client
+	leader *pipe.Pipe
+	to     map[int32]*pipe.Pipe // by the leaders of the copies
 
 	arrived chan struct{}
 	arrival sync.Mutex // guards added
@@ -49,8 +49,27 @@ type lane struct {
 	sending    *shipment    // or nil
 }
 
-func newLane(c *Copier, leader *kgo.Broker, to *client.Client) *lane {
-	return &lane{Copier: c, leader: leader, to: to, arrived: make(chan struct{}, 1), size: minFetch}
+func newLane(c *Copier, leader int32) *lane {
+	return &lane{
+		Copier:  c,
+		leader:  c.newPipe(c.From, leader),
+		to:      map[int32]*pipe.Pipe{},
+		arrived: make(chan struct{}, 1),
+		size:    minFetch,
+	}
+}
+
+func (c *Copier) newPipe(cl *client.Client, broker int32) *pipe.Pipe {
+	return &pipe.Pipe{Config: cl.Config, Broker: broker, Buffers: &c.buffers, Timeout: transferTimeout}
+}
+
+// rest ends the lane's work, and closes its connections until it has more.
+func (l *lane) rest() {
+	l.settle()
+	l.leader.Close()
+	for _, to := range l.to {
+		to.Close()
+	}
 }
 
 // add hands a partition over to the lane.
@@ -63,7 +82,7 @@ func (l *lane) add(p *partition) {
 }
 
 func (l *lane) run(ctx context.Context) {
-	defer l.settle()
+	defer l.rest()
 
 	for ctx.Err() == nil {
 		l.update(ctx)
@@ -72,7 +91,7 @@ func (l *lane) run(ctx context.Context) {
 			continue
 		}
 
-		l.settle()
+		l.rest()
 		select {
 		case <-l.arrived:
 		case <-ctx.Done():
@@ -120,7 +139,7 @@ func (l *lane) round(ctx context.Context) {
 	}
 
 	loads := l.prepare(ctx, fetched, began)
-	l.sending = l.send(ctx, loads, memory)
+	l.sending = l.send(ctx, loads, memory, l.leader.Release())
 	l.rotate(loads)
 
 	behind := slices.ContainsFunc(loads, (*load).behind)

@@ -259,8 +259,8 @@ func (l *locator) checkBounds(ctx context.Context) layout.Answers[int64] {
 	return starts
 }
 
-// checkEnd stops a partition whose original has refused its offset, and has ended before it for a while. For a moment, that may be
-// a leader that has been replaced, or a new one whose high watermark lags.
+// checkEnd stops a partition whose original has refused its offset, and has ended before it for a while. For a moment, that may
+// be a leader that has been replaced, or a new one whose high watermark lags.
 func (p *partition) checkEnd(end int64) error {
 	refused := p.outOfRange
 	p.outOfRange = false

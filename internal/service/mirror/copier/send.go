@@ -19,21 +19,27 @@ type shipment struct {
 	done  sync.WaitGroup
 }
 
-// send begins to append loads, with one request at a time for each leader. It closes memory once they are appended.
-func (l *lane) send(ctx context.Context, loads []*load, memory *budget.Account) *shipment {
+// send begins to append loads, with one request at a time for each leader. Once they are appended, it closes
+// memory and releases their bytes.
+func (l *lane) send(ctx context.Context, loads []*load, memory *budget.Account, release func()) *shipment {
 	if len(loads) == 0 {
 		memory.Close()
+		release()
 		return nil
 	}
 
 	byLeader := map[int32][]*load{}
 	for _, load := range loads {
 		byLeader[load.leader] = append(byLeader[load.leader], load)
+		if l.to[load.leader] == nil {
+			l.to[load.leader] = l.newPipe(l.To, load.leader)
+		}
 	}
 
 	s := &shipment{loads: loads}
 	s.done.Go(func() {
 		defer memory.Close()
+		defer release()
 
 		var sending sync.WaitGroup
 		for leader, loads := range byLeader {
@@ -57,7 +63,7 @@ func (l *lane) sendTo(ctx context.Context, leader int32, loads []*load) {
 		}
 
 		request, names := l.produceRequest(waiting, turn)
-		response, err := request.RequestWith(ctx, l.to.Broker(int(leader)))
+		response, err := request.RequestWith(ctx, l.to[leader])
 		if err == nil {
 			l.takeResponse(response, names, waiting, turn)
 			err = layout.ErrNoAnswer

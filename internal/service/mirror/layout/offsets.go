@@ -135,7 +135,8 @@ func openIn(p kmsg.DescribeProducersResponseTopicPartition) (open []mirrors.Tran
 	return open
 }
 
-// Fence makes some partitions refuse the batches that a producer has sent with epoch 0. It takes one offset of each, for a marker.
+// Fence makes some partitions refuse the batches that a producer has sent with epoch 0. It takes one offset of each, for a
+// marker.
 func (l *Layout) Fence(ctx context.Context, ids []mirrors.PartitionID, producer int64) Answers[bool] {
 	return Ask(ctx, l, ids, func(ctx context.Context, leader *kgo.Broker, partitions map[string][]int32) (Answers[bool], error) {
 		marker := kmsg.NewWriteTxnMarkersRequestMarker()
