@@ -44,6 +44,17 @@ func withEpochs(stored, fresh []mirrors.Epoch) []mirrors.Epoch {
 	return slices.Concat(before[max(len(before)-keptEpochs, 0):], fresh, after)
 }
 
+// dropsNewerEpoch reports whether records from a leader would replace the stored epoch of a later leader. That one's records may
+// be in the copy by now.
+func dropsNewerEpoch(before, after []mirrors.Epoch, leaderEpoch int32) bool {
+	if len(before) == 0 || leaderEpoch < 0 {
+		return false
+	}
+
+	last := before[len(before)-1]
+	return last.Epoch > leaderEpoch && !slices.Contains(after, last)
+}
+
 // checkEpochs stops the partitions whose originals no longer have all that was copied of the last epoch.
 func (l *locator) checkEpochs(ctx context.Context, starts layout.Answers[int64]) {
 	epochs := map[mirrors.PartitionID]int32{}

@@ -26,6 +26,7 @@ const (
 var (
 	errOutdated   = errors.New("the topic has been promoted, reversed or copied anew")
 	errLate       = errors.New("storing its shifts has taken too long")
+	errDeposed    = errors.New("its records come from a leader that has been replaced")
 	errOvertaken  = errors.New("another instance has continued the copy")
 	errOtherTopic = errors.New("the topic has another id")
 )

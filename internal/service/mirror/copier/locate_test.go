@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/klamm/klamm/internal/client/mirrors"
 )
 
 func TestAnOriginalThatIsShortOnlyForAMomentStopsNothing(t *testing.T) {
@@ -26,4 +28,14 @@ func TestAnOriginalThatIsShortOnlyForAMomentStopsNothing(t *testing.T) {
 			t.Errorf("after a while: %v", err)
 		}
 	})
+}
+
+func TestOnlyALaterLeaderReplacesAStoredEpoch(t *testing.T) {
+	stored := []mirrors.Epoch{{Epoch: 2, Offset: 164}, {Epoch: 6, Offset: 260}}
+	replaced := withEpochs(stored, []mirrors.Epoch{{Epoch: 4, Offset: 260}})
+	kept := withEpochs(stored, []mirrors.Epoch{{Epoch: 4, Offset: 200}})
+
+	if !dropsNewerEpoch(stored, replaced, 4) || dropsNewerEpoch(stored, replaced, 7) || dropsNewerEpoch(stored, kept, 4) {
+		t.Errorf("%v becomes %v or %v", stored, replaced, kept)
+	}
 }

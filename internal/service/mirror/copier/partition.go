@@ -128,9 +128,9 @@ func (c *Copier) store(ctx context.Context, changes []change) error {
 	defer cancel()
 
 	stored := make([]mirrors.Partition, len(changes))
-	var outdated, late []*partition
+	var outdated, late, deposed []*partition
 	err := c.Ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
-		outdated, late = nil, nil
+		outdated, late, deposed = nil, nil, nil
 		for i, ch := range changes {
 			id := ch.partition.id
 			if ch.partition.outdated(m) {
@@ -145,6 +145,10 @@ func (c *Copier) store(ctx context.Context, changes []change) error {
 			}
 			if ch.edit != nil {
 				ch.edit(&stored[i])
+			}
+			if dropsNewerEpoch(m.Partition(id).Epochs, stored[i].Epochs, ch.partition.from.Epoch) {
+				stored[i], deposed = m.Partition(id), append(deposed, ch.partition)
+				continue
 			}
 			if !reflect.DeepEqual(stored[i], m.Partition(id)) {
 				records = append(records, m.PutPartition(id, &stored[i]))
@@ -164,5 +168,6 @@ func (c *Copier) store(ctx context.Context, changes []change) error {
 	}
 	failAll(outdated, errOutdated)
 	failAll(late, errLate)
+	failAll(deposed, errDeposed)
 	return nil
 }
