@@ -232,11 +232,12 @@ func (c *comparison) byPlace(v view) map[int64]*kgo.Record {
 	return all
 }
 
-// removable reports whether compaction may have removed a record.
+// removable reports whether compaction may have removed a record. The only markers in the compacted topic are those that fence
+// the mirror, and they end no records.
 func (a *application) removable(r *kgo.Record) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.compacted && (r.Value == nil || a.latest[string(r.Key)] > numberOf(r))
+	return a.compacted && (r.Attrs.IsControl() || r.Value == nil || a.latest[string(r.Key)] > numberOf(r))
 }
 
 func same(a, b *kgo.Record) bool {
