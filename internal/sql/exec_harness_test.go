@@ -83,6 +83,13 @@ func (r *running) send(ms int64, key, value string) {
 // wantTable checks the last value of each key.
 func (r *running) wantTable(want string) {
 	r.t.Helper()
+	if got := r.table(); got != want {
+		r.t.Errorf("the table is %.300s, want %s", got, want)
+	}
+}
+
+// table returns the last value of each key.
+func (r *running) table() string {
 	rows := map[string]string{}
 	for _, record := range r.results {
 		rows[string(record.Key)] = fmt.Sprintf("%s=%s", record.Key, record.Value)
@@ -91,9 +98,7 @@ func (r *running) wantTable(want string) {
 		}
 	}
 
-	if got := strings.Join(slices.Sorted(maps.Values(rows)), " "); got != want {
-		r.t.Errorf("the table is %.300s, want %s", got, want)
-	}
+	return strings.Join(slices.Sorted(maps.Values(rows)), " ")
 }
 
 // wantFault checks that there is one fault.

@@ -5,7 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/sqltest"
+	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
 const rankedStream = `
@@ -89,5 +93,36 @@ func TestTheRankingsOfAWindowNeedNotFitInMemory(t *testing.T) {
 	// The first rows are in one window, and the others in two.
 	if want := 3 * notes; len(keys) != want || len(r.results) != want {
 		t.Errorf("got %d records with %d keys, want %d", len(r.results), len(keys), want)
+	}
+}
+
+func TestTheLastRowToArriveWinsATieOnlyIfATimeDescends(t *testing.T) {
+	const source = `CREATE STREAM s (k STRING KEY, note STRING, ms BIGINT, at TIMESTAMP, price INT)
+		WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1, TIMESTAMP='ms')`
+
+	for order, want := range map[string]string{
+		"ROWTIME DESC":             "last",
+		"ms DESC":                  "last",
+		"at DESC":                  "last",
+		"price DESC, ROWTIME DESC": "last",
+		"ROWTIME":                  "first",
+		"price DESC":               "first",
+		"price DESC, at":           "first",
+	} {
+		query := "SELECT k, note FROM (SELECT k, note, ROW_NUMBER() OVER (PARTITION BY k ORDER BY " + order +
+			") AS place FROM s WHERE price > 0) WHERE place = 1"
+
+		r := run(t, source+"; CREATE TABLE o WITH (VALUE_FORMAT='DELIMITED') AS "+query, exec.TopicLimits{}, nil)
+		session := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(&sqltest.Cluster{})
+		show(t.Context(), session, syntax.Text{SQL: source})
+		for _, note := range []string{"first", "second", "last"} {
+			r.send(5, "a", fmt.Sprintf(`{"note": %q, "ms": 5, "at": 5, "price": 1}`, note))
+			show(t.Context(), session, syntax.Text{SQL: "INSERT INTO s VALUES ('a', '" + note + "', 5, '2020-01-01', 1)"})
+		}
+
+		r.wantTable("a=" + want)
+		if got := show(t.Context(), session, syntax.Text{SQL: query}); !strings.Contains(got, want) {
+			t.Errorf("by %s, a pull query gives %s", order, got)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package sql_test
 
 import (
+	"regexp"
 	"testing"
 
 	"github.com/klamm/klamm/streams"
@@ -19,6 +20,9 @@ func TestAQueryWhoseResultTopicIsDeletedFailsAndNamesIt(t *testing.T) {
 
 	c.awaitStatus(s, `"state":"ERROR"`)
 	c.awaitStatus(s, "klamm topic restore counts")
+	c.eventually("the failed query shows its lag", func() bool {
+		return regexp.MustCompile(`ERROR, .*, lag [1-9]`).MatchString(s.do("/ksql", script("SHOW QUERIES EXTENDED;")))
+	})
 
 	c.createTopics(3, "counts")
 	c.awaitStatus(s, "topic counts is not compacted")

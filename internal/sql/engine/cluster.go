@@ -43,6 +43,8 @@ type Cluster interface {
 	Topics(ctx context.Context) ([]string, error)
 	// Topic describes a topic, or returns ErrNoTopic.
 	Topic(ctx context.Context, name string) (Topic, error)
+	// TopicConfig returns the value of a topic's key, or "" if the user cannot read it. isOwn is false for a default.
+	TopicConfig(ctx context.Context, name, key string) (value string, isOwn bool)
 	// CreateTopic creates a topic, and waits until Topic finds it. One that exists is no error.
 	CreateTopic(ctx context.Context, name string, spec plan.TopicSpec) error
 	// DeleteTopic deletes a topic. One that does not exist is no error.
@@ -188,12 +190,26 @@ func Within(spans []records.Span, b exec.Bounds) []records.Span {
 }
 
 func (r remote) hasBrokerTimes(ctx context.Context, topic string) bool {
+	value, _ := r.TopicConfig(ctx, topic, "message.timestamp.type")
+	return strings.EqualFold(value, "LogAppendTime")
+}
+
+// TopicConfig implements Cluster.
+func (r remote) TopicConfig(ctx context.Context, name, key string) (value string, isOwn bool) {
 	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
 	defer cancel()
-	described, err := r.client.Admin.DescribeTopicConfigs(ctx, topic)
-	return err == nil && len(described) == 1 && slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
-		return c.Key == "message.timestamp.type" && strings.EqualFold(c.MaybeValue(), "LogAppendTime")
-	})
+
+	described, err := r.client.Admin.DescribeTopicConfigs(ctx, name)
+	if err != nil || len(described) != 1 {
+		return "", false
+	}
+
+	for _, c := range described[0].Configs {
+		if c.Key == key {
+			return c.MaybeValue(), c.Source == kmsg.ConfigSourceDynamicTopicConfig
+		}
+	}
+	return "", false
 }
 
 // Read implements Cluster.

@@ -59,6 +59,9 @@ func (s QueryState) String() string {
 	switch s.State {
 	case QueryError:
 		text += fmt.Sprintf(", %v", s.Failure)
+		if s.Lag > 0 {
+			text += fmt.Sprintf(", lag %d", s.Lag)
+		}
 	case QueryRunning:
 		text += fmt.Sprintf(", lag %d, unreadable records %d, failed expressions %d", s.Lag, s.Skipped, s.Failed)
 	}

@@ -67,6 +67,7 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 		return nil, err
 	}
 
+	x.inheritRetention(p, spec)
 	first, err := x.Cluster.Topic(x.ctx, p.Sources()[0].Topic)
 	if err == nil {
 		err = x.prepareTopic(p.Sink, spec, first)

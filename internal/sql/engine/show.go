@@ -19,7 +19,8 @@ type QueryState struct {
 	// Failure is why it has last stopped, or nil. FailedAt is when, in milliseconds.
 	Failure  error
 	FailedAt int64
-	// Skipped counts its unreadable records, and Failed its failed expressions. Lag is how many offsets it is behind.
+	// Skipped counts its unreadable records, and Failed its failed expressions. Lag is how many offsets it is behind, or
+	// UnknownLag. In the state ERROR, it covers the partitions of all servers.
 	Skipped, Failed, Lag int64
 	// Late counts the rows that came after their windows had closed, Dropped the ones that it could not write or store, and
 	// Warned the records that it has processed with a warning.
@@ -29,6 +30,9 @@ type QueryState struct {
 	// Warnings says what may have changed its results since this server started it.
 	Warnings []string
 }
+
+// UnknownLag is the lag of a query that has failed, if the brokers cannot tell it.
+const UnknownLag = -1
 
 // The states of a persistent query.
 const (

@@ -18,6 +18,9 @@ type aggregates struct {
 	functions []*function.Aggregator
 	args      []eval.Func
 	ends      []int // of each function's arguments
+	// shown is how many functions have a column. If countsRows, one more follows them, which tells when a group is empty.
+	shown      int
+	countsRows bool
 	// stateBytes is about the memory of a state, or 0 if that depends on the values.
 	stateBytes  int
 	commutative bool
@@ -28,12 +31,16 @@ type aggregates struct {
 	spare        types.Row
 }
 
-func (q *query) aggregatesOf(exprs []*check.Expr) *aggregates {
+func (q *query) aggregatesOf(s *plan.Step) *aggregates {
 	a, isFixed := &aggregates{commutative: true, meter: q.meter}, true
 	var args []*check.Expr
-	for _, e := range exprs {
+	for _, e := range s.Op.(*plan.Aggregate).Functions() {
 		args = append(args, e.Args...)
 		if f := q.aggregatorOf(e); f != nil {
+			if s.IsExact() && f.Exact != nil {
+				f = f.Exact
+			}
+
 			a.functions, a.ends = append(a.functions, f), append(a.ends, len(args))
 			isFixed, a.commutative = isFixed && !f.Grows && e.Type.HasFixedSize(), a.commutative && f.Commutative
 			if a.stateBytes += 32; e.Type.Kind == types.KindDouble || e.Type.Kind == types.KindDecimal {
@@ -43,6 +50,12 @@ func (q *query) aggregatesOf(exprs []*check.Expr) *aggregates {
 	}
 	if !isFixed {
 		a.stateBytes = 0
+	}
+
+	a.shown = len(a.functions)
+	a.countsRows = s.IsExact() && q.plan.Settings.IsStandard()
+	if a.countsRows {
+		a.functions, a.ends = append(a.functions, function.RowCounter()), append(a.ends, len(args))
 	}
 
 	a.args = q.CompileAll(args)
@@ -62,6 +75,7 @@ func (q *query) aggregatorOf(e *check.Expr) *function.Aggregator {
 		call.Limit = q.plan.Settings.Int(settings.CollectSetLimit)
 	}
 
+	call.OnDrop = q.warn
 	f, _ := call.Aggregator() // Resolve has tried it
 	if f.InPlace != nil && q.plan.Mode == plan.Pull {
 		f = f.InPlace
@@ -164,7 +178,7 @@ func (a *aggregates) result(k Key, state types.Row) types.Row {
 // appendResult appends that row without the bounds of its window.
 func (a *aggregates) appendResult(row, key, state types.Row) types.Row {
 	row = append(row, key...)
-	for i, f := range a.functions {
+	for i, f := range a.functions[:a.shown] {
 		row = append(row, f.Result(state[i]))
 	}
 	return row

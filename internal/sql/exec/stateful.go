@@ -105,7 +105,7 @@ func must(state types.Row, err error) types.Row {
 }
 
 func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline {
-	a, columns, name := b.aggregatesOf(op.Functions()), b.CompileAll(op.GroupBy), streams.As(s.Name)
+	a, columns, name := b.aggregatesOf(s), b.CompileAll(op.GroupBy), streams.As(s.Name)
 	keys, states := streams.Keys(keysOf(plan.Partitioning{})), streams.Values(rowsOf(len(op.Calls)))
 	keyOf := func(row types.Row) Key { return Key{Values: eval.Row(columns, row)} }
 	add := b.limitedState(op, a, a.add)
@@ -119,16 +119,21 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 	if in.step.Table {
 		fits := b.fitsChange(evaluated)
 		all := in.table()
-		all.ToStream().Peek(func(_ Key, row types.Row) { // the filter would also count the rows that are taken back
-			if row != nil && isNullGroup(keyOf(row)) {
+		pipelineOf(all.ToStream()).apply(func(r *record) bool { // the filter would also count the rows that are taken back
+			if !r.NullValue && isNullGroup(keyOf(r.Value)) {
 				b.dropNullGroup()
 			}
-		})
+			return false
+		}).stream()
 
 		rows := all.Filter(func(_ Key, row types.Row) bool { return !isNullGroup(keyOf(row)) && fits(row) })
 		groups := streams.GroupTableBy(rows, func(_ Key, row types.Row) (Key, types.Row) { return keyOf(row), eval.Row(a.args, row) }, name)
 		remove := func(_ Key, input, state types.Row) types.Row { return must(a.update(state, input, true)) }
-		return results(b, op, a, streams.AggregateTable(groups, add, remove, name, states), identity)
+		totals := streams.AggregateTable(groups, add, remove, name, states)
+		if a.countsRows {
+			totals = totals.Filter(func(_ Key, state types.Row) bool { return state[a.shown] != nil && state[a.shown] != int64(0) })
+		}
+		return results(b, op, a, totals, identity)
 	}
 	groupOf, argsOf := projection(columns), projection(a.args)
 	grouped := b.droppingLarge(in.changes, evaluated).apply(func(r *record) bool {

@@ -22,10 +22,12 @@ type ranking struct {
 	*builder
 	*plan.Top
 	width int // of the results
+	// latestFirst puts a new row before those that it ties with.
+	latestFirst bool
 }
 
 func (b *builder) top(s *plan.Step, op *plan.Top, in pipeline) pipeline {
-	t := &ranking{builder: b, Top: op, width: s.Width}
+	t := &ranking{builder: b, Top: op, width: s.Width, latestFirst: s.Inputs[0].LatestFirst(op.OrderBy)}
 	if op.OfClosed {
 		return t.ofClosed(s, in)
 	}
@@ -155,7 +157,10 @@ func (t *ranking) whenClosed(groups streams.Grouped[Key, types.Row], options ...
 // insert returns a state with another entry, and its index. If the entry is not among the first, it returns the old
 // state and -1.
 func (t *ranking) insert(k Key, state, entry types.Row) (_ types.Row, index int) {
-	index = sort.Search(len(state), func(i int) bool { return t.compare(state[i].(types.Row), entry) > 0 })
+	index = sort.Search(len(state), func(i int) bool {
+		order := t.compare(state[i].(types.Row), entry)
+		return order > 0 || order == 0 && t.latestFirst
+	})
 	if index >= t.Count && (!t.Ties || t.compare(state[index-1].(types.Row), entry) != 0) {
 		return state, -1
 	}

@@ -27,6 +27,9 @@ type Aggregator struct {
 	Commutative bool
 	// InPlace may be nil. It gives the same results without allocating for each row, but cannot store or remove anything.
 	InPlace *Aggregator
+	// Exact is nil unless Remove can leave traces of a row, such as rounding errors. It is the form for tables, with another
+	// state, whose result depends only on the rows that are present. It cannot merge.
+	Exact *Aggregator
 }
 
 // CopyState returns a state that the functions of an Aggregator can change without changing the original.
@@ -61,16 +64,18 @@ func defineAggregates(s section) {
 	s.add("MIN", "Returns the lowest value.", aggregate("value ORDERED -> ORDERED", extreme(-1)))
 	s.add("MAX", "Returns the highest value.", aggregate("value ORDERED -> ORDERED", extreme(1)))
 	s.add("STDDEV_SAMPLE", "Returns the standard deviation of a sample, or 0 for fewer than two values.",
-		aggregate("value DOUBLE -> DOUBLE", moments(1, func(m *sums) float64 { return math.Sqrt(variance(m)) })))
+		aggregate("value DOUBLE -> DOUBLE", moments(1, func(m *sums) any { return math.Sqrt(variance(m)) })))
 	s.add("STDDEV_SAMP", "Returns the variance of a sample, despite its name, because ksqlDB does. See STDDEV_SAMPLE.",
-		aggregate("value DOUBLE -> DOUBLE", moments(1, variance)),
+		aggregate("value DOUBLE -> DOUBLE", moments(1, func(m *sums) any { return variance(m) })),
 	).Warning = "STDDEV_SAMP returns the variance, as it does in ksqlDB; for the standard deviation, use STDDEV_SAMPLE"
 	s.add("CORRELATION", "Returns Pearson's coefficient for the rows that have both values, or NaN if it is undefined.",
-		aggregate("x DOUBLE, y DOUBLE -> DOUBLE", moments(2, correlation)))
+		aggregate("x DOUBLE, y DOUBLE -> DOUBLE", moments(2, func(m *sums) any { return correlation(m) })))
 }
 
-// count's state is the count.
-func count(*Call) (*Aggregator, error) {
+func count(*Call) (*Aggregator, error) { return RowCounter(), nil }
+
+// RowCounter returns the code of COUNT. Its state is the count.
+func RowCounter() *Aggregator {
 	step := func(by int64) func(any, []any) (any, error) {
 		return func(state any, args []any) (any, error) {
 			if len(args) > 0 && args[0] == nil {
@@ -83,7 +88,7 @@ func count(*Call) (*Aggregator, error) {
 	return &Aggregator{
 		Add: step(1), Remove: step(-1), Result: orElse(int64(0)), Commutative: true, InPlace: countInPlace(),
 		Merge: func(a, b any) (any, error) { return a.(int64) + b.(int64), nil },
-	}, nil
+	}
 }
 
 func orElse(empty any) func(any) any {
@@ -126,6 +131,9 @@ func sum(c *Call) (*Aggregator, error) {
 
 	a := &Aggregator{Add: step(func(v any) any { return v }), Remove: step(Negate), Merge: add, Result: total}
 	a.InPlace = sumInPlace(c.Args[0])
+	if c.Result.Kind == types.KindDouble {
+		a.Exact = exactTotal(c.Args[0])
+	}
 	a.Commutative = c.Result.Kind == types.KindInt || c.Result.Kind == types.KindBigInt
 	if c.Result.Kind == types.KindDecimal {
 		a.Check = func(state any) error {
@@ -183,7 +191,7 @@ func (s *sums) add(o *sums) {
 	*s = sums{n, s.x + o.x, s.y + o.y, s.xx + o.xx + dx*dx/divisor, s.yy + o.yy + dy*dy/divisor, s.xy + o.xy + dx*dy/divisor}
 }
 
-func moments(arity int, result func(*sums) float64) func(*Call) (*Aggregator, error) {
+func moments(arity int, result func(*sums) any) func(*Call) (*Aggregator, error) {
 	step := func(sign float64) func(any, []any) (any, error) {
 		return func(state any, args []any) (any, error) {
 			if args[0] == nil || args[arity-1] == nil {
@@ -192,16 +200,22 @@ func moments(arity int, result func(*sums) float64) func(*Call) (*Aggregator, er
 			return sumsOf(state).merge(&sums{n: sign, x: sign * args[0].(float64), y: sign * optional(args, 1, 0.0)}), nil
 		}
 	}
+	last := sumXX
+	if arity == 2 {
+		last = sumXY
+	}
+
 	return func(*Call) (*Aggregator, error) {
 		return &Aggregator{
 			Add: step(1), Remove: step(-1), InPlace: momentsInPlace(result),
 			Merge:  func(a, b any) (any, error) { return sumsOf(a).merge(sumsOf(b)), nil },
 			Result: func(state any) any { return result(sumsOf(state)) },
+			Exact:  exactMoments(last, result),
 		}, nil
 	}
 }
 
-func mean(s *sums) float64 { return s.x / max(s.n, 1) }
+func mean(s *sums) any { return s.x / max(s.n, 1) }
 
 func variance(s *sums) float64 {
 	if s.n < 2 {

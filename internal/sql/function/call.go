@@ -31,6 +31,8 @@ type Call struct {
 	Result types.Type
 	// Limit is the most values that an aggregate collects. The caller may set it; 0 means DefaultCollectLimit.
 	Limit int
+	// OnDrop is told about each row after which a limit keeps a value out of an aggregate's result. The caller may set it.
+	OnDrop func(error)
 
 	variant *Variant
 	given   []Arg

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -16,10 +17,10 @@ const (
 
 func defineCollectors(s section) {
 	s.add("COLLECT_LIST", "Returns the values in the order of their arrival, including NULL. It keeps the first 1,000, or as many as "+
-		"ksql.functions.collect_list.limit says.", aggregate("value T -> ARRAY<T>", collectList))
+		"ksql.functions.collect_list.limit says, and warns of others.", aggregate("value T -> ARRAY<T>", collectList))
 	s.add("COLLECT_SET", "Returns the different values in the order of their arrival, including NULL. It keeps the first 1,000, or as many as "+
-		"ksql.functions.collect_set.limit says.", aggregate("value T -> ARRAY<T>", collectSet))
-	s.add("HISTOGRAM", "Counts how often each value occurs. It keeps the first 1,000 different values.",
+		"ksql.functions.collect_set.limit says, and warns of others.", aggregate("value T -> ARRAY<T>", collectSet))
+	s.add("HISTOGRAM", "Counts how often each value occurs. It keeps the first 1,000 different values, and warns of others.",
 		aggregate("value STRING -> MAP<STRING, BIGINT>", histogram))
 	s.add("ATTR", "Returns the value if all rows have the same one, and otherwise NULL.", aggregate("value T -> T", attr))
 	s.add("TOPK", "Returns the k highest values, from the highest down. With other columns, it returns structs with the value in "+
@@ -59,19 +60,17 @@ func indexOf(list []any, v any) int {
 	return slices.IndexFunc(list, func(other any) bool { return types.Equal(other, v) })
 }
 
+// collectLimit returns the limit of COLLECT_LIST or COLLECT_SET, and the function that reports a value beyond it.
+func (c *Call) collectLimit() (limit int, onDrop func()) {
+	limit = cmp.Or(c.Limit, DefaultCollectLimit)
+	return limit, c.dropReporter(limit, "raise ksql.functions."+strings.ToLower(c.Name)+".limit, and start the query anew")
+}
+
 func collectList(c *Call) (*Aggregator, error) {
-	a := listAggregator(func(list []any, v any) []any {
-		if len(list) >= cmp.Or(c.Limit, DefaultCollectLimit) {
-			return list
-		}
-		return append(list, v)
-	})
-	a.Remove = func(state any, args []any) (any, error) {
-		list := asList(state)
-		for i, v := range slices.Backward(list) {
-			if types.Equal(v, args[0]) {
-				return slices.Delete(list, i, i+1), nil
-			}
+	a := listOfValues().limited(c.collectLimit())
+	a.Merge = func(state, later any) (any, error) {
+		for _, v := range asList(later) {
+			state, _ = a.Add(state, []any{v}) // it cannot fail
 		}
 		return state, nil
 	}
@@ -79,11 +78,16 @@ func collectList(c *Call) (*Aggregator, error) {
 }
 
 func collectSet(c *Call) (*Aggregator, error) {
+	limit, onDrop := c.collectLimit()
 	return listAggregator(func(list []any, v any) []any {
-		if len(list) >= cmp.Or(c.Limit, DefaultCollectLimit) || indexOf(list, v) >= 0 {
-			return list
+		switch {
+		case indexOf(list, v) >= 0:
+		case len(list) >= limit:
+			onDrop()
+		default:
+			list = append(list, v)
 		}
-		return append(list, v)
+		return list
 	}), nil
 }
 
@@ -161,43 +165,29 @@ func byOffset(latest, several bool) func(*Call) (*Aggregator, error) {
 }
 
 // counter returns an aggregator whose state maps up to limit values to their counts.
-func counter(limit int, result func(types.Map) any) *Aggregator {
-	change := func(state, v any, by int64) any {
-		counts, _ := state.(types.Map)
-		i := slices.IndexFunc(counts, func(e types.Entry) bool { return types.Equal(e.Key, v) })
-		switch {
-		case i >= 0 && counts[i].Value.(int64)+by == 0:
-			counts = slices.Delete(counts, i, i+1)
-		case i >= 0:
-			counts[i].Value = counts[i].Value.(int64) + by
-		case by > 0 && len(counts) < limit:
-			counts = append(counts, types.Entry{Key: v, Value: by})
-		}
-		return counts
-	}
-	return &Aggregator{
-		Grows:  true,
-		Add:    func(state any, args []any) (any, error) { return change(state, args[0], 1), nil },
-		Remove: func(state any, args []any) (any, error) { return change(state, args[0], -1), nil },
-		Merge: func(a, b any) (any, error) {
-			for _, e := range b.(types.Map) {
-				a = change(a, e.Key, e.Value.(int64))
+func counter(c *Call, limit int, result func(types.Map) any) *Aggregator {
+	onDrop := c.dropReporter(limit, "add the value to GROUP BY, and use COUNT")
+
+	a := countsOfValues(result).limited(limit, onDrop)
+	a.Merge = func(state, later any) (any, error) {
+		counts := asMap(state)
+		for _, e := range asMap(later) {
+			var isKept bool
+			if counts, isKept = changeCount(counts, e.Key, e.Value.(int64), len(counts) < limit); !isKept {
+				onDrop()
 			}
-			return a, nil
-		},
-		Result: func(state any) any {
-			counts, _ := state.(types.Map)
-			return result(counts)
-		},
+		}
+		return counts, nil
 	}
+	return a
 }
 
-func histogram(*Call) (*Aggregator, error) {
-	return counter(DefaultCollectLimit, func(counts types.Map) any { return append(types.Map{}, counts...) }), nil
+func histogram(c *Call) (*Aggregator, error) {
+	return counter(c, DefaultCollectLimit, func(counts types.Map) any { return append(types.Map{}, counts...) }), nil
 }
 
-func attr(*Call) (*Aggregator, error) {
-	return counter(MaxKept, func(counts types.Map) any {
+func attr(c *Call) (*Aggregator, error) {
+	return counter(c, MaxKept, func(counts types.Map) any {
 		if len(counts) != 1 {
 			return nil
 		}

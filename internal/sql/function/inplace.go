@@ -56,9 +56,9 @@ func sumOf[T int32 | int64 | float64]() *Aggregator {
 	return inPlace(func(sum *T, args []any) { *sum += args[0].(T) }, addInPlace, valueAt)
 }
 
-func momentsInPlace(result func(*sums) float64) *Aggregator {
+func momentsInPlace(result func(*sums) any) *Aggregator {
 	add := func(s *sums, args []any) { s.add(&sums{n: 1, x: args[0].(float64), y: optional(args, 1, 0.0)}) }
-	return inPlace(add, (*sums).add, func(s *sums) any { return result(s) })
+	return inPlace(add, (*sums).add, result)
 }
 
 // meanOf is moments for AVG, which needs no products in place.
@@ -67,6 +67,7 @@ func meanOf(c *Call) (*Aggregator, error) {
 	merge := func(a, b *sums) { a.n, a.x = a.n+b.n, a.x+b.x }
 
 	a, err := moments(1, mean)(c)
-	a.InPlace = inPlace(add, merge, func(s *sums) any { return mean(s) })
+	a.InPlace = inPlace(add, merge, mean)
+	a.Exact = exactMoments(sumX, mean)
 	return a, err
 }

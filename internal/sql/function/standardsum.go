@@ -27,13 +27,13 @@ func defineStandardSums(s section) {
 		aggregate("value INTEGER -> BIGINT", summing(integerTotals(), total)),
 		aggregate("value BIGINT -> NUMERIC", summing(integerTotals(), total)).returning(sumType),
 		aggregate("value NUMERIC -> NUMERIC", summingDecimals(total)).returning(sumType),
-		aggregate("value DOUBLE -> DOUBLE", summing(doubleTotals(), total)),
+		aggregate("value DOUBLE -> DOUBLE", summingDoubles(total)),
 		aggregate("value INTERVAL -> INTERVAL", summingIntervals(total)))
 
 	s.add("AVG", "Returns the mean, or NULL for no values.",
 		aggregate("value BIGINT -> NUMERIC", summing(integerTotals(), average)),
 		aggregate("value NUMERIC -> NUMERIC", summingDecimals(average)),
-		aggregate("value DOUBLE -> DOUBLE", summing(doubleTotals(), average)),
+		aggregate("value DOUBLE -> DOUBLE", summingDoubles(average)),
 		aggregate("value INTERVAL -> INTERVAL", summingIntervals(average)))
 }
 
@@ -229,9 +229,36 @@ func partTotals(n int, part func(v any, i int) types.Decimal) totals {
 	}
 }
 
+func summingDoubles(finish finisher) func(*Call) (*Aggregator, error) {
+	return func(c *Call) (*Aggregator, error) {
+		a, err := summing(doubleTotals(), finish)(c)
+		a.Exact = exactMoments(sumX, func(m *sums) any {
+			if m.n == 0 {
+				return nil
+			}
+
+			v, _ := finish(int64(m.n), m.x) // doubles always fit
+			return v
+		})
+		return a, err
+	}
+}
+
+// decimalAt returns one of the sums of partTotals. Without a declared scale, it drops the zeros at its end: they may come from
+// a row that is gone, and would give a quotient more digits.
+func (c *Call) decimalAt(sums any, i int) types.Decimal {
+	sum := asList(sums)[i].(types.Decimal)
+	if c.Args[0].IsUnconstrained() {
+		return sum.Trimmed()
+	}
+	return sum
+}
+
 func summingDecimals(finish finisher) func(*Call) (*Aggregator, error) {
 	t := partTotals(1, func(v any, _ int) types.Decimal { return v.(types.Decimal) })
-	return summing(t, func(count int64, sums any) (any, error) { return finish(count, asList(sums)[0]) })
+	return func(c *Call) (*Aggregator, error) {
+		return summing(t, func(count int64, sums any) (any, error) { return finish(count, c.decimalAt(sums, 0)) })(c)
+	}
 }
 
 func summingIntervals(finish finisher) func(*Call) (*Aggregator, error) {

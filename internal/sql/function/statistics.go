@@ -63,7 +63,6 @@ func (s spread) ofDoubles(m *sums) (float64, bool) {
 
 // ofDecimals is exact until its last step. It adds the values and their squares.
 func (s spread) ofDecimals(c *Call) (*Aggregator, error) {
-	at := func(pair []any, i int) types.Decimal { return pair[i].(types.Decimal) }
 	t := partTotals(2, func(v any, i int) types.Decimal {
 		if i == 0 {
 			return v.(types.Decimal)
@@ -76,8 +75,8 @@ func (s spread) ofDecimals(c *Call) (*Aggregator, error) {
 			return nil, nil
 		}
 
-		n, sum := types.DecimalFromInt(count), at(asList(pair), 0)
-		dividend := n.Mul(at(asList(pair), 1)).Add(sum.Mul(sum).Neg())
+		n, sum := types.DecimalFromInt(count), c.decimalAt(pair, 0)
+		dividend := n.Mul(c.decimalAt(pair, 1)).Add(sum.Mul(sum).Neg())
 		v := dividend.Divide(n.Mul(types.DecimalFromInt(count - s.lost)))
 		if s.root {
 			v = v.Sqrt(v.Scale)
@@ -88,18 +87,12 @@ func (s spread) ofDecimals(c *Call) (*Aggregator, error) {
 
 // ofMoments is moments for a result that is NULL unless it is defined.
 func ofMoments(arity int, result func(*sums) (v float64, defined bool)) func(*Call) (*Aggregator, error) {
-	return func(c *Call) (*Aggregator, error) {
-		a, err := moments(arity, nil)(c)
-		a.InPlace = nil // it has a Result of its own
-		a.Result = func(state any) any {
-			if v, defined := result(sumsOf(state)); defined && state != nil {
-				return v
-			}
-			return nil
+	return moments(arity, func(m *sums) any {
+		if v, defined := result(m); defined && m.n > 0 {
+			return v
 		}
-
-		return a, err
-	}
+		return nil
+	})
 }
 
 // ofSorted returns an aggregate whose state is an array of all values. A last argument TRUE reverses their order.

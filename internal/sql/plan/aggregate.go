@@ -7,7 +7,6 @@ import (
 
 	"github.com/klamm/klamm/internal/data/timeformat"
 	"github.com/klamm/klamm/internal/sql/check"
-	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -83,6 +82,8 @@ func (p *Planner) aggregate(r relation, s *syntax.Select, l *selection) (_ relat
 	if err := p.collectAggregates(step, l, r.Width); err != nil {
 		return r, err
 	}
+	p.makeExact(step)
+
 	i := slices.IndexFunc(op.Functions(), func(e *check.Expr) bool { return e.Distinct })
 	if i >= 0 && s.Window != nil && s.Window.Kind == syntax.Session {
 		return r, op.Calls[i].Expr.Errorf("DISTINCT does not work in sessions; use COUNT_DISTINCT or COLLECT_SET")
@@ -181,7 +182,7 @@ func (p *Planner) checkAggregate(e *check.Expr, input *Step, width int) error {
 	case !input.Table || p.mode == Pull:
 		return nil
 	}
-	if a, _ := (&eval.Compiler{Functions: p.Functions}).Resolve(e).Aggregator(); a.Remove == nil {
+	if aggregatorOf(e, p.Functions).Remove == nil {
 		return e.Errorf("%s cannot take back a row, so it cannot follow the changes of a table; use it on a stream, or in a pull query", e.Name)
 	}
 	return nil

@@ -42,6 +42,7 @@ func (p *Planner) over(r relation, l *selection) (_ relation, err error) {
 			}
 			op.Calls = append(op.Calls, windowCall(e))
 		}
+		op.breakTies(r.Step)
 
 		if r, err = p.apply(r, op); err != nil {
 			return r, err

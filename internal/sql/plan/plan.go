@@ -12,7 +12,7 @@ import (
 
 // Version is the latest version of plans. A plan has the lowest one that knows its steps, so that an older server runs it if it
 // can.
-const Version = 3
+const Version = 4
 
 // Mode is how a query runs.
 type Mode string
@@ -88,6 +88,9 @@ func (p *Plan) setVersion() {
 
 	if p.Settings.IsStandard() {
 		p.Version = 3
+	}
+	if p.isExact() {
+		p.Version = 4
 	}
 }
 

@@ -15,6 +15,7 @@ var (
 	errOtherFilter = errors.New("it changes the condition on a table that it joins or aggregates, so rows would be " +
 		"taken back by another condition than the one that added them")
 	errOtherInner   = errors.New("it changes the rows that it ranks, or a query of UNION ALL")
+	errOtherDialect = errors.New("it has another dialect")
 	errOtherColumns = errors.New("its source has other columns or formats than the rows in that state")
 )
 
@@ -22,9 +23,13 @@ var (
 // in columns that were added to a source whose rows no join stores. The warning is "" unless the earlier results stay as they
 // are.
 func (p *Plan) Replace(old *Plan) (warning string, err error) {
+	p.inheritExactness(old)
 	p.inheritJoins(old)
 	if !slices.Equal(stateOf(p.Root), stateOf(old.Root)) {
 		return "", errOtherState
+	}
+	if p.isExact() && p.Settings.IsStandard() != old.Settings.IsStandard() { // only one dialect counts the rows of a group
+		return "", errOtherDialect
 	}
 	if rankedRows(p.Root) != rankedRows(old.Root) {
 		return "", errOtherInner

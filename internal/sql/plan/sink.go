@@ -46,6 +46,7 @@ func (p *Planner) CreateAs(s *syntax.CreateSource) (*Plan, TopicSpec, error) {
 	}
 	topic := w.topic(sink)
 	if window := p.window; window != nil && window.Kind != syntax.Counting && topic.Configs["retention.ms"] == "" {
+		topic.HasRetention = window.Retention > 0
 		if window.Retention > 0 || window.Size > 24*time.Hour {
 			topic.Configs["retention.ms"] = strconv.FormatInt(max(window.Retention, 2*window.Size).Milliseconds(), 10)
 		}

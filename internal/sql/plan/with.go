@@ -76,6 +76,8 @@ type TopicSpec struct {
 	Replicas   int16
 	// Configs are for a new topic.
 	Configs map[string]string
+	// HasRetention says that the statement has chosen the retention in Configs.
+	HasRetention bool
 }
 
 func (w *With) topic(s *Source) TopicSpec {
@@ -88,6 +90,7 @@ func (w *With) topic(s *Source) TopicSpec {
 	}
 	t.Configs = map[string]string{"cleanup.policy": cmp.Or(strings.ToLower(w.String("CLEANUP_POLICY")), policy)}
 	if w.has("RETENTION_MS") {
+		t.HasRetention = true
 		t.Configs["retention.ms"] = strconv.FormatInt(w.Number("RETENTION_MS", -1, math.MaxInt64), 10)
 		if !strings.Contains(t.Configs["cleanup.policy"], "delete") {
 			w.fail("RETENTION_MS", "a table without windows keeps every key; remove the property")

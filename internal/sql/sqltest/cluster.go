@@ -34,6 +34,7 @@ type Cluster struct {
 type topic struct {
 	id         [16]byte
 	partitions int32
+	configs    map[string]string
 	records    []*kgo.Record
 }
 
@@ -63,6 +64,16 @@ func (c *Cluster) Topic(_ context.Context, name string) (engine.Topic, error) {
 	return engine.Topic{ID: t.id, Partitions: t.partitions, Replicas: 1, Allowed: []kmsg.ACLOperation{kmsg.ACLOperationAll}}, nil
 }
 
+// TopicConfig implements engine.Cluster. It has no defaults.
+func (c *Cluster) TopicConfig(_ context.Context, name, key string) (value string, isOwn bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if t := c.topics[name]; t != nil {
+		value, isOwn = t.configs[key]
+	}
+	return value, isOwn
+}
+
 // CreateTopic implements engine.Cluster.
 func (c *Cluster) CreateTopic(_ context.Context, name string, spec plan.TopicSpec) error {
 	c.mu.Lock()
@@ -71,7 +82,7 @@ func (c *Cluster) CreateTopic(_ context.Context, name string, spec plan.TopicSpe
 		c.topics = map[string]*topic{}
 	}
 	if c.topics[name] == nil {
-		c.topics[name] = &topic{partitions: spec.Partitions}
+		c.topics[name] = &topic{partitions: spec.Partitions, configs: spec.Configs}
 		_, _ = rand.Read(c.topics[name].id[:]) // it never fails
 	}
 	return nil

@@ -41,6 +41,8 @@ const (
 	recoveryTime = 10 * time.Second
 	// abortDelay is how long a query that is stopped may take for its current row.
 	abortDelay = 5 * time.Second
+	// lagTimeout is how long a query that has failed may take to find out its lag.
+	lagTimeout = 5 * time.Second
 	// lateEvent is the warning of package streams about late records.
 	lateEvent = "streams_late_records"
 )
@@ -74,6 +76,7 @@ type attempt struct {
 type failure struct {
 	at  time.Time
 	err error
+	lag int64 // just after it, or engine.UnknownLag
 }
 
 func (j *job) state() engine.QueryState {
@@ -93,6 +96,9 @@ func (j *job) state() engine.QueryState {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("topic %s is not compacted, so its retention may delete rows of the table; "+
 			"set its cleanup.policy=compact, then pause and resume the query", j.query.Plan.Sink.Topic))
 	}
+	if warning := j.query.Plan.RoundingWarning(); warning != "" {
+		s.Warnings = append(s.Warnings, warning)
+	}
 	for _, kind := range []exec.FaultKind{exec.Late, exec.Dropped, exec.Warning} {
 		if first := j.faults.First(kind); first != nil {
 			s.Warnings = append(s.Warnings, first.Error())
@@ -100,7 +106,8 @@ func (j *job) state() engine.QueryState {
 	}
 
 	a := j.attempt.Load()
-	if f := j.failure.Load(); f != nil {
+	f := j.failure.Load()
+	if f != nil {
 		if s.Failure, s.FailedAt = f.err, f.at.UnixMilli(); a == nil || time.Since(a.began) < recoveryTime {
 			s.State = engine.QueryError
 		}
@@ -110,6 +117,9 @@ func (j *job) state() engine.QueryState {
 			s.Lag += task.Lag
 			s.Stall = cmp.Or(s.Stall, task.Stall)
 		}
+	}
+	if s.State == engine.QueryError && s.Lag == 0 { // it may have no tasks to ask
+		s.Lag = f.lag
 	}
 	for _, w := range j.warnings(a) {
 		s.Warnings = append(s.Warnings, exec.Advice(w))
@@ -163,9 +173,12 @@ func (j *job) run(ctx context.Context) {
 			delays.Reset()
 		}
 		delay := delays.Next()
-		j.failure.Store(&failure{time.Now(), err})
+		failedAt := time.Now()
+		j.failure.Store(&failure{failedAt, err, engine.UnknownLag})
 		j.logger.Error("a persistent query has failed, and will start again", "event", "query_failed", "error", err, "in", delay.String())
-		if !backoff.Sleep(ctx, delay) {
+
+		j.failure.Store(&failure{failedAt, err, j.committedLag(ctx)})
+		if !backoff.Sleep(ctx, delay-time.Since(failedAt)) {
 			return
 		}
 		j.restarts.Add(1)

@@ -20,7 +20,7 @@ func newCollector(s *Supervisor) collector {
 	return collector{
 		supervisor: s,
 		up:         desc("klamm_sql_query_up", "1 if a persistent query runs, and 0 if it is in the state ERROR."),
-		lag:        desc("klamm_sql_query_lag", "How many offsets a persistent query is behind, in the partitions of this server."),
+		lag:        desc("klamm_sql_query_lag", "How many offsets a persistent query is behind, in the partitions of this server; in ERROR, in all."),
 		skipped:    desc("klamm_sql_query_skipped_records_total", "Records that a persistent query could not read."),
 		failed:     desc("klamm_sql_query_failed_expressions_total", "Expressions of a persistent query that have failed and given NULL."),
 		restarts:   desc("klamm_sql_query_restarts_total", "How often a persistent query has started again after a failure."),
@@ -51,7 +51,9 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			up = 1
 		}
 		out <- prometheus.MustNewConstMetric(c.up, prometheus.GaugeValue, up, id)
-		out <- prometheus.MustNewConstMetric(c.lag, prometheus.GaugeValue, float64(state.Lag), id)
+		if state.Lag != engine.UnknownLag {
+			out <- prometheus.MustNewConstMetric(c.lag, prometheus.GaugeValue, float64(state.Lag), id)
+		}
 		out <- prometheus.MustNewConstMetric(c.skipped, prometheus.CounterValue, float64(state.Skipped), id)
 		out <- prometheus.MustNewConstMetric(c.failed, prometheus.CounterValue, float64(state.Failed), id)
 		out <- prometheus.MustNewConstMetric(c.restarts, prometheus.CounterValue, float64(j.restarts.Load()), id)
