@@ -162,6 +162,11 @@ func (m *mirrorRun) prepare() error {
 		m.old.insist("take the feature away", func() error { return m.old.administer(dropMirrorFeature) })
 	}
 
+	for _, side := range []*run{m.old, m.home} {
+		if err := side.create(probeTopic, 1); err != nil {
+			return err
+		}
+	}
 	for _, a := range m.apps {
 		if err := m.old.create(a.topic, a.partitions, a.config...); err != nil {
 			return err

@@ -24,6 +24,9 @@ const (
 	lossyTopic = "lossy"
 )
 
+// probeTopic is in both clusters, and is not mirrored. An offset in it shows that a coordinator can write.
+const probeTopic = "__probe"
+
 // hastyRetention is how long plainTopic keeps records in a hasty run.
 const hastyRetention = 25 * time.Second
 
@@ -328,7 +331,15 @@ func (a *application) offsets(side *run) (map[int32]int64, error) {
 	ctx, cancel := context.WithTimeout(a.m.late, 10*time.Second)
 	defer cancel()
 
-	fetched, err := kadm.NewClient(a.clients[side]).FetchOffsets(ctx, a.group())
+	// A replaced coordinator still answers with old offsets, but cannot write. A member finds that out when it joins.
+	admin := kadm.NewClient(a.clients[side])
+	var probe kadm.Offsets
+	probe.Add(kadm.Offset{Topic: probeTopic, LeaderEpoch: -1})
+	if err := admin.CommitAllOffsets(ctx, a.group(), probe); err != nil {
+		return nil, err
+	}
+
+	fetched, err := admin.FetchOffsets(ctx, a.group())
 	if err = errors.Join(err, fetched.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, err
 	}
