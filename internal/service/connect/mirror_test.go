@@ -29,6 +29,7 @@ func TestAWorkerRunsNothingWhileATopicIsAMirror(t *testing.T) {
 			}
 
 			testclient.Promote(t, c.cl.Admin, topic)
+			w.want("PUT /connectors/n/resume", "202") // at once, as a script would
 			events.await(t, "open 0 at 3")
 			w.await("GET /connectors/n/status", "200", "RUNNING")
 		})

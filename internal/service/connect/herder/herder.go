@@ -220,7 +220,7 @@ func (h *Herder) Run(ctx context.Context, id string) {
 func (h *Herder) Ready(ctx context.Context) error {
 	h.activate()
 	for {
-		if err := cmp.Or(h.topicProblem(), h.mirror()); err != nil {
+		if err := cmp.Or(h.topicProblem(), h.currentMirror(ctx)); err != nil {
 			return err
 		}
 

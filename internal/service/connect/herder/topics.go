@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/service/connect/store"
@@ -17,6 +18,26 @@ func (h *Herder) topicProblem() error {
 // mirror returns a *mirrored.Error if one of the internal topics is a mirror. The workers of its source run the jobs then.
 func (h *Herder) mirror() error {
 	return cmp.Or(h.configs.Mirror(), h.offsetGuard.Mirror(), h.statusGuard.Mirror())
+}
+
+// currentMirror is mirror for a request, which may follow a promotion at once. It then waits until the worker has noticed that.
+func (h *Herder) currentMirror(ctx context.Context) error {
+	known := h.mirror()
+	if known == nil {
+		return nil
+	}
+
+	w := h.o.Worker
+	err := h.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
+		return mirrored.Check(ctx, cl, w.Topic("config").Name, w.Topic("offset").Name, w.Topic("status").Name)
+	})
+	if mirrored.IsError(err) {
+		return err
+	}
+
+	for err == nil && h.mirror() != nil && client.Sleep(ctx, tick/20) {
+	}
+	return h.mirror()
 }
 
 // createTopics creates the internal topics, except one that is known to have been deleted. It fails if one is a mirror.
