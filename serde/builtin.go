@@ -3,9 +3,11 @@ package serde
 import (
 	"context"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"math"
+	"reflect"
+
+	"github.com/klamm/klamm/serde/internal/fastjson"
 )
 
 // For returns the default serde of a type. These types get the bytes of Kafka's own serializers:
@@ -24,7 +26,7 @@ func For[T any]() Serde[T] {
 	if s := kafkaSerde((*T)(nil)); s != nil {
 		return s.(Serde[T])
 	}
-	return jsonSerde[T]{isDefault: true}
+	return jsonSerde[T]{codec: fastjson.For(reflect.TypeFor[T]()), isDefault: true}
 }
 
 // kafkaSerde returns Kafka's serde for the type that a pointer points to, or nil if Kafka has none. It is not generic, so
@@ -56,21 +58,26 @@ func kafkaSerde(pointer any) (s any) {
 	return s
 }
 
-// JSON returns the serde for plain JSON without a schema id, as package encoding/json writes and reads it.
-func JSON[T any]() Serde[T] { return jsonSerde[T]{} }
+// JSON returns the serde for plain JSON without a schema id. It has the bytes, values and errors of package encoding/json.
+//
+// It is several times faster than that package for numbers, strings and times, and for structs, slices, maps and pointers of
+// those. It has the same speed for a type that contains itself, a marshaling method or a field with the option "string".
+func JSON[T any]() Serde[T] { return jsonSerde[T]{codec: fastjson.For(reflect.TypeFor[T]())} }
 
 // jsonSerde has a type of its own and is comparable, so that package streams can recognize JSON, and tell whether it was chosen.
-type jsonSerde[T any] struct{ isDefault bool }
+type jsonSerde[T any] struct {
+	codec     *fastjson.Codec
+	isDefault bool
+}
 
 // Append implements Serde.
-func (jsonSerde[T]) Append(_ context.Context, dst []byte, _ Field, v T) ([]byte, error) {
-	data, err := json.Marshal(v)
-	return append(dst, data...), err
+func (s jsonSerde[T]) Append(_ context.Context, dst []byte, _ Field, v T) ([]byte, error) {
+	return s.codec.Append(dst, &v)
 }
 
 // Decode implements Serde.
-func (jsonSerde[T]) Decode(_ context.Context, _ Field, data []byte) (v T, err error) {
-	err = json.Unmarshal(data, &v)
+func (s jsonSerde[T]) Decode(_ context.Context, _ Field, data []byte) (v T, err error) {
+	err = s.codec.Decode(data, &v)
 	return v, err
 }
 
