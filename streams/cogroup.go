@@ -37,17 +37,17 @@ func (c Cogrouped[K, A]) With(other Cogrouped[K, A]) Cogrouped[K, A] {
 }
 
 // Aggregate folds all streams into an aggregate for each key, which starts as the zero value. It takes the options As, Keys,
-// Values and Initial.
+// Values, Initial and Cached.
 func (c Cogrouped[K, A]) Aggregate(opts ...Option) Table[K, A] {
-	o := parseOptions(c.b, "Aggregate", opts, "As", "Keys", "Values", "Initial")
+	o := parseOptions(c.b, "Aggregate", opts, "As", "Keys", "Values", "Initial", "Cached")
 	return Table[K, A]{core: mergeCogroup(c.inputs, o).aggregate(o, foldingSteps[A](o))}
 }
 
 // CogroupWindows is [AggregateWindows] for a cogroup, and takes the same options. All streams share one time.
 func CogroupWindows[K, A any](c Cogrouped[K, A], w Windows, opts ...Option) Table[Windowed[K], A] {
-	o := parseOptions(c.b, "CogroupWindows", opts, "As", "Keys", "Values", "Initial", "MergeSessions")
+	o := parseOptions(c.b, "CogroupWindows", opts, "As", "Keys", "Values", "Initial", "Cached", "MergeSessions")
 	g := mergeCogroup(c.inputs, o).window(w, windowedKeysOf[K]())
-	return Table[Windowed[K], A]{core: aggregateWindows(g, o, foldingSteps[A](o), mergerOf[K, A](o, w), nil)}
+	return Table[Windowed[K], A]{core: aggregateWindows(g, o, foldingSteps[A](o), mergerOf[K, A](o, w), newSlotCache)}
 }
 
 func foldingSteps[A any](o *options) aggregator {
@@ -79,7 +79,7 @@ func mergeCogroup(inputs []cogroupInput, o *options) *grouping {
 // steps returns the stream in the tasks that own its keys. name is for a repartition topic. Steps are never encoded, so
 // they have no serde.
 func (c cogroupInput) steps(name string) *stream {
-	in := c.grouped.input(name)
+	in := c.grouped.input("Cogroup", name)
 	return in.withValues(nil, then(in.edge, "cogroup", func(_ *task.Task, next func(record)) func(record) {
 		step := &cogroupStep{add: c.add}
 		return func(r record) {

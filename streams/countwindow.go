@@ -22,7 +22,7 @@ func (g *grouping) countWindows(o *options, size, slide int, agg aggregator) *st
 		o.b.graph().Errorf("CountWindows: size and slide must be at least 1, and are %d and %d", size, slide)
 	}
 	name := o.nameOr("count-windows")
-	in := g.input(name).dropNulls(func(r record) bool { return r.noValue })
+	in := g.input(o.operator, name).dropNulls(func(r record) bool { return r.noValue })
 	store := addStore(in.b, name, state.Layout{ID: "count-windows"}, keysOr(o, in.keys), valuesOr(o, agg.values))
 	out := then(in.edge, "count-windows", func(t *task.Task, next func(record)) func(record) {
 		windows := newOpenStore(t, store)
@@ -75,7 +75,7 @@ func WindowUntil[K, V, A any](g Grouped[K, V], add func(key K, value V, aggregat
 
 func (g *grouping) windowUntil(o *options, agg aggregator, done predicate) *stream {
 	name := o.nameOr("window-until")
-	in := g.input(name).dropNulls(func(r record) bool { return r.noValue })
+	in := g.input(o.operator, name).dropNulls(func(r record) bool { return r.noValue })
 	store := addKeyValueStore(in.b, name, keysOr(o, in.keys), valuesOr(o, agg.values))
 	out := then(in.edge, "window-until", func(t *task.Task, next func(record)) func(record) {
 		var result slot

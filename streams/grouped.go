@@ -17,18 +17,23 @@ type grouping struct {
 	stream  stream
 	name    string // of the repartition topic
 	arrived bool   // stream is in the tasks that own its keys
+
+	keysOnly bool
 }
 
-// GroupByKey groups the records by their keys. It takes the options As, which names the repartition topic if one is needed, Keys
-// and Values.
+// GroupByKey groups the records by their keys. It takes the options As, which names the repartition topic if one is needed, Keys,
+// Values and KeysOnly.
 func (s Stream[K, V]) GroupByKey(opts ...Option) Grouped[K, V] {
 	return Grouped[K, V]{core: s.core.groupByKey(opts)}
 }
 
 func (s stream) groupByKey(opts []Option) *grouping {
-	o := parseOptions(s.b, "GroupByKey", opts, "As", "Keys", "Values")
+	o := parseOptions(s.b, "GroupByKey", opts, "As", "Keys", "Values", "KeysOnly")
 	s.keys, s.values = keysOr(o, s.keys), valuesOr(o, s.values)
-	return &grouping{stream: s, name: o.name}
+	if o.keysOnly {
+		s.values = emptyValues(s.values.dataType)
+	}
+	return &grouping{stream: s, name: o.name, keysOnly: o.keysOnly}
 }
 
 // GroupBy groups the records by new keys. It takes the options of GroupByKey.
@@ -36,9 +41,13 @@ func GroupBy[K, V, K2 any](s Stream[K, V], keyOf func(K, V) K2, opts ...Option) 
 	return SelectKey(s, keyOf).GroupByKey(opts...)
 }
 
-// input returns the records that have a key, in the tasks that own their keys. As in Java, a repartition topic
+// input returns the records with a key for an operator, in the tasks that own their keys. As in Java, a repartition topic
 // without a name is named after the store. All aggregations of a grouping share it.
-func (g *grouping) input(store string) stream {
+func (g *grouping) input(operator, store string) stream {
+	if operator != "Count" {
+		g.needValues(operator)
+	}
+
 	if !g.arrived {
 		g.stream = g.stream.dropNulls(func(r record) bool { return r.noKey }).partitioned(cmp.Or(g.name, store))
 		g.arrived = true
@@ -46,28 +55,28 @@ func (g *grouping) input(store string) stream {
 	return g.stream
 }
 
-// Count counts the records of each key. It takes the options As and Keys.
+// Count counts the records of each key. It takes the options As, Keys and Cached.
 func (g Grouped[K, V]) Count(opts ...Option) Table[K, int64] {
 	return Table[K, int64]{core: g.core.count(opts)}
 }
 
 func (g *grouping) count(opts []Option) *table {
-	return g.aggregate(parseOptions(g.stream.b, "Count", opts, "As", "Keys"), counting())
+	return g.aggregate(parseOptions(g.stream.b, "Count", opts, "As", "Keys", "Cached"), counting())
 }
 
-// Reduce combines the values of each key. The first value is the first result. It takes the options As, Keys and Values.
+// Reduce combines the values of each key. The first value is the first result. It takes the options As, Keys, Values and Cached.
 func (g Grouped[K, V]) Reduce(combine func(result, value V) V, opts ...Option) Table[K, V] {
 	return Table[K, V]{core: g.core.reduce(reducerOf(combine), opts)}
 }
 
 func (g *grouping) reduce(add adder, opts []Option) *table {
-	return g.aggregate(parseOptions(g.stream.b, "Reduce", opts, "As", "Keys", "Values"), reducing(add, g.stream.values))
+	return g.aggregate(parseOptions(g.stream.b, "Reduce", opts, "As", "Keys", "Values", "Cached"), reducing(add, g.stream.values))
 }
 
-// Aggregate folds the values of each key into an aggregate, which starts as the zero value. It takes the options As, Keys, Values
-// and Initial.
+// Aggregate folds the values of each key into an aggregate, which starts as the zero value. It takes the options As, Keys, Values,
+// Initial and Cached.
 func Aggregate[K, V, A any](g Grouped[K, V], add func(key K, value V, aggregate A) A, opts ...Option) Table[K, A] {
-	o := parseOptions(g.core.stream.b, "Aggregate", opts, "As", "Keys", "Values", "Initial")
+	o := parseOptions(g.core.stream.b, "Aggregate", opts, "As", "Keys", "Values", "Initial", "Cached")
 	return Table[K, A]{core: g.core.aggregate(o, folding(initialOf[A](o), add))}
 }
 
@@ -133,17 +142,43 @@ func adderOf[K, V, A any](initial func() A, add func(K, V, A) A) adder {
 	}
 }
 
+// keyFolder applies a record to an aggregate, and puts the result in out. It gets nil for no aggregate, and then may return nil.
+type keyFolder func(out *slot, r record, aggregate ref) ref
+
 func (g *grouping) aggregate(o *options, agg aggregator) *table {
 	name := o.nameOr(agg.kind)
-	in := g.input(name).dropNulls(func(r record) bool { return r.noValue })
+	in := g.input(o.operator, name).dropNulls(func(r record) bool { return r.noValue })
+	return aggregateByKey(in, name, o, agg, func(add adder) keyFolder {
+		return func(out *slot, r record, aggregate ref) ref { return add(out, r.key, r.value, aggregate) }
+	})
+}
+
+// aggregateByKey adds an aggregation without windows. folderOf gets the adder that a task must use.
+func aggregateByKey(in stream, name string, o *options, agg aggregator, folderOf func(adder) keyFolder) *table {
 	store := addKeyValueStore(in.b, name, keysOr(o, in.keys), valuesOr(o, agg.values))
 	sendOld := new(bool)
-	out := then(in.edge, agg.kind, func(t *task.Task, next func(change)) func(record) {
-		results, result := newOpenStore(t, store), new(slot)
+	out := newEdge[change](in.b, agg.kind, in.node)
+	out.node.TakesMergedUpdates = true
+
+	connect(in.edge, out, func(t *task.Task, next func(change)) func(record) {
+		results := newOpenStore(t, store)
+		if o.cachedBytes > 0 && t.Env.Topology.MayMergeUpdates(out.node) {
+			cache := &keyCache{
+				task:       t,
+				store:      results,
+				fold:       folderOf(agg.forCache(results.values).add),
+				sendOld:    *sendOld,
+				next:       next,
+				entryBytes: o.cachedBytes,
+				entries:    map[string]*keyEntry{},
+			}
+			t.AddCache(out.node, cache.flush)
+			return cache.process
+		}
+
+		fold, result := folderOf(agg.add), new(slot)
 		return func(r record) {
-			next(results.update(r.key, r.time, *sendOld, func(before ref) ref {
-				return agg.add(result, r.key, r.value, before)
-			}))
+			next(results.update(r.key, r.time, *sendOld, func(before ref) ref { return fold(result, r, before) }))
 		}
 	})
 	return storedTable(out, store, sendOld, in.watermarks)

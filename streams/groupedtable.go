@@ -71,47 +71,40 @@ func (tb *table) groupBy(f pairMapper, keys, values *refSerde, opts []Option) *g
 	return &groupedTable{&grouping{stream: deltas, name: o.name}, values}
 }
 
-// Count counts the entries of each group. It takes the options As and Keys.
+// Count counts the entries of each group. It takes the options As, Keys and Cached.
 func (g GroupedTable[K, V]) Count(opts ...Option) Table[K, int64] {
-	o := parseOptions(g.core.deltas.stream.b, "Count", opts, "As", "Keys")
+	o := parseOptions(g.core.deltas.stream.b, "Count", opts, "As", "Keys", "Cached")
 	return Table[K, int64]{core: g.core.aggregate(o, counting(), countBy(-1))}
 }
 
-// Reduce combines the values of each group. The first value is the first result. It takes the options As, Keys and Values.
+// Reduce combines the values of each group. The first value is the first result. It takes the options As, Keys, Values and Cached.
 func (g GroupedTable[K, V]) Reduce(add, subtract func(result, value V) V, opts ...Option) Table[K, V] {
-	o := parseOptions(g.core.deltas.stream.b, "Reduce", opts, "As", "Keys", "Values")
+	o := parseOptions(g.core.deltas.stream.b, "Reduce", opts, "As", "Keys", "Values", "Cached")
 	return Table[K, V]{core: g.core.aggregate(o, reducing(reducerOf(add), g.core.values), reducerOf(subtract))}
 }
 
 // AggregateTable folds the values of each group into an aggregate, which starts as the zero value. It takes the options As, Keys,
-// Values and Initial.
+// Values, Initial and Cached.
 func AggregateTable[K, V, A any](g GroupedTable[K, V], add, subtract func(key K, value V, aggregate A) A, opts ...Option) Table[K, A] {
-	o := parseOptions(g.core.deltas.stream.b, "AggregateTable", opts, "As", "Keys", "Values", "Initial")
+	o := parseOptions(g.core.deltas.stream.b, "AggregateTable", opts, "As", "Keys", "Values", "Initial", "Cached")
 	initial := initialOf[A](o)
 	return Table[K, A]{core: g.core.aggregate(o, folding(initial, add), adderOf(initial, subtract))}
 }
 
 func (g *groupedTable) aggregate(o *options, agg aggregator, subtract adder) *table {
 	name := o.nameOr(agg.kind)
-	in := g.deltas.input(name)
-	store := addKeyValueStore(in.b, name, keysOr(o, in.keys), valuesOr(o, agg.values))
-	sendOld := new(bool)
-	out := then(in.edge, agg.kind, func(t *task.Task, next func(change)) func(record) {
-		results, result := newOpenStore(t, store), new(slot)
-		return func(r record) {
-			d := deref[delta](r.value)
-			next(results.update(r.key, r.time, *sendOld, func(aggregate ref) ref {
-				if !d.noRemoved && aggregate != nil {
-					aggregate = subtract(result, r.key, d.removed, aggregate)
-				}
-				if !d.noAdded {
-					aggregate = agg.add(result, r.key, d.added, aggregate)
-				}
-				return aggregate
-			}))
+	return aggregateByKey(g.deltas.input(o.operator, name), name, o, agg, func(add adder) keyFolder {
+		return func(out *slot, r record, aggregate ref) ref {
+			d := r.value.(*delta)
+			if !d.noRemoved && aggregate != nil {
+				aggregate = subtract(out, r.key, d.removed, aggregate)
+			}
+			if !d.noAdded {
+				aggregate = add(out, r.key, d.added, aggregate)
+			}
+			return aggregate
 		}
 	})
-	return storedTable(out, store, sendOld, in.watermarks)
 }
 
 // The last byte of a delta in Java's format. Java may also write these plus three, with one more byte before them.

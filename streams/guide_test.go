@@ -21,17 +21,17 @@ import (
 
 func TestTheGuideQuotesThisFile(t *testing.T) { guide.Quotes(t, "../docs/streams.md", "guide_test.go") }
 
-func wordCount() *streams.Builder {
+func countWords() *streams.Builder {
 	b := streams.NewBuilder()
 	lines := streams.From[string, string](b, "lines")
 	words := streams.FlatMapValues(lines, strings.Fields)
 	byWord := streams.GroupBy(words, func(_, word string) string { return word })
-	byWord.Count(streams.As("counts")).ToStream().To("word-counts")
+	byWord.Count(streams.As("counts"), streams.Cached(8)).ToStream().To("word-counts")
 	return b
 }
 
 func runWordCount(ctx context.Context, brokers []string, stateDir string, mux *http.ServeMux) error {
-	app, err := streams.New(wordCount(), streams.Config{ApplicationID: "wordcount", Brokers: brokers, StateDir: stateDir})
+	app, err := streams.New(countWords(), streams.Config{ApplicationID: "wordcount", Brokers: brokers, StateDir: stateDir})
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func TestTheProgramOfTheGuideCountsAndAnswers(t *testing.T) {
 }
 
 func TestWordCount(t *testing.T) {
-	d := streamstest.New(t, wordCount(), streamstest.Options{})
+	d := streamstest.New(t, countWords(), streamstest.Options{})
 	lines := streamstest.NewTopic[string, string](d, "lines")
 	lines.Pipe("", "to be or not")
 	d.Crash()
@@ -144,7 +144,7 @@ func countOf(ctx context.Context, app streams.Queryable, word string) (int64, er
 }
 
 func TestTheViewOfTheGuideReadsACount(t *testing.T) {
-	d := streamstest.New(t, wordCount(), streamstest.Options{})
+	d := streamstest.New(t, countWords(), streamstest.Options{})
 	streamstest.NewTopic[string, string](d, "lines").Pipe("", "to be or not to be")
 	if n, err := countOf(t.Context(), d, "be"); n != 2 || err != nil {
 		t.Errorf("got %d, %v", n, err)

@@ -34,3 +34,11 @@ func show[K, V any](records []streams.Record[K, V]) string {
 	}
 	return strings.Join(parts, " ")
 }
+
+// wordCount is the topology of the guide without its cache, so that tests can check each update.
+func wordCount() *streams.Builder {
+	b := streams.NewBuilder()
+	words := streams.FlatMapValues(streams.From[string, string](b, "lines"), strings.Fields)
+	streams.GroupBy(words, func(_, word string) string { return word }).Count(streams.As("counts")).ToStream().To("word-counts")
+	return b
+}

@@ -33,8 +33,9 @@ type options struct {
 	grace        *int64
 	prune        funcOption
 	pruneVersion string
-	cachedBytes  int // of a window, or 0
+	cachedBytes  int // of an aggregate, or 0
 	initial      any // a function that returns an aggregate
+	keysOnly     bool
 	maxKeys      int
 	attachments  []attachment
 	partitioner  Partitioner

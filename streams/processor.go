@@ -72,6 +72,7 @@ func adaptProcessor[K, V, K2, V2 any](create func(*Context[K2, V2]) Processor[K,
 func (s stream) process(operator string, open func(processorContext) func(record), opts []Option) *edge[record] {
 	o := parseOptions(s.b, operator, opts, "Stores", "Tables")
 	out := addProcessorEdge(s, o)
+	out.node.TakesMergedUpdates = len(o.attachments) == 0 // it has no tables, and no stores that expire
 	connect(s.edge, out, func(t *task.Task, next func(record)) func(record) {
 		return open(processorContext{t, out.node, next, openAttachments(t, out.node, o.attachments)})
 	})
@@ -102,6 +103,9 @@ func (c *Context[K, V]) Schedule(interval time.Duration, kind TimeKind, f func(n
 		task.Stop(errors.New("the interval of a timer must be at least a millisecond"))
 	}
 	return c.task.Schedule(task.TimeKind(kind), interval.Milliseconds(), func(now int64) {
+		if kind == EventTime {
+			c.task.FlushCachesBefore(c.node)
+		}
 		if err := f(time.UnixMilli(now)); err != nil {
 			task.Stop(err)
 		}

@@ -58,6 +58,7 @@ func (s stream) storeAsTable(o *options) *table {
 
 	sendOld := new(bool)
 	out := newEdge[change](s.b, "table", s.node)
+	out.node.TakesMergedUpdates = !o.asOf
 	tb := storedTable(out, store, sendOld, s.watermarks)
 	openReplaced := func(*task.Task) *replacedValues { return nil }
 	if o.asOf {

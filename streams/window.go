@@ -35,24 +35,26 @@ func (g *grouping) window(w Windows, keys windowedKeys) *windowing {
 	return &windowing{grouped: g, keys: keys, windows: w}
 }
 
-// Count counts the records of each key and window. It takes the options As and Keys.
+// Count counts the records of each key and window. It takes the options As, Keys and Cached.
 func (g GroupedWindows[K, V]) Count(opts ...Option) Table[Windowed[K], int64] {
 	return Table[Windowed[K], int64]{core: g.core.count(opts)}
 }
 
 func (g *windowing) count(opts []Option) *table {
-	o := parseOptions(g.grouped.stream.b, "Count", opts, "As", "Keys")
-	return aggregateWindows(g, o, counting(), reducerOf(func(sum, n int64) int64 { return sum + n }), nil)
+	o := parseOptions(g.grouped.stream.b, "Count", opts, "As", "Keys", "Cached")
+	newCache := inlineCache(func() int64 { return 0 }, func(_, _ ref, count int64) int64 { return count + 1 })
+	return aggregateWindows(g, o, counting(), reducerOf(func(sum, n int64) int64 { return sum + n }), newCache)
 }
 
-// Reduce combines the values of each key and window. The first value is the first result. It takes the options As, Keys and Values.
+// Reduce combines the values of each key and window. The first value is the first result. It takes the options As, Keys, Values
+// and Cached.
 func (g GroupedWindows[K, V]) Reduce(combine func(result, value V) V, opts ...Option) Table[Windowed[K], V] {
 	return Table[Windowed[K], V]{core: g.core.reduce(reducerOf(combine), opts)}
 }
 
 func (g *windowing) reduce(add adder, opts []Option) *table {
-	o := parseOptions(g.grouped.stream.b, "Reduce", opts, "As", "Keys", "Values")
-	return aggregateWindows(g, o, reducing(add, g.grouped.stream.values), add, nil)
+	o := parseOptions(g.grouped.stream.b, "Reduce", opts, "As", "Keys", "Values", "Cached")
+	return aggregateWindows(g, o, reducing(add, g.grouped.stream.values), add, newSlotCache)
 }
 
 // AggregateWindows folds the values of each key and window into an aggregate, which starts as the zero value. It takes the options
@@ -61,7 +63,7 @@ func AggregateWindows[K, V, A any](g GroupedWindows[K, V], add func(key K, value
 	o := parseOptions(g.core.grouped.stream.b, "AggregateWindows", opts,
 		"As", "Keys", "Values", "Initial", "Cached", "MergeSessions")
 	initial, merge := initialOf[A](o), mergerOf[K, A](o, g.core.windows)
-	newCache := func(a *windowAggregator) aggregateCache { return newCachingAggregator(a, o.cachedBytes, initial, add) }
+	newCache := inlineCache(initial, func(key, value ref, aggregate A) A { return add(deref[K](key), deref[V](value), aggregate) })
 	return Table[Windowed[K], A]{core: aggregateWindows(g.core, o, folding(initial, add), merge, newCache)}
 }
 
@@ -77,6 +79,7 @@ func (g GroupedWindows[K, V]) Late() Stream[K, V] {
 }
 
 func (g *windowing) lateRecords() *stream {
+	g.grouped.needValues("Late")
 	s := new(g.grouped.stream)
 	if g.first == nil {
 		s.b.graph().Errorf("Late must be called after Count, Reduce or AggregateWindows")
@@ -130,13 +133,11 @@ func (w Windows) format() string {
 	return format
 }
 
-// aggregateWindows adds an aggregation of the windows. newCache is nil unless the operator takes the option Cached. It
-// is not a method, because its parameters reach Pebble's types; see task.OpaqueStorage.
-func aggregateWindows(
-	g *windowing, o *options, agg aggregator, merge adder, newCache func(*windowAggregator) aggregateCache,
-) *table {
+// aggregateWindows adds an aggregation of the windows. It is not a method, because its parameters reach Pebble's types; see
+// task.OpaqueStorage.
+func aggregateWindows(g *windowing, o *options, agg aggregator, merge adder, newCache cacheMaker) *table {
 	w, name := g.windows, o.nameOr("window-"+agg.kind)
-	in := g.grouped.input(name)
+	in := g.grouped.input(o.operator, name)
 	if w.kind == slidingWindows {
 		in = in.dropNulls(func(r record) bool { return r.noValue })
 	}
@@ -171,9 +172,8 @@ func aggregateWindows(
 			a.clock.Hold = w.size + w.maxStretch() + w.grace
 		}
 		a.store = store.openFor(t, out.node, a.clock)
-		if o.cachedBytes > 0 && w.canCache() {
-			a.cache = newCache(a)
-			t.OnFlush(out.node, a.cache.flush)
+		if o.cachedBytes > 0 {
+			a.startCache(out.node, o.cachedBytes, newCache)
 		}
 		a.late = func(r record) { t.Late(a.clock, r.time) }
 		if g.late != nil && g.first == out.node {

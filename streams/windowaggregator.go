@@ -15,6 +15,7 @@ type windowAggregator struct {
 	merge   adder
 	store   *openWindows
 	cache   aggregateCache // nil without the option Cached
+	held    *heldWindows   // in its place for sliding windows
 	clock   *task.Clock
 	sendOld bool
 	next    func(change)
@@ -23,6 +24,25 @@ type windowAggregator struct {
 	windowedKey, result slot
 
 	due int64 // no open window has a lower id.time, so until then closing needs no scan
+}
+
+// startCache applies the option Cached, unless that could change a result.
+func (a *windowAggregator) startCache(node *task.Node, windowBytes int, newCache cacheMaker) {
+	w, topology := &a.windows, a.task.Env.Topology
+	switch {
+	case w.final:
+		if w.kind == hoppingWindows && w.retention == 0 && !topology.SharesStore(node) {
+			a.cache = newCache(a, windowBytes)
+			a.task.OnFlush(node, a.cache.flush)
+		}
+	case !topology.MayMergeUpdates(node):
+	case w.kind == slidingWindows:
+		a.held = &heldWindows{base: a, byKey: map[string]*heldWindow{}}
+		a.task.AddCache(node, a.held.flush)
+	default:
+		a.cache = newCache(a, windowBytes)
+		a.task.AddCache(node, a.cache.flush)
+	}
 }
 
 func (a *windowAggregator) process(r record) {
@@ -46,6 +66,9 @@ func (a *windowAggregator) process(r record) {
 	}
 	if !added {
 		a.late(r)
+	}
+	if a.held != nil {
+		a.held.limit()
 	}
 }
 
@@ -86,19 +109,31 @@ func (a *windowAggregator) isOpen(time int64) bool {
 
 // fold returns an aggregate with a record added. As in Java, a reduction that begins with a null value is null.
 func (a *windowAggregator) fold(r record, aggregate ref) timestamped {
-	if aggregate == nil && r.noValue && a.kind == "reduce" {
+	if aggregate == nil && a.staysNull(r) {
 		return timestamped{time: r.time}
 	}
 	return timestamped{a.add(&a.result, r.key, r.value, aggregate), r.time, true}
 }
 
+func (a *windowAggregator) staysNull(r record) bool { return r.noValue && a.kind == "reduce" }
+
 // set stores the result of a window, and emits the change. old is the encoded result that it replaces, or nil.
 func (a *windowAggregator) set(key []byte, k ref, id windowID, result timestamped, old []byte) {
 	c := change{value: result.value, time: result.time, noValue: !result.found, noOld: old == nil || !a.sendOld}
-	if !c.noOld {
+	if c.noOld {
+		old = nil
+	} else if a.held != nil {
+		old = slices.Clone(old) // the write may reuse its bytes
+	} else {
 		c.old = a.store.values.decodeTo(&a.store.old, old)
 	}
-	a.store.write(key, id, a.store.values.encodeUnless(c.noValue, c.value), result.time)
+
+	value := a.store.values.encodeUnless(c.noValue, c.value)
+	a.store.write(key, id, value, result.time)
+	if a.held != nil {
+		a.held.hold(key, id, value, old, result.time)
+		return
+	}
 	if a.windows.final {
 		a.due = min(a.due, id.time)
 		return

@@ -1,7 +1,6 @@
 package streams
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -10,24 +9,6 @@ import (
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
-
-// About what a cachedKey and a cachedWindow take, besides the key and the aggregate.
-const cachedKeyBytes, cachedWindowBytes = 160, 80
-
-// Cached makes AggregateWindows keep its aggregates decoded in memory, like Java's record cache. It writes and emits each changed
-// window once before a commit, or earlier if the cache is full, instead of once for each record. A final window is not written
-// again when it closes, so do not query or join the store of final windows. aggregateBytes is about how much memory an aggregate
-// takes, so aggregates must not grow.
-//
-// The aggregate is changed in place, so the operators that follow must not keep it, and add must not panic after it has changed it.
-// The option has no effect on sliding windows, on final sessions, and on final windows with a Retention.
-func Cached(aggregateBytes int) Option {
-	return Option{"Cached", func(o *options) { o.cachedBytes = cachedWindowBytes + max(aggregateBytes, 0) }}
-}
-
-func (w Windows) canCache() bool {
-	return w.kind != slidingWindows && (!w.final || w.kind == hoppingWindows && w.retention == 0)
-}
 
 // aggregateCache is a cachingAggregator of any types.
 type aggregateCache interface {
@@ -39,32 +20,67 @@ type aggregateCache interface {
 
 // cachingAggregator is the part of a windowAggregator that uses the cache. Unlike other operators it is generic, because
 // refs would cost an allocation for each window, and a cache miss for each update.
-type cachingAggregator[K, V, A any] struct {
-	base     *windowAggregator // not embedded, or each instantiation would get wrappers for all its methods
-	cache    *windowCache[K, A]
-	initial  func() A
-	addTyped func(K, V, A) A
+type cachingAggregator[A any] struct {
+	base  *windowAggregator // not embedded, or each instantiation would get wrappers for all its methods
+	cache *windowCache[A]
+	cachedForm[A]
 }
 
-func newCachingAggregator[K, V, A any](
-	a *windowAggregator, windowBytes int, initial func() A, add func(K, V, A) A,
-) aggregateCache {
-	cache := &windowCache[K, A]{windowBytes: windowBytes, keys: map[string]*cachedKey[K, A]{}, completeFrom: task.NoTime}
-	return &cachingAggregator[K, V, A]{a, cache, initial, add}
+// cachedForm says how a cache holds aggregates in its type A.
+type cachedForm[A any] struct {
+	start func(stored ref) A // stored is borrowed, and nil for a new window
+	add   func(key, value ref, aggregate A) A
+	ref   func(*A) ref
 }
 
-func (a *cachingAggregator[K, V, A]) orInitial(aggregate ref) A {
-	if aggregate == nil {
-		return a.initial()
+// cacheMaker returns the cache for a task's aggregation. windowBytes is about what a window takes.
+type cacheMaker func(a *windowAggregator, windowBytes int) aggregateCache
+
+// inlineCache is for an operator that knows the type of its aggregates.
+//
+//go:noinline
+func inlineCache[A any](initial func() A, add func(key, value ref, aggregate A) A) cacheMaker {
+	start := func(stored ref) A {
+		if stored == nil {
+			return initial()
+		}
+		return deref[A](stored)
 	}
-	return deref[A](aggregate)
+	return cachedForm[A]{start: start, add: add, ref: func(aggregate *A) ref { return aggregate }}.newCache
+}
+
+// newSlotCache is the cacheMaker for aggregates of any type. It costs an allocation for each window, but no generic code.
+func newSlotCache(a *windowAggregator, windowBytes int) aggregateCache {
+	var spare slot // for the next result, so that a failure leaves its window as it was
+	add := a.forCache(a.store.values).add
+
+	return cachedForm[slot]{
+		start: func(stored ref) slot {
+			if stored == nil {
+				return slot{}
+			}
+			return slot{cloneRef(stored)}
+		},
+		add: func(key, value ref, aggregate slot) slot {
+			add(&spare, key, value, aggregate.ref)
+			aggregate, spare = spare, aggregate
+			return aggregate
+		},
+		ref: func(aggregate *slot) ref { return aggregate.ref },
+	}.newCache(a, windowBytes)
+}
+
+func (f cachedForm[A]) newCache(a *windowAggregator, windowBytes int) aggregateCache {
+	cache := &windowCache[A]{windowBytes: windowBytes, keys: map[string]*cachedKey[A]{}, completeFrom: task.NoTime}
+	return &cachingAggregator[A]{a, cache, f}
 }
 
 // windowCache has the windows that an aggregation has used lately. They are newer than those in its store.
-type windowCache[K, A any] struct {
+type windowCache[A any] struct {
 	windowBytes, bytes int
-	keys               map[string]*cachedKey[K, A]
-	dirty              []*cachedKey[K, A] // in the order of their first change since the last flush
+	keys               map[string]*cachedKey[A]
+	dirty              []*cachedKey[A]    // in the order of their first change since the last flush
+	changed            []changedWindow[A] // a buffer for flushKeys
 
 	// For hopping windows: the store has no open window from completeFrom on that the cache lacks. It is NoTime until the first record.
 	completeFrom int64
@@ -72,38 +88,45 @@ type windowCache[K, A any] struct {
 	restoredUntil int64
 	evicted       evictedKeys
 	// For final windows: the keys that have each start, by start.
-	starts []cachedStart[K, A]
+	starts []cachedStart[A]
 }
 
-type cachedStart[K, A any] struct {
+type changedWindow[A any] struct {
+	key    *cachedKey[A]
+	window *cachedWindow[A]
+	time   int64
+	order  int
+}
+
+type cachedStart[A any] struct {
 	start  int64
-	keys   []sortedKey[K, A]
+	keys   []sortedKey[A]
 	sorted int // how many keys it had when it was last sorted
 }
 
 // sortedKey has the first bytes of a key next to it, which decide most comparisons.
-type sortedKey[K, A any] struct {
+type sortedKey[A any] struct {
 	head uint64
-	*cachedKey[K, A]
+	*cachedKey[A]
 }
 
 // sort brings the keys into the order of the store.
-func (s *cachedStart[K, A]) sort() {
+func (s *cachedStart[A]) sort() {
 	if s.sorted == len(s.keys) {
 		return
 	}
 
 	s.sorted = len(s.keys)
-	state.SortByHead(s.keys, func(k sortedKey[K, A]) uint64 { return k.head }, func(x, y sortedKey[K, A]) int {
+	state.SortByHead(s.keys, func(k sortedKey[A]) uint64 { return k.head }, func(x, y sortedKey[A]) int {
 		return strings.Compare(x.encoded, y.encoded)
 	})
 }
 
-type cachedKey[K, A any] struct {
+type cachedKey[A any] struct {
 	encoded string
-	key     K
+	key     ref
 	windows []cachedWindow[A] // by id.time; of sessions, only the key's last one
-	headers []Header          // of the last record
+	headers heldHeaders
 	dirty   bool
 	// For hopping windows: it may have been evicted before.
 	wasEvicted bool
@@ -120,47 +143,34 @@ type cachedWindow[A any] struct {
 	dirty     bool
 }
 
-func (a *cachingAggregator[K, V, A]) addCachedKey(key []byte) *cachedKey[K, A] {
-	decoded := a.base.store.keys.decode(bytes.Clone(key)) // the record's key may be reused
-	k := &cachedKey[K, A]{encoded: string(key), key: deref[K](decoded)}
+func (a *cachingAggregator[A]) addCachedKey(key []byte) *cachedKey[A] {
+	k := &cachedKey[A]{encoded: string(key), key: a.base.store.keys.decodeKept(key)}
 	a.cache.keys[k.encoded] = k
 	a.cache.bytes += cachedKeyBytes + 2*len(key)
 	return k
 }
 
-func (c *windowCache[K, A]) remove(k *cachedKey[K, A]) {
+func (c *windowCache[A]) remove(k *cachedKey[A]) {
 	delete(c.keys, k.encoded)
 	c.bytes -= cachedKeyBytes + 2*len(k.encoded) + len(k.windows)*c.windowBytes
 	k.windows = nil
 }
 
 // markDirty notes that the current record has changed a key, and empties the cache if it is full.
-func (a *cachingAggregator[K, V, A]) markDirty(k *cachedKey[K, A]) {
+func (a *cachingAggregator[A]) markDirty(k *cachedKey[A]) {
 	c := a.cache
 	if !k.dirty && !a.base.windows.final {
 		k.dirty, c.dirty = true, append(c.dirty, k)
 	}
-	if k.headers != nil || len(a.base.task.Headers) > 0 && !a.base.windows.final {
-		c.bytes -= headerBytes(k.headers)
-		k.headers = slices.Clone(a.base.task.Headers)
-		for i, h := range k.headers {
-			k.headers[i].Value = bytes.Clone(h.Value) // or it would keep a whole response in memory
-		}
-		c.bytes += headerBytes(k.headers)
+	if !a.base.windows.final {
+		c.bytes += k.headers.set(a.base.task.Headers)
 	}
 	if c.bytes > a.base.store.CacheShare() {
 		a.base.task.Detached(a.evict)
 	}
 }
 
-func headerBytes(headers []Header) (n int) {
-	for _, h := range headers {
-		n += 40 + len(h.Key) + len(h.Value)
-	}
-	return n
-}
-
-func (a *cachingAggregator[K, V, A]) evict() {
+func (a *cachingAggregator[A]) evict() {
 	const filterShare = 32
 
 	a.flush()
@@ -178,7 +188,7 @@ func (a *cachingAggregator[K, V, A]) evict() {
 }
 
 // flush stores and emits the changed windows.
-func (a *cachingAggregator[K, V, A]) flush() {
+func (a *cachingAggregator[A]) flush() {
 	c := a.cache
 	for i := range c.starts {
 		// The store's order is the cheapest, but a few new keys are not worth sorting all again.
@@ -192,30 +202,48 @@ func (a *cachingAggregator[K, V, A]) flush() {
 			a.flushWindow(k.cachedKey, &k.windows[i])
 		}
 	}
+	a.flushKeys(c.dirty...)
 	for _, k := range c.dirty {
 		k.dirty = false
-		a.flushKey(k)
 	}
 	clear(c.dirty)
 	c.dirty = c.dirty[:0]
 }
 
-func (a *cachingAggregator[K, V, A]) flushKey(k *cachedKey[K, A]) {
-	headers := a.base.task.Headers
-	a.base.task.Headers = k.headers
-	for i := range k.windows {
-		a.flushWindow(k, &k.windows[i])
+// flushKeys flushes the changed windows of keys in the order of their times, so that none makes another one late.
+func (a *cachingAggregator[A]) flushKeys(keys ...*cachedKey[A]) {
+	changed := a.cache.changed[:0]
+	for _, k := range keys {
+		for i := range k.windows {
+			if w := &k.windows[i]; w.dirty {
+				changed = append(changed, changedWindow[A]{k, w, w.timestamp, len(changed)})
+			}
+		}
 	}
-	a.cache.bytes -= headerBytes(k.headers)
-	a.base.task.Headers, k.headers = headers, nil
+	state.SortByHead(changed, func(c changedWindow[A]) uint64 { return uint64(c.time) }, func(x, y changedWindow[A]) int {
+		return x.order - y.order
+	})
+
+	headers := a.base.task.Headers
+	for _, c := range changed {
+		a.base.task.Headers = c.key.headers.list
+		a.flushWindow(c.key, c.window)
+	}
+	a.base.task.Headers = headers
+
+	for _, k := range keys {
+		a.cache.bytes += k.headers.set(nil)
+	}
+	clear(changed)
+	a.cache.changed = changed
 }
 
-func (a *cachingAggregator[K, V, A]) flushWindow(k *cachedKey[K, A], w *cachedWindow[A]) {
+func (a *cachingAggregator[A]) flushWindow(k *cachedKey[A], w *cachedWindow[A]) {
 	if !w.dirty {
 		return
 	}
 	w.dirty = false
-	key, result, storedID := []byte(k.encoded), timestamped{&w.value, w.timestamp, true}, w.id
+	key, result, storedID := []byte(k.encoded), timestamped{a.ref(&w.value), w.timestamp, true}, w.id
 	isSession := a.base.windows.kind == sessionWindows
 	if isSession {
 		storedID, k.stored = k.stored, w.id
@@ -228,15 +256,15 @@ func (a *cachingAggregator[K, V, A]) flushWindow(k *cachedKey[K, A], w *cachedWi
 	if isSession {
 		a.base.noteLatestSession(key, w.id)
 		if storedID.time != task.NoTime && w.id.time != w.id.suffix {
-			a.base.set(key, &k.key, storedID, timestamped{time: w.timestamp}, old)
+			a.base.set(key, k.key, storedID, timestamped{time: w.timestamp}, old)
 			old = nil
 		}
 	}
-	a.base.set(key, &k.key, w.id, result, old)
+	a.base.set(key, k.key, w.id, result, old)
 }
 
 // find returns where the window with a start is, or belongs.
-func (k *cachedKey[K, A]) find(start int64) (index int, found bool) {
+func (k *cachedKey[A]) find(start int64) (index int, found bool) {
 	low, high := 0, len(k.windows)
 	for low < high {
 		if middle := (low + high) / 2; k.windows[middle].id.time < start {
@@ -249,7 +277,7 @@ func (k *cachedKey[K, A]) find(start int64) (index int, found bool) {
 }
 
 // addToCachedHopping adds a record to the windows from a start on, which are open.
-func (a *cachingAggregator[K, V, A]) addToCachedHopping(key []byte, r record, start int64) {
+func (a *cachingAggregator[A]) addToCachedHopping(key []byte, r record, start int64) {
 	c := a.cache
 	if c.completeFrom == task.NoTime {
 		c.completeFrom = 0
@@ -266,19 +294,24 @@ func (a *cachingAggregator[K, V, A]) addToCachedHopping(key []byte, r record, st
 		k.windows = make([]cachedWindow[A], 0, (r.time-start)/a.base.windows.advance+1)
 	}
 
-	recordKey, value := deref[K](r.key), deref[V](r.value)
 	defer a.markDirty(k) // also if add fails for a later window
 	for i, _ := k.find(start); start <= r.time; i, start = i+1, a.base.windows.nextHopping(start) {
 		if i < len(k.windows) && k.windows[i].id.time == start {
 			w := &k.windows[i]
-			w.value, w.timestamp, w.dirty = a.addTyped(recordKey, value, w.value), max(w.timestamp, r.time), true
+			w.value, w.timestamp, w.dirty = a.add(r.key, r.value, w.value), max(w.timestamp, r.time), true
 			continue
 		}
 		var before timestamped
 		if start < c.restoredUntil || start < c.completeFrom && k.wasEvicted {
 			before = a.base.store.get(a.base.store.localKey(key, windowID{time: start}))
 		}
-		aggregate := a.addTyped(recordKey, value, a.orInitial(before.value))
+		if !before.found && a.base.staysNull(r) {
+			a.base.set(key, r.key, windowID{time: start}, timestamped{time: r.time}, nil)
+			i-- // no window was inserted
+			continue
+		}
+
+		aggregate := a.add(r.key, r.value, a.start(before.value))
 		w := cachedWindow[A]{windowID{time: start}, aggregate, max(before.time, r.time), true}
 		k.windows, c.bytes = slices.Insert(k.windows, i, w), c.bytes+c.windowBytes
 		if *a.base.store.newest = max(*a.base.store.newest, start); a.base.windows.final {
@@ -288,19 +321,19 @@ func (a *cachingAggregator[K, V, A]) addToCachedHopping(key []byte, r record, st
 	}
 }
 
-func (c *windowCache[K, A]) addStart(start int64, k *cachedKey[K, A]) {
-	i, found := slices.BinarySearchFunc(c.starts, start, func(s cachedStart[K, A], start int64) int { return cmp.Compare(s.start, start) })
+func (c *windowCache[A]) addStart(start int64, k *cachedKey[A]) {
+	i, found := slices.BinarySearchFunc(c.starts, start, func(s cachedStart[A], start int64) int { return cmp.Compare(s.start, start) })
 	if !found {
-		c.starts = slices.Insert(c.starts, i, cachedStart[K, A]{start: start})
+		c.starts = slices.Insert(c.starts, i, cachedStart[A]{start: start})
 	}
 
 	var head [8]byte
 	copy(head[:], k.encoded)
-	c.starts[i].keys = append(c.starts[i].keys, sortedKey[K, A]{binary.BigEndian.Uint64(head[:]), k})
+	c.starts[i].keys = append(c.starts[i].keys, sortedKey[A]{binary.BigEndian.Uint64(head[:]), k})
 }
 
 // closeCached is emitClosed with a cache. Starts that are only partly cached are flushed and emitted from the store.
-func (a *cachingAggregator[K, V, A]) closeCached(first, open int64) {
+func (a *cachingAggregator[A]) closeCached(first, open int64) {
 	c := a.cache
 	if a.base.clock.Ending || c.completeFrom == task.NoTime { // at the end, windows keep their state
 		a.flush()
@@ -323,13 +356,13 @@ func (a *cachingAggregator[K, V, A]) closeCached(first, open int64) {
 	}
 }
 
-func (a *cachingAggregator[K, V, A]) emitCached(k *cachedKey[K, A], w *cachedWindow[A]) {
-	key := fill(&a.base.windowedKey, windowed(&a.base.windows, k.key, w.id))
-	a.base.next(change{key: key, value: &w.value, time: w.timestamp, noOld: true})
+func (a *cachingAggregator[A]) emitCached(k *cachedKey[A], w *cachedWindow[A]) {
+	key := a.base.keys.wrap(&a.base.windowedKey, &a.base.windows, k.key, w.id)
+	a.base.next(change{key: key, value: a.ref(&w.value), time: w.timestamp, noOld: true})
 }
 
 // emitAllCached emits the open windows, and keeps them.
-func (a *cachingAggregator[K, V, A]) emitAllCached() {
+func (a *cachingAggregator[A]) emitAllCached() {
 	for i := range a.cache.starts {
 		s := &a.cache.starts[i]
 		s.sort()
@@ -341,13 +374,13 @@ func (a *cachingAggregator[K, V, A]) emitAllCached() {
 }
 
 // takeClosed removes the windows that start before a time from the cache, and passes them to f in the order of the store.
-func (a *cachingAggregator[K, V, A]) takeClosed(open int64, f func(*cachedKey[K, A], *cachedWindow[A])) {
+func (a *cachingAggregator[A]) takeClosed(open int64, f func(*cachedKey[A], *cachedWindow[A])) {
 	const chunkKeys = 32
 
 	c := a.cache
 	for len(c.starts) > 0 && c.starts[0].start < open {
 		closed := c.starts[0]
-		c.starts[0], c.starts = cachedStart[K, A]{}, c.starts[1:]
+		c.starts[0], c.starts = cachedStart[A]{}, c.starts[1:]
 		closed.sort()
 
 		taken := make([]cachedWindow[A], min(len(closed.keys), chunkKeys))
@@ -365,7 +398,7 @@ func (a *cachingAggregator[K, V, A]) takeClosed(open int64, f func(*cachedKey[K,
 	}
 }
 
-func (c *windowCache[K, A]) dropFirstWindow(k *cachedKey[K, A]) {
+func (c *windowCache[A]) dropFirstWindow(k *cachedKey[A]) {
 	k.windows[0], k.windows = cachedWindow[A]{}, k.windows[1:]
 	c.bytes -= c.windowBytes
 	if len(k.windows) == 0 {
@@ -375,10 +408,10 @@ func (c *windowCache[K, A]) dropFirstWindow(k *cachedKey[K, A]) {
 
 // addToCachedSession adds a record to the last session of its key, or begins a later one. It reports false for any other record,
 // and the cache no longer has the key then.
-func (a *cachingAggregator[K, V, A]) addToCachedSession(key []byte, r record) (added bool) {
+func (a *cachingAggregator[A]) addToCachedSession(key []byte, r record) (added bool) {
 	k := a.cache.keys[string(key)]
 	if k != nil && !a.extendsOnly(k, r.time) {
-		a.base.task.Detached(func() { a.flushKey(k) })
+		a.base.task.Detached(func() { a.flushKeys(k) })
 		a.cache.remove(k)
 		k = nil
 	}
@@ -393,15 +426,15 @@ func (a *cachingAggregator[K, V, A]) addToCachedSession(key []byte, r record) (a
 			stored = sessions[0].id
 			w.id, merged = stored, a.base.merge(&a.base.result, r.key, a.base.store.values.decode(sessions[0].value), nil)
 		}
-		if !a.base.isOpen(max(w.id.time, r.time)) {
+		if !a.base.isOpen(max(w.id.time, r.time)) || merged == nil && a.base.staysNull(r) {
 			return false
 		}
-		w.value = a.addTyped(deref[K](r.key), deref[V](r.value), a.orInitial(merged))
+		w.value = a.add(r.key, r.value, a.start(merged))
 		k = a.addCachedKey(key)
 		k.windows, k.stored, k.aloneFrom = []cachedWindow[A]{w}, stored, min(w.id.suffix, r.time)
 		a.cache.bytes += a.cache.windowBytes
 	} else {
-		k.windows[0].value = a.addTyped(deref[K](r.key), deref[V](r.value), k.windows[0].value)
+		k.windows[0].value = a.add(r.key, r.value, k.windows[0].value)
 	}
 	w := &k.windows[0]
 	w.id, w.timestamp, w.dirty = windowID{max(w.id.time, r.time), min(w.id.suffix, r.time)}, r.time, true
@@ -411,7 +444,7 @@ func (a *cachingAggregator[K, V, A]) addToCachedSession(key []byte, r record) (a
 }
 
 // extendsOnly reports whether a record with a time belongs to the cached session of a key, and connects it with no other.
-func (a *cachingAggregator[K, V, A]) extendsOnly(k *cachedKey[K, A], time int64) bool {
+func (a *cachingAggregator[A]) extendsOnly(k *cachedKey[A], time int64) bool {
 	gap, id := a.base.windows.size, k.windows[0].id
 	if time < id.suffix-gap || time > id.time+gap ||
 		id.time < a.base.store.retainedFrom() || !a.base.isOpen(max(id.time, time)) {

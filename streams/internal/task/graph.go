@@ -36,6 +36,8 @@ type Node struct {
 	Sink   *Topic
 	// Copartitioned says that all topics upstream must have the same number of partitions.
 	Copartitioned bool
+	// TakesMergedUpdates says that a node with stores needs only the last update of each key, and has no clock.
+	TakesMergedUpdates bool
 	// JoinsTables says that its result is a join of two tables.
 	JoinsTables bool
 	// Lookup says that the node looks up the records of its first parent in the tables of the others.
