@@ -491,11 +491,19 @@ func (g *topologyGenerator) timerWindows(f flow[stream]) flow[stream] {
 	})
 }
 
+// aggregateOptions adds a step, and returns the options of its aggregation. Every other step is cached.
+func (g *topologyGenerator) aggregateOptions(step string) []streams.Option {
+	if g.names%2 == 0 {
+		return []streams.Option{streams.As(g.step("%s", step))}
+	}
+	return []streams.Option{streams.As(g.step("%s(cached)", step)), streams.Cached(64)}
+}
+
 func (g *topologyGenerator) aggregate(f flow[stream]) flow[table] {
-	name := streams.As(g.step("aggregate"))
+	options := g.aggregateOptions("aggregate")
 	g.stateful = true
 	sums := then(f, summed(f.records), func(_ *streams.Builder, s stream) table {
-		return streams.Aggregate(s.GroupByKey(), addTo, name)
+		return streams.Aggregate(s.GroupByKey(), addTo, options...)
 	})
 	if g.oneIn(2) {
 		return sums
