@@ -21,7 +21,7 @@ func (c *Config) As(mechanism sasl.Mechanism, authorization string) *Config {
 	return &other
 }
 
-// UseDialer makes all connections to brokers with dial, which replaces the network and TLS.
+// UseDialer makes all connections to brokers and registries with dial, which replaces the network and TLS.
 func (c *Config) UseDialer(dial func(ctx context.Context, network, addr string) (net.Conn, error)) {
 	c.network = dial
 	c.opts = append(slices.Clip(c.opts), kgo.DialTLSConfig(nil), kgo.Dialer(dial))

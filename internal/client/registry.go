@@ -58,6 +58,9 @@ func (c *Config) Registry(properties map[string]string, sameCluster bool) (o reg
 		return o, err
 	}
 	direct := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: o.TLS, IdleConnTimeout: 30 * time.Second}
+	if c.network != nil {
+		direct.Proxy, direct.DialContext = nil, c.network
+	}
 	o.Transport = direct
 	if sameCluster && o.User == "" && o.Token == "" && !strings.Contains(properties[registryclient.KeyURL], "@") {
 		o.Transport = noRedirectLogin{&web{plain: direct, conn: c}}

@@ -19,7 +19,7 @@ type Env struct {
 	Secret func(string) (string, error)
 	// Listen opens a socket like net.Listen.
 	Listen func(network, addr string) (net.Listener, error)
-	// Dial, if it is not nil, replaces the network between a SQL server or a scheduler and the brokers.
+	// Dial, if it is not nil, replaces the network between a SQL server, a registry or a scheduler and the cluster.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Logger receives the service's events.
 	Logger *slog.Logger

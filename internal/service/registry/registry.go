@@ -46,6 +46,9 @@ func New(o Options, env service.Env) (*Registry, error) {
 		return nil, err
 	}
 	config.Name = "klamm-registry"
+	if env.Dial != nil {
+		config.UseDialer(env.Dial)
+	}
 	r := &Registry{
 		o:       o,
 		env:     env,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
 
 // This file is the naive model: each function takes its whole input, and knows nothing of partitions, clocks or failures.
@@ -140,6 +141,9 @@ type window struct {
 	final         bool
 	// sliding windows have no advance either.
 	sliding bool
+	// zone is nil unless the windows tumble by its clock, offset ms after its midnight.
+	zone   *time.Location
+	offset int64
 }
 
 func (w window) isSession() bool { return w.advance == 0 && !w.sliding }
@@ -147,6 +151,8 @@ func (w window) isSession() bool { return w.advance == 0 && !w.sliding }
 func (w window) String() string {
 	text := fmt.Sprintf("hopping(%ds,%ds)", w.size/1000, w.advance/1000)
 	switch {
+	case w.zone != nil:
+		text = fmt.Sprintf("zoned(%dh,%s,%dm)", w.size/hour, w.zone, w.offset/minute)
 	case w.sliding:
 		text = fmt.Sprintf("sliding(%ds)", w.size/1000)
 	case w.isSession():
@@ -168,6 +174,9 @@ func windowKey(key string, start, end int64) string { return fmt.Sprintf("%s@%d/
 func (w window) sums(records []record) []record {
 	if w.sliding {
 		return w.slidingSums(records)
+	}
+	if w.zone != nil {
+		return w.zonedSums(records)
 	}
 
 	var members []record

@@ -82,6 +82,9 @@ func (in *instance) start() {
 		open = in.openServer
 	}
 	serve, err := open(p)
+	if r.push != "" && in == r.fleet[0] {
+		r.reader.subscribe(in)
+	}
 
 	r.processes.Go(func() {
 		defer close(p.ended)

@@ -89,6 +89,8 @@ func TestFixedScenarios(t *testing.T) {
 		"topRows":              withShape(topQuery),
 		"topOfWindows":         withShape(topOfWindowQuery),
 		"topOfGroups":          withShape(topOfGroupsQuery),
+		"avroAndOutliers":      withShape(inAvro(correctedQuery)),
+		"pushInATimeZone":      withShape(pushed(zonedQuery)),
 		"globalTable":          named("addGlobalPartitions"),
 		"snapshot":             withShape(snapshotTopology),
 		"atLeastOnce":          withoutTransactions(),

@@ -327,6 +327,8 @@ func (g queryGenerator) regroupTable(r relation) relation {
 // clause returns what follows WINDOW.
 func (w window) clause(grace int64) string {
 	switch {
+	case w.zone != nil:
+		return w.zonedClause(grace)
 	case w.isSession():
 		return fmt.Sprintf("SESSION (%d MILLISECONDS, GRACE PERIOD %d MILLISECONDS)", w.size, grace)
 	case w.size == w.advance:
@@ -342,6 +344,10 @@ func (w window) parseKey(key []byte) string {
 
 	rest := len(key) - timeBytes
 	start := int64(binary.BigEndian.Uint64(key[rest:]))
+	if w.zone != nil {
+		_, end := w.zonedBounds(start)
+		return windowKey(string(key[:rest]), start, end)
+	}
 	if !w.isSession() {
 		return windowKey(string(key[:rest]), start, start+w.size)
 	}

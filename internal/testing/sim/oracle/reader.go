@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// reader follows the committed records of the output and of the processing log.
+// reader follows the committed records of the output and of the processing log, or the rows of a push query.
 type reader struct {
 	r *run
 	// stop ends the reading until the next start.
@@ -53,10 +53,20 @@ func (rd *reader) add(in *kgo.Record) {
 	if rd.r.keyOf != nil {
 		out.key = rd.r.keyOf(in.Key)
 	}
-	if err := json.Unmarshal(in.Value, &out.row); err != nil && !out.deleted {
+	if !out.deleted && rd.decode(in.Value, &out.row) != nil {
 		out = record{key: fmt.Sprintf("unreadable value %q", in.Value), row: row{N: 1}}
 	}
+	rd.keep(out)
+}
 
+func (rd *reader) decode(value []byte, to *row) error {
+	if rd.r.usesAvro {
+		return rd.r.schemas.decode(value, to)
+	}
+	return json.Unmarshal(value, to)
+}
+
+func (rd *reader) keep(out record) {
 	rd.mu.Lock()
 	defer rd.mu.Unlock()
 	rd.records = append(rd.records, out)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -37,6 +38,7 @@ type run struct {
 	user    sim.Process // the host of the operator and of the clients
 	topics  *topics
 	reader  *reader
+	schemas *schemas // nil without Avro
 
 	fleet     []*instance
 	hosts     int // how many instances there have been
@@ -48,6 +50,8 @@ type run struct {
 
 // newRun returns a run that keeps the state of its instances below dir.
 func newRun(s *scenario, dir string) *run {
+	time.Sleep(milliseconds(s.delay))
+
 	r := &run{scenario: s, dice: dice{rand.New(rand.NewPCG(s.seed, 2))}, dir: dir, journal: &journal{began: time.Now()}}
 	r.reader = &reader{r: r, stop: func() {}}
 
@@ -117,6 +121,11 @@ func (r *run) prepare() error {
 		}
 	}
 
+	if r.usesAvro {
+		if err := r.startRegistry(); err != nil {
+			return err
+		}
+	}
 	if r.isSQL() {
 		return r.topics.create(processingLog, 1)
 	}
@@ -155,7 +164,9 @@ func (r *run) deploy() error {
 		}
 	}
 
-	r.reader.start()
+	if r.push == "" {
+		r.reader.start()
+	}
 	return nil
 }
 
@@ -375,6 +386,11 @@ func (r *run) connect(options ...kgo.Opt) *kgo.Client {
 	return client
 }
 
+// web returns an HTTP client on the user's host.
+func (r *run) web() *http.Client {
+	return &http.Client{Transport: &http.Transport{DialContext: r.user.Dial, DisableKeepAlives: true}}
+}
+
 // close ends all goroutines. The instances still have their network, which lets them end soonest.
 func (r *run) close() {
 	r.cluster.Net.Heal()
@@ -384,9 +400,12 @@ func (r *run) close() {
 			p.cancel()
 		}
 	}
+	r.reader.stop()
+	if r.schemas != nil {
+		r.schemas.stop()
+	}
 	r.processes.Wait()
 
-	r.reader.stop()
 	r.topics.client.Close()
 	r.cluster.Close()
 	for _, host := range r.cluster.Net.Hosts() {

@@ -57,13 +57,16 @@ type deployment struct {
 
 // newScenario returns the scenario of a seed. Consecutive seeds take the hazards in turn, and every other one has none.
 // Every tenth has a query with inner queries, and every twentieth has events that are older than their tables.
-// Another tenth runs without transactions.
+// Another tenth runs without transactions, and another has Avro, a push query, a time zone or outliers.
 func newScenario(seed uint64) *scenario {
 	if all := hazards(); seed%2 == 0 {
 		return all[seed/2%uint64(len(all))].newScenario(seed)
 	}
 	if seed%10 == 9 {
 		return hazard{name: "none", shapes: nestedQueries()}.newScenario(seed)
+	}
+	if seed%10 == 5 {
+		return hazard{name: "none", shapes: variedQueries()}.newScenario(seed)
 	}
 	if seed%10 == 3 {
 		return withoutTransactions().newScenario(seed)
@@ -118,6 +121,8 @@ func (s *scenario) arrivals() []arrival {
 		return []arrival{atOnce}
 	case !s.timed:
 		return []arrival{live}
+	case s.push != "": // it puts only its backlog in order
+		return []arrival{whileDown}
 	case len(s.inputs) > 1: // a running task takes an input for empty until its next fetch, and goes on with the others
 		return []arrival{whileDown}
 	}
@@ -172,6 +177,12 @@ type program struct {
 	// topology is nil for SQL, and statements is empty otherwise.
 	topology   topology
 	statements []string
+	// push is a push query that gives the output instead of a topic, or is empty.
+	push string
+	// usesAvro says that all values are in Avro, and hasDoubles that the column price is a DOUBLE.
+	usesAvro, hasDoubles bool
+	// delay is how many ms later than usual the input's times are, and the run begins.
+	delay int64
 	// isTable says that only the last output record of a key counts.
 	isTable bool
 	// sums says that a record that is processed again changes a row. Only programs without transactions set it.

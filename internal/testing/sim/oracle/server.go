@@ -39,6 +39,9 @@ func (in *instance) openServer(p *process) (serve func(context.Context) error, e
 	if r.hazard.atLeastOnce {
 		properties["processing.guarantee"] = "at_least_once"
 	}
+	if r.usesAvro {
+		properties[sql.KeyRegistryURL] = registryURL
+	}
 	if r.fromEnd {
 		properties["auto.offset.reset"] = "latest"
 	}
@@ -87,7 +90,8 @@ func (in *instance) ask(statement string) (entities []entity, err error) {
 		return nil, err
 	}
 
-	client := http.Client{Transport: &http.Transport{DialContext: in.r.user.Dial, DisableKeepAlives: true}, Timeout: time.Minute}
+	client := in.r.web()
+	client.Timeout = time.Minute
 	response, err := client.Post(in.url()+"/ksql", "application/json", bytes.NewReader(request))
 	if err != nil {
 		return nil, err

@@ -23,6 +23,8 @@ type topics struct {
 	admin  *kadm.Client
 	// sizes has the partitions of the topics that it has created. A deleted one has none.
 	sizes map[string]int32
+	// encode returns the value of an input record.
+	encode func(record) ([]byte, error)
 }
 
 func newTopics(connect func(...kgo.Opt) *kgo.Client) *topics {
@@ -32,7 +34,7 @@ func newTopics(connect func(...kgo.Opt) *kgo.Client) *topics {
 		kgo.ProducerBatchMaxBytes(maxMessageBytes),
 		kgo.UnknownTopicRetries(-1),
 	)
-	return &topics{client: client, admin: kadm.NewClient(client), sizes: map[string]int32{}}
+	return &topics{client: client, admin: kadm.NewClient(client), sizes: map[string]int32{}, encode: record.encode}
 }
 
 // create returns when all partitions have leaders. configs are written as key=value.
@@ -139,7 +141,7 @@ func (t *topics) write(in *input, records []record) error {
 
 	var batch []*kgo.Record
 	for _, r := range records {
-		value, err := r.encode()
+		value, err := t.encode(r)
 		if err != nil {
 			return err
 		}

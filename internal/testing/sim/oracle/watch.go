@@ -34,7 +34,8 @@ func (w *watch) wait(r *run) error {
 
 	w.caughtUp = true
 	for _, in := range r.inputs {
-		if in.topic == lookups || r.topics.sizes[in.topic] == 0 {
+		// Neither a global table nor a push query commits.
+		if in.topic == lookups || r.push != "" || r.topics.sizes[in.topic] == 0 {
 			continue
 		}
 
