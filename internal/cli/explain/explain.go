@@ -1,4 +1,4 @@
-// Package explain is klamm explain, which says in a sentence why a partition, a group or a transaction does not move, and what to do.
+// Package explain is klamm explain, which says in a sentence why a partition, group, transaction or query does not move, and what to do.
 package explain
 
 import (
@@ -18,10 +18,11 @@ import (
 // Command returns klamm explain.
 func Command(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "explain [partition|group|txn] NAME", Short: "Say why a partition, a group or a transaction does not move, and what to do",
-		Long: "Say why a partition, a group or a transaction does not move, and what to do: who holds up the readers of\ncommitted records, which member reads nothing, who holds the records of a share group, which task nobody runs,\nwhich replica lags, why there is no leader.\n\n" +
-			"NAME is a topic, a partition such as orders:3, a group of any type or a transactional id. Without the word before it,\nwhatever has that name is explained. The exit code is 6 if something is stuck.",
-		Example: "  klamm explain orders:3\n  klamm explain group billing\n  klamm explain txn payments-1\n  klamm explain orders -o json",
+		Use: "explain [partition|group|txn|query] NAME", Short: "Say why a partition, group, transaction or query does not move, and what to do",
+		Long: "Say why a partition, group, transaction or query does not move, and what to do: who holds up the readers of\ncommitted records, which member reads nothing, who holds the records of a share group, which task nobody runs,\nwhich replica lags, why there is no leader, why a SQL query has failed or what it waits for.\n\n" +
+			"NAME is a topic, a partition such as orders:3, a group of any type, a transactional id or the id of a query.\nWithout the word before it, whatever has that name is explained. The exit code is 6 if something is stuck.\n" +
+			"For a query, it asks the SQL server in KLAMM_SQL_SERVER, or that of a node on this machine.",
+		Example: "  klamm explain orders:3\n  klamm explain group billing\n  klamm explain txn payments-1\n  klamm explain CTAS_TOTALS_3\n  klamm explain orders -o json",
 	}
 	form := app.OutputFlag(c)
 	c.Args = func(c *cobra.Command, args []string) error {
@@ -31,7 +32,7 @@ func Command(a *app.App) *cobra.Command {
 		case len(args) > 2:
 			return app.Usage(c, "unexpected argument %q", args[2])
 		case len(args) == 2 && !slices.Contains(explain.Kinds, args[0]):
-			return app.Usage(c, "%s is not a kind of thing; it must be partition, group or txn", args[0])
+			return app.Usage(c, "%s is not a kind of thing; it must be partition, group, txn or query", args[0])
 		}
 		return nil
 	}
@@ -41,7 +42,13 @@ func Command(a *app.App) *cobra.Command {
 		if len(args) == 2 {
 			kind = args[0]
 		}
-		causes, err := explain.Name(ctx, cl, kind, name)
+
+		known, err := a.Environment()
+		if err != nil {
+			return err
+		}
+
+		causes, err := explain.NameWithServer(ctx, cl, strings.TrimRight(known.SQL, "/"), kind, name)
 		if err != nil {
 			return err
 		}

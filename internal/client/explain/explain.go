@@ -1,4 +1,4 @@
-// Package explain says in a sentence why a partition, a group or a transaction does not move, and what to do.
+// Package explain says in a sentence why a partition, a group, a transaction or a SQL query does not move, and what to do.
 package explain
 
 import (
@@ -30,7 +30,7 @@ const (
 
 // Cause is one reason why something does not move, or that it does.
 type Cause struct {
-	Kind  string `json:"kind"` // partition, group or txn
+	Kind  string `json:"kind"` // partition, group, txn or query
 	Name  string `json:"name"`
 	State string `json:"state"` // ok, waiting or stuck
 	Why   string `json:"why"`
@@ -38,7 +38,7 @@ type Cause struct {
 }
 
 // Kinds are the words that say what a name means.
-var Kinds = []string{"partition", "group", "txn"}
+var Kinds = []string{"partition", "group", "txn", "query"}
 
 // explainer finds causes.
 type explainer struct {
@@ -46,6 +46,8 @@ type explainer struct {
 	causes []Cause
 	down   map[int32]string // brokers that do not answer; nil unless there is no controller, which leaves the metadata stale
 	watch  *Watch           // nil if it may wait for commits
+
+	sqlServer string // a URL, or ""
 }
 
 // Group explains a group of any type, and the partitions that hold it up.
@@ -56,10 +58,15 @@ func Group(ctx context.Context, cl *client.Client, name string) ([]Cause, error)
 // Name explains a topic, a partition such as orders:3, a group or a transactional id. kind is one of Kinds, or empty for
 // everything that has the name.
 func Name(ctx context.Context, cl *client.Client, kind, name string) ([]Cause, error) {
+	return NameWithServer(ctx, cl, "", kind, name)
+}
+
+// NameWithServer is Name with the URL of a SQL server, or "". It asks that if the name is the id of a query.
+func NameWithServer(ctx context.Context, cl *client.Client, sqlServer, kind, name string) ([]Cause, error) {
 	if kind != "" && !slices.Contains(Kinds, kind) {
-		return nil, failure.Invalid("%s is not a kind of thing; it must be partition, group or txn", kind)
+		return nil, failure.Invalid("%s is not a kind of thing; it must be partition, group, txn or query", kind)
 	}
-	e := &explainer{cl: cl}
+	e := &explainer{cl: cl, sqlServer: sqlServer}
 	if down, leaderless := cl.Config.Outage(ctx); leaderless {
 		e.down = down
 	}
@@ -68,8 +75,8 @@ func Name(ctx context.Context, cl *client.Client, kind, name string) ([]Cause, e
 	for _, of := range []struct {
 		kind    string
 		explain func(context.Context, string) error
-	}{{"partition", e.partitions}, {"group", e.group}, {"txn", e.transaction}} {
-		if kind != "" && kind != of.kind {
+	}{{"partition", e.partitions}, {"group", e.group}, {"txn", e.transaction}, {"query", e.query}} {
+		if kind != "" && kind != of.kind || found && of.kind == "query" { // a server that is down should delay nothing else
 			continue
 		}
 		err := of.explain(ctx, name)

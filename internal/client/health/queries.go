@@ -56,6 +56,30 @@ func (q Query) Summary() QueryState {
 	return QueryState{ID: q.ID, State: q.State, Trouble: q.Trouble()}
 }
 
+// QueryDescription is a persistent query as SHOW QUERIES EXTENDED describes it, on the server that was asked.
+type QueryDescription struct {
+	ID, State string
+	Group     string `json:"consumerGroupId"`
+	// Errors has the latest failure, if there was one.
+	Errors []struct{ ErrorMessage string } `json:"queryErrors"`
+	// Lag is negative if it is unknown.
+	Lag int64 `json:"queryLag"`
+	// Stall says why it makes no progress, or is empty. Waits has what its tasks wait for.
+	Stall    string   `json:"queryStall"`
+	Waits    []string `json:"queryWaits"`
+	Warnings []string `json:"queryWarnings"`
+}
+
+// DescribeQueries is ListQueries with details.
+func DescribeQueries(ctx context.Context, web *http.Client, url string) ([]QueryDescription, error) {
+	var answers []struct{ QueryDescriptions []QueryDescription }
+	if err := askService(ctx, web, url+"/ksql", `{"ksql":"SHOW QUERIES EXTENDED;"}`, &answers); err != nil || len(answers) == 0 {
+		return nil, err
+	}
+
+	return answers[0].QueryDescriptions, nil
+}
+
 // ListQueries asks a SQL server for its persistent queries.
 func ListQueries(ctx context.Context, web *http.Client, url string) ([]Query, error) {
 	var answers []struct{ Queries []Query }

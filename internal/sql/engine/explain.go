@@ -19,6 +19,9 @@ func (x *execution) explain(s *syntax.Explain) (Result, error) {
 	l := x.newListing("queryDescription", "plan")
 	if s.Statement == nil {
 		l.add(entity["statistics"])
+		for _, wait := range entity["queryWaits"].([]string) {
+			l.add(wait)
+		}
 	}
 	for line := range strings.Lines(entity["executionPlan"].(string)) {
 		l.add(strings.TrimSuffix(line, "\n"))
@@ -67,6 +70,8 @@ func (x *execution) queryEntity(q *catalog.Query) object {
 	entity["id"], entity["state"], entity["consumerGroupId"] = q.ID, state.State, q.Application
 	entity["statistics"] = q.ID + ": " + state.String()
 	entity["queryWarnings"] = append([]string{}, state.Warnings...)
+	entity["queryWaits"] = append([]string{}, state.Waits...)
+	entity["queryLag"], entity["queryStall"] = state.Lag, state.Stall
 	if state.Failure != nil {
 		entity["queryErrors"] = []object{{"timestamp": state.FailedAt, "errorMessage": state.Failure.Error(), "type": "UNKNOWN"}}
 	}

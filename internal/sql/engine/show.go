@@ -27,6 +27,8 @@ type QueryState struct {
 	Late, Dropped, Warned int64
 	// Stall says why it makes no progress at the moment, or is empty. A query that is paused by a user has none.
 	Stall string
+	// Waits says what its tasks wait for at the moment, such as their state or a slower task.
+	Waits []string
 	// Warnings says what may have changed its results since this server started it.
 	Warnings []string
 }

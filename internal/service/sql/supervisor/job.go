@@ -96,7 +96,7 @@ func (j *job) state() engine.QueryState {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("topic %s is not compacted, so its retention may delete rows of the table; "+
 			"set its cleanup.policy=compact, then pause and resume the query", j.query.Plan.Sink.Topic))
 	}
-	if warning := j.query.Plan.RoundingWarning(); warning != "" {
+	if warning := roundingWarning(j.query.Plan); warning != "" {
 		s.Warnings = append(s.Warnings, warning)
 	}
 	for _, kind := range []exec.FaultKind{exec.Late, exec.Dropped, exec.Warning} {
@@ -112,12 +112,17 @@ func (j *job) state() engine.QueryState {
 			s.State = engine.QueryError
 		}
 	}
+
+	var tasks []streams.TaskStatus
 	for _, thread := range client.Deref(a).threads {
-		for _, task := range thread.Tasks() {
-			s.Lag += task.Lag
-			s.Stall = cmp.Or(s.Stall, task.Stall)
-		}
+		tasks = append(tasks, thread.Tasks()...)
 	}
+	for _, task := range tasks {
+		s.Lag += task.Lag
+		s.Stall = cmp.Or(s.Stall, task.Stall)
+	}
+	s.Waits = waitsOf(tasks)
+
 	if s.State == engine.QueryError && s.Lag == 0 { // it may have no tasks to ask
 		s.Lag = f.lag
 	}
@@ -125,6 +130,11 @@ func (j *job) state() engine.QueryState {
 		s.Warnings = append(s.Warnings, exec.Advice(w))
 	}
 	return s
+}
+
+func roundingWarning(p *plan.Plan) string {
+	defer recoverPlan(new(error)) // the query's failure reports a damaged plan
+	return p.RoundingWarning()
 }
 
 // awaitingPromotion returns the state of a query that runs in the source of a mirror.
