@@ -56,7 +56,8 @@ func cogroupIn(b *streams.Builder) streams.Cogrouped[string, int64] {
 }
 
 func byRemainder(b *streams.Builder) streams.GroupedTable[string, int64] {
-	return streams.GroupTableBy(numbersIn(b).ToTable(), func(_ string, n int64) (string, int64) { return fmt.Sprint(n % 3), 5*n + 1 })
+	groupOf := func(_ string, n int64) (string, int64) { return fmt.Sprint(n % 3), 5*n + 1 }
+	return streams.GroupTableBy(numbersIn(b).ToTable(), groupOf)
 }
 
 func allAggregations() map[string]aggregation {
@@ -64,7 +65,8 @@ func allAggregations() map[string]aggregation {
 		"count":  func(b *streams.Builder, o ...streams.Option) { writeSome(numbersIn(b).GroupByKey().Count(o...)) },
 		"reduce": func(b *streams.Builder, o ...streams.Option) { writeSome(numbersIn(b).GroupByKey().Reduce(plus, o...)) },
 		"aggregate": func(b *streams.Builder, o ...streams.Option) {
-			writeSome(streams.Aggregate(numbersIn(b).GroupByKey(), keyedPlus, append(o, streams.Initial(func() int64 { return 7 }))...))
+			o = append(o, streams.Initial(func() int64 { return 7 }))
+			writeSome(streams.Aggregate(numbersIn(b).GroupByKey(), keyedPlus, o...))
 		},
 		"two reductions in place": func(b *streams.Builder, o ...streams.Option) {
 			lists := listsIn(b)

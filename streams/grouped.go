@@ -73,8 +73,8 @@ func (g *grouping) reduce(add adder, opts []Option) *table {
 	return g.aggregate(parseOptions(g.stream.b, "Reduce", opts, "As", "Keys", "Values", "Cached"), reducing(add, g.stream.values))
 }
 
-// Aggregate folds the values of each key into an aggregate, which starts as the zero value. It takes the options As, Keys, Values,
-// Initial and Cached.
+// Aggregate folds the values of each key into an aggregate, which starts as the zero value. It takes the options As, Keys,
+// Values, Initial and Cached.
 func Aggregate[K, V, A any](g Grouped[K, V], add func(key K, value V, aggregate A) A, opts ...Option) Table[K, A] {
 	o := parseOptions(g.core.stream.b, "Aggregate", opts, "As", "Keys", "Values", "Initial", "Cached")
 	return Table[K, A]{core: g.core.aggregate(o, folding(initialOf[A](o), add))}

@@ -77,7 +77,8 @@ func (g GroupedTable[K, V]) Count(opts ...Option) Table[K, int64] {
 	return Table[K, int64]{core: g.core.aggregate(o, counting(), countBy(-1))}
 }
 
-// Reduce combines the values of each group. The first value is the first result. It takes the options As, Keys, Values and Cached.
+// Reduce combines the values of each group. The first value is the first result. It takes the options As, Keys, Values
+// and Cached.
 func (g GroupedTable[K, V]) Reduce(add, subtract func(result, value V) V, opts ...Option) Table[K, V] {
 	o := parseOptions(g.core.deltas.stream.b, "Reduce", opts, "As", "Keys", "Values", "Cached")
 	return Table[K, V]{core: g.core.aggregate(o, reducing(reducerOf(add), g.core.values), reducerOf(subtract))}

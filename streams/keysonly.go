@@ -28,6 +28,6 @@ func emptyValues(of *dataType) *refSerde {
 // needValues refuses the option KeysOnly for an operator that reads the values of a grouping.
 func (g *grouping) needValues(operator string) {
 	if g.keysOnly {
-		g.stream.b.graph().Errorf("%s needs the values that the option KeysOnly leaves out; group the stream again without it", operator)
+		g.stream.b.graph().Errorf("%s needs the values that KeysOnly leaves out; group the stream again without it", operator)
 	}
 }

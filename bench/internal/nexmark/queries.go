@@ -55,7 +55,8 @@ func Topology(query, results string, input []string, inJSON bool) *streams.Build
 		highest(streams.Window(from(input[0]).GroupByKey(), streams.Hopping(window, window/5).Final()).Count(stored("counts")...))
 	case "q7": // highest bid
 		prices := streams.MapValues(from(input[0]), func(e Event) int64 { return e.Price }).GroupByKey()
-		highest(streams.Window(prices, streams.Tumbling(window).Final()).Reduce(func(a, b int64) int64 { return max(a, b) }, stored("prices")...))
+		windows := streams.Window(prices, streams.Tumbling(window).Final())
+		highest(windows.Reduce(func(a, b int64) int64 { return max(a, b) }, stored("prices")...))
 	case "q8": // new users who sell
 		within := streams.JoinWindow{Before: window, After: window, Grace: grace}
 		streams.JoinStreams(streams.SelectKey(from(input[0]), byPerson), from(input[1]), within, combine, streams.As("sellers")).To(results, events)

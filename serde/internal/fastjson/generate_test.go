@@ -77,8 +77,8 @@ func typesOf(values ...any) (types []reflect.Type) {
 
 var (
 	plainLeaves = append(typesOf(false, "", "", 0, int8(0), int16(0), int32(0), int64(0), uint(0), uint8(0), uint16(0), uint32(0),
-		uint64(0), float32(0), 0.0, 0.0, []byte{}, label(""), octet(0), octets{}, time.Time{}, time.Second, struct{}{}, withHidden{}),
-		reflect.TypeFor[any]())
+		uint64(0), float32(0), 0.0, 0.0, []byte{}, label(""), octet(0), octets{}, time.Time{}, time.Second, struct{}{},
+		withHidden{hidden: hidden{private: 1}}), reflect.TypeFor[any]())
 	otherLeaves = append(typesOf(byValue{}, byPointer{}, asText(0), appended(0), oddZero(0), tree{}, withPointer{}, withMethod{},
 		json.Number(""), json.RawMessage{}, uintptr(0), 1i, make(chan int)), reflect.TypeFor[error]())
 
@@ -156,7 +156,8 @@ func (g generator) newStruct(depth int) reflect.Type {
 		}
 
 		f.Type = g.newType(g.IntN(depth))
-		f.Tag = reflect.StructTag(`json:"` + pickMostly(g, plainNames, otherNames) + pickMostly(g, plainOptions, otherOptions) + `"`)
+		tag := pickMostly(g, plainNames, otherNames) + pickMostly(g, plainOptions, otherOptions)
+		f.Tag = reflect.StructTag(`json:"` + tag + `"`)
 		if g.oneIn(8) {
 			f.Type, f.Anonymous = g.newStruct(max(depth-1, 1)), true
 			f.Tag = pickMostly(g, []reflect.StructTag{""}, []reflect.StructTag{f.Tag})
@@ -174,7 +175,8 @@ func (g generator) fill(v reflect.Value) {
 	switch t := v.Type(); {
 	case t == reflect.TypeFor[time.Time]():
 		zone := pickMostly(g, []int{0, 3600, -19800}, []int{1, 24 * 3600, -100 * 3600})
-		at := time.Unix(pickMostly(g, []int64{0, g.Int64N(1 << 33)}, []int64{-62135596800, -1 << 36, 1 << 38}), g.Int64N(1e9)>>g.IntN(40))
+		seconds := pickMostly(g, []int64{0, g.Int64N(1 << 33)}, []int64{-62135596800, -1 << 36, 1 << 38})
+		at := time.Unix(seconds, g.Int64N(1e9)>>g.IntN(40))
 		v.Set(reflect.ValueOf(at.In(time.FixedZone("", zone))))
 	case t.Kind() == reflect.Bool:
 		v.SetBool(true)
