@@ -17,7 +17,7 @@ import (
 	"github.com/klamm/klamm"
 	"github.com/klamm/klamm/flow"
 	"github.com/klamm/klamm/flow/kafka"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/kgotxn"
 )
 
 type (
@@ -267,13 +267,13 @@ func TestASourceReadsOnlyCommittedTransactionsAndCommitsPastTheirMarkers(t *test
 		}
 
 		begin("aborted")
-		f.must(transact.End(f.Context(), producer, false))
+		f.must(kgotxn.End(f.Context(), producer, false))
 		begin("committed")
-		f.must(transact.End(f.Context(), producer, true))
+		f.must(kgotxn.End(f.Context(), producer, true))
 		begin("open")
 		defer f.start(flow.ToChan(received))()
 		expect("committed", 4)
-		f.must(transact.End(f.Context(), producer, true))
+		f.must(kgotxn.End(f.Context(), producer, true))
 		expect("open", 6)
 	})
 }

@@ -63,6 +63,15 @@ func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) 
 	return &Client{cl, admin, c.Timeout, c.Now, c}, nil
 }
 
+// ConnectPlain is Connect for a caller that only needs the library's client.
+func (c *Config) ConnectPlain(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+	cl, err := c.Connect(ctx, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return cl.Client, nil
+}
+
 // WrapConns returns an option for Connect that passes every connection through wrap, above TLS.
 func WrapConns(wrap func(net.Conn) net.Conn) kgo.Opt { return connWrapper{kgo.WithHooks(), wrap} }
 

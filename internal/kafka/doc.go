@@ -8,10 +8,9 @@
 //   - backlog: the sizes from which a stream application has a backlog; the oracle lowers them (backlog.go)
 //   - fetch: the one reader that sends Fetch requests itself; reports a recreated topic, added partitions, trimmed or
 //     truncated logs, and slow links (fetcher.go, link.go)
-//   - transact: the services' transactional producer, on franz-go's: fencing, records, a group's offsets, commit and
-//     abort (producer.go)
-//   - produce: the writer of streams and SQL, which encodes records straight into batches and sends Produce requests
-//     itself (writer.go, sender.go)
+//   - produce: the one transactional producer, which encodes records straight into batches and sends Produce requests
+//     itself; splits refused batches, and adapts to quotas (writer.go, sender.go, quota.go)
+//   - kgotxn: ends a transaction of franz-go's own producer safely, for tools and tests (end.go)
 //   - member: a member of a classic group whose protocol belongs to the caller (classic.go, stay.go)
 //   - incarnation: whether a cluster comes from a restore point, so that a client's own state may be ahead
 //     (incarnation.go)

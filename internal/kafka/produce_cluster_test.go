@@ -39,13 +39,15 @@ type cluster struct {
 	protocol protocol
 	access   []kgo.Opt
 	broker   *klamm.Broker // nil if it has several nodes
+
+	maxBatchBytes int // what the next writer believes
 }
 
 func withEach(t *testing.T, protocols []protocol, test func(*cluster)) {
 	t.Parallel()
 	for _, p := range protocols {
 		t.Run(fmt.Sprint("protocol=", p), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { test(&cluster{T: t, protocol: p}) })
+			synctest.Test(t, func(t *testing.T) { test(&cluster{T: t, protocol: p, maxBatchBytes: batchBytes}) })
 		})
 	}
 }
@@ -131,10 +133,11 @@ func (c *cluster) open() *writer { return c.openWith(kgo.NoCompression()) }
 
 func (c *cluster) openWith(codec kgo.CompressionCodec) *writer {
 	o := produce.Options{
-		Connect:     c.connect,
+		Connect: func(opts ...kgo.Opt) (*kgo.Client, error) {
+			return c.connect(append(opts, kgo.ProducerBatchCompression(codec))...)
+		},
 		Timeout:     5 * time.Minute,
 		BufferBytes: 16 * batchBytes,
-		Compression: codec,
 		Partitioner: partitionByKey,
 	}
 	if c.protocol != idempotent {
@@ -147,7 +150,7 @@ func (c *cluster) openWith(codec kgo.CompressionCodec) *writer {
 
 	w := &writer{Writer: opened, ctx: c.Context(), topics: map[string]*produce.Topic{}, told: map[place]int64{}}
 	for _, name := range []string{"a", "b"} {
-		w.topics[name] = w.NewTopic(name, batchBytes, func(partition int32, offset int64, timestamps []int64) {
+		w.topics[name] = w.Topic(name, c.maxBatchBytes, func(partition int32, offset int64, timestamps []int64) {
 			for i, timestamp := range timestamps {
 				w.told[place{name, partition, offset + int64(i)}] = timestamp
 			}

@@ -13,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/produce"
 )
 
 func (c *cluster) expectFailure(err error, topic string, cause error) {
 	c.Helper()
-	failed, ok := errors.AsType[*transact.WriteError](err)
+	failed, ok := errors.AsType[*produce.WriteError](err)
 	if !ok || failed.Topic != topic || !errors.Is(err, cause) {
 		c.Fatalf("got %v; want %v for topic %s", err, cause, topic)
 	}
@@ -170,8 +170,8 @@ func TestALargeRecordThatDoesNotCompressIsSentAsItIs(t *testing.T) {
 		value := make([]byte, limit-75)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(value)
 
+		c.maxBatchBytes = limit
 		w := c.openWith(kgo.GzipCompression())
-		w.topics["a"] = w.NewTopic("a", limit, nil)
 		values := []string{strings.Repeat("x", 1000), string(value), "after"}
 		for _, v := range values {
 			w.send("a", v)
@@ -194,7 +194,7 @@ func TestOffsetsCountOnlyWithTheirTransaction(t *testing.T) {
 		for offset, end := range []func(context.Context) error{w.Commit, w.Commit, w.Abort} {
 			topic := kmsg.TxnOffsetCommitRequestTopic{Topic: "b", TopicID: topics["b"].ID}
 			topic.Partitions = []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(offset), LeaderEpoch: -1}}
-			offsets := transact.Offsets{Group: "g", Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{topic}}
+			offsets := produce.Offsets{Group: "g", Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{topic}}
 
 			w.send("a", "result")
 			c.must(w.Flush(c.Context()))

@@ -18,7 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/foundation/text"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/kgotxn"
 )
 
 // producerPerfTool measures how fast records are sent.
@@ -172,7 +172,7 @@ func (r *run) measureProducer(cl *client.Client, payload func(int64) []byte, tra
 			return nil
 		}
 		transaction = time.Time{}
-		return transact.End(r.ctx, cl.Client, true)
+		return kgotxn.End(r.ctx, cl.Client, true)
 	}
 	for i := int64(0); i < n && recordcmd.Pace(r.ctx, began, i, max(rate, 0)) && r.ctx.Err() == nil; i++ {
 		if transactional && transaction.IsZero() {

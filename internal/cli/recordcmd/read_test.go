@@ -25,7 +25,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/kgotxn"
 )
 
 // cluster is a broker with a client and an App that is connected to it.
@@ -146,7 +146,7 @@ func TestARangeThatEndsInControlRecordsOrAbortedOnesEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := transact.End(ctx, tx, bool(end)); err != nil {
+		if err := kgotxn.End(ctx, tx, bool(end)); err != nil {
 			t.Fatal(err)
 		}
 		// The coordinator answers before it writes the marker.

@@ -111,7 +111,7 @@ func (u *update) write(ctx context.Context, records []Record, revision int64) er
 	l := u.log
 	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
-	// The library does not give up a record that is in flight, unless its client is closed.
+	// Some of the library's requests end only with their client.
 	defer context.AfterFunc(ctx, l.writer.Close)()
 	first, last, err := l.writer.produce(ctx, records)
 	if err != nil {

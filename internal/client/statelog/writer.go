@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,55 +14,75 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/kafka/mirrored"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/produce"
 )
 
 // transactionTimeout limits one write.
 const transactionTimeout = 10 * time.Second
 
 // writer is a transactional producer that has fenced all earlier ones.
-type writer struct{ *transact.Producer }
+type writer struct {
+	*produce.Writer
+	topic *produce.Topic
+	first int64 // the offset of the transaction's first record, or -1
+}
 
 // openWriter creates the topic if necessary, and fences all other writers. That also ends their open transactions.
 func openWriter(ctx context.Context, o Options, guard *Guard) (*writer, error) {
 	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
-	cl, err := o.Client.Connect(ctx, append(transact.Options(o.TransactionalID, transactionTimeout),
-		kgo.DefaultProduceTopic(o.Topic),
-		kgo.ProducerLinger(0),
-		kgo.ProducerBatchMaxBytes(o.MaxRecordBytes),
-		kgo.ProduceRequestTimeout(requestTimeout),
-		kgo.RequestTimeoutOverhead(requestTimeout),
-	)...)
-	if err != nil {
+
+	if err := prepareTopic(ctx, o, guard); err != nil {
 		return nil, err
 	}
-	w := &writer{transact.NewProducer(cl.Client)}
-	defer context.AfterFunc(ctx, w.Close)()
-	if err := ensureTopic(ctx, cl, o, guard); err != nil {
-		w.Close()
-		if IsTopicError(err) || mirrored.IsError(err) {
-			return nil, err
-		}
-		return nil, fmt.Errorf("topic %s: %w", o.Topic, err)
-	}
-	if err := w.Fence(ctx); err != nil {
-		w.Close()
+
+	opened, err := produce.Open(ctx, produce.Options{
+		Connect: func(opts ...kgo.Opt) (*kgo.Client, error) {
+			return o.Client.ConnectPlain(ctx, append(opts, kgo.RequestTimeoutOverhead(requestTimeout))...)
+		},
+		TransactionalID: o.TransactionalID,
+		Timeout:         transactionTimeout,
+	})
+	if err != nil {
 		return nil, fmt.Errorf("transactional id %s: %w (a cluster needs as many brokers as transaction.state.log.replication.factor says)",
 			o.TransactionalID, err)
 	}
+
+	w := &writer{Writer: opened}
+	w.topic = w.Topic(o.Topic, int(o.MaxRecordBytes), func(_ int32, offset int64, _ []int64) {
+		if w.first < 0 {
+			w.first = offset
+		}
+	})
 	return w, nil
+}
+
+// prepareTopic calls ensureTopic with a client of its own.
+func prepareTopic(ctx context.Context, o Options, guard *Guard) error {
+	cl, err := o.Client.Connect(ctx, kgo.RequestTimeoutOverhead(requestTimeout))
+	if err != nil {
+		return err
+	}
+	closeClient := sync.OnceFunc(cl.Close)
+	defer closeClient()
+	defer context.AfterFunc(ctx, closeClient)()
+
+	err = ensureTopic(ctx, cl, o, guard)
+	if err == nil || IsTopicError(err) || mirrored.IsError(err) {
+		return err
+	}
+	return fmt.Errorf("topic %s: %w", o.Topic, err)
 }
 
 // produce begins a transaction with the records, and returns the first and the last offset.
 func (w *writer) produce(ctx context.Context, records []Record) (first, last int64, err error) {
-	batch := client.Map(records, func(r Record) *kgo.Record { return &kgo.Record{Key: r.Key, Value: r.Value} })
-	for _, r := range batch {
-		w.Send(ctx, r)
+	w.first = -1
+	for _, r := range records {
+		w.Append(ctx, w.topic, &kgo.Record{Key: r.Key, Value: r.Value})
 	}
 
 	err = w.Flush(ctx)
-	if failed, ok := errors.AsType[*transact.WriteError](err); ok {
+	if failed, ok := errors.AsType[*produce.WriteError](err); ok {
 		err = failed.Err // Update names the topic
 	}
 
@@ -70,10 +91,8 @@ func (w *writer) produce(ctx context.Context, records []Record) (first, last int
 		return 0, 0, ErrTooLarge
 	case err != nil:
 		return 0, 0, err
-	case batch[0].Offset < 0:
-		return 0, 0, errors.New("the broker did not tell the offset of a repeated record")
 	}
-	return batch[0].Offset, batch[len(batch)-1].Offset, nil
+	return w.first, w.topic.End(0) - 1, nil
 }
 
 // ensureTopic creates the topic if it has never existed, or checks that the existing one keeps its records.

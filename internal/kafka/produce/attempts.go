@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
@@ -23,22 +24,23 @@ var errIncomplete = errors.New("the broker's response is incomplete")
 
 // attempts decides whether and when a request is repeated.
 type attempts struct {
-	deadline     time.Time
-	missingSince map[*Topic]time.Time
+	deadline     time.Time // zero without a limit
+	missingSince time.Time
 	delays       backoff.Backoff
 }
 
 func newAttempts(timeout time.Duration) *attempts {
-	return &attempts{
-		deadline:     time.Now().Add(timeout),
-		missingSince: map[*Topic]time.Time{},
-		delays:       backoff.New(firstRetryDelay, maxRetryDelay),
+	a := &attempts{delays: backoff.New(firstRetryDelay, maxRetryDelay)}
+	if timeout > 0 {
+		a.deadline = time.Now().Add(timeout)
 	}
+	return a
 }
 
 // allow reports whether to try again after an error.
 func (a *attempts) allow(err error) bool {
-	if errors.Is(err, errRecreated) || time.Now().After(a.deadline) {
+	isLate := !a.deadline.IsZero() && time.Now().After(a.deadline)
+	if isLate || errors.Is(err, errRecreated) || errors.Is(err, kgo.ErrClientClosed) {
 		return false
 	}
 
@@ -46,16 +48,16 @@ func (a *attempts) allow(err error) bool {
 }
 
 // staysMissing takes the result of describing a topic, and reports whether the brokers have not known it for too long.
-func (a *attempts) staysMissing(t *Topic, err error) bool {
+func (a *attempts) staysMissing(err error) bool {
 	if !errors.Is(err, kerr.UnknownTopicOrPartition) {
-		delete(a.missingSince, t)
+		a.missingSince = time.Time{}
 		return false
 	}
 
-	if a.missingSince[t].IsZero() {
-		a.missingSince[t] = time.Now()
+	if a.missingSince.IsZero() {
+		a.missingSince = time.Now()
 	}
-	return time.Since(a.missingSince[t]) > missingTopicTimeout
+	return time.Since(a.missingSince) > missingTopicTimeout
 }
 
 // wait sleeps until the next attempt. It returns false if ctx has ended.

@@ -3,13 +3,13 @@ package produce
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/kafka/transact"
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
@@ -21,29 +21,38 @@ const (
 	minRecordBytes = 400
 )
 
-// batch has consecutive records of a partition. It takes more until the sender removes it from the partition's queue.
+// batch has consecutive records of a partition.
 type batch struct {
 	partition  *partition
 	builder    record.Builder
+	sequence   int32   // of the first record
 	timestamps []int64 // only for a topic with onWritten
 	bytes      int     // its share of the writer's buffer
 	buffer     *[]byte // the builder's memory
+	lastBytes  int     // the key and the value of the last record
+	lingerEnd  time.Time
+	sealed     bool // it has been sent, so it must not change
 
-	// The sender sets these.
+	// These belong to the request while the batch is in flight.
 	encoded    []byte
-	offset     int64
-	err        error // of the last attempt
-	unanswered bool  // an attempt may still be on its way
+	result     result // of the last attempt
+	unanswered bool   // an attempt may still be on its way
 }
 
-func newBatch(p *partition, id transact.Identity) *batch {
-	b := &batch{partition: p}
-	b.builder.Reset(nil, record.BuilderOptions{
-		LeaderEpoch:   record.NoLeaderEpoch,
-		Producer:      &record.Producer{ID: id.ProducerID, Epoch: id.Epoch, Sequence: p.sequence},
-		Transactional: id.TransactionalID != "",
-	})
+func newBatch(p *partition, id identity, sequence int32) *batch {
+	o := record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch, Transactional: id.TransactionalID != ""}
+	if id.ProducerID != record.NoProducerID {
+		o.Producer = &record.Producer{ID: id.ProducerID, Epoch: id.Epoch, Sequence: sequence}
+	}
+
+	b := &batch{partition: p, sequence: sequence}
+	b.builder.Reset(nil, o)
 	return b
+}
+
+// hasRoom reports whether a record of some size surely fits.
+func (b *batch) hasRoom(size int) bool {
+	return !b.sealed && b.builder.SizeWith(nil, nil, size) <= b.partition.topic.batchBytes
 }
 
 // reserve makes room for a record of some size.
@@ -67,6 +76,12 @@ func (b *batch) add(r *kgo.Record) int {
 	}
 
 	b.builder.Append(timestamp, r.Key, r.Value, headersOf(r)...)
+	return b.noteRecord(timestamp, len(r.Key)+len(r.Value))
+}
+
+// noteRecord accounts for the builder's last record, and returns how much more of the buffer the batch takes.
+func (b *batch) noteRecord(timestamp int64, bytes int) int {
+	b.lastBytes = bytes
 	if b.partition.topic.onWritten != nil {
 		b.timestamps = append(b.timestamps, timestamp)
 	}
@@ -76,8 +91,46 @@ func (b *batch) add(r *kgo.Record) int {
 	return b.bytes - before
 }
 
-// encode completes the batch. compressor may be nil.
+// split returns the records in batches of their topic's current size, with the same sequences. b is of no further use.
+func (b *batch) split(id identity, buffers *bufferPool) (pieces []*batch) {
+	var piece *batch
+	sequence := b.sequence
+
+	plain, _ := b.builder.Finish() // only its compression could fail
+	err := plain.Each(nil, len(plain), func(r record.Record) error {
+		size := len(r.Key) + len(r.Value) + len(r.Headers)
+		if piece == nil || !piece.hasRoom(size) {
+			piece = newBatch(b.partition, id, sequence)
+			pieces = append(pieces, piece)
+		}
+
+		r.Offset = int64(piece.builder.Count())
+		piece.reserve(size, buffers)
+		piece.builder.AppendRecord(r)
+		piece.noteRecord(r.Timestamp, len(r.Key)+len(r.Value))
+		sequence = nextSequence(sequence)
+		return nil
+	})
+	if err != nil {
+		panic(fmt.Sprintf("produce: a batch cannot be read again: %v", err))
+	}
+
+	pieces[0].unanswered = b.unanswered
+	buffers.put(b.buffer)
+	return pieces
+}
+
+// tooLarge adds the size of the last record to a refusal.
+func (b *batch) tooLarge(refusal error) error {
+	return fmt.Errorf("%w; a record has %d bytes", refusal, b.lastBytes)
+}
+
+// encode completes the batch, unless an earlier attempt has. compressor may be nil.
 func (b *batch) encode(compressor kgo.Compressor) {
+	if b.encoded != nil {
+		return
+	}
+
 	plain, _ := b.builder.Finish() // only its compression could fail
 	b.encoded = plain
 	if compressor == nil {
@@ -97,7 +150,7 @@ func (b *batch) encode(compressor kgo.Compressor) {
 	fields.Length -= int32(saved)
 	fields.Records = compressed
 
-	b.encoded = fields.AppendTo(plain[:0])
+	b.encoded = fields.AppendTo(make([]byte, 0, len(plain)-saved)) // a split needs the plain records
 	record.Batch(b.encoded).Seal()
 }
 

@@ -16,7 +16,6 @@ const (
 	// replicationTimeout is how long a leader waits for its followers.
 	replicationTimeout = 5 * time.Second
 
-	acksAll = -1
 	// firstVersionWithTopicIDs is the version of Produce from which topics have no names.
 	firstVersionWithTopicIDs = 13
 )
@@ -26,7 +25,18 @@ type request struct {
 	message *kmsg.ProduceRequest
 	batches map[topicPartition]*batch
 	names   map[[16]byte]string // of the topics, by id
+	// throttle is how long the leader wants no other request.
+	throttle time.Duration
 }
+
+// result is the outcome of an attempt to write a batch.
+type result struct {
+	offset int64
+	err    error
+	hint   leadership // with a refusal, the partition's leader if the broker knows it
+}
+
+func failed(err error) result { return result{err: err, hint: leadership{id: noLeader}} }
 
 type topicPartition struct {
 	topic     string
@@ -35,7 +45,6 @@ type topicPartition struct {
 
 func newRequest(transactionalID string) *request {
 	message := kmsg.NewPtrProduceRequest()
-	message.Acks = acksAll
 	message.TimeoutMillis = int32(replicationTimeout.Milliseconds())
 	if transactionalID != "" {
 		message.TransactionID = &transactionalID
@@ -57,18 +66,32 @@ func (q *request) add(b *batch) {
 	}
 
 	topic := &q.message.Topics[i]
-	topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p.index, Records: b.encoded})
+	topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p.index})
 }
 
-// send sets the result of each batch.
+// send sets the result of each batch, which must be encoded. The client sets the request's acks.
 func (q *request) send(ctx context.Context, leader *kgo.Broker) {
+	for _, topic := range q.message.Topics {
+		for i, p := range topic.Partitions {
+			topic.Partitions[i].Records = q.batches[topicPartition{topic.Topic, p.Partition}].encoded
+		}
+	}
+
 	resp, err := q.message.RequestWith(ctx, leader)
 	for _, b := range q.batches {
-		b.err = cmp.Or(err, errIncomplete)
+		b.result = failed(cmp.Or(err, errIncomplete))
 		b.unanswered = b.unanswered || err != nil
+		if err == nil && q.message.Acks == 0 {
+			b.result = result{} // no response follows
+		}
 	}
 	if err != nil {
 		return
+	}
+
+	// Older brokers have delayed the response instead.
+	if millis, isAhead := resp.Throttle(); isAhead {
+		q.throttle = time.Duration(max(millis, 0)) * time.Millisecond
 	}
 
 	for _, topic := range resp.Topics {
@@ -77,10 +100,10 @@ func (q *request) send(ctx context.Context, leader *kgo.Broker) {
 			name = q.names[topic.TopicID]
 		}
 
-		for _, result := range topic.Partitions {
-			if b := q.batches[topicPartition{name, result.Partition}]; b != nil {
-				b.offset = result.BaseOffset
-				b.err = errorOf(&result)
+		for _, p := range topic.Partitions {
+			if b := q.batches[topicPartition{name, p.Partition}]; b != nil {
+				hint := leadership{id: p.CurrentLeader.LeaderID, epoch: p.CurrentLeader.LeaderEpoch}
+				b.result = result{offset: p.BaseOffset, err: errorOf(&p), hint: hint}
 			}
 		}
 	}

@@ -1,10 +1,8 @@
 package produce
 
 import (
-	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,160 +13,242 @@ import (
 // linger is how long a batch waits for more records, unless the caller waits for it.
 const linger = 10 * time.Millisecond
 
-// runSender sends one round after another, until ctx ends. A round has the oldest queued batch of each partition.
-func (w *Writer) runSender(ctx context.Context) {
-	for {
-		select {
-		case <-w.queued:
-		case <-ctx.Done():
+// leader is a broker that leads partitions. Each has its own request in flight, so a slow one delays no other.
+type leader struct {
+	id             int32
+	busy           bool // a request is in flight
+	throttledUntil time.Time
+}
+
+// dispatch sends a request to each leader that is free and has a batch that is due. Whatever may make one due calls it, and the
+// timer does for those that only have to wait. mu is held.
+func (w *Writer) dispatch() {
+	now := time.Now()
+	requests := map[*leader]*request{}
+
+	for _, p := range w.pending {
+		if w.failure != nil {
 			return
 		}
-
-		select {
-		case <-w.hurry:
-		case <-time.After(linger):
+		if w.isDue(p, now) && requests[p.leader] == nil {
+			requests[p.leader] = newRequest(w.o.TransactionalID)
 		}
+	}
+	if w.failure != nil {
+		return
+	}
 
-		if round := w.beginRound(); len(round) > 0 {
-			w.endRound(round, w.deliver(ctx, round))
+	// The other batches of these leaders need not linger, because they cost no request.
+	for _, p := range w.pending {
+		if q := requests[p.leader]; q != nil && !p.inFlight && !p.outdated && !p.retryAt.After(now) {
+			q.add(w.takeBatch(p))
 		}
+	}
+
+	for l, q := range requests {
+		l.busy = true
+		w.running.Go(func() { w.deliver(l, q) })
 	}
 }
 
-func (w *Writer) beginRound() (round []*batch) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// isDue reports whether a partition's oldest batch should be sent now. If not, it makes sure that another dispatch follows.
+func (w *Writer) isDue(p *partition, now time.Time) bool {
+	switch {
+	case p.inFlight:
+		return false
+	case p.retryAt.After(now):
+		w.dispatchAt(p.retryAt)
+		return false
+	case p.outdated:
+		w.findLeaders(p.topic)
+		return false
+	case p.leader == nil:
+		w.retryLater(p, kerr.LeaderNotAvailable)
+		return false
+	}
 
-	for _, p := range w.pending {
-		b := p.batches[0]
-		p.batches = slices.Delete(p.batches, 0, 1)
-		round = append(round, b)
+	b := p.batches[0]
+	if !b.sealed && len(p.batches) == 1 && !w.isHurried() && b.lingerEnd.After(now) {
+		w.dispatchAt(b.lingerEnd)
+		return false
+	}
 
-		w.queuedBytes -= b.bytes
-		w.inFlightBytes += b.bytes
-		p.topic.ageChecked = false
+	// Records that may go anywhere must not pile up before a slow leader.
+	if p.topic.sticky == p {
 		p.topic.sticky = nil
 	}
 
-	// The signals so far were about these batches.
-	dropWake(w.queued)
-	dropWake(w.hurry)
-
-	w.pending = slices.DeleteFunc(w.pending, func(p *partition) bool { return len(p.batches) == 0 })
-	if len(w.pending) > 0 {
-		cadence.Wake(w.queued)
-		cadence.Wake(w.hurry)
+	// The library would wait too, but hold up all other requests to this broker, such as a commit.
+	if p.leader.throttledUntil.After(now) {
+		w.dispatchAt(p.leader.throttledUntil)
+		return false
 	}
-	return round
+	return !p.leader.busy
 }
 
-// deliver sends batches until all are acknowledged, or one has failed for good.
-func (w *Writer) deliver(ctx context.Context, round []*batch) error {
-	for _, b := range round {
+// isHurried reports whether batches must not linger. One half of the window fills while the other is in flight.
+func (w *Writer) isHurried() bool { return w.waiting || w.queuedBytes >= w.window.bytes/2 }
+
+// dispatchAt sets the timer, unless it fires earlier anyway. mu is held.
+func (w *Writer) dispatchAt(at time.Time) {
+	if w.timerAt.IsZero() || at.Before(w.timerAt) {
+		w.timerAt = at
+		w.timer.Reset(time.Until(at))
+	}
+}
+
+func (w *Writer) onTimer() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	w.timerAt = time.Time{}
+	w.dispatch()
+}
+
+// takeBatch returns a partition's oldest batch for a request. mu is held.
+func (w *Writer) takeBatch(p *partition) *batch {
+	if b := p.batches[0]; !b.sealed && b.builder.Size() > p.topic.batchBytes && b.builder.Count() > 1 {
+		w.split(p)
+	}
+
+	b := p.batches[0]
+	if !b.sealed {
+		b.sealed = true
+		w.queuedBytes -= b.bytes
+	}
+
+	p.inFlight = true
+	p.topic.ageChecked = false
+	if p.topic.sticky == p {
+		p.topic.sticky = nil
+	}
+	return b
+}
+
+// split replaces a partition's oldest batch with some that have its topic's current size. mu is held.
+func (w *Writer) split(p *partition) {
+	whole := p.batches[0]
+	pieces := whole.split(w.txn.identity, &w.buffers)
+	p.batches = slices.Replace(p.batches, 0, 1, pieces...)
+
+	growth := -whole.bytes
+	for _, b := range pieces {
+		growth += b.bytes
+	}
+	w.queuedBytes += growth
+	w.bufferedBytes += growth
+}
+
+// deliver makes one attempt to write the batches of a request.
+func (w *Writer) deliver(l *leader, q *request) {
+	for _, b := range q.batches {
 		b.encode(w.compressor)
 	}
-
-	unsent := slices.Clone(round)
-	attempts := newAttempts(w.o.Timeout)
-	for {
-		if w.addPartitions(ctx, unsent) {
-			w.sendToLeaders(ctx, unsent)
-		}
-
-		unsent = slices.DeleteFunc(unsent, func(b *batch) bool { return b.err == nil })
-		if len(unsent) == 0 {
-			return nil
-		}
-
-		if err := w.prepareRetry(ctx, unsent, attempts); err != nil {
-			return err
-		}
-	}
-}
-
-// sendToLeaders makes one attempt, and sets the result of each batch.
-func (w *Writer) sendToLeaders(ctx context.Context, batches []*batch) {
-	requests := map[int32]*request{}
-
-	w.mu.Lock()
-	for _, b := range batches {
-		leader := b.partition.leader
-		if leader == noLeader {
-			b.err = kerr.LeaderNotAvailable
-			continue
-		}
-
-		if requests[leader] == nil {
-			requests[leader] = newRequest(w.o.TransactionalID)
-		}
-		requests[leader].add(b)
-	}
-	w.mu.Unlock()
-
-	var inFlight sync.WaitGroup
-	for leader, q := range requests {
-		inFlight.Go(func() { q.send(ctx, w.cl.Broker(int(leader))) })
-	}
-	inFlight.Wait()
-}
-
-// prepareRetry waits, and looks up the leaders of batches that have failed. It returns an error if one may not be repeated.
-func (w *Writer) prepareRetry(ctx context.Context, failed []*batch, attempts *attempts) error {
-	outdated := map[*Topic]bool{}
-	for _, b := range failed {
-		if !attempts.allow(b.err) {
-			return b.partition.topic.writeError(b.err)
-		}
-		if !errors.Is(b.err, kerr.ConcurrentTransactions) {
-			outdated[b.partition.topic] = true
-		}
-	}
-
-	delay := failed[0].partition.topic.writeError(failed[0].err)
-	w.mu.Lock()
-	w.delay = delay
-	w.mu.Unlock()
-
-	if !attempts.wait(ctx) {
-		return delay
-	}
-
-	for t := range outdated {
-		_, err := w.describe(ctx, t)
-		if attempts.staysMissing(t, err) || err != nil && !attempts.allow(err) {
-			return t.writeError(err)
-		}
-	}
-	return nil
-}
-
-func (w *Writer) endRound(round []*batch, err error) {
-	if err == nil {
-		for _, b := range round {
-			p := b.partition
-			p.end = b.offset + int64(b.builder.Count())
-			if p.topic.onWritten != nil {
-				p.topic.onWritten(p.index, b.offset, b.timestamps)
-			}
-			w.buffers.put(b.buffer)
-		}
+	if w.addPartitions(q) {
+		q.send(w.ctx, w.cl.Broker(int(l.id)))
 	}
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	if err != nil {
-		w.fail(err)
-		w.hasStrayBatch = slices.ContainsFunc(round, func(b *batch) bool { return b.err != nil && b.unanswered })
+	now := time.Now()
+	l.busy = false
+	l.throttledUntil = now.Add(q.throttle)
+	w.throttles.add(now, q.throttle)
+
+	written := 0
+	for _, b := range q.batches {
+		if b.result.err == nil {
+			written += b.bytes
+		}
+		w.handleResult(b)
 	}
-	w.inFlightBytes = 0
-	w.delay = nil
+	w.window.adapt(written, q.throttle)
+
+	if w.failure != nil {
+		w.dropBatches()
+	}
+	w.pending = slices.DeleteFunc(w.pending, func(p *partition) bool { return len(p.batches) == 0 })
+	w.dispatch()
 	cadence.Wake(w.progress)
 }
 
-func dropWake(c <-chan struct{}) {
-	select {
-	case <-c:
+// handleResult ends an attempt to write a batch. mu is held.
+func (w *Writer) handleResult(b *batch) {
+	p, err := b.partition, b.result.err
+	defer func() { p.inFlight = false }() // until then, a failure leaves the batch alone
+
+	isTooLarge := errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
+	switch {
+	case err == nil:
+		w.acknowledge(b)
+	case isTooLarge && b.builder.Count() == 1:
+		w.fail(p.topic.writeError(b.tooLarge(err)))
+	case isTooLarge:
+		// takeBatch splits it (KIP-126). If an earlier attempt has arrived after all, the broker refuses the pieces' sequences.
+		p.topic.batchBytes = min(p.topic.batchBytes, b.builder.Size()/2)
+		b.sealed = false
+		w.queuedBytes += b.bytes
+	case b.result.hint.id != noLeader && b.result.hint.epoch > p.leaderEpoch:
+		// The refusal names the next leader (KIP-951). Epochs only rise, so brokers cannot pass a batch around without a pause.
+		w.setLeader(p, b.result.hint)
 	default:
+		w.retryLater(p, err)
 	}
+}
+
+// acknowledge removes a batch that is written. mu is held.
+func (w *Writer) acknowledge(b *batch) {
+	p := b.partition
+	p.batches = slices.Delete(p.batches, 0, 1)
+	p.attempts = nil
+	p.delay = nil
+	p.end = b.result.offset + int64(b.builder.Count())
+	if p.topic.onWritten != nil {
+		p.topic.onWritten(p.index, b.result.offset, b.timestamps)
+	}
+
+	w.bufferedBytes -= b.bytes
+	w.buffers.put(b.buffer)
+}
+
+// retryLater repeats a partition's oldest batch after a pause, or fails if the error rules that out. mu is held.
+func (w *Writer) retryLater(p *partition, err error) {
+	if p.attempts == nil {
+		p.attempts = newAttempts(w.o.Timeout)
+	}
+
+	p.delay = p.topic.writeError(err)
+	if !p.attempts.allow(err) {
+		w.fail(p.delay)
+		return
+	}
+
+	p.outdated = !errors.Is(err, kerr.ConcurrentTransactions)
+	p.retryAt = time.Now().Add(p.attempts.delays.Next())
+	w.dispatchAt(p.retryAt)
+}
+
+// findLeaders describes a topic in the background, and then lets its outdated partitions try again. mu is held.
+func (w *Writer) findLeaders(t *Topic) {
+	if t.describing {
+		return
+	}
+
+	t.describing = true
+	w.running.Go(func() {
+		_, err := w.describe(w.ctx, t)
+
+		w.mu.Lock()
+		defer w.mu.Unlock()
+
+		t.describing = false
+		for _, p := range t.partitions {
+			if p.outdated && (p.attempts.staysMissing(err) || err != nil && !p.attempts.allow(err)) {
+				w.fail(t.writeError(err))
+			}
+			p.outdated = false
+		}
+		w.dispatch()
+	})
 }

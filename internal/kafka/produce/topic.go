@@ -4,18 +4,22 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/klamm/klamm/internal/kafka/transact"
 )
 
 const (
 	// metadataMaxAge is how long added partitions may go unnoticed.
 	metadataMaxAge = 30 * time.Second
+
+	// MaxBatchBytes is what fits in the largest request that brokers take by default.
+	MaxBatchBytes = 96 << 20
+	// fullBatchBytes is the size at which a batch takes no more records. All versions of Kafka accept it by default.
+	fullBatchBytes = 1_000_012
 
 	noLeader = -1
 )
@@ -23,8 +27,12 @@ const (
 // errRecreated is not repeated, although Kafka calls its cause retriable: the earlier records are gone with the old topic.
 var errRecreated = fmt.Errorf("the topic was deleted and created again: %w", kerr.UnknownTopicID)
 
+// murmur2 has no state for records with a key.
+var murmur2 = sync.OnceValue(func() kgo.TopicPartitioner { return kgo.StickyKeyPartitioner(nil).ForTopic("") })
+
 // OnWritten gets the first offset of an acknowledged batch, and the timestamps of its records in ms since 1970. The writer's
-// goroutine calls it, but never between a Flush and the next Append.
+// goroutines call it one at a time, in each partition's order, but never between a Flush and the next Append. It must not call the
+// writer.
 type OnWritten func(partition int32, offset int64, timestamps []int64)
 
 // Topic is a topic that a writer appends to.
@@ -36,42 +44,68 @@ type Topic struct {
 	id         [16]byte
 	partitions []*partition // it never shrinks, because a broker's metadata may be behind
 	described  time.Time
+	describing bool // for the outdated partitions
+	batchBytes int  // limits a batch of several records; a refusal lowers it
 
-	// Each round that has a batch of the topic resets these.
-	ageChecked bool       // so that most records need not read the clock
-	sticky     *partition // takes the records that may go anywhere, or is nil
+	ageChecked bool       // since the last batch was sent, so that most records need not read the clock
+	sticky     *partition // takes the records that may go anywhere until its batch is due, or is nil
 }
 
 type partition struct {
-	topic  *Topic
-	index  int32
-	leader int32
+	topic       *Topic
+	index       int32
+	leader      *leader // or nil
+	leaderEpoch int32
 
-	batches  []*batch // queued, oldest first
-	sequence int32    // of the next record
+	batches       []*batch // oldest first
+	inFlight      bool     // the oldest is in a request
+	sequence      int32    // of the next record
+	end           int64    // the offset after the last acknowledged record
+	inTransaction bool     // it has been added with AddPartitionsToTxn
 
-	// These belong to the sender, unless the buffer is empty.
-	end           int64 // the offset after the last acknowledged record
-	inTransaction bool  // it has been added with AddPartitionsToTxn
+	// These are about the oldest batch, once it has failed.
+	attempts *attempts
+	delay    error
+	retryAt  time.Time
+	outdated bool // the topic has to be described first
 }
 
-// NewTopic returns a topic whose batches have at most maxBatchBytes before compression. Call it only once for a name. The writer
-// never creates a topic. onWritten may be nil.
-func (w *Writer) NewTopic(name string, maxBatchBytes int, onWritten OnWritten) *Topic {
-	t := &Topic{name: name, maxBatchBytes: maxBatchBytes, onWritten: onWritten}
-	w.topics = append(w.topics, t)
-	return t
+// leadership says which broker leads a partition.
+type leadership struct{ id, epoch int32 }
+
+// Topic returns the topic with a name; only the first call's other arguments count. The writer refuses a record that needs a
+// batch of more than maxBatchBytes before compression, and MaxBatchBytes leaves that to the brokers. onWritten may be nil.
+func (w *Writer) Topic(name string, maxBatchBytes int, onWritten OnWritten) *Topic {
+	if w.topics[name] == nil {
+		w.topics[name] = &Topic{
+			name:          name,
+			maxBatchBytes: maxBatchBytes,
+			onWritten:     onWritten,
+			batchBytes:    min(maxBatchBytes, fullBatchBytes),
+		}
+	}
+
+	return w.topics[name]
+}
+
+// ByKey chooses the same partition as Java's producer, and any for a record without a key.
+func ByKey(r *kgo.Record, partitions int32) int32 {
+	if r.Key == nil {
+		return -1
+	}
+
+	return int32(murmur2().Partition(r, int(partitions)))
 }
 
 // End returns the offset after the writer's last record in a partition. A Flush must have succeeded since that record.
 func (t *Topic) End(partition int32) int64 { return t.partitions[partition].end }
 
-// Partitions returns the size of a topic, for callers that choose partitions themselves. An error is a *transact.WriteError.
+// Partitions returns the size of a topic, for callers that choose partitions themselves. An error is a *WriteError.
 func (w *Writer) Partitions(ctx context.Context, t *Topic) (int32, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	// The caller may write nothing until the topic has grown, so no round would reset this.
+	// The caller may write nothing until the topic has grown, so no request would reset this.
 	t.ageChecked = false
 	if err := w.refresh(ctx, t, 0); err != nil {
 		return 0, t.writeError(err)
@@ -123,7 +157,7 @@ func (w *Writer) awaitPartition(ctx context.Context, t *Topic, index int) error 
 			err = fmt.Errorf("partition %d: %w", index, kerr.UnknownTopicOrPartition)
 		}
 
-		if err == nil || attempts.staysMissing(t, err) || !attempts.allow(err) || !attempts.wait(ctx) {
+		if err == nil || attempts.staysMissing(err) || !attempts.allow(err) || !attempts.wait(ctx) {
 			return err
 		}
 	}
@@ -132,7 +166,7 @@ func (w *Writer) awaitPartition(ctx context.Context, t *Topic, index int) error 
 // describe updates the partitions of a topic and their leaders, and returns how many it has.
 func (w *Writer) describe(ctx context.Context, t *Topic) (partitions int, err error) {
 	q := kmsg.NewPtrMetadataRequest()
-	q.AllowAutoTopicCreation = false
+	q.AllowAutoTopicCreation = w.createsTopics
 	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &t.name}}
 
 	resp, err := q.RequestWith(ctx, w.cl)
@@ -146,11 +180,12 @@ func (w *Writer) describe(ctx context.Context, t *Topic) (partitions int, err er
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	err = t.update(&resp.Topics[0])
+	err = w.update(t, &resp.Topics[0])
 	return len(t.partitions), err
 }
 
-func (t *Topic) update(described *kmsg.MetadataResponseTopic) error {
+// update applies a topic's metadata. mu is held.
+func (w *Writer) update(t *Topic, described *kmsg.MetadataResponseTopic) error {
 	if err := kerr.ErrorForCode(described.ErrorCode); err != nil {
 		return err
 	}
@@ -165,11 +200,13 @@ func (t *Topic) update(described *kmsg.MetadataResponseTopic) error {
 	}
 
 	for len(t.partitions) < len(described.Partitions) {
-		t.partitions = append(t.partitions, &partition{topic: t, index: int32(len(t.partitions)), leader: noLeader})
+		t.partitions = append(t.partitions, &partition{topic: t, index: int32(len(t.partitions))})
 	}
+
+	// An older epoch counts too, because epochs begin again in a restored cluster. A former leader names its successor once more.
 	for _, p := range described.Partitions {
 		if p.Partition >= 0 && int(p.Partition) < len(t.partitions) {
-			t.partitions[p.Partition].leader = p.Leader
+			w.setLeader(t.partitions[p.Partition], leadership{id: p.Leader, epoch: p.LeaderEpoch})
 		}
 	}
 
@@ -177,30 +214,45 @@ func (t *Topic) update(described *kmsg.MetadataResponseTopic) error {
 	return nil
 }
 
-// anyPartition returns a random partition, and prefers one that has a leader.
+// setLeader is called with mu held.
+func (w *Writer) setLeader(p *partition, to leadership) {
+	if to.id != noLeader && w.leaders[to.id] == nil {
+		w.leaders[to.id] = &leader{id: to.id}
+	}
+
+	p.leader = w.leaders[to.id]
+	p.leaderEpoch = to.epoch
+}
+
+// anyPartition returns a random partition. It prefers one whose leader is free, and then one that has a leader.
 func (t *Topic) anyPartition() *partition {
 	first := rand.IntN(len(t.partitions))
+	best := t.partitions[first]
 	for i := range t.partitions {
-		if p := t.partitions[(first+i)%len(t.partitions)]; p.leader != noLeader {
+		p := t.partitions[(first+i)%len(t.partitions)]
+		if p.leader != nil && !p.leader.busy && p.delay == nil {
 			return p
+		}
+		if best.leader == nil {
+			best = p
 		}
 	}
 
-	return t.partitions[first]
+	return best
 }
 
 func (t *Topic) writeError(cause error) error {
-	return &transact.WriteError{Topic: t.name, Err: cause}
+	return &WriteError{Topic: t.name, Err: cause}
 }
 
-// batchWithRoom returns the last queued batch if a record of some size surely fits, and otherwise nil.
+// batchWithRoom returns the last batch if a record of some size surely fits, and otherwise nil.
 func (p *partition) batchWithRoom(size int) *batch {
 	if len(p.batches) == 0 {
 		return nil
 	}
 
 	last := p.batches[len(p.batches)-1]
-	if last.builder.SizeWith(nil, nil, size) > p.topic.maxBatchBytes {
+	if !last.hasRoom(size) {
 		return nil
 	}
 	return last

@@ -11,35 +11,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/protocol/record"
 )
 
 var errAborted = errors.New("the writer has aborted its transaction")
 
 // transaction is what a writer knows about its current transaction.
 type transaction struct {
-	transact.Identity
+	identity
 	// isVersion2 says that brokers add partitions and groups by themselves, and that each transaction has a new epoch (KIP-890).
 	isVersion2 bool
 	open       bool
 }
 
+// identity is how brokers know a writer.
+type identity struct {
+	TransactionalID string // or empty
+	ProducerID      int64  // record.NoProducerID if the writer is not idempotent
+	Epoch           int16
+}
+
 // InTransaction reports whether a transaction is open.
 func (w *Writer) InTransaction() bool { return w.txn.open }
-
-// AddOffsets makes offsets part of the open transaction. It tries once, and may be called again after an error.
-func (w *Writer) AddOffsets(ctx context.Context, o transact.Offsets) error {
-	if !w.txn.open {
-		return transact.ErrNoTransaction
-	}
-
-	if !w.txn.isVersion2 {
-		if err := w.txn.AddGroup(ctx, w.cl, o.Group); err != nil {
-			return err
-		}
-	}
-	return w.txn.CommitOffsets(ctx, w.cl, o)
-}
 
 // Commit waits for all records and commits them. After an error, they may or may not be committed.
 func (w *Writer) Commit(ctx context.Context) error {
@@ -50,16 +43,22 @@ func (w *Writer) Commit(ctx context.Context) error {
 	return w.endTransaction(ctx, kgo.TryCommit)
 }
 
-// Abort aborts the open transaction, so that readers need not wait for the next writer or for its timeout. The writer takes no
-// more records. A transaction that Commit has left in doubt stays as it is.
+// Abort aborts the open transaction, so that readers need not wait for the next writer or for its timeout. The writer takes more
+// records only if all earlier ones were acknowledged. It is closed if ctx ends first. A transaction that Commit has left in doubt
+// stays as it is.
 func (w *Writer) Abort(ctx context.Context) error {
 	if !w.txn.open {
 		return nil
 	}
 
+	defer context.AfterFunc(ctx, w.Close)()
+
 	w.mu.Lock()
-	w.fail(errAborted)
+	if w.bufferedBytes > 0 {
+		w.fail(errAborted) // the dropped records leave a gap in the sequences
+	}
 	err := w.drainTo(ctx, 0)
+	hasStrayBatch := w.hasStrayBatch
 	w.mu.Unlock()
 	if err != nil {
 		return err
@@ -67,7 +66,7 @@ func (w *Writer) Abort(ctx context.Context) error {
 
 	// Without a new epoch, a batch that arrives after the marker becomes part of the next transaction. The next writer and the
 	// timeout both abort with a new one.
-	if w.hasStrayBatch && !w.txn.isVersion2 {
+	if hasStrayBatch && !w.txn.isVersion2 {
 		return errors.New("the transaction stays open, because a batch may still arrive")
 	}
 
@@ -78,7 +77,13 @@ func (w *Writer) isTransactional() bool { return w.o.TransactionalID != "" }
 
 // connect creates a client for the cluster's version of transactions.
 func (w *Writer) connect(ctx context.Context) (err error) {
-	if w.cl, err = w.o.Connect(); err != nil || !w.isTransactional() {
+	if !w.isTransactional() {
+		w.cl, err = w.o.Connect()
+		return err
+	}
+
+	acksAll := kgo.RequiredAcks(kgo.AllISRAcks())
+	if w.cl, err = w.o.Connect(acksAll); err != nil {
 		return err
 	}
 
@@ -96,7 +101,7 @@ func (w *Writer) connect(ctx context.Context) (err error) {
 	versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), 4)
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
 
-	w.cl, err = w.o.Connect(kgo.MaxVersions(versions))
+	w.cl, err = w.o.Connect(acksAll, kgo.MaxVersions(versions))
 	return err
 }
 
@@ -117,6 +122,11 @@ func hasTransactionVersion2(ctx context.Context, cl *kgo.Client) (bool, error) {
 }
 
 func (w *Writer) initProducerID(ctx context.Context) error {
+	if !w.isTransactional() && w.cl.OptValue(kgo.DisableIdempotentWrite).(bool) {
+		w.txn.ProducerID = record.NoProducerID
+		return nil
+	}
+
 	q := kmsg.NewPtrInitProducerIDRequest()
 	if w.isTransactional() {
 		q.TransactionalID = &w.o.TransactionalID
@@ -129,7 +139,7 @@ func (w *Writer) initProducerID(ctx context.Context) error {
 			return err
 		}
 
-		w.txn.Identity = transact.Identity{
+		w.txn.identity = identity{
 			TransactionalID: w.o.TransactionalID,
 			ProducerID:      resp.ProducerID,
 			Epoch:           resp.ProducerEpoch,
@@ -138,35 +148,57 @@ func (w *Writer) initProducerID(ctx context.Context) error {
 	})
 }
 
-// addPartitions reports whether the transaction has the partitions of all batches. Otherwise it gives each batch an error.
-func (w *Writer) addPartitions(ctx context.Context, batches []*batch) bool {
+// addPartitions reports whether the transaction has the partitions of a request. Otherwise it gives each batch an error.
+func (w *Writer) addPartitions(q *request) bool {
 	if !w.isTransactional() || w.txn.isVersion2 {
 		return true
 	}
 
-	missing := map[string][]int32{}
-	for _, b := range batches {
-		if p := b.partition; !p.inTransaction {
-			missing[p.topic.name] = append(missing[p.topic.name], p.index)
-		}
-	}
+	// The coordinator takes one change at a time. The first request adds the partitions of the other leaders too.
+	w.adding <- struct{}{}
+	defer func() { <-w.adding }()
+
+	missing := w.missingPartitions(q)
 	if len(missing) == 0 {
 		return true
 	}
+	results, err := w.requestPartitions(w.ctx, missing)
 
-	results, err := w.requestPartitions(ctx, missing)
-	hasAll := true
-	for _, b := range batches {
-		p := b.partition
-		refusal, answered := results[topicPartition{p.topic.name, p.index}]
-		if answered && refusal == nil {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	for _, p := range w.pending {
+		if refusal, answered := results[topicPartition{p.topic.name, p.index}]; answered && refusal == nil {
 			p.inTransaction = true
 		}
+	}
 
-		hasAll = hasAll && p.inTransaction
-		b.err = cmp.Or[error](err, refusal, kerr.OperationNotAttempted)
+	hasAll := true
+	for at, b := range q.batches {
+		hasAll = hasAll && b.partition.inTransaction
+		b.result = failed(cmp.Or[error](err, results[at], kerr.OperationNotAttempted))
 	}
 	return hasAll
+}
+
+// missingPartitions returns all partitions with batches that the transaction lacks, by topic, or nil if a request needs none.
+func (w *Writer) missingPartitions(q *request) map[string][]int32 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	missing := map[string][]int32{}
+	isNeeded := false
+	for _, p := range w.pending {
+		if !p.inTransaction {
+			missing[p.topic.name] = append(missing[p.topic.name], p.index)
+			isNeeded = isNeeded || q.batches[topicPartition{p.topic.name, p.index}] != nil
+		}
+	}
+
+	if !isNeeded {
+		return nil
+	}
+	return missing
 }
 
 // requestPartitions sends AddPartitionsToTxn, and returns the result of each partition.

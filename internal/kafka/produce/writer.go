@@ -1,16 +1,19 @@
-// Package produce writes many small records at little cost, in transactions or idempotently.
+// Package produce writes records to Kafka, in transactions or idempotently.
 //
 // It sends its own Produce requests. The library's producer keeps each record until its response and then calls back for it,
 // which would take a fifth of a join's time. A Writer encodes a record into its batch at once, and forgets it.
 //
 // A partition has one batch in flight, which is repeated unchanged, so brokers recognize a duplicate and nothing is reordered.
-// A writer recovers from nothing else: after any error, the caller closes it and starts over from what it has committed.
+// Only a batch that is refused for its size is split. A writer recovers from nothing else: after any error, the caller closes it
+// and starts over from what it has committed. The next writer settles a transaction that was in doubt.
 package produce
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,64 +26,108 @@ import (
 // maxBufferBytes keeps requests far below the size that brokers accept.
 const maxBufferBytes = 16 << 20
 
+var (
+	errClosed    = errors.New("the writer is closed")
+	errThrottled = errors.New("the brokers throttle this client; raise its produce quota")
+	errSlow      = errors.New("the brokers are slow to acknowledge records; check them and the link")
+)
+
 // Options configure a Writer.
 type Options struct {
-	// Connect returns a new client with some more options.
+	// Connect returns a new client with some more options. The writer obeys the client's ProducerBatchCompression and
+	// AllowAutoTopicCreation. Without transactions, it also obeys RequiredAcks and DisableIdempotentWrite.
 	Connect func(...kgo.Opt) (*kgo.Client, error)
 	// TransactionalID is empty for a writer without transactions.
 	TransactionalID string
-	// Timeout is how long a batch is repeated, and how long the brokers let a transaction stay open.
+	// Timeout is how long a batch is repeated, and how long the brokers let a transaction stay open. Without transactions, 0 means
+	// no limit.
 	Timeout time.Duration
-	// BufferBytes limits the records that are not yet acknowledged. A larger record is sent alone.
+	// BufferBytes limits the records that are not yet acknowledged; 0 means 16 MiB, the most. A larger record is sent alone.
 	BufferBytes int
-	// Compression applies to each batch that it makes smaller.
-	Compression kgo.CompressionCodec
-	// Partitioner chooses the partition of a record that has none. If the result is negative, any will do.
+	// Partitioner chooses the partition of a record that has none. If the result is negative, any will do. nil means ByKey.
 	Partitioner func(r *kgo.Record, partitions int32) int32
 }
 
 // Writer writes records in the background, and never commits after one has failed. One goroutine may use it.
 type Writer struct {
-	cl         *kgo.Client
-	o          Options
-	compressor kgo.Compressor // nil without compression
-	txn        transaction    // the sender reads its identity, which only changes while the buffer is empty
-	topics     []*Topic
-	buffers    bufferPool
+	cl            *kgo.Client
+	o             Options
+	compressor    kgo.Compressor // nil without compression
+	createsTopics bool
+	txn           transaction // requests read its identity, which only changes while the buffer is empty
+	topics        map[string]*Topic
+	buffers       bufferPool
 
-	stop     context.CancelFunc
-	sender   sync.WaitGroup
-	queued   chan struct{} // tells the sender that there are batches
-	hurry    chan struct{} // ends its linger
-	progress chan struct{} // tells the caller that a round has ended
+	ctx      context.Context // of the requests in the background
+	close    func()
+	running  sync.WaitGroup
+	adding   chan struct{} // has a value while partitions are being added to the transaction
+	progress chan struct{} // tells the caller that the buffer may have shrunk
 
-	mu            sync.Mutex   // guards what follows, and the topics with their partitions
-	pending       []*partition // those with queued batches
-	queuedBytes   int
-	inFlightBytes int
-	delay         error // why the current round is being repeated, or nil
-	failure       error // the first one; later records are dropped
-	hasStrayBatch bool  // one that was given up may still reach its leader
+	mu            sync.Mutex // guards what follows, and the topics with their partitions
+	leaders       map[int32]*leader
+	pending       []*partition // those with batches
+	bufferedBytes int          // of all batches
+	queuedBytes   int          // of those that are not sealed
+	window        window
+	throttles     throttleClock
+	timer         *time.Timer // calls dispatch
+	timerAt       time.Time   // zero if it is not set
+	waiting       bool        // the caller waits for the buffer
+	failure       error       // the first one; later records are dropped
+	hasStrayBatch bool        // one that was given up may still reach its leader
 }
 
-// Open returns a writer that has fenced all earlier ones with its transactional id, and ended their open transactions.
-func Open(ctx context.Context, o Options) (_ *Writer, err error) {
-	o.BufferBytes = min(o.BufferBytes, maxBufferBytes)
-	w := &Writer{o: o, queued: make(chan struct{}, 1), hurry: make(chan struct{}, 1), progress: make(chan struct{}, 1)}
+// WriteError says that a record was not written.
+type WriteError struct {
+	// Topic is the record's topic.
+	Topic string
+	// Err is the cause.
+	Err error
+}
 
-	if w.compressor, err = kgo.DefaultCompressor(o.Compression); err != nil {
-		return nil, err
+// Error names the topic and the cause.
+func (e *WriteError) Error() string { return fmt.Sprintf("write to topic %s: %v", e.Topic, e.Err) }
+
+// Unwrap returns the cause.
+func (e *WriteError) Unwrap() error { return e.Err }
+
+// Open returns a writer that has fenced all earlier ones with its transactional id, and ended their open transactions.
+func Open(ctx context.Context, o Options) (*Writer, error) {
+	if o.Partitioner == nil {
+		o.Partitioner = ByKey
+	}
+
+	w := &Writer{
+		o:        o,
+		topics:   map[string]*Topic{},
+		adding:   make(chan struct{}, 1),
+		progress: make(chan struct{}, 1),
+		leaders:  map[int32]*leader{},
+		window:   newWindow(min(cmp.Or(o.BufferBytes, maxBufferBytes), maxBufferBytes)),
 	}
 	if err := w.connect(ctx); err != nil {
 		return nil, err
 	}
-	if err := w.initProducerID(ctx); err != nil {
+
+	var stop context.CancelFunc
+	w.ctx, stop = context.WithCancel(context.WithoutCancel(ctx))
+	w.timer = time.AfterFunc(linger, w.onTimer)
+	w.timer.Stop()
+	w.close = sync.OnceFunc(func() {
+		stop()
 		w.cl.Close()
+		w.running.Wait()
+		w.timer.Stop()
+	})
+
+	// Some of the library's requests end only with their client.
+	defer context.AfterFunc(ctx, w.Close)()
+
+	if err := cmp.Or(w.readClientOptions(), w.initProducerID(ctx), ctx.Err()); err != nil {
+		w.Close()
 		return nil, err
 	}
-
-	ctx, w.stop = context.WithCancel(context.WithoutCancel(ctx))
-	w.sender.Go(func() { w.runSender(ctx) })
 	return w, nil
 }
 
@@ -101,27 +148,53 @@ func (w *Writer) Append(ctx context.Context, t *Topic, r *kgo.Record) {
 	}
 }
 
-// Flush waits for all records. If one has ever failed, it returns the *transact.WriteError of the first.
+// Flush waits for all records. If one has ever failed, it returns the *WriteError of the first. If ctx ends first, the records
+// stay on their way, and Flush may be called again.
 func (w *Writer) Flush(ctx context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
 	err := w.drainTo(ctx, 0)
+	w.window.filled = false
 	return cmp.Or(w.failure, err)
 }
 
-// Close gives up the records in flight, and closes the client.
+// Stall returns why Append or Flush is waiting at the moment, or nil if neither is. It is safe for concurrent use.
+func (w *Writer) Stall() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if !w.waiting {
+		return nil
+	}
+	return w.delay()
+}
+
+// Close gives up the records in flight, and closes the client. It is safe for concurrent use, and may be called again.
 func (w *Writer) Close() {
-	w.stop()
-	w.cl.Close()
-	w.sender.Wait()
+	w.mu.Lock()
+	w.fail(errClosed) // so that no more goroutines start
+	w.mu.Unlock()
+
+	w.close()
+}
+
+func (w *Writer) readClientOptions() (err error) {
+	w.createsTopics = w.cl.OptValue(kgo.AllowAutoTopicCreation).(bool)
+
+	codecs := w.cl.OptValue(kgo.ProducerBatchCompression).([]kgo.CompressionCodec)
+	w.compressor, err = kgo.DefaultCompressor(slices.Clone(codecs)...)
+	return err
 }
 
 // append is called with mu held, and releases it while it waits.
 func (w *Writer) append(ctx context.Context, t *Topic, r *kgo.Record) error {
 	size := sizeOf(r)
-	if err := w.drainTo(ctx, max(w.o.BufferBytes-size, 0)); err != nil {
-		return err
+	if room := max(w.window.bytes-size, 0); w.bufferedBytes > room {
+		w.window.filled = true
+		if err := w.drainTo(ctx, room); err != nil {
+			return err
+		}
 	}
 
 	p, err := w.partitionOf(ctx, t, r)
@@ -129,19 +202,25 @@ func (w *Writer) append(ctx context.Context, t *Topic, r *kgo.Record) error {
 		return err
 	}
 
+	wasHurried := w.isHurried()
 	b := p.batchWithRoom(size)
 	if b == nil {
 		b = w.startBatch(p)
 	}
+
 	b.reserve(size, &w.buffers)
-	w.queuedBytes += b.add(r)
+	growth := b.add(r)
+	w.queuedBytes += growth
+	w.bufferedBytes += growth
 	p.sequence = nextSequence(p.sequence)
 
 	if b.builder.Size() > t.maxBatchBytes {
-		return fmt.Errorf("%w; a record has %d bytes", kerr.MessageTooLarge, len(r.Key)+len(r.Value))
+		return b.tooLarge(kerr.MessageTooLarge)
 	}
-	if w.queuedBytes >= w.o.BufferBytes/2 { // the other half fills while this one is in flight
-		cadence.Wake(w.hurry)
+
+	followsFullBatch := b.builder.Count() == 1 && len(p.batches) > 1 && !p.inFlight
+	if followsFullBatch || !wasHurried && w.isHurried() {
+		w.dispatch()
 	}
 	return nil
 }
@@ -150,29 +229,26 @@ func (w *Writer) append(ctx context.Context, t *Topic, r *kgo.Record) error {
 func (w *Writer) startBatch(p *partition) *batch {
 	if len(p.batches) == 0 {
 		w.pending = append(w.pending, p)
-		cadence.Wake(w.queued)
-	} else {
-		cadence.Wake(w.hurry)
 	}
 
 	w.txn.open = w.isTransactional()
-	b := newBatch(p, w.txn.Identity)
+	b := newBatch(p, w.txn.identity, p.sequence)
+	b.lingerEnd = time.Now().Add(linger)
 	p.batches = append(p.batches, b)
+
+	w.dispatchAt(b.lingerEnd)
 	return b
 }
 
 // drainTo waits until the buffer has at most so many bytes. mu is held, but not while it waits.
 func (w *Writer) drainTo(ctx context.Context, bytes int) error {
-	for w.queuedBytes+w.inFlightBytes > bytes {
-		if ctx.Err() != nil && w.delay != nil {
-			return fmt.Errorf("%w; the last attempt failed: %v", ctx.Err(), w.delay)
-		}
-		if ctx.Err() != nil {
-			return fmt.Errorf("%w before all records were written; check the brokers, the link and the quotas", ctx.Err())
-		}
+	w.waiting = true
+	defer func() { w.waiting = false }()
 
-		if w.queuedBytes > 0 {
-			cadence.Wake(w.hurry)
+	w.dispatch()
+	for w.bufferedBytes > bytes {
+		if ctx.Err() != nil {
+			return fmt.Errorf("%w before all records were written: %v", ctx.Err(), w.delay())
 		}
 
 		w.mu.Unlock()
@@ -186,15 +262,47 @@ func (w *Writer) drainTo(ctx context.Context, bytes int) error {
 	return nil
 }
 
-// fail drops the queued batches, and all later records. mu is held.
+// delay returns why the buffer is not empty yet. mu is held.
+func (w *Writer) delay() error {
+	for _, p := range w.pending {
+		if p.delay != nil {
+			return fmt.Errorf("the last attempt failed: %w", p.delay)
+		}
+	}
+
+	if w.throttles.remaining(time.Now()) > 0 {
+		return errThrottled
+	}
+	return errSlow
+}
+
+// fail drops the batches that are not in flight, and all later records. mu is held.
 func (w *Writer) fail(err error) {
 	if w.failure == nil {
 		w.failure = err
 	}
 
+	w.dropBatches()
+	cadence.Wake(w.progress)
+}
+
+// dropBatches leaves only the batches that are in flight. mu is held.
+func (w *Writer) dropBatches() {
+	var inFlight []*partition
+	w.queuedBytes = 0
+	w.bufferedBytes = 0
+
 	for _, p := range w.pending {
+		if p.inFlight {
+			p.batches = p.batches[:1]
+			w.bufferedBytes += p.batches[0].bytes
+			inFlight = append(inFlight, p)
+			continue
+		}
+
+		w.hasStrayBatch = w.hasStrayBatch || len(p.batches) > 0 && p.batches[0].unanswered
 		p.batches = nil
 	}
-	w.pending = nil
-	w.queuedBytes = 0
+
+	w.pending = inFlight
 }

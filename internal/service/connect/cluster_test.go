@@ -13,7 +13,7 @@ import (
 	"github.com/klamm/klamm"
 	sdk "github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/cli/apptest"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/kgotxn"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
@@ -59,7 +59,7 @@ func TestATaskOfAnEarlierGenerationCannotCommit(t *testing.T) {
 	}
 	w.put("n", "Numbers", "tasks.max=1", "count=1")
 	events.await(t, "acknowledge 1")
-	if err := transact.End(t.Context(), zombie.Client, true); err == nil {
+	if err := kgotxn.End(t.Context(), zombie.Client, true); err == nil {
 		t.Error("the earlier task has committed")
 	}
 }

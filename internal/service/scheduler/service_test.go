@@ -24,7 +24,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/client/health"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/kgotxn"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/testing/testcluster"
@@ -306,7 +306,7 @@ func TestOnlyCommittedRecordsArrive(t *testing.T) {
 			f.check(cl.BeginTransaction())
 			r.Partition = 0
 			f.check(cl.ProduceSync(t.Context(), r).FirstErr())
-			f.check(transact.End(t.Context(), cl, commit))
+			f.check(kgotxn.End(t.Context(), cl, commit))
 		}
 
 		f.await(2)

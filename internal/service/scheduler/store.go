@@ -13,10 +13,9 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/delays"
-	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/produce"
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
@@ -27,10 +26,6 @@ const (
 	transactionTimeout = 20 * time.Second
 	// abortTimeout limits the attempt to spare them that wait.
 	abortTimeout = 2 * time.Second
-
-	// The bounds that the library puts on the size of a batch.
-	minBatchBytes = 512
-	maxBatchBytes = 96 << 20
 )
 
 // store commits the deliveries of one delay topic with its checkpoints. Opening one fences all earlier ones, so no two
@@ -38,53 +33,28 @@ const (
 type store struct {
 	topic    delay.Topic
 	cl       *client.Client
-	producer *transact.Producer
+	producer *produce.Writer
 }
 
 func openStore(ctx context.Context, config *client.Config, topic delay.Topic) (*store, error) {
 	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
 
-	batchBytes, err := batchLimit(ctx, config, topic.Target)
-	if err != nil {
-		return nil, err
+	s := &store{topic: topic}
+	connect := func(opts ...kgo.Opt) (_ *kgo.Client, err error) {
+		if s.cl, err = config.Connect(ctx, opts...); err != nil {
+			return nil, err
+		}
+		return s.cl.Client, nil
 	}
 
-	opts := append(transact.Options(delay.Group(topic.Name), transactionTimeout),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchMaxBytes(batchBytes),
-		kgo.MaxBufferedRecords(2*roundRecords))
-	cl, err := config.Connect(ctx, opts...)
-	if err != nil {
-		return nil, err
-	}
-
-	s := &store{topic: topic, cl: cl, producer: transact.NewProducer(cl.Client)}
-	if err := s.producer.Fence(ctx); err != nil {
-		s.producer.Close()
-		return nil, fmt.Errorf("take over the transactional id %s: %w", delay.Group(topic.Name), err)
+	var err error
+	o := produce.Options{Connect: connect, TransactionalID: delay.Group(topic.Name), Timeout: transactionTimeout}
+	if s.producer, err = produce.Open(ctx, o); err != nil {
+		return nil, fmt.Errorf("take over the transactional id %s: %w", o.TransactionalID, err)
 	}
 
 	return s, nil
-}
-
-// batchLimit returns the size of the largest batch that a topic accepts.
-func batchLimit(ctx context.Context, config *client.Config, topic string) (int32, error) {
-	cl, err := config.Connect(ctx)
-	if err != nil {
-		return 0, err
-	}
-	defer cl.Close()
-
-	const key = "max.message.bytes"
-	query := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{topic}, Keys: []string{key}}
-	described := settings.Describe(ctx, cl, query)[topic]
-	if described.Err != nil {
-		return 0, fmt.Errorf("describe the target %s: %w", topic, described.Err)
-	}
-
-	limit, _ := described.Int(key)
-	return int32(min(max(limit, minBatchBytes), maxBatchBytes)), nil
 }
 
 // checkpoints returns the checkpoint of each partition.
@@ -100,7 +70,7 @@ func (s *store) commit(ctx context.Context, records []*kgo.Record, checkpoints m
 	limited, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
 
-	// The library holds on to records in flight until it is closed. A round that a stop interrupts gets a moment to be aborted.
+	// Some of the library's requests end only with their client. A round that a stop interrupts gets a moment to be aborted.
 	finished := make(chan struct{})
 	defer close(finished)
 	defer context.AfterFunc(limited, func() {
@@ -112,7 +82,7 @@ func (s *store) commit(ctx context.Context, records []*kgo.Record, checkpoints m
 	})()
 
 	for _, r := range records {
-		s.producer.Send(limited, r)
+		s.producer.Append(limited, s.producer.Topic(r.Topic, produce.MaxBatchBytes, nil), r)
 	}
 	if err := s.producer.Flush(limited); err != nil {
 		return err
@@ -132,7 +102,7 @@ func (s *store) commit(ctx context.Context, records []*kgo.Record, checkpoints m
 }
 
 // offsets names no member, so that a rebalance does not interrupt deliveries. The transactional id does the fencing.
-func (s *store) offsets(checkpoints map[int32]delay.Checkpoint) transact.Offsets {
+func (s *store) offsets(checkpoints map[int32]delay.Checkpoint) produce.Offsets {
 	topic := kmsg.NewTxnOffsetCommitRequestTopic()
 	topic.Topic = s.topic.Name
 	topic.TopicID = s.topic.ID
@@ -145,7 +115,7 @@ func (s *store) offsets(checkpoints map[int32]delay.Checkpoint) transact.Offsets
 		topic.Partitions = append(topic.Partitions, p)
 	}
 
-	return transact.Offsets{Group: delay.Group(s.topic.Name), Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{topic}}
+	return produce.Offsets{Group: delay.Group(s.topic.Name), Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{topic}}
 }
 
 // trim removes the records before some checkpoints. It is safe for concurrent use.

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/kgotxn"
 )
 
 // releases maps each release to its commit.
@@ -74,7 +74,7 @@ func (p *program) openData() {
 	if err != nil || written.Offset != ordersPerPartition {
 		t.Errorf("the next record has offset %d: %v", written.Offset, err)
 	}
-	must(t, transact.End(t.Context(), cl, true))
+	must(t, kgotxn.End(t.Context(), cl, true))
 }
 
 func (p *program) writeData(ending os.Signal) {
@@ -153,7 +153,7 @@ func (p *program) fill() {
 	for i := range 4 {
 		must(t, cl.BeginTransaction())
 		must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "payments", Value: fmt.Append(nil, "payment ", i)}).FirstErr())
-		must(t, transact.End(ctx, cl, i%2 == 1))
+		must(t, kgotxn.End(ctx, cl, i%2 == 1))
 	}
 	p.write("password", "correct horse battery")
 	for _, line := range []string{

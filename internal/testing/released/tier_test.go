@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/kgotxn"
 	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
@@ -118,7 +118,7 @@ func (p *program) writeEvents() (cluster string) {
 		r := &kgo.Record{Topic: "events", Value: []byte(value), Timestamp: time.UnixMilli(recordedAt)}
 		must(t, cl.BeginTransaction())
 		must(t, cl.ProduceSync(t.Context(), r).FirstErr())
-		must(t, transact.End(t.Context(), cl, value == "committed"))
+		must(t, kgotxn.End(t.Context(), cl, value == "committed"))
 	}
 
 	// The last marker has to come before the plain records.

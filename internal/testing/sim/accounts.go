@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/kgotxn"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -111,7 +111,7 @@ func (a *accounts) transact(ctx context.Context, l *load, cl *kgo.Client, r *ran
 		time.Sleep(accountsTimeout + time.Second)
 		commit = commit && r.IntN(4) == 0
 	}
-	err = transact.End(ctx, cl, commit)
+	err = kgotxn.End(ctx, cl, commit)
 	for key, value := range changes {
 		if a.possible[key] == nil {
 			a.possible[key] = []int64{deleted}

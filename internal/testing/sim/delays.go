@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/produce"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/scheduler"
@@ -99,7 +99,12 @@ func (d *delayed) newScheduler(name string) *scheduler.Service {
 func (d *delayed) write(ctx, patience context.Context, process int) {
 	r := rand.New(rand.NewPCG(d.load.seed, uint64(process)))
 	for ctx.Err() == nil {
-		producer := d.newProducer()
+		producer, err := d.newProducer(patience)
+		if err != nil {
+			backoff.Sleep(ctx, 100*time.Millisecond)
+			continue
+		}
+
 		for ctx.Err() == nil {
 			waits := make([]time.Duration, 1+r.IntN(8))
 			for i := range waits {
@@ -115,21 +120,22 @@ func (d *delayed) write(ctx, patience context.Context, process int) {
 	}
 }
 
-func (d *delayed) newProducer(more ...kgo.Opt) *transact.Producer {
-	opts := append(transact.Options("delayer", txnTimeout), kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	return transact.NewProducer(d.load.client("delayer", append(opts, more...)...))
+func (d *delayed) newProducer(ctx context.Context, more ...kgo.Opt) (*produce.Writer, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+
+	connect := func(opts ...kgo.Opt) (*kgo.Client, error) {
+		return d.load.client("delayer", append(opts, more...)...), nil
+	}
+	return produce.Open(ctx, produce.Options{Connect: connect, TransactionalID: "delayer", Timeout: txnTimeout})
 }
 
 // transact writes a record for each delay in one transaction.
-func (d *delayed) transact(ctx context.Context, p *transact.Producer, waits []time.Duration, commit bool) ([]*delayedRecord,
+func (d *delayed) transact(ctx context.Context, p *produce.Writer, waits []time.Duration, commit bool) ([]*delayedRecord,
 	error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	defer context.AfterFunc(ctx, p.Close)()
-
-	if err := p.Fence(ctx); err != nil {
-		return nil, err
-	}
 
 	var sent []*delayedRecord
 	for _, wait := range waits {
@@ -141,8 +147,7 @@ func (d *delayed) transact(ctx context.Context, p *transact.Producer, waits []ti
 		d.records = append(d.records, record)
 		d.mu.Unlock()
 
-		p.Send(ctx, &kgo.Record{
-			Topic:     delayedTopic,
+		p.Append(ctx, p.Topic(delayedTopic, produce.MaxBatchBytes, nil), &kgo.Record{
 			Partition: int32(number % dueParts),
 			Value:     binary.AppendUvarint(nil, uint64(number)),
 			Headers:   []kgo.RecordHeader{{Key: delay.HeaderDelay, Value: strconv.AppendInt(nil, wait.Milliseconds(), 10)}},
@@ -229,10 +234,13 @@ func (d *delayed) probe(ctx context.Context) time.Duration {
 	for _, m := range d.load.c.Running() {
 		seeds = append(seeds, m.Name+":9092")
 	}
-	producer := d.newProducer(kgo.SeedBrokers(seeds...))
-	defer producer.Close()
 
-	sent, err := d.transact(ctx, producer, []time.Duration{3 * time.Second}, true)
+	var sent []*delayedRecord
+	producer, err := d.newProducer(ctx, kgo.SeedBrokers(seeds...))
+	if err == nil {
+		defer producer.Close()
+		sent, err = d.transact(ctx, producer, []time.Duration{3 * time.Second}, true)
+	}
 	if err != nil {
 		d.mu.Lock()
 		defer d.mu.Unlock()

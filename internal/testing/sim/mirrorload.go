@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/produce"
 )
 
 // The topics of a mirrored run, besides paid with its transactions and the compacted one.
@@ -162,39 +162,61 @@ type session struct {
 	*application
 	side     *run
 	dice     *rand.Rand
-	client   *kgo.Client
-	producer *transact.Producer
+	client   *kgo.Client     // or nil
+	producer *produce.Writer // of a transactional application; it owns client
+	// unwritten has the producer's records that have no offset yet, by partition.
+	unwritten map[int32][]*kgo.Record
 }
 
 func (a *application) newSession() *session {
 	return &session{application: a, side: a.original, dice: rand.New(rand.NewPCG(a.dice.Uint64(), 0))}
 }
 
-func (s *session) connect() {
+func (s *session) connect(ctx context.Context) (err error) {
 	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.SnappyCompression(), kgo.Lz4Compression()}
 	opts := []kgo.Opt{kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProduceRequestTimeout(5 * time.Second), kgo.ProducerBatchCompression(codecs[s.dice.IntN(len(codecs))])}
-	if s.transactional {
-		opts = append(opts, transact.Options("payer", txnTimeout)...)
+	connect := func(more ...kgo.Opt) (*kgo.Client, error) {
+		s.client = s.side.load.client(s.topic+"-writer", append(more, opts...)...)
+		return s.client, nil
+	}
+	if !s.transactional {
+		_, err = connect()
+		return err
 	}
 
-	s.client = s.side.load.client(s.topic+"-writer", opts...)
-	s.producer = transact.NewProducer(s.client)
+	s.producer, err = produce.Open(ctx, produce.Options{Connect: connect, TransactionalID: "payer", Timeout: txnTimeout})
+	if err != nil {
+		s.client = nil
+	}
+	return err
 }
 
 func (s *session) close() {
 	if s.producer != nil {
 		s.producer.Close()
-		s.producer = nil
+	} else if s.client != nil {
+		s.client.Close()
 	}
+	s.producer, s.client = nil, nil
+}
+
+// noteOffsets implements produce.OnWritten.
+func (s *session) noteOffsets(partition int32, offset int64, timestamps []int64) {
+	for i := range timestamps {
+		s.unwritten[partition][i].Offset = offset + int64(i)
+	}
+	s.unwritten[partition] = s.unwritten[partition][len(timestamps):]
 }
 
 // burst writes some records, and waits for the result. A transaction may also be aborted, or be left to time out.
 func (s *session) burst(ctx context.Context) (err error) {
-	if s.producer == nil {
-		s.connect()
+	if s.client == nil {
+		if err := s.connect(ctx); err != nil {
+			return err
+		}
 	}
-	defer context.AfterFunc(ctx, s.producer.Close)()
+	defer context.AfterFunc(ctx, s.client.Close)()
 
 	records := make([]*kgo.Record, 1+s.dice.IntN(6))
 	for i := range records {
@@ -218,11 +240,14 @@ func (s *session) burst(ctx context.Context) (err error) {
 }
 
 func (s *session) transact(ctx context.Context, records []*kgo.Record) error {
-	if err := s.producer.Fence(ctx); err != nil {
-		return err
-	}
+	s.unwritten = map[int32][]*kgo.Record{}
 	for _, r := range records {
-		s.producer.Send(ctx, r)
+		s.unwritten[r.Partition] = append(s.unwritten[r.Partition], r)
+	}
+
+	topic := s.producer.Topic(s.topic, produce.MaxBatchBytes, s.noteOffsets)
+	for _, r := range records {
+		s.producer.Append(ctx, topic, r)
 	}
 	if err := s.producer.Flush(ctx); err != nil {
 		return err

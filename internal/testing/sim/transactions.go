@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/kgotxn"
 	"github.com/klamm/klamm/internal/testing/sim/history"
 )
 
@@ -95,7 +95,7 @@ func (l *load) pay(ctx, patience context.Context, process int) {
 			}
 		}
 		o.Ending = l.now()
-		err := transact.End(once, cl, commit)
+		err := kgotxn.End(once, cl, commit)
 		cancel()
 		switch {
 		case commit && err == nil:

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/kgotxn"
 	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
@@ -56,7 +56,7 @@ func TestTransactionsAreCommittedWhole(t *testing.T) {
 					}
 				}
 				commit := i%3 != 2
-				if err := transact.End(ctx, producer, commit); err != nil {
+				if err := kgotxn.End(ctx, producer, commit); err != nil {
 					t.Fatalf("end transaction %d: %v", i, err)
 				}
 				if commit {
@@ -208,7 +208,7 @@ func TestATransactionEndsWhileALeaderHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	hanging.Store(leader)
-	if err := transact.End(ctx, producer, true); err != nil {
+	if err := kgotxn.End(ctx, producer, true); err != nil {
 		t.Fatal(err)
 	}
 	consumer := c.Client(t, others, kgo.ConsumeTopics("events"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),

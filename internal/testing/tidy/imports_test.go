@@ -32,7 +32,7 @@ var boundaries = []struct {
 }{
 	{
 		from:   []string{"connector"},
-		to:     []string{"kafka/fetch", "kafka/member", "kafka/produce", "kafka/transact", "client", "sql", "service"},
+		to:     []string{"kafka/fetch", "kafka/member", "kafka/produce", "kafka/kgotxn", "client", "sql", "service"},
 		reason: "connectors reach the worker and the cluster only through the public package connect",
 	},
 	{

@@ -11,7 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/produce"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -65,7 +65,7 @@ func (p *producer) commitOffsets(ctx context.Context, slots []*slot) error {
 
 // addOffsets adds offsets to the open transaction. The group refuses them from a member that has lost its tasks (KIP-447).
 func (p *producer) addOffsets(ctx context.Context, slots []*slot) error {
-	all := transact.Offsets{Group: p.s.env.Topology.ApplicationID}
+	all := produce.Offsets{Group: p.s.env.Topology.ApplicationID}
 	for topic, offsets := range p.s.offsetsOf(slots) {
 		t := kmsg.TxnOffsetCommitRequestTopic{Topic: topic, TopicID: p.s.topics.ids[topic]}
 		for _, o := range offsets {

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/kafka/produce"
-	"github.com/klamm/klamm/internal/kafka/transact"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -24,7 +23,7 @@ const (
 	// defaultBatchBytes is the brokers' default of max.message.bytes.
 	defaultBatchBytes = 1<<20 + 12
 	// MaxBatchBytes is what fits in the largest request that brokers take by default.
-	MaxBatchBytes = 96 << 20
+	MaxBatchBytes = produce.MaxBatchBytes
 	// MinBatchBytes is the lowest limit of a batch.
 	MinBatchBytes = 512
 )
@@ -44,7 +43,7 @@ const noRecords = math.MaxInt64
 type output struct {
 	topic   string
 	target  *produce.Topic
-	limit   int  // of a batch, in bytes
+	limit   int  // of a batch, in bytes; MaxBatchBytes if only the brokers know it
 	existed bool // when it was first written
 	// retention is 0 unless the brokers delete results by their timestamps.
 	retention time.Duration
@@ -81,14 +80,14 @@ func (o *outputs) open(topic string) *output {
 	limit, _ := strconv.Atoi(configs["max.message.bytes"])
 	switch configured := in.o.MaxRecordBytes; {
 	case limit == 0, configured > 0 && in.o.Compression != kgo.NoCompression(): // the brokers' limit is for compressed batches
-		limit = cmp.Or(configured, defaultBatchBytes)
+		limit = cmp.Or(configured, MaxBatchBytes)
 	case configured > 0:
 		limit = min(limit, configured)
 	}
 	limit = min(max(limit, MinBatchBytes), MaxBatchBytes)
 
 	p := o.s.producer
-	out := &output{topic: topic, target: p.writer.NewTopic(topic, limit, p.onWritten(topic)), limit: limit, oldest: noRecords}
+	out := &output{topic: topic, target: p.writer.Topic(topic, limit, p.onWritten(topic)), limit: limit, oldest: noRecords}
 	out.existed = exists
 
 	// A changelog that has lost its start is noticed when it is needed.
@@ -168,12 +167,12 @@ func (o *outputs) checkRetention() {
 
 // explain adds the remedy to the error of a record.
 func (o *outputs) explain(err error) error {
-	failed, ok := errors.AsType[*transact.WriteError](err)
+	failed, ok := errors.AsType[*produce.WriteError](err)
 	if !ok {
 		return err
 	}
 
-	return &transact.WriteError{Topic: failed.Topic, Err: o.withRemedy(failed.Topic, failed.Err)}
+	return &produce.WriteError{Topic: failed.Topic, Err: o.withRemedy(failed.Topic, failed.Err)}
 }
 
 func (o *outputs) withRemedy(topic string, err error) error {
@@ -183,9 +182,10 @@ func (o *outputs) withRemedy(topic string, err error) error {
 		return fmt.Errorf("it may have been deleted: %v", err) // not wrapped, so that a new session finds out
 	case missing:
 		return fmt.Errorf("%w To go on, %s", err, adviceForMissing(topic))
+	case errors.Is(err, kerr.MessageTooLarge) && o.prepared[topic].limit == MaxBatchBytes:
+		return fmt.Errorf("%w; raise the topic's max.message.bytes", err)
 	case errors.Is(err, kerr.MessageTooLarge):
-		return fmt.Errorf("%w, and the limit is %d; raise the topic's max.message.bytes, and "+
-			"Config.MaxRecordBytes if it is set or this user may not read the topic's configuration",
+		return fmt.Errorf("%w, and the limit is %d; raise the topic's max.message.bytes, and Config.MaxRecordBytes if it is set",
 			err, o.prepared[topic].limit)
 	case errors.Is(err, kerr.InvalidTimestamp):
 		return fmt.Errorf("%w; raise the topic's message.timestamp.after.max.ms or message.timestamp.before.max.ms", err)

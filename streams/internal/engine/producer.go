@@ -40,10 +40,11 @@ type changelogs map[*state.Store]*output
 func newProducer(ctx context.Context, s *session) (_ *producer, err error) {
 	p := &producer{s: s, sent: s.newSentTimes()}
 	o := produce.Options{
-		Connect:     func(opts ...kgo.Opt) (*kgo.Client, error) { return s.in.connect("producer", opts...) },
+		Connect: func(opts ...kgo.Opt) (*kgo.Client, error) {
+			return s.in.connect("producer", append(opts, kgo.ProducerBatchCompression(s.in.o.Compression))...)
+		},
 		Timeout:     s.transactionTimeout(),
 		BufferBytes: max(s.in.budget.produced, minBufferBytes),
-		Compression: s.in.o.Compression,
 		Partitioner: partitionByKey,
 	}
 	if !s.in.o.AtLeastOnce {

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/produce"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )
 
@@ -21,7 +21,7 @@ const (
 	// transactionTimeout is how long the transaction of a crashed task holds readers up if no other task fences it.
 	transactionTimeout = 30 * time.Second
 	abortTimeout       = 2 * time.Second
-	// defaultMaxBytes is the library's limit for a batch, which a broker accepts by default.
+	// defaultMaxBytes is the limit for a batch that all brokers accept by default.
 	defaultMaxBytes = 1_000_012
 	// batchOverhead is more than a batch needs around one record.
 	batchOverhead = 128
@@ -30,7 +30,7 @@ const (
 // producer writes the records of a source.
 type producer struct {
 	task     *Task
-	txn      *transact.Producer
+	writer   *produce.Writer
 	maxBytes int
 	created  map[string]bool // topics
 }
@@ -42,36 +42,41 @@ func openProducer(ctx context.Context, t *Task) (*producer, error) {
 		return nil, err
 	}
 	properties := t.Spec.ClientProperties("producer")
-	base, err := partitionerOf(cmp.Or(properties["partitioner.class"], properties["partitioner"]))
-	if err != nil {
+	o := produce.Options{Timeout: millis(properties, "delivery.timeout.ms", "message.timeout.ms")}
+	if o.Partitioner, err = partitionerOf(cmp.Or(properties["partitioner.class"], properties["partitioner"])); err != nil {
 		return nil, err
 	}
-	opts := []kgo.Opt{kgo.RecordPartitioner(partitioner{base}), kgo.AllowAutoTopicCreation()}
 	if t.Spec.ExactlyOnce {
-		timeout := transactionTimeout
-		if properties["transaction.timeout.ms"] != "" {
-			timeout = 0 // config has it
-		}
-		opts = append(opts, transact.Options(t.Spec.Worker.TransactionalID(t.Spec.Name, t.ID), timeout)...)
+		o.TransactionalID = t.Spec.Worker.TransactionalID(t.Spec.Name, t.ID)
+		o.Timeout = cmp.Or(millis(properties, "transaction.timeout.ms"), transactionTimeout)
 	}
-	cl, err := config.Connect(ctx, opts...)
+	o.Connect = func(opts ...kgo.Opt) (*kgo.Client, error) {
+		return config.ConnectPlain(ctx, append(opts, kgo.AllowAutoTopicCreation())...)
+	}
+
+	writer, err := produce.Open(ctx, o)
+	if err != nil && t.Spec.ExactlyOnce {
+		err = fmt.Errorf("transactional id %s: %w", o.TransactionalID, err)
+	}
 	if err != nil {
 		return nil, KafkaError(err)
 	}
-	maxBytes, _ := strconv.Atoi(strings.TrimSpace(cmp.Or(properties["max.request.size"], properties["message.max.bytes"])))
-	p := &producer{
-		task:     t,
-		txn:      transact.NewProducer(cl.Client),
-		maxBytes: cmp.Or(maxBytes, defaultMaxBytes),
-		created:  map[string]bool{},
+
+	maxBytes := cmp.Or(number(properties, "max.request.size", "message.max.bytes"), defaultMaxBytes)
+	return &producer{task: t, writer: writer, maxBytes: maxBytes, created: map[string]bool{}}, nil
+}
+
+// number returns the value of a client property that has several names, or 0.
+func number(properties map[string]string, names ...string) (n int) {
+	for _, name := range names {
+		value, _ := strconv.Atoi(strings.TrimSpace(properties[name]))
+		n = cmp.Or(n, value)
 	}
-	if t.Spec.ExactlyOnce {
-		if err := p.txn.Fence(ctx); err != nil {
-			p.txn.Close()
-			return nil, KafkaError(fmt.Errorf("transactional id %s: %w", t.Spec.Worker.TransactionalID(t.Spec.Name, t.ID), err))
-		}
-	}
-	return p, nil
+	return n
+}
+
+func millis(properties map[string]string, names ...string) time.Duration {
+	return time.Duration(number(properties, names...)) * time.Millisecond
 }
 
 // Fence keeps the first tasks of a source from committing any more transactions.
@@ -83,7 +88,7 @@ func Fence(ctx context.Context, c *spec.Connector, tasks int) error {
 		if err != nil {
 			return err
 		}
-		p.txn.Close()
+		p.writer.Close()
 	}
 	return nil
 }
@@ -116,30 +121,30 @@ func (p *producer) transact(ctx context.Context, batch []kgo.Record, offsets []*
 	}
 	err := p.produce(ctx, batch, offsets)
 	if err == nil {
-		// The library would try for as long as the brokers are away, and the task would show no failure meanwhile.
+		// The task shows no failure while it waits.
 		ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 		defer cancel()
 
 		// A commit that fails may have happened, so it is not aborted. The next attempt fences it, and then reads the offsets.
-		return KafkaError(p.txn.Commit(ctx))
+		return KafkaError(p.writer.Commit(ctx))
 	}
 	// The next task would abort it too, but readers would wait until then.
 	ctx, cancel := context.WithTimeout(ctx, abortTimeout)
 	defer cancel()
-	_ = p.txn.Abort(ctx)
+	_ = p.writer.Abort(ctx)
 	return err
 }
 
 func (p *producer) produce(ctx context.Context, batch []kgo.Record, offsets []*kgo.Record) error {
 	for i := range batch {
-		p.txn.Send(ctx, &batch[i])
+		p.writer.Append(ctx, p.writer.Topic(batch[i].Topic, p.maxBytes, nil), &batch[i])
 	}
 	for _, r := range offsets {
 		r.Partition = byKeyAlways
-		p.txn.Send(ctx, r)
+		p.writer.Append(ctx, p.writer.Topic(r.Topic, max(p.maxBytes, defaultMaxBytes), nil), r)
 	}
 
-	err := p.txn.Flush(ctx)
+	err := p.writer.Flush(ctx)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		err = fmt.Errorf("%w; create the topic, or set topic.creation.default.partitions and .replication.factor", err)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/produce"
 )
 
 // holdTimeout limits the wait for the offsets of a connect.Holder, so that an outage does not delay its own report.
@@ -84,7 +84,7 @@ func (s *source) copyNextHeld() (count int, err error) {
 	}
 
 	err = s.copy(records)
-	if _, refused := errors.AsType[*transact.WriteError](err); !refused {
+	if _, refused := errors.AsType[*produce.WriteError](err); !refused {
 		return len(records), err
 	}
 

@@ -22,7 +22,7 @@ type source struct {
 	offsets       *SourceOffsets
 	positions     *store.Positions
 	signals       *signals
-	batch         []kgo.Record // for reuse; the task ends if the producer may still have one of them
+	batch         []kgo.Record // for reuse
 }
 
 func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err error) {
@@ -85,12 +85,11 @@ func (s *source) replaceProducer() error {
 	}
 	s.closeProducer()
 
-	stop := context.AfterFunc(s.work, p.txn.Close) // the library does not give up a record in flight otherwise
+	stop := context.AfterFunc(s.work, p.writer.Close) // some of the library's requests end only with their client
 	s.producer = p
-	s.batch = nil
 	s.closeProducer = func() {
 		stop()
-		p.txn.Close()
+		p.writer.Close()
 	}
 	return nil
 }

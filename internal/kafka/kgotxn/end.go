@@ -1,4 +1,6 @@
-package transact
+// Package kgotxn ends a transaction of franz-go's own producer, for tools and tests that need an ordinary client. Services write
+// with package produce.
+package kgotxn
 
 import (
 	"context"

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm"
-	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/kafka/kgotxn"
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
@@ -30,7 +30,7 @@ func TestTheFirstTransactionOfAClientCommits(t *testing.T) {
 		if err := cl.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprint(i))).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		if err := transact.End(t.Context(), cl.Client, true); err != nil {
+		if err := kgotxn.End(t.Context(), cl.Client, true); err != nil {
 			t.Fatal(err)
 		}
 		cl.Close()
