@@ -63,8 +63,8 @@ type TaskStatus struct {
 	Restoring int64 `json:"restoring"`
 	// Lag is how many offsets it is behind the ends of its inputs.
 	Lag int64 `json:"lag"`
-	// Stall says why it does not get on: an input cannot be fetched, a function does not return, or its clock has been held for
-	// long. It is empty otherwise.
+	// Stall says why it does not get on: an input cannot be fetched, a function does not return, its results cannot be written
+	// or committed, or its clock has been held for long. It is empty otherwise.
 	Stall string `json:"stall,omitempty"`
 	// Clock is its event time, or zero if it has none yet.
 	Clock time.Time `json:"clock,omitzero"`

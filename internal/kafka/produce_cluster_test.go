@@ -40,14 +40,18 @@ type cluster struct {
 	access   []kgo.Opt
 	broker   *klamm.Broker // nil if it has several nodes
 
-	maxBatchBytes int // what the next writer believes
+	// These are for the next writer.
+	maxBatchBytes int
+	bufferBytes   int
 }
 
 func withEach(t *testing.T, protocols []protocol, test func(*cluster)) {
 	t.Parallel()
 	for _, p := range protocols {
 		t.Run(fmt.Sprint("protocol=", p), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { test(&cluster{T: t, protocol: p, maxBatchBytes: batchBytes}) })
+			synctest.Test(t, func(t *testing.T) {
+				test(&cluster{T: t, protocol: p, maxBatchBytes: batchBytes, bufferBytes: 16 * batchBytes})
+			})
 		})
 	}
 }
@@ -137,7 +141,7 @@ func (c *cluster) openWith(codec kgo.CompressionCodec) *writer {
 			return c.connect(append(opts, kgo.ProducerBatchCompression(codec))...)
 		},
 		Timeout:     5 * time.Minute,
-		BufferBytes: 16 * batchBytes,
+		BufferBytes: c.bufferBytes,
 		Partitioner: partitionByKey,
 	}
 	if c.protocol != idempotent {

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm"
-	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
 var codecs = []kgo.CompressionCodec{
@@ -44,12 +43,7 @@ func TestRecordsArriveOnceAndInOrderWhenRequestsFail(t *testing.T) {
 
 func TestRecordsArriveOnceAndInOrderWhenNodesFail(t *testing.T) {
 	withEach(t, allProtocols, func(c *cluster) {
-		nodes := testcluster.Start(c, 3)
-		nodes.CreateTopic(c, "a", writtenPartitions, 3)
-		nodes.CreateTopic(c, "b", writtenPartitions, 3)
-		c.access = nodes.Options()
-		c.setLevel()
-
+		nodes := c.startNodes(3)
 		c.compareWithModel(passes()*3, func(step int) (undo func()) {
 			id := int32(1 + step%3)
 			nodes.PowerOff(id)

@@ -13,13 +13,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
-const (
-	// headerOverhead is the most that the two lengths of a header take.
-	headerOverhead = 2 * binary.MaxVarintLen32
-	// minRecordBytes is the least that a record takes of the buffer. Small records would otherwise fill it faster than a slow
-	// link or a quota lets a commit empty it.
-	minRecordBytes = 400
-)
+// headerOverhead is the most that the two lengths of a header take.
+const headerOverhead = 2 * binary.MaxVarintLen32
 
 // batch has consecutive records of a partition.
 type batch struct {
@@ -87,7 +82,7 @@ func (b *batch) noteRecord(timestamp int64, bytes int) int {
 	}
 
 	before := b.bytes
-	b.bytes = max(b.builder.Size(), minRecordBytes*b.builder.Count())
+	b.bytes = b.builder.Size()
 	return b.bytes - before
 }
 

@@ -3,8 +3,10 @@ package produce
 import "time"
 
 const (
-	// minWindowBytes is the first and the smallest size of a window.
-	minWindowBytes = 32 << 10
+	firstWindowBytes = 128 << 10
+	minWindowBytes   = 16 << 10
+	// slowRequest is the duration from which a window is large enough for the link.
+	slowRequest = 2 * time.Second
 	// longThrottle is the pause from which a window is too large for the quota.
 	longThrottle = time.Second
 )
@@ -21,15 +23,15 @@ type window struct {
 }
 
 func newWindow(maxBytes int) window {
-	return window{bytes: min(minWindowBytes, maxBytes), maxBytes: maxBytes}
+	return window{bytes: min(firstWindowBytes, maxBytes), maxBytes: maxBytes}
 }
 
 // adapt takes the result of a request.
-func (w *window) adapt(writtenBytes int, throttle time.Duration) {
+func (w *window) adapt(writtenBytes int, took, throttle time.Duration) {
 	switch {
 	case throttle >= longThrottle:
 		w.bytes = min(max(w.bytes/2, minWindowBytes), w.maxBytes)
-	case throttle == 0 && w.filled:
+	case throttle == 0 && took < slowRequest && w.filled:
 		w.bytes = min(w.bytes+writtenBytes/4, w.maxBytes)
 	}
 }

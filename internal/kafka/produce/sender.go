@@ -141,6 +141,7 @@ func (w *Writer) split(p *partition) {
 
 // deliver makes one attempt to write the batches of a request.
 func (w *Writer) deliver(l *leader, q *request) {
+	began := time.Now()
 	for _, b := range q.batches {
 		b.encode(w.compressor)
 	}
@@ -163,7 +164,7 @@ func (w *Writer) deliver(l *leader, q *request) {
 		}
 		w.handleResult(b)
 	}
-	w.window.adapt(written, q.throttle)
+	w.window.adapt(written, now.Sub(began), q.throttle)
 
 	if w.failure != nil {
 		w.dropBatches()

@@ -26,10 +26,12 @@ import (
 // maxBufferBytes keeps requests far below the size that brokers accept.
 const maxBufferBytes = 16 << 20
 
+// ErrThrottled is the stall of a writer that has exceeded its quota.
+var ErrThrottled = errors.New("the brokers throttle this client; raise its produce quota")
+
 var (
-	errClosed    = errors.New("the writer is closed")
-	errThrottled = errors.New("the brokers throttle this client; raise its produce quota")
-	errSlow      = errors.New("the brokers are slow to acknowledge records; check them and the link")
+	errClosed = errors.New("the writer is closed")
+	errSlow   = errors.New("the brokers are slow to acknowledge records; check them and the link")
 )
 
 // Options configure a Writer.
@@ -271,7 +273,7 @@ func (w *Writer) delay() error {
 	}
 
 	if w.throttles.remaining(time.Now()) > 0 {
-		return errThrottled
+		return ErrThrottled
 	}
 	return errSlow
 }

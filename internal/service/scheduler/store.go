@@ -54,6 +54,12 @@ func openStore(ctx context.Context, config *client.Config, topic delay.Topic) (*
 		return nil, fmt.Errorf("take over the transactional id %s: %w", o.TransactionalID, err)
 	}
 
+	// A missing target shows now, and not only when the first record is due.
+	if _, err := s.producer.Partitions(ctx, s.producer.Topic(topic.Target, produce.MaxBatchBytes, nil)); err != nil {
+		s.producer.Close()
+		return nil, err
+	}
+
 	return s, nil
 }
 

@@ -17,10 +17,7 @@ func (p *producer) sendChangesInOrder(sent func(*state.Store, string)) error {
 	}
 
 	for i := depth - 1; i >= 0; i-- {
-		ctx, cancel := p.commitContext()
-		err := p.flush(ctx)
-		cancel()
-		if err != nil {
+		if err := p.flush(); err != nil {
 			return err
 		}
 

@@ -43,8 +43,10 @@ type board struct {
 	mu        sync.Mutex // guards what follows
 	tasks     map[task.ID]*boardEntry
 	restoring map[*changelog]int64
-	topics    *topics
-	endpoints []string
+	// commitFailures outlast the tasks' entries, because each failure ends a session.
+	commitFailures map[task.ID]error
+	topics         *topics
+	endpoints      []string
 }
 
 type boardEntry struct {
@@ -53,7 +55,7 @@ type boardEntry struct {
 }
 
 func newBoard() *board {
-	return &board{tasks: map[task.ID]*boardEntry{}, restoring: map[*changelog]int64{}}
+	return &board{tasks: map[task.ID]*boardEntry{}, restoring: map[*changelog]int64{}, commitFailures: map[task.ID]error{}}
 }
 
 func (b *board) open(db *state.DB) {
@@ -99,6 +101,11 @@ func (b *board) setStall(id task.ID, stall error) {
 	b.updateTask(id, func(t *TaskStatus) { t.Stall = stall })
 }
 
+// setCommitFailure takes the result of a task's latest commit.
+func (b *board) setCommitFailure(id task.ID, failure error) {
+	b.update(func() { b.commitFailures[id] = failure })
+}
+
 func (b *board) setProgress(sl *slot, stall error) {
 	b.updateTask(sl.id, func(t *TaskStatus) {
 		t.Lag = sl.lag()
@@ -138,6 +145,9 @@ func (b *board) status(t *task.Topology) (all []TaskStatus) {
 	defer b.mu.Unlock()
 	for _, id := range slices.SortedFunc(maps.Keys(b.tasks), task.ID.Compare) {
 		status := b.tasks[id].TaskStatus
+		if status.Role == Active {
+			status.Stall = cmp.Or(status.Stall, b.commitFailures[id])
+		}
 		for c, remaining := range b.restoring {
 			if c.partition == id.Partition && slices.Contains(t.Subtopologies[id.Subtopology].Stores, c.store) {
 				status.Restoring += remaining

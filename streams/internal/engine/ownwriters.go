@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"math"
 	"slices"
 
@@ -43,9 +42,7 @@ func (s *session) prepareStart(sl *slot) error {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(s.ctx, max(transactionSlack, s.in.o.TransactionTimeout))
-	defer cancel()
-	if err := p.flush(ctx); err != nil {
+	if err := p.flush(); err != nil {
 		return err
 	}
 

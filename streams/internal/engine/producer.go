@@ -31,6 +31,9 @@ type producer struct {
 	writer  *produce.Writer
 	outputs *outputs
 	sent    []*sentTimes
+	// throttled is the writer's Throttled at the last commit.
+	throttled time.Duration
+	opened    time.Time
 }
 
 // changelogs has the changelog of each store that a commit changes.
@@ -38,7 +41,7 @@ type changelogs map[*state.Store]*output
 
 // newProducer returns a producer that has aborted the open transaction of its predecessor.
 func newProducer(ctx context.Context, s *session) (_ *producer, err error) {
-	p := &producer{s: s, sent: s.newSentTimes()}
+	p := &producer{s: s, sent: s.newSentTimes(), opened: time.Now()}
 	o := produce.Options{
 		Connect: func(opts ...kgo.Opt) (*kgo.Client, error) {
 			return s.in.connect("producer", append(opts, kgo.ProducerBatchCompression(s.in.o.Compression))...)
@@ -100,19 +103,32 @@ func (p *producer) commitContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(p.s.ctx, max(transactionSlack, p.s.in.o.TransactionTimeout))
 }
 
-// flush waits for all records.
-func (p *producer) flush(ctx context.Context) error {
-	return classify(p.outputs.explain(p.writer.Flush(ctx)))
+// flush waits for all records. It has no time limit while a quota holds them up, because a new session would fare no better.
+func (p *producer) flush() error {
+	for {
+		throttled := p.writer.Throttled()
+		ctx, cancel := p.commitContext()
+		err := p.writer.Flush(ctx)
+		timedOut := errors.Is(ctx.Err(), context.DeadlineExceeded)
+		cancel()
+
+		if err == nil || !timedOut || p.writer.Throttled() == throttled {
+			return classify(p.outputs.explain(err))
+		}
+		for _, sl := range p.s.active {
+			p.s.in.board.setStall(sl.id, fmt.Errorf("the commit waits: %w", produce.ErrThrottled))
+		}
+	}
 }
 
 // commit waits for all records, and commits them with the offsets of some tasks.
 func (p *producer) commit(slots []*slot, written changelogs) error {
-	ctx, cancel := p.commitContext()
-	defer cancel()
-
-	if err := p.flush(ctx); err != nil {
+	if err := p.flush(); err != nil {
 		return err
 	}
+
+	ctx, cancel := p.commitContext()
+	defer cancel()
 
 	p.outputs.checkRetention()
 	if err := p.s.noteChangelogEnds(written); err != nil {

@@ -26,8 +26,6 @@ const (
 	maxLoaders = 2
 	// maxCatchingUp is how many partitions of active tasks are restored at a time, which limits the memory. Others have as many.
 	maxCatchingUp = 4
-	// tombstoneLife is how long a changelog is trusted to keep tombstones: half of the default of delete.retention.ms.
-	tombstoneLife = 12 * time.Hour
 )
 
 // restorer brings local stores up to date with their changelogs.
@@ -59,6 +57,8 @@ type changelog struct {
 	end      int64 // the high watermark, so that restoring waits for the open transaction of an earlier owner
 	usable   bool  // the local copy can be continued at position
 	replaced bool  // the local copy is from an earlier topic with this name
+	// tombstoneLife is how long the copy may go without reading the topic.
+	tombstoneLife time.Duration
 
 	// clock is a time that the store's operator has reached. Restoration drops what has expired by then.
 	clock atomic.Int64
@@ -110,7 +110,7 @@ func (r *restorer) inspect(ctx context.Context, known *topics, store *task.Store
 	}
 	p := c.position
 	c.replaced = c.usable && p.TopicID != known.ids[c.topic]
-	missedTombstones := c.end > p.Offset+1 && time.Since(p.Stored) > tombstoneLife // the one offset is a transaction marker
+	missedTombstones := r.mayHaveMissedTombstones(ctx, c)
 	c.usable = c.usable && p.TopicID == known.ids[c.topic] && p.Offset >= c.start && p.Offset <= c.end && !missedTombstones
 	if _, diverged := r.in.diverged.Load(c.topicPartition); diverged {
 		c.usable = false
@@ -165,6 +165,11 @@ func (r *restorer) follow(ctx context.Context, c *changelog, until int64, loader
 	topic := fetch.Topic{Name: c.topic, ID: c.position.TopicID, Partitions: c.size}
 	cursor := r.fetcher.Open(topic, c.partition, c.position.Offset, ready)
 	defer cursor.Close()
+
+	away := newAbsence(c)
+	looks := time.NewTicker(away.limit / 2)
+	defer looks.Stop()
+
 	var entries []state.Entry
 	for c.position.Offset < until {
 		if err := ctx.Err(); err != nil {
@@ -178,11 +183,20 @@ func (r *restorer) follow(ctx context.Context, c *changelog, until int64, loader
 			return classifyFetch(batch.Err)
 		}
 		if batch.Next == c.position.Offset {
+			if batch.Stall == nil && !away.isTooLong() {
+				away.noteContact()
+			}
+
 			select {
 			case <-ready:
+			case <-looks.C:
 			case <-ctx.Done():
 			}
 			continue
+		}
+		if away.isTooLong() {
+			r.in.diverged.Store(c.topicPartition, true)
+			return restartError{fmt.Errorf("topic %s was out of reach for so long that deletions may be gone; it is read again", c.topic)}
 		}
 
 		c.position.Offset = batch.Next
@@ -197,6 +211,7 @@ func (r *restorer) follow(ctx context.Context, c *changelog, until int64, loader
 		}
 		r.in.metrics.restored.Add(float64(len(entries)))
 		clear(entries)
+		away.noteContact()
 
 		if until != math.MaxInt64 {
 			r.in.board.setRestoring(c, until-c.position.Offset)

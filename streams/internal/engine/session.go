@@ -221,7 +221,7 @@ func (s *session) step(ctx context.Context) (total int, err error) {
 		if aligns && sl.hasMore(n) && (slower == nil || slower.id.Subtopology != sl.id.Subtopology) {
 			slower = sl
 		}
-		if s.storage.Txn.Full() || s.commitIsDue() {
+		if s.storage.Txn.Full() || s.commits.isFull(s.processed) || s.commitIsDue() {
 			if err := s.commit(); err != nil {
 				return 0, err
 			}
@@ -243,7 +243,7 @@ func (s *session) turn(sl *slot) (int, error) {
 	s.watchdog.begin(sl.id)
 	defer s.watchdog.end()
 
-	n, err := sl.task.Process(recordsPerTurn)
+	n, err := sl.task.Process(s.commits.room(recordsPerTurn, s.processed))
 	s.processed += n
 	sl.lead.records += n
 	sl.lastTurn = s.ticks
@@ -328,9 +328,10 @@ func (s *session) subtopology(id task.ID) *task.Subtopology {
 }
 
 // commit makes the tasks' output, state and offsets durable together.
-func (s *session) commit() error {
+func (s *session) commit() (err error) {
 	// The interval begins afterwards. Otherwise a commit that takes longer would be due again after one turn.
 	defer func() { s.lastCommit = time.Now() }()
+	defer func(processed int) { s.noteCommit(processed, err) }(s.processed)
 
 	s.processed = 0
 	for _, sl := range s.active {

@@ -35,8 +35,9 @@ type thread struct {
 	log  *slog.Logger
 	// finished is how many subtopologies have closed their windows at the end of bounded input.
 	finished int
-	// longestTurn is what earlier sessions have learned about the user's functions.
+	// longestTurn is what earlier sessions have learned about the user's functions, and about waits for a quota.
 	longestTurn time.Duration
+	commits     commitHistory
 }
 
 // restartError ends a session for a reason that a new one overcomes.

@@ -83,7 +83,14 @@ func (w *watchdog) fire() {
 		return
 	}
 
+	// A function that waits for the producer is not to blame.
 	id := w.task
+	if stall := w.s.producer.writer.Stall(); stall != nil {
+		w.s.in.board.setStall(id, stall)
+		w.fireAfter(took + slowCallTime)
+		return
+	}
+
 	w.s.in.board.setStall(id, fmt.Errorf("one record or timer has taken more than %s", slowCallTime))
 	w.s.in.warnings.warnOfRecord(w.s.log, "streams_slow_function", "a function is slow", func() string {
 		return fmt.Sprintf("task %s has spent more than %s on one record or timer", id, slowCallTime)
