@@ -3,12 +3,18 @@ package streams_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm"
+	"github.com/klamm/klamm/internal/testing/testcluster"
 	"github.com/klamm/klamm/streams"
 )
 
@@ -83,29 +89,41 @@ func TestAnApplicationGoesOnAtTheRateOfItsQuota(t *testing.T) {
 }
 
 func TestAnApplicationThatCannotCommitSaysSo(t *testing.T) {
-	inBubble(t, func(b *bubble) {
-		builder := streams.NewBuilder()
-		streams.From[string, string](builder, "in").To("away")
-		b.cluster.CreateTopic(b, "away", 1, 1)
-		b.must(b.runToEnd(builder)) // so that node 1 has the coordinators
+	for api, cause := range map[string]string{"Produce": "NOT_ENOUGH_REPLICAS", "EndTxn": "INVALID_TXN_STATE"} {
+		t.Run(api, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := &bubble{T: t, log: &testcluster.Log{}}
+				broker, err := klamm.Start(t.Context(), klamm.Options{DialerOnly: true, Topics: []klamm.Topic{{Name: "in"}, {Name: "out"}}})
+				b.must(err)
+				t.Cleanup(func() { _ = broker.Close() })
 
-		b.moveInput(2)
-		b.move("away", 1, 2)
-		b.move("in", 2, 1)
+				cl, err := kgo.NewClient(kgo.SeedBrokers(broker.Addr()), kgo.Dialer(broker.Dialer()))
+				b.must(err)
+				defer cl.Close()
+				b.must(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "in", Value: []byte("x")}).FirstErr())
 
-		b.cluster.Stop(2)
-		b.start(builder)
-		b.write("in", 0, "x")
+				heal, err := broker.Inject(klamm.Fault{API: api, Error: cause})
+				b.must(err)
+				b.admin = kadm.NewClient(cl)
+				b.config = streams.Config{ApplicationID: "app", Brokers: []string{broker.Addr()}, Dial: broker.Dialer()}
+				b.config.Logger = slog.New(b.log)
+				b.startCopying()
 
-		hasStall := func() bool {
-			tasks := b.app.Tasks()
-			return len(tasks) > 0 && strings.Contains(tasks[0].Stall, "the last commit failed")
-		}
-		b.cluster.Until(b, "the status has the failure", func(context.Context) bool { return hasStall() })
-		time.Sleep(time.Minute)
-		b.awaitWarning("streams_commits_failed", "topic away")
+				stalls := func(task streams.TaskStatus) bool { return strings.Contains(task.Stall, cause) }
+				warns := func(w streams.Warning) bool {
+					return w.Event == "streams_commits_failed" && strings.Contains(w.Message, cause)
+				}
+				testcluster.Until(t, "the status has the cause", func(context.Context) bool {
+					return slices.ContainsFunc(b.app.Tasks(), stalls)
+				})
+				testcluster.Until(t, "it warns", func(context.Context) bool { return slices.ContainsFunc(b.app.Warnings(), warns) })
 
-		b.cluster.Start(2)
-		b.cluster.Until(b, "it has committed", func(context.Context) bool { return b.committedInput() == 1 && !hasStall() })
-	})
+				heal()
+				testcluster.Until(t, "it has committed", func(context.Context) bool {
+					tasks := b.app.Tasks()
+					return b.committedInput() == 1 && len(tasks) == 1 && tasks[0].Stall == ""
+				})
+			})
+		})
+	}
 }

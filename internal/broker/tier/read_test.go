@@ -29,7 +29,7 @@ func (w *world) transactions(partition int32) (committed []*kgo.Record) {
 			committed = append(committed, w.write(a, partition, 2)...)
 			w.write(b, partition, 2)
 		}
-		w.must(errors.Join(kgotxn.End(w.ctx, a, true), transact.End(w.ctx, b, false)))
+		w.must(errors.Join(kgotxn.End(w.ctx, a, true), kgotxn.End(w.ctx, b, false)))
 		a, b = b, a
 	}
 

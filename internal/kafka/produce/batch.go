@@ -63,27 +63,28 @@ func (b *batch) reserve(size int, buffers *bufferPool) {
 	b.buffer = larger
 }
 
-// add appends a record, and returns how much more of the buffer the batch takes.
-func (b *batch) add(r *kgo.Record) int {
+// add appends a record, and returns how much more of the buffer the batch takes. That is at least minBytes.
+func (b *batch) add(r *kgo.Record, minBytes int) int {
 	timestamp := r.Timestamp.UnixMilli()
 	if r.Timestamp.IsZero() {
 		timestamp = time.Now().UnixMilli()
 	}
 
+	before := b.builder.Size()
 	b.builder.Append(timestamp, r.Key, r.Value, headersOf(r)...)
-	return b.noteRecord(timestamp, len(r.Key)+len(r.Value))
+	b.noteRecord(timestamp, len(r.Key)+len(r.Value))
+
+	growth := max(b.builder.Size()-before, minBytes)
+	b.bytes += growth
+	return growth
 }
 
-// noteRecord accounts for the builder's last record, and returns how much more of the buffer the batch takes.
-func (b *batch) noteRecord(timestamp int64, bytes int) int {
+// noteRecord accounts for the builder's last record.
+func (b *batch) noteRecord(timestamp int64, bytes int) {
 	b.lastBytes = bytes
 	if b.partition.topic.onWritten != nil {
 		b.timestamps = append(b.timestamps, timestamp)
 	}
-
-	before := b.bytes
-	b.bytes = b.builder.Size()
-	return b.bytes - before
 }
 
 // split returns the records in batches of their topic's current size, with the same sequences. b is of no further use.
@@ -103,6 +104,7 @@ func (b *batch) split(id identity, buffers *bufferPool) (pieces []*batch) {
 		piece.reserve(size, buffers)
 		piece.builder.AppendRecord(r)
 		piece.noteRecord(r.Timestamp, len(r.Key)+len(r.Value))
+		piece.bytes = piece.builder.Size()
 		sequence = nextSequence(sequence)
 		return nil
 	})

@@ -5,8 +5,11 @@ import "time"
 const (
 	firstWindowBytes = 128 << 10
 	minWindowBytes   = 16 << 10
-	// slowRequest is the duration from which a window is large enough for the link.
-	slowRequest = 2 * time.Second
+	// minRecordBytes is the least that a record takes of a full window. Small records would otherwise fill it faster than a
+	// commit empties it.
+	minRecordBytes = 400
+	// longWait is the age of an acknowledged batch from which a window is large enough for the link.
+	longWait = 2 * time.Second
 	// longThrottle is the pause from which a window is too large for the quota.
 	longThrottle = time.Second
 )
@@ -18,22 +21,31 @@ const (
 type window struct {
 	bytes    int
 	maxBytes int
+	// recordBytes is the least that a record takes. It follows the size, so that the window always holds as many small records.
+	recordBytes int
 	// filled says that a record had to wait since the last flush. Light traffic proves nothing about the quota.
 	filled bool
 }
 
 func newWindow(maxBytes int) window {
-	return window{bytes: min(firstWindowBytes, maxBytes), maxBytes: maxBytes}
+	w := window{maxBytes: maxBytes}
+	w.resize(firstWindowBytes)
+	return w
 }
 
-// adapt takes the result of a request.
-func (w *window) adapt(writtenBytes int, took, throttle time.Duration) {
+// adapt takes the result of a request, and the age of its oldest batch.
+func (w *window) adapt(writtenBytes int, age, throttle time.Duration) {
 	switch {
 	case throttle >= longThrottle:
-		w.bytes = min(max(w.bytes/2, minWindowBytes), w.maxBytes)
-	case throttle == 0 && took < slowRequest && w.filled:
-		w.bytes = min(w.bytes+writtenBytes/4, w.maxBytes)
+		w.resize(w.bytes / 2)
+	case throttle == 0 && age < longWait && w.filled:
+		w.resize(w.bytes + writtenBytes/4)
 	}
+}
+
+func (w *window) resize(bytes int) {
+	w.bytes = min(max(bytes, minWindowBytes), w.maxBytes)
+	w.recordBytes = int(minRecordBytes * int64(w.bytes) / int64(w.maxBytes))
 }
 
 // throttleClock runs while at least one broker has told the writer to pause (KIP-219).

@@ -141,7 +141,6 @@ func (w *Writer) split(p *partition) {
 
 // deliver makes one attempt to write the batches of a request.
 func (w *Writer) deliver(l *leader, q *request) {
-	began := time.Now()
 	for _, b := range q.batches {
 		b.encode(w.compressor)
 	}
@@ -157,14 +156,15 @@ func (w *Writer) deliver(l *leader, q *request) {
 	l.throttledUntil = now.Add(q.throttle)
 	w.throttles.add(now, q.throttle)
 
-	written := 0
+	written, age := 0, time.Duration(0)
 	for _, b := range q.batches {
 		if b.result.err == nil {
 			written += b.bytes
+			age = max(age, now.Sub(b.lingerEnd))
 		}
 		w.handleResult(b)
 	}
-	w.window.adapt(written, now.Sub(began), q.throttle)
+	w.window.adapt(written, age, q.throttle)
 
 	if w.failure != nil {
 		w.dropBatches()

@@ -211,7 +211,7 @@ func (w *Writer) append(ctx context.Context, t *Topic, r *kgo.Record) error {
 	}
 
 	b.reserve(size, &w.buffers)
-	growth := b.add(r)
+	growth := b.add(r, w.window.recordBytes)
 	w.queuedBytes += growth
 	w.bufferedBytes += growth
 	p.sequence = nextSequence(p.sequence)
