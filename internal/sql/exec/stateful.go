@@ -131,7 +131,10 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 		remove := func(_ Key, input, state types.Row) types.Row { return must(a.update(state, input, true)) }
 		totals := streams.AggregateTable(groups, add, remove, name, states)
 		if a.countsRows {
-			totals = totals.Filter(func(_ Key, state types.Row) bool { return state[a.shown] != nil && state[a.shown] != int64(0) })
+			totals = totals.Filter(func(_ Key, state types.Row) bool {
+				rows, _ := state[a.shown].(int64) // NULL if the group's only row was dropped
+				return rows != 0
+			})
 		}
 		return results(b, op, a, totals, identity)
 	}

@@ -27,7 +27,8 @@ func TestTheGroupsOfATableResume(t *testing.T) {
 		p.expect("SHOPS", p.rows(storedQuery{topic: "SHOPS"}), []string{want})
 
 		status := p.output("sql", "SHOW QUERIES EXTENDED")
-		if warns := strings.Contains(status, "keeps the rounding errors"); warns == strings.Contains(p.output("topic", "list", "--internal"), "exact-") {
+		isExact := strings.Contains(p.output("topic", "list", "--internal"), "exact-")
+		if strings.Contains(status, "keeps the rounding errors") == isExact {
 			p.t.Errorf("only a query that is not exact should warn, and its status is %s", status)
 		}
 	})

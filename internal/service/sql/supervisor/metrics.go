@@ -20,7 +20,7 @@ func newCollector(s *Supervisor) collector {
 	return collector{
 		supervisor: s,
 		up:         desc("klamm_sql_query_up", "1 if a persistent query runs, and 0 if it is in the state ERROR."),
-		lag:        desc("klamm_sql_query_lag", "How many offsets a persistent query is behind, in the partitions of this server; in ERROR, in all."),
+		lag:        desc("klamm_sql_query_lag", "How many offsets a query is behind on this server, or in ERROR on all."),
 		skipped:    desc("klamm_sql_query_skipped_records_total", "Records that a persistent query could not read."),
 		failed:     desc("klamm_sql_query_failed_expressions_total", "Expressions of a persistent query that have failed and given NULL."),
 		restarts:   desc("klamm_sql_query_restarts_total", "How often a persistent query has started again after a failure."),
