@@ -1,131 +1,226 @@
 package streams
 
 import (
-	"math"
+	"bytes"
+	"fmt"
 
+	"github.com/klamm/klamm/streams/internal/eventtime"
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-// AsOf makes a stream join the value that a table had at the time of each record, even if the stream or the table comes through a
-// repartition topic or from another application. The table is then read ahead of the stream, so it keeps the values that it
-// replaces, in a second store, until the stream has passed them.
+// AsOf makes a stream join the value that a table had at the time of each record, including updates with that same time. The
+// answer does not depend on the order of reading: a record waits until the table has been read as far as it existed when the
+// record arrived. The table keeps the values that it replaces, in a second store, until the stream has passed them.
 //
-// Unlike [Versioned], it needs no duration and drops no update. A record from before the table's first one meets the current
-// value, with a warning.
+// Unlike [Versioned], it needs no duration and drops no update, and its updates may be in any order. A record from before the
+// whole table meets the first value of its key, with a warning. So does an update that comes after records that it would have
+// changed; [JoinGrace] makes records wait for those.
 func AsOf() Option { return Option{"AsOf", func(o *options) { o.asOf = true }} }
 
-// replacedLayout orders the replaced values by their key and the time of their replacement, and has an index by that time alone. An
-// entry's timestamp is the time of the value itself.
-var replacedLayout = windowLayout{idSize: 8, segment: math.MaxInt64, indexed: true}
+// streamDisorder is how long, in ms, a table keeps a replaced value after its streams have passed it, on top of their grace
+// periods. The records of several producers are seldom in exact order.
+const streamDisorder = 60_000
 
-// replacedValues is a task's partition of the values that a table has replaced, and that a stream may still need.
-type replacedValues struct {
-	task           *task.Task
-	asOf           *task.AsOfTable
-	table, history *openStore
-	found          *codec      // decodes what at returns
-	clock          *task.Clock // no record of the stream that is still to come is older
-
-	first, last *int64 // the times of the table's first record, and of the latest replacement
-	due         int64  // no replacement in the store is older
+// asOfTable is a table with the option AsOf.
+type asOfTable struct {
+	name    string
+	open    func(*task.Task) *history
+	streams int // how many join it
 }
 
-// addReplacedValues adds the store for a table's node, and returns a function that opens it.
-func addReplacedValues(
-	b *Builder, table *typedStore, node *task.Node,
-) (*task.Store, func(*task.Task) *replacedValues) {
+// history is a task's partition of such a table. At any time, a key has the value of its last update that is not later.
+type history struct {
+	task     *task.Task
+	table    *openStore
+	replaced replacedValues
+	found    *codec // decodes what at returns
+
+	// first is a register with the time of the table's oldest update.
+	first   *task.Clock
+	streams []joiningStream
+	lookups recentLookups
+}
+
+// joiningStream is a stream that joins a table. No record that is still to come is older than its clock, less the grace period.
+type joiningStream struct {
+	clock *task.Clock
+	grace int64
+}
+
+// addAsOfTable adds the store for the replaced values of a table's node.
+func addAsOfTable(b *Builder, table *typedStore, node *task.Node) (*asOfTable, *task.Store) {
 	layout := replacedLayout.layout()
 	layout.ExpiredBefore = nil // the changelog is compacted, so it needs tombstones
 
 	name := table.Name + "-replaced"
-	history := addStore(b, name, layout, table.keys, table.values)
-	node.Stores = append(node.Stores, history.Store)
+	store := addStore(b, name, layout, table.keys, table.values)
+	node.Stores = append(node.Stores, store.Store)
 
-	return history.Store, func(t *task.Task) *replacedValues {
-		return task.Operator(t, history, func() *replacedValues {
-			r := &replacedValues{task: t, table: newOpenStore(t, table), history: newOpenStore(t, history)}
-			r.found = r.table.values.lending()
-			r.clock = t.NewClock(node, name, task.EventTime, func(int64) { r.expire() })
-			r.first = t.NewRegister(node, name+"/first")
-			r.last = t.NewRegister(node, name+"/last")
-			r.asOf = t.NewAsOfTable(node, r.first)
-			return r
+	create := func(t *task.Task) *history {
+		h := &history{task: t, table: newOpenStore(t, table), first: t.NewClock(node, name+"/first", task.Register, nil)}
+		h.found = h.table.values.lending()
+		h.replaced = replacedValues{
+			store:   newOpenStore(t, store),
+			last:    t.NewRegister(node, name+"/last"),
+			expired: t.NewRegister(node, name+"/expired"),
+		}
+		h.lookups.latest = t.NewRegister(node, name+"/joined")
+		return h
+	}
+	open := func(t *task.Task) *history { return task.Operator(t, store, func() *history { return create(t) }) }
+	return &asOfTable{name: name, open: open}, store.Store
+}
+
+// addStream makes the table keep the values that a lookup needs. The result opens a function for the time of each record.
+func (a *asOfTable) addStream(lookup *task.Node) func(*task.Task) func(time int64) {
+	name := a.name
+	if a.streams++; a.streams > 1 {
+		name = fmt.Sprint(name, "-", a.streams)
+	}
+
+	return func(t *task.Task) func(int64) {
+		h := a.open(t)
+		clock := task.Operator(t, lookup, func() *task.Clock {
+			clock := t.NewClock(lookup, name, task.EventTime, func(int64) { h.expire() })
+			h.streams = append(h.streams, joiningStream{clock, lookup.Lookup.Grace})
+			return clock
 		})
+
+		return func(time int64) {
+			h.resume()
+			if clock.Observe(time) < clock.Now {
+				h.expire()
+			}
+		}
 	}
 }
 
-// keep must be called before an encoded key changes at a time.
-func (r *replacedValues) keep(key []byte, time int64) {
-	r.asOf.NoteRow(time)
-	r.clock.Observe(time)
-	r.expire()
-	if time <= r.clock.Now || r.table.IsAboveAll(key) {
-		return
+// resume allows for the state of 0.5, which has deleted the replaced values up to its clock without a note.
+func (h *history) resume() {
+	if *h.replaced.expired == task.NoTime && len(h.streams) > 0 {
+		*h.replaced.expired = 0
+		if h.first.Now != task.NoTime {
+			*h.replaced.expired = max(h.streams[0].clock.Now, 0)
+		}
 	}
-
-	old, exists := r.table.Get(key)
-	if !exists || old.Timestamp >= time {
-		return
-	}
-
-	id := windowID{time: time}
-	r.history.Put(replacedLayout.appendKey(nil, key, id), old.Value, old.Timestamp)
-	r.history.Put(replacedLayout.appendIndexKey(nil, key, id), nil, time)
-	r.due = min(r.due, time)
-	*r.last = max(*r.last, time)
 }
 
-// at returns the value of a key as of a time, or as of the clock if that is later. It may be lent until the next call.
-func (r *replacedValues) at(key ref, time int64) timestamped {
-	encoded := r.table.keys.encode(key)
-	e, exists := r.table.Get(encoded)
+// horizon returns the time before which no stream needs a value.
+func (h *history) horizon() int64 {
+	horizon := int64(task.EndOfTime)
+	for _, s := range h.streams {
+		if s.clock.Ending { // a later run continues from the earlier time
+			return task.NoTime
+		}
+		horizon = min(horizon, s.clock.Now-s.grace-streamDisorder)
+	}
+	return horizon
+}
 
-	// A table that begins after the record is a snapshot from later on, and says nothing about that time.
-	if time >= *r.first && (r.clock.IsHeld() || !r.clock.IsStreamTime()) {
-		time = max(time, r.clock.Now)
-		if isCurrent := exists && e.Timestamp <= time; !isCurrent {
-			e, exists = r.replacedAfter(encoded, time)
-			exists = exists && e.Timestamp <= time
+func (h *history) expire() {
+	h.resume()
+	if h.replaced.expire(h.horizon()) {
+		h.task.Touch()
+	}
+}
+
+// update must be called before an encoded key gets a value at a time. A deletion has none.
+func (h *history) update(key, value []byte, time int64) {
+	h.resume()
+	if h.first.Now == task.NoTime || time < h.first.Now {
+		h.first.Now = time
+	}
+
+	var old state.Entry
+	exists := !h.table.IsAboveAll(key)
+	if exists {
+		old, exists = h.table.Get(key)
+	}
+	if exists && old.Timestamp == time && bytes.Equal(old.Value, value) {
+		return // it is written again, as by another snapshot
+	}
+
+	if joinedAt, changes := h.lookups.areChangedBy(key, time); changes {
+		h.reportLateUpdate(time, joinedAt)
+	}
+
+	switch {
+	case !exists || old.Timestamp > time:
+		h.replaced.truncate(key, time)
+	case old.Timestamp == time:
+	case time <= h.horizon():
+		*h.replaced.expired = max(*h.replaced.expired, time)
+	default:
+		h.replaced.add(key, old, time)
+	}
+}
+
+// at returns the value of a key as of a time. It may be lent until the next call.
+func (h *history) at(key ref, time int64) timestamped {
+	encoded := h.table.keys.encode(key)
+	e, exists := h.table.Get(encoded)
+
+	isCurrent := exists && e.Timestamp <= time
+	if !isCurrent {
+		if earlier, ok := h.replaced.after(encoded, time); ok {
+			e, exists = earlier, true
 		}
 	}
 
+	// e is now the value at that time, or else the first later one.
+	isEarly := h.first.Now == task.NoTime || time < h.first.Now
+	switch isLater := exists && e.Timestamp > time; {
+	case isCurrent:
+	case isEarly && isLater:
+		h.reportLaterRow(earlyRecord, time, e.Timestamp)
+	case time < *h.replaced.expired && (isLater || !exists):
+		h.reportLaterRow(expiredRow, time, *h.replaced.expired)
+	case exists:
+		exists = !isLater
+		if lacks := h.first.Lacks(); time < lacks {
+			h.reportMissingVersions(time, lacks)
+		}
+	}
+
+	h.lookups.note(encoded, time, isEarly && !exists)
 	if !exists {
 		return timestamped{}
 	}
-	return timestamped{r.found.decode(e.Value), e.Timestamp, true}
+	return timestamped{h.found.decode(e.Value), e.Timestamp, true}
 }
 
-// replacedAfter returns the first value of an encoded key that was replaced after a time.
-func (r *replacedValues) replacedAfter(key []byte, time int64) (state.Entry, bool) {
-	if time >= *r.last {
-		return state.Entry{}, false
-	}
+// Why a record does not meet the row of its time.
+const (
+	earlyRecord = "records were joined with later rows of a table, because they are older than all its rows; " + adviceForLaterRows
+	expiredRow  = "records may have met later rows of a table, because they are far older than the records before them; " +
+		"give the join a grace period that covers their disorder"
 
-	from := replacedLayout.appendKey(nil, key, windowID{time: time + 1})
-	to := replacedLayout.appendKey(nil, key, windowID{time: *r.last + 1})
-	return firstEntry(r.history, from, to)
+	adviceForLaterRows = "to join as of each record's time, give the table's rows earlier timestamps than the records that need them"
+)
+
+func (h *history) reportLaterRow(message string, time, rowTime int64) {
+	h.task.Doubt("streams_table_ahead", message, func(record string) string {
+		return fmt.Sprintf("%s is from %s, and the table is known from %s on", record, eventtime.Format(time), eventtime.Format(rowTime))
+	})
 }
 
-// expire deletes the values whose replacement the clock has reached. At the end of bounded input they stay, because a later run
-// continues from the earlier time.
-func (r *replacedValues) expire() {
-	if r.clock.Now < r.due || r.clock.Ending {
-		return
-	}
+func (h *history) reportLateUpdate(time, joinedAt int64) {
+	h.streams[0].clock.Late++
+	h.task.Doubt("streams_late_updates",
+		"updates of a table have come after records that they may have changed; give the join a grace period to wait for them",
+		func(record string) string {
+			return fmt.Sprintf("%s is from %s, and a record from %s was joined before it",
+				record, eventtime.Format(time), eventtime.Format(joinedAt))
+		})
+}
 
-	from := replacedLayout.appendIndexKey(nil, nil, windowID{time: r.due})
-	idAt := len(from) - replacedLayout.idSize
-	r.due = math.MaxInt64
-	for e := range r.history.Scan(from, nil) {
-		id := windowID{time: readInt64(e.Key[idAt:])}
-		if id.time > r.clock.Now {
-			r.due = id.time
-			return
-		}
-
-		r.task.Touch()
-		r.history.Delete(replacedLayout.appendKey(nil, e.Key[len(from):], id), id.time)
-		r.history.Delete(e.Key, id.time)
-	}
+func (h *history) reportMissingVersions(time, lacks int64) {
+	h.task.Doubt("streams_versions_missing",
+		"records may have met outdated rows of a table, because its earlier updates were merged, reordered or compacted; "+
+			"write the table again with every update, and give its topic a min.compaction.lag.ms",
+		func(record string) string {
+			return fmt.Sprintf("%s is from %s, and the table has all updates only from %s on",
+				record, eventtime.Format(time), eventtime.Format(lacks))
+		})
 }

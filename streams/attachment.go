@@ -38,7 +38,9 @@ func addProcessorEdge(in stream, o *options) *edge[record] {
 	out := newEdge[record](in.b, "process", parents...)
 	out.node.Stores = stores
 	out.node.Copartitioned = len(parents) > 1
-	out.node.Lookup = len(parents) > 1
+	if len(parents) > 1 {
+		out.node.Lookup = new(task.Lookup)
+	}
 	if out.node.Copartitioned && in.rekeyed {
 		in.b.graph().Warnf(
 			"%s reads a table, but the keys of its stream may belong to other partitions, so it may not find them; call "+

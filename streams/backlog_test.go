@@ -1,14 +1,10 @@
 package streams_test
 
 import (
-	"context"
 	"fmt"
-	"slices"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -63,68 +59,24 @@ func (b *bubble) writePrices(from, to int) {
 	b.must(b.cluster.Client(b).ProduceSync(b.Context(), prices...).FirstErr())
 }
 
-// joinPrices joins the events with the prices, and calls onEvent before each is repartitioned. It returns how many prices
-// were read when the first event was joined.
-func (b *bubble) joinPrices(onEvent func()) *atomic.Int64 {
-	read, readAtFirstResult := new(atomic.Int64), new(atomic.Int64)
-	builder := streams.NewBuilder()
-	events := streams.From[string, string](builder, "in").Peek(func(_, _ string) { onEvent() })
-	orders := streams.SelectKey(events, func(_, _ string) string { return "all" })
-	prices := streams.From[string, string](builder, "prices").Peek(func(_, _ string) { read.Add(1) })
-	streams.JoinTable(orders, prices.ToTable(streams.AsOf()), func(_, order, price string) string {
-		readAtFirstResult.CompareAndSwap(0, read.Load())
-		return order + " " + price
-	}).To("out")
-
-	b.start(builder)
-	return readAtFirstResult
-}
-
-func TestATableWaitsForTheBacklogOfItsStream(t *testing.T) {
-	inBubble(t, func(b *bubble) {
-		b.cluster.CreateTopic(b, "prices", 1, 1)
-		began, resume := make(chan struct{}), make(chan struct{})
-		readAtFirstResult := b.joinPrices(sync.OnceFunc(func() {
-			close(began)
-			<-resume
-		}))
-		b.cluster.Until(b, "all tasks run", func(context.Context) bool {
-			tasks := b.app.Tasks()
-			return len(tasks) == 3 && !slices.ContainsFunc(tasks, func(s streams.TaskStatus) bool { return s.State != "running" })
-		})
-
-		// The table only waits for a backlog that its thread has seen, so the prices arrive during the first event.
-		b.writeEvents("in", 0, 0, longBacklog, strconv.Itoa)
-		<-began
-		b.writePrices(0, longBacklog)
-		synctest.Wait()
-		close(resume)
-
-		var want []string
-		for s := range longBacklog {
-			want = append(want, fmt.Sprint(s, " ", s))
-		}
-		b.expect(want...)
-		b.expectNoWarnings()
-
-		if readAtFirstResult.Load() == longBacklog {
-			b.Error("the whole table was read ahead of the stream")
-		}
-	})
-}
-
-func TestABacklogFromBeforeATableMeetsItsCurrentRows(t *testing.T) {
+func TestABacklogFromBeforeATableMeetsItsFirstRows(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		b.cluster.CreateTopic(b, "prices", 1, 1)
 		b.writeEvents("in", 0, 0, longBacklog, strconv.Itoa)
 		b.writePrices(2*longBacklog, 3*longBacklog)
-		b.joinPrices(func() {})
+
+		builder := streams.NewBuilder()
+		orders := streams.SelectKey(streams.From[string, string](builder, "in"), func(_, _ string) string { return "all" })
+		prices := streams.FromTable[string, string](builder, "prices", streams.AsOf())
+		streams.JoinTable(orders, prices, func(_, order, price string) string { return order + " " + price }).To("out")
+		b.start(builder)
 
 		var want []string
 		for s := range longBacklog {
-			want = append(want, fmt.Sprint(s, " ", 3*longBacklog-1))
+			want = append(want, fmt.Sprint(s, " ", 2*longBacklog))
 		}
 		b.expect(want...)
+		b.awaitWarning("streams_table_ahead", "older than all its rows")
 	})
 }
 

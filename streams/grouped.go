@@ -178,7 +178,11 @@ func aggregateByKey(in stream, name string, o *options, agg aggregator, folderOf
 
 		fold, result := folderOf(agg.add), new(slot)
 		return func(r record) {
-			next(results.update(r.key, r.time, *sendOld, func(before ref) ref { return fold(result, r, before) }))
+			c := results.update(r.key, r.time, *sendOld, func(before ref) ref { return fold(result, r, before) })
+			if c.time > r.time {
+				t.Time.NoteLack(c.time)
+			}
+			next(c)
 		}
 	})
 	return storedTable(out, store, sendOld, in.watermarks)

@@ -20,15 +20,31 @@ type joinBuffer struct {
 	due      int64 // no record in the store is older
 }
 
+// InTimeOrder sorts the records of each task by their time. It holds a record until the task's event time has reached it, so it
+// undoes the mixing of a repartition topic. An aggregate after it then passes through the same values in every run, which a join
+// with [AsOf] needs. A record that is older than those already passed on, or has a null key, passes at once. It takes the options
+// As, Keys and Values.
+func (s Stream[K, V]) InTimeOrder(opts ...Option) Stream[K, V] {
+	return Stream[K, V]{core: s.core.inTimeOrder(opts)}
+}
+
+func (s stream) inTimeOrder(opts []Option) *stream {
+	o := parseOptions(s.b, "InTimeOrder", opts, "As", "Keys", "Values")
+	s.keys, s.values = keysOr(o, s.keys), valuesOr(o, s.values)
+	s = s.delayed(o.nameOr("in-time-order"), 0)
+	return &s
+}
+
 // delayed returns the stream with each record held back until the time is delay ms later. Late records and null keys pass at once.
 func (s stream) delayed(name string, delay int64) stream {
 	store := addStore(s.b, name, state.Layout{ID: "join-buffer"}, s.keys, s.values)
 	out := newEdge[record](s.b, "join-buffer", s.node)
 	out.node.Stores = []*task.Store{store.Store}
+	out.node.Holds = true
 	connect(s.edge, out, func(t *task.Task, next func(record)) func(record) {
 		b := &joinBuffer{task: t, store: newOpenStore(t, store), delay: delay, next: next}
 		b.clock = t.NewClock(out.node, name, task.EventTime, func(int64) { b.release() })
-		b.clock.Hold = delay
+		b.clock.Hold = task.Hold{Delay: delay, Oldest: func() int64 { return b.due }, Refresh: b.refresh}
 		b.sequence = t.NewRegister(out.node, name+"/sequence")
 		return b.add
 	})
@@ -47,12 +63,30 @@ func (b *joinBuffer) add(r record) {
 		b.next(r)
 		return
 	}
-	key := append(appendInt64([]byte{0}, r.time), b.store.keys.encode(r.key)...)
-	value := heldUpdate{time: r.time, headers: b.task.Headers, value: b.store.values.encode(r.value)}.encode(b.task.Record())
-	b.store.Put(appendInt32(key, int(nextSequence(b.sequence))), value, r.time)
-	b.due = min(b.due, r.time)
+
 	b.clock.Observe(r.time)
+	if b.delay == 0 && r.time <= b.clock.Now && r.time < b.due {
+		b.next(r)
+		return
+	}
+
+	key := append(appendInt64([]byte{0}, r.time), b.store.keys.encode(r.key)...)
+	held := heldUpdate{time: r.time, headers: b.task.Headers, value: b.store.values.encodeUnless(r.noValue, r.value)}
+	b.store.Put(appendInt32(key, int(nextSequence(b.sequence))), held.encode(b.task.Record()), r.time)
+	b.due = min(b.due, r.time)
 	b.release()
+}
+
+// refresh finds the oldest record after a start. From then on, due is exact.
+func (b *joinBuffer) refresh() {
+	if b.due > 0 {
+		return
+	}
+
+	b.due = task.EndOfTime + 1
+	if e, found := firstEntry(b.store, []byte{0}, nil); found && len(e.Key) > 8 {
+		b.due = readInt64(e.Key[1:])
+	}
 }
 
 // release passes on the records that have waited long enough. It deletes them even at the end of the input, so each is joined once.
@@ -75,6 +109,7 @@ func (b *joinBuffer) release() {
 				break
 			}
 			r.key, r.value = b.store.keys.decode(encoded), b.decode(e.Value)
+			r.noValue = r.value == nil
 			b.store.Delete(e.Key, r.time)
 			b.next(r)
 		}
@@ -82,9 +117,12 @@ func (b *joinBuffer) release() {
 	b.task.Headers = headers
 }
 
-// decode returns the value in an entry of the store, and gives its headers to the task.
+// decode returns the value in an entry of the store or nil, and gives its headers to the task.
 func (b *joinBuffer) decode(stored []byte) ref {
 	u := parseHeldUpdate(slices.Clone(stored), b.store.Spec.Name) // the headers outlive the scan
 	b.task.Headers = u.headers
+	if u.value == nil {
+		return nil
+	}
 	return b.store.values.decode(u.value)
 }

@@ -96,6 +96,7 @@ func joinStreams(left, right stream, w JoinWindow, operator string, how joining,
 	if kind.keepLeft && !w.Eager {
 		unmatched = b.graph().AddStore(&task.Store{Spec: state.Spec{Name: name + names[2], Layout: state.Layout{ID: "unmatched"}}})
 		out.node.Stores = append(out.node.Stores, unmatched)
+		out.node.Holds = true
 	}
 
 	type inputs struct {
@@ -118,15 +119,15 @@ func joinStreams(left, right stream, w JoinWindow, operator string, how joining,
 			r = joinInput{rightStore, rightSide, kind.keepRight, t.NewRegister(out.node, name+"/right")}
 			if unmatched != nil {
 				keys := newOpenStore(t, lefts.typedStore).keys
-				j.clock.Hold = max(before, after) + grace
-				if j.clock.IsStreamTime() {
-					j.clock.Hold *= 2 // a record may wait that long again for the next scan; see emitClosed
-				}
-
 				j.unmatched = &unmatchedRecords{
 					store:     task.StoreOf(t, unmatched),
 					checkFrom: t.NewRegister(out.node, name+"/unmatched"),
 				}
+				j.clock.Hold = task.Hold{Delay: max(before, after) + grace, Oldest: j.unmatched.first, Refresh: j.unmatched.refresh}
+				if j.clock.IsStreamTime() {
+					j.clock.Hold.Delay *= 2 // a record may wait that long again for the next scan; see emitClosed
+				}
+
 				j.unmatched.emit = func(side byte, encoded, value []byte, time int64) {
 					result := record{key: keys.decode(encoded), time: time}
 					if side == leftSide {

@@ -2,8 +2,10 @@ package streams
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
+	"github.com/klamm/klamm/streams/internal/eventtime"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -20,8 +22,10 @@ func LeftJoinTable[K, V, T, R any](s Stream[K, V], tb Table[K, T], join func(K, 
 	return Stream[K, R]{core: s.core.joinTable(tb.core, "LeftJoinTable", leftJoining(join), opts)}
 }
 
-// JoinGrace makes a join with a [Versioned] table hold each record back until the stream's time is d later, so that updates of the
-// table may arrive that much out of order. d must not exceed the table's history.
+// JoinGrace lets the updates of a table arrive up to d later than the records that need them.
+//
+// With a [Versioned] table, it holds each record back until the stream's time is d later, and d must not exceed the table's
+// history. With [AsOf], a record waits until the table has an update that is more than d later, or for d by the wall clock.
 func JoinGrace(d time.Duration) Option {
 	return Option{"JoinGrace", func(o *options) { o.grace = o.millis("JoinGrace", d) }}
 }
@@ -36,27 +40,29 @@ func (s stream) joinTable(tb *table, operator string, how joining, opts []Option
 		s = s.dropNulls(func(r record) bool { return r.noKey })
 	}
 	s = s.partitioned(name).dropNulls(func(r record) bool { return r.noValue })
-	if s.watermarks = cmp.Or(s.watermarks, tb.watermarks); o.grace != nil {
-		if tb.history == nil || *tb.history < *o.grace {
-			s.b.graph().Errorf("%s: JoinGrace needs a table with the option Versioned, and a history that is at least as long", operator)
-		}
+	s.watermarks = cmp.Or(s.watermarks, tb.watermarks)
+
+	meets := &task.Lookup{AsOf: tb.asOf != nil}
+	switch {
+	case o.grace == nil:
+	case meets.AsOf:
+		meets.Grace = *o.grace
+	case tb.history == nil || *tb.history < *o.grace:
+		s.b.graph().Errorf("%s: JoinGrace needs a table with the option Versioned, and a history that is at least as long, "+
+			"or one with the option AsOf", operator)
+	default:
 		s = s.delayed(name+"-Buffer", *o.grace)
 	}
+
 	out := newJoinEdge[record](s.b, "table-join", s.node, tb.b, tb.node)
-	out.node.Stores, out.node.Lookup = tb.stores, true
-	out.node.AsOf = tb.asOf
+	out.node.Stores, out.node.Lookup = tb.stores, meets
+	openLookup := tb.lookupForStream(out.node)
 	connect(s.edge, out, func(t *task.Task, next func(record)) func(record) {
-		lookup, result := tb.lookupForStream(t), new(slot)
+		lookup, result := openLookup(t), new(slot)
 		return func(r record) {
 			var found timestamped
 			if !r.noKey {
 				found = lookup(r.key, r.time)
-			}
-			if found.found && found.time > r.time {
-				t.NoteLaterRow(out.node, r.time, found.time)
-			}
-			if !found.found && !r.noKey {
-				t.NoteMiss(out.node, r.time)
 			}
 			if found.found || how.kind.keepLeft {
 				value := how.join(result, r.key, r.value, found.orNil())
@@ -67,13 +73,45 @@ func (s stream) joinTable(tb *table, operator string, how joining, opts []Option
 	return s.withValues(how.values, out)
 }
 
-// lookupForStream returns a function that reads the value that a record with a time is joined with.
-func (tb *table) lookupForStream(t *task.Task) func(ref, int64) timestamped {
-	if tb.lookupAt != nil {
-		return tb.lookupAt(t)
+// lookupForStream returns what opens, for a task, the function that reads the value that a record with a time is joined with.
+func (tb *table) lookupForStream(join *task.Node) func(*task.Task) func(ref, int64) timestamped {
+	if tb.lookupAt == nil {
+		return tb.lookupCurrent
 	}
-	lookup := tb.lookup(t)
-	return func(key ref, _ int64) timestamped { return lookup(key) }
+	if tb.asOf == nil {
+		return tb.lookupAt
+	}
+
+	openClock := tb.asOf.addStream(join)
+	return func(t *task.Task) func(ref, int64) timestamped {
+		observe, lookup := openClock(t), tb.lookupAt(t)
+		return func(key ref, time int64) timestamped {
+			observe(time)
+			return lookup(key, time)
+		}
+	}
+}
+
+// lookupCurrent reads the current value, as Java does. It warns once if that is a later one, and other tasks write an input,
+// which makes the order a matter of chance.
+func (tb *table) lookupCurrent(t *task.Task) func(ref, int64) timestamped {
+	lookup, checked := tb.lookup(t), t.Env.OnWarning == nil
+	return func(key ref, time int64) timestamped {
+		found := lookup(key)
+		if checked || !found.found || found.time <= time {
+			return found
+		}
+
+		checked = true
+		if t.Time.HasWriters() {
+			t.Env.OnWarning("streams_table_ahead",
+				"records were joined with later rows of a table, because one side comes through a repartition or another query; "+
+					adviceForLaterRows+", and in Go give the table the option AsOf",
+				fmt.Sprintf("in task %s, a record from %s has met a row from %s",
+					t.ID, eventtime.Format(time), eventtime.Format(found.time)))
+		}
+		return found
+	}
 }
 
 // newJoinEdge adds an operator with two copartitioned parents, each with its builder.

@@ -29,6 +29,7 @@ func (tb *table) suppress(limit time.Duration, opts []Option) *table {
 	sendOld := false
 	out := newEdge[change](tb.b, "suppress", tb.node)
 	out.node.Stores = []*task.Store{store.Store}
+	out.node.Holds = true
 	connect(tb.edge, out, func(t *task.Task, next func(change)) func(change) {
 		s := &suppressor{
 			task:    t,
@@ -39,7 +40,7 @@ func (tb *table) suppress(limit time.Duration, opts []Option) *table {
 			next:    next,
 		}
 		s.clock = t.NewClock(out.node, store.Name, task.EventTime, func(int64) { s.release() })
-		s.clock.Hold = delay
+		s.clock.Hold = task.Hold{Delay: delay, Oldest: s.oldest}
 		return s.add
 	})
 
@@ -121,6 +122,17 @@ func (s *suppressor) release() {
 		s.task.Touch()
 		s.task.Detached(func() { s.emit([]byte(key)) })
 	}
+}
+
+// oldest returns since when the first update has waited. Before the keys are loaded, it only knows that none has waited too long.
+func (s *suppressor) oldest() int64 {
+	switch {
+	case !s.loaded:
+		return s.clock.Now - s.delay
+	case len(s.waiting) == 0:
+		return task.EndOfTime
+	}
+	return s.waiting[0].since
 }
 
 func (s *suppressor) emit(key []byte) {

@@ -28,7 +28,7 @@ type table struct {
 	// lookupAt is lookup as of a time. It is nil unless the table has the option Versioned or AsOf.
 	lookupAt func(*task.Task) func(ref, int64) timestamped
 	history  *int64     // how long a versioned table keeps old versions, in ms; nil for any other
-	asOf     *task.Node // the table with the option AsOf that lookupAt reads, or nil
+	asOf     *asOfTable // the table with the option AsOf that lookupAt reads, or nil
 	// needOld makes the table's changes carry their old values, which costs a read. Otherwise noOld is always set.
 	needOld func()
 }
@@ -60,31 +60,39 @@ func (s stream) storeAsTable(o *options) *table {
 	out := newEdge[change](s.b, "table", s.node)
 	out.node.TakesMergedUpdates = !o.asOf
 	tb := storedTable(out, store, sendOld, s.watermarks)
-	openReplaced := func(*task.Task) *replacedValues { return nil }
 	if o.asOf {
 		var replaced *task.Store
-		replaced, openReplaced = addReplacedValues(s.b, store, out.node)
+		tb.asOf, replaced = addAsOfTable(s.b, store, out.node)
 		tb.stores = append(tb.stores, replaced)
-		tb.asOf = out.node
-		tb.lookupAt = func(t *task.Task) func(ref, int64) timestamped { return openReplaced(t).at }
+		tb.lookupAt = func(t *task.Task) func(ref, int64) timestamped { return tb.asOf.open(t).at }
 	}
 
 	connect(s.edge, out, func(t *task.Task, next func(change)) func(record) {
-		values, replaced := newOpenStore(t, store), openReplaced(t)
+		values := newOpenStore(t, store)
+		var versions *history
+		if tb.asOf != nil {
+			versions = tb.asOf.open(t)
+		}
+
 		return func(r record) {
 			key := values.keys.encode(r.key)
 			var old timestamped
 			if *sendOld {
 				old = values.get(key)
 			}
-			if replaced != nil {
-				replaced.keep(key, r.time)
+
+			value := values.values.encodeUnless(r.noValue, r.value)
+			if versions != nil {
+				versions.update(key, value, r.time)
 			}
 
-			if keep != nil && !r.noValue && !keep(r.value) {
-				values.PutInChangelog(key, values.values.encode(r.value), r.time)
-			} else {
-				values.put(key, r.value, r.noValue, r.time)
+			switch {
+			case r.noValue:
+				values.Delete(key, r.time)
+			case keep != nil && !keep(r.value):
+				values.PutInChangelog(key, value, r.time)
+			default:
+				values.Put(key, value, r.time)
 			}
 			next(change{key: r.key, value: r.value, old: old.value, time: r.time, noValue: r.noValue, noOld: !old.found})
 		}

@@ -45,6 +45,23 @@ func (u *unmatchedRecords) remove(side byte, key []byte, time, now int64) {
 	}
 }
 
+// first returns a time before which there is no record.
+func (u *unmatchedRecords) first() int64 { return min(u.oldest[leftSide], u.oldest[rightSide]) }
+
+// refresh makes first exact.
+func (u *unmatchedRecords) refresh() {
+	if u.first() >= task.EndOfTime {
+		return
+	}
+
+	first := int64(task.EndOfTime)
+	for e := range u.store.Scan(appendInt64(nil, u.first()), nil) {
+		first, _ = u.parse(e.Key)
+		break
+	}
+	u.oldest = [2]int64{max(u.oldest[0], first), max(u.oldest[1], first)}
+}
+
 func (u *unmatchedRecords) items(list []byte) (items fields, n int) {
 	items = fields{data: list}
 	items.bad = items.byte() != variableSizeList
@@ -74,7 +91,7 @@ func (u *unmatchedRecords) emitSide(side byte, openFrom, now int64) {
 // else by the last record.
 func (u *unmatchedRecords) emitClosed(openFrom [2]int64, now int64) {
 	var open [2]bool
-	first := min(u.oldest[leftSide], u.oldest[rightSide])
+	first := u.first()
 	*u.checkFrom, u.oldest = task.EndOfTime, [2]int64{task.EndOfTime, task.EndOfTime}
 	for e := range u.store.Scan(appendInt64(nil, first), nil) {
 		time, side := u.parse(e.Key)

@@ -148,6 +148,7 @@ func aggregateWindows(g *windowing, o *options, agg aggregator, merge adder, new
 	if g.first == nil {
 		g.first = out.node
 	}
+	out.node.Holds = w.final && !w.processingTime
 	sendOld := false
 	connect(in.edge, out, func(t *task.Task, next func(change)) func(record) {
 		a := &windowAggregator{
@@ -169,7 +170,7 @@ func aggregateWindows(g *windowing, o *options, agg aggregator, merge adder, new
 			a.clock.CloseDelay += w.size
 		}
 		if w.final {
-			a.clock.Hold = w.size + w.maxStretch() + w.grace
+			a.clock.Hold = task.Hold{Delay: w.size + w.maxStretch() + w.grace, Oldest: a.oldest}
 		}
 		a.store = store.openFor(t, out.node, a.clock)
 		if o.cachedBytes > 0 {

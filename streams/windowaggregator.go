@@ -103,6 +103,9 @@ func (a *windowAggregator) emitClosed(first, open int64) {
 	}
 }
 
+// oldest returns a time before which no open window has a result.
+func (a *windowAggregator) oldest() int64 { return max(a.due, a.windows.openFrom(a.clock.Now)) }
+
 func (a *windowAggregator) isOpen(time int64) bool {
 	return time >= a.windows.openFrom(a.clock.Now)
 }

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"os"
 	"slices"
 	"time"
@@ -43,6 +44,9 @@ type Options struct {
 	// MaxTimeAhead and OnLate are as in [streams.Config].
 	MaxTimeAhead time.Duration
 	OnLate       func(streams.LateRecord)
+	// OnWarning gets each record whose result may be wrong, such as an update of a table that comes after the records that it
+	// would have changed. It may be nil.
+	OnWarning func(streams.Warning)
 }
 
 // Runner runs a topology without global tables. It is not safe for concurrent use. After an error, only Close may be called.
@@ -55,6 +59,7 @@ type Runner struct {
 	tasks    []*task.Task // from upstream to downstream
 	inputs   map[partition]input
 	pending  []*kgo.Record // for internal topics
+	written  int64         // how many of those there were
 	commits  int
 }
 
@@ -82,7 +87,7 @@ func New(ctx context.Context, b *streams.Builder, o Options) (_ *Runner, err err
 	}
 	r := &Runner{output: o.Output, holdBack: o.HoldBack, inputs: map[partition]input{}}
 	r.env = &task.Env{
-		Context: ctx, Topology: topology, Send: r.send, OnDrop: func(string) {},
+		Context: ctx, Topology: topology, Plan: topology.SerialPlan(), Send: r.send, OnDrop: func(string) {},
 		Now: func() int64 { return time.Now().UnixMilli() },
 		OnBadRecord: func(e *task.RecordError) error {
 			return &streams.RecordError{Topic: e.Record.Topic, Partition: e.Record.Partition, Offset: e.Record.Offset, Err: e.Err, Stack: e.Stack}
@@ -97,6 +102,12 @@ func New(ctx context.Context, b *streams.Builder, o Options) (_ *Runner, err err
 				Clock:    late.Clock,
 				MovedBy:  streams.RecordID(late.MovedBy),
 			})
+		}
+	}
+
+	if o.OnWarning != nil {
+		r.env.OnDoubt = func(event, message string, facts func() string) {
+			o.OnWarning(streams.Warning{Event: event, Message: message + ": " + facts(), Count: 1, Time: time.Now()})
 		}
 	}
 
@@ -147,7 +158,9 @@ func (r *Runner) createTasks() error {
 	return nil
 }
 
-// Process processes a record of an input topic, and all that it causes. A bad record gives a [*streams.RecordError].
+// Process processes a record of an input topic, and all that it causes. A bad record gives a [*streams.RecordError]. The caller
+// must pass the updates of a table before the records that need them. A record that waits for the grace period of a table with
+// [streams.AsOf] stays in memory, and a later call or Tick processes it.
 func (r *Runner) Process(record *kgo.Record) error {
 	r.pending = append(r.pending, record)
 	return r.drain()
@@ -156,7 +169,10 @@ func (r *Runner) Process(record *kgo.Record) error {
 // Tick lets the wall clock fire timers and make partitions idle. Call it while no input has a record waiting.
 func (r *Runner) Tick() error {
 	for _, t := range r.tasks {
-		if err := t.Tick(func(*task.Input) bool { return true }); err != nil {
+		if err := r.process(t); err != nil {
+			return err
+		}
+		if err := t.Tick(func(int) bool { return true }); err != nil {
 			return err
 		}
 		if err := t.Flush(); err != nil {
@@ -185,6 +201,8 @@ func (r *Runner) send(record *kgo.Record) {
 		if clone.Partition < 0 {
 			clone.Partition = task.PartitionOf(task.PartitionKey(&clone), size)
 		}
+		r.written++
+		clone.Offset = r.written
 		r.pending = append(r.pending, &clone)
 	} else if r.output != nil {
 		r.output(&clone)
@@ -193,6 +211,28 @@ func (r *Runner) send(record *kgo.Record) {
 
 func (in input) isInternal() bool { return in.Input != nil && in.Source.Topic.Internal }
 
+// add processes the one record of a slice that is reused afterwards.
+func (r *Runner) add(in input, one []*kgo.Record) error {
+	next := max(one[0].Offset+1, in.Position)
+	in.Add(one, next, next)
+	if err := r.process(in.task); err != nil {
+		return err
+	}
+
+	in.Detach()
+	return nil
+}
+
+// process processes all records of a task that need not wait.
+func (r *Runner) process(t *task.Task) error {
+	t.Time.AssumeCurrent(r.env.Now)
+	n, err := t.Process(math.MaxInt)
+	if err != nil || n == 0 || r.holdBack {
+		return err
+	}
+	return t.Flush()
+}
+
 func (r *Runner) drain() error {
 	for i := 0; i < len(r.pending); i++ {
 		record := r.pending[i]
@@ -200,12 +240,7 @@ func (r *Runner) drain() error {
 		if !ok {
 			return fmt.Errorf("local: the topology does not read partition %d of topic %s; check Options.Partitions", record.Partition, record.Topic)
 		}
-		in.Add(r.pending[i:i+1], record.Offset+1, record.Offset+1)
-		_, err := in.task.Process(1)
-		if err == nil && !r.holdBack {
-			err = in.task.Flush()
-		}
-		if err != nil {
+		if err := r.add(in, r.pending[i:i+1]); err != nil {
 			return err
 		}
 	}

@@ -1,25 +1,21 @@
 // Package streamstest runs a topology without a broker, for tests. Records are processed as soon as they are written, the wall
-// clock only moves when the test says so, and the application can crash after any record.
+// clock only moves when the test says so, and the application can crash after any record. Event time follows the same rules as in
+// an application.
 package streamstest
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"log/slog"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/klamm/klamm/streams"
-	"github.com/klamm/klamm/streams/internal/state"
+	"github.com/klamm/klamm/streams/internal/inmemory"
 	"github.com/klamm/klamm/streams/internal/task"
 )
-
-const memoryBytes = 16 << 20
 
 // Options configure a Driver. The zero value suits most tests.
 type Options struct {
@@ -44,40 +40,21 @@ type Driver struct {
 	graph     *task.Graph
 	declared  *task.Topology
 	topology  *task.Topology // with the topics that match its patterns
-	sizes     task.Sizes
-	now       int64
 	processed int
 	warnings  []string
 
-	// What survives a crash.
-	topics  map[string]*topic
-	offsets map[partition]task.Offset
-
-	env         *task.Env
-	storage     task.Storage
-	tasks       []*task.Task
-	fed         map[*task.Input]int // how many records an input was given
-	uncommitted []*kgo.Record
-}
-
-type partition struct {
-	topic string
-	index int32
-}
-
-// topic holds committed records.
-type topic struct {
-	all        []*kgo.Record
-	partitions map[int32][]*kgo.Record
+	cluster *inmemory.Cluster // survives a crash
+	thread  *inmemory.Thread  // nil while it is stopped
 }
 
 // New starts a topology, which runs until the test ends.
 func New(t testing.TB, b *streams.Builder, o Options) *Driver {
 	t.Helper()
-	d := &Driver{t: t, o: o, graph: (*task.Graph)(b), topics: map[string]*topic{}, offsets: map[partition]task.Offset{}}
-	if d.o.Partitions = max(o.Partitions, 1); !o.Start.IsZero() {
-		d.now = o.Start.UnixMilli()
+	d := &Driver{t: t, o: o, graph: (*task.Graph)(b), cluster: inmemory.NewCluster(max(o.Partitions, 1))}
+	if !o.Start.IsZero() {
+		d.cluster.Now = o.Start.UnixMilli()
 	}
+
 	var err error
 	d.declared, err = d.graph.Build(cmp.Or(o.ApplicationID, "test"))
 	d.check(err)
@@ -92,17 +69,26 @@ func New(t testing.TB, b *streams.Builder, o Options) *Driver {
 	return d
 }
 
-// Advance moves the wall clock, which fires timers, makes partitions idle and closes windows in processing time.
+// Advance moves the wall clock, which fires timers, makes partitions idle, and ends windows in processing time and the grace
+// periods of joins with [streams.AsOf].
 func (d *Driver) Advance(by time.Duration) {
 	d.t.Helper()
-	d.now += by.Milliseconds()
-	d.eachTask(func(t *task.Task) error { return t.Tick(func(*task.Input) bool { return true }) })
+	d.cluster.Now += by.Milliseconds()
+	d.run()
+	d.eachTask(func(i int) error { return d.thread.Tasks[i].Tick(func(int) bool { return true }) })
 }
 
 // Finish ends the input as a bounded application does, which closes all windows.
 func (d *Driver) Finish() {
 	d.t.Helper()
-	d.eachTask((*task.Task).Finish)
+	d.eachTask(func(i int) error {
+		for _, in := range d.thread.Tasks[i].Inputs {
+			in.End()
+		}
+
+		d.run() // records may have waited for that
+		return d.thread.Tasks[i].Finish()
+	})
 }
 
 // Crash loses everything that is not committed, and all local state. The application restores its stores from their changelogs,
@@ -143,15 +129,7 @@ func (d *Driver) State() *streams.State { return (*streams.State)(task.NewState(
 func (d *Driver) Warnings() []string { return slices.Clone(d.warnings) }
 
 // Topics returns the sorted names of the topics that have records, including internal ones.
-func (d *Driver) Topics() (names []string) {
-	for name, topic := range d.topics {
-		if len(topic.all) > 0 {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
+func (d *Driver) Topics() []string { return slices.Sorted(slices.Values(d.cluster.Topics())) }
 
 func (d *Driver) check(err error) {
 	if err != nil {
@@ -175,9 +153,9 @@ func (d *Driver) expand(topics []string) {
 
 	external := task.Sizes{}
 	for _, name := range d.topology.SourceTopics() {
-		external[name] = d.o.Partitions
+		external[name] = d.cluster.DefaultSize
 	}
-	d.sizes, err = d.topology.ResolveSizes(external)
+	d.cluster.Sizes, err = d.topology.ResolveSizes(external)
 	d.check(err)
 }
 
@@ -197,134 +175,95 @@ func (d *Driver) discover(topic string) {
 
 // query implements the function of task.NewState.
 func (d *Driver) query(ctx context.Context, store *task.Store, q task.Query, limit int) (answer task.Answer, err error) {
-	answer.Size = max(store.Partitions(d.sizes[d.topology.Changelog(store)]), 1) // no topic may match a pattern yet
+	answer.Size = max(store.Partitions(d.cluster.Sizes[d.topology.Changelog(store)]), 1) // no topic may match a pattern yet
 
 	var partitions []int32
 	for p := range answer.Size {
 		partitions = append(partitions, p)
 	}
-	answer.Rows, err = task.ReadRows(ctx, d.topology, d.storage.DB, store, partitions, q, limit)
+	answer.Rows, err = task.ReadRows(ctx, d.topology, d.thread.DB, store, partitions, q, limit)
 	return answer, err
 }
 
 // start restores the stores and creates the tasks.
 func (d *Driver) start() {
-	db, err := state.Open(state.Options{MemoryBytes: memoryBytes, Logger: slog.New(slog.DiscardHandler)})
+	env := &task.Env{
+		Context:   d.t.Context(),
+		Topology:  d.topology,
+		Sizes:     d.cluster.Sizes,
+		Plan:      d.topology.Plan(d.cluster.Sizes, nil),
+		OnDrop:    func(string) {},
+		OnWarning: func(_, message, facts string) { d.warn(message + ": " + facts) },
+		OnDoubt:   d.doubt,
+	}
+
+	var err error
+	d.thread, err = inmemory.Start(d.cluster, env, d.cluster.Sizes.AllTasks(d.topology))
 	d.check(err)
-	d.storage = task.Storage{DB: db, Txn: db.Begin(memoryBytes)}
-	d.env = &task.Env{
-		Context: d.t.Context(), Topology: d.topology, Sizes: d.sizes, Storage: &d.storage,
-		Send:       d.send,
-		Now:        func() int64 { return d.now },
-		OnDrop:     func(string) {},
-		OnWarning:  func(_, message, facts string) { d.warn(message + ": " + facts) },
-		Partitions: func(string) (int32, error) { return d.o.Partitions, nil },
-	}
-	d.env.OnBadRecord = task.BadRecordPolicy{Skip: d.o.SkipBadRecords, DeadLetterTopic: d.o.DeadLetterTopic}.Handler(d.env.Send)
-	for _, store := range d.topology.Stores() {
-		for p, records := range d.topic(d.topology.Changelog(store)).partitions {
-			d.restore(store, p, records)
-		}
-	}
-	d.tasks, d.fed, d.uncommitted = nil, map[*task.Input]int{}, nil
-	for _, id := range d.sizes.AllTasks(d.topology) {
-		t, err := task.New(d.env, id)
-		d.check(err)
-		for _, in := range t.Inputs {
-			t.Resume(in, d.offsets[partition{in.Topic, id.Partition}])
-			d.fed[in] = int(in.Position)
-		}
-		d.tasks = append(d.tasks, t)
-	}
+	env.OnBadRecord = task.BadRecordPolicy{Skip: d.o.SkipBadRecords, DeadLetterTopic: d.o.DeadLetterTopic}.Handler(env.Send)
 }
 
-func (d *Driver) send(r *kgo.Record) {
-	clone := *r
-	clone.Key, clone.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
-	d.uncommitted = append(d.uncommitted, &clone)
+// doubt keeps the first warning with a message.
+func (d *Driver) doubt(_, message string, facts func() string) {
+	if !slices.ContainsFunc(d.warnings, func(warning string) bool { return strings.HasPrefix(warning, message) }) {
+		d.warn(message + ": " + facts())
+	}
 }
 
 func (d *Driver) stop() {
-	if d.env != nil {
-		d.storage.Txn.Close()
-		_ = d.storage.DB.Close() // it is in memory
-		d.env = nil
+	if d.thread != nil {
+		d.thread.Close()
+		d.thread = nil
 	}
 }
 
-func (d *Driver) restore(store *task.Store, p int32, records []*kgo.Record) {
-	d.check(d.storage.DB.Restore(&store.Spec, p, task.AppendChangelog(nil, records), state.Position{}))
-}
-
-// eachTask calls f for the tasks from upstream to downstream, and processes the results in between.
-func (d *Driver) eachTask(f func(*task.Task) error) {
+// eachTask calls f with the index of each task from upstream to downstream, and processes the results in between.
+func (d *Driver) eachTask(f func(int) error) {
 	for _, sub := range d.topology.UpstreamFirst() {
-		for i := range d.tasks {
-			if d.tasks[i].ID.Subtopology == sub.ID {
-				d.check(f(d.tasks[i]))
-				d.commit(d.tasks[i])
+		for i := range d.thread.Tasks {
+			if d.thread.Tasks[i].ID.Subtopology == sub.ID {
+				d.check(f(i))
+				d.commit()
 				d.run()
 			}
 		}
 	}
 }
 
-// run processes records until none is left.
+// run processes records until none is left that can be processed.
 func (d *Driver) run() {
-	for i := 0; i < len(d.tasks); {
-		t := d.tasks[i]
+	for d.step() {
+	}
+}
+
+// step processes a record of the first task that has one, or lets the clocks move. It reports whether anything has changed.
+func (d *Driver) step() bool {
+	for _, t := range d.thread.Tasks {
 		for _, in := range t.Inputs {
-			records := d.topic(in.Topic).partitions[t.ID.Partition]
-			in.Add(records[d.fed[in]:], int64(len(records)), int64(len(records)))
-			d.fed[in] = len(records)
+			d.thread.Fetch(t, in, math.MaxInt)
 		}
+	}
+	d.thread.Poll()
+
+	for _, t := range d.thread.Tasks {
 		n, err := t.Process(1)
-		if d.check(err); n == 0 {
-			i++
-			continue
-		}
-		if d.processed++; d.o.CrashAfter != nil && d.o.CrashAfter(d.processed) {
+		d.check(err)
+
+		d.processed += n
+		if n > 0 && d.o.CrashAfter != nil && d.o.CrashAfter(d.processed) {
 			d.stop()
 			d.start()
-		} else {
-			d.commit(t)
+			return true
 		}
-		i = 0
-	}
-}
-
-func (d *Driver) commit(t *task.Task) {
-	d.check(t.Flush())
-	task.SendChanges(d.env, func(*state.Store, string) {})
-	d.check(d.storage.Txn.Commit(func(*state.Store) state.Position { return state.Position{} }))
-	for _, in := range t.Inputs {
-		d.offsets[partition{in.Topic, t.ID.Partition}] = t.Offset(in)
-	}
-	t.Committed()
-	for _, r := range d.uncommitted {
-		d.append(r)
-	}
-	d.uncommitted = d.uncommitted[:0]
-}
-
-// append adds a committed record to its topic.
-func (d *Driver) append(r *kgo.Record) {
-	tp := d.topic(r.Topic)
-	if r.Partition < 0 {
-		r.Partition = task.PartitionOf(task.PartitionKey(r), cmp.Or(d.sizes[r.Topic], d.o.Partitions))
-	}
-	r.Offset = int64(len(tp.partitions[r.Partition]))
-	tp.all, tp.partitions[r.Partition] = append(tp.all, r), append(tp.partitions[r.Partition], r)
-	for _, store := range d.topology.Globals {
-		if store.GlobalTopic == r.Topic {
-			d.restore(store, r.Partition, []*kgo.Record{r})
+		if t.Changed() {
+			d.commit()
+			return true
 		}
 	}
+	return false
 }
 
-func (d *Driver) topic(name string) *topic {
-	if d.topics[name] == nil {
-		d.topics[name] = &topic{partitions: map[int32][]*kgo.Record{}}
-	}
-	return d.topics[name]
+func (d *Driver) commit() {
+	_, err := d.thread.Commit()
+	d.check(err)
 }

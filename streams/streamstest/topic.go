@@ -1,7 +1,6 @@
 package streamstest
 
 import (
-	"cmp"
 	"reflect"
 	"slices"
 	"strings"
@@ -48,12 +47,12 @@ func (t *Topic[K, V]) PipeAt(key K, value V, at time.Time) {
 func (t *Topic[K, V]) PipeRecord(r streams.Record[K, V]) {
 	t.d.t.Helper()
 	t.d.discover(t.name)
-	if inputs := t.d.topology.SourceTopics(); !slices.Contains(inputs, t.name) && t.d.sizes[t.name] == 0 {
+	if inputs := t.d.topology.SourceTopics(); !slices.Contains(inputs, t.name) && t.d.cluster.Sizes[t.name] == 0 {
 		t.d.t.Fatalf("streamstest: the topology does not read topic %q; it reads %s", t.name, strings.Join(inputs, ", "))
 	}
 	raw := &kgo.Record{Topic: t.name, Partition: -1, Timestamp: r.Time, Headers: r.Headers}
 	if r.Time.IsZero() {
-		raw.Timestamp = time.UnixMilli(t.d.now)
+		raw.Timestamp = time.UnixMilli(t.d.cluster.Now)
 	}
 	var err error
 	if !r.NullKey {
@@ -65,16 +64,17 @@ func (t *Topic[K, V]) PipeRecord(r streams.Record[K, V]) {
 		t.d.check(err)
 	}
 	if t.Partitioner != nil && !r.NullKey {
-		raw.Partition = t.Partitioner(raw.Key, cmp.Or(t.d.sizes[t.name], t.d.o.Partitions))
+		raw.Partition = t.Partitioner(raw.Key, t.d.cluster.Size(t.name))
 	}
-	t.d.append(raw)
+	t.d.cluster.Append(raw)
+	t.d.check(t.d.thread.UpdateGlobals(raw))
 	t.d.run()
 }
 
 // Read returns the records that were committed since the last call, in the order in which they were written.
 func (t *Topic[K, V]) Read() (records []streams.Record[K, V]) {
 	t.d.t.Helper()
-	all := t.d.topic(t.name).all
+	all := t.d.cluster.Topic(t.name).All
 	records = t.decode(all[t.read:])
 	t.read = len(all)
 	return records
@@ -83,7 +83,7 @@ func (t *Topic[K, V]) Read() (records []streams.Record[K, V]) {
 // Partition returns all committed records of a partition, whether Read has returned them or not.
 func (t *Topic[K, V]) Partition(p int32) []streams.Record[K, V] {
 	t.d.t.Helper()
-	return t.decode(t.d.topic(t.name).partitions[p])
+	return t.decode(t.d.cluster.Topic(t.name).Partitions[p])
 }
 
 func (t *Topic[K, V]) decode(raws []*kgo.Record) (records []streams.Record[K, V]) {

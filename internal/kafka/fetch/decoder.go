@@ -22,6 +22,7 @@ type decoder struct {
 	partition    int32
 	decompressor kgo.Decompressor
 	next         int64 // the offset after the records that were returned and the batches that were skipped
+	gap          bool  // an offset had no record, since the cursor's last Take
 
 	data     []byte // the batches that follow the current one
 	aborted  []kmsg.FetchResponseTopicPartitionAbortedTransaction
@@ -124,6 +125,8 @@ func (d *decoder) openBatch() (err error) {
 	if err := b.Check(); err != nil {
 		return err
 	}
+	d.gap = d.gap || b.BaseOffset() > d.next || int64(b.Count()) < b.NextOffset()-b.BaseOffset()
+
 	if d.isAborted(b) || b.IsControl() || b.Count() == 0 {
 		d.next = max(d.next, b.NextOffset())
 		return nil

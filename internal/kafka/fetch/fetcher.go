@@ -103,6 +103,8 @@ type Batch struct {
 	Next, End int64
 	// HighWatermark is the end of the partition with its open transactions.
 	HighWatermark int64
+	// Gap says that records are missing among or before these, as after compaction.
+	Gap bool
 	// At is when the broker was asked. It is zero if it has not answered yet.
 	At time.Time
 	// Stall says why a cursor has had no answer for several seconds, or is nil. The cursor keeps trying.
@@ -173,6 +175,7 @@ func (c *Cursor) Take(limit int) (batch Batch) {
 	status := c.status
 	status.Records = batch.Records
 	status.Next = c.decoder.next
+	status.Gap, c.decoder.gap = c.decoder.gap, false
 	return status
 }
 

@@ -1,5 +1,10 @@
 package taskmeta
 
+import (
+	"fmt"
+	"hash/crc32"
+)
+
 // The entries of Progress. Each is left out while it has its usual value, so the offsets of Java and of 0.4 have a meaning too.
 const (
 	seenEntry        = "klamm>seen"
@@ -7,6 +12,10 @@ const (
 	outputDelayEntry = "klamm>output-delay"
 	pendingEntry     = "klamm>pending"
 	activeEntry      = "klamm>active"
+	lacksEntry       = "klamm>lacks"
+	mergedEntry      = "klamm>merged"
+	// heldPrefix is followed by the checksum of a topic's name, which may be too long for the metadata.
+	heldPrefix = "klamm>held:"
 )
 
 // Progress tells the readers of a task's output how far the event time of one of its inputs has advanced. Times are in ms.
@@ -22,6 +31,9 @@ type Progress struct {
 	Pending bool
 	// Active says that the input has watermarks and is not idle.
 	Active bool
+	// Lacks is the time up to which the input may lack updates, because they were merged or compacted, and Merged the time up to
+	// which the task itself has merged some. Each is 0 if there is none.
+	Lacks, Merged int64
 }
 
 // SetProgress sets the time and adds entries.
@@ -42,6 +54,12 @@ func (m *Metadata) SetProgress(p Progress) {
 	if p.Active {
 		m.Add(activeEntry, 1)
 	}
+	if p.Lacks > 0 {
+		m.Add(lacksEntry, p.Lacks)
+	}
+	if p.Merged > 0 {
+		m.Add(mergedEntry, p.Merged)
+	}
 }
 
 // Progress returns what SetProgress has set.
@@ -59,8 +77,26 @@ func (m *Metadata) Progress() Progress {
 			p.Pending = true
 		case activeEntry:
 			p.Active = true
+		case lacksEntry:
+			p.Lacks = max(e.Value, 0)
+		case mergedEntry:
+			p.Merged = max(e.Value, 0)
 		}
 	}
 
 	return p
+}
+
+// SetHeld notes the time of the oldest input record that the task holds, and may still write to a topic.
+func (m *Metadata) SetHeld(topic string, time int64) {
+	if _, isSet := m.Held(topic); !isSet {
+		m.Add(heldEntry(topic), time)
+	}
+}
+
+// Held returns what SetHeld has noted, and whether the task holds such a record.
+func (m *Metadata) Held(topic string) (time int64, holds bool) { return m.Get(heldEntry(topic)) }
+
+func heldEntry(topic string) string {
+	return fmt.Sprintf("%s%08x", heldPrefix, crc32.ChecksumIEEE([]byte(topic)))
 }

@@ -111,8 +111,8 @@ func (b *board) setProgress(sl *slot, stall error) {
 		t.Lag = sl.lag()
 		t.Stall = stall
 		t.Clock = sl.task.EventTime()
-		t.Bound = sl.hold.bound
-		t.HeldBy = cmp.Or(sl.hold.by, sl.lead.pausedBy)
+		t.Bound = sl.time.Bound
+		t.HeldBy = sl.time.By
 	})
 }
 

@@ -1,205 +1,176 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/streams/internal/eventtime"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-const (
-	// A session reads the bounds once in a commit interval. It begins at minPollDelay while a record waits for them, and
-	// slows down to maxPollDelay while nothing changes.
-	minPollDelay = 5 * time.Millisecond
-	maxPollDelay = time.Second
-	// holdTime is how long a bound may keep a task waiting without moving, before that counts as a stall.
-	holdTime = 30 * time.Second
-)
+// timekeeper hosts the machine of event time for a session. Only the thread's goroutine uses it, apart from currentPlan.
+type timekeeper struct {
+	poller  *eventtime.Poller
+	results chan poll // has room for the one poll that is running
+	// tasks has the time of each active task.
+	tasks []*eventtime.Task
+	// aligns says that the application's tasks write each other's input.
+	aligns bool
 
-// boundPoller gives a session's tasks the bounds of their inputs. Only the thread's goroutine uses it.
-type boundPoller struct {
-	results chan *poll // has room for the one poll that is running
-	running bool
-	began   time.Time
-	repeats int // polls since a record was processed or a bound has changed
-
-	latest map[string]bound
-	err    error // of the latest poll
+	mu       sync.Mutex // guards what follows
+	plan     *eventtime.Plan
+	upstream []*task.Topology // that plan was made for
 }
 
-// poll is one reading of the bounds.
+// poll is a snapshot with the plan that it was read for.
 type poll struct {
-	marks  map[*slot]task.Mark
-	bounds map[string]bound
-	err    error
+	plan     *eventtime.Plan
+	snapshot *eventtime.Snapshot
 }
 
-// findWriters returns the writers of the sources as they are now.
-func (s *session) findWriters() map[string]task.Writers {
-	var others []*task.Topology
+// startTime prepares the session's timekeeper, and returns the plan for its tasks.
+func (s *session) startTime() *eventtime.Plan {
+	plan, o := s.currentPlan(), &s.in.o
+	s.time.poller = eventtime.NewPoller(plan, o.CommitInterval.Milliseconds(), o.BacklogCommitInterval.Milliseconds())
+	s.time.results = make(chan poll, 1)
+	s.time.aligns = len(plan.Written()) > 0
+	return plan
+}
+
+// currentPlan returns the plan with the writers as they are now. It is safe for concurrent use.
+func (s *session) currentPlan() *eventtime.Plan {
+	var upstream []*task.Topology
 	if s.in.o.Upstream != nil {
-		others = s.in.o.Upstream()
+		upstream = s.in.o.Upstream()
 	}
 
-	return s.in.o.Topology.FindWriters(s.topics.sizes, others)
+	k := &s.time
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	if k.plan == nil || !slices.Equal(upstream, k.upstream) {
+		k.plan, k.upstream = s.in.o.Topology.Plan(s.topics.sizes, upstream), upstream
+	}
+	return k.plan
 }
 
-// checkWriters asks for a new session if another application has begun to write a source, because the tasks would not wait
+// checkWriters asks for a new session if another application has begun to write a source, because the clocks would not wait
 // for it.
 func (s *session) checkWriters() error {
-	for topic := range s.findWriters() {
-		if _, known := s.env.Writers[topic]; !known {
+	for _, topic := range s.currentPlan().Written() {
+		if !slices.Contains(s.env.Plan.Written(), topic) {
 			return restartError{fmt.Errorf("another application now writes topic %s", topic)}
 		}
 	}
-
 	return nil
 }
 
-// pollBounds hands out the result of a poll that has ended, and starts the next one when it is due.
-func (s *session) pollBounds() {
-	p := &s.poller
+// endPoll gives the tasks the result of a poll that has ended.
+func (s *session) endPoll() {
 	select {
-	case result := <-p.results:
-		s.takeBounds(result)
+	case p := <-s.time.results:
+		s.time.poller.End(time.Now().UnixMilli(), s.time.tasks, p.plan, p.snapshot)
 	default:
 	}
+}
 
-	if s.processed > 0 {
-		p.repeats = 0
-	}
-	if p.running || len(s.env.Writers) == 0 || time.Since(p.began) < s.pollDelay() {
+// beginPoll starts the next poll if it is due.
+func (s *session) beginPoll() {
+	at, needed := s.time.poller.Due(s.time.tasks)
+	if !needed {
 		return
 	}
 
-	next := &poll{marks: map[*slot]task.Mark{}}
-	mayLead := false
-	for _, sl := range s.active {
-		if sl.task.NeedsBounds() {
-			next.marks[sl] = sl.task.Mark()
-		}
-		mayLead = mayLead || sl.lag() > recordsPerTurn && len(s.boundedSinks(sl)) > 0
-	}
-	if len(next.marks) == 0 && !mayLead {
+	// A poll that seems far off is the work of a wall clock that has gone back.
+	now := time.Now().UnixMilli()
+	if now < at && at-now <= eventtime.MaxPollDelay {
 		return
 	}
 
-	p.running = true
-	p.began = time.Now()
+	s.time.poller.Begin(now, s.time.tasks)
 	s.running.Go(func() {
-		next.bounds, next.err = s.in.readBounds(s.ctx, s.currentWriters())
-		p.results <- next
+		plan := s.currentPlan()
+		s.time.results <- poll{plan, s.in.readSnapshot(s.ctx, plan)}
 		cadence.Wake(s.wake)
 	})
 }
 
-func (s *session) pollDelay() time.Duration {
-	delay := s.in.o.CommitInterval
-	if slices.ContainsFunc(s.active, func(sl *slot) bool { return sl.task.Blocked() }) {
-		delay = minPollDelay
-	}
-
-	return min(delay<<min(s.poller.repeats/2, 10), maxPollDelay)
-}
-
-// currentWriters returns the writers of the topics that had some when the session began. It is safe for concurrent use.
-func (s *session) currentWriters() map[string]task.Writers {
-	if s.in.o.Upstream == nil {
-		return s.env.Writers
-	}
-
-	now := s.findWriters()
-	current := map[string]task.Writers{}
-	for topic, before := range s.env.Writers {
-		current[topic] = task.Writers{} // nobody is left to wait for
-		if writers := now[topic]; writers.Independent || !before.Independent {
-			current[topic] = writers
-		}
-	}
-
-	return current
-}
-
-func (s *session) takeBounds(result *poll) {
-	p := &s.poller
-	p.running = false
-	p.err = result.err
-	p.repeats++
-	if result.err != nil {
-		return
-	}
-
-	unchanged := func(a, b bound) bool { return a.slowest == b.slowest && maps.Equal(a.ends, b.ends) }
-	if !maps.EqualFunc(p.latest, result.bounds, unchanged) {
-		p.repeats = 0
-	}
-	for topic, b := range result.bounds {
-		b.moved = p.latest[topic].moved
-		if b.time > p.latest[topic].time {
-			b.moved = time.Now()
-		}
-		result.bounds[topic] = b
-	}
-	p.latest = result.bounds
-
-	for sl, mark := range result.marks {
-		for _, in := range sl.inputs {
-			b := result.bounds[in.Topic]
-			if end, ok := b.ends[sl.id.Partition]; ok && in.Position < in.limit {
-				in.SetBound(task.Bound{Time: b.time, End: end, Drained: b.drained, Idle: b.idle, Mark: mark})
-			}
-		}
-	}
-}
-
-// hold is what keeps a task's event time back.
-type hold struct {
-	bound    int64
-	by       string // empty if nothing does
-	since    time.Time
-	reported bool
-}
-
-// checkHold notes what holds a task back. It returns an error if that has lasted for long, and may last until somebody acts.
-func (s *session) checkHold(sl *slot) error {
-	in, bound := sl.task.Held()
-	if in == nil || bound != sl.hold.bound || sl.hold.by == "" || sl.lag() > 0 && !sl.task.Blocked() {
-		sl.hold = hold{bound: bound, since: time.Now()}
-	}
-	if in == nil {
+// checkTime notes what holds a task back. It returns an error if that has lasted for long, and may last until somebody acts.
+func (s *session) checkTime(sl *slot) error {
+	before := sl.time
+	sl.time = s.time.poller.Check(time.Now().UnixMilli(), sl.task.Time, s.time.tasks, sl.task.HasTimers(task.EventTime))
+	if !sl.time.Stalled {
 		return nil
 	}
 
-	latest, known := s.poller.latest[in.Topic]
-	switch {
-	case s.poller.err != nil:
-		sl.hold.by = s.poller.err.Error()
-	case !known || latest.idle:
-		sl.hold.by = "the next commit of the writers of topic " + in.Topic
-		return nil
-	default:
-		sl.hold.by = latest.slowest.String()
-	}
-
-	// A watermark that rests at the end of its input is no fault.
-	slowest := latest.slowest
-	resting := s.poller.err == nil && latest.drained && slowest.clock > task.NoTime
-	if resting || time.Since(sl.hold.since) < holdTime {
-		return nil
-	}
-
-	stall := errors.New("event time does not advance: " + sl.hold.by)
-	if !sl.hold.reported {
-		sl.hold.reported = true
+	if !before.Stalled {
 		s.warn("streams_clock_held", "a task waits for the writers of its input",
-			"task", sl.id, "topic", in.Topic, "cause", sl.hold.by)
+			"task", sl.id, "topic", sl.time.Topic, "cause", sl.time.By)
+	}
+	return errors.New("event time does not advance: " + sl.time.By)
+}
+
+// slowestFirst sorts the active tasks by their subtopology, and then by their event time.
+func (s *session) slowestFirst() {
+	slices.SortFunc(s.active, func(a, b *slot) int {
+		return cmp.Or(cmp.Compare(a.id.Subtopology, b.id.Subtopology), cmp.Compare(a.task.EventTime(), b.task.EventTime()))
+	})
+}
+
+// hasMore reports whether a task that has just processed n records is about to process more. One that waits for a fetch
+// counts while its broker answers. Otherwise the others would get ahead by a whole response each time.
+func (sl *slot) hasMore(n int) bool {
+	if n > 0 {
+		return sl.lag() > 0
 	}
 
-	return stall
+	return slices.ContainsFunc(sl.inputs, func(in *input) bool {
+		return in.Empty() && in.last.Next < min(in.last.End, in.limit) && time.Since(in.last.At) < freshness
+	})
+}
+
+// yieldsTo reports whether a writer should leave its turn to a slower one, which may be nil. It does so only until the next tick.
+func (s *session) yieldsTo(sl, slower *slot) bool {
+	return slower != nil && slower.id.Subtopology == sl.id.Subtopology && sl.lastTurn == s.ticks &&
+		sl.task.EventTime() > slower.task.EventTime() && sl.task.Time.FeedsReaders()
+}
+
+// newSent returns a Sent for each repartition topic. Without transactions, readers get records before their commit, so there is
+// none.
+func (s *session) newSent() []*eventtime.Sent {
+	if s.in.o.AtLeastOnce {
+		return nil
+	}
+	return s.in.o.Topology.NewSent(s.topics.sizes, s.spanRecords)
+}
+
+// forgetSent must be called before a task that has just been created starts to write a repartition topic.
+func (s *session) forgetSent(sl *slot) error {
+	p := s.producer
+	if len(p.sent) == 0 || !p.writer.InTransaction() || !sl.task.Time.FeedsReaders() {
+		return nil
+	}
+
+	if err := p.flush(); err != nil {
+		return err
+	}
+
+	for _, sent := range p.sent {
+		sent.Forget()
+	}
+	return nil
+}
+
+// shareCommit tells the readers of each repartition topic what a commit has written.
+func (s *session) shareCommit() {
+	for _, sent := range s.producer.sent {
+		sent.Share(s.time.tasks, s.topics.sizes)
+	}
 }
 
 func (s *session) reportLate(late task.LateRecord) {
@@ -209,8 +180,12 @@ func (s *session) reportLate(late task.LateRecord) {
 	}
 }
 
+func (s *session) reportDoubt(event, message string, facts func() string) {
+	s.in.warnings.warnOfRecord(s.log, event, message, facts)
+}
+
 func (s *session) reportTimeAhead(id task.RecordID, timestamp int64) {
 	s.in.warnings.warnOfRecord(s.log, "streams_time_ahead", "a record is too far in the future to move a clock", func() string {
-		return fmt.Sprintf("the record in %s has the time %s", id, task.FormatTime(time.UnixMilli(timestamp)))
+		return fmt.Sprintf("the record in %s has the time %s", id, eventtime.Format(timestamp))
 	})
 }

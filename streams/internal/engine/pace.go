@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/streams/internal/eventtime"
 )
 
 const (
@@ -12,7 +13,7 @@ const (
 	tickInterval = 50 * time.Millisecond
 	// After restTicks ticks at which a session had nothing to do, they come only every restInterval.
 	restTicks    = 40
-	restInterval = maxPollDelay
+	restInterval = eventtime.MaxPollDelay * time.Millisecond
 )
 
 // pace is a session's ticker. It slows down while the session rests, so that a process can have many idle ones.
@@ -47,8 +48,7 @@ func (p *pace) hurry() {
 
 // isResting reports whether only new records or a new assignment can give the session work.
 func (s *session) isResting() bool {
-	return !s.in.o.Bounded && !slices.ContainsFunc(s.active, func(sl *slot) bool {
-		waitsForWriters := sl.task.NeedsBounds() && s.pollDelay() < maxPollDelay || sl.lead.pausedBy != ""
-		return sl.task.Changed() || sl.task.UsesWallClock() || waitsForWriters
+	return !s.in.o.Bounded && s.time.poller.IsResting(s.time.tasks) && !slices.ContainsFunc(s.active, func(sl *slot) bool {
+		return sl.task.Changed() || sl.task.UsesWallClock()
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/produce"
+	"github.com/klamm/klamm/streams/internal/eventtime"
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -30,7 +31,7 @@ type producer struct {
 	s       *session
 	writer  *produce.Writer
 	outputs *outputs
-	sent    []*sentTimes
+	sent    []*eventtime.Sent
 	// throttled is the writer's Throttled at the last commit.
 	throttled time.Duration
 	opened    time.Time
@@ -41,7 +42,7 @@ type changelogs map[*state.Store]*output
 
 // newProducer returns a producer that has aborted the open transaction of its predecessor.
 func newProducer(ctx context.Context, s *session) (_ *producer, err error) {
-	p := &producer{s: s, sent: s.newSentTimes(), opened: time.Now()}
+	p := &producer{s: s, sent: s.newSent(), opened: time.Now()}
 	o := produce.Options{
 		Connect: func(opts ...kgo.Opt) (*kgo.Client, error) {
 			return s.in.connect("producer", append(opts, kgo.ProducerBatchCompression(s.in.o.Compression))...)
@@ -78,8 +79,8 @@ func (p *producer) partitions(topic string) (int32, error) {
 // onWritten returns the function that notes the times of a topic's records, or nil if nobody needs them.
 func (p *producer) onWritten(topic string) produce.OnWritten {
 	for _, sent := range p.sent {
-		if sent.topic == topic {
-			return sent.noteBatch
+		if sent.Topic == topic {
+			return sent.Note
 		}
 	}
 

@@ -32,15 +32,15 @@ const (
 // session is a thread's membership in the group, with its producer and its tasks. Only the thread's goroutine uses it.
 type session struct {
 	*thread
-	topics   *topics
-	env      *task.Env
-	storage  task.Storage
-	member   *group.Member
-	producer *producer
-	fetcher  *fetch.Fetcher
-	poller   boundPoller
-	watchdog *watchdog
-	backlog  backlog.Thresholds
+	topics      *topics
+	env         *task.Env
+	storage     task.Storage
+	member      *group.Member
+	producer    *producer
+	fetcher     *fetch.Fetcher
+	time        timekeeper
+	watchdog    *watchdog
+	spanRecords int64 // see backlog.Span
 	// latestTopics has the sources and the written topics as the last chore has seen them.
 	latestTopics atomic.Pointer[topics]
 
@@ -65,8 +65,7 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 		return err
 	}
 	s.latestTopics.Store(s.topics)
-	s.backlog = backlog.FromContext(ctx)
-	s.poller.results = make(chan *poll, 1)
+	s.spanRecords = backlog.Span(ctx)
 	s.ctx, s.fail = context.WithCancelCause(context.WithoutCancel(ctx))
 	defer s.fail(nil)
 	defer context.AfterFunc(ctx, func() {
@@ -129,10 +128,11 @@ func (s *session) newEnv(ctx context.Context) *task.Env {
 			return nil
 		},
 		OnWarning:    func(event, message, facts string) { s.warn(event, message, "cause", facts) },
+		OnDoubt:      s.reportDoubt,
 		OnLate:       s.reportLate,
 		MaxTimeAhead: in.o.MaxTimeAhead.Milliseconds(),
 		OnTimeAhead:  s.reportTimeAhead,
-		Writers:      s.findWriters(),
+		Plan:         s.startTime(),
 		Bounded:      in.o.Bounded,
 	}
 }
@@ -200,15 +200,15 @@ func (s *session) step(ctx context.Context) (total int, err error) {
 		return 0, err
 	}
 
-	s.pollBounds()
-	aligns := len(s.env.Writers) > 0
+	s.endPoll()
+	aligns := s.time.aligns
 	if aligns {
 		s.slowestFirst()
 	}
 
 	var slower *slot // the first task of the current subtopology that has more to do
 	for _, sl := range s.active {
-		if ctx.Err() != nil || aligns && s.isAhead(sl, slower) {
+		if ctx.Err() != nil || aligns && s.yieldsTo(sl, slower) {
 			continue
 		}
 
@@ -228,6 +228,7 @@ func (s *session) step(ctx context.Context) (total int, err error) {
 		}
 	}
 
+	s.beginPoll()
 	s.in.metrics.processed.Add(float64(total))
 	return total, nil
 }
@@ -238,14 +239,11 @@ func (s *session) turn(sl *slot) (int, error) {
 		return 0, err
 	}
 
-	s.noteBacklog(sl)
-
 	s.watchdog.begin(sl.id)
 	defer s.watchdog.end()
 
 	n, err := sl.task.Process(s.commits.room(recordsPerTurn, s.processed))
 	s.processed += n
-	sl.lead.records += n
 	sl.lastTurn = s.ticks
 	return n, err
 }
@@ -258,7 +256,9 @@ func (s *session) commitIsDue() bool {
 	}
 	var lag int64
 	for _, sl := range s.active {
-		lag += sl.lag()
+		if !sl.task.Time.Blocked() {
+			lag += sl.lag()
+		}
 	}
 	return float64(lag)*elapsed.Seconds() <= float64(s.processed)*o.CommitInterval.Seconds()
 }
@@ -269,14 +269,13 @@ func (s *session) tick() error {
 	for _, sl := range s.active {
 		// The end of bounded input closes the windows, whatever the wall clock says.
 		s.watchdog.begin(sl.id)
-		err := sl.task.Tick(func(in *task.Input) bool { return !s.in.o.Bounded && sl.caughtUp(in) })
+		err := sl.task.Tick(func(i int) bool { return !s.in.o.Bounded && sl.inputs[i].caughtUp() })
 		s.watchdog.end()
 		if err != nil {
 			return err
 		}
 
-		s.checkLead(sl)
-		s.in.board.setProgress(sl, cmp.Or(sl.stall(), s.checkHold(sl)))
+		s.in.board.setProgress(sl, cmp.Or(sl.stall(), s.checkTime(sl)))
 	}
 	return nil
 }

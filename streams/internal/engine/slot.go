@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/streams/internal/eventtime"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -33,14 +34,10 @@ type slot struct {
 	starts        map[string]start
 	changelogEnds map[string]int64 // the offset after the task's last record, or 0
 
-	task   *task.Task // nil until it runs
-	inputs []*input
-	hold   hold
-	lead   lead
-	// boundedSinks caches the session's method.
-	boundedSinks []string
-	lastTurn     int  // the session's ticks at the task's last turn
-	hasBacklog   bool // its readers know that it has one
+	task     *task.Task // nil until it runs
+	inputs   []*input
+	time     eventtime.Status
+	lastTurn int // the session's ticks at the task's last turn
 }
 
 // input feeds a partition to a task.
@@ -80,6 +77,7 @@ func (s *session) stopSlot(sl *slot) {
 		}
 		sl.task.Close()
 		s.active = slices.DeleteFunc(s.active, func(other *slot) bool { return other == sl })
+		s.time.tasks = slices.DeleteFunc(s.time.tasks, func(other *eventtime.Task) bool { return other == sl.task.Time })
 	}
 	sl.cancel()
 	<-sl.ended
@@ -156,15 +154,15 @@ func (s *session) startRestoredTasks() (err error) {
 		if sl.task != nil || !sl.restored.Load() {
 			continue
 		}
-		if err := s.prepareStart(sl); err != nil {
+		if sl.task, err = task.New(s.env, sl.id); err != nil {
 			return err
 		}
-		if sl.task, err = task.New(s.env, sl.id); err != nil {
+		if err := s.forgetSent(sl); err != nil {
 			return err
 		}
 		for _, in := range sl.task.Inputs {
 			sl.task.Resume(in, sl.starts[in.Topic].Offset)
-			in.Add(nil, in.Position, math.MaxInt64) // until the first fetch tells the end
+			in.Fetched(in.Position, eventtime.UnknownEnd)
 			limit, err := s.boundedLimit(in, sl.id.Partition)
 			if err != nil {
 				return err
@@ -181,6 +179,7 @@ func (s *session) startRestoredTasks() (err error) {
 		}
 		sl.task.Touch() // so that a start at the end of a partition is committed
 		s.active = append(s.active, sl)
+		s.time.tasks = append(s.time.tasks, sl.task.Time)
 		s.in.board.setRunning(sl.id)
 		mustCommit = s.expectRepeats(sl) || mustCommit
 	}
@@ -195,7 +194,7 @@ func (s *session) startRestoredTasks() (err error) {
 func (s *session) feed(sl *slot) error {
 	for _, in := range sl.inputs {
 		if in.Position >= in.limit {
-			sl.task.EndInput(in.Input)
+			in.End()
 		}
 		if !in.Empty() || in.last.Next >= in.limit && !in.last.At.IsZero() {
 			continue
@@ -220,6 +219,9 @@ func (s *session) feed(sl *slot) error {
 			records = slices.DeleteFunc(records, func(r *kgo.Record) bool { return r.Offset >= in.limit })
 		}
 		in.Add(records, min(batch.Next, in.limit), min(batch.End, in.limit))
+		if batch.Gap {
+			in.NoteGap()
+		}
 		in.last, in.last.Records = batch, nil
 	}
 	return nil
@@ -242,17 +244,14 @@ func (s *session) rewind(sl *slot, in *input, truncated *fetch.TruncatedError) e
 	in.cursor = s.fetcher.Open(s.topics.source(in.Topic), sl.id.Partition, offset, s.wake)
 	in.last = fetch.Batch{Next: offset}
 	in.limit = limit
-	in.Position = offset
-	in.DropSteps()
-	in.Add(nil, offset, math.MaxInt64) // until the first fetch tells the end
+	in.Rewind(offset)
 
 	sl.task.Touch()
 	return s.commit()
 }
 
 // caughtUp reports whether a broker has just said that an input has no more records.
-func (sl *slot) caughtUp(of *task.Input) bool {
-	in := sl.inputs[slices.Index(sl.task.Inputs, of)]
+func (in *input) caughtUp() bool {
 	return in.last.Next >= in.last.End && time.Since(in.last.At) < freshness
 }
 

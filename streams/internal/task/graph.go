@@ -40,10 +40,10 @@ type Node struct {
 	TakesMergedUpdates bool
 	// JoinsTables says that its result is a join of two tables.
 	JoinsTables bool
-	// Lookup says that the node looks up the records of its first parent in the tables of the others.
-	Lookup bool
-	// AsOf is the node of the AsOfTable that a lookup reads, or nil.
-	AsOf *Node
+	// Lookup is set if the node looks up the records of its first parent in the tables of the others.
+	Lookup *Lookup
+	// Holds says that it keeps records or results, and passes them on after later ones. Its clock then needs a Hold.
+	Holds bool
 
 	index int // nodes come after their parents
 }
@@ -70,9 +70,6 @@ type Source struct {
 	// Open creates the operators behind the source for a task.
 	Open func(*Task) Decoder
 }
-
-// Watermarks say how a source's event time advances. Both are in ms.
-type Watermarks struct{ MaxOutOfOrder, IdleAfter int64 }
 
 // Decoder feeds the records of a source to its operators. A task decodes a record to learn its time, and may process records
 // of other sources before it calls Process.

@@ -17,6 +17,14 @@ func (id RecordID) String() string {
 	return fmt.Sprintf("topic %s, partition %d, offset %d", id.Topic, id.Partition, id.Offset)
 }
 
+// name returns the subject of a sentence about the record.
+func (id RecordID) name() string {
+	if id.Topic == "" {
+		return "a result of an earlier operator"
+	}
+	return "the record in " + id.String()
+}
+
 // LateRecord is a record that has come after its operator's clock had passed it.
 type LateRecord struct {
 	// RecordID is the input record. It is zero if a timer or a closing window has caused the late one.
@@ -28,12 +36,7 @@ type LateRecord struct {
 
 // String says what is late, and why.
 func (r LateRecord) String() string {
-	what := "a result of an earlier operator"
-	if r.Topic != "" {
-		what = "the record in " + r.RecordID.String()
-	}
-
-	text := fmt.Sprintf("%s has the time %s, but the clock is at %s", what, FormatTime(r.Time), FormatTime(r.Clock))
+	text := fmt.Sprintf("%s has the time %s, but the clock is at %s", r.name(), FormatTime(r.Time), FormatTime(r.Clock))
 	if r.MovedBy.Topic != "" {
 		text += fmt.Sprintf("; the latest record is in %s", r.MovedBy)
 	}
@@ -46,46 +49,25 @@ func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 // Late counts and reports a record with a timestamp that an operator cannot process, or not fully, because of its clock.
 func (t *Task) Late(c *Clock, timestamp int64) {
-	c.late++
+	c.Late++
 	t.Env.OnDrop("late")
 	if t.Env.OnLate == nil {
 		return
 	}
 
 	late := LateRecord{RecordID: t.currentID(), Time: time.UnixMilli(timestamp), Clock: time.UnixMilli(c.Now)}
-	if t.latest != nil {
-		late.MovedBy = RecordID{t.latest.Topic, t.ID.Partition, t.latestOffset}
-	}
+	late.MovedBy = t.latest
 	t.Env.OnLate(late)
 }
 
-const adviceForLaterRows = "to join as of each record's time, " +
-	"give the table's rows earlier timestamps than the records that need them"
-
-// NoteLaterRow warns, once, that a lookup has joined a record with a row from after its time. It does so if other tasks
-// write one of the inputs, which makes their order a matter of chance, or if the record is older than a whole AsOfTable.
-func (t *Task) NoteLaterRow(lookup *Node, recordTime, rowTime int64) {
-	if t.sawLaterRow || t.Env.OnWarning == nil {
+// Doubt reports that the result of the current record may be wrong. The message must be constant. facts gets a name for the record.
+func (t *Task) Doubt(event, message string, facts func(record string) string) {
+	if t.Env.OnDoubt == nil {
 		return
 	}
 
-	var message string
-	switch {
-	case t.hasWriters:
-		message = "records were joined with later rows of a table, " +
-			"because one side comes through a repartition or another query; " +
-			adviceForLaterRows + ", and in Go give the table the option AsOf"
-	case lookup.AsOf != nil && recordTime < *t.asOf[lookup.AsOf].first:
-		message = "records were joined with later rows of a table, because they are older than all its rows; " +
-			adviceForLaterRows
-	default:
-		return
-	}
-
-	t.sawLaterRow = true
-	t.Env.OnWarning("streams_table_ahead", message,
-		fmt.Sprintf("in task %s, a record from %s has met a row from %s",
-			t.ID, FormatTime(time.UnixMilli(recordTime)), FormatTime(time.UnixMilli(rowTime))))
+	id := t.currentID()
+	t.Env.OnDoubt(event, message, func() string { return facts(id.name()) })
 }
 
 func (t *Task) currentID() RecordID {

@@ -78,7 +78,7 @@ func (t *Task) Partitions(topic string) int32 {
 
 // Send produces a record for the task. It copies the key and the value.
 func (t *Task) Send(o *Output) {
-	t.changed = true
+	t.Touch()
 	if t.current != nil {
 		t.shift = max(t.shift, t.currentTime-o.Timestamp, 0)
 	}

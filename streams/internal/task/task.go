@@ -2,17 +2,13 @@ package task
 
 import (
 	"context"
-	"math"
 	"slices"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/protocol/taskmeta"
+	"github.com/klamm/klamm/streams/internal/eventtime"
 )
-
-// NoTime is the time of a clock that has not started.
-const NoTime = taskmeta.NoTime
 
 // Env is what the tasks of one goroutine share.
 type Env struct {
@@ -34,14 +30,16 @@ type Env struct {
 	OnDrop func(reason string)
 	// OnWarning gets something that may make the results wrong. The message is constant, and facts are not. It may be nil.
 	OnWarning func(event, message, facts string)
+	// OnDoubt is OnWarning for something that each record can cause. Any goroutine may call facts later. It may be nil.
+	OnDoubt func(event, message string, facts func() string)
 	// OnLate gets the details of a late record. It may be nil.
 	OnLate func(LateRecord)
 	// MaxTimeAhead is how many ms a record may be ahead of the wall clock and still move a clock; 0 means no limit. OnTimeAhead
 	// gets the other records with their times, and may be nil.
 	MaxTimeAhead int64
 	OnTimeAhead  func(id RecordID, timestamp int64)
-	// Writers has the inputs for which the caller will set bounds. The clocks wait for those.
-	Writers map[string]Writers
+	// Plan says who waits for whom.
+	Plan *eventtime.Plan
 	// Bounded says that the tasks will be finished.
 	Bounded bool
 	// Yield makes Process return after the current record. Any goroutine may set it.
@@ -63,78 +61,64 @@ type Task struct {
 	// state. The output may then have rows that the state lacks, so joins of tables leave out no deletion.
 	Repeats bool
 
-	current      *kgo.Record // nil in a timer
-	currentTime  int64
-	shift        int64          // see Input.shift; -1 until the current record has a result
-	stores       map[*Store]any // each is a *state.Store; see OpaqueStorage
-	operators    map[any]any
-	asOf         map[*Node]*AsOfTable
-	flushers     []flusher
-	changed      bool // since the last commit
-	finished     bool
-	sawLaterRow  bool
-	sawEarlyMiss bool
-	hasWriters   bool        // an input has an upstream
-	isAhead      bool        // a table may have been read ahead of another input
-	awaited      *Input      // the table that the next record waits for, or nil
-	paced        *pacedTable // may be nil
-	timeline
+	// Time decides on the order of records, and moves the clocks.
+	Time *eventtime.Task
+
+	current     *kgo.Record // nil in a timer
+	currentTime int64
+	shift       int64          // how much older than the current record its oldest result is; -1 until it has one
+	stores      map[*Store]any // each is a *state.Store; see OpaqueStorage
+	operators   map[any]any
+	flushers    []flusher
+	timers      []*Timer
+	settled     bool
+
+	// The record with the highest timestamp since the task's start, unless an earlier run had a higher one.
+	latest     RecordID
+	latestTime int64
 }
 
 // Input is a partition that a task reads.
 type Input struct {
-	Topic  string
+	*eventtime.Input
 	Source *Source
-	// Position is the next offset to process, or negative if that is not known yet.
-	Position int64
 
-	// While the queue is empty and the partition is known to have more records, the task processes no other input, so that records
-	// are joined in the order of their time.
-	fetched, end int64
-	decoder      Decoder
-	queue        []*kgo.Record
-	head         int   // the index of the next record in queue
-	decoded      bool  // the decoder holds the next record
-	headTime     int64 // of the next record, if it is decoded
-	time         int64 // the highest timestamp that was processed
-	lastSeen     int64 // the wall clock when a record was last processed
-	idle         bool
-
-	index    int          // in Task.Inputs
-	upstream *upstream    // nil unless known applications write the topic
-	looped   bool         // the task's own results lead to its records
-	tables   []*Input     // inputs with an upstream, in whose tables this one's records are looked up
-	asOf     []*asOfInput // are read first if this one's next record is older than their whole table
-	// The task's results can be older than the input's time: by the delays if operators hold them back, and by shift if user code
-	// has given the latest result an earlier time than its record.
-	innerDelay, outputDelay, shift int64
+	decoder   Decoder
+	queue     []*kgo.Record
+	ownsQueue bool
+	head      int   // the index of the next record in queue
+	headTime  int64 // of that record, once the decoder holds it
 }
 
 // New creates a task with its operators. The stores must be restored before it processes records.
 func New(env *Env, id ID) (t *Task, err error) {
-	t = &Task{ID: id, Env: env, stores: map[*Store]any{}, operators: map[any]any{}}
-	t.timeline = timeline{streamTime: NoTime, watermark: NoTime, limit: math.MaxInt64, ceiling: math.MaxInt64}
 	sub := env.Topology.Subtopologies[id.Subtopology]
+	t = &Task{ID: id, Env: env, stores: map[*Store]any{}, operators: map[any]any{}, latestTime: NoTime}
+	t.Time = eventtime.NewTask(eventtime.Options{
+		Plan:         env.Plan,
+		Partition:    id.Partition,
+		Watermarks:   sub.usesWatermarks(),
+		MaxTimeAhead: env.MaxTimeAhead,
+		Bounded:      env.Bounded,
+		OnAdvance:    t.fireEventTimers,
+	})
 	for _, s := range sub.Stores {
 		t.stores[s] = txnOf(env).Open(&s.Spec, id.Partition)
 	}
-	t.usesWatermarks = slices.ContainsFunc(sub.Sources, func(s *Source) bool { return s.Watermarks != nil })
+
 	err = t.guard(func() {
 		for _, source := range sub.Sources {
 			if topic := env.Topology.TopicName(source.Topic); id.Partition < env.Sizes[topic] {
-				t.Inputs = append(t.Inputs, &Input{
-					Topic: topic, Source: source, Position: -1, decoder: source.Open(t), time: NoTime, lastSeen: env.Now(),
-					index: len(t.Inputs),
-				})
+				in := t.Time.AddInput(topic, source.Watermarks, env.Now())
+				t.Inputs = append(t.Inputs, &Input{Input: in, Source: source, decoder: source.Open(t)})
 			}
 		}
 	})
-	slices.SortStableFunc(t.clocks, func(a, b *Clock) int { return a.node.index - b.node.index })
+
 	slices.SortStableFunc(t.flushers, func(a, b flusher) int { return a.node.index - b.node.index })
 	t.operators = nil
-	t.findLoops(sub)
-	t.connectWriters(sub)
-	t.updateLimit()
+	t.Time.Merges = len(t.flushers) > 0
+	t.Time.Connect()
 	return t, err
 }
 
@@ -148,141 +132,101 @@ func (t *Task) Close() {
 // Add queues records of an input, in the order of their offsets. next is the offset after them and after any transaction markers,
 // and end is the end of the partition. The task uses the slice and the records until the input is Empty, and changes neither.
 func (in *Input) Add(records []*kgo.Record, next, end int64) {
-	if !in.Empty() {
-		records = slices.Concat(in.queue[in.head:], records)
+	in.Fetched(next, end)
+	if in.Empty() {
+		in.queue, in.head, in.ownsQueue = records, 0, false
+		return
 	}
-	in.queue, in.head, in.fetched, in.end = records, 0, next, end
+
+	in.Detach()
+	in.queue, in.head = append(in.queue[in.head:], records...), 0
+}
+
+// Detach lets the caller of Add use its slice again at once.
+func (in *Input) Detach() {
+	if !in.Empty() && !in.ownsQueue {
+		in.queue, in.head, in.ownsQueue = slices.Clone(in.queue[in.head:]), 0, true
+	}
 }
 
 // Empty reports whether no record waits in the input.
 func (in *Input) Empty() bool { return in.head == len(in.queue) }
 
-// Process processes up to limit records, always the one with the lowest timestamp, and returns how many. After an error, the
-// task and its transaction must be discarded.
+// Process processes up to limit records, and returns how many. After an error, the task and its transaction must be discarded.
 func (t *Task) Process(limit int) (n int, err error) {
 	now := t.Env.Now()
-	if t.Env.MaxTimeAhead > 0 {
-		t.ceiling = now + t.Env.MaxTimeAhead
-	}
-
-	for more := true; more && n < limit; {
+	for {
 		var in *Input
 		err := t.guard(func() {
-			for ; n < limit; n++ {
-				if more = (n == 0 || !t.Env.Yield.Load()) && t.next(&in); !more {
-					return
-				}
+			t.settleOnce()
+			for ; n < limit && (n == 0 || !t.Env.Yield.Load()) && t.next(&in, now); n++ {
 				t.processHead(in, now)
+			}
+			if n > 0 {
+				t.Time.Settle()
 			}
 		})
 		if err == nil {
-			break
+			return n, nil
 		}
+
 		if err := t.handleBadRecord(err); err != nil {
 			return n, err
 		}
 		in.pop()
-		t.changed = true
+		t.Touch()
 		n++
 	}
-	return n, nil
 }
 
 // next sets *chosen to the input whose record comes next, and reports whether there is one. If decoding fails, *chosen is the
 // input with the bad record.
-func (t *Task) next(chosen **Input) bool {
-	complete := true
+func (t *Task) next(chosen **Input, now int64) bool {
 	for _, in := range t.Inputs {
-		if in.Empty() && in.Position < in.fetched {
-			in.Position, t.changed = in.fetched, true
-		}
-		complete = complete && (!in.Empty() || in.fetched >= in.end)
-	}
-
-	if t.hasWriters && t.applyBounds() {
-		t.followLimit()
-	}
-
-	t.awaited = nil
-	if !complete {
-		return false
-	}
-
-	var best *Input
-	for _, in := range t.Inputs {
-		if in.Empty() {
+		if in.Offered() || in.Empty() {
 			continue
 		}
-		if !in.decoded {
-			*chosen, t.current = in, in.queue[in.head]
-			if in.headTime = in.decoder.Decode(t.current); in.headTime < 0 {
-				Fail(errNegativeTime)
-			}
-			in.decoded = true
+
+		*chosen, t.current = in, in.queue[in.head]
+		if in.headTime = in.decoder.Decode(t.current); in.headTime < 0 {
+			Fail(errNegativeTime)
 		}
-		if best == nil || in.headTime < best.headTime {
-			best = in
+		in.Offer(t.current.Offset, in.headTime)
+		t.current = nil
+	}
+
+	next, _ := t.Time.Next(now)
+	for _, in := range t.Inputs {
+		if in.Input == next {
+			*chosen = in
 		}
 	}
-
-	if best == nil && t.isAhead {
-		t.followLimit()
-	}
-	if best != nil && len(best.tables) > 0 {
-		best = t.preferTable(best)
-	}
-	if best != nil && len(best.asOf) > 0 {
-		best = t.preferCurrentRows(best)
-	} else if t.paced != nil && best == t.paced.table && t.paced.waits() {
-		best = nil
-	}
-
-	*chosen = best
-	return best != nil
-}
-
-// preferTable returns a stream's input if its next record can be looked up, else the input of a table that lacks rows, and nil if
-// those rows have not arrived.
-func (t *Task) preferTable(stream *Input) *Input {
-	switch table := stream.awaitedTable(); {
-	case table == nil:
-		return stream
-	case table.Empty():
-		t.awaited = table
-		return nil
-	default:
-		return table
-	}
+	return next != nil
 }
 
 func (t *Task) processHead(in *Input, now int64) {
 	t.current = in.queue[in.head]
 	t.currentTime = in.headTime
 	t.Headers = t.current.Headers
-	t.changed = true
 	t.shift = -1
-	in.lastSeen, in.idle = now, false
 
-	if t.hasWriters {
-		t.noteArrival(in)
-	}
-	t.observe(in)
-	if t.hasWriters || t.isAhead {
-		t.updateLimit()
+	switch moves := t.Time.Begin(in.Input, now); {
+	case moves && t.currentTime > t.latestTime:
+		t.latest, t.latestTime = t.currentID(), t.currentTime
+	case !moves && t.Env.OnTimeAhead != nil:
+		t.Env.OnTimeAhead(t.currentID(), t.currentTime)
 	}
 
 	in.decoder.Process()
 	in.pop()
-	if t.shift >= 0 {
-		in.shift = t.shift
-	}
 
 	t.current, t.Headers = nil, nil
-	t.advanceEventTime(math.MinInt64)
+	t.Time.End(in.Input, t.shift)
 }
 
 func (in *Input) pop() {
-	in.head, in.decoded, in.Position = in.head+1, false, in.queue[in.head].Offset+1
+	in.Pass(in.queue[in.head].Offset)
+	in.head++
 }
 
 // Record returns the input record that is being processed, or nil in a timer.

@@ -121,7 +121,7 @@ func refersTo(keyOf func(string, row) string) func(l, r record) bool {
 	return func(l, r record) bool { return keyOf(l.key, l.row) == r.key }
 }
 
-// joinedAsOf joins each event with the row that its key had at its time. updates are in the order of their time.
+// joinedAsOf joins each event with the row that its key had at its time: that of its last update that is not later.
 func joinedAsOf(stream, updates []record, kind joinKind) (results []record) {
 	for _, event := range stream {
 		var current []record
@@ -133,6 +133,31 @@ func joinedAsOf(stream, updates []record, kind joinKind) (results []record) {
 		results = append(results, joined([]record{event}, latest(current), kind, sameKey)...)
 	}
 	return results
+}
+
+// firstVersions returns the first row that each key has at any time. Its time is 0, so that a joined event keeps its own.
+func firstVersions(updates []record) (rows []record) {
+	byTime := slices.SortedStableFunc(slices.Values(updates), func(a, b record) int { return cmp.Compare(a.time, b.time) })
+	found := map[string]bool{}
+	for _, update := range byTime {
+		probe := []record{{key: update.key, time: update.time}}
+		if matches := joinedAsOf(probe, updates, innerJoin); len(matches) > 0 && !found[update.key] {
+			found[update.key] = true
+			rows = append(rows, record{key: update.key, row: matches[0].row})
+		}
+	}
+	return rows
+}
+
+// sumsSoFar returns the sum of a key after each of its records, which are in the order of their time.
+func sumsSoFar(records []record) []record {
+	records = slices.Clone(records)
+	sums := map[string]row{}
+	for i, r := range records {
+		sums[r.key] = add(sums[r.key], r.row)
+		records[i].row = sums[r.key]
+	}
+	return records
 }
 
 // window describes windows. size is the gap of sessions, which have no advance. All are in ms.

@@ -83,6 +83,8 @@ func (in *input) all() (records []record) {
 // twists are the unusual features that a hazard gives to a program or its input.
 type twists struct {
 	slow, stuck, large, late, ahead, fromEnd, crc32, bounded bool
+	// instant says that the program's functions take no time.
+	instant bool
 }
 
 // generator makes a program and its input.
@@ -97,7 +99,7 @@ type generator struct {
 }
 
 func newGenerator(d dice, t twists) *generator {
-	p := &program{partitions: oneOf[int32](d, 1, 2, 3, 3, 4, 4), fromEnd: t.fromEnd}
+	p := &program{partitions: oneOf[int32](d, 1, 2, 3, 3, 4, 4), fromEnd: t.fromEnd, asOfTables: map[string]bool{}}
 	return &generator{dice: d, twists: t, program: p, disorder: oneOf[int64](d, 0, 0, 3000)}
 }
 

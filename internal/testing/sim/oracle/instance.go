@@ -70,7 +70,7 @@ func (in *instance) start() {
 	r.journal.say("start %s", in.name)
 	ctx, cancel := context.WithCancel(context.Background())
 	if r.smallBacklogs {
-		ctx = backlog.NewContext(ctx, backlog.Thresholds{Lag: 4, Span: 2})
+		ctx = backlog.WithSpan(ctx, 2)
 	}
 
 	p := &process{Process: r.cluster.Net.Spawn(in.name), cancel: cancel, ended: make(chan struct{})}

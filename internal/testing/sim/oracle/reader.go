@@ -49,14 +49,19 @@ func (rd *reader) add(in *kgo.Record) {
 		return
 	}
 
+	rd.keep(rd.r.decodeOutput(in, rd.decode))
+}
+
+// decodeOutput returns an output record in the batch's form.
+func (p *program) decodeOutput(in *kgo.Record, decode func([]byte, *row) error) record {
 	out := record{key: string(in.Key), deleted: in.Value == nil}
-	if rd.r.keyOf != nil {
-		out.key = rd.r.keyOf(in.Key)
+	if p.keyOf != nil {
+		out.key = p.keyOf(in.Key)
 	}
-	if !out.deleted && rd.decode(in.Value, &out.row) != nil {
+	if !out.deleted && decode(in.Value, &out.row) != nil {
 		out = record{key: fmt.Sprintf("unreadable value %q", in.Value), row: row{N: 1}}
 	}
-	rd.keep(out)
+	return out
 }
 
 func (rd *reader) decode(value []byte, to *row) error {

@@ -56,8 +56,8 @@ type deployment struct {
 }
 
 // newScenario returns the scenario of a seed. Consecutive seeds take the hazards in turn, and every other one has none.
-// Every tenth has a query with inner queries, and every twentieth has events that are older than their tables.
-// Another tenth runs without transactions, and another has Avro, a push query, a time zone or outliers.
+// Every tenth has a query with inner queries, every twentieth has events that are older than their tables, and as many join a table
+// as of each event's time. Another tenth runs without transactions, and another has Avro, a push query, a time zone or outliers.
 func newScenario(seed uint64) *scenario {
 	if all := hazards(); seed%2 == 0 {
 		return all[seed/2%uint64(len(all))].newScenario(seed)
@@ -73,6 +73,9 @@ func newScenario(seed uint64) *scenario {
 	}
 	if seed%20 == 7 {
 		return hazard{name: "none", shapes: []func(*generator){snapshotTopology}}.newScenario(seed)
+	}
+	if seed%20 == 17 {
+		return hazard{name: "none", shapes: []func(*generator){asOfTopology}}.newScenario(seed)
 	}
 	return hazard{name: "none"}.newScenario(seed)
 }
@@ -198,12 +201,17 @@ type program struct {
 	repartitioned bool
 	// timed says that the result depends on the order between partitions, which limits how its input may arrive.
 	timed bool
-	// oneBacklog says that an operator holds records back for another that is timed. A task that has read all its input holds
-	// nobody back, so such a program gets all phases at once.
+	// oneBacklog says that final windows feed an operator that is timed. The open windows of a task that has read all its input
+	// hold nobody back, so such a program gets all phases at once.
 	oneBacklog bool
-	// idles says that the wall clock closes windows.
-	idles   bool
-	fromEnd bool
+	// asOfTables are the inputs of tables that are joined as of each event's time. tableLag is the grace period that all those
+	// joins have, and olderThanTable says that the events precede such a table.
+	asOfTables     map[string]bool
+	tableLag       time.Duration
+	olderThanTable bool
+	// hasWatermarks says that its sources have some, and idles that the wall clock closes windows.
+	hasWatermarks, idles bool
+	fromEnd              bool
 }
 
 func (p *program) String() string {

@@ -29,7 +29,7 @@ type flow[T any] struct {
 	shuffled bool
 	// resized says that its tasks may be more or fewer than the partitions of the inputs.
 	resized bool
-	// held says that an operator has held its records back.
+	// held says that its records are the final results of windows.
 	held bool
 }
 
@@ -56,6 +56,7 @@ func newTopologyGenerator(base *generator) *topologyGenerator {
 	g := &topologyGenerator{generator: base}
 	if g.oneIn(3) {
 		idleAfter := oneOf(g.dice, 0, 5*time.Second)
+		g.hasWatermarks = true
 		g.idles = idleAfter > 0
 		g.watermarks = []streams.Option{streams.Watermarks(milliseconds(g.disorder), idleAfter)}
 		g.step("watermarks(idle=%s)", idleAfter)
@@ -124,29 +125,6 @@ func globalTopology(base *generator) {
 	g.toStream(g.joinGlobal(g.events()))
 }
 
-// snapshotTopology joins events with tables that were written after all of them, so they meet the current rows.
-func snapshotTopology(base *generator) {
-	g := newTopologyGenerator(base)
-	f := g.events()
-	if g.oneIn(2) {
-		f = g.rekey(f)
-	}
-	if g.oneIn(3) {
-		f = g.merge(f)
-	}
-
-	f = g.joinSnapshot(f, users)
-	if g.oneIn(2) {
-		f = g.joinSnapshot(f, owners)
-	}
-
-	if g.oneIn(2) {
-		g.toStream(f)
-	} else {
-		g.toWindows(f, g.anyWindow())
-	}
-}
-
 // unexportedTopology has an aggregate that JSON cannot hold.
 func unexportedTopology(base *generator) {
 	type hidden struct{ sum row }
@@ -168,6 +146,9 @@ func (g *topologyGenerator) events() flow[stream] {
 	delay := oneOf(g.dice, 0, 2*time.Millisecond, 8*time.Millisecond)
 	if g.slow {
 		delay = 20 * time.Millisecond
+	}
+	if g.instant {
+		return f
 	}
 	if delay > 0 {
 		g.step("sleep(%s)", delay)
@@ -308,10 +289,6 @@ func (g *topologyGenerator) joinStreams(f flow[stream]) flow[stream] {
 	g.dependOnTime(f)
 
 	f.shuffled = true
-	if kind != innerJoin {
-		f.held = true
-		f.grace += 2*(max(before, after)+f.grace) + timeStep // Java's schedule may hold a record for two windows
-	}
 	return then(f, joined(f.records, right.records, kind, within(before, after)), func(b *streams.Builder, s stream) stream {
 		switch kind {
 		case innerJoin:
@@ -324,7 +301,7 @@ func (g *topologyGenerator) joinStreams(f flow[stream]) flow[stream] {
 }
 
 // joinTable joins each event with the row of its time. A table without versions only has that row if it never changes, or if the
-// events are in order, which with AsOf they only have to be in their input.
+// events are in order.
 func (g *topologyGenerator) joinTable(f flow[stream]) flow[stream] {
 	if g.input(users) != nil {
 		return f
@@ -336,9 +313,8 @@ func (g *topologyGenerator) joinTable(f flow[stream]) flow[stream] {
 	case g.oneIn(3):
 		g.step("versioned")
 		right = g.table(g.tableInput(users), streams.Versioned(24*time.Hour))
-	case f.grace == 0 && !f.held && g.oneIn(2):
-		g.step("asOf")
-		right = g.table(g.changingInput(users), streams.AsOf())
+	case g.oneIn(2):
+		return g.joinAsOf(f, users)
 	case g.oneIn(3):
 		right = g.repartitionedTable(g.staticInput(users))
 	case f.shuffled:
@@ -355,25 +331,6 @@ func (g *topologyGenerator) joinTable(f flow[stream]) flow[stream] {
 		if kind == innerJoin {
 			return streams.JoinTable(s, right.build(b), combineInner, name)
 		}
-		return streams.LeftJoinTable(s, right.build(b), combineLeft, name)
-	})
-}
-
-// joinSnapshot joins each event with the last row of its key, in a table with AsOf that begins after all events.
-func (g *topologyGenerator) joinSnapshot(f flow[stream], topic string) flow[stream] {
-	newTable := oneOf(g.dice, g.table, g.repartitionedTable)
-	right := newTable(g.snapshotInput(topic), streams.AsOf())
-	name := streams.As(g.step("joinSnapshot"))
-	g.dependOnTime(f)
-	g.oneBacklog = true // between the phases, the table would move the clocks past the second one
-
-	// The rows count as older than all events, whose times the results keep.
-	rows := slices.Clone(right.records)
-	for i := range rows {
-		rows[i].time = 0
-	}
-
-	return then(f, joinedAsOf(f.records, rows, leftJoin), func(b *streams.Builder, s stream) stream {
 		return streams.LeftJoinTable(s, right.build(b), combineLeft, name)
 	})
 }
@@ -450,7 +407,6 @@ func (g *topologyGenerator) finalWindows(f flow[stream]) flow[stream] {
 	f = g.windows(f, w)
 	f.held = true
 	f.shuffled = true
-	f.grace += w.size + timeStep
 
 	plain := func(key string, _ row) string { return key[:strings.IndexByte(key, '@')] }
 	return then(f, rekeyed(f.records, plain), func(_ *streams.Builder, s stream) stream { return streams.SelectKey(s, plain) })

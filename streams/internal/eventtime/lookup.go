@@ -1,0 +1,44 @@
+package eventtime
+
+// lookup is an input of a table, as a stream sees it.
+type lookup struct {
+	Lookup
+	table *Input
+	// holders are the clocks of the operators that keep records on their way into the table.
+	holders []*Clock
+}
+
+// wait returns what the next record of a stream still needs of the table.
+func (l *lookup) wait(stream *Input, newest int64) Wait {
+	table, time, arrived := l.table, stream.head.time, stream.arrived()
+	complete := table.frontier.complete
+	isComplete := complete.poll >= arrived.poll
+
+	if !l.AsOf {
+		// Without versions, the table must be read no further than the record needs.
+		if isComplete || table.frontier.time > time || !table.rule.mixed && table.head.offered {
+			return NoWait
+		}
+		return WaitTable
+	}
+
+	// The table's backlog may be in any order, so its time proves nothing about the records that existed with this one.
+	if !isComplete || min(complete.held, oldestOf(l.holders)) <= time {
+		return WaitTable
+	}
+
+	// For the same reason, a later update only ends the grace period once all that existed with it is read.
+	hasPassed := min(complete.seen, table.provedTime(newest)) > time+l.Grace
+	if hasPassed || max(complete.at-arrived.at, 0) >= l.Grace || complete.moment == never {
+		return NoWait
+	}
+	return WaitGrace
+}
+
+// provedTime returns the highest timestamp of the input that all its writers have reached.
+func (in *Input) provedTime(newest int64) int64 {
+	if !in.rule.written {
+		return in.time
+	}
+	return min(in.time, in.frontier.limit(newest))
+}

@@ -1,0 +1,67 @@
+package task
+
+import (
+	"slices"
+
+	"github.com/klamm/klamm/streams/internal/eventtime"
+)
+
+// Plan returns who waits for whom in the topology. others are applications that may write its sources.
+func (t *Topology) Plan(sizes Sizes, others []*Topology) *eventtime.Plan {
+	var applications []*eventtime.Application
+	for _, other := range others {
+		applications = append(applications, other.application())
+	}
+	return eventtime.NewPlan(t.application(), applications, sizes)
+}
+
+// SerialPlan is Plan for a caller that passes each record through all subtopologies before the next.
+func (t *Topology) SerialPlan() *eventtime.Plan { return eventtime.NewSerialPlan(t.application()) }
+
+// NewSent returns a Sent for each repartition topic.
+func (t *Topology) NewSent(sizes Sizes, spanRecords int64) (all []*eventtime.Sent) {
+	for _, sub := range t.Subtopologies {
+		for _, source := range sub.Sources {
+			if name := t.TopicName(source.Topic); source.Topic.Internal {
+				all = append(all, eventtime.NewSent(name, sizes[name], spanRecords))
+			}
+		}
+	}
+	return all
+}
+
+func (t *Topology) application() *eventtime.Application {
+	count := 0
+	for _, sub := range t.Subtopologies {
+		count += len(sub.Nodes)
+	}
+
+	a := &eventtime.Application{ID: t.ApplicationID, Operators: make([]eventtime.Operator, count)}
+	for _, sub := range t.Subtopologies {
+		for _, node := range sub.Nodes {
+			a.Operators[node.index] = t.operator(sub, node)
+		}
+	}
+	return a
+}
+
+func (t *Topology) operator(sub *Subtopology, node *Node) eventtime.Operator {
+	op := eventtime.Operator{Stage: sub.ID, Holds: node.Holds, Lookup: node.Lookup}
+	for _, parent := range node.Parents {
+		op.Parents = append(op.Parents, parent.index)
+	}
+	if node.Sink != nil {
+		op.Writes = t.TopicName(node.Sink)
+	}
+
+	for _, source := range sub.Sources {
+		if node.Source == source || node.Source != nil && source.Pattern != nil && node.Source.Pattern == source.Pattern {
+			op.Reads = append(op.Reads, t.TopicName(source.Topic))
+		}
+	}
+	return op
+}
+
+func (s *Subtopology) usesWatermarks() bool {
+	return slices.ContainsFunc(s.Sources, func(source *Source) bool { return source.Watermarks != nil })
+}
