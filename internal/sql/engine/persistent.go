@@ -79,7 +79,7 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 		x.warnAboutOldRows(p.Sink)
 	}
 	return x.commit(string(s.Kind), s.Name.Value, "create", catalog.Status{Message: "Created query with ID " + q.ID, QueryID: q.ID},
-		catalog.Put(catalog.SourceRecord, p.Sink.Name, p.Sink), catalog.Put(catalog.QueryRecord, q.ID, q))
+		append([]statelog.Record{catalog.Put(catalog.SourceRecord, p.Sink.Name, p.Sink)}, x.putQuery(q)...)...)
 }
 
 // warn adds a warning to the result of the statement, unless it is empty.
@@ -129,7 +129,7 @@ func (x *execution) insertInto(s *syntax.Insert, target *plan.Source) (Result, e
 		return nil, err
 	}
 	status := catalog.Status{Message: "Created query with ID " + id, QueryID: id}
-	return x.commit("stream", target.Name, "create", status, catalog.Put(catalog.QueryRecord, id, q))
+	return x.commit("stream", target.Name, "create", status, x.putQuery(q)...)
 }
 
 // safeName returns a name that can be part of a topic's.

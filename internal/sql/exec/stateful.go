@@ -2,8 +2,10 @@ package exec
 
 import (
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
@@ -58,10 +60,15 @@ func (b *builder) join(s *plan.Step, op *plan.KeyJoin, left, right flow) flow {
 		}
 
 		l, r := left.changes.stream(), right.table(options...)
-		if op.Kind == syntax.LeftJoin {
-			return flow{changes: pipelineOf(streams.LeftJoinTable(l, r, keepLeft, name, keys))}
+		options = []streams.Option{name, keys}
+		if op.Grace > 0 {
+			options = append(options, streams.JoinGrace(op.Grace))
 		}
-		return flow{changes: pipelineOf(streams.JoinTable(l, r, both, name, keys))}
+
+		if op.Kind == syntax.LeftJoin {
+			return flow{changes: pipelineOf(streams.LeftJoinTable(l, r, keepLeft, options...))}
+		}
+		return flow{changes: pipelineOf(streams.JoinTable(l, r, both, options...))}
 	}
 	l, r := left.table(), right.table()
 	if op.ForeignKey != nil && b.Limits.StateBytes > 0 { // this join stores its results
@@ -152,7 +159,8 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 		r.Value = argsOf(r.Value)
 		return true
 	})
-	merges := b.plan.Mode == plan.Persistent && b.plan.Settings.Bool(settings.MergeUpdates) && a.stateBytes > 0
+	keepsVersions := b.plan.KeepsVersions() && s.Table && !op.Final
+	merges := b.plan.Mode == plan.Persistent && b.plan.Settings.Bool(settings.MergeUpdates) && a.stateBytes > 0 && !keepsVersions
 	if merges && a.commutative && paneOf(s) > 0 {
 		grouped = grouped.then(a.combine(s))
 	}
@@ -166,6 +174,9 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 			options = append(options, routeBy(op.Route))
 		}
 		inputs = inputs.Repartition(options...)
+	}
+	if keepsVersions && s.MixesTimes() && !slices.ContainsFunc(op.Functions(), followsOffsets) {
+		inputs = inTimeOrder(s, inputs)
 	}
 	groups := inputs.GroupByKey(keys)
 	switch w := op.Window; {
@@ -203,6 +214,17 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 		func(k streams.Windowed[Key]) Key {
 			return Key{Values: k.Key.Values, Start: k.Start.UnixMilli(), End: k.End.UnixMilli()}
 		})
+}
+
+// inTimeOrder sorts the input of a step, so that its result passes through the rows of each time.
+func inTimeOrder(s *plan.Step, in stream) stream {
+	return in.InTimeOrder(streams.As(s.Name+"-order"), streams.Keys(keysOf(plan.Partitioning{})), streams.Values(rowsOf(0)))
+}
+
+// followsOffsets reports whether an aggregate function keeps the order in which its rows were written.
+func followsOffsets(call *check.Expr) bool {
+	name := call.Name
+	return strings.HasSuffix(name, "_BY_OFFSET") || strings.HasPrefix(name, "COLLECT_") || strings.HasSuffix(name, "_AGG")
 }
 
 // results turns the states of an aggregation into rows, and applies HAVING.

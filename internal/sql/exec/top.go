@@ -42,6 +42,8 @@ func (b *builder) top(s *plan.Step, op *plan.Top, in pipeline) pipeline {
 	update := t.replace
 	if op.OrderBy == nil {
 		update = t.admit
+	} else if b.plan.KeepsVersions() {
+		entries = inTimeOrder(s, entries)
 	}
 
 	store := streams.NewStore[Key, types.Row](b.b, s.Name, keys, rows)

@@ -72,7 +72,9 @@ func Advice(w streams.Warning) string {
 var remedies = strings.NewReplacer(
 	"call Repartition on both sides, or on one with PartitionBy and the other's partitioner",
 	"create the query again, so that it samples the keys and repartitions",
-	", and in Go give the table the option AsOf", "",
+	", and in Go give the table the option AsOf", ", or create the query again",
+	"give the join a grace period", "give the join a GRACE PERIOD",
+	"write the table again with every update", "create the table again with klamm.keep.versions=true",
 )
 
 // Configure applies the settings of a persistent query to the configuration of its application.

@@ -168,6 +168,9 @@ func (x *explainer) keyJoin(j *KeyJoin, in labels) string {
 	if j.Within != nil {
 		text += fmt.Sprintf(" within %s before and %s after", j.Within.Before, j.Within.After)
 	}
+	if j.Grace > 0 {
+		text += fmt.Sprintf(" with a grace period of %s", j.Grace)
+	}
 	return text
 }
 

@@ -78,7 +78,12 @@ func (p *Planner) join(left, right relation, j *syntax.Join, isOnly bool) (out r
 	if err != nil {
 		return out, err
 	}
-	out.Step = &Step{Op: &KeyJoin{Kind: j.Kind, Within: j.Within}, Name: p.name("join"), Table: left.Table && right.Table}
+
+	op := &KeyJoin{Kind: j.Kind, Within: j.Within}
+	if j.Grace != nil {
+		op.Grace = *j.Grace
+	}
+	out.Step = &Step{Op: op, Name: p.name("join"), Table: left.Table && right.Table}
 	if err := checkJoin(left, right, j, pairs, rest); err != nil {
 		return out, err
 	}
@@ -110,6 +115,8 @@ func checkJoin(left, right relation, j *syntax.Join, pairs []equality, rest *che
 		problem = "a table cannot be joined with a stream; put the stream first"
 	case streams && j.Within == nil:
 		problem = "a join of two streams needs WITHIN, such as WITHIN 1 HOUR, so that it can forget rows"
+	case j.Grace != nil && left.Table:
+		problem = "a join of two tables follows each change of both, so it needs no GRACE PERIOD; remove it"
 	case !streams && j.Within != nil:
 		problem = "WITHIN is only for two streams; remove it"
 	case !streams && !left.Table && (j.Kind == syntax.RightJoin || j.Kind == syntax.FullJoin):
@@ -203,23 +210,8 @@ func (p *Planner) keyJoin(out, left, right relation, j *syntax.Join, pairs []equ
 	}
 	out.Inputs, out.Width = []*Step{left.Step, right.Step}, len(out.scope)
 	out.partitions = max(left.partitions, right.partitions)
-	out.Op.(*KeyJoin).AsOf = p.mode == Persistent && right.Table && !left.Table && mixesTimes(out.Step)
+	out.Op.(*KeyJoin).AsOf = p.mode == Persistent && right.Table && !left.Table
 	return out, nil
-}
-
-// mixesTimes reports whether rows reach a step through a topic that several tasks write.
-func mixesTimes(s *Step) (mixes bool) {
-	s.Walk(func(s *Step) {
-		switch op := s.Op.(type) {
-		case *Read:
-			mixes = mixes || op.Source.Derived
-		case *Rekey:
-			mixes = mixes || op.Repartition
-		case *Aggregate:
-			mixes = mixes || op.Repartition
-		}
-	})
-	return mixes
 }
 
 // stayingSides reports which sides of a join need no repartition topic.

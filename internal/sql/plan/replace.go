@@ -14,6 +14,7 @@ var (
 		"or whether it filters a table")
 	errOtherFilter = errors.New("it changes the condition on a table that it joins or aggregates, so rows would be " +
 		"taken back by another condition than the one that added them")
+	errNoVersions   = errors.New("its join has a grace period, but that state lacks the earlier rows of the table")
 	errOtherInner   = errors.New("it changes the rows that it ranks, or a query of UNION ALL")
 	errOtherDialect = errors.New("it has another dialect")
 	errOtherColumns = errors.New("its source has other columns or formats than the rows in that state")
@@ -24,7 +25,13 @@ var (
 // are.
 func (p *Plan) Replace(old *Plan) (warning string, err error) {
 	p.inheritExactness(old)
-	p.inheritJoins(old)
+	if err := p.inheritJoins(old); err != nil {
+		return "", err
+	}
+	if old.KeepsVersions() {
+		p.keepVersions()
+	}
+
 	if !slices.Equal(stateOf(p.Root), stateOf(old.Root)) {
 		return "", errOtherState
 	}
@@ -56,7 +63,7 @@ func (p *Plan) Replace(old *Plan) (warning string, err error) {
 }
 
 // inheritJoins gives each join the stores that it has in the old plan, whose planner may not have known AsOf.
-func (p *Plan) inheritJoins(old *Plan) {
+func (p *Plan) inheritJoins(old *Plan) (err error) {
 	asOf := map[string]bool{}
 	old.Root.Walk(func(s *Step) {
 		if join, ok := s.Op.(*KeyJoin); ok {
@@ -67,9 +74,13 @@ func (p *Plan) inheritJoins(old *Plan) {
 	p.Root.Walk(func(s *Step) {
 		if join, ok := s.Op.(*KeyJoin); ok {
 			join.AsOf = asOf[s.Name]
+			if join.Grace > 0 && !join.AsOf {
+				err = errNoVersions
+			}
 		}
 	})
 	p.setVersion()
+	return err
 }
 
 func stateOf(root *Step) (state []string) {
@@ -95,6 +106,10 @@ func stateOf(root *Step) (state []string) {
 			}
 		case *Rekey:
 			part.Width = 0
+		case *KeyJoin:
+			join := *op
+			join.Grace = 0
+			part.Op = &join
 		case *Aggregate:
 			aggregate := *op
 			aggregate.Having, aggregate.Replaced = nil, nil

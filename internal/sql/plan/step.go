@@ -142,9 +142,10 @@ type KeyJoin struct {
 	ForeignKey []*check.Expr
 	// Within is nil unless both inputs are streams.
 	Within *syntax.Within
-	// AsOf makes the join of a stream with a table keep the rows that the table replaces, because one side may be out
-	// of order.
+	// AsOf makes a stream meet the rows that a table had at each row's time. Only plans of 0.4, and some of 0.5, lack it.
 	AsOf bool
+	// Grace is how long such a row waits for the table's updates.
+	Grace time.Duration
 }
 
 func (j *KeyJoin) exprs() []**check.Expr { return placesOf(j.ForeignKey) }

@@ -35,6 +35,7 @@ type storedStep struct {
 	Placement   Placement       `json:"placement,omitzero"`
 	Ordered     bool            `json:"ordered,omitempty"`
 	AsOf        bool            `json:"asOf,omitempty"`
+	Grace       time.Duration   `json:"grace,omitempty"`
 	Star        bool            `json:"star,omitempty"`
 	Replaced    []*check.Expr   `json:"replaced,omitempty"`
 	Top         *Top            `json:"top,omitempty"`
@@ -114,7 +115,7 @@ func storeOperator(op Operator) (storedStep, bool) {
 			Ordered:     op.Ordered,
 		}, true
 	case *KeyJoin:
-		return storedStep{Op: "JOIN", Kind: op.Kind, Exprs: op.ForeignKey, Within: op.Within, AsOf: op.AsOf}, true
+		return storedStep{Op: "JOIN", Kind: op.Kind, Exprs: op.ForeignKey, Within: op.Within, AsOf: op.AsOf, Grace: op.Grace}, true
 	case *Aggregate:
 		needsAllRows := func(c AggregateCall) bool { return c.Filter != nil || c.OrderBy != nil }
 		return storedStep{
@@ -163,7 +164,7 @@ func (s *storedStep) operator() Operator {
 	case s.Op == "REKEY":
 		return &Rekey{Exprs: s.Exprs, OfKey: s.OfKey, Repartition: s.Repartition, Ordered: s.Ordered}
 	case s.Op == "JOIN":
-		return &KeyJoin{Kind: s.Kind, ForeignKey: s.Exprs, Within: s.Within, AsOf: s.AsOf}
+		return &KeyJoin{Kind: s.Kind, ForeignKey: s.Exprs, Within: s.Within, AsOf: s.AsOf, Grace: s.Grace}
 	case s.Op == "TOP" && s.Top != nil:
 		return s.Top
 	case s.Op == "UNION":

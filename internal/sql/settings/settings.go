@@ -18,6 +18,7 @@ const (
 	CommitInterval        = "commit.interval.ms"
 	BacklogCommitInterval = "klamm.commit.interval.backlog.ms"
 	MergeUpdates          = "klamm.merge.updates"
+	KeepVersions          = "klamm.keep.versions"
 	Threads               = "num.stream.threads"
 	Standbys              = "num.standby.replicas"
 	KeyFormat             = "ksql.persistence.default.format.key"
@@ -64,6 +65,8 @@ func Keys() []Key {
 		{Name: BacklogCommitInterval, Default: "1000", Lowest: 1, Highest: 30_000,
 			Doc: "How often a persistent query commits while it has a backlog, if that is longer than usual."},
 		{Name: MergeUpdates, Default: "true", Values: flag, Doc: "Whether a persistent aggregation may merge the updates of a key within a commit."},
+		{Name: KeepVersions, Default: "false", Values: flag, Since: "0.6",
+			Doc: "Whether a table's query writes every update, in time order. Joining a stream with the table turns this on."},
 		{Name: Threads, Default: "1", Lowest: 1, Highest: 16, Doc: "The threads of a persistent query on each server."},
 		{Name: Standbys, Default: "0", Highest: 8, Doc: "How many other servers keep a copy of a persistent query's state."},
 		{Name: KeyFormat, Default: "KAFKA", Doc: "The format of keys, if a statement names none."},

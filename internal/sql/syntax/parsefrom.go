@@ -48,6 +48,8 @@ func (p *parser) joins() (joins []Join) {
 		j.Relation = p.relation()
 		if p.accept("WITHIN") {
 			j.Within = p.within()
+		} else if p.acceptClause("GRACE", "PERIOD") {
+			j.Grace = new(p.duration())
 		}
 
 		if !isCross && !j.Natural && p.peek().upper != "ON" && p.peek().upper != "USING" {

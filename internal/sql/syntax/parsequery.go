@@ -126,7 +126,7 @@ func (p *parser) resultClauses(s *Select) {
 		}
 
 		s.Emit = Emit(p.expectOne("CHANGES", "FINAL"))
-		if s.Emit == EmitFinal && p.acceptClause("IDLE", "AFTER") {
+		if p.acceptClause("IDLE", "AFTER") {
 			s.IdleAfter = p.positiveDuration()
 		}
 	}

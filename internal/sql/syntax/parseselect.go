@@ -106,6 +106,8 @@ func (p *parser) hasAliasAt(n int) bool {
 		return next != "FIRST" && next != "NEXT"
 	case "USING":
 		return next != "("
+	case "GRACE":
+		return next != "PERIOD"
 	case "NATURAL":
 		return !p.hasNaturalJoinAt(n)
 	}

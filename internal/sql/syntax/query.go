@@ -28,7 +28,7 @@ type Select struct {
 	Having       Expr
 	Windows      []NamedWindow
 	Emit         Emit
-	// IdleAfter is the duration of EMIT FINAL IDLE AFTER, or 0.
+	// IdleAfter is the duration of IDLE AFTER, or 0.
 	IdleAfter time.Duration
 	OrderBy   []Order
 	// Limit and Offset use no columns. Each may be nil.
@@ -120,7 +120,9 @@ type Join struct {
 	Kind     JoinKind
 	Relation Relation
 	Within   *Within
-	On       Expr
-	Using    []Name
-	Natural  bool
+	// Grace is nil unless a table is followed by GRACE PERIOD.
+	Grace   *time.Duration
+	On      Expr
+	Using   []Name
+	Natural bool
 }
