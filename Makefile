@@ -98,7 +98,7 @@ scale:
 # Stream applications and SQL queries against a batch, in virtual time: `make oracle SEED=1 SEEDS=500`.
 # ORACLEFLAGS='-only=REGEXP' chooses scenarios by their description, -say prints what happens, and -for=1m runs for that long.
 # The memory grows by about 25 MB with each scenario, so oracle-batches runs its 5,000 seeds in 25 processes.
-.PHONY: oracle oracle-batches
+.PHONY: oracle oracle-batches schedules
 SEEDS ?= 200
 oracle:
 	$(GO) test -vet=off -tags synctests ./internal/testing/sim/oracle -run TestSeeds -v -count=1 -timeout 0 \
@@ -106,3 +106,10 @@ oracle:
 
 oracle-batches:
 	for seed in $$(seq $(SEED) 200 $$(($(SEED) + 4800))); do $(MAKE) oracle SEED=$$seed SEEDS=200 || exit 1; done
+
+# The oracle's topologies without brokers, in schedules that a seed replays exactly: `make schedules CASES=1 SCHEDULES=10000 SEED=7`.
+CASES ?= 10000
+SCHEDULES ?= 1
+schedules:
+	$(GO) test -vet=off ./streams/internal/inmemory -run TestEachSchedule -v -count=1 -timeout 0 \
+		-case $(SEED) -cases $(CASES) -schedules $(SCHEDULES)

@@ -99,8 +99,8 @@ type Config struct {
 	// takes it.
 	// The threads call it, and may do so again after a failure. It may be nil.
 	OnLate func(LateRecord)
-	// Upstream returns other applications that may write this one's input. Event time then waits for their slowest task, as
-	// it does behind a repartition topic. They need not run in this process. It is called often, by several goroutines, and
+	// Upstream returns other applications that may write this one's input. Clocks and joins with a table then wait for their
+	// tasks, as behind a repartition topic. They need not run in this process. It is called often, by several goroutines, and
 	// may be nil.
 	Upstream func() []*App
 

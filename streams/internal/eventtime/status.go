@@ -95,7 +95,7 @@ func (t *Task) describeWait(in *Input, w *writers) (by string, mayLast bool) {
 		return "the next commit of the writers of topic " + in.Topic, false
 	}
 
-	// A clock that rests at the end of its input is no fault.
-	resting := !t.Blocked() && w.drained && w.slowest.clock > NoTime
+	// A clock that rests at the end of its input is no fault, unless the other partitions have left its records far behind.
+	resting := !t.Blocked() && w.drained && w.slowest.clock > NoTime && in.time <= w.slowest.held+w.slowest.delay
 	return w.slowest.String(), !resting
 }

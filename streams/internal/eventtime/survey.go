@@ -50,6 +50,7 @@ type writer struct {
 	unread    int64 // offsets
 	pending   bool  // it waits for writers of its own
 	held      int64 // the time of the oldest record that it holds for the topic, or EndOfTime
+	delay     int64 // how far behind its clock that can be
 }
 
 // String says where the writer is, for a status.
@@ -66,7 +67,7 @@ func (w writer) String() string {
 	case w.pending:
 		rest = "and waits for its own writers"
 	case w.held < EndOfTime:
-		rest = "and holds a record from " + Format(w.held) + " until a later one arrives"
+		rest = "and holds a record from " + Format(w.held) + " until a later one arrives or it is idle"
 	}
 
 	return fmt.Sprintf("in %s, partition %d of topic %s %s, %s", w.Application, w.partition, w.Topic, at, rest)
@@ -146,20 +147,20 @@ func (s *survey) add(w *writers, topic string, f Feeder) error {
 			unread:    max(end-max(offset.Offset, 0), 0),
 			pending:   progress.Pending || !before.drained,
 			held:      EndOfTime,
+			delay:     progress.OutputDelay,
 		}
 		if held, ok := m.Held(topic); ok {
 			one.held = held
 		}
 
-		delay := progress.OutputDelay
 		if f.Application == s.plan.own.ID {
-			delay = progress.InnerDelay
+			one.delay = progress.InnerDelay
 		}
 
 		drained := one.unread == 0 && !one.pending
 		if !drained || progress.Active {
 			w.idle = false
-			w.hold(max(progress.Time-delay, NoTime), one)
+			w.hold(max(progress.Time-one.delay, NoTime), one)
 		}
 		w.hold(one.held, one)
 
