@@ -31,8 +31,8 @@ var errRecreated = fmt.Errorf("the topic was deleted and created again: %w", ker
 var murmur2 = sync.OnceValue(func() kgo.TopicPartitioner { return kgo.StickyKeyPartitioner(nil).ForTopic("") })
 
 // OnWritten gets the first offset of an acknowledged batch, and the timestamps of its records in ms since 1970. The writer's
-// goroutines call it one at a time, in each partition's order, but never between a Flush and the next Append. It must not call the
-// writer.
+// goroutines call it one at a time, in each partition's order, but never between a Flush and the next Append. It must not call
+// the writer.
 type OnWritten func(partition int32, offset int64, timestamps []int64)
 
 // Topic is a topic that a writer appends to.

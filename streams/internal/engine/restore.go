@@ -196,7 +196,7 @@ func (r *restorer) follow(ctx context.Context, c *changelog, until int64, loader
 		}
 		if away.isTooLong() {
 			r.in.diverged.Store(c.topicPartition, true)
-			return restartError{fmt.Errorf("topic %s was out of reach for so long that deletions may be gone; it is read again", c.topic)}
+			return restartError{fmt.Errorf("topic %s was out of reach and may have lost tombstones; it is read again", c.topic)}
 		}
 
 		c.position.Offset = batch.Next
