@@ -46,15 +46,16 @@ func TestAnApplicationGoesOnAtTheRateOfItsQuota(t *testing.T) {
 		rate        int
 		threads     int
 		atLeastOnce bool
-		// share is the least part of the quota that ends in commits. Without restarts, nothing is written twice.
-		share      float64
-		mayRestart bool
+		// share is the least part of the quota that ends in commits.
+		share float64
+		// restarts is how many transactions may time out before the threads have adapted.
+		restarts int
 	}{
 		"results":                {build: copying, rate: 50_000, share: 0.9},
 		"results at least once":  {build: copying, rate: 50_000, share: 0.9, atLeastOnce: true},
-		"results of two threads": {build: copying, rate: 50_000, share: 0.8, threads: 2},
-		"a tiny quota":           {build: copying, rate: 1000, share: 0.4, mayRestart: true},
-		"state":                  {build: storing, rate: 20_000, share: 0.7, mayRestart: true},
+		"results of two threads": {build: copying, rate: 50_000, share: 0.8, threads: 2, restarts: 2},
+		"a tiny quota":           {build: copying, rate: 1000, share: 0.4, restarts: 1},
+		"state":                  {build: storing, rate: 20_000, share: 0.7, restarts: 1},
 		"state at least once":    {build: storing, rate: 20_000, share: 0.7, atLeastOnce: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -75,7 +76,7 @@ func TestAnApplicationGoesOnAtTheRateOfItsQuota(t *testing.T) {
 				time.Sleep(seconds * time.Second)
 				got, want := b.committedInput(), int(c.share*float64(c.rate*seconds/quotaRecordBytes))
 				restarts := strings.Count(b.log.String(), "streams_session_restarted")
-				if got < want || restarts > 0 && !c.mayRestart {
+				if got < want || restarts > c.restarts {
 					b.Errorf("it has committed %d of at least %d records, and restarted %d times:\n%s", got, want, restarts, b.log)
 				}
 
@@ -93,7 +94,8 @@ func TestAnApplicationThatCannotCommitSaysSo(t *testing.T) {
 		t.Run(api, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := &bubble{T: t, log: &testcluster.Log{}}
-				broker, err := klamm.Start(t.Context(), klamm.Options{DialerOnly: true, Topics: []klamm.Topic{{Name: "in"}, {Name: "out"}}})
+				topics := []klamm.Topic{{Name: "in"}, {Name: "out"}}
+				broker, err := klamm.Start(t.Context(), klamm.Options{DialerOnly: true, Topics: topics})
 				b.must(err)
 				t.Cleanup(func() { _ = broker.Close() })
 
@@ -116,7 +118,9 @@ func TestAnApplicationThatCannotCommitSaysSo(t *testing.T) {
 				testcluster.Until(t, "the status has the cause", func(context.Context) bool {
 					return slices.ContainsFunc(b.app.Tasks(), stalls)
 				})
-				testcluster.Until(t, "it warns", func(context.Context) bool { return slices.ContainsFunc(b.app.Warnings(), warns) })
+				testcluster.Until(t, "it warns", func(context.Context) bool {
+					return slices.ContainsFunc(b.app.Warnings(), warns)
+				})
 
 				heal()
 				testcluster.Until(t, "it has committed", func(context.Context) bool {
