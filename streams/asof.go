@@ -40,6 +40,7 @@ type history struct {
 	first   *task.Clock
 	streams []joiningStream
 	lookups recentLookups
+	resumed bool
 }
 
 // joiningStream is a stream that joins a table. No record that is still to come is older than its clock, less the grace period.
@@ -65,7 +66,6 @@ func addAsOfTable(b *Builder, table *typedStore, node *task.Node) (*asOfTable, *
 			last:    t.NewRegister(node, name+"/last"),
 			expired: t.NewRegister(node, name+"/expired"),
 		}
-		h.lookups.latest = t.NewRegister(node, name+"/joined")
 		return h
 	}
 	open := func(t *task.Task) *history { return task.Operator(t, store, func() *history { return create(t) }) }
@@ -96,14 +96,23 @@ func (a *asOfTable) addStream(lookup *task.Node) func(*task.Task) func(time int6
 	}
 }
 
-// resume allows for the state of 0.5, which has deleted the replaced values up to its clock without a note.
+// resume must be called before the history is used. The task has its committed times by then.
 func (h *history) resume() {
-	if *h.replaced.expired == task.NoTime && len(h.streams) > 0 {
-		*h.replaced.expired = 0
-		if h.first.Now != task.NoTime {
-			*h.replaced.expired = max(h.streams[0].clock.Now, 0)
-		}
+	if h.resumed {
+		return
 	}
+
+	h.resumed = true
+	h.lookups.forgotten = task.NoTime
+	for _, s := range h.streams {
+		h.lookups.forgotten = max(h.lookups.forgotten, s.clock.Resumed())
+	}
+
+	// Release 0.5 has deleted the replaced values up to its clock, without a note.
+	if *h.replaced.expired == task.NoTime && h.first.Now != task.NoTime && len(h.streams) > 0 {
+		*h.replaced.expired = h.streams[0].clock.Now
+	}
+	*h.replaced.expired = max(*h.replaced.expired, 0)
 }
 
 // horizon returns the time before which no stream needs a value.

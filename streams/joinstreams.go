@@ -192,7 +192,9 @@ func joinRecords(j *streamJoin, this, other joinInput, join joiner) func(record)
 		}
 	}
 	return func(r record) {
-		j.clock.Observe(r.time)
+		if before := j.clock.Observe(r.time); before < j.clock.Now && j.clock.Now < r.time {
+			j.task.Detached(j.advance) // the clock is held back, so match closes no windows
+		}
 		if r.noKey && !r.noValue && this.keep {
 			j.next(record{value: join(&j.result, r.key, r.value, nil), time: r.time, noKey: true})
 			return

@@ -14,11 +14,8 @@ var lookupSeed = maphash.MakeSeed()
 // recentLookups tell whether an update of a table would have changed a record that is joined already. They are exact for the keys
 // that were looked up last, and allow for any key before that and before the task's start.
 type recentLookups struct {
-	// latest is a register with the highest time that was looked up.
-	latest *int64
-
 	young, old map[uint64]keyLookup // by the hash of the key
-	// forgotten is the highest time of the lookups that the maps lack. It is only valid once they exist.
+	// forgotten is the highest time of the lookups that the maps lack.
 	forgotten int64
 }
 
@@ -33,7 +30,6 @@ type keyLookup struct {
 func (r *recentLookups) note(key []byte, time int64, wantsFirst bool) {
 	if r.young == nil {
 		r.young = map[uint64]keyLookup{}
-		r.forgotten = *r.latest
 	}
 	if len(r.young) == recentKeys {
 		r.age()
@@ -42,7 +38,6 @@ func (r *recentLookups) note(key []byte, time int64, wantsFirst bool) {
 	hash := maphash.Bytes(lookupSeed, key)
 	before := r.young[hash]
 	r.young[hash] = keyLookup{max(before.time, time), before.wantsFirst || wantsFirst}
-	*r.latest = max(*r.latest, time)
 }
 
 func (r *recentLookups) age() {
@@ -59,10 +54,6 @@ func (r *recentLookups) age() {
 
 // areChangedBy reports whether an update of an encoded key may have changed a lookup, and returns the time of that.
 func (r *recentLookups) areChangedBy(key []byte, time int64) (joinedAt int64, changed bool) {
-	if r.young == nil {
-		return *r.latest, time <= *r.latest
-	}
-
 	joinedAt = task.NoTime
 	hash := maphash.Bytes(lookupSeed, key)
 	for _, generation := range [2]map[uint64]keyLookup{r.young, r.old} {

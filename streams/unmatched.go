@@ -95,7 +95,8 @@ func (u *unmatchedRecords) emitClosed(openFrom [2]int64, now int64) {
 	*u.checkFrom, u.oldest = task.EndOfTime, [2]int64{task.EndOfTime, task.EndOfTime}
 	for e := range u.store.Scan(appendInt64(nil, first), nil) {
 		time, side := u.parse(e.Key)
-		if *u.checkFrom = time; open[leftSide] && open[rightSide] {
+		*u.checkFrom = min(time, max(now, 0)) // a clock that is held back has records that are far later
+		if open[leftSide] && open[rightSide] {
 			return
 		}
 		if time < openFrom[side] {

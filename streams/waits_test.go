@@ -139,3 +139,25 @@ func TestAnUnmatchedRecordInAQuietPartitionHoldsLaterWindowsAndSaysSo(t *testing
 		b.expect("all 0 60")
 	})
 }
+
+func TestATaskCommitsTheClocksOfManyJoins(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.cluster.CreateTopic(b, "orders", 1, 1)
+		b.writeEvents("orders", 0, 1, 2, allKey)
+
+		builder := streams.NewBuilder()
+		orders := streams.From[string, string](builder, "orders")
+		for i := range 32 {
+			topic := fmt.Sprint("prices", i)
+			b.cluster.CreateTopic(b, topic, 1, 1)
+			b.writeEvents(topic, 0, 0, 3, allKey)
+
+			prices := streams.FromTable[string, string](builder, topic, streams.AsOf())
+			orders = streams.JoinTable(orders, prices, func(_, order, _ string) string { return order })
+		}
+
+		orders.To("out")
+		b.start(builder)
+		b.expect("all")
+	})
+}

@@ -7,7 +7,9 @@ package taskmeta
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"hash/crc32"
 	"slices"
+	"strings"
 )
 
 const (
@@ -59,12 +61,20 @@ func Parse(text string) (m Metadata, ok bool) {
 
 // Get returns the value of an entry, and whether it exists.
 func (m *Metadata) Get(name string) (int64, bool) {
-	i := slices.IndexFunc(m.Entries, func(e Entry) bool { return e.Name == name })
-	if i < 0 {
-		return 0, false
+	for _, name := range [...]string{name, shortName(name)} {
+		if i := slices.IndexFunc(m.Entries, func(e Entry) bool { return e.Name == name }); i >= 0 {
+			return m.Entries[i].Value, true
+		}
 	}
+	return 0, false
+}
 
-	return m.Entries[i].Value, true
+// shortName returns the name that a clock's entry has if the task has too many for their own names. Other names stay.
+func shortName(name string) string {
+	if !strings.HasPrefix(name, ClockPrefix) {
+		return name
+	}
+	return string(binary.BigEndian.AppendUint32([]byte{'k'}, crc32.ChecksumIEEE([]byte(name))))
 }
 
 // Add adds an entry that a task needs to be right.
@@ -79,10 +89,15 @@ func (m *Metadata) AddIfRoom(name string, value int64) {
 
 // Encode returns the text to commit.
 func (m *Metadata) Encode() string {
-	b := append(make([]byte, 0, m.size()), version)
+	size := m.size()
+	b := append(make([]byte, 0, size), version)
 	b = binary.BigEndian.AppendUint64(b, uint64(m.Time))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(m.Entries)))
 	for _, e := range m.Entries {
+		if size > maxBytes {
+			e.Name = shortName(e.Name)
+		}
+
 		b = binary.BigEndian.AppendUint32(b, uint32(len(e.Name)))
 		b = append(b, e.Name...)
 		b = binary.BigEndian.AppendUint64(b, uint64(e.Value))

@@ -17,6 +17,8 @@ type Operator struct {
 	// Reads has the topics of a source, and Writes the topic of a sink.
 	Reads  []string
 	Writes string
+	// Watermarks says that a source has some.
+	Watermarks bool
 	// Holds says that it keeps records or results, and passes them on after later ones.
 	Holds bool
 	// Lookup is set if it looks up the records of its first parent in the tables of the others.
@@ -86,6 +88,19 @@ func (all applications) feeders(topic string) (found []Feeder) {
 	for _, a := range all {
 		for _, source := range a.sources(a.sinks(topic)...) {
 			found = append(found, Feeder{a.ID, source})
+		}
+	}
+	return found
+}
+
+// withWatermarks returns the inputs that have watermarks.
+func (all applications) withWatermarks() map[Feeder]bool {
+	found := map[Feeder]bool{}
+	for _, a := range all {
+		for _, op := range a.Operators {
+			for _, topic := range op.Reads {
+				found[Feeder{a.ID, topic}] = op.Watermarks
+			}
 		}
 	}
 	return found

@@ -90,6 +90,15 @@ func (c *Clock) Observe(timestamp int64) (before int64) {
 	return before
 }
 
+// Resumed returns the highest timestamp that the inputs of the clock had when the task started, or NoTime.
+func (c *Clock) Resumed() int64 {
+	resumed := int64(NoTime)
+	for _, in := range c.sources {
+		resumed = max(resumed, in.resumed)
+	}
+	return resumed
+}
+
 // NoteLack says that an operator's results up to a time lack some updates, because it has got their records too late.
 func (t *Task) NoteLack(until int64) {
 	if t.current != nil {
@@ -116,7 +125,9 @@ func (c *Clock) advance(now int64) {
 func oldestOf(holders []*Clock) int64 {
 	oldest := int64(EndOfTime)
 	for _, c := range holders {
-		oldest = min(oldest, c.Hold.Oldest())
+		if !c.observes || max(c.seen, c.Now) != NoTime { // otherwise no record has reached it
+			oldest = min(oldest, c.Hold.Oldest())
+		}
 	}
 	return oldest
 }

@@ -30,6 +30,7 @@ type Input struct {
 	}
 
 	time     int64 // the highest timestamp that was processed
+	resumed  int64 // the same when the task started
 	lastSeen int64 // the wall clock when a record was last processed
 	idle     bool
 

@@ -13,8 +13,9 @@ import (
 type Plan struct {
 	own *Application
 	// feeders has the writers of the sources, of those writers' sources, and so on.
-	feeders map[string][]Feeder
-	rules   map[string]*rule // by source
+	feeders       map[string][]Feeder
+	hasWatermarks map[Feeder]bool
+	rules         map[string]*rule // by source
 }
 
 // rule says how a task treats one input.
@@ -50,6 +51,7 @@ func NewPlan(own *Application, others []*Application, partitions map[string]int3
 		}
 	}
 
+	p.hasWatermarks = all.withWatermarks()
 	for _, op := range own.Operators {
 		for _, topic := range op.Reads {
 			p.addFeeders(all, topic)

@@ -143,7 +143,7 @@ func (p *Poller) End(now int64, tasks []*Task, current *Plan, snapshot *Snapshot
 
 // withWritersOf returns the plan with the writers of a later one, apart from those that its tasks must not wait for.
 func (p *Plan) withWritersOf(later *Plan) *Plan {
-	merged := &Plan{own: p.own, rules: p.rules, feeders: maps.Clone(later.feeders)}
+	merged := &Plan{own: p.own, rules: p.rules, feeders: maps.Clone(later.feeders), hasWatermarks: later.hasWatermarks}
 	for topic, r := range p.rules {
 		if now := later.rules[topic]; now == nil || now.looped && !r.looped {
 			merged.feeders[topic] = nil

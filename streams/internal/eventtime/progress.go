@@ -56,14 +56,9 @@ func (d *delay) add(holders []*Clock) {
 	d.holders = appendNew(d.holders, holders...)
 }
 
-// behind returns how much older than a watermark the results can be. The operators go by their own, which another input may
-// keep behind it.
-func (d *delay) behind(watermark int64) (behind int64) {
-	for _, c := range d.holders {
-		behind = max(behind, watermark-c.seen)
-	}
-	return d.longest + behind
-}
+// behind returns how much older than an input's time the results can be. An operator's clock may lag far behind that, because
+// it has had no record for long or waits for another input, so what it holds counts too.
+func (d *delay) behind(time int64) int64 { return max(d.longest, time-oldestOf(d.holders)) }
 
 // progress returns what the readers of the task's output may rely on.
 func (t *Task) progress(in *Input) taskmeta.Progress {
@@ -80,12 +75,8 @@ func (t *Task) progress(in *Input) taskmeta.Progress {
 		p.Pending = p.Pending || !in.frontier.isDrained(t.newest)
 	}
 
-	watermark := int64(NoTime)
-	if t.o.Watermarks {
-		watermark = p.Time - in.watermarks.MaxOutOfOrder
-	}
-	p.InnerDelay = max(in.inner.behind(watermark), in.shift)
-	p.OutputDelay = max(in.output.behind(watermark), in.shift)
+	p.InnerDelay = max(in.inner.behind(p.Time), in.shift)
+	p.OutputDelay = max(in.output.behind(p.Time), in.shift)
 	return p
 }
 
@@ -136,7 +127,7 @@ func (t *Task) SaveCounts(m *taskmeta.Metadata) {
 // Resume continues with what was committed with the offset of an input.
 func (t *Task) Resume(in *Input, m *taskmeta.Metadata) {
 	p := m.Progress()
-	in.time = p.Seen
+	in.time, in.resumed = p.Seen, p.Seen
 	in.frontier.time = p.Time
 	in.lacks, in.merged = p.Lacks, p.Merged
 	in.shift, _ = m.Get(shiftEntry)
@@ -153,9 +144,23 @@ func (t *Task) Resume(in *Input, m *taskmeta.Metadata) {
 		}
 	}
 
-	if !t.o.Watermarks && !t.polls {
-		t.timers.Now = t.timers.seen
+	if !t.o.Watermarks {
+		t.timers.Now = t.resumedTime()
 	}
+}
+
+// resumedTime returns the stream time of a task that does not know yet whether its inputs have a backlog.
+func (t *Task) resumedTime() int64 {
+	now := t.timers.seen
+	for _, in := range t.inputs {
+		if in.rule.written {
+			now = min(now, in.frontier.time)
+		}
+		if len(in.lookups) > 0 {
+			now = min(now, in.time)
+		}
+	}
+	return now
 }
 
 func (c *Clock) resume(m *taskmeta.Metadata) {

@@ -137,8 +137,11 @@ func (s *survey) add(w *writers, topic string, f Feeder) error {
 
 	for partition, end := range s.Topics[f.Topic].Ends {
 		offset := group.Offsets[Partition{f.Topic, int32(partition)}]
-		m, _ := taskmeta.Parse(offset.Metadata)
+		m, hasCommitted := taskmeta.Parse(offset.Metadata)
 		progress := m.Progress()
+		if !hasCommitted {
+			progress.Active = s.plan.hasWatermarks[f]
+		}
 
 		one := writer{
 			Feeder:    f,

@@ -80,7 +80,15 @@ func NewTask(o Options) *Task {
 
 // AddInput adds a partition of a source. watermarks is nil for stream time.
 func (t *Task) AddInput(topic string, watermarks *Watermarks, now int64) *Input {
-	in := &Input{Topic: topic, Position: -1, rule: t.o.Plan.rules[topic], time: NoTime, lastSeen: now, frontier: newFrontier()}
+	in := &Input{
+		Topic:    topic,
+		Position: -1,
+		rule:     t.o.Plan.rules[topic],
+		time:     NoTime,
+		resumed:  NoTime,
+		lastSeen: now,
+		frontier: newFrontier(),
+	}
 	if watermarks != nil {
 		in.watermarks, in.active = *watermarks, true
 	}

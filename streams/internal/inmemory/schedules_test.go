@@ -32,6 +32,18 @@ func TestEachScheduleGivesTheAnswerOfABatch(t *testing.T) {
 	}
 }
 
+func TestRareSchedules(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"a writer with watermarks has not committed yet": 1754,
+		"a quiet partition has an open window":           2042,
+		"a held clock moves in an outer join":            2382,
+	} {
+		if err := newDriver(oracle.NewCase(seed), scheduleSeed(seed, 0), mutant{}).run(); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 func TestASeedReplaysExactly(t *testing.T) {
 	for seed := range uint64(20) {
 		first, second := newDriver(oracle.NewCase(seed), seed, mutant{}), newDriver(oracle.NewCase(seed), seed, mutant{})

@@ -57,6 +57,7 @@ func (t *Topology) operator(sub *Subtopology, node *Node) eventtime.Operator {
 	for _, source := range sub.Sources {
 		if node.Source == source || node.Source != nil && source.Pattern != nil && node.Source.Pattern == source.Pattern {
 			op.Reads = append(op.Reads, t.TopicName(source.Topic))
+			op.Watermarks = source.Watermarks != nil
 		}
 	}
 	return op

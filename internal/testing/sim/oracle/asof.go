@@ -96,9 +96,11 @@ func (g *topologyGenerator) joinSnapshot(f flow[stream], topic string) flow[stre
 	right := oneOf(g.dice, g.table, g.repartitionedTable)(in, streams.AsOf())
 	name := streams.As(g.step("joinSnapshot"))
 	g.dependOnTime(f)
-	g.olderThanTable = true
 
-	return then(f, joined(f.records, firstVersions(in.all()), leftJoin, sameKey), func(b *streams.Builder, s stream) stream {
+	rows := firstVersions(in.all())
+	g.olderThanTable = g.olderThanTable || len(resultOf(joined(f.records, rows, innerJoin, sameKey))) > 0
+
+	return then(f, joined(f.records, rows, leftJoin, sameKey), func(b *streams.Builder, s stream) stream {
 		return streams.LeftJoinTable(s, right.build(b), combineLeft, name)
 	})
 }
