@@ -22,7 +22,8 @@ const (
 type Progress struct {
 	// Time is a time before which the input has no more records, apart from the disorder within a partition. It may be NoTime.
 	Time int64
-	// Seen is the highest timestamp that the task has read. It is after Time while a slower task upstream holds the input back.
+	// Seen is the highest timestamp that the task has read. It is after Time while a slower task upstream holds the input back,
+	// and before it if those tasks have got further without writing to this partition.
 	Seen int64
 	// InnerDelay is how much older than Time the task's next records for the application's own sources can be. OutputDelay is the
 	// same for all topics that it writes.
@@ -39,7 +40,7 @@ type Progress struct {
 // SetProgress sets the time and adds entries.
 func (m *Metadata) SetProgress(p Progress) {
 	m.Time = p.Time
-	if p.Seen > p.Time {
+	if p.Seen != p.Time {
 		m.Add(seenEntry, p.Seen)
 	}
 	if p.InnerDelay > 0 {
@@ -68,7 +69,7 @@ func (m *Metadata) Progress() Progress {
 	for _, e := range m.Entries {
 		switch e.Name {
 		case seenEntry:
-			p.Seen = max(p.Seen, e.Value)
+			p.Seen = max(e.Value, NoTime)
 		case innerDelayEntry:
 			p.InnerDelay = max(e.Value, 0)
 		case outputDelayEntry:

@@ -290,6 +290,9 @@ func (*standalone) Context() context.Context { return context.Background() }
 // Cleanup implements testing.TB.
 func (t *standalone) Cleanup(f func()) { t.cleanups = append(t.cleanups, f) }
 
+// Logf implements testing.TB. The warnings about lookups are no part of the comparison.
+func (*standalone) Logf(string, ...any) {}
+
 // Fatalf implements testing.TB.
 func (*standalone) Fatalf(format string, args ...any) {
 	fmt.Printf("FAIL driver: "+format+"\n", args...)
