@@ -38,6 +38,8 @@ func (s stream) inTimeOrder(opts []Option) *stream {
 // delayed returns the stream with each record held back until the time is delay ms later. Late records and null keys pass at once.
 func (s stream) delayed(name string, delay int64) stream {
 	store := addStore(s.b, name, state.Layout{ID: "join-buffer"}, s.keys, s.values)
+	store.IsBuffer = true
+
 	out := newEdge[record](s.b, "join-buffer", s.node)
 	out.node.Stores = []*task.Store{store.Store}
 	out.node.Holds = true

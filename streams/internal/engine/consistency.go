@@ -174,7 +174,7 @@ func (in *Instance) checkMissingChangelog(ctx context.Context, store *task.Store
 	}
 
 	if !hadState {
-		if isNew {
+		if isNew && !store.IsBuffer {
 			in.warnings.warn(in.o.Logger, "streams_state_lost",
 				"a store has no changelog, so it starts empty, without the records that the application has processed so "+
 					"far",

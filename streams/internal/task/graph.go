@@ -87,6 +87,8 @@ type Store struct {
 	GlobalTopic string
 	// Format says in a few words what the changelog's records are. An operator cannot continue a changelog with another format.
 	Format string
+	// IsBuffer says that it only has records that wait, so an application that gains it lacks nothing.
+	IsBuffer bool
 	// ChangelogConfigs are for a new changelog topic, in addition to cleanup.policy=compact, which they may replace.
 	ChangelogConfigs map[string]string
 	// Query answers a query from a partition of the store. It is nil if the store cannot be queried.
