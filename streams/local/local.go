@@ -55,6 +55,7 @@ type Runner struct {
 	storage  task.Storage
 	output   func(*kgo.Record)
 	holdBack bool
+	noGrace  bool
 	dir      string
 	tasks    []*task.Task // from upstream to downstream
 	inputs   map[partition]input
@@ -185,6 +186,21 @@ func (r *Runner) Tick() error {
 	return nil
 }
 
+// EndGrace processes the records that wait for the grace period of a table, and lets no later ones wait. It is for the end of the
+// input, or for a caller that delays the records itself.
+func (r *Runner) EndGrace() error {
+	r.noGrace = true
+	for _, t := range r.tasks {
+		if err := r.process(t); err != nil {
+			return err
+		}
+		if err := r.drain(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Close discards the state.
 func (r *Runner) Close() (err error) {
 	if r.storage.Txn != nil {
@@ -226,6 +242,10 @@ func (r *Runner) add(in input, one []*kgo.Record) error {
 // process processes all records of a task that need not wait.
 func (r *Runner) process(t *task.Task) error {
 	t.Time.AssumeCurrent(r.env.Now)
+	if r.noGrace { // the first call has noted the arrival of the records, and this one says that all time has passed since
+		t.Time.AssumeCurrent(func() int64 { return task.EndOfTime })
+	}
+
 	n, err := t.Process(math.MaxInt)
 	if err != nil || n == 0 || r.holdBack {
 		return err

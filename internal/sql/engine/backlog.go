@@ -27,9 +27,8 @@ var errPieceFull = errors.New("the piece is full")
 // matter.
 type backlog struct {
 	// read returns the next record, or nil at the end and after an error.
-	read    func() *kgo.Record
-	timeOf  func(*kgo.Record) int64
-	isTable bool
+	read   func() *kgo.Record
+	timeOf func(*kgo.Record) int64
 
 	head *kgo.Record
 	time int64 // of head
@@ -58,37 +57,19 @@ func (p *pusher) catchUp(env exec.Env) error {
 			return context.Cause(p.ctx)
 		}
 
-		next := earliest(backlogs)
-		if err := p.runner.Process(next.head); err != nil {
+		next := slices.MinFunc(backlogs, func(a, b *backlog) int { return cmp.Compare(a.time, b.time) })
+		if err := p.process(next.head, nil); err != nil {
 			return err
 		}
 		next.advance()
 	}
 }
 
-// earliest returns the backlog whose record comes next. A stream sees the rows of a table that were written no later than its
-// own.
-func earliest(backlogs []*backlog) *backlog {
-	var stream, table *backlog
-	for _, b := range backlogs {
-		if b.isTable && (table == nil || b.time < table.time) {
-			table = b
-		} else if !b.isTable && (stream == nil || b.time < stream.time) {
-			stream = b
-		}
-	}
-
-	if stream != nil && table != nil && !table.head.Timestamp.After(stream.head.Timestamp) {
-		return table
-	}
-	return cmp.Or(stream, table)
-}
-
 func (p *pusher) openBacklogs(env exec.Env) (backlogs []*backlog, err error) {
 	sources := p.Plan.Sources()
 	for _, source := range slices.Backward(sources) {
 		spans := slices.DeleteFunc(slices.Clone(p.spans[source.Topic]), func(s records.Span) bool { return s.Start == s.End })
-		if len(spans) == 0 || p.Plan.StartsAtEnd(source) {
+		if len(spans) == 0 || p.Plan.StartsAtEnd(source) || p.isJoined(source.Topic) {
 			continue
 		}
 
@@ -97,13 +78,12 @@ func (p *pusher) openBacklogs(env exec.Env) (backlogs []*backlog, err error) {
 			return nil, err
 		}
 
-		isTable := source.Kind == syntax.Table
 		timeOf := func(r *kgo.Record) int64 { return r.Timestamp.UnixMilli() }
-		if !isTable && (len(readers) > 1 || len(sources) > 1) {
+		if source.Kind != syntax.Table && (len(readers) > 1 || len(sources) > 1) {
 			timeOf = exec.EventTimes(p.ctx, source, env)
 		}
 		for _, read := range readers {
-			backlogs = append(backlogs, &backlog{read: read, timeOf: timeOf, isTable: isTable})
+			backlogs = append(backlogs, &backlog{read: read, timeOf: timeOf})
 		}
 	}
 	return backlogs, nil
@@ -112,7 +92,7 @@ func (p *pusher) openBacklogs(env exec.Env) (backlogs []*backlog, err error) {
 // readersOf returns the functions that read the spans of a topic.
 func (p *pusher) readersOf(spans []records.Span) (readers []func() *kgo.Record, err error) {
 	continuous := func(spans []records.Span) func() *kgo.Record {
-		queue := p.read(spans)
+		queue := p.readWith(p.cluster.Read, spans, newRecordQueue(1))
 		return func() *kgo.Record { return queue.taken(<-queue.records) }
 	}
 	if !p.Plan.DependsOnTime() {

@@ -53,6 +53,8 @@ type Cluster interface {
 	Spans(ctx context.Context, topic string, b exec.Bounds) ([]records.Span, error)
 	// Read passes the committed records of spans to each, until that returns an error, which Read returns.
 	Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
+	// ReadWithMarkers is Read that also passes the records that end transactions, so that each can tell how far it has come.
+	ReadWithMarkers(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
 	// ReadBatches is Read as exec.Topics describes it.
 	ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error
 	// Produce writes records, and waits until they are acknowledged.
@@ -214,11 +216,19 @@ func (r remote) TopicConfig(ctx context.Context, name, key string) (value string
 
 // Read implements Cluster.
 func (r remote) Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error {
+	return r.read(ctx, spans, records.ReadOptions{Committed: true}, each)
+}
+
+// ReadWithMarkers implements Cluster.
+func (r remote) ReadWithMarkers(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error {
+	return r.read(ctx, spans, records.ReadOptions{Committed: true, Control: true}, each)
+}
+
+func (r remote) read(ctx context.Context, spans []records.Span, o records.ReadOptions, each func(*kgo.Record) error) error {
 	spans = slices.DeleteFunc(slices.Clone(spans), func(s records.Span) bool { return s.Start == s.End })
 
 	// Decoding a full response would cost a sample more than its own records do.
 	const fewRecords, fewBytes = 1000, 128 << 10
-	o := records.ReadOptions{Committed: true}
 	if !slices.ContainsFunc(spans, func(s records.Span) bool { return s.End == records.Open || s.End-s.Start > fewRecords }) {
 		o.PartitionBytes = fewBytes
 	}

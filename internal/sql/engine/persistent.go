@@ -78,8 +78,13 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 	if replaced == nil {
 		x.warnAboutOldRows(p.Sink)
 	}
+
+	records, err := x.putQuery(q)
+	if err != nil {
+		return nil, err
+	}
 	return x.commit(string(s.Kind), s.Name.Value, "create", catalog.Status{Message: "Created query with ID " + q.ID, QueryID: q.ID},
-		append([]statelog.Record{catalog.Put(catalog.SourceRecord, p.Sink.Name, p.Sink)}, x.putQuery(q)...)...)
+		append([]statelog.Record{catalog.Put(catalog.SourceRecord, p.Sink.Name, p.Sink)}, records...)...)
 }
 
 // warn adds a warning to the result of the statement, unless it is empty.
@@ -128,8 +133,13 @@ func (x *execution) insertInto(s *syntax.Insert, target *plan.Source) (Result, e
 	if err != nil {
 		return nil, err
 	}
+
+	records, err := x.putQuery(q)
+	if err != nil {
+		return nil, err
+	}
 	status := catalog.Status{Message: "Created query with ID " + id, QueryID: id}
-	return x.commit("stream", target.Name, "create", status, x.putQuery(q)...)
+	return x.commit("stream", target.Name, "create", status, records...)
 }
 
 // safeName returns a name that can be part of a topic's.

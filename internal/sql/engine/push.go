@@ -22,6 +22,9 @@ const (
 	pushMemoryBytes = 8 << 20
 	// tickInterval is how often a push query without records looks at the clock.
 	tickInterval = 100 * time.Millisecond
+	// graceQueues is how many times the usual records may be read while rows wait for a grace period. Those that fit keep the
+	// order in which they have arrived, across partitions.
+	graceQueues = 16
 )
 
 // pusher feeds a push query. It runs in this process with the caller's rights, so it needs no group and no internal topics.
@@ -32,6 +35,7 @@ type pusher struct {
 	readers sync.WaitGroup
 	runner  *local.Runner
 	idle    func() error
+	joined  *joinedTables // nil unless a stream is joined with a table
 }
 
 func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) error, idle func() error) (err error) {
@@ -55,7 +59,13 @@ func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) e
 		return err
 	}
 	p, o := &pusher{Query: q, idle: idle}, local.Options{Partitions: map[string]int32{}, MemoryBytes: pushMemoryBytes}
+	_, grace := q.Plan.JoinedTables()
+	if grace > 0 {
+		o.MemoryBytes -= graceQueues * queuedBytes
+	}
+
 	o.OnLate = func(r streams.LateRecord) { env.OnFault(exec.LateFault(r)) }
+	o.OnWarning = func(w streams.Warning) { env.OnFault(exec.Fault{Kind: exec.Warning, Err: errors.New(exec.Advice(w))}) }
 	if _, isSet := q.Plan.Settings[settings.MaxTimeAhead]; isSet {
 		o.MaxTimeAhead = time.Duration(q.Plan.Settings.Int(settings.MaxTimeAhead)) * time.Millisecond
 	}
@@ -71,11 +81,37 @@ func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) e
 		p.readers.Wait()
 		err = errors.Join(err, p.runner.Close())
 	}()
-	if err = p.catchUp(env); err == nil {
-		err = p.follow()
+
+	if grace > 0 { // the rows wait before they reach the runner
+		if err := p.runner.EndGrace(); err != nil {
+			return err
+		}
 	}
-	return exec.Reason(err)
+	return exec.Reason(p.run(env))
 }
+
+func (p *pusher) run(env exec.Env) (err error) {
+	if p.joined, err = p.readTables(env); err != nil {
+		return err
+	}
+	if err := p.catchUp(env); err != nil {
+		return err
+	}
+	return p.follow()
+}
+
+// process processes a record that is not of a joined table. onWait is as in joinedTables.await.
+func (p *pusher) process(r *kgo.Record, onWait func() error) error {
+	if p.joined != nil {
+		if err := p.joined.await(r, onWait); err != nil {
+			return err
+		}
+	}
+	return p.runner.Process(r)
+}
+
+// isJoined reports whether p.joined reads a topic.
+func (p *pusher) isJoined(topic string) bool { return p.joined != nil && p.joined.tables[topic] != nil }
 
 // reserveForPush reserves the memory of a push query. All count alike towards the engine's own limits, but only one that may
 // have state needs as much of the process's budget.
@@ -92,12 +128,14 @@ func (q *Query) reserveForPush() error {
 	return cmp.Or(q.count(pushMemoryBytes), q.memory.Resize("the query", queuedBytes))
 }
 
-// read sends the records of spans to a queue, and then closes it. An error ends the query.
-func (p *pusher) read(spans []records.Span) *recordQueue {
-	queue := newRecordQueue()
+// readFunc is Cluster.Read or Cluster.ReadWithMarkers.
+type readFunc func(context.Context, []records.Span, func(*kgo.Record) error) error
+
+// readWith sends the records of spans to a queue, which it returns, and then closes it. An error ends the query.
+func (p *pusher) readWith(read readFunc, spans []records.Span, queue *recordQueue) *recordQueue {
 	p.readers.Go(func() {
 		defer close(queue.records)
-		if err := p.cluster.Read(p.ctx, spans, func(r *kgo.Record) error { return queue.add(p.ctx, r) }); err != nil {
+		if err := read(p.ctx, spans, func(r *kgo.Record) error { return queue.add(p.ctx, r) }); err != nil {
 			p.cancel(err)
 		}
 	})
@@ -107,15 +145,33 @@ func (p *pusher) read(spans []records.Span) *recordQueue {
 // follow processes new records as they arrive.
 func (p *pusher) follow() error {
 	var spans []records.Span
-	for _, topic := range p.spans {
-		for _, s := range topic {
+	for topic, backlog := range p.spans {
+		if p.isJoined(topic) {
+			continue
+		}
+		for _, s := range backlog {
 			s.Start, s.End = s.End, records.Open
 			spans = append(spans, s)
 		}
 	}
-	queue, ticks := p.read(spans), time.NewTicker(tickInterval)
+
+	size := 1
+	if p.joined != nil && p.joined.grace > 0 {
+		size = graceQueues
+	}
+	queue, ticks := p.readWith(p.cluster.Read, spans, newRecordQueue(size)), time.NewTicker(tickInterval)
 	defer ticks.Stop()
+
+	// With a grace period, some row may always be waiting. The wall clock only acts as such a wait begins, so that the wait
+	// itself does not count as silence.
+	tick := p.runner.Tick
+
 	for {
+		var updates <-chan *kgo.Record
+		if p.joined != nil {
+			updates = p.joined.updates
+		}
+
 		var err error
 		if len(queue.records) == 0 && p.idle != nil {
 			if err = p.idle(); err != nil {
@@ -127,10 +183,12 @@ func (p *pusher) follow() error {
 			if !ok {
 				return context.Cause(p.ctx)
 			}
-			err = p.runner.Process(queue.taken(r))
+			err = p.process(queue.taken(r), tick)
+		case r := <-updates:
+			err = p.joined.update(r)
 		case <-ticks.C:
 			if len(queue.records) == 0 {
-				err = p.runner.Tick()
+				err = tick()
 			}
 		}
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -75,17 +76,24 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	x.warnAboutVersions(p)
 	q := &Query{ID: "query_" + rand.Text()[:12], Plan: p, Warnings: x.planner.Warnings, engine: x.Engine, cluster: x.Cluster}
 	q.topicIDs, q.functions = x.topicIDs, x.Functions
 	if p.Mode == plan.Pull {
 		return q, nil
 	}
 	q.ID, q.spans = "transient_"+rand.Text()[:12], map[string][]records.Span{}
-	for _, source := range p.Sources() {
+
+	// A stream's backlog needs all that its tables had by then, so their ends are taken last.
+	tables, _ := p.JoinedTables()
+	others := slices.DeleteFunc(p.Sources(), func(s *plan.Source) bool { return slices.Contains(tables, s) })
+	for _, source := range append(others, tables...) {
 		if q.spans[source.Topic], err = x.Cluster.Spans(x.ctx, source.Topic, exec.Everything()); err != nil {
 			return nil, err
 		}
 	}
+
 	return q, nil
 }
 

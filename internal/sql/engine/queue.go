@@ -23,8 +23,12 @@ type recordQueue struct {
 	bytes   *semaphore.Weighted
 }
 
-func newRecordQueue() *recordQueue {
-	return &recordQueue{records: make(chan *kgo.Record, queuedRecords), bytes: semaphore.NewWeighted(queuedBytes)}
+// newRecordQueue returns a queue with a multiple of the usual size.
+func newRecordQueue(multiple int) *recordQueue {
+	return &recordQueue{
+		records: make(chan *kgo.Record, multiple*queuedRecords),
+		bytes:   semaphore.NewWeighted(int64(multiple) * queuedBytes),
+	}
 }
 
 // add waits until there is room for a record, or ctx ends.

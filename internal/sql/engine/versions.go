@@ -1,45 +1,121 @@
 package engine
 
 import (
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
 // putQuery returns the records that add or replace a query. A stream meets the rows that a table had at its time, so they also
-// make the queries that lead to such a table write all its versions.
-func (x *execution) putQuery(q *catalog.Query) (records []statelog.Record) {
+// make the queries that lead to such a table write all its versions, as far as the user may change those.
+func (x *execution) putQuery(q *catalog.Query) (records []statelog.Record, err error) {
 	queries := maps.Clone(x.catalog.Queries)
 	queries[q.ID] = q
 
-	needed := versionedTopics(queries)
-	for _, id := range slices.Sorted(maps.Keys(queries)) {
-		other := *queries[id]
-		changes := needed[other.Plan.Sink.Topic] && other.Plan.LosesVersions()
-		if changes {
-			other.Plan = other.Plan.WithVersions()
-			other.Revision = q.Revision
-		}
+	var joined []*plan.Source
+	for _, other := range queries {
+		tables, _ := other.Plan.JoinedTables()
+		joined = append(joined, tables...)
+	}
 
-		if changes || id == q.ID {
-			records = append(records, catalog.Put(catalog.QueryRecord, id, &other))
+	needed, _ := q.Plan.JoinedTables()
+	if topicsBehind(joined, queries)[q.Plan.Sink.Topic] {
+		needed = append(needed, q.Plan.Sink)
+		if q.Plan.LosesVersions() {
+			q.Plan = q.Plan.WithVersions()
 		}
 	}
-	return records
+
+	changed := map[string]bool{}
+	for _, table := range needed {
+		isRefused := false
+		for _, writer := range writersBehind(table, queries) {
+			if !writer.Plan.LosesVersions() {
+				continue
+			}
+
+			switch err := x.authorizeChange(writer.Plan.Sink); {
+			case errors.Is(err, ErrForbidden):
+				isRefused = true
+			case err != nil:
+				return nil, err
+			default:
+				changed[writer.ID] = true
+			}
+		}
+
+		if isRefused {
+			x.warn(outdatedRows(table) + ", and you may not change it; ask its owner to replace it with " + keepVersions)
+		}
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(changed)) {
+		writer := *queries[id]
+		writer.Plan = writer.Plan.WithVersions()
+		writer.Revision = q.Revision
+		records = append(records, catalog.Put(catalog.QueryRecord, id, &writer))
+	}
+	return append(records, catalog.Put(catalog.QueryRecord, q.ID, q)), nil
 }
 
-// versionedTopics returns the topics of the tables whose versions some query needs.
-func versionedTopics(queries map[string]*catalog.Query) map[string]bool {
-	needed := map[string]bool{}
-	for known := -1; known < len(needed); {
-		known = len(needed)
+// warnAboutVersions names the tables whose versions a push query needs and may not get. It changes no other query.
+func (x *execution) warnAboutVersions(p *plan.Plan) {
+	tables, _ := p.JoinedTables()
+	for _, table := range tables {
+		writers := writersBehind(table, x.catalog.Queries)
+		switch {
+		case slices.ContainsFunc(writers, func(q *catalog.Query) bool { return q.Plan.ReordersUpdates() }):
+			x.warn(outdatedRows(table) + "; join in a persistent query, which reports the rows that are affected")
+		case slices.ContainsFunc(writers, func(q *catalog.Query) bool { return q.Plan.LosesVersions() }):
+			x.warn(outdatedRows(table) + "; replace that query with " + keepVersions)
+		}
+	}
+}
+
+const keepVersions = settings.KeepVersions + "=true"
+
+func outdatedRows(table *plan.Source) string {
+	return fmt.Sprintf("rows may meet outdated rows of %s, because a query that leads to it merges or reorders updates", table.Noun())
+}
+
+// writersBehind returns the queries that lead to a table.
+func writersBehind(table *plan.Source, queries map[string]*catalog.Query) (writers []*catalog.Query) {
+	topics := topicsBehind([]*plan.Source{table}, queries)
+	for _, q := range queries {
+		if topics[q.Plan.Sink.Topic] {
+			writers = append(writers, q)
+		}
+	}
+	return writers
+}
+
+// topicsBehind returns the topics of some tables, and of all tables that those are computed from.
+func topicsBehind(tables []*plan.Source, queries map[string]*catalog.Query) map[string]bool {
+	topics := map[string]bool{}
+	for _, table := range tables {
+		topics[table.Topic] = true
+	}
+
+	for known := 0; known < len(topics); {
+		known = len(topics)
 		for _, q := range queries {
-			for _, topic := range q.Plan.VersionedTopics(needed[q.Plan.Sink.Topic]) {
-				needed[topic] = true
+			if !topics[q.Plan.Sink.Topic] || !q.Plan.Root.Table {
+				continue
+			}
+
+			for _, source := range q.Plan.Sources() {
+				if source.Kind == syntax.Table {
+					topics[source.Topic] = true
+				}
 			}
 		}
 	}
-	return needed
+	return topics
 }

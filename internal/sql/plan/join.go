@@ -210,7 +210,7 @@ func (p *Planner) keyJoin(out, left, right relation, j *syntax.Join, pairs []equ
 	}
 	out.Inputs, out.Width = []*Step{left.Step, right.Step}, len(out.scope)
 	out.partitions = max(left.partitions, right.partitions)
-	out.Op.(*KeyJoin).AsOf = p.mode == Persistent && right.Table && !left.Table
+	out.Op.(*KeyJoin).AsOf = right.Table && !left.Table
 	return out, nil
 }
 

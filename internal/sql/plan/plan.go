@@ -89,17 +89,9 @@ func (p *Plan) setVersion() {
 	if p.Settings.IsStandard() {
 		p.Version = 3
 	}
-	if p.isExact() || p.hasGraceForTable() || p.KeepsVersions() && p.hasVersionedSteps() {
+	if _, grace := p.JoinedTables(); grace > 0 || p.isExact() || p.KeepsVersions() && p.hasVersionedSteps() {
 		p.Version = 4
 	}
-}
-
-func (p *Plan) hasGraceForTable() (has bool) {
-	p.Root.Walk(func(s *Step) {
-		join, isJoin := s.Op.(*KeyJoin)
-		has = has || isJoin && join.Grace > 0
-	})
-	return has
 }
 
 func needsVersion2(op Operator) bool {

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"maps"
+	"time"
 
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/syntax"
@@ -12,8 +13,33 @@ func (p *Plan) KeepsVersions() bool {
 	return p.Mode == Persistent && p.Settings.Bool(settings.KeepVersions)
 }
 
-// LosesVersions reports whether the query may merge the updates of its table, or apply its input out of time order.
-func (p *Plan) LosesVersions() bool { return !p.KeepsVersions() && p.hasVersionedSteps() }
+// LosesVersions reports whether the query may merge the updates of its table, or apply its input out of time order. It is
+// false for a plan that is damaged or from a later version, which WithVersions would spoil.
+func (p *Plan) LosesVersions() bool {
+	return p.isKnown() && !p.KeepsVersions() && p.hasVersionedSteps()
+}
+
+// ReordersUpdates reports whether the query computes its table from others through a repartition topic. It then applies their
+// updates out of time order, even if it KeepsVersions.
+func (p *Plan) ReordersUpdates() (reorders bool) {
+	p.Root.Walk(func(s *Step) {
+		switch op := s.Op.(type) {
+		case *Aggregate:
+			reorders = reorders || len(s.Inputs) > 0 && s.Inputs[0].Table
+		case *KeyJoin:
+			reorders = reorders || op.ForeignKey != nil
+		}
+	})
+	return reorders
+}
+
+func (p *Plan) isKnown() bool {
+	known := p.Version <= Version
+	p.Root.Walk(func(s *Step) {
+		known = known && !Is[*Unknown](s) && (Is[*Read](s) || len(s.Inputs) > 0)
+	})
+	return known
+}
 
 // WithVersions returns a copy of a persistent query's plan that KeepsVersions, and continues with the same state. There is no way
 // back, because that state may then have rows that wait for their turn.
@@ -29,7 +55,9 @@ func (p *Plan) keepVersions() {
 	all[settings.KeepVersions] = "true"
 
 	p.Settings = all
-	p.setVersion()
+	if p.hasVersionedSteps() {
+		p.Version = max(p.Version, 4)
+	}
 }
 
 // hasVersionedSteps reports whether KeepsVersions changes how the query runs.
@@ -45,24 +73,22 @@ func (p *Plan) hasVersionedSteps() (has bool) {
 	return has
 }
 
-// VersionedTopics returns the topics of the tables whose versions the query needs. It always needs those that it joins a stream
-// with. If its own result is such a table, it needs all.
-func (p *Plan) VersionedTopics(resultIsNeeded bool) (topics []string) {
-	addTables := func(s *Step) {
-		if read, ok := s.Op.(*Read); ok && read.Source.Kind == syntax.Table {
-			topics = append(topics, read.Source.Topic)
-		}
-	}
-
+// JoinedTables returns the tables whose versions the query joins a stream with, and the longest grace period of those joins.
+func (p *Plan) JoinedTables() (tables []*Source, grace time.Duration) {
 	p.Root.Walk(func(s *Step) {
-		if join, ok := s.Op.(*KeyJoin); ok && join.AsOf {
-			s.Inputs[1].Walk(addTables)
+		join, ok := s.Op.(*KeyJoin)
+		if !ok || !join.AsOf || len(s.Inputs) != 2 { // a stored plan may be damaged
+			return
 		}
-		if resultIsNeeded && p.Root.Table {
-			addTables(s)
-		}
+
+		grace = max(grace, join.Grace)
+		s.Inputs[1].Walk(func(s *Step) {
+			if read, ok := s.Op.(*Read); ok {
+				tables = append(tables, read.Source)
+			}
+		})
 	})
-	return topics
+	return tables, grace
 }
 
 // MixesTimes reports whether the rows of a step can be out of time order although each partition of its sources is in order.

@@ -132,6 +132,11 @@ func (c *Cluster) Read(ctx context.Context, spans []records.Span, each func(*kgo
 	return ctx.Err()
 }
 
+// ReadWithMarkers implements engine.Cluster. It has no transactions.
+func (c *Cluster) ReadWithMarkers(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error {
+	return c.Read(ctx, spans, each)
+}
+
 // ReadBatches implements engine.Cluster.
 func (c *Cluster) ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error {
 	const batchSize = 4096

@@ -152,10 +152,14 @@ func (r *run) execute() error {
 }
 
 // process gives the records to the persistent queries one at a time. What a record causes is processed before the next one.
-func (r *run) process() (err error) {
+func (r *run) process() error {
 	readers := map[string][]*local.Runner{}
+	var runners []*local.Runner
 	var results []*kgo.Record
-	for _, q := range slices.SortedFunc(maps.Values(r.catalog.Queries), func(a, b *catalog.Query) int { return int(a.Revision - b.Revision) }) {
+	byRevision := func(a, b *catalog.Query) int {
+		return cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.ID, b.ID))
+	}
+	for _, q := range slices.SortedFunc(maps.Values(r.catalog.Queries), byRevision) {
 		b, err := exec.Persistent(q.Plan, exec.Env{
 			Functions: r.session.Functions, Registry: r.cluster.Registry(), OnFault: func(f exec.Fault) { r.faults = append(r.faults, f) },
 		})
@@ -169,15 +173,18 @@ func (r *run) process() (err error) {
 			return err
 		}
 		defer runner.Close()
+
+		runners = append(runners, runner)
 		for _, source := range q.Plan.Sources() {
 			readers[source.Topic] = append(readers[source.Topic], runner)
 		}
 	}
-	const maxResults = 1_000_000 // queries can feed each other forever
-	for _, input := range slices.Clone(r.cluster.log) {
-		results = append(results[:0], input)
+
+	// pass gives the results to their readers. The first ones may be in their topics already.
+	pass := func(written int) (err error) {
+		const maxResults = 1_000_000 // queries can feed each other forever
 		for i := 0; i < len(results) && err == nil; i++ {
-			if i > 0 {
+			if i >= written {
 				err = r.cluster.Produce(r.ctx, results[i])
 			}
 			for _, runner := range readers[results[i].Topic] {
@@ -187,13 +194,32 @@ func (r *run) process() (err error) {
 				err = fmt.Errorf("one record has caused %d others; check whether the queries form a cycle", i)
 			}
 		}
-		if bad, ok := errors.AsType[*streams.RecordError](err); ok {
-			return fmt.Errorf("topic %s, offset %d: %w", bad.Topic, bad.Offset, bad.Err)
-		} else if err != nil {
-			return err
+
+		results = results[:0]
+		return err
+	}
+
+	for _, input := range slices.Clone(r.cluster.log) {
+		results = append(results, input)
+		if err := pass(1); err != nil {
+			return withPosition(err)
+		}
+	}
+
+	// No more updates of a table can come.
+	for _, runner := range runners {
+		if err := cmp.Or(runner.EndGrace(), pass(0)); err != nil {
+			return withPosition(err)
 		}
 	}
 	return nil
+}
+
+func withPosition(err error) error {
+	if bad, ok := errors.AsType[*streams.RecordError](err); ok {
+		return fmt.Errorf("topic %s, offset %d: %w", bad.Topic, bad.Offset, bad.Err)
+	}
+	return err
 }
 
 func (r *run) checkPost() error {
