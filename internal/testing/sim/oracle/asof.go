@@ -142,19 +142,7 @@ func (g *generator) disarrange(in *input) {
 
 // runningSums returns a table that another stage aggregates from all partitions of an input, and its updates.
 func (g *topologyGenerator) runningSums(in *input) (flow[table], []record) {
-	for phase, records := range in.phases {
-		in.phases[phase] = slices.DeleteFunc(records, func(r record) bool { return r.deleted })
-	}
-	in.partitions = oneOf[int32](g.dice, 1, 2, 3, 6)
-
-	// The first rows keep their keys, so that the table has each key from the start.
-	keyOf := func(key string, r row) string {
-		if r.Total <= in.phases[0][keyCount-1].Total {
-			return key
-		}
-		return regroup(keyCount)(key, r)
-	}
-
+	keyOf, _ := g.asEvents(in)
 	name, partitions := g.step("runningSums(%d)", len(in.phases[0])), g.partitions
 	g.repartitioned = true
 	build := func(b *streams.Builder) table {
@@ -163,4 +151,21 @@ func (g *topologyGenerator) runningSums(in *input) (flow[table], []record) {
 		return sums.ToStream().ToTable(streams.As(name+"-table"), streams.AsOf())
 	}
 	return flow[table]{build: build}, sumsSoFar(rekeyed(in.all(), keyOf))
+}
+
+// asEvents turns the updates of a table into events, with any number of partitions. It returns how to give them new keys. Those up
+// to the total lastKept keep theirs, so that a table of them has each key from the start.
+func (g *generator) asEvents(in *input) (keyOf func(string, row) string, lastKept int64) {
+	for phase, records := range in.phases {
+		in.phases[phase] = slices.DeleteFunc(records, func(r record) bool { return r.deleted })
+	}
+	in.partitions = oneOf[int32](g.dice, 1, 2, 3, 6)
+
+	lastKept = in.phases[0][keyCount-1].Total
+	return func(key string, r row) string {
+		if r.Total <= lastKept {
+			return key
+		}
+		return regroup(keyCount)(key, r)
+	}, lastKept
 }

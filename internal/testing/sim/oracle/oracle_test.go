@@ -91,6 +91,8 @@ func TestFixedScenarios(t *testing.T) {
 		"topOfGroups":          withShape(topOfGroupsQuery),
 		"avroAndOutliers":      withShape(inAvro(correctedQuery)),
 		"pushInATimeZone":      withShape(pushed(zonedQuery)),
+		"joinsInSQL":           withShape(asOfQueries),
+		"pushWithATable":       withShape(pushed(singleJoinQuery)),
 		"globalTable":          named("addGlobalPartitions"),
 		"snapshot":             withShape(snapshotTopology),
 		"atLeastOnce":          withoutTransactions(),

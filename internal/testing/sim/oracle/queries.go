@@ -25,9 +25,10 @@ func regroupSQL(n int64) string {
 type relation struct {
 	name    string
 	records []record
-	// grace is how far its records may be behind the clock, in ms, and held says that a query has held them back.
+	// grace is how far its records may be behind the clock, in ms.
 	grace int64
-	held  bool
+	// isDerived says that a query writes it, so it has no other columns.
+	isDerived bool
 }
 
 // queryGenerator makes programs of persistent queries, each of which reads the one before.
@@ -46,7 +47,7 @@ func anyQueries(base *generator) {
 	case 0:
 		r = g.joinStreams(r)
 	case 1:
-		r = g.joinTable(r)
+		r = g.joinTable(r, g.anyTable())
 	case 2, 3:
 		r = g.copy(r)
 	}
@@ -84,7 +85,7 @@ func tumblingQuery(base *generator) {
 func tableJoinQuery(base *generator) {
 	g := queryGenerator{base}
 	g.partitions = max(g.partitions, 2)
-	g.finish(g.joinTable(g.source("STREAM", g.streamInput(events))))
+	g.finish(g.joinTable(g.source("STREAM", g.streamInput(events)), g.declaredTable))
 }
 
 // futureQuery takes its times from a column, in which one event is hours ahead of the brokers' clocks.
@@ -184,6 +185,7 @@ func (g queryGenerator) create(kind, name string, r relation, query string) rela
 	g.statements = append(g.statements, fmt.Sprintf("CREATE %s %s WITH (kafka_topic='%[2]s') AS %s;", kind, name, query))
 	g.isTable = kind == "TABLE" && !strings.Contains(query, "EMIT FINAL")
 	r.name = name
+	r.isDerived = true
 	return r
 }
 
@@ -207,7 +209,7 @@ func (g queryGenerator) copy(r relation) relation {
 
 // joinColumn chooses the key of an input or its reference, and returns the records with that as their key.
 func (g queryGenerator) joinColumn(r relation) (string, []record) {
-	if g.oneIn(2) && !g.crc32 {
+	if r.isDerived || g.oneIn(2) && !g.crc32 {
 		return "k", r.records
 	}
 
@@ -228,31 +230,7 @@ func (g queryGenerator) joinStreams(l relation) relation {
 	g.timed = true
 
 	l.records = joined(lefts, r.records, kind, within(reach, reach))
-	if kind != innerJoin {
-		l.held = true
-		l.grace += 2*reach + timeStep
-	}
 	return g.create("STREAM", g.step("joinStreams(%s,%s);", kind, column), l, query)
-}
-
-// joinTable takes a table that never changes if the events are out of order, because the join has no grace period.
-func (g queryGenerator) joinTable(l relation) relation {
-	newInput := g.staticInput
-	if g.disorder == 0 {
-		newInput = g.changingInput
-	}
-
-	in := newInput(users)
-	in.crc32 = g.crc32
-	r := g.source("TABLE", in)
-	kind := oneOf(g.dice, innerJoin, leftJoin)
-	column, lefts := g.joinColumn(l)
-	query := fmt.Sprintf("SELECT l.%s AS k, %s FROM %s l %s JOIN %s r ON l.%[1]s = r.k", column, combineSQL, l.name, kind, r.name)
-	g.stateful = true
-	g.timed = true
-
-	l.records = joinedAsOf(lefts, in.all(), kind)
-	return g.create("STREAM", g.step("joinTable(%s,%s);", kind, column), l, query)
 }
 
 // aggregate sums a stream by its key or by another. The zero window means none.
@@ -281,7 +259,6 @@ func (g queryGenerator) aggregate(r relation, w window) relation {
 		g.idles = true
 	}
 	g.timed = true
-	g.oneBacklog = r.held
 	g.keyOf = w.parseKey
 	r.records = w.sums(r.records)
 	return g.create("TABLE", g.step("%s %s;", step, w), r, query)

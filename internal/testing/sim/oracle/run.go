@@ -236,6 +236,14 @@ func (r *run) secondPhase() error {
 		time.Sleep(lookupTime)
 	}
 
+	for _, in := range r.inputs {
+		if r.asOfTables[in.topic] {
+			if err := r.topics.write(in, in.phases[1]); err != nil {
+				return err
+			}
+		}
+	}
+
 	written := make(chan error, 1)
 	go func() { written <- r.writeSlowly(1) }()
 	err := r.disturb(1)
@@ -267,8 +275,8 @@ func (r *run) writeBacklog(phase int) error {
 	return nil
 }
 
-// writeSlowly spreads a phase over some seconds. It leaves out the global table. A program that goes by time gets one record
-// after another, so that its partitions are in order with each other too.
+// writeSlowly spreads a phase over some seconds. It leaves out the tables that streams look rows up in. A program that goes by
+// time gets one record after another, so that its partitions are in order with each other too.
 func (r *run) writeSlowly(phase int) error {
 	const length = 4 * time.Second
 
@@ -280,7 +288,7 @@ func (r *run) writeSlowly(phase int) error {
 	r.journal.say("write phase %d slowly", phase)
 	for part := range parts {
 		for _, in := range r.inputs {
-			if in.topic == lookups {
+			if in.topic == lookups || r.asOfTables[in.topic] {
 				continue
 			}
 

@@ -57,7 +57,8 @@ type deployment struct {
 
 // newScenario returns the scenario of a seed. Consecutive seeds take the hazards in turn, and every other one has none.
 // Every tenth has a query with inner queries, every twentieth has events that are older than their tables, and as many join a table
-// as of each event's time. Another tenth runs without transactions, and another has Avro, a push query, a time zone or outliers.
+// as of each event's time in Go, and in SQL. Another tenth runs without transactions, and another has Avro, a push query, a time
+// zone or outliers.
 func newScenario(seed uint64) *scenario {
 	if all := hazards(); seed%2 == 0 {
 		return all[seed/2%uint64(len(all))].newScenario(seed)
@@ -76,6 +77,9 @@ func newScenario(seed uint64) *scenario {
 	}
 	if seed%20 == 17 {
 		return hazard{name: "none", shapes: []func(*generator){asOfTopology}}.newScenario(seed)
+	}
+	if seed%20 == 11 {
+		return hazard{name: "none", shapes: []func(*generator){asOfQueries}}.newScenario(seed)
 	}
 	return hazard{name: "none"}.newScenario(seed)
 }
@@ -124,6 +128,8 @@ func (s *scenario) arrivals() []arrival {
 		return []arrival{atOnce}
 	case !s.timed:
 		return []arrival{live}
+	case s.isSQL() && len(s.inputs) == 2 && len(s.asOfTables) == 1 && !s.idles: // a join waits for what its table has
+		return []arrival{whileDown, live}
 	case s.push != "": // it puts only its backlog in order
 		return []arrival{whileDown}
 	case len(s.inputs) > 1: // a running task takes an input for empty until its next fetch, and goes on with the others

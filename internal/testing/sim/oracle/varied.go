@@ -11,6 +11,7 @@ func variedQueries() []func(*generator) {
 	return []func(*generator){
 		inAvro(anyQueries), inAvro(anyQueries), inAvro(correctedQuery), inAvro(pushed(singleQuery)),
 		pushed(singleQuery), pushed(singleQuery), pushed(zonedQuery), pushed(correctedQuery),
+		pushed(singleJoinQuery), pushed(singleJoinQuery),
 		zonedQuery, zonedQuery, correctedQuery,
 	}
 }
