@@ -81,7 +81,8 @@ func TestAPushQueryReportsAnUpdateThatComesTooLate(t *testing.T) {
 
 	s.run(`INSERT INTO prices (ROWTIME, item, price) VALUES (200, 'a', 2);
 		INSERT INTO orders (ROWTIME, id, item) VALUES (400, 2, 'a');`)
-	s.want(next()+next()+next(), "[2,2]", "1 record had a warning", "give the join a GRACE PERIOD", "topic prices, partition 0, offset 1")
+	s.want(next()+next()+next(), "[2,2]", "1 record had a warning", "give the join a GRACE PERIOD",
+		"topic prices, partition 0, offset 1")
 }
 
 func TestAGracePeriodWaitsUntilTheTableHasPassedTheRow(t *testing.T) {
@@ -196,7 +197,8 @@ func (s server) wantChecks(first, last int) {
 }
 
 func TestAJoinGetsEachVersionOfATableThatQueriesWrite(t *testing.T) {
-	const declareSold = "CREATE TABLE sold (item STRING PRIMARY KEY, n INT) WITH (kafka_topic='SOLD', value_format='JSON', partitions=2);"
+	const declareSold = "CREATE TABLE sold (item STRING PRIMARY KEY, n INT) " +
+		"WITH (kafka_topic='SOLD', value_format='JSON', partitions=2);"
 
 	// Each has the statements before and after the sales are written.
 	for name, statements := range map[string][2]string{
@@ -214,7 +216,8 @@ func TestAJoinGetsEachVersionOfATableThatQueriesWrite(t *testing.T) {
 		},
 		"ranking": {
 			`CREATE TABLE sold AS SELECT item, n FROM
-				(SELECT item, n, ROW_NUMBER() OVER (PARTITION BY item ORDER BY n DESC) AS place FROM sales) WHERE place = 1; PAUSE ALL;`,
+				(SELECT item, n, ROW_NUMBER() OVER (PARTITION BY item ORDER BY n DESC) AS place FROM sales)
+				WHERE place = 1; PAUSE ALL;`,
 			joinSold + "RESUME ALL;",
 		},
 	} {
