@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/klamm/klamm/streams/internal/eventtime"
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -17,6 +16,14 @@ import (
 // whole table meets the first value of its key, with a warning. So does an update that comes after records that it would have
 // changed; [JoinGrace] makes records wait for those.
 func AsOf() Option { return Option{"AsOf", func(o *options) { o.asOf = true }} }
+
+// InStep makes a table that is computed from other tables pass through its rows of each time, so that a stream can join it with
+// [AsOf]. Without it, the order of reading decides which rows exist in between, and such a join warns.
+//
+// With ToTable or FromTable, the task's other inputs wait until the table's writers have passed their next record. Give it to both
+// sides of a join of tables. With GroupTableBy, the changes are sorted behind the repartition topic, as by [Stream.InTimeOrder]. An
+// entry may then be subtracted before it is added, so the aggregate must not depend on their order.
+func InStep() Option { return Option{"InStep", func(o *options) { o.inStep = true }} }
 
 // streamDisorder is how long, in ms, a table keeps a replaced value after its streams have passed it, on top of their grace
 // periods. The records of several producers are seldom in exact order.
@@ -150,8 +157,14 @@ func (h *history) update(key, value []byte, time int64) {
 		return // it is written again, as by another snapshot
 	}
 
-	if joinedAt, changes := h.lookups.areChangedBy(key, time); changes {
+	switch joinedAt, changes := h.lookups.areChangedBy(key, time); {
+	case changes && joinedAt < time:
+		h.reportLaterRow(missedFirstRow, joinedAt, time)
+	case changes:
 		h.reportLateUpdate(time, joinedAt)
+	}
+	if exists && old.Timestamp > time && len(h.streams) > 0 {
+		h.reportDisorder(time, old.Timestamp)
 	}
 
 	switch {
@@ -185,8 +198,8 @@ func (h *history) at(key ref, time int64) timestamped {
 		h.reportLaterRow(earlyRecord, time, e.Timestamp)
 	case time < *h.replaced.expired && (isLater || !exists):
 		h.reportLaterRow(expiredRow, time, *h.replaced.expired)
-	case exists:
-		exists = !isLater
+	default:
+		exists = exists && !isLater
 		if lacks := h.first.Lacks(); time < lacks {
 			h.reportMissingVersions(time, lacks)
 		}
@@ -197,39 +210,4 @@ func (h *history) at(key ref, time int64) timestamped {
 		return timestamped{}
 	}
 	return timestamped{h.found.decode(e.Value), e.Timestamp, true}
-}
-
-// Why a record does not meet the row of its time.
-const (
-	earlyRecord = "records were joined with later rows of a table, because they are older than all its rows; " + adviceForLaterRows
-	expiredRow  = "records may have met later rows of a table, because they are far older than the records before them; " +
-		"give the join a grace period that covers their disorder"
-
-	adviceForLaterRows = "to join as of each record's time, give the table's rows earlier timestamps than the records that need them"
-)
-
-func (h *history) reportLaterRow(message string, time, rowTime int64) {
-	h.task.Doubt("streams_table_ahead", message, func(record string) string {
-		return fmt.Sprintf("%s is from %s, and the table is known from %s on", record, eventtime.Format(time), eventtime.Format(rowTime))
-	})
-}
-
-func (h *history) reportLateUpdate(time, joinedAt int64) {
-	h.streams[0].clock.Late++
-	h.task.Doubt("streams_late_updates",
-		"updates of a table have come after records that they may have changed; give the join a grace period to wait for them",
-		func(record string) string {
-			return fmt.Sprintf("%s is from %s, and a record from %s was joined before it",
-				record, eventtime.Format(time), eventtime.Format(joinedAt))
-		})
-}
-
-func (h *history) reportMissingVersions(time, lacks int64) {
-	h.task.Doubt("streams_versions_missing",
-		"records may have met outdated rows of a table, because its earlier updates were merged, reordered or compacted; "+
-			"write the table again with every update, and give its topic a min.compaction.lag.ms",
-		func(record string) string {
-			return fmt.Sprintf("%s is from %s, and the table has all updates only from %s on",
-				record, eventtime.Format(time), eventtime.Format(lacks))
-		})
 }

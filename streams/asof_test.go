@@ -27,7 +27,10 @@ func newPricing(t *testing.T, options ...streams.Option) *pricing {
 		return order + "+" + *price
 	}, options...).To("out")
 
-	d := streamstest.New(t, b, streamstest.Options{})
+	return pricingOf(t, streamstest.New(t, b, streamstest.Options{Start: time.UnixMilli(10_000)}))
+}
+
+func pricingOf(t *testing.T, d *streamstest.Driver) *pricing {
 	topic := func(name string) *streamstest.Topic[string, string] {
 		return streamstest.NewTopic[string, string](d, name)
 	}
@@ -75,7 +78,7 @@ func TestARecordMeetsTheLastUpdateThatIsNotLater(t *testing.T) {
 
 	p.order("a", 100, 199, 200, 350, 500, 600)
 	p.expect("100+100 199+100 200+200 350+200 500+none 600+600")
-	p.expectWarning("")
+	p.expectWarning("offset 3 is from 1970-01-01T00:00:00.2Z, and replaces a row from 1970-01-01T00:00:00.4Z")
 }
 
 func TestARecordFromBeforeATableMeetsTheFirstRowOfItsKey(t *testing.T) {
@@ -98,11 +101,11 @@ func TestOnlyAnUpdateThatWouldHaveChangedARecordIsReported(t *testing.T) {
 	p.order("a", 200)
 
 	p.price("b", 150)
-	p.price("a", 100, 201)
+	p.price("a", 100)
 	p.expectWarning("")
 
 	p.price("a", 200)
-	p.expectWarning("topic prices, partition 0, offset 4 is from 1970-01-01T00:00:00.2Z")
+	p.expectWarning("topic prices, partition 0, offset 3 is from 1970-01-01T00:00:00.2Z")
 }
 
 func TestALateUpdateIsReportedAfterARestartAndAfterManyKeys(t *testing.T) {
@@ -120,7 +123,7 @@ func TestALateUpdateIsReportedAfterARestartAndAfterManyKeys(t *testing.T) {
 			p.order("a", 200)
 			forget(p)
 
-			p.price("a", 201)
+			p.price("b", 201)
 			p.expectWarning("")
 			p.price("a", 150)
 			p.expectWarning("have come after records")
@@ -135,7 +138,7 @@ func TestTheFirstRowIsReportedIfARecordHasFoundTheTableEmpty(t *testing.T) {
 	p.expectWarning("")
 
 	p.price("a", 100)
-	p.expectWarning("have come after records")
+	p.expectWarning("have met no row")
 }
 
 func TestReplacedRowsStayUntilTheStreamHasPassedThem(t *testing.T) {
@@ -172,17 +175,58 @@ func TestARecordWaitsForTheGracePeriod(t *testing.T) {
 	}
 }
 
+func TestAnUpdateFromTheFutureDoesNotEndTheGracePeriod(t *testing.T) {
+	p := newPricing(t, streams.JoinGrace(time.Second))
+	p.price("b", 0, 3_600_000)
+	p.order("a", 10_000)
+	p.price("a", 9999)
+	p.Advance(time.Second)
+
+	p.expect("10000+9999")
+	p.expectWarning("")
+}
+
+func TestAJoinOfTablesThatHasSkippedARowIsReportedWhenItIsJoined(t *testing.T) {
+	type table = streams.Table[string, string]
+	both := func(_, l, r string) string { return l + r }
+
+	for name, join := range map[string]func(l, r table) table{
+		"by key": func(l, r table) table { return streams.JoinTables(l, r, both) },
+		"by a foreign key": func(l, r table) table {
+			return streams.JoinForeignKey(l, r, func(key, _ string) (string, bool) { return key, true }, both)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := streams.NewBuilder()
+			joined := join(streams.FromTable[string, string](b, "prices"), streams.FromTable[string, string](b, "taxes"))
+			versions := joined.ToStream().Repartition().ToTable(streams.AsOf())
+			streams.JoinTable(streams.From[string, string](b, "orders"), versions, both).To("out")
+
+			p := pricingOf(t, streamstest.New(t, b, streamstest.Options{}))
+			taxes := streamstest.NewTopic[string, string](p.Driver, "taxes")
+			p.price("a", 100)
+			taxes.PipeAt("a", "low", time.UnixMilli(100))
+			taxes.PipeAt("a", "high", time.UnixMilli(300))
+			p.price("a", 200)
+
+			p.order("a", 300)
+			p.expectWarning("")
+			p.order("a", 250)
+			p.expectWarning("lacks some of its earlier rows")
+		})
+	}
+}
+
 func TestAnAggregateOfRecordsOutOfOrderIsReportedWhenItIsJoined(t *testing.T) {
 	b := streams.NewBuilder()
-	counts := streams.From[string, string](b, "visits").GroupByKey().Count().ToStream().ToTable(streams.AsOf())
+	counts := streams.From[string, string](b, "prices").GroupByKey().Count().ToStream().ToTable(streams.AsOf())
 	streams.JoinTable(streams.From[string, string](b, "orders"), counts, func(_, _ string, n int64) int64 { return n }).To("out")
 
-	p := &pricing{T: t, Driver: streamstest.New(t, b, streamstest.Options{})}
-	p.orders, p.prices = streamstest.NewTopic[string, string](p.Driver, "orders"), streamstest.NewTopic[string, string](p.Driver, "visits")
+	p := pricingOf(t, streamstest.New(t, b, streamstest.Options{}))
 	p.price("a", 100, 300, 200, 400)
 	p.order("a", 350)
 	p.expectWarning("")
 
 	p.order("a", 250)
-	p.expectWarning("merged, reordered or compacted")
+	p.expectWarning("lacks some of its earlier rows")
 }

@@ -14,6 +14,8 @@ type Grouped[K, V any] struct {
 }
 
 type grouping struct {
+	// sorts says that the records are put in time order once they have arrived.
+	sorts   bool
 	stream  stream
 	name    string // of the repartition topic
 	arrived bool   // stream is in the tasks that own its keys
@@ -50,6 +52,9 @@ func (g *grouping) input(operator, store string) stream {
 
 	if !g.arrived {
 		g.stream = g.stream.dropNulls(func(r record) bool { return r.noKey }).partitioned(cmp.Or(g.name, store))
+		if g.sorts {
+			g.stream = g.stream.sorted(cmp.Or(g.name, store) + "-order")
+		}
 		g.arrived = true
 	}
 	return g.stream

@@ -31,13 +31,13 @@ type delta struct {
 }
 
 // GroupTableBy groups a table. f returns the group of an entry, and the value that is aggregated. It takes the options As, which
-// names the repartition topic, Keys and Values.
+// names the repartition topic, Keys, Values and InStep.
 func GroupTableBy[K, V, K2, V2 any](tb Table[K, V], f func(K, V) (K2, V2), opts ...Option) GroupedTable[K2, V2] {
 	return GroupedTable[K2, V2]{core: tb.core.groupBy(pairMapperOf(f), unsetSerde[K2](), unsetSerde[V2](), opts)}
 }
 
 func (tb *table) groupBy(f pairMapper, keys, values *refSerde, opts []Option) *groupedTable {
-	o := parseOptions(tb.b, "GroupTableBy", opts, "As", "Keys", "Values")
+	o := parseOptions(tb.b, "GroupTableBy", opts, "As", "Keys", "Values", "InStep")
 	keys, values = orDefault(tb.b, keysOr(o, keys)), orDefault(tb.b, valuesOr(o, values))
 	tb.needOld()
 	out := then(tb.edge, "group-by", func(_ *task.Task, next func(record)) func(change) {
@@ -68,7 +68,7 @@ func (tb *table) groupBy(f pairMapper, keys, values *refSerde, opts []Option) *g
 		}
 	})
 	deltas := stream{edge: out, keys: keys, values: newDeltaSerde(values), rekeyed: true, watermarks: tb.watermarks}
-	return &groupedTable{&grouping{stream: deltas, name: o.name}, values}
+	return &groupedTable{&grouping{stream: deltas, name: o.name, sorts: o.inStep}, values}
 }
 
 // Count counts the entries of each group. It takes the options As, Keys and Cached.

@@ -22,8 +22,8 @@ type joinBuffer struct {
 
 // InTimeOrder sorts the records of each task by their time. It holds a record until the task's event time has reached it, so it
 // undoes the mixing of a repartition topic. An aggregate after it then passes through the same values in every run, which a join
-// with [AsOf] needs. A record that is older than those already passed on, or has a null key, passes at once. It takes the options
-// As, Keys and Values.
+// with [AsOf] needs. A record that is older than those already passed on, or has a null key, passes at once. It does not wait for
+// what an outer join holds, because that may take for ever. It takes the options As, Keys and Values.
 func (s Stream[K, V]) InTimeOrder(opts ...Option) Stream[K, V] {
 	return Stream[K, V]{core: s.core.inTimeOrder(opts)}
 }
@@ -31,12 +31,17 @@ func (s Stream[K, V]) InTimeOrder(opts ...Option) Stream[K, V] {
 func (s stream) inTimeOrder(opts []Option) *stream {
 	o := parseOptions(s.b, "InTimeOrder", opts, "As", "Keys", "Values")
 	s.keys, s.values = keysOr(o, s.keys), valuesOr(o, s.values)
-	s = s.delayed(o.nameOr("in-time-order"), 0)
+	s = s.sorted(o.nameOr("in-time-order"))
 	return &s
 }
 
+// sorted returns the stream in time order, as far as that needs no waiting for more input.
+func (s stream) sorted(name string) stream { return s.buffered(name, 0, true) }
+
 // delayed returns the stream with each record held back until the time is delay ms later. Late records and null keys pass at once.
-func (s stream) delayed(name string, delay int64) stream {
+func (s stream) delayed(name string, delay int64) stream { return s.buffered(name, delay, false) }
+
+func (s stream) buffered(name string, delay int64, impatient bool) stream {
 	store := addStore(s.b, name, state.Layout{ID: "join-buffer"}, s.keys, s.values)
 	store.IsBuffer = true
 
@@ -47,6 +52,7 @@ func (s stream) delayed(name string, delay int64) stream {
 		b := &joinBuffer{task: t, store: newOpenStore(t, store), delay: delay, next: next}
 		b.clock = t.NewClock(out.node, name, task.EventTime, func(int64) { b.release() })
 		b.clock.Hold = task.Hold{Delay: delay, Oldest: func() int64 { return b.due }, Refresh: b.refresh}
+		b.clock.Impatient = impatient
 		b.sequence = t.NewRegister(out.node, name+"/sequence")
 		return b.add
 	})

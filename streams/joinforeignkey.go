@@ -83,6 +83,7 @@ func joinForeignKey(left, right table, foreignKey mapper, how joining, o *option
 			response.check(j.responses.Name)
 			result := record{key: c.responseKeys.decode(deref[[]byte](r.key)), time: r.time}
 			current := lookup(result.key)
+			t.Time.NoteLack(max(r.time, current.time)) // the order of questions and answers is a matter of chance
 			if !bytes.Equal(hash, c.hash(current.value, !current.found)) {
 				if t.Repeats { // this answer may have reached the output the first time
 					stored := lookupResult(result.key)

@@ -194,12 +194,26 @@ func joinSide(
 	}
 	connect(this.edge, out.edge, func(t *task.Task, next func(change)) func(change) {
 		lookup := other.lookup(t)
+		lastDeletion := task.Operator(t, out.node, func() *int64 { return new(int64) })
 		var oldValue, newValue slot
 		return func(c change) {
 			if c.outdated {
 				return
 			}
+
+			// If the other side has changed since this time, the result never gets the row that it had then.
 			match := lookup(c.key)
+			changedAt := *lastDeletion
+			if match.found {
+				changedAt = match.time
+			}
+			if changedAt > c.time {
+				t.Time.NoteLack(changedAt)
+			}
+			if c.noValue {
+				*lastDeletion = max(*lastDeletion, c.time)
+			}
+
 			if !match.found && (!keep || c.noValue && c.noOld) && !t.Repeats {
 				return
 			}

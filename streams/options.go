@@ -30,6 +30,7 @@ type options struct {
 	merge        any // a function of a key and two aggregates
 	history      *int64
 	asOf         bool
+	inStep       bool
 	grace        *int64
 	prune        funcOption
 	pruneVersion string

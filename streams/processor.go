@@ -123,6 +123,10 @@ func (c *Context[K, V]) BeforeCommit(f func() error) {
 	})
 }
 
+// MissedUpdate says that the processor's results lack an update from before a time, because it has ignored a record that came
+// after a later one. A stream that joins those results with [AsOf] then reports the records that may have needed that update.
+func (c *Context[K, V]) MissedUpdate(before time.Time) { c.task.Time.NoteLack(before.UnixMilli()) }
+
 // Context returns a context that ends when the application is stopped.
 func (c *Context[K, V]) Context() context.Context { return c.task.Env.Context }
 

@@ -70,13 +70,13 @@ func fromPattern(b *Builder, pattern string, keys, values *refSerde, opts []Opti
 }
 
 // FromTable reads a topic as a table, in which each record sets or deletes its key. It takes the options As, Keys, Values,
-// Timestamps, Watermarks, Versioned, AsOf and Prune.
+// Timestamps, Watermarks, Versioned, AsOf, InStep and Prune.
 func FromTable[K, V any](b *Builder, topic string, opts ...Option) Table[K, V] {
 	return Table[K, V]{core: fromTable(b, topic, unsetSerde[K](), unsetSerde[V](), opts)}
 }
 
 func fromTable(b *Builder, topic string, keys, values *refSerde, opts []Option) *table {
-	o := parseOptions(b, "FromTable", opts, "As", "Keys", "Values", "Timestamps", "Watermarks", "Versioned", "AsOf", "Prune")
+	o := parseOptions(b, "FromTable", opts, "As", "Keys", "Values", "Timestamps", "Watermarks", "Versioned", "AsOf", "InStep", "Prune")
 	if o.name == "" {
 		o.name = topic + "-table"
 	}

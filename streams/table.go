@@ -34,13 +34,13 @@ type table struct {
 }
 
 // ToTable turns the stream into a table. It drops records with a null key. It takes the options As, Keys, Values, Versioned,
-// AsOf and Prune.
+// AsOf, InStep and Prune.
 func (s Stream[K, V]) ToTable(opts ...Option) Table[K, V] {
 	return Table[K, V]{core: s.core.toTable(opts)}
 }
 
 func (s stream) toTable(opts []Option) *table {
-	return s.storeAsTable(parseOptions(s.b, "ToTable", opts, "As", "Keys", "Values", "Versioned", "AsOf", "Prune"))
+	return s.storeAsTable(parseOptions(s.b, "ToTable", opts, "As", "Keys", "Values", "Versioned", "AsOf", "InStep", "Prune"))
 }
 
 func (s stream) storeAsTable(o *options) *table {
@@ -59,6 +59,7 @@ func (s stream) storeAsTable(o *options) *table {
 	sendOld := new(bool)
 	out := newEdge[change](s.b, "table", s.node)
 	out.node.TakesMergedUpdates = !o.asOf
+	out.node.InStep = o.inStep
 	tb := storedTable(out, store, sendOld, s.watermarks)
 	if o.asOf {
 		var replaced *task.Store

@@ -69,7 +69,7 @@ func TestAJoinNamesTheWriterOfItsTableThatDoesNotGetOn(t *testing.T) {
 		b.config = reader
 		b.config.Upstream = func() []*streams.App { return []*streams.App{writer} }
 		b.start(joinWithPrices())
-		b.awaitWarning("streams_clock_held", "in writer, partition 0 of topic in has no time yet, with 1 offsets to go")
+		b.awaitWarning("streams_clock_held", "writer, whose partition 0 of topic in has no time yet, with a lag of 1")
 
 		b.config = writerConfig
 		b.start(copying)

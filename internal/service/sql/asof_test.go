@@ -214,6 +214,22 @@ func TestAJoinGetsEachVersionOfATableThatQueriesWrite(t *testing.T) {
 				"CREATE TABLE sold AS SELECT item, n FROM counted WHERE n > 0; PAUSE ALL;",
 			joinSold + "RESUME ALL;",
 		},
+		"aggregate of a table": {
+			`CREATE TABLE parts WITH (key_format='JSON') AS SELECT item, n % 7 AS part, COUNT(*) AS n FROM sales GROUP BY item, n % 7;
+				CREATE TABLE sold WITH (key_format='KAFKA') AS SELECT item, CAST(SUM(n) AS INT) AS n FROM parts GROUP BY item; PAUSE ALL;`,
+			joinSold + "RESUME ALL;",
+		},
+		"join of tables": {
+			`CREATE TABLE highest AS SELECT item, MAX(n) AS n FROM sales GROUP BY item;
+				CREATE ` + strings.Replace(countSales, "sold", "counted", 1) + `
+				CREATE TABLE sold AS SELECT c.item AS item, (c.n + h.n) / 2 AS n FROM counted c JOIN highest h ON c.item = h.item;
+				PAUSE ALL;`,
+			joinSold + "RESUME ALL;",
+		},
+		"stream": {
+			"CREATE STREAM moved WITH (kafka_topic='SOLD') AS SELECT item, n FROM sales PARTITION BY item;" + declareSold + "PAUSE ALL;",
+			joinSold + "RESUME ALL;",
+		},
 		"ranking": {
 			`CREATE TABLE sold AS SELECT item, n FROM
 				(SELECT item, n, ROW_NUMBER() OVER (PARTITION BY item ORDER BY n DESC) AS place FROM sales)
@@ -235,6 +251,62 @@ func TestAJoinGetsEachVersionOfATableThatQueriesWrite(t *testing.T) {
 			s.run("SHOW QUERIES EXTENDED;", "!outdated", "!later rows", "!GRACE")
 		})
 	}
+}
+
+// writeSold writes the rows of the key a to a topic, with their numbers and the times of sell.
+func (c *cluster) writeSold(topic string, numbers []int, partitions int) {
+	c.t.Helper()
+	cl := testclient.Connect(c.t, c.client["bootstrap.servers"], kgo.RecordPartitioner(kgo.ManualPartitioner()))
+
+	var rows []*kgo.Record
+	for i, n := range numbers {
+		row := &kgo.Record{Topic: topic, Partition: int32(i % partitions), Key: []byte("a"), Value: fmt.Appendf(nil, `{"n":%d}`, n)}
+		row.Timestamp = time.UnixMilli(int64(n) * 10)
+		rows = append(rows, row)
+	}
+	c.must(cl.ProduceSync(c.t.Context(), rows...).FirstErr())
+}
+
+func TestAJoinSortsTheUpdatesOfAKeyFromSeveralPartitions(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	s.run(stockSources + "CREATE TABLE sold (item STRING PRIMARY KEY, n INT) WITH (kafka_topic='sold', value_format='JSON', partitions=2);")
+
+	var numbers []int
+	for n := range 2001 {
+		numbers = append(numbers, n)
+	}
+	c.writeSold("sold", numbers, 2)
+	c.sell(1, 2000)
+
+	s.run(earliest + joinSold)
+	s.wantChecks(1, 2000)
+}
+
+func TestAJoinWithARankingThatHasIgnoredAnOlderRowIsLoud(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	s.run(earliest + stockSources + `SET 'klamm.keep.versions'='true';
+		CREATE STREAM counts (item STRING KEY, n INT) WITH (kafka_topic='counts', value_format='JSON', partitions=2);
+		CREATE TABLE sold AS SELECT item, n FROM
+			(SELECT item, n, ROW_NUMBER() OVER (PARTITION BY item ORDER BY ROWTIME DESC) AS place FROM counts) WHERE place = 1;`)
+
+	c.writeSold("counts", []int{1, 3}, 1)
+	s.changes("SELECT n FROM sold WHERE n = 3", 1)
+	c.writeSold("counts", []int{2}, 1)
+	c.sell(1, 3)
+
+	s.run(earliest + joinSold)
+	s.wantChecksOrWarning(3)
+}
+
+func TestAReplacementMayAddAGracePeriodAndAnIdleTimeout(t *testing.T) {
+	const create = "CREATE OR REPLACE STREAM priced AS SELECT o.item, price FROM orders o JOIN prices p %s ON o.item = p.item %s;"
+
+	s := newCluster(t).start()
+	s.run(earliest + joinSources + fmt.Sprintf(create, "", "") + fmt.Sprintf(create, "GRACE PERIOD 10 MILLISECONDS", "EMIT CHANGES IDLE AFTER 1 MINUTE"))
+	s.run("INSERT INTO prices (ROWTIME, item, price) VALUES (1, 'a', 7); INSERT INTO orders (ROWTIME, id, item) VALUES (2, 1, 'a');")
+	s.want(s.changes("SELECT price FROM priced", 1), "[7]")
 }
 
 // members returns how many members all groups have.

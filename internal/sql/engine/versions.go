@@ -25,7 +25,12 @@ func (x *execution) putQuery(q *catalog.Query) (records []statelog.Record, err e
 		joined = append(joined, tables...)
 	}
 
+	// The updates of a key in such a table come from several partitions, so the join has to sort them.
 	needed, _ := q.Plan.JoinedTables()
+	if q.Plan.GathersJoinedTable() || slices.ContainsFunc(needed, x.isWrittenAsStream) {
+		q.Plan = q.Plan.WithVersions()
+	}
+
 	if topicsBehind(joined, queries)[q.Plan.Sink.Topic] {
 		needed = append(needed, q.Plan.Sink)
 		if q.Plan.LosesVersions() {
@@ -63,6 +68,16 @@ func (x *execution) putQuery(q *catalog.Query) (records []statelog.Record, err e
 		records = append(records, catalog.Put(catalog.QueryRecord, id, &writer))
 	}
 	return append(records, catalog.Put(catalog.QueryRecord, q.ID, q)), nil
+}
+
+// isWrittenAsStream reports whether a table is declared on the topic of a query whose result is a stream.
+func (x *execution) isWrittenAsStream(table *plan.Source) bool {
+	for _, q := range x.catalog.Queries {
+		if q.Plan.Sink.Topic == table.Topic && q.Plan.Sink.Kind == syntax.Stream {
+			return true
+		}
+	}
+	return false
 }
 
 // warnAboutVersions names the tables whose versions a push query needs and may not get. It changes no other query.

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -60,6 +61,7 @@ func (b *builder) inOrder(s *plan.Step, in stream) stream {
 			if row, found := origins.Get(r.Key); found {
 				last := origin{row[0].(int32), row[1].(int64)}
 				if o.partition != last.partition && o.isBefore(last) {
+					c.MissedUpdate(time.UnixMilli(last.timestamp))
 					return nil
 				}
 			}

@@ -70,7 +70,13 @@ func (b *builder) join(s *plan.Step, op *plan.KeyJoin, left, right flow) flow {
 		}
 		return flow{changes: pipelineOf(streams.JoinTable(l, r, both, options...))}
 	}
-	l, r := left.table(), right.table()
+
+	var options []streams.Option
+	if b.plan.KeepsVersions() && op.ForeignKey == nil {
+		options = append(options, streams.InStep())
+	}
+
+	l, r := left.table(options...), right.table(options...)
 	if op.ForeignKey != nil && b.Limits.StateBytes > 0 { // this join stores its results
 		whole := both
 		both = func(k Key, l, r types.Row) types.Row { return b.trimmed(k, whole(k, l, r)) }
@@ -134,7 +140,13 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 		}).stream()
 
 		rows := all.Filter(func(_ Key, row types.Row) bool { return !isNullGroup(keyOf(row)) && fits(row) })
-		groups := streams.GroupTableBy(rows, func(_ Key, row types.Row) (Key, types.Row) { return keyOf(row), eval.Row(a.args, row) }, name)
+		options := []streams.Option{name}
+		if b.plan.KeepsVersions() && a.commutative {
+			options = append(options, streams.InStep())
+		}
+
+		groupOf := func(_ Key, row types.Row) (Key, types.Row) { return keyOf(row), eval.Row(a.args, row) }
+		groups := streams.GroupTableBy(rows, groupOf, options...)
 		remove := func(_ Key, input, state types.Row) types.Row { return must(a.update(state, input, true)) }
 		totals := streams.AggregateTable(groups, add, remove, name, states)
 		if a.countsRows {

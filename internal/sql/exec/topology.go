@@ -35,6 +35,8 @@ type builder struct {
 	b *streams.Builder
 	// stored has the steps whose rows go to a changelog as they are.
 	stored map[*plan.Step]bool
+	// sorted has the steps whose updates of a table are put in time order.
+	sorted map[*plan.Step]bool
 	// pruned has the condition that the rows of a join's table must meet to be of any use.
 	pruned map[*plan.Step]*check.Expr
 }
@@ -74,7 +76,7 @@ var remedies = strings.NewReplacer(
 	"create the query again, so that it samples the keys and repartitions",
 	", and in Go give the table the option AsOf", ", or create the query again",
 	"give the join a grace period", "give the join a GRACE PERIOD",
-	"write the table again with every update", "create the table again with klamm.keep.versions=true",
+	"write it again with every update", "create it again with klamm.keep.versions=true",
 )
 
 // Configure applies the settings of a persistent query to the configuration of its application.
@@ -125,7 +127,13 @@ func build(p *plan.Plan, env Env, end func(*builder, pipeline)) (*streams.Builde
 	if q.Colocations == nil {
 		q.Colocations = NewColocations(p)
 	}
-	b := &builder{q, streams.NewBuilder(), map[*plan.Step]bool{}, map[*plan.Step]*check.Expr{}}
+	b := &builder{
+		query:  q,
+		b:      streams.NewBuilder(),
+		stored: map[*plan.Step]bool{},
+		sorted: map[*plan.Step]bool{},
+		pruned: map[*plan.Step]*check.Expr{},
+	}
 	streams.UseSerde(b.b, rowsOf(0))
 	streams.UseSerde(b.b, keysOf(plan.Partitioning{}))
 	result, err := b.flow(p.Root)
@@ -140,6 +148,10 @@ func (b *builder) flow(s *plan.Step) (out flow, err error) {
 	if plan.Is[*plan.Filter](s) {
 		s = withFirstInput(s, b.pushDown(s))
 	}
+	if b.plan.SortsTable(s) {
+		b.sorted[s.Inputs[1]] = true
+	}
+
 	inputs := make([]flow, len(s.Inputs))
 	for i, in := range s.Inputs {
 		b.stored[in] = storesInput(s, in)
@@ -150,6 +162,9 @@ func (b *builder) flow(s *plan.Step) (out flow, err error) {
 	switch op := s.Op.(type) {
 	case *plan.Read:
 		out.changes = b.read(s, op)
+		if b.sorted[s] {
+			out.changes = pipelineOf(sortedUpdates(s, out.changes.stream()))
+		}
 	case *plan.Filter:
 		if s.Table {
 			out = b.filterTable(op, inputs[0])
@@ -311,8 +326,21 @@ func (b *builder) rekey(s *plan.Step, op *plan.Rekey, in pipeline) pipeline {
 		options = append(options, streams.PartitionBy(PartitionerOf(s.Keys.Partitioner)))
 	}
 
-	if !op.Ordered {
-		return pipelineOf(b.queued(in).stream().Repartition(options...))
+	if op.Ordered {
+		in = b.withOrigins(in)
 	}
-	return pipelineOf(b.inOrder(s, b.queued(b.withOrigins(in)).stream().Repartition(options...)))
+
+	moved := b.queued(in).stream().Repartition(options...)
+	if b.sorted[s] {
+		moved = sortedUpdates(s, moved)
+	}
+	if op.Ordered {
+		moved = b.inOrder(s, moved)
+	}
+	return pipelineOf(moved)
+}
+
+// sortedUpdates puts the updates of a table in time order.
+func sortedUpdates(s *plan.Step, updates stream) stream {
+	return updates.InTimeOrder(streams.As(s.Name+"-order"), streams.Keys(keysOf(s.Keys)), streams.Values(rowsOf(s.Width)))
 }

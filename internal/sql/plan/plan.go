@@ -89,7 +89,7 @@ func (p *Plan) setVersion() {
 	if p.Settings.IsStandard() {
 		p.Version = 3
 	}
-	if _, grace := p.JoinedTables(); grace > 0 || p.isExact() || p.KeepsVersions() && p.hasVersionedSteps() {
+	if _, grace := p.JoinedTables(); grace > 0 || p.isExact() || p.KeepsVersions() && p.usesVersions() {
 		p.Version = 4
 	}
 }

@@ -100,6 +100,7 @@ func stateOf(root *Step) (state []string) {
 		case *Read:
 			read := *op
 			read.Source, read.Star = &Source{Topic: op.Source.Topic, Columns: op.Source.Columns}, false
+			read.IdleAfter = 0
 			part.Op = &read
 			if !hasJoin {
 				part = Step{Op: &Read{}, Table: s.Table, Name: op.Source.Topic}

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/sql/settings"
@@ -19,7 +20,7 @@ func (p *Plan) LosesVersions() bool {
 	return p.isKnown() && !p.KeepsVersions() && p.hasVersionedSteps()
 }
 
-// ReordersUpdates reports whether the query computes its table from others through a repartition topic. It then applies their
+// ReordersUpdates reports whether the query computes its table from others through a repartition topic. It may then apply their
 // updates out of time order, even if it KeepsVersions.
 func (p *Plan) ReordersUpdates() (reorders bool) {
 	p.Root.Walk(func(s *Step) {
@@ -36,7 +37,7 @@ func (p *Plan) ReordersUpdates() (reorders bool) {
 func (p *Plan) isKnown() bool {
 	known := p.Version <= Version
 	p.Root.Walk(func(s *Step) {
-		known = known && !Is[*Unknown](s) && (Is[*Read](s) || len(s.Inputs) > 0)
+		known = known && !Is[*Unknown](s) && (Is[*Read](s) || len(s.Inputs) > 0) && (!Is[*KeyJoin](s) || len(s.Inputs) == 2)
 	})
 	return known
 }
@@ -55,17 +56,49 @@ func (p *Plan) keepVersions() {
 	all[settings.KeepVersions] = "true"
 
 	p.Settings = all
-	if p.hasVersionedSteps() {
+	if p.usesVersions() {
 		p.Version = max(p.Version, 4)
 	}
 }
 
-// hasVersionedSteps reports whether KeepsVersions changes how the query runs.
+// usesVersions reports whether KeepsVersions changes how the query runs.
+func (p *Plan) usesVersions() bool {
+	tables, _ := p.JoinedTables()
+	return p.hasVersionedSteps() || slices.ContainsFunc(tables, func(s *Source) bool { return !s.Derived })
+}
+
+// SortsTable reports whether a join sorts the updates of its table by time.
+func (p *Plan) SortsTable(join *Step) (sorts bool) {
+	if op, isJoin := join.Op.(*KeyJoin); !isJoin || !op.AsOf || !p.KeepsVersions() {
+		return false
+	}
+
+	join.Inputs[1].Walk(func(s *Step) {
+		read, isRead := s.Op.(*Read)
+		sorts = sorts || isRead && !read.Source.Derived
+	})
+	return sorts
+}
+
+// GathersJoinedTable reports whether the query joins a table that has keys in several partitions.
+func (p *Plan) GathersJoinedTable() (gathers bool) {
+	p.Root.Walk(func(s *Step) {
+		if join, isJoin := s.Op.(*KeyJoin); isJoin && join.AsOf {
+			rekey, isRekey := s.Inputs[1].Op.(*Rekey)
+			gathers = gathers || isRekey && rekey.Ordered
+		}
+	})
+	return gathers
+}
+
+// hasVersionedSteps reports whether the query computes a table in a way that KeepsVersions changes.
 func (p *Plan) hasVersionedSteps() (has bool) {
 	p.Root.Walk(func(s *Step) {
 		switch op := s.Op.(type) {
 		case *Aggregate:
-			has = has || s.Table && !s.Inputs[0].Table && !op.Final
+			has = has || s.Table && !op.Final
+		case *KeyJoin:
+			has = has || s.Table && op.ForeignKey == nil
 		case *Top:
 			has = has || op.OrderBy != nil && op.Window == nil && !op.OfClosed
 		}

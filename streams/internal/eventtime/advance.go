@@ -49,7 +49,8 @@ func (t *Task) limitOf(c *Clock) int64 {
 	}
 
 	for _, in := range c.inputs {
-		if in.rule.mixed || in.rule.written && len(t.inputs) > 1 {
+		isFree := c.Impatient && in.frontier.isFree(t.newest)
+		if !isFree && (in.rule.mixed || in.rule.written && len(t.inputs) > 1) {
 			limit = min(limit, in.frontier.limit(t.newest))
 		}
 

@@ -21,6 +21,8 @@ type Operator struct {
 	Watermarks bool
 	// Holds says that it keeps records or results, and passes them on after later ones.
 	Holds bool
+	// InStep says that the stage's other inputs wait for the writers of those that reach it.
+	InStep bool
 	// Lookup is set if it looks up the records of its first parent in the tables of the others.
 	Lookup *Lookup
 }

@@ -25,6 +25,8 @@ type Clock struct {
 	CloseDelay int64
 	// Hold must be set, while the task is created, by an operator that holds records or results back.
 	Hold Hold
+	// Impatient may be set then too. The clock does not wait for what other operators hold once their input has run out.
+	Impatient bool
 	// Late counts the late records, also of earlier runs.
 	Late int64
 

@@ -6,6 +6,8 @@ type lookup struct {
 	table *Input
 	// holders are the clocks of the operators that keep records on their way into the table.
 	holders []*Clock
+	// inStep says that the stream is only merged with it.
+	inStep bool
 }
 
 // wait returns what the next record of a stream still needs of the table.
@@ -16,7 +18,7 @@ func (l *lookup) wait(stream *Input, newest int64) Wait {
 
 	if !l.AsOf {
 		// Without versions, the table must be read no further than the record needs.
-		if isComplete || table.frontier.time > time || !table.rule.mixed && table.head.offered {
+		if isComplete || table.frontier.time > time || table.head.offered && (l.inStep || !table.rule.mixed) {
 			return NoWait
 		}
 		return WaitTable
@@ -27,8 +29,9 @@ func (l *lookup) wait(stream *Input, newest int64) Wait {
 		return WaitTable
 	}
 
-	// For the same reason, a later update only ends the grace period once all that existed with it is read.
-	hasPassed := min(complete.seen, table.provedTime(newest)) > time+l.Grace
+	// For the same reason, a later update only ends the grace period once all that existed with it is read. One from the
+	// future proves nothing.
+	hasPassed := min(complete.seen, table.provedTime(newest), complete.at) > time+l.Grace
 	if hasPassed || max(complete.at-arrived.at, 0) >= l.Grace || complete.moment == never {
 		return NoWait
 	}

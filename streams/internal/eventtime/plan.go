@@ -37,7 +37,7 @@ type rule struct {
 type lookupRule struct {
 	Lookup
 	topic string
-	// tables are the operators that the stream looks its records up in.
+	// tables are the operators that the stream looks its records up in. Without any, it only stays in step with the input.
 	tables []int
 }
 
@@ -64,6 +64,7 @@ func NewPlan(own *Application, others []*Application, partitions map[string]int3
 	}
 
 	p.addLookups()
+	p.addSteps()
 	return p
 }
 
@@ -164,6 +165,28 @@ func (p *Plan) addLookups() {
 			table.ahead = table.ahead || lookup.AsOf
 			for _, stream := range p.own.sources(op.Parents[0]) {
 				p.rules[stream].lookups = append(p.rules[stream].lookups, lookup)
+			}
+		}
+	}
+}
+
+// addSteps makes the inputs of a stage wait for those that have to be in step. That only takes their writers, not their turn.
+func (p *Plan) addSteps() {
+	for i, op := range p.own.Operators {
+		if !op.InStep {
+			continue
+		}
+
+		for _, topic := range p.own.sources(i) {
+			if r := p.rules[topic]; !r.written || r.looped {
+				continue
+			}
+
+			p.rules[topic].awaited = true
+			for _, other := range p.own.inputs(op.Stage) {
+				if r := p.rules[other]; other != topic && !r.ahead {
+					r.lookups = append(r.lookups, lookupRule{topic: topic})
+				}
 			}
 		}
 	}

@@ -63,14 +63,14 @@ func (w writer) String() string {
 	rest := "and is not idle"
 	switch {
 	case w.unread > 0:
-		rest = fmt.Sprintf("with %d offsets to go", w.unread)
+		rest = fmt.Sprintf("with a lag of %d", w.unread)
 	case w.pending:
 		rest = "and waits for its own writers"
 	case w.held < EndOfTime:
 		rest = "and holds a record from " + Format(w.held) + " until a later one arrives or it is idle"
 	}
 
-	return fmt.Sprintf("in %s, partition %d of topic %s %s, %s", w.Application, w.partition, w.Topic, at, rest)
+	return fmt.Sprintf("%s, whose partition %d of topic %s %s, %s", w.Application, w.partition, w.Topic, at, rest)
 }
 
 // writers is how far the writers of a topic have got.

@@ -104,7 +104,8 @@ func (t *Task) Connect() {
 	for _, in := range t.inputs {
 		for _, r := range in.rule.lookups {
 			if i := slices.IndexFunc(t.inputs, func(table *Input) bool { return table.Topic == r.topic }); i >= 0 {
-				in.lookups = append(in.lookups, lookup{r.Lookup, t.inputs[i], holdersOfRecords(t.holdersOf(r.tables...))})
+				holders := holdersOfRecords(t.holdersOf(r.tables...))
+				in.lookups = append(in.lookups, lookup{r.Lookup, t.inputs[i], holders, len(r.tables) == 0})
 			}
 		}
 
@@ -142,7 +143,9 @@ func (t *Task) connectClock(c *Clock) {
 		}
 	}
 
-	c.holders = slices.DeleteFunc(t.holdersOf(c.operator), func(other *Clock) bool { return other.operator == c.operator })
+	c.holders = slices.DeleteFunc(t.holdersOf(c.operator), func(other *Clock) bool {
+		return other.operator == c.operator || c.Impatient && !other.Impatient
+	})
 	t.limited = t.limited || len(c.holders) > 0
 }
 

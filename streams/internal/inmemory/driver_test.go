@@ -317,6 +317,9 @@ func (d *driver) judge() error {
 		}
 		delete(d.warnings, "streams_table_ahead")
 	}
+	if d.UnorderedKeys() {
+		delete(d.warnings, "streams_updates_unordered")
+	}
 	if len(d.warnings) > 0 {
 		return errors.Join(wrong, fmt.Errorf("it warns of %v", slices.Sorted(maps.Keys(d.warnings))))
 	}

@@ -42,6 +42,8 @@ type Node struct {
 	JoinsTables bool
 	// Lookup is set if the node looks up the records of its first parent in the tables of the others.
 	Lookup *Lookup
+	// InStep says that the task's other inputs wait for the writers of those that reach the node.
+	InStep bool
 	// Holds says that it keeps records or results, and passes them on after later ones. Its clock then needs a Hold.
 	Holds bool
 

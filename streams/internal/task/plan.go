@@ -46,7 +46,7 @@ func (t *Topology) application() *eventtime.Application {
 }
 
 func (t *Topology) operator(sub *Subtopology, node *Node) eventtime.Operator {
-	op := eventtime.Operator{Stage: sub.ID, Holds: node.Holds, Lookup: node.Lookup}
+	op := eventtime.Operator{Stage: sub.ID, Holds: node.Holds, InStep: node.InStep, Lookup: node.Lookup}
 	for _, parent := range node.Parents {
 		op.Parents = append(op.Parents, parent.index)
 	}

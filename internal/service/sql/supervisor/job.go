@@ -121,13 +121,14 @@ func (j *job) state() engine.QueryState {
 		s.Lag += task.Lag
 		s.Stall = cmp.Or(s.Stall, task.Stall)
 	}
-	s.Waits = waitsOf(tasks)
+	s.Waits = client.Map(waitsOf(tasks), j.nameQueries)
+	s.Stall = j.nameQueries(s.Stall)
 
 	if s.State == engine.QueryError && s.Lag == 0 { // it may have no tasks to ask
 		s.Lag = f.lag
 	}
 	for _, w := range j.warnings(a) {
-		s.Warnings = append(s.Warnings, exec.Advice(w))
+		s.Warnings = append(s.Warnings, j.nameQueries(exec.Advice(w)))
 	}
 	return s
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/streams"
+	"strings"
 )
 
 // writers are the queries whose results other queries read. A reader's time waits for the slowest task of its writers, because a
@@ -12,6 +13,8 @@ type writers struct {
 	// apps never run. They only describe the queries.
 	apps       []*streams.App
 	byRevision map[revision]*streams.App
+	// names turns the applications in a message into queries.
+	names *strings.Replacer
 }
 
 type revision struct {
@@ -30,6 +33,7 @@ func (s *Supervisor) updateWriters(c *catalog.Catalog) {
 
 	before := s.writers.Load()
 	now := &writers{byRevision: map[revision]*streams.App{}}
+	var names []string
 	for _, q := range c.Queries {
 		if !isRead[q.Plan.Sink.Topic] {
 			continue
@@ -42,7 +46,15 @@ func (s *Supervisor) updateWriters(c *catalog.Catalog) {
 		}
 		now.byRevision[id] = app
 		now.apps = append(now.apps, app)
+
+		name := "query " + q.ID
+		if q.Paused {
+			name = "the paused " + name
+		}
+		names = append(names, q.Application+",", name+",")
 	}
+
+	now.names = strings.NewReplacer(names...)
 	s.writers.Store(now)
 }
 
@@ -65,6 +77,15 @@ func (s *Supervisor) describe(q *catalog.Query) (_ *streams.App, err error) {
 		return nil, err
 	}
 	return streams.New(b, streams.Config{ApplicationID: q.Application, Brokers: s.o.Client.Brokers, InMemory: true})
+}
+
+// nameQueries returns a message of the job with the ids of queries in place of their applications.
+func (j *job) nameQueries(message string) string {
+	message = strings.ReplaceAll(message, j.query.Application+",", "this query,")
+	if names := j.writers.Load().names; names != nil {
+		message = names.Replace(message)
+	}
+	return message
 }
 
 func (s *Supervisor) upstream() []*streams.App { return s.writers.Load().apps }

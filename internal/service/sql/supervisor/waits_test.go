@@ -14,6 +14,7 @@ func TestOnlyTasksThatWaitAreNamed(t *testing.T) {
 		{ID: "0_1", State: "standby", Restoring: 3},
 		{ID: "0_2", State: "restoring", Restoring: 7},
 		{ID: "1_0", State: "running", HeldBy: "task 0_2"},
+		{ID: "1_2", State: "running", HeldBy: "task 0_2"},
 		{ID: "1_1", State: "running", HeldBy: "task 0_0", Bound: time.UnixMilli(60_000)},
 	}
 	want := []string{
@@ -25,7 +26,7 @@ func TestOnlyTasksThatWaitAreNamed(t *testing.T) {
 	if got := waitsOf(tasks); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := waitsOf(slices.Repeat(tasks, 3)); len(got) != maxWaits+1 || got[maxWaits] != "4 more tasks wait too" {
+	if got := waitsOf(slices.Repeat(tasks, 7)); len(got) != maxWaits+1 || got[maxWaits] != "4 more tasks wait too" {
 		t.Errorf("got %q", got)
 	}
 }

@@ -135,6 +135,7 @@ func (g *generator) disarrange(in *input) {
 		case "key":
 			slices.SortStableFunc(records, func(a, b record) int { return cmp.Compare(a.key, b.key) })
 		case "any":
+			g.unorderedKeys = true
 			g.Shuffle(len(records), func(i, j int) { records[i], records[j] = records[j], records[i] })
 		}
 	}

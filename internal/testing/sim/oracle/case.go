@@ -79,6 +79,9 @@ func (c *Case) Phases() (others, tables [phases][]*kgo.Record) {
 // OlderThanTable reports whether events are older than a whole table, which must be reported.
 func (c *Case) OlderThanTable() bool { return c.program.olderThanTable }
 
+// UnorderedKeys reports whether the updates of a key may be out of time order, which is reported too.
+func (c *Case) UnorderedKeys() bool { return c.program.unorderedKeys }
+
 // Check returns how the records of Output differ from the batch's answer, or nil.
 func (c *Case) Check(written []*kgo.Record) error {
 	var records []record

@@ -215,6 +215,8 @@ type program struct {
 	asOfTables     map[string]bool
 	tableLag       time.Duration
 	olderThanTable bool
+	// unorderedKeys says that the updates of a key in such a table may be out of time order.
+	unorderedKeys bool
 	// hasWatermarks says that its sources have some, and idles that the wall clock closes windows.
 	hasWatermarks, idles bool
 	fromEnd              bool
