@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -265,9 +264,10 @@ func (j *joinedTables) update(r *kgo.Record) error {
 	return j.runner.Process(r)
 }
 
-// lowestTime returns the time that all partitions of the tables have reached. It is only valid with a grace period.
+// lowestTime returns the time that all partitions of the tables have reached. An update from the future proves only the present.
+// It is only valid with a grace period.
 func (j *joinedTables) lowestTime() int64 {
-	lowest := int64(math.MaxInt64)
+	lowest := time.Now().UnixMilli()
 	for _, table := range j.tables {
 		for _, partition := range table.partitions {
 			lowest = min(lowest, partition.time)

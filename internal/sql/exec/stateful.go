@@ -2,10 +2,8 @@ package exec
 
 import (
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
@@ -187,7 +185,7 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 		}
 		inputs = inputs.Repartition(options...)
 	}
-	if keepsVersions && s.MixesTimes() && !slices.ContainsFunc(op.Functions(), followsOffsets) {
+	if keepsVersions && s.MixesTimes() && !op.FollowsOffsets() {
 		inputs = inTimeOrder(s, inputs)
 	}
 	groups := inputs.GroupByKey(keys)
@@ -231,12 +229,6 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 // inTimeOrder sorts the input of a step, so that its result passes through the rows of each time.
 func inTimeOrder(s *plan.Step, in stream) stream {
 	return in.InTimeOrder(streams.As(s.Name+"-order"), streams.Keys(keysOf(plan.Partitioning{})), streams.Values(rowsOf(0)))
-}
-
-// followsOffsets reports whether an aggregate function keeps the order in which its rows were written.
-func followsOffsets(call *check.Expr) bool {
-	name := call.Name
-	return strings.HasSuffix(name, "_BY_OFFSET") || strings.HasPrefix(name, "COLLECT_") || strings.HasSuffix(name, "_AGG")
 }
 
 // results turns the states of an aggregation into rows, and applies HAVING.

@@ -3,8 +3,10 @@ package plan
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
@@ -20,18 +22,25 @@ func (p *Plan) LosesVersions() bool {
 	return p.isKnown() && !p.KeepsVersions() && p.hasVersionedSteps()
 }
 
-// ReordersUpdates reports whether the query computes its table from others through a repartition topic. It may then apply their
-// updates out of time order, even if it KeepsVersions.
+// ReordersUpdates reports whether the query may apply its input out of time order, even if it KeepsVersions.
 func (p *Plan) ReordersUpdates() (reorders bool) {
 	p.Root.Walk(func(s *Step) {
 		switch op := s.Op.(type) {
 		case *Aggregate:
-			reorders = reorders || len(s.Inputs) > 0 && s.Inputs[0].Table
+			reorders = reorders || len(s.Inputs) > 0 && s.Inputs[0].Table || op.FollowsOffsets() && s.MixesTimes()
 		case *KeyJoin:
 			reorders = reorders || op.ForeignKey != nil
 		}
 	})
 	return reorders
+}
+
+// FollowsOffsets reports whether one of the functions keeps the order in which its rows were written, so they must not be sorted.
+func (a *Aggregate) FollowsOffsets() bool {
+	return slices.ContainsFunc(a.Functions(), func(call *check.Expr) bool {
+		name := call.Name
+		return strings.HasSuffix(name, "_BY_OFFSET") || strings.HasPrefix(name, "COLLECT_") || strings.HasSuffix(name, "_AGG")
+	})
 }
 
 func (p *Plan) isKnown() bool {

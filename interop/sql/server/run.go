@@ -180,9 +180,22 @@ func (r *run) query(query, accept string) error {
 // writeInputs returns when the persistent queries have processed them.
 func (r *run) writeInputs() error {
 	inputs, err := r.fixture.InputRecords(r.ctx)
-	for _, input := range inputs {
+	for i, input := range inputs {
+		// A running query may fetch two topics in any order, and the cases expect each update of a join.
+		if i > 0 && input.Topic != inputs[i-1].Topic && err == nil {
+			err = r.awaitQueries()
+		}
 		err = cmp.Or(err, r.cluster.Produce(r.ctx, input))
 	}
+
+	if err != nil {
+		return err
+	}
+	return r.awaitQueries()
+}
+
+// awaitQueries returns when the persistent queries have processed their input.
+func (r *run) awaitQueries() (err error) {
 	// What one query writes may be the input of another, so two looks in a row must find the same offsets.
 	for before := "unknown"; err == nil; {
 		var now string
