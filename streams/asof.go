@@ -20,9 +20,9 @@ func AsOf() Option { return Option{"AsOf", func(o *options) { o.asOf = true }} }
 // InStep makes a table that is computed from other tables pass through its rows of each time, so that a stream can join it with
 // [AsOf]. Without it, the order of reading decides which rows exist in between, and such a join warns.
 //
-// With ToTable or FromTable, the task's other inputs wait until the table's writers have passed their next record. Give it to both
-// sides of a join of tables. With GroupTableBy, the changes are sorted behind the repartition topic, as by [Stream.InTimeOrder]. An
-// entry may then be subtracted before it is added, so the aggregate must not depend on their order.
+// With ToTable or FromTable, the task's other inputs wait until the table's writers have passed their next record. Give it to
+// both sides of a join of tables. With GroupTableBy, the changes are sorted behind the repartition topic, as by
+// [Stream.InTimeOrder]. An entry may then be subtracted before it is added, so the aggregate must not depend on their order.
 func InStep() Option { return Option{"InStep", func(o *options) { o.inStep = true }} }
 
 // streamDisorder is how long, in ms, a table keeps a replaced value after its streams have passed it, on top of their grace
@@ -82,7 +82,8 @@ func addAsOfTable(b *Builder, table *typedStore, node *task.Node) (*asOfTable, *
 // addStream makes the table keep the values that a lookup needs. The result opens a function for the time of each record.
 func (a *asOfTable) addStream(lookup *task.Node) func(*task.Task) func(time int64) {
 	name := a.name
-	if a.streams++; a.streams > 1 {
+	a.streams++
+	if a.streams > 1 {
 		name = fmt.Sprint(name, "-", a.streams)
 	}
 

@@ -11,7 +11,8 @@ const adviceForLaterRows = "to join as of each record's time, " +
 
 // Why a record does not meet the row of its time.
 const (
-	earlyRecord    = "records were joined with later rows of a table, because they are older than all its rows; " + adviceForLaterRows
+	earlyRecord = "records were joined with later rows of a table, because they are older than all its rows; " +
+		adviceForLaterRows
 	missedFirstRow = "records have met no row of a table, because they are older than all its rows; " + adviceForLaterRows
 	expiredRow     = "records may have met later rows of a table, because they are far older than the records before them; " +
 		"give the join a grace period that covers their disorder"
@@ -40,7 +41,8 @@ func (h *history) reportDisorder(time, replaced int64) {
 		"write the updates of each key in time order"
 
 	h.task.Doubt("streams_updates_unordered", message, func(record string) string {
-		return fmt.Sprintf("%s is from %s, and replaces a row from %s", record, eventtime.Format(time), eventtime.Format(replaced))
+		return fmt.Sprintf("%s is from %s, and replaces a row from %s", record, eventtime.Format(time),
+			eventtime.Format(replaced))
 	})
 }
 

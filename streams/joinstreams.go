@@ -123,7 +123,11 @@ func joinStreams(left, right stream, w JoinWindow, operator string, how joining,
 					store:     task.StoreOf(t, unmatched),
 					checkFrom: t.NewRegister(out.node, name+"/unmatched"),
 				}
-				j.clock.Hold = task.Hold{Delay: max(before, after) + grace, Oldest: j.unmatched.first, Refresh: j.unmatched.refresh}
+				j.clock.Hold = task.Hold{
+					Delay:   max(before, after) + grace,
+					Oldest:  j.unmatched.first,
+					Refresh: j.unmatched.refresh,
+				}
 				if j.clock.IsStreamTime() {
 					j.clock.Hold.Delay *= 2 // a record may wait that long again for the next scan; see emitClosed
 				}

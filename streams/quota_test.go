@@ -77,7 +77,8 @@ func TestAnApplicationGoesOnAtTheRateOfItsQuota(t *testing.T) {
 				got, want := b.committedInput(), int(c.share*float64(c.rate*seconds/quotaRecordBytes))
 				restarts := strings.Count(b.log.String(), "streams_session_restarted")
 				if got < want || restarts > c.restarts {
-					b.Errorf("it has committed %d of at least %d records, and restarted %d times:\n%s", got, want, restarts, b.log)
+					b.Errorf("it has committed %d of at least %d records, and restarted %d times:\n%s", got, want, restarts,
+						b.log)
 				}
 
 				b.awaitWarning("streams_throttled", "quota")

@@ -7,14 +7,15 @@ import (
 	"github.com/klamm/klamm/streams/internal/state"
 )
 
-// replacedLayout orders the replaced values by their key and the time of their replacement, and has an index by that time alone. An
-// entry's timestamp is the time of the value itself.
+// replacedLayout orders the replaced values by their key and the time of their replacement, and has an index by that time alone.
+// An entry's timestamp is the time of the value itself.
 var replacedLayout = windowLayout{idSize: 8, segment: math.MaxInt64, indexed: true}
 
-// replacedValues are the values that a table has replaced, and that a stream may still need. Those of a key do not overlap in time.
+// replacedValues are the values that a table has replaced, and that a stream may still need. Those of a key do not overlap in
+// time.
 type replacedValues struct {
 	store *openStore
-	// last is the time of the latest replacement, and expired that of the latest one whose value is gone.
+	// last is the time of the latest replacement. The values that were replaced up to expired may be gone.
 	last, expired *int64
 	due           int64 // no replacement in the store is older
 }

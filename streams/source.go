@@ -76,7 +76,8 @@ func FromTable[K, V any](b *Builder, topic string, opts ...Option) Table[K, V] {
 }
 
 func fromTable(b *Builder, topic string, keys, values *refSerde, opts []Option) *table {
-	o := parseOptions(b, "FromTable", opts, "As", "Keys", "Values", "Timestamps", "Watermarks", "Versioned", "AsOf", "InStep", "Prune")
+	o := parseOptions(b, "FromTable", opts, "As", "Keys", "Values", "Timestamps", "Watermarks", "Versioned", "AsOf", "InStep",
+		"Prune")
 	if o.name == "" {
 		o.name = topic + "-table"
 	}

@@ -129,7 +129,8 @@ func TestAnUnmatchedRecordInAQuietPartitionHoldsLaterWindowsAndSaysSo(t *testing
 		b.writeEvents("in", 1, 1, 600, allKey)
 
 		builder := streams.NewBuilder()
-		joined := streams.LeftJoinStreams(streams.From[string, string](builder, "in"), streams.From[string, string](builder, "payments"),
+		joined := streams.LeftJoinStreams(streams.From[string, string](builder, "in"),
+			streams.From[string, string](builder, "payments"),
 			streams.JoinWindow{After: time.Second}, func(_, order string, _ *string) string { return order })
 		writeCounts(countMinutes(joined, "minutes"))
 		b.start(builder)

@@ -63,7 +63,9 @@ func AggregateWindows[K, V, A any](g GroupedWindows[K, V], add func(key K, value
 	o := parseOptions(g.core.grouped.stream.b, "AggregateWindows", opts,
 		"As", "Keys", "Values", "Initial", "Cached", "MergeSessions")
 	initial, merge := initialOf[A](o), mergerOf[K, A](o, g.core.windows)
-	newCache := inlineCache(initial, func(key, value ref, aggregate A) A { return add(deref[K](key), deref[V](value), aggregate) })
+	newCache := inlineCache(initial, func(key, value ref, aggregate A) A {
+		return add(deref[K](key), deref[V](value), aggregate)
+	})
 	return Table[Windowed[K], A]{core: aggregateWindows(g.core, o, folding(initial, add), merge, newCache)}
 }
 

@@ -322,7 +322,9 @@ func (a *cachingAggregator[A]) addToCachedHopping(key []byte, r record, start in
 }
 
 func (c *windowCache[A]) addStart(start int64, k *cachedKey[A]) {
-	i, found := slices.BinarySearchFunc(c.starts, start, func(s cachedStart[A], start int64) int { return cmp.Compare(s.start, start) })
+	i, found := slices.BinarySearchFunc(c.starts, start, func(s cachedStart[A], start int64) int {
+		return cmp.Compare(s.start, start)
+	})
 	if !found {
 		c.starts = slices.Insert(c.starts, i, cachedStart[A]{start: start})
 	}

@@ -75,7 +75,8 @@ func TestAJoinChangesOnlyTheQueriesThatLeadToItsTable(t *testing.T) {
 
 	runAll(t, s, joinSums)
 	after := queryOf(s, "SUMS")
-	if !after.Plan.KeepsVersions() || after.Revision == before.Revision || after.Application != before.Application || !after.Paused {
+	if !after.Plan.KeepsVersions() || after.Revision == before.Revision || after.Application != before.Application ||
+		!after.Paused {
 		t.Errorf("the writer is %s", jsonOf(t, after))
 	}
 	if queryOf(s, "OTHERS").Plan.KeepsVersions() {

@@ -50,7 +50,8 @@ func TestTheGroupsOfATableDependOnlyOnItsPresentRows(t *testing.T) {
 
 func TestOnlyARowOfATableCanLackItsGroup(t *testing.T) {
 	for _, where := range []string{"", "WHERE price > 0"} {
-		r := run(t, priceTable+"CREATE TABLE o AS SELECT shop, COUNT(*) n FROM s "+where+" GROUP BY shop", exec.TopicLimits{}, nil)
+		r := run(t, priceTable+"CREATE TABLE o AS SELECT shop, COUNT(*) n FROM s "+where+" GROUP BY shop", exec.TopicLimits{},
+			nil)
 		for _, value := range []string{`{"shop": "a", "price": 1}`, "", "", `{"price": 1}`, ""} {
 			r.send(1, "k", value)
 		}

@@ -1,4 +1,5 @@
-// Package explain is klamm explain, which says in a sentence why a partition, group, transaction or query does not move, and what to do.
+// Package explain is klamm explain, which says in a sentence why a partition, group, transaction or query does not move, and what
+// to do.
 package explain
 
 import (
@@ -18,7 +19,8 @@ import (
 // Command returns klamm explain.
 func Command(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "explain [partition|group|txn|query] NAME", Short: "Say why a partition, group, transaction or query does not move, and what to do",
+		Use:   "explain [partition|group|txn|query] NAME",
+		Short: "Say why a partition, group, transaction or query does not move, and what to do",
 		Long: "Say why a partition, group, transaction or query does not move, and what to do: who holds up the readers of\ncommitted records, which member reads nothing, who holds the records of a share group, which task nobody runs,\nwhich replica lags, why there is no leader, why a SQL query has failed or what it waits for.\n\n" +
 			"NAME is a topic, a partition such as orders:3, a group of any type, a transactional id or the id of a query.\nWithout the word before it, whatever has that name is explained. The exit code is 6 if something is stuck.\n" +
 			"For a query, it asks the SQL server in KLAMM_SQL_SERVER, or that of a node on this machine.",

@@ -41,8 +41,8 @@ type Options struct {
 	Connect func(...kgo.Opt) (*kgo.Client, error)
 	// TransactionalID is empty for a writer without transactions.
 	TransactionalID string
-	// Timeout is how long a batch is repeated, and how long the brokers let a transaction stay open. Without transactions, 0 means
-	// no limit.
+	// Timeout is how long a batch is repeated, and how long the brokers let a transaction stay open. Without transactions, 0
+	// means no limit.
 	Timeout time.Duration
 	// BufferBytes limits the records that are not yet acknowledged; 0 means 16 MiB, the most. A larger record is sent alone.
 	BufferBytes int

@@ -173,7 +173,12 @@ func (c *cluster) sell(first, last int) {
 		value := fmt.Appendf(nil, `{"item":"a","n":%d}`, n)
 		key := fmt.Append(nil, n)
 		sales = append(sales, &kgo.Record{Topic: "sales", Partition: int32(n % 2), Key: key, Value: value, Timestamp: at})
-		checks = append(checks, &kgo.Record{Topic: "checks", Key: []byte("a"), Value: fmt.Appendf(nil, `{"n":%d}`, n), Timestamp: at})
+		checks = append(checks, &kgo.Record{
+			Topic:     "checks",
+			Key:       []byte("a"),
+			Value:     fmt.Appendf(nil, `{"n":%d}`, n),
+			Timestamp: at,
+		})
 	}
 
 	c.must(cl.ProduceSync(c.t.Context(), sales...).FirstErr())
@@ -216,7 +221,8 @@ func TestAJoinGetsEachVersionOfATableThatQueriesWrite(t *testing.T) {
 		},
 		"aggregate of a table": {
 			`CREATE TABLE parts WITH (key_format='JSON') AS SELECT item, n % 7 AS part, COUNT(*) AS n FROM sales GROUP BY item, n % 7;
-				CREATE TABLE sold WITH (key_format='KAFKA') AS SELECT item, CAST(SUM(n) AS INT) AS n FROM parts GROUP BY item; PAUSE ALL;`,
+				CREATE TABLE sold WITH (key_format='KAFKA') AS SELECT item,
+					CAST(SUM(n) AS INT) AS n FROM parts GROUP BY item; PAUSE ALL;`,
 			joinSold + "RESUME ALL;",
 		},
 		"join of tables": {
@@ -227,7 +233,8 @@ func TestAJoinGetsEachVersionOfATableThatQueriesWrite(t *testing.T) {
 			joinSold + "RESUME ALL;",
 		},
 		"stream": {
-			"CREATE STREAM moved WITH (kafka_topic='SOLD') AS SELECT item, n FROM sales PARTITION BY item;" + declareSold + "PAUSE ALL;",
+			"CREATE STREAM moved WITH (kafka_topic='SOLD') AS SELECT item, n FROM sales PARTITION BY item;" + declareSold +
+				"PAUSE ALL;",
 			joinSold + "RESUME ALL;",
 		},
 		"ranking": {
@@ -260,7 +267,12 @@ func (c *cluster) writeSold(topic string, numbers []int, partitions int) {
 
 	var rows []*kgo.Record
 	for i, n := range numbers {
-		row := &kgo.Record{Topic: topic, Partition: int32(i % partitions), Key: []byte("a"), Value: fmt.Appendf(nil, `{"n":%d}`, n)}
+		row := &kgo.Record{
+			Topic:     topic,
+			Partition: int32(i % partitions),
+			Key:       []byte("a"),
+			Value:     fmt.Appendf(nil, `{"n":%d}`, n),
+		}
 		row.Timestamp = time.UnixMilli(int64(n) * 10)
 		rows = append(rows, row)
 	}
@@ -304,7 +316,8 @@ func TestAReplacementMayAddAGracePeriodAndAnIdleTimeout(t *testing.T) {
 	const create = "CREATE OR REPLACE STREAM priced AS SELECT o.item, price FROM orders o JOIN prices p %s ON o.item = p.item %s;"
 
 	s := newCluster(t).start()
-	s.run(earliest + joinSources + fmt.Sprintf(create, "", "") + fmt.Sprintf(create, "GRACE PERIOD 10 MILLISECONDS", "EMIT CHANGES IDLE AFTER 1 MINUTE"))
+	s.run(earliest + joinSources + fmt.Sprintf(create, "", "") + fmt.Sprintf(create, "GRACE PERIOD 10 MILLISECONDS",
+		"EMIT CHANGES IDLE AFTER 1 MINUTE"))
 	s.run("INSERT INTO prices (ROWTIME, item, price) VALUES (1, 'a', 7); INSERT INTO orders (ROWTIME, id, item) VALUES (2, 1, 'a');")
 	s.want(s.changes("SELECT price FROM priced", 1), "[7]")
 }
@@ -400,7 +413,8 @@ func TestAJoinLeavesTheQueryOfAnotherUserAlone(t *testing.T) {
 	alice, bob := s.as("alice"), s.as("bob")
 
 	const sold = "TABLE sold WITH (kafka_topic='alice-sold') AS SELECT item, COUNT(*) AS n FROM sales GROUP BY item;"
-	alice.run("CREATE STREAM sales (item STRING) WITH (kafka_topic='alice-sales', partitions=1, value_format='JSON'); CREATE " + sold)
+	alice.run("CREATE STREAM sales (item STRING) WITH (kafka_topic='alice-sales', partitions=1, value_format='JSON'); CREATE " +
+		sold)
 
 	const join = " AS SELECT c.item, t.n FROM checks c JOIN sold t ON c.item = t.item;"
 	bob.run("CREATE STREAM checks (item STRING KEY, id INT) WITH (kafka_topic='bob-checks', partitions=1, value_format='JSON');")

@@ -97,7 +97,8 @@ func (x *execution) warnAboutVersions(p *plan.Plan) {
 const keepVersions = settings.KeepVersions + "=true"
 
 func outdatedRows(table *plan.Source) string {
-	return fmt.Sprintf("rows may meet outdated rows of %s, because a query that leads to it merges or reorders updates", table.Noun())
+	return fmt.Sprintf("rows may meet outdated rows of %s, because a query that leads to it merges or reorders updates",
+		table.Noun())
 }
 
 // writersBehind returns the queries that lead to a table.

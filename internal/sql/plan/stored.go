@@ -115,7 +115,8 @@ func storeOperator(op Operator) (storedStep, bool) {
 			Ordered:     op.Ordered,
 		}, true
 	case *KeyJoin:
-		return storedStep{Op: "JOIN", Kind: op.Kind, Exprs: op.ForeignKey, Within: op.Within, AsOf: op.AsOf, Grace: op.Grace}, true
+		return storedStep{Op: "JOIN", Kind: op.Kind, Exprs: op.ForeignKey, Within: op.Within, AsOf: op.AsOf, Grace: op.Grace},
+			true
 	case *Aggregate:
 		needsAllRows := func(c AggregateCall) bool { return c.Filter != nil || c.OrderBy != nil }
 		return storedStep{

@@ -55,8 +55,8 @@ type Hold struct {
 	Refresh func()
 }
 
-// NewClock adds a clock for an operator. name must be unique in the task and stable, like the name of a store. onAdvance is called
-// whenever the task moves the clock, with its previous time. Observe does not call it.
+// NewClock adds a clock for an operator. name must be unique in the task and stable, like the name of a store. onAdvance is
+// called whenever the task moves the clock, with its previous time. Observe does not call it.
 func (t *Task) NewClock(operator int, name string, kind Kind, onAdvance func(before int64)) *Clock {
 	c := &Clock{
 		Now:       NoTime,

@@ -1,7 +1,7 @@
 // Package eventtime decides which record a task processes next, and how far its clocks may move. It is a machine: it has no
 // goroutine, clock or I/O, so the engine, package streamstest and the seeded driver all run the same code.
 //
-//   - A [Plan] works out once who waits for whom.
+//   - A [Plan] works out once which inputs and clocks wait for which writers.
 //   - Each [Input] has a frontier: a queue of offsets, and what is proved once the task has reached each.
 //   - A [Poller] turns the writers' committed offsets into such proofs, and a [Sent] does so for the commits of its own thread.
 //   - [Task.Next] returns an input, or a named [Wait].

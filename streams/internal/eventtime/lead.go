@@ -62,8 +62,8 @@ func (p *Poller) checkLead(now int64, t *Task, tasks []*Task) {
 // findInput returns nil if none of the tasks reads a partition.
 func findInput(tasks []*Task, topic string, partition int32) *Input {
 	for _, t := range tasks {
-		if i := slices.IndexFunc(t.inputs, func(in *Input) bool { return in.Topic == topic }); i >= 0 && t.o.Partition == partition {
-			return t.inputs[i]
+		if t.o.Partition == partition && t.input(topic) != nil {
+			return t.input(topic)
 		}
 	}
 	return nil

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Plan says who waits for whom in an application. It does not change, so any goroutine may use it.
+// Plan says what each input of an application waits for. It does not change, so any goroutine may use it.
 //
 // No wait can deadlock. A topic whose records can come back to it has no writers to wait for. An input whose writers depend on
 // its own task holds back only the clocks that its records reach, and no stream waits for those writers. An input that has to

@@ -63,11 +63,23 @@ func (p *Poller) delay(tasks []*Task) (delay int64, needed bool) {
 		if t.wait == WaitTable {
 			delay = min(delay, max(p.interval/5, minPollDelay))
 		}
-		if t.newest > p.last.poll || t.wait == WaitGrace && t.awaited.Grace < 10*MaxPollDelay || t.wait == WaitTable && t.waiting.arrived() == never {
+		if t.expectsNews(p.last.poll) {
 			repeats = 0
 		}
 	}
 	return min(max(delay, 1)<<min(repeats/2, 10), MaxPollDelay), needed
+}
+
+// expectsNews reports whether the poll after one may help the task even if it finds the same: records have arrived since, or a
+// short grace period runs.
+func (t *Task) expectsNews(lastPoll int64) bool {
+	switch t.wait {
+	case WaitTable:
+		return t.waiting.arrived() == never
+	case WaitGrace:
+		return t.awaited.Grace < 10*MaxPollDelay
+	}
+	return t.newest > lastPoll
 }
 
 // needsProofs reports whether the task has something to learn about its inputs.

@@ -14,7 +14,7 @@ type Sent struct {
 	partitions  []spans
 }
 
-// spans are those of a partition, which follow each other without gaps.
+// spans has the spans of a partition. They follow each other without gaps.
 type spans struct {
 	all []span
 	end int64 // the offset after the last one
@@ -85,12 +85,10 @@ func (s *Sent) reached(tasks []*Task, partitions map[string]int32) (reached int6
 	for _, f := range plan.feeders[s.Topic] {
 		var here int32
 		for _, t := range tasks {
-			for _, in := range t.inputs {
-				if in.Topic == f.Topic {
-					here++
-					p := t.progress(in)
-					reached = min(reached, p.Time-p.InnerDelay, t.held(in, s.Topic))
-				}
+			if in := t.input(f.Topic); in != nil {
+				here++
+				p := t.progress(in)
+				reached = min(reached, p.Time-p.InnerDelay)
 			}
 		}
 

@@ -103,9 +103,9 @@ func (t *Task) Connect() {
 
 	for _, in := range t.inputs {
 		for _, r := range in.rule.lookups {
-			if i := slices.IndexFunc(t.inputs, func(table *Input) bool { return table.Topic == r.topic }); i >= 0 {
+			if table := t.input(r.topic); table != nil {
 				holders := holdersOfRecords(t.holdersOf(r.tables...))
-				in.lookups = append(in.lookups, lookup{r.Lookup, t.inputs[i], holders, len(r.tables) == 0})
+				in.lookups = append(in.lookups, lookup{r.Lookup, table, holders, len(r.tables) == 0})
 			}
 		}
 
@@ -150,6 +150,14 @@ func (t *Task) connectClock(c *Clock) {
 }
 
 func isAhead(in *Input) bool { return in.rule.ahead }
+
+// input returns nil if the task has no partition of a topic.
+func (t *Task) input(topic string) *Input {
+	if i := slices.IndexFunc(t.inputs, func(in *Input) bool { return in.Topic == topic }); i >= 0 {
+		return t.inputs[i]
+	}
+	return nil
+}
 
 // inputsOf returns the inputs whose records reach some operators.
 func (t *Task) inputsOf(operators ...int) []*Input {

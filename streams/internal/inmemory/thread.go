@@ -64,7 +64,8 @@ func (t *Thread) startTasks(ids []task.ID) error {
 
 	for _, id := range ids {
 		for _, store := range topology.Subtopologies[id.Subtopology].Stores {
-			if err := t.restore(store, id.Partition, t.cluster.Topic(topology.Changelog(store)).Partitions[id.Partition]); err != nil {
+			changelog := t.cluster.Topic(topology.Changelog(store))
+			if err := t.restore(store, id.Partition, changelog.Partitions[id.Partition]); err != nil {
 				return err
 			}
 		}

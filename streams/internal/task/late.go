@@ -60,7 +60,8 @@ func (t *Task) Late(c *Clock, timestamp int64) {
 	t.Env.OnLate(late)
 }
 
-// Doubt reports that the result of the current record may be wrong. The message must be constant. facts gets a name for the record.
+// Doubt reports that the result of the current record may be wrong. The message must be constant. facts gets a name for the
+// record.
 func (t *Task) Doubt(event, message string, facts func(record string) string) {
 	if t.Env.OnDoubt == nil {
 		return

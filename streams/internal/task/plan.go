@@ -6,7 +6,7 @@ import (
 	"github.com/klamm/klamm/streams/internal/eventtime"
 )
 
-// Plan returns who waits for whom in the topology. others are applications that may write its sources.
+// Plan returns what each input of the topology waits for. others are applications that may write its sources.
 func (t *Topology) Plan(sizes Sizes, others []*Topology) *eventtime.Plan {
 	var applications []*eventtime.Application
 	for _, other := range others {

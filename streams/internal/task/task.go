@@ -38,7 +38,7 @@ type Env struct {
 	// gets the other records with their times, and may be nil.
 	MaxTimeAhead int64
 	OnTimeAhead  func(id RecordID, timestamp int64)
-	// Plan says who waits for whom.
+	// Plan says what each input waits for.
 	Plan *eventtime.Plan
 	// Bounded says that the tasks will be finished.
 	Bounded bool

@@ -19,7 +19,9 @@ import (
 // open has a client of its own connect and log in to the broker, and keeps that connection when the client is closed.
 func (p *Pipe) open(ctx context.Context) error {
 	var chosen atomic.Pointer[claimable]
-	cl, err := p.Config.Connect(ctx, client.WrapConns(func(conn net.Conn) net.Conn { return &claimable{Conn: conn, chosen: &chosen} }))
+	cl, err := p.Config.Connect(ctx, client.WrapConns(func(conn net.Conn) net.Conn {
+		return &claimable{Conn: conn, chosen: &chosen}
+	}))
 	if err != nil {
 		return err
 	}

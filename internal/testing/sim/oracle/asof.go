@@ -147,15 +147,16 @@ func (g *topologyGenerator) runningSums(in *input) (flow[table], []record) {
 	name, partitions := g.step("runningSums(%d)", len(in.phases[0])), g.partitions
 	g.repartitioned = true
 	build := func(b *streams.Builder) table {
-		moved := streams.SelectKey(streams.From[string, row](b, in.topic), keyOf).Repartition(streams.As(name), streams.Partitions(partitions))
+		moved := streams.SelectKey(streams.From[string, row](b, in.topic), keyOf).Repartition(streams.As(name),
+			streams.Partitions(partitions))
 		sums := streams.Aggregate(moved.InTimeOrder(streams.As(name+"-order")).GroupByKey(), addTo, streams.As(name+"-sums"))
 		return sums.ToStream().ToTable(streams.As(name+"-table"), streams.AsOf())
 	}
 	return flow[table]{build: build}, sumsSoFar(rekeyed(in.all(), keyOf))
 }
 
-// asEvents turns the updates of a table into events, with any number of partitions. It returns how to give them new keys. Those up
-// to the total lastKept keep theirs, so that a table of them has each key from the start.
+// asEvents turns the updates of a table into events, with any number of partitions. It returns how to give them new keys. Those
+// up to the total lastKept keep theirs, so that a table of them has each key from the start.
 func (g *generator) asEvents(in *input) (keyOf func(string, row) string, lastKept int64) {
 	for phase, records := range in.phases {
 		in.phases[phase] = slices.DeleteFunc(records, func(r record) bool { return r.deleted })

@@ -68,7 +68,13 @@ func (c *Case) Phases() (others, tables [phases][]*kgo.Record) {
 		for phase, records := range in.phases {
 			for _, r := range records {
 				value, _ := r.encode() // it has nothing that JSON cannot hold
-				raw := &kgo.Record{Topic: in.topic, Partition: -1, Key: []byte(r.key), Value: value, Timestamp: time.UnixMilli(r.time)}
+				raw := &kgo.Record{
+					Topic:     in.topic,
+					Partition: -1,
+					Key:       []byte(r.key),
+					Value:     value,
+					Timestamp: time.UnixMilli(r.time),
+				}
 				to[phase] = append(to[phase], raw)
 			}
 		}
@@ -86,7 +92,9 @@ func (c *Case) UnorderedKeys() bool { return c.program.unorderedKeys }
 func (c *Case) Check(written []*kgo.Record) error {
 	var records []record
 	for _, r := range written {
-		records = append(records, c.program.decodeOutput(r, func(value []byte, to *row) error { return json.Unmarshal(value, to) }))
+		records = append(records, c.program.decodeOutput(r, func(value []byte, to *row) error {
+			return json.Unmarshal(value, to)
+		}))
 	}
 	if c.program.isTable {
 		records = latest(records)

@@ -56,9 +56,9 @@ type deployment struct {
 }
 
 // newScenario returns the scenario of a seed. Consecutive seeds take the hazards in turn, and every other one has none.
-// Every tenth has a query with inner queries, every twentieth has events that are older than their tables, and as many join a table
-// as of each event's time in Go, and in SQL. Another tenth runs without transactions, and another has Avro, a push query, a time
-// zone or outliers.
+// Every tenth has a query with inner queries, every twentieth has events that are older than their tables, and as many join a
+// table as of each event's time in Go, and in SQL. Another tenth runs without transactions, and another has Avro, a push query, a
+// time zone or outliers.
 func newScenario(seed uint64) *scenario {
 	if all := hazards(); seed%2 == 0 {
 		return all[seed/2%uint64(len(all))].newScenario(seed)
