@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/streams"
+	"github.com/klamm/klamm/streams/streamstest"
 )
 
 func (b *bubble) awaitHeldBy(text string) {
@@ -161,4 +162,22 @@ func TestATaskCommitsTheClocksOfManyJoins(t *testing.T) {
 		b.start(builder)
 		b.expect("all")
 	})
+}
+
+func TestAJoinWithItsOwnRepartitionDoesNotWaitForItself(t *testing.T) {
+	builder := streams.NewBuilder()
+	in := streams.From[string, string](builder, "in", streams.Watermarks(0, 0))
+	others := streams.SelectKey(in, func(key, _ string) string { return "other" + key })
+	keepLeft := func(_, left string, _ *string) string { return left }
+	writeCounts(countMinutes(streams.LeftJoinStreams(in, others, streams.JoinWindow{After: time.Second}, keepLeft), "minutes"))
+
+	d := streamstest.New(t, builder, streamstest.Options{Partitions: 2})
+	topic := streamstest.NewTopic[string, string](d, "in")
+	for s := range 100 {
+		topic.PipeAt(fmt.Sprint(s%10), "page", second(s))
+	}
+
+	if got := streamstest.NewTopic[string, string](d, "out").Read(); len(got) != 1 || got[0].Value != "page 0 60" {
+		t.Errorf("the results are %v", got)
+	}
 }

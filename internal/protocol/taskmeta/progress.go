@@ -3,6 +3,7 @@ package taskmeta
 import (
 	"fmt"
 	"hash/crc32"
+	"math"
 )
 
 // The entries of Progress. Each is left out while it has its usual value, so the offsets of Java and of 0.4 have a meaning too.
@@ -14,8 +15,9 @@ const (
 	activeEntry      = "klamm>active"
 	lacksEntry       = "klamm>lacks"
 	mergedEntry      = "klamm>merged"
-	// heldPrefix is followed by the checksum of a topic's name, which may be too long for the metadata.
+	// These are followed by the checksum of a topic's name, which may be too long for the metadata.
 	heldPrefix = "klamm>held:"
+	openPrefix = "klamm>open:"
 )
 
 // Progress tells the readers of a task's output how far the event time of one of its inputs has advanced. Times are in ms.
@@ -88,16 +90,38 @@ func (m *Metadata) Progress() Progress {
 	return p
 }
 
-// SetHeld notes the time of the oldest input record that the task holds, and may still write to a topic.
-func (m *Metadata) SetHeld(topic string, time int64) {
-	if _, isSet := m.Held(topic); !isSet {
-		m.Add(heldEntry(topic), time)
+// Holding says what a task's operators hold for a topic. Each time is None if they hold nothing of that kind.
+type Holding struct {
+	// Records is the time of the oldest input record, as in an outer join. Results is the lowest time that any held result may
+	// have, such as that of an open window.
+	Records, Results int64
+}
+
+// None is later than any time.
+const None = math.MaxInt64 / 4
+
+// AddHolding adds the entries for a topic.
+func (m *Metadata) AddHolding(topic string, h Holding) {
+	if h.Records < None {
+		m.Add(topicEntry(heldPrefix, topic), h.Records)
+	}
+	if h.Results < h.Records {
+		m.Add(topicEntry(openPrefix, topic), h.Results)
 	}
 }
 
-// Held returns what SetHeld has noted, and whether the task holds such a record.
-func (m *Metadata) Held(topic string) (time int64, holds bool) { return m.Get(heldEntry(topic)) }
+// Holding returns what AddHolding has added.
+func (m *Metadata) Holding(topic string) Holding {
+	h := Holding{None, None}
+	if time, ok := m.Get(topicEntry(heldPrefix, topic)); ok {
+		h = Holding{time, time}
+	}
+	if time, ok := m.Get(topicEntry(openPrefix, topic)); ok {
+		h.Results = time
+	}
+	return h
+}
 
-func heldEntry(topic string) string {
-	return fmt.Sprintf("%s%08x", heldPrefix, crc32.ChecksumIEEE([]byte(topic)))
+func topicEntry(prefix, topic string) string {
+	return fmt.Sprintf("%s%08x", prefix, crc32.ChecksumIEEE([]byte(topic)))
 }

@@ -10,7 +10,6 @@
 package eventtime
 
 import (
-	"math"
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/taskmeta"
@@ -20,7 +19,7 @@ const (
 	// NoTime is the time of a clock that has not started.
 	NoTime = taskmeta.NoTime
 	// EndOfTime is later than any record. Adding a window's size to it does not overflow.
-	EndOfTime = math.MaxInt64 / 4
+	EndOfTime = taskmeta.None
 )
 
 // Format returns a time for a message.

@@ -45,8 +45,7 @@ type Input struct {
 
 	// The task's results can be older than the input's time: by the delays if operators hold them back, and by shift if user code
 	// has given the latest result an earlier time than its record.
-	inner, output delay
-	shift         int64
+	innerDelay, outputDelay, shift int64
 }
 
 // arrival says that all records below an offset existed at a moment.

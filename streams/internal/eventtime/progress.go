@@ -12,83 +12,70 @@ const shiftEntry = "klamm>shift"
 // sink is a topic that the task writes.
 type sink struct {
 	topic string
-	// inputs are those whose records reach it, and holders the clocks of the operators that keep records on the way.
-	inputs  []*Input
-	holders []*Clock
-}
-
-// delay says how the operators between an input and some sinks hold results back.
-type delay struct {
-	longest int64
-	holders []*Clock
+	// inputs are those whose records reach it. holders are the clocks of the operators that hold something back on the way, and
+	// keepers those of them that hold input records.
+	inputs           []*Input
+	holders, keepers []*Clock
 }
 
 func (t *Task) connectSinks() {
-	for i, op := range t.o.Plan.own.Operators {
-		if op.Writes == "" {
+	own := t.o.Plan.own
+	for _, op := range own.Operators {
+		isKnown := func(s sink) bool { return s.topic == op.Writes }
+		if op.Writes == "" || slices.ContainsFunc(t.sinks, isKnown) {
 			continue
 		}
 
-		inputs, holders := t.inputsOf(i), t.holdersOf(i)
-		for _, in := range inputs {
-			in.output.add(holders)
-			if t.o.Plan.isWritten(op.Writes) {
-				in.inner.add(holders)
-			}
+		writers := own.sinks(op.Writes)
+		s := sink{topic: op.Writes, inputs: t.inputsOf(writers...), holders: t.holdersOf(writers...)}
+		s.keepers = holdersOfRecords(s.holders)
+		if len(s.inputs) > 0 {
+			t.sinks = append(t.sinks, s)
+			t.addDelays(&s)
 		}
+	}
+}
 
-		if len(inputs) > 0 {
-			t.sinks = append(t.sinks, sink{op.Writes, inputs, holdersOfRecords(holders)})
+// addDelays tells the inputs of a sink how long the operators in between hold results back.
+func (t *Task) addDelays(s *sink) {
+	var delay int64
+	for _, c := range s.holders {
+		delay = min(delay+c.Hold.Delay, EndOfTime)
+	}
+
+	for _, in := range s.inputs {
+		in.outputDelay = max(in.outputDelay, delay)
+		if t.o.Plan.isWritten(s.topic) {
+			in.innerDelay = max(in.innerDelay, delay)
 		}
 	}
 }
 
 func (p *Plan) isWritten(topic string) bool { return p.rules[topic] != nil && p.rules[topic].written }
 
-// add adds the operators on the way to one sink.
-func (d *delay) add(holders []*Clock) {
-	var sum int64
-	for _, c := range holders {
-		sum = min(sum+c.Hold.Delay, EndOfTime)
-	}
-
-	d.longest = max(d.longest, sum)
-	d.holders = appendNew(d.holders, holders...)
+// holding returns what the operators hold for the sink. That may be far older than the delay suggests, if one of them has had no
+// record for long. It must not count for another sink, whose records the same operator may be waiting for.
+func (s *sink) holding() taskmeta.Holding {
+	return taskmeta.Holding{Records: oldestOf(s.keepers), Results: oldestOf(s.holders)}
 }
-
-// behind returns how much older than an input's time the results can be. An operator's clock may lag far behind that, because
-// it has had no record for long or waits for another input, so what it holds counts too.
-func (d *delay) behind(time int64) int64 { return max(d.longest, time-oldestOf(d.holders)) }
 
 // progress returns what the readers of the task's output may rely on.
 func (t *Task) progress(in *Input) taskmeta.Progress {
 	p := taskmeta.Progress{
-		Time:    in.time,
-		Seen:    in.time,
-		Pending: t.o.Bounded && !t.finished && in.output.longest > 0,
-		Active:  in.active && !in.idle && !t.finished,
-		Lacks:   in.lacks,
-		Merged:  in.merged,
+		Time:        in.time,
+		Seen:        in.time,
+		Pending:     t.o.Bounded && !t.finished && in.outputDelay > 0,
+		Active:      in.active && !in.idle && !t.finished,
+		InnerDelay:  max(in.innerDelay, in.shift),
+		OutputDelay: max(in.outputDelay, in.shift),
+		Lacks:       in.lacks,
+		Merged:      in.merged,
 	}
 	if in.rule.written {
 		p.Time = in.frontier.time
 		p.Pending = p.Pending || !in.frontier.isDrained(t.newest)
 	}
-
-	p.InnerDelay = max(in.inner.behind(p.Time), in.shift)
-	p.OutputDelay = max(in.output.behind(p.Time), in.shift)
 	return p
-}
-
-// held returns the time of the oldest record that the operators hold between an input and a topic, or EndOfTime.
-func (t *Task) held(in *Input, topic string) int64 {
-	held := int64(EndOfTime)
-	for _, s := range t.sinks {
-		if s.topic == topic && slices.Contains(s.inputs, in) {
-			held = min(held, oldestOf(s.holders))
-		}
-	}
-	return held
 }
 
 // Save adds what the task must commit with the offset of an input.
@@ -102,8 +89,8 @@ func (t *Task) Save(in *Input, m *taskmeta.Metadata) {
 		m.Add(shiftEntry, in.shift)
 	}
 	for _, s := range t.sinks {
-		if held := t.held(in, s.topic); held < EndOfTime {
-			m.SetHeld(s.topic, held)
+		if slices.Contains(s.inputs, in) {
+			m.AddHolding(s.topic, s.holding())
 		}
 	}
 

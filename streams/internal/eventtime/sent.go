@@ -96,6 +96,12 @@ func (s *Sent) reached(tasks []*Task, partitions map[string]int32) (reached int6
 			return NoTime, false
 		}
 	}
+
+	for _, t := range tasks {
+		if i := slices.IndexFunc(t.sinks, func(written sink) bool { return written.topic == s.Topic }); i >= 0 {
+			reached = min(reached, t.sinks[i].holding().Results)
+		}
+	}
 	return max(reached, NoTime), reached < EndOfTime
 }
 

@@ -138,7 +138,7 @@ func (s *survey) add(w *writers, topic string, f Feeder) error {
 	for partition, end := range s.Topics[f.Topic].Ends {
 		offset := group.Offsets[Partition{f.Topic, int32(partition)}]
 		m, hasCommitted := taskmeta.Parse(offset.Metadata)
-		progress := m.Progress()
+		progress, holding := m.Progress(), m.Holding(topic)
 		if !hasCommitted {
 			progress.Active = s.plan.hasWatermarks[f]
 		}
@@ -149,13 +149,9 @@ func (s *survey) add(w *writers, topic string, f Feeder) error {
 			clock:     progress.Time,
 			unread:    max(end-max(offset.Offset, 0), 0),
 			pending:   progress.Pending || !before.drained,
-			held:      EndOfTime,
+			held:      holding.Records,
 			delay:     progress.OutputDelay,
 		}
-		if held, ok := m.Held(topic); ok {
-			one.held = held
-		}
-
 		if f.Application == s.plan.own.ID {
 			one.delay = progress.InnerDelay
 		}
@@ -163,7 +159,7 @@ func (s *survey) add(w *writers, topic string, f Feeder) error {
 		drained := one.unread == 0 && !one.pending
 		if !drained || progress.Active {
 			w.idle = false
-			w.hold(max(progress.Time-one.delay, NoTime), one)
+			w.hold(max(min(progress.Time-one.delay, holding.Results), NoTime), one)
 		}
 		w.hold(one.held, one)
 

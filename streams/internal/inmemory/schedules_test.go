@@ -2,6 +2,7 @@ package inmemory
 
 import (
 	"flag"
+	"slices"
 	"strings"
 	"testing"
 
@@ -83,14 +84,14 @@ func (m mutant) stepPoll(t *Thread) (ended bool) {
 	return ended
 }
 
-// withoutEntries returns a mutant whose writers commit no entries with a prefix.
-func withoutEntries(prefix string) mutant {
+// withoutEntries returns a mutant whose writers commit no entries with some prefixes.
+func withoutEntries(prefixes ...string) mutant {
 	return mutant{read: func(_ *Thread, s *eventtime.Snapshot) {
 		for partition, o := range s.Groups["app"].Offsets {
 			all, _ := taskmeta.Parse(o.Metadata)
 			kept := taskmeta.Metadata{Time: all.Time}
 			for _, e := range all.Entries {
-				if !strings.HasPrefix(e.Name, prefix) {
+				if !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(e.Name, prefix) }) {
 					kept.Add(e.Name, e.Value)
 				}
 			}
@@ -123,7 +124,7 @@ func TestTheDriverCatchesMutants(t *testing.T) {
 		}},
 		"a table without a backlog": {read: func(_ *Thread, s *eventtime.Snapshot) { clear(s.Topics["users"].Ends) }},
 		"no held records":           withoutEntries("klamm>held"),
-		"no delays":                 withoutEntries("klamm>inner-delay"),
+		"no open windows":           withoutEntries("klamm>open", "klamm>inner-delay"),
 		"no active watermarks":      withoutEntries("klamm>active"),
 		"no grace period": withNodes(func(n *task.Node) {
 			if n.Lookup != nil {

@@ -16,7 +16,7 @@ func asOfTopology(base *generator) {
 	g := newTopologyGenerator(base)
 	f := g.events()
 	for range g.IntN(3) {
-		f = oneOf(g.dice, g.filter, g.rekey, g.flatMap, g.merge, g.joinStreams, g.joinStreams, g.finalWindows)(f)
+		f = oneOf(g.dice, g.filter, g.rekey, g.flatMap, g.merge, g.joinStreams, g.joinOwn, g.finalWindows)(f)
 	}
 
 	f = g.joinAsOf(f, users)

@@ -300,6 +300,22 @@ func (g *topologyGenerator) joinStreams(f flow[stream]) flow[stream] {
 	})
 }
 
+// joinOwn joins a stream with itself under other keys, so its task reads a topic that it writes.
+func (g *topologyGenerator) joinOwn(f flow[stream]) flow[stream] {
+	const reach = 2000
+
+	name := streams.As(g.step("joinOwn"))
+	w := streams.JoinWindow{After: milliseconds(reach), Grace: milliseconds(f.grace)}
+	keyOf := regroup(keyCount)
+	g.dependOnTime(f)
+
+	f.shuffled = true
+	return then(f, joined(f.records, rekeyed(f.records, keyOf), leftJoin, within(0, reach)),
+		func(_ *streams.Builder, s stream) stream {
+			return streams.LeftJoinStreams(s, streams.SelectKey(s, keyOf), w, combineLeft, name)
+		})
+}
+
 // joinTable joins each event with the row of its time. A table without versions only has that row if it never changes, or if the
 // events are in order.
 func (g *topologyGenerator) joinTable(f flow[stream]) flow[stream] {
