@@ -109,6 +109,26 @@ func TestLostOffsetsAndOutputsAreReported(t *testing.T) {
 	}
 }
 
+func TestOffsetsThatAreLostWithAllStateAreReported(t *testing.T) {
+	copying := func() *streams.Builder {
+		builder := streams.NewBuilder()
+		streams.From[string, string](builder, "in").Repartition().To("out")
+		return builder
+	}
+
+	inBubble(t, func(b *bubble) {
+		b.write("in", 0, "a")
+		b.must(b.runToEnd(copying()))
+		b.expectNoWarnings()
+
+		_, err := b.admin.DeleteGroup(b.Context(), "app")
+		b.must(err)
+		b.config.StateDir, b.config.InMemory = "", true
+		b.start(copying())
+		b.awaitWarning("streams_offsets_missing", "a repartition topic has records of an earlier run")
+	})
+}
+
 func TestAnInputThatNeverHadOffsetsIsNotReported(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		b.write("in", 0, "a")

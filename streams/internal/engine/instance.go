@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
@@ -95,8 +96,9 @@ type Instance struct {
 	db          *state.DB
 	admin       *kgo.Client
 	restorer    *restorer
-	incarnation string      // of the cluster; db belongs to it
-	ended       atomic.Bool // the bounded input is processed
+	incarnation string             // of the cluster; db belongs to it
+	orphans     kadm.ListedOffsets // see findOrphans
+	ended       atomic.Bool        // the bounded input is processed
 }
 
 // New returns an instance that is not running yet.
@@ -245,6 +247,7 @@ func (in *Instance) run(ctx context.Context) error {
 	if err := errors.Join(in.checkOutputs(ctx, first), in.checkFormats(ctx), in.checkOffsetsExist(ctx)); err != nil {
 		return err
 	}
+	in.findOrphans(ctx)
 
 	if len(in.o.Topology.Stores()) == 0 {
 		in.board.open(in.db)

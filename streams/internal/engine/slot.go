@@ -50,6 +50,8 @@ type input struct {
 	limit     int64 // where bounded input ends, or math.MaxInt64
 	// firstEnd is where the partition ended when the task started, or math.MaxInt64 until a broker has told.
 	firstEnd int64
+	// hasFetched says that it has got records.
+	hasFetched bool
 }
 
 func (s *session) startSlot(id task.ID, role Role) {
@@ -218,6 +220,7 @@ func (s *session) feed(sl *slot) error {
 		if batch.Next > in.limit {
 			records = slices.DeleteFunc(records, func(r *kgo.Record) bool { return r.Offset >= in.limit })
 		}
+		s.checkOrphans(sl, in, records)
 		in.Add(records, min(batch.Next, in.limit), min(batch.End, in.limit))
 		if batch.Gap {
 			in.NoteGap()
