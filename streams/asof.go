@@ -25,9 +25,12 @@ func AsOf() Option { return Option{"AsOf", func(o *options) { o.asOf = true }} }
 // [Stream.InTimeOrder]. An entry may then be subtracted before it is added, so the aggregate must not depend on their order.
 func InStep() Option { return Option{"InStep", func(o *options) { o.inStep = true }} }
 
-// streamDisorder is how long, in ms, a table keeps a replaced value after its streams have passed it, on top of their grace
-// periods. The records of several producers are seldom in exact order.
-const streamDisorder = 60_000
+// How long, in ms, a table keeps a replaced value after its streams have passed it, on top of their grace periods. The records of
+// several producers are seldom in exact order, and partitions that nothing keeps in step can be far apart.
+const (
+	streamDisorder    = 60_000
+	unorderedDisorder = 24 * 60 * 60_000
+)
 
 // asOfTable is a table with the option AsOf.
 type asOfTable struct {
@@ -125,12 +128,16 @@ func (h *history) resume() {
 
 // horizon returns the time before which no stream needs a value.
 func (h *history) horizon() int64 {
-	horizon := int64(task.EndOfTime)
+	horizon, disorder := int64(task.EndOfTime), int64(streamDisorder)
+	if h.task.Env.Unordered {
+		disorder = unorderedDisorder
+	}
+
 	for _, s := range h.streams {
 		if s.clock.Ending { // a later run continues from the earlier time
 			return task.NoTime
 		}
-		horizon = min(horizon, s.clock.Now-s.grace-streamDisorder)
+		horizon = min(horizon, s.clock.Now-s.grace-disorder)
 	}
 	return horizon
 }

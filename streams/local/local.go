@@ -94,6 +94,7 @@ func New(ctx context.Context, b *streams.Builder, o Options) (_ *Runner, err err
 			return &streams.RecordError{Topic: e.Record.Topic, Partition: e.Record.Partition, Offset: e.Record.Offset, Err: e.Err, Stack: e.Stack}
 		},
 	}
+	r.env.Unordered = true
 	r.env.MaxTimeAhead = o.MaxTimeAhead.Milliseconds()
 	if o.OnLate != nil {
 		r.env.OnLate = func(late task.LateRecord) {

@@ -70,3 +70,30 @@ func TestTickClosesTheWindowOfAnIdleTopic(t *testing.T) {
 		}
 	})
 }
+
+func TestAPartitionThatIsReadLaterMeetsTheRowsOfItsTime(t *testing.T) {
+	b := streams.NewBuilder()
+	orders := streams.SelectKey(streams.From[string, string](b, "orders"), func(_, _ string) string { return "k" })
+	prices := streams.FromTable[string, string](b, "prices", streams.AsOf())
+	streams.JoinTable(orders, prices, func(_, _, price string) string { return price }).To("out")
+
+	var got []string
+	r, err := local.New(t.Context(), b, local.Options{
+		Partitions: map[string]int32{"orders": 2},
+		InMemory:   true,
+		Output:     func(r *kgo.Record) { got = append(got, string(r.Value)) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+
+	process := func(topic string, partition int32, hour int64) error {
+		at := time.Unix(hour*3600, 0)
+		return r.Process(&kgo.Record{Topic: topic, Partition: partition, Key: []byte("k"), Value: fmt.Append(nil, hour), Timestamp: at})
+	}
+	err = errors.Join(process("prices", 0, 1), process("prices", 0, 2), process("orders", 0, 3), process("orders", 1, 1))
+	if err != nil || fmt.Sprint(got) != "[2 1]" {
+		t.Errorf("got %v, %v", got, err)
+	}
+}

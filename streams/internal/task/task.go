@@ -40,6 +40,8 @@ type Env struct {
 	OnTimeAhead  func(id RecordID, timestamp int64)
 	// Plan says what each input waits for.
 	Plan *eventtime.Plan
+	// Unordered says that the caller gives the partitions of a stream their turns in any order, so no clock can wait for the slowest.
+	Unordered bool
 	// Bounded says that the tasks will be finished.
 	Bounded bool
 	// Yield makes Process return after the current record. Any goroutine may set it.
