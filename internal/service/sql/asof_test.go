@@ -246,13 +246,11 @@ func TestAJoinGetsEachVersionOfATableThatQueriesWrite(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
-			s := c.start()
-			c.start()
-
-			s.run(earliest + stockSources + statements[0])
-			c.eventually("both servers have paused the queries", func() bool { return c.members() == 0 })
+			c.runAlone(earliest + stockSources + statements[0])
 			c.sell(1, 2000)
 
+			s := c.start()
+			c.start()
 			s.run(earliest+statements[1], "!outdated")
 			s.wantChecks(1, 2000)
 			s.run("SHOW QUERIES EXTENDED;", "!outdated", "!later rows", "!GRACE")
@@ -320,6 +318,14 @@ func TestAReplacementMayAddAGracePeriodAndAnIdleTimeout(t *testing.T) {
 		"EMIT CHANGES IDLE AFTER 1 MINUTE"))
 	s.run("INSERT INTO prices (ROWTIME, item, price) VALUES (1, 'a', 7); INSERT INTO orders (ROWTIME, id, item) VALUES (2, 1, 'a');")
 	s.want(s.changes("SELECT price FROM priced", 1), "[7]")
+}
+
+// runAlone runs statements on a server that it then stops, because a running one may still be starting a query that is paused.
+func (c *cluster) runAlone(statements string) {
+	c.t.Helper()
+	s := c.start()
+	s.run(statements)
+	s.stop()
 }
 
 // members returns how many members all groups have.
@@ -393,12 +399,11 @@ func TestAJoinWithATableThatIsComputedFromTablesIsRightOrLoud(t *testing.T) {
 	const tables = `CREATE TABLE tickets (id STRING PRIMARY KEY, item STRING, n INT) WITH (kafka_topic='sales', value_format='JSON');`
 
 	c := newCluster(t)
-	s := c.start()
-	s.run(earliest + stockSources + tables +
+	c.runAlone(earliest + stockSources + tables +
 		"CREATE TABLE sold AS SELECT item, CAST(COUNT(*) AS INT) AS n FROM tickets GROUP BY item;" + joinSold + "PAUSE ALL;")
-	c.eventually("the queries have paused", func() bool { return c.members() == 0 })
-
 	c.sell(1, 2000)
+
+	s := c.start()
 	s.run("RESUME ALL;")
 	s.wantChecksOrWarning(2000)
 

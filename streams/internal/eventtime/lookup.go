@@ -16,6 +16,11 @@ func (l *lookup) wait(stream *Input, newest int64) Wait {
 	complete := table.frontier.complete
 	isComplete := complete.poll >= arrived.poll
 
+	// Writers that sort their input hold some of it until they are drained. What they hold then may stay for ever.
+	if l.inStep && complete.held <= time {
+		isComplete = table.frontier.isDrained(arrived.poll)
+	}
+
 	if !l.AsOf {
 		// Without versions, the table must be read no further than the record needs.
 		if isComplete || table.frontier.time > time || table.head.offered && (l.inStep || !table.rule.mixed) {

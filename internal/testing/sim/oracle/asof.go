@@ -61,9 +61,12 @@ func (g *topologyGenerator) joinAsOf(f flow[stream], topic string) flow[stream] 
 
 	var right flow[table]
 	var versions []record
-	if g.oneIn(4) {
-		right, versions = g.runningSums(in)
-	} else {
+	switch kind := g.IntN(8); {
+	case kind == 0:
+		right, versions = g.joinedSums(in)
+	case kind <= 2:
+		right, versions = g.runningSums(in, streams.AsOf(), g.oneIn(2))
+	default:
 		g.disarrange(in)
 		right, versions = oneOf(g.dice, g.table, g.repartitionedTable)(in, streams.AsOf()), in.all()
 	}
@@ -141,18 +144,44 @@ func (g *generator) disarrange(in *input) {
 	}
 }
 
-// runningSums returns a table that another stage aggregates from all partitions of an input, and its updates.
-func (g *topologyGenerator) runningSums(in *input) (flow[table], []record) {
+// runningSums returns a table that another stage aggregates from all partitions of an input, and its updates. isMoved puts
+// another topic before the table.
+func (g *topologyGenerator) runningSums(in *input, option streams.Option, isMoved bool) (flow[table], []record) {
 	keyOf, _ := g.asEvents(in)
-	name, partitions := g.step("runningSums(%d)", len(in.phases[0])), g.partitions
+	name, size := g.step("runningSums(%d)", len(in.phases[0])), streams.Partitions(g.partitions)
 	g.repartitioned = true
+
 	build := func(b *streams.Builder) table {
-		moved := streams.SelectKey(streams.From[string, row](b, in.topic), keyOf).Repartition(streams.As(name),
-			streams.Partitions(partitions))
-		sums := streams.Aggregate(moved.InTimeOrder(streams.As(name+"-order")).GroupByKey(), addTo, streams.As(name+"-sums"))
-		return sums.ToStream().ToTable(streams.As(name+"-table"), streams.AsOf())
+		moved := streams.SelectKey(streams.From[string, row](b, in.topic), keyOf).Repartition(streams.As(name), size)
+		sorted := moved.InTimeOrder(streams.As(name + "-order"))
+		sums := streams.Aggregate(sorted.GroupByKey(), addTo, streams.As(name+"-sums")).ToStream()
+		if isMoved {
+			sums = sums.Repartition(streams.As(name+"-result"), size)
+		}
+		return sums.ToTable(streams.As(name+"-table"), option)
 	}
 	return flow[table]{build: build}, sumsSoFar(rekeyed(in.all(), keyOf))
+}
+
+// joinedSums returns a table that joins two tables of running sums, and its updates.
+func (g *topologyGenerator) joinedSums(in *input) (flow[table], []record) {
+	left, lefts := g.runningSums(in, streams.InStep(), true)
+	right, rights := g.runningSums(g.versionsInput(in.topic+"2"), streams.InStep(), true)
+	name, size := g.step("joinedSums"), streams.Partitions(g.partitions)
+
+	build := func(b *streams.Builder) table {
+		both := streams.JoinTables(left.build(b), right.build(b), combineInner).ToStream()
+		return both.Repartition(streams.As(name), size).ToTable(streams.As(name+"-table"), streams.AsOf())
+	}
+
+	var updates []record
+	for _, update := range slices.SortedStableFunc(slices.Values(slices.Concat(lefts, rights)), compareTimes) {
+		nothing := []record{{key: update.key, time: update.time}}
+		for _, l := range joinedAsOf(nothing, lefts, innerJoin) {
+			updates = append(updates, joinedAsOf([]record{l}, rights, innerJoin)...)
+		}
+	}
+	return flow[table]{build: build}, updates
 }
 
 // asEvents turns the updates of a table into events, with any number of partitions. It returns how to give them new keys. Those

@@ -135,9 +135,11 @@ func joinedAsOf(stream, updates []record, kind joinKind) (results []record) {
 	return results
 }
 
+func compareTimes(a, b record) int { return cmp.Compare(a.time, b.time) }
+
 // firstVersions returns the first row that each key has at any time. Its time is 0, so that a joined event keeps its own.
 func firstVersions(updates []record) (rows []record) {
-	byTime := slices.SortedStableFunc(slices.Values(updates), func(a, b record) int { return cmp.Compare(a.time, b.time) })
+	byTime := slices.SortedStableFunc(slices.Values(updates), compareTimes)
 	found := map[string]bool{}
 	for _, update := range byTime {
 		probe := []record{{key: update.key, time: update.time}}
