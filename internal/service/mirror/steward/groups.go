@@ -36,7 +36,8 @@ func (s *Steward) readGroups(ctx context.Context, v *survey) *offsets.Reading {
 
 	s.groupsTopics = maps.Clone(v.topics)
 	groups, err := s.mover.Read(ctx, s.groupsTopics)
-	if s.groupsFailure = err; err != nil {
+	s.groupsFailure = err
+	if err != nil {
 		return nil
 	}
 	return groups
