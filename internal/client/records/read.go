@@ -465,13 +465,9 @@ func (r *reader) missed(ctx context.Context, c *cursor, to int64) error {
 	if c.spans[0].Start >= to || to <= c.checked || r.mayHaveGaps(ctx, c.topic) {
 		return nil
 	}
-	details, err := r.cl.Admin.ListTopicsWithInternal(ctx, c.topic)
-	if err != nil {
-		return failure.Wrap(err, "could not look up topic %s", c.topic)
-	}
-	for d := details[c.topic]; c.spans[0].Start < to; {
+	for c.spans[0].Start < to {
 		at := c.spans[0].Start
-		got, err := r.fetch(ctx, r.idle.Broker(int(d.Partitions[c.index].Leader)), d.ID, c.topic, c.index, at, 1)
+		got, err := r.batchAt(ctx, c.topic, c.index, at)
 		switch {
 		case err != nil:
 			return failure.Wrap(err, "could not read partition %d of %s from offset %d", c.index, c.topic, at)
@@ -518,25 +514,13 @@ func (r *reader) moveOn(c *cursor) {
 
 // readableAfter returns the first offset after records that cannot be read.
 func (r *reader) readableAfter(ctx context.Context, topic string, partition int32, at int64) (int64, error) {
-	details, err := r.cl.Admin.ListTopicsWithInternal(ctx, topic)
-	d := details[topic]
-	if err := cmp.Or(err, d.Err, d.Partitions[partition].Err); err != nil {
-		return 0, err
-	}
 	// fetch returns the batch at an offset, or that the broker knows it to be damaged.
 	fetch := func(offset int64) (batch []byte, damaged bool, err error) {
-		got, err := r.fetch(ctx, r.cl.Broker(int(d.Partitions[partition].Leader)), d.ID, topic, partition, offset, 1)
+		got, err := r.batchAt(ctx, topic, partition, offset)
 		if err != nil {
 			return nil, false, err
 		}
-		switch err := kerr.ErrorForCode(got.ErrorCode); {
-		case errors.Is(err, kerr.CorruptMessage):
-			return nil, true, nil
-		case errors.Is(err, kerr.OffsetOutOfRange): // behind the end
-			return nil, false, nil
-		default:
-			return got.RecordBatches, false, err
-		}
+		return got.RecordBatches, got.ErrorCode == kerr.CorruptMessage.Code, nil
 	}
 	batch, damaged, err := fetch(at)
 	if err != nil || !damaged {

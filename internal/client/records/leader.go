@@ -1,0 +1,56 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+)
+
+// leaderPause is the time between two attempts to reach a partition's leader.
+const leaderPause = 100 * time.Millisecond
+
+// batchAt fetches the batch at an offset. Like the consumer, it outlasts a lost connection or a change of leader, for
+// up to the client's timeout. The response's only error codes are CORRUPT_MESSAGE and OFFSET_OUT_OF_RANGE.
+func (r *reader) batchAt(ctx context.Context, topic string, partition int32,
+	offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.idle.Timeout)
+	defer cancel()
+
+	for {
+		got, err := r.askLeader(ctx, topic, partition, offset)
+		if err == nil || !mayPass(err) || !client.Sleep(ctx, leaderPause) {
+			return got, err
+		}
+	}
+}
+
+// askLeader is one attempt of batchAt.
+func (r *reader) askLeader(ctx context.Context, topic string, partition int32,
+	offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+	details, err := r.idle.Admin.ListTopicsWithInternal(ctx, topic)
+	d := details[topic]
+	if err := cmp.Or(err, d.Err, d.Partitions[partition].Err); err != nil {
+		return nil, err
+	}
+
+	got, err := r.fetch(ctx, r.idle.Broker(int(d.Partitions[partition].Leader)), d.ID, topic, partition, offset, 1)
+	if err != nil {
+		return nil, err
+	}
+	if got.ErrorCode == kerr.CorruptMessage.Code || got.ErrorCode == kerr.OffsetOutOfRange.Code {
+		return got, nil
+	}
+	return got, kerr.ErrorForCode(got.ErrorCode)
+}
+
+// mayPass reports whether a request may succeed when it is sent again: no broker answered, or one said so.
+func mayPass(err error) bool {
+	refusal, answered := errors.AsType[*kerr.Error](err)
+	return !answered || refusal.Retriable
+}
