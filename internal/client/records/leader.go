@@ -3,13 +3,13 @@ package records
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/errclass"
 )
 
 // leaderPause is the time between two attempts to reach a partition's leader.
@@ -24,7 +24,7 @@ func (r *reader) batchAt(ctx context.Context, topic string, partition int32,
 
 	for {
 		got, err := r.askLeader(ctx, topic, partition, offset)
-		if err == nil || !mayPass(err) || !client.Sleep(ctx, leaderPause) {
+		if !errclass.IsTransient(err) || !client.Sleep(ctx, leaderPause) {
 			return got, err
 		}
 	}
@@ -47,10 +47,4 @@ func (r *reader) askLeader(ctx context.Context, topic string, partition int32,
 		return got, nil
 	}
 	return got, kerr.ErrorForCode(got.ErrorCode)
-}
-
-// mayPass reports whether a request may succeed when it is sent again: no broker answered, or one said so.
-func mayPass(err error) bool {
-	refusal, answered := errors.AsType[*kerr.Error](err)
-	return !answered || refusal.Retriable
 }
