@@ -128,26 +128,27 @@ func (c *Copier) store(ctx context.Context, changes []change) error {
 	defer cancel()
 
 	stored := make([]mirrors.Partition, len(changes))
-	var outdated, late, deposed []*partition
+	refused := map[*partition]error{}
 	err := c.Ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
-		outdated, late, deposed = nil, nil, nil
+		clear(refused)
 		for i, ch := range changes {
 			id := ch.partition.id
 			if ch.partition.outdated(m) {
-				outdated = append(outdated, ch.partition)
+				refused[ch.partition] = errOutdated
 				continue
 			}
 
 			stored[i] = m.Partition(id)
 			if ch.shifts != nil && time.Since(ch.partition.endConfirmed) > confirmedTime {
-				late = append(late, ch.partition)
+				refused[ch.partition] = errLate
 				continue
 			}
 			if ch.edit != nil {
 				ch.edit(&stored[i])
 			}
 			if dropsNewerEpoch(m.Partition(id).Epochs, stored[i].Epochs, ch.partition.from.Epoch) {
-				stored[i], deposed = m.Partition(id), append(deposed, ch.partition)
+				stored[i] = m.Partition(id)
+				refused[ch.partition] = errDeposed
 				continue
 			}
 			if !reflect.DeepEqual(stored[i], m.Partition(id)) {
@@ -166,8 +167,8 @@ func (c *Copier) store(ctx context.Context, changes []change) error {
 	for i, ch := range changes {
 		ch.partition.record = stored[i]
 	}
-	failAll(outdated, errOutdated)
-	failAll(late, errLate)
-	failAll(deposed, errDeposed)
+	for p, reason := range refused {
+		p.fail(reason)
+	}
 	return nil
 }
