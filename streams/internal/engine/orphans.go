@@ -11,15 +11,7 @@ import (
 // record below those ends shows that the offsets are lost, even if no state is left to show it. If the brokers do not answer, it
 // notes nothing.
 func (in *Instance) findOrphans(ctx context.Context) {
-	var topics []string
-	for _, sub := range in.o.Topology.Subtopologies {
-		for _, source := range sub.Sources {
-			if source.Topic.Internal {
-				topics = append(topics, in.o.Topology.TopicName(source.Topic))
-			}
-		}
-	}
-
+	topics := in.o.Topology.RepartitionTopics()
 	in.orphans = nil
 	if len(topics) == 0 || in.o.AtLeastOnce {
 		return

@@ -20,12 +20,8 @@ func (t *Topology) SerialPlan() *eventtime.Plan { return eventtime.NewSerialPlan
 
 // NewSent returns a Sent for each repartition topic.
 func (t *Topology) NewSent(sizes Sizes, spanRecords int64) (all []*eventtime.Sent) {
-	for _, sub := range t.Subtopologies {
-		for _, source := range sub.Sources {
-			if name := t.TopicName(source.Topic); source.Topic.Internal {
-				all = append(all, eventtime.NewSent(name, sizes[name], spanRecords))
-			}
-		}
+	for _, name := range t.RepartitionTopics() {
+		all = append(all, eventtime.NewSent(name, sizes[name], spanRecords))
 	}
 	return all
 }

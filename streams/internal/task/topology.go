@@ -116,6 +116,18 @@ func (t *Topology) SourceTopics() (names []string) {
 	return names
 }
 
+// RepartitionTopics returns the full names of the topics that the application creates for its own sources.
+func (t *Topology) RepartitionTopics() (names []string) {
+	for _, sub := range t.Subtopologies {
+		for _, source := range sub.Sources {
+			if source.Topic.Internal {
+				names = append(names, t.TopicName(source.Topic))
+			}
+		}
+	}
+	return names
+}
+
 // Writes reports whether a subtopology writes to a topic, which is given by its name in the cluster.
 func (t *Topology) Writes(sub *Subtopology, topic string) bool {
 	return slices.ContainsFunc(sub.Sinks, func(sink *Topic) bool { return t.TopicName(sink) == topic })
