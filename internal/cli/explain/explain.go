@@ -21,10 +21,14 @@ func Command(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "explain [partition|group|txn|query] NAME",
 		Short: "Say why a partition, group, transaction or query does not move, and what to do",
-		Long: "Say why a partition, group, transaction or query does not move, and what to do: who holds up the readers of\ncommitted records, which member reads nothing, who holds the records of a share group, which task nobody runs,\nwhich replica lags, why there is no leader, why a SQL query has failed or what it waits for.\n\n" +
-			"NAME is a topic, a partition such as orders:3, a group of any type, a transactional id or the id of a query.\nWithout the word before it, whatever has that name is explained. The exit code is 6 if something is stuck.\n" +
+		Long: "Say why a partition, group, transaction or query does not move, and what to do: who holds up the readers of\n" +
+			"committed records, which member reads nothing, who holds the records of a share group, which task nobody runs,\n" +
+			"which replica lags, why there is no leader, why a SQL query has failed or what it waits for.\n\n" +
+			"NAME is a topic, a partition such as orders:3, a group of any type, a transactional id or the id of a query.\n" +
+			"Without the word before it, whatever has that name is explained. The exit code is 6 if something is stuck.\n" +
 			"For a query, it asks the SQL server in KLAMM_SQL_SERVER, or that of a node on this machine.",
-		Example: "  klamm explain orders:3\n  klamm explain group billing\n  klamm explain txn payments-1\n  klamm explain CTAS_TOTALS_3\n  klamm explain orders -o json",
+		Example: "  klamm explain orders:3\n  klamm explain group billing\n  klamm explain txn payments-1\n" +
+			"  klamm explain CTAS_TOTALS_3\n  klamm explain orders -o json",
 	}
 	form := app.OutputFlag(c)
 	c.Args = func(c *cobra.Command, args []string) error {

@@ -2,10 +2,10 @@ package sql
 
 import (
 	"bytes"
+	"context"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -21,18 +21,20 @@ func (c *cluster) awaitExplanation(server, pattern string, wantExit int, args ..
 	env := map[string]string{"HOME": c.home, "XDG_CONFIG_HOME": c.home, "KLAMM_SQL_SERVER": server}
 	commands := func(a *app.App) []*cobra.Command { return []*cobra.Command{explain.Command(a)} }
 
-	for deadline := time.Now().Add(testcluster.Patience); ; time.Sleep(50 * time.Millisecond) {
-		var out bytes.Buffer
-		a := &app.App{In: strings.NewReader(""), Out: &out, Err: &out, Env: func(name string) string { return env[name] }}
-		exit := apptest.RunApp(c.t, a, commands, c.broker, append([]string{"explain"}, args...)...)
+	var out bytes.Buffer
+	exit := 0
+	defer func() {
+		if c.t.Failed() {
+			c.t.Logf("the last exit code is %d, after:\n%s", exit, &out)
+		}
+	}()
 
-		if exit == wantExit && regexp.MustCompile(pattern).Match(out.Bytes()) {
-			return
-		}
-		if time.Now().After(deadline) {
-			c.t.Fatalf("exit code %d, and no %s in:\n%s", exit, pattern, &out)
-		}
-	}
+	testcluster.Until(c.t, "explain prints "+pattern, func(context.Context) bool {
+		out.Reset()
+		a := &app.App{In: strings.NewReader(""), Out: &out, Err: &out, Env: func(name string) string { return env[name] }}
+		exit = apptest.RunApp(c.t, a, commands, c.broker, append([]string{"explain"}, args...)...)
+		return exit == wantExit && regexp.MustCompile(pattern).Match(out.Bytes())
+	})
 }
 
 func TestExplainTakesTheIDOfAQuery(t *testing.T) {
