@@ -100,7 +100,7 @@ func (p *pusher) readTables(env exec.Env) (*joinedTables, error) {
 	j.queue = p.readWith(p.cluster.ReadWithMarkers, open, newRecordQueue(1))
 	j.updates = j.queue.records
 
-	// The query has taken the ends of its tables after those of its streams, so its backlog needs no others.
+	// The query listed its tables' ends last, so they already cover the streams' backlog.
 	reached, err := j.readTo(backlog)
 	if reached {
 		j.readAt = began

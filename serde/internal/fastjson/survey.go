@@ -73,7 +73,7 @@ func hasHook(t reflect.Type) bool { return slices.ContainsFunc(hooks, reflect.Po
 
 func isInteger(t reflect.Type) bool { return t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 }
 
-// hasPlainFields is isPlain for a struct. names has the names of the fields so far, in lower case, and gets those of the struct.
+// hasPlainFields is isPlain for a struct. It adds the struct's field names to names, in lower case, to detect clashes.
 func (s *survey) hasPlainFields(t reflect.Type, names map[string]bool) bool {
 	for f := range t.Fields() {
 		tag := f.Tag.Get("json")

@@ -113,7 +113,7 @@ func (t *Task) mark(m moment) {
 	}
 }
 
-// AssumeCurrent stands in for a poll, for a caller that has given a task with a serial plan all records that exist.
+// AssumeCurrent stands in for a poll. The task must have a serial plan, and must have been given every record so far.
 func (t *Task) AssumeCurrent(now func() int64) {
 	if !t.reorders {
 		return

@@ -13,7 +13,7 @@ const shiftEntry = "klamm>shift"
 type sink struct {
 	topic string
 	// inputs are those whose records reach it. holders are the clocks of the operators that hold something back on the way, and
-	// keepers those of them that hold input records.
+	// keepers are the holders that keep input records.
 	inputs           []*Input
 	holders, keepers []*Clock
 }

@@ -8,7 +8,7 @@ import (
 // Wait is why a task has no record to process.
 type Wait int
 
-// The waits. Those from WaitTable on are about a record that is there.
+// The waits. From WaitTable on, the next record has arrived but cannot be processed yet.
 const (
 	// NoWait says that the next record can be processed.
 	NoWait Wait = iota
