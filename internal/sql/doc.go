@@ -5,6 +5,7 @@
 //
 // Start reading each package at the files in parentheses:
 //
+//   - sqlstate: Postgres's error codes, and how an error carries one (sqlstate.go)
 //   - types: SQL's types and values: comparison, casts, text, and the encoding of stored rows (type.go, binary.go)
 //   - syntax: the lexer and the parser (parser.go, statement.go)
 //   - settings: the properties that SET changes (settings.go)

@@ -25,6 +25,7 @@ func appendKeyValue(dst []byte, value any) []byte {
 		tagDecimal
 		tagNested
 		tagShortText
+		tagSpan
 	)
 
 	switch v := value.(type) {
@@ -43,6 +44,9 @@ func appendKeyValue(dst []byte, value any) []byte {
 	case types.Decimal:
 		v = withoutTrailingZeros(v)
 		return types.AppendValue(append(dst, tagDecimal), v)
+	case types.Interval:
+		days, micros := v.Span()
+		return binary.AppendVarint(binary.AppendVarint(append(dst, tagSpan), days), micros)
 	case []any:
 		return appendKey(binary.AppendUvarint(append(dst, tagNested), uint64(len(v))), v)
 	case types.Struct:

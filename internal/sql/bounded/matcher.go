@@ -1,15 +1,14 @@
 package bounded
 
 import (
-	"errors"
-
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // ErrSeveralRows ends a query whose scalar subquery has more than one row.
-var ErrSeveralRows = errors.New("more than one row returned by a subquery used as an expression; " +
+var ErrSeveralRows = sqlstate.CardinalityViolation.Errorf("more than one row returned by a subquery used as an expression; " +
 	"add an aggregate, or LIMIT 1")
 
 // matchState is the best that a row of a join has met so far.

@@ -30,6 +30,8 @@ type Checker struct {
 	Standard bool
 	// Bounded says that the statement ends by itself, so that NOW has one value in it.
 	Bounded bool
+	// KeepsNow leaves every use of the current time as one call of the type types.Instant, for the caller to replace.
+	KeepsNow bool
 
 	started   types.Timestamp // of a bounded statement, once NOW has asked
 	scope     Scope

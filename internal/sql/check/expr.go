@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -153,6 +154,14 @@ func (e *Expr) Conjuncts() []*Expr {
 
 // Errorf returns an error at the place of the expression.
 func (e *Expr) Errorf(format string, args ...any) error { return e.Source.Pos.Errorf(format, args...) }
+
+// Failf is Errorf with a code.
+func (e *Expr) Failf(code sqlstate.Code, format string, args ...any) error {
+	return e.Source.Pos.Failf(code, format, args...)
+}
+
+// IsNow reports whether the expression is the call that Checker.KeepsNow leaves for the current time.
+func (e *Expr) IsNow() bool { return e.Op == OpCall && e.Name == "NOW" }
 
 // String returns the expression as it was written, shortened for a message.
 func (e *Expr) String() string { return syntax.Shorten(e.Source.Text) }

@@ -37,6 +37,9 @@ func (c *Checker) apply(name string, source syntax.Node, args ...*Expr) (*Expr, 
 
 // now returns the start of a bounded statement, or else the time at which a row is processed.
 func (c *Checker) now() *Expr {
+	if c.KeepsNow {
+		return &Expr{Op: OpCall, Name: "NOW", Type: types.Instant(), Standard: true}
+	}
 	if !c.Bounded {
 		return fromMillis(&Expr{Op: OpCall, Name: "UNIX_TIMESTAMP", Type: types.Of(types.KindBigInt)})
 	}

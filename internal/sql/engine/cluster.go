@@ -20,10 +20,11 @@ import (
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
 
 // ErrForbidden is wrapped by the error for something that the user's ACLs do not allow.
-var ErrForbidden = errors.New("the ACLs do not allow it")
+var ErrForbidden = sqlstate.InsufficientPrivilege.Errorf("the ACLs do not allow it")
 
 // ErrNoTopic is the error for a topic that does not exist.
 var ErrNoTopic = errors.New("the topic does not exist")

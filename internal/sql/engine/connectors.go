@@ -41,9 +41,13 @@ func (e *connectError) Error() string {
 	return fmt.Sprintf("the Connect worker answers with status %d: %s", e.status, e.Message)
 }
 
-// Is makes a refusal of the user an ErrForbidden.
-func (e *connectError) Is(target error) bool {
-	return target == ErrForbidden && (e.status == http.StatusForbidden || e.status == http.StatusUnauthorized)
+// Unwrap makes a refusal of the user an ErrForbidden.
+func (e *connectError) Unwrap() error {
+	if e.status == http.StatusForbidden || e.status == http.StatusUnauthorized {
+		return ErrForbidden
+	}
+
+	return nil
 }
 
 func hasStatus(err error, status int) bool {

@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/session"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/spill"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -214,7 +215,7 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 }
 
 // ErrBug is wrapped by the error of a statement that has panicked.
-var ErrBug = errors.New("the statement has met a bug in Klamm; please report it")
+var ErrBug = sqlstate.InternalError.Errorf("the statement has met a bug in Klamm; please report it")
 
 // recoverAsError returns the reason why a meter has aborted a statement, and keeps a bug in one statement from ending the others.
 func recoverAsError(err *error) {

@@ -2,12 +2,14 @@
 package eval
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/function"
 	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -64,6 +66,9 @@ func (f *Failure) Error() string { return f.What + " has failed: " + f.Err.Error
 
 // Unwrap returns the reason.
 func (f *Failure) Unwrap() error { return f.Err }
+
+// SQLState implements sqlstate.Error.
+func (f *Failure) SQLState() sqlstate.Code { return cmp.Or(sqlstate.Of(f.Err), sqlstate.DataException) }
 
 // Fail reports an operation that has no result, and returns NULL unless that ends the query.
 func (c *Compiler) Fail(what string, err error) any {

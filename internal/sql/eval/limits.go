@@ -8,6 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/function"
 	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -28,7 +29,7 @@ const (
 )
 
 // ErrRowTooLarge ends a query that has a row beyond MaxRowBytes.
-var ErrRowTooLarge = fmt.Errorf("a row would have more than %d MiB, which is the limit; select fewer or smaller values",
+var ErrRowTooLarge = sqlstate.ProgramLimitExceeded.Errorf("a row would have more than %d MiB, which is the limit; select fewer or smaller values",
 	MaxRowBytes>>20)
 
 var (

@@ -79,6 +79,8 @@ type Spec struct {
 	// Strict makes a JSON number with a fraction unreadable as an integer. Inferred types need that, since a sample may have had none.
 	// It also lets a member in any case fill a field, whose name is only the first spelling in the sample.
 	Strict bool `json:"strict,omitempty"`
+	// Lossless lets JSON hold every value of every type, as the result of a materialized view needs.
+	Lossless bool `json:"lossless,omitempty"`
 	// FineTimes says that the sample had times with digits below a millisecond, which an inferred TIMESTAMP loses. The
 	// planner warns about that once, instead of the codec for each record.
 	FineTimes bool `json:"fineTimes,omitempty"`
@@ -120,6 +122,8 @@ func (s Spec) checkColumn(c types.Field) error {
 		return t.Kind == types.KindArray && (t.Elem.Kind == types.KindArray || t.Elem.Kind == types.KindMap)
 	}
 	switch {
+	case s.Lossless:
+		return nil
 	case s.Format == Kafka && !isPlain:
 		return errors.New("it only has INTEGER, BIGINT, DOUBLE, STRING and BYTES; choose another format, such as JSON")
 	case s.Format == Delimited && c.Type.IsNested():

@@ -3,19 +3,19 @@ package spill
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
 
 // pageBytes is the unit in which a file is allocated, read and written.
 const pageBytes = 16 << 10
 
 // ErrDisk is wrapped by the error of a query that cannot write its rows to disk.
-var ErrDisk = errors.New("the query's rows fit neither in memory nor on disk")
+var ErrDisk = sqlstate.DiskFull.Errorf("the query's rows fit neither in memory nor on disk")
 
 // Disk is the space that all queries share. It is safe for concurrent use.
 type Disk struct {

@@ -1,20 +1,35 @@
 package syntax
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
 
 // Pos is a place in a text. Lines and columns count from 1, and columns count characters.
 type Pos struct{ Line, Column int }
 
-// Errorf returns an error at this place.
+// Errorf returns an error at this place. It has the code of an error among args, or else the one of a syntax error.
 func (p Pos) Errorf(format string, args ...any) error {
-	return &Error{Pos: p, Message: fmt.Sprintf(format, args...)}
+	var code sqlstate.Code
+	for _, arg := range args {
+		if cause, ok := arg.(error); ok {
+			code = cmp.Or(code, sqlstate.Of(cause))
+		}
+	}
+
+	return p.Failf(code, format, args...)
+}
+
+// Failf is Errorf with a code.
+func (p Pos) Failf(code sqlstate.Code, format string, args ...any) error {
+	return &Error{Pos: p, Message: fmt.Sprintf(format, args...), code: code}
 }
 
 // Error is a mistake in a statement.
@@ -22,7 +37,12 @@ type Error struct {
 	// Pos is where it is, or zero if it is about the whole statement.
 	Pos     Pos
 	Message string
+
+	code sqlstate.Code
 }
+
+// SQLState implements sqlstate.Error.
+func (e *Error) SQLState() sqlstate.Code { return cmp.Or(e.code, sqlstate.SyntaxError) }
 
 // Error returns the place and the message.
 func (e *Error) Error() string {

@@ -28,6 +28,8 @@ const (
 	tagStruct          = 14 // the same
 	tagMap             = 15 // the count as a varint, and each key with its value
 	tagInterval        = 16 // the months, the days and the microseconds as varints
+	tagMicroTime       = 17 // a varint
+	tagMicroTimestamp  = 18 // a varint
 )
 
 // maxEncodedDepth is above the nesting of any type that a statement or a schema can declare.
@@ -83,6 +85,10 @@ func AppendValue(dst []byte, v any) []byte {
 		return appendTagged(dst, tagTime, int64(v))
 	case Timestamp:
 		return appendTagged(dst, tagTimestamp, int64(v))
+	case MicroTime:
+		return appendTagged(dst, tagMicroTime, int64(v))
+	case MicroTimestamp:
+		return appendTagged(dst, tagMicroTimestamp, int64(v))
 	case Interval:
 		dst = appendTagged(dst, tagInterval, int64(v.Months))
 		return binary.AppendVarint(binary.AppendVarint(dst, int64(v.Days)), v.Micros)
@@ -209,6 +215,10 @@ func (d *decoder) value(depth int) any {
 		return Time(d.int())
 	case tagTimestamp:
 		return Timestamp(d.int())
+	case tagMicroTime:
+		return MicroTime(d.int())
+	case tagMicroTimestamp:
+		return MicroTimestamp(d.int())
 	case tagInterval:
 		return Interval{Months: int32(d.int()), Days: int32(d.int()), Micros: d.int()}
 	case tagArray:

@@ -22,6 +22,8 @@ func (c Conversion) Apply(v any) (any, error) {
 // Cast returns the conversion of CAST, or nil if there is none between the types.
 func Cast(from, to Type) Conversion {
 	switch {
+	case from.IsTemporal() && to.IsTemporal() && !from.Equal(to) && (from.Micro || to.Micro || from.zone != nil):
+		return castTime(from, to)
 	case from.Kind == KindNull || from.Equal(to) || from.Kind == KindTimestamp && to.Kind == KindTimestamp:
 		return func(v any) (any, error) { return v, nil }
 	case to.Kind == KindString && from.Kind != KindBytes:
@@ -64,6 +66,10 @@ func ParseDouble(text string) (float64, error) {
 }
 
 func parse(text string, to Type) (v any, err error) {
+	if to.Micro || to.zone != nil {
+		return parseLenientTime(text, &to)
+	}
+
 	switch to.Kind {
 	case KindBoolean:
 		v, _ = ParseBoolean(text)
@@ -85,7 +91,7 @@ func parse(text string, to Type) (v any, err error) {
 		v, err = ParseTime(text)
 	case KindTimestamp:
 		v, err = ParseTimestamp(text)
-	case KindInterval, KindJSON:
+	case KindInterval, KindJSON, KindUUID:
 		v, err = parseStandard(text, to)
 	}
 	if err != nil {

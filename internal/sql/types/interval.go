@@ -6,6 +6,8 @@ import (
 	"math"
 	"strings"
 	"time"
+
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
 
 // The lengths of units, in microseconds.
@@ -19,16 +21,7 @@ const (
 // monthDays is the length of a month where an interval has no date to start from.
 const monthDays = 30
 
-// The timestamps that arithmetic may give: the years 1 to 9999.
-const (
-	firstTimestamp Timestamp = -62135596800000
-	lastTimestamp  Timestamp = 253402300799999
-)
-
-var (
-	errIntervalRange = fmt.Errorf("%w for INTERVAL", ErrOutOfRange)
-	errTimeRange     = fmt.Errorf("%w for times, which is the years 1 to 9999", ErrOutOfRange)
-)
+var errIntervalRange = sqlstate.DatetimeFieldOverflow.Errorf("%w for INTERVAL", ErrOutOfRange)
 
 // Interval is a span of time. As in Postgres, its parts are separate, because months differ in length.
 type Interval struct {
@@ -92,14 +85,14 @@ func (i Interval) Scale(factor, divisor float64) (Interval, error) {
 
 // Compare orders intervals by their length, with 30 days in a month.
 func (i Interval) Compare(other Interval) int {
-	days, micros := i.span()
-	otherDays, otherMicros := other.span()
+	days, micros := i.Span()
+	otherDays, otherMicros := other.Span()
 
 	return cmp.Or(cmp.Compare(days, otherDays), cmp.Compare(micros, otherMicros))
 }
 
-// span returns the length as days and a rest that is not negative.
-func (i Interval) span() (days, micros int64) {
+// Span returns the length as days and a rest that is not negative. Equal intervals have equal spans.
+func (i Interval) Span() (days, micros int64) {
 	days = int64(i.Months)*monthDays + int64(i.Days) + i.Micros/DayMicros
 	micros = i.Micros % DayMicros
 	if micros < 0 {
@@ -172,7 +165,7 @@ func (t Timestamp) Sub(earlier Timestamp) (Interval, error) {
 
 // Checked returns the timestamp, or an error if its year is not from 1 to 9999.
 func (t Timestamp) Checked() (Timestamp, error) {
-	if t < firstTimestamp || t > lastTimestamp {
+	if t < Timestamp(firstTimestamp/1000) || t > Timestamp(lastTimestamp/1000) {
 		return 0, errTimeRange
 	}
 

@@ -59,3 +59,32 @@ func ToJSON(v any, t *Type) (string, error) {
 
 	return CanonicalJSON(tree), nil
 }
+
+// nullWrapper begins the object that stands for JSON's null in a topic, where a plain null is SQL's NULL.
+const nullWrapper = `{"$json": `
+
+// wrapJSONNull puts a wrapper around null, and one more around a value that looks like a wrapped null already.
+func wrapJSONNull(text string) string {
+	if !isWrappedNull(text) {
+		return text
+	}
+
+	return nullWrapper + text + "}"
+}
+
+// UnwrapJSONNull returns the value of the type JSON that some canonical JSON in a topic stands for.
+func UnwrapJSONNull(text string) string {
+	if text == "null" || !isWrappedNull(text) {
+		return text
+	}
+
+	return text[len(nullWrapper) : len(text)-1]
+}
+
+func isWrappedNull(text string) bool {
+	for strings.HasPrefix(text, nullWrapper) {
+		text = strings.TrimSuffix(text[len(nullWrapper):], "}")
+	}
+
+	return text == "null"
+}

@@ -1,16 +1,17 @@
 package types
 
 import (
-	"errors"
 	"fmt"
 	"math/big"
+
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
 
 // The classes of errors that Postgres's clients tell apart. Longer errors wrap them.
 var (
-	ErrDivisionByZero = errors.New("division by zero")
-	ErrOutOfRange     = errors.New("the result is out of range")
-	ErrInvalidText    = errors.New("the text is not")
+	ErrDivisionByZero = sqlstate.DivisionByZero.Errorf("division by zero")
+	ErrOutOfRange     = sqlstate.NumericValueOutOfRange.Errorf("the result is out of range")
+	ErrInvalidText    = sqlstate.InvalidTextRepresentation.Errorf("the text is not")
 )
 
 var errNumericRange = fmt.Errorf("%w for NUMERIC, which has up to %d digits", ErrOutOfRange, MaxPrecision)

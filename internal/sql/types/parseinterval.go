@@ -1,14 +1,16 @@
 package types
 
 import (
-	"fmt"
 	"math"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
 
-var errNotAnInterval = fmt.Errorf("%w an interval such as '3 days' or '1 hour 30 minutes'", ErrInvalidText)
+var errNotAnInterval = sqlstate.InvalidDatetimeFormat.Errorf(
+	"%w an interval such as '3 days' or '1 hour 30 minutes'", ErrInvalidText)
 
 // TimeUnit returns the usual name of a unit of time in any of Postgres's spellings, such as "minute" for MINS. It
 // returns other words in lower case.

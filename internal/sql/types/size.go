@@ -57,6 +57,8 @@ func TextSize(v any, t *Type) int {
 		size += escapedSize(v)
 	case []byte:
 		size += (len(v) + 2) / 3 * 4
+	case Timestamp, MicroTimestamp:
+		size += len("-292277-12-31T23:59:01.123456+00:53:28")
 	case Interval:
 		size += len("-178956970 years -11 mons -2147483648 days -2562047788:00:54.775808")
 	case Decimal:

@@ -24,7 +24,9 @@ func StandardCast(from, to Type) Conversion {
 	case from.Kind == KindBoolean && to.Kind == KindInt:
 		return func(v any) (any, error) { return int32(compareBools(v.(bool), false)), nil }
 	case from.Kind == KindTime && to.Kind == KindInterval:
-		return func(v any) (any, error) { return Interval{Micros: 1000 * Millis(v)}, nil }
+		return func(v any) (any, error) { return Interval{Micros: GoTime(v).UnixMicro()}, nil }
+	case from.Kind == KindInterval && to.Kind == KindTime:
+		return func(v any) (any, error) { return MicroTimestamp(v.(Interval).Micros % DayMicros).As(&to) }
 	case from.Kind == KindJSON && (to.IsNumber() || to.Kind == KindBoolean):
 		return func(v any) (any, error) { return castJSON(v.(string), to) }
 	case from.IsNested() && to.Kind == KindJSON:

@@ -17,11 +17,10 @@ func StandardText(v any, t *Type) string {
 		return `\x` + hex.EncodeToString(v)
 	case Time:
 		return GoTime(v).Format("15:04:05.999")
-	case Timestamp:
-		if t.Local {
-			return GoTime(v).Format("2006-01-02 15:04:05.999")
-		}
-		return GoTime(v).Format("2006-01-02 15:04:05.999-07")
+	case MicroTime:
+		return clockText(uint64(v))
+	case Timestamp, MicroTimestamp:
+		return timestampText(v, t)
 	case []any:
 		return arrayText(v, t.Elem)
 	case Map, Struct:
@@ -81,6 +80,8 @@ func parseStandard(text string, to Type) (any, error) {
 		return text, nil
 	case KindBytes:
 		return parseBytes(text)
+	case KindUUID:
+		return ParseUUID(text)
 	}
 
 	text = strings.TrimSpace(text)
@@ -144,6 +145,10 @@ func parseBytes(text string) (any, error) {
 func parseStandardTime(text string, to Type) (any, error) {
 	const dateSize = len("2026-12-31")
 
+	if to.Micro || to.zone != nil {
+		return parseZonedTime(text, &to)
+	}
+
 	text = strings.TrimSuffix(text, " UTC")
 	if text == "epoch" {
 		text = "1970-01-01"
@@ -155,7 +160,7 @@ func parseStandardTime(text string, to Type) (any, error) {
 	text = withTwoDigits(text)
 	t, err := ParseTimestamp(text)
 	if err != nil || len(text) < dateSize {
-		return nil, fmt.Errorf("%w a date or a time such as 2026-12-31 23:59:01", ErrInvalidText)
+		return nil, errNotATime
 	}
 	if to.Kind == KindTimestamp && !to.Local {
 		return t, nil

@@ -1,9 +1,10 @@
 package types
 
 import (
-	"errors"
 	"strings"
 	"time"
+
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
 
 // DayMillis is the length of a day.
@@ -18,19 +19,17 @@ type Time int32
 // Timestamp is a number of milliseconds since 1970 in UTC.
 type Timestamp int64
 
-// Millis returns a Date, a Time or a Timestamp in milliseconds.
+// Millis returns a date, a time or a timestamp in whole milliseconds.
 func Millis(v any) int64 {
-	switch v := v.(type) {
-	case Date:
-		return int64(v) * DayMillis
-	case Time:
-		return int64(v)
-	}
-	return int64(v.(Timestamp))
+	millis, _ := splitMillis(v)
+	return millis
 }
 
-// GoTime returns a Date, a Time or a Timestamp in UTC. A Time is on the first day of 1970.
-func GoTime(v any) time.Time { return time.UnixMilli(Millis(v)).UTC() }
+// GoTime returns a date, a time or a timestamp in UTC. A time is on the first day of 1970.
+func GoTime(v any) time.Time {
+	millis, rest := splitMillis(v)
+	return time.UnixMilli(millis).Add(time.Duration(rest) * time.Microsecond).UTC()
+}
 
 // Date returns the day of the timestamp.
 func (t Timestamp) Date() Date { return Date((int64(t) - int64(t.Time())) / DayMillis) }
@@ -49,12 +48,22 @@ func (t Timestamp) String() string { return GoTime(t).Format("2006-01-02T15:04:0
 
 // ParseTimestamp reads ISO 8601, with a T or a space before the time. Any parts at the end may be missing. The default zone is UTC.
 func ParseTimestamp(text string) (Timestamp, error) {
+	t, err := ParseISO8601(text)
+	if err != nil {
+		return 0, err
+	}
+
+	return Timestamp(t.UnixMilli()), nil
+}
+
+// ParseISO8601 is ParseTimestamp with all digits and the offset.
+func ParseISO8601(text string) (time.Time, error) {
 	usual := text // package time has a shortcut for this layout
 	if len(text) == len(time.DateOnly) {
 		usual += "T00:00:00Z"
 	}
 	if t, err := time.Parse(time.RFC3339, usual); err == nil {
-		return Timestamp(t.UnixMilli()), nil
+		return t, nil
 	}
 
 	date, clock, _ := strings.Cut(strings.Replace(strings.TrimSpace(text), " ", "T", 1), "T")
@@ -69,17 +78,17 @@ func ParseTimestamp(text string) (Timestamp, error) {
 	clock += strings.Repeat(":00", max(2-strings.Count(clock, ":"), 0))
 	for _, zoneLayout := range []string{"Z07:00", "Z0700", "Z07"} {
 		if t, err := time.Parse("2006-01-02T15:04:05"+zoneLayout, date+"T"+clock+zone); err == nil {
-			return Timestamp(t.UnixMilli()), nil
+			return t, nil
 		}
 	}
-	return 0, errors.New("the text is not a timestamp such as 2026-12-31T23:59:01.000")
+	return time.Time{}, sqlstate.InvalidDatetimeFormat.Errorf("the text is not a timestamp such as 2026-12-31T23:59:01.000")
 }
 
 // ParseDate reads a date such as 2026-12-31. The day and the month may be missing.
 func ParseDate(text string) (Date, error) {
 	t, err := ParseTimestamp(text)
 	if err != nil || strings.Contains(text, ":") {
-		return 0, errors.New("the text is not a date such as 2026-12-31")
+		return 0, sqlstate.InvalidDatetimeFormat.Errorf("the text is not a date such as 2026-12-31")
 	}
 	return t.Date(), nil
 }
@@ -88,7 +97,7 @@ func ParseDate(text string) (Date, error) {
 func ParseTime(text string) (Time, error) {
 	t, err := ParseTimestamp("1970-01-01T" + strings.TrimSpace(text))
 	if err != nil || !strings.Contains(text, ":") {
-		return 0, errors.New("the text is not a time such as 23:59:01")
+		return 0, sqlstate.InvalidDatetimeFormat.Errorf("the text is not a time such as 23:59:01")
 	}
 	return t.Time(), nil
 }

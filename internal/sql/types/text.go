@@ -4,6 +4,8 @@ import (
 	"encoding/base64"
 	"fmt"
 	"math"
+	"math/big"
+	"slices"
 	"strconv"
 
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
@@ -75,6 +77,7 @@ type JSONStyle int
 const (
 	TimesAsNumbers JSONStyle = iota // days or milliseconds, as in topics
 	TimesAsText                     // ISO 8601, as in the results of queries
+	Lossless                        // as TimesAsNumbers, and a map with any key that is no text is an array of pairs
 )
 
 // Append appends a value as JSON. Bytes become base64, and the keys of a map become text.
@@ -84,7 +87,7 @@ func (s JSONStyle) Append(dst []byte, v any, t *Type) []byte {
 		return strconv.AppendInt(dst, v, 10)
 	case string:
 		if t.Kind == KindJSON {
-			return append(dst, v...)
+			return s.appendJSON(dst, v)
 		}
 		return jsontree.AppendString(dst, v)
 	case float64:
@@ -98,11 +101,8 @@ func (s JSONStyle) Append(dst []byte, v any, t *Type) []byte {
 			return appendQuoted(dst, v, t)
 		}
 		return strconv.AppendInt(dst, int64(v), 10)
-	case Time, Timestamp:
-		if s == TimesAsText {
-			return appendQuoted(dst, v, t)
-		}
-		return strconv.AppendInt(dst, Millis(v), 10)
+	case Time, Timestamp, MicroTime, MicroTimestamp:
+		return s.appendTime(dst, v, t)
 	case []any:
 		dst = append(dst, '[')
 		for i, item := range v {
@@ -110,6 +110,10 @@ func (s JSONStyle) Append(dst []byte, v any, t *Type) []byte {
 		}
 		return append(dst, ']')
 	case Map:
+		if s == Lossless && (t.Key.Kind != KindString || slices.ContainsFunc(v, Entry.hasNullKey)) {
+			return s.appendPairs(dst, v, t)
+		}
+
 		dst = append(dst, '{')
 		for i, e := range v {
 			dst = s.Append(append(jsontree.AppendString(separate(dst, i, ","), Text(e.Key, *t.Key)), ':'), e.Value, t.Elem)
@@ -138,6 +142,41 @@ func (s JSONStyle) AppendArray(dst []byte, row Row, columns []Field) []byte {
 	}
 	return append(dst, ']')
 }
+
+// appendTime writes microseconds as a fraction, so a time has the same number in both precisions.
+func (s JSONStyle) appendTime(dst []byte, v any, t *Type) []byte {
+	switch millis, rest := splitMillis(v); {
+	case s == TimesAsText && t.zone != nil:
+		return jsontree.AppendString(dst, isoText(v, t))
+	case s == TimesAsText || v == Infinity || v == NegativeInfinity:
+		return appendQuoted(dst, v, t)
+	case rest == 0:
+		return strconv.AppendInt(dst, millis, 10)
+	default:
+		return append(dst, Decimal{Unscaled: big.NewInt(1000*millis + rest), Scale: 3}.String()...)
+	}
+}
+
+func (s JSONStyle) appendJSON(dst []byte, text string) []byte {
+	if s != TimesAsText {
+		text = wrapJSONNull(text)
+	}
+
+	return append(dst, text...)
+}
+
+func (s JSONStyle) appendPairs(dst []byte, m Map, t *Type) []byte {
+	dst = append(dst, '[')
+	for i, e := range m {
+		dst = s.Append(append(separate(dst, i, ","), '['), e.Key, t.Key)
+		dst = s.Append(append(dst, ','), e.Value, t.Elem)
+		dst = append(dst, ']')
+	}
+
+	return append(dst, ']')
+}
+
+func (e Entry) hasNullKey() bool { return e.Key == nil }
 
 // appendQuoted is for values whose text needs no escapes.
 func appendQuoted(dst []byte, v any, t *Type) []byte {

@@ -24,13 +24,14 @@ const (
 	KindString    Kind = "STRING"    // string
 	KindBytes     Kind = "BYTES"     // []byte
 	KindDate      Kind = "DATE"      // Date
-	KindTime      Kind = "TIME"      // Time
-	KindTimestamp Kind = "TIMESTAMP" // Timestamp
+	KindTime      Kind = "TIME"      // Time, or MicroTime if the type is Micro
+	KindTimestamp Kind = "TIMESTAMP" // Timestamp, or MicroTimestamp if the type is Micro
 	KindArray     Kind = "ARRAY"     // []any
 	KindMap       Kind = "MAP"       // Map
 	KindStruct    Kind = "STRUCT"    // Struct
 	KindInterval  Kind = "INTERVAL"  // Interval
 	KindJSON      Kind = "JSON"      // string, as CanonicalJSON writes it
+	KindUUID      Kind = "UUID"      // string, as UUIDOf writes it
 	KindUnit      Kind = "UNIT"      // int64, the milliseconds in a unit such as DAYS
 )
 
@@ -46,6 +47,8 @@ type Type struct {
 	// Local marks a TIMESTAMP that shows a wall clock, as Postgres's timestamp without time zone does. Others are
 	// instants.
 	Local bool `json:"local,omitempty"`
+	// Micro marks a TIME or a TIMESTAMP with microseconds. Others have milliseconds.
+	Micro bool `json:"micro,omitempty"`
 	// Object marks a BIGINT that identifies something in Postgres's catalog, and is shown as its name. It is not
 	// stored, and Equal ignores it.
 	Object Object `json:"-"`
@@ -54,6 +57,8 @@ type Type struct {
 	Elem *Type `json:"elem,omitempty"`
 	// Fields are the fields of a struct.
 	Fields []Field `json:"fields,omitempty"`
+
+	zone *Zone // see In
 }
 
 // Field is a field of a struct, or a column.
@@ -70,7 +75,7 @@ func DecimalOf(precision, scale int) Type {
 	return Type{Kind: KindDecimal, Precision: precision, Scale: scale}
 }
 
-// LocalTimestamp returns the TIMESTAMP without a time zone.
+// LocalTimestamp returns the TIMESTAMP with milliseconds and without a time zone.
 func LocalTimestamp() Type { return Type{Kind: KindTimestamp, Local: true} }
 
 // ArrayOf returns an ARRAY type.
@@ -113,7 +118,7 @@ func Quote(name string) string { return "`" + strings.ReplaceAll(name, "`", "``"
 // Equal reports whether two types are the same, including the names of their fields.
 func (t Type) Equal(u Type) bool {
 	return t.Kind == u.Kind && t.Precision == u.Precision && t.Scale == u.Scale && t.Local == u.Local &&
-		(t.Key == nil || t.Key.Equal(*u.Key)) && (t.Elem == nil || t.Elem.Equal(*u.Elem)) &&
+		t.Micro == u.Micro && (t.Key == nil || t.Key.Equal(*u.Key)) && (t.Elem == nil || t.Elem.Equal(*u.Elem)) &&
 		slices.EqualFunc(t.Fields, u.Fields, Field.Equal)
 }
 
@@ -128,6 +133,9 @@ func (t Type) IsTemporal() bool {
 	return t.Kind == KindDate || t.Kind == KindTime || t.Kind == KindTimestamp
 }
 
+// IsText reports whether the type is STRING, or UUID, which can stand wherever text can.
+func (t Type) IsText() bool { return t.Kind == KindString || t.Kind == KindUUID }
+
 // IsNested reports whether the type is an ARRAY, a MAP or a STRUCT.
 func (t Type) IsNested() bool {
 	return t.Kind == KindArray || t.Kind == KindMap || t.Kind == KindStruct
@@ -137,6 +145,45 @@ func (t Type) IsNested() bool {
 func (t Type) Contains(match func(Type) bool) bool {
 	return match(t) || t.Key != nil && t.Key.Contains(match) || t.Elem != nil && t.Elem.Contains(match) ||
 		slices.ContainsFunc(t.Fields, func(f Field) bool { return f.Type.Contains(match) })
+}
+
+// Rewrite returns a copy in which replace has replaced each type that is not nested.
+func (t Type) Rewrite(replace func(Type) Type) Type {
+	if !t.IsNested() {
+		return replace(t)
+	}
+
+	if t.Key != nil {
+		t.Key = new(t.Key.Rewrite(replace))
+	}
+	if t.Elem != nil {
+		t.Elem = new(t.Elem.Rewrite(replace))
+	}
+
+	t.Fields = slices.Clone(t.Fields)
+	for i, f := range t.Fields {
+		t.Fields[i].Type = f.Type.Rewrite(replace)
+	}
+	return t
+}
+
+// IsPrecise reports whether the type has microseconds or a UUID in it. Servers before 0.6 know neither.
+func (t Type) IsPrecise() bool { return t.HasMicros() || t.Has(KindUUID) }
+
+// Coarse returns the type with milliseconds in place of microseconds, and text in place of UUIDs.
+func (t Type) Coarse() Type {
+	return t.Rewrite(func(t Type) Type {
+		t.Micro = false
+		if t.Kind == KindUUID {
+			t.Kind = KindString
+		}
+		return t
+	})
+}
+
+// IsExtended reports whether a server before 0.6 would misread a column of this type.
+func (t Type) IsExtended() bool {
+	return t.IsPrecise() || t.Has(KindInterval) || t.Has(KindJSON) || t.Contains(Type.IsUnconstrained)
 }
 
 // IsUnconstrained reports whether the type is the NUMERIC without a precision.
@@ -217,6 +264,8 @@ func Common(a, b Type) (Type, bool) {
 		return b, true
 	case a.Kind == KindTimestamp && b.Kind == KindDate:
 		return a, true
+	case a.IsText() && b.IsText() && a.Kind != b.Kind:
+		return Of(KindString), true
 	case a.Kind != b.Kind:
 		return Type{}, false
 	case a.Kind == KindArray:
@@ -228,9 +277,10 @@ func Common(a, b Type) (Type, bool) {
 		return MapOf(key, value), keyOK && valueOK
 	case a.Kind == KindStruct:
 		return commonStruct(a, b)
-	case a.Local:
-		return b, true
 	}
+
+	a.Local = a.Local && b.Local
+	a.Micro = a.Micro || b.Micro
 	return a, true
 }
 

@@ -105,8 +105,8 @@ func Compare(a, b any) int {
 		return compareBools(a, b.(bool))
 	case []byte:
 		return bytes.Compare(a, b.([]byte))
-	case Date, Time, Timestamp:
-		return cmp.Compare(Millis(a), Millis(b))
+	case Date, Time, Timestamp, MicroTime, MicroTimestamp:
+		return compareTimes(a, b)
 	case Interval:
 		return a.Compare(b.(Interval))
 	case []any:

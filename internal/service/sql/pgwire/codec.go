@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -103,7 +104,7 @@ func (f formats) of(i int) int16 {
 func (f formats) check(values int) error {
 	for _, code := range f {
 		if len(f) > 1 && len(f) != values || code != pgtype.TextFormatCode && code != pgtype.BinaryFormatCode {
-			return errorf(protocolViolation, "the %d format codes do not fit %d values in text or binary", len(f), values)
+			return sqlstate.ProtocolViolation.Errorf("the %d format codes do not fit %d values in text or binary", len(f), values)
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -85,7 +86,7 @@ func (c *conn) prepareInner(ctx context.Context, text syntax.Text, from, to int)
 		return syntax.BeginsQuery(verb) || slices.Contains([]string{"PRINT", "SHOW", "LIST"}, verb)
 	}
 	if tokens := syntax.Tokens(text.SQL); len(tokens) == 0 || !givesRows(tokens[0].Word) {
-		return nil, errorf(syntaxError, "COPY and DECLARE need a SELECT, PRINT or SHOW")
+		return nil, sqlstate.SyntaxError.Errorf("COPY and DECLARE need a SELECT, PRINT or SHOW")
 	}
 	return c.prepare(ctx, text)
 }
@@ -114,7 +115,7 @@ var declareOptions = lazyRegexp(`^(NO SCROLL |A?SENSITIVE |INSENSITIVE )*CURSOR(
 func (c *conn) prepareDeclare(ctx context.Context, text syntax.Text, tokens []syntax.Token) (*statement, error) {
 	end := indexOf(tokens, "FOR")
 	if end < 3 || !declareOptions().MatchString(wordsOf(tokens[2:end])) {
-		return nil, errorf(featureNotSupported, "cursors only move forward; write DECLARE name CURSOR [WITH HOLD] FOR SELECT …")
+		return nil, sqlstate.FeatureNotSupported.Errorf("cursors only move forward; write DECLARE name CURSOR [WITH HOLD] FOR SELECT …")
 	}
 	inner, err := c.prepareInner(ctx, text, tokens[end].Offset+len(tokens[end].Raw), len(text.SQL))
 	if err != nil {
@@ -132,7 +133,7 @@ func (c *conn) prepareFetch(tokens []syntax.Token) (*statement, error) {
 	last := len(tokens) - 1
 	match := fetchDirection().FindStringSubmatch(wordsOf(tokens[:last]))
 	if match == nil {
-		return nil, errorf(featureNotSupported, "cursors only move forward; write FETCH [count | ALL] FROM name")
+		return nil, sqlstate.FeatureNotSupported.Errorf("cursors only move forward; write FETCH [count | ALL] FROM name")
 	}
 	count := int64(1)
 	if match[1] != "" {
@@ -143,7 +144,7 @@ func (c *conn) prepareFetch(tokens []syntax.Token) (*statement, error) {
 		if err != nil {
 			return nil, err
 		} else if p.cursor == nil || p.cursor.verb != "" {
-			return nil, errorf(invalidCursorName, "the portal is no query")
+			return nil, sqlstate.InvalidCursorName.Errorf("the portal is no query")
 		}
 		from := p.cursor
 		return &result{

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -127,7 +128,7 @@ func (c *conn) handleNext(skipping bool) (stillSkipping, open bool) {
 		c.refuseAndLinger(err)
 		return false, false
 	case err != nil:
-		c.fatal(errorf(protocolViolation, "the message is invalid: %v", err))
+		c.fatal(sqlstate.ProtocolViolation.Errorf("the message is invalid: %v", err))
 		return false, false
 	}
 
@@ -211,7 +212,7 @@ func (c *conn) answer(ctx context.Context, message pgproto3.FrontendMessage) boo
 func (c *conn) withTimeout(ctx context.Context, run func(context.Context) error) error {
 	if timeout := c.statementTimeout(); timeout > 0 {
 		var cancel context.CancelFunc
-		cause := errorf(queryCanceled, "the statement has run longer than statement_timeout")
+		cause := sqlstate.QueryCanceled.Errorf("the statement has run longer than statement_timeout")
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, cause)
 		defer cancel()
 	}
@@ -251,7 +252,7 @@ func (c *conn) answerExtended(ctx context.Context, message pgproto3.FrontendMess
 		return nil
 	}
 
-	return errorf(featureNotSupported, "this server does not support the message %T", message)
+	return sqlstate.FeatureNotSupported.Errorf("this server does not support the message %T", message)
 }
 
 // query runs the statements of the simple protocol. As in Postgres, each has its own statement_timeout.

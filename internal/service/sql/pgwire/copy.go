@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -36,7 +37,7 @@ func (c *conn) prepareCopy(ctx context.Context, sql syntax.Text, tokens []syntax
 	}
 	switch {
 	case to < 2 || !copyOptions().MatchString(wordsOf(tokens[to+2:])):
-		return nil, errorf(featureNotSupported, "the only form of COPY is COPY (query) TO STDOUT [WITH (FORMAT csv, HEADER)]; INSERT writes rows")
+		return nil, sqlstate.FeatureNotSupported.Errorf("the only form of COPY is COPY (query) TO STDOUT [WITH (FORMAT csv, HEADER)]; INSERT writes rows")
 	case tokens[1].Word == "(" && tokens[to-1].Word == ")":
 		inner, err = c.prepareInner(ctx, sql, tokens[1].Offset+1, tokens[to-1].Offset)
 	default:
@@ -48,7 +49,7 @@ func (c *conn) prepareCopy(ctx context.Context, sql syntax.Text, tokens []syntax
 	format := copyFormat{csv: indexOf(tokens[to:], "CSV") >= 0, header: indexOf(tokens[to:], "HEADER") >= 0}
 	format.binary = slices.ContainsFunc(tokens[to:], func(t syntax.Token) bool { return nameOf(t) == "binary" })
 	if format.binary && (format.csv || format.header) {
-		return nil, errorf(syntaxError, "the binary format of COPY has neither CSV nor HEADER; remove them")
+		return nil, sqlstate.SyntaxError.Errorf("the binary format of COPY has neither CSV nor HEADER; remove them")
 	}
 
 	return c.around(inner, func(ctx context.Context, p *portal) (string, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -178,7 +179,7 @@ func (c *conn) resetDialect() error {
 	}
 
 	if _, err := c.session.Overrides.Set(settings.Dialect, c.dialect); err != nil {
-		return errorf(invalidParameterValue, "%v", err)
+		return sqlstate.InvalidParameterValue.Errorf("%v", err)
 	}
 	return nil
 }
@@ -190,7 +191,7 @@ var startupOption = lazyRegexp(`(?:^|\s)(?:-c\s*|--)([\w.-]+)=((?:\\.|\S)*)`)
 func (c *conn) set(name, value string) error {
 	switch {
 	case name == applicationName && len(value) > maxApplicationNameBytes:
-		return errorf(programLimitExceeded, "the limit for %s is %d bytes; choose a shorter one", name, maxApplicationNameBytes)
+		return sqlstate.ProgramLimitExceeded.Errorf("the limit for %s is %d bytes; choose a shorter one", name, maxApplicationNameBytes)
 	case name == applicationName:
 		c.parameters[name] = cString(value)
 		c.send(&pgproto3.ParameterStatus{Name: name, Value: c.parameters[name]})
@@ -199,7 +200,7 @@ func (c *conn) set(name, value string) error {
 	case name == statementTimeout:
 		timeout, err := parseTimeout(value)
 		if err != nil || timeout < 0 {
-			return errorf(invalidParameterValue, "statement_timeout cannot be %q; write milliseconds, or a time such as '30s'", syntax.Shorten(value))
+			return sqlstate.InvalidParameterValue.Errorf("statement_timeout cannot be %q; write milliseconds, or a time such as '30s'", syntax.Shorten(value))
 		}
 		c.parameters[name] = strconv.FormatInt((timeout+time.Millisecond-1).Milliseconds(), 10) + "ms"
 	case name == readOnly || name == defaultReadOnly:
@@ -228,7 +229,7 @@ func (c *conn) setReadOnly(name, value string) error {
 		isOn, ok = false, true
 	}
 	if !ok {
-		return errorf(invalidParameterValue, "%s cannot be %q; write on or off", name, syntax.Shorten(value))
+		return sqlstate.InvalidParameterValue.Errorf("%s cannot be %q; write on or off", name, syntax.Shorten(value))
 	}
 
 	if name == readOnly {

@@ -22,6 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/sqltest"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
@@ -192,7 +193,7 @@ func TestErrorsHaveTheirPlaceAndLeaveTheConnectionUsable(t *testing.T) {
 	}
 	c.PgConn().Conn().Write([]byte{'Q', 0x7f, 0, 0, 0})
 	answer, _ := io.ReadAll(c.PgConn().Conn())
-	if !bytes.Contains(answer, []byte(programLimitExceeded)) {
+	if !bytes.Contains(answer, []byte(sqlstate.ProgramLimitExceeded)) {
 		t.Errorf("a huge message gets %q", answer)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -120,7 +121,7 @@ func (c *cursor) put(ctx context.Context, row types.Row) error {
 // after an error. idle is called before it waits for a live result. gone ends the wait.
 func (c *cursor) read(ctx context.Context, limit int64, gone <-chan struct{}, idle func(), each func(types.Row) error) (ended bool, err error) {
 	if c.closed.Load() {
-		return false, errorf(invalidCursorName, "the query of this cursor has failed or was canceled")
+		return false, sqlstate.InvalidCursorName.Errorf("the query of this cursor has failed or was canceled")
 	}
 	c.start()
 	for n := int64(0); err == nil && (limit <= 0 || n < limit); n++ {
@@ -214,9 +215,9 @@ func (c *conn) addPortal(name string, p *portal, s *statement) (err error) {
 
 	switch {
 	case c.portals[name] != nil:
-		err = errorf(duplicateCursor, "the cursor or portal %q exists already", syntax.Shorten(name))
+		err = sqlstate.DuplicateCursor.Errorf("the cursor or portal %q exists already", syntax.Shorten(name))
 	case len(c.portals) >= maxPortals:
-		err = errorf(programLimitExceeded, "a connection may have %d cursors and portals; close some, or end the transaction", maxPortals)
+		err = sqlstate.ProgramLimitExceeded.Errorf("a connection may have %d cursors and portals; close some, or end the transaction", maxPortals)
 	default:
 		err = p.account.Charge("the cursor", size)
 	}
@@ -233,7 +234,7 @@ func (c *conn) portal(name string) (*portal, error) {
 	if p := c.portals[name]; p != nil {
 		return p, nil
 	}
-	return nil, errorf(invalidCursorName, "there is no cursor or portal %q; it ends with its transaction", name)
+	return nil, sqlstate.InvalidCursorName.Errorf("there is no cursor or portal %q; it ends with its transaction", name)
 }
 
 func (c *conn) closePortal(name string) {
@@ -275,7 +276,7 @@ func (c *conn) execute(ctx context.Context, p *portal, limit int64) (err error) 
 		c.send(&pgproto3.EmptyQueryResponse{})
 		return nil
 	case p.done:
-		return errorf(invalidCursorName, "the portal has run already")
+		return sqlstate.InvalidCursorName.Errorf("the portal has run already")
 	default:
 		p.done = true
 		if tag, err = p.run(ctx, p.params); err != nil {

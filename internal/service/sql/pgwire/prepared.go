@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -38,7 +39,7 @@ func (c *conn) parse(ctx context.Context, m *pgproto3.Parse) error {
 
 	c.script = m.Query
 	if c.statements[m.Name] != nil {
-		return errorf(duplicatePreparedStatement, "the prepared statement %q exists already", syntax.Shorten(m.Name))
+		return sqlstate.DuplicatePreparedStatement.Errorf("the prepared statement %q exists already", syntax.Shorten(m.Name))
 	}
 
 	p := &prepared{script: m.Query, cost: preparedCost + len(m.Name) + len(m.Query)}
@@ -55,7 +56,7 @@ func (c *conn) parse(ctx context.Context, m *pgproto3.Parse) error {
 	count := max(s.params, len(m.ParameterOIDs))
 	p.cost += paramCost * count
 	if count > maxParams || c.preparedBytes+p.cost > maxPreparedBytes {
-		return errorf(programLimitExceeded,
+		return sqlstate.ProgramLimitExceeded.Errorf(
 			"a statement may have %d parameters, and the prepared statements of a connection %d bytes; "+
 				"close some", maxParams, maxPreparedBytes)
 	}
@@ -77,7 +78,7 @@ func (c *conn) load(ctx context.Context, p *prepared) (*statement, error) {
 	var texts []syntax.Text
 	for text := range syntax.SplitSeq(p.script) {
 		if len(texts) > 0 {
-			return nil, errorf(syntaxError, "a prepared statement cannot have several statements; send them one by one")
+			return nil, sqlstate.SyntaxError.Errorf("a prepared statement cannot have several statements; send them one by one")
 		}
 		texts = append(texts, text)
 	}
@@ -102,7 +103,7 @@ func (c *conn) load(ctx context.Context, p *prepared) (*statement, error) {
 func (c *conn) statement(ctx context.Context, name string) (*statement, error) {
 	p := c.statements[name]
 	if p == nil {
-		return nil, errorf(invalidSQLStatementName, "there is no prepared statement %q", syntax.Shorten(name))
+		return nil, sqlstate.InvalidSQLStatementName.Errorf("there is no prepared statement %q", syntax.Shorten(name))
 	}
 
 	c.script = p.script

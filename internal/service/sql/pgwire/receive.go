@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 	messageCopies = 4
 )
 
-var errMessageTooLarge = errorf(programLimitExceeded,
+var errMessageTooLarge = sqlstate.ProgramLimitExceeded.Errorf(
 	"the limit for a message is %d bytes; send fewer or smaller statements at once",
 	MaxMessageBytes)
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -40,7 +41,7 @@ const (
 )
 
 // ErrLogin is wrapped by the error of Server.Open for a wrong name or password.
-var ErrLogin = errors.New("the name or the password is wrong")
+var ErrLogin = sqlstate.InvalidPassword.Errorf("the name or the password is wrong")
 
 // Server serves the connections of a listener. Set its fields before Serve.
 type Server struct {
@@ -122,7 +123,7 @@ func (s *Server) serve(ctx context.Context, socket net.Conn) {
 	}
 	id, ok := s.add(c)
 	if !ok {
-		w.fatal(errorf(tooManyConnections, "the server has %d sessions, which is its limit; close some, or use another server", MaxSessions))
+		w.fatal(sqlstate.TooManyConnections.Errorf("the server has %d sessions, which is its limit; close some, or use another server", MaxSessions))
 		return
 	}
 	defer s.remove(id)
@@ -143,7 +144,7 @@ func (s *Server) negotiate(socket net.Conn) (*wire, *pgproto3.StartupMessage) {
 	for range 3 { // a request for GSSAPI, one for TLS, and the startup message
 		message, err := w.ReceiveStartupMessage()
 		if err != nil {
-			w.fatal(errorf(protocolViolation, "this port speaks version 3.0 of the Postgres protocol: %v", err))
+			w.fatal(sqlstate.ProtocolViolation.Errorf("this port speaks version 3.0 of the Postgres protocol: %v", err))
 			return nil, nil
 		}
 		switch m := message.(type) {
@@ -152,7 +153,7 @@ func (s *Server) negotiate(socket net.Conn) (*wire, *pgproto3.StartupMessage) {
 			return nil, nil
 		case *pgproto3.StartupMessage:
 			if s.TLS != nil && !encrypted {
-				w.fatal(errorf(invalidAuthorization, "this server requires TLS; connect with sslmode=verify-full"))
+				w.fatal(sqlstate.InvalidAuthorization.Errorf("this server requires TLS; connect with sslmode=verify-full"))
 				return nil, nil
 			}
 			return w, m
@@ -185,7 +186,7 @@ func (s *Server) logIn(ctx context.Context, w *wire, startup *pgproto3.StartupMe
 		message, _ := w.Receive()
 		answer, ok := message.(*pgproto3.PasswordMessage)
 		if !ok {
-			return nil, nil, errorf(protocolViolation, "the client has not sent a password")
+			return nil, nil, sqlstate.ProtocolViolation.Errorf("the client has not sent a password")
 		}
 		password = answer.Password
 	}
@@ -222,7 +223,7 @@ func (s *Server) cancel(request *pgproto3.CancelRequest) {
 	defer s.mu.Unlock()
 	if c := s.conns[request.ProcessID]; c != nil && subtle.ConstantTimeCompare(c.secret[:], request.SecretKey) == 1 {
 		if cancel := c.cancel.Load(); cancel != nil {
-			(*cancel)(errorf(queryCanceled, "the statement was canceled"))
+			(*cancel)(sqlstate.QueryCanceled.Errorf("the statement was canceled"))
 		}
 	}
 }

@@ -75,10 +75,10 @@ func TestAFailedExpressionHasTheCodeOfPostgres(t *testing.T) {
 	c := connectStandard(t, first)
 
 	for expression, want := range map[string]string{
-		"1 / (id - 2)":             divisionByZero,
-		"id * 9223372036854775807": numericValueOutOfRange,
-		`"Note"::int`:              invalidTextRepresentation,
-		"sqrt(-id)":                dataException,
+		"1 / (id - 2)":             "22012",
+		"id * 9223372036854775807": "22003",
+		`"Note"::int`:              "22P02",
+		"sqrt(-id)":                "22000",
 	} {
 		_, err := c.Exec(t.Context(), "SELECT "+expression+" FROM orders")
 		if got, ok := errors.AsType[*pgconn.PgError](err); !ok || got.Code != want {

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/session"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -91,19 +92,18 @@ func (s *statement) openChecked(ctx context.Context, params []check.Param) (*res
 	case err != nil:
 		return nil, err
 	case len(r.columns) > maxColumns:
-		return nil, errorf(programLimitExceeded, "the result has %d columns, and the protocol has room for %d; select fewer", len(r.columns), maxColumns)
+		return nil, sqlstate.ProgramLimitExceeded.Errorf("the result has %d columns, and the protocol has room for %d; select fewer", len(r.columns), maxColumns)
 	case s.shape == 0:
 		s.shape = shapeOfResult(r.columns)
 	case s.shape != shapeOfResult(r.columns):
-		// Drivers prepare the statement again when they see these words and this routine.
-		return nil, &stateError{featureNotSupported, "cached plan must not change result type", "RevalidateCachedQuery"}
+		return nil, errResultChanged
 	}
 	return r, nil
 }
 
 func (s *statement) decodeParams(ctx context.Context, codec codec, formats formats, values [][]byte) ([]check.Param, error) {
 	if len(values) != len(s.declared) {
-		return nil, errorf(protocolViolation, "the statement has %d parameters, and the client has sent %d", len(s.declared), len(values))
+		return nil, sqlstate.ProtocolViolation.Errorf("the statement has %d parameters, and the client has sent %d", len(s.declared), len(values))
 	}
 	if err := formats.check(len(values)); err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func (s *statement) decodeParams(ctx context.Context, codec codec, formats forma
 		case open && data != nil && (s.oids[i] == pgtype.TextOID || err != nil && formats.of(i) == pgtype.TextFormatCode):
 			params[i] = check.Param{Value: string(data)} // the engine reads it like a literal, or says why it cannot
 		case err != nil:
-			return nil, errorf(invalidParameterValue, "the parameter $%d is invalid: %v", i+1, err)
+			return nil, sqlstate.InvalidParameterValue.Errorf("the parameter $%d is invalid: %v", i+1, err)
 		}
 	}
 	return params, nil
@@ -239,7 +239,7 @@ func (c *conn) open(ctx context.Context, parsed *engine.Statement, params []chec
 func (c *conn) change(ctx context.Context, parsed *engine.Statement, params []check.Param) (string, error) {
 	tag := commandTag(parsed.SQL)
 	if c.isReadOnly() && !session.ChangesNothing(parsed.Statement) {
-		return "", errorf(readOnlySQLTransaction,
+		return "", sqlstate.ReadOnlySQLTransaction.Errorf(
 			"cannot execute %s in a read-only transaction; run it after BEGIN READ WRITE", tag)
 	}
 

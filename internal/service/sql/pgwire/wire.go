@@ -2,8 +2,8 @@ package pgwire
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -12,12 +12,8 @@ import (
 
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/access"
-	"github.com/klamm/klamm/internal/sql/bounded"
-	"github.com/klamm/klamm/internal/sql/engine"
-	"github.com/klamm/klamm/internal/sql/eval"
-	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
-	"github.com/klamm/klamm/internal/sql/types"
 )
 
 const writeBufferBytes = 32 << 10
@@ -77,79 +73,37 @@ func cString(s string) string {
 	return strings.ReplaceAll(strings.ToValidUTF8(s, "\uFFFD"), "\x00", "\uFFFD")
 }
 
-// The SQLSTATE codes, by their names in Postgres.
-const (
-	protocolViolation          = "08P01"
-	featureNotSupported        = "0A000"
-	cardinalityViolation       = "21000"
-	dataException              = "22000"
-	numericValueOutOfRange     = "22003"
-	divisionByZero             = "22012"
-	invalidTextRepresentation  = "22P02"
-	invalidParameterValue      = "22023"
-	readOnlySQLTransaction     = "25006"
-	invalidSQLStatementName    = "26000"
-	invalidAuthorization       = "28000"
-	invalidPassword            = "28P01"
-	invalidCursorName          = "34000"
-	insufficientPrivilege      = "42501"
-	syntaxError                = "42601"
-	duplicateCursor            = "42P03"
-	duplicatePreparedStatement = "42P05"
-	diskFull                   = "53100"
-	outOfMemory                = "53200"
-	tooManyConnections         = "53300"
-	programLimitExceeded       = "54000"
-	queryCanceled              = "57014"
-	systemError                = "58000"
-	internalError              = "XX000"
-)
-
-// stateError is an error with its SQLSTATE.
-type stateError struct{ code, message, routine string }
-
-// Error implements error.
-func (e *stateError) Error() string { return e.message }
-
-func errorf(code, format string, args ...any) error {
-	return &stateError{code: code, message: fmt.Sprintf(format, args...)}
-}
+// errResultChanged makes drivers prepare a statement again. They recognize its words and its routine.
+var errResultChanged = sqlstate.FeatureNotSupported.Errorf("cached plan must not change result type")
 
 // response returns the message for an error of a statement in a script.
 func response(severity string, err error, script string) *pgproto3.ErrorResponse {
-	r := &pgproto3.ErrorResponse{Severity: severity, SeverityUnlocalized: severity, Code: systemError, Message: cString(err.Error())}
-	if known, ok := errors.AsType[*stateError](err); ok {
-		r.Code, r.Routine = known.code, known.routine
-	} else if mistake, ok := errors.AsType[*syntax.Error](err); ok {
-		r.Code, r.Message, r.Position = syntaxError, cString(mistake.Message), position(script, mistake.Pos)
+	r := &pgproto3.ErrorResponse{
+		Severity:            severity,
+		SeverityUnlocalized: severity,
+		Code:                string(codeOf(err)),
+		Message:             cString(err.Error()),
 	}
-	switch {
-	case errors.Is(err, bounded.ErrSeveralRows):
-		r.Code = cardinalityViolation
-	case errors.Is(err, ErrLogin):
-		r.Code = invalidPassword
-	case errors.Is(err, engine.ErrForbidden):
-		r.Code = insufficientPrivilege
-	case errors.Is(err, access.ErrLoginEnded):
-		r.Code = invalidAuthorization
-	case errors.Is(err, exec.ErrDisk):
-		r.Code = diskFull
-	case errors.Is(err, exec.ErrMemory), errors.As(err, new(*budget.ExceededError)):
-		r.Code = outOfMemory
-	case errors.Is(err, eval.ErrRowTooLarge):
-		r.Code = programLimitExceeded
-	case errors.Is(err, types.ErrDivisionByZero):
-		r.Code = divisionByZero
-	case errors.Is(err, types.ErrOutOfRange):
-		r.Code = numericValueOutOfRange
-	case errors.Is(err, types.ErrInvalidText):
-		r.Code = invalidTextRepresentation
-	case errors.As(err, new(*eval.Failure)):
-		r.Code = dataException
-	case errors.Is(err, engine.ErrBug):
-		r.Code = internalError
+
+	if mistake, ok := errors.AsType[*syntax.Error](err); ok {
+		r.Message, r.Position = cString(mistake.Message), position(script, mistake.Pos)
+	}
+	if errors.Is(err, errResultChanged) {
+		r.Routine = "RevalidateCachedQuery"
 	}
 	return r
+}
+
+// codeOf also knows the errors of packages that are not about SQL.
+func codeOf(err error) sqlstate.Code {
+	switch {
+	case errors.Is(err, access.ErrLoginEnded):
+		return sqlstate.InvalidAuthorization
+	case errors.As(err, new(*budget.ExceededError)):
+		return sqlstate.OutOfMemory
+	}
+
+	return cmp.Or(sqlstate.Of(err), sqlstate.SystemError)
 }
 
 // position returns the number of the character at a place, counted from 1, or 0 if there is no such place.
