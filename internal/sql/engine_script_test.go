@@ -75,6 +75,15 @@ func show(ctx context.Context, s *engine.Session, text syntax.Text) string {
 	if err != nil {
 		return "error: " + err.Error() + "\n"
 	}
+	if listing, ok := result.(engine.Listing); ok {
+		var out strings.Builder
+		_, rows := listing.Table()
+		for _, row := range rows {
+			out.WriteString(strings.TrimSpace(fmt.Sprintln(row...)) + "\n")
+		}
+		return out.String()
+	}
+
 	q, isQuery := result.(*engine.Query)
 	if !isQuery {
 		status := result.(*engine.Status)

@@ -1,7 +1,8 @@
 // Package catalog holds what statements have created, and the format in which the command topic stores it.
 //
-// The topic is compacted. A key is "source/NAME", "type/NAME", "query/ID", "status/COMMAND", "setting/NAME" or "head/", and a value
-// is a JSON object with a version and the entry. The records are the effects of statements, so reading them runs nothing again.
+// The topic is compacted. A key is "source/NAME", "view/NAME", "type/NAME", "query/ID", "status/COMMAND",
+// "setting/NAME" or "head/", and a value is a JSON object with a version and the entry.
+// The records are the effects of statements, so reading them runs nothing again.
 package catalog
 
 import (
@@ -17,12 +18,13 @@ import (
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-// Version is the version of the records that this package writes.
-const Version = 1
+// Version is the latest version of records. A record has the lowest one with which a server reads it correctly.
+const Version = 2
 
 // Catalog is the state after some records. It does not change once it is shared.
 type Catalog struct {
 	Sources map[string]*plan.Source
+	Views   map[string]*View
 	Types   map[string]types.Type
 	Queries map[string]*Query
 	// Statuses has the outcome of the last statement with each command id, such as stream/`ORDERS`/create.
@@ -57,6 +59,10 @@ type Query struct {
 	Start map[string][]int64 `json:"start,omitempty"`
 	// Revision is the Sequence of the change that gave it this plan.
 	Revision int64 `json:"revision"`
+	// Views are the plain views whose queries are part of the plan.
+	Views []string `json:"views,omitempty"`
+	// Owner is the user with whose rights it runs. If it is empty, the query runs with the server's.
+	Owner string `json:"owner,omitempty"`
 }
 
 // Status is the outcome of a statement that has changed the catalog.
@@ -69,23 +75,30 @@ type Status struct {
 func New() *Catalog {
 	return &Catalog{
 		Sources: map[string]*plan.Source{}, Types: map[string]types.Type{}, Queries: map[string]*Query{}, Statuses: map[string]Status{},
-		Settings: settings.Settings{}, Unreadable: map[string]error{},
+		Settings: settings.Settings{}, Unreadable: map[string]error{}, Views: map[string]*View{},
 	}
 }
 
 // Clone returns a copy to which records can be applied.
 func (c *Catalog) Clone() *Catalog {
 	return &Catalog{
-		maps.Clone(c.Sources), maps.Clone(c.Types), maps.Clone(c.Queries), maps.Clone(c.Statuses), maps.Clone(c.Settings), c.Head,
-		maps.Clone(c.Unreadable),
+		Sources:    maps.Clone(c.Sources),
+		Views:      maps.Clone(c.Views),
+		Types:      maps.Clone(c.Types),
+		Queries:    maps.Clone(c.Queries),
+		Statuses:   maps.Clone(c.Statuses),
+		Settings:   maps.Clone(c.Settings),
+		Unreadable: maps.Clone(c.Unreadable),
+		Head:       c.Head,
 	}
 }
 
-// QueriesOf returns the persistent queries that read a source, and the ones that write it, sorted by id.
+// QueriesOf returns the persistent queries that read a source or a view, and the ones that write it, sorted by id.
 func (c *Catalog) QueriesOf(source string) (readers, writers []*Query) {
 	for _, id := range slices.Sorted(maps.Keys(c.Queries)) {
 		q := c.Queries[id]
-		if slices.ContainsFunc(q.Plan.Sources(), func(s *plan.Source) bool { return s.Name == source && !s.Inferred }) {
+		isSource := func(s *plan.Source) bool { return s.Name == source && !s.Inferred }
+		if slices.ContainsFunc(q.Plan.Sources(), isSource) || slices.Contains(q.Views, source) {
 			readers = append(readers, q)
 		}
 		if q.Plan.Sink.Name == source {
@@ -101,6 +114,7 @@ type Kind string
 // The kinds, with the types of their entries.
 const (
 	SourceRecord  Kind = "source"  // *plan.Source
+	ViewRecord    Kind = "view"    // *View
 	TypeRecord    Kind = "type"    // types.Type
 	QueryRecord   Kind = "query"   // *Query
 	StatusRecord  Kind = "status"  // Status
@@ -115,13 +129,32 @@ type envelope[T any] struct {
 
 // Put returns the record that sets an entry.
 func Put(kind Kind, name string, entry any) statelog.Record {
-	value, err := json.Marshal(envelope[any]{Version, entry})
+	value, err := json.Marshal(envelope[any]{versionOf(entry), entry})
 	if err != nil {
 		panic(fmt.Sprintf("catalog: encode %s %s: %v", kind, name, err))
 	}
 	r := Delete(kind, name)
 	r.Value = value
 	return r
+}
+
+// versionOf returns the version of the record for an entry. Version 1 would take a materialized view for a table.
+func versionOf(entry any) int {
+	version := 1
+	switch entry := entry.(type) {
+	case *View:
+		version = 2
+	case *plan.Source:
+		if entry.Materialized {
+			version = 2
+		}
+	case *Query:
+		for _, source := range append(entry.Plan.Sources(), entry.Plan.Sink) {
+			version = max(version, versionOf(source))
+		}
+	}
+
+	return version
 }
 
 // Delete returns the record that removes an entry.
@@ -135,6 +168,8 @@ func (c *Catalog) Apply(key, value []byte) (err error) {
 	switch Kind(kind) {
 	case SourceRecord:
 		err = apply(c.Sources, name, value, func(s *plan.Source) bool { return s != nil && s.Topic != "" })
+	case ViewRecord:
+		err = apply(c.Views, name, value, func(v *View) bool { return v != nil && v.Name == name && v.Kind.IsView() })
 	case TypeRecord:
 		err = apply(c.Types, name, value, func(t types.Type) bool { return t.Kind != "" })
 	case QueryRecord:

@@ -23,10 +23,23 @@ func (x *execution) describeSource(s *syntax.Describe) (Result, error) {
 		}
 	}
 	entity := x.sourceEntity(c, source, s.Extended)
+	var status any
+	if v := c.Views[source.Name]; v != nil && !source.Inferred {
+		view := x.viewEntity(c, v)
+		status = view["status"]
+		entity["view"] = view
+		entity["type"] = v.Kind
+		entity["statement"] = view["statement"]
+		entity["owner"] = v.Owner
+	}
+
 	if !s.Extended {
 		l := x.newListing("sourceDescription", "column", "type", "role")
-		for _, column := range source.Columns {
+		for _, column := range source.ShownColumns() {
 			l.add(column.Name, column.Type.String(), roleOf(source, column))
+		}
+		if status != nil {
+			l.add("", "", status)
 		}
 		return l.with("sourceDescription", entity)
 	}
@@ -34,18 +47,27 @@ func (x *execution) describeSource(s *syntax.Describe) (Result, error) {
 	for _, p := range [][2]string{
 		{"name", "name"}, {"type", "type"}, {"topic", "topic"}, {"partitions", "partitions"}, {"replicas", "replication"},
 		{"key format", "keyFormat"}, {"value format", "valueFormat"}, {"windows", "windowType"}, {"time column", "timestamp"},
-		{"statement", "statement"},
+		{"owner", "owner"}, {"statement", "statement"},
 	} {
-		if v := entity[p[1]]; v != nil && v != "" {
+		isOfTopic := p[0] == "partitions" || p[0] == "replicas"
+		if v := entity[p[1]]; v != nil && fmt.Sprint(v) != "" && (source.Topic != "" || !isOfTopic) {
 			l.add(p[0], fmt.Sprint(v))
 		}
 	}
-	for _, column := range source.Columns {
+	for _, column := range source.ShownColumns() {
 		l.add("column", column.String())
 	}
 	readers, writers := c.QueriesOf(source.Name)
 	for _, q := range writers {
 		l.add("written by", q.ID+": "+x.stateOf(q).String())
+	}
+	if status != nil && len(writers) == 0 {
+		l.add("status", status)
+	}
+	for _, v := range sorted(c.Views) {
+		if v.Kind == syntax.View && v.Reads(source.Name) {
+			l.add("read by", v.Noun())
+		}
 	}
 	for _, q := range readers {
 		l.add("read by", q.ID+": "+x.stateOf(q).String())
@@ -56,13 +78,15 @@ func (x *execution) describeSource(s *syntax.Describe) (Result, error) {
 // String returns the state with its counts, its failure and its warnings.
 func (s QueryState) String() string {
 	text := s.State
-	switch s.State {
-	case QueryError:
+	switch {
+	case s.State == QueryError:
 		text += fmt.Sprintf(", %v", s.Failure)
 		if s.Lag > 0 {
 			text += fmt.Sprintf(", lag %d", s.Lag)
 		}
-	case QueryRunning:
+	case s.State == QueryRunning && s.isView:
+		text += s.viewProgress()
+	case s.State == QueryRunning:
 		text += fmt.Sprintf(", lag %d, unreadable records %d, failed expressions %d", s.Lag, s.Skipped, s.Failed)
 	}
 
@@ -107,12 +131,12 @@ func (x *execution) sourceEntity(c *catalog.Catalog, s *plan.Source, extended bo
 		}
 	}
 	var t Topic
-	if extended {
+	if extended && s.Topic != "" {
 		t, _ = x.Cluster.Topic(x.ctx, s.Topic) // a source outlives its topic, and has no partitions then
 	}
 	return object{
 		"name": s.Name, "type": s.Kind, "topic": s.Topic,
-		"fields": x.fieldEntities(s.Columns), "windowType": windowType(s.Window),
+		"fields": x.fieldEntities(s.ShownColumns()), "windowType": windowType(s.Window),
 		"keyFormat": s.Key.Format, "valueFormat": s.Value.Format, "timestamp": s.TimeColumn, "statement": s.Statement,
 		"readQueries": read, "writeQueries": written, "sourceConstraints": constraints, "extended": extended,
 		"partitions": t.Partitions, "replication": t.Replicas, "statistics": strings.Join(statistics, "\n"), "errorStats": "",

@@ -96,6 +96,10 @@ type Session struct {
 	session.State
 	// Login ends when the cluster no longer accepts the user's credentials. Its cause says so.
 	Login context.Context
+	// User is the name that ACLs have for the user, without "User:". It is empty without logins.
+	User string
+	// TeamPrefix returns how the topics of the user's team begin, or "" if the user is no team. It may be nil.
+	TeamPrefix func(context.Context) (string, error)
 }
 
 // NewSession returns a session without overrides and variables.
@@ -157,6 +161,10 @@ func (s *Session) Parse(ctx context.Context, text syntax.Text) (*Statement, erro
 	}
 
 	dialect := current.String(settings.Dialect)
+	if definesView(parsed) {
+		dialect = settings.Standard
+	}
+
 	return &Statement{Statement: parsed, SQL: text.SQL + ";", Params: params, dialect: dialect}, nil
 }
 
@@ -184,6 +192,14 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 		}
 		return status, nil
 	}
+
+	var createdTopic string
+	defer func() {
+		if status, _ := result.(*Status); createdTopic != "" && (status == nil || status.CommandID == "") {
+			err = errors.Join(err, s.discardTopic(ctx, createdTopic))
+		}
+	}()
+
 	for {
 		c, err := s.Store.Read(ctx)
 		if _, isQuery := statement.Statement.(*syntax.Select); isQuery && isForbidden(err) {
@@ -206,7 +222,11 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 			x.planner.Settings[settings.Dialect] = parsedIn
 		}
 		x.planner.Standard = x.planner.Settings.IsStandard()
-		if result, err = x.execute(statement.Statement); err == nil {
+
+		x.createdTopic = createdTopic
+		result, err = x.execute(statement.Statement)
+		createdTopic = x.createdTopic
+		if err == nil {
 			return result, nil
 		} else if !errors.Is(err, catalog.ErrStale) {
 			return nil, err
@@ -247,6 +267,10 @@ type execution struct {
 	topicIDs map[string][16]byte
 	// inferred has the topics whose columns were inferred, so that each use in a query sees the same.
 	inferred map[string]*plan.Source
+	// expanded has the plain views that the statement reads, directly or not.
+	expanded []string
+	// createdTopic is the topic that this attempt or an earlier one has created for a materialized view.
+	createdTopic string
 }
 
 func (x *execution) execute(statement syntax.Statement) (Result, error) {
@@ -255,6 +279,14 @@ func (x *execution) execute(statement syntax.Statement) (Result, error) {
 		return x.query(s)
 	case *syntax.CreateSource:
 		return x.createSource(s)
+	case *syntax.CreateView:
+		return x.createView(s)
+	case *syntax.Rename:
+		return x.rename(s)
+	case *syntax.Rebuild:
+		return x.rebuild(s)
+	case *syntax.Refresh:
+		return x.refresh(s)
 	case *syntax.Insert:
 		return x.insert(s)
 	case *syntax.AlterSource:

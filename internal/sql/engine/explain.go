@@ -49,6 +49,8 @@ func (x *execution) explained(s *syntax.Explain) (_ object, err error) {
 		if statement.As != nil {
 			p, _, err = x.planner.CreateAs(statement)
 		}
+	case *syntax.CreateView:
+		p, err = x.explainedView(statement)
 	case *syntax.Insert:
 		var target *plan.Source
 		if target, _, err = x.resolve(statement.Target); err == nil && statement.Select != nil {
@@ -85,7 +87,7 @@ func (x *execution) planEntity(p *plan.Plan, statement string) object {
 	}
 	var columns []plan.Column
 	if p.Sink != nil {
-		sinks, columns = append(sinks, p.Sink.Name), p.Sink.Columns
+		sinks, columns = append(sinks, p.Sink.Name), p.Sink.ShownColumns()
 	} else {
 		for _, c := range p.Columns {
 			columns = append(columns, plan.Column{Field: c.Field})

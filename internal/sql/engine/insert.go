@@ -46,6 +46,9 @@ func (x *execution) inserter(target *plan.Source, name syntax.Name) (*Inserter, 
 	if _, err := plan.InsertedColumns(target, name, nil); err != nil {
 		return nil, err
 	}
+	if err := x.checkNotOfView(target.Topic); err != nil {
+		return nil, err
+	}
 	t, err := x.authorize(target.Topic, kmsg.ACLOperationWrite)
 	if err != nil {
 		return nil, err

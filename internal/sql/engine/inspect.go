@@ -101,7 +101,7 @@ func (x *execution) inspect(statement syntax.Statement) (Result, error) {
 	return nil, fmt.Errorf("the engine cannot carry out a %T", statement)
 }
 
-// visible returns a copy of the catalog with only the sources and queries whose topics the user may describe.
+// visible returns a copy of the catalog with only the sources, views and queries whose topics the user may describe.
 func (x *execution) visible() (*catalog.Catalog, error) {
 	topics, err := x.Cluster.Topics(x.ctx)
 	if err != nil {
@@ -111,21 +111,27 @@ func (x *execution) visible() (*catalog.Catalog, error) {
 	for _, topic := range topics {
 		known[topic] = true
 	}
-	isHidden := func(s *plan.Source) bool {
-		if _, ok := known[s.Topic]; !ok {
+	isHiddenTopic := func(topic string) bool {
+		if _, ok := known[topic]; !ok {
 			// Brokers admit that a topic is missing only to a user who may describe it.
-			_, topicErr := x.Cluster.Topic(x.ctx, s.Topic)
-			if known[s.Topic] = topicErr == nil || errors.Is(topicErr, ErrNoTopic); !known[s.Topic] && !errors.Is(topicErr, ErrForbidden) {
+			_, topicErr := x.Cluster.Topic(x.ctx, topic)
+			known[topic] = topicErr == nil || errors.Is(topicErr, ErrNoTopic)
+			if !known[topic] && !errors.Is(topicErr, ErrForbidden) {
 				err = topicErr
 			}
 		}
-		return !known[s.Topic]
+		return !known[topic]
 	}
+	isHidden := func(s *plan.Source) bool { return isHiddenTopic(s.Topic) }
+
 	c := x.catalog.Clone()
-	if log := &x.ProcessingLog; c.Sources[log.Stream] == nil && log.isListed(topics) {
+	if log := &x.ProcessingLog; c.KindOf(log.Stream) == "" && log.isListed(topics) {
 		c.Sources[log.Stream] = log.source()
 	}
 	maps.DeleteFunc(c.Sources, func(_ string, s *plan.Source) bool { return isHidden(s) })
+	maps.DeleteFunc(c.Views, func(name string, _ *catalog.View) bool {
+		return slices.ContainsFunc(x.catalog.TopicsOf(name), isHiddenTopic)
+	})
 	maps.DeleteFunc(c.Queries, func(_ string, q *catalog.Query) bool {
 		return isHidden(q.Plan.Sink) || slices.ContainsFunc(q.Plan.Sources(), isHidden)
 	})

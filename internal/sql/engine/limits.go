@@ -61,6 +61,9 @@ func catalogSize(c *catalog.Catalog) (size int) {
 	for _, source := range c.Sources {
 		size += sourceSize(source)
 	}
+	for _, v := range c.Views {
+		size += viewSize(v)
+	}
 	for _, q := range c.Queries {
 		size += planSize(q.Plan)
 	}
@@ -74,6 +77,9 @@ func listingSize(c *catalog.Catalog) (size int64) {
 
 	for _, source := range c.Sources {
 		size += entryBytes + storedCopies*int64(len(source.Statement))
+	}
+	for _, v := range c.Views {
+		size += entryBytes + storedCopies*int64(len(v.Definition.SQL))
 	}
 	for _, q := range c.Queries {
 		size += entryBytes + storedCopies*int64(len(q.Statement))
@@ -93,6 +99,27 @@ func sourceSize(s *plan.Source) int {
 	size := len(s.Name) + len(s.Statement)
 	for _, column := range s.Columns {
 		size += typeSize(column.Name, column.Type)
+	}
+
+	return size
+}
+
+func viewSize(v *catalog.View) int {
+	const inputBytes = 128
+
+	size := sourceSize(viewSource(v)) + len(v.Definition.SQL)
+	for name, value := range v.Definition.Variables {
+		size += len(name) + len(value)
+	}
+	for name, t := range v.Definition.Types {
+		size += typeSize(name, t)
+	}
+
+	for _, in := range v.Inputs {
+		size += inputBytes + len(in.Name) + len(in.Original)
+		if in.Undeclared != nil {
+			size += sourceSize(in.Undeclared)
+		}
 	}
 
 	return size

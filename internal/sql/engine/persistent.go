@@ -24,10 +24,8 @@ import (
 func ApplicationPrefix(serviceID string) string { return "_klamm-sql-" + serviceID + "query_" }
 
 func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, error) {
-	var replaced *catalog.Query
-	_, writers := x.catalog.QueriesOf(s.Name.Value)
-	if i := slices.IndexFunc(writers, func(q *catalog.Query) bool { return q.Creates }); i >= 0 {
-		replaced = writers[i]
+	replaced := x.catalog.CreatorOf(s.Name.Value)
+	if replaced != nil {
 		// The state is where the old query has put it, whatever a new sample would say.
 		x.planner.Place = func(s *plan.Source) (plan.Placement, error) { return replaced.Plan.Placement(s.Topic), nil }
 	}
@@ -154,12 +152,23 @@ func safeName(name string) string {
 	return name[:min(len(name), longest)]
 }
 
+// applicationOf returns the application of a new query. A user's id may come back after TERMINATE, and must not meet
+// the old state.
+func (x *execution) applicationOf(q *catalog.Query) string {
+	return fmt.Sprintf("%s%s.%d", ApplicationPrefix(x.ServiceID), safeName(q.ID), q.Revision)
+}
+
 // newQuery checks that a plan gives a topology, and fixes where it starts, so that it misses nothing while a server picks it up.
 func (x *execution) newQuery(id string, p *plan.Plan) (*catalog.Query, error) {
+	if err := x.checkNotOfView(p.Sink.Topic); err != nil {
+		return nil, err
+	}
+
 	revision := x.catalog.Head.Sequence + 1
 	q := &catalog.Query{ID: id, Statement: x.sql, Plan: p, Revision: revision, Start: map[string][]int64{}}
-	// A user's id may come back after TERMINATE, and must not meet the old state.
-	q.Application = fmt.Sprintf("%s%s.%d", ApplicationPrefix(x.ServiceID), safeName(id), revision)
+	q.Application = x.applicationOf(q)
+	q.Views = x.expanded
+
 	b, err := exec.Persistent(p, exec.Env{Functions: x.Functions, Meter: x.meter})
 	if err == nil {
 		_, err = streams.New(b, streams.Config{ApplicationID: q.Application, Brokers: []string{"unused"}, InMemory: true})
@@ -193,6 +202,14 @@ func (x *execution) control(s *syntax.Control) (Result, error) {
 			continue // ALL means the queries that the user may change
 		} else if err != nil {
 			return nil, err
+		}
+		if s.Verb == "TERMINATE" && q.Plan.Sink.Materialized {
+			reason := fmt.Sprintf("the query %s keeps %s up to date, and ends when that is dropped", id, q.Plan.Sink.Noun())
+			if s.Query.Value != "" {
+				return nil, s.Query.Pos.Errorf("%s; use DROP MATERIALIZED VIEW or PAUSE", reason)
+			}
+			x.warn(reason)
+			continue
 		}
 		if q.Paused = s.Verb == "PAUSE"; s.Verb == "TERMINATE" {
 			records = append(records, catalog.Delete(catalog.QueryRecord, id))

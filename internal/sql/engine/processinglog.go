@@ -82,6 +82,8 @@ func keepsRunning(statement syntax.Statement) bool {
 	switch s := statement.(type) {
 	case *syntax.Select:
 		return s.Emit != ""
+	case *syntax.CreateView:
+		return s.Kind == syntax.MaterializedView
 	case *syntax.CreateSource, *syntax.Insert:
 		return true
 	}

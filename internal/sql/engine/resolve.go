@@ -49,6 +49,9 @@ func (x *execution) declared(name syntax.Name) (*plan.Source, error) {
 		}
 		return source, nil
 	}
+	if v := x.catalog.Views[name.Value]; v != nil {
+		return nil, name.Pos.Errorf("%s has the rows of its query; use its inputs instead", v.Noun())
+	}
 	if x.ProcessingLog.isNamed(name) {
 		return nil, name.Pos.Errorf("%s is the server's processing log, which is read-only; to change its columns, "+
 			"declare another stream on topic %s", syntax.Spell(name.Value), x.ProcessingLog.Topic)
@@ -62,21 +65,33 @@ func (x *execution) declared(name syntax.Name) (*plan.Source, error) {
 	return nil, name.Pos.Errorf("there is no stream or table %s; %s", syntax.Spell(name.Value), advice)
 }
 
-// sourcesOf returns the sorted names of the sources whose topics are among some sorted ones.
+// sourcesOf returns the sorted names of the sources and views whose topics are among some sorted ones.
 func (x *execution) sourcesOf(topics []string) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(x.catalog.Sources)), func(name string) bool {
-		_, visible := slices.BinarySearch(topics, x.catalog.Sources[name].Topic)
-		return !visible
+	isHidden := func(topic string) bool {
+		_, found := slices.BinarySearch(topics, topic)
+		return !found
+	}
+
+	names := slices.AppendSeq(slices.Collect(maps.Keys(x.catalog.Sources)), maps.Keys(x.catalog.Views))
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		return slices.ContainsFunc(x.catalog.TopicsOf(name), isHidden)
 	})
 }
 
-// resolve returns what a name in FROM means: a declared source, or else a topic. The user must be allowed to read it.
+// resolve returns what a name in FROM means: a declared source, a view, or else a topic. The user must be allowed to
+// read it.
 func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
 	if source := x.catalog.Sources[name.Value]; source != nil {
 		t, err := x.authorize(source.Topic, kmsg.ACLOperationRead)
 		x.meter.Hold(sourceSize(source)) // for its scope and its decoder
 		return source, t.Partitions, err
 	}
+	if v := x.catalog.Views[name.Value]; v != nil {
+		source, err := x.resolveView(v)
+		return source, 0, err
+	}
+
 	topic := name.Spelling
 	t, err := x.authorize(topic, kmsg.ACLOperationRead)
 	if errors.Is(err, ErrNoTopic) || errors.Is(err, ErrForbidden) && t.Partitions == 0 {

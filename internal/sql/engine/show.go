@@ -31,6 +31,16 @@ type QueryState struct {
 	Waits []string
 	// Warnings says what may have changed its results since this server started it.
 	Warnings []string
+
+	// The rest is for a materialized view. StateBytes is the size of its state.
+	StateBytes int64
+	// RowErrors counts the rows whose expressions fail at the moment, and RowError is the error of one of them.
+	RowErrors int64
+	RowError  string
+	// Building says that it has not reached its first cut.
+	Building bool
+
+	isView bool
 }
 
 // UnknownLag is the lag of a query that has failed, if the brokers cannot tell it.
@@ -51,7 +61,10 @@ func (x *execution) stateOf(q *catalog.Query) QueryState {
 	case x.StateOf == nil:
 		return QueryState{State: QueryUnknown}
 	}
-	return x.StateOf(q)
+
+	state := x.StateOf(q)
+	state.isView = q.Plan.Sink.Materialized
+	return state
 }
 
 func (x *execution) show(s *syntax.Show) (Result, error) {
@@ -60,6 +73,8 @@ func (x *execution) show(s *syntax.Show) (Result, error) {
 		return x.showSources(s, syntax.Stream)
 	case "TABLES":
 		return x.showSources(s, syntax.Table)
+	case "VIEWS":
+		return x.showViews(s)
 	case "TOPICS":
 		return x.showTopics(s)
 	case "QUERIES":
@@ -90,7 +105,7 @@ func (x *execution) showSources(s *syntax.Show, kind syntax.SourceKind) (Result,
 	}
 	for _, source := range sorted(c.Sources) {
 		switch {
-		case source.Kind != kind:
+		case source.Kind != kind || source.Materialized:
 		case s.Described || s.Extended:
 			entries = append(entries, x.sourceEntity(c, source, s.Extended))
 			for _, column := range source.Columns {

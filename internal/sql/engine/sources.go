@@ -55,8 +55,10 @@ func (x *execution) createSource(s *syntax.CreateSource) (Result, error) {
 	switch {
 	case s.ReadOnly && s.OrReplace, s.OrReplace && old != nil && old.ReadOnly:
 		return nil, s.Name.Pos.Errorf("a SOURCE stream or table cannot replace another or be replaced; drop the old one first")
-	case old != nil && s.IfNotExists:
-		return unchanged("%s exists already", old.Noun())
+	case x.catalog.KindOf(s.Name.Value) != "" && s.IfNotExists:
+		return unchanged("%s exists already", x.nounOf(s.Name.Value))
+	case x.catalog.Views[s.Name.Value] != nil:
+		return nil, x.errTaken(s.Name)
 	case old != nil && !s.OrReplace:
 		return nil, s.Name.Pos.Errorf("%s exists already; choose another name, or use CREATE OR REPLACE or IF NOT EXISTS", old.Noun())
 	case old != nil:
@@ -114,10 +116,18 @@ func (x *execution) checkReplacement(old, source *plan.Source, name syntax.Name)
 		changed = "its formats or windows"
 	case plan.Describe(kept) != plan.Describe(old.Columns) || len(keys) != len(oldKeys):
 		changed = "its columns, except for adding values at the end"
+	case (old.TimeColumn != source.TimeColumn || old.TimePattern != source.TimePattern) && x.feedsView(old):
+		changed = "its TIMESTAMP while a materialized view reads it"
 	default:
 		return nil
 	}
 	return name.Pos.Errorf("a replacement of %s cannot change %s; drop it and create it again", old.Noun(), changed)
+}
+
+// feedsView reports whether a materialized view has a copy of a source in its plan.
+func (x *execution) feedsView(s *plan.Source) bool {
+	readers, _ := x.catalog.QueriesOf(s.Name)
+	return slices.ContainsFunc(readers, func(q *catalog.Query) bool { return q.Plan.Sink.Materialized })
 }
 
 // prepareTopic creates the topic of a source if it is missing, and registers its schemas. A new topic is like another unless the
@@ -174,10 +184,12 @@ func (x *execution) registerSchemas(s *plan.Source) error {
 }
 
 func (x *execution) alterSource(s *syntax.AlterSource) (Result, error) {
-	old, err := x.changeable(s.Name, s.Kind)
-	switch {
-	case err != nil:
+	if err := x.checkChange(s.Name, s.Kind); err != nil {
 		return nil, err
+	}
+
+	old := x.catalog.Sources[s.Name.Value]
+	switch {
 	case old.ReadOnly:
 		return nil, s.Name.Pos.Errorf("%s is read-only, because it was created with SOURCE; drop it and create it again", old.Noun())
 	case old.Derived:
@@ -195,88 +207,6 @@ func (x *execution) alterSource(s *syntax.AlterSource) (Result, error) {
 
 	status := catalog.Status{Message: capitalized(s.Kind) + " " + source.Name + " altered."}
 	return x.commit(string(s.Kind), source.Name, "alter", status, catalog.Put(catalog.SourceRecord, source.Name, source))
-}
-
-func (x *execution) changeable(name syntax.Name, kind syntax.SourceKind) (*plan.Source, error) {
-	source, err := x.declared(name)
-	if err != nil {
-		return nil, err
-	}
-	if source.Kind != kind {
-		return nil, name.Pos.Errorf("%s is a %s; write %s instead of %s", syntax.Spell(name.Value), strings.ToLower(string(source.Kind)), source.Kind, kind)
-	}
-	return source, x.authorizeChange(source)
-}
-
-func (x *execution) dropSource(s *syntax.DropSource) (Result, error) {
-	// A program that drops all streams that SHOW lists must not fail for this one.
-	if x.catalog.Sources[s.Name.Value] == nil && x.ProcessingLog.isNamed(s.Name) {
-		return unchanged("the server declares %s; to remove it, set ksql.logging.processing.stream.auto.create=false",
-			syntax.Spell(s.Name.Value))
-	}
-	if s.IfExists && x.catalog.Sources[s.Name.Value] == nil {
-		return unchanged("%s does not exist", syntax.Spell(s.Name.Value))
-	}
-	source, err := x.changeable(s.Name, s.Kind)
-	if err != nil {
-		return nil, err
-	}
-	records := []statelog.Record{catalog.Delete(catalog.SourceRecord, source.Name)}
-	users, writers := x.catalog.QueriesOf(source.Name)
-	for _, q := range writers {
-		if q.Creates {
-			records = append(records, catalog.Delete(catalog.QueryRecord, q.ID))
-		} else {
-			users = append(users, q)
-		}
-	}
-	if len(users) > 0 {
-		ids := strings.Join(client.Map(users, func(q *catalog.Query) string { return q.ID }), ", ")
-		return nil, s.Name.Pos.Errorf("queries read or write %s: %s; end them with TERMINATE, or drop their results first", source.Noun(), ids)
-	}
-	if s.DeleteTopic {
-		if err := x.checkDeletable(source, s.Name); err != nil {
-			return nil, err
-		}
-	}
-	status := catalog.Status{Message: fmt.Sprintf("Source %s (topic: %s) was dropped.", types.Quote(source.Name), source.Topic)}
-	result, err := x.commit(string(s.Kind), source.Name, "drop", status, records...)
-	if err == nil && s.DeleteTopic {
-		if err := x.deleteTopic(source); err != nil {
-			return nil, fmt.Errorf("%s was dropped, but its topic or schemas remain: %w", source.Noun(), err)
-		}
-	}
-	return result, err
-}
-
-func (x *execution) checkDeletable(source *plan.Source, name syntax.Name) error {
-	if source.ReadOnly {
-		return name.Pos.Errorf("%s is read-only, because it was created with SOURCE; remove DELETE TOPIC", source.Noun())
-	}
-	for _, other := range x.catalog.Sources {
-		if other != source && other.Topic == source.Topic {
-			return name.Pos.Errorf("%s uses topic %s too; drop it first, or remove DELETE TOPIC", other.Noun(), source.Topic)
-		}
-	}
-	for _, q := range x.catalog.Queries {
-		if slices.ContainsFunc(q.Plan.Sources(), func(s *plan.Source) bool { return s.Topic == source.Topic }) {
-			return name.Pos.Errorf("the query %s reads topic %s; end it first, or remove DELETE TOPIC", q.ID, source.Topic)
-		}
-	}
-	if _, err := x.authorize(source.Topic, kmsg.ACLOperationDelete); !errors.Is(err, ErrNoTopic) {
-		return err
-	}
-	return nil
-}
-
-func (x *execution) deleteTopic(s *plan.Source) error {
-	err := x.Cluster.DeleteTopic(x.ctx, s.Topic)
-	for _, role := range []plan.Role{plan.KeyRole, plan.ValueRole} {
-		if o := s.FormatOptions(role, x.Cluster.Registry()); err == nil && o.Format.UsesRegistry() && o.Registry != nil {
-			err = o.Registry.Delete(x.ctx, o.Subject())
-		}
-	}
-	return err
 }
 
 func (x *execution) createType(s *syntax.CreateType) (Result, error) {

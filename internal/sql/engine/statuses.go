@@ -30,6 +30,9 @@ func (s *Session) Statuses(ctx context.Context) (map[string]catalog.Status, erro
 	for name, source := range c.Sources {
 		entities[strings.ToLower(string(source.Kind))+"/"+types.Quote(name)] = true
 	}
+	for name, v := range c.Views {
+		entities[entityOf(v.Kind)+"/"+types.Quote(name)] = true
+	}
 	maps.DeleteFunc(c.Statuses, func(id string, _ catalog.Status) bool { return !entities[id[:max(strings.LastIndexByte(id, '/'), 0)]] })
 	return c.Statuses, nil
 }

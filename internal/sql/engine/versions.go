@@ -38,6 +38,8 @@ func (x *execution) putQuery(q *catalog.Query) (records []statelog.Record, err e
 		}
 	}
 
+	x.warnAboutCuts(q.Plan)
+
 	changed := map[string]bool{}
 	for _, table := range needed {
 		isRefused := false
@@ -82,6 +84,8 @@ func (x *execution) isWrittenAsStream(table *plan.Source) bool {
 
 // warnAboutVersions names the tables whose versions a push query needs and may not get. It changes no other query.
 func (x *execution) warnAboutVersions(p *plan.Plan) {
+	x.warnAboutCuts(p)
+
 	tables, _ := p.JoinedTables()
 	for _, table := range tables {
 		writers := writersBehind(table, x.catalog.Queries)
@@ -90,6 +94,23 @@ func (x *execution) warnAboutVersions(p *plan.Plan) {
 			x.warn(outdatedRows(table) + "; join in a persistent query, which reports the rows that are affected")
 		case slices.ContainsFunc(writers, func(q *catalog.Query) bool { return q.Plan.LosesVersions() }):
 			x.warn(outdatedRows(table) + "; replace that query with " + keepVersions)
+		}
+	}
+}
+
+// warnAboutCuts warns if a stream is joined with a materialized view, which has no version for each moment.
+func (x *execution) warnAboutCuts(p *plan.Plan) {
+	tables, _ := p.JoinedTables()
+	if len(tables) == 0 {
+		return
+	}
+
+	topics := topicsBehind(tables, x.catalog.Queries)
+	for _, source := range sorted(x.catalog.Sources) {
+		if source.Materialized && topics[source.Topic] {
+			x.warn("rows may meet outdated rows of a materialized view, because it changes only when it commits; " +
+				"join in another materialized view instead")
+			return
 		}
 	}
 }
@@ -105,7 +126,7 @@ func outdatedRows(table *plan.Source) string {
 func writersBehind(table *plan.Source, queries map[string]*catalog.Query) (writers []*catalog.Query) {
 	topics := topicsBehind([]*plan.Source{table}, queries)
 	for _, q := range queries {
-		if topics[q.Plan.Sink.Topic] {
+		if topics[q.Plan.Sink.Topic] && !q.Plan.Sink.Materialized {
 			writers = append(writers, q)
 		}
 	}
@@ -122,7 +143,7 @@ func topicsBehind(tables []*plan.Source, queries map[string]*catalog.Query) map[
 	for known := 0; known < len(topics); {
 		known = len(topics)
 		for _, q := range queries {
-			if !topics[q.Plan.Sink.Topic] || !q.Plan.Root.Table {
+			if !topics[q.Plan.Sink.Topic] || !q.Plan.Root.Table || q.Plan.Sink.Materialized {
 				continue
 			}
 

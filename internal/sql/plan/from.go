@@ -46,7 +46,7 @@ func (p *Planner) from(s *syntax.Select) (r relation, err error) {
 	}
 
 	r, err = p.readRunning(s.From, 0, s)
-	if err == nil && r.Table && len(s.Joins) == 0 && !r.placement.isRegular() {
+	if err == nil && r.Table && len(s.Joins) == 0 && !p.readsInner() && !r.placement.isRegular() {
 		r = p.gather(r)
 	}
 	for i := 0; err == nil && i < len(s.Joins); i++ {
@@ -88,18 +88,18 @@ func (p *Planner) checkAliases() error {
 	return nil
 }
 
-// read returns the relation of a source whose columns will start at an offset.
-func (p *Planner) read(from *syntax.Relation, offset int) (relation, error) {
+// resolve is Resolve for a name that may have a schema.
+func (p *Planner) resolve(from *syntax.Relation) (source *Source, partitions int32, err error) {
 	if schema := from.Schema; from.Name == from.Local && schema.Value != "" && !IsPublic(schema) {
-		return relation{}, schema.Pos.Errorf("there is no schema %s; streams, tables and topics are in public",
+		return nil, 0, schema.Pos.Errorf("there is no schema %s; streams, tables and topics are in public",
 			syntax.Shorten(schema.Spelling))
 	}
 
-	source, partitions, err := p.Resolve(from.Name)
-	if err != nil {
-		return relation{}, err
-	}
+	return p.Resolve(from.Name)
+}
 
+// read returns the relation of a source whose columns will start at an offset.
+func (p *Planner) read(from *syntax.Relation, source *Source, partitions int32, offset int) relation {
 	alias := aliasOf(from)
 	if from.Alias.Value == "" && strings.EqualFold(source.Topic, from.Name.Spelling) && source.Inferred {
 		alias = from.Name // a dot is part of the topic's name
@@ -129,7 +129,7 @@ func (p *Planner) read(from *syntax.Relation, offset int) (relation, error) {
 	}
 	r.Keys.Window = source.Window
 
-	return r, nil
+	return r
 }
 
 // IsPublic reports whether a name means the schema that has the streams, tables and topics.
@@ -146,17 +146,21 @@ func (p *Planner) readRunning(from *syntax.Relation, offset int, s *syntax.Selec
 		return relation{}, onlyInPull(from.Pos, "a list of columns after the alias of a source")
 	}
 
-	r, err := p.read(from, offset)
-	if err == nil {
-		err = p.checkAliases()
-	}
+	source, partitions, err := p.resolve(from)
 	if err != nil {
+		return relation{}, err
+	}
+	if source.Expansion != nil {
+		return p.mergeView(source, s)
+	}
+
+	r := p.read(from, source, partitions, offset)
+	if err := p.checkAliases(); err != nil {
 		return r, err
 	}
 
 	read := r.Op.(*Read)
 	read.IdleAfter = s.IdleAfter
-	source := read.Source
 	for _, other := range p.sources[:len(p.sources)-1] {
 		if other.read.Source.Topic == source.Topic {
 			return r, from.Name.Pos.Errorf("only a pull query can join topic %s with itself; join a copy from "+
@@ -238,12 +242,17 @@ func (p *Planner) named(from *syntax.Relation) (relation, error) {
 		}
 	}
 
-	r, err := p.read(from, 0)
-	if err == nil {
-		r.star = p.starOrder(p.sources[len(p.sources)-1], r, false)
+	source, partitions, err := p.resolve(from)
+	if err != nil {
+		return relation{}, err
+	}
+	if source.Expansion != nil {
+		return p.expand(source, from.Pos)
 	}
 
-	return r, err
+	r := p.read(from, source, partitions, 0)
+	r.star = p.starOrder(p.sources[len(p.sources)-1], r, false)
+	return r, nil
 }
 
 // derived returns the relation of a step with some columns. It has no keys and no pseudocolumns.

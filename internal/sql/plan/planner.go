@@ -40,6 +40,7 @@ type state struct {
 	barriers   int // subqueries and definitions around it, through which a recursive query cannot read itself
 	relations  int // see syntax.MaxRelations
 	ids        int
+	isInView   bool // the current query is part of a plain view
 
 	// These are about all the queries that were merged into one that keeps running.
 	groupsLater   bool // one around the current query has GROUP BY

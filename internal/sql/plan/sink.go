@@ -87,6 +87,9 @@ func (p *Plan) checkLoop() error {
 
 // checkWritable returns an error if statements cannot write to a source.
 func checkWritable(target *Source, name syntax.Name) error {
+	if target.Materialized {
+		return name.Pos.Errorf("%s has the rows of its query; insert into its inputs instead", target.Noun())
+	}
 	if target.ReadOnly {
 		return name.Pos.Errorf("%s is read-only, because it was created with SOURCE", target.Noun())
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -27,8 +28,12 @@ type Source struct {
 	ReadOnly bool `json:"readOnly,omitempty"`
 	Derived  bool `json:"derived,omitempty"`
 	Inferred bool `json:"inferred,omitempty"`
+	// Materialized marks the table of a materialized view.
+	Materialized bool `json:"materialized,omitempty"`
 	// Empty marks an inferred topic that had neither values nor a schema.
 	Empty bool `json:"-"`
+	// Expansion is set for a plain view, which has only a name and columns besides. No plan contains such a source.
+	Expansion *Expansion `json:"-"`
 	// Statement is the text that created it.
 	Statement string `json:"statement,omitempty"`
 }
@@ -49,6 +54,8 @@ type Column struct {
 	types.Field
 	Role   Role   `json:"role,omitempty"`
 	Header string `json:"header,omitempty"`
+	// Hidden leaves it out of * and of descriptions. A query can name it only if it is a key.
+	Hidden bool `json:"hidden,omitempty"`
 }
 
 // KeyWindow describes the windows in the keys of a topic.
@@ -105,11 +112,19 @@ func (s *Source) Scope(qualifier string) check.Scope {
 		}
 	}
 	for _, c := range s.Columns {
+		if c.Hidden && c.Role != KeyRole {
+			c.Name = ""
+		}
 		scope = append(scope, check.Column{
 			Qualifier: qualifier, Field: c.Field, Placeholder: s.Empty, IsSampled: s.Inferred && s.Value.Strict,
 		})
 	}
 	return scope
+}
+
+// ShownColumns returns the columns that are not hidden.
+func (s *Source) ShownColumns() []Column {
+	return slices.DeleteFunc(slices.Clone(s.Columns), func(c Column) bool { return c.Hidden })
 }
 
 // Part returns the columns with a role, and their indexes in a row.
@@ -143,12 +158,15 @@ func (s *Source) FormatOptions(role Role, r format.Registry) format.Options {
 
 func (s *Source) isTable() bool { return s.Kind == syntax.Table }
 
-// Noun returns "stream" or "table" and the name, for a message.
+// Noun returns its kind and its name, for a message.
 func (s *Source) Noun() string {
 	if s.Inferred {
 		return "topic " + s.Topic
 	}
-	return strings.ToLower(string(s.Kind)) + " " + syntax.Spell(s.Name)
+	if s.Materialized {
+		return "materialized view " + syntax.Spell(s.Name)
+	}
+	return s.Kind.Noun() + " " + syntax.Spell(s.Name)
 }
 
 // String returns the column as a statement declares it. The key of a table shows as KEY too.

@@ -84,7 +84,7 @@ func (p *Planner) markStar(sources []placed) {
 }
 
 // starOrder returns the columns of a source that * selects: its key, the bounds of its window, and its values. After
-// PARTITION BY, the new key comes first and the old one last.
+// PARTITION BY, the new key comes first and the old one last. A materialized view keeps the order of its query.
 func (p *Planner) starOrder(placed placed, r relation, partitioned bool) (order []int) {
 	if placed.read == nil {
 		return indexes(placed.offset, placed.width)
@@ -93,9 +93,11 @@ func (p *Planner) starOrder(placed placed, r relation, partitioned bool) (order 
 
 	var keys, bounds, values []int
 	for i, c := range source.Columns {
-		if index := placed.offset + FirstColumn + i; c.Role == KeyRole {
+		switch index := placed.offset + FirstColumn + i; {
+		case c.Hidden && (c.Role != KeyRole || p.mode != Persistent): // a persistent query must select its key
+		case c.Role == KeyRole && !source.Materialized:
 			keys = append(keys, index)
-		} else {
+		default:
 			values = append(values, index)
 		}
 	}

@@ -85,7 +85,7 @@ func (s *State) undefine(name string) {
 // ChangesNothing reports whether a statement is of a kind that changes nothing beyond its session.
 func ChangesNothing(statement syntax.Statement) bool {
 	switch s := statement.(type) {
-	case *syntax.Select, *syntax.Print, *syntax.Show, *syntax.Describe, *syntax.Explain, *syntax.Assert:
+	case *syntax.Select, *syntax.Print, *syntax.Show, *syntax.Describe, *syntax.Explain, *syntax.Assert, *syntax.Refresh:
 		return true
 	case *syntax.Set:
 		return s.Verb != "ALTER SYSTEM"

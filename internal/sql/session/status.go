@@ -9,6 +9,8 @@ type Status struct {
 	Message   string
 	// QueryID is the persistent query that it has started, if any.
 	QueryID string
+	// Cascaded says that DROP has also dropped views that it did not name. Message lists them.
+	Cascaded bool
 	// Rows counts the rows that INSERT has written.
 	Rows     int
 	Warnings []string

@@ -36,6 +36,17 @@ func Lowered(name string) string {
 	return name
 }
 
+// QuoteStandard puts a name in double quotes if the standard dialect needs them.
+func QuoteStandard(name string) string {
+	upper := strings.ToUpper(name)
+	isPlain := name != "" && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_0123456789") == "" && name[0] > '9'
+	if isPlain && Spell(upper) == upper {
+		return name
+	}
+
+	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
+}
+
 // LabelOf returns the name that Postgres gives to a column of a result that has no alias.
 func LabelOf(e Expr) string {
 	if label := ownLabel(e); label != "" {

@@ -189,6 +189,7 @@ func (p *parser) tableFunction(r *Relation) {
 func (p *parser) sourceName(r *Relation) {
 	const what = "a stream, a table or a topic"
 
+	start := p.at
 	schema, dot, local := p.peek(), p.ahead(1), p.ahead(2)
 	hasSchema := schema.isName() && dot.upper == "." && (local.kind == wordToken || local.kind == quotedToken)
 	if hasSchema && (schema.kind == quotedToken || local.kind == quotedToken) {
@@ -196,12 +197,13 @@ func (p *parser) sourceName(r *Relation) {
 		p.next()
 		r.Local = p.topicName(what)
 		r.Name = r.Local
+		p.noteReference(r, start)
 		return
 	}
 
-	start := p.at
 	r.Name = p.topicName(what)
 	if hasSchema && p.at == start+3 {
 		r.Schema, r.Local = schema.name(), local.name()
 	}
+	p.noteReference(r, start)
 }

@@ -12,7 +12,7 @@ func (p *parser) statement() Statement {
 		return p.query()
 	}
 	verb := p.acceptOne("SELECT", "CREATE", "INSERT", "DROP", "ALTER", "SHOW", "LIST", "DESCRIBE", "EXPLAIN", "PRINT", "PAUSE", "RESUME",
-		"TERMINATE", "SET", "UNSET", "DEFINE", "UNDEFINE", "RUN", "ASSERT")
+		"TERMINATE", "SET", "UNSET", "DEFINE", "UNDEFINE", "RUN", "ASSERT", "REFRESH")
 	switch verb {
 	case "CREATE":
 		return p.create()
@@ -22,6 +22,8 @@ func (p *parser) statement() Statement {
 		return p.drop()
 	case "ALTER":
 		return p.alter()
+	case "REFRESH":
+		return p.refresh()
 	case "SHOW", "LIST":
 		return p.show()
 	case "DESCRIBE":
@@ -68,7 +70,15 @@ func (p *parser) create() Statement {
 		return s
 	}
 	s := &CreateSource{OrReplace: p.acceptClause("OR", "REPLACE"), ReadOnly: p.accept("SOURCE")}
-	s.Kind = SourceKind(p.expectOne("STREAM", "TABLE"))
+	if s.ReadOnly {
+		s.Kind = SourceKind(p.expectOne("STREAM", "TABLE"))
+	} else {
+		s.Kind = p.objectKind("STREAM", "TABLE")
+	}
+	if s.Kind.IsView() {
+		return p.createView(&CreateView{Kind: s.Kind, OrReplace: s.OrReplace})
+	}
+
 	s.IfNotExists = p.accept("IF", "NOT", "EXISTS")
 	s.Name = p.name("the name of the " + strings.ToLower(string(s.Kind)))
 	if p.accept("(") {
@@ -148,24 +158,27 @@ func (p *parser) insert() Statement {
 }
 
 func (p *parser) drop() Statement {
-	what := p.expectOne("STREAM", "TABLE", "TYPE", "CONNECTOR")
+	kind := p.objectKind("STREAM", "TABLE", "TYPE", "CONNECTOR")
 	ifExists := p.accept("IF", "EXISTS")
-	name := p.topicName("the name of the " + strings.ToLower(what))
-	switch what {
+	switch kind {
 	case "TYPE":
-		return &DropType{Name: name, IfExists: ifExists}
+		return &DropType{Name: p.topicName("the name of the type"), IfExists: ifExists}
 	case "CONNECTOR":
-		return &DropConnector{Name: name, IfExists: ifExists}
+		return &DropConnector{Name: p.topicName("the name of the connector"), IfExists: ifExists}
 	}
-	return &DropSource{Kind: SourceKind(what), Name: name, IfExists: ifExists, DeleteTopic: p.acceptClause("DELETE", "TOPIC")}
+	return p.dropSource(&DropSource{Kind: kind, IfExists: ifExists})
 }
 
 func (p *parser) alter() Statement {
-	what := p.expectOne("STREAM", "TABLE", "SYSTEM")
-	if what == "SYSTEM" {
+	kind := p.objectKind("STREAM", "TABLE", "SYSTEM")
+	if kind == "SYSTEM" {
 		return p.set("ALTER SYSTEM")
 	}
-	s := &AlterSource{Kind: SourceKind(what), Name: p.name("the name of the " + strings.ToLower(what))}
+	if kind.IsView() || p.endsWithRename() {
+		return p.alterView(kind)
+	}
+
+	s := &AlterSource{Kind: kind, Name: p.objectName(kind)}
 	s.Columns = list(p, func() ColumnDefinition {
 		p.expect("ADD")
 		p.accept("COLUMN")
@@ -175,16 +188,19 @@ func (p *parser) alter() Statement {
 }
 
 func (p *parser) show() Statement {
-	s := &Show{Only: p.acceptOne("ALL", "SOURCE", "SINK")}
+	s := &Show{Only: p.acceptOne("ALL", "SOURCE", "SINK", "MATERIALIZED")}
 	switch {
 	case s.Only == "ALL":
 		s.What = p.expectOne("TOPICS")
+	case s.Only == "MATERIALIZED":
+		s.What = p.expectOne("VIEWS")
 	case s.Only != "":
 		s.What = p.expectOne("CONNECTORS")
 	case p.acceptClause("CONNECTOR", "PLUGINS"):
 		s.What = "CONNECTOR PLUGINS"
 	default:
-		s.What = p.expectOne("STREAMS", "TABLES", "TOPICS", "QUERIES", "FUNCTIONS", "TYPES", "PROPERTIES", "VARIABLES", "CONNECTORS")
+		s.What = p.expectOne("STREAMS", "TABLES", "VIEWS", "TOPICS", "QUERIES", "FUNCTIONS", "TYPES", "PROPERTIES",
+			"VARIABLES", "CONNECTORS")
 	}
 	s.Extended = p.accept("EXTENDED")
 	return s

@@ -1,6 +1,7 @@
 package syntax
 
 import (
+	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/sql/types"
@@ -67,7 +68,7 @@ type Order struct {
 	Descending, NullsFirst bool
 }
 
-// SourceKind is STREAM or TABLE.
+// SourceKind is what a name in the catalog stands for.
 type SourceKind string
 
 // The kinds of sources. Stored plans contain these names.
@@ -75,6 +76,18 @@ const (
 	Stream SourceKind = "STREAM"
 	Table  SourceKind = "TABLE"
 )
+
+// The kinds of views. The source of a materialized view is a Table.
+const (
+	View             SourceKind = "VIEW"
+	MaterializedView SourceKind = "MATERIALIZED VIEW"
+)
+
+// IsView reports whether it is a plain or a materialized view.
+func (k SourceKind) IsView() bool { return k == View || k == MaterializedView }
+
+// Noun returns it in lower case, for a message.
+func (k SourceKind) Noun() string { return strings.ToLower(string(k)) }
 
 // Property is a setting in WITH.
 type Property struct {
@@ -132,12 +145,46 @@ type AlterSource struct {
 	Columns []ColumnDefinition
 }
 
-// DropSource is DROP STREAM or DROP TABLE.
+// DropSource is DROP for streams, tables or views.
 type DropSource struct {
 	isStatement
-	Kind                  SourceKind
-	Name                  Name
-	IfExists, DeleteTopic bool
+	Kind                           SourceKind
+	Names                          []Name
+	IfExists, DeleteTopic, Cascade bool
+}
+
+// CreateView is CREATE VIEW or CREATE MATERIALIZED VIEW.
+type CreateView struct {
+	isStatement
+	Kind                   SourceKind
+	Name                   Name
+	OrReplace, IfNotExists bool
+	// Columns renames the first columns of the query.
+	Columns []Name
+	With    []Property
+	Query   *Select
+	// Definition gives Query again.
+	Definition Definition
+}
+
+// Rename is ALTER … RENAME TO.
+type Rename struct {
+	isStatement
+	Kind     SourceKind
+	Name, To Name
+	IfExists bool
+}
+
+// Rebuild is ALTER MATERIALIZED VIEW … REBUILD.
+type Rebuild struct {
+	isStatement
+	Name Name
+}
+
+// Refresh is REFRESH MATERIALIZED VIEW.
+type Refresh struct {
+	isStatement
+	Name Name
 }
 
 // CreateType names a type.
@@ -182,9 +229,9 @@ type Control struct {
 // Show is SHOW or LIST, and DESCRIBE STREAMS or TABLES.
 type Show struct {
 	isStatement
-	// What is STREAMS, TABLES, TOPICS, QUERIES, FUNCTIONS, TYPES, PROPERTIES, VARIABLES, CONNECTORS or CONNECTOR PLUGINS.
+	// What is STREAMS, TABLES, VIEWS, TOPICS, QUERIES, FUNCTIONS, TYPES, PROPERTIES, VARIABLES, CONNECTORS or CONNECTOR PLUGINS.
 	What string
-	// Only is ALL for topics, SOURCE or SINK for connectors, or empty.
+	// Only is ALL for topics, SOURCE or SINK for connectors, MATERIALIZED for views, or empty.
 	Only string
 	// Described says that the statement began with DESCRIBE.
 	Described, Extended bool

@@ -146,7 +146,7 @@ func formatType(args []any) (any, error) {
 // helperFunctions returns the functions of Postgres that hardly occur outside of queries on the catalog.
 func helperFunctions() (list definitions) {
 	list.add("QUOTE_IDENT", "name STRING -> STRING", func(args []any) (any, error) {
-		return quoteName(args[0].(string)), nil
+		return syntax.QuoteStandard(args[0].(string)), nil
 	})
 	list.add("PARSE_IDENT", "name STRING -> ARRAY<STRING>", parseName)
 	list.add("FORMAT", "template STRING, values STRING... -> STRING", format).TakesNull = true
@@ -214,7 +214,7 @@ func formatValue(verb byte, value any) (string, error) {
 	case verb == 's':
 		return s, nil
 	case verb == 'I' && isText:
-		return quoteName(s), nil
+		return syntax.QuoteStandard(s), nil
 	case verb == 'I':
 		return "", errors.New("a name cannot be NULL")
 	case verb == 'L' && isText:

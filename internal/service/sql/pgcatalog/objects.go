@@ -120,7 +120,7 @@ func (s *snapshot) nameOf(object types.Object, oid int64) (string, error) {
 	case object == types.NamespaceObject && oid == catalogOID:
 		return catalogSchema, nil
 	case object == types.RoleObject && oid == userOID:
-		return quoteName(s.User), nil
+		return syntax.QuoteStandard(s.User), nil
 	case object == types.TypeObject && typeByOID(oid) != nil:
 		return typeByOID(oid).sqlName, nil
 	case object != types.ClassObject:
@@ -137,7 +137,7 @@ func (s *snapshot) nameOf(object types.Object, oid int64) (string, error) {
 	if r == nil {
 		return strconv.FormatInt(oid, 10), err
 	}
-	return quoteName(r.name), nil
+	return syntax.QuoteStandard(r.name), nil
 }
 
 // splitName divides a qualified name at its dots, removes the quotes, and folds what had none to lower case.
@@ -163,15 +163,4 @@ func splitName(written string) (parts []string) {
 	}
 
 	return append(parts, part.String())
-}
-
-// quoteName puts a name in double quotes if a statement needs them.
-func quoteName(name string) string {
-	upper := strings.ToUpper(name)
-	isPlain := name != "" && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_0123456789") == "" && name[0] > '9'
-	if isPlain && syntax.Spell(upper) == upper {
-		return name
-	}
-
-	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
 }

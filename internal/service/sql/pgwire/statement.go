@@ -263,7 +263,7 @@ func (c *conn) change(ctx context.Context, parsed *engine.Statement, params []ch
 	for _, warning := range status.Warnings {
 		c.notice("WARNING", warning)
 	}
-	if status.QueryID != "" {
+	if status.QueryID != "" || status.Cascaded {
 		c.notice("NOTICE", status.Message)
 	}
 	if _, ok := parsed.Statement.(*syntax.Insert); ok {
@@ -277,7 +277,10 @@ func commandTag(sql string) string {
 	tokens := syntax.Tokens(sql)
 	tag := tokens[0].Word
 	for _, t := range tokens[1:min(len(tokens), 5)] {
-		if tag != "SET" && slices.Contains([]string{"STREAM", "TABLE", "TYPE", "CONNECTOR", "SYSTEM"}, t.Word) {
+		if tag != "SET" && t.Word == "MATERIALIZED" {
+			return tag + " MATERIALIZED VIEW"
+		}
+		if tag != "SET" && slices.Contains([]string{"STREAM", "TABLE", "VIEW", "TYPE", "CONNECTOR", "SYSTEM"}, t.Word) {
 			return tag + " " + t.Word
 		}
 	}

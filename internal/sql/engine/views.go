@@ -1,0 +1,217 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/syntax"
+)
+
+// definesView reports whether a statement has the query of a view, which is always in the standard dialect.
+func definesView(statement syntax.Statement) bool {
+	if explain, ok := statement.(*syntax.Explain); ok {
+		statement = explain.Statement
+	}
+
+	_, ok := statement.(*syntax.CreateView)
+	return ok
+}
+
+func (x *execution) createView(s *syntax.CreateView) (Result, error) {
+	name := s.Name.Value
+	switch existing := x.catalog.KindOf(name); {
+	case existing == "":
+	case s.IfNotExists:
+		return unchanged("%s exists already", x.nounOf(name))
+	case !s.OrReplace || existing != syntax.View:
+		return nil, x.errTaken(s.Name)
+	}
+
+	v, err := x.bind(s)
+	if err != nil {
+		return nil, err
+	}
+	if s.Kind == syntax.MaterializedView {
+		return x.createMaterialized(s, v)
+	}
+
+	if old := x.catalog.Views[name]; old != nil {
+		if err := x.checkViewReplacement(old, v, s.Name.Pos); err != nil {
+			return nil, err
+		}
+		v.Owner = old.Owner
+	}
+	if err := x.growCatalog(viewSize(v)); err != nil {
+		return nil, err
+	}
+
+	status := catalog.Status{Message: "View created"}
+	return x.commit(entityOf(v.Kind), name, "create", status, catalog.Put(catalog.ViewRecord, name, v))
+}
+
+// checkViewReplacement allows a plain view another query, if what depends on it stays right.
+func (x *execution) checkViewReplacement(old, v *catalog.View, pos syntax.Pos) error {
+	if err := x.authorizeViewChange(old); err != nil {
+		return err
+	}
+	if slices.Contains(x.expanded, old.Name) {
+		return pos.Errorf("%s would read itself; choose another name", old.Noun())
+	}
+
+	for i, column := range old.Columns {
+		if i >= len(v.Columns) || v.Columns[i].Name != column.Name || !v.Columns[i].Type.Equal(column.Type) {
+			return pos.Errorf("a replacement of %s can only add columns at the end, and this one changes %s; "+
+				"drop the view and create it again", old.Noun(), column)
+		}
+	}
+
+	// A stored plan has a copy of the old query.
+	if readers, _ := x.catalog.QueriesOf(old.Name); len(readers) > 0 && !v.MeansSame(old) {
+		return pos.Errorf("%s is computed from the present query of %s; drop it first, or choose another name",
+			readers[0].Plan.Sink.Noun(), old.Noun())
+	}
+
+	return nil
+}
+
+// authorizeViewChange checks that the user may replace, rename or drop a plain view. It has no topic whose ACLs could
+// decide, so it belongs to its creator, and to those who could overwrite its record anyway.
+func (x *execution) authorizeViewChange(v *catalog.View) error {
+	if v.Owner == x.User {
+		return nil
+	}
+
+	commands := catalog.Topic(x.ServiceID)
+	_, err := x.authorize(commands, kmsg.ACLOperationWrite)
+	if errors.Is(err, ErrForbidden) {
+		return fmt.Errorf("you may not change %s: %w; ask its creator, or a user who may write topic %s",
+			v.Noun(), ErrForbidden, commands)
+	}
+
+	return err
+}
+
+// createMaterialized creates the topic of a materialized view, and stores the view with its source and its query.
+func (x *execution) createMaterialized(s *syntax.CreateView, v *catalog.View) (Result, error) {
+	prefix, err := x.teamPrefix()
+	if err != nil {
+		return nil, err
+	}
+	topic, spec, err := x.viewTopic(s, prefix)
+	if err != nil {
+		return nil, err
+	}
+
+	p, err := x.planView(s.Query, s.Columns, v.Name, topic)
+	if err != nil {
+		return nil, err
+	}
+	p.Sink.Derived = true
+	p.Sink.Materialized = true
+	p.Sink.Statement = x.sql
+
+	q := &catalog.Query{
+		ID:        fmt.Sprintf("VIEW_%s_%d", v.Name, x.catalog.Head.Sequence),
+		Statement: x.sql,
+		Plan:      p,
+		Creates:   true,
+		Revision:  x.catalog.Head.Sequence + 1,
+		Views:     x.expanded,
+		Owner:     v.Owner,
+	}
+	for x.catalog.Queries[q.ID] != nil { // INSERT INTO can choose such an id
+		q.ID += "_"
+	}
+	q.Application = prefix + x.applicationOf(q)
+
+	size := viewSize(v) + planSize(p) + sourceSize(p.Sink)
+	if err := cmp.Or(x.checkChangeable(), x.growCatalog(size), x.checkQueryLimit(q.ID, p)); err != nil {
+		return nil, err
+	}
+	if err := x.createViewTopic(topic, spec); err != nil {
+		return nil, err
+	}
+
+	status := catalog.Status{Message: "Materialized view created with topic " + topic, QueryID: q.ID}
+	return x.commit(entityOf(v.Kind), v.Name, "create", status,
+		catalog.Put(catalog.ViewRecord, v.Name, v),
+		catalog.Put(catalog.SourceRecord, v.Name, p.Sink),
+		catalog.Put(catalog.QueryRecord, q.ID, q))
+}
+
+// explainedView returns the plan that a statement would give a view.
+func (x *execution) explainedView(s *syntax.CreateView) (*plan.Plan, error) {
+	if _, err := x.bind(s); err != nil {
+		return nil, err
+	}
+	if s.Kind == syntax.View {
+		return x.plan(s.Query)
+	}
+
+	if _, _, err := x.viewTopic(s, ""); err != nil {
+		return nil, err
+	}
+
+	topic := cmp.Or(plan.ReadWith(s.With).String("KAFKA_TOPIC"), "view-…")
+	return x.planView(s.Query, s.Columns, s.Name.Value, topic)
+}
+
+func (x *execution) refresh(s *syntax.Refresh) (Result, error) {
+	name := x.stored(s.Name)
+	if kind := x.catalog.KindOf(name.Value); kind != "" && kind != syntax.MaterializedView {
+		return nil, name.Pos.Errorf("%s is no materialized view, so it needs no REFRESH", x.nounOf(name.Value))
+	}
+	if err := x.checkKind(name, syntax.MaterializedView); err != nil {
+		return nil, err
+	}
+
+	q := x.catalog.CreatorOf(name.Value)
+	if q == nil {
+		return nil, errIncomplete(x.catalog.Views[name.Value])
+	}
+	if _, err := x.authorize(q.Plan.Sink.Topic, kmsg.ACLOperationRead); err != nil {
+		return nil, err
+	}
+	if err := x.refreshView(q); err != nil {
+		return nil, err
+	}
+
+	return &Status{Message: "Materialized view " + syntax.Spell(name.Value) + " is up to date."}, nil
+}
+
+// rebuild gives the query of a materialized view a new application, so that it starts without state and offsets.
+func (x *execution) rebuild(s *syntax.Rebuild) (Result, error) {
+	name := x.stored(s.Name)
+	if err := x.checkChange(name, syntax.MaterializedView); err != nil {
+		return nil, err
+	}
+
+	old := x.catalog.CreatorOf(name.Value)
+	if old == nil || old.Plan.Version > plan.Version {
+		return nil, errIncomplete(x.catalog.Views[name.Value])
+	}
+
+	q := *old
+	q.Revision = x.catalog.Head.Sequence + 1
+	teamPrefix, _, _ := strings.Cut(old.Application, ApplicationPrefix(x.ServiceID))
+	q.Application = teamPrefix + x.applicationOf(&q)
+	if q.Paused {
+		x.warn("the view is paused, so the rebuild begins after RESUME " + syntax.Spell(q.ID))
+	}
+
+	status := catalog.Status{Message: "Materialized view " + syntax.Spell(name.Value) + " is being rebuilt.", QueryID: q.ID}
+	record := catalog.Put(catalog.QueryRecord, q.ID, &q)
+	return x.commit(entityOf(syntax.MaterializedView), name.Value, "alter", status, record)
+}
+
+// errIncomplete is for a materialized view whose source or query is missing from the catalog.
+func errIncomplete(v *catalog.View) error {
+	return fmt.Errorf("this server cannot read all records of %s in the command topic; upgrade it", v.Noun())
+}
