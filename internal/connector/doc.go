@@ -23,8 +23,6 @@
 //   - syslog: receives syslog messages over TCP, TLS and UDP (receive.go, message.go)
 //   - otlp: receives OpenTelemetry's logs, metrics and traces over HTTP, with one table of fields for both encodings
 //     (handler.go, schema.go)
-//   - unavailable: finds the large values that change data capture has left out, so that no sink stores their
-//     placeholders (detector.go)
 //   - datagen: a source of random records, from an annotated Avro schema (source.go, generator.go)
 //   - ledger: remembers which records of a batch a sink has settled, so that a retry sends only the others
 //     (ledger.go)

@@ -11,6 +11,8 @@
 //   - values: what converters and transforms share about Connect's values: logical types, and their text (values.go)
 //   - apicurio: a client of Apicurio Registry's API, for its converters (client.go)
 //   - convert: converters between Connect's values and bytes; avrovalue is the mapping to Avro alone (convert.go)
+//   - unavailable: finds the large values that change data capture has left out, so that no sink stores their
+//     placeholders (detector.go)
 //   - jsonscan: a JSON scanner that builds no values, for schemas, converters and SQL (scanner.go)
 //   - timeformat: Java's patterns for times, in the dialects of DateTimeFormatter, SimpleDateFormat and Joda-Time
 //     (pattern.go)

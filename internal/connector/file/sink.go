@@ -15,7 +15,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connecttls"
-	"github.com/klamm/klamm/internal/connector/unavailable"
+	"github.com/klamm/klamm/internal/data/unavailable"
 )
 
 // Sink appends the value of each record to a file, as a line.

@@ -11,7 +11,7 @@ import (
 	"github.com/klamm/klamm/connect/connectjson"
 	"github.com/klamm/klamm/connect/connecttls"
 	"github.com/klamm/klamm/internal/connector/httpclient"
-	"github.com/klamm/klamm/internal/connector/unavailable"
+	"github.com/klamm/klamm/internal/data/unavailable"
 )
 
 // Aiven is the sink with Aiven's keys.

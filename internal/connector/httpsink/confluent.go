@@ -14,7 +14,7 @@ import (
 	"github.com/klamm/klamm/connect/connectjson"
 	"github.com/klamm/klamm/connect/connecttls"
 	"github.com/klamm/klamm/internal/connector/httpclient"
-	"github.com/klamm/klamm/internal/connector/unavailable"
+	"github.com/klamm/klamm/internal/data/unavailable"
 )
 
 // Confluent is the sink with Confluent's keys.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/klamm/klamm/internal/connector/unavailable"
+	"github.com/klamm/klamm/internal/data/unavailable"
 )
 
 // storedRow holds the values of a row by the names of its columns, as parameters that store them again.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/database"
-	"github.com/klamm/klamm/internal/connector/unavailable"
+	"github.com/klamm/klamm/internal/data/unavailable"
 )
 
 // maxLayouts is how many layouts a task remembers.

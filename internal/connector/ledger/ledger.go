@@ -3,7 +3,7 @@ package ledger
 
 import (
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/connector/unavailable"
+	"github.com/klamm/klamm/internal/data/unavailable"
 )
 
 // Ledger belongs to one sink task.

@@ -10,7 +10,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connectjson"
 	"github.com/klamm/klamm/internal/connector/ledger"
-	"github.com/klamm/klamm/internal/connector/unavailable"
+	"github.com/klamm/klamm/internal/data/unavailable"
 )
 
 const (

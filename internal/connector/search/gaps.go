@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/klamm/klamm/internal/connector/unavailable"
+	"github.com/klamm/klamm/internal/data/unavailable"
 )
 
 // fields is the source of a document.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connecttest"
-	"github.com/klamm/klamm/internal/connector/unavailable"
+	"github.com/klamm/klamm/internal/data/unavailable"
 )
 
 func withGap(key string, headers ...connect.Header) connect.Record {
