@@ -28,14 +28,19 @@ func (*partitionedTopic) ID(string) [16]byte { return [16]byte{} }
 
 func (p *partitionedTopic) Spans(_ context.Context, topic string, _ exec.Bounds) (spans []records.Span, _ error) {
 	for i, all := range p {
-		spans = append(spans, records.Span{Topic: topic, Partition: int32(i), End: int64(len(all))})
+		end := int64(len(all))
+		spans = append(spans, records.Span{Topic: topic, Partition: int32(i), End: end, Next: end})
 	}
 	return spans, nil
 }
 
+func (p *partitionedTopic) Cut(ctx context.Context, topics []string) ([]records.Span, error) {
+	return p.Spans(ctx, topics[0], exec.Everything())
+}
+
 func (p *partitionedTopic) ReadBatches(_ context.Context, spans []records.Span, each func([]*kgo.Record) error) error {
 	for _, s := range spans {
-		if err := each(p[s.Partition]); err != nil {
+		if err := each(p[s.Partition][s.Start:s.End]); err != nil {
 			return err
 		}
 	}

@@ -52,6 +52,8 @@ type Cluster interface {
 	DeleteTopic(ctx context.Context, name string) error
 	// Spans returns the committed records within some bounds, for each partition that the bounds include.
 	Spans(ctx context.Context, topic string, b exec.Bounds) ([]records.Span, error)
+	// Cut returns the committed records of all partitions of some topics, as of one moment; see records.ResolveCut.
+	Cut(ctx context.Context, topics []string) ([]records.Span, error)
 	// Read passes the committed records of spans to each, until that returns an error, which Read returns.
 	Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
 	// ReadWithMarkers is Read that also passes the records that end transactions, so that each can tell how far it has come.
@@ -175,21 +177,13 @@ func (r remote) Spans(ctx context.Context, topic string, b exec.Bounds) ([]recor
 		within.To = new(records.AtTime(b.Times.Last + 1))
 	}
 	spans, err := records.Resolve(ctx, r.client, []string{topic}, nil, within, true)
-	return Within(spans, b), explain(err, "read", topic)
+	return b.Clip(spans), explain(err, "read", topic)
 }
 
-// Within cuts spans to the partitions and offsets of some bounds, in place.
-func Within(spans []records.Span, b exec.Bounds) []records.Span {
-	spans = slices.DeleteFunc(spans, func(s records.Span) bool { return !b.Partitions(s.Partition) })
-	for i := range spans {
-		s := &spans[i]
-		if s.End == records.Open || s.End > s.Next {
-			s.End = s.Next
-		}
-		s.End = max(min(s.End-1, b.Offsets.Last)+1, 0)
-		s.Start = min(max(s.Start, b.Offsets.First), s.End)
-	}
-	return spans
+// Cut implements Cluster.
+func (r remote) Cut(ctx context.Context, topics []string) ([]records.Span, error) {
+	spans, err := records.ResolveCut(ctx, r.client, topics)
+	return spans, explain(err, "read", strings.Join(topics, " or "))
 }
 
 func (r remote) hasBrokerTimes(ctx context.Context, topic string) bool {

@@ -104,3 +104,12 @@ func (c withEmptyTopic) Spans(ctx context.Context, topic string, b exec.Bounds) 
 	}
 	return c.Cluster.Spans(ctx, topic, b)
 }
+
+// Cut implements Cluster.
+func (c withEmptyTopic) Cut(ctx context.Context, topics []string) ([]records.Span, error) {
+	others := slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return topic == c.topic })
+	if len(others) == 0 {
+		return nil, nil
+	}
+	return c.Cluster.Cut(ctx, others)
+}

@@ -35,6 +35,7 @@ type Query struct {
 	engine    *Engine
 	functions *function.Library
 	cluster   Cluster
+	replan    replanner // may be nil
 	topicIDs  map[string][16]byte
 	spans     map[string][]records.Span // for a push query: what each topic had at the start
 
@@ -81,6 +82,7 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 	q := &Query{ID: "query_" + rand.Text()[:12], Plan: p, Warnings: x.planner.Warnings, engine: x.Engine, cluster: x.Cluster}
 	q.topicIDs, q.functions = x.topicIDs, x.Functions
 	if p.Mode == plan.Pull {
+		x.allowWidening(q, s)
 		return q, nil
 	}
 	q.ID, q.spans = "transient_"+rand.Text()[:12], map[string][]records.Span{}
@@ -119,7 +121,7 @@ func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func
 	if q.Plan.Mode == plan.Push {
 		err = q.push(ctx, env, each, idle)
 	} else {
-		err = exec.Pull(ctx, q.Plan, env, topics{q.cluster, q.topicIDs}, q.spillOptions(account), func(row types.Row) error {
+		err = q.pull(ctx, env, q.spillOptions(account), func(row types.Row) error {
 			return each(exec.Change{Row: row})
 		})
 	}

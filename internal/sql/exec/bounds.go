@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/syntax"
@@ -25,6 +26,20 @@ type Bounds struct {
 func Everything() Bounds {
 	all := Interval{math.MinInt64, math.MaxInt64}
 	return Bounds{all, all, func(int32) bool { return true }}
+}
+
+// Clip cuts spans to the partitions and offsets of the bounds, in place.
+func (b Bounds) Clip(spans []records.Span) []records.Span {
+	spans = slices.DeleteFunc(spans, func(s records.Span) bool { return !b.Partitions(s.Partition) })
+	for i := range spans {
+		s := &spans[i]
+		if s.End == records.Open || s.End > s.Next {
+			s.End = s.Next
+		}
+		s.End = max(min(s.End-1, b.Offsets.Last)+1, 0)
+		s.Start = min(max(s.Start, b.Offsets.First), s.End)
+	}
+	return spans
 }
 
 // boundsOf returns the bounds that a condition, which may be nil, sets on a source. A table needs all records of a key, and a key

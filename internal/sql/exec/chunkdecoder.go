@@ -45,7 +45,7 @@ func (s *streamScan) newDecoder() *chunkDecoder {
 
 	d.puller = &puller{query: q, ctx: s.decoding}
 	deciding := decidingColumns(s.Scan)
-	d.reader = q.newReader(s.Read, deciding...)
+	d.reader = d.newReader(s.Read, deciding...)
 	d.reader.skipUnusedKey()
 	d.needsOnlyValue = d.reader.needsOnlyValue()
 	if d.needsOnlyValue && deciding != nil && len(deciding) < len(d.reader.valueIndexes) {

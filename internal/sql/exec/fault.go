@@ -61,6 +61,13 @@ func (f *Faults) Add(fault Fault) {
 	f.counts[fault.Kind].Add(1)
 }
 
+// Reset sets the counts to 0, for a query that reads its records again.
+func (f *Faults) Reset() {
+	for kind := range f.counts {
+		f.counts[kind].Store(0)
+	}
+}
+
 // Count returns how many faults of a kind there were.
 func (f *Faults) Count(kind FaultKind) int64 { return f.counts[kind].Load() }
 

@@ -51,6 +51,8 @@ type cachedTable struct {
 	rows map[string][]cachedRow // by key; one for each window
 	next map[int32]int64
 	size int64
+	// deleted has the offset after the last record of each partition that has removed rows.
+	deleted map[int32]int64
 	// locator has the number of partitions, and candidates explain all keys so far. Without any, a key may be in several
 	// partitions, so the copy has a row or a deletion for each of them.
 	locator    *locator
@@ -117,6 +119,7 @@ func (c *TableCache) reset(t *cachedTable) {
 	t.size = 0
 	t.rows = map[string][]cachedRow{}
 	t.next = map[int32]int64{}
+	t.deleted = map[int32]int64{}
 }
 
 // grow records that a table has grown by some bytes, and reports whether it still fits. The caller holds the table's
@@ -137,7 +140,15 @@ func (p *puller) lookUp(s *plan.Source, keys []types.Row) (found []types.Row, er
 	if t == nil {
 		return nil, errNeedsScan
 	}
-	spans, err := p.topics.Spans(p.ctx, s.Topic, Everything())
+
+	// One key needs no agreement between partitions, which would cost more requests.
+	choosesCut := p.topics.isOpen()
+	var topics Topics = p.topics
+	if choosesCut && len(keys) == 1 && p.topics.reads[s.Topic] == 1 {
+		topics = p.topics.Topics
+	}
+
+	spans, err := topics.Spans(p.ctx, s.Topic, Everything())
 	if err != nil {
 		return nil, err
 	}
@@ -162,8 +173,17 @@ func (p *puller) lookUp(s *plan.Source, keys []types.Row) (found []types.Row, er
 		return nil, err
 	}
 
+	// Other queries may have moved the copy beyond the spans.
+	if choosesCut {
+		for i := range spans {
+			spans[i].End = t.next[spans[i].Partition]
+			spans[i].Next = spans[i].End
+		}
+		p.topics.fix(spans)
+	}
+
 	isStrict := p.plan.Settings.Bool(settings.FailOnBadRecord) || p.plan.Settings.Bool(settings.FailOnBadTimestamp)
-	if t.hasUnreadable && isStrict {
+	if t.hasUnreadable && isStrict || t.unknownKey != nil && p.needsValidRecords(s, settings.FailOnBadRecord) {
 		return nil, errNeedsScan
 	}
 	for _, key := range keys {
@@ -185,6 +205,10 @@ func (t *cachedTable) appendRows(found []types.Row, key types.Row, spans []recor
 	}
 
 	rows := t.rows[string(types.AppendRow(nil, key))]
+	if t.mayHaveChanged(rows, spans) {
+		return nil, errNeedsScan
+	}
+
 	for _, r := range rows {
 		overtakes := func(other cachedRow) bool { return r.isInWindowOf(other) && r.isBefore(other.origin) && exists(other) }
 		switch {
@@ -196,6 +220,16 @@ func (t *cachedTable) appendRows(found []types.Row, key types.Row, spans []recor
 		}
 	}
 	return found, nil
+}
+
+// mayHaveChanged reports whether a key may have had other rows at the end of some spans than it has in the copy.
+func (t *cachedTable) mayHaveChanged(rows []cachedRow, spans []records.Span) bool {
+	mayLackRows := len(rows) == 0 || t.locator.keys.window != nil
+
+	return slices.ContainsFunc(spans, func(s records.Span) bool {
+		isLater := func(r cachedRow) bool { return r.partition == s.Partition && r.offset >= s.End }
+		return slices.ContainsFunc(rows, isLater) || mayLackRows && t.deleted[s.Partition] > s.End
+	})
 }
 
 func (r cachedRow) isInWindowOf(other cachedRow) bool {
@@ -281,6 +315,8 @@ func (t *cachedTable) put(k Key, r cachedRow) (grown int64) {
 	if r.Row != nil || r.unreadable || t.candidates == 0 {
 		windows = append(windows, r)
 		grown += sizeOf(r)
+	} else {
+		t.deleted[r.partition] = r.offset + 1
 	}
 
 	if len(windows) == 0 {

@@ -35,6 +35,8 @@ type Topics interface {
 	ID(topic string) [16]byte
 	// Spans returns the committed records within some bounds, for each partition that the bounds include.
 	Spans(ctx context.Context, topic string, b Bounds) ([]records.Span, error)
+	// Cut returns the committed records of all partitions of some topics, as of one moment; see records.ResolveCut.
+	Cut(ctx context.Context, topics []string) ([]records.Span, error)
 	// ReadBatches passes the records of spans to each, in order within each partition, until each returns an error. A
 	// batch has records of one partition. They and their bytes are valid until each returns nil.
 	ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error
@@ -105,6 +107,10 @@ type decoded struct {
 	row         types.Row
 	fault       error
 	isAboutTime bool
+	// partial has the readable columns of a change event with a fault, or is nil.
+	partial types.Row
+	// Change is zero unless the source has change events.
+	format.Change
 }
 
 // decodeQuietly reports nothing. Its error is an outage.
@@ -142,17 +148,6 @@ func (p *puller) decodeInto(r *reader, record *kgo.Record, row types.Row, d *dec
 	return nil
 }
 
-// report tells the user what is wrong with the last record, if anything. It returns an error if the query must end.
-func (p *puller) report(r *reader, d *decoded) error {
-	if d.fault != nil {
-		return p.skip(d.fault, d.isAboutTime)
-	}
-	if d.row != nil && r.mismatch != nil {
-		p.warn(r.mismatch)
-	}
-	return nil
-}
-
 // read implements bounded.Env.Read.
 func (p *puller) read(scan bounded.Scan, space *spill.Space, next consumer) error {
 	op, condition := scan.Read, scan.Condition
@@ -168,8 +163,7 @@ func (p *puller) read(scan bounded.Scan, space *spill.Space, next consumer) erro
 			op.Source.Noun(), settings.TableScans)
 	}
 
-	// Other queries move the copy of a table on, so two lookups could see different offsets.
-	if isLookup && p.Tables != nil && !p.topics.isRepeated(op.Source.Topic) {
+	if isLookup && p.Tables != nil {
 		rows, err := p.lookUp(op.Source, keys)
 		if err == nil {
 			return p.each(rows, p.filter(condition, next))

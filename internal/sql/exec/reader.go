@@ -216,6 +216,9 @@ func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row typ
 	}
 	present, valueErr := r.values.Decode(ctx, LastHeader(record.Headers, schema.ValueHeader), record.Value, row)
 	if valueErr != nil {
+		if format.IsMalformed(valueErr) {
+			valueErr = malformedValue{valueErr}
+		}
 		err = errors.Join(err, fmt.Errorf("the value is not readable as %s: %w", r.Value.Format, valueErr))
 	}
 	return present, err

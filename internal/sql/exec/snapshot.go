@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -9,33 +10,43 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 )
 
-// snapshot makes all reads of a topic in one query end at the same offsets.
+// snapshot makes all reads of one query end at the same cut. The first read fixes it for all topics.
 type snapshot struct {
 	Topics
 	reads map[string]int            // how many steps read each topic
-	whole map[string][]records.Span // what a topic had at its first read
+	cut   map[string][]records.Span // nil until it is fixed
 }
 
 func newSnapshot(topics Topics, reads map[string]int) *snapshot {
-	return &snapshot{Topics: topics, reads: reads, whole: map[string][]records.Span{}}
+	return &snapshot{Topics: topics, reads: reads}
 }
 
-func (s *snapshot) isRepeated(topic string) bool { return s.reads[topic] > 1 }
+// isOpen reports whether the reader of a topic may choose the cut, because no other read has to agree with it yet.
+func (s *snapshot) isOpen() bool { return s.cut == nil && len(s.reads) == 1 }
+
+func (s *snapshot) fix(spans []records.Span) {
+	s.cut = map[string][]records.Span{}
+	for _, span := range spans {
+		s.cut[span.Topic] = append(s.cut[span.Topic], span)
+	}
+}
 
 // Spans implements Topics.
 func (s *snapshot) Spans(ctx context.Context, topic string, b Bounds) (spans []records.Span, err error) {
-	if !s.isRepeated(topic) {
-		return s.Topics.Spans(ctx, topic, b)
-	}
-
-	whole, known := s.whole[topic]
-	if !known {
-		if whole, err = s.Topics.Spans(ctx, topic, Everything()); err != nil {
+	if s.cut == nil {
+		all, err := s.Cut(ctx, slices.Sorted(maps.Keys(s.reads)))
+		if err != nil {
 			return nil, err
 		}
-		s.whole[topic] = whole
+		s.fix(all)
 	}
 
+	whole := s.cut[topic]
+	if b.Times == Everything().Times {
+		return b.Clip(slices.Clone(whole)), nil
+	}
+
+	// Only the brokers know the offsets of times.
 	current, err := s.Topics.Spans(ctx, topic, b)
 	for _, span := range current {
 		i := slices.IndexFunc(whole, func(first records.Span) bool { return first.Partition == span.Partition })

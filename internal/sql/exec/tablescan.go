@@ -3,6 +3,7 @@ package exec
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"maps"
 	"slices"
 
@@ -16,6 +17,9 @@ import (
 
 // partitionBytes is the size of the partition at the end of an id.
 const partitionBytes = 4
+
+// maxUnfitRows is how many rows may wait for a later record that corrects them, before a scan gives up.
+const maxUnfitRows = 1000
 
 // tableScan keeps the last row of each key in each partition, if the condition holds for it. So it needs memory only for its
 // result.
@@ -32,6 +36,11 @@ type tableScan struct {
 	candidates partitionerSet
 	// hasDropped says that a record was a deletion or has failed the condition.
 	hasDropped bool
+
+	// A row that a later record replaces must not fail the query. unfit has the errors of the current rows by id, and
+	// isUndecided says that rows for which the condition fails were kept.
+	unfit       map[string]*UnfitError
+	isUndecided bool
 }
 
 type scannedRow struct {
@@ -49,11 +58,21 @@ func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, spac
 	}
 
 	t := &tableScan{puller: p, space: space, reader: r, rows: map[string]scannedRow{}, candidates: allPartitioners}
+	t.unfit = map[string]*UnfitError{}
 	t.memory = space.NewHolder()
 	defer t.close()
 
 	wanted := slices.DeleteFunc(slices.Clone(spans), func(s records.Span) bool { return !bounds.Partitions(s.Partition) })
 	err = t.collect(wanted, newLocator(r.Source, len(spans)), condition)
+	if err == nil && len(t.unfit) > 0 {
+		return slices.MinFunc(slices.Collect(maps.Values(t.unfit)), func(a, b *UnfitError) int {
+			return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
+		})
+	}
+	if t.isUndecided {
+		next = p.filter(condition, next)
+	}
+
 	if err == nil && t.large != nil {
 		return t.finishLarge(spans, next)
 	}
@@ -84,16 +103,18 @@ func (t *tableScan) close() {
 }
 
 func (t *tableScan) collect(spans []records.Span, l *locator, condition *check.Expr) error {
-	holds := func(types.Row) any { return true }
-	if condition != nil {
-		holds = t.Compile(condition)
-	}
+	holds := t.tolerant(condition)
 	sizeOf := func(s scannedRow) int { return entrySize + len(t.id) + len(s.key) + types.RowSize(s.row) }
 
 	return t.topics.Read(t.ctx, spans, func(record *kgo.Record) error {
 		d, err := t.decodeQuietly(t.reader, record)
 		if err == nil {
 			err = t.report(t.reader, &d)
+		}
+		if unfit, ok := errors.AsType[*UnfitError](err); ok && d.hasKey() && len(t.unfit) < maxUnfitRows {
+			t.setID(d.key, record.Partition)
+			t.unfit[string(t.id)] = unfit
+			return nil
 		}
 		if err != nil || d.fault != nil || record.Key == nil {
 			return err
@@ -102,8 +123,9 @@ func (t *tableScan) collect(spans []records.Span, l *locator, condition *check.E
 		k, row := d.key, d.row
 		t.candidates = l.narrow(t.ctx, t.candidates, record, &k)
 		t.setID(k, record.Partition)
+		delete(t.unfit, string(t.id))
 
-		if row == nil || holds(row) != true {
+		if row == nil || !holds(row) {
 			row, t.hasDropped = nil, true
 		}
 		if t.large != nil {
@@ -130,6 +152,27 @@ func (t *tableScan) collect(spans []records.Span, l *locator, condition *check.E
 		}
 		return t.moveToDisk()
 	})
+}
+
+// tolerant compiles a condition, which may be nil. Where that would end the query, it holds and sets isUndecided.
+func (t *tableScan) tolerant(condition *check.Expr) func(types.Row) bool {
+	if condition == nil || t.Strict && condition.IsVolatile() {
+		t.isUndecided = true
+		return func(types.Row) bool { return true }
+	}
+
+	compiler, hasFailed := t.Compiler, false
+	if t.Strict {
+		compiler = new(*compiler)
+		compiler.Strict = false
+		compiler.OnError = func(error) { hasFailed, t.isUndecided = true, true }
+	}
+
+	holds := compiler.Compile(condition)
+	return func(row types.Row) bool {
+		hasFailed = false
+		return holds(row) == true || hasFailed
+	}
 }
 
 func (t *tableScan) setID(k Key, partition int32) {

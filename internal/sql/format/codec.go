@@ -9,6 +9,7 @@ import (
 	"math"
 	"unicode/utf8"
 
+	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/types"
 	"github.com/klamm/klamm/serde"
@@ -74,6 +75,17 @@ func (o Options) Subject() string {
 // IsOutage reports whether an error of a codec is no fault of the record.
 func IsOutage(err error) bool {
 	return errors.Is(err, serde.ErrUnavailable) || errors.As(err, new(*budget.ExceededError))
+}
+
+// malformedError says that some bytes are not valid in their format.
+type malformedError struct{ error }
+
+// Unwrap returns the reason.
+func (e malformedError) Unwrap() error { return e.error }
+
+// IsMalformed reports whether an error of Decode says that no columns could read the data in this format.
+func IsMalformed(err error) bool {
+	return errors.As(err, new(malformedError)) || errors.As(err, new(*jsonscan.SyntaxError))
 }
 
 // rowType returns the type of what the format writes: the only column, or a struct of all.

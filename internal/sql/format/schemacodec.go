@@ -194,10 +194,12 @@ func (c *schemaCodec) Decode(ctx context.Context, header, data []byte, into type
 	c.decodedFields = 0
 	c.mismatch = nil
 	s, v, err := payloads.Read(payload)
-	if err == nil {
-		c.decoded = s
-		v, err = c.fromConnect(v, s, c.json.read.t)
+	if err != nil {
+		return false, malformedError{err}
 	}
+
+	c.decoded = s
+	v, err = c.fromConnect(v, s, c.json.read.t)
 	if err != nil || v == nil {
 		return false, err
 	}
@@ -221,7 +223,7 @@ func (c *schemaCodec) reader(ctx context.Context, header, data []byte) (_ *conve
 	}
 	h, payload, err := schema.Split(header, data)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w; declare the format in which the topic was written", err)
+		return nil, nil, fmt.Errorf("%w; declare the format in which the topic was written", malformedError{err})
 	}
 	if c.readers[h] != nil {
 		return c.readers[h], payload, nil

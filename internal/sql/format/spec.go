@@ -26,6 +26,8 @@ const (
 	Avro         Format = "AVRO"
 	Protobuf     Format = "PROTOBUF"
 	ProtobufNoSR Format = "PROTOBUF_NOSR"
+	// Debezium has the change events of a table, as JSON or with a registered schema. It can only be read.
+	Debezium Format = "DEBEZIUM"
 )
 
 // Parse returns a format by its name, in any case.

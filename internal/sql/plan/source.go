@@ -156,6 +156,9 @@ func (s *Source) FormatOptions(role Role, r format.Registry) format.Options {
 	return o
 }
 
+// HasChangeEvents reports whether the records are change events of Debezium, instead of rows.
+func (s *Source) HasChangeEvents() bool { return s.Value.Format == format.Debezium }
+
 func (s *Source) isTable() bool { return s.Kind == syntax.Table }
 
 // Noun returns its kind and its name, for a message.

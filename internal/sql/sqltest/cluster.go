@@ -113,7 +113,21 @@ func (c *Cluster) Spans(_ context.Context, name string, b exec.Bounds) ([]record
 	for span.Start < span.End && all[span.Start].Timestamp.UnixMilli() < b.Times.First {
 		span.Start++
 	}
-	return engine.Within([]records.Span{span}, b), nil
+	return b.Clip([]records.Span{span}), nil
+}
+
+// Cut implements engine.Cluster.
+func (c *Cluster) Cut(_ context.Context, names []string) (spans []records.Span, _ error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for _, name := range names {
+		if t := c.topics[name]; t != nil {
+			end := int64(len(t.records))
+			spans = append(spans, records.Span{Topic: name, End: end, Next: end})
+		}
+	}
+	return spans, nil
 }
 
 // Read implements engine.Cluster.

@@ -1,0 +1,163 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/format"
+	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/spill"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// maxWidenings limits how often a pull query starts again.
+const maxWidenings = 8
+
+// sumDigits is the precision of a sum of BIGINT.
+const sumDigits = 38
+
+// replanner plans a query again, with other columns for its undeclared topics.
+type replanner func(ctx context.Context, inferred map[string]*plan.Source) (*plan.Plan, error)
+
+// allowWidening prepares a pull query in the standard dialect for numbers that its samples have lacked.
+func (x *execution) allowWidening(q *Query, s *syntax.Select) {
+	if len(x.inferred) == 0 || !x.planner.Standard {
+		return
+	}
+
+	// A sum of sampled whole numbers may turn out to have a fraction.
+	for i, c := range q.Plan.Columns {
+		if c.Type.Equal(types.DecimalOf(sumDigits, 0)) {
+			q.Plan.Columns[i].Type = types.Numeric()
+		}
+	}
+
+	q.replan = func(ctx context.Context, inferred map[string]*plan.Source) (*plan.Plan, error) {
+		x.ctx = ctx
+		x.meter = meter.New(ctx, "the statement")
+		x.planner.Meter = x.meter
+		x.planner.Warnings = nil
+		maps.Copy(x.inferred, inferred)
+
+		return x.plan(s)
+	}
+}
+
+// pull runs a pull query. If a record has a number that is too wide for a sampled column, and the client has no rows
+// yet, the query starts again with a wider column.
+func (q *Query) pull(ctx context.Context, env exec.Env, o spill.Options, each func(types.Row) error) error {
+	current, hasRows := q.Plan, false
+
+	var unfit *exec.UnfitError // why current has replaced the first plan
+	send := func(row types.Row) error {
+		hasRows = true
+		if current != q.Plan && !convertRow(row, current.Columns, q.Plan.Columns) {
+			return unfit
+		}
+		return each(row)
+	}
+
+	for widenings := 0; ; widenings++ {
+		err := exec.Pull(ctx, current, env, topics{q.cluster, q.topicIDs}, o, send)
+		if hasRows || widenings == maxWidenings || q.replan == nil || !errors.As(err, &unfit) {
+			return err
+		}
+
+		wider := q.widen(ctx, unfit)
+		if wider == nil {
+			return err
+		}
+
+		current, err = q.replan(ctx, map[string]*plan.Source{wider.Topic: wider})
+		if err != nil {
+			return cmp.Or[error](context.Cause(ctx), unfit)
+		}
+
+		q.faults.Reset()
+		if err := q.reserve(-int(q.reserved)); err != nil {
+			return err
+		}
+	}
+}
+
+// convertRow gives a row the types that the client was promised. It reports false if that would change a value.
+func convertRow(row types.Row, from, to []plan.Output) bool {
+	for i := range row {
+		if from[i].Type.Equal(to[i].Type) {
+			continue
+		}
+
+		var err error
+		if row[i], err = store(row[i], from[i].Type, to[i].Type); err != nil {
+			return false
+		}
+	}
+
+	return true
+}
+
+// widen returns a source whose columns hold the numbers of a record too. It returns nil if that would not help.
+func (q *Query) widen(ctx context.Context, unfit *exec.UnfitError) *plan.Source {
+	if !unfit.Source.Inferred {
+		return nil
+	}
+
+	var found types.Type
+	span := records.Span{Topic: unfit.Topic, Partition: unfit.Partition, Start: unfit.Offset, End: unfit.Offset + 1}
+	err := q.cluster.Read(ctx, []records.Span{span}, func(r *kgo.Record) (err error) {
+		if err := budget.FromContext(ctx).Charge("the sample of topic "+r.Topic, budget.JSONBytes(r.Value)); err != nil {
+			return err
+		}
+
+		_, sample := partsOf([]*kgo.Record{r})
+		_, found, err = format.Inference{Registry: q.cluster.Registry()}.Infer(ctx, sample)
+		return err
+	})
+	if err != nil {
+		return nil
+	}
+
+	fields, indexes := unfit.Source.Part(plan.ValueRole)
+	sampled := types.StructOf(fields...)
+	widened := widenNumbers(sampled, found)
+	if widened.Equal(sampled) {
+		return nil
+	}
+
+	wider := *unfit.Source
+	wider.Columns = slices.Clone(wider.Columns)
+	for i, index := range indexes {
+		wider.Columns[index-plan.FirstColumn].Field = widened.Fields[i]
+	}
+
+	return &wider
+}
+
+// widenNumbers returns t with room for the numbers that another type has in the same places.
+func widenNumbers(t, other types.Type) types.Type {
+	switch {
+	case t.IsNumber() && other.IsNumber():
+		t, _ = types.Common(t, other)
+	case t.Elem != nil && other.Elem != nil:
+		t.Elem = new(widenNumbers(*t.Elem, *other.Elem))
+	case t.Kind == types.KindStruct:
+		t.Fields = slices.Clone(t.Fields)
+		for i, f := range t.Fields {
+			if j := other.FieldIndex(f.Name); j >= 0 {
+				t.Fields[i].Type = widenNumbers(f.Type, other.Fields[j].Type)
+			}
+		}
+	}
+
+	return t
+}
