@@ -2,6 +2,7 @@ package debezium
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 
 	"github.com/klamm/klamm/connect"
@@ -32,6 +33,11 @@ type difference struct {
 	Table  TableName `json:"table,omitzero"`
 	Reason string    `json:"reason"`
 	shown  bool
+}
+
+// SkippedTruncate is the reason why a topic keeps the rows that a TRUNCATE has removed.
+func SkippedTruncate(table TableName) string {
+	return fmt.Sprintf("the table %s was truncated, and %s has t; set it to none to get an event", table, keySkipped)
 }
 
 // Warn logs a reason with further attributes, and shows it in the status, unless it is known. The table may be zero.

@@ -170,7 +170,7 @@ func (d *decoder) truncate(ctx context.Context, e binlog.Event, name debezium.Ta
 		return nil
 	}
 	if d.events.Skips(debezium.Truncate) {
-		d.warn(e, name, fmt.Sprintf("the table %s was truncated, and skipped.operations has t; set it to none to get an event", name))
+		d.warn(e, name, debezium.SkippedTruncate(name))
 		return nil
 	}
 

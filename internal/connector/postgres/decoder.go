@@ -323,7 +323,12 @@ func (d *decoder) begun(t *table) bool {
 
 func (d *decoder) truncate(b *debezium.Batch, tables []uint32) {
 	for _, oid := range tables {
-		if t := d.tables[oid]; t != nil && d.begun(t) {
+		switch t := d.tables[oid]; {
+		case t == nil || !d.begun(t):
+		case d.events.Skips(debezium.Truncate):
+			d.events.Differences.Warn(t.name, debezium.SkippedTruncate(t.name),
+				"event", "connect_log_inexact", "position", d.lsn.String())
+		default:
 			b.Records = d.events.Append(b.Records, t.schemas, debezium.Change{Op: debezium.Truncate, Source: d.source(t)})
 		}
 	}
