@@ -79,7 +79,7 @@ func TestSetOperationsEqualTheirDefinitions(t *testing.T) {
 func TestALimitEndsOnlyItsOwnInput(t *testing.T) {
 	forSeeds(t, 20, func(t *trial) {
 		rows, loads := t.randomRows(30), 0
-		load := func(context.Context) ([]types.Row, error) {
+		load := func(context.Context, *plan.Rows) ([]types.Row, error) {
 			loads++
 			return rows, nil
 		}

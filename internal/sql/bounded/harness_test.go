@@ -139,7 +139,7 @@ func step(op plan.Operator, width int, inputs ...*plan.Step) *plan.Step {
 }
 
 func rowsStep(rows []types.Row) *plan.Step {
-	return step(&plan.Rows{Load: func(context.Context) ([]types.Row, error) { return rows, nil }}, 3)
+	return step(&plan.Rows{Load: func(context.Context, *plan.Rows) ([]types.Row, error) { return rows, nil }}, 3)
 }
 
 func column(i int) *check.Expr { return check.ColumnAt(i, bigInt) }

@@ -34,7 +34,7 @@ func (c *compiler) values(op *plan.Values) source {
 
 func (c *compiler) rows(op *plan.Rows) source {
 	return func(next Consumer) error {
-		rows, err := op.Load(c.ctx)
+		rows, err := op.Load(c.ctx, op)
 		if err != nil {
 			return err
 		}

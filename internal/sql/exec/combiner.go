@@ -64,7 +64,7 @@ func paneOf(s *plan.Step) (pane int64) {
 	if w == nil {
 		return math.MaxInt64
 	}
-	if w.Kind == syntax.Counting || hasWatermarks(s) {
+	if w.Kind == syntax.Counting || s.HasWatermarks() {
 		return 0
 	}
 	size, grace := w.Size.Milliseconds(), w.Grace.Milliseconds()

@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/optimize"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/types"
@@ -146,7 +147,9 @@ func build(p *plan.Plan, env Env, end func(*builder, pipeline)) (*streams.Builde
 
 func (b *builder) flow(s *plan.Step) (out flow, err error) {
 	if plan.Is[*plan.Filter](s) {
-		s = withFirstInput(s, b.pushDown(s))
+		var ofTable *check.Expr
+		s, ofTable = optimize.IntoKeyJoin(s)
+		b.pruned[s.Inputs[0]] = ofTable
 	}
 	if b.plan.SortsTable(s) {
 		b.sorted[s.Inputs[1]] = true

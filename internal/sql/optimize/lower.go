@@ -145,7 +145,9 @@ func (l *lowerer) lowerOperator(n *node, wanted []int) lowered {
 	switch op := n.op.(type) {
 	case *plan.Read:
 		return lowerRead(n, *op, setOf(wanted...))
-	case *plan.Values, *plan.Rows, *plan.Previous:
+	case *plan.Rows:
+		return newStep(l.builtins[n], n.defines)
+	case *plan.Values, *plan.Previous:
 		return newStep(rewritten(op, l.placed(nil)), n.defines)
 	case *plan.Shared:
 		return l.lowerShared(n)

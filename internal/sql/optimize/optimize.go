@@ -8,6 +8,8 @@
 //   - moves conditions towards the sources,
 //   - drops the columns that nothing uses, and
 //   - orders the joins by the sizes of the topics.
+//
+// A query that keeps running has its steps fixed by its state, so it only gets IntoKeyJoin.
 package optimize
 
 import (
@@ -38,6 +40,8 @@ type optimizer struct {
 	// bodies has each shared query after the ones that it reads.
 	bodies   []*body
 	hasJoins bool
+	// builtins has the operator for each node of a built-in relation, with what the query needs of it.
+	builtins map[*node]*plan.Rows
 }
 
 // body is a query that several nodes read.
@@ -50,7 +54,7 @@ type body struct {
 
 // Plan replaces the steps of a pull query. It changes none of the old ones.
 func Plan(p *plan.Plan, options Options) error {
-	o := &optimizer{Options: options}
+	o := &optimizer{Options: options, builtins: map[*node]*plan.Rows{}}
 
 	root, columns := newLifter(o, p.Root).lift(p.Root)
 	columns = columns[:len(p.Columns)]
@@ -73,6 +77,11 @@ func Plan(p *plan.Plan, options Options) error {
 		}
 		root = orderer.order(root)
 	}
+
+	for _, b := range o.bodies {
+		o.offerConditions(b.root)
+	}
+	o.offerConditions(root)
 
 	// The REST API marks the key columns of a result only if it is a table.
 	isTable := p.Root.Table

@@ -97,10 +97,12 @@ func (o *optimizer) pushIntoJoin(n *node, above []*check.Expr) *node {
 	if op.Kind == plan.RightJoin {
 		toRight, above = moveTo(toRight, above, left.outputs)
 	}
-	if op.Kind == plan.InnerJoin || op.Kind == plan.SemiJoin || op.Kind == plan.RightJoin {
+
+	dropsLeft, dropsRight := dropsUnmatched(op.Kind)
+	if dropsLeft {
 		toLeft, own = moveTo(toLeft, own, right.outputs)
 	}
-	if op.Kind != plan.RightJoin && op.Kind != plan.FullJoin {
+	if dropsRight {
 		toRight, own = moveTo(toRight, own, left.outputs)
 	}
 
@@ -108,6 +110,14 @@ func (o *optimizer) pushIntoJoin(n *node, above []*check.Expr) *node {
 	inputs := []*node{o.push(left, toLeft), o.push(right, toRight)}
 
 	return o.filter(o.build(node{op: &op, inputs: inputs, defines: n.defines}), above...)
+}
+
+// dropsUnmatched reports for each side of a join whether its rows vanish without a match.
+func dropsUnmatched(kind plan.JoinKind) (left, right bool) {
+	left = kind == plan.InnerJoin || kind == plan.SemiJoin || kind == plan.RightJoin
+	right = kind != plan.RightJoin && kind != plan.FullJoin
+
+	return left, right
 }
 
 // narrowed returns the kind of a join without the padded rows that conditions above it would drop.

@@ -28,7 +28,22 @@ type Rows struct {
 	// Name is what EXPLAIN calls them.
 	Name string
 	// Load is called at most once each time the query runs. Nobody changes the rows that it returns.
-	Load func(context.Context) ([]types.Row, error)
+	Load func(context.Context, *Rows) ([]types.Row, error)
+	// Load may leave out the rows that fail one of the Conditions or Matches, because later steps drop them.
+	Conditions []*check.Expr
+	Matches    []Match
+}
+
+// Match says that a column must have a value that Other has in a row that meets its Conditions.
+type Match struct {
+	Column int
+	Other  RowsColumn
+}
+
+// RowsColumn is a column of a built-in relation.
+type RowsColumn struct {
+	Rows   *Rows
+	Column int
 }
 
 func (*Rows) exprs() []**check.Expr { return nil }

@@ -16,7 +16,7 @@ type Builtin struct {
 	Name    string
 	Columns []types.Field
 	// Load is called at most once for each use in a query, when the query runs.
-	Load func(context.Context) ([]types.Row, error)
+	Load func(context.Context, *Rows) ([]types.Row, error)
 }
 
 // placed is a relation that FROM has named, with the place of its columns in the rows of FROM.

@@ -93,3 +93,12 @@ func withoutFilter(e *check.Expr) *check.Expr {
 	call.Expr.Args = []*check.Expr{{Op: check.OpCase, Type: value.Type, Args: choices, Source: value.Source}}
 	return call.Expr
 }
+
+// HasWatermarks reports whether even the records that a filter drops move the time of a step.
+func (s *Step) HasWatermarks() (has bool) {
+	s.Walk(func(s *Step) {
+		read, isRead := s.Op.(*Read)
+		has = has || isRead && read.IdleAfter > 0
+	})
+	return has
+}

@@ -39,8 +39,9 @@ type Query struct {
 // Prepare plans the statement. Params are as for engine.Session.Execute.
 func (s *Statement) Prepare(ctx context.Context, client Client, params []check.Param) (*Query, error) {
 	snapshot := newSnapshot(ctx, client)
+	snapshot.library = client.Session.Functions.With(snapshot.functions())
 	extension := engine.Extension{
-		Functions: client.Session.Functions.With(snapshot.functions()),
+		Functions: snapshot.library,
 		Builtin:   s.builtin(snapshot),
 	}
 
@@ -50,8 +51,6 @@ func (s *Statement) Prepare(ctx context.Context, client Client, params []check.P
 	}
 
 	query := result.(*engine.Query)
-	snapshot.narrow(query.Plan.Root, extension.Functions)
-
 	columns := query.Plan.Fields()
 	for i, column := range columns {
 		if column.Type.Object != types.NoObject {

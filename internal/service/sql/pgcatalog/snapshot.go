@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/function"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -45,6 +46,9 @@ type snapshot struct {
 
 	failures     atomic.Int64
 	firstFailure atomic.Pointer[error]
+
+	// library has the functions of the engine and of the catalog.
+	library *function.Library
 }
 
 func newSnapshot(ctx context.Context, client Client) *snapshot {

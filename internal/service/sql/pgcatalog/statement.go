@@ -194,6 +194,6 @@ func (s *Statement) builtin(from *snapshot) func(schema, name syntax.Name) *plan
 			return nil
 		}
 
-		return &plan.Builtin{Name: t.qualifiedName(), Columns: t.columns, Load: from.loader(t, nil)}
+		return &plan.Builtin{Name: t.qualifiedName(), Columns: t.columns, Load: from.loader(t)}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -115,9 +116,9 @@ func (t *table) row(base types.Row, values record) types.Row {
 
 // loader returns the function that gives the rows of a table. It leaves out the relations that fail one of some tests,
 // which get the row from ofRelation.
-func (s *snapshot) loader(t *table, tests []rowTest) func(context.Context) ([]types.Row, error) {
-	return func(ctx context.Context) (rows []types.Row, err error) {
-		err = s.eachRow(t, tests, func(row types.Row) error {
+func (s *snapshot) loader(t *table) func(context.Context, *plan.Rows) ([]types.Row, error) {
+	return func(ctx context.Context, wanted *plan.Rows) (rows []types.Row, err error) {
+		err = s.eachRow(t, s.testsOf(t, wanted), func(row types.Row) error {
 			rows = append(rows, row)
 			return budget.FromContext(ctx).Charge("the rows of "+t.name, int64(types.Size([]any(row))))
 		})
