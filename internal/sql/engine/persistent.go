@@ -75,6 +75,7 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 	}
 	if replaced == nil {
 		x.warnAboutOldRows(p.Sink)
+		x.warnAboutSkippedRows(q)
 	}
 
 	records, err := x.putQuery(q)
@@ -89,6 +90,20 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 func (x *execution) warn(warning string) {
 	if warning != "" {
 		x.planner.Warnings = append(x.planner.Warnings, warning)
+	}
+}
+
+// warnAboutSkippedRows warns in the standard dialect if a query leaves out existing records, and nobody has asked for it.
+func (x *execution) warnAboutSkippedRows(q *catalog.Query) {
+	if _, isChosen := x.Overrides[settings.OffsetReset]; isChosen || !x.planner.Standard {
+		return
+	}
+
+	for _, source := range q.Plan.Sources() {
+		if slices.ContainsFunc(q.Start[source.Topic], func(offset int64) bool { return offset > 0 }) {
+			x.warn(fmt.Sprintf("the query skips the rows that %s has already; to include them, create it after "+
+				"SET '%s'='earliest'; %s", source.Noun(), settings.OffsetReset, plan.ViewAdvice))
+		}
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // groupKeys checks GROUP BY, and returns the fields GroupBy and Sets of an Aggregate.
 func (p *Planner) groupKeys(r relation, s *syntax.Select, l *selection) (_ []*check.Expr, sets [][]int, err error) {
 	if p.mode != Pull {
-		exprs, err := p.keyExprs(s.GroupBy, r.scope, "GROUP BY")
+		exprs, err := p.runningGroupKeys(r, s, l)
 		return exprs, nil, err
 	}
 
@@ -29,6 +29,10 @@ func (p *Planner) groupKeys(r relation, s *syntax.Select, l *selection) (_ []*ch
 			keys.Add(key)
 		}
 		positions[i] = keys.Index(key)
+	}
+
+	if s.GroupingSets == nil {
+		p.addDependentColumns(r, &keys, l)
 	}
 
 	seen := map[string]bool{}
@@ -47,6 +51,90 @@ func (p *Planner) groupKeys(r relation, s *syntax.Select, l *selection) (_ []*ch
 	}
 
 	return keys.Exprs, sets, nil
+}
+
+// runningGroupKeys checks the keys of a query that keeps running.
+func (p *Planner) runningGroupKeys(r relation, s *syntax.Select, l *selection) ([]*check.Expr, error) {
+	var keys check.List
+	for _, written := range s.GroupBy {
+		key, err := p.Scalar(written, r.scope, "GROUP BY")
+
+		// In ksqlDB a number is a constant, which gives one total. It only counts as a position where it would
+		// otherwise leave that column outside the groups.
+		_, isLiteral := written.(*syntax.Literal)
+		if err != nil || isLiteral {
+			item, itemErr := p.groupKey(r, written, l)
+			if itemErr == nil && item.Find(check.OpExplode) == nil && (err != nil || !p.isGrouped(item, r, s)) {
+				key, err = item, nil
+			}
+		}
+
+		if err == nil {
+			err = checkKeyType(key)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if keys.Index(key) >= 0 {
+			return nil, key.Errorf("GROUP BY has %s twice; remove one", key)
+		}
+		keys.Add(key)
+	}
+
+	return keys.Exprs, nil
+}
+
+// isGrouped reports whether the expressions of GROUP BY, as they are written, determine another.
+func (p *Planner) isGrouped(e *check.Expr, r relation, s *syntax.Select) bool {
+	var keys check.List
+	for _, written := range s.GroupBy {
+		if key, err := p.Scalar(written, r.scope, "GROUP BY"); err == nil {
+			keys.Add(key)
+		}
+	}
+
+	return ungroupedColumns(e, &keys) == nil
+}
+
+// ungroupedColumns returns the columns that an expression uses outside of aggregate functions and some keys.
+func ungroupedColumns(e *check.Expr, keys *check.List) (columns []*check.Expr) {
+	switch {
+	case e.Op == check.OpAggregate || keys.Index(e) >= 0:
+		return nil
+	case e.Op == check.OpColumn:
+		return []*check.Expr{e}
+	}
+
+	for _, arg := range e.Args {
+		columns = append(columns, ungroupedColumns(arg, keys)...)
+	}
+	return columns
+}
+
+// addDependentColumns adds to the keys of a pull query the selected columns of each table whose primary key is among
+// them. That changes no group.
+func (p *Planner) addDependentColumns(r relation, keys *check.List, l *selection) {
+	for _, source := range p.sources {
+		if source.read == nil || !source.read.Source.isTable() || source.read.Source.Window != nil {
+			continue
+		}
+
+		_, primary := source.read.Source.Part(KeyRole)
+		isMissing := func(index int) bool { return keys.Index(r.scope.Expr(source.offset+index)) < 0 }
+		if len(primary) == 0 || slices.ContainsFunc(primary, isMissing) {
+			continue
+		}
+
+		l.rewrite(func(e *check.Expr) *check.Expr {
+			p.Meter.Check()
+			for _, c := range ungroupedColumns(e, keys) {
+				if c.Index >= source.offset && c.Index < source.offset+source.width && keys.Index(c) < 0 {
+					keys.Add(c)
+				}
+			}
+			return e
+		})
+	}
 }
 
 // groupKey checks a key of a pull query. It may refer to a column of the result, as in standard SQL.

@@ -243,14 +243,7 @@ func (p *Planner) WarnAboutTimes(plan *Plan) {
 }
 
 // dependsOnMoment reports whether an expression can give different values for the same row.
-func dependsOnMoment(e *check.Expr) bool {
-	depends := e.IsVolatile()
-	e.Walk(func(e *check.Expr) {
-		depends = depends || len(e.Args) == 0 && (e.Name == "UNIX_TIMESTAMP" || e.Name == "UNIX_DATE")
-	})
-
-	return depends
-}
+func dependsOnMoment(e *check.Expr) bool { return e.IsVolatile() || readsClock(e) }
 
 func (p *Planner) checkClauses(s *syntax.Select) error {
 	var problem string
@@ -296,8 +289,10 @@ func (p *Planner) where(r relation, e syntax.Expr) (relation, error) {
 	return r.trimmed(), err
 }
 
-// keyExprs checks the expressions of a new key.
-func (p *Planner) keyExprs(exprs []syntax.Expr, scope check.Scope, clause string) ([]*check.Expr, error) {
+// keyExprs checks the expressions of PARTITION BY.
+func (p *Planner) keyExprs(exprs []syntax.Expr, scope check.Scope) ([]*check.Expr, error) {
+	const clause = "PARTITION BY"
+
 	var keys check.List
 	for _, e := range exprs {
 		checked, err := p.Scalar(e, scope, clause)
@@ -331,7 +326,7 @@ func (r relation) hasKey(exprs []*check.Expr) bool {
 }
 
 func (p *Planner) partitionBy(r relation, by []syntax.Expr) (relation, error) {
-	exprs, err := p.keyExprs(by, r.scope, "PARTITION BY")
+	exprs, err := p.keyExprs(by, r.scope)
 	switch {
 	case err != nil:
 		return r, err

@@ -19,10 +19,11 @@ import (
 func (p *Planner) CreateAs(s *syntax.CreateSource) (*Plan, TopicSpec, error) {
 	plan, err := p.plan(s.As, Persistent)
 	if err != nil {
-		return nil, TopicSpec{}, err
+		return nil, TopicSpec{}, p.suggestView(s, err)
 	}
 	if kind := plan.Kind(); kind != s.Kind {
-		return nil, TopicSpec{}, s.Name.Pos.Errorf("the result of this query is a %s; use CREATE %s", strings.ToLower(string(kind)), kind)
+		err := s.Name.Pos.Errorf("the result of this query is a %s; use CREATE %s", strings.ToLower(string(kind)), kind)
+		return nil, TopicSpec{}, p.suggestView(s, err)
 	}
 	w, first := ReadWith(s.With, sourceProperties()...), plan.Sources()[0]
 	sink := &Source{Name: s.Name.Value, Kind: s.Kind, Window: plan.Window, Derived: true, Columns: plan.sinkColumns()}
@@ -52,9 +53,14 @@ func (p *Planner) CreateAs(s *syntax.CreateSource) (*Plan, TopicSpec, error) {
 		}
 	}
 	plan.Sink = sink
-	if err := p.complete(sink, w); err != nil {
-		return nil, TopicSpec{}, err
+	switch err := p.complete(sink, w); {
+	case w.Err != nil:
+		return nil, TopicSpec{}, w.Err
+	case err != nil:
+		return nil, TopicSpec{}, p.suggestView(s, err)
 	}
+
+	p.warnAboutDifferences(plan)
 	return plan, topic, plan.checkLoop()
 }
 
