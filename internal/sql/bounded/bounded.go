@@ -44,6 +44,8 @@ type Env struct {
 	Windows func(*syntax.Window) streams.Windows
 	// Spill describes the memory and the disk.
 	Spill spill.Options
+	// Profile may be nil.
+	Profile *Profile
 }
 
 // source passes the rows of a step to next, and stops at its first error. It can run again once it has returned.
@@ -82,6 +84,10 @@ func Run(ctx context.Context, root *plan.Step, env Env, each Consumer) error {
 		previous:  map[int]*spill.Buffer{},
 	}
 	defer c.space.Close()
+
+	if c.Profile != nil {
+		c.Profile.steps = map[*plan.Step]*measurement{}
+	}
 
 	rows := c.compile(root)
 	if err := errors.Join(c.err, c.Compiler.Err()); err != nil {
@@ -123,6 +129,10 @@ func (c *compiler) compile(s *plan.Step) source {
 		return c.cached(s)
 	}
 
+	return c.Profile.measured(s, c.operator(s))
+}
+
+func (c *compiler) operator(s *plan.Step) source {
 	switch op := s.Op.(type) {
 	case *plan.Read:
 		return c.read(op, nil)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
@@ -36,6 +37,7 @@ type Query struct {
 	functions *function.Library
 	cluster   Cluster
 	replan    replanner // may be nil
+	analysis  *analysis // nil unless the statement is EXPLAIN ANALYZE
 	topicIDs  map[string][16]byte
 	spans     map[string][]records.Span // for a push query: what each topic had at the start
 
@@ -73,6 +75,7 @@ func (x *execution) countRecords(topic string) (count int64, err error) {
 }
 
 func (x *execution) query(s *syntax.Select) (Result, error) {
+	start := time.Now()
 	p, err := x.plan(s)
 	if err != nil {
 		return nil, err
@@ -83,6 +86,9 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 	q.topicIDs, q.functions = x.topicIDs, x.Functions
 	if p.Mode == plan.Pull {
 		x.allowWidening(q, s)
+		if s.Analysis != nil {
+			q.explainAfterRunning(*s.Analysis, time.Since(start))
+		}
 		return q, nil
 	}
 	q.ID, q.spans = "transient_"+rand.Text()[:12], map[string][]records.Span{}
@@ -118,12 +124,14 @@ func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func
 	}
 	each = q.weighed(env.Meter, each)
 
-	if q.Plan.Mode == plan.Push {
+	eachRow := func(row types.Row) error { return each(exec.Change{Row: row}) }
+	switch {
+	case q.Plan.Mode == plan.Push:
 		err = q.push(ctx, env, each, idle)
-	} else {
-		err = q.pull(ctx, env, q.spillOptions(account), func(row types.Row) error {
-			return each(exec.Change{Row: row})
-		})
+	case q.analysis != nil:
+		err = q.analyze(ctx, env, q.spillOptions(account), eachRow)
+	default:
+		_, err = q.pull(ctx, q.Plan, env, q.spillOptions(account), eachRow)
 	}
 	if errors.Is(err, exec.ErrLimit) {
 		return true, nil

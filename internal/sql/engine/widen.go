@@ -54,14 +54,16 @@ func (x *execution) allowWidening(q *Query, s *syntax.Select) {
 }
 
 // pull runs a pull query. If a record has a number that is too wide for a sampled column, and the client has no rows
-// yet, the query starts again with a wider column.
-func (q *Query) pull(ctx context.Context, env exec.Env, o spill.Options, each func(types.Row) error) error {
-	current, hasRows := q.Plan, false
+// yet, the query starts again with a wider column. It returns the plan that has run last.
+func (q *Query) pull(
+	ctx context.Context, first *plan.Plan, env exec.Env, o spill.Options, each func(types.Row) error,
+) (*plan.Plan, error) {
+	current, hasRows := first, false
 
 	var unfit *exec.UnfitError // why current has replaced the first plan
 	send := func(row types.Row) error {
 		hasRows = true
-		if current != q.Plan && !convertRow(row, current.Columns, q.Plan.Columns) {
+		if current != first && !convertRow(row, current.Columns, first.Columns) {
 			return unfit
 		}
 		return each(row)
@@ -70,22 +72,22 @@ func (q *Query) pull(ctx context.Context, env exec.Env, o spill.Options, each fu
 	for widenings := 0; ; widenings++ {
 		err := exec.Pull(ctx, current, env, topics{q.cluster, q.topicIDs}, o, send)
 		if hasRows || widenings == maxWidenings || q.replan == nil || !errors.As(err, &unfit) {
-			return err
+			return current, err
 		}
 
 		wider := q.widen(ctx, unfit)
 		if wider == nil {
-			return err
+			return nil, err
 		}
 
 		current, err = q.replan(ctx, map[string]*plan.Source{wider.Topic: wider})
 		if err != nil {
-			return cmp.Or[error](context.Cause(ctx), unfit)
+			return nil, cmp.Or[error](context.Cause(ctx), unfit)
 		}
 
 		q.faults.Reset()
 		if err := q.reserve(-int(q.reserved)); err != nil {
-			return err
+			return nil, err
 		}
 	}
 }

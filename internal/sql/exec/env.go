@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/sql/bounded"
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/function"
@@ -32,6 +33,8 @@ type Env struct {
 	Limits TopicLimits
 	// Colocations lets the threads and restarts of a persistent query share what they know about its keys. It may be nil.
 	Colocations *Colocations
+	// Profile measures the steps of a pull query. It may be nil.
+	Profile *bounded.Profile
 }
 
 // query is what the operators of one running query share. One goroutine uses it.

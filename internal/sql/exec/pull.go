@@ -69,6 +69,7 @@ func Pull(
 		Aggregator: q.aggregatorOf,
 		Windows:    hoppingWindows,
 		Spill:      o,
+		Profile:    env.Profile,
 	}
 	return bounded.Run(ctx, p.Root, operators, func(row types.Row) error {
 		return each(slices.Clone(row[:len(p.Columns)]))

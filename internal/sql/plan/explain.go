@@ -11,7 +11,10 @@ import (
 )
 
 // Explain returns the steps as a tree, one on each line. A step gets its rows from the ones that are indented below it.
-func (p *Plan) Explain() string {
+func (p *Plan) Explain() string { return p.ExplainWith(func(*Step) string { return "" }) }
+
+// ExplainWith is Explain with a note after each step.
+func (p *Plan) ExplainWith(note func(*Step) string) string {
 	fields := make([]string, len(p.Columns))
 	for i, c := range p.Columns {
 		fields[i] = c.Field.String()
@@ -21,7 +24,7 @@ func (p *Plan) Explain() string {
 		head = fmt.Sprintf("WRITE %s to topic %s: %s", p.Sink.Noun(), p.Sink.Topic, Describe(p.Sink.Columns))
 	}
 
-	x := &explainer{qualify: len(p.Sources()) > 1, shared: map[int]labels{}, outer: map[int]string{}}
+	x := &explainer{qualify: len(p.Sources()) > 1, shared: map[int]labels{}, outer: map[int]string{}, note: note}
 	lines, _ := x.step(p.Root)
 	return head + "\n  " + strings.Join(lines, "\n  ") + "\n"
 }
@@ -33,6 +36,7 @@ type explainer struct {
 	// shared has the columns of each Shared that was described, and outer the value of each slot.
 	shared map[int]labels
 	outer  map[int]string
+	note   func(*Step) string
 }
 
 // labels says what each column of a row holds. A stored plan has no names for them.
@@ -74,7 +78,7 @@ func (x *explainer) step(s *Step) (lines []string, out labels) {
 		text += fmt.Sprintf(" (estimated rows: %.0f)", s.Estimate)
 	}
 
-	return append([]string{strings.TrimSpace(text)}, lines...), out.fitted(s.Width)
+	return append([]string{strings.TrimSpace(text + " " + x.note(s))}, lines...), out.fitted(s.Width)
 }
 
 // fitted returns exactly width labels. It shortens long ones, which could otherwise double with each step.

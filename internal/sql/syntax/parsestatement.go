@@ -29,10 +29,7 @@ func (p *parser) statement() Statement {
 	case "DESCRIBE":
 		return p.describe()
 	case "EXPLAIN":
-		if p.ahead(1).kind == endToken {
-			return &Explain{Query: p.name("a statement or the id of a query")}
-		}
-		return &Explain{Statement: p.statement()}
+		return p.explain()
 	case "PRINT":
 		return p.print()
 	case "PAUSE", "RESUME", "TERMINATE":

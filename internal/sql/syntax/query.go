@@ -33,6 +33,8 @@ type Select struct {
 	OrderBy   []Order
 	// Limit and Offset use no columns. Each may be nil.
 	Limit, Offset Expr
+	// Analysis is nil unless the statement is EXPLAIN ANALYZE.
+	Analysis *Analysis
 }
 
 // CommonTable is a query that WITH has named.
