@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/team"
 )
@@ -50,6 +51,14 @@ func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.Metad
 	if incarnation := image.Backup().Incarnation(); incarnation != nil {
 		a.Tags = ownTag(points.Tag, incarnation)
 	}
+	if _, asked := q.Tags.Field(auth.IdentityTag); asked {
+		tags := ownTag(auth.IdentityTag, identityOf(c.Conn, image))
+		if a.Tags != nil {
+			tags.Fields = append(tags.Fields, a.Tags.Fields...) // in the order of their ids
+		}
+		a.Tags = tags
+	}
+
 	var ids []int32
 	api.reachable(image, c.Conn, false, func(broker *metadata.Broker, host string, port int32) {
 		ids = append(ids, broker.ID)
@@ -71,6 +80,16 @@ func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.Metad
 		a.Topics = append(a.Topics, api.metadataOf(leaders, c, q, &q.Topics[i], refused))
 	}
 	return a
+}
+
+// identityOf returns who a client is. With a token or a certificate, it cannot tell that by itself.
+func identityOf(conn *rpc.Conn, image *metadata.Image) auth.Identity {
+	who := auth.Identity{Principal: conn.Principal.String(), Address: acl.AddressOf(conn.Remote)}
+	if t, ok := team.Find(image, conn.Principal.Name); ok {
+		who.Team = t.Name
+	}
+
+	return who
 }
 
 // refuseTopicIDs responds to versions 10 and 11, which have topic ids in the format but do not support them.

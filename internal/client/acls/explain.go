@@ -46,7 +46,8 @@ func NewQuestion(r Rule, from netip.Addr) (Question, error) {
 func Explain(ctx context.Context, cl *client.Client, entries []acl.Entry, q Question) Answer {
 	e := q.entry
 	kind, name, _ := strings.Cut(e.Principal, ":")
-	v := acl.Explain(acl.Pointers(entries), settings(ctx, cl), acl.Action{Principal: auth.Principal{Type: kind, Name: name}, From: q.from,
+	options, _ := settings(ctx, cl) // the ACLs alone explain most decisions
+	v := acl.Explain(acl.Pointers(entries), options, acl.Action{Principal: auth.Principal{Type: kind, Name: name}, From: q.from,
 		Operation: auth.Operation(e.Operation), Resource: auth.ResourceType(e.ResourceType), Name: e.ResourceName})
 	a := Answer{Principal: e.Principal, Operation: auth.Operation(e.Operation).String(), Resource: ResourceText(e), Allowed: v.Allowed}
 	switch v.Reason {
@@ -66,14 +67,14 @@ func Explain(ctx context.Context, cl *client.Client, entries []acl.Entry, q Ques
 }
 
 // settings returns what the brokers' configuration says about permissions. Apache Kafka does not tell.
-func settings(ctx context.Context, cl *client.Client) (o acl.Options) {
+func settings(ctx context.Context, cl *client.Client) (o acl.Options, err error) {
 	brokers, err := cl.Admin.ListBrokers(ctx)
 	if err != nil || len(brokers) == 0 {
-		return o
+		return o, err
 	}
 	configs, err := cl.Admin.DescribeBrokerConfigs(ctx, brokers[0].NodeID)
 	if err != nil || len(configs) == 0 {
-		return o
+		return o, err
 	}
 	for _, c := range configs[0].Configs {
 		switch c.Key {
@@ -83,5 +84,5 @@ func settings(ctx context.Context, cl *client.Client) (o acl.Options) {
 			o.Super, _ = auth.ParsePrincipals(c.MaybeValue()) // the broker has read them, too
 		}
 	}
-	return o
+	return o, configs[0].Err
 }
