@@ -79,7 +79,8 @@ func (c *completer) complete(ctx context.Context, head, tail string) (extended s
 // candidates returns the words that may stand between two texts. lower asks for keywords and functions in lower case.
 func (c *completer) candidates(ctx context.Context, before, after string, lower bool) (names []string) {
 	if beforeSource().MatchString(before) {
-		return slices.Concat(c.ask(ctx, "SHOW TOPICS"), c.ask(ctx, "SHOW STREAMS"), c.ask(ctx, "SHOW TABLES"))
+		return slices.Concat(c.ask(ctx, "SHOW TOPICS"), c.ask(ctx, "SHOW STREAMS"), c.ask(ctx, "SHOW TABLES"),
+			c.ask(ctx, "SHOW VIEWS"))
 	}
 	for _, source := range namedSource().FindAllStringSubmatch(before+" "+after, syntax.MaxJoins) {
 		names = append(names, c.ask(ctx, "SELECT * FROM "+source[1])...)

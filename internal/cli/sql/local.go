@@ -13,6 +13,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/service/sqlclient"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/engine"
@@ -52,6 +54,7 @@ func openLocal(a *app.App, c *cobra.Command, serviceID string) (*local, error) {
 	l := &local{client: cl, stop: func() { cancel(); running.Wait() }}
 	l.advised = serviceID == engine.DefaultServiceID && a.HasLocalSQLServer()
 	l.session = engine.New(engine.Options{Store: store, ServiceID: serviceID}).NewSession(engine.NewCluster(cl, registry))
+	l.session.Identify = func(ctx context.Context) (auth.Identity, error) { return acls.Identify(ctx, cl) }
 	if url, web, err := a.Worker(c); err == nil { // otherwise the statements about connectors say that there is no worker
 		l.session.Connect = engine.Connect{URL: url, Client: web}
 	}
@@ -85,7 +88,7 @@ func (l *local) Execute(ctx context.Context, statement syntax.Text, to sqlclient
 func (l *local) hasServer(ctx context.Context) bool {
 	groups, _ := l.client.Admin.ListGroups(ctx, "Stable") // an error is no evidence
 	for name := range groups {
-		if strings.HasPrefix(name, engine.ApplicationPrefix(l.session.ServiceID)) {
+		if strings.Contains(name, engine.ApplicationPrefix(l.session.ServiceID)) {
 			return true
 		}
 	}

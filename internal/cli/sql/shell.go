@@ -26,7 +26,7 @@ const (
 )
 
 const shellHelp = `A statement ends with a semicolon. Try these:
-  SHOW TOPICS;    SHOW STREAMS;    SHOW TABLES;    SHOW QUERIES;    SHOW FUNCTIONS;
+  SHOW TOPICS;    SHOW STREAMS;    SHOW TABLES;    SHOW VIEWS;    SHOW QUERIES;    SHOW FUNCTIONS;
   DESCRIBE name;    DESCRIBE FUNCTION name;    RUN SCRIPT 'file.sql';
   SELECT * FROM name LIMIT 10;    SELECT * FROM name EMIT CHANGES;
 Tab completes a word, and the arrow keys recall statements. Ctrl-C ends a query, and Ctrl-D or exit ends the shell.

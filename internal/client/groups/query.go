@@ -8,6 +8,10 @@ import (
 // QueryOf returns the id of the persistent SQL query that runs as a group, or "" for any other group. In an id that a user has
 // chosen, characters other than ASCII letters and digits have become underscores.
 func QueryOf(group string) string {
+	if _, rest, _ := strings.Cut(group, "."); strings.HasPrefix(rest, "_klamm-sql-") {
+		group = rest // the group of a team's view has its prefix
+	}
+
 	rest, isSQL := strings.CutPrefix(group, "_klamm-sql-")
 	_, rest, isQuery := strings.Cut(rest, "query_")
 	id, _, hasRevision := strings.Cut(rest, ".")

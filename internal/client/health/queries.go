@@ -15,6 +15,8 @@ type Query struct {
 		UnreadableRecords, LateRows, DroppedRows, FailedExpressions int64
 	} `json:"queryFaults"`
 	Warnings []string `json:"queryWarnings"`
+	// View is nil unless the query keeps a materialized view.
+	View *View
 }
 
 // Trouble says why the results of a running query may be incomplete, as in "has dropped 2 late rows". It returns "" if nothing
@@ -22,6 +24,10 @@ type Query struct {
 func (q Query) Trouble() string {
 	if q.State != running {
 		return ""
+	}
+
+	if q.View != nil && q.View.RowErrors > 0 {
+		return "has " + humanize.Count(q.View.RowErrors, "row") + " with errors, so view " + q.View.Name + " cannot be read"
 	}
 
 	var found []string
@@ -49,11 +55,12 @@ type QueryState struct {
 	ID, State string
 	// Trouble is the result of Query.Trouble.
 	Trouble string `json:",omitempty"`
+	View    *View  `json:",omitempty"`
 }
 
 // Summary returns the state of the query.
 func (q Query) Summary() QueryState {
-	return QueryState{ID: q.ID, State: q.State, Trouble: q.Trouble()}
+	return QueryState{ID: q.ID, State: q.State, Trouble: q.Trouble(), View: q.View}
 }
 
 // QueryDescription is a persistent query as SHOW QUERIES EXTENDED describes it, on the server that was asked.

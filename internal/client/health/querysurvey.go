@@ -149,7 +149,7 @@ func (q *querySurvey) check() []Result {
 	case q.unknown != nil:
 		return []Result{{Queries, statusUnknown, q.unknown.Error(), ""}}
 	case len(all) > 0:
-		return []Result{{Queries, statusOK, noneFailed(len(all), paused), ""}}
+		return []Result{{Queries, statusOK, noneFailed(len(all), paused) + ViewsOf(q.states).clause(), ""}}
 	}
 
 	return nil

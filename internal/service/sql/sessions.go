@@ -2,7 +2,9 @@ package sql
 
 import (
 	"context"
+	"errors"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -10,7 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
+	"github.com/klamm/klamm/internal/client/teams"
 	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/format"
@@ -33,12 +38,14 @@ func (s *Service) Open(r *http.Request) (session *engine.Session, end func(), er
 
 func (s *Service) open(ctx context.Context, authenticate authenticator) (*engine.Session, func(), error) {
 	config := s.config
+	var name string
 	if s.logins != nil {
 		caller, err := authenticate(ctx)
 		if err != nil {
 			return nil, nil, err
 		}
 		config = caller.Client
+		name = caller.Name
 	}
 	c, err := s.connections.acquire(ctx, config)
 	if err != nil {
@@ -56,12 +63,35 @@ func (s *Service) open(ctx context.Context, authenticate authenticator) (*engine
 	stopWatching := func() {}
 	if s.logins != nil {
 		session.Login, stopWatching = access.Watch(authenticate)
+		session.Identify = func(ctx context.Context) (auth.Identity, error) { return identify(ctx, c.client, name) }
 	}
 
 	return session, sync.OnceFunc(func() {
 		stopWatching()
 		s.connections.release(c)
 	}), nil
+}
+
+// identify returns who a user is. name is the one of the login, or "" for a token.
+func identify(ctx context.Context, cl *client.Client, name string) (auth.Identity, error) {
+	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
+	defer cancel()
+
+	who, err := acls.Identify(ctx, cl)
+	switch {
+	case err != nil || who.Principal != "":
+		return who, err
+	case name == "":
+		return who, errors.New("a view belongs to its creator, and these brokers do not tell whose a token is; " +
+			"log in with a name and a password")
+	}
+
+	// Brokers of release 0.5 have teams. They refuse a user who is none, and Apache Kafka refuses everybody.
+	who.Principal = "User:" + name
+	if status, err := teams.Ask(ctx, cl); err == nil && slices.Contains(status.Names(), name) {
+		who.Team = name
+	}
+	return who, ctx.Err()
 }
 
 // ClusterID asks the brokers for the id of the cluster.

@@ -18,6 +18,15 @@ func (s *Service) QueryStates() (states []health.QueryState) {
 		query.Faults.LateRows = state.Late
 		query.Faults.DroppedRows = state.Dropped
 		query.Faults.FailedExpressions = state.Failed
+		if sink := q.Plan.Sink; sink.Materialized {
+			query.View = &health.View{
+				Name:       sink.Name,
+				Building:   state.Building,
+				Lag:        state.Lag,
+				StateBytes: state.StateBytes,
+				RowErrors:  state.RowErrors,
+			}
+		}
 		if q.Paused {
 			query.State = health.Paused
 		}

@@ -22,9 +22,9 @@ func IsQuery(statement syntax.Text) bool {
 	return word == "SELECT" || word == "WITH" || word == "VALUES" || strings.HasPrefix(statement.SQL, "(")
 }
 
-// Limit limits the time of a statement, unless it has a timeout of its own.
+// Limit limits the time of a statement, unless it has a timeout of its own or waits for a view.
 func Limit(ctx context.Context, statement syntax.Text, timeout time.Duration) (context.Context, context.CancelFunc) {
-	if FirstWord(statement) == "ASSERT" {
+	if word := FirstWord(statement); word == "ASSERT" || word == "REFRESH" {
 		return context.WithCancel(ctx)
 	}
 	return context.WithTimeout(ctx, timeout)

@@ -61,7 +61,7 @@ type Query struct {
 	Revision int64 `json:"revision"`
 	// Views are the plain views whose queries are part of the plan.
 	Views []string `json:"views,omitempty"`
-	// Owner is the user with whose rights it runs. If it is empty, the query runs with the server's.
+	// Owner is the principal with whose rights it runs. If it is empty, the query runs with the server's.
 	Owner string `json:"owner,omitempty"`
 }
 

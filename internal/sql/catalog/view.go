@@ -21,7 +21,7 @@ type View struct {
 	// ListsColumns says that the statement has named the columns.
 	ListsColumns bool    `json:"listsColumns,omitempty"`
 	Inputs       []Input `json:"inputs,omitempty"`
-	// Owner is the user who created it, or empty without logins.
+	// Owner is the principal that created it, or empty without logins.
 	Owner string `json:"owner,omitempty"`
 }
 
@@ -96,6 +96,14 @@ func (c *Catalog) KindOf(name string) syntax.SourceKind {
 	}
 
 	return ""
+}
+
+// Names returns the sorted names of all sources and views.
+func (c *Catalog) Names() []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(c.Sources)), maps.Keys(c.Views))
+	slices.Sort(names)
+
+	return slices.Compact(names)
 }
 
 // Dependents returns the other views that read some sources or views, directly or not. The nearest come first.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -19,7 +20,6 @@ func (x *execution) bind(s *syntax.CreateView) (*catalog.View, error) {
 		Kind:         s.Kind,
 		Definition:   s.Definition,
 		ListsColumns: s.Columns != nil,
-		Owner:        x.User,
 	}
 
 	planner := *x.planner
@@ -68,7 +68,8 @@ func nameColumns(v *catalog.View, s *syntax.CreateView) error {
 	seen := map[string]bool{}
 	for _, column := range v.Columns {
 		if seen[column.Name] {
-			return s.Query.Pos.Errorf("two columns have the name %s; give one another with AS", syntax.Spell(column.Name))
+			return s.Query.Pos.Failf(sqlstate.DuplicateColumn,
+				"two columns have the name %s; give one another with AS", syntax.Spell(column.Name))
 		}
 		seen[column.Name] = true
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -32,7 +33,8 @@ func (x *execution) dropSource(s *syntax.DropSource) (Result, error) {
 	nouns := strings.Join(client.Map(dependents, (*catalog.View).Noun), ", ")
 	if len(dependents) > 0 && !s.Cascade {
 		needed := names[slices.IndexFunc(names, dependents[0].Reads)]
-		return nil, pos.Errorf("views depend on %s: %s; drop them first, or add CASCADE", x.nounOf(needed), nouns)
+		return nil, pos.Failf(sqlstate.DependentObjectsStillExist,
+			"views depend on %s: %s; drop them first, or add CASCADE", x.nounOf(needed), nouns)
 	}
 	for _, v := range dependents {
 		names = append(names, v.Name)
@@ -118,7 +120,8 @@ func (x *execution) checkUnused(rest *catalog.Catalog, name string, pos syntax.P
 		return nil
 	}
 
-	return pos.Errorf("queries read or write %s: %s; end them with TERMINATE, or drop their results first",
+	return pos.Failf(sqlstate.DependentObjectsStillExist,
+		"queries read or write %s: %s; end them with TERMINATE, or drop their results first",
 		x.nounOf(name), strings.Join(ids, ", "))
 }
 
@@ -132,9 +135,11 @@ func (x *execution) checkDeletable(rest *catalog.Catalog, source *plan.Source, p
 
 	switch user := userOfTopic(rest, source.Topic); {
 	case user != "" && source.Materialized:
-		return pos.Errorf("%s uses topic %s, which is deleted with %s; drop it first", user, source.Topic, source.Noun())
+		return pos.Failf(sqlstate.DependentObjectsStillExist,
+			"%s uses topic %s, which is deleted with %s; drop it first", user, source.Topic, source.Noun())
 	case user != "":
-		return pos.Errorf("%s uses topic %s too; drop it first, or remove DELETE TOPIC", user, source.Topic)
+		return pos.Failf(sqlstate.DependentObjectsStillExist,
+			"%s uses topic %s too; drop it first, or remove DELETE TOPIC", user, source.Topic)
 	}
 
 	if _, err := x.authorize(source.Topic, kmsg.ACLOperationDelete); !errors.Is(err, ErrNoTopic) {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/exec"
@@ -59,6 +60,8 @@ type Options struct {
 	OnFault func(queryID string, f exec.Fault)
 	// StateOf says how a persistent query that is not paused is doing. It is nil unless this process runs them.
 	StateOf func(*catalog.Query) QueryState
+	// CheckOwner returns why a new query could not run with the rights of its owner. It may be nil.
+	CheckOwner func(context.Context, *catalog.Query) error
 }
 
 // Engine is what the sessions of one process share. It is safe for concurrent use.
@@ -96,10 +99,8 @@ type Session struct {
 	session.State
 	// Login ends when the cluster no longer accepts the user's credentials. Its cause says so.
 	Login context.Context
-	// User is the name that ACLs have for the user, without "User:". It is empty without logins.
-	User string
-	// TeamPrefix returns how the topics of the user's team begin, or "" if the user is no team. It may be nil.
-	TeamPrefix func(context.Context) (string, error)
+	// Identify returns who the user is. It is nil without logins.
+	Identify func(context.Context) (auth.Identity, error)
 }
 
 // NewSession returns a session without overrides and variables.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -29,14 +30,16 @@ func entityOf(kind syntax.SourceKind) string {
 }
 
 func (x *execution) errTaken(name syntax.Name) error {
-	return name.Pos.Errorf("%s exists already; choose another name, or drop it first", x.nounOf(name.Value))
+	return name.Pos.Failf(sqlstate.DuplicateTable,
+		"%s exists already; choose another name, or drop it first", x.nounOf(name.Value))
 }
 
 // checkKind returns an error unless a name is in the catalog, and of a kind.
 func (x *execution) checkKind(name syntax.Name, want syntax.SourceKind) error {
 	kind := x.catalog.KindOf(name.Value)
 	if kind == "" && want.IsView() {
-		return name.Pos.Errorf("there is no %s %s; SHOW VIEWS lists them", want.Noun(), syntax.Spell(name.Value))
+		return name.Pos.Failf(sqlstate.UndefinedTable,
+			"there is no %s %s; SHOW VIEWS lists them", want.Noun(), syntax.Spell(name.Value))
 	}
 
 	if kind != syntax.View {
@@ -46,7 +49,8 @@ func (x *execution) checkKind(name syntax.Name, want syntax.SourceKind) error {
 	}
 
 	if kind != want {
-		return name.Pos.Errorf("%s is a %s; write %s instead of %s", syntax.Spell(name.Value), kind.Noun(), kind, want)
+		return name.Pos.Failf(sqlstate.WrongObjectType,
+			"%s is a %s; write %s instead of %s", syntax.Spell(name.Value), kind.Noun(), kind, want)
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -50,7 +50,8 @@ func (x *execution) declared(name syntax.Name) (*plan.Source, error) {
 		return source, nil
 	}
 	if v := x.catalog.Views[name.Value]; v != nil {
-		return nil, name.Pos.Errorf("%s has the rows of its query; use its inputs instead", v.Noun())
+		return nil, name.Pos.Failf(sqlstate.WrongObjectType,
+			"%s has the rows of its query; use its inputs instead", v.Noun())
 	}
 	if x.ProcessingLog.isNamed(name) {
 		return nil, name.Pos.Errorf("%s is the server's processing log, which is read-only; to change its columns, "+
@@ -72,9 +73,7 @@ func (x *execution) sourcesOf(topics []string) []string {
 		return !found
 	}
 
-	names := slices.AppendSeq(slices.Collect(maps.Keys(x.catalog.Sources)), maps.Keys(x.catalog.Views))
-	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+	return slices.DeleteFunc(x.catalog.Names(), func(name string) bool {
 		return slices.ContainsFunc(x.catalog.TopicsOf(name), isHidden)
 	})
 }

@@ -149,7 +149,8 @@ func (x *execution) showTopics(s *syntax.Show) (Result, error) {
 
 // isInternalTopic reports whether only SHOW ALL TOPICS lists a topic.
 func isInternalTopic(name string) bool {
-	return strings.HasPrefix(name, "_") || slices.Contains([]string{"connect-configs", "connect-offsets", "connect-status"}, name)
+	return strings.HasPrefix(name, "_") || strings.Contains(name, "._klamm-sql-") ||
+		slices.Contains([]string{"connect-configs", "connect-offsets", "connect-status"}, name)
 }
 
 func (x *execution) showQueries(s *syntax.Show) (Result, error) {
@@ -192,7 +193,7 @@ func (x *execution) showQueries(s *syntax.Show) (Result, error) {
 // runningQuery returns the short form of a query.
 func (x *execution) runningQuery(q *catalog.Query) object {
 	state := x.stateOf(q)
-	return object{
+	entity := object{
 		"id": q.ID, "queryString": q.Statement, "sinks": []string{q.Plan.Sink.Name}, "sinkKafkaTopics": []string{q.Plan.Sink.Topic},
 		"queryType": "PERSISTENT", "state": state.State, "statusCount": object{state.State: 1},
 		"queryWarnings": append([]string{}, state.Warnings...),
@@ -201,6 +202,11 @@ func (x *execution) runningQuery(q *catalog.Query) object {
 			"lateRows": state.Late, "droppedRows": state.Dropped,
 		},
 	}
+	if q.Plan.Sink.Materialized {
+		entity["view"] = state.viewEntity(q.Plan.Sink.Name)
+	}
+
+	return entity
 }
 
 func (x *execution) showFunctions() (Result, error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/sql/catalog"
@@ -62,20 +63,22 @@ func (x *execution) viewEntity(visible *catalog.Catalog, v *catalog.View) object
 		state = state.withoutDetails()
 	}
 
+	maps.Copy(entity, state.viewEntity(v.Name))
 	entity["topic"] = q.Plan.Sink.Topic
 	entity["queryId"] = q.ID
 	entity["state"] = state.State
 	entity["status"] = state.String()
-	entity["building"] = state.Building
-	entity["lag"] = state.Lag
-	entity["stateBytes"] = state.StateBytes
-	entity["rowErrors"] = state.RowErrors
 	entity["error"] = state.RowError
 	if state.State == QueryError {
 		entity["error"] = fmt.Sprint(state.Failure)
 	}
 
 	return entity
+}
+
+// viewEntity returns the numbers of a materialized view.
+func (s QueryState) viewEntity(name string) object {
+	return object{"name": name, "building": s.Building, "lag": s.Lag, "stateBytes": s.StateBytes, "rowErrors": s.RowErrors}
 }
 
 // withoutDetails returns the state for a user who may not see the query's inputs. Messages can have their values.

@@ -9,8 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/team"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -38,8 +41,14 @@ func (x *execution) createView(s *syntax.CreateView) (Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	user, err := x.identify()
+	if err != nil {
+		return nil, err
+	}
+
+	v.Owner = user.Principal
 	if s.Kind == syntax.MaterializedView {
-		return x.createMaterialized(s, v)
+		return x.createMaterialized(s, v, user)
 	}
 
 	if old := x.catalog.Views[name]; old != nil {
@@ -56,25 +65,41 @@ func (x *execution) createView(s *syntax.CreateView) (Result, error) {
 	return x.commit(entityOf(v.Kind), name, "create", status, catalog.Put(catalog.ViewRecord, name, v))
 }
 
+// identify returns who the user is, or zero without logins.
+func (x *execution) identify() (auth.Identity, error) {
+	if x.Identify == nil {
+		return auth.Identity{}, nil
+	}
+
+	who, err := x.Identify(x.ctx)
+	if who.Principal == auth.Anonymous.String() {
+		who = auth.Identity{}
+	}
+	return who, err
+}
+
 // checkViewReplacement allows a plain view another query, if what depends on it stays right.
 func (x *execution) checkViewReplacement(old, v *catalog.View, pos syntax.Pos) error {
 	if err := x.authorizeViewChange(old); err != nil {
 		return err
 	}
 	if slices.Contains(x.expanded, old.Name) {
-		return pos.Errorf("%s would read itself; choose another name", old.Noun())
+		return pos.Failf(sqlstate.InvalidTableDefinition,
+			"%s would read itself; choose another name", old.Noun())
 	}
 
 	for i, column := range old.Columns {
 		if i >= len(v.Columns) || v.Columns[i].Name != column.Name || !v.Columns[i].Type.Equal(column.Type) {
-			return pos.Errorf("a replacement of %s can only add columns at the end, and this one changes %s; "+
-				"drop the view and create it again", old.Noun(), column)
+			return pos.Failf(sqlstate.InvalidTableDefinition,
+				"a replacement of %s can only add columns at the end, and this one changes %s; "+
+					"drop the view and create it again", old.Noun(), column)
 		}
 	}
 
 	// A stored plan has a copy of the old query.
 	if readers, _ := x.catalog.QueriesOf(old.Name); len(readers) > 0 && !v.MeansSame(old) {
-		return pos.Errorf("%s is computed from the present query of %s; drop it first, or choose another name",
+		return pos.Failf(sqlstate.DependentObjectsStillExist,
+			"%s is computed from the present query of %s; drop it first, or choose another name",
 			readers[0].Plan.Sink.Noun(), old.Noun())
 	}
 
@@ -84,8 +109,8 @@ func (x *execution) checkViewReplacement(old, v *catalog.View, pos syntax.Pos) e
 // authorizeViewChange checks that the user may replace, rename or drop a plain view. It has no topic whose ACLs could
 // decide, so it belongs to its creator, and to those who could overwrite its record anyway.
 func (x *execution) authorizeViewChange(v *catalog.View) error {
-	if v.Owner == x.User {
-		return nil
+	if user, err := x.identify(); err != nil || user.Principal == v.Owner {
+		return err
 	}
 
 	commands := catalog.Topic(x.ServiceID)
@@ -99,11 +124,13 @@ func (x *execution) authorizeViewChange(v *catalog.View) error {
 }
 
 // createMaterialized creates the topic of a materialized view, and stores the view with its source and its query.
-func (x *execution) createMaterialized(s *syntax.CreateView, v *catalog.View) (Result, error) {
-	prefix, err := x.teamPrefix()
-	if err != nil {
-		return nil, err
+func (x *execution) createMaterialized(s *syntax.CreateView, v *catalog.View, user auth.Identity) (Result, error) {
+	// Brokers count topics for a team by their names, so the changelog gets the prefix too.
+	var prefix string
+	if user.Team != "" {
+		prefix = team.Prefix(user.Team)
 	}
+
 	topic, spec, err := x.viewTopic(s, prefix)
 	if err != nil {
 		return nil, err
@@ -134,6 +161,11 @@ func (x *execution) createMaterialized(s *syntax.CreateView, v *catalog.View) (R
 	size := viewSize(v) + planSize(p) + sourceSize(p.Sink)
 	if err := cmp.Or(x.checkChangeable(), x.growCatalog(size), x.checkQueryLimit(q.ID, p)); err != nil {
 		return nil, err
+	}
+	if x.CheckOwner != nil {
+		if err := x.CheckOwner(x.ctx, q); err != nil {
+			return nil, err
+		}
 	}
 	if err := x.createViewTopic(topic, spec); err != nil {
 		return nil, err
@@ -166,7 +198,8 @@ func (x *execution) explainedView(s *syntax.CreateView) (*plan.Plan, error) {
 func (x *execution) refresh(s *syntax.Refresh) (Result, error) {
 	name := x.stored(s.Name)
 	if kind := x.catalog.KindOf(name.Value); kind != "" && kind != syntax.MaterializedView {
-		return nil, name.Pos.Errorf("%s is no materialized view, so it needs no REFRESH", x.nounOf(name.Value))
+		return nil, name.Pos.Failf(sqlstate.WrongObjectType,
+			"%s is no materialized view, so it needs no REFRESH", x.nounOf(name.Value))
 	}
 	if err := x.checkKind(name, syntax.MaterializedView); err != nil {
 		return nil, err

@@ -18,15 +18,6 @@ import (
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
-// teamPrefix returns how the topics of the user's team begin, or "" if the user is no team.
-func (x *execution) teamPrefix() (string, error) {
-	if x.TeamPrefix == nil {
-		return "", nil
-	}
-
-	return x.TeamPrefix(x.ctx)
-}
-
 // viewTopic chooses the topic of a new materialized view. The default has a random part, because a view that was
 // renamed keeps its topic.
 func (x *execution) viewTopic(s *syntax.CreateView, teamPrefix string) (string, plan.TopicSpec, error) {

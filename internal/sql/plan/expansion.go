@@ -3,6 +3,7 @@ package plan
 import (
 	"errors"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -38,8 +39,9 @@ func (p *Planner) mergeView(source *Source, s *syntax.Select) (relation, error) 
 	// The plan's dialect decides what happens to empty groups and to NULL as a group.
 	r.Walk(func(step *Step) {
 		if Is[*Aggregate](step) && !p.Standard {
-			err = s.From.Pos.Errorf("%s has groups, which a running query in ksqlDB's dialect treats differently; "+
-				"follow a materialized view instead", source.Noun())
+			err = s.From.Pos.Failf(sqlstate.FeatureNotSupported,
+				"%s has groups, which a running query in ksqlDB's dialect treats differently; "+
+					"follow a materialized view instead", source.Noun())
 		}
 	})
 

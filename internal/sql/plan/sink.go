@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -94,7 +95,8 @@ func (p *Plan) checkLoop() error {
 // checkWritable returns an error if statements cannot write to a source.
 func checkWritable(target *Source, name syntax.Name) error {
 	if target.Materialized {
-		return name.Pos.Errorf("%s has the rows of its query; insert into its inputs instead", target.Noun())
+		return name.Pos.Failf(sqlstate.WrongObjectType,
+			"%s has the rows of its query; insert into its inputs instead", target.Noun())
 	}
 	if target.ReadOnly {
 		return name.Pos.Errorf("%s is read-only, because it was created with SOURCE", target.Noun())

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/process/version"
 	"github.com/klamm/klamm/internal/sql/settings"
 )
@@ -53,6 +54,7 @@ func (a *api) health(w http.ResponseWriter, r *http.Request) {
 	part := object{"isHealthy": problem == nil}
 	body := object{"isHealthy": problem == nil, "details": object{"metastore": part, "kafka": part, "commandRunner": part}}
 	if problem == nil {
+		a.addViews(body)
 		writeJSON(w, http.StatusOK, body)
 		return
 	}
@@ -62,6 +64,21 @@ func (a *api) health(w http.ResponseWriter, r *http.Request) {
 		body["message"] = problem.Public()
 	}
 	writeJSON(w, http.StatusServiceUnavailable, body)
+}
+
+// addViews adds the materialized views to the answer of /healthcheck. They do not decide its status, because one bad
+// row would take every server out of its load balancer.
+func (a *api) addViews(body object) {
+	views := health.ViewsOf(a.server.QueryStates())
+	if views.Count == 0 {
+		return
+	}
+
+	entity := object{"isHealthy": views.IsHealthy()}
+	if !a.server.RequiresLogin() {
+		entity["totals"] = views
+	}
+	body["materializedViews"] = entity
 }
 
 // clusterStatus lists only this server, since servers do not know each other.

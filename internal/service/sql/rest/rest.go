@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
@@ -33,6 +34,8 @@ type Server interface {
 	Open(r *http.Request) (session *engine.Session, end func(), err error)
 	// Health returns why the server cannot read its command topic or must not write to it, or nil.
 	Health(ctx context.Context) *service.Problem
+	// QueryStates returns how the persistent queries are doing, without waiting for the cluster.
+	QueryStates() []health.QueryState
 	// RequiresLogin reports whether users have to log in.
 	RequiresLogin() bool
 	// ClusterID asks the brokers for the id of the cluster.

@@ -168,7 +168,7 @@ func (j *job) run(ctx context.Context) {
 	delays := backoff.New(minBackoff, maxBackoff)
 	for {
 		began := time.Now()
-		err := j.runOnce(ctx)
+		err := j.runAsOwner(ctx)
 		if ctx.Err() != nil {
 			return
 		}

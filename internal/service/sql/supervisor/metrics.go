@@ -11,6 +11,7 @@ type collector struct {
 	supervisor                         *Supervisor
 	up, lag, skipped, failed, restarts *prometheus.Desc
 	late, dropped, warned              *prometheus.Desc
+	stateBytes, rowErrors, building    *prometheus.Desc
 }
 
 func newCollector(s *Supervisor) collector {
@@ -27,12 +28,18 @@ func newCollector(s *Supervisor) collector {
 		late:       desc("klamm_sql_query_late_rows_total", "Rows that reached a persistent query after their windows had closed."),
 		dropped:    desc("klamm_sql_query_dropped_rows_total", "Rows that a persistent query could not write or store."),
 		warned:     desc("klamm_sql_query_warnings_total", "Records that a persistent query has processed with a warning."),
+		stateBytes: desc("klamm_sql_view_state_bytes", "The size of a materialized view's state."),
+		rowErrors:  desc("klamm_sql_view_row_errors", "Rows with errors, which keep a materialized view from being read."),
+		building:   desc("klamm_sql_view_building", "1 until a materialized view has its first result."),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (c collector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.up, c.lag, c.skipped, c.failed, c.restarts, c.late, c.dropped, c.warned} {
+	for _, d := range []*prometheus.Desc{
+		c.up, c.lag, c.skipped, c.failed, c.restarts, c.late, c.dropped, c.warned,
+		c.stateBytes, c.rowErrors, c.building,
+	} {
 		out <- d
 	}
 }
@@ -60,5 +67,19 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(c.late, prometheus.CounterValue, float64(state.Late), id)
 		out <- prometheus.MustNewConstMetric(c.dropped, prometheus.CounterValue, float64(state.Dropped), id)
 		out <- prometheus.MustNewConstMetric(c.warned, prometheus.CounterValue, float64(state.Warned), id)
+		if j.query.Plan.Sink.Materialized {
+			c.collectView(out, id, state)
+		}
 	}
+}
+
+func (c collector) collectView(out chan<- prometheus.Metric, id string, state engine.QueryState) {
+	building := 0.0
+	if state.Building {
+		building = 1
+	}
+
+	out <- prometheus.MustNewConstMetric(c.stateBytes, prometheus.GaugeValue, float64(state.StateBytes), id)
+	out <- prometheus.MustNewConstMetric(c.rowErrors, prometheus.GaugeValue, float64(state.RowErrors), id)
+	out <- prometheus.MustNewConstMetric(c.building, prometheus.GaugeValue, building, id)
 }

@@ -46,6 +46,7 @@ type Supervisor struct {
 	sweeps  chan struct{}
 	writers atomic.Pointer[writers]
 	admin   sharedAdmin
+	rights  sharedRights
 
 	mu   sync.Mutex      // guards jobs, which only Run changes
 	jobs map[string]*job // by application, until a job has stopped

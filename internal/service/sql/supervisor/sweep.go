@@ -49,8 +49,11 @@ type leftovers struct {
 }
 
 func newLeftovers(c *catalog.Catalog, serviceID string) *leftovers {
+	const teamPrefix = `(?:[\w-]+\.)?`
+
+	prefix := teamPrefix + regexp.QuoteMeta(engine.ApplicationPrefix(serviceID))
 	l := &leftovers{
-		pattern:  regexp.MustCompile(`^(` + regexp.QuoteMeta(engine.ApplicationPrefix(serviceID)) + `\w+\.(\d+))(-.+)?$`),
+		pattern:  regexp.MustCompile(`^(` + prefix + `\w+\.(\d+))(-.+)?$`),
 		sequence: c.Head.Sequence, inUse: map[string]bool{},
 	}
 	for _, q := range c.Queries {
