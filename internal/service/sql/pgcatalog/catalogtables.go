@@ -26,7 +26,9 @@ func catalogTables() []*table {
 			relhastriggers bool false, relhassubclass bool false, relrowsecurity bool false,
 			relforcerowsecurity bool false, relispopulated bool true, relreplident text 'd',
 			relispartition bool false, relrewrite oid 0, relacl text[], reloptions text[], relpartbound text`,
-		ofRelation: func(_ *snapshot, r *relation) record { return record{"oid": r.oid, "relname": r.name} },
+		ofRelation: func(_ *snapshot, r *relation) record {
+			return record{"oid": r.oid, "relname": r.name, "relkind": r.relkind(), "relhasrules": r.view != nil}
+		},
 	}, {
 		name: "pg_attribute", oid: 1249,
 		definition: `attrelid oid, attname text, atttypid oid, attstattarget int -1, attlen int, attnum int,
@@ -59,7 +61,7 @@ func catalogTables() []*table {
 		definition: `objoid oid, classoid oid 1259, objsubid int 0, description text`,
 		ofRelation: func(_ *snapshot, r *relation) record { return record{"objoid": r.oid, "description": r.kind} },
 	}, {
-		name: "pg_tables", isReserved: true,
+		name: "pg_tables", isReserved: true, only: "r",
 		definition: `schemaname text 'public', tablename text, tableowner text, tablespace text,
 			hasindexes bool false, hasrules bool false, hastriggers bool false, rowsecurity bool false`,
 		ofRelation: func(s *snapshot, r *relation) record { return record{"tablename": r.name, "tableowner": s.User} },
@@ -133,8 +135,6 @@ func emptyCatalogTables() []*table {
 			conparentid oid, confrelid oid, confupdtype text, confdeltype text, confmatchtype text, conislocal bool,
 			coninhcount int, connoinherit bool, conkey int[], confkey int[], conpfeqop oid[], conexclop oid[],
 			conbin text`},
-		{name: "pg_depend", definition: `classid oid, objid oid, objsubid int, refclassid oid, refobjid oid,
-			refobjsubid int, deptype text`},
 		{name: "pg_enum", definition: `oid oid, enumtypid oid, enumsortorder float, enumlabel text`},
 		{name: "pg_event_trigger", oid: 3466, definition: `oid oid, evtname text, evtevent text, evtowner oid,
 			evtfoid oid, evtenabled text, evttags text[]`},
@@ -152,8 +152,6 @@ func emptyCatalogTables() []*table {
 		{name: "pg_inherits", definition: `inhrelid oid, inhparent oid, inhseqno int, inhdetachpending bool`},
 		{name: "pg_language", oid: 2612, definition: `oid oid, lanname text, lanowner oid, lanispl bool,
 			lanpltrusted bool`},
-		{name: "pg_matviews", definition: `schemaname text, matviewname text, matviewowner text, tablespace text,
-			hasindexes bool, ispopulated bool, definition text`},
 		{name: "pg_opclass", oid: 2616, definition: `oid oid, opcmethod oid, opcname text, opcnamespace oid,
 			opcowner oid, opcfamily oid, opcintype oid, opcdefault bool, opckeytype oid`},
 		{name: "pg_partitioned_table", definition: `partrelid oid, partstrat text, partnatts int, partdefid oid,
@@ -170,8 +168,6 @@ func emptyCatalogTables() []*table {
 		{name: "pg_publication_namespace", definition: `oid oid, pnpubid oid, pnnspid oid`},
 		{name: "pg_publication_rel", definition: `oid oid, prpubid oid, prrelid oid, prqual text, prattrs int[]`},
 		{name: "pg_range", definition: `rngtypid oid, rngsubtype oid, rngmultitypid oid, rngcollation oid`},
-		{name: "pg_rewrite", oid: 2618, definition: `oid oid, rulename text, ev_class oid, ev_type text,
-			ev_enabled text, is_instead bool, ev_qual text, ev_action text`},
 		{name: "pg_sequence", definition: `seqrelid oid, seqtypid oid, seqstart bigint, seqincrement bigint,
 			seqmax bigint, seqmin bigint, seqcache bigint, seqcycle bool`},
 		{name: "pg_shdescription", definition: `objoid oid, classoid oid, description text`},
@@ -182,6 +178,5 @@ func emptyCatalogTables() []*table {
 		{name: "pg_trigger", oid: 2620, definition: `oid oid, tgrelid oid, tgparentid oid, tgname text, tgfoid oid,
 			tgtype int, tgenabled text, tgisinternal bool, tgconstrrelid oid, tgconstrindid oid, tgconstraint oid,
 			tgdeferrable bool, tginitdeferred bool, tgnargs int, tgattr int[], tgqual text`},
-		{name: "pg_views", definition: `schemaname text, viewname text, viewowner text, definition text`},
 	}
 }

@@ -77,7 +77,7 @@ func (s *snapshot) sessionFunctions() (list definitions) {
 
 func (s *snapshot) describingFunctions() (list definitions) {
 	// Nothing exists that these could describe.
-	list.addConstant(`PG_GET_EXPR PG_GET_CONSTRAINTDEF PG_GET_INDEXDEF PG_GET_TRIGGERDEF PG_GET_RULEDEF PG_GET_VIEWDEF
+	list.addConstant(`PG_GET_EXPR PG_GET_CONSTRAINTDEF PG_GET_INDEXDEF PG_GET_TRIGGERDEF PG_GET_RULEDEF
 		PG_GET_PARTKEYDEF PG_GET_PARTITION_CONSTRAINTDEF PG_GET_STATISTICSOBJDEF PG_GET_STATISTICSOBJDEF_COLUMNS
 		PG_GET_FUNCTIONDEF PG_GET_FUNCTION_RESULT PG_GET_FUNCTION_ARGUMENTS PG_GET_FUNCTION_IDENTITY_ARGUMENTS
 		PG_GET_SERIAL_SEQUENCE PG_TABLESPACE_LOCATION COL_DESCRIPTION SHOBJ_DESCRIPTION`,
@@ -115,7 +115,7 @@ func (s *snapshot) describingFunctions() (list definitions) {
 	})
 	list.add("FORMAT_TYPE", "oid BIGINT, modifier INTEGER -> STRING", formatType).TakesNull = true
 
-	return append(list, s.privilegeFunctions()...)
+	return slices.Concat(list, s.privilegeFunctions(), s.viewFunctions())
 }
 
 // ofRelation returns the code of a function whose first argument is the OID of a relation. For other OIDs it is NULL.

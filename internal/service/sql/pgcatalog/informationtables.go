@@ -25,6 +25,10 @@ func informationTables() []*table {
 		ofRelation: func(s *snapshot, r *relation) record {
 			values := named(s, r)
 			values["table_type"] = "BASE TABLE"
+			if r.view != nil { // Postgres leaves materialized views out, which hides them from many tools
+				values["table_type"] = "VIEW"
+				values["is_insertable_into"] = "NO"
+			}
 			return values
 		},
 	}, {
@@ -38,8 +42,16 @@ func informationTables() []*table {
 			is_generated text 'NEVER', generation_expression text, is_updatable text 'NO'`,
 		ofRelation:  named,
 		ofAttribute: columnRecord,
+	}, {
+		name:       "views",
+		definition: ofTable + `, view_definition text, check_option text 'NONE', is_updatable text 'NO'`,
+		only:       "v",
+		ofRelation: func(s *snapshot, r *relation) record {
+			values := named(s, r)
+			values["view_definition"] = r.definition()
+			return values
+		},
 	},
-		{name: "views", definition: ofTable + `, view_definition text, check_option text, is_updatable text`},
 		{name: "table_constraints", definition: ofConstraint + "," + ofTable + `, constraint_type text,
 			is_deferrable text, initially_deferred text, enforced text`},
 		{name: "key_column_usage", definition: ofConstraint + "," + ofTable + `, column_name text,

@@ -42,7 +42,7 @@ func (s *snapshot) privilegeFunctions() (list definitions) {
 	return list
 }
 
-// hasTablePrivilege looks at the user's rights on the topic of a relation, which is given by its name or its OID.
+// hasTablePrivilege looks at the user's rights on the topics of a relation, which is given by its name or its OID.
 func (s *snapshot) hasTablePrivilege(object any, privilege string) (_ bool, err error) {
 	if name, isName := object.(string); isName {
 		if object, err = s.requireOID(types.ClassObject, name); err != nil {
@@ -58,13 +58,19 @@ func (s *snapshot) hasTablePrivilege(object any, privilege string) (_ bool, err 
 	r, err := s.relation(oid)
 	operations := map[string]kmsg.ACLOperation{"SELECT": kmsg.ACLOperationRead, "INSERT": kmsg.ACLOperationWrite}
 	operation, exists := operations[privilege]
-	if r == nil || !exists {
+	if r == nil || !exists || r.view != nil && privilege == "INSERT" {
 		return false, err
 	}
 
-	topic, err := s.Session.Cluster.Topic(s.ctx, r.topic)
-	if errors.Is(err, engine.ErrForbidden) || errors.Is(err, engine.ErrNoTopic) {
-		return false, nil
+	for _, name := range r.topics {
+		topic, err := s.Session.Cluster.Topic(s.ctx, name)
+		if errors.Is(err, engine.ErrForbidden) || errors.Is(err, engine.ErrNoTopic) {
+			return false, nil
+		}
+		if !slices.Contains(topic.Allowed, operation) && !slices.Contains(topic.Allowed, kmsg.ACLOperationAll) {
+			return false, err
+		}
 	}
-	return slices.Contains(topic.Allowed, operation) || slices.Contains(topic.Allowed, kmsg.ACLOperationAll), err
+
+	return true, nil
 }

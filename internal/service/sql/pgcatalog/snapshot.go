@@ -10,18 +10,27 @@ import (
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/function"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-// relation is a topic, a stream or a table.
+const (
+	topicKind        = "topic"
+	firstRelationOID = 1 << 30
+)
+
+// relation is a topic, a stream, a table or a view.
 type relation struct {
 	oid int64
 	// name is what clients see, and exact is what the engine knows it by.
 	name, exact string
-	kind, topic string
+	kind        string
+	// topics are the ones that a query on it reads.
+	topics []string
+	view   *catalog.View // or nil
 
 	attributes  []attribute
 	isDescribed bool
@@ -67,33 +76,16 @@ func (s *snapshot) relations() ([]*relation, error) {
 		return s.listed, nil
 	}
 
-	byName := map[string]*relation{}
-	for _, kind := range []string{"topic", "stream", "table"} {
-		listing, err := s.Session.Run(s.ctx, syntax.Text{SQL: "SHOW " + kind + "s"})
-		if err != nil {
-			return nil, err
-		}
-
-		_, rows := listing.(engine.Listing).Table()
-		for _, row := range rows {
-			exact := row[0].(string)
-			name := syntax.Lowered(exact)
-			if other := byName[name]; other != nil && kind == "topic" { // the sorted list has ORDERS before orders
-				other.name = other.exact
-				byName[other.name] = other
-			}
-			byName[name] = &relation{name: name, exact: exact, kind: kind, topic: exact}
-			if kind != "topic" {
-				byName[name].topic = row[1].(string)
-			}
-		}
+	byName, err := s.list()
+	if err != nil {
+		return nil, err
 	}
 
 	s.byOID = map[int64]*relation{}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		// A client finds the OID with one query and uses it in the next, so it must not depend on other relations.
 		r := byName[name]
-		r.oid = int64(crc32.ChecksumIEEE([]byte(name))>>2 | 1<<30)
+		r.oid = int64(crc32.ChecksumIEEE([]byte(name))>>2 | firstRelationOID)
 		for s.byOID[r.oid] != nil {
 			r.oid++
 		}
@@ -103,6 +95,52 @@ func (s *snapshot) relations() ([]*relation, error) {
 	}
 
 	return s.listed, nil
+}
+
+// list returns the relations by their names. The topic of a materialized view is only its storage, and is left out.
+func (s *snapshot) list() (map[string]*relation, error) {
+	listing, err := s.Session.Run(s.ctx, syntax.Text{SQL: "SHOW TOPICS"})
+	if err != nil {
+		return nil, err
+	}
+	c, err := s.Session.Visible(s.ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	isOfView := map[string]bool{}
+	for _, source := range c.Sources {
+		isOfView[source.Topic] = isOfView[source.Topic] || source.Materialized
+	}
+
+	byName := map[string]*relation{}
+	_, rows := listing.(engine.Listing).Table()
+	for _, row := range rows {
+		topic := row[0].(string)
+		if isOfView[topic] {
+			continue
+		}
+
+		name := syntax.Lowered(topic)
+		if other := byName[name]; other != nil { // the sorted list has ORDERS before orders
+			other.name = other.exact
+			byName[other.name] = other
+		}
+		byName[name] = &relation{name: name, exact: topic, kind: topicKind, topics: []string{topic}}
+	}
+
+	for _, exact := range c.Names() {
+		name := syntax.Lowered(exact)
+		byName[name] = &relation{
+			name:   name,
+			exact:  exact,
+			kind:   c.KindOf(exact).Noun(),
+			topics: c.TopicsOf(exact),
+			view:   c.Views[exact],
+		}
+	}
+
+	return byName, nil
 }
 
 // relation returns nil if the user sees none with the OID.

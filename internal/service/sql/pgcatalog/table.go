@@ -20,7 +20,7 @@ var (
 // record has the values of a row that differ from the defaults, by the names of their columns.
 type record map[string]any
 
-// table is a relation of the catalog. Without any of the three functions it is empty, because Klamm has no such things.
+// table is a relation of the catalog. Without any of the functions it is empty, because Klamm has no such things.
 type table struct {
 	schema, name string
 	// oid is the number that Postgres gives it, where clients need that.
@@ -33,6 +33,10 @@ type table struct {
 	isFunction bool
 
 	records func(*snapshot) []record
+	// ofAll gives rows that involve several relations.
+	ofAll func([]*relation) []record
+	// only has the values of relkind for which ofRelation gives a row. Empty means all.
+	only string
 	// ofRelation gives the row for a relation. With ofAttribute, it gives what the rows for its columns have in common.
 	ofRelation  func(*snapshot, *relation) record
 	ofAttribute func(number int32, a attribute) record
@@ -45,7 +49,7 @@ type table struct {
 var tables = sync.OnceValue(func() map[string]*table {
 	all := map[string]*table{}
 	for schema, list := range map[string][]*table{
-		catalogSchema:     slices.Concat(catalogTables(), emptyCatalogTables()),
+		catalogSchema:     slices.Concat(catalogTables(), viewTables(), emptyCatalogTables()),
 		informationSchema: informationTables(),
 	} {
 		for _, t := range list {
@@ -128,11 +132,20 @@ func (s *snapshot) loader(t *table) func(context.Context, *plan.Rows) ([]types.R
 }
 
 func (s *snapshot) eachRow(t *table, tests []rowTest, each func(types.Row) error) error {
+	var records []record
 	if t.records != nil {
-		for _, values := range t.records(s) {
-			if err := each(t.row(t.defaults, values)); err != nil {
-				return err
-			}
+		records = t.records(s)
+	} else if t.ofAll != nil {
+		relations, err := s.relations()
+		if err != nil {
+			return err
+		}
+		records = t.ofAll(relations)
+	}
+
+	for _, values := range records {
+		if err := each(t.row(t.defaults, values)); err != nil {
+			return err
 		}
 	}
 	if t.ofRelation == nil {
@@ -141,6 +154,9 @@ func (s *snapshot) eachRow(t *table, tests []rowTest, each func(types.Row) error
 
 	relations, err := s.relations()
 	for i := 0; err == nil && i < len(relations); i++ {
+		if t.only != "" && !strings.Contains(t.only, relations[i].relkind()) {
+			continue
+		}
 		row := t.row(t.defaults, t.ofRelation(s, relations[i]))
 
 		switch {

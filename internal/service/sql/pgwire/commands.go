@@ -19,7 +19,7 @@ func (c *conn) prepareCommand(ctx context.Context, text syntax.Text, tokens []sy
 	verb, last := tokens[0].Word, tokens[len(tokens)-1]
 	switch verb {
 	case "BEGIN", "START", "COMMIT", "END", "ROLLBACK", "ABORT", "SAVEPOINT", "RELEASE":
-		return command(func() (string, error) { return c.controlTransaction(tokens), nil }), nil
+		return command(func() (string, error) { return c.controlTransaction(tokens) }), nil
 	case "SET", "RESET":
 		return c.prepareSet(tokens), nil
 	case "SHOW":
@@ -40,7 +40,7 @@ func (c *conn) prepareCommand(ctx context.Context, text syntax.Text, tokens []sy
 	case "DEALLOCATE", "DISCARD":
 		return command(func() (string, error) { return c.discard(verb, last), nil }), nil
 	}
-	return nil, nil
+	return nil, refuseUnsupported(tokens)
 }
 
 // command returns a statement without parameters and rows.

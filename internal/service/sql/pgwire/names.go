@@ -73,11 +73,22 @@ func eachName(v reflect.Value, f func(*syntax.Name)) {
 	}
 }
 
-// withoutSchema blanks the schema in public.orders.
+// withoutSchema blanks the schema in public.orders, unless the name alone could mean a query of WITH.
 func withoutSchema(sql string, tokens []syntax.Token) string {
+	defined := map[string]bool{}
+	for i := indexOf(tokens, "WITH") + 1; i > 0 && i+1 < len(tokens); i++ {
+		before, after := tokens[i-1].Word, tokens[i+1].Word
+		if (before == "WITH" || before == "RECURSIVE" || before == ",") && (after == "AS" || after == "(") {
+			defined[strings.ToLower(tokens[i].Text)] = true
+		}
+	}
+
 	var out strings.Builder
 	done := 0
 	for i := 1; i+2 < len(tokens); i++ {
+		if tokens[i-1].Word != "INTO" && defined[strings.ToLower(tokens[i+2].Text)] {
+			continue
+		}
 		if slices.Contains([]string{"FROM", "JOIN", "INTO"}, tokens[i-1].Word) && nameOf(tokens[i]) == schemaName && tokens[i+1].Word == "." {
 			out.WriteString(sql[done:tokens[i].Offset])
 			done = tokens[i+2].Offset

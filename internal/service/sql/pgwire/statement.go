@@ -259,7 +259,7 @@ func (c *conn) change(ctx context.Context, parsed *engine.Statement, params []ch
 		c.transaction.changed = c.transaction.changed || strings.HasSuffix(tag, "CONNECTOR")
 		return tag, nil
 	}
-	c.transaction.changed = c.transaction.changed || status.Rows > 0 || status.CommandID != ""
+	c.transaction.noteChange(parsed.Statement, status)
 	for _, warning := range status.Warnings {
 		c.notice("WARNING", warning)
 	}

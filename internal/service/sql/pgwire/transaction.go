@@ -4,6 +4,8 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/klamm/klamm/internal/sql/session"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -14,12 +16,15 @@ type transaction struct {
 	readOnly bool
 	// changed says that it has done something that ROLLBACK cannot undo.
 	changed bool
+	// changedViews says that it has changed a view or a name, and sinceSavepoint that no SAVEPOINT has followed. Tools
+	// that migrate a schema rely on ROLLBACK and hide warnings, so they get an error.
+	changedViews, sinceSavepoint bool
 	// restore has the values that parameters had before SET LOCAL.
 	restore map[string]string
 }
 
 // controlTransaction carries out BEGIN, COMMIT and their relatives.
-func (c *conn) controlTransaction(tokens []syntax.Token) (tag string) {
+func (c *conn) controlTransaction(tokens []syntax.Token) (tag string, err error) {
 	verb := tokens[0].Word
 	switch verb {
 	case "BEGIN", "START":
@@ -27,23 +32,47 @@ func (c *conn) controlTransaction(tokens []syntax.Token) (tag string) {
 			c.transaction = transaction{open: true, readOnly: c.isReadOnly()}
 		}
 		c.setAccessMode(tokens)
-		return "BEGIN"
+		return "BEGIN", nil
 	case "SAVEPOINT", "RELEASE":
-		return verb
+		c.transaction.sinceSavepoint = c.transaction.sinceSavepoint && verb == "RELEASE"
+		return verb, nil
 	case "COMMIT", "END":
 		tag = "COMMIT"
 	default:
 		tag = "ROLLBACK"
-		if c.transaction.open && c.transaction.changed {
-			c.notice("WARNING", "ROLLBACK has undone nothing, because every statement takes effect at once")
-		}
+		err = c.reportRollback(tokens)
 	}
 
 	if indexOf(tokens, "TO") < 0 {
 		c.endTransaction(strings.HasSuffix(wordsOf(tokens), " AND CHAIN"))
 	}
 
-	return tag
+	return tag, err
+}
+
+// reportRollback tells the client if ROLLBACK should have undone something.
+func (c *conn) reportRollback(tokens []syntax.Token) error {
+	switch t := c.transaction; {
+	case !t.open:
+	case t.sinceSavepoint, t.changedViews && indexOf(tokens, "TO") < 0:
+		return sqlstate.FeatureNotSupported.Errorf("ROLLBACK cannot undo the changes to views and names, because every " +
+			"statement takes effect at once; reverse them with other statements")
+	case t.changed:
+		c.notice("WARNING", "ROLLBACK has undone nothing, because every statement takes effect at once")
+	}
+
+	return nil
+}
+
+// noteChange records what a statement has done.
+func (t *transaction) noteChange(statement syntax.Statement, status *session.Status) {
+	t.changed = t.changed || status.Rows > 0 || status.CommandID != ""
+
+	_, isRename := statement.(*syntax.Rename)
+	if strings.HasPrefix(status.CommandID, "view/") || status.Cascaded || isRename && status.CommandID != "" {
+		t.changedViews = true
+		t.sinceSavepoint = true
+	}
 }
 
 // endTransaction ends the transaction. With chain, another with the same access mode follows.
