@@ -22,6 +22,7 @@ func sqlRoutes() []route {
 		{"GET /sql/columns", reads, listColumns},
 		{"GET /sql/words", reads, listWords},
 		{"GET /sql/queries", reads, listQueries},
+		{"GET /sql/views", reads, listViews},
 		{"POST /sql/queries/control", changes, controlQuery},
 		{"POST /sql/run", reads, runScript},
 	}
@@ -78,7 +79,7 @@ func (l *listing) Row(r sqlclient.Row) error {
 
 type sourceRow struct {
 	Name string `json:"name"`
-	Kind string `json:"kind"` // stream, table or topic
+	Kind string `json:"kind"` // stream, table, view or topic
 	// Spelled is the name as a statement has to write it.
 	Spelled string `json:"spelled"`
 }
@@ -101,6 +102,12 @@ func listSources(q *request) (any, error) {
 			add(kind, row["name"])
 		}
 	}
+	if views, err := q.ask("SHOW VIEWS"); err == nil { // an older server has none
+		for _, row := range views.rows {
+			add("view", row["name"])
+		}
+	}
+
 	// SHOW TOPICS would describe the topics one by one.
 	for _, name := range client.AllTopics(q.ctx, q.client) {
 		if !strings.HasPrefix(name, "_") && !topics.OfService(name) {
@@ -147,10 +154,11 @@ func listQueries(q *request) (any, error) {
 	page, err := paginate(q, all)
 
 	running, _, _ := groups.List(q.ctx, q.client) // the queries are shown without their groups too
-	troubles, unknown := queryTroubles(q)
+	details, unknown := queryDetails(q)
 	for _, row := range page {
 		row["group"] = groups.OfQuery(running, row["id"])
-		row["trouble"] = troubles[row["id"]]
+		row["trouble"] = details[row["id"]].Trouble()
+		row["view"] = client.Deref(details[row["id"]].View).Name
 	}
 
 	result := partialList{list: list{page, len(all)}}
@@ -160,19 +168,34 @@ func listQueries(q *request) (any, error) {
 	return result, err
 }
 
-// queryTroubles returns what the health check says about each query, by id. The rows of SHOW QUERIES lack that.
-func queryTroubles(q *request) (map[string]string, error) {
+// queryDetails returns what the health check knows about each query, by id. The rows of SHOW QUERIES lack that.
+func queryDetails(q *request) (map[string]health.Query, error) {
 	url, web, err := q.sqlServer()
 	if err != nil {
 		return nil, err
 	}
 
 	all, err := health.ListQueries(q.ctx, web, url)
-	troubles := map[string]string{}
+	details := map[string]health.Query{}
 	for _, query := range all {
-		troubles[query.ID] = query.Trouble()
+		details[query.ID] = query
 	}
-	return troubles, err
+	return details, err
+}
+
+func listViews(q *request) (any, error) {
+	url, web, err := q.sqlServer()
+	if err != nil {
+		return nil, err
+	}
+	all, err := health.ListViews(q.ctx, web, url)
+	if err != nil {
+		return nil, err
+	}
+
+	all = slices.DeleteFunc(all, func(v health.ViewDescription) bool { return !q.matches(v.Name, v.Statement) })
+	page, err := paginate(q, all)
+	return list{page, len(all)}, err
 }
 
 func controlQuery(q *request) (any, error) {

@@ -22,6 +22,8 @@ interface Row {
   statement: string;
   /** The group that runs it, or '' if that is not known. */
   group: string;
+  /** The materialized view that it keeps, or ''. */
+  view: string;
 }
 
 const states: Record<string, [Tone, string]> = { PAUSED: ['muted', 'Paused'], ERROR: ['error', 'Failed'] };
@@ -80,14 +82,21 @@ const columns: Column<Judged>[] = [
         {row.state === 'RUNNING' && row.verdict?.state === 'stuck' && (
           <p><Status tone="error">{stallReason(row.verdict)}</Status></p>
         )}
-        {row.trouble !== '' && <Status tone="warning">It {row.trouble} since it started.</Status>}
+        {row.trouble !== '' && (
+          <Status tone="warning">It {row.trouble}{row.view === '' && ' since it started'}.</Status>
+        )}
       </>
     ),
   },
   {
     title: 'Actions',
     kind: 'actions',
-    cell: (row) => <><Control key={row.state} row={row} verb={row.state === 'PAUSED' ? 'Resume' : 'Pause'} /><Control row={row} verb="Terminate" /></>,
+    cell: (row) => (
+      <>
+        <Control key={row.state} row={row} verb={row.state === 'PAUSED' ? 'Resume' : 'Pause'} />
+        {row.view === '' && <Control row={row} verb="Terminate" />}
+      </>
+    ),
   },
 ];
 

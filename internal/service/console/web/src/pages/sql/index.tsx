@@ -5,6 +5,7 @@ import type { PageProps } from '../../shell/sections';
 import { Page, Tabs } from '../../ui/Page';
 import { Loaded } from '../../ui/States';
 import { Queries } from './Queries';
+import { Views } from './Views';
 import { Workbench } from './Workbench';
 
 /** Shows the server's own words for a console that has no SQL server. */
@@ -12,7 +13,12 @@ function Off(): ReactNode {
   return <Loaded query={useGet('/sql/queries')}>{() => null}</Loaded>;
 }
 
-/** The SQL editor, and the running queries. */
+function Content({ tab }: { tab: string | undefined }): ReactNode {
+  if (tab === 'views') return <Views />;
+  return tab === 'queries' ? <Queries /> : <Workbench />;
+}
+
+/** The SQL editor, the views and the running queries. */
 export default function SQL({ path: [tab] }: PageProps): ReactNode {
   const { sql, read_only: readOnly } = useSession();
   if (sql === '') return <Page title="SQL"><Off /></Page>;
@@ -22,8 +28,9 @@ export default function SQL({ path: [tab] }: PageProps): ReactNode {
     : 'Statements run on the SQL server, with your own rights.';
   return (
     <Page title="SQL" facts={facts}>
-      <Tabs base={['sql']} current={tab} tabs={[['editor', 'Editor'], ['queries', 'Running queries']]} />
-      {tab === 'queries' ? <Queries /> : <Workbench />}
+      <Tabs base={['sql']} current={tab}
+        tabs={[['editor', 'Editor'], ['views', 'Views'], ['queries', 'Running queries']]} />
+      <Content tab={tab} />
     </Page>
   );
 }
