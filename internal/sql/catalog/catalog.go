@@ -138,17 +138,25 @@ func Put(kind Kind, name string, entry any) statelog.Record {
 	return r
 }
 
-// versionOf returns the version of the record for an entry. Version 1 would take a materialized view for a table.
+// versionOf returns the version of the record for an entry. Version 1 would take a materialized view for a table,
+// and drop microseconds and time zones.
 func versionOf(entry any) int {
 	version := 1
 	switch entry := entry.(type) {
 	case *View:
 		version = 2
 	case *plan.Source:
-		if entry.Materialized {
+		if entry.Materialized || entry.HasExtendedTypes() {
+			version = 2
+		}
+	case types.Type:
+		if entry.IsExtended() {
 			version = 2
 		}
 	case *Query:
+		if entry.Plan.HasExtendedTypes() {
+			version = 2
+		}
 		for _, source := range append(entry.Plan.Sources(), entry.Plan.Sink) {
 			version = max(version, versionOf(source))
 		}

@@ -30,12 +30,12 @@ func (c *Checker) arithmetic(e *Expr) error {
 
 	if common.Kind != types.KindDecimal || !a.IsNumber() || !b.IsNumber() {
 		e.Type = common
-		e.Args[0], e.Args[1] = cast(e.Args[0], common), cast(e.Args[1], common)
+		e.Args[0], e.Args[1] = c.cast(e.Args[0], common), c.cast(e.Args[1], common)
 		return nil
 	}
 
 	a, b = a.AsDecimal(), b.AsDecimal()
-	e.Args[0], e.Args[1] = cast(e.Args[0], a), cast(e.Args[1], b)
+	e.Args[0], e.Args[1] = c.cast(e.Args[0], a), c.cast(e.Args[1], b)
 	e.Type = decimalResult(e.Op, a, b)
 
 	switch {
@@ -107,8 +107,13 @@ func (c *Checker) timeArithmetic(e *Expr) error {
 			"t - INTERVAL '1 hour'", e.Op, a, b, e)
 	}
 
-	e.Args[0], e.Args[1] = cast(e.Args[0], left), cast(e.Args[1], right)
+	e.Args[0], e.Args[1] = c.cast(e.Args[0], left), c.cast(e.Args[1], right)
 	e.Type = result
+	if c.isPrecise() || b.Micro {
+		e.Type = result.WithMicros()
+	}
+
+	c.zoned(e)
 	return nil
 }
 
@@ -118,14 +123,14 @@ func (c *Checker) typeTimeOperands(e *Expr) error {
 		other := e.Args[1-i].Type
 		if !arg.untyped && arg.Type.Kind != types.KindNull {
 			if e.Op == syntax.Add || e.Op == syntax.Subtract {
-				e.Args[i] = asTimestamp(arg)
+				e.Args[i] = c.asTimestamp(arg)
 			}
 			continue
 		}
 
-		choices := []types.Type{types.Of(types.KindInterval), types.Of(types.KindTimestamp)}
+		choices := []types.Type{types.Of(types.KindInterval), c.instant()}
 		if e.Op == syntax.Subtract {
-			choices = append([]types.Type{other}, choices...)
+			choices = append([]types.Type{c.refined(other)}, choices...)
 		} else if e.Op != syntax.Add {
 			choices = []types.Type{types.Of(types.KindDouble)}
 		}
@@ -133,7 +138,7 @@ func (c *Checker) typeTimeOperands(e *Expr) error {
 		var err error
 		for _, t := range choices {
 			if e.Args[i], err = c.typeParam(arg, t); err == nil {
-				e.Args[i] = cast(e.Args[i], t)
+				e.Args[i] = c.cast(e.Args[i], t)
 				break
 			}
 		}
@@ -159,7 +164,8 @@ func timeSignature(op syntax.Operator, a, b types.Type) (left, right, result typ
 		return a, types.Of(types.KindBigInt), a
 	case isSum && a.Kind == types.KindDate && (b.Kind == types.KindInterval || b.Kind == types.KindTime):
 		return types.LocalTimestamp(), b, types.LocalTimestamp()
-	case isSum && isTimeLike(a) && b.Kind == types.KindInterval:
+	case isSum && isTimeLike(a) && b.Kind == types.KindInterval,
+		isSum && a.Kind == types.KindTimestamp && b.Kind == types.KindTime:
 		return a, b, a
 	case op == syntax.Subtract && hasCommon && common.Kind == types.KindDate:
 		return a, b, types.Of(types.KindInt)

@@ -32,8 +32,12 @@ type Checker struct {
 	Bounded bool
 	// KeepsNow leaves every use of the current time as one call of the type types.Instant, for the caller to replace.
 	KeepsNow bool
+	// Zone is the session's time zone, which only the standard dialect uses. It may be nil.
+	Zone *types.Zone
+	// Coarse makes the standard dialect compute times in milliseconds and take UUIDs as text, as ksqlDB's dialect does.
+	Coarse bool
 
-	started   types.Timestamp // of a bounded statement, once NOW has asked
+	started   types.MicroTimestamp // of a bounded statement, once NOW has asked
 	scope     Scope
 	variables []types.Field
 	queries
@@ -134,6 +138,9 @@ func (c *Checker) param(e *syntax.Param) (*Expr, error) {
 	if out.untyped = p.Type.Kind == ""; out.untyped {
 		out.Type = types.Of(types.KindString)
 	}
+	if !c.isPrecise() {
+		out = c.coarseParam(out)
+	}
 	return out, nil
 }
 
@@ -146,7 +153,7 @@ func (c *Checker) column(e *syntax.Column) (*Expr, error) {
 
 	out, err := c.resolveColumn(e)
 	if err != nil {
-		if now := c.currentTime(e); now != nil {
+		if now := c.currentTime(e.Name.Value); now != nil && e.Qualifier.Value == "" && !e.Name.Quoted {
 			return now, nil
 		}
 		if c.isSessionKeyword(e) {
@@ -165,20 +172,29 @@ func (c *Checker) explicitCast(e *syntax.Cast) (*Expr, error) {
 	if err == nil && (e.Type.Identifies() != types.NoObject || value.Type.Identifies() != types.NoObject) {
 		return c.objectCast(value, e)
 	}
+
+	to := e.Type
+	if c.Standard && c.Coarse {
+		to = to.Coarse()
+	}
 	if err == nil && value.param > 0 {
-		value, err = c.typeParam(value, e.Type)
+		value, err = c.typeParam(value, to)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if c.Standard || isNewType(e.Type) || isNewType(value.Type) {
-		return c.standardCast(value, e.Type, e.Pos)
+		value, err = c.standardCast(value, to, e.Pos)
+		if err == nil && e.Digits != nil && (to.Micro || *e.Digits < 3) {
+			return c.apply("ROUND_TIME", e.Node, value, constant(int32(*e.Digits), types.Of(types.KindInt)))
+		}
+		return value, err
 	}
 	if types.Cast(value.Type, e.Type) == nil {
 		advice := "the reference of functions has other conversions, such as FROM_UNIXTIME and FROM_BYTES"
 		return nil, e.Pos.Errorf("%s cannot be cast to %s; %s", value.Type, e.Type, advice)
 	}
-	return new(*cast(value, e.Type)), nil
+	return new(*c.cast(value, e.Type)), nil
 }
 
 // FieldAt returns the expression for a field of a struct.
@@ -259,8 +275,8 @@ func (c *Checker) caseOf(e *syntax.Case) (*Expr, error) {
 }
 
 func (c *Checker) call(e *syntax.Call) (*Expr, error) {
-	if e.Name.Value == "NOW" && len(e.Args) == 0 {
-		return c.now(), nil
+	if out, err := c.clockCall(e); out != nil || err != nil {
+		return out, err
 	}
 
 	f := c.lookup(e.Name.Value)
@@ -292,6 +308,9 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 		}
 		if f.Name == "TO_CHAR" && out.Args[i].isRowTime { // it takes numbers too
 			out.Args[i] = fromMillis(out.Args[i])
+		}
+		if f.Name == "DATE_PART" && out.Args[i].Type.Kind == types.KindDate && !c.zone().IsUTC() {
+			out.Args[i] = c.cast(out.Args[i], types.WallClock())
 		}
 		if writesText(f.Name) {
 			if out.Args[i], err = c.shown(out.Args[i]); err != nil {
@@ -328,25 +347,50 @@ func (c *Checker) bind(out *Expr, f *function.Function, args []function.Arg) (*E
 	}
 	for i := 0; err == nil && i < len(args); i++ {
 		if arg := out.Args[i]; arg.Op == OpLambda {
-			arg.Args[0], arg.Type = cast(arg.Args[0], call.Args[i]), call.Args[i]
-		} else if arg, err = c.typeParam(arg, call.Args[i]); err == nil {
-			if arg, err = c.readAsTime(arg, call.Args[i]); err == nil {
-				out.Args[i] = cast(arg, call.Args[i])
-			}
+			arg.Args[0], arg.Type = c.cast(arg.Args[0], call.Args[i]), call.Args[i]
+		} else {
+			out.Args[i], err = c.argument(f, arg, call.Args[i])
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
+
+	if f.Standard && c.isPrecise() {
+		call.Refine()
+	}
 	out.Type = call.Result
+	if f.Standard {
+		c.zoned(out)
+	}
 	out.isRowTime = (f.Name == "MIN" || f.Name == "MAX") && out.Args[0].isRowTime
 	return out, nil
+}
+
+// argument converts an argument to the type that a function takes.
+func (c *Checker) argument(f *function.Function, arg *Expr, to types.Type) (*Expr, error) {
+	isOfTimes := f.Category == function.TimesCategory
+	if isOfTimes && !f.Standard && arg.Type.IsTemporal() { // ksqlDB's functions know no session's zone
+		return castIn(nil, arg, to), nil
+	}
+	if arg.Type.Kind == types.KindString && f.Standard && (isOfTimes || f.Name == "GENERATE_SERIES") {
+		to = c.refined(to)
+	}
+
+	arg, err := c.typeParam(arg, to)
+	if err == nil {
+		arg, err = c.readAsTime(arg, to)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.cast(arg, to), nil
 }
 
 // resolveWithTimes tries a call again with ROWTIME and text as timestamps. It returns nil if that fails too.
 func (c *Checker) resolveWithTimes(f *function.Function, args []function.Arg, checked []*Expr) *function.Call {
 	for i, e := range checked {
-		checked[i] = asTimestamp(e)
+		checked[i] = c.asTimestamp(e)
 		args[i] = checked[i].Arg()
 	}
 
@@ -382,7 +426,7 @@ func (c *Checker) resolve(f *function.Function, args []function.Arg, checked []*
 		return call, nil
 	}
 	call, err := f.Resolve(args)
-	if err != nil {
+	if err != nil || slices.ContainsFunc(checked, isUUID) {
 		if call := withOpen(func(e *Expr) bool { return e.untyped }, isTyped); call != nil {
 			return call, nil
 		}

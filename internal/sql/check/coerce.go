@@ -6,18 +6,25 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // cast converts an expression to a type that it can be cast to. A constant is converted at once.
-func cast(e *Expr, to types.Type) *Expr {
+func (c *Checker) cast(e *Expr, to types.Type) *Expr { return castIn(c.zone(), e, to) }
+
+// castIn is cast in a zone, which may be nil.
+func castIn(zone *types.Zone, e *Expr, to types.Type) *Expr {
 	if e.Type.Equal(to) {
 		return e
 	}
 	out := &Expr{Op: OpCast, Args: []*Expr{e}, Type: to}
+	if zone != nil && to.Contains(types.Type.IsTemporal) {
+		out.Zone = zone.Name
+	}
 	if e.Op == OpConstant {
-		if v, err := types.Cast(e.Type, to).Apply(e.Value.V); err == nil {
+		if v, err := types.Cast(e.Type.In(zone), to.In(zone)).Apply(e.Value.V); err == nil {
 			out = constant(v, to)
 		}
 	}
@@ -26,24 +33,28 @@ func cast(e *Expr, to types.Type) *Expr {
 }
 
 // Widen converts two expressions to a type that holds both, and reports whether there is one.
-func Widen(a, b *Expr) (*Expr, *Expr, bool) {
+// They are the operands of a checked comparison, so they need no time zone any more.
+func Widen(a, b *Expr) (*Expr, *Expr, bool) { return widenIn(nil, a, b) }
+
+func widenIn(zone *types.Zone, a, b *Expr) (*Expr, *Expr, bool) {
 	t, ok := types.Common(a.Type, b.Type)
 	if !ok {
 		return a, b, false
 	}
-	return cast(a, t), cast(b, t), true
+	return castIn(zone, a, t), castIn(zone, b, t), true
 }
 
 // Convert returns an expression with another type, if that holds all its values.
-func Convert(e *Expr, to types.Type) (*Expr, bool) {
+func (c *Checker) Convert(e *Expr, to types.Type) (*Expr, bool) {
+	e = c.conform(e, to)
 	if e.Op == OpConstant && e.Type.IsNumber() && to.IsNumber() {
-		converted := cast(e, to)
+		converted := c.cast(e, to)
 		return converted, converted.Op == OpConstant && types.Equal(converted.Value.V, e.Value.V)
 	}
 	if common, ok := types.Common(to, e.Type); !ok || !common.Equal(to) {
 		return e, false
 	}
-	return cast(e, to), true
+	return c.cast(e, to), true
 }
 
 // Assign converts a value for a column: a number may become another kind of number, and a literal any type that can hold it.
@@ -55,13 +66,13 @@ func (c *Checker) Assign(e *Expr, to types.Field) (*Expr, error) {
 	if common, ok := types.Common(to.Type, e.Type); !ok || len(common.Fields) != len(to.Type.Fields) {
 		return nil, e.Errorf("the column %s is of type %s, and %s is of type %s; add a CAST", syntax.Spell(to.Name), to.Type, e, e.Type)
 	}
-	return e, nil
+	return c.conform(e, to.Type), nil
 }
 
 // typeParam converts a parameter without a type, and returns other expressions as they are.
 func (c *Checker) typeParam(e *Expr, to types.Type) (*Expr, error) {
 	if !e.untyped {
-		return e, nil
+		return c.preciseParam(e, to), nil
 	}
 	return c.adopt(e, to)
 }
@@ -85,7 +96,7 @@ func (c *Checker) unify(exprs []*Expr, what string) (common types.Type, err erro
 		}
 	}
 	for i, e := range exprs {
-		exprs[i] = cast(e, common)
+		exprs[i] = c.cast(e, common)
 	}
 	return common, nil
 }
@@ -100,7 +111,7 @@ func (c *Checker) adopt(e *Expr, to types.Type) (_ *Expr, err error) {
 	case to.Kind == types.KindNull:
 		return e, nil
 	case e.Op == OpConstant:
-		return c.adoptConstant(e, to)
+		return c.adoptConstant(c.preciseParam(e, to), to)
 	case e.Op == syntax.Array && to.Kind == types.KindArray, e.Op == syntax.Map && to.Kind == types.KindMap:
 		for i := 0; err == nil && i < len(e.Args); i++ {
 			part := to.Elem
@@ -140,14 +151,15 @@ func (c *Checker) adoptConstant(e *Expr, to types.Type) (*Expr, error) {
 	case e.Type.Kind == types.KindString && e.Value.V == nil:
 		return out, nil
 	case to.Kind == types.KindString && (e.Type.IsNumber() || e.Type.Kind == types.KindBoolean):
-		return cast(e, to), nil
-	case !isText || !isParsable || to.Kind == types.KindBytes && !e.untyped:
+		return c.cast(e, to), nil
+	case !isText || !isParsable || e.Type.Kind != types.KindString && types.StandardCast(e.Type, to) == nil,
+		to.Kind == types.KindBytes && !e.untyped:
 		return e, nil
 	}
 
 	var err error
 	if to.IsNested() || c.Standard && !to.IsNumber() {
-		out.Value.V, err = types.StandardCast(e.Type, to)(text)
+		out.Value.V, out.Type, err = c.parseConstant(text, to)
 	} else {
 		out.Value.V, out.Type, err = parseLiteral(text, to)
 	}
@@ -174,7 +186,7 @@ func parseLiteral(text string, to types.Type) (any, types.Type, error) {
 		d, err := types.ParseDecimal(strings.TrimSpace(text))
 		switch {
 		case err != nil:
-			return nil, to, err
+			return nil, to, sqlstate.InvalidTextRepresentation.Wrap(err)
 		case to.Kind == types.KindDecimal || strings.ContainsAny(text, ".eE") || types.DecimalFromInt(d.Int()).Compare(d) != 0:
 			return d, d.Type(), nil
 		case to.Kind == types.KindInt && d.Int() == int64(int32(d.Int())):

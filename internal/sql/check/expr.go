@@ -43,6 +43,9 @@ type Expr struct {
 	// Standard gives the operator, the cast or the function the meaning that it has in Postgres. Plans of versions 1
 	// and 2 do not have it.
 	Standard bool `json:"standard,omitempty"`
+	// Zone names the session's time zone in an operation on times. Without it, the operation works in UTC, and reads and
+	// writes times as in plans of version 3.
+	Zone string `json:"zone,omitempty"`
 	// Source is where the expression was written. It is not stored.
 	Source syntax.Node `json:"-"`
 
@@ -96,7 +99,7 @@ func (e *Expr) At(index int) *Expr {
 // Equal reports whether two expressions are the same, however they were spelled.
 func (e *Expr) Equal(o *Expr) bool {
 	return e.Op == o.Op && e.Index == o.Index && e.Name == o.Name && e.Distinct == o.Distinct && e.Type.Equal(o.Type) &&
-		e.Standard == o.Standard &&
+		e.Standard == o.Standard && e.Zone == o.Zone &&
 		slices.EqualFunc(e.Args, o.Args, (*Expr).Equal) && (e.Op != OpConstant || e.Value.equal(o.Value))
 }
 

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/sql/syntax"
@@ -27,7 +28,7 @@ func (c *Checker) operation(e *syntax.Operation) (*Expr, error) {
 		}
 	case syntax.IsNull:
 	case syntax.In:
-		if err = c.convertRowTimes(args); err == nil {
+		if err = cmp.Or(c.convertRowTimes(e.Op, args), c.alignUUIDs(args)); err == nil {
 			_, err = c.unify(args, "the values of IN")
 		}
 	case syntax.Like:
@@ -55,35 +56,6 @@ func dependsOnDialect(op syntax.Operator) bool {
 	return true
 }
 
-// convertRowTimes turns the times that are compared with ROWTIME or a bound of a window into milliseconds.
-func (c *Checker) convertRowTimes(args []*Expr) error {
-	if !args[0].isRowTime && !args[1].isRowTime {
-		return nil
-	}
-	for i, e := range args {
-		v := e.Value.V
-		if text, ok := v.(string); ok {
-			var err error
-			if v, err = types.ParseTimestamp(text); err != nil && e.untyped {
-				continue // it may be a number
-			} else if err != nil {
-				return e.Errorf("%s cannot be compared with the time of a row: %v", e, err)
-			}
-		}
-		switch v.(type) {
-		case types.Timestamp, types.Date:
-			args[i] = constant(types.Millis(v), types.Of(types.KindBigInt))
-		default:
-			if e.Type.Kind == types.KindTimestamp || e.Type.Kind == types.KindDate {
-				instant := []*Expr{cast(e, types.Of(types.KindTimestamp))}
-				args[i] = &Expr{Op: OpCall, Name: "UNIX_TIMESTAMP", Args: instant, Type: types.Of(types.KindBigInt)}
-			}
-		}
-		args[i].Source = e.Source
-	}
-	return nil
-}
-
 // typeParams gives a parameter on one side the type of the other.
 func (c *Checker) typeParams(a, b **Expr) (err error) {
 	if *a, err = c.typeParam(*a, (*b).Type); err == nil {
@@ -94,7 +66,7 @@ func (c *Checker) typeParams(a, b **Expr) (err error) {
 
 // comparison checks the first operand against each of the others. Numbers, and dates with timestamps, need no conversion.
 func (c *Checker) comparison(e *Expr) error {
-	if err := c.convertRowTimes(e.Args); err != nil {
+	if err := cmp.Or(c.convertRowTimes(e.Op, e.Args), c.alignUUIDs(e.Args)); err != nil {
 		return err
 	}
 	ordered := e.Op != syntax.Equal && e.Op != syntax.NotEqual && e.Op != syntax.IsDistinct
@@ -116,7 +88,7 @@ func (c *Checker) comparison(e *Expr) error {
 			return e.Errorf("a comparison with NULL is never true; use IS NULL or IS NOT NULL")
 		}
 		if c.Standard && x.Kind == types.KindDouble && y.IsNumber() && (*b).Op == OpConstant {
-			*b = cast(*b, x) // once, instead of for each row
+			*b = c.cast(*b, x) // once, instead of for each row
 		}
 		if x.IsNumber() && y.IsNumber() || x.IsTemporal() && y.IsTemporal() && (x.Kind == types.KindTime) == (y.Kind == types.KindTime) {
 			continue
@@ -125,10 +97,12 @@ func (c *Checker) comparison(e *Expr) error {
 			return e.Errorf("%s has no order, so %s cannot compare %s; use = or <>", x, e.Op, *a)
 		}
 		var ok bool
-		if *a, *b, ok = Widen(*a, *b); !ok {
+		if *a, *b, ok = widenIn(c.zone(), *a, *b); !ok {
 			return e.Errorf("%s of type %s cannot be compared with %s of type %s; add a CAST", *a, x, *b, y)
 		}
 	}
+
+	c.alignZones(e.Args)
 	return nil
 }
 
@@ -148,17 +122,23 @@ func (c *Checker) readAsTime(e *Expr, other types.Type) (*Expr, error) {
 	if c.Standard && e.Op != OpConstant && other.Kind == types.KindDate {
 		other = types.Of(types.KindTimestamp) // a column of text may have times of day too
 	}
+	if e.Op != OpConstant {
+		other = c.refined(other)
+	}
 
 	e, err := c.adopt(e, other)
 	if err != nil {
 		return nil, err
 	}
-	return cast(e, other), nil
+	if e.Type.IsTemporal() {
+		return e, nil
+	}
+	return c.cast(e, other), nil
 }
 
 func (c *Checker) like(e *Expr) error {
 	for _, arg := range e.Args {
-		if arg.Type.Kind != types.KindString && arg.Type.Kind != types.KindNull {
+		if !arg.Type.IsText() && arg.Type.Kind != types.KindNull {
 			return arg.Errorf("LIKE needs text, and %s is of type %s; add a CAST", arg, arg.Type)
 		}
 	}
@@ -185,7 +165,7 @@ func (c *Checker) index(e *Expr) (err error) {
 	if common, ok := types.Common(want, index.Type); !ok || !common.Equal(want) {
 		return index.Errorf("the index of %s must be of type %s, and %s is of type %s; add a CAST", e.Args[0], want, index, index.Type)
 	}
-	e.Args[1], e.Type = cast(index, want), *collection.Elem
+	e.Args[1], e.Type = c.cast(index, want), *collection.Elem
 	return nil
 }
 

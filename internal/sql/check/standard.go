@@ -1,8 +1,6 @@
 package check
 
 import (
-	"time"
-
 	"github.com/klamm/klamm/internal/sql/function"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
@@ -35,59 +33,6 @@ func (c *Checker) apply(name string, source syntax.Node, args ...*Expr) (*Expr, 
 	return c.bind(out, c.Functions.LookupStandard(name), described)
 }
 
-// now returns the start of a bounded statement, or else the time at which a row is processed.
-func (c *Checker) now() *Expr {
-	if c.KeepsNow {
-		return &Expr{Op: OpCall, Name: "NOW", Type: types.Instant(), Standard: true}
-	}
-	if !c.Bounded {
-		return fromMillis(&Expr{Op: OpCall, Name: "UNIX_TIMESTAMP", Type: types.Of(types.KindBigInt)})
-	}
-
-	if c.started == 0 {
-		c.started = types.Timestamp(time.Now().UnixMilli())
-	}
-	return constant(c.started, types.Of(types.KindTimestamp))
-}
-
-// currentTime returns the value of a keyword such as CURRENT_DATE, or nil for another name.
-func (c *Checker) currentTime(e *syntax.Column) *Expr {
-	if e.Qualifier.Value != "" || e.Name.Quoted {
-		return nil
-	}
-
-	switch e.Name.Value {
-	case "CURRENT_TIMESTAMP":
-		return c.now()
-	case "LOCALTIMESTAMP":
-		return cast(c.now(), types.LocalTimestamp())
-	case "CURRENT_DATE":
-		return cast(c.now(), types.Of(types.KindDate))
-	case "CURRENT_TIME", "LOCALTIME":
-		return cast(c.now(), types.Of(types.KindTime))
-	}
-
-	return nil
-}
-
-func fromMillis(e *Expr) *Expr {
-	t := types.Of(types.KindTimestamp)
-	return &Expr{Op: OpCall, Name: "FROM_UNIXTIME", Args: []*Expr{e}, Type: t, Source: e.Source}
-}
-
-// asTimestamp converts ROWTIME and the bounds of windows, which are milliseconds, and text, which is how JSON holds
-// times. It returns other expressions as they are.
-func asTimestamp(e *Expr) *Expr {
-	switch {
-	case e.isRowTime:
-		return fromMillis(e)
-	case e.Type.Kind == types.KindString && e.Op != OpConstant:
-		return cast(e, types.Of(types.KindTimestamp))
-	}
-
-	return e
-}
-
 // standardCast checks CAST with Postgres's conversions.
 func (c *Checker) standardCast(value *Expr, to types.Type, pos syntax.Pos) (*Expr, error) {
 	if value.isRowTime && to.IsTemporal() {
@@ -97,7 +42,7 @@ func (c *Checker) standardCast(value *Expr, to types.Type, pos syntax.Pos) (*Exp
 		to = from.AsDecimal() // which keeps its zeros
 	}
 
-	convert := types.StandardCast(value.Type, to)
+	convert := types.StandardCast(value.Type.In(c.zone()), to.In(c.zone()))
 	if convert == nil {
 		return nil, pos.Errorf("%s cannot be cast to %s; the reference of functions has other conversions, such as "+
 			"TO_TIMESTAMP and EXTRACT", value.Type, to)
@@ -118,7 +63,7 @@ func (c *Checker) standardCast(value *Expr, to types.Type, pos syntax.Pos) (*Exp
 	if value.Type.Equal(to) {
 		return new(*value), nil
 	}
-	return &Expr{Op: OpCast, Args: []*Expr{value}, Type: to, Standard: true}, nil
+	return c.zoned(&Expr{Op: OpCast, Args: []*Expr{value}, Type: to, Standard: true}), nil
 }
 
 // concatenate checks || of the standard dialect. One side has to be text, unless the operands are arrays or bytes.
@@ -126,7 +71,7 @@ func (c *Checker) concatenate(e *Expr) (*Expr, error) {
 	a, b := e.Args[0], e.Args[1]
 	isArray := func(e *Expr) bool { return e.Type.Kind == types.KindArray }
 	isOpen := func(e *Expr) bool { return e.untyped || e.Type.Kind == types.KindNull }
-	isText := func(e *Expr) bool { return e.Type.Kind == types.KindString || e.Type.Kind == types.KindNull }
+	isText := func(e *Expr) bool { return e.Type.IsText() || e.Type.Kind == types.KindNull }
 
 	switch {
 	case isArray(a) && (isArray(b) || isOpen(b)), isOpen(a) && isArray(b):
@@ -158,13 +103,13 @@ func (c *Checker) member(e *Expr) (*Expr, error) {
 		if e.Op == syntax.Member {
 			return field, nil
 		}
-		if !field.Type.IsNested() {
+		if !field.Type.IsNested() && field.Type.Kind != types.KindJSON {
 			return c.standardCast(field, types.Of(types.KindString), e.Source.Pos)
 		}
 	}
 
 	if value.Type.IsNested() {
-		value = &Expr{Op: OpCast, Args: []*Expr{value}, Type: types.Of(types.KindJSON), Standard: true}
+		value = c.zoned(&Expr{Op: OpCast, Args: []*Expr{value}, Type: types.Of(types.KindJSON), Standard: true})
 	}
 	if kind := value.Type.Kind; kind != types.KindJSON && kind != types.KindString && kind != types.KindNull {
 		return nil, e.Errorf("%s needs JSON, text or a nested value, and %s is of type %s", e.Op, value, value.Type)
@@ -187,7 +132,7 @@ func (c *Checker) anyElement(e *Expr) error {
 		return err
 	}
 	if array.Type.Kind == types.KindNull {
-		array = cast(array, types.ArrayOf(value.Type))
+		array = c.cast(array, types.ArrayOf(value.Type))
 	}
 	if array.Type.Kind != types.KindArray {
 		return array.Errorf("ANY and ALL need an array or a query, and %s is of type %s", array, array.Type)
@@ -196,12 +141,18 @@ func (c *Checker) anyElement(e *Expr) error {
 	if value, err = c.typeParam(value, *array.Type.Elem); err != nil {
 		return err
 	}
+	if isUUID(value) && array.Type.Elem.IsText() {
+		array = c.cast(array, types.ArrayOf(value.Type))
+	} else if value.Type.IsText() && array.Type.Elem.Kind == types.KindUUID {
+		value = asUUID(value)
+	}
+
 	common, ok := types.Common(value.Type, *array.Type.Elem)
 	if !ok {
 		return e.Errorf("%s of type %s cannot be compared with the elements of %s; add a CAST",
 			value, value.Type, array.Type)
 	}
 
-	e.Args = []*Expr{cast(value, common), cast(array, types.ArrayOf(common))}
+	e.Args = []*Expr{c.cast(value, common), c.cast(array, types.ArrayOf(common))}
 	return nil
 }

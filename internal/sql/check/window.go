@@ -184,7 +184,7 @@ func (c *Checker) wholeNumber(e *Expr, user string) (*Expr, error) {
 		return nil, e.Errorf("%s needs a whole number, and %s is of type %s; add a CAST", user, e, e.Type)
 	}
 
-	return cast(e, long), nil
+	return c.cast(e, long), nil
 }
 
 func (c *Checker) frame(over *syntax.Over, order []*Expr) (*Expr, error) {
@@ -219,7 +219,7 @@ func (c *Checker) frameOffset(b syntax.Bound, unit string, order []*Expr) (*Expr
 
 	// The rows must be sorted by the same type that their bounds have.
 	if unit == "RANGE" && len(order) == 1 && offset.Type.Kind == types.KindInterval {
-		order[0].Args[0] = asTimestamp(order[0].Args[0])
+		order[0].Args[0] = c.asTimestamp(order[0].Args[0])
 	}
 
 	switch {
@@ -254,7 +254,7 @@ func (c *Checker) frameOffset(b syntax.Bound, unit string, order []*Expr) (*Expr
 	key := order[0].Args[0]
 	switch key.Type.Kind { // so that the bound cannot overflow
 	case types.KindInt, types.KindBigInt:
-		key = cast(key, key.Type.AsDecimal())
+		key = c.cast(key, key.Type.AsDecimal())
 	case types.KindTime:
 		return nil, offset.Errorf("a RANGE with a distance is not supported for a TIME; order by a TIMESTAMP")
 	}

@@ -223,6 +223,9 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 			x.planner.Settings[settings.Dialect] = parsedIn
 		}
 		x.planner.Standard = x.planner.Settings.IsStandard()
+		if x.planner.Zone, err = x.planner.Settings.Zone(); err != nil {
+			return nil, err
+		}
 
 		x.createdTopic = createdTopic
 		result, err = x.execute(statement.Statement)

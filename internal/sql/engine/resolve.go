@@ -158,7 +158,8 @@ func (x *execution) infer(topic string) (*plan.Source, error) {
 	}
 
 	// As text, times with different offsets or spellings would compare and sort wrongly.
-	value, valueType, err := format.Inference{Registry: registry, Times: x.planner.Standard}.Infer(x.ctx, values)
+	inference := format.Inference{Registry: registry, Times: x.planner.Standard, Micros: !x.planner.Coarse}
+	value, valueType, err := inference.Infer(x.ctx, values)
 	var key *format.Spec
 	var keyType types.Type
 	if err == nil && len(keys) > 0 {

@@ -77,6 +77,9 @@ func (x *execution) createSource(s *syntax.CreateSource) (Result, error) {
 	}
 	source, spec, err := x.planner.Declare(x.ctx, s, x.Cluster.Registry())
 	if err == nil {
+		if old != nil {
+			source.KeepTypes(old)
+		}
 		source.Statement = x.sql
 		err = x.growCatalog(sourceSize(source))
 	}
@@ -114,7 +117,8 @@ func (x *execution) checkReplacement(old, source *plan.Source, name syntax.Name)
 	case !old.Key.SameBytes(source.Key) || !old.Value.SameBytes(source.Value),
 		client.Deref(old.Window) != client.Deref(source.Window):
 		changed = "its formats or windows"
-	case plan.Describe(kept) != plan.Describe(old.Columns) || len(keys) != len(oldKeys):
+	case plan.Describe(kept) != plan.Describe(old.Columns) || len(keys) != len(oldKeys),
+		!slices.EqualFunc(kept, old.Columns, func(a, b plan.Column) bool { return a.Type.Equal(b.Type) }):
 		changed = "its columns, except for adding values at the end"
 	case (old.TimeColumn != source.TimeColumn || old.TimePattern != source.TimePattern) && x.feedsView(old):
 		changed = "its TIMESTAMP while a materialized view reads it"

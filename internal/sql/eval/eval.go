@@ -31,6 +31,7 @@ type Compiler struct {
 	// Outer has the values of check.OpOuter.
 	Outer []any
 
+	zone      *types.Zone // the last one that an expression has named
 	variables []any
 	steps     int
 	failures  int
@@ -246,12 +247,32 @@ func (c *Compiler) Resolve(e *check.Expr) *function.Call {
 		lookup = c.Functions.LookupStandard
 	}
 	if f := lookup(e.Name); f != nil {
-		if call, err := f.Resolve(args); err == nil && call.Result.Equal(e.Type) {
+		call, err := f.Resolve(args)
+		if err == nil && e.Type.Micro {
+			call.Refine()
+		}
+		if err == nil && call.Result.Equal(e.Type) {
+			call.SetZone(c.zoneOf(e))
 			return call
 		}
 	}
 	c.err = fmt.Errorf("the plan calls a variant of %s that this version lacks; upgrade this server", e.Name)
 	return nil
+}
+
+// zoneOf returns the zone of an expression, or nil. It sets Err if this server lacks the zone.
+func (c *Compiler) zoneOf(e *check.Expr) *types.Zone {
+	if e.Zone == "" {
+		return nil
+	}
+
+	if c.zone == nil || c.zone.Name != e.Zone {
+		var err error
+		if c.zone, err = types.FindZone(e.Zone); err != nil {
+			c.err = fmt.Errorf("the plan has the unknown time zone %s; upgrade this server", e.Zone)
+		}
+	}
+	return c.zone
 }
 
 func (c *Compiler) call(e *check.Expr, args []Func) Func {

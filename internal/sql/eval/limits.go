@@ -227,7 +227,8 @@ func (c *Compiler) collection(args []Func, build func(values types.Row) any) Fun
 
 // cast returns the code of CAST. A conversion can enlarge a value: to text, to wider decimals, and to structs with more fields.
 func (c *Compiler) cast(e *check.Expr, operand Func) Func {
-	from, to := e.Args[0].Type, e.Type
+	zone := c.zoneOf(e)
+	from, to := e.Args[0].Type.In(zone), e.Type.In(zone)
 	convert := types.Cast(from, to)
 	if e.Standard {
 		convert = types.StandardCast(from, to)

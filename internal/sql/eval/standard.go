@@ -41,6 +41,13 @@ func (c *Compiler) standard(e *check.Expr, args []Func) Func {
 			}
 			return element(collection, index)
 		})
+	case check.OpAsUUID:
+		return strict(args[0], func(text any) any {
+			if id, err := types.ParseUUID(text.(string)); err == nil {
+				return id
+			}
+			return text
+		})
 	case check.OpCall:
 		if e.Name == "COALESCE" {
 			return coalesce(args)
@@ -123,7 +130,7 @@ func constantSet(list []*check.Expr) map[any]bool {
 	const linearUpTo = 4
 
 	kind := list[0].Type.Kind
-	isHashable := kind == types.KindInt || kind == types.KindBigInt || kind == types.KindString
+	isHashable := kind == types.KindInt || kind == types.KindBigInt || list[0].Type.IsText()
 	isComputed := func(e *check.Expr) bool { return e.Op != check.OpConstant }
 	if len(list) <= linearUpTo || !isHashable || slices.ContainsFunc(list, isComputed) {
 		return nil

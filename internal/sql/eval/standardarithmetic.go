@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/klamm/klamm/internal/sql/check"
@@ -25,7 +26,7 @@ func (c *Compiler) standardArithmetic(e *check.Expr, args []Func) Func {
 	case types.KindDecimal:
 		compute = roundedDecimals(e.Op, e.Type)
 	default:
-		compute = times(e.Op)
+		compute = times(e.Op, new(e.Type.In(c.zoneOf(e))))
 	}
 
 	left, right := args[0], args[1]
@@ -141,7 +142,7 @@ func roundedDecimals(op syntax.Operator, t types.Type) operation {
 }
 
 // times has the operators on dates, times, timestamps and intervals. An interval or a number is on the right.
-func times(op syntax.Operator) operation {
+func times(op syntax.Operator, result *types.Type) operation {
 	return func(a, b any) (any, error) {
 		switch b := b.(type) {
 		case float64:
@@ -150,36 +151,47 @@ func times(op syntax.Operator) operation {
 			}
 			return a.(types.Interval).Scale(b, 1)
 		case int64:
-			days := int32(min(max(b, -math.MaxInt32), math.MaxInt32))
-			t, err := shift(op, types.Timestamp(types.Millis(a)), types.Interval{Days: days})
-			return t.(types.Timestamp).Date(), err
+			return shift(op, a, types.Interval{Days: int32(min(max(b, -math.MaxInt32), math.MaxInt32))}, result)
 		case types.Interval:
-			return shift(op, a, b)
+			return shift(op, a, b, result)
 		case types.Date:
 			return int32(a.(types.Date) - b), nil
-		case types.Time:
-			if _, isTime := a.(types.Time); !isTime {
-				return shift(op, a, types.Interval{Micros: 1000 * int64(b)})
-			}
 		}
 
-		return types.Timestamp(types.Millis(a)).Sub(types.Timestamp(types.Millis(b)))
+		left, leftErr := types.Micros(a)
+		right, rightErr := types.Micros(b)
+		if err := cmp.Or(leftErr, rightErr); err != nil {
+			return nil, err
+		}
+
+		if result.Kind == types.KindTimestamp { // a time of day is on the right
+			return shift(op, a, types.Interval{Micros: int64(right)}, result)
+		}
+		return left.Sub(right)
 	}
 }
 
 // shift adds or subtracts an interval. A time of day wraps around at midnight.
-func shift(op syntax.Operator, v any, by types.Interval) (_ any, err error) {
+func shift(op syntax.Operator, v any, by types.Interval, result *types.Type) (_ any, err error) {
 	if op == syntax.Subtract {
 		if by, err = by.Neg(); err != nil {
-			return v, err
+			return nil, err
 		}
 	}
 
-	switch v := v.(type) {
-	case types.Interval:
-		return v.Add(by)
-	case types.Time:
-		return types.Timestamp(int64(v) + by.Micros/1000).Time(), nil
+	if i, isInterval := v.(types.Interval); isInterval {
+		return i.Add(by)
 	}
-	return v.(types.Timestamp).Add(by)
+	if result.Kind == types.KindTime {
+		by = types.Interval{Micros: by.Micros % types.DayMicros}
+	}
+
+	t, err := types.Micros(v)
+	if err == nil {
+		t, err = t.Add(by.For(result), result.Zone())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return t.As(result)
 }

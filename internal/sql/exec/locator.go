@@ -50,13 +50,22 @@ type locator struct {
 	format     format.Format
 	keys       *KeyCodec
 	partitions int32
+	// hasUUID says that equal keys can differ in case.
+	hasUUID bool
 	// schema is the first key's schema, in a format with a registry.
 	schema  *schema.Header
 	encoded []byte
 }
 
 func newLocator(s *plan.Source, partitions int) *locator {
-	return &locator{format: s.Key.Format, keys: NewKeyCodec(s, nil), partitions: int32(partitions)}
+	columns, _ := s.Part(plan.KeyRole)
+
+	return &locator{
+		format:     s.Key.Format,
+		keys:       NewKeyCodec(s, nil),
+		partitions: int32(partitions),
+		hasUUID:    types.StructOf(columns...).Has(types.KindUUID),
+	}
 }
 
 // narrow returns the candidates that put the key of a record into its partition.
@@ -82,7 +91,7 @@ func (l *locator) narrow(ctx context.Context, candidates partitionerSet, record 
 func (l *locator) bytesOf(ctx context.Context, record *kgo.Record, k *Key) (data []byte, ok bool) {
 	data, _, _, _ = l.keys.Cut(record.Key)
 	switch {
-	case l.format == format.Kafka:
+	case l.format == format.Kafka && !l.hasUUID:
 		return data, true
 	case l.format.UsesRegistry():
 		h, _, err := schema.Split(LastHeader(record.Headers, schema.KeyHeader), data)
@@ -92,7 +101,7 @@ func (l *locator) bytesOf(ctx context.Context, record *kgo.Record, k *Key) (data
 		return data, err == nil && h == *l.schema
 	}
 
-	// Producers can spell the same JSON or CSV in several ways.
+	// Producers can spell the same JSON, CSV or UUID in several ways.
 	var err error
 	l.encoded, err = l.keys.Append(ctx, l.encoded[:0], serde.Field{}, *k)
 	data, _, _, _ = l.keys.Cut(l.encoded)

@@ -163,8 +163,8 @@ func timeOf(s *plan.Source) func(types.Row) (int64, error) {
 			err = errors.New("it is NULL")
 		case int64:
 			ms = v
-		case types.Timestamp:
-			ms = int64(v)
+		case types.Timestamp, types.MicroTimestamp:
+			ms = types.Millis(v)
 		case string:
 			var t time.Time
 			t, err = pattern.Parse(v, time.UTC)

@@ -68,6 +68,9 @@ func (c *schemaCodec) fromConnect(v any, s *connect.Schema, t *types.Type) (_ an
 			return c.mapFromConnect(values.Entries(v), s.Key, s.Value, t)
 		}
 	default:
+		if c.Format.IsProtobuf() && v == "" && t.IsExtended() { // the zero value, which stands for NULL
+			return nil, nil
+		}
 		if c.Guess != nil && c.mismatch == nil {
 			c.mismatch = scalarMismatch(v, s, t)
 		}
@@ -125,6 +128,8 @@ func scalarFromConnect(v any, s *connect.Schema, t *types.Type) (any, error) {
 			return nil, errors.New("the schema has a date, which is no TIME; declare the column as DATE")
 		case s.Name == connect.DateName && t.Kind != types.KindTimestamp:
 			v = int64(types.Timestamp(ms).Date())
+		case t.Micro && ms == types.FloorDiv(moment.UnixMicro(), 1000):
+			return types.MicroTimestamp(moment.UnixMicro()).As(t)
 		case s.Name == connect.TimeName && t.IsTemporal():
 			return timeUnit{types.KindTime, 1}.read(ms, t)
 		case t.IsTemporal():
@@ -137,12 +142,15 @@ func scalarFromConnect(v any, s *connect.Schema, t *types.Type) (any, error) {
 		if t.Kind == types.KindString {
 			return v, nil
 		}
+		if t.IsExtended() && !t.IsNested() {
+			return parseScalar(v, t)
+		}
 	case []byte:
 		if t.Kind == types.KindBytes {
 			return bytes.Clone(v), nil
 		}
-		if t.Kind == types.KindString && len(v) == uuidBytes && isBinaryUUID(s) {
-			return formatUUID(v), nil
+		if t.IsText() && len(v) == uuidBytes && isBinaryUUID(s) {
+			return types.UUIDOf([uuidBytes]byte(v)), nil
 		}
 		return nil, mismatch(t, s)
 	case bool:
@@ -230,7 +238,7 @@ func (c *schemaCodec) elementToConnect(v any, t *types.Type, s *connect.Schema) 
 	switch {
 	case t.Kind == types.KindStruct:
 		v = make(types.Struct, len(t.Fields))
-	case t.Kind == types.KindString:
+	case isText(t):
 		v = ""
 	case t.Kind == types.KindBytes:
 		v = []byte{}
@@ -268,12 +276,17 @@ func (c *schemaCodec) mapToConnect(m types.Map, t *types.Type, s *connect.Schema
 // scalarToConnect leaves it to Connect's codec to refuse a value that does not fit.
 func scalarToConnect(v any, s *connect.Schema) (any, error) {
 	switch v := v.(type) {
+	case types.Interval:
+		return v.String(), nil
 	case types.Decimal:
+		if s.Type == connect.TypeString {
+			return v.String(), nil
+		}
 		if scale, err := values.Scale(s); err == nil && scale >= v.Scale {
 			v = v.Round(scale, types.Down)
 		}
 		return connect.Decimal(v), nil
-	case types.Date, types.Time, types.Timestamp:
+	case types.Date, types.Time, types.Timestamp, types.MicroTime, types.MicroTimestamp:
 		if values.IsLogical(s) {
 			return types.GoTime(v), nil
 		}

@@ -153,6 +153,12 @@ func (c *kafkaCodec) Decode(_ context.Context, _, data []byte, into types.Row) (
 	case kind == types.KindString:
 		c.set(into, 0, string([]rune(string(data)))) // as in Java, so that a binary key does not cost the record
 		c.Guess.report(errBinary)
+	case kind == types.KindUUID:
+		id, err := types.ParseUUID(string(data))
+		if err != nil {
+			return false, err
+		}
+		c.set(into, 0, id)
 	case kind == types.KindBytes:
 		c.set(into, 0, bytes.Clone(data))
 	case kind == types.KindInt && len(data) == 4:

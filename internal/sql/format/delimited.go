@@ -31,7 +31,7 @@ func (c delimitedCodec) Append(_ context.Context, dst []byte, row types.Row) ([]
 		}
 		text := types.Text(v, *t)
 		if t.IsTemporal() {
-			text = string(types.TimesAsNumbers.Append(nil, v, t))
+			text = strings.Trim(string(types.TimesAsNumbers.Append(nil, v, t)), `"`) // infinity is a string
 		}
 		if c.needsQuotes(text, i == 0) {
 			text = `"` + strings.ReplaceAll(text, `"`, `""`) + `"`

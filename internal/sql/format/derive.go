@@ -43,6 +43,10 @@ func connectSchema(t types.Type, name string) (s *connect.Schema) {
 		}
 		return name + "_" + part
 	}
+	if s := extendedSchema(t, name); s != nil {
+		return s
+	}
+
 	switch t.Kind {
 	case types.KindDecimal:
 		s = connect.DecimalSchema(t.Scale)
@@ -72,6 +76,31 @@ func connectSchema(t types.Type, name string) (s *connect.Schema) {
 	}
 	s.Optional = true
 	return s
+}
+
+// isText reports whether Avro and Protobuf hold a type as a string.
+func isText(t *types.Type) bool {
+	return t.IsText() || t.IsUnconstrained() || t.Kind == types.KindInterval || t.Kind == types.KindJSON
+}
+
+// extendedSchema is connectSchema for the types that ksqlDB lacks. It returns nil for others.
+func extendedSchema(t types.Type, name string) *connect.Schema {
+	logical := "timestamp-micros"
+	switch isAvro := name != ""; {
+	case !isAvro && (t.Micro || t.IsUnconstrained()):
+		return &connect.Schema{Type: connect.TypeFloat64, Optional: true}
+	case isText(&t):
+		return &connect.Schema{Type: connect.TypeString, Optional: true}
+	case !t.Micro:
+		return nil
+	case t.Kind == types.KindTime:
+		logical = "time-micros"
+	case t.Local:
+		logical = "local-timestamp-micros"
+	}
+
+	parameters := map[string]string{convert.LogicalTypeParameter: logical}
+	return &connect.Schema{Type: connect.TypeInt64, Optional: true, Parameters: parameters}
 }
 
 // protoWriter writes ksqlDB's messages. Connect's differ: they keep NULL by default, and their maps cannot hold collections.
@@ -112,6 +141,9 @@ func (w *protoWriter) message(name string, fields []types.Field, indent string) 
 		label, t, name, options := "", f.Type, "", ""
 		if t.Kind == types.KindArray {
 			label, t = "repeated ", *t.Elem
+		}
+		if isText(&t) {
+			t = types.Of(types.KindString)
 		}
 		switch t.Kind {
 		case types.KindMap:

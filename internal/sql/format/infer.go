@@ -83,6 +83,8 @@ type Inference struct {
 	Registry Registry
 	// Times makes a TIMESTAMP of a member of JSON that has a date and a time of day in ISO 8601 in all samples.
 	Times bool
+	// Micros gives microseconds to such a TIMESTAMP.
+	Micros bool
 
 	fineTimes bool // see Spec.FineTimes
 }
@@ -157,10 +159,11 @@ func (in *Inference) inferJSON(found []*jsontree.Value) types.Type {
 	}
 
 	if in.Times && !slices.ContainsFunc(found, isNoTimestamp) {
-		isFine := func(v *jsontree.Value) bool { return losesFraction(v.Text) }
+		t := types.Type{Kind: types.KindTimestamp, Micro: in.Micros}
+		isFine := func(v *jsontree.Value) bool { return losesFraction(v.Text, &t) }
 		in.fineTimes = in.fineTimes || slices.ContainsFunc(found, isFine)
 
-		return types.Of(types.KindTimestamp)
+		return t
 	}
 	return types.Of(types.KindString)
 }

@@ -14,12 +14,14 @@ import (
 	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
+	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // jsonCodec has a JSON object with a member for each column, or the value of the only column.
 type jsonCodec struct {
 	Options
+	style   types.JSONStyle
 	written types.Type
 	names   []string // what comes before the value of each member
 	read    *jsonReader
@@ -28,6 +30,9 @@ type jsonCodec struct {
 func newJSONCodec(o Options) *jsonCodec {
 	t := o.rowType()
 	c := &jsonCodec{Options: o, written: t, read: newJSONReader(&t, &o)}
+	if o.Lossless {
+		c.style = types.Lossless
+	}
 	if !o.Unwrapped {
 		c.read.positions, c.read.skimmed = o.Positions, o.Skimmed
 	}
@@ -47,13 +52,13 @@ func newJSONCodec(o Options) *jsonCodec {
 // Append implements Codec.
 func (c *jsonCodec) Append(_ context.Context, dst []byte, row types.Row) ([]byte, error) {
 	if c.Unwrapped {
-		return types.TimesAsNumbers.Append(dst, row[0], &c.written), nil
+		return c.style.Append(dst, row[0], &c.written), nil
 	}
 	if len(c.names) == 0 {
 		dst = append(dst, '{')
 	}
 	for i, name := range c.names {
-		dst = types.TimesAsNumbers.Append(append(dst, name...), row[i], &c.written.Fields[i].Type)
+		dst = c.style.Append(append(dst, name...), row[i], &c.written.Fields[i].Type)
 	}
 	return append(dst, '}'), nil
 }
@@ -79,7 +84,7 @@ func (c *jsonCodec) Decode(_ context.Context, _, data []byte, into types.Row) (b
 	}
 
 	s := jsonScanner{
-		Scanner: jsonscan.Scanner{Data: data, MaxDepth: schema.MaxPayloadDepth, Lenient: true},
+		Scanner: jsonscan.Scanner{Data: data, MaxDepth: c.maxDepth(), Lenient: true},
 		strict:  c.Strict || c.Guess != nil,
 		guess:   c.Guess,
 	}
@@ -98,6 +103,15 @@ func (c *jsonCodec) Decode(_ context.Context, _, data []byte, into types.Row) (b
 		c.Guess.report(s.mismatch)
 	}
 	return present, err
+}
+
+// maxDepth leaves room for the deepest JSON in the deepest type, if the codec has to read all that it writes.
+func (c *jsonCodec) maxDepth() int {
+	if c.Lossless {
+		return schema.MaxPayloadDepth + 2*syntax.MaxDepth
+	}
+
+	return schema.MaxPayloadDepth
 }
 
 // jsonScanner reads one key or value. It builds no tree, so that the members that a query does not use cost no memory.
@@ -122,13 +136,14 @@ type jsonReader struct {
 	t      *types.Type
 	class  valueClass
 	elem   *jsonReader
+	key    *jsonReader // nil unless a map can be an array of pairs
 	fields []*jsonReader
 	// positions and skimmed are as in Options for the members of a record, and otherwise nil.
 	positions, skimmed []int
 	isSkimming         bool
 	// integer says that a whole number in JSON is the value, or its days or milliseconds.
 	integer bool
-	// watchesFraction says that a time with digits below a millisecond is a mismatch.
+	// watchesFraction says that a time with more digits than its type has is a mismatch.
 	watchesFraction bool
 	byName          map[string]int
 	// byUpperName has the fields under their names in upper case.
@@ -206,6 +221,9 @@ func newJSONReader(t *types.Type, o *Options) *jsonReader {
 	if t.Elem != nil {
 		r.elem = newJSONReader(t.Elem, o)
 	}
+	if t.Key != nil && o.Lossless {
+		r.key = newJSONReader(t.Key, o)
+	}
 	for i := range t.Fields {
 		r.fields = append(r.fields, newJSONReader(&t.Fields[i].Type, o))
 		r.byName[t.Fields[i].Name] = i
@@ -219,6 +237,10 @@ func (r *jsonReader) value(s *jsonScanner) (v any) {
 	switch first, kind := s.Peek(), r.t.Kind; {
 	case first == 'n':
 		s.Literal()
+	case kind == types.KindJSON:
+		v, err = readJSON(s.Skip())
+	case first == '[' && r.key != nil:
+		return r.pairs(s)
 	case first == '"' && !r.t.IsNested():
 		text := string(s.Text())
 		v, err = parseScalar(text, r.t)
@@ -226,8 +248,8 @@ func (r *jsonReader) value(s *jsonScanner) (v any) {
 		case s.guess == nil:
 		case r.t.IsNumber() || kind == types.KindBoolean:
 			s.note(errConverted("a string", r.t))
-		case r.watchesFraction && losesFraction(text):
-			s.note(errFraction)
+		case r.watchesFraction && losesFraction(text, r.t):
+			s.note(errFractionOf(r.t))
 		}
 	case kind == types.KindString:
 		if s.guess != nil {
@@ -274,6 +296,39 @@ func (r *jsonReader) value(s *jsonScanner) (v any) {
 	return v
 }
 
+// pairs reads a map that is an array of keys with their values.
+func (r *jsonReader) pairs(s *jsonScanner) types.Map {
+	entries := types.Map{}
+	for s.More(len(entries), ']') {
+		var pair []any
+		for isArray := s.Peek() == '['; isArray && s.More(len(pair), ']'); {
+			if pair == nil {
+				pair = append(pair, r.key.value(s))
+			} else {
+				pair = append(pair, r.elem.value(s))
+			}
+		}
+
+		if len(pair) != 2 {
+			s.Fail(errors.New("expected an array with a key and a value"))
+			return nil
+		}
+		entries = append(entries, types.Entry{Key: pair[0], Value: pair[1]})
+	}
+
+	return entries.Distinct()
+}
+
+// readJSON reads a value of the type JSON.
+func readJSON(source []byte) (any, error) {
+	tree, err := types.ParseJSON(string(source))
+	if err != nil {
+		return nil, err
+	}
+
+	return types.UnwrapJSONNull(types.CanonicalJSON(tree)), nil
+}
+
 func describeJSON(first byte) string {
 	switch first {
 	case '{':
@@ -303,6 +358,9 @@ func (r *jsonReader) number(s *jsonScanner) (any, error) {
 		return fromInteger(n, r.t)
 	}
 	text := s.Literal()
+	if r.t.Micro {
+		return parseMillis(string(text), r.t)
+	}
 	n, err := strconv.ParseInt(string(text), 10, 64)
 	if err != nil {
 		d, err := types.ParseDecimal(string(text))

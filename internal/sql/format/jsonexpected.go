@@ -208,7 +208,9 @@ func (r *jsonReader) simpleText(data []byte, start, end int) any {
 func (r *jsonReader) simpleTime(text string) (v any) {
 	var err error
 	switch isDated := len(text) >= len(time.DateOnly) && text[4] == '-'; {
-	case r.watchesFraction && losesFraction(text):
+	case r.watchesFraction && losesFraction(text, r.t):
+	case r.t.Micro:
+		v, err = parseMicroTime(text, r.t)
 	case isDated && r.t.Kind == types.KindDate:
 		v, err = types.ParseDate(text)
 	case isDated && r.t.Kind == types.KindTimestamp:

@@ -3,7 +3,6 @@ package format
 import (
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/klamm/klamm/connect"
@@ -42,13 +41,7 @@ func timeUnitOf(s *connect.Schema) timeUnit {
 }
 
 // millis rounds down, also before 1970.
-func (u timeUnit) millis(n int64) int64 {
-	ms := n / u.perMilli
-	if n%u.perMilli < 0 {
-		ms--
-	}
-	return ms
-}
+func (u timeUnit) millis(n int64) int64 { return types.FloorDiv(n, u.perMilli) }
 
 // read returns an integer in this unit as a DATE, a TIME or a TIMESTAMP.
 func (u timeUnit) read(n int64, t *types.Type) (any, error) {
@@ -57,7 +50,10 @@ func (u timeUnit) read(n int64, t *types.Type) (any, error) {
 	case u.kind == types.KindTimestamp && t.Kind == types.KindDate:
 		return types.Timestamp(ms).Date(), nil
 	case u.kind == types.KindTimestamp && t.Kind == types.KindTime:
-		return types.Timestamp(ms).Time(), nil
+		day := types.DayMillis * u.perMilli
+		return timeUnit{types.KindTime, u.perMilli}.read((n%day+day)%day, t)
+	case t.Micro && u.perMilli > 1:
+		return fromMicros(types.FloorDiv(n, u.perMilli/1000), t)
 	case t.Kind == types.KindDate:
 		return nil, errors.New("the schema has a time of day, which is no DATE; declare the column as TIME")
 	}
@@ -68,6 +64,12 @@ func (u timeUnit) read(n int64, t *types.Type) (any, error) {
 func (u timeUnit) write(v any) (any, error) {
 	if moment, ok := v.(types.Timestamp); ok && u.kind == types.KindTime {
 		v = moment.Time()
+	} else if moment, ok := v.(types.MicroTimestamp); ok && u.kind == types.KindTime {
+		v = moment.Time()
+	}
+	if u.perMilli == 1000 {
+		micros, err := types.Micros(v)
+		return int64(micros), err
 	}
 
 	ms := types.Millis(v)
@@ -75,7 +77,7 @@ func (u timeUnit) write(v any) (any, error) {
 	if n/u.perMilli != ms {
 		return nil, errors.New("the time is too far from 1970 for the unit of the schema")
 	}
-	return n, nil
+	return n + int64(types.GoTime(v).Nanosecond())%1e6*u.perMilli/1e6, nil
 }
 
 // Millis returns a BIGINT that a codec has just decoded for a column as milliseconds. That changes it only if the record's schema
@@ -105,10 +107,6 @@ func Millis(c Codec, column int, n int64) int64 {
 // isBinaryUUID reports whether a schema is Avro's uuid in a fixed type.
 func isBinaryUUID(s *connect.Schema) bool {
 	return s.Type == connect.TypeBytes && s.Parameters[convert.LogicalTypeParameter] == "uuid"
-}
-
-func formatUUID(id []byte) string {
-	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 }
 
 func parseUUID(text string) ([]byte, error) {

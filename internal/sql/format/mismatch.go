@@ -28,6 +28,15 @@ var (
 	errBinary     = errors.New("bytes that are not UTF-8 are replaced")
 )
 
+// errFractionOf returns the mismatch for a time that loses digits in a type.
+func errFractionOf(t *types.Type) error {
+	if t.Micro {
+		return errors.New("a time has digits below a microsecond, which only a STRING keeps")
+	}
+
+	return errFraction
+}
+
 func errConverted(found string, t *types.Type) error {
 	return fmt.Errorf("%s is converted to %s", found, t.Kind)
 }
@@ -39,9 +48,12 @@ func (g *Guess) report(mismatch error) {
 	}
 }
 
-// losesFraction reports whether the text of a time has digits below a millisecond that are not 0.
-func losesFraction(text string) bool {
-	const milliDigits = 3
+// losesFraction reports whether the text of a time has digits that a type lacks, and that are not 0.
+func losesFraction(text string, t *types.Type) bool {
+	digits := 3
+	if t.Micro {
+		digits = 6
+	}
 
 	point := strings.IndexAny(text, ".,")
 	if point < 0 {
@@ -50,7 +62,7 @@ func losesFraction(text string) bool {
 
 	fraction := text[point+1:]
 	fraction = fraction[:len(fraction)-len(strings.TrimLeft(fraction, "0123456789"))]
-	return len(strings.TrimRight(fraction, "0")) > milliDigits
+	return len(strings.TrimRight(fraction, "0")) > digits
 }
 
 // exactDigits is how many digits survive in any DOUBLE.

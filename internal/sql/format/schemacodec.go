@@ -257,8 +257,9 @@ func (c *schemaCodec) reader(ctx context.Context, header, data []byte) (_ *conve
 	return payloads, payload, nil
 }
 
-// respell returns a type whose fields have the names that a schema has for them.
+// respell returns a type whose fields have the names that a schema has for them, and whose times fit it.
 func respell(t types.Type, s *connect.Schema) types.Type {
+	t.Micro = t.Micro && s.Type == connect.TypeFloat64
 	if t.Elem != nil && s.Value != nil {
 		t.Elem = new(respell(*t.Elem, s.Value))
 	}

@@ -126,7 +126,9 @@ func (s Spec) checkColumn(c types.Field) error {
 	switch {
 	case s.Lossless:
 		return nil
-	case s.Format == Kafka && !isPlain:
+	case s.Format == JSONSchema && c.Type.Has(types.KindJSON):
+		return errors.New("a schema needs a type for it; use a STRUCT, TEXT, or the format JSON")
+	case s.Format == Kafka && !isPlain && c.Type.Kind != types.KindUUID:
 		return errors.New("it only has INTEGER, BIGINT, DOUBLE, STRING and BYTES; choose another format, such as JSON")
 	case s.Format == Delimited && c.Type.IsNested():
 		return errors.New("it has no arrays, maps or structs; choose another format, such as JSON")

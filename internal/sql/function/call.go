@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -77,6 +78,9 @@ func (f *Function) Resolve(args []Arg) (*Call, error) {
 	if best.resultFor != nil {
 		c.Result = best.resultFor(c)
 	}
+	if slices.ContainsFunc(c.Args, types.Type.HasMicros) {
+		c.Refine()
+	}
 	if c.Result.Has(types.KindNull) {
 		return nil, fmt.Errorf("%s cannot tell its type from NULL; write CAST(NULL AS type)", f.Name)
 	}
@@ -85,6 +89,21 @@ func (f *Function) Resolve(args []Arg) (*Call, error) {
 		return c, err
 	}
 	return c, nil
+}
+
+// Refine gives microseconds to a time that the call computes. Otherwise it has them only if an argument does.
+func (c *Call) Refine() {
+	if !c.variant.result.isVariable() {
+		c.Result = c.Result.WithMicros()
+	}
+}
+
+// SetZone makes the call treat times as a session in a zone does. The zone may be nil.
+func (c *Call) SetZone(zone *types.Zone) {
+	c.Result = c.Result.In(zone)
+	for i, t := range c.Args {
+		c.Args[i] = t.In(zone)
+	}
 }
 
 func (v *Variant) match(args []Arg, b bindings) (steps int, ok bool) {
@@ -134,7 +153,8 @@ func (f *Function) mismatch(args []Arg) error {
 	for i, v := range f.Variants {
 		signatures[i] = f.Signature(v)
 	}
-	return fmt.Errorf("%s does not take the arguments (%s); use %s", f.Name, strings.Join(given, ", "), strings.Join(signatures, " or "))
+	return sqlstate.UndefinedFunction.Errorf("%s does not take the arguments (%s); use %s",
+		f.Name, strings.Join(given, ", "), strings.Join(signatures, " or "))
 }
 
 // Body returns the code of a scalar or table function, which charges m. Call it once.

@@ -3,6 +3,7 @@ package function
 import (
 	"math/big"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -12,7 +13,7 @@ func defineExtract(s section) {
 		params := "field STRING, value " + kind
 
 		v := variant(params+" -> NUMERIC", withCall(func(c *Call, args []any) (any, error) {
-			d, err := extract(args[0].(string), args[1])
+			d, err := extract(args[0].(string), args[1], &c.Args[1])
 			if err != nil {
 				return nil, err
 			}
@@ -22,12 +23,12 @@ func defineExtract(s section) {
 		exact = append(exact, v)
 
 		if kind != "DATE" {
-			approximate = append(approximate, variant(params+" -> DOUBLE", tryTwo(datePart)))
+			approximate = append(approximate, variant(params+" -> DOUBLE", withCall(datePart)))
 		}
 	}
 
-	s.add("EXTRACT", "Returns a field such as year, quarter, month, week, day, dow, isodow, doy, hour, minute, second "+
-		"or epoch. Write EXTRACT(field FROM value).", exact...).inConstantTime()
+	s.add("EXTRACT", "Returns a field such as year, quarter, month, week, day, dow, isodow, doy, hour, minute, second, "+
+		"timezone or epoch. Write EXTRACT(field FROM value).", exact...).inConstantTime()
 	s.add("DATE_PART", "Works like EXTRACT, with the field as text.", approximate...).inConstantTime()
 }
 
@@ -48,8 +49,8 @@ func extractedType(c *Call) types.Type {
 	return types.DecimalOf(wholeDigits, 0)
 }
 
-func datePart(field string, v any) (any, error) {
-	d, err := extract(field, v)
+func datePart(c *Call, args []any) (any, error) {
+	d, err := extract(args[0].(string), args[1], &c.Args[1])
 	if err != nil {
 		return nil, err
 	}
@@ -57,46 +58,80 @@ func datePart(field string, v any) (any, error) {
 	return d.Float(), nil
 }
 
-func extract(field string, v any) (types.Decimal, error) {
+func extract(field string, v any, of *types.Type) (types.Decimal, error) {
 	field = unitOf(field)
-	if field == "epoch" {
-		return epochOf(v), nil
+	if i, isInterval := v.(types.Interval); isInterval {
+		return extractFromInterval(field, i)
 	}
 
-	var n int64
-	var known bool
-	switch v := v.(type) {
-	case types.Interval:
-		if d, ok := clockField(field, v.Micros); ok {
-			return d, nil
-		}
-		n, known = intervalField(field, v)
-	case types.Date:
-		n, known = calendarField(field, types.Timestamp(types.Millis(v)))
-	default:
-		t := types.Timestamp(types.Millis(v))
-		if d, ok := clockField(field, 1000*int64(t.Time())); ok {
-			return d, nil
-		}
-		if _, isTime := v.(types.Time); !isTime {
-			n, known = calendarField(field, t)
-		}
+	t, err := types.FiniteMicros(v)
+	switch {
+	case err != nil:
+		return types.Decimal{}, err
+	case field == "epoch":
+		return types.NewDecimal(int64(t), 6), nil
 	}
 
-	if !known {
-		return types.Decimal{}, errUnknownUnit
+	wall := of.Zone().Wall(t)
+	clock := int64(wall.Time())
+	if of.Kind == types.KindTime {
+		clock = int64(t)
 	}
-	return types.DecimalFromInt(n), nil
+
+	if d, ok := clockField(field, clock); ok && of.Kind != types.KindDate {
+		return d, nil
+	}
+	if n, ok := calendarField(field, wall); ok && of.Kind != types.KindTime {
+		return types.DecimalFromInt(n), nil
+	}
+	if n, ok := offsetField(field, int64(wall-t)/types.SecondMicros); ok && of.IsInstant() {
+		return types.DecimalFromInt(n), nil
+	}
+	return types.Decimal{}, errNoField(field)
 }
 
-// epochOf returns the seconds since 1970, or in an interval whose years have 365.25 days.
-func epochOf(v any) types.Decimal {
-	const quarterDaySeconds = 6 * 3600
-
-	i, isInterval := v.(types.Interval)
-	if !isInterval {
-		return types.Decimal{Unscaled: big.NewInt(types.Millis(v)), Scale: 3}
+func extractFromInterval(field string, i types.Interval) (types.Decimal, error) {
+	if field == "epoch" {
+		return epochOf(i), nil
 	}
+	if d, ok := clockField(field, i.Micros); ok {
+		return d, nil
+	}
+	if n, ok := intervalField(field, i); ok {
+		return types.DecimalFromInt(n), nil
+	}
+
+	return types.Decimal{}, errNoField(field)
+}
+
+// errNoField has another code for a field that other types have.
+func errNoField(field string) error {
+	_, ofClock := clockField(field, 0)
+	_, ofCalendar := calendarField(field, 0)
+	_, ofOffset := offsetField(field, 0)
+	if ofClock || ofCalendar || ofOffset {
+		return sqlstate.FeatureNotSupported.Wrap(errUnknownUnit)
+	}
+
+	return errUnknownUnit
+}
+
+func offsetField(field string, seconds int64) (n int64, known bool) {
+	switch field {
+	case "timezone":
+		return seconds, true
+	case "timezone_hour":
+		return seconds / 3600, true
+	case "timezone_minute":
+		return seconds / 60 % 60, true
+	}
+
+	return 0, false
+}
+
+// epochOf returns the seconds in an interval whose years have 365.25 days.
+func epochOf(i types.Interval) types.Decimal {
+	const quarterDaySeconds = 6 * 3600
 
 	quarterDays := 1461*int64(i.Months/12) + 120*int64(i.Months%12) + 4*int64(i.Days)
 	days := types.DecimalFromInt(quarterDays * quarterDaySeconds)
@@ -140,7 +175,7 @@ func intervalField(field string, i types.Interval) (n int64, known bool) {
 	return 0, false
 }
 
-func calendarField(field string, at types.Timestamp) (_ int64, known bool) {
+func calendarField(field string, at moment) (_ int64, known bool) {
 	t := types.GoTime(at)
 
 	var n int

@@ -9,7 +9,8 @@ import (
 
 // pattern describes the types that a parameter takes. Its name is a kind, ANY, or one of the variables T, U, K and V. The variables
 // NUMBER and ORDERED take only numbers, and only types that have an order. DATETIME is a variable
-// for timestamps that also takes dates. NUMERIC takes decimals and integers, and JSON also takes text.
+// for timestamps that also takes dates. NUMERIC takes decimals and integers, and JSON also takes text. INSTANT is
+// a DATETIME that has a time zone. A time keeps its precision, and STRING also takes a UUID.
 type pattern struct {
 	name   string
 	parts  []pattern // of an array or a map; of a lambda, its parameters and then its result
@@ -80,9 +81,9 @@ func (b bindings) match(p pattern, t types.Type) (steps int, ok bool) {
 	case p.name == "NUMERIC":
 		steps = t.Widening(types.KindDecimal)
 		return steps, steps >= 0
-	case p.name == "JSON" && t.Kind == types.KindString:
+	case p.name == "JSON" && t.Kind == types.KindString, p.name == "STRING" && t.Kind == types.KindUUID:
 		return 1, true
-	case p.name == "DATETIME":
+	case p.name == "DATETIME" || p.name == "INSTANT":
 		return b.matchDateTime(t)
 	case p.isVariable():
 		if before, bound := b[p.name]; bound {
@@ -133,7 +134,11 @@ func (b bindings) instance(p pattern, given types.Type) types.Type {
 		}
 		return types.Of(types.KindNull)
 	case p.name == "DATETIME":
-		return types.Type{Kind: types.KindTimestamp, Local: b[p.name].Local}
+		return types.Type{Kind: types.KindTimestamp, Local: b[p.name].Local, Micro: given.Micro}
+	case p.name == "INSTANT" || kind == types.KindTimestamp:
+		return types.Type{Kind: types.KindTimestamp, Micro: given.Micro}
+	case kind == types.KindTime:
+		return types.Type{Kind: kind, Micro: given.Micro}
 	case p.name == "NUMERIC" && given.Kind == types.KindNull:
 		return types.Numeric()
 	case p.name == "NUMERIC":

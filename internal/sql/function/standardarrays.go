@@ -61,7 +61,7 @@ func defineStandardTableFunctions(s section) {
 	s.add("GENERATE_SERIES", "Returns a row for each value from start to end, in steps of 1 unless a step is given.",
 		variant("start INTEGER, end INTEGER, step INTEGER? -> INTEGER", withCall(integerSeries[int32])),
 		variant("start BIGINT, end BIGINT, step BIGINT? -> BIGINT", withCall(integerSeries[int64])),
-		variant("start DATETIME, end DATETIME, step INTERVAL -> DATETIME", withCall(timeSeries)))
+		variant("start DATETIME, end DATETIME, step INTERVAL -> DATETIME", onMoments(withCall(timeSeries))))
 
 	defineJSONRows(s)
 }
@@ -114,11 +114,16 @@ func timeSeries(c *Call, args []any) (any, error) {
 		return nil, errZeroStep
 	}
 
-	start, end := args[0].(types.Timestamp), args[1].(types.Timestamp)
-	return seriesOf(c, start, end, direction > 0, func(t types.Timestamp) (types.Timestamp, bool) {
-		next, err := t.Add(step)
+	series, err := seriesOf(c, args[0].(moment), args[1].(moment), direction > 0, func(t moment) (moment, bool) {
+		next, err := t.Add(step.For(&c.Result), c.Result.Zone())
 		return next, err == nil
 	})
+
+	values := asList(series)
+	for i := 0; i < len(values) && err == nil; i++ {
+		values[i], err = values[i].(moment).As(&c.Result)
+	}
+	return values, err
 }
 
 // seriesOf returns the values from start to end. next reports false when the type has no further value.

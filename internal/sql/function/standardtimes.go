@@ -1,95 +1,144 @@
 package function
 
 import (
+	"cmp"
 	"errors"
-	"math"
-	"strings"
+	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/data/timeformat"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-var errUnknownUnit = errors.New("the unit is unknown, or does not apply to this type; use one such as 'day' or 'hour'")
+// NamesOfNow are the functions that return the current time, with spaces between them.
+const NamesOfNow = "NOW TRANSACTION_TIMESTAMP STATEMENT_TIMESTAMP CLOCK_TIMESTAMP"
+
+var errUnknownUnit = sqlstate.InvalidParameterValue.Errorf(
+	"the unit is unknown, or does not apply to this type; use one such as 'day' or 'hour'")
+
+// moment is how functions calculate with a time of any type and precision.
+type moment = types.MicroTimestamp
 
 func defineStandardTimes(s section) {
-	s.add("NOW", "Returns the start of the statement, or in a query that keeps running the current time. "+
-		"CURRENT_TIMESTAMP, LOCALTIMESTAMP and CURRENT_DATE follow it.",
-		variant("-> TIMESTAMP", body(func([]any) (any, error) { return types.Timestamp(time.Now().UnixMilli()), nil })))
+	s.addNames(NamesOfNow, "Returns the start of the statement, or in a query that keeps running the current time. "+
+		"CURRENT_TIMESTAMP, LOCALTIMESTAMP and CURRENT_DATE follow it.", cost{},
+		variant("-> TIMESTAMP", onMoments(body(func([]any) (any, error) { return moment(time.Now().UnixMicro()), nil }))))
 
-	s.add("DATE_TRUNC", "Returns the start of a unit such as 'hour', 'week' or 'month', in UTC or in another zone.",
-		variant("unit STRING, time DATETIME -> DATETIME", tryTwo(truncate)),
-		variant("unit STRING, time DATETIME, zone STRING -> TIMESTAMP", truncateInZone),
+	s.add("DATE_TRUNC", "Returns the start of a unit such as 'hour', 'week' or 'month', in the session's zone or in "+
+		"another.",
+		variant("unit STRING, time DATETIME -> DATETIME", inZone(2, truncateInZone)),
+		variant("unit STRING, time INSTANT, zone STRING -> TIMESTAMP", inZone(2, truncateInZone)),
 		variant("unit STRING, span INTERVAL -> INTERVAL", tryTwo(truncateInterval))).readOnly()
 	s.add("DATE_BIN", "Returns the start of the bin that has a time, where one bin starts at the origin.",
-		variant("width INTERVAL, time DATETIME, origin DATETIME -> DATETIME", body(dateBin)))
+		variant("width INTERVAL, time DATETIME, origin DATETIME -> DATETIME", onMoments(withCall(dateBin))))
+	s.add("ROUND_TIME", "Rounds the seconds to some digits, as a cast to timestamp(digits) does.",
+		variant("time DATETIME, digits INTEGER -> DATETIME", onMoments(withCall(roundTime))),
+		variant("time TIME, digits INTEGER -> TIME", onMoments(withCall(roundTime))))
 
 	defineExtract(s)
 
+	otherKind := func(args []types.Type) types.Type {
+		return types.Type{Kind: types.KindTimestamp, Local: !args[1].Local}
+	}
 	s.add("TIMEZONE", "Returns the wall clock of a zone at an instant, or the instant of a wall clock. It is also "+
-		"written time AT TIME ZONE zone.", variant("zone STRING, time DATETIME -> DATETIME", atTimeZone).returning(
-		func(args []types.Type) types.Type {
-			return types.Type{Kind: types.KindTimestamp, Local: !args[1].Local}
-		}))
-	s.add("AGE", "Returns the years, months, days and time from the second argument to the first.",
-		variant("later DATETIME, earlier DATETIME -> INTERVAL", tryTwo(age)))
-	s.add("MAKE_DATE", "Returns a date.", variant("year BIGINT, month BIGINT, day BIGINT -> DATE", body(
-		func(args []any) (any, error) {
-			t, err := dateOf(clamped(args[0].(int64)), clamped(args[1].(int64)), clamped(args[2].(int64)))
-			return t.Date(), err
-		})))
+		"written time AT TIME ZONE zone.",
+		variant("zone STRING, time DATETIME -> DATETIME", inZone(0, atTimeZone)).returning(otherKind),
+		variant("offset INTERVAL, time DATETIME -> DATETIME", inZone(0, atTimeZone)).returning(otherKind))
+	s.add("AGE", "Returns the years, months, days and time from the second argument to the first. AGE(time) counts "+
+		"up to the start of today.",
+		variant("later DATETIME, earlier DATETIME -> INTERVAL", onMoments(withCall(age))))
+	s.add("ISFINITE", "Reports whether a timestamp is neither infinity nor -infinity.",
+		variant("time DATETIME -> BOOLEAN", onMoments(withOne(func(t moment) bool { return !t.IsInfinite() }))))
+	s.add("OVERLAPS", "Reports whether two periods share a moment. It is also written (start, end) OVERLAPS (start, end).",
+		variant("start T, end T, other_start T, other_end T -> BOOLEAN", body(overlaps)).withNulls())
+
+	defineTimeConstructors(s)
 }
 
-// dateOf returns the start of a day, if the calendar has it.
-func dateOf(year, month, day int) (types.Timestamp, error) {
-	t := time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC)
-	if t.Year() != year || int(t.Month()) != month || t.Day() != day || year < 1 || year > 9999 {
-		return 0, errors.New("the calendar has no such date")
-	}
+// onMoments adapts code that takes each date, time and timestamp as a moment, and that returns one in the same way.
+func onMoments(bind binder) binder {
+	return func(c *Call) Body {
+		inner, converted := bind(c), make([]any, len(c.Args))
 
-	return types.Timestamp(t.UnixMilli()), nil
+		return func(args []any) (_ any, err error) {
+			defer clear(converted)
+
+			for i, v := range args {
+				if _, isMoment := v.(moment); !isMoment && c.Args[i].IsTemporal() {
+					if v, err = types.Micros(v); err != nil {
+						return nil, err
+					}
+				}
+				converted[i] = v
+			}
+
+			v, err := inner(converted)
+			if t, isMoment := v.(moment); isMoment && err == nil {
+				return t.As(&c.Result)
+			}
+			return v, err
+		}
+	}
 }
 
-func fromSeconds(seconds float64) (types.Timestamp, error) {
-	micros := types.Truncate(math.RoundToEven(seconds * types.SecondMicros))
-	if math.IsNaN(seconds) {
-		return 0, errOutsideDomain
-	}
+// inZone is onMoments for code that needs a zone: the argument at an index, or without it the zone of the result.
+func inZone(index int, f func(c *Call, args []any, zone *types.Zone) (moment, error)) binder {
+	return onMoments(func(c *Call) Body {
+		find := remember(c, types.FindZoneOrAbbreviation)
 
-	return types.Timestamp(floorDiv(micros, 1000)).Checked()
-}
+		return func(args []any) (_ any, err error) {
+			zone := c.Result.Zone()
+			switch given := optional[any](args, index, nil).(type) {
+			case string:
+				zone, err = find(given)
+			case types.Interval:
+				zone, err = types.ZoneAt(given)
+			}
+			if err != nil {
+				return nil, err
+			}
 
-func floorDiv(a, b int64) int64 {
-	if a%b < 0 {
-		return a/b - 1
-	}
-
-	return a / b
+			return f(c, args, zone)
+		}
+	})
 }
 
 // unitOf is types.TimeUnit for text of any length.
 func unitOf(word string) string { return types.TimeUnit(word[:min(len(word), 32)]) }
 
-func truncate(unit string, t types.Timestamp) (types.Timestamp, error) {
-	length := types.UnitInterval(unitOf(unit))
-	if length.Months == 0 {
-		const monday = 4 * types.DayMillis
+func truncateInZone(_ *Call, args []any, zone *types.Zone) (moment, error) {
+	unit, t := types.UnitInterval(unitOf(args[0].(string))), args[1].(moment)
+	wall := zone.Wall(t)
 
-		millis := int64(length.Days)*types.DayMillis + (length.Micros+999)/1000
-		if millis == 0 {
-			return 0, errUnknownUnit
-		}
-		return types.Timestamp(floorDiv(int64(t)-monday, millis)*millis + monday), nil
+	switch {
+	case unit == types.Interval{}:
+		return 0, errUnknownUnit
+	case t.IsInfinite():
+		return t, nil
+	case unit.Micros != 0: // an hour that the clock repeats stays two hours
+		return truncate(wall, unit) - (wall - t), nil
+	}
+	return zone.Instant(truncate(wall, unit)), nil
+}
+
+func truncate(t moment, unit types.Interval) moment {
+	if unit.Months == 0 {
+		const monday = 4 * types.DayMicros
+		return binOf(t, monday, int64(unit.Days)*types.DayMicros+unit.Micros)
 	}
 
 	first := int64(0)
-	if length.Months >= 1200 {
+	if unit.Months >= 1200 {
 		first = 12 // centuries start in the year 1
 	}
 
 	year, month, _ := types.GoTime(t).Date()
-	months := floorDiv(int64(year)*12+int64(month)-1-first, int64(length.Months))*int64(length.Months) + first
-	return types.Timestamp(time.Date(0, time.Month(months+1), 1, 0, 0, 0, 0, time.UTC).UnixMilli()), nil
+	months := types.FloorDiv(int64(year)*12+int64(month)-1-first, int64(unit.Months))*int64(unit.Months) + first
+	return moment(time.Date(0, time.Month(months+1), 1, 0, 0, 0, 0, time.UTC).UnixMicro())
+}
+
+func binOf(t, origin moment, widthMicros int64) moment {
+	return origin + moment(types.FloorDiv(int64(t-origin), widthMicros)*widthMicros)
 }
 
 func truncateInterval(unit string, i types.Interval) (types.Interval, error) {
@@ -101,107 +150,84 @@ func truncateInterval(unit string, i types.Interval) (types.Interval, error) {
 	return i.Truncate(length), nil
 }
 
-func truncateInZone(c *Call) Body {
-	find := remember(c, standardZone)
-
-	return func(args []any) (any, error) {
-		zone, err := find(args[2].(string))
-		if err != nil {
-			return nil, err
-		}
-
-		unit, t := args[0].(string), args[1].(types.Timestamp)
-		offset := offsetAt(t, zone)
-		start, err := truncate(unit, t+offset)
-		if types.UnitInterval(unitOf(unit)).Micros != 0 { // an hour that the clock repeats stays two hours
-			return start - offset, err
-		}
-		return instantOf(start, zone), err
-	}
-}
-
-func dateBin(args []any) (any, error) {
+func dateBin(c *Call, args []any) (any, error) {
 	width := args[0].(types.Interval)
-	millis := int64(width.Days)*types.DayMillis + width.Micros/1000
-	if width.Months != 0 || millis <= 0 || width.Micros%1000 != 0 {
-		return nil, errors.New("the width must be whole milliseconds above 0; for months or years, use DATE_TRUNC")
+	days, rest := width.Span()
+	micros := days*types.DayMicros + rest
+
+	switch {
+	case width.Months != 0:
+		return nil, sqlstate.FeatureNotSupported.Errorf("the width cannot have months or years; use DATE_TRUNC")
+	case micros <= 0 || micros/types.DayMicros != days:
+		return nil, sqlstate.DatetimeFieldOverflow.Errorf("the width must be above 0, and within the range of times")
+	case width.For(&c.Result) != width:
+		return nil, errors.New("the width must be whole milliseconds")
+	case args[1].(moment).IsInfinite():
+		return args[1], nil
 	}
 
-	t, origin := args[1].(types.Timestamp), args[2].(types.Timestamp)
-	return (origin + types.Timestamp(floorDiv(int64(t-origin), millis)*millis)).Checked()
+	origin, err := args[2].(moment).Checked()
+	if err != nil {
+		return nil, err
+	}
+	return binOf(args[1].(moment), origin, micros).Checked()
 }
 
-// standardZone finds a zone as Postgres does. An offset counts westwards, as in POSIX, and an abbreviation has no
-// summer time.
-func standardZone(name string) (*time.Location, error) {
-	upper := strings.ToUpper(name)
-	switch upper {
-	case "WET":
-		return time.UTC, nil
-	case "CET", "MET", "BST", "WEST":
-		return time.FixedZone(name, 3600), nil
-	case "CEST", "EET":
-		return time.FixedZone(name, 2*3600), nil
+// roundTime rounds a half away from the start of 2000, as Postgres does.
+func roundTime(c *Call, args []any) (any, error) {
+	const year2000 = 946_684_800 * types.SecondMicros
+
+	t, unit := args[0].(moment), power10(6-min(max(int(args[1].(int32)), 0), 6))
+	switch {
+	case t.IsInfinite():
+		return t, nil
+	case c.Result.Kind == types.KindTimestamp && t < year2000:
+		return -binOf(-t+moment(unit/2), 0, unit), nil
 	}
 
-	if sign := strings.IndexAny(name, "+-"); sign >= 0 && sign <= len("UTC") {
-		return timeformat.Zone(strings.NewReplacer("+", "-", "-", "+").Replace(upper))
-	}
-	if zone, err := timeformat.Zone(name); err == nil {
-		return zone, nil
-	}
-	if zone, err := timeformat.Zone(upper); err == nil {
-		return zone, nil
-	}
-	return timeformat.Zone(capitalizeWords(name))
+	return timeOrMoment(c, binOf(t+moment(unit/2), 0, unit)), nil
 }
 
-func offsetAt(t types.Timestamp, zone *time.Location) types.Timestamp {
-	_, seconds := types.GoTime(t).In(zone).Zone()
-	return types.Timestamp(seconds) * 1000
-}
-
-// instantOf returns when a zone's clock shows a time. A time that it skips or repeats counts as winter time.
-func instantOf(wall types.Timestamp, zone *time.Location) types.Timestamp {
-	after := offsetAt(wall+types.DayMillis, zone)
-	if offsetAt(wall-after, zone) == after {
-		return wall - after
+// timeOrMoment keeps the time 24:00, which a moment would turn into 00:00.
+func timeOrMoment(c *Call, t moment) any {
+	if c.Result.Equal(types.TimeOfDay()) {
+		return types.MicroTime(t)
 	}
 
-	return wall - offsetAt(wall-types.DayMillis, zone)
+	return t
 }
 
-func atTimeZone(c *Call) Body {
-	find := remember(c, standardZone)
-
-	return func(args []any) (any, error) {
-		zone, err := find(args[0].(string))
-		if err != nil {
-			return nil, err
-		}
-
-		t := args[1].(types.Timestamp)
-		if c.Args[1].Local {
-			return instantOf(t, zone), nil
-		}
-		return t + offsetAt(t, zone), nil
+func atTimeZone(c *Call, args []any, zone *types.Zone) (moment, error) {
+	if c.Args[1].Local {
+		return zone.Instant(args[1].(moment)), nil
 	}
+
+	return zone.Wall(args[1].(moment)), nil
 }
 
-// age subtracts field by field. It borrows the days of the earlier date's month.
-func age(later, earlier types.Timestamp) (types.Interval, error) {
+func age(c *Call, args []any) (any, error) {
+	later, laterErr := types.FiniteMicros(args[0])
+	earlier, earlierErr := types.FiniteMicros(args[1])
+	if err := cmp.Or(laterErr, earlierErr); err != nil {
+		return nil, err
+	}
+
+	zone := c.Args[0].Zone()
 	if later < earlier {
-		reversed, _ := age(earlier, later)
-		return reversed.Neg()
+		return subtractFields(zone.Wall(earlier), zone.Wall(later)).Neg()
 	}
+	return subtractFields(zone.Wall(later), zone.Wall(earlier)), nil
+}
 
+// subtractFields subtracts field by field. It borrows the days of the earlier date's month.
+func subtractFields(later, earlier moment) types.Interval {
 	a, b := types.GoTime(later), types.GoTime(earlier)
 	months := 12*(a.Year()-b.Year()) + int(a.Month()-b.Month())
 	days := a.Day() - b.Day()
-	millis := int64(later.Time() - earlier.Time())
+	micros := int64(later.Time() - earlier.Time())
 
-	if millis < 0 {
-		millis += types.DayMillis
+	if micros < 0 {
+		micros += types.DayMicros
 		days--
 	}
 	if days < 0 {
@@ -209,5 +235,24 @@ func age(later, earlier types.Timestamp) (types.Interval, error) {
 		months--
 	}
 
-	return types.Interval{Months: int32(months), Days: int32(days), Micros: 1000 * millis}, nil
+	return types.Interval{Months: int32(months), Days: int32(days), Micros: micros}
+}
+
+// overlaps takes the bounds of a period in any order. A period includes its start, but not its end.
+func overlaps(args []any) (any, error) {
+	first := slices.SortedFunc(slices.Values(args[:2]), types.Compare) // NULL is last
+	second := slices.SortedFunc(slices.Values(args[2:]), types.Compare)
+
+	order := types.Compare(first[0], second[0])
+	if order > 0 {
+		first, second = second, first
+	}
+
+	switch {
+	case order != 0 && first[1] != nil && types.Compare(second[0], first[1]) < 0:
+		return true, nil
+	case first[1] == nil || second[1] == nil:
+		return nil, nil
+	}
+	return order == 0, nil
 }

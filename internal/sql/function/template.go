@@ -1,14 +1,17 @@
 package function
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -16,14 +19,21 @@ func defineTemplates(s section) {
 	s.add("TO_CHAR", "Writes a time in a template such as 'YYYY-MM-DD HH24:MI:SS', or a number in one such as "+
 		"'FM999,990.00'.",
 		variant("time DATETIME, template STRING -> STRING", withTemplate(formatTime)),
+		variant("span INTERVAL, template STRING -> STRING", withTemplate(formatInterval)),
+		variant("time TIME, template STRING -> STRING", withTemplate(func(c *Call, v any, t template) (any, error) {
+			return formatInterval(c, types.Interval{Micros: int64(v.(moment))}, t)
+		})),
 		variant("x NUMBER, template STRING -> STRING", tryTwo(formatNumber)))
 	s.add("TO_TIMESTAMP", "Reads a time in a template, or returns the timestamp for seconds since 1970.",
 		variant("text STRING, template STRING -> TIMESTAMP",
-			withTemplate(func(_ *Call, text any, t template) (any, error) { return t.parse(text.(string)) })),
-		variant("seconds DOUBLE -> TIMESTAMP", tryOne(fromSeconds)))
+			withTemplate(func(c *Call, text any, t template) (any, error) {
+				wall, zone, err := t.parse(text.(string))
+				return cmp.Or(zone, c.Result.Zone()).Instant(wall), err
+			})),
+		variant("seconds DOUBLE -> TIMESTAMP", onMoments(tryOne(fromSeconds))))
 	s.add("TO_DATE", "Reads a date in a template.",
 		variant("text STRING, template STRING -> DATE", withTemplate(func(_ *Call, text any, t template) (any, error) {
-			parsed, err := t.parse(text.(string))
+			parsed, _, err := t.parse(text.(string))
 			return parsed.Date(), err
 		})))
 }
@@ -45,7 +55,7 @@ const templateCodes = "A.M. P.M. AM PM A.D. B.C. AD BC CC DAY DDD DD DY D FF1 FF
 	"IDDD ID IW IYYY IYY IY I J MI MM MONTH MON MS OF Q RM SSSSS SSSS SS TZH TZM TZ US WW W Y,YYY YYYY YYY YY Y"
 
 func withTemplate(f func(c *Call, v any, t template) (any, error)) binder {
-	return func(c *Call) Body {
+	return onMoments(func(c *Call) Body {
 		compile := remember(c, func(text string) (template, error) { return compileTemplate(text), nil })
 
 		return func(args []any) (any, error) {
@@ -55,7 +65,7 @@ func withTemplate(f func(c *Call, v any, t template) (any, error)) binder {
 			}
 			return f(c, args[0], t)
 		}
-	}
+	})
 }
 
 func compileTemplate(text string) (t template) {
@@ -112,30 +122,91 @@ func cutLiteral(text string) (literal, rest string) {
 }
 
 func formatTime(c *Call, v any, t template) (any, error) {
-	if len(t) == 0 {
+	if len(t) == 0 || v.(moment).IsInfinite() {
 		return nil, nil
 	}
 
-	at, err := v.(types.Timestamp).Checked()
+	at, err := v.(moment).Checked()
 	if err != nil {
 		return nil, err
 	}
 
+	zone := c.Args[0].Zone()
+	abbreviation, east := zone.At(at)
+	if c.Args[0].Local {
+		abbreviation = ""
+	}
+
 	var out strings.Builder
 	for _, part := range t {
-		if part.code != "TZ" || !c.Args[0].Local {
-			out.WriteString(part.format(at))
+		switch part.code {
+		case "TZ":
+			out.WriteString(inCaseOf(part.text, abbreviation))
+		case "OF":
+			out.WriteString(types.OffsetText(east - east%60))
+		case "TZH":
+			out.WriteString(types.OffsetText(east)[:len("+01")])
+		case "TZM":
+			fmt.Fprintf(&out, "%02d", max(east, -east)/60%60)
+		default:
+			out.WriteString(part.format(at + moment(east)*types.SecondMicros))
 		}
 	}
 	return out.String(), nil
 }
 
-func (p templatePart) format(at types.Timestamp) string {
-	if n, digits := numberField(p.code, at); digits > 0 {
-		if p.compact && !isFraction(p.code) {
-			digits = 1
+func formatInterval(_ *Call, v any, t template) (any, error) {
+	if len(t) == 0 {
+		return nil, nil
+	}
+
+	i := v.(types.Interval)
+	var out strings.Builder
+	for _, part := range t {
+		switch n, digits := intervalNumber(part.code, i); {
+		case digits > 0:
+			out.WriteString(part.formatNumber(n, digits))
+		case slices.Contains([]string{"", "AM", "PM", "A.M.", "P.M."}, part.code):
+			out.WriteString(part.format(moment(max(i.Micros, 0))))
+		default:
+			return nil, sqlstate.InvalidDatetimeFormat.Errorf(
+				"an interval has no %s; use YYYY, MM, DD, HH24, MI, SS, MS or US", part.code)
 		}
-		return fmt.Sprintf("%0*d", digits, n) + inCaseOf(p.suffix, ordinal(n))
+	}
+	return out.String(), nil
+}
+
+// intervalNumber is numberField for an interval.
+func intervalNumber(code string, i types.Interval) (n int64, digits int) {
+	switch code {
+	case "YYYY":
+		return int64(i.Months / 12), 4
+	case "YYY", "YY", "Y":
+		return int64(i.Months/12) % power10(len(code)), len(code)
+	case "MM":
+		return int64(i.Months % 12), 2
+	case "DD":
+		return int64(i.Days), 2
+	}
+
+	return clockNumber(code, i.Micros)
+}
+
+func (p templatePart) formatNumber(n int64, digits int) string {
+	switch {
+	case isFraction(p.code):
+	case p.compact:
+		digits = 1
+	case n < 0 && p.code != "DD": // in Postgres, only there the sign takes the place of a digit
+		digits++
+	}
+
+	return fmt.Sprintf("%0*d", digits, n) + inCaseOf(p.suffix, ordinal(n))
+}
+
+func (p templatePart) format(at moment) string {
+	if n, digits := numberField(p.code, at); digits > 0 {
+		return p.formatNumber(n, digits)
 	}
 
 	word, width := wordField(p.code, types.GoTime(at))
@@ -153,12 +224,11 @@ func isFraction(code string) bool {
 }
 
 // numberField returns the value of a code and its width, which is 0 if it is not a number.
-func numberField(code string, at types.Timestamp) (n int64, digits int) {
+func numberField(code string, at moment) (n int64, digits int) {
 	calendar := func(field string) int64 {
 		n, _ := calendarField(field, at)
 		return n
 	}
-	millis := int64(at.Time())
 
 	switch code {
 	case "YYYY", "YYY", "YY", "Y":
@@ -190,10 +260,18 @@ func numberField(code string, at types.Timestamp) (n int64, digits int) {
 	case "J":
 		const julianDayOf1970 = 2440588
 		return int64(at.Date()) + julianDayOf1970, 1
+	}
+
+	return clockNumber(code, int64(at.Time()))
+}
+
+// clockNumber is numberField for the codes of a time of day.
+func clockNumber(code string, micros int64) (n int64, digits int) {
+	switch millis := micros / 1000; code {
 	case "HH24":
 		return millis / 3600_000, 2
 	case "HH12", "HH":
-		return (millis/3600_000+11)%12 + 1, 2
+		return cmp.Or(millis/3600_000%12, 12), 2
 	case "MI":
 		return millis / 60_000 % 60, 2
 	case "SS":
@@ -208,7 +286,7 @@ func numberField(code string, at types.Timestamp) (n int64, digits int) {
 		digits = int(code[2] - '0')
 	}
 
-	return millis % 1000 * power10(digits) / 1000, digits
+	return micros % types.SecondMicros * power10(digits) / types.SecondMicros, digits
 }
 
 func power10(n int) int64 {
@@ -245,12 +323,6 @@ func wordField(code string, t time.Time) (word string, width int) {
 		return "A.D.", 0
 	case "Y,YYY":
 		return fmt.Sprintf("%d,%03d", t.Year()/1000, t.Year()%1000), 0
-	case "TZ":
-		return "UTC", 0
-	case "OF", "TZH":
-		return "+00", 0
-	case "TZM":
-		return "00", 0
 	}
 
 	return "", 0
@@ -278,30 +350,37 @@ func ordinal(n int64) string {
 	return "th"
 }
 
-var errTemplateMismatch = fmt.Errorf("%w a time in this template", types.ErrInvalidText)
+var errTemplateMismatch = sqlstate.InvalidDatetimeFormat.Errorf("%w a time in this template", types.ErrInvalidText)
 
-// parse reads the fields of a template in UTC. Any separator matches any other, and text may end early.
-func (t template) parse(text string) (types.Timestamp, error) {
+// parse reads the fields of a template. Any separator matches any other, and text may end early. The zone is nil
+// unless the text has one.
+func (t template) parse(text string) (wall moment, zone *types.Zone, err error) {
 	fields := map[string]int{"YYYY": 1, "MM": 1, "DD": 1}
-	for _, part := range t {
+	for i, part := range t {
 		text = strings.TrimLeft(text, " ")
 		if text == "" {
 			break
 		}
 
-		var err error
+		if part.code == "" && text[0] == '-' && i+1 < len(t) && t[i+1].code == "TZH" {
+			continue // the sign is no separator
+		}
 		if text, err = part.read(text, fields); err != nil {
-			return 0, err
+			return 0, nil, err
 		}
 	}
 
 	day, err := dateOf(fields["YYYY"], fields["MM"], fields["DD"])
 	hour := fields["HH24"] + fields["HH12"]%12 + 12*fields["PM"]
 	if err != nil || hour > 23 || fields["HH12"] > 12 || fields["MI"] > 59 || fields["SS"] > 59 {
-		return 0, errTemplateMismatch
+		return 0, nil, sqlstate.DatetimeFieldOverflow.Wrap(errTemplateMismatch)
 	}
 
-	return day + types.Timestamp(((hour*60+fields["MI"])*60+fields["SS"])*1000+fields["MS"]), nil
+	if sign := fields["sign"]; sign != 0 {
+		zone = types.FixedZone(sign * (fields["TZH"]*60 + fields["TZM"]) * 60)
+	}
+
+	return day + moment((hour*60+fields["MI"])*60+fields["SS"])*types.SecondMicros + moment(fields["US"]), zone, nil
 }
 
 // read stores the value of a field at the start of a text, and returns the rest.
@@ -322,7 +401,20 @@ func (p templatePart) read(text string, fields map[string]int) (rest string, err
 			fields["PM"] = strings.Count(half, "P")
 			return text[2:], nil
 		}
-	case "YYYY", "YY", "MM", "DD", "HH24", "HH12", "HH", "MI", "SS", "MS", "US":
+	case "DY", "DAY":
+		for day := range 7 {
+			name, _ := wordField(p.code, time.Time{}.AddDate(0, 0, day))
+			if strings.EqualFold(text[:min(len(name), len(text))], name) {
+				return text[len(name):], nil
+			}
+		}
+	case "TZH":
+		fields["sign"] = 1
+		if text[0] == '-' {
+			fields["sign"] = -1
+		}
+		return p.readNumber(strings.TrimLeft(text, "+-"), fields)
+	case "YYYY", "YY", "MM", "DD", "HH24", "HH12", "HH", "MI", "SS", "MS", "US", "FF3", "FF6", "TZM":
 		return p.readNumber(text, fields)
 	default:
 		return "", errors.New("a field of the template cannot be read; use YYYY, MM, MON, DD, HH24, MI, SS or MS")
@@ -333,7 +425,7 @@ func (p templatePart) read(text string, fields map[string]int) (rest string, err
 
 func (p templatePart) readNumber(text string, fields map[string]int) (rest string, err error) {
 	_, width := numberField(p.code, 0)
-	digits := text[:min(width, len(text)-len(strings.TrimLeft(text, "0123456789")))]
+	digits := text[:min(cmp.Or(width, 2), len(text)-len(strings.TrimLeft(text, "0123456789")))]
 	n, err := strconv.Atoi(digits)
 	if err != nil {
 		return "", errTemplateMismatch
@@ -344,8 +436,8 @@ func (p templatePart) readNumber(text string, fields map[string]int) (rest strin
 		fields["YYYY"] = 1970 + (n+30)%100
 	case "HH":
 		fields["HH12"] = n
-	case "MS", "US":
-		fields["MS"] = int(int64(n) * 1000 / power10(len(digits)))
+	case "MS", "US", "FF3", "FF6":
+		fields["US"] = int(int64(n) * types.SecondMicros / power10(len(digits)))
 	default:
 		fields[p.code] = n
 	}

@@ -1,6 +1,7 @@
 package function
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -11,7 +12,9 @@ import (
 func defineTimes(s section) {
 	now := func() types.Timestamp { return types.Timestamp(time.Now().UnixMilli()) }
 	s.add("UNIX_TIMESTAMP", "Returns a timestamp, or the current time, in milliseconds since 1970.",
-		variant("time TIMESTAMP? -> BIGINT", body(func(args []any) (any, error) { return int64(optional(args, 0, now())), nil })))
+		variant("time TIMESTAMP? -> BIGINT", body(func(args []any) (any, error) {
+			return types.Millis(optional[any](args, 0, now())), nil
+		})))
 	s.add("UNIX_DATE", "Returns a date, or today, in days since 1970.",
 		variant("date DATE? -> INTEGER", body(func(args []any) (any, error) { return int32(optional(args, 0, now().Date())), nil })))
 	s.add("FROM_UNIXTIME", "Returns the timestamp for milliseconds since 1970.",
@@ -33,28 +36,46 @@ func defineTimes(s section) {
 		s.add(f.kind+"ADD", "Adds n units to a "+f.noun+"."+units, variant(shifted, shift(1, f.of)))
 		s.add(f.kind+"SUB", "Subtracts n units from a "+f.noun+"."+units, variant(shifted, shift(-1, f.of)))
 		s.add("FORMAT_"+f.kind, "Writes a "+f.noun+" in a pattern of Java's DateTimeFormatter.",
-			variant(f.noun+" "+f.kind+", pattern STRING"+f.zone+" -> STRING", formatting(types.Millis)))
+			variant(f.noun+" "+f.kind+", pattern STRING"+f.zone+" -> STRING", formatting(types.GoTime)))
 		s.add("PARSE_"+f.kind, "Reads a "+f.noun+" in a pattern of Java's DateTimeFormatter.",
 			variant("text STRING, pattern STRING"+f.zone+" -> "+f.kind, parsing(f.of)))
 	}
 	s.add("DATETOSTRING", "Works like FORMAT_DATE, on days since 1970.",
-		variant("days INTEGER, pattern STRING -> STRING", formatting(func(v any) int64 { return int64(v.(int32)) * types.DayMillis })))
+		variant("days INTEGER, pattern STRING -> STRING", formatting(func(v any) time.Time {
+			return types.GoTime(types.Date(v.(int32)))
+		})))
 	s.add("STRINGTODATE", "Reads a date in a pattern, and returns days since 1970.",
 		variant("text STRING, pattern STRING -> INTEGER", parsing(func(t types.Timestamp) any { return int32(t.Date()) })))
 	s.add("TIMESTAMPTOSTRING", "Works like FORMAT_TIMESTAMP, on milliseconds since 1970.",
-		variant("milliseconds BIGINT, pattern STRING, zone STRING? -> STRING", formatting(func(v any) int64 { return v.(int64) })))
+		variant("milliseconds BIGINT, pattern STRING, zone STRING? -> STRING", formatting(func(v any) time.Time {
+			return time.UnixMilli(v.(int64))
+		})))
 	s.add("STRINGTOTIMESTAMP", "Works like PARSE_TIMESTAMP, and returns milliseconds since 1970.",
 		variant("text STRING, pattern STRING, zone STRING? -> BIGINT", parsing(func(t types.Timestamp) any { return int64(t) })))
 }
 
 func shift(sign int64, of func(types.Timestamp) any) binder {
-	return body(func(args []any) (any, error) {
+	return withCall(func(c *Call, args []any) (any, error) {
 		by := sign * args[0].(int64) * int64(args[1].(int32))
 		if _, isDate := args[2].(types.Date); isDate {
 			by -= by % types.DayMillis // only whole days count
 		}
-		return of(types.Timestamp(types.Millis(args[2]) + by)), nil
+		return withMicrosOf(c, args[2], of(types.Timestamp(types.Millis(args[2])+by)))
 	})
+}
+
+// withMicrosOf adds the microseconds of an argument to a result that was computed in milliseconds.
+func withMicrosOf(c *Call, arg, result any) (any, error) {
+	if !c.Result.Micro {
+		return result, nil
+	}
+
+	given, argErr := types.FiniteMicros(arg)
+	t, err := types.Micros(result)
+	if err := cmp.Or(argErr, err); err != nil {
+		return nil, err
+	}
+	return (t + moment(given.Time()%1000)).As(&c.Result)
 }
 
 // withPattern adapts f to a function whose arguments are a value, a pattern and an optional time zone. The default zone is UTC.
@@ -72,9 +93,9 @@ func withPattern(f func(v any, pattern *timeformat.Pattern, zone *time.Location)
 	}
 }
 
-func formatting(millis func(any) int64) binder {
+func formatting(timeOf func(any) time.Time) binder {
 	return withPattern(func(v any, pattern *timeformat.Pattern, zone *time.Location) (any, error) {
-		return pattern.Format(time.UnixMilli(millis(v)).In(zone)), nil
+		return pattern.Format(timeOf(v).In(zone)), nil
 	})
 }
 
@@ -100,6 +121,6 @@ func convertZone(c *Call) Body {
 		t := types.GoTime(args[0])
 		instant := time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), from)
 		_, offset := instant.In(to).Zone()
-		return types.Timestamp(instant.UnixMilli() + int64(offset)*1000), nil
+		return withMicrosOf(c, args[0], types.Timestamp(instant.UnixMilli()+int64(offset)*1000))
 	}
 }

@@ -105,6 +105,7 @@ func (p *Planner) recursive(
 		return start, err
 	}
 
+	start = p.withMicros(start)
 	self.rows, self.barriers = start, p.barriers
 	round, err := p.inner(union.Queries[last])
 	if err != nil {

@@ -177,6 +177,10 @@ func (p *Planner) complete(s *Source, w *With) error {
 		return w.Err
 	}
 	for _, k := range keys {
+		if k.Type.Has(types.KindInterval) {
+			return fmt.Errorf("the key %s cannot have an INTERVAL, because equal ones can have different bytes; use "+
+				"EXTRACT(EPOCH FROM value)", syntax.Spell(k.Name))
+		}
 		if k.Type.Has(types.KindMap) {
 			return fmt.Errorf("the column %s cannot be a key, because equal maps can have different bytes", syntax.Spell(k.Name))
 		}

@@ -95,7 +95,11 @@ func (p *Planner) resolve(from *syntax.Relation) (source *Source, partitions int
 			syntax.Shorten(schema.Spelling))
 	}
 
-	return p.Resolve(from.Name)
+	source, partitions, err = p.Resolve(from.Name)
+	if err == nil && source.isPrecise() {
+		p.Coarse = false
+	}
+	return source, partitions, err
 }
 
 // read returns the relation of a source whose columns will start at an offset.

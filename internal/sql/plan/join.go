@@ -39,7 +39,7 @@ func (p *Planner) splitCondition(on *check.Expr, width int) (pairs []equality, r
 			aLeft, aRight := sideOf(a, width)
 			bLeft, bRight := sideOf(b, width)
 			if aLeft && !aRight && bRight && !bLeft {
-				if !a.Type.Equal(b.Type) {
+				if !a.Type.Equal(b.Type) && !(a.Type.IsTemporal() && a.Type.Kind == b.Type.Kind) {
 					return nil, nil, e.Errorf("the keys of a join need the same type, but %s is %s and %s is %s; add a CAST", a, a.Type, b, b.Type)
 				}
 				if a, b, ok := check.Widen(a, b); ok {

@@ -89,7 +89,8 @@ func (p *Plan) setVersion() {
 	if p.Settings.IsStandard() {
 		p.Version = 3
 	}
-	if _, grace := p.JoinedTables(); grace > 0 || p.isExact() || p.KeepsVersions() && p.usesVersions() {
+	if _, grace := p.JoinedTables(); grace > 0 || p.HasExtendedTypes() ||
+		p.isExact() || p.KeepsVersions() && p.usesVersions() {
 		p.Version = 4
 	}
 }

@@ -236,8 +236,13 @@ func (p *Planner) warnAbout(plan *Plan) {
 func (p *Planner) WarnAboutTimes(plan *Plan) {
 	plan.Root.Walk(func(s *Step) {
 		if read, ok := s.Op.(*Read); ok && read.Source.Value.FineTimes && read.usesTimestamps() {
-			p.warnf("%s has times with digits below a millisecond, which TIMESTAMP drops; to keep them, declare the "+
-				"column as STRING with CREATE STREAM", read.Source.Noun())
+			unit := "millisecond"
+			if read.Source.HasExtendedTypes() {
+				unit = "microsecond"
+			}
+
+			p.warnf("%s has times with digits below a %s, which TIMESTAMP drops; to keep them, declare the "+
+				"column as STRING with CREATE STREAM", read.Source.Noun(), unit)
 		}
 	})
 }

@@ -83,7 +83,7 @@ func (k key) selectedBy(items []item) (selected []int) {
 }
 
 func (p *Planner) checkOutput(it item, keyPosition int, before []item) error {
-	if err := it.Type.CheckStorable(); err != nil && p.mode == Persistent {
+	if err := it.Type.CheckStorable(); err != nil && p.mode == Persistent && !p.Standard {
 		return it.Errorf("%s cannot be a column of a topic: %v", it.Expr, err)
 	}
 

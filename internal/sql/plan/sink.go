@@ -18,6 +18,7 @@ import (
 
 // CreateAs plans CREATE … AS SELECT. The new source is the plan's Sink.
 func (p *Planner) CreateAs(s *syntax.CreateSource) (*Plan, TopicSpec, error) {
+	p.Coarse = true
 	plan, err := p.plan(s.As, Persistent)
 	if err != nil {
 		return nil, TopicSpec{}, p.suggestView(s, err)
@@ -112,6 +113,7 @@ func (p *Planner) InsertInto(s *syntax.Insert, target *Source) (*Plan, error) {
 	if err := checkWritable(target, s.Target); err != nil {
 		return nil, err
 	}
+	p.Coarse = !target.isPrecise()
 	plan, err := p.plan(s.Select, Persistent)
 	if err != nil {
 		return nil, err
@@ -125,7 +127,7 @@ func (p *Planner) InsertInto(s *syntax.Insert, target *Source) (*Plan, error) {
 	values, _ := target.Part(ValueRole)
 	exprs := plan.Root.Op.(*Project).Exprs
 	for i, e := range exprs[:min(len(values), len(plan.Columns))] {
-		if converted, ok := check.Convert(e, values[i].Type); ok {
+		if converted, ok := p.Convert(e, values[i].Type); ok {
 			exprs[i], plan.Columns[i].Type = converted, values[i].Type
 		}
 	}
@@ -136,6 +138,7 @@ func (p *Planner) InsertInto(s *syntax.Insert, target *Source) (*Plan, error) {
 		return nil, s.Select.Pos.Errorf("the query has the columns %s, but %s has %s; match them with AS and CAST", Describe(got), target.Noun(), Describe(want))
 	}
 	plan.Sink = target
+	plan.setVersion()
 	return plan, plan.checkLoop()
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // The names of the settings.
@@ -36,6 +37,7 @@ const (
 	RangeScans            = "ksql.query.pull.range.scan.enabled"
 	SampleRecords         = "klamm.sample.records"
 	Dialect               = "klamm.dialect"
+	TimeZone              = "klamm.time.zone"
 )
 
 // Standard is the value of Dialect that gives statements the meaning that they have in Postgres.
@@ -91,6 +93,8 @@ func Keys() []Key {
 		{Name: SampleRecords, Default: "1000", Lowest: 1, Highest: 100_000, Doc: "How many records decide the columns of an undeclared topic."},
 		{Name: Dialect, Default: "ksql", Values: []string{"ksql", Standard}, Since: "0.5",
 			Doc: "Whether NULL, arithmetic, casts, functions and names follow ksqlDB or Postgres."},
+		{Name: TimeZone, Default: "UTC", Since: "0.6",
+			Doc: "The time zone of the standard dialect, such as Europe/Berlin."},
 	}
 }
 
@@ -138,6 +142,13 @@ func (s Settings) Set(name, value string) (warning string, err error) {
 			return "", fmt.Errorf("%s cannot be %q; use a number of bytes, or 0 to get every update", name, syntax.Shorten(value))
 		}
 		value = strconv.FormatBool(size > 0)
+	}
+	if key.Name == TimeZone {
+		zone, err := types.FindSessionZone(value)
+		if err != nil {
+			return "", fmt.Errorf("%s cannot be %q: %w", name, syntax.Shorten(value), err)
+		}
+		value = zone.Name
 	}
 	if key.Values != nil {
 		if value = strings.ToLower(strings.TrimSpace(value)); !slices.Contains(key.Values, value) {
@@ -196,3 +207,12 @@ func (s Settings) Bool(name string) bool { return s.String(name) == "true" }
 
 // IsStandard reports whether statements are in the standard dialect.
 func (s Settings) IsStandard() bool { return s[Dialect] == Standard }
+
+// Zone returns the time zone of the standard dialect.
+func (s Settings) Zone() (*types.Zone, error) {
+	if s[TimeZone] == "" {
+		return types.UTC(), nil
+	}
+
+	return types.FindZone(s[TimeZone])
+}

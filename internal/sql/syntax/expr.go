@@ -125,6 +125,8 @@ type Cast struct {
 	Node
 	Value Expr
 	Type  types.Type
+	// Digits is nil, or the digits after the point to which a time is rounded.
+	Digits *int
 
 	isCall bool // it is written as a function with the name of its type
 }

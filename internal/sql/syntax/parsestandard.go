@@ -337,7 +337,15 @@ func (p *parser) intervalField() string {
 
 // castTo reads the type of a cast. In the standard dialect, a length cuts the text.
 func (p *parser) castTo(first *token, value Expr, closing ...string) Expr {
+	start := p.at
 	t := p.castType()
+
+	var digits *int
+	for _, token := range p.tokens[start:p.at] {
+		if n, err := strconv.Atoi(token.text); err == nil && t.Micro && n < 6 {
+			digits = &n
+		}
+	}
 
 	length := -1
 	if last := p.tokens[p.at-1].upper; last == "CHAR" || last == "CHARACTER" {
@@ -347,7 +355,7 @@ func (p *parser) castTo(first *token, value Expr, closing ...string) Expr {
 	}
 
 	p.expect(closing...)
-	cast := &Cast{Node: p.node(first, value), Value: value, Type: t}
+	cast := &Cast{Node: p.node(first, value), Value: value, Type: t, Digits: digits}
 	if !p.Standard || t.Kind != types.KindString || length < 0 {
 		return cast
 	}

@@ -62,7 +62,7 @@ func standardType(name string) types.Type {
 type typeUse int
 
 const (
-	forColumn typeUse = iota // every timestamp is an instant
+	forColumn typeUse = iota // in ksqlDB's dialect, every timestamp is an instant
 	forCast
 )
 
@@ -70,7 +70,7 @@ const (
 func (p *parser) dataType() types.Type {
 	pos := p.peek().pos
 	t := p.limitedType(forColumn)
-	if err := t.CheckStorable(); err != nil {
+	if err := t.CheckStorable(); err != nil && !p.Standard {
 		p.fail(pos, "%v", err)
 	}
 
@@ -132,6 +132,10 @@ func (p *parser) namedType(use typeUse) types.Type {
 		return t
 	}
 
+	if word == "UUID" && p.Standard {
+		return types.Of(types.KindUUID)
+	}
+
 	kind := cmp.Or(kindOf(word), standardType(word).Kind)
 	switch kind {
 	case "":
@@ -190,8 +194,12 @@ func (p *parser) decimalType(word string) types.Type {
 
 // timeType reads what follows TIME or TIMESTAMP.
 func (p *parser) timeType(word string, kind types.Kind, use typeUse) types.Type {
+	fewest, digits := int64(3), int64(6)
+	if p.Standard && use == forCast { // which rounds
+		fewest = 0
+	}
 	if p.ahead(1).kind == numberToken && p.accept("(") {
-		p.count("the precision of a time, which always has milliseconds,", 3, 6)
+		digits = p.count("the precision of a time", fewest, 6)
 		p.expect(")")
 	}
 
@@ -205,6 +213,9 @@ func (p *parser) timeType(word string, kind types.Kind, use typeUse) types.Type 
 		isLocal = kind == types.KindTimestamp
 	}
 
+	if p.Standard {
+		return types.Type{Kind: kind, Local: isLocal, Micro: digits > 3 || use == forCast}
+	}
 	return types.Type{Kind: kind, Local: isLocal && use == forCast}
 }
 

@@ -22,7 +22,8 @@ func (c Conversion) Apply(v any) (any, error) {
 // Cast returns the conversion of CAST, or nil if there is none between the types.
 func Cast(from, to Type) Conversion {
 	switch {
-	case from.IsTemporal() && to.IsTemporal() && !from.Equal(to) && (from.Micro || to.Micro || from.zone != nil):
+	case from.IsTemporal() && to.IsTemporal() && !from.Equal(to) &&
+		(from.Micro || to.Micro || !from.zone.IsUTC() || !to.zone.IsUTC()):
 		return castTime(from, to)
 	case from.Kind == KindNull || from.Equal(to) || from.Kind == KindTimestamp && to.Kind == KindTimestamp:
 		return func(v any) (any, error) { return v, nil }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"strings"
-	"time"
 
 	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
@@ -83,6 +82,15 @@ func (i Interval) Scale(factor, divisor float64) (Interval, error) {
 	return IntervalOf(int64(months), int64(days), int64(micros))
 }
 
+// For returns the interval without the microseconds that a type of times lacks.
+func (i Interval) For(t *Type) Interval {
+	if !t.Micro {
+		i.Micros -= i.Micros % 1000
+	}
+
+	return i
+}
+
 // Compare orders intervals by their length, with 30 days in a month.
 func (i Interval) Compare(other Interval) int {
 	days, micros := i.Span()
@@ -135,39 +143,4 @@ func (i Interval) String() string {
 func clockText(micros uint64) string {
 	text := fmt.Sprintf("%02d:%02d:%02d", micros/HourMicros, micros/MinuteMicros%60, micros/SecondMicros%60)
 	return text + strings.TrimRight(fmt.Sprintf(".%06d", micros%SecondMicros), ".0")
-}
-
-// Add returns a later timestamp in UTC. A day that the new month lacks becomes its last one.
-func (t Timestamp) Add(i Interval) (Timestamp, error) {
-	if _, err := t.Checked(); err != nil {
-		return 0, err
-	}
-
-	if i.Months != 0 {
-		year, month, day := GoTime(t).Date()
-		last := time.Date(year, month+time.Month(i.Months)+1, 0, 0, 0, 0, 0, time.UTC)
-		date := last.AddDate(0, 0, min(day-last.Day(), 0))
-		t = Timestamp(date.UnixMilli()) + Timestamp(t.Time())
-	}
-
-	return (t + Timestamp(i.Days)*DayMillis + Timestamp(i.Micros/1000)).Checked()
-}
-
-// Sub returns the days and the time from an earlier timestamp.
-func (t Timestamp) Sub(earlier Timestamp) (Interval, error) {
-	if math.Abs(float64(t)-float64(earlier)) > math.MaxInt64/1000 {
-		return Interval{}, errIntervalRange
-	}
-
-	millis := int64(t - earlier)
-	return IntervalOf(0, millis/DayMillis, millis%DayMillis*1000)
-}
-
-// Checked returns the timestamp, or an error if its year is not from 1 to 9999.
-func (t Timestamp) Checked() (Timestamp, error) {
-	if t < Timestamp(firstTimestamp/1000) || t > Timestamp(lastTimestamp/1000) {
-		return 0, errTimeRange
-	}
-
-	return t, nil
 }

@@ -150,7 +150,7 @@ func (s JSONStyle) appendTime(dst []byte, v any, t *Type) []byte {
 		return jsontree.AppendString(dst, isoText(v, t))
 	case s == TimesAsText || v == Infinity || v == NegativeInfinity:
 		return appendQuoted(dst, v, t)
-	case rest == 0:
+	case rest == 0 || !t.Micro:
 		return strconv.AppendInt(dst, millis, 10)
 	default:
 		return append(dst, Decimal{Unscaled: big.NewInt(1000*millis + rest), Scale: 3}.String()...)

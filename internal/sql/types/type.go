@@ -189,7 +189,7 @@ func (t Type) IsExtended() bool {
 // IsUnconstrained reports whether the type is the NUMERIC without a precision.
 func (t Type) IsUnconstrained() bool { return t.Kind == KindDecimal && t.Precision == 0 }
 
-// CheckStorable returns an error if only the results of queries can have the type, and the columns of a topic cannot.
+// CheckStorable returns an error if the columns of a topic cannot have the type in ksqlDB's dialect.
 func (t Type) CheckStorable() error {
 	switch {
 	case t.Has(KindInterval):

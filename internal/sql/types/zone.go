@@ -159,6 +159,9 @@ func (t Type) In(zone *Zone) Type {
 // utc is the zone of values that show a wall clock already.
 var utc = &Zone{Name: "UTC", location: time.UTC}
 
+// UTC returns that zone.
+func UTC() *Zone { return utc }
+
 // Zone returns the zone that In has given to an instant. For all other types, it is UTC.
 func (t Type) Zone() *Zone { return t.zone }
 

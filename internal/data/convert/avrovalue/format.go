@@ -4,6 +4,7 @@ package avrovalue
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"strings"
 
 	"github.com/klamm/klamm/connect"
@@ -140,7 +141,10 @@ func avroPrimitive(t connect.Type) string {
 
 // attributes writes the members that follow the type, in the order of Confluent's converter.
 func (p *avroPrinter) attributes(s *connect.Schema) error {
-	logical := ""
+	logical := s.Parameters[LogicalTypeParameter]
+	parameters := maps.Clone(s.Parameters)
+	delete(parameters, LogicalTypeParameter)
+
 	if values.IsLogical(s) {
 		logical = map[string]string{
 			connect.DecimalName: "decimal", connect.DateName: "date", connect.TimeName: "time-millis", connect.TimestampName: "timestamp-millis",
@@ -158,7 +162,7 @@ func (p *avroPrinter) attributes(s *connect.Schema) error {
 		if s.Version != 0 {
 			p.out = fmt.Appendf(p.out, `,"connect.version":%d`, s.Version)
 		}
-		p.out = mapping.AppendParameters(p.out, "connect.parameters", s.Parameters)
+		p.out = mapping.AppendParameters(p.out, "connect.parameters", parameters)
 		if err := p.defaultMember("connect.default", s); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/klamm/klamm/internal/sql/function"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -61,6 +62,8 @@ func (s *snapshot) sessionFunctions() (list definitions) {
 	list.addConstant("PG_MY_TEMP_SCHEMA", "-> BIGINT", int64(0))
 	list.addConstant("PG_IS_OTHER_TEMP_SCHEMA", "oid BIGINT -> BOOLEAN", false)
 
+	list.addConstant("PG_ADVISORY_UNLOCK_ALL", "-> STRING", "") // a session can hold no such lock
+	list.add("SET_CONFIG", "name STRING, value STRING, is_local BOOLEAN -> STRING", s.assignments.setConfig).TakesNull = true
 	list.add("CURRENT_SETTING", "name STRING, missing_ok BOOLEAN? -> STRING", func(args []any) (any, error) {
 		name := args[0].(string)
 		if value, ok := s.Parameters[strings.ToLower(name)]; ok {
@@ -69,7 +72,8 @@ func (s *snapshot) sessionFunctions() (list definitions) {
 		if len(args) > 1 && args[1] == true {
 			return nil, nil
 		}
-		return nil, fmt.Errorf("there is no parameter %q; pg_settings lists them", syntax.Shorten(name))
+		return nil, sqlstate.UndefinedObject.Errorf("there is no parameter %q; pg_settings lists them",
+			syntax.Shorten(name))
 	})
 
 	return list

@@ -58,6 +58,8 @@ type snapshot struct {
 
 	// library has the functions of the engine and of the catalog.
 	library *function.Library
+
+	assignments assignments
 }
 
 func newSnapshot(ctx context.Context, client Client) *snapshot {

@@ -22,10 +22,24 @@ func (c *conn) prepareCatalogQuery(ctx context.Context, text syntax.Text, tokens
 		if err != nil {
 			return nil, err
 		}
-		return &result{columns: q.Columns, warnings: q.Warnings, faults: q.Faults, produce: q.Run}, nil
+
+		finish := func() error { return c.setAll(q.TakeAssignments()) }
+		return &result{columns: q.Columns, warnings: q.Warnings, faults: q.Faults, produce: q.Run, finish: finish}, nil
 	}
 
 	return &statement{params: parsed.Params, open: open}, nil
+}
+
+// setAll carries out the calls of set_config.
+func (c *conn) setAll(assignments []pgcatalog.Assignment) error {
+	for _, a := range assignments {
+		c.noteScope(a.Name, a.IsLocal)
+		if err := c.set(a.Name, a.Value); err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 func (c *conn) catalogClient() pgcatalog.Client {

@@ -2,6 +2,7 @@ package pgwire
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -36,6 +37,7 @@ var scalarTypes = map[types.Kind]pgType{
 	types.KindTime:      {pgtype.TimeOID, pgtype.TimeArrayOID, 8, -1},
 	types.KindTimestamp: {pgtype.TimestamptzOID, pgtype.TimestamptzArrayOID, 8, -1},
 	types.KindInterval:  {pgtype.IntervalOID, pgtype.IntervalArrayOID, 16, -1},
+	types.KindUUID:      {pgtype.UUIDOID, pgtype.UUIDArrayOID, 16, -1},
 	types.KindJSON:      {pgtype.JSONBOID, pgtype.JSONBArrayOID, -1, -1},
 }
 
@@ -45,7 +47,7 @@ var relatives = map[uint32]uint32{
 	pgtype.Float4OID: pgtype.Float8OID, pgtype.Float4ArrayOID: pgtype.Float8ArrayOID,
 	pgtype.TimestampOID: pgtype.TimestamptzOID, pgtype.TimestampArrayOID: pgtype.TimestamptzArrayOID,
 	pgtype.VarcharOID: pgtype.TextOID, pgtype.VarcharArrayOID: pgtype.TextArrayOID,
-	pgtype.BPCharOID: pgtype.TextOID, pgtype.NameOID: pgtype.TextOID, pgtype.UUIDOID: pgtype.TextOID,
+	pgtype.BPCharOID: pgtype.TextOID, pgtype.NameOID: pgtype.TextOID,
 	pgtype.JSONOID: pgtype.JSONBOID,
 	pgtype.OIDOID:  pgtype.Int8OID, pgtype.OIDArrayOID: pgtype.Int8ArrayOID,
 }
@@ -71,11 +73,12 @@ func postgresType(t types.Type) pgType {
 
 // typeOf returns the type for a parameter of an OID, or the zero Type. The digits of a DECIMAL depend on its value.
 func typeOf(oid uint32) types.Type {
+	isLocal := oid == pgtype.TimestampOID || oid == pgtype.TimestampArrayOID
 	if relative, ok := relatives[oid]; ok {
 		oid = relative
 	}
 	for kind, known := range scalarTypes {
-		t := types.Of(kind)
+		t := types.Type{Kind: kind, Local: isLocal}.WithMicros()
 		if kind == types.KindDecimal {
 			t = types.DecimalOf(1, 0)
 		}
@@ -111,7 +114,11 @@ func (f formats) check(values int) error {
 }
 
 // codec converts values from and to the formats of the protocol. It is not safe for concurrent use.
-type codec struct{ m *pgtype.Map }
+type codec struct {
+	m *pgtype.Map
+	// zone is the session's time zone, or nil in ksqlDB's dialect.
+	zone *types.Zone
+}
 
 // encodeRow returns the values of a row. It reuses the ones of the row before, which may be nil.
 func (c codec) encodeRow(values [][]byte, row types.Row, columns []types.Field, formats formats) (_ [][]byte, err error) {
@@ -130,7 +137,7 @@ func (c codec) encodeRow(values [][]byte, row types.Row, columns []types.Field, 
 		case oid == pgtype.JSONOID: // the same in both formats
 			values[i] = types.TimesAsText.Append(buffer[:0], row[i], t)
 		default:
-			values[i], err = c.m.Encode(oid, formats.of(i), toPostgres(row[i], t, formats.of(i)), buffer[:0])
+			values[i], err = c.m.Encode(oid, formats.of(i), c.toPostgres(row[i], t, formats.of(i)), buffer[:0])
 			if err != nil {
 				return nil, fmt.Errorf("encode the column %s: %w", columns[i].Name, err)
 			}
@@ -148,10 +155,14 @@ func oidOf(t *types.Type) uint32 {
 }
 
 // toPostgres returns a value that pgtype can encode. It takes a string for the text of any type.
-func toPostgres(v any, t *types.Type, format int16) any {
+func (c codec) toPostgres(v any, t *types.Type, format int16) any {
 	isText := format == pgtype.TextFormatCode
 	switch v := v.(type) {
 	case string:
+		var id pgtype.UUID
+		if t.Kind == types.KindUUID && !isText && id.Scan(v) == nil {
+			return id
+		}
 		return strings.ToValidUTF8(v, "\uFFFD")
 	case []byte:
 		if v == nil {
@@ -164,16 +175,16 @@ func toPostgres(v any, t *types.Type, format int16) any {
 		return pgtype.Numeric{Int: v.Unscaled, Exp: int32(-v.Scale), Valid: true}
 	case types.Date:
 		return pgtype.Date{Time: types.GoTime(v), Valid: true}
-	case types.Time:
+	case types.Time, types.MicroTime:
 		if isText {
 			return types.StandardText(v, t)
 		}
-		return pgtype.Time{Microseconds: int64(v) * 1000, Valid: true}
-	case types.Timestamp:
+		return pgtype.Time{Microseconds: types.GoTime(v).UnixMicro(), Valid: true}
+	case types.Timestamp, types.MicroTimestamp:
 		if isText { // pgtype writes Z for the zone, which not all clients read
-			return types.StandardText(v, t)
+			return types.StandardText(v, new(t.In(c.zone)))
 		}
-		return types.GoTime(v)
+		return binaryTimestamp(v, t)
 	case types.Interval:
 		if isText {
 			return v.String()
@@ -186,11 +197,26 @@ func toPostgres(v any, t *types.Type, format int16) any {
 
 		elements := make([]any, len(v))
 		for i := range v {
-			elements[i] = toPostgres(v[i], t.Elem, format)
+			elements[i] = c.toPostgres(v[i], t.Elem, format)
 		}
 		return elements
 	}
 	return v
+}
+
+func binaryTimestamp(v any, t *types.Type) any {
+	modifier := pgtype.Finite
+	switch v {
+	case types.Infinity:
+		modifier = pgtype.Infinity
+	case types.NegativeInfinity:
+		modifier = pgtype.NegativeInfinity
+	}
+
+	if t.Local {
+		return pgtype.Timestamp{Time: types.GoTime(v), InfinityModifier: modifier, Valid: true}
+	}
+	return pgtype.Timestamptz{Time: types.GoTime(v), InfinityModifier: modifier, Valid: true}
 }
 
 // decode reads a parameter. data is nil for NULL.
@@ -207,8 +233,8 @@ func (c codec) decode(oid uint32, format int16, data []byte) (p check.Param, err
 		}
 		p.Value, err = types.StandardCast(types.Of(types.KindString), p.Type)(string(data))
 		return p, err
-	case format == pgtype.TextFormatCode && p.Type.IsTemporal():
-		if p.Value, err = parseTemporal(string(data), p.Type.Kind); err == nil {
+	case format == pgtype.TextFormatCode && (p.Type.Contains(types.Type.IsTemporal) || p.Type.Has(types.KindUUID)):
+		if p.Value, err = c.parse(string(data), p.Type); err == nil {
 			return p, nil
 		}
 	}
@@ -233,19 +259,15 @@ func (c codec) decode(oid uint32, format int16, data []byte) (p check.Param, err
 	return p, err
 }
 
-// parseTemporal reads the text of a date or a time. pgJDBC adds its zone to all of them.
-func parseTemporal(text string, kind types.Kind) (any, error) {
-	switch kind {
-	case types.KindDate:
-		day, _, _ := strings.Cut(text, " ")
-		return types.ParseDate(day)
-	case types.KindTime:
-		if zone := strings.IndexAny(text, "+-"); zone > 0 {
-			text = text[:zone]
-		}
-		return types.ParseTime(text)
+// parse reads the text of times or UUIDs. pgJDBC adds its zone to all times, and ksqlDB's dialect has only instants.
+func (c codec) parse(text string, t types.Type) (any, error) {
+	t.Local = t.Local && c.zone != nil
+
+	cast := types.Cast
+	if t.IsNested() {
+		cast = types.StandardCast
 	}
-	return types.ParseTimestamp(text)
+	return cast(types.Of(types.KindString), t.In(cmp.Or(c.zone, types.UTC())))(text)
 }
 
 // fromPostgres converts what pgtype has decoded. It widens a DECIMAL type to hold the value.
@@ -264,14 +286,21 @@ func fromPostgres(v any, t *types.Type) (any, error) {
 	case pgtype.Interval:
 		return types.Interval{Months: v.Months, Days: v.Days, Micros: v.Microseconds}, nil
 	case pgtype.Time:
-		if v.Microseconds >= 0 && v.Microseconds < types.DayMillis*1000 {
-			return types.Time(v.Microseconds / 1000), nil
+		if v.Microseconds >= 0 && v.Microseconds <= types.DayMicros {
+			return types.MicroTime(v.Microseconds), nil
 		}
 	case time.Time:
 		if t.Kind == types.KindDate {
 			return types.Timestamp(v.UnixMilli()).Date(), nil
 		}
-		return types.Timestamp(v.UnixMilli()), nil
+		if _, err := types.Micros(types.Timestamp(v.UnixMilli())); err == nil {
+			return types.MicroTimestamp(v.UnixMicro()), nil
+		}
+	case pgtype.InfinityModifier:
+		if v == pgtype.Infinity {
+			return types.Infinity.As(t)
+		}
+		return types.NegativeInfinity.As(t)
 	case pgtype.Numeric:
 		if v.NaN || v.InfinityModifier != pgtype.Finite {
 			break

@@ -37,6 +37,8 @@ func (c *conn) prepareCommand(ctx context.Context, text syntax.Text, tokens []sy
 			}
 			return "CLOSE CURSOR", nil
 		}), nil
+	case "UNLISTEN": // nothing listens
+		return command(func() (string, error) { return verb, nil }), nil
 	case "DEALLOCATE", "DISCARD":
 		return command(func() (string, error) { return c.discard(verb, last), nil }), nil
 	}

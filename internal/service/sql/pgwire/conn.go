@@ -40,9 +40,11 @@ type conn struct {
 	ctx     context.Context // ends with the login and with the client, and has the session's account
 	session *engine.Session
 	codec   codec
-	secret  [4]byte
-	cancel  atomic.Pointer[context.CancelCauseFunc] // of the current message
-	memory  budget.Reservation                      // covers sessionSize
+	// startupZone is the time zone that the client has connected with, or empty.
+	startupZone string
+	secret      [4]byte
+	cancel      atomic.Pointer[context.CancelCauseFunc] // of the current message
+	memory      budget.Reservation                      // covers sessionSize
 
 	user, database string
 	dialect        string // what the startup message has chosen, if anything
@@ -61,7 +63,7 @@ func newConn(ctx context.Context, w *wire, session *engine.Session, startup map[
 		wire:       w,
 		ctx:        ctx,
 		session:    session,
-		codec:      codec{pgtype.NewMap()},
+		codec:      codec{m: pgtype.NewMap()},
 		memory:     budget.NewReservation(budget.FromContext(ctx)),
 		user:       startup["user"],
 		database:   cmp.Or(startup["database"], startup["user"]),
@@ -184,6 +186,7 @@ func (c *conn) ready() {
 		status = 'I'
 		c.endTransaction(false)
 	}
+	c.reportZone()
 	c.send(&pgproto3.ReadyForQuery{TxStatus: status})
 	c.flush()
 }

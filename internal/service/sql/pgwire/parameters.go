@@ -3,6 +3,7 @@ package pgwire
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -43,11 +44,11 @@ var reportedParameters = []string{
 func defaultParameters(user, application string) map[string]string {
 	return map[string]string{
 		"server_version": serverVersion, "server_version_num": "150000", "server_encoding": "UTF8", "client_encoding": "UTF8",
-		"datestyle": "ISO, MDY", "intervalstyle": "postgres", "timezone": "UTC", "integer_datetimes": "on", "standard_conforming_strings": "on",
+		"datestyle": "ISO, MDY", "intervalstyle": "postgres", timeZone: "UTC", "integer_datetimes": "on", "standard_conforming_strings": "on",
 		"application_name": application, "session_authorization": user, "is_superuser": "off", "search_path": schemaName,
 		"transaction_isolation": "read committed", readOnly: "off", defaultReadOnly: "off", statementTimeout: "0",
 		"extra_float_digits": "3", "max_identifier_length": "249", "max_index_keys": "32",
-		"default_transaction_isolation": "read committed",
+		"default_transaction_isolation": "read committed", "jit": "off",
 	}
 }
 
@@ -87,11 +88,14 @@ func (c *conn) prepareSet(tokens []syntax.Token) *statement {
 	name, value := parameterName(rest), ""
 	if at := slices.IndexFunc(rest, func(t syntax.Token) bool { return t.Word == "=" || t.Word == "TO" || t.Word == "ZONE" }); at > 0 {
 		if name = parameterName(rest[:at]); rest[at].Word == "ZONE" {
-			name = "timezone"
+			name = timeZone
 		}
 
 		var joined strings.Builder
 		for _, t := range rest[at+1:] {
+			if t.Word == "HOUR" && name == timeZone { // as in INTERVAL '-08:00' HOUR TO MINUTE
+				break
+			}
 			if t.Word != "DEFAULT" {
 				joined.WriteString(t.Text)
 			}
@@ -135,7 +139,7 @@ func (c *conn) noteScope(name string, isLocal bool) {
 	switch {
 	case !isLocal:
 		delete(t.restore, name)
-	case !noted && (name == statementTimeout || name == defaultReadOnly):
+	case !noted && (name == statementTimeout || name == defaultReadOnly || name == timeZone):
 		if t.restore == nil {
 			t.restore = map[string]string{}
 		}
@@ -168,7 +172,14 @@ func (c *conn) setStartupParameters(startup map[string]string) error {
 	if c.dialect == "" && startup["database"] == settings.Standard {
 		c.dialect = settings.Standard
 	}
-	return c.resetDialect()
+	if err := c.resetDialect(); err != nil {
+		return err
+	}
+
+	c.startupZone = cmp.Or(given[settings.TimeZone], given[timeZone])
+	err := c.setZone("")
+	c.followZone()
+	return err
 }
 
 // resetDialect returns to the dialect that the client has connected with.
@@ -190,6 +201,12 @@ var startupOption = lazyRegexp(`(?:^|\s)(?:-c\s*|--)([\w.-]+)=((?:\\.|\S)*)`)
 // set sets a parameter, or resets it if the value is empty. Names with a dot are the settings of the engine.
 func (c *conn) set(name, value string) error {
 	switch {
+	case name == timeZone:
+		defer c.reportZone()
+		if c.codec.zone == nil && value != "" && !strings.EqualFold(value, "UTC") {
+			c.notice("WARNING", "setting timezone has no effect in ksqlDB's dialect; connect to the database standard")
+		}
+		return c.setZone(value)
 	case name == applicationName && len(value) > maxApplicationNameBytes:
 		return sqlstate.ProgramLimitExceeded.Errorf("the limit for %s is %d bytes; choose a shorter one", name, maxApplicationNameBytes)
 	case name == applicationName:
@@ -206,6 +223,7 @@ func (c *conn) set(name, value string) error {
 	case name == readOnly || name == defaultReadOnly:
 		return c.setReadOnly(name, cmp.Or(value, c.parameters[defaultReadOnly]))
 	case name == settings.Dialect && value == "":
+		defer c.reportZone()
 		return c.resetDialect()
 	case strings.Contains(name, "."):
 		set := &syntax.Set{Verb: "SET", Name: syntax.Name{Spelling: name}, Value: value}
@@ -269,12 +287,14 @@ func parseTimeout(value string) (time.Duration, error) {
 }
 
 func (c *conn) resetAll() {
-	name := c.parameters[applicationName]
+	name, zone := c.parameters[applicationName], c.parameters[timeZone]
 	c.parameters = maps.Clone(c.initial)
 	c.parameters[applicationName] = name
+	c.parameters[timeZone] = zone
 
 	clear(c.transaction.restore)
 	clear(c.session.Overrides)
 	clear(c.session.Variables)
-	_ = c.resetDialect() // it has succeeded at the start
+	_ = errors.Join(c.resetDialect(), c.setZone("")) // they have succeeded at the start
+	c.reportZone()
 }

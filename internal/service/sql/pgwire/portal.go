@@ -36,6 +36,8 @@ type result struct {
 	produce  func(ctx context.Context, each func(types.Row) error) error
 	// faults, which may be nil, says what has gone wrong with single records so far.
 	faults func() string
+	// finish, which may be nil, runs in the connection's goroutine after the last row.
+	finish func() error
 }
 
 // textResult returns a result whose columns are all text, whatever the values are.
@@ -300,6 +302,9 @@ func (c *conn) sendRows(
 		c.send(message)
 		return c.failure
 	})
+	if ended && err == nil && from.finish != nil {
+		err = from.finish()
+	}
 	if from.faults != nil {
 		if faults := from.faults(); faults != from.reported {
 			from.reported = faults

@@ -254,6 +254,8 @@ func (c *conn) change(ctx context.Context, parsed *engine.Statement, params []ch
 		return "", err
 	}
 
+	c.reportZone()
+
 	status, ok := outcome.(*engine.Status)
 	if !ok {
 		c.transaction.changed = c.transaction.changed || strings.HasSuffix(tag, "CONNECTOR")

@@ -78,6 +78,9 @@ func (t *transaction) noteChange(statement syntax.Statement, status *session.Sta
 // endTransaction ends the transaction. With chain, another with the same access mode follows.
 func (c *conn) endTransaction(chain bool) {
 	ended := c.transaction
+	if zone, isLocal := ended.restore[timeZone]; isLocal {
+		_ = c.set(timeZone, zone) // it was valid
+	}
 	maps.Copy(c.parameters, ended.restore)
 	c.closePortals(false)
 
