@@ -128,10 +128,17 @@ func hasType(v any, t types.Type) bool {
 		return t.Kind == types.KindDecimal && v.Scale == t.Scale || t.IsUnconstrained() && v.Scale == v.Trimmed().Scale
 	case types.Interval:
 		return t.Kind == types.KindInterval
+	case types.MicroTime:
+		return t.Kind == types.KindTime && t.Micro
+	case types.MicroTimestamp:
+		return t.Kind == types.KindTimestamp && t.Micro
 	case string:
+		if id, err := types.ParseUUID(v); t.Kind == types.KindUUID {
+			return err == nil && id == v
+		}
 		return t.Kind == types.KindString || t.Kind == types.KindJSON && json.Valid([]byte(v))
 	}
-	return t.Kind == map[string]types.Kind{
+	return !t.Micro && t.Kind == map[string]types.Kind{
 		"bool": types.KindBoolean, "int32": types.KindInt, "int64": types.KindBigInt, "float64": types.KindDouble, "string": types.KindString,
 		"[]uint8": types.KindBytes, "types.Date": types.KindDate, "types.Time": types.KindTime, "types.Timestamp": types.KindTimestamp,
 	}[fmt.Sprintf("%T", v)]
@@ -145,7 +152,7 @@ func TestNoArgumentsBreakAFunction(t *testing.T) {
 		"DECIMAL": {"-9.5"}, "BOOLEAN": {"TRUE"}, "BYTES": {"TO_BYTES('a', 'utf8')"}, "ARRAY": {"ARRAY[1, NULL]", "SLICE(ARRAY['a'], 1, 0)"},
 		"MAP": {"MAP('a' := 1, NULL := NULL)"}, "DATE": {"DATE '1969-01-01'"}, "TIME": {"TIME '00:00'"}, "TIMESTAMP": {"TIMESTAMP '1969-01-01'"},
 		"UNIT": {"DAYS"}, "": {"1", "1.5", "'a'", "ARRAY[1]"},
-		"NUMERIC": {"0", "1.0 / 3"}, "JSON": {`'[{"a": 1}]'`}, "DATETIME": {"DATE '0001-01-01'"},
+		"NUMERIC": {"0", "1.0 / 3"}, "JSON": {`'[{"a": 1}]'`}, "DATETIME": {"DATE '0001-01-01'", "TIMESTAMPTZ 'infinity'"},
 		"INTERVAL": {"INTERVAL '-2147483648 months'", "INTERVAL '0'"},
 	}
 	var try func(name string, args []string, params []function.Param)

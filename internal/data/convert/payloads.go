@@ -2,6 +2,7 @@ package convert
 
 import (
 	"errors"
+	"time"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connectjson"
@@ -42,6 +43,9 @@ func NewPayloads(s schema.Schema) (*Payloads, error) {
 	}
 
 	c, err := f.compile(s)
+	if messages, ok := c.(*protobufCodec); ok {
+		messages.precision = time.Microsecond // Connect's own times have milliseconds
+	}
 	return &Payloads{c}, err
 }
 

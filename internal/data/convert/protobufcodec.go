@@ -26,10 +26,16 @@ type protobufCodec struct {
 	protobufFormat
 	registered *protobuf.Schema
 	messages   map[protoreflect.MessageDescriptor]*protoMessage // nil while a message is being mapped
+	precision  time.Duration                                    // of times
 }
 
 func (f protobufFormat) compile(s schema.Schema) (codec, error) {
-	return &protobufCodec{f, s.(*protobuf.Schema), map[protoreflect.MessageDescriptor]*protoMessage{}}, nil
+	return &protobufCodec{
+		protobufFormat: f,
+		registered:     s.(*protobuf.Schema),
+		messages:       map[protoreflect.MessageDescriptor]*protoMessage{},
+		precision:      time.Millisecond,
+	}, nil
 }
 
 // Append implements codec.
@@ -109,7 +115,7 @@ func (c *protobufCodec) element(f protoreflect.FieldDescriptor, v any) (protoref
 	case f.Message() != nil:
 		m := dynamicpb.NewMessage(f.Message())
 		if t == "" {
-			return protoreflect.ValueOfMessage(m), fillLogical(m, v)
+			return protoreflect.ValueOfMessage(m), c.fillLogical(m, v)
 		}
 		return protoreflect.ValueOfMessage(m), c.fill(m, v)
 	case f.Enum() != nil && t == connect.TypeString:
@@ -132,11 +138,11 @@ func (c *protobufCodec) element(f protoreflect.FieldDescriptor, v any) (protoref
 }
 
 // fillLogical sets the fields of a message that stands for a logical type.
-func fillLogical(m protoreflect.Message, v any) error {
+func (c *protobufCodec) fillLogical(m protoreflect.Message, v any) error {
 	var parts []any
 	t, isTime := v.(time.Time)
 	d, isDecimal := v.(connect.Decimal)
-	t = t.UTC().Truncate(time.Millisecond)
+	t = t.UTC().Truncate(c.precision)
 	switch name := logicalMessage(m.Descriptor()); {
 	case isDecimal && name == protoDecimal:
 		parts = []any{schema.TwosComplement(d.Unscaled, 0), uint32(len(strings.TrimPrefix(d.Unscaled.String(), "-"))), int32(d.Scale)}
@@ -225,7 +231,7 @@ func (c *protobufCodec) readElement(s *connect.Schema, f protoreflect.FieldDescr
 	switch v := v.Interface().(type) {
 	case protoreflect.Message:
 		if values.IsLogical(s) {
-			return readLogical(s, v)
+			return c.readLogical(s, v)
 		}
 		return c.readMessage(s, v)
 	case protoreflect.EnumNumber:
@@ -249,16 +255,16 @@ func (c *protobufCodec) readElement(s *connect.Schema, f protoreflect.FieldDescr
 	}
 }
 
-func readLogical(s *connect.Schema, m protoreflect.Message) (any, error) {
+func (c *protobufCodec) readLogical(s *connect.Schema, m protoreflect.Message) (any, error) {
 	field := func(i int) protoreflect.Value { return m.Get(m.Descriptor().Fields().Get(i)) }
 	number := func(i int) int { return int(field(i).Int()) }
 	switch s.Name {
 	case connect.DateName:
 		return time.Date(number(0), time.Month(number(1)), number(2), 0, 0, 0, 0, time.UTC), nil
 	case connect.TimeName:
-		return time.Date(1970, 1, 1, number(0), number(1), number(2), number(3), time.UTC).Truncate(time.Millisecond), nil
+		return time.Date(1970, 1, 1, number(0), number(1), number(2), number(3), time.UTC).Truncate(c.precision), nil
 	case connect.TimestampName:
-		return time.Unix(field(0).Int(), field(1).Int()).UTC().Truncate(time.Millisecond), nil
+		return time.Unix(field(0).Int(), field(1).Int()).UTC().Truncate(c.precision), nil
 	}
 	scale, err := values.Scale(s)
 	if err != nil {

@@ -3,6 +3,7 @@ package check
 import (
 	"slices"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -25,7 +26,8 @@ func (c *Checker) arithmetic(e *Expr) error {
 
 	common, ok := types.Common(a, b)
 	if !ok || !common.IsNumber() || !e.Standard && !(a.IsNumber() && b.IsNumber()) {
-		return e.Errorf("%s needs numbers, and %s has the types %s and %s; add a CAST", e.Op, e, a, b)
+		return e.Failf(sqlstate.UndefinedFunction,
+			"%s needs numbers, and %s has the types %s and %s; add a CAST", e.Op, e, a, b)
 	}
 
 	if common.Kind != types.KindDecimal || !a.IsNumber() || !b.IsNumber() {
@@ -77,7 +79,8 @@ func (c *Checker) negate(e *Expr) error {
 	e.Type = e.Args[0].Type
 	e.Standard = c.Standard || e.Type.Kind == types.KindInterval
 	if !e.Type.IsNumber() && e.Type.Kind != types.KindInterval {
-		return e.Errorf("- needs a number, and %s is of type %s; add a CAST", e.Args[0], e.Type)
+		return e.Failf(sqlstate.UndefinedFunction,
+			"- needs a number, and %s is of type %s; add a CAST", e.Args[0], e.Type)
 	}
 
 	return nil
@@ -103,8 +106,9 @@ func (c *Checker) timeArithmetic(e *Expr) error {
 	a, b := e.Args[0].Type, e.Args[1].Type
 	left, right, result := timeSignature(e.Op, a, b)
 	if result.Kind == "" {
-		return e.Errorf("%s does not work on the types %s and %s of %s; add or subtract an interval, as in "+
-			"t - INTERVAL '1 hour'", e.Op, a, b, e)
+		return e.Failf(sqlstate.UndefinedFunction,
+			"%s does not work on the types %s and %s of %s; add or subtract an interval, as in "+
+				"t - INTERVAL '1 hour'", e.Op, a, b, e)
 	}
 
 	e.Args[0], e.Args[1] = c.cast(e.Args[0], left), c.cast(e.Args[1], right)

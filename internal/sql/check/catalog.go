@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -29,7 +30,8 @@ func (c *Checker) objectCast(value *Expr, e *syntax.Cast) (*Expr, error) {
 			return nil, err
 		}
 		if !out.Type.Equal(e.Type) {
-			return nil, e.Pos.Errorf("%s of type %s cannot be cast to %s; add or remove []", value, value.Type, object)
+			return nil, e.Pos.Failf(sqlstate.CannotCoerce,
+				"%s of type %s cannot be cast to %s; add or remove []", value, value.Type, object)
 		}
 
 		out.Type = e.Type

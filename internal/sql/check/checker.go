@@ -6,6 +6,7 @@ import (
 
 	"github.com/klamm/klamm/internal/sql/function"
 	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -56,10 +57,12 @@ func (c *Checker) Scalar(e syntax.Expr, scope Scope, clause string) (*Expr, erro
 		return nil, err
 	}
 	if call := checked.Find(OpAggregate); call != nil {
-		return nil, call.Errorf("%s cannot use the aggregate function %s; aggregates belong in SELECT and HAVING", clause, call.Name)
+		return nil, call.Failf(sqlstate.GroupingError,
+			"%s cannot use the aggregate function %s; aggregates belong in SELECT and HAVING", clause, call.Name)
 	}
 	if call := checked.Find(OpExplode); call != nil {
-		return nil, call.Errorf("%s cannot use the table function %s; table functions belong in SELECT", clause, call.Name)
+		return nil, call.Failf(sqlstate.FeatureNotSupported,
+			"%s cannot use the table function %s; table functions belong in SELECT", clause, call.Name)
 	}
 	return checked, refuseWindows(checked, clause)
 }
@@ -68,7 +71,8 @@ func (c *Checker) Scalar(e syntax.Expr, scope Scope, clause string) (*Expr, erro
 func (c *Checker) Condition(e *Expr, clause string) (*Expr, error) {
 	e, err := c.typeParam(e, types.Of(types.KindBoolean))
 	if err == nil && e.Type.Kind != types.KindBoolean && e.Type.Kind != types.KindNull {
-		return nil, e.Errorf("%s needs a condition, and %s is of type %s; compare it with something", clause, e, e.Type)
+		return nil, e.Failf(sqlstate.DatatypeMismatch,
+			"%s needs a condition, and %s is of type %s; compare it with something", clause, e, e.Type)
 	}
 	return e, err
 }
@@ -130,7 +134,8 @@ func constant(v any, t types.Type) *Expr {
 
 func (c *Checker) param(e *syntax.Param) (*Expr, error) {
 	if e.Number > len(c.Params) {
-		return nil, e.Pos.Errorf("the parameter %s has no value; parameters work over the Postgres protocol", e.Text)
+		return nil, e.Pos.Failf(sqlstate.UndefinedParameter,
+			"the parameter %s has no value; parameters work over the Postgres protocol", e.Text)
 	}
 	p := c.Params[e.Number-1]
 	out := constant(p.Value, p.Type)
@@ -160,8 +165,9 @@ func (c *Checker) column(e *syntax.Column) (*Expr, error) {
 			return c.apply(e.Name.Value, e.Node)
 		}
 		if e.Qualifier.Value == "" && !c.scope.Has(e) && c.scope.Has(&syntax.Column{Qualifier: e.Name}) {
-			return nil, e.Pos.Errorf("%s is a source, and a whole row as a value is not supported; name a column, as in "+
-				"%[1]s.name, or build a STRUCT", syntax.Shorten(e.Text))
+			return nil, e.Pos.Failf(sqlstate.FeatureNotSupported,
+				"%s is a source, and a whole row as a value is not supported; name a column, as in "+
+					"%[1]s.name, or build a STRUCT", syntax.Shorten(e.Text))
 		}
 	}
 	return out, err
@@ -192,7 +198,7 @@ func (c *Checker) explicitCast(e *syntax.Cast) (*Expr, error) {
 	}
 	if types.Cast(value.Type, e.Type) == nil {
 		advice := "the reference of functions has other conversions, such as FROM_UNIXTIME and FROM_BYTES"
-		return nil, e.Pos.Errorf("%s cannot be cast to %s; %s", value.Type, e.Type, advice)
+		return nil, e.Pos.Failf(sqlstate.CannotCoerce, "%s cannot be cast to %s; %s", value.Type, e.Type, advice)
 	}
 	return new(*c.cast(value, e.Type)), nil
 }
@@ -208,7 +214,8 @@ func (c *Checker) field(e *syntax.Field) (*Expr, error) {
 		return nil, err
 	}
 	if s.Type.Kind != types.KindStruct {
-		return nil, e.Pos.Errorf("-> needs a STRUCT, and %s is of type %s; use [] for a map, and EXTRACTJSONFIELD for JSON text", s, s.Type)
+		return nil, e.Pos.Failf(sqlstate.DatatypeMismatch,
+			"-> needs a STRUCT, and %s is of type %s; use [] for a map, and EXTRACTJSONFIELD for JSON text", s, s.Type)
 	}
 	names := make([]string, len(s.Type.Fields))
 	for i, f := range s.Type.Fields {
@@ -217,7 +224,8 @@ func (c *Checker) field(e *syntax.Field) (*Expr, error) {
 	found := e.Name.Find(len(names), func(i int) string { return names[i] })
 	if len(found) == 0 {
 		advice := syntax.Suggest(e.Name.Value, names, "its type is "+syntax.Shorten(s.Type.String()))
-		return nil, e.Name.Pos.Errorf("%s has no field %s; %s", s, syntax.Spell(e.Name.Value), advice)
+		return nil, e.Name.Pos.Failf(sqlstate.UndefinedColumn,
+			"%s has no field %s; %s", s, syntax.Spell(e.Name.Value), advice)
 	}
 	return FieldAt(s, found[0]), nil
 }
@@ -230,7 +238,8 @@ func (c *Checker) structOf(e *syntax.Struct) (*Expr, error) {
 	t, seen := types.StructOf(), map[string]bool{}
 	for i, name := range e.Names {
 		if seen[name.Value] {
-			return nil, name.Pos.Errorf("the struct has two fields named %s; rename one", syntax.Spell(name.Value))
+			return nil, name.Pos.Failf(sqlstate.DuplicateColumn,
+				"the struct has two fields named %s; rename one", syntax.Spell(name.Value))
 		}
 		seen[name.Value] = true
 		t.Fields = append(t.Fields, types.Field{Name: name.Value, Type: values[i].Type})
@@ -282,10 +291,12 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 	f := c.lookup(e.Name.Value)
 	if f == nil {
 		advice := syntax.Suggest(e.Name.Value, c.Functions.Names(), "SHOW FUNCTIONS lists them")
-		return nil, e.Pos.Errorf("the function %s does not exist; %s", syntax.Shorten(e.Name.Value), advice)
+		return nil, e.Pos.Failf(sqlstate.UndefinedFunction,
+			"the function %s does not exist; %s", syntax.Shorten(e.Name.Value), advice)
 	}
 	if e.Distinct && (f.Kind != function.KindAggregate || len(e.Args) == 0) {
-		return nil, e.Pos.Errorf("DISTINCT needs an aggregate function with an argument; remove it")
+		return nil, e.Pos.Failf(sqlstate.WrongObjectType,
+			"DISTINCT needs an aggregate function with an argument; remove it")
 	}
 	if f.Warning != "" && !slices.Contains(c.Warnings, f.Warning) {
 		c.Warnings = append(c.Warnings, f.Warning)

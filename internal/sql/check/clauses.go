@@ -3,6 +3,7 @@ package check
 import (
 	"slices"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -27,7 +28,8 @@ func (c *Checker) callWithClauses(e *syntax.Call) (*Expr, error) {
 	case e.Over != nil:
 		return c.window(e)
 	case windowFunctions(e.Name.Value) != nil && !e.WithinGroup:
-		return nil, e.Pos.Errorf("%s is a window function; add OVER (ORDER BY …)", e.Name.Value)
+		return nil, e.Pos.Failf(sqlstate.WrongObjectType,
+			"%s is a window function; add OVER (ORDER BY …)", e.Name.Value)
 	case e.Name.Value == "GROUPING":
 		return c.grouping(e)
 	}
@@ -35,8 +37,9 @@ func (c *Checker) callWithClauses(e *syntax.Call) (*Expr, error) {
 	out, err := c.filteredCall(e)
 	if err == nil && out.Op == OpAggregate && out.Find(OpOuter) != nil && out.Find(OpColumn) == nil {
 		// The standard gives such a call to the outer query, and computing it here would give another result.
-		return nil, e.Pos.Errorf("an aggregate function of only an outer query's columns is not supported in a subquery; "+
-			"compute %s in a derived table first", syntax.Shorten(e.Text))
+		return nil, e.Pos.Failf(sqlstate.FeatureNotSupported,
+			"an aggregate function of only an outer query's columns is not supported in a subquery; "+
+				"compute %s in a derived table first", syntax.Shorten(e.Text))
 	}
 
 	return out, err
@@ -53,7 +56,8 @@ func (c *Checker) filteredCall(e *syntax.Call) (*Expr, error) {
 	case err != nil || e.Filter == nil && e.OrderBy == nil:
 		return out, err
 	case out.Op != OpAggregate:
-		return nil, e.Pos.Errorf("FILTER and ORDER BY need an aggregate function, and %s is none; remove them", e.Name.Value)
+		return nil, e.Pos.Failf(sqlstate.WrongObjectType,
+			"FILTER and ORDER BY need an aggregate function, and %s is none; remove them", e.Name.Value)
 	}
 
 	keys, err := c.sortKeys(e.OrderBy)
@@ -82,8 +86,9 @@ func (c *Checker) filteredCall(e *syntax.Call) (*Expr, error) {
 func (c *Checker) withinGroup(e *syntax.Call) (*Expr, error) {
 	switch name := e.Name.Value; {
 	case name != "PERCENTILE_CONT" && name != "PERCENTILE_DISC" && name != "MODE":
-		return nil, e.Pos.Errorf("WITHIN GROUP is not supported for %s, only for PERCENTILE_CONT, PERCENTILE_DISC and "+
-			"MODE; put ORDER BY after the arguments, or in OVER", syntax.Shorten(name))
+		return nil, e.Pos.Failf(sqlstate.FeatureNotSupported,
+			"WITHIN GROUP is not supported for %s, only for PERCENTILE_CONT, PERCENTILE_DISC and "+
+				"MODE; put ORDER BY after the arguments, or in OVER", syntax.Shorten(name))
 	case len(e.OrderBy) != 1:
 		return nil, e.Pos.Errorf("WITHIN GROUP of %s sorts by one expression; remove the others", name)
 	}
@@ -105,7 +110,8 @@ func (c *Checker) sortKeys(order []syntax.Order) (keys []*Expr, err error) {
 			return nil, err
 		}
 		if e.Type.Has(types.KindMap) {
-			return nil, e.Errorf("maps have no order, so ORDER BY cannot use %s; use one of its values", e)
+			return nil, e.Failf(sqlstate.UndefinedFunction,
+				"maps have no order, so ORDER BY cannot use %s; use one of its values", e)
 		}
 
 		key := &Expr{Op: OpSortKey, Args: []*Expr{e}}
@@ -136,7 +142,7 @@ func (c *Checker) grouping(e *syntax.Call) (*Expr, error) {
 func RequireScalar(e *Expr, clause string) error {
 	for _, op := range []syntax.Operator{OpAggregate, OpExplode} {
 		if call := e.Find(op); call != nil {
-			return call.Errorf("%s cannot use %s; compute it in a subquery", clause, call.Name)
+			return call.Failf(sqlstate.GroupingError, "%s cannot use %s; compute it in a subquery", clause, call.Name)
 		}
 	}
 
@@ -146,11 +152,12 @@ func RequireScalar(e *Expr, clause string) error {
 // refuseWindows returns an error if an expression has a function that only SELECT and ORDER BY can have.
 func refuseWindows(e *Expr, clause string) error {
 	if call := e.Find(OpWindow); call != nil {
-		return call.Errorf("%s cannot use the window function %s; select it in a subquery, and use that column",
+		return call.Failf(sqlstate.WindowingError,
+			"%s cannot use the window function %s; select it in a subquery, and use that column",
 			clause, call.Name)
 	}
 	if call := e.Find(OpGrouping); call != nil {
-		return call.Errorf("%s cannot use GROUPING; it belongs in SELECT and HAVING", clause)
+		return call.Failf(sqlstate.GroupingError, "%s cannot use GROUPING; it belongs in SELECT and HAVING", clause)
 	}
 
 	return nil

@@ -64,7 +64,8 @@ func (c *Checker) Assign(e *Expr, to types.Field) (*Expr, error) {
 		return nil, err
 	}
 	if common, ok := types.Common(to.Type, e.Type); !ok || len(common.Fields) != len(to.Type.Fields) {
-		return nil, e.Errorf("the column %s is of type %s, and %s is of type %s; add a CAST", syntax.Spell(to.Name), to.Type, e, e.Type)
+		return nil, e.Failf(sqlstate.DatatypeMismatch,
+			"the column %s is of type %s, and %s is of type %s; add a CAST", syntax.Spell(to.Name), to.Type, e, e.Type)
 	}
 	return c.conform(e, to.Type), nil
 }
@@ -90,7 +91,8 @@ func (c *Checker) unify(exprs []*Expr, what string) (common types.Type, err erro
 			}
 			wider, ok := types.Common(common, exprs[i].Type)
 			if !ok {
-				return common, e.Errorf("%s need one type, but %s is of type %s instead of %s; add a CAST", what, e, e.Type, common)
+				return common, e.Failf(sqlstate.DatatypeMismatch,
+					"%s need one type, but %s is of type %s instead of %s; add a CAST", what, e, e.Type, common)
 			}
 			common = wider
 		}

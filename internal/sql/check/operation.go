@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"unicode/utf8"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -94,11 +95,13 @@ func (c *Checker) comparison(e *Expr) error {
 			continue
 		}
 		if ordered && !c.hasOrder(x) {
-			return e.Errorf("%s has no order, so %s cannot compare %s; use = or <>", x, e.Op, *a)
+			return e.Failf(sqlstate.UndefinedFunction,
+				"%s has no order, so %s cannot compare %s; use = or <>", x, e.Op, *a)
 		}
 		var ok bool
 		if *a, *b, ok = widenIn(c.zone(), *a, *b); !ok {
-			return e.Errorf("%s of type %s cannot be compared with %s of type %s; add a CAST", *a, x, *b, y)
+			return e.Failf(sqlstate.UndefinedFunction,
+				"%s of type %s cannot be compared with %s of type %s; add a CAST", *a, x, *b, y)
 		}
 	}
 
@@ -139,7 +142,8 @@ func (c *Checker) readAsTime(e *Expr, other types.Type) (*Expr, error) {
 func (c *Checker) like(e *Expr) error {
 	for _, arg := range e.Args {
 		if !arg.Type.IsText() && arg.Type.Kind != types.KindNull {
-			return arg.Errorf("LIKE needs text, and %s is of type %s; add a CAST", arg, arg.Type)
+			return arg.Failf(sqlstate.UndefinedFunction,
+				"LIKE needs text, and %s is of type %s; add a CAST", arg, arg.Type)
 		}
 	}
 	if len(e.Args) == 3 {
@@ -156,14 +160,16 @@ func (c *Checker) index(e *Expr) (err error) {
 	if collection.Kind == types.KindMap {
 		want = *collection.Key
 	} else if collection.Kind != types.KindArray {
-		return e.Errorf("[] needs an ARRAY or a MAP, and %s is of type %s; for a field of a struct, use ->", e.Args[0], collection)
+		return e.Failf(sqlstate.DatatypeMismatch,
+			"[] needs an ARRAY or a MAP, and %s is of type %s; for a field of a struct, use ->", e.Args[0], collection)
 	}
 	index, err := c.typeParam(e.Args[1], want)
 	if err != nil {
 		return err
 	}
 	if common, ok := types.Common(want, index.Type); !ok || !common.Equal(want) {
-		return index.Errorf("the index of %s must be of type %s, and %s is of type %s; add a CAST", e.Args[0], want, index, index.Type)
+		return index.Failf(sqlstate.DatatypeMismatch,
+			"the index of %s must be of type %s, and %s is of type %s; add a CAST", e.Args[0], want, index, index.Type)
 	}
 	e.Args[1], e.Type = c.cast(index, want), *collection.Elem
 	return nil

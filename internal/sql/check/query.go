@@ -3,6 +3,7 @@ package check
 import (
 	"slices"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -174,9 +175,11 @@ func (c *Checker) queryExpr(e syntax.Expr) (*Expr, error) {
 func (c *Checker) subquery(e *syntax.Subquery) (_ *Expr, err error) {
 	switch {
 	case c.Queries == nil:
-		return nil, e.Pos.Errorf("a subquery is not supported here; run it as a statement of its own")
+		return nil, e.Pos.Failf(sqlstate.FeatureNotSupported,
+			"a subquery is not supported here; run it as a statement of its own")
 	case len(c.variables) > 0:
-		return nil, e.Pos.Errorf("a subquery inside a lambda is not supported; compute it in a derived table first")
+		return nil, e.Pos.Failf(sqlstate.FeatureNotSupported,
+			"a subquery inside a lambda is not supported; compute it in a derived table first")
 	}
 
 	out := &Expr{Op: OpSubquery, Name: string(e.Kind), Type: types.Of(types.KindBoolean), Source: e.Node}
@@ -234,7 +237,8 @@ func (c *Checker) quantified(e *syntax.Subquery, out *Expr, columns []types.Type
 		op, isNegated = syntax.Equal, false // a join can look up an equality
 	}
 	if len(columns) > 1 && op != syntax.Equal {
-		return nil, e.Pos.Errorf("comparing a row with %s %s is not supported; use IN, NOT IN or EXISTS", e.Op, e.Kind)
+		return nil, e.Pos.Failf(sqlstate.FeatureNotSupported,
+			"comparing a row with %s %s is not supported; use IN, NOT IN or EXISTS", e.Op, e.Kind)
 	}
 
 	var test syntax.Expr

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -87,7 +88,8 @@ func (s Scope) Qualifier(name syntax.Name) (string, error) {
 		return known[found[0]], nil
 	}
 	advice := syntax.Suggest(name.Value, known, "for a field of a struct, write "+name.Spelling+"->field")
-	return "", name.Pos.Errorf("the query has no source or alias %s; %s", syntax.Spell(name.Value), advice)
+	return "", name.Pos.Failf(sqlstate.UndefinedTable,
+		"the query has no source or alias %s; %s", syntax.Spell(name.Value), advice)
 }
 
 // Resolve returns the index of a column.
@@ -112,14 +114,16 @@ func (s Scope) Resolve(c *syntax.Column) (_ int, err error) {
 		return found[0], nil
 	}
 	if len(found) > 1 && s[found[0]].Name == s[found[1]].Name && s[found[0]].Qualifier == s[found[1]].Qualifier {
-		return 0, c.Pos.Errorf("the column %s is ambiguous, because its source has two; give one another name with AS", c.Text)
+		return 0, c.Pos.Failf(sqlstate.AmbiguousColumn,
+			"the column %s is ambiguous, because its source has two; give one another name with AS", c.Text)
 	}
 	if len(found) > 1 {
 		choices := make([]string, len(found))
 		for i, index := range found {
 			choices[i] = strings.TrimPrefix(syntax.Spell(s[index].Qualifier)+"."+syntax.Spell(s[index].Name), "``.")
 		}
-		return 0, c.Pos.Errorf("the column %s is ambiguous; write %s", c.Text, syntax.Alternatives(choices))
+		return 0, c.Pos.Failf(sqlstate.AmbiguousColumn,
+			"the column %s is ambiguous; write %s", c.Text, syntax.Alternatives(choices))
 	}
 	advice := "DESCRIBE lists the columns of a source"
 	switch names = slices.DeleteFunc(names, func(name string) bool { return name == "" }); {
@@ -140,5 +144,5 @@ func (s Scope) Resolve(c *syntax.Column) (_ int, err error) {
 	default:
 		advice = syntax.Suggest(c.Name.Value, names, advice)
 	}
-	return 0, c.Pos.Errorf("the column %s does not exist; %s", syntax.Shorten(c.Text), advice)
+	return 0, c.Pos.Failf(sqlstate.UndefinedColumn, "the column %s does not exist; %s", syntax.Shorten(c.Text), advice)
 }

@@ -2,6 +2,7 @@ package check
 
 import (
 	"github.com/klamm/klamm/internal/sql/function"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -44,8 +45,9 @@ func (c *Checker) standardCast(value *Expr, to types.Type, pos syntax.Pos) (*Exp
 
 	convert := types.StandardCast(value.Type.In(c.zone()), to.In(c.zone()))
 	if convert == nil {
-		return nil, pos.Errorf("%s cannot be cast to %s; the reference of functions has other conversions, such as "+
-			"TO_TIMESTAMP and EXTRACT", value.Type, to)
+		return nil, pos.Failf(sqlstate.CannotCoerce,
+			"%s cannot be cast to %s; the reference of functions has other conversions, such as "+
+				"TO_TIMESTAMP and EXTRACT", value.Type, to)
 	}
 
 	if value.Op == OpConstant {
@@ -83,7 +85,8 @@ func (c *Checker) concatenate(e *Expr) (*Expr, error) {
 	case a.Type.Kind == types.KindBytes || b.Type.Kind == types.KindBytes:
 		return c.apply("TEXTCAT", e.Source, a, b)
 	case !isText(a) && !isText(b), a.Type.Kind == types.KindJSON || b.Type.Kind == types.KindJSON:
-		return nil, e.Errorf("|| joins text, arrays or bytes, and %s has the types %s and %s; add a CAST",
+		return nil, e.Failf(sqlstate.UndefinedFunction,
+			"|| joins text, arrays or bytes, and %s has the types %s and %s; add a CAST",
 			e, a.Type, b.Type)
 	}
 
@@ -112,7 +115,8 @@ func (c *Checker) member(e *Expr) (*Expr, error) {
 		value = c.zoned(&Expr{Op: OpCast, Args: []*Expr{value}, Type: types.Of(types.KindJSON), Standard: true})
 	}
 	if kind := value.Type.Kind; kind != types.KindJSON && kind != types.KindString && kind != types.KindNull {
-		return nil, e.Errorf("%s needs JSON, text or a nested value, and %s is of type %s", e.Op, value, value.Type)
+		return nil, e.Failf(sqlstate.UndefinedFunction,
+			"%s needs JSON, text or a nested value, and %s is of type %s", e.Op, value, value.Type)
 	}
 
 	if e.Op == syntax.Member {
@@ -135,7 +139,8 @@ func (c *Checker) anyElement(e *Expr) error {
 		array = c.cast(array, types.ArrayOf(value.Type))
 	}
 	if array.Type.Kind != types.KindArray {
-		return array.Errorf("ANY and ALL need an array or a query, and %s is of type %s", array, array.Type)
+		return array.Failf(sqlstate.WrongObjectType,
+			"ANY and ALL need an array or a query, and %s is of type %s", array, array.Type)
 	}
 
 	if value, err = c.typeParam(value, *array.Type.Elem); err != nil {
@@ -149,7 +154,8 @@ func (c *Checker) anyElement(e *Expr) error {
 
 	common, ok := types.Common(value.Type, *array.Type.Elem)
 	if !ok {
-		return e.Errorf("%s of type %s cannot be compared with the elements of %s; add a CAST",
+		return e.Failf(sqlstate.UndefinedFunction,
+			"%s of type %s cannot be compared with the elements of %s; add a CAST",
 			value, value.Type, array.Type)
 	}
 

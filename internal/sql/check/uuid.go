@@ -39,3 +39,15 @@ func (c *Checker) alignUUIDs(args []*Expr) (err error) {
 func asUUID(text *Expr) *Expr {
 	return &Expr{Op: OpAsUUID, Args: []*Expr{text}, Type: types.Of(types.KindUUID), Standard: true, Source: text.Source}
 }
+
+// AsKey returns one side of an equality as the key of a join that keeps running. A topic only takes valid UUIDs, so any
+// other text becomes NULL, which matches nothing either.
+func (e *Expr) AsKey() *Expr {
+	if e.Op != OpAsUUID {
+		return e
+	}
+
+	key := *e
+	key.Op = OpCast
+	return &key
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -80,7 +81,8 @@ func (c *Checker) window(e *syntax.Call) (*Expr, error) {
 	args := []*Expr{call, {Op: OpList, Args: partition}, {Op: OpList, Args: order}, frame}
 	for _, arg := range args {
 		if inner := arg.Find(OpWindow); inner != nil {
-			return nil, inner.Errorf("window functions cannot be nested; select %s in a subquery", inner)
+			return nil, inner.Failf(sqlstate.WindowingError,
+				"window functions cannot be nested; select %s in a subquery", inner)
 		}
 	}
 
@@ -97,9 +99,10 @@ func expandWindow(over *syntax.Over, defined []syntax.NamedWindow) (*syntax.Over
 	found := over.Base.Find(len(defined), func(i int) string { return defined[i].Name.Label() })
 	switch {
 	case len(found) == 0:
-		return nil, over.Base.Pos.Errorf("there is no window %s; define it first, with WINDOW %[1]s AS (…)", name)
+		return nil, over.Base.Pos.Failf(sqlstate.UndefinedObject,
+			"there is no window %s; define it first, with WINDOW %[1]s AS (…)", name)
 	case len(found) > 1:
-		return nil, over.Base.Pos.Errorf("WINDOW defines %s twice; rename one", name)
+		return nil, over.Base.Pos.Failf(sqlstate.WindowingError, "WINDOW defines %s twice; rename one", name)
 	}
 
 	base, err := expandWindow(defined[found[0]].Over, defined[:found[0]])
@@ -109,7 +112,8 @@ func expandWindow(over *syntax.Over, defined []syntax.NamedWindow) (*syntax.Over
 
 	addsOrder := over.OrderBy != nil
 	if over.PartitionBy != nil || addsOrder && base.OrderBy != nil || base.Frame != nil && (addsOrder || over.Frame != nil) {
-		return nil, over.Pos.Errorf("a window can only add an order or a frame that %s lacks; write it out in full", name)
+		return nil, over.Pos.Failf(sqlstate.WindowingError,
+			"a window can only add an order or a frame that %s lacks; write it out in full", name)
 	}
 
 	out := *base
@@ -123,7 +127,8 @@ func expandWindow(over *syntax.Over, defined []syntax.NamedWindow) (*syntax.Over
 
 func (c *Checker) windowCall(e *syntax.Call) (*Expr, error) {
 	if e.OrderBy != nil {
-		return nil, e.Pos.Errorf("ORDER BY and WITHIN GROUP in a call with OVER are not supported; put the order in OVER")
+		return nil, e.Pos.Failf(sqlstate.FeatureNotSupported,
+			"ORDER BY and WITHIN GROUP in a call with OVER are not supported; put the order in OVER")
 	}
 	if f := windowFunctions(e.Name.Value); f != nil {
 		return c.ranking(e, f)
@@ -134,7 +139,8 @@ func (c *Checker) windowCall(e *syntax.Call) (*Expr, error) {
 		return nil, err
 	}
 	if call.Op != OpAggregate {
-		return nil, e.Pos.Errorf("OVER needs a window function or an aggregate function, and %s is neither", e.Name.Value)
+		return nil, e.Pos.Failf(sqlstate.WrongObjectType,
+			"OVER needs a window function or an aggregate function, and %s is neither", e.Name.Value)
 	}
 
 	call.Op, call.Source = OpFramed, e.Node
@@ -143,7 +149,8 @@ func (c *Checker) windowCall(e *syntax.Call) (*Expr, error) {
 
 func (c *Checker) ranking(e *syntax.Call, f *windowFunction) (*Expr, error) {
 	if len(e.Args) < f.fewest || len(e.Args) > f.most || e.Distinct || e.Filter != nil {
-		return nil, e.Pos.Errorf("the call does not fit %s(%s); it takes no DISTINCT and no FILTER", e.Name.Value, f.usage)
+		return nil, e.Pos.Failf(sqlstate.UndefinedFunction,
+			"the call does not fit %s(%s); it takes no DISTINCT and no FILTER", e.Name.Value, f.usage)
 	}
 
 	args, err := c.checkAll(e.Args)
@@ -181,7 +188,8 @@ func (c *Checker) wholeNumber(e *Expr, user string) (*Expr, error) {
 		return nil, err
 	}
 	if !slices.Contains([]types.Kind{types.KindInt, types.KindBigInt, types.KindNull}, e.Type.Kind) {
-		return nil, e.Errorf("%s needs a whole number, and %s is of type %s; add a CAST", user, e, e.Type)
+		return nil, e.Failf(sqlstate.DatatypeMismatch,
+			"%s needs a whole number, and %s is of type %s; add a CAST", user, e, e.Type)
 	}
 
 	return c.cast(e, long), nil
@@ -190,7 +198,8 @@ func (c *Checker) wholeNumber(e *Expr, user string) (*Expr, error) {
 func (c *Checker) frame(over *syntax.Over, order []*Expr) (*Expr, error) {
 	f := cmp.Or(over.Frame, &syntax.Frame{Unit: "RANGE", End: syntax.Bound{Kind: syntax.CurrentRow}})
 	if f.Unit == "GROUPS" && len(order) == 0 {
-		return nil, over.Pos.Errorf("GROUPS counts the values of ORDER BY; add one, or use ROWS")
+		return nil, over.Pos.Failf(sqlstate.WindowingError,
+			"GROUPS counts the values of ORDER BY; add one, or use ROWS")
 	}
 
 	out := &Expr{Op: OpFrame, Name: f.Unit}
@@ -226,7 +235,8 @@ func (c *Checker) frameOffset(b syntax.Bound, unit string, order []*Expr) (*Expr
 	case unit != "RANGE":
 		offset, err = c.wholeNumber(offset, unit)
 	case len(order) != 1:
-		err = offset.Errorf("a RANGE with a distance needs ORDER BY with one expression; use ROWS or GROUPS instead")
+		err = offset.Failf(sqlstate.WindowingError,
+			"a RANGE with a distance needs ORDER BY with one expression; use ROWS or GROUPS instead")
 	case order[0].Args[0].Type.Kind == types.KindString:
 		err = offset.Errorf("a RANGE with a distance needs numbers or times, and %s is text; add a CAST", order[0].Args[0])
 	case !order[0].Args[0].Type.IsTemporal():
@@ -256,7 +266,8 @@ func (c *Checker) frameOffset(b syntax.Bound, unit string, order []*Expr) (*Expr
 	case types.KindInt, types.KindBigInt:
 		key = c.cast(key, key.Type.AsDecimal())
 	case types.KindTime:
-		return nil, offset.Errorf("a RANGE with a distance is not supported for a TIME; order by a TIMESTAMP")
+		return nil, offset.Failf(sqlstate.FeatureNotSupported,
+			"a RANGE with a distance is not supported for a TIME; order by a TIMESTAMP")
 	}
 
 	return c.Apply(op, offset.Source, key, offset)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -190,7 +191,8 @@ func (x *execution) describeFunction(name syntax.Name) (Result, error) {
 	f := x.Functions.Lookup(strings.ToUpper(name.Value))
 	if f == nil {
 		advice := syntax.Suggest(name.Value, x.Functions.Names(), "SHOW FUNCTIONS lists them")
-		return nil, name.Pos.Errorf("there is no function %s; %s", syntax.Shorten(name.Value), advice)
+		return nil, name.Pos.Failf(sqlstate.UndefinedFunction,
+			"there is no function %s; %s", syntax.Shorten(name.Value), advice)
 	}
 	l, variants := x.newListing("describe_function", "signature", "description"), []object{}
 	doc := strings.TrimSpace(f.Doc + " " + f.Warning)

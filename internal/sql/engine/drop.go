@@ -127,7 +127,8 @@ func (x *execution) checkUnused(rest *catalog.Catalog, name string, pos syntax.P
 
 func (x *execution) checkDeletable(rest *catalog.Catalog, source *plan.Source, pos syntax.Pos) error {
 	if source.ReadOnly && !source.Materialized {
-		return pos.Errorf("%s is read-only, because it was created with SOURCE; remove DELETE TOPIC", source.Noun())
+		return pos.Failf(sqlstate.WrongObjectType,
+			"%s is read-only, because it was created with SOURCE; remove DELETE TOPIC", source.Noun())
 	}
 	if err := x.authorizeChange(source); err != nil {
 		return err

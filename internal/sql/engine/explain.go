@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -40,7 +41,8 @@ func (x *execution) explained(s *syntax.Explain) (_ object, err error) {
 		ids := slices.Sorted(maps.Keys(c.Queries))
 		found := s.Query.Find(len(ids), func(i int) string { return ids[i] })
 		if len(found) == 0 {
-			return nil, s.Query.Pos.Errorf("there is no persistent query %s; SHOW QUERIES lists them", syntax.Shorten(s.Query.Value))
+			return nil, s.Query.Pos.Failf(sqlstate.UndefinedObject,
+				"there is no persistent query %s; SHOW QUERIES lists them", syntax.Shorten(s.Query.Value))
 		}
 		return x.queryEntity(c.Queries[ids[found[0]]]), nil
 	case *syntax.Select:

@@ -3,7 +3,6 @@ package engine
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -12,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 	"github.com/klamm/klamm/streams"
@@ -144,7 +144,7 @@ func store(v any, from, to types.Type) (any, error) {
 	a, _ := types.Cast(from, common).Apply(v)
 	b, _ := types.Cast(to, common).Apply(stored)
 	if !types.Equal(a, b) {
-		return nil, errors.New("it would lose digits; round it with CAST")
+		return nil, sqlstate.NumericValueOutOfRange.Errorf("it would lose digits; round it with CAST")
 	}
 	return stored, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/streams"
 )
@@ -206,7 +207,8 @@ func (x *execution) control(s *syntax.Control) (Result, error) {
 	if s.Query.Value != "" {
 		found := s.Query.Find(len(ids), func(i int) string { return ids[i] })
 		if len(found) == 0 {
-			return nil, s.Query.Pos.Errorf("there is no persistent query %s; SHOW QUERIES lists them", syntax.Shorten(s.Query.Value))
+			return nil, s.Query.Pos.Failf(sqlstate.UndefinedObject,
+				"there is no persistent query %s; SHOW QUERIES lists them", syntax.Shorten(s.Query.Value))
 		}
 		name, ids = ids[found[0]], ids[found[0]:found[0]+1]
 	}

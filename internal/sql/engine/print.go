@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -39,7 +40,8 @@ func (x *execution) print(s *syntax.Print) (Result, error) {
 	if errors.Is(err, ErrNoTopic) {
 		topics, _ := x.Cluster.Topics(x.ctx) // only for the advice
 		advice := strings.ReplaceAll(syntax.Suggest(topic, topics, "SHOW TOPICS lists them"), "`", "")
-		return nil, s.Topic.Pos.Errorf("there is no topic %s; %s", syntax.Shorten(topic), advice)
+		return nil, s.Topic.Pos.Failf(sqlstate.UndefinedTable,
+			"there is no topic %s; %s", syntax.Shorten(topic), advice)
 	} else if err != nil {
 		return nil, err
 	}

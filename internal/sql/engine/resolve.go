@@ -54,8 +54,9 @@ func (x *execution) declared(name syntax.Name) (*plan.Source, error) {
 			"%s has the rows of its query; use its inputs instead", v.Noun())
 	}
 	if x.ProcessingLog.isNamed(name) {
-		return nil, name.Pos.Errorf("%s is the server's processing log, which is read-only; to change its columns, "+
-			"declare another stream on topic %s", syntax.Spell(name.Value), x.ProcessingLog.Topic)
+		return nil, name.Pos.Failf(sqlstate.WrongObjectType,
+			"%s is the server's processing log, which is read-only; to change its columns, "+
+				"declare another stream on topic %s", syntax.Spell(name.Value), x.ProcessingLog.Topic)
 	}
 
 	topics, _ := x.Cluster.Topics(x.ctx) // only for the advice
@@ -63,7 +64,8 @@ func (x *execution) declared(name syntax.Name) (*plan.Source, error) {
 	if slices.Contains(topics, name.Spelling) {
 		advice = "declare the topic first, with CREATE STREAM"
 	}
-	return nil, name.Pos.Errorf("there is no stream or table %s; %s", syntax.Spell(name.Value), advice)
+	return nil, name.Pos.Failf(sqlstate.UndefinedTable,
+		"there is no stream or table %s; %s", syntax.Spell(name.Value), advice)
 }
 
 // sourcesOf returns the sorted names of the sources and views whose topics are among some sorted ones.
@@ -108,7 +110,8 @@ func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
 			return x.resolve(local)
 		case len(found) == 0 && errors.Is(err, ErrNoTopic):
 			advice := syntax.Suggest(name.Value, all, "SHOW TOPICS, SHOW STREAMS and SHOW TABLES list them")
-			return nil, 0, name.Pos.Errorf("there is no stream, table or topic %s; %s", syntax.Shorten(name.Spelling), advice)
+			return nil, 0, name.Pos.Failf(sqlstate.UndefinedTable,
+				"there is no stream, table or topic %s; %s", syntax.Shorten(name.Spelling), advice)
 		case len(found) == 0:
 			return nil, 0, err
 		case found[0] < len(sources):

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -60,7 +61,8 @@ func (x *execution) createSource(s *syntax.CreateSource) (Result, error) {
 	case x.catalog.Views[s.Name.Value] != nil:
 		return nil, x.errTaken(s.Name)
 	case old != nil && !s.OrReplace:
-		return nil, s.Name.Pos.Errorf("%s exists already; choose another name, or use CREATE OR REPLACE or IF NOT EXISTS", old.Noun())
+		return nil, s.Name.Pos.Failf(sqlstate.DuplicateTable,
+			"%s exists already; choose another name, or use CREATE OR REPLACE or IF NOT EXISTS", old.Noun())
 	case old != nil:
 		if err := x.authorizeChange(old); err != nil {
 			return nil, err
@@ -125,7 +127,8 @@ func (x *execution) checkReplacement(old, source *plan.Source, name syntax.Name)
 	default:
 		return nil
 	}
-	return name.Pos.Errorf("a replacement of %s cannot change %s; drop it and create it again", old.Noun(), changed)
+	return name.Pos.Failf(sqlstate.InvalidTableDefinition,
+		"a replacement of %s cannot change %s; drop it and create it again", old.Noun(), changed)
 }
 
 // feedsView reports whether a materialized view has a copy of a source in its plan.
@@ -195,7 +198,8 @@ func (x *execution) alterSource(s *syntax.AlterSource) (Result, error) {
 	old := x.catalog.Sources[s.Name.Value]
 	switch {
 	case old.ReadOnly:
-		return nil, s.Name.Pos.Errorf("%s is read-only, because it was created with SOURCE; drop it and create it again", old.Noun())
+		return nil, s.Name.Pos.Failf(sqlstate.WrongObjectType,
+			"%s is read-only, because it was created with SOURCE; drop it and create it again", old.Noun())
 	case old.Derived:
 		return nil, s.Name.Pos.Errorf("%s has the columns of its query; change that with CREATE OR REPLACE", old.Noun())
 	}
@@ -219,7 +223,8 @@ func (x *execution) createType(s *syntax.CreateType) (Result, error) {
 	case exists && s.IfNotExists:
 		return unchanged("the type %s exists already", syntax.Spell(name))
 	case exists || syntax.IsBuiltInType(strings.ToUpper(name)):
-		return nil, s.Name.Pos.Errorf("the type %s exists already; choose another name", syntax.Spell(name))
+		return nil, s.Name.Pos.Failf(sqlstate.DuplicateObject,
+			"the type %s exists already; choose another name", syntax.Spell(name))
 	}
 	if err := x.growCatalog(typeSize(name, s.Type)); err != nil {
 		return nil, err
@@ -235,7 +240,8 @@ func (x *execution) dropType(s *syntax.DropType) (Result, error) {
 	case !exists && s.IfExists:
 		return unchanged("the type %s does not exist", syntax.Spell(name))
 	case !exists:
-		return nil, s.Name.Pos.Errorf("the type %s does not exist; SHOW TYPES lists them", syntax.Spell(name))
+		return nil, s.Name.Pos.Failf(sqlstate.UndefinedObject,
+			"the type %s does not exist; SHOW TYPES lists them", syntax.Spell(name))
 	}
 	return x.commit("type", name, "drop", catalog.Status{Message: "Type " + syntax.Spell(name) + " dropped."}, catalog.Delete(catalog.TypeRecord, name))
 }

@@ -287,6 +287,10 @@ func scalarToConnect(v any, s *connect.Schema) (any, error) {
 		}
 		return connect.Decimal(v), nil
 	case types.Date, types.Time, types.Timestamp, types.MicroTime, types.MicroTimestamp:
+		if (v == types.Infinity || v == types.NegativeInfinity || v == types.MicroTime(types.DayMicros)) &&
+			timeUnitOf(s).perMilli != 1000 {
+			return nil, errors.New("the type in the schema has no infinity and no time 24:00")
+		}
 		if values.IsLogical(s) {
 			return types.GoTime(v), nil
 		}

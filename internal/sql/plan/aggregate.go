@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/data/timeformat"
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -40,7 +41,8 @@ func (p *Planner) explode(r relation, l *selection) (_ relation, err error) {
 func checkNesting(call *check.Expr) error {
 	for _, arg := range call.Args {
 		if inner := arg.Find(check.OpExplode); inner != nil {
-			return inner.Errorf("table functions cannot be nested; compute the inner one in a query of its own")
+			return inner.Failf(sqlstate.FeatureNotSupported,
+				"table functions cannot be nested; compute the inner one in a query of its own")
 		}
 	}
 
@@ -53,9 +55,10 @@ func (p *Planner) aggregate(r relation, s *syntax.Select, l *selection) (_ relat
 	isGrouped := s.GroupBy != nil || s.GroupingSets != nil || p.Standard && p.mode == Pull && l.having != nil
 	switch grouping := l.find(check.OpGrouping); {
 	case grouping != nil && !isGrouped:
-		return r, grouping.Errorf("GROUPING needs GROUP BY; add one")
+		return r, grouping.Failf(sqlstate.GroupingError, "GROUPING needs GROUP BY; add one")
 	case s.Window != nil && s.GroupingSets != nil:
-		return r, s.Window.Pos.Errorf("WINDOW with ROLLUP, CUBE or GROUPING SETS is not supported; group by DATE_BIN instead")
+		return r, s.Window.Pos.Failf(sqlstate.FeatureNotSupported,
+			"WINDOW with ROLLUP, CUBE or GROUPING SETS is not supported; group by DATE_BIN instead")
 	case call == nil && !isGrouped && (l.having != nil || s.Window != nil && l.bounds == nil):
 		return r, s.Pos.Errorf("HAVING and WINDOW need GROUP BY; add one, or use WHERE")
 	case call == nil && !isGrouped:
@@ -156,7 +159,9 @@ func (p *Planner) collectAggregates(step *Step, l *selection, width int) (err er
 		case e.Op != check.OpColumn:
 			return nil
 		case e.Index < width:
-			err = cmp.Or(err, e.Errorf("%s has several values in a group; add it to GROUP BY, or use an aggregate such as LATEST_BY_OFFSET", e))
+			err = cmp.Or(err, e.Failf(sqlstate.GroupingError,
+				"%s has several values in a group; add it to GROUP BY, or use an aggregate such as LATEST_BY_OFFSET",
+				e))
 		}
 		return e.At(len(op.GroupBy) + len(op.Calls) + e.Index - width)
 	})
@@ -166,24 +171,29 @@ func (p *Planner) collectAggregates(step *Step, l *selection, width int) (err er
 func (p *Planner) checkAggregate(e *check.Expr, input *Step, width int) error {
 	for _, arg := range e.Args {
 		if inner := arg.Find(check.OpAggregate); inner != nil {
-			return inner.Errorf("aggregate functions cannot be nested; create a table with the inner one")
+			return inner.Failf(sqlstate.GroupingError,
+				"aggregate functions cannot be nested; create a table with the inner one")
 		}
 	}
 	for _, op := range []syntax.Operator{check.OpWindow, check.OpGrouping, check.OpExplode} {
 		if inner := e.Find(op); inner != nil {
-			return inner.Errorf("an aggregate function cannot use %s; compute it in a subquery", inner)
+			return inner.Failf(sqlstate.GroupingError,
+				"an aggregate function cannot use %s; compute it in a subquery", inner)
 		}
 	}
 	switch {
 	case usesBeyond(e, width):
 		return e.Errorf("the bounds of a window are the same for all its rows; select them without %s", e.Name)
 	case e.Distinct && p.mode != Pull:
-		return e.Errorf("DISTINCT only works in a pull query; use COUNT_DISTINCT or COLLECT_SET")
+		return e.Failf(sqlstate.FeatureNotSupported,
+			"DISTINCT only works in a pull query; use COUNT_DISTINCT or COLLECT_SET")
 	case !input.Table || p.mode == Pull:
 		return nil
 	}
 	if aggregatorOf(e, p.Functions).Remove == nil {
-		return e.Errorf("%s cannot take back a row, so it cannot follow the changes of a table; use it on a stream, or in a pull query", e.Name)
+		return e.Failf(sqlstate.FeatureNotSupported,
+			"%s cannot take back a row, so it cannot follow the changes of a table; use it on a stream, or in a pull query",
+			e.Name)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -32,7 +33,8 @@ func (p *Planner) define(s *syntax.Select) error {
 		definition := &s.With[i]
 		name := definition.Name
 		if slices.ContainsFunc(p.tables[first:], func(t *commonTable) bool { return t.name.Label() == name.Label() }) {
-			return name.Pos.Errorf("WITH defines %s twice; rename one", syntax.Shorten(name.Spelling))
+			return name.Pos.Failf(sqlstate.DuplicateAlias,
+				"WITH defines %s twice; rename one", syntax.Shorten(name.Spelling))
 		}
 
 		if err := p.countRelations(name.Pos, 1); err != nil {
@@ -119,8 +121,9 @@ func (p *Planner) recursive(
 
 	for i, column := range r.scope {
 		if want := start.scope[i].Type; !column.Type.Equal(want) {
-			return r, definition.Name.Pos.Errorf("the column %s starts as %s, and later rounds need %s; add a CAST to "+
-				"the first query", syntax.Spell(column.Name), want, column.Type)
+			return r, definition.Name.Pos.Failf(sqlstate.DatatypeMismatch,
+				"the column %s starts as %s, and later rounds need %s; add a CAST to "+
+					"the first query", syntax.Spell(column.Name), want, column.Type)
 		}
 	}
 
@@ -156,8 +159,9 @@ func (p *Planner) useCommonTable(table *commonTable, pos syntax.Pos) (relation, 
 
 	table.uses++
 	if table.rows.Step == nil || table.uses > 1 || table.barriers != p.barriers {
-		return r, pos.Errorf("%s can only read itself once, in FROM of the last query of a UNION without ORDER BY "+
-			"and LIMIT; write it as SELECT … UNION ALL SELECT … FROM %[1]s", syntax.Shorten(table.name.Spelling))
+		return r, pos.Failf(sqlstate.InvalidRecursion,
+			"%s can only read itself once, in FROM of the last query of a UNION without ORDER BY "+
+				"and LIMIT; write it as SELECT … UNION ALL SELECT … FROM %[1]s", syntax.Shorten(table.name.Spelling))
 	}
 
 	r.Step = &Step{Op: &Previous{ID: table.id}, Width: len(r.scope)}

@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/data/timeformat"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -42,7 +43,8 @@ func (p *Planner) Declare(ctx context.Context, s *syntax.CreateSource, registry 
 	case len(source.Columns) == 0:
 		err = s.Name.Pos.Errorf("the format %s has no schema to take the columns from; list them after the name", source.Value.Format)
 	case s.Kind == syntax.Table && len(keys) == 0:
-		err = s.Name.Pos.Errorf("a table needs a primary key; declare one such as (id STRING PRIMARY KEY)")
+		err = s.Name.Pos.Failf(sqlstate.InvalidTableDefinition,
+			"a table needs a primary key; declare one such as (id STRING PRIMARY KEY)")
 	default:
 		err = p.complete(source, w)
 		source.SetReaderSchemas(ctx, registry)

@@ -52,8 +52,9 @@ func (p *Planner) mergeView(source *Source, s *syntax.Select) (relation, error) 
 // view's columns.
 func (p *Planner) insideView(source *Source, pos syntax.Pos, plan func() (relation, error)) (relation, error) {
 	if p.depth >= syntax.MaxQueryDepth {
-		return relation{}, pos.Errorf("with its views, the statement nests queries more than %d levels deep; "+
-			"materialize one of them", syntax.MaxQueryDepth)
+		return relation{}, pos.Failf(sqlstate.ProgramLimitExceeded,
+			"with its views, the statement nests queries more than %d levels deep; "+
+				"materialize one of them", syntax.MaxQueryDepth)
 	}
 
 	outer := *p

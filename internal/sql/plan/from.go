@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -80,7 +81,8 @@ func (p *Planner) checkAliases() error {
 	for _, source := range p.sources {
 		label := source.alias.Label()
 		if label != "" && seen[label] {
-			return source.alias.Pos.Errorf("two sources have the name %s; give one another with AS", syntax.Spell(label))
+			return source.alias.Pos.Failf(sqlstate.DuplicateAlias,
+				"two sources have the name %s; give one another with AS", syntax.Spell(label))
 		}
 		seen[label] = true
 	}
@@ -91,7 +93,8 @@ func (p *Planner) checkAliases() error {
 // resolve is Resolve for a name that may have a schema.
 func (p *Planner) resolve(from *syntax.Relation) (source *Source, partitions int32, err error) {
 	if schema := from.Schema; from.Name == from.Local && schema.Value != "" && !IsPublic(schema) {
-		return nil, 0, schema.Pos.Errorf("there is no schema %s; streams, tables and topics are in public",
+		return nil, 0, schema.Pos.Failf(sqlstate.UndefinedTable,
+			"there is no schema %s; streams, tables and topics are in public",
 			syntax.Shorten(schema.Spelling))
 	}
 
@@ -167,8 +170,9 @@ func (p *Planner) readRunning(from *syntax.Relation, offset int, s *syntax.Selec
 	read.IdleAfter = s.IdleAfter
 	for _, other := range p.sources[:len(p.sources)-1] {
 		if other.read.Source.Topic == source.Topic {
-			return r, from.Name.Pos.Errorf("only a pull query can join topic %s with itself; join a copy from "+
-				"CREATE %s … AS SELECT *", source.Topic, source.Kind)
+			return r, from.Name.Pos.Failf(sqlstate.FeatureNotSupported,
+				"only a pull query can join topic %s with itself; join a copy from "+
+					"CREATE %s … AS SELECT *", source.Topic, source.Kind)
 		}
 	}
 
@@ -227,8 +231,9 @@ func (p *Planner) countRelations(pos syntax.Pos, n int) error {
 
 	p.relations += n
 	if p.relations > syntax.MaxRelations {
-		return pos.Errorf("the statement has more than %d sources and inner queries, counting each use of a WITH "+
-			"query in full; split it", syntax.MaxRelations)
+		return pos.Failf(sqlstate.ProgramLimitExceeded,
+			"the statement has more than %d sources and inner queries, counting each use of a WITH "+
+				"query in full; split it", syntax.MaxRelations)
 	}
 
 	return nil
@@ -323,7 +328,8 @@ func (r relation) trimmed() relation {
 // renamed gives a derived relation an alias, and new names for its first columns.
 func (r relation) renamed(alias syntax.Name, columns []syntax.Name) (relation, error) {
 	if len(columns) > len(r.scope) {
-		return r, columns[len(r.scope)].Pos.Errorf("%s has %d columns, and its list has %d names; remove some",
+		return r, columns[len(r.scope)].Pos.Failf(sqlstate.InvalidColumnReference,
+			"%s has %d columns, and its list has %d names; remove some",
 			syntax.Shorten(alias.Spelling), len(r.scope), len(columns))
 	}
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -154,7 +155,8 @@ func (p *Planner) groupKey(r relation, written syntax.Expr, l *selection) (*chec
 
 	call := cmp.Or(key.Find(check.OpAggregate), key.Find(check.OpWindow), key.Find(check.OpGrouping))
 	if call != nil || usesBeyond(key, r.Width) {
-		return nil, written.Source().Pos.Errorf("GROUP BY cannot use %s, which is computed from a group", key)
+		return nil, written.Source().Pos.Failf(sqlstate.GroupingError,
+			"GROUP BY cannot use %s, which is computed from a group", key)
 	}
 
 	return key, checkKeyType(key)
@@ -207,7 +209,8 @@ func grouping(call *check.Expr, op *Aggregate) (*check.Expr, error) {
 	keys := make([]int, len(call.Args))
 	for i, arg := range call.Args {
 		if keys[i] = slices.IndexFunc(op.GroupBy, arg.Equal); keys[i] < 0 {
-			return out, arg.Errorf("GROUPING takes expressions of GROUP BY, and %s is none; add it there", arg)
+			return out, arg.Failf(sqlstate.GroupingError,
+				"GROUPING takes expressions of GROUP BY, and %s is none; add it there", arg)
 		}
 	}
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/format"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -40,9 +41,11 @@ func (p *Planner) splitCondition(on *check.Expr, width int) (pairs []equality, r
 			bLeft, bRight := sideOf(b, width)
 			if aLeft && !aRight && bRight && !bLeft {
 				if !a.Type.Equal(b.Type) && !(a.Type.IsTemporal() && a.Type.Kind == b.Type.Kind) {
-					return nil, nil, e.Errorf("the keys of a join need the same type, but %s is %s and %s is %s; add a CAST", a, a.Type, b, b.Type)
+					return nil, nil, e.Failf(sqlstate.DatatypeMismatch,
+						"the keys of a join need the same type, but %s is %s and %s is %s; add a CAST",
+						a, a.Type, b, b.Type)
 				}
-				if a, b, ok := check.Widen(a, b); ok {
+				if a, b, ok := check.Widen(a.AsKey(), b.AsKey()); ok {
 					if err := checkKeyType(a); err != nil {
 						return nil, nil, err
 					}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -30,7 +31,8 @@ func (p *Planner) over(r relation, l *selection) (_ relation, err error) {
 		return e
 	})
 	if len(groups) > syntax.MaxJoins {
-		return r, calls.Exprs[0].Errorf("a query can have at most %d different windows; split it", syntax.MaxJoins)
+		return r, calls.Exprs[0].Failf(sqlstate.ProgramLimitExceeded,
+			"a query can have at most %d different windows; split it", syntax.MaxJoins)
 	}
 
 	columns := make([]int, len(calls.Exprs))
@@ -38,7 +40,8 @@ func (p *Planner) over(r relation, l *selection) (_ relation, err error) {
 		op := &Over{PartitionBy: slices.Clone(group[0].Args[1].Args), OrderBy: sortKeys(group[0].Args[2].Args)}
 		for _, e := range group {
 			if inner := e.Find(check.OpExplode); inner != nil {
-				return r, inner.Errorf("a window function cannot use the table function %s; put it in FROM", inner.Name)
+				return r, inner.Failf(sqlstate.FeatureNotSupported,
+					"a window function cannot use the table function %s; put it in FROM", inner.Name)
 			}
 			op.Calls = append(op.Calls, windowCall(e))
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/eval"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -94,7 +95,8 @@ func (p *Planner) checkOutput(it item, keyPosition int, before []item) error {
 		return it.Errorf("NULL has no type, so %s cannot be a column; write CAST(NULL AS type)", it.Expr)
 	case p.Standard && p.mode == Pull:
 	case slices.ContainsFunc(before, func(other item) bool { return other.name == it.name }):
-		return it.Errorf("two columns have the name %s; give one another with AS", syntax.Spell(it.name))
+		return it.Failf(sqlstate.DuplicateColumn,
+			"two columns have the name %s; give one another with AS", syntax.Spell(it.name))
 	}
 	return nil
 }
@@ -137,7 +139,8 @@ func (p *Planner) count(e syntax.Expr, clause string, otherwise int64) (int64, e
 		return 0, err
 	}
 	if checked.Find(check.OpSubquery) != nil || checked.Find(check.OpOuter) != nil {
-		return 0, checked.Errorf("%s with a subquery or a column is not supported; filter by ROW_NUMBER() instead", clause)
+		return 0, checked.Failf(sqlstate.FeatureNotSupported,
+			"%s with a subquery or a column is not supported; filter by ROW_NUMBER() instead", clause)
 	}
 
 	compiler := &eval.Compiler{Functions: p.Functions, Meter: p.Meter, OnError: func(failure error) { err = failure }}

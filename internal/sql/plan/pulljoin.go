@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -113,7 +114,8 @@ func sharedColumns(left, right relation, j *syntax.Join) (shared []sharedColumn,
 
 		c.right += left.Width
 		if slices.Contains(shared, c) {
-			return nil, name.Pos.Errorf("USING has %s twice; remove one", syntax.Shorten(name.Spelling))
+			return nil, name.Pos.Failf(sqlstate.DuplicateColumn,
+				"USING has %s twice; remove one", syntax.Shorten(name.Spelling))
 		}
 		shared = append(shared, c)
 	}
@@ -191,8 +193,9 @@ func (p *Planner) joinWithSubqueries(
 			return nil
 		}
 		if e.Index >= 0 {
-			err = e.Errorf("a subquery that uses both sides of an outer join is not supported in ON; " +
-				"move the condition into a LATERAL subquery")
+			err = e.Failf(sqlstate.FeatureNotSupported,
+				"a subquery that uses both sides of an outer join is not supported in ON; "+
+					"move the condition into a LATERAL subquery")
 		}
 		return e.At(-1 - e.Index)
 	}

@@ -4,13 +4,15 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
 // onlyInPull returns the error for a construct in a query that keeps running.
 func onlyInPull(pos syntax.Pos, construct string) error {
-	return pos.Errorf("%s is not supported in a query that keeps running; use a pull query, without EMIT, or create "+
-		"a stream or a table for each step", construct)
+	return pos.Failf(sqlstate.FeatureNotSupported,
+		"%s is not supported in a query that keeps running; use a pull query, without EMIT, or create "+
+			"a stream or a table for each step", construct)
 }
 
 // checkRunning refuses the clauses and relations that only a pull query can have.
@@ -71,8 +73,9 @@ func checkRunningCalls(l *selection) (err error) {
 		case slices.Contains([]string{"COUNT", "SUM", "AVG", "MIN", "MAX"}, e.Name):
 			return withoutFilter(e)
 		default:
-			err = e.Errorf("in a query that keeps running, FILTER is only supported for COUNT, SUM, AVG, MIN and MAX; "+
-				"give %s the argument CASE WHEN condition THEN value END, or use WHERE", e.Name)
+			err = e.Failf(sqlstate.FeatureNotSupported,
+				"in a query that keeps running, FILTER is only supported for COUNT, SUM, AVG, MIN and MAX; "+
+					"give %s the argument CASE WHEN condition THEN value END, or use WHERE", e.Name)
 		}
 		return nil
 	})

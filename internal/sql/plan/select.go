@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -92,7 +93,8 @@ func (p *Planner) selectList(r relation, s *syntax.Select) (_ *selection, err er
 			err = p.addItem(l, it)
 		}
 		if err == nil && len(l.items) > maxColumns {
-			err = it.Expr.Source().Pos.Errorf("the result would have more than %d columns; select fewer", maxColumns)
+			err = it.Expr.Source().Pos.Failf(sqlstate.ProgramLimitExceeded,
+				"the result would have more than %d columns; select fewer", maxColumns)
 		}
 		if err != nil {
 			return nil, err
@@ -152,7 +154,8 @@ func (p *Planner) having(written syntax.Expr, scope check.Scope) (*check.Expr, e
 
 	for _, op := range []syntax.Operator{check.OpWindow, check.OpExplode} {
 		if call := e.Find(op); call != nil {
-			return nil, call.Errorf("HAVING cannot use %s; select it in a subquery, and filter that", call)
+			return nil, call.Failf(sqlstate.WindowingError,
+				"HAVING cannot use %s; select it in a subquery, and filter that", call)
 		}
 	}
 
@@ -271,7 +274,8 @@ func (l *selection) reference(e syntax.Expr) (int, error) {
 	switch e := e.(type) {
 	case *syntax.Literal:
 		if n, ok := types.Int(e.Value); ok && (n < 1 || n > int64(l.visible)) {
-			return 0, e.Pos.Errorf("the result has no column %d; count from 1 to %d", n, l.visible)
+			return 0, e.Pos.Failf(sqlstate.InvalidColumnReference,
+				"the result has no column %d; count from 1 to %d", n, l.visible)
 		} else if ok {
 			return int(n) - 1, nil
 		}
@@ -285,7 +289,8 @@ func (l *selection) reference(e syntax.Expr) (int, error) {
 		if slices.ContainsFunc(found, func(i int) bool {
 			return l.items[i].name == first.name && !l.items[i].Equal(first.Expr)
 		}) {
-			return 0, e.Pos.Errorf("the result has several columns named %s; use a position or an alias", e.Text)
+			return 0, e.Pos.Failf(sqlstate.AmbiguousColumn,
+				"the result has several columns named %s; use a position or an alias", e.Text)
 		}
 		return found[0], nil
 	}
@@ -310,7 +315,8 @@ func (p *Planner) itemFor(l *selection, written syntax.Expr, distinct bool) (int
 	case index >= 0:
 		return index, nil
 	case distinct:
-		return 0, e.Errorf("with DISTINCT, ORDER BY can only use what is selected; select %s too", e)
+		return 0, e.Failf(sqlstate.InvalidColumnReference,
+			"with DISTINCT, ORDER BY can only use what is selected; select %s too", e)
 	}
 
 	l.items = append(l.items, item{Expr: e})
@@ -323,7 +329,8 @@ func (p *Planner) addOrder(l *selection, o syntax.Order, distinct bool) error {
 		return err
 	}
 	if e := l.items[index]; e.Type.Has(types.KindMap) {
-		return o.Expr.Source().Pos.Errorf("maps have no order, so ORDER BY cannot use %s; use one of its values", e.Expr)
+		return o.Expr.Source().Pos.Failf(sqlstate.UndefinedFunction,
+			"maps have no order, so ORDER BY cannot use %s; use one of its values", e.Expr)
 	}
 	l.order = append(l.order, Order{index, o.Descending, o.NullsFirst})
 	return nil

@@ -100,7 +100,8 @@ func checkWritable(target *Source, name syntax.Name) error {
 			"%s has the rows of its query; insert into its inputs instead", target.Noun())
 	}
 	if target.ReadOnly {
-		return name.Pos.Errorf("%s is read-only, because it was created with SOURCE", target.Noun())
+		return name.Pos.Failf(sqlstate.WrongObjectType,
+			"%s is read-only, because it was created with SOURCE", target.Noun())
 	}
 	return nil
 }
@@ -135,7 +136,9 @@ func (p *Planner) InsertInto(s *syntax.Insert, target *Source) (*Plan, error) {
 	want := slices.Clone(target.Columns)
 	slices.SortStableFunc(want, func(a, b Column) int { return strings.Compare(string(b.Role), string(a.Role)) })
 	if !slices.EqualFunc(got, want, func(a, b Column) bool { return a.Role == b.Role && a.Field.Equal(b.Field) }) {
-		return nil, s.Select.Pos.Errorf("the query has the columns %s, but %s has %s; match them with AS and CAST", Describe(got), target.Noun(), Describe(want))
+		return nil, s.Select.Pos.Failf(sqlstate.DatatypeMismatch,
+			"the query has the columns %s, but %s has %s; match them with AS and CAST",
+			Describe(got), target.Noun(), Describe(want))
 	}
 	plan.Sink = target
 	plan.setVersion()
@@ -205,7 +208,8 @@ func InsertedColumns(target *Source, at syntax.Name, names []syntax.Name) (index
 		case index != RowTime && !slices.Contains(writable, index):
 			return nil, name.Pos.Errorf("the column %s cannot be written; remove it", syntax.Spell(name.Value))
 		case slices.Contains(indexes, index):
-			return nil, name.Pos.Errorf("the column %s is listed twice; remove one", syntax.Spell(name.Value))
+			return nil, name.Pos.Failf(sqlstate.DuplicateColumn,
+				"the column %s is listed twice; remove one", syntax.Spell(name.Value))
 		}
 		indexes = append(indexes, index)
 	}

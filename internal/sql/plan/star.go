@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -20,7 +21,7 @@ func (p *Planner) expandStar(l *selection, r relation, star *syntax.Star, partit
 	if star.Struct != nil {
 		s, err := p.Expr(star.Struct, l.scope)
 		if err == nil && s.Type.Kind != types.KindStruct {
-			err = s.Errorf("->* needs a STRUCT, and %s is of type %s", s, s.Type)
+			err = s.Failf(sqlstate.DatatypeMismatch, "->* needs a STRUCT, and %s is of type %s", s, s.Type)
 		}
 		for i := 0; err == nil && i < len(s.Type.Fields); i++ {
 			add(check.FieldAt(s, i), p.ownName(s.Type.Fields[i].Name), "")

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -52,8 +53,9 @@ func (p *Planner) top(r relation, s *syntax.Select, l *selection) (_ relation, e
 	}
 
 	if aggregate, ok := r.Op.(*Aggregate); r.Table && !(ok && aggregate.Final) {
-		return r, first.Errorf("%s over rows that change needs retractions, so it is not supported in a query that keeps "+
-			"running; read a stream, or groups with a WINDOW and EMIT FINAL", first.Name)
+		return r, first.Failf(sqlstate.FeatureNotSupported,
+			"%s over rows that change needs retractions, so it is not supported in a query that keeps "+
+				"running; read a stream, or groups with a WINDOW and EMIT FINAL", first.Name)
 	}
 
 	op := &Top{PartitionBy: first.Args[1].Args, OrderBy: sortKeys(first.Args[2].Args)}
@@ -167,8 +169,9 @@ func (p *Planner) tumbleRows(r relation, s *syntax.Select, l *selection) error {
 		hasOwnTimes = hasOwnTimes && (p.mode == Pull || Is[*Read](s) || Is[*Filter](s) || Is[*Explode](s))
 	})
 	if w.Kind != syntax.Tumbling || w.Zone != "" || !hasOwnTimes {
-		return w.Pos.Errorf("WINDOW without GROUP BY is only supported as TUMBLING, without a time zone, and on the " +
-			"rows of one source; add GROUP BY")
+		return w.Pos.Failf(sqlstate.FeatureNotSupported,
+			"WINDOW without GROUP BY is only supported as TUMBLING, without a time zone, and on the "+
+				"rows of one source; add GROUP BY")
 	}
 
 	long := types.Of(types.KindBigInt)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -39,7 +40,8 @@ func (p *Planner) mergeInner(s *syntax.Select, v *view) (relation, error) {
 	case inner.Limit != nil:
 		return relation{}, onlyInPull(inner.Pos, "LIMIT in an inner query")
 	case p.depth >= syntax.MaxQueryDepth:
-		return relation{}, inner.Pos.Errorf("the statement nests queries more than %d levels deep; use fewer",
+		return relation{}, inner.Pos.Failf(sqlstate.ProgramLimitExceeded,
+			"the statement nests queries more than %d levels deep; use fewer",
 			syntax.MaxQueryDepth)
 	}
 

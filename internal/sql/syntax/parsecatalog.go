@@ -3,6 +3,7 @@ package syntax
 import (
 	"strings"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -49,7 +50,8 @@ func (p *parser) namedOperator(first *token, left Expr) Expr {
 	case "=", "<>", "<", "<=", ">", ">=", "||", "+", "-", "*", "/", "%":
 		e = p.operation(first, Operator(symbol), left, p.sum())
 	default:
-		p.fail(pos, "OPERATOR(%s) is not supported; write the operator by itself", Shorten(symbols.String()))
+		p.refuse(pos, sqlstate.FeatureNotSupported,
+			"OPERATOR(%s) is not supported; write the operator by itself", Shorten(symbols.String()))
 	}
 
 	if isNegated {

@@ -3,6 +3,7 @@ package syntax
 import (
 	"slices"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -21,7 +22,7 @@ func (p *parser) from() (*Relation, []Join) {
 
 func (p *parser) checkJoinCount(pos Pos, joins []Join) {
 	if len(joins) >= MaxJoins {
-		p.fail(pos, "a query can have at most %d joins; split it", MaxJoins)
+		p.refuse(pos, sqlstate.ProgramLimitExceeded, "a query can have at most %d joins; split it", MaxJoins)
 	}
 }
 

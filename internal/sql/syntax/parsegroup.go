@@ -1,13 +1,18 @@
 package syntax
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/klamm/klamm/internal/sql/sqlstate"
+)
 
 // groupBy reads the items of GROUP BY, and writes out the grouping sets that they stand for.
 func (p *parser) groupBy(s *Select) {
 	pos := p.peek().pos
 	s.DistinctSets = p.accept("DISTINCT")
 	if p.Standard && !s.DistinctSets && p.accept("ALL") && p.isAtEndOfGroupBy() {
-		p.fail(pos, "GROUP BY ALL without expressions is not supported; list them, or their positions")
+		p.refuse(pos, sqlstate.FeatureNotSupported,
+			"GROUP BY ALL without expressions is not supported; list them, or their positions")
 	}
 
 	var plain []int // in every set
@@ -104,6 +109,7 @@ func (p *parser) checkSets(pos Pos, sets, exprs int) {
 
 	p.setEntries += sets
 	if sets > MaxGroupingSets || sets*exprs > maxEntries || p.setEntries > maxEntries {
-		p.fail(pos, "GROUP BY can have at most %d grouping sets, and fewer if they are large; use fewer", MaxGroupingSets)
+		p.refuse(pos, sqlstate.ProgramLimitExceeded,
+			"GROUP BY can have at most %d grouping sets, and fewer if they are large; use fewer", MaxGroupingSets)
 	}
 }

@@ -1,5 +1,7 @@
 package syntax
 
+import "github.com/klamm/klamm/internal/sql/sqlstate"
+
 // callArguments reads the arguments of a call with their ORDER BY, and the closing parenthesis.
 func (p *parser) callArguments(e *Call) []Expr {
 	if p.accept(")") {
@@ -85,7 +87,8 @@ func (p *parser) frame(unit string) *Frame {
 		f.End = p.bound()
 	}
 	if f.Start.Kind > f.End.Kind || f.Start.Kind == UnboundedFollowing || f.End.Kind == UnboundedPreceding {
-		p.fail(pos, "the frame starts after its end; write the earlier bound first, as in BETWEEN 1 PRECEDING AND CURRENT ROW")
+		p.refuse(pos, sqlstate.WindowingError,
+			"the frame starts after its end; write the earlier bound first, as in BETWEEN 1 PRECEDING AND CURRENT ROW")
 	}
 
 	switch {

@@ -3,6 +3,7 @@ package syntax
 import (
 	"strings"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -97,7 +98,7 @@ func (p *parser) membership() Expr {
 		pattern := p.concatenation()
 		e = p.like(first, p.operator(first, "LOWER", left), p.operator(first, "LOWER", pattern))
 	case p.accept("SIMILAR", "TO"):
-		p.fail(pos, "SIMILAR TO is not supported; use ~ with a regular expression")
+		p.refuse(pos, sqlstate.FeatureNotSupported, "SIMILAR TO is not supported; use ~ with a regular expression")
 	case negated:
 		p.unexpected("BETWEEN, IN or LIKE")
 	default:
@@ -121,7 +122,8 @@ func beginsOperand(t *token) bool {
 
 func (p *parser) between(first *token, value Expr) Expr {
 	if t := p.peek(); p.Standard && t.upper == "SYMMETRIC" {
-		p.fail(t.pos, "BETWEEN SYMMETRIC is not supported; use LEAST and GREATEST for the bounds")
+		p.refuse(t.pos, sqlstate.FeatureNotSupported,
+			"BETWEEN SYMMETRIC is not supported; use LEAST and GREATEST for the bounds")
 	}
 
 	lowest := p.concatenation()

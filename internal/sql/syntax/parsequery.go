@@ -1,6 +1,9 @@
 package syntax
 
-import "github.com/klamm/klamm/internal/sql/types"
+import (
+	"github.com/klamm/klamm/internal/sql/sqlstate"
+	"github.com/klamm/klamm/internal/sql/types"
+)
 
 // BeginsQuery reports whether a statement with a first word, in upper case, is a query.
 func BeginsQuery(word string) bool {
@@ -29,7 +32,8 @@ func (p *parser) query() *Select {
 // nestedQuery counts a level of queries or of joins in parentheses. Call the result when the level ends.
 func (p *parser) nestedQuery() (leave func()) {
 	if p.queries++; p.queries > MaxQueryDepth {
-		p.fail(p.peek().pos, "the statement nests queries more than %d levels deep; name some with WITH", MaxQueryDepth)
+		p.refuse(p.peek().pos, sqlstate.ProgramLimitExceeded,
+			"the statement nests queries more than %d levels deep; name some with WITH", MaxQueryDepth)
 	}
 
 	return func() { p.queries-- }
@@ -76,7 +80,8 @@ func (p *parser) setOperations(operand func() *Select, operators ...string) *Sel
 			return s
 		}
 		if count == MaxRelations {
-			p.fail(pos, "a statement can combine at most %d queries; split it, or use VALUES", MaxRelations)
+			p.refuse(pos, sqlstate.ProgramLimitExceeded,
+				"a statement can combine at most %d queries; split it, or use VALUES", MaxRelations)
 		}
 
 		all := p.acceptOne("ALL", "DISTINCT") == "ALL"
@@ -142,8 +147,9 @@ func (p *parser) resultClauses(s *Select) {
 
 	switch t := p.peek(); {
 	case p.hasLockAt(0):
-		p.fail(t.pos, "FOR UPDATE and FOR SHARE are not supported, because records never change and have no locks; "+
-			"remove the clause")
+		p.refuse(t.pos, sqlstate.FeatureNotSupported,
+			"FOR UPDATE and FOR SHARE are not supported, because records never change and have no locks; "+
+				"remove the clause")
 	case t.upper == "EMIT" && s.Emit == "":
 		p.fail(t.pos, "EMIT is in the wrong place; put it before LIMIT")
 	case t.upper == "UNION" || t.upper == "INTERSECT" || t.upper == "EXCEPT":
@@ -180,7 +186,8 @@ func (p *parser) limit(s *Select) bool {
 	}
 
 	if t := p.peek(); t.upper == "WITH" {
-		p.fail(t.pos, "FETCH … WITH TIES is not supported; filter by RANK() OVER (ORDER BY …) in a subquery")
+		p.refuse(t.pos, sqlstate.FeatureNotSupported,
+			"FETCH … WITH TIES is not supported; filter by RANK() OVER (ORDER BY …) in a subquery")
 	}
 	p.expect("ONLY")
 

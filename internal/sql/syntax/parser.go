@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -226,6 +227,11 @@ func Alternatives(words []string) string {
 
 func (p *parser) fail(pos Pos, format string, args ...any) { panic(pos.Errorf(format, args...)) }
 
+// refuse is fail for a statement whose syntax is right.
+func (p *parser) refuse(pos Pos, code sqlstate.Code, format string, args ...any) {
+	panic(pos.Failf(code, format, args...))
+}
+
 func (p *parser) unexpected(want string) {
 	t := p.peek()
 	if t.kind == endToken {
@@ -400,5 +406,7 @@ func (p *parser) nested() (leave func()) {
 }
 
 func (p *parser) tooDeep(pos Pos) {
-	p.fail(pos, "the statement nests more than %d levels deep; simplify it, or use IN for a long list of alternatives", MaxDepth)
+	p.refuse(pos, sqlstate.ProgramLimitExceeded,
+		"the statement nests more than %d levels deep; simplify it, or use IN for a long list of alternatives",
+		MaxDepth)
 }

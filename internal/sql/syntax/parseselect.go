@@ -3,6 +3,7 @@ package syntax
 import (
 	"time"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -28,8 +29,9 @@ func (p *parser) selectClauses() *Select {
 	case isInExists:
 		s.Items = []Item{{Expr: p.literal(t, int32(1), types.KindInt)}}
 	default:
-		p.fail(t.pos, "SELECT without columns is only supported in EXISTS; select * or 1, and write a column named "+
-			"FROM in backticks")
+		p.refuse(t.pos, sqlstate.FeatureNotSupported,
+			"SELECT without columns is only supported in EXISTS; select * or 1, and write a column named "+
+				"FROM in backticks")
 	}
 
 	if p.accept("FROM") {

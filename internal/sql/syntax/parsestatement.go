@@ -3,6 +3,8 @@ package syntax
 import (
 	"math"
 	"strings"
+
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
 
 func (p *parser) statement() Statement {
@@ -47,7 +49,8 @@ func (p *parser) statement() Statement {
 	}
 	if first.upper == "UPDATE" || first.upper == "DELETE" {
 		const advice = "in a table, INSERT replaces a row, and a record with a null value deletes it"
-		p.fail(first.pos, "there is no %s, because records never change; %s", first.upper, advice)
+		p.refuse(first.pos, sqlstate.FeatureNotSupported,
+			"there is no %s, because records never change; %s", first.upper, advice)
 	}
 	p.unexpected("a statement such as SELECT, CREATE or SHOW")
 	return nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -140,7 +141,9 @@ func (p *parser) namedType(use typeUse) types.Type {
 	switch kind {
 	case "":
 		known := slices.AppendSeq(typeNames(), maps.Keys(p.Types))
-		p.fail(name.Pos, "the type %s is unknown; %s", name.Value, Suggest(name.Value, known, "SHOW TYPES lists the ones you have created"))
+		p.refuse(name.Pos, sqlstate.UndefinedObject,
+			"the type %s is unknown; %s",
+			name.Value, Suggest(name.Value, known, "SHOW TYPES lists the ones you have created"))
 	case types.KindDecimal:
 		return p.decimalType(word)
 	case types.KindTime, types.KindTimestamp:
@@ -206,7 +209,7 @@ func (p *parser) timeType(word string, kind types.Kind, use typeUse) types.Type 
 	isLocal := p.Standard && word == "TIMESTAMP"
 	if pos := p.peek().pos; p.accept("WITH", "TIME", "ZONE") {
 		if kind == types.KindTime {
-			p.fail(pos, "TIME WITH TIME ZONE is not supported; use TIMESTAMPTZ")
+			p.refuse(pos, sqlstate.FeatureNotSupported, "TIME WITH TIME ZONE is not supported; use TIMESTAMPTZ")
 		}
 		isLocal = false
 	} else if p.accept("WITHOUT", "TIME", "ZONE") {
@@ -228,7 +231,8 @@ func (p *parser) structType(use typeUse) types.Type {
 	return types.StructOf(listUntil(p, ">", func() types.Field {
 		name := p.name("the name of a field")
 		if seen[name.Value] {
-			p.fail(name.Pos, "the struct has two fields named %s; rename one", Spell(name.Value))
+			p.refuse(name.Pos, sqlstate.DuplicateColumn,
+				"the struct has two fields named %s; rename one", Spell(name.Value))
 		}
 		seen[name.Value] = true
 		return types.Field{Name: name.Value, Type: p.typeAt(use)}

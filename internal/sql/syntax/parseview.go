@@ -1,5 +1,7 @@
 package syntax
 
+import "github.com/klamm/klamm/internal/sql/sqlstate"
+
 // useStandard reads the rest of the statement in the standard dialect.
 func (p *parser) useStandard() {
 	p.Standard = true
@@ -23,7 +25,8 @@ func (p *parser) objectKind(others ...string) SourceKind {
 // objectName reads the name of a stream, a table or a view, which may follow its schema.
 func (p *parser) objectName(kind SourceKind) Name {
 	if t := p.peek(); t.isName() && p.ahead(1).upper == "." && !p.acceptPublic() {
-		p.fail(t.pos, "there is no schema %s; streams, tables and views are in public", Shorten(t.text))
+		p.refuse(t.pos, sqlstate.InvalidSchemaName,
+			"there is no schema %s; streams, tables and views are in public", Shorten(t.text))
 	}
 
 	return p.name("the name of the " + kind.Noun())
@@ -65,7 +68,8 @@ func (p *parser) createView(s *CreateView) Statement {
 	case s.OrReplace:
 		p.fail(s.Name.Pos, "a materialized view cannot be replaced; drop it first, or create another and rename that")
 	case p.accept("WITH", "NO", "DATA"):
-		p.fail(pos, "WITH NO DATA is not supported, because a materialized view is always kept up to date; remove it")
+		p.refuse(pos, sqlstate.FeatureNotSupported,
+			"WITH NO DATA is not supported, because a materialized view is always kept up to date; remove it")
 	default:
 		p.acceptClause("WITH", "DATA")
 	}

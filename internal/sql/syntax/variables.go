@@ -1,6 +1,10 @@
 package syntax
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/klamm/klamm/internal/sql/sqlstate"
+)
 
 // tokenize returns the tokens of a statement, with its variables replaced. The last one is the end.
 func tokenize(text Text, variables map[string]string) (tokens []token, err error) {
@@ -28,7 +32,8 @@ func tokenize(text Text, variables map[string]string) (tokens []token, err error
 			tokens = append(tokens, t)
 		}
 		if size > MaxStatementBytes {
-			return nil, t.pos.Errorf("with its variables, the statement has more than %d bytes; split it", MaxStatementBytes)
+			return nil, t.pos.Failf(sqlstate.ProgramLimitExceeded,
+				"with its variables, the statement has more than %d bytes; split it", MaxStatementBytes)
 		}
 	}
 }

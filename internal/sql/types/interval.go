@@ -91,6 +91,18 @@ func (i Interval) For(t *Type) Interval {
 	return i
 }
 
+// times returns a whole number of a unit. Unlike Scale, it is exact for any number.
+func (i Interval) times(n int64) (Interval, error) {
+	if i.Micros == 0 {
+		return i.Scale(float64(n), 1)
+	}
+	if n*i.Micros/i.Micros != n {
+		return Interval{}, errIntervalRange
+	}
+
+	return Interval{Micros: n * i.Micros}, nil
+}
+
 // Compare orders intervals by their length, with 30 days in a month.
 func (i Interval) Compare(other Interval) int {
 	days, micros := i.Span()

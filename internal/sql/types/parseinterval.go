@@ -211,6 +211,9 @@ func amount(number, unit string) (Interval, error) {
 		return Interval{}, errNotAnInterval
 	}
 
+	if whole, err := strconv.ParseInt(number, 10, 64); err == nil {
+		return length.times(whole)
+	}
 	if length.Months > 1 {
 		return Interval{Months: 1}.Scale(math.RoundToEven(n*float64(length.Months)), 1)
 	}

@@ -91,6 +91,9 @@ func columnRecord(number int32, a attribute) record {
 		values["datetime_precision"] = int32(0)
 	case "time", "timestamp", "timestamptz":
 		values["datetime_precision"] = int32(3)
+		if a.hasMicros {
+			values["datetime_precision"] = int32(6)
+		}
 	}
 
 	return values

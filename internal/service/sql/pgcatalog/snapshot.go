@@ -38,9 +38,10 @@ type relation struct {
 
 // attribute is a column of a relation.
 type attribute struct {
-	name     string
-	typ      *dataType
-	modifier int32
+	name      string
+	typ       *dataType
+	modifier  int32
+	hasMicros bool
 }
 
 // snapshot is what one query sees of the cluster. It asks for each thing at most once, when it is first needed. Only
@@ -166,7 +167,12 @@ func (s *snapshot) attributes(r *relation) ([]attribute, error) {
 	case err == nil:
 		for _, column := range prepared.(*engine.Query).Plan.Fields() {
 			oid, modifier := s.TypeOf(column.Type)
-			r.attributes = append(r.attributes, attribute{syntax.Lowered(column.Name), typeByOID(int64(oid)), modifier})
+			r.attributes = append(r.attributes, attribute{
+				name:      syntax.Lowered(column.Name),
+				typ:       typeByOID(int64(oid)),
+				modifier:  modifier,
+				hasMicros: column.Type.Micro,
+			})
 		}
 	case ctx.Err() != nil:
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -130,8 +131,9 @@ func (s *snapshot) tableFor(schema, name syntax.Name, isWord bool) (*table, erro
 	if label := schema.Label(); label != "" {
 		t := tables()[label+"."+name.Label()]
 		if t == nil && (label == catalogSchema || label == informationSchema) {
-			return nil, name.Pos.Errorf("the relation %s.%s is not supported; pg_class, pg_attribute and "+
-				"information_schema.columns describe the sources", label, syntax.Shorten(name.Spelling))
+			return nil, name.Pos.Failf(sqlstate.UndefinedTable,
+				"the relation %s.%s is not supported; pg_class, pg_attribute and "+
+					"information_schema.columns describe the sources", label, syntax.Shorten(name.Spelling))
 		}
 		return t, nil
 	}
