@@ -9,5 +9,6 @@ import (
 // It knows only their default names.
 func OfService(name string) bool {
 	return strings.HasPrefix(name, "_klamm-") || strings.HasPrefix(name, "_klamm_") || strings.HasPrefix(name, "_confluent-") ||
+		strings.Contains(name, "._klamm-sql-") || // behind the prefix of a team
 		slices.Contains([]string{"_schemas", "connect-configs", "connect-offsets", "connect-status"}, name)
 }

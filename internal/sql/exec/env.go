@@ -66,7 +66,7 @@ func newQuery(p *plan.Plan, env Env) (*query, error) {
 		Functions: env.Functions,
 		OnError:   func(err error) { env.OnFault(Fault{q.position, FailedExpression, err}) },
 		Meter:     q.meter,
-		Strict:    p.Mode == plan.Pull && p.Settings.IsStandard(),
+		Strict:    p.Mode == plan.Pull && p.IsStrict(),
 	}
 	return q, nil
 }

@@ -36,7 +36,7 @@ func (e malformedValue) Unwrap() error { return e.error }
 // newReader returns a reader for a pull query or a view. In the standard dialect, it leaves out the key and the time of
 // a record if the query does not need them, so that they cannot fail it.
 func (p *puller) newReader(s *plan.Read, skimmed ...int) *reader {
-	if !p.plan.Settings.IsStandard() {
+	if !p.plan.IsStrict() {
 		return p.query.newReader(s, skimmed...)
 	}
 
@@ -60,7 +60,7 @@ func (p *puller) newReader(s *plan.Read, skimmed ...int) *reader {
 // After an *UnfitError, the reader of a table may go on if d.hasKey, as long as a later record replaces the row.
 func (p *puller) report(r *reader, d *decoded) error {
 	fault := d.fault
-	if d.row != nil && r.Kind == syntax.Table && d.key.Values == nil && p.plan.Settings.IsStandard() {
+	if d.row != nil && r.Kind == syntax.Table && d.key.Values == nil && p.plan.IsStrict() {
 		fault = errNoKey
 	}
 
@@ -86,7 +86,7 @@ func (p *puller) report(r *reader, d *decoded) error {
 // a setting.
 func (p *puller) needsValidRecords(s *plan.Source, setting string) bool {
 	_, isSet := p.plan.Settings[setting]
-	return !isSet && (p.plan.Settings.IsStandard() || s.HasChangeEvents())
+	return !isSet && (p.plan.IsStrict() || s.HasChangeEvents())
 }
 
 // hasKey reports whether the record is known to belong to d.key, even if it has a fault.

@@ -14,6 +14,10 @@ type Expansion struct {
 	Resolve func(syntax.Name) (source *Source, partitions int32, err error)
 }
 
+// IsStrict reports whether a pull query ends at a failed expression or an unfit record. A plain view does in every
+// dialect, so that it never has other rows for another reader.
+func (p *Plan) IsStrict() bool { return p.Settings.IsStandard() || p.expandsView }
+
 // expand plans a plain view in a pull query.
 func (p *Planner) expand(source *Source, pos syntax.Pos) (relation, error) {
 	r, err := p.insideView(source, pos, func() (relation, error) { return p.inner(source.Expansion.Query) })
@@ -64,6 +68,7 @@ func (p *Planner) insideView(source *Source, pos syntax.Pos, plan func() (relati
 	p.Standard = true
 	p.tables = nil
 	p.isInView = true
+	p.expandsView = true
 
 	r, err := plan()
 

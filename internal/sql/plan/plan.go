@@ -37,7 +37,8 @@ type Plan struct {
 	Sink     *Source           `json:"sink,omitempty"`
 	Settings settings.Settings `json:"settings,omitempty"`
 
-	keys []types.Field // the key columns of a persistent query, until it has a Sink
+	keys        []types.Field // the key columns of a persistent query, until it has a Sink
+	expandsView bool
 }
 
 // Output is a column of a result.

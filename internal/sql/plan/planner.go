@@ -33,14 +33,15 @@ type state struct {
 	mode   Mode
 	counts map[string]int
 	// sources are the relations in FROM of the current query, and tables the queries of WITH that it can read.
-	sources    []placed
-	tables     []*commonTable
-	subqueries *subqueries
-	depth      int // of the current query; the outermost has 0
-	barriers   int // subqueries and definitions around it, through which a recursive query cannot read itself
-	relations  int // see syntax.MaxRelations
-	ids        int
-	isInView   bool // the current query is part of a plain view
+	sources     []placed
+	tables      []*commonTable
+	subqueries  *subqueries
+	depth       int // of the current query; the outermost has 0
+	barriers    int // subqueries and definitions around it, through which a recursive query cannot read itself
+	relations   int // see syntax.MaxRelations
+	ids         int
+	isInView    bool // the current query is part of a plain view
+	expandsView bool // some query was
 
 	// These are about all the queries that were merged into one that keeps running.
 	groupsLater   bool // one around the current query has GROUP BY
@@ -108,7 +109,7 @@ func (p *Planner) plan(s *syntax.Select, mode Mode) (*Plan, error) {
 		return nil, p.errUnbounded()
 	}
 
-	plan := &Plan{Mode: mode, Window: r.window, Settings: p.Settings}
+	plan := &Plan{Mode: mode, Window: r.window, Settings: p.Settings, expandsView: p.expandsView}
 	if r, err = p.project(r, list, plan); err == nil {
 		r, err = p.finish(r, s, list)
 	}
