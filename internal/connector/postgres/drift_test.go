@@ -169,6 +169,7 @@ func TestOtherDDLThatChangesRowsGivesACopyOrAWarning(t *testing.T) {
 		warnings       []string
 	}{
 		"renamed label":  {"ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'", "r[1 [blue]]", nil},
+		"truncated":      {"TRUNCATE t", "", []string{"public.t was truncated"}},
 		"new label":      {"ALTER TYPE mood ADD VALUE 'glad' BEFORE 'sad'", "", nil},
 		"wider key":      {"ALTER TABLE t ALTER id TYPE bigint USING id + 1", "r[2 [sad]]", []string{"widened the key of public.t"}},
 		"renamed column": {"ALTER TABLE t RENAME m TO n", "", []string{"a column of public.t"}},

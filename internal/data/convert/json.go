@@ -101,14 +101,24 @@ func (c *jsonConverter) Decode(_ context.Context, _ string, data []byte) (*conne
 	}
 	s := c.fixed
 	if c.envelope && s == nil {
-		if s, err = c.schemaOf(tree); err != nil {
+		if s, tree, err = c.open(tree); err != nil {
 			return nil, nil, err
 		}
-		c.lastPrefix = append(tree.Get("schema").Append(append(c.lastPrefix[:0], `{"schema":`...)), `,"payload":`...)
-		c.lastSchema, tree = s, tree.Get("payload")
 	}
 	v, err := c.codec.read(s, tree)
 	return s, v, err
+}
+
+// open returns the schema and the payload of an envelope, and remembers how it begins.
+func (c *jsonConverter) open(envelope *jsontree.Value) (*connect.Schema, *jsontree.Value, error) {
+	s, err := c.schemaOf(envelope)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	c.lastPrefix = append(envelope.Get("schema").Append(append(c.lastPrefix[:0], `{"schema":`...)), `,"payload":`...)
+	c.lastSchema = s
+	return s, envelope.Get("payload"), nil
 }
 
 // payloadAfterLastSchema returns the payload of an envelope that begins like the last one. Most records repeat their

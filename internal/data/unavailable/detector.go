@@ -56,8 +56,11 @@ func Mark(r *connect.Record, placeholder string, nulls []string) {
 
 // IsCaptureHeader reports whether change data capture adds a header by itself.
 func IsCaptureHeader(key string) bool {
-	return strings.HasPrefix(key, "__debezium.") || key == headerPlaceholder || key == headerField
+	return strings.HasPrefix(key, "__debezium.") || MarksGaps(key)
 }
+
+// MarksGaps reports whether a header is one that [Mark] adds.
+func MarksGaps(key string) bool { return key == headerPlaceholder || key == headerField }
 
 // Detector finds unavailable values in the records of one sink task.
 type Detector struct {
@@ -66,9 +69,15 @@ type Detector struct {
 	usual []*placeholder
 }
 
+// DefaultDetector returns a detector for the default placeholder, and for what [Mark] says.
+func DefaultDetector() *Detector {
+	return &Detector{usual: []*placeholder{newPlaceholder(Placeholder)}}
+}
+
 // NewDetector reads the keys in [Keys].
 func NewDetector(c connect.Config) *Detector {
-	d := &Detector{off: c.String(keyBehavior) == "write", usual: []*placeholder{newPlaceholder(Placeholder)}}
+	d := DefaultDetector()
+	d.off = c.String(keyBehavior) == "write"
 	if text := c.String(keyPlaceholder); text != "" && text != Placeholder {
 		d.usual = append(d.usual, newPlaceholder(text))
 	}

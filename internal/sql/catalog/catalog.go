@@ -146,7 +146,7 @@ func versionOf(entry any) int {
 	case *View:
 		version = 2
 	case *plan.Source:
-		if entry.Materialized || entry.HasExtendedTypes() {
+		if entry.Materialized || entry.HasChangeEvents() || entry.HasExtendedTypes() {
 			version = 2
 		}
 	case types.Type:

@@ -213,11 +213,12 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 		x.Cluster, x.keepsRunning = s.Cluster, keepsRunning(statement.Statement)
 		x.Functions = cmp.Or(statement.extension.Functions, s.Functions)
 		x.planner = &plan.Planner{
-			Builtin:  statement.extension.Builtin,
-			Checker:  &check.Checker{Functions: x.Functions, Params: params, Meter: x.meter},
-			Resolve:  x.resolve,
-			Place:    x.place,
-			Settings: s.Settings.With(c.Settings, s.Overrides),
+			Builtin:          statement.extension.Builtin,
+			Checker:          &check.Checker{Functions: x.Functions, Params: params, Meter: x.meter},
+			Resolve:          x.resolve,
+			Place:            x.place,
+			DescribeCaptured: x.describeCaptured,
+			Settings:         s.Settings.With(c.Settings, s.Overrides),
 		}
 		if parsedIn := statement.dialect; parsedIn != "" && parsedIn != x.planner.Settings.String(settings.Dialect) {
 			x.planner.Settings[settings.Dialect] = parsedIn

@@ -204,6 +204,9 @@ func (x *execution) alterSource(s *syntax.AlterSource) (Result, error) {
 		return nil, s.Name.Pos.Errorf("%s has the columns of its query; change that with CREATE OR REPLACE", old.Noun())
 	}
 	source, err := old.Altered(s.Columns)
+	if err == nil {
+		err = x.planner.Capture(source)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -93,6 +93,8 @@ func (l *locator) bytesOf(ctx context.Context, record *kgo.Record, k *Key) (data
 	switch {
 	case l.format == format.Kafka && !l.hasUUID:
 		return data, true
+	case l.format == format.Debezium: // a key has its schema, which can change
+		return nil, false
 	case l.format.UsesRegistry():
 		h, _, err := schema.Split(LastHeader(record.Headers, schema.KeyHeader), data)
 		if l.schema == nil {

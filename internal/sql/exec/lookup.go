@@ -13,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/types"
@@ -53,6 +54,9 @@ type cachedTable struct {
 	size int64
 	// deleted has the offset after the last record of each partition that has removed rows.
 	deleted map[int32]int64
+	// truncated is the position of the latest TRUNCATE, and truncatedBy its record.
+	truncated   format.LogPosition
+	truncatedBy Position
 	// locator has the number of partitions, and candidates explain all keys so far. Without any, a key may be in several
 	// partitions, so the copy has a row or a deletion for each of them.
 	locator    *locator
@@ -67,6 +71,7 @@ type cachedRow struct {
 	origin
 	start, end int64
 	offset     int64
+	position   format.LogPosition // of a change event
 	// unreadable says that some column of the record is. A query that does not use that column still gets its row.
 	unreadable bool
 }
@@ -117,6 +122,7 @@ func (c *TableCache) reset(t *cachedTable) {
 	c.account.Release(t.size)
 
 	t.size = 0
+	t.truncated = ""
 	t.rows = map[string][]cachedRow{}
 	t.next = map[int32]int64{}
 	t.deleted = map[int32]int64{}
@@ -212,7 +218,7 @@ func (t *cachedTable) appendRows(found []types.Row, key types.Row, spans []recor
 	for _, r := range rows {
 		overtakes := func(other cachedRow) bool { return r.isInWindowOf(other) && r.isBefore(other.origin) && exists(other) }
 		switch {
-		case !exists(r):
+		case !exists(r), r.position != "" && !r.position.IsAfter(t.truncated):
 		case r.unreadable:
 			return nil, errNeedsScan
 		case r.Row != nil && (t.candidates != 0 || !slices.ContainsFunc(rows, overtakes)):
@@ -228,7 +234,9 @@ func (t *cachedTable) mayHaveChanged(rows []cachedRow, spans []records.Span) boo
 
 	return slices.ContainsFunc(spans, func(s records.Span) bool {
 		isLater := func(r cachedRow) bool { return r.partition == s.Partition && r.offset >= s.End }
-		return slices.ContainsFunc(rows, isLater) || mayLackRows && t.deleted[s.Partition] > s.End
+		isTruncated := t.truncated != "" && t.truncatedBy.Partition == s.Partition && t.truncatedBy.Offset >= s.End
+
+		return isTruncated || slices.ContainsFunc(rows, isLater) || mayLackRows && t.deleted[s.Partition] > s.End
 	})
 }
 
@@ -270,11 +278,14 @@ func (p *puller) copyRecord(t *cachedTable, r *reader, record *kgo.Record) error
 	t.next[record.Partition] = record.Offset + 1
 	t.hasUnreadable = t.hasUnreadable || d.fault != nil
 
-	if _, isAboutKey := errors.AsType[keyError](d.fault); isAboutKey {
+	if _, isAboutKey := errors.AsType[keyError](d.fault); isAboutKey || d.fault != nil && record.Key == nil {
 		t.unknownKey = cmp.Or(t.unknownKey, &Fault{p.position, Unreadable, d.fault})
 		return nil
 	}
-	if record.Key == nil {
+	if d.Truncates && d.Position.IsAfter(t.truncated) {
+		t.truncated, t.truncatedBy = d.Position, p.position
+	}
+	if record.Key == nil || d.Ignore || d.Truncates {
 		return nil
 	}
 
@@ -290,7 +301,8 @@ func (p *puller) copyRecord(t *cachedTable, r *reader, record *kgo.Record) error
 		start:      d.key.Start,
 		end:        d.key.End,
 		offset:     record.Offset,
-		unreadable: d.fault != nil,
+		position:   d.Position,
+		unreadable: d.fault != nil || !t.complete(&d, record.Partition),
 	}
 	if !p.Tables.grow(t, t.put(d.key, row)) {
 		p.Tables.drop(t)
@@ -299,10 +311,20 @@ func (p *puller) copyRecord(t *cachedTable, r *reader, record *kgo.Record) error
 	return nil
 }
 
+// complete fills in the values that a change event leaves out. It reports false if only a scan can find them.
+func (t *cachedTable) complete(d *decoded, partition int32) bool {
+	if len(d.Unchanged) == 0 {
+		return true
+	}
+
+	old := t.rows[string(types.AppendRow(nil, d.key.Values))]
+	return len(old) == 1 && old[0].partition == partition && inherit(d.row, d.Unchanged, old[0].Row)
+}
+
 // put replaces the row of a key and a window in a partition. It returns by how much the table has grown.
 func (t *cachedTable) put(k Key, r cachedRow) (grown int64) {
 	id := string(types.AppendRow(nil, k.Values))
-	sizeOf := func(r cachedRow) int64 { return int64(2*entrySize + len(id) + types.RowSize(r.Row)) }
+	sizeOf := func(r cachedRow) int64 { return int64(2*entrySize + len(id) + len(r.position) + types.RowSize(r.Row)) }
 
 	windows := t.rows[id]
 	for i, old := range slices.Backward(windows) {

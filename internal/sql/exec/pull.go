@@ -108,7 +108,7 @@ type decoded struct {
 	row         types.Row
 	fault       error
 	isAboutTime bool
-	// partial has the readable columns of a change event with a fault, or is nil.
+	// partial has the readable columns of a change event, even if that has a fault.
 	partial types.Row
 	// Change is zero unless the source has change events.
 	format.Change
@@ -129,6 +129,13 @@ func (p *puller) decodeInto(r *reader, record *kgo.Record, row types.Row, d *dec
 	present, d.fault = r.decode(p.ctx, record, &d.key, row)
 	if d.fault != nil && format.IsOutage(d.fault) {
 		return Fault{p.position, Unreadable, d.fault}
+	}
+
+	if r.changes != nil {
+		d.Change, d.partial = r.change, nil
+		if present {
+			d.partial = row
+		}
 	}
 	if d.fault != nil || !present {
 		return nil
@@ -172,6 +179,10 @@ func (p *puller) read(scan bounded.Scan, space *spill.Space, next consumer) erro
 		if !errors.Is(err, errNeedsScan) {
 			return err
 		}
+	}
+
+	if op.Source.HasChangeEvents() {
+		return p.readChanges(p.newReader(op), space, p.filter(condition, next))
 	}
 	return p.readTable(p.newReader(op), bounds, condition, space, next)
 }

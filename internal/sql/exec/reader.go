@@ -31,7 +31,8 @@ func (e keyError) Unwrap() error { return e.error }
 type reader struct {
 	*plan.Source
 	keys       *KeyCodec
-	values     format.Codec // nil without value columns
+	values     format.Codec        // nil without value columns
+	changes    *format.ChangeCodec // the same, if the source has change events
 	width      int
 	keyIndexes []int
 	// valueIndexes are the value columns that the query uses.
@@ -44,6 +45,8 @@ type reader struct {
 
 	// mismatch says how the last record differs from columns that were guessed, or is nil.
 	mismatch error
+	// change is what the last record means, if it is a change event.
+	change format.Change
 	// wantsKey says that the query would select the key, if the sample had had one.
 	wantsKey bool
 
@@ -86,8 +89,9 @@ func (q *query) newReader(s *plan.Read, skimmed ...int) *reader {
 	if r.Inferred {
 		o.Guess = r.watchGuess(s, q.plan.Mode, registry)
 	}
-	if len(o.Columns) > 0 {
+	if len(o.Columns) > 0 || r.HasChangeEvents() {
 		r.values = format.New(o)
+		r.changes, _ = r.values.(*format.ChangeCodec)
 	}
 	r.applyTimeUnit()
 	return r
@@ -211,10 +215,23 @@ func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row typ
 	if record.Key == nil || len(r.keyIndexes) == 0 {
 		k.Values = nil
 	}
-	if record.Value == nil || r.values == nil {
+
+	var valueErr error
+	switch header := LastHeader(record.Headers, schema.ValueHeader); {
+	case r.changes != nil:
+		r.change, present, valueErr = r.changes.DecodeChange(ctx, header, record, row)
+		if r.change.Ignore || r.change.Truncates {
+			return false, nil
+		}
+		if record.Key == nil && valueErr == nil {
+			err = errNoKey
+		}
+	case record.Value == nil || r.values == nil:
 		return record.Value != nil, err
+	default:
+		present, valueErr = r.values.Decode(ctx, header, record.Value, row)
 	}
-	present, valueErr := r.values.Decode(ctx, LastHeader(record.Headers, schema.ValueHeader), record.Value, row)
+
 	if valueErr != nil {
 		if format.IsMalformed(valueErr) {
 			valueErr = malformedValue{valueErr}

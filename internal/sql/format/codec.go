@@ -34,6 +34,8 @@ type Options struct {
 	Columns []types.Field
 	// Positions says where Decode puts each column, or is -1 for one that nobody reads. Nil means in order.
 	Positions []int
+	// Required names the columns that a change event must have.
+	Required []string
 	// Skimmed has the positions that a Skimmer fills.
 	Skimmed []int
 	// Registry may be nil if the format does not use one.
@@ -58,6 +60,8 @@ func New(o Options) Codec {
 		return &kafkaCodec{Options: o}
 	case Delimited:
 		return newDelimitedCodec(o)
+	case Debezium:
+		return newChangeCodec(o)
 	case JSON:
 		return newJSONCodec(o)
 	}

@@ -25,11 +25,13 @@ type jsonCodec struct {
 	written types.Type
 	names   []string // what comes before the value of each member
 	read    *jsonReader
+
+	envelope *envelopeReader // may be nil
 }
 
 func newJSONCodec(o Options) *jsonCodec {
 	t := o.rowType()
-	c := &jsonCodec{Options: o, written: t, read: newJSONReader(&t, &o)}
+	c := &jsonCodec{Options: o, written: t, read: newJSONReader(&t, &o), envelope: newEnvelopeReader(&o, &t)}
 	if o.Lossless {
 		c.style = types.Lossless
 	}
@@ -72,6 +74,9 @@ func (c *jsonCodec) Decode(_ context.Context, _, data []byte, into types.Row) (b
 	}
 	if len(data) > 0 && data[0] == jsontree.ByteOrderMark[0] {
 		data = bytes.TrimPrefix(data, []byte(jsontree.ByteOrderMark))
+	}
+	if c.envelope.applies(data) {
+		data = c.envelope.plain(data)
 	}
 
 	// Most records have the members of the last one, and need no scanner.

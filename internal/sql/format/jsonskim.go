@@ -15,7 +15,7 @@ type Skimmer interface {
 
 // Skim implements Skimmer.
 func (c *jsonCodec) Skim(data []byte, into types.Row) bool {
-	if c.Unwrapped {
+	if c.Unwrapped || c.envelope.applies(data) {
 		return false
 	}
 

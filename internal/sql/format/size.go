@@ -27,7 +27,7 @@ func ExpansionOf(f Format, columns []types.Field) Expansion {
 	)
 
 	e := Expansion{perByte: textCost}
-	if f.UsesRegistry() && f != JSONSchema || f.IsProtobuf() { // these decode the fields that the query does not use too
+	if f.UsesRegistry() && f != JSONSchema || f.IsProtobuf() || f == Debezium { // these decode unused fields too
 		e.perByte = elementCost
 	}
 

@@ -26,13 +26,13 @@ const (
 	Avro         Format = "AVRO"
 	Protobuf     Format = "PROTOBUF"
 	ProtobufNoSR Format = "PROTOBUF_NOSR"
-	// Debezium has the change events of a table, as JSON or with a registered schema. It can only be read.
+	// Debezium has the change events of a table, as JSON or Avro. It can only be read.
 	Debezium Format = "DEBEZIUM"
 )
 
 // Parse returns a format by its name, in any case.
 func Parse(name string) (Format, error) {
-	known := []string{"JSON", "AVRO", "PROTOBUF", "JSON_SR", "PROTOBUF_NOSR", "DELIMITED", "KAFKA", "NONE"}
+	known := []string{"JSON", "AVRO", "PROTOBUF", "JSON_SR", "PROTOBUF_NOSR", "DEBEZIUM", "DELIMITED", "KAFKA", "NONE"}
 	if name = strings.ToUpper(name); !slices.Contains(known, name) {
 		return "", fmt.Errorf("the format %s is unknown; %s", syntax.Shorten(name), syntax.Suggest(name, known, "use "+syntax.Alternatives(known)))
 	}
@@ -54,7 +54,7 @@ func (f Format) IsProtobuf() bool { return f == Protobuf || f == ProtobufNoSR }
 func (f Format) CanWrap() bool { return f != Kafka && f != Delimited && f != None }
 
 // CanUnwrap reports whether the format can write a single column without a record around it.
-func (f Format) CanUnwrap() bool { return !f.IsProtobuf() && f != None }
+func (f Format) CanUnwrap() bool { return !f.IsProtobuf() && f != None && f != Debezium }
 
 // How Protobuf keeps NULL apart from zero. By default it does not.
 const (
@@ -78,6 +78,8 @@ type Spec struct {
 	ReaderID int `json:"readerId,omitempty"`
 	// Nulls is NullsAsOptional, NullsAsWrapper or empty.
 	Nulls string `json:"nulls,omitempty"`
+	// TimeUnit is what the times of change events without a schema count, where their size does not tell. It may be empty.
+	TimeUnit string `json:"timeUnit,omitempty"`
 	// Strict makes a JSON number with a fraction unreadable as an integer. Inferred types need that, since a sample may have had none.
 	// It also lets a member in any case fill a field, whose name is only the first spelling in the sample.
 	Strict bool `json:"strict,omitempty"`

@@ -21,16 +21,20 @@ func DeclaredTopic(s *syntax.CreateSource) string { return ReadWith(s.With).Stri
 
 // Declare returns the source of a CREATE without a query. Missing columns come from the registry, which may be nil.
 func (p *Planner) Declare(ctx context.Context, s *syntax.CreateSource, registry format.Registry) (*Source, TopicSpec, error) {
-	w := ReadWith(s.With, sourceProperties(append(zoneProperties(), "WINDOW_TYPE", "WINDOW_SIZE")...)...)
+	w := ReadWith(s.With, sourceProperties(append(zoneProperties(), "WINDOW_TYPE", "WINDOW_SIZE", "TIME_UNIT")...)...)
 	source := &Source{Name: s.Name.Value, Kind: s.Kind, Topic: w.String("KAFKA_TOPIC"), ReadOnly: s.ReadOnly, Window: w.window()}
 	if source.Topic == "" {
 		w.fail("KAFKA_TOPIC", "the property is missing; add WITH (KAFKA_TOPIC='…', VALUE_FORMAT='JSON')")
 	}
 	source.Key = w.spec("KEY", format.Spec{Format: format.Format(p.Settings.String(settings.KeyFormat))})
 	source.Value = w.spec("VALUE", format.Spec{Format: format.Format(p.Settings.String(settings.ValueFormat))})
+	w.captureFormats(source)
 	topic, err := w.topic(source), w.Err
 	if err == nil {
 		source.Columns, err = addColumns(nil, s.Columns, s.Kind)
+	}
+	if err == nil {
+		err = p.Capture(source)
 	}
 	for _, role := range []Role{KeyRole, ValueRole} {
 		if err == nil {

@@ -34,7 +34,6 @@ func (p *Planner) warnAboutDifferences(plan *Plan) {
 			add(!s.Table && op.Within == nil, "a row of the stream is joined once, and ignores later changes of the table")
 		case *Aggregate:
 			usesColumns := len(columnsOf(op.GroupBy...)) > 0
-			add(usesColumns && s.Inputs[0].Table, "a group stays after it has lost all its rows")
 			add(usesColumns && op.Window == nil, "rows with NULL in GROUP BY are dropped")
 		}
 	})

@@ -167,6 +167,10 @@ func (p *Planner) readRunning(from *syntax.Relation, offset int, s *syntax.Selec
 	}
 
 	read := r.Op.(*Read)
+	if err := checkFollowable(read.Source, from.Name); err != nil {
+		return r, err
+	}
+
 	read.IdleAfter = s.IdleAfter
 	for _, other := range p.sources[:len(p.sources)-1] {
 		if other.read.Source.Topic == source.Topic {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
@@ -20,6 +21,8 @@ type Planner struct {
 	Settings settings.Settings
 	// Place says where a source has its keys. It may be nil.
 	Place func(*Source) (Placement, error)
+	// DescribeCaptured finds the table behind a topic of change events. Only Declare and Capture need it.
+	DescribeCaptured func(topic string) (format.Captured, error)
 
 	// Builtin returns the built-in relation with a name, or nil. The schema is empty if the query names none. The
 	// function may be nil.

@@ -47,6 +47,9 @@ func (p *Planner) CreateAs(s *syntax.CreateSource) (*Plan, TopicSpec, error) {
 	if len(plan.keys) == 0 && p.isPartitioned && sink.Key.Format != format.None && w.has("KEY_FORMAT") {
 		w.fail("KEY_FORMAT", "after PARTITION BY NULL there is no key; remove the property")
 	}
+	if sink.HasChangeEvents() || sink.Key.Format == format.Debezium {
+		w.fail("FORMAT", "DEBEZIUM can only be read; choose another format, such as JSON")
+	}
 	topic := w.topic(sink)
 	if window := p.window; window != nil && window.Kind != syntax.Counting && topic.Configs["retention.ms"] == "" {
 		topic.HasRetention = window.Retention > 0
@@ -98,6 +101,10 @@ func checkWritable(target *Source, name syntax.Name) error {
 	if target.Materialized {
 		return name.Pos.Failf(sqlstate.WrongObjectType,
 			"%s has the rows of its query; insert into its inputs instead", target.Noun())
+	}
+	if target.HasChangeEvents() {
+		return name.Pos.Failf(sqlstate.FeatureNotSupported,
+			"%s follows the change events of a database; write to the database instead", target.Noun())
 	}
 	if target.ReadOnly {
 		return name.Pos.Failf(sqlstate.WrongObjectType,

@@ -54,6 +54,8 @@ type Column struct {
 	types.Field
 	Role   Role   `json:"role,omitempty"`
 	Header string `json:"header,omitempty"`
+	// Required says that a change event without this column is incomplete, instead of having NULL in it.
+	Required bool `json:"required,omitempty"`
 	// Hidden leaves it out of * and of descriptions. A query can name it only if it is a key.
 	Hidden bool `json:"hidden,omitempty"`
 }
@@ -152,6 +154,12 @@ func (s *Source) FormatOptions(role Role, r format.Registry) format.Options {
 	o := format.Options{Spec: s.Value, Topic: s.Topic, IsKey: role == KeyRole, Registry: r, PreferLatest: !s.Derived}
 	if o.Columns, _ = s.Part(role); o.IsKey {
 		o.Spec = s.Key
+	}
+
+	for _, c := range s.Columns {
+		if c.Required {
+			o.Required = append(o.Required, c.Name)
+		}
 	}
 	return o
 }

@@ -96,7 +96,7 @@ func (p *Planner) starOrder(placed placed, r relation, partitioned bool) (order 
 	for i, c := range source.Columns {
 		switch index := placed.offset + FirstColumn + i; {
 		case c.Hidden && (c.Role != KeyRole || p.mode != Persistent): // a persistent query must select its key
-		case c.Role == KeyRole && !source.Materialized:
+		case c.Role == KeyRole && !source.Materialized && !source.HasChangeEvents():
 			keys = append(keys, index)
 		default:
 			values = append(values, index)

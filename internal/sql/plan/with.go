@@ -83,12 +83,15 @@ type TopicSpec struct {
 func (w *With) topic(s *Source) TopicSpec {
 	t := TopicSpec{Partitions: int32(w.Number("PARTITIONS", 1, math.MaxInt32)), Replicas: int16(w.Number("REPLICAS", -1, math.MaxInt16))}
 	policy := "delete"
-	if s.Kind == syntax.Table {
+	if s.Kind == syntax.Table && !s.HasChangeEvents() {
 		if policy = "compact"; s.Window != nil {
 			policy = "compact,delete"
 		}
 	}
 	t.Configs = map[string]string{"cleanup.policy": cmp.Or(strings.ToLower(w.String("CLEANUP_POLICY")), policy)}
+	if s.HasChangeEvents() { // compaction would refuse a TRUNCATE, and remove the values that later events leave out
+		t.Configs["retention.ms"] = "-1"
+	}
 	if w.has("RETENTION_MS") {
 		t.HasRetention = true
 		t.Configs["retention.ms"] = strconv.FormatInt(w.Number("RETENTION_MS", -1, math.MaxInt64), 10)

@@ -1,0 +1,62 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/format"
+)
+
+// describeCaptured implements plan.Planner.DescribeCaptured.
+func (x *execution) describeCaptured(topic string) (format.Captured, error) {
+	if _, err := x.authorize(topic, kmsg.ACLOperationRead); errors.Is(err, ErrNoTopic) {
+		return format.Captured{}, nil
+	} else if err != nil {
+		return format.Captured{}, err
+	}
+
+	scratch := budget.FromContext(x.ctx).Child()
+	defer scratch.Close()
+
+	spans, err := x.Cluster.Spans(x.ctx, topic, exec.Everything())
+	if err != nil {
+		return format.Captured{}, err
+	}
+	sampled, err := x.sample(spans, scratch)
+	if err != nil {
+		return format.Captured{}, err
+	}
+
+	// A sample of large events ends before the latest ones, which have today's columns.
+	const latestRecords = 4
+	for i, s := range spans {
+		spans[i].Start = max(s.Start, s.End-latestRecords)
+	}
+	latest, err := x.sample(spans, scratch)
+	if err != nil {
+		return format.Captured{}, err
+	}
+
+	x.warnAboutRetention(topic)
+	keys, events := partsOf(append(sampled, latest...))
+	return format.DescribeCaptured(x.ctx, x.Cluster.Registry(), topic, keys, events)
+}
+
+// warnAboutRetention warns if a topic of change events will lose the rows that do not change.
+func (x *execution) warnAboutRetention(topic string) {
+	if policy, _ := x.Cluster.TopicConfig(x.ctx, topic, "cleanup.policy"); !strings.Contains(policy, "delete") {
+		return
+	}
+
+	for _, key := range []string{retentionKey, "retention.bytes"} {
+		if limit, _ := x.Cluster.TopicConfig(x.ctx, topic, key); limit != "" && limit != "-1" {
+			x.warn(fmt.Sprintf("topic %s deletes old events, so queries and new views will lack the rows that have "+
+				"not changed since; set its %s to -1", topic, key))
+		}
+	}
+}
