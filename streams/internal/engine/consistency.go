@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/protocol/taskmeta"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -53,6 +54,7 @@ func (s *session) checkChangelog(ctx context.Context, sl *slot, c *changelog, re
 	case replaced && empty:
 		return s.in.lostChangelog(c.store, "was deleted and created again")
 	case !restored:
+	case s.env.Topology.IsView(): // it checks its state itself, and needs no offsets
 	case c.end < w.end && (replaced || w.id == shortID(c.position.TopicID)):
 		s.warn("streams_state_lost",
 			"a changelog is shorter than at the last commit, so the state may lack updates",
@@ -125,6 +127,10 @@ func keepsFormat(o task.Offset, store *task.Store) bool {
 
 func (in *Instance) lostChangelog(store *task.Store, how string) error {
 	t := in.o.Topology
+	if t.IsView() {
+		return &materialize.LostError{Reason: fmt.Sprintf("topic %s, which had the state, %s", t.Changelog(store), how)}
+	}
+
 	return fmt.Errorf("changelog %s %s, but the application's offsets depend on the state in it; stop all instances "+
 		"(in SQL, PAUSE the query), delete any new topic with its name, and bring the old one back with: klamm topic restore %[1]s/ID, "+
 		"where klamm topic list --deleted shows the ID; or start again from the input with: klamm streams reset %[3]s",

@@ -28,8 +28,11 @@ func (s *session) offsetsOf(slots []*slot) map[string][]partitionOffset {
 	byTopic := map[string][]partitionOffset{}
 	for _, sl := range slots {
 		for _, in := range sl.inputs {
-			offset := sl.task.Offset(in.Input, s.notes(sl, in)...)
+			offset := sl.task.Offset(in.Input, s.notes(sl, in.Topic)...)
 			byTopic[in.Topic] = append(byTopic[in.Topic], partitionOffset{sl.id.Partition, offset})
+		}
+		for _, o := range sl.viewOffsets {
+			byTopic[o.Topic] = append(byTopic[o.Topic], s.viewOffset(sl, o))
 		}
 	}
 	return byTopic

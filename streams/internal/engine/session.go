@@ -196,7 +196,7 @@ func (s *session) step(ctx context.Context) (total int, err error) {
 	if err := s.applyAssignment(); err != nil {
 		return 0, err
 	}
-	if err := s.startRestoredTasks(); err != nil {
+	if err := s.startRestoredTasks(ctx); err != nil {
 		return 0, err
 	}
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/streams/internal/eventtime"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -30,14 +31,17 @@ type slot struct {
 	ended  chan struct{}
 
 	restored atomic.Bool
-	// The goroutine sets these before restored. Both are by topic.
+	// The goroutine sets these before restored. The maps are by topic.
 	starts        map[string]start
 	changelogEnds map[string]int64 // the offset after the task's last record, or 0
+	fromStart     bool             // a store had no usable local copy
 
 	task     *task.Task // nil until it runs
 	inputs   []*input
 	time     eventtime.Status
 	lastTurn int // the session's ticks at the task's last turn
+	// viewOffsets are what the task of a view commits. It has no inputs.
+	viewOffsets []materialize.Offset
 }
 
 // input feeds a partition to a task.
@@ -96,7 +100,9 @@ func (s *session) restore(ctx context.Context, sl *slot) (err error) {
 	if sl.starts, err = s.fetchStarts(ctx, sl.id); err != nil {
 		return err
 	}
-	s.checkSinks(sl)
+	if !s.env.Topology.IsView() { // which writes its result again
+		s.checkSinks(sl)
+	}
 
 	stores := s.subtopology(sl.id).Stores
 	changelogs := make([]*changelog, len(stores))
@@ -115,6 +121,7 @@ func (s *session) restore(ctx context.Context, sl *slot) (err error) {
 	sl.changelogEnds = map[string]int64{}
 	for _, c := range changelogs {
 		sl.changelogEnds[c.topic] = min(max(s.written(sl, c.topic).end, c.afterLast), c.end)
+		sl.fromStart = sl.fromStart || c.fromStart
 	}
 
 	sl.restored.Store(true)
@@ -145,8 +152,8 @@ func (s *session) restoreStore(ctx context.Context, sl *slot, store *task.Store)
 	return c, s.checkChangelog(ctx, sl, c, true)
 }
 
-// startRestoredTasks starts the active tasks whose state is ready.
-func (s *session) startRestoredTasks() (err error) {
+// startRestoredTasks starts the active tasks whose state is ready. A view keeps the thread until the session ends.
+func (s *session) startRestoredTasks(ctx context.Context) (err error) {
 	if len(s.active) == len(s.slots) {
 		return nil
 	}
@@ -158,6 +165,9 @@ func (s *session) startRestoredTasks() (err error) {
 		}
 		if sl.task, err = task.New(s.env, sl.id); err != nil {
 			return err
+		}
+		if s.env.Topology.IsView() {
+			return s.runView(ctx, sl)
 		}
 		if err := s.forgetSent(sl); err != nil {
 			return err

@@ -55,8 +55,8 @@ func (s *session) written(sl *slot, topic string) (w written) {
 }
 
 // notes returns the entries that a task commits for the checks of its next start.
-func (s *session) notes(sl *slot, in *input) (notes []taskmeta.Entry) {
-	if size := sl.starts[in.Topic].firstSize; size != 0 {
+func (s *session) notes(sl *slot, input string) (notes []taskmeta.Entry) {
+	if size := sl.starts[input].firstSize; size != 0 {
 		notes = append(notes, taskmeta.Entry{Name: firstSizeEntry, Value: int64(size)})
 	}
 

@@ -169,8 +169,9 @@ func (m *Member) assignAll(_ context.Context, members []member.Peer) (map[string
 		var wire kmsg.ConsumerMemberAssignment
 		for _, id := range a.Active {
 			for _, source := range t.Subtopologies[id.Subtopology].Sources {
-				if name := t.TopicName(source.Topic); id.Partition < m.o.Sizes[name] {
-					wire.Topics = append(wire.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: []int32{id.Partition}})
+				name := t.TopicName(source.Topic)
+				if partitions := m.o.Sizes.Partitions(t, id, name); partitions != nil {
+					wire.Topics = append(wire.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: partitions})
 				}
 			}
 		}

@@ -88,8 +88,9 @@ func NewMember(o Options) *Member {
 // Run joins the group, and leaves it when ctx ends. The caller must have stopped its tasks by then.
 func (m *Member) Run(ctx context.Context) error {
 	err := errNoStreamsGroup
-	// A streams group refuses a member with other sources, and members see a new topic at different times.
-	if !m.o.Classic && !m.o.Topology.HasPatterns() {
+	// A streams group refuses a member with other sources, and members see a new topic at different times. It
+	// would also give a view a task for each partition.
+	if !m.o.Classic && !m.o.Topology.HasPatterns() && !m.o.Topology.IsView() {
 		err = m.runStreams(ctx)
 	}
 	if errors.Is(err, errNoStreamsGroup) {

@@ -93,6 +93,9 @@ func (t *Txn) Release(s *Store) {
 // Full reports whether the changes take so much memory that they should be committed now.
 func (t *Txn) Full() bool { return t.dirtyBytes+t.staged.Len()/2 > t.dirtyLimit }
 
+// Load returns the memory of the changes, as a multiple of what makes the transaction Full.
+func (t *Txn) Load() float64 { return float64(t.dirtyBytes+t.staged.Len()/2) / float64(t.dirtyLimit) }
+
 // EndScans lets the database free the memory and the files that scans and lookups have used. Commit does that too.
 func (t *Txn) EndScans() {
 	t.finder.reset()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/streams/internal/state"
 )
 
@@ -46,6 +47,8 @@ type Node struct {
 	InStep bool
 	// Holds says that it keeps records or results, and passes them on after later ones. Its clock then needs a Hold.
 	Holds bool
+	// View is set if the node is a materialized view. It and its sources are then the whole topology.
+	View *materialize.Options
 
 	index int // nodes come after their parents
 }

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/klamm/klamm/internal/kafka/materialize"
 )
 
 // Topology is a finished graph, split where records pass through a topic.
@@ -28,6 +30,8 @@ type Subtopology struct {
 	Stores   []*Store // except global ones
 	// Copartitioned are groups of topics that must have the same number of partitions.
 	Copartitioned [][]*Topic
+	// View is set for a materialized view, whose only task has all partitions.
+	View *materialize.Options
 }
 
 // ID identifies a task.
@@ -54,6 +58,7 @@ func newSubtopology(id int, nodes []*Node) *Subtopology {
 			sub.Sources = append(sub.Sources, n.Source)
 			upstream[n] = []*Topic{n.Source.Topic}
 		}
+		sub.View = cmp.Or(sub.View, n.View)
 		if n.Sink != nil {
 			sub.Sinks = append(sub.Sinks, n.Sink)
 		}
@@ -80,6 +85,9 @@ func appendNew[T comparable](list []T, items ...T) []T {
 	}
 	return list
 }
+
+// IsView reports whether it is the topology of a materialized view.
+func (t *Topology) IsView() bool { return len(t.Subtopologies) == 1 && t.Subtopologies[0].View != nil }
 
 // TopicName returns the name of a topic in the cluster.
 func (t *Topology) TopicName(topic *Topic) string {
@@ -189,10 +197,24 @@ type Sizes map[string]int32
 
 // Tasks returns the number of tasks of a subtopology.
 func (s Sizes) Tasks(t *Topology, sub *Subtopology) (n int32) {
+	if sub.View != nil {
+		return 1
+	}
+
 	for _, source := range sub.Sources {
 		n = max(n, s[t.TopicName(source.Topic)])
 	}
 	return n
+}
+
+// Partitions returns the partitions of a source topic that a task reads.
+func (s Sizes) Partitions(t *Topology, id ID, topic string) (partitions []int32) {
+	for p := range s[topic] {
+		if p == id.Partition || t.IsView() {
+			partitions = append(partitions, p)
+		}
+	}
+	return partitions
 }
 
 // AllTasks returns the tasks of a topology, in order.

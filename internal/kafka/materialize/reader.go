@@ -1,0 +1,138 @@
+package materialize
+
+import (
+	"cmp"
+	"errors"
+	"hash/crc32"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/kafka/fetch"
+)
+
+const (
+	// batchRecords is how many records a program gets at a time.
+	batchRecords = 512
+	// stallCheck is how often a wait for records looks for the reason.
+	stallCheck = time.Second
+)
+
+// position is how far a partition was read.
+type position struct {
+	Next int64 `json:"next"`
+	// After is the offset after the last record, or 0, and Sum its checksum. A topic's id changes when it is restored or
+	// mirrored, and stays when it loses records, so only these tell whether it is still the same log.
+	After int64  `json:"after,omitempty"`
+	Sum   uint32 `json:"sum,omitempty"`
+}
+
+func sumOf(key, value []byte) uint32 {
+	return crc32.Update(crc32.ChecksumIEEE(key), crc32.IEEETable, value)
+}
+
+// reader reads a partition up to chosen offsets.
+type reader struct {
+	Partition
+	*position
+
+	cursor Cursor      // nil until it is needed
+	batch  fetch.Batch // with the records that were not taken yet
+}
+
+// fill fetches more, unless records are left. It does not wait.
+func (r *reader) fill(c Cluster) error {
+	if r.cursor == nil {
+		r.cursor = c.Open(r.Partition, r.Next)
+	}
+	if len(r.batch.Records) == 0 {
+		hadGap := r.batch.Gap
+		r.batch = r.cursor.Take(batchRecords)
+		r.batch.Gap = r.batch.Gap || hadGap
+	}
+
+	return r.batch.Err
+}
+
+// take returns the fetched records before an offset, and whether compaction has removed some near them.
+func (r *reader) take(end int64) (records []*kgo.Record, hasGap bool) {
+	n, _ := slices.BinarySearchFunc(r.batch.Records, end, func(record *kgo.Record, end int64) int {
+		return cmp.Compare(record.Offset, end)
+	})
+	records, r.batch.Records = r.batch.Records[:n], r.batch.Records[n:]
+	hasGap, r.batch.Gap = r.batch.Gap, false
+
+	r.Next = max(r.Next, min(r.batch.Next, end))
+	if n > 0 && records[n-1].Offset >= r.After {
+		last := records[n-1]
+		r.After, r.Sum = last.Offset+1, sumOf(last.Key, last.Value)
+	}
+
+	return records, hasGap
+}
+
+// skipTrimmed continues at the first record if err says that those before it are gone, and reports whether it does.
+func (r *reader) skipTrimmed(err error) bool {
+	trimmed, ok := errors.AsType[*fetch.TrimmedError](err)
+	if ok {
+		r.close()
+		r.Next = trimmed.Start
+	}
+
+	return ok
+}
+
+func (r *reader) close() {
+	if r.cursor != nil {
+		r.cursor.Close()
+	}
+
+	r.cursor, r.batch = nil, fetch.Batch{}
+}
+
+// findReplaced returns the readers whose partitions have something else in place of their last record.
+func findReplaced(h Host, readers []*reader) (replaced []*reader) {
+	const atOnce = 32
+
+	readers = slices.DeleteFunc(slices.Clone(readers), func(r *reader) bool { return r.After == 0 })
+	for some := range slices.Chunk(readers, atOnce) {
+		for _, r := range some {
+			r.cursor = h.Open(r.Partition, r.After-1)
+		}
+
+		for _, r := range some {
+			if r.isReplaced(h) {
+				replaced = append(replaced, r)
+			}
+			r.close()
+		}
+	}
+
+	return replaced
+}
+
+// isReplaced needs a cursor at the last record. Retention and compaction may have removed that.
+func (r *reader) isReplaced(h Host) bool {
+	for {
+		batch := r.cursor.Take(1)
+		if _, ok := errors.AsType[*fetch.TrimmedError](batch.Err); ok {
+			return false
+		}
+		if _, ok := errors.AsType[*fetch.TruncatedError](batch.Err); ok {
+			return true
+		}
+		must(batch.Err)
+
+		switch {
+		case len(batch.Records) > 0 && batch.Records[0].Offset < r.After:
+			return sumOf(batch.Records[0].Key, batch.Records[0].Value) != r.Sum
+		case batch.Next >= r.After:
+			return !batch.Gap
+		case !batch.At.IsZero() && batch.HighWatermark < r.After:
+			return true
+		}
+
+		must(h.Wait(stallCheck, batch.Stall))
+	}
+}

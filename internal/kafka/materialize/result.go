@@ -1,0 +1,236 @@
+package materialize
+
+import (
+	"bytes"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/klamm/klamm/internal/kafka/fetch"
+)
+
+// maxHeldBytes limits the changes of the result that wait for a cut in memory. Others wait in the store.
+const maxHeldBytes = 1 << 20
+
+// resultHead says how the index of the result and its pending changes relate to the topic.
+type resultHead struct {
+	// All records before Next are accounted for. Markers is 1 if the marker of a cut's transaction is yet to follow.
+	position
+	Markers int64 `json:"markers,omitempty"`
+	// Start is the first offset of the topic, and Indexed how far the index is complete.
+	Start   int64 `json:"start,omitempty"`
+	Indexed int64 `json:"indexed,omitempty"`
+	// Pending says that the store has pending changes, and Sent that the topic has them too.
+	Pending bool `json:"pending,omitempty"`
+	Sent    bool `json:"sent,omitempty"`
+}
+
+// result writes the topic. Its index says what the topic has, so only differences are written.
+type result struct {
+	*ledger
+	topic *reader
+
+	held      map[string][]byte
+	heldBytes int
+}
+
+func newResult(l *ledger, topic string) *result {
+	return &result{
+		ledger: l,
+		topic:  &reader{Partition: Partition{Topic: topic}, position: &l.Result.position},
+		held:   map[string][]byte{},
+	}
+}
+
+func (r *result) set(key, value []byte) {
+	const entryBytes = 64
+
+	before, exists := r.held[string(key)]
+	if !exists {
+		r.heldBytes += entryBytes + len(key)
+	}
+	r.heldBytes += len(value) - len(before)
+	r.held[string(key)] = bytes.Clone(value)
+
+	if r.heldBytes > maxHeldBytes {
+		r.store()
+	}
+}
+
+// store moves the changes from memory to the store.
+func (r *result) store() {
+	for key, value := range r.held {
+		r.Result.Pending = true
+		r.Set(keyIn(pendingSpace, key), wrap(value))
+		r.relieve()
+	}
+
+	r.forget()
+}
+
+func (r *result) forget() {
+	clear(r.held)
+	r.heldBytes = 0
+}
+
+// publish sends all changes. The next commit must be a checkpoint, and finish must follow that.
+func (r *result) publish() {
+	var sent int64
+	var sum uint32
+	send := func(key, value []byte) (differs bool) {
+		if differs = !bytes.Equal(r.indexed(key), value); differs {
+			r.Send(key, value)
+			sent++
+			sum = sumOf(key, value)
+		}
+		return differs
+	}
+
+	if r.Result.Pending {
+		r.store()
+		r.Result.Sent = true
+		r.scan([]byte{pendingSpace}, []byte{pendingSpace + 1}, func(key, value []byte) bool {
+			send(key[1:], unwrap(value))
+			return true
+		})
+	}
+
+	for _, key := range slices.Sorted(maps.Keys(r.held)) {
+		if value := r.held[key]; send([]byte(key), value) {
+			r.index([]byte(key), value)
+		}
+	}
+	r.forget()
+
+	r.Ready = true
+	if sent > 0 {
+		r.noteSent(sent, sum)
+	}
+}
+
+func (r *result) noteSent(count int64, lastSum uint32) {
+	end, err := r.Flush()
+	must(err)
+
+	h := &r.Result
+	if end-count < h.Next {
+		must(errors.New("topic " + r.topic.Topic + " has lost records; the next start writes them again"))
+	}
+
+	r.Written = end
+	h.After, h.Sum = end, lastSum
+
+	// Otherwise somebody else has written in between, which reconcile finds.
+	if end-count == h.Next+h.Markers {
+		h.Next, h.Markers = end, 1
+	}
+	if !h.Sent {
+		h.Indexed = h.Next
+	}
+}
+
+// finish moves the changes that were sent from the store to the index.
+func (r *result) finish() {
+	if !r.Result.Sent {
+		return
+	}
+
+	r.drain(pendingSpace, r.checkpoint, func(key, value []byte) { r.index(key, unwrap(value)) })
+	r.Result.Pending, r.Result.Sent = false, false
+	r.Result.Indexed = r.Result.Next
+	r.checkpoint()
+}
+
+func (r *result) indexed(key []byte) []byte {
+	if r.Result.After == 0 {
+		return nil
+	}
+
+	return r.Get(keyIn(indexSpace, key))
+}
+
+func (r *result) index(key, value []byte) {
+	if value != nil && len(value) == 0 {
+		value = []byte{0} // another writer's, which only has to differ from ours
+	}
+
+	key = keyIn(indexSpace, key)
+	r.replace(key, r.Get(key), value)
+}
+
+// keep makes a key's value pending, unless a newer one is.
+func (r *result) keep(key, value []byte) {
+	r.Result.Pending = true
+	if pending := keyIn(pendingSpace, key); r.Get(pending) == nil {
+		r.Insert(pending, wrap(value))
+	}
+}
+
+// reconcile indexes the records that others have written, such as a run whose state is gone. The next cut corrects them. It
+// must follow a checkpoint, and reports whether it has read anything.
+func (r *result) reconcile(end int64) bool {
+	h := &r.Result
+	end = max(end, h.After)
+	if end <= h.Next+h.Markers && h.After <= h.Next {
+		return false
+	}
+
+	defer r.topic.close()
+	for h.Markers = 0; h.Next < end; {
+		err := r.topic.fill(r)
+		if r.topic.skipTrimmed(err) {
+			continue
+		}
+		if _, ok := errors.AsType[*fetch.TruncatedError](err); ok {
+			r.reset()
+		}
+		must(err)
+
+		records, _ := r.topic.take(end)
+		for _, record := range records {
+			if record.Key != nil {
+				r.keep(record.Key, r.indexed(record.Key))
+				r.index(record.Key, record.Value)
+			}
+		}
+
+		if r.Load() >= 1 {
+			r.checkpoint()
+		}
+		if len(records) == 0 && h.Next < end {
+			must(r.Wait(stallCheck, r.topic.batch.Stall))
+		}
+	}
+
+	h.Indexed = h.Next
+	r.checkpoint()
+	return true
+}
+
+// checkStart calls reset if the beginning of the topic was deleted.
+func (r *result) checkStart() {
+	start, err := r.Start(r.topic.Partition)
+	must(err)
+
+	if start > r.Result.Start && r.Result.After > 0 {
+		r.reset()
+	}
+	r.Result.Start = start
+}
+
+// reset forgets what the topic has, because it has lost records. The next cut writes those again.
+func (r *result) reset() {
+	// The last record stays until the end, so that a run that is interrupted finds the loss again.
+	h := &r.Result
+	h.Next, h.Indexed = 0, 0
+	r.Ready = false
+
+	r.drain(indexSpace, r.checkpoint, func(key, value []byte) {
+		r.keep(key, value)
+		r.StateBytes -= int64(1 + len(key) + len(value))
+	})
+
+	*h = resultHead{Pending: h.Pending}
+	r.Written = 0
+	r.checkpoint()
+}

@@ -1,0 +1,356 @@
+package materialize
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/taskmeta"
+)
+
+const (
+	// maxRounds limits the attempts at a cut that all partitions have had at one moment.
+	maxRounds = 3
+	// idleInterval is how often a run without input checks its result.
+	idleInterval = 5 * time.Second
+	// heartbeatInterval is how often it commits all the same, so that the next run knows how long none was reading.
+	heartbeatInterval = 5 * time.Minute
+	// checkpointInterval limits the work that a crash repeats.
+	checkpointInterval = 2 * time.Second
+)
+
+// run is the time for which one host has a result.
+type run struct {
+	*ledger
+	o       Options
+	topics  []*inputTopic
+	inputs  []*input
+	result  *result
+	state   *State
+	program Program
+
+	isNew bool // the program has written nothing yet
+	// These are zero until this run has done such a thing.
+	lastCut, lastCheckpoint, lastCheck time.Time
+}
+
+// Run keeps a result up to date until something fails. The status gets an error that is not the host's.
+func Run(h Host, o Options) (err error) {
+	defer func() {
+		switch p := recover().(type) {
+		case nil:
+		case hostFailure:
+			err = p.err
+		default:
+			panic(p)
+		}
+	}()
+
+	r := &run{ledger: &ledger{Host: h}, o: o}
+	r.describe = r.saveInputs
+	r.result = newResult(r.ledger, o.Result)
+	r.state = &State{ledger: r.ledger, result: r.result}
+	defer r.close()
+
+	err = r.start()
+	for err == nil {
+		began := r.Now()
+		if err = r.advance(); err == nil {
+			err = r.awaitNews(began)
+		}
+	}
+
+	r.report(err)
+	return err
+}
+
+func (r *run) start() error {
+	exists, err := r.load()
+	if err = cmp.Or(err, r.loadInputs()); err != nil {
+		return err
+	}
+	r.offsets = r.saveInputs()
+
+	if !exists {
+		r.isNew = true
+		r.head = head{Version: version, Rules: r.o.Rules, CaughtUp: r.Now().UnixMilli()}
+	}
+	if r.Rules != r.o.Rules {
+		return lost("the state was computed with other functions or time zones than this server has")
+	}
+
+	readers := []*reader{r.result.topic}
+	for _, in := range r.inputs {
+		readers = append(readers, &in.reader)
+	}
+
+	replaced := findReplaced(r, readers)
+	for _, in := range replaced {
+		if in != r.result.topic {
+			return lost("partition %d of topic %s no longer has the records that were read from it", in.Number, in.Topic)
+		}
+	}
+
+	r.rollBack()
+	if r.IsRestored() {
+		if err := r.checkSize(); err != nil {
+			return err
+		}
+	}
+
+	// Without a reason to commit, the status keeps the last run's failure until this one has got further.
+	if r.isNew || r.isUnfinished || len(r.Changed()) > 0 {
+		r.checkpoint()
+	}
+
+	r.result.finish()
+	if replaced != nil {
+		r.result.reset()
+	}
+
+	r.o.Lookups.use(r.Host)
+	r.lastCheckpoint = r.Now()
+	r.program, err = r.o.Open(r.state)
+	return err
+}
+
+func (r *run) loadInputs() error {
+	for _, name := range r.o.Inputs {
+		t, err := loadTopic(r, name)
+		if err != nil {
+			return err
+		}
+
+		t.isTable = slices.Contains(r.o.Tables, name)
+		r.topics = append(r.topics, t)
+		r.inputs = append(r.inputs, t.partitions...)
+	}
+
+	return nil
+}
+
+// saveInputs stores the positions, and returns the offsets that go with them.
+func (r *run) saveInputs() (offsets []Offset) {
+	for _, in := range r.inputs {
+		in.save(r)
+		offsets = append(offsets, Offset{in.Partition, in.Next, []taskmeta.Entry{{Name: cutEntry, Value: in.current.Cut}}})
+	}
+	if offsets == nil {
+		offsets = []Offset{{Partition: r.result.topic.Partition, Next: r.Result.Next + r.Result.Markers}}
+	}
+
+	offsets[0].Entries = append(offsets[0].Entries, r.Status.entry())
+	return offsets
+}
+
+// report adds a failure to the status of the last checkpoint.
+func (r *run) report(failure error) {
+	if errors.Is(failure, context.Canceled) {
+		return
+	}
+
+	last := ProgressOf(r.offsets)
+	last.Failure = failure.Error()
+	_, last.Lost = errors.AsType[*LostError](failure)
+
+	first := Partition{Topic: r.o.Topics()[0]}
+	entries := []taskmeta.Entry{{Name: cutEntry, Value: last.Cut[first]}, last.entry()}
+	_ = r.Report([]Offset{{first, last.Read[first], entries}}) // the next run fails and reports again
+}
+
+func (r *run) close() {
+	r.o.Lookups.use(nil)
+	r.result.topic.close()
+	for _, in := range r.inputs {
+		in.close()
+	}
+
+	if r.program != nil {
+		r.program.Close()
+	}
+}
+
+// advance moves the result to a new cut.
+func (r *run) advance() error {
+	if r.Now().Sub(r.lastCheck).Abs() >= idleInterval {
+		r.lastCheck = r.Now()
+		r.result.checkStart()
+	}
+
+	isDue := r.o.Tick > 0 || r.Now().Sub(r.lastCut).Abs() >= heartbeatInterval || !r.Ready && r.Errors == 0
+	for round := 1; ; round++ {
+		asked := r.Now()
+		ends := r.stableEnds()
+		at := r.Now()
+
+		if round == 1 && r.result.reconcile(ends[r.result.topic.Partition]) {
+			isDue = true
+		}
+
+		hadGap, err := r.read(ends)
+		if err != nil {
+			return err
+		}
+		r.CaughtUp = asked.UnixMilli()
+
+		// What has replaced a compacted record may lie beyond these ends.
+		if hadGap && round < maxRounds {
+			continue
+		}
+
+		if isDue || slices.ContainsFunc(r.inputs, func(in *input) bool { return in.Next != in.current.Cut }) {
+			return r.cut(at)
+		}
+		return nil
+	}
+}
+
+// stableEnds asks until two answers agree, because brokers answer at different moments.
+func (r *run) stableEnds() map[Partition]int64 {
+	var before map[Partition]int64
+	for round := 1; ; round++ {
+		ends, err := r.Ends()
+		must(err)
+
+		if len(r.inputs) <= 1 || round == maxRounds || maps.Equal(ends, before) {
+			return ends
+		}
+		before = ends
+	}
+}
+
+// read passes the records before some ends to the program.
+func (r *run) read(ends map[Partition]int64) (hadGap bool, err error) {
+	var total int64
+	for _, t := range r.topics {
+		total += t.backlog(ends)
+	}
+	if r.isNew {
+		const keysPerRecord = 2
+		r.isNew, r.state.written = false, newKeyFilter(keysPerRecord*total)
+	}
+
+	// Rows of a large topic usually refer to the keys of a smaller one, and finding those is cheaper than the reverse.
+	slices.SortStableFunc(r.topics, func(a, b *inputTopic) int { return cmp.Compare(a.backlog(ends), b.backlog(ends)) })
+
+	for _, t := range r.topics {
+		hasGap, err := r.readTopic(t, ends)
+		if err != nil {
+			return false, err
+		}
+		hadGap = hadGap || hasGap
+	}
+
+	return hadGap, nil
+}
+
+func (r *run) readTopic(t *inputTopic, ends map[Partition]int64) (hadGap bool, err error) {
+	var life time.Duration
+	for t.backlog(ends) > 0 {
+		var stall error
+		wait := stallCheck
+
+		for _, in := range t.partitions {
+			from, hasRows := in.Next, in.After > 0
+			if from >= ends[in.Partition] {
+				continue
+			}
+			if err := in.fetch(r, r.Time > 0); err != nil {
+				return false, err
+			}
+
+			records, hasGap := in.take(ends[in.Partition])
+			if hasGap && t.isTable && !hadGap {
+				hadGap, life = true, r.TombstoneLife(t.name)
+			}
+			if hasGap && t.isTable && hasRows && r.Now().Sub(time.UnixMilli(r.CaughtUp)) > life {
+				return false, lost("topic %s was compacted while it was unread for longer than its delete.retention.ms, "+
+					"so deletions may be missing", t.name)
+			}
+
+			if len(records) > 0 {
+				if err := r.program.Add(records); err != nil {
+					return false, err
+				}
+			}
+			if err := r.checkpointIfDue(); err != nil {
+				return false, err
+			}
+
+			stall = cmp.Or(stall, in.batch.Stall)
+			if in.Next > from {
+				wait = 0
+			}
+		}
+
+		must(r.Wait(wait, stall))
+	}
+
+	return hadGap, nil
+}
+
+func (r *run) checkpointIfDue() error {
+	if r.Load() < 1 && !r.isUnfinished && r.Now().Sub(r.lastCheckpoint).Abs() < checkpointInterval {
+		return nil
+	}
+	if err := r.program.Flush(); err != nil {
+		return err
+	}
+
+	r.result.store()
+	r.checkpoint()
+	r.lastCheckpoint = r.Now()
+	return nil
+}
+
+func (r *run) cut(at time.Time) (err error) {
+	r.Time = max(r.Time, at.UnixMilli()) // another server's clock may have been ahead
+	if r.Faults, err = r.program.Cut(time.UnixMilli(r.Time)); err != nil {
+		return err
+	}
+	r.state.written = nil
+
+	if r.Errors == 0 {
+		r.result.publish()
+	} else {
+		r.result.store()
+	}
+
+	for _, in := range r.inputs {
+		in.current.Cut = in.Next
+	}
+	r.checkpoint()
+	r.result.finish()
+
+	r.lastCut = at
+	return nil
+}
+
+// awaitNews returns when it is time for the cut after one that began at some time.
+func (r *run) awaitNews(began time.Time) error {
+	for {
+		var stall error
+		pause := cmp.Or(r.o.Tick, idleInterval)
+
+		for _, in := range r.inputs {
+			if err := in.fetch(r, true); err != nil {
+				return err
+			}
+
+			stall = cmp.Or(stall, in.batch.Stall)
+			if in.batch.Next > in.Next {
+				pause = min(pause, r.o.Interval)
+			}
+		}
+
+		left := pause - r.Now().Sub(began).Abs()
+		must(r.Wait(max(left, 0), stall))
+		if left <= 0 {
+			r.lastCheckpoint = r.Now()
+			return nil
+		}
+	}
+}

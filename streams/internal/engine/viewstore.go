@@ -1,0 +1,51 @@
+package engine
+
+import (
+	"github.com/klamm/klamm/streams/internal/state"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// viewStore implements materialize.Store.
+type viewStore struct {
+	task.Storage
+	store *state.Store
+	now   int64 // the timestamp for the changelog
+}
+
+func (v *viewStore) Get(key []byte) []byte {
+	e, _ := v.store.Get(key)
+	return e.Value
+}
+
+func (v *viewStore) Set(key, value []byte) {
+	if value == nil {
+		v.store.Delete(key, v.now)
+	} else {
+		v.store.Put(key, value, v.now)
+	}
+}
+
+func (v *viewStore) Insert(key, value []byte) {
+	v.store.AssumeAbsent(key)
+	v.store.Put(key, value, v.now)
+}
+
+func (v *viewStore) Scan(from, to []byte, each func(key, value []byte) bool) {
+	for e := range v.store.Scan(from, to) {
+		if !each(e.Key, e.Value) {
+			return
+		}
+	}
+}
+
+func (v *viewStore) Load() float64 { return v.Txn.Load() }
+
+func (v *viewStore) Changed() (keys []string) {
+	v.store.Changes(func(_ *state.Store, change state.Entry) { keys = append(keys, string(change.Key)) })
+	return keys
+}
+
+func (v *viewStore) Committed(key []byte) []byte {
+	e, _ := v.DB.Committed(v.store.Spec, v.store.Partition).Get(key)
+	return e.Value
+}

@@ -1,0 +1,34 @@
+package streams
+
+import (
+	"github.com/klamm/klamm/internal/kafka/materialize"
+	"github.com/klamm/klamm/streams/internal/state"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// Materialize returns the topology of a materialized view: one task that reads all partitions of its inputs. Only Klamm's SQL
+// server can call it, because its options are internal.
+func Materialize(o materialize.Options) *Builder {
+	b := NewBuilder()
+	g := b.graph()
+
+	var sources []*task.Node
+	for _, topic := range o.Topics() {
+		source := g.AddNode("source")
+		source.Source = &task.Source{
+			Topic: &task.Topic{Name: topic},
+			Open:  func(*task.Task) task.Decoder { return task.Decoder{} },
+		}
+		sources = append(sources, source)
+	}
+
+	// An entry may hold the rows of several inputs.
+	configs := map[string]string{"max.message.bytes": "8388608"}
+	store := &task.Store{Spec: state.Spec{Name: "view"}, Format: "a view", ChangelogConfigs: configs}
+
+	view := g.AddNode("view", sources...)
+	view.View = &o
+	view.Sink = &task.Topic{Name: o.Result}
+	view.Stores = []*task.Store{g.AddStore(store)}
+	return b
+}
