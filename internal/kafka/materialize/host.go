@@ -48,8 +48,8 @@ type Program interface {
 	Add(records []*kgo.Record) error
 	// Flush writes all that the program has to remember to the state.
 	Flush() error
-	// Cut is Flush that also completes the result for a time.
-	Cut(at time.Time) (Faults, error)
+	// Cut is Flush that also completes the result.
+	Cut() (Faults, error)
 	// Close frees its memory.
 	Close()
 }
@@ -113,8 +113,8 @@ type Cluster interface {
 	Partitions(topic string) int32
 	// Ends returns the last stable offset of each partition of the inputs and the result.
 	Ends() (map[Partition]int64, error)
-	// Start returns the first offset of a partition.
-	Start(Partition) (int64, error)
+	// LogStart returns the first offset of a partition.
+	LogStart(Partition) (int64, error)
 	// Open starts reading committed records.
 	Open(p Partition, offset int64) Cursor
 	// TombstoneLife returns how long a topic keeps its tombstones at least.

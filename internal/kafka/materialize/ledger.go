@@ -29,6 +29,8 @@ type head struct {
 	Status
 	Version int    `json:"version"`
 	Rules   string `json:"rules"`
+	// Clock is State.Time in ms.
+	Clock int64 `json:"clock"`
 	// CaughtUp is a time, in ms, from before all unread records that can delete something from the state.
 	CaughtUp int64      `json:"caughtUp"`
 	Result   resultHead `json:"result"`

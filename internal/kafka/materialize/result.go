@@ -17,8 +17,7 @@ type resultHead struct {
 	// All records before Next are accounted for. Markers is 1 if the marker of a cut's transaction is yet to follow.
 	position
 	Markers int64 `json:"markers,omitempty"`
-	// Start is the first offset of the topic, and Indexed how far the index is complete.
-	Start   int64 `json:"start,omitempty"`
+	// Indexed is how far the index is complete.
 	Indexed int64 `json:"indexed,omitempty"`
 	// Pending says that the store has pending changes, and Sent that the topic has them too.
 	Pending bool `json:"pending,omitempty"`
@@ -125,7 +124,7 @@ func (r *result) noteSent(count int64, lastSum uint32) {
 		h.Next, h.Markers = end, 1
 	}
 	if !h.Sent {
-		h.Indexed = h.Next
+		h.Indexed = h.Next + h.Markers
 	}
 }
 
@@ -137,7 +136,7 @@ func (r *result) finish() {
 
 	r.drain(pendingSpace, r.checkpoint, func(key, value []byte) { r.index(key, unwrap(value)) })
 	r.Result.Pending, r.Result.Sent = false, false
-	r.Result.Indexed = r.Result.Next
+	r.Result.Indexed = r.Result.Next + r.Result.Markers
 	r.checkpoint()
 }
 
@@ -209,13 +208,13 @@ func (r *result) reconcile(end int64) bool {
 
 // checkStart calls reset if the beginning of the topic was deleted.
 func (r *result) checkStart() {
-	start, err := r.Start(r.topic.Partition)
+	start, err := r.LogStart(r.topic.Partition)
 	must(err)
 
-	if start > r.Result.Start && r.Result.After > 0 {
+	if start > r.Start {
 		r.reset()
 	}
-	r.Result.Start = start
+	r.Start = start
 }
 
 // reset forgets what the topic has, because it has lost records. The next cut writes those again.

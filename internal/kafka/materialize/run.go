@@ -184,7 +184,7 @@ func (r *run) advance() error {
 	for round := 1; ; round++ {
 		asked := r.Now()
 		ends := r.stableEnds()
-		at := r.Now()
+		r.Clock = max(r.Clock, r.Now().UnixMilli()) // another server's clock may have been ahead
 
 		if round == 1 && r.result.reconcile(ends[r.result.topic.Partition]) {
 			isDue = true
@@ -202,7 +202,7 @@ func (r *run) advance() error {
 		}
 
 		if isDue || slices.ContainsFunc(r.inputs, func(in *input) bool { return in.Next != in.current.Cut }) {
-			return r.cut(at)
+			return r.cut()
 		}
 		return nil
 	}
@@ -306,9 +306,9 @@ func (r *run) checkpointIfDue() error {
 	return nil
 }
 
-func (r *run) cut(at time.Time) (err error) {
-	r.Time = max(r.Time, at.UnixMilli()) // another server's clock may have been ahead
-	if r.Faults, err = r.program.Cut(time.UnixMilli(r.Time)); err != nil {
+func (r *run) cut() (err error) {
+	r.Time = r.Clock
+	if r.Faults, err = r.program.Cut(); err != nil {
 		return err
 	}
 	r.state.written = nil
@@ -325,7 +325,7 @@ func (r *run) cut(at time.Time) (err error) {
 	r.checkpoint()
 	r.result.finish()
 
-	r.lastCut = at
+	r.lastCut = r.Now()
 	return nil
 }
 

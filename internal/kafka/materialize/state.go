@@ -47,8 +47,8 @@ func (s *State) SetResult(key, value []byte) { s.result.set(key, value) }
 // Partitions returns the size of an input.
 func (s *State) Partitions(topic string) int32 { return s.ledger.Partitions(topic) }
 
-// Now returns the wall clock.
-func (s *State) Now() time.Time { return s.ledger.Now() }
+// Time returns the time of the next cut, as far as that is known. It never goes back.
+func (s *State) Time() time.Time { return time.UnixMilli(s.ledger.Clock) }
 
 func (s *State) fullKey(key []byte) []byte {
 	s.key = append(append(s.key[:0], programSpace), key...)

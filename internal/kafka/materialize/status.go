@@ -38,9 +38,11 @@ type Faults struct {
 // Status is what the owner of a result tells everybody else, with each commit.
 type Status struct {
 	Faults
-	// Ready says that the topic holds the result of a cut, once it is stable up to the offset Written.
+	// Ready says that the topic holds the result of a cut, once it is stable up to the offset Written, and
+	// unless it begins after the offset Start.
 	Ready   bool  `json:"ready,omitempty"`
 	Written int64 `json:"written,omitempty"`
+	Start   int64 `json:"start,omitempty"`
 	// Time is the time of the last cut, in ms since 1970.
 	Time int64 `json:"time,omitempty"`
 	// StateBytes is the size of the keys and values in the program's state and in the index of the result.

@@ -65,6 +65,7 @@ func New(o Options, env service.Env) (s *Service, err error) {
 	s.o, s.engine = o, sync.OnceValue(func() *engine.Engine {
 		o.Engine.OnFault, o.Engine.StateOf = s.faults.add, s.supervisor.StateOf
 		o.Engine.CheckOwner = s.supervisor.CheckOwner
+		o.Engine.OwnClient, o.Engine.LookupsOf = s.supervisor.OwnClient, s.supervisor.LookupsOf
 		o.Engine.SpillDir = cmp.Or(o.Engine.SpillDir, s.stateDir())
 		o.Engine.ProcessingLog.Topic, o.Engine.ProcessingLog.CreateTopic = o.ProcessingLog, s.faults.createTopic
 		if o.HidesProcessingLog {
@@ -143,6 +144,7 @@ func (s *Service) Run(ctx context.Context) {
 
 	stop()
 	logs.Wait()
+	s.supervisor.Close()
 	s.connections.close()
 }
 

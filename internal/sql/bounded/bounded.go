@@ -74,26 +74,34 @@ type compiler struct {
 // Run passes the rows of a step to each. Expressions can panic with a *meter.Abort. The caller gives back what is still
 // reserved afterwards.
 func Run(ctx context.Context, root *plan.Step, env Env, each Consumer) error {
+	space := spill.NewSpace(ctx, env.Spill, countHolders(root))
+	defer space.Close()
+
+	rows, err := Compile(ctx, root, env, space)
+	if err != nil {
+		return err
+	}
+	return rows(each)
+}
+
+// Compile is Run for a caller that runs a step many times, in a space of its own.
+func Compile(ctx context.Context, root *plan.Step, env Env, space *spill.Space) (run func(Consumer) error, err error) {
 	c := &compiler{
 		Env:       env,
 		ctx:       ctx,
-		space:     spill.NewSpace(ctx, env.Spill, countHolders(root)),
+		space:     space,
 		outermost: outermostLimit(root),
 		shared:    map[int]source{},
 		versions:  map[variable]*int{},
 		previous:  map[int]*spill.Buffer{},
 	}
-	defer c.space.Close()
 
 	if c.Profile != nil {
 		c.Profile.steps = map[*plan.Step]*measurement{}
 	}
 
 	rows := c.compile(root)
-	if err := errors.Join(c.err, c.Compiler.Err()); err != nil {
-		return err
-	}
-	return rows(each)
+	return rows, errors.Join(c.err, c.Compiler.Err())
 }
 
 // countHolders returns about how many structures keep rows.

@@ -10,6 +10,8 @@ import (
 	"runtime/debug"
 	"sync/atomic"
 
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/sql/catalog"
@@ -62,6 +64,10 @@ type Options struct {
 	StateOf func(*catalog.Query) QueryState
 	// CheckOwner returns why a new query could not run with the rights of its owner. It may be nil.
 	CheckOwner func(context.Context, *catalog.Query) error
+	// OwnClient returns a client with the server's login, and LookupsOf the index of a materialized view or nil. They are
+	// set with StateOf.
+	OwnClient func(context.Context) (*client.Client, error)
+	LookupsOf func(*catalog.Query) *materialize.Lookups
 }
 
 // Engine is what the sessions of one process share. It is safe for concurrent use.

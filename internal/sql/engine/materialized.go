@@ -1,19 +1,106 @@
 package engine
 
 import (
-	"errors"
+	"context"
+	"fmt"
+	"time"
 
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/eval"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/incremental"
+	"github.com/klamm/klamm/internal/sql/optimize"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/spill"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
 // planView returns the stored plan of a materialized view, with its Sink.
 func (x *execution) planView(query *syntax.Select, columns []syntax.Name, name, topic string) (*plan.Plan, error) {
-	return nil, errors.New("materialized views are not supported yet")
+	x.planner.KeepsNow = true
+	p, err := x.planner.Query(query)
+	if err != nil {
+		return nil, err
+	}
+	if err := incremental.Check(p); err != nil {
+		return nil, err
+	}
+
+	options := optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords, View: true}
+	if err := optimize.Plan(p, options); err != nil {
+		return nil, err
+	}
+
+	warnings, err := incremental.Prepare(p, &eval.Compiler{Functions: x.Engine.Functions, Meter: x.meter})
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range warnings {
+		x.warn(warning)
+	}
+
+	p.Materialize(name, topic, columns)
+	return p, nil
+}
+
+// ViewEnv returns what a materialized view runs with, if its stores have a budget of some bytes.
+func (e *Engine) ViewEnv(env exec.Env, memoryBytes int64) exec.ViewEnv {
+	// A step should write less than one commit takes.
+	const bytesPerRecord = 16 << 10
+
+	return exec.ViewEnv{
+		Env:         env,
+		Spill:       spill.Options{MemoryBytes: int(memoryBytes / 2), Disk: e.disk},
+		StepRecords: int(memoryBytes / bytesPerRecord),
+	}
+}
+
+// viewWatcher uses the server's login, because a reader of a view needs no right on its group or its inputs.
+func (x *execution) viewWatcher() ViewWatcher {
+	w := ViewWatcher{Engine: x.Engine, Connect: x.OwnClient}
+	if user, ok := x.Session.Cluster.(remote); ok && w.Connect == nil {
+		w.Connect = func(context.Context) (*client.Client, error) { return user.client, nil }
+	}
+
+	return w
 }
 
 // refreshView waits until a materialized view covers what was written before.
 func (x *execution) refreshView(q *catalog.Query) error {
-	return errors.New("materialized views are not supported yet")
+	w, began := x.viewWatcher(), time.Now()
+	for _, view := range append(x.catalog.ViewsBelow(q.Plan), q) {
+		if err := w.refresh(x.ctx, view, began); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// awaitViews returns when all materialized views below a query can be read. It returns the indexes of those that run here.
+func (q *Query) awaitViews(ctx context.Context) (map[string]*materialize.Lookups, error) {
+	indexes := map[string]*materialize.Lookups{}
+	var notes []string
+
+	for _, view := range q.views {
+		p, err := q.watcher.await(ctx, view, func(materialize.Progress) bool { return true })
+		if err != nil {
+			return nil, err
+		}
+
+		if err := q.watcher.obstacle(view, p); err != nil {
+			notes = append(notes, "the rows may be old, because "+err.Error())
+		}
+		if n := p.Skipped; n > 0 {
+			notes = append(notes, fmt.Sprintf("%s has skipped %d unreadable %s", view.Plan.Sink.Noun(), n, plural(n, "record")))
+		}
+		if q.engine.LookupsOf != nil {
+			indexes[view.Plan.Sink.Topic] = q.engine.LookupsOf(view)
+		}
+	}
+
+	q.viewNotes.Store(&notes)
+	return indexes, nil
 }

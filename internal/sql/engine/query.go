@@ -11,9 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/function"
@@ -40,6 +42,11 @@ type Query struct {
 	analysis  *analysis // nil unless the statement is EXPLAIN ANALYZE
 	topicIDs  map[string][16]byte
 	spans     map[string][]records.Span // for a push query: what each topic had at the start
+
+	// views has the materialized views below it, and viewNotes what its user should know about them.
+	views     []*catalog.Query
+	watcher   ViewWatcher
+	viewNotes atomic.Pointer[[]string]
 
 	faults   exec.Faults
 	first    atomic.Pointer[exec.Fault]
@@ -84,6 +91,7 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 	x.warnAboutVersions(p)
 	q := &Query{ID: "query_" + rand.Text()[:12], Plan: p, Warnings: x.planner.Warnings, engine: x.Engine, cluster: x.Cluster}
 	q.topicIDs, q.functions = x.topicIDs, x.Functions
+	q.views, q.watcher = x.catalog.ViewsBelow(p), x.viewWatcher()
 	if p.Mode == plan.Pull {
 		x.allowWidening(q, s)
 		if s.Analysis != nil {
@@ -121,6 +129,9 @@ func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func
 		Tables:    q.engine.tables,
 		OnFault:   q.onFault,
 		Meter:     meter.New(ctx, "a row of the query"),
+	}
+	if env.Views, err = q.awaitViews(ctx); err != nil {
+		return false, err
 	}
 	each = q.weighed(env.Meter, each)
 
@@ -162,6 +173,15 @@ func (q *Query) weighed(m *meter.Meter, each func(exec.Change) error) func(exec.
 // Faults returns a sentence about the records that were skipped, dropped or changed and the expressions that have failed so far,
 // or "" if there are none. Any goroutine may call it.
 func (q *Query) Faults() string {
+	notes := slices.Clone(client.Deref(q.viewNotes.Load()))
+	if own := q.ownFaults(); own != "" {
+		notes = append(notes, own)
+	}
+
+	return strings.Join(notes, "; ")
+}
+
+func (q *Query) ownFaults() string {
 	first := q.first.Load()
 	if first == nil {
 		return ""

@@ -19,6 +19,8 @@ type QueryState struct {
 	// Failure is why it has last stopped, or nil. FailedAt is when, in milliseconds.
 	Failure  error
 	FailedAt int64
+	// Stopped is that failure until the query starts again.
+	Stopped error
 	// Skipped counts its unreadable records, and Failed its failed expressions. Lag is how many offsets it is behind, or
 	// UnknownLag. In the state ERROR, it covers the partitions of all servers.
 	Skipped, Failed, Lag int64
@@ -55,15 +57,21 @@ const (
 )
 
 func (x *execution) stateOf(q *catalog.Query) QueryState {
-	switch {
-	case q.Paused:
-		return QueryState{State: QueryPaused}
-	case x.StateOf == nil:
-		return QueryState{State: QueryUnknown}
+	state := QueryState{State: QueryUnknown}
+	if q.Paused {
+		state.State = QueryPaused
+	} else if x.StateOf != nil {
+		state = x.StateOf(q)
 	}
 
-	state := x.StateOf(q)
-	state.isView = q.Plan.Sink.Materialized
+	if q.Plan.View != nil {
+		state.isView = x.StateOf != nil
+		if report, err := x.viewWatcher().Report(x.ctx, q); err == nil {
+			report.AddTo(&state, q)
+			state.isView = true
+		}
+	}
+
 	return state
 }
 

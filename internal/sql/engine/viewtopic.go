@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/syntax"
@@ -25,7 +27,7 @@ func (x *execution) viewTopic(s *syntax.CreateView, teamPrefix string) (string, 
 	spec := plan.TopicSpec{
 		Partitions: 1,
 		Replicas:   int16(with.Number("REPLICAS", -1, math.MaxInt16)),
-		Configs:    map[string]string{"cleanup.policy": "compact"},
+		Configs:    map[string]string{"cleanup.policy": "compact", "max.message.bytes": strconv.Itoa(exec.ViewBatchBytes)},
 	}
 
 	prefix := teamPrefix + strings.TrimPrefix(x.planner.Settings.String(settings.TopicPrefix), teamPrefix)

@@ -171,8 +171,11 @@ func (p *puller) read(scan bounded.Scan, space *spill.Space, next consumer) erro
 			op.Source.Noun(), settings.TableScans)
 	}
 
-	if isLookup && p.Tables != nil {
-		rows, err := p.lookUp(op.Source, keys)
+	if isLookup {
+		rows, err := p.lookUpInView(op, keys)
+		if errors.Is(err, errNeedsScan) && p.Tables != nil {
+			rows, err = p.lookUp(op.Source, keys)
+		}
 		if err == nil {
 			return p.each(rows, p.filter(condition, next))
 		}

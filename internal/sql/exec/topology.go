@@ -52,6 +52,10 @@ type flow struct {
 // Persistent returns the topology of a persistent query. Its operators share state, so each thread needs a topology of its own.
 // The application's group must have offsets already if the query is to start at the end of its input.
 func Persistent(p *plan.Plan, env Env) (*streams.Builder, error) {
+	if p.View != nil {
+		return nil, errors.New("only a SQL server runs materialized views; test the query as a plain view")
+	}
+
 	return build(p, env, (*builder).sink)
 }
 

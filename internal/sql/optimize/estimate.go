@@ -64,6 +64,8 @@ func (s *estimator) guess(n *node, inputs []float64) float64 {
 		return s.records[op.Source.Topic]
 	case *plan.Values:
 		return float64(len(op.Rows))
+	case *plan.Clock:
+		return 1
 	case *plan.Shared:
 		return s.rows(n.body.root)
 	case *plan.Rows, *plan.Previous:

@@ -166,12 +166,23 @@ func isSorted(n *node) bool { return is[*plan.Sort](n) || slices.ContainsFunc(n.
 
 // limitEach applies a Limit to the rows of each key, in an order that may be nil.
 func (o *optimizer) limitEach(input *node, keys []*check.Expr, order []plan.Order, limit *plan.Limit) *node {
-	over := &plan.Over{PartitionBy: keys, Calls: []plan.WindowCall{{Function: plan.RowNumber}}}
-	for _, key := range order {
-		over.OrderBy = append(over.OrderBy, plan.SortKey{
-			Expr: o.column(key.Column), Descending: key.Descending, NullsFirst: key.NullsFirst,
-		})
+	n := o.numberEach(input, keys, order, limit)
+	if order == nil || limit.Count == 1 {
+		return n
 	}
+
+	return o.above(n, &plan.Sort{Order: order})
+}
+
+func (o *optimizer) sortKeys(order []plan.Order) []plan.SortKey {
+	return mapped(order, func(key plan.Order) plan.SortKey {
+		return plan.SortKey{Expr: o.column(key.Column), Descending: key.Descending, NullsFirst: key.NullsFirst}
+	})
+}
+
+// numberEach is limitEach for a result in any order.
+func (o *optimizer) numberEach(input *node, keys []*check.Expr, order []plan.Order, limit *plan.Limit) *node {
+	over := &plan.Over{PartitionBy: keys, OrderBy: o.sortKeys(order), Calls: []plan.WindowCall{{Function: plan.RowNumber}}}
 
 	number := o.newColumn(types.Of(types.KindBigInt))
 	compare := func(op syntax.Operator, n int64) *check.Expr {
@@ -186,10 +197,5 @@ func (o *optimizer) limitEach(input *node, keys []*check.Expr, order []plan.Orde
 		conditions = append(conditions, compare(syntax.LessOrEqual, limit.Offset+limit.Count))
 	}
 
-	n := o.filter(o.above(input, over, number.Index), conditions...)
-	if order == nil || limit.Count == 1 {
-		return n
-	}
-
-	return o.above(n, &plan.Sort{Order: order})
+	return o.filter(o.above(input, over, number.Index), conditions...)
 }

@@ -131,6 +131,10 @@ func (l *lifter) liftShared(s *plan.Step, id int) (*node, []int) {
 	if b == nil {
 		b = &body{}
 		b.root, b.columns = l.lift(s.Inputs[0])
+		if l.View && !b.root.free.isEmpty() { // each reader needs it for its own outer values
+			return b.root, b.columns
+		}
+
 		l.shared[id] = b
 		l.bodies = append(l.bodies, b)
 	}

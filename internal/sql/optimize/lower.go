@@ -147,7 +147,7 @@ func (l *lowerer) lowerOperator(n *node, wanted []int) lowered {
 		return lowerRead(n, *op, setOf(wanted...))
 	case *plan.Rows:
 		return newStep(l.builtins[n], n.defines)
-	case *plan.Values, *plan.Previous:
+	case *plan.Values, *plan.Previous, *plan.Clock:
 		return newStep(rewritten(op, l.placed(nil)), n.defines)
 	case *plan.Shared:
 		return l.lowerShared(n)

@@ -48,7 +48,7 @@ func (l *lowerer) lowerJoin(n *node, op *plan.Join, wanted []int) lowered {
 // them takes a copy.
 func (l *lowerer) joinInput(n *node, needed []int, isKept bool) lowered {
 	in := l.lower(n, needed)
-	if in.Width == len(needed) || !isKept && in.Width <= 2*len(needed) {
+	if in.Width == len(needed) || !isKept && !l.View && in.Width <= 2*len(needed) {
 		return in
 	}
 

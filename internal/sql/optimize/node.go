@@ -97,9 +97,12 @@ func is[T plan.Operator](n *node) bool {
 }
 
 // with returns a node like n with other inputs.
-func (o *optimizer) with(n *node, inputs ...*node) *node {
+func (o *optimizer) with(n *node, inputs ...*node) *node { return o.withOperator(n, n.op, inputs...) }
+
+// withOperator returns a node like n with another operator and other inputs.
+func (o *optimizer) withOperator(n *node, op plan.Operator, inputs ...*node) *node {
 	changed := *n
-	changed.inputs = inputs
+	changed.op, changed.inputs = op, inputs
 
 	return o.build(changed)
 }
@@ -157,6 +160,8 @@ func rewritten(op plan.Operator, replace func(*check.Expr) *check.Expr) plan.Ope
 func clone(op plan.Operator) plan.Operator {
 	switch op := op.(type) {
 	case *plan.Filter:
+		return new(*op)
+	case *plan.Join: // a node has no Keys
 		return new(*op)
 	case *plan.Project:
 		return &plan.Project{Exprs: slices.Clone(op.Exprs)}

@@ -29,6 +29,8 @@ type Options struct {
 	Meter *meter.Meter
 	// Records returns about how many records a topic has. It is only called for a query with joins.
 	Records func(topic string) (int64, error)
+	// View asks for the plan of a materialized view. The query must not be recursive.
+	View bool
 }
 
 // optimizer holds what the passes know about one query.
@@ -58,6 +60,9 @@ func Plan(p *plan.Plan, options Options) error {
 
 	root, columns := newLifter(o, p.Root).lift(p.Root)
 	columns = columns[:len(p.Columns)]
+	if o.View {
+		root = o.forView(root)
+	}
 
 	root = o.prune(o.push(root, nil), setOf(columns...))
 	for _, b := range slices.Backward(o.bodies) {
@@ -71,7 +76,7 @@ func Plan(p *plan.Plan, options Options) error {
 			return err
 		}
 
-		orderer := &orderer{optimizer: o, sizes: sizes}
+		orderer := &orderer{optimizer: o, sizes: sizes, keys: map[*node][]int{}}
 		for _, b := range o.bodies {
 			b.root = orderer.order(b.root)
 		}

@@ -18,6 +18,7 @@ const (
 type orderer struct {
 	*optimizer
 	sizes *estimator
+	keys  map[*node][]int // see keyOf
 }
 
 func (o *orderer) order(n *node) *node {
@@ -138,7 +139,9 @@ type candidate struct {
 	left, right int
 	conditions  []*check.Expr
 	hasKey      bool
-	rows        float64
+	// isLookup is only set for a view, whose order has to suit any sizes that its topics may reach.
+	isLookup bool
+	rows     float64
 }
 
 // isBetter reports whether a join should come before another: it has a key, or else some condition, or fewer rows.
@@ -148,6 +151,8 @@ func (c *candidate) isBetter(other *candidate) bool {
 		return true
 	case c.hasKey != other.hasKey:
 		return c.hasKey
+	case c.isLookup != other.isLookup:
+		return c.isLookup
 	case (len(c.conditions) > 0) != (len(other.conditions) > 0):
 		return len(c.conditions) > 0
 	}
@@ -207,6 +212,7 @@ func (g *joinGraph) candidate(i, j int) *candidate {
 		_, _, isKey := equated(e, left.outputs, right.outputs)
 		return isKey
 	})
+	c.isLookup = g.View && (g.isLookup(left, right, c.conditions) || g.isLookup(right, left, c.conditions))
 	c.rows = g.sizes.pairs(left, right, c.conditions, g.values)
 
 	return c

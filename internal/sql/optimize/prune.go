@@ -4,6 +4,10 @@ import "github.com/klamm/klamm/internal/sql/plan"
 
 // prune returns a node that computes no more than it takes to give some columns.
 func (o *optimizer) prune(n *node, needed set) *node {
+	if o.View {
+		n = o.asSemiJoin(n, needed)
+	}
+
 	var positions set
 	for i, column := range n.defines {
 		if needed.has(column) {

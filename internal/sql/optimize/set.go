@@ -22,6 +22,8 @@ func (s *set) add(members ...int) {
 	}
 }
 
+func (s set) isEmpty() bool { return !s.overlaps(s) }
+
 func (s set) has(member int) bool { return s.word(member/64)&(1<<(member%64)) != 0 }
 
 func (s set) word(i int) uint64 {

@@ -8,13 +8,17 @@ import (
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-// The operators in this file need all rows of their inputs, so only a pull query can use them, and they have no stored
-// form. Union is the exception. Wherever they match values with each other, the values must have the same type, apart
+// The operators in this file need all rows of their inputs, so only a pull query or a materialized view can use them.
+// Union is the exception. Views store them, so their constants keep their values.
+//
+// Wherever they match values with each other, the values must have the same type, apart
 // from the precision and the scale of a DECIMAL.
 
 // Values has no input. It gives a row for each list of expressions, which use no columns. A query without FROM reads
 // one empty row.
-type Values struct{ Rows [][]*check.Expr }
+type Values struct {
+	Rows [][]*check.Expr `json:"rows,omitzero"`
+}
 
 func (v *Values) exprs() (places []**check.Expr) {
 	for _, row := range v.Rows {
@@ -73,16 +77,16 @@ const (
 // Join has two inputs. Two rows match if all Keys are equal and Condition is true. Without keys, it tries all pairs.
 // The order of its results is undefined.
 type Join struct {
-	Kind JoinKind
-	Keys []JoinKey
+	Kind JoinKind  `json:"kind,omitzero"`
+	Keys []JoinKey `json:"keys,omitzero"`
 	// Condition may be nil. It refers to the left columns followed by the right ones, for every Kind.
-	Condition *check.Expr
+	Condition *check.Expr `json:"condition,omitzero"`
 	// Test may be nil, and is only for a MarkJoin. It refers to the same columns as Condition. For x > ANY (…), it is
 	// the comparison.
-	Test *check.Expr
+	Test *check.Expr `json:"test,omitzero"`
 	// BuildLeft says that the left input is the smaller one. The join then keeps it in memory instead of the right
 	// one. That changes only the order of the results.
-	BuildLeft bool
+	BuildLeft bool `json:"buildLeft,omitzero"`
 }
 
 func (j *Join) exprs() (places []**check.Expr) {
@@ -95,8 +99,9 @@ func (j *Join) exprs() (places []**check.Expr) {
 // JoinKey is an equality between the inputs of a Join.
 type JoinKey struct {
 	// Left refers to the columns of the left input, and Right to the columns of the right one, both counted from 0.
-	Left, Right *check.Expr
-	Nulls       NullRule
+	Left  *check.Expr `json:"left,omitzero"`
+	Right *check.Expr `json:"right,omitzero"`
+	Nulls NullRule    `json:"nulls,omitzero"`
 }
 
 // NullRule says what NULL means in a JoinKey.
@@ -149,7 +154,7 @@ func (*Union) exprs() []**check.Expr { return nil }
 // Intersect has two inputs, and gives each row that both have, once. NULL equals NULL.
 type Intersect struct {
 	// All gives a row as often as the input that has it less often.
-	All bool
+	All bool `json:"all,omitzero"`
 }
 
 func (*Intersect) exprs() []**check.Expr { return nil }
@@ -157,7 +162,7 @@ func (*Intersect) exprs() []**check.Expr { return nil }
 // Except has two inputs, and gives each row that only the first has, once. NULL equals NULL.
 type Except struct {
 	// All gives a row as often as the first input has it more often than the second.
-	All bool
+	All bool `json:"all,omitzero"`
 }
 
 func (*Except) exprs() []**check.Expr { return nil }
@@ -165,7 +170,9 @@ func (*Except) exprs() []**check.Expr { return nil }
 // Shared gives the rows of its input, which several places in the plan need. All steps with the same ID have the same
 // input, so its Read steps must have the columns that any of them uses. The input runs once, or once for each change of
 // the outer values that it uses.
-type Shared struct{ ID int }
+type Shared struct {
+	ID int `json:"id,omitzero"`
+}
 
 func (*Shared) exprs() []**check.Expr { return nil }
 
@@ -188,7 +195,7 @@ func (*Previous) exprs() []**check.Expr { return nil }
 // Distinct above a Sort.
 type Distinct struct {
 	// On has the columns that are compared, or is nil for all.
-	On []int
+	On []int `json:"on,omitzero"`
 }
 
 func (*Distinct) exprs() []**check.Expr { return nil }
@@ -211,9 +218,9 @@ type Order struct {
 // Over computes window functions that have the same partitions and the same order, and appends a column for each. Rows
 // that tie in OrderBy are peers. The order of its results is undefined.
 type Over struct {
-	PartitionBy []*check.Expr
-	OrderBy     []SortKey
-	Calls       []WindowCall
+	PartitionBy []*check.Expr `json:"partitionBy,omitzero"`
+	OrderBy     []SortKey     `json:"orderBy,omitzero"`
+	Calls       []WindowCall  `json:"calls,omitzero"`
 }
 
 func (o *Over) exprs() []**check.Expr {
@@ -248,19 +255,20 @@ const (
 // WindowCall is a call of a window function, or of an aggregate function with OVER.
 type WindowCall struct {
 	// Function is empty for an aggregate function.
-	Function WindowFunction
-	Args     []*check.Expr
+	Function WindowFunction `json:"function,omitzero"`
+	Args     []*check.Expr  `json:"args,omitzero"`
 	// Aggregate is the call if Function is empty. It has no OrderBy.
-	Aggregate AggregateCall
-	Frame     Frame
+	Aggregate AggregateCall `json:"aggregate,omitzero"`
+	Frame     Frame         `json:"frame,omitzero"`
 }
 
 // Frame says which rows of its partition a function sees for the current row. The zero value is SQL's default: RANGE
 // BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW.
 type Frame struct {
-	Unit       FrameUnit
-	Start, End FrameBound
-	Exclude    FrameExclusion
+	Unit    FrameUnit      `json:"unit,omitzero"`
+	Start   FrameBound     `json:"start,omitzero"`
+	End     FrameBound     `json:"end,omitzero"`
+	Exclude FrameExclusion `json:"exclude,omitzero"`
 }
 
 // FrameUnit is what the bounds of a frame count.
@@ -275,13 +283,13 @@ const (
 
 // FrameBound is the first or the last row of a frame.
 type FrameBound struct {
-	Kind BoundKind
+	Kind BoundKind `json:"kind,omitzero"`
 	// Offset is the distance for Preceding and Following in a RowsFrame or a GroupsFrame. It is not negative.
-	Offset int64
+	Offset int64 `json:"offset,omitzero"`
 	// Value replaces Offset in a RangeFrame. It computes the bound itself from the current row: for 5 PRECEDING it is
 	// key - 5, or key + 5 if the order is descending. Its type must be wide enough not to overflow, and types.Compare
 	// must be able to compare it with the key. If the key is NULL, the bound is the same as CurrentRow.
-	Value *check.Expr
+	Value *check.Expr `json:"value,omitzero"`
 }
 
 // BoundKind is where a bound of a frame is.

@@ -74,7 +74,9 @@ func (x *explainer) step(s *Step) (lines []string, out labels) {
 	}
 
 	text, out := x.operator(s, in, right)
-	if s.Estimate > 0 && (Is[*Read](s) || len(s.Inputs) > 1) {
+	if s.State != nil {
+		text += " (keeps " + s.State.Note + ")"
+	} else if s.Estimate > 0 && (Is[*Read](s) || len(s.Inputs) > 1) {
 		text += fmt.Sprintf(" (estimated rows: %.0f)", s.Estimate)
 	}
 
@@ -143,6 +145,8 @@ func (x *explainer) operator(s *Step, in, right labels) (text string, out labels
 		text += suffix(!op.OfClosed, ", through an internal topic")
 		text += suffix(op.Window != nil || op.OfClosed, ", only final results")
 		return text, slices.Concat(in, labels{"ROW_NUMBER", "RANK"})
+	case *Clock:
+		return "CLOCK", labels{"NOW()"}
 	case *Unknown:
 		text = op.Name
 	default:

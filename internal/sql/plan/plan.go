@@ -36,6 +36,8 @@ type Plan struct {
 	// Sink is where a persistent query writes. Its columns without the role Key are the Columns, and its key is the key of Root.
 	Sink     *Source           `json:"sink,omitempty"`
 	Settings settings.Settings `json:"settings,omitempty"`
+	// View is nil unless the query keeps a materialized view up to date.
+	View *ViewLayout `json:"view,omitempty"`
 
 	keys        []types.Field // the key columns of a persistent query, until it has a Sink
 	expandsView bool

@@ -23,6 +23,8 @@ type Step struct {
 	Keys Partitioning
 	// Estimate is about how many rows it gives, or 0 if that is unknown. It is not stored.
 	Estimate float64
+	// State is what it keeps in a materialized view, or nil.
+	State *State
 }
 
 // Operator is what a step does. It is a pointer to one of this package's operator types. Unless a type says otherwise,
@@ -199,11 +201,11 @@ func (a *Aggregate) Functions() (exprs []*check.Expr) {
 // AggregateCall is a call of an aggregate function. Only a pull query can use Filter, OrderBy and Expr.Distinct.
 type AggregateCall struct {
 	// Expr has the operator check.OpAggregate.
-	Expr *check.Expr
+	Expr *check.Expr `json:"expr"`
 	// Filter, unless it is nil, must be true for the rows that the function gets.
-	Filter *check.Expr
+	Filter *check.Expr `json:"filter,omitempty"`
 	// OrderBy is the order in which it gets them. Rows that tie keep the order of the input.
-	OrderBy []SortKey
+	OrderBy []SortKey `json:"orderBy,omitempty"`
 }
 
 func (c *AggregateCall) exprs() []**check.Expr {

@@ -3,6 +3,7 @@ package plan
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -40,6 +41,25 @@ type storedStep struct {
 	Replaced    []*check.Expr   `json:"replaced,omitempty"`
 	Top         *Top            `json:"top,omitempty"`
 	Route       *Route          `json:"route,omitempty"`
+
+	// The rest is only for materialized views.
+	State      *State          `json:"state,omitempty"`
+	Ordinality bool            `json:"ordinality,omitempty"`
+	Calls      []AggregateCall `json:"calls,omitempty"`
+	Sets       [][]int         `json:"sets,omitempty"`
+	Operator   json.RawMessage `json:"operator,omitempty"`
+}
+
+// viewOperators has the operators that are stored as they are.
+var viewOperators = map[string]func() Operator{
+	"VALUES":    func() Operator { return new(Values) },
+	"CLOCK":     func() Operator { return new(Clock) },
+	"MATCH":     func() Operator { return new(Join) },
+	"INTERSECT": func() Operator { return new(Intersect) },
+	"EXCEPT":    func() Operator { return new(Except) },
+	"SHARED":    func() Operator { return new(Shared) },
+	"DISTINCT":  func() Operator { return new(Distinct) },
+	"OVER":      func() Operator { return new(Over) },
 }
 
 // Unknown is an operator that a later version has stored. The catalog can hold its plan, but nothing can run it.
@@ -77,6 +97,7 @@ func (s *Step) store() (*storedStep, error) {
 	stored.Table = s.Table
 	stored.Name = s.Name
 	stored.Keys = s.Keys
+	stored.State = s.State
 
 	for _, in := range s.Inputs {
 		input, err := in.store()
@@ -105,7 +126,7 @@ func storeOperator(op Operator) (storedStep, bool) {
 	case *Project:
 		return storedStep{Op: "PROJECT", Exprs: op.Exprs}, true
 	case *Explode:
-		return storedStep{Op: "EXPLODE", Exprs: op.Exprs}, !op.Ordinality
+		return storedStep{Op: "EXPLODE", Exprs: op.Exprs, Ordinality: op.Ordinality}, true
 	case *Rekey:
 		return storedStep{
 			Op:          "REKEY",
@@ -119,7 +140,7 @@ func storeOperator(op Operator) (storedStep, bool) {
 			true
 	case *Aggregate:
 		needsAllRows := func(c AggregateCall) bool { return c.Filter != nil || c.OrderBy != nil }
-		return storedStep{
+		stored := storedStep{
 			Op:          "AGGREGATE",
 			Exprs:       op.GroupBy,
 			Aggregates:  op.Functions(),
@@ -129,13 +150,25 @@ func storeOperator(op Operator) (storedStep, bool) {
 			Final:       op.Final,
 			Repartition: op.Repartition,
 			Route:       op.Route,
-		}, op.Sets == nil && !slices.ContainsFunc(op.Calls, needsAllRows)
+			Sets:        op.Sets,
+		}
+		if slices.ContainsFunc(op.Calls, needsAllRows) {
+			stored.Aggregates, stored.Calls = nil, op.Calls
+		}
+		return stored, true
 	case *Top:
 		return storedStep{Op: "TOP", Top: op}, true
 	case *Union:
 		return storedStep{Op: "UNION"}, true
 	case *Unknown:
 		return storedStep{Op: op.Name}, true
+	}
+
+	for name, create := range viewOperators {
+		if reflect.TypeOf(create()) == reflect.TypeOf(op) {
+			text, err := json.Marshal(op)
+			return storedStep{Op: name, Operator: text}, err == nil
+		}
 	}
 	return storedStep{}, false
 }
@@ -145,7 +178,7 @@ func (s *storedStep) load() *Step {
 		return &Step{Op: &Unknown{}}
 	}
 
-	step := &Step{Op: s.operator(), Width: s.Width, Table: s.Table, Name: s.Name, Keys: s.Keys}
+	step := &Step{Op: s.operator(), Width: s.Width, Table: s.Table, Name: s.Name, Keys: s.Keys, State: s.State}
 	for _, in := range s.Inputs {
 		step.Inputs = append(step.Inputs, in.load())
 	}
@@ -161,7 +194,7 @@ func (s *storedStep) operator() Operator {
 	case s.Op == "PROJECT":
 		return &Project{Exprs: s.Exprs}
 	case s.Op == "EXPLODE":
-		return &Explode{Exprs: s.Exprs}
+		return &Explode{Exprs: s.Exprs, Ordinality: s.Ordinality}
 	case s.Op == "REKEY":
 		return &Rekey{Exprs: s.Exprs, OfKey: s.OfKey, Repartition: s.Repartition, Ordered: s.Ordered}
 	case s.Op == "JOIN":
@@ -179,11 +212,17 @@ func (s *storedStep) operator() Operator {
 			Final:       s.Final,
 			Repartition: s.Repartition,
 			Route:       s.Route,
+			Calls:       s.Calls,
+			Sets:        s.Sets,
 		}
 		for _, e := range s.Aggregates {
 			a.Calls = append(a.Calls, AggregateCall{Expr: e})
 		}
 		return a
+	case viewOperators[s.Op] != nil:
+		if op := viewOperators[s.Op](); json.Unmarshal(s.Operator, op) == nil {
+			return op
+		}
 	}
 	return &Unknown{Name: s.Op}
 }

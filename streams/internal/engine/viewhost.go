@@ -146,7 +146,7 @@ func (s *session) viewOffset(sl *slot, o materialize.Offset) partitionOffset {
 
 func (h *viewHost) Partitions(topic string) int32 { return h.s.topics.sizes[topic] }
 
-func (h *viewHost) Start(p materialize.Partition) (int64, error) {
+func (h *viewHost) LogStart(p materialize.Partition) (int64, error) {
 	starts, err := h.listOffsets(earliest, p.Topic)
 	return starts[p], err
 }

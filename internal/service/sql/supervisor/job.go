@@ -58,6 +58,7 @@ type job struct {
 	// colocations outlives a restart, so that a key in the wrong partition stops the query again. Only run uses the field.
 	colocations *exec.Colocations
 
+	view     viewJob
 	faults   exec.Faults
 	restarts atomic.Int64
 	attempt  atomic.Pointer[attempt]           // nil while it does not run
@@ -111,6 +112,9 @@ func (j *job) state() engine.QueryState {
 		if s.Failure, s.FailedAt = f.err, f.at.UnixMilli(); a == nil || time.Since(a.began) < recoveryTime {
 			s.State = engine.QueryError
 		}
+		if a == nil {
+			s.Stopped = f.err
+		}
 	}
 
 	var tasks []streams.TaskStatus
@@ -130,11 +134,16 @@ func (j *job) state() engine.QueryState {
 	for _, w := range j.warnings(a) {
 		s.Warnings = append(s.Warnings, j.nameQueries(exec.Advice(w)))
 	}
+
+	j.addViewState(&s)
 	return s
 }
 
 func roundingWarning(p *plan.Plan) string {
 	defer recoverPlan(new(error)) // the query's failure reports a damaged plan
+	if p.View != nil {
+		return ""
+	}
 	return p.RoundingWarning()
 }
 
@@ -179,7 +188,7 @@ func (j *job) run(ctx context.Context) {
 		}
 
 		j.readOnly.Store(nil)
-		err = exec.Reason(err)
+		err = engine.AdviseRebuild(j.query, exec.Reason(err))
 		if time.Since(began) > maxBackoff {
 			delays.Reset()
 		}
@@ -204,6 +213,9 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 	}
 
 	j.readOnly.Store(nil)
+	if err := j.awaitInputs(ctx); err != nil {
+		return err
+	}
 
 	// A row that takes long must not keep the query from ending, but the others get time to commit.
 	account := j.engine.Memory.Open()
@@ -238,7 +250,7 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 func (j *job) newThread(rows context.Context, number int, limits exec.TopicLimits) (_ *streams.App, err error) {
 	defer recoverPlan(&err)
 
-	b, err := exec.Persistent(j.query.Plan, exec.Env{
+	b, err := j.topology(rows, exec.Env{
 		Functions:   j.engine.Functions,
 		Registry:    j.o.Registry,
 		OnFault:     j.onFault,
@@ -314,6 +326,9 @@ func (j *job) prepare(ctx context.Context) (_ exec.TopicLimits, err error) {
 	sink := j.query.Plan.Sink
 	j.uncompacted.Store(sink.Kind == syntax.Table && sink.Window == nil && !limits.NeedsKey)
 
+	if j.query.Plan.View != nil { // it finds a key in any partition
+		return limits, nil
+	}
 	return limits, j.checkTables(ctx, engine.NewCluster(cl, nil))
 }
 

@@ -44,6 +44,7 @@ type Supervisor struct {
 	engine *engine.Engine
 	// sweeps asks for a look for leftovers.
 	sweeps  chan struct{}
+	own     atomic.Pointer[client.Client]
 	writers atomic.Pointer[writers]
 	admin   sharedAdmin
 	rights  sharedRights
@@ -149,6 +150,7 @@ func (s *Supervisor) reconcile(ctx context.Context, wanted map[string]*catalog.Q
 		jobCtx, stop := context.WithCancel(ctx)
 		j := &job{Supervisor: s, query: q, stop: stop, logger: s.o.Logger.With("query", q.ID)}
 		s.jobs[application] = j
+		running.Go(func() { j.watchView(jobCtx) })
 		running.Go(func() {
 			j.run(jobCtx)
 			j.ended.Store(true)

@@ -1,0 +1,126 @@
+package supervisor
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/kafka/materialize"
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/streams"
+)
+
+const (
+	// reportInterval is how old the figures of a view can be in metrics and health checks.
+	reportInterval = 2 * time.Second
+	// defaultViewBytes is the default of package streams.
+	defaultViewBytes = 64 << 20
+)
+
+// viewJob is what a job knows about a materialized view. Only one server runs that at a time.
+type viewJob struct {
+	lookups materialize.Lookups
+	report  atomic.Pointer[engine.ViewReport]
+	// awaited is the view whose first result it waits for, or nil.
+	awaited atomic.Pointer[catalog.Query]
+}
+
+// LookupsOf returns the index of a view, or nil.
+func (s *Supervisor) LookupsOf(q *catalog.Query) *materialize.Lookups {
+	if j := s.snapshot()[q.Application]; j != nil {
+		return &j.view.lookups
+	}
+
+	return nil
+}
+
+func (s *Supervisor) watcher() engine.ViewWatcher {
+	return engine.ViewWatcher{Engine: s.engine, Connect: s.OwnClient}
+}
+
+// topology returns what one thread of the query runs.
+func (j *job) topology(rows context.Context, env exec.Env) (*streams.Builder, error) {
+	if j.query.Plan.View == nil {
+		return exec.Persistent(j.query.Plan, env)
+	}
+
+	o := exec.View(rows, j.query.Plan, j.engine.ViewEnv(env, cmp.Or(j.o.MemoryBytes, defaultViewBytes)))
+	o.Lookups = &j.view.lookups
+	return streams.Materialize(o), nil
+}
+
+// awaitInputs waits for the first results of the views that the query reads. Their empty topics would pass for results.
+func (j *job) awaitInputs(ctx context.Context) (err error) {
+	defer recoverPlan(&err)
+	defer j.view.awaited.Store(nil)
+
+	for pauses := backoff.New(10*time.Millisecond, time.Second); ctx.Err() == nil; pauses.Wait(ctx) {
+		awaited, err := j.firstWithoutResult(ctx)
+		if awaited == nil || err != nil {
+			return err
+		}
+		j.view.awaited.Store(awaited)
+	}
+
+	return ctx.Err()
+}
+
+func (j *job) firstWithoutResult(ctx context.Context) (*catalog.Query, error) {
+	current, _ := j.o.Store.Current()
+	for _, q := range current.ViewsBelow(j.query.Plan) {
+		if ready, err := j.watcher().HasResult(ctx, q); !ready {
+			return q, err
+		}
+	}
+
+	return nil, nil
+}
+
+// watchView keeps the report of a view current until ctx ends.
+func (j *job) watchView(ctx context.Context) {
+	defer recoverPlan(new(error)) // the query's failure reports a damaged plan
+
+	for j.query.Plan.View != nil && ctx.Err() == nil {
+		if report, err := j.watcher().Report(ctx, j.query); err == nil {
+			j.view.report.Store(&report)
+		}
+		backoff.Sleep(ctx, cadence.Stagger(reportInterval, reportInterval))
+	}
+}
+
+func (j *job) addViewState(s *engine.QueryState) {
+	if awaited := j.view.awaited.Load(); awaited != nil {
+		s.Waits = append(s.Waits, "it waits for the first result of "+awaited.Plan.Sink.Noun())
+	}
+	if j.query.Plan.View != nil {
+		client.Deref(j.view.report.Load()).AddTo(s, j.query)
+	}
+}
+
+// OwnClient returns a client with the server's login, which stays open until Close.
+func (s *Supervisor) OwnClient(ctx context.Context) (*client.Client, error) {
+	if s.own.Load() == nil {
+		cl, err := s.o.Client.Connect(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if !s.own.CompareAndSwap(nil, cl) {
+			cl.Close()
+		}
+	}
+
+	return s.own.Load(), nil
+}
+
+// Close must be called after Run and all statements have ended.
+func (s *Supervisor) Close() {
+	if cl := s.own.Load(); cl != nil {
+		cl.Close()
+	}
+}

@@ -1,0 +1,222 @@
+package exec
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/kafka/materialize"
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/bounded"
+	"github.com/klamm/klamm/internal/sql/incremental"
+	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/spill"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// viewTick is how often a view that uses now() moves on without input.
+const viewTick = time.Second
+
+// ViewEnv is what a materialized view runs with. Each run has a Meter of its own.
+type ViewEnv struct {
+	Env
+	// Spill is for the changes of a step. Its Reserve is not used; a run charges the account of its context.
+	Spill spill.Options
+	// StepRecords is how many records a step has at most.
+	StepRecords int
+}
+
+// View describes a materialized view for package materialize. Its expressions are aborted when ctx ends.
+func View(ctx context.Context, p *plan.Plan, env ViewEnv) materialize.Options {
+	o := materialize.Options{
+		Inputs:   p.Topics(),
+		Result:   p.Sink.Topic,
+		Interval: time.Duration(p.Settings.Int(settings.CommitInterval)) * time.Millisecond,
+		Rules:    incremental.Rules(p),
+		Open:     func(state *materialize.State) (materialize.Program, error) { return openView(ctx, p, env, state) },
+	}
+
+	for _, source := range p.Sources() {
+		if source.Kind == syntax.Table {
+			o.Tables = append(o.Tables, source.Topic)
+		}
+	}
+	if p.UsesClock() {
+		o.Tick = max(viewTick, o.Interval)
+	}
+
+	return o
+}
+
+// view decodes records as a pull query does, and passes them to the operators. It implements materialize.Program.
+type view struct {
+	*puller
+	circuit *incremental.Circuit
+	sources map[string][]*viewSource // by topic
+	close   func()
+
+	// unstepped counts the records since the last step.
+	unstepped, stepRecords int
+}
+
+type viewSource struct {
+	*incremental.Source
+	reader   *reader
+	key, row types.Row
+}
+
+func openView(ctx context.Context, p *plan.Plan, env ViewEnv, state *materialize.State) (_ materialize.Program, err error) {
+	ctx, account := budget.Scope(ctx)
+	defer func() {
+		if err != nil {
+			account.Close()
+		}
+	}()
+	defer recoverAbort(&err)
+
+	env.Meter = meter.New(ctx, "a row of the view")
+	q, err := newQuery(p, env.Env)
+	if err != nil {
+		return nil, err
+	}
+	q.Strict = true
+
+	held, memory := 0, q.meter.NewReservation()
+	env.Spill.Reserve = func(bytes int) error {
+		held += bytes
+		return memory.Resize("the changes of the view", held)
+	}
+
+	v := &view{
+		puller:      &puller{query: q, ctx: ctx},
+		sources:     map[string][]*viewSource{},
+		close:       account.Close,
+		stepRecords: env.StepRecords,
+	}
+	v.circuit, err = incremental.New(ctx, p, incremental.Env{
+		Env:    bounded.Env{Compiler: q.Compiler, Aggregator: q.aggregatorOf, Windows: hoppingWindows, Spill: env.Spill},
+		State:  state,
+		Encode: newViewEncoder(ctx, p).encode,
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	for _, s := range v.circuit.Sources {
+		v.addSource(s)
+	}
+	return v, nil
+}
+
+func (v *view) addSource(s *incremental.Source) {
+	s.Unavailable = func(column int) error { return errUnavailable(s.Source, column) }
+
+	r := v.newReader(s.Read)
+	v.sources[r.Topic] = append(v.sources[r.Topic], &viewSource{
+		Source: s,
+		reader: r,
+		key:    make(types.Row, len(r.keyIndexes)),
+		row:    make(types.Row, r.width),
+	})
+}
+
+// recoverAbort returns the reason of a meter's panic, and passes others on.
+func recoverAbort(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case *meter.Abort:
+		*err = p.Err
+	default:
+		panic(p)
+	}
+}
+
+// Add implements materialize.Program.
+func (v *view) Add(records []*kgo.Record) (err error) {
+	defer recoverAbort(&err)
+
+	sources := v.sources[records[0].Topic]
+	for _, record := range records {
+		isSkipped := false
+		for _, s := range sources {
+			skipped, err := v.add(s, record)
+			if err != nil {
+				return err
+			}
+			isSkipped = isSkipped || skipped
+		}
+
+		if isSkipped {
+			v.circuit.Skip()
+		}
+	}
+
+	v.unstepped += len(records)
+	if v.unstepped >= v.stepRecords {
+		return v.Flush()
+	}
+	return nil
+}
+
+func (v *view) add(s *viewSource, record *kgo.Record) (skipped bool, err error) {
+	clear(s.key)
+	clear(s.row)
+	d := decoded{key: Key{Values: s.key}}
+	if err := v.decodeInto(s.reader, record, s.row, &d); err != nil {
+		return false, err
+	}
+
+	r := incremental.Record{
+		Partition: record.Partition,
+		Timestamp: record.Timestamp.UnixMilli(),
+		Row:       d.row,
+		Fault:     v.report(s.reader, &d),
+		Change:    d.Change,
+	}
+
+	lacksKey := s.reader.Kind == syntax.Table && d.row != nil && !d.hasKey()
+	if r.Fault == nil && (d.fault != nil || lacksKey) {
+		return true, nil
+	}
+	if r.Fault != nil {
+		r.Row = d.partial
+	}
+
+	if d.hasKey() {
+		r.Key = d.key.Values
+	}
+	if d.hasKey() && s.reader.Window != nil {
+		r.Key = append(slices.Clip(r.Key), d.key.Start, d.key.End)
+	}
+
+	s.Add(&r)
+	return false, nil
+}
+
+// Flush implements materialize.Program.
+func (v *view) Flush() (err error) {
+	defer recoverAbort(&err)
+
+	v.unstepped = 0
+	v.circuit.Step()
+	return nil
+}
+
+// Cut implements materialize.Program.
+func (v *view) Cut() (_ materialize.Faults, err error) {
+	defer recoverAbort(&err)
+
+	v.unstepped = 0
+	return v.circuit.Cut(), nil
+}
+
+// Close implements materialize.Program.
+func (v *view) Close() {
+	v.circuit.Close()
+	v.close()
+}

@@ -1,0 +1,154 @@
+package exec
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/kafka/materialize"
+	"github.com/klamm/klamm/internal/sql/format"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// maxViewRowBytes limits a row of a view as JSON. It is fixed, because a row has to be taken back as it was added, and a
+// record with it as both key and value fits into ViewBatchBytes.
+const maxViewRowBytes = 3 << 20
+
+// ViewBatchBytes is the max.message.bytes of a view's topic.
+const ViewBatchBytes = 8 << 20
+
+var errLargeViewRow = fmt.Errorf("a row has more than %d MiB, which is the limit in a materialized view", maxViewRowBytes>>20)
+
+// viewEncoder writes the records of a view. A value has all columns, so that a consumer can ignore the key.
+type viewEncoder struct {
+	ctx          context.Context
+	layout       *plan.ViewLayout
+	keys, values format.Codec
+
+	keyRow     types.Row
+	key, value []byte
+}
+
+func newViewEncoder(ctx context.Context, p *plan.Plan) *viewEncoder {
+	values := p.Sink.FormatOptions(plan.ValueRole, nil)
+	values.Columns = p.Fields()
+
+	return &viewEncoder{
+		ctx:    ctx,
+		layout: p.View,
+		keys:   format.New(p.Sink.FormatOptions(plan.KeyRole, nil)),
+		values: format.New(values),
+	}
+}
+
+// encode implements incremental.Env.Encode.
+func (e *viewEncoder) encode(row types.Row, number int64) (_, _ []byte, err error) {
+	if e.value, err = e.values.Append(e.ctx, e.value[:0], row); err != nil {
+		return nil, nil, err
+	}
+	if len(e.value) > maxViewRowBytes {
+		return nil, nil, errLargeViewRow
+	}
+
+	e.keyRow = e.keyRow[:0]
+	for _, column := range e.layout.Key {
+		e.keyRow = append(e.keyRow, row[column])
+	}
+	if e.layout.Numbered {
+		e.keyRow = append(e.keyRow, number)
+	}
+
+	e.key, err = e.keys.Append(e.ctx, e.key[:0], e.keyRow)
+	return e.key, e.value, err
+}
+
+// lookUpInView is lookUp for a view that runs in this process. It reads the view's index, and the records that this lacks.
+func (p *puller) lookUpInView(op *plan.Read, keys []types.Row) (rows []types.Row, err error) {
+	index := p.Views[op.Source.Topic]
+	if index == nil || !op.Source.Materialized {
+		return nil, errNeedsScan
+	}
+
+	r := p.newReader(op)
+	encoded, ok := encodeViewKeys(p.ctx, op.Source, keys)
+	if !ok || r.usesMetadata {
+		return nil, errNeedsScan
+	}
+
+	found, ok := index.Find(encoded)
+	if !ok {
+		return nil, errNeedsScan
+	}
+
+	values, err := p.completeLookup(op.Source.Topic, encoded, found)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, key := range encoded {
+		d, err := p.decodeQuietly(r, &kgo.Record{Topic: r.Topic, Key: key, Value: values[string(key)]})
+		if err != nil || d.fault != nil {
+			return nil, errNeedsScan
+		}
+		if d.row != nil {
+			rows = append(rows, d.row)
+		}
+	}
+
+	return rows, nil
+}
+
+// encodeViewKeys reports false if equal keys can have different bytes.
+func encodeViewKeys(ctx context.Context, s *plan.Source, keys []types.Row) (encoded [][]byte, ok bool) {
+	o := s.FormatOptions(plan.KeyRole, nil)
+	if !types.StructOf(o.Columns...).HasOneSpelling() {
+		return nil, false
+	}
+
+	codec := format.New(o)
+	for _, key := range keys {
+		data, err := codec.Append(ctx, nil, key)
+		if err != nil {
+			return nil, false
+		}
+		encoded = append(encoded, data)
+	}
+
+	return encoded, true
+}
+
+// completeLookup returns the values that some keys have at the query's cut.
+func (p *puller) completeLookup(topic string, keys [][]byte, found materialize.Found) (map[string][]byte, error) {
+	spans, err := p.topics.Spans(p.ctx, topic, Everything())
+	if err != nil {
+		return nil, err
+	}
+
+	// The index can be ahead of the brokers' markers. The only read of a query may take the later cut.
+	isOnlyRead := len(p.topics.reads) == 1 && p.topics.reads[topic] == 1
+	if len(spans) != 1 || spans[0].End < found.To && !isOnlyRead {
+		return nil, errNeedsScan
+	}
+
+	values := map[string][]byte{}
+	for i, key := range keys {
+		values[string(key)] = found.Values[i]
+	}
+
+	rest := spans[0]
+	rest.Start, rest.End = max(rest.Start, found.From), max(rest.End, found.To)
+	if rest.Start >= rest.End {
+		return values, nil
+	}
+
+	return values, p.topics.Read(p.ctx, []records.Span{rest}, func(record *kgo.Record) error {
+		if _, isWanted := values[string(record.Key)]; isWanted {
+			values[string(record.Key)] = slices.Clone(record.Value)
+		}
+		return nil
+	})
+}
