@@ -272,10 +272,10 @@ func TestStoredPlansKeepRunning(t *testing.T) {
 
 func TestARecordOfALaterVersionStopsChanges(t *testing.T) {
 	s := shopSession(t)
-	if s.Store.Apply([]byte("source/NEW"), []byte(`{"version": 2, "entry": []}`)) == nil {
+	if s.Store.Apply([]byte("source/NEW"), []byte(`{"version": 99, "entry": []}`)) == nil {
 		t.Fatal("the record was read")
 	}
-	if got := show(t.Context(), s, syntax.Text{SQL: "DROP TABLE customers"}); !strings.Contains(got, "version 2") {
+	if got := show(t.Context(), s, syntax.Text{SQL: "DROP TABLE customers"}); !strings.Contains(got, "version 99") {
 		t.Errorf("a change gives %s", got)
 	}
 	if got := show(t.Context(), s, syntax.Text{SQL: "SELECT COUNT(*) FROM customers"}); !strings.HasSuffix(got, "\n2\n") {

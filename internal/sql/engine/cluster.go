@@ -88,6 +88,8 @@ func explain(err error, verb, topic string) error {
 		return nil
 	case isForbidden(err):
 		return fmt.Errorf("you may not %s topic %s: %w; ask for the right to %[1]s it", verb, topic, ErrForbidden)
+	case failure.Message(err) != "": // it names the limit of a team, for example
+		return fmt.Errorf("%s topic %s: %w (%s)", verb, topic, err, failure.Message(err))
 	}
 	return fmt.Errorf("%s topic %s: %w", verb, topic, err)
 }

@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/security/acl"
@@ -36,17 +35,16 @@ type rights struct {
 	err    error // why the policy is unknown
 }
 
-func readRights(ctx context.Context, config *client.Config) *rights {
-	ctx, cancel := context.WithTimeout(ctx, config.Timeout)
+func (s *Supervisor) readRights(ctx context.Context) *rights {
+	ctx, cancel := context.WithTimeout(ctx, s.o.Client.Timeout)
 	defer cancel()
 
 	r := &rights{at: time.Now()}
-	cl, err := config.Connect(ctx)
+	cl, err := s.OwnClient(ctx)
 	if err != nil {
 		r.err = err
 		return r
 	}
-	defer cl.Close()
 
 	r.server, r.err = acls.Identify(ctx, cl)
 	if r.err == nil {
@@ -97,13 +95,13 @@ type sharedRights struct {
 	reading singleflight.Group
 }
 
-func (s *sharedRights) get(ctx context.Context, config *client.Config) *rights {
+func (s *sharedRights) get(ctx context.Context, read func(context.Context) *rights) *rights {
 	if r := s.latest.Load(); r != nil && time.Since(r.at) < rightsInterval {
 		return r
 	}
 
 	r, _, _ := s.reading.Do("", func() (any, error) {
-		r := readRights(ctx, config)
+		r := read(ctx)
 		s.latest.Store(r)
 		return r, nil
 	})
@@ -116,7 +114,7 @@ func (s *Supervisor) CheckOwner(ctx context.Context, q *catalog.Query) error {
 		return nil
 	}
 
-	return readRights(ctx, s.o.Client).check(q)
+	return s.readRights(ctx).check(q)
 }
 
 // runAsOwner is runOnce for as long as the query's owner has the rights that it needs.
@@ -141,7 +139,7 @@ func (j *job) runAsOwner(ctx context.Context) error {
 func (j *job) watchRights(ctx context.Context) error {
 	confirmed := time.Now()
 	for backoff.Sleep(ctx, rightsInterval) {
-		switch err := j.rights.get(ctx, j.o.Client).check(j.query); {
+		switch err := j.rights.get(ctx, j.readRights).check(j.query); {
 		case err == nil:
 			confirmed = time.Now()
 		case errors.Is(err, engine.ErrForbidden), time.Since(confirmed) > rightsTimeout:
