@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // ViewAdvice ends the messages about what CREATE TABLE AS cannot do.
@@ -33,8 +34,8 @@ func (p *Planner) warnAboutDifferences(plan *Plan) {
 		case *KeyJoin:
 			add(!s.Table && op.Within == nil, "a row of the stream is joined once, and ignores later changes of the table")
 		case *Aggregate:
-			usesColumns := len(columnsOf(op.GroupBy...)) > 0
-			add(usesColumns && op.Window == nil, "rows with NULL in GROUP BY are dropped")
+			losesNull := plan.Sink.Key.IsNull(make(types.Row, len(plan.keys))) && len(columnsOf(op.GroupBy...)) > 0
+			add(losesNull && op.Window == nil, "rows with NULL in GROUP BY are dropped")
 		}
 	})
 
