@@ -312,6 +312,12 @@ var suites = []suite{
 		long:  []string{"ROUNDS=2"},
 	},
 	{
+		name: "sql-capture", folder: "sql/capture", seconds: 40, klammOnly: true,
+		needs: []*need{postgres, psql},
+		short: []string{"ROUNDS=1"},
+		long:  []string{"ROUNDS=10"},
+	},
+	{
 		name: "sql-duckdb", folder: "sql/duckdb", seconds: 20, broker: givenBroker, klammOnly: true,
 		needs: []*need{clientsOf("sql/duckdb", venv)},
 		short: []string{"QUERIES=1000"},

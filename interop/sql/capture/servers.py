@@ -1,0 +1,121 @@
+"""The processes of the suite: PostgreSQL, a node with a registry and Connect, and a SQL server."""
+import os
+import signal
+import subprocess
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+KLAMM = os.path.abspath(os.environ["KLAMM"])
+FIRST_PORT = int(os.environ.get("PORT", "22000"))
+POSTGRES, REGISTRY, CONNECT, REST, WIRE, BROKER = range(FIRST_PORT, FIRST_PORT + 6)
+
+DATABASE = f"postgres://klamm:klamm-test@127.0.0.1:{POSTGRES}/klamm"
+VIEWS = f"postgres://127.0.0.1:{WIRE}/klamm"
+
+# How long anything may take on a busy machine.
+TIMEOUT_SECONDS = 120
+
+
+class Failure(Exception):
+    """A command has failed, or an answer differs."""
+
+
+def run(*args: str, stdin: str = "", cwd: Path | None = None) -> str:
+    """Returns the output of a command."""
+    done = subprocess.run(
+        args, input=stdin, cwd=cwd, text=True, capture_output=True, timeout=TIMEOUT_SECONDS, check=False
+    )
+    if done.returncode != 0:
+        raise Failure(f"{args[0]}: {done.stderr.strip()}")
+
+    return done.stdout
+
+
+def psql(url: str, statements: str) -> str:
+    """Returns the rows of some statements, one on each line."""
+    return run("psql", "-XqAt", "-P", "null=NULL", "-v", "ON_ERROR_STOP=1", url, stdin=statements)
+
+
+def until(check: Callable[[], object]) -> None:
+    """Calls check until it raises no Failure."""
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while True:
+        try:
+            check()
+            return
+        except Failure:
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(0.1)
+
+
+class Server:
+    """A program that can be started again."""
+
+    def __init__(self, log: Path, args: list[str], probe: Callable[[], object]) -> None:
+        self.log = log
+        self.args = args
+        self.probe = probe
+        self.process: subprocess.Popen[bytes] | None = None
+
+    def start(self) -> None:
+        """Returns once the program answers."""
+        with self.log.open("a") as log:
+            self.process = subprocess.Popen(self.args, stdout=log, stderr=log)
+        until(self.probe)
+
+    def end(self, how: signal.Signals = signal.SIGKILL) -> None:
+        """Ends the program, if it runs."""
+        if self.process:
+            self.process.send_signal(how)
+            self.process.wait()
+            self.process = None
+
+
+class Servers:
+    """All three, with their files in one directory. Commands find them through the environment."""
+
+    def __init__(self, work: Path, database_dir: str) -> None:
+        self.work = work
+        self.state = work / "state"
+
+        (work / "klamm").symlink_to(KLAMM)
+        os.environ.update(
+            PATH=f"{work}:{os.environ['PATH']}",
+            HOME=str(work),
+            XDG_RUNTIME_DIR=str(work),
+            PGTZ="UTC",
+            KLAMM_BROKERS=f"127.0.0.1:{BROKER}",
+            KLAMM_CONNECT=f"http://127.0.0.1:{CONNECT}",
+        )
+
+        database = ["interop/internal/databases", "run", "postgres", database_dir, str(POSTGRES)]
+        self.database = Server(work / "postgres.log", database, lambda: psql(DATABASE, "SELECT 1"))
+
+        node = [
+            KLAMM, "dev", f"--listen=127.0.0.1:{BROKER}", f"--data-dir={work}/data",
+            "--override=klamm.services=registry,connect",
+            f"--override=klamm.registry.listeners=http://127.0.0.1:{REGISTRY}",
+            f"--override=klamm.connect.listeners=http://127.0.0.1:{CONNECT}",
+        ]
+        self.node = Server(work / "node.log", node, lambda: run(KLAMM, "connect", "list"))
+
+        sql = [
+            KLAMM, "sql", "serve", f"--brokers=127.0.0.1:{BROKER}", f"--listen=http://127.0.0.1:{REST}",
+            f"--override=klamm.postgres.listener=127.0.0.1:{WIRE}",
+            f"--override=ksql.schema.registry.url=http://127.0.0.1:{REGISTRY}",
+            f"--override=ksql.streams.state.dir={self.state}",
+        ]
+        self.sql = Server(work / "sql.log", sql, lambda: psql(VIEWS, "SELECT 1"))
+
+    def start(self) -> None:
+        """Returns once all answer."""
+        for server in self.database, self.node, self.sql:
+            server.start()
+
+    def close(self) -> None:
+        """Ends those that run."""
+        self.sql.end()
+        self.node.end()
+        self.database.end(signal.SIGQUIT)
