@@ -23,6 +23,7 @@ func TestMaterializedViewsKeepTheirColumnsAndFollowRenames(t *testing.T) {
 	s.want(s.changes("SELECT * FROM totals", 1), `[7,"a"]`)
 	s.want(s.rows("TABLE shelves"), `["a"] ["a"]`)
 	s.want(s.changes("SELECT * FROM shelves", 2), `["a"] ["a"]`)
+	s.run("DESCRIBE shelves", `"place"`, `!"KEY"`)
 	s.run("SHOW TABLES", "!TOTALS")
 
 	s.run(`ALTER TABLE stock RENAME TO goods; ALTER VIEW kept RENAME TO held;

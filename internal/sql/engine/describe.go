@@ -85,7 +85,7 @@ func (s QueryState) String() string {
 		if s.Lag > 0 {
 			text += fmt.Sprintf(", lag %d", s.Lag)
 		}
-	case s.State == QueryRunning && s.isView:
+	case s.isView:
 		text += s.viewProgress()
 	case s.State == QueryRunning:
 		text += fmt.Sprintf(", lag %d, unreadable records %d, failed expressions %d", s.Lag, s.Skipped, s.Failed)

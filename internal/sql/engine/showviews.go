@@ -91,7 +91,7 @@ func (s QueryState) withoutDetails() QueryState {
 	return s
 }
 
-// viewProgress returns what String says about a materialized view that runs.
+// viewProgress returns what String says about a materialized view that has not failed.
 func (s QueryState) viewProgress() string {
 	text := ""
 	if s.Building {

@@ -124,9 +124,17 @@ func (s *Source) Scope(qualifier string) check.Scope {
 	return scope
 }
 
-// ShownColumns returns the columns that are not hidden.
+// ShownColumns returns the columns that are not hidden, for a description. If a part of the key is hidden, the rest
+// is not unique, and shows as values.
 func (s *Source) ShownColumns() []Column {
-	return slices.DeleteFunc(slices.Clone(s.Columns), func(c Column) bool { return c.Hidden })
+	shown := slices.DeleteFunc(slices.Clone(s.Columns), func(c Column) bool { return c.Hidden })
+	if s.Materialized && len(shown) < len(s.Columns) {
+		for i := range shown {
+			shown[i].Role = ValueRole
+		}
+	}
+
+	return shown
 }
 
 // Part returns the columns with a role, and their indexes in a row.
