@@ -106,6 +106,21 @@ test('a running query is paused and terminated, and DROP asks first', { tag: '@l
   expect(klamm.run(['sql', 'SHOW STREAMS'])).not.toContain('LARGE');
 });
 
+test('views show their state and their errors', async ({ page, idle: klamm }) => {
+  await klamm.dev();
+  klamm.run(['sql', `${createOrders} INSERT INTO orders (id) VALUES (1); CREATE VIEW ids AS SELECT id FROM orders;
+    CREATE MATERIALIZED VIEW parts AS SELECT sum(10 / id) FROM ids`]);
+  await page.goto(`${klamm.url}/sql/views`);
+  await expect(page.getByRole('row', { name: /^IDS/ })).toContainText('Not materialized');
+  const parts = page.getByRole('row', { name: /^PARTS/ });
+  await expect(parts).toContainText('Running');
+
+  klamm.run(['sql', 'INSERT INTO orders (id) VALUES (0)']);
+  await expect(parts).toContainText('1 row with errors');
+  await expect(parts).toContainText('by zero');
+  await inspect(page, 'sql-views');
+});
+
 test('a read-only console runs queries, and refuses changes', { tag: '@long' }, async ({ page, idle: klamm }) => {
   await klamm.dev('--override=klamm.console.read.only=true');
   klamm.run(['sql', createOrders]);

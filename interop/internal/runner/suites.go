@@ -336,7 +336,7 @@ var suites = []suite{
 		long:  []string{"QUERIES=10000"},
 	},
 	{
-		name: "sql-postgres", folder: "sql/postgres", seconds: 10, broker: givenBroker, klammOnly: true,
+		name: "sql-postgres", folder: "sql/postgres", seconds: 20, broker: givenBroker, klammOnly: true,
 		needs: []*need{psql, clientsOf("sql/postgres", venv, maven)},
 		short: []string{"TOOLS=false"},
 		long:  []string{"TOOLS=true"},
