@@ -18,7 +18,7 @@ var rewrite = flag.Bool("rewrite", false, "write docs/sql-functions.md")
 
 const referenceIntroduction = `# SQL functions
 
-This page is generated from the code, and so is the answer to ` + "`DESCRIBE FUNCTION`" + `. [The language](sql-language.md) has the operators and the limits.
+This page is generated from the code, and so is the answer to ` + "`DESCRIBE FUNCTION`" + `. [The reference](sql-reference.md) has the operators and the limits.
 
 - A function gives NULL if an argument is NULL, unless it says otherwise. An aggregate skips NULL, unless it says otherwise.
 - A function that fails, for example on text that does not match its pattern, gives NULL. The query reports that and goes on.
@@ -31,7 +31,7 @@ const standardIntroduction = `
 ## Functions from Postgres
 
 These work in both dialects. Where a name is also listed above, it has the meaning below only in
-[the standard dialect](standard-sql.md), in which a function that fails ends a pull query.
+[the standard dialect](sql-dialects.md), in which a function that fails ends a pull query.
 
 NUMERIC is a DECIMAL or an integer. DATETIME is a timestamp, a date, ROWTIME or a column of text. JSON can also be text.
 `
