@@ -82,6 +82,9 @@ func FuzzQuery(f *testing.F) {
 		`SET 'klamm.dialect' = 'standard'; SELECT amount / id, -id % 2, trim(both 'a' from customer) || id, items->0->>'sku',
 			extract(dow from now() - interval '1-2' year to month * 1.5), id = ANY ('{1}'), customer ~* E'\\w' IS TRUE,
 			to_char(rowtime AT TIME ZONE 'CET', 'FMDay'), date '2024-1-5' + id, round(amount::numeric, -1) FROM orders`,
+		`SET 'klamm.dialect' = 'standard'; SET 'klamm.time.zone' = '-3.5'; SELECT to_jsonb(o) - 'id' #- '{a}' ?| '{b}',
+			items[1:id] @> '[{}]', customer NOT ILIKE ALL ('{a%}'), (now(), make_interval(days => id)) OVERLAPS (now(), NULL),
+			format('%2$-3s', key, md5(customer)::uuid) SIMILAR TO '[a]%', now()::time(0) FROM orders o, jsonb_each(items[1])`,
 		"CREATE TABLE t AS SELECT region, COUNT(*), HISTOGRAM(name) FROM customers WHERE name LIKE 'a%' OR region IN ('a', NULL) GROUP BY region",
 	} {
 		mutate.Add(f, 100, seed)

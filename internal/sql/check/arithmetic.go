@@ -13,6 +13,7 @@ func (c *Checker) arithmetic(e *Expr) error {
 		return c.timeArithmetic(e)
 	}
 
+	areLiterals := e.Args[0].untyped && e.Args[1].untyped
 	if err := c.typeParams(&e.Args[0], &e.Args[1]); err != nil {
 		return err
 	}
@@ -22,6 +23,10 @@ func (c *Checker) arithmetic(e *Expr) error {
 	if e.Op == syntax.Add && a.Kind == types.KindString && b.Kind == types.KindString && !e.Standard {
 		e.Type = a
 		return nil
+	}
+
+	if areLiterals {
+		return e.Failf(sqlstate.AmbiguousFunction, "%s needs numbers, and %s has two texts; add a CAST, or use ||", e.Op, e)
 	}
 
 	common, ok := types.Common(a, b)

@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/klamm/klamm/internal/sql/function"
 	"github.com/klamm/klamm/internal/sql/meter"
@@ -312,25 +313,54 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 		if row, ok := arg.(*syntax.Row); ok && f.Name == "COUNT" {
 			arg = asStruct(row)
 		}
+		if f.Standard && strings.Contains(f.Name, "JSON") {
+			if row := c.wholeRow(arg); row != nil {
+				arg = checked{row}
+			}
+		}
 
 		var err error
 		if out.Args[i], err = c.check(arg); err != nil {
 			return nil, err
 		}
-		if f.Name == "TO_CHAR" && out.Args[i].isRowTime { // it takes numbers too
-			out.Args[i] = fromMillis(out.Args[i])
+	}
+
+	for i, arg := range out.Args {
+		if arg == nil { // a lambda
+			continue
 		}
-		if f.Name == "DATE_PART" && out.Args[i].Type.Kind == types.KindDate && !c.zone().IsUTC() {
-			out.Args[i] = c.cast(out.Args[i], types.WallClock())
-		}
-		if writesText(f.Name) {
-			if out.Args[i], err = c.shown(out.Args[i]); err != nil {
-				return nil, err
-			}
+
+		var err error
+		if out.Args[i], err = c.adapted(f.Name, out.Args, i); err != nil {
+			return nil, err
 		}
 		args[i] = out.Args[i].Arg()
 	}
 	return c.bind(out, f, args)
+}
+
+// adapted returns an argument with the conversion that the signatures of its function cannot express.
+func (c *Checker) adapted(name string, args []*Expr, i int) (*Expr, error) {
+	switch arg := args[i]; {
+	case (name == "JSONB_PRETTY" || strings.HasPrefix(name, "JSONB_EACH")) && arg.Type.Kind == types.KindString:
+		return c.standardCast(arg, types.Of(types.KindJSON), arg.Source.Pos) // which sorts the keys
+	case writesText(name):
+		return c.shown(arg)
+	case name == "TO_CHAR" && arg.isRowTime: // it takes numbers too
+		return fromMillis(arg), nil
+	case name == "DATE_PART" && arg.Type.Kind == types.KindDate && !c.zone().IsUTC():
+		return c.cast(arg, types.WallClock()), nil
+	case slices.Contains(args, nil):
+	case name == "OVERLAPS" && i%2 == 1 && arg.Type.Kind == types.KindInterval:
+		c.Meter.Hold(args[i-1].TreeSize())
+		return c.Apply(syntax.Add, arg.Source, args[i-1], arg)
+	case name == "CONTAINS" && len(args) == 2 && args[1-i].Type.Kind == types.KindArray:
+		if array, err := c.typeParam(arg, args[1-i].Type); err == nil { // otherwise it may be JSON
+			return array, nil
+		}
+	}
+
+	return args[i], nil
 }
 
 // asStruct names the values of a row as Postgres does.
@@ -380,6 +410,10 @@ func (c *Checker) bind(out *Expr, f *function.Function, args []function.Arg) (*E
 
 // argument converts an argument to the type that a function takes.
 func (c *Checker) argument(f *function.Function, arg *Expr, to types.Type) (*Expr, error) {
+	if arg.Type.IsNested() && to.Kind == types.KindJSON {
+		return c.standardCast(arg, to, arg.Source.Pos)
+	}
+
 	isOfTimes := f.Category == function.TimesCategory
 	if isOfTimes && !f.Standard && arg.Type.IsTemporal() { // ksqlDB's functions know no session's zone
 		return castIn(nil, arg, to), nil
@@ -433,11 +467,12 @@ func (c *Checker) resolve(f *function.Function, args []function.Arg, checked []*
 		return call
 	}
 	isTyped := func(t types.Type) bool { return !t.Has(types.KindNull) }
-	if call := withOpen(func(e *Expr) bool { return e.untyped && e.param > 0 }, isTyped); call != nil {
+	hasUUID := slices.ContainsFunc(checked, isUUID) // which would become text beside a literal
+	if call := withOpen(func(e *Expr) bool { return e.untyped && (e.param > 0 || hasUUID) }, isTyped); call != nil {
 		return call, nil
 	}
 	call, err := f.Resolve(args)
-	if err != nil || slices.ContainsFunc(checked, isUUID) {
+	if err != nil {
 		if call := withOpen(func(e *Expr) bool { return e.untyped }, isTyped); call != nil {
 			return call, nil
 		}

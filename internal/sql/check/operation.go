@@ -16,6 +16,10 @@ func (c *Checker) operation(e *syntax.Operation) (*Expr, error) {
 	}
 	out := &Expr{Op: e.Op, Args: args, Type: types.Of(types.KindBoolean), Source: e.Node}
 	out.Standard = c.Standard && dependsOnDialect(e.Op)
+	if call, err := c.jsonOperation(out); call != nil || err != nil {
+		return call, err
+	}
+
 	switch e.Op {
 	case syntax.Concatenate:
 		return c.concatenate(out)

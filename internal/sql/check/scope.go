@@ -22,6 +22,10 @@ type Column struct {
 	IsSampled bool
 	// IsStored marks a column of a stream, a table or a topic, as opposed to the result of an inner query.
 	IsStored bool
+	// IsPseudo marks a column such as ROWTIME, which is no part of a record's key or value.
+	IsPseudo bool
+	// Synonym is another name for it, which counts if no column has that name. It may be empty.
+	Synonym string
 	// Merged marks a column that USING has merged with another, so that only its qualified name means it.
 	Merged bool
 
@@ -74,7 +78,8 @@ func (s Scope) qualifiers() (known []string) {
 // without one, its name.
 func (s Scope) Has(c *syntax.Column) bool {
 	if c.Qualifier.Value == "" {
-		return c.Name.Find(len(s), func(i int) string { return s[i].Name }) != nil
+		return c.Name.Find(len(s), func(i int) string { return s[i].Name }) != nil ||
+			c.Name.Find(len(s), func(i int) string { return s[i].Synonym }) != nil
 	}
 
 	known := s.qualifiers()
@@ -110,6 +115,10 @@ func (s Scope) Resolve(c *syntax.Column) (_ int, err error) {
 		}
 	}
 	found := c.Name.Find(len(s), func(i int) string { return names[i] })
+	if found == nil {
+		found = c.Name.Find(len(s), func(i int) string { return s[i].Synonym })
+		found = slices.DeleteFunc(found, func(i int) bool { return names[i] == "" })
+	}
 	if len(found) == 1 {
 		return found[0], nil
 	}

@@ -84,7 +84,7 @@ func (c *Checker) concatenate(e *Expr) (*Expr, error) {
 		return c.apply("ARRAY_PREPEND", e.Source, a, b)
 	case a.Type.Kind == types.KindBytes || b.Type.Kind == types.KindBytes:
 		return c.apply("TEXTCAT", e.Source, a, b)
-	case !isText(a) && !isText(b), a.Type.Kind == types.KindJSON || b.Type.Kind == types.KindJSON:
+	case !isText(a) && !isText(b):
 		return nil, e.Failf(sqlstate.UndefinedFunction,
 			"|| joins text, arrays or bytes, and %s has the types %s and %s; add a CAST",
 			e, a.Type, b.Type)

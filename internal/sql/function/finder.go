@@ -16,6 +16,7 @@ import (
 
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/meter"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
 
 const (
@@ -43,7 +44,7 @@ const (
 )
 
 var (
-	errNotARegexp       = errors.New("the pattern is not a valid regular expression")
+	errNotARegexp       = sqlstate.InvalidRegularExpression.Errorf("the pattern is not a valid regular expression")
 	errProgramTooLarge  = fmt.Errorf("the pattern needs more than %d MiB; use fewer groups and repetitions", maxProgramBytes>>20)
 	errSearchTooSlow    = fmt.Errorf("the search took more than %v; simplify the pattern", matchTimeout)
 	errSearchTooComplex = fmt.Errorf("the search has more than %d places to go back to; simplify the pattern", maxBacktrackSlots)

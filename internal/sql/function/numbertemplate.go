@@ -2,8 +2,10 @@ package function
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -82,4 +84,30 @@ func placeDigits(digits, wholePlaces, fractionPlaces string, compact bool) strin
 		return text + "." + fraction
 	}
 	return text
+}
+
+// parseNumber fails for a text that does not fit the template, where Postgres would read a part of it.
+func parseNumber(text, template string) (any, error) {
+	if len(text)+len(template) > maxPatternBytes {
+		return nil, errPatternTooLarge
+	}
+
+	template = strings.NewReplacer("FM", "", "G", ",", "D", ".", "0", "9").Replace(strings.ToUpper(template))
+	if strings.Trim(template, "9,.SL$") != "" {
+		return nil, sqlstate.FeatureNotSupported.Errorf("the template can have 9, 0, S, L, commas or G, and a point or D")
+	}
+
+	if strings.Contains(template, ",") {
+		text = strings.ReplaceAll(text, ",", "")
+	}
+	text = strings.Trim(text, " $")
+
+	places, fractionPlaces, hasPoint := strings.Cut(template, ".")
+	digits, _, hasFraction := strings.Cut(strings.TrimLeft(text, "+-"), ".")
+	d, err := types.ParseDecimal(text)
+	if err != nil || len(digits) > strings.Count(places, "9") || hasFraction && !hasPoint || strings.ContainsAny(text, "eE") {
+		return nil, fmt.Errorf("%w a number in this template", types.ErrInvalidText)
+	}
+
+	return d.Round(min(d.Scale, strings.Count(fractionPlaces, "9")), types.Down).Fit(types.Numeric())
 }

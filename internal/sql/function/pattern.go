@@ -9,8 +9,8 @@ import (
 
 // pattern describes the types that a parameter takes. Its name is a kind, ANY, or one of the variables T, U, K and V. The variables
 // NUMBER and ORDERED take only numbers, and only types that have an order. DATETIME is a variable
-// for timestamps that also takes dates. NUMERIC takes decimals and integers, and JSON also takes text. INSTANT is
-// a DATETIME that has a time zone. A time keeps its precision, and STRING also takes a UUID.
+// for timestamps that also takes dates. NUMERIC takes decimals and integers, and JSON also takes text and nested
+// values. INSTANT is a DATETIME that has a time zone. A time keeps its precision, and STRING also takes a UUID.
 type pattern struct {
 	name   string
 	parts  []pattern // of an array or a map; of a lambda, its parameters and then its result
@@ -83,6 +83,8 @@ func (b bindings) match(p pattern, t types.Type) (steps int, ok bool) {
 		return steps, steps >= 0
 	case p.name == "JSON" && t.Kind == types.KindString, p.name == "STRING" && t.Kind == types.KindUUID:
 		return 1, true
+	case p.name == "JSON" && t.IsNested():
+		return 2, true
 	case p.name == "DATETIME" || p.name == "INSTANT":
 		return b.matchDateTime(t)
 	case p.isVariable():

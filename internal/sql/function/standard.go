@@ -20,11 +20,17 @@ func newStandardFunctions() map[string]*Function {
 		{"Table functions", KindTable, defineStandardTableFunctions},
 		{"Numbers", KindScalar, defineStandardNumbers},
 		{"Text", KindScalar, defineStandardText},
+		{"Text", KindScalar, defineQuoting},
 		{"Regular expressions", KindScalar, defineStandardRegexps},
+		{"Regular expressions", KindScalar, defineOccurrences},
+		{"Bytes", KindScalar, defineStandardBytes},
+		{"Collections", KindScalar, defineContainment},
 		{"Collections", KindScalar, defineStandardArrays},
 		{TimesCategory, KindScalar, defineStandardTimes},
 		{TimesCategory, KindScalar, defineTemplates},
 		{"JSON", KindScalar, defineStandardJSON},
+		{"JSON", KindScalar, defineJSONTests},
+		{"JSON", KindScalar, defineJSONEdits},
 	} {
 		s.define(section{functions: functions, category: s.category, kind: s.kind})
 	}

@@ -1,14 +1,14 @@
 package function
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-var errZeroStep = errors.New("the step is 0")
+var errZeroStep = sqlstate.InvalidParameterValue.Errorf("the step is 0")
 
 func defineStandardArrays(s section) {
 	s.add("CARDINALITY", "Counts the elements.",
@@ -49,10 +49,24 @@ func defineStandardArrays(s section) {
 		variant("array ARRAY<T>, delimiter STRING, null STRING? -> STRING", withCall(arrayToString)).withNulls(),
 	).expanding(joinedSize)
 	s.add("STRING_TO_ARRAY", "Splits a text at each delimiter, or into characters if that is NULL.",
-		variant("text STRING, delimiter STRING -> ARRAY<STRING>", body(stringToArray)).withNulls(),
-	).expanding(func(c *Call, args []any) int {
-		return asParts(c, []any{optional(args, 0, ""), optional(args, 1, "")})
-	})
+		variant("text STRING, delimiter STRING, null STRING? -> ARRAY<STRING>", body(stringToArray)).withNulls(),
+	).expanding(splitSize)
+
+	s.add("ARRAY_SLICE", "Returns the elements from one position to another, as array[from:to] does.",
+		variant("array ARRAY<T>, from BIGINT, to BIGINT? -> ARRAY<T>", body(arraySlice)))
+	s.add("ARRAY_POSITIONS", "Returns the positions of all elements that equal a value.",
+		variant("array ARRAY<T>, value T -> ARRAY<INTEGER>", body(arrayPositions)).withNulls())
+	s.add("ARRAY_REPLACE", "Replaces each element that equals a value.",
+		variant("array ARRAY<T>, old T, new T -> ARRAY<T>", withCall(arrayReplace)).withNulls())
+
+	s.add("NUM_NULLS", "Counts the arguments that are NULL.",
+		variant("values ANY... -> INTEGER", body(func(args []any) (any, error) {
+			return int32(countNulls(args)), nil
+		})).withNulls()).inConstantTime()
+	s.add("NUM_NONNULLS", "Counts the arguments that are not NULL.",
+		variant("values ANY... -> INTEGER", body(func(args []any) (any, error) {
+			return int32(len(args) - countNulls(args)), nil
+		})).withNulls()).inConstantTime()
 }
 
 func defineStandardTableFunctions(s section) {
@@ -63,7 +77,12 @@ func defineStandardTableFunctions(s section) {
 		variant("start BIGINT, end BIGINT, step BIGINT? -> BIGINT", withCall(integerSeries[int64])),
 		variant("start DATETIME, end DATETIME, step INTERVAL -> DATETIME", onMoments(withCall(timeSeries))))
 
+	s.add("STRING_TO_TABLE", "Returns a row for each element of STRING_TO_ARRAY.",
+		variant("text STRING, delimiter STRING, null STRING? -> STRING", body(stringToArray)).withNulls(),
+	).expanding(splitSize)
+
 	defineJSONRows(s)
+	defineMatchRows(s)
 }
 
 func arrayToString(c *Call, args []any) (any, error) {
@@ -89,11 +108,60 @@ func stringToArray(args []any) (any, error) {
 		return nil, nil
 	case args[0] == "":
 		return []any{}, nil
-	case args[1] == "":
-		return []any{args[0]}, nil
 	}
 
-	return anys(strings.Split(args[0].(string), optional(args, 1, ""))), nil
+	parts := []any{args[0]}
+	if args[1] != "" {
+		parts = anys(strings.Split(args[0].(string), optional(args, 1, "")))
+	}
+
+	for i, part := range parts {
+		if len(args) > 2 && part == args[2] {
+			parts[i] = nil
+		}
+	}
+	return parts, nil
+}
+
+func splitSize(c *Call, args []any) int {
+	return asParts(c, []any{optional(args, 0, ""), optional(args, 1, "")})
+}
+
+func arraySlice(args []any) (any, error) {
+	array := asList(args[0])
+	end := min(max(clamped(optional(args, 2, int64(len(array)))), 0), len(array))
+	start := min(max(clamped(args[1].(int64))-1, 0), end)
+
+	return append([]any{}, array[start:end]...), nil
+}
+
+func arrayPositions(args []any) (any, error) {
+	if args[0] == nil {
+		return nil, nil
+	}
+
+	positions := []any{}
+	for i, v := range asList(args[0]) {
+		if types.Equal(v, args[1]) {
+			positions = append(positions, int32(i+1))
+		}
+	}
+	return positions, nil
+}
+
+func arrayReplace(c *Call, args []any) (any, error) {
+	if args[0] == nil {
+		return nil, nil
+	}
+
+	array, replaced := slices.Clone(asList(args[0])), 0
+	for i, v := range array {
+		if types.Equal(v, args[1]) {
+			array[i] = args[2]
+			replaced++
+		}
+	}
+	return array, c.holdResult(replaced * types.Size(args[2]))
 }
 
 func integerSeries[T int32 | int64](c *Call, args []any) (any, error) {

@@ -1,9 +1,9 @@
 package function
 
 import (
-	"fmt"
 	"slices"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -17,6 +17,8 @@ func defineStandardCollectors(s section) {
 			t := types.ArrayOf(c.Args[0])
 			return allValues(func(values []any) (any, error) { return types.ToJSON(values, &t) }), nil
 		}))
+	s.addNames("JSONB_OBJECT_AGG JSON_OBJECT_AGG", "Returns a JSON object. If a key is repeated, the last value wins.",
+		cost{}, aggregate("key ANY, value ANY -> JSON", objectAgg))
 	s.add("STRING_AGG", "Joins the values with a delimiter between them.",
 		aggregate("value STRING, delimiter STRING -> STRING", stringAgg))
 
@@ -34,7 +36,8 @@ func defineStandardCollectors(s section) {
 func orderedExtreme(sign int) func(*Call) (*Aggregator, error) {
 	return func(c *Call) (*Aggregator, error) {
 		if c.Result.Has(types.KindMap) || c.Result.Has(types.KindJSON) {
-			return nil, fmt.Errorf("%s has no order, so %s cannot use it; use one of its values", c.Result, c.Name)
+			return nil, sqlstate.UndefinedFunction.Errorf(
+				"%s has no order, so %s cannot use it; use one of its values", c.Result, c.Name)
 		}
 
 		return extreme(sign)(c)
@@ -57,6 +60,26 @@ func stringAgg(*Call) (*Aggregator, error) {
 		return append(asList(state), args[1], args[0]), nil
 	}
 
+	return a, nil
+}
+
+// objectAgg's state is an array with a key before each value.
+func objectAgg(c *Call) (*Aggregator, error) {
+	t := types.MapOf(types.Of(types.KindString), c.Args[1])
+	a := allValues(func(parts []any) (any, error) {
+		var members types.Map
+		for pair := range slices.Chunk(parts, 2) {
+			members = append(members, types.Entry{Key: pair[0], Value: pair[1]})
+		}
+		return types.ToJSON(members, &t)
+	})
+
+	a.Add = func(state any, args []any) (any, error) {
+		if args[0] == nil {
+			return state, errNotPairs
+		}
+		return append(asList(state), types.JSONKey(args[0], &c.Args[0]), args[1]), nil
+	}
 	return a, nil
 }
 

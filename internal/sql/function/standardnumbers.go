@@ -4,11 +4,14 @@ import (
 	"errors"
 	"math"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
 var (
-	errOutsideDomain = errors.New("the function is not defined for this number")
+	errOutsideDomain = sqlstate.NumericValueOutOfRange.Errorf("the function is not defined for this number")
+	errNoPower       = sqlstate.InvalidArgumentForPower.Wrap(errOutsideDomain)
+	errNoLogarithm   = sqlstate.InvalidArgumentForLogarithm.Wrap(errOutsideDomain)
 	// ErrDoubleRange is the error for a DOUBLE that would be infinite, or too small to tell from 0.
 	ErrDoubleRange = types.RangeError(types.Of(types.KindDouble))
 )
@@ -45,20 +48,20 @@ func defineStandardNumbers(s section) {
 			return quotient.Fit(types.Numeric())
 		})))
 
-	s.add("SQRT", "Returns the square root.", variant(ofDouble, partial(math.Sqrt)))
-	s.add("EXP", "Returns e to the power of x.", variant(ofDouble, partial(math.Exp)))
-	s.add("LN", "Returns the natural logarithm.", variant(ofDouble, partial(math.Log)))
-	s.add("ACOS", "Returns the inverse cosine, in radians.", variant(ofDouble, partial(math.Acos)))
-	s.add("ASIN", "Returns the inverse sine, in radians.", variant(ofDouble, partial(math.Asin)))
-	s.add("LOG10", "Returns the logarithm to the base 10.", variant(ofDouble, partial(log10)))
+	s.add("SQRT", "Returns the square root.", variant(ofDouble, partial(math.Sqrt, errNoPower)))
+	s.add("EXP", "Returns e to the power of x.", variant(ofDouble, partial(math.Exp, errNoPower)))
+	s.add("LN", "Returns the natural logarithm.", variant(ofDouble, partial(math.Log, errNoLogarithm)))
+	s.add("ACOS", "Returns the inverse cosine, in radians.", variant(ofDouble, partial(math.Acos, errOutsideDomain)))
+	s.add("ASIN", "Returns the inverse sine, in radians.", variant(ofDouble, partial(math.Asin, errOutsideDomain)))
+	s.add("LOG10", "Returns the logarithm to the base 10.", variant(ofDouble, partial(log10, errNoLogarithm)))
 	s.add("LOG", "Returns the logarithm to a base, or to the base 10.",
-		variant(ofDouble, partial(log10)),
+		variant(ofDouble, partial(log10, errNoLogarithm)),
 		variant("base DOUBLE, x DOUBLE -> DOUBLE", tryTwo(func(base, x float64) (float64, error) {
-			return finite(math.Log2(x)/math.Log2(base), base, x)
+			return finite(math.Log2(x)/math.Log2(base), base, x, errNoLogarithm)
 		})))
 	s.addNames("POWER POW", "Returns base to the power of exponent, as ^ does.", cost{},
 		variant("base DOUBLE, exponent DOUBLE -> DOUBLE", tryTwo(func(base, exponent float64) (float64, error) {
-			return finite(math.Pow(base, exponent), base, exponent)
+			return finite(math.Pow(base, exponent), base, exponent, errNoPower)
 		})))
 
 	s.add("WIDTH_BUCKET", "Returns which of n equal parts of a range has a number: 0 before it, and n + 1 after it.",
@@ -112,19 +115,19 @@ func log10(x float64) float64 {
 }
 
 // partial returns code for a function that is not defined for all numbers.
-func partial(f func(float64) float64) binder {
-	return tryOne(func(x float64) (float64, error) { return finite(f(x), x, x) })
+func partial(f func(float64) float64, undefined error) binder {
+	return tryOne(func(x float64) (float64, error) { return finite(f(x), x, x, undefined) })
 }
 
 // finite returns a result, or an error if it is not finite although its arguments are.
-func finite(result, a, b float64) (float64, error) {
+func finite(result, a, b float64, undefined error) (float64, error) {
 	isFinite := func(f float64) bool { return f-f == 0 }
 
 	switch {
 	case isFinite(result) || !isFinite(a) || !isFinite(b):
 		return result, nil
 	case math.IsNaN(result) || a == 0 || b == 0:
-		return 0, errOutsideDomain
+		return 0, undefined
 	}
 	return 0, ErrDoubleRange
 }

@@ -1,8 +1,9 @@
 package function
 
 import (
-	"errors"
 	"strings"
+
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
 
 func defineStandardRegexps(s section) {
@@ -37,7 +38,7 @@ func matching(flagsAt int, result func(c *Call, find finder, args []any) (any, e
 			if flagsAt >= 0 && flagsAt < len(args) {
 				flags := args[flagsAt].(string)
 				if strings.Trim(flags, "gi") != "" {
-					return nil, errors.New("the flags can only be g and i")
+					return nil, sqlstate.InvalidParameterValue.Errorf("the flags can only be g and i")
 				}
 				if strings.Contains(flags, "i") {
 					mode = "(?si)"
@@ -73,12 +74,17 @@ func groupsOfMatch(_ *Call, find finder, args []any) (any, error) {
 		return nil, err
 	}
 
+	return groupsOf(text, match), err
+}
+
+// groupsOf returns the groups of a match, or the match if the pattern has none.
+func groupsOf(text string, match []int) []any {
 	groups := make([]any, len(match)/2)
 	for i := range groups {
 		groups[i], _ = groupOf(text, match, i)
 	}
 
-	return groups[min(1, len(groups)-1):], err
+	return groups[min(1, len(groups)-1):]
 }
 
 func firstGroup(c *Call, find finder, args []any) (any, error) {

@@ -3,12 +3,12 @@ package function
 import (
 	"encoding/base64"
 	"encoding/hex"
-	"errors"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -35,6 +35,9 @@ func defineStandardText(s section) {
 		variant("text STRING -> INTEGER", withOne(func(text string) int32 { return int32(len(text)) })),
 		variant("data BYTES -> INTEGER", withOne(func(data []byte) int32 { return int32(len(data)) }))).inConstantTime()
 
+	s.add("BIT_LENGTH", "Counts the bits.",
+		variant("text STRING -> INTEGER", withOne(func(text string) int32 { return int32(8 * len(text)) }))).inConstantTime()
+
 	defineParts(s)
 	defineEdits(s)
 
@@ -48,7 +51,7 @@ func defineStandardText(s section) {
 	s.add("CHR", "Returns the character with a code.",
 		variant("code BIGINT -> STRING", tryOne(func(code int64) (string, error) {
 			if code < 1 || code > unicode.MaxRune || !utf8.ValidRune(rune(code)) {
-				return "", errors.New("no character has this code")
+				return "", sqlstate.InvalidParameterValue.Errorf("no character has this code")
 			}
 			return string(rune(code)), nil
 		})))
@@ -124,6 +127,8 @@ func defineEdits(s section) {
 			}
 			return replace(args)
 		}))).expanding(replacedSize)
+	s.add("OVERLAY", "Replaces a part. It is also written OVERLAY(text PLACING new FROM position FOR length).",
+		variant("text STRING, new STRING, position BIGINT, length BIGINT? -> STRING", body(overlay)))
 	s.add("TRANSLATE", "Replaces each character in old with the one at its position in new, or removes it.",
 		variant("text STRING, old STRING, new STRING -> STRING", body(translate))).expanding(times(utf8.UTFMax))
 
@@ -174,7 +179,7 @@ func standardSubstring(args []any, u units) (any, error) {
 
 	length := clamped(args[2].(int64))
 	if length < 0 {
-		return nil, errors.New("the length is negative")
+		return nil, sqlstate.SubstringError.Errorf("the length is negative")
 	}
 
 	return rest[:u.offset(rest, max(length+min(start, 0), 0))], nil
@@ -195,7 +200,7 @@ func splitPart(args []any) (any, error) {
 
 	switch {
 	case n == 0:
-		return nil, errors.New("the parts are counted from 1")
+		return nil, sqlstate.InvalidParameterValue.Errorf("the parts are counted from 1")
 	case delimiter == "" && (n == 1 || n == -1):
 		return text, nil
 	case delimiter == "":
@@ -250,6 +255,17 @@ func padding(pad func([]any, units) (any, error)) binder {
 	})
 }
 
+func overlay(args []any) (any, error) {
+	text, placed := args[0].(string), args[1].(string)
+	start := clamped(args[2].(int64)) - 1
+	if start < 0 {
+		return nil, sqlstate.SubstringError.Errorf("positions are counted from 1")
+	}
+
+	end := start + clamped(optional(args, 3, int64(utf8.RuneCountInString(placed))))
+	return text[:cutAt(text, start)] + placed + text[cutAt(text, max(end, 0)):], nil
+}
+
 func translate(args []any) (any, error) {
 	if len(args[1].(string)) > maxPatternBytes {
 		return nil, errPatternTooLarge
@@ -280,7 +296,7 @@ func capitalizeWords(text string) string {
 	}, text)
 }
 
-var errUnknownEncoding = errors.New("the encoding must be 'hex' or 'base64'")
+var errUnknownEncoding = sqlstate.InvalidParameterValue.Errorf("the encoding must be 'hex' or 'base64'")
 
 func encodeBytes(data []byte, encoding string) (string, error) {
 	const lineBytes = 57 // 76 characters, as in MIME
@@ -313,7 +329,7 @@ func decodeBytes(text, encoding string) (data []byte, err error) {
 	}
 
 	if err != nil {
-		return nil, errors.New("the text is not in this encoding")
+		return nil, sqlstate.InvalidParameterValue.Errorf("the text is not in this encoding")
 	}
 	return data, nil
 }

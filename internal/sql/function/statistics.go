@@ -5,10 +5,11 @@ import (
 	"math"
 	"slices"
 
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-var errBadFraction = errors.New("the fraction must be from 0 to 1")
+var errBadFraction = sqlstate.NumericValueOutOfRange.Errorf("the fraction must be from 0 to 1")
 
 func defineStatistics(s section) {
 	for _, f := range []struct {

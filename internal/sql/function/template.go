@@ -31,6 +31,8 @@ func defineTemplates(s section) {
 				return cmp.Or(zone, c.Result.Zone()).Instant(wall), err
 			})),
 		variant("seconds DOUBLE -> TIMESTAMP", onMoments(tryOne(fromSeconds))))
+	s.add("TO_NUMBER", "Reads a number in a template such as '9,999.99'.",
+		variant("text STRING, template STRING -> NUMERIC", tryTwo(parseNumber)))
 	s.add("TO_DATE", "Reads a date in a template.",
 		variant("text STRING, template STRING -> DATE", withTemplate(func(_ *Call, text any, t template) (any, error) {
 			parsed, _, err := t.parse(text.(string))

@@ -389,5 +389,21 @@ func (p *Planner) tableFunctions(from *syntax.Relation) (relation, error) {
 	}
 	r.Width += len(columns)
 
-	return derived(r.compute(results).Step, columns), nil
+	return functionRows(r, from, results, columns), nil
+}
+
+// functionRows returns the results of the functions in FROM, with the columns that Postgres has for those on JSON.
+func functionRows(r relation, from *syntax.Relation, results []*check.Expr, columns []types.Field) relation {
+	for i, call := range slices.Backward(from.Functions) {
+		if strings.Contains(call.Name.Value, "_EACH") {
+			results = slices.Replace(results, i, i+1, check.FieldAt(results[i], 0), check.FieldAt(results[i], 1))
+			columns = slices.Replace(columns, i, i+1, columns[i].Type.Fields...)
+		}
+	}
+
+	r = derived(r.compute(results).Step, columns)
+	if from.Columns == nil && strings.Contains(from.Functions[0].Name.Value, "_ARRAY_ELEMENTS") {
+		r.scope[0].Synonym = "value"
+	}
+	return r
 }

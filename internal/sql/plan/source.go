@@ -109,6 +109,7 @@ func (s *Source) Scope(qualifier string) check.Scope {
 		scope[WindowStart].Name, scope[WindowEnd].Name = "", ""
 	}
 	for i, c := range scope {
+		scope[i].IsPseudo = true
 		if s.Index(c.Name) >= 0 { // a key from PARTITION BY, or a field of an undeclared topic
 			scope[i].Name = ""
 		}

@@ -79,6 +79,8 @@ type lexer struct {
 	text   string
 	offset int
 	pos    Pos
+	// standard gives @ to the operators of the standard dialect before it gives it to a name.
+	standard bool
 }
 
 func (l *lexer) rest() string { return l.text[l.offset:] }
@@ -121,13 +123,27 @@ func (l *lexer) next() token {
 	l.skip()
 	t := token{pos: l.pos, start: l.offset}
 	var size int
-	t.kind, t.text, size = scan(l.rest())
+	t.kind, t.text, size = l.scan()
 	if t.kind == wordToken || t.kind == symbolToken {
 		t.upper = strings.ToUpper(t.text)
 	}
 	l.advance(size)
 	t.end = l.offset
 	return t
+}
+
+// scan reads the next token in the lexer's dialect.
+func (l *lexer) scan() (kind tokenKind, text string, size int) {
+	s := l.rest()
+	if l.standard && (strings.HasPrefix(s, "@>") || strings.HasPrefix(s, "<@") || strings.HasPrefix(s, "^@")) {
+		return symbolToken, s[:2], 2
+	}
+
+	kind, text, size = scan(s)
+	if l.standard && kind == wordToken && strings.HasPrefix(s[size-1:], "@>") {
+		return scan(s[:size-1])
+	}
+	return kind, text, size
 }
 
 // scan reads the token at the start of s.

@@ -89,9 +89,7 @@ func (p *parser) postfix() Expr {
 	for {
 		switch {
 		case p.accept("["):
-			index := p.expr()
-			p.expect("]")
-			e = p.operation(first, Index, e, index)
+			e = p.subscript(first, e)
 		case p.accept("->", "*"):
 			e = &Star{Node: p.node(first, e), Struct: e}
 		case p.hasJSONStep():

@@ -81,10 +81,14 @@ func (p *parser) membership() Expr {
 		}
 	}
 
+	if e := p.likeQuantified(first, left); e != nil {
+		return e
+	}
+
 	negated := p.accept("NOT")
 
 	var e Expr
-	switch pos := p.peek().pos; {
+	switch {
 	case p.accept("BETWEEN"):
 		e = p.between(first, left)
 	case p.acceptClause("IN", "("):
@@ -98,7 +102,7 @@ func (p *parser) membership() Expr {
 		pattern := p.concatenation()
 		e = p.like(first, p.operator(first, "LOWER", left), p.operator(first, "LOWER", pattern))
 	case p.accept("SIMILAR", "TO"):
-		p.refuse(pos, sqlstate.FeatureNotSupported, "SIMILAR TO is not supported; use ~ with a regular expression")
+		e = p.similar(first, left)
 	case negated:
 		p.unexpected("BETWEEN, IN or LIKE")
 	default:

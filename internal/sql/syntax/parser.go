@@ -137,7 +137,7 @@ func run(text Text, o Options, parse func(*parser)) (err error) {
 		return text.Pos.Errorf("the statement is not valid UTF-8; save it in that encoding")
 	}
 	p := &parser{Options: o, text: text.SQL}
-	if p.tokens, err = tokenize(text, o.Variables); err != nil {
+	if p.tokens, err = tokenize(text, o); err != nil {
 		return err
 	}
 	if o.Standard {

@@ -34,6 +34,11 @@ func (p *parser) concatenation() Expr {
 	left := p.sum()
 
 	for {
+		if e := p.otherOperator(first, left); e != nil {
+			left = e
+			continue
+		}
+
 		switch {
 		case p.Standard && p.accept("||"):
 			left = p.operation(first, Concatenate, left, p.sum())
@@ -55,6 +60,9 @@ func (p *parser) concatenation() Expr {
 
 // match reads what follows ~.
 func (p *parser) match(first *token, text Expr) Expr {
+	if p.accept("~", "*") {
+		return p.operation(first, Like, p.operator(first, "LOWER", text), p.operator(first, "LOWER", p.sum()))
+	}
 	if p.accept("~") {
 		return p.operation(first, Like, text, p.sum())
 	}
@@ -100,14 +108,14 @@ func (p *parser) jsonStep(first *token, e Expr) Expr {
 	case p.accept("->"):
 		return p.operation(first, Member, e, p.primary())
 	case p.accept("#", ">", ">"):
-		return p.operator(first, "JSONB_EXTRACT_PATH_TEXT", e, p.jsonPath())
+		return p.operator(first, "JSONB_EXTRACT_PATH_TEXT", e, p.textArray())
 	}
 
 	p.expect("#", ">")
-	return p.operator(first, "JSONB_EXTRACT_PATH", e, p.jsonPath())
+	return p.operator(first, "JSONB_EXTRACT_PATH", e, p.textArray())
 }
 
-func (p *parser) jsonPath() Expr {
+func (p *parser) textArray() Expr {
 	first := p.peek()
 	path := p.primary()
 
@@ -151,6 +159,14 @@ func (p *parser) standardPrimary() Expr {
 	case "SUBSTRING":
 		if p.hasInParentheses("FROM", "FOR") {
 			return p.keywordCall("SUBSTR", p.substringArguments)
+		}
+	case "OVERLAY":
+		if p.hasInParentheses("PLACING") {
+			return p.keywordCall("OVERLAY", p.overlayArguments)
+		}
+	case "MAKE_INTERVAL":
+		if p.hasInParentheses("=>", ":=") {
+			return p.keywordCall("MAKE_INTERVAL", p.intervalArguments)
 		}
 	case "TRIM":
 		if p.Standard || p.hasInParentheses("FROM") {

@@ -138,6 +138,8 @@ func (p *parser) queryPredicate(first *token, left Expr) Expr {
 		return p.operation(first, Not, compare(Equal, AnyQuery))
 	case !isRow:
 		return nil
+	case p.accept("OVERLAPS"):
+		return p.overlaps(first, row)
 	case op != "":
 		p.next()
 		return p.compareRows(first, op, row, p.primary())

@@ -7,8 +7,8 @@ import (
 )
 
 // tokenize returns the tokens of a statement, with its variables replaced. The last one is the end.
-func tokenize(text Text, variables map[string]string) (tokens []token, err error) {
-	l := lexer{text: text.SQL, pos: text.Pos}
+func tokenize(text Text, o Options) (tokens []token, err error) {
+	l := lexer{text: text.SQL, pos: text.Pos, standard: o.Standard}
 	size := len(text.SQL)
 	tokens = make([]token, 0, countTokens(text.SQL)+1)
 	for {
@@ -19,14 +19,14 @@ func tokenize(text Text, variables map[string]string) (tokens []token, err error
 		case unclosedToken:
 			return nil, t.pos.Errorf("the closing %s is missing", t.text)
 		case variableToken:
-			replacement, err := variableTokens(t, variables)
+			replacement, err := variableTokens(t, o.Variables)
 			if err != nil {
 				return nil, err
 			}
 			tokens = append(tokens, replacement...)
 			size += len(replacement[0].text)
 		case stringToken, quotedToken:
-			t.text = expand(t.text, variables, &size)
+			t.text = expand(t.text, o.Variables, &size)
 			fallthrough
 		default:
 			tokens = append(tokens, t)

@@ -1,7 +1,6 @@
 package types
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -61,7 +60,7 @@ func ParseBoolean(text string) (value, ok bool) {
 func ParseDouble(text string) (float64, error) {
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil || strings.ContainsAny(text, "_xX") {
-		return 0, errors.New("the text is not a DOUBLE")
+		return 0, fmt.Errorf("%w a DOUBLE", ErrInvalidText)
 	}
 	return f, nil
 }

@@ -60,6 +60,15 @@ func ToJSON(v any, t *Type) (string, error) {
 	return CanonicalJSON(tree), nil
 }
 
+// JSONKey returns a value that is not NULL as the key of an object.
+func JSONKey(v any, t *Type) string {
+	if t.Kind == KindTimestamp && t.zone != nil {
+		return isoText(v, t)
+	}
+
+	return StandardText(v, t)
+}
+
 // nullWrapper begins the object that stands for JSON's null in a topic, where a plain null is SQL's NULL.
 const nullWrapper = `{"$json": `
 

@@ -13,15 +13,22 @@ func FuzzStandardText(f *testing.F) {
 	for _, seed := range []string{
 		"1 year -2 mons +3 days -04:05:06.7", "P1Y2M3DT4H", "1-6", "@ 1.5 weeks ago", "-", "1e400 years", "1:", "nan",
 		`{1, NULL,"a\"b", ""}`, "{,}", `{"`, "2026-1-5 4:05+02", "12:30", `{"b": [1.0], "a": null}`, "-0.50", `\x00`,
+		"Mar 5, 2024 1:05:06.1234567 PM Asia/Tokyo", "1880-01-01 24:00", "-infinity", "2024-10-27 2:30 <+02>-02",
+		"{A0EEBC99-9C0B4EF8-BB6D6BB9-BD380A11}",
 	} {
 		f.Add(seed)
+	}
+
+	berlin, err := types.FindZone("Europe/Berlin")
+	if err != nil {
+		f.Fatal(err)
 	}
 
 	text := types.Of(types.KindString)
 	targets := []types.Type{
 		types.Of(types.KindInterval), types.Of(types.KindJSON), types.Of(types.KindDate), types.Of(types.KindTime),
 		types.Of(types.KindBytes), types.Of(types.KindDouble), types.LocalTimestamp(), types.Numeric(),
-		types.ArrayOf(text),
+		types.ArrayOf(text), types.Instant().In(berlin), types.WallClock(), types.TimeOfDay(), types.Of(types.KindUUID),
 	}
 
 	f.Fuzz(func(t *testing.T, input string) {

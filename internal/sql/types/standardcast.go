@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
 
 // StandardCast returns the conversion of CAST in the standard dialect, or nil if there is none between the types. It
@@ -107,5 +109,6 @@ func castJSON(text string, to Type) (any, error) {
 		}
 	}
 
-	return nil, fmt.Errorf("%w JSON of the type %s; use ->> to cast a string or null", ErrInvalidText, to)
+	return nil, sqlstate.InvalidParameterValue.Errorf(
+		"%w JSON of the type %s; use ->> to cast a string or null", ErrInvalidText, to)
 }

@@ -128,20 +128,12 @@ func differenceOf(got, want answer, mayFail bool) string {
 	return ""
 }
 
-// sameError demands the same code for a division by zero and an overflow. Otherwise both servers have to refuse the
-// query, and not because of a bug.
+// sameError reports whether both servers have refused a query with the same code.
 func sameError(ours, theirs error) bool {
 	got, isRefusal := errors.AsType[*pgconn.PgError](ours)
 	want, isTheirRefusal := errors.AsType[*pgconn.PgError](theirs)
-	if !isRefusal || !isTheirRefusal {
-		return false
-	}
 
-	isArithmetic := func(code string) bool { return code == "22012" || code == "22003" }
-	if isArithmetic(got.Code) || isArithmetic(want.Code) {
-		return got.Code == want.Code
-	}
-	return got.Code != "XX000"
+	return isRefusal && isTheirRefusal && got.Code == want.Code
 }
 
 // sameCell allows a DOUBLE the rounding errors of another order of additions. A NUMERIC has to agree in 15 digits.

@@ -51,7 +51,9 @@ var forms = map[string]string{
 		| ({numeric} IN (1, 2.5))
 		| ({text} {not} LIKE '{like}') | ({text} {not} ILIKE '{like}') | ({text} LIKE 'a!%%' ESCAPE '!')
 		| ({text} {match} '{regexp}') | starts_with({text}, {text}) | ({int} {compare} ANY ({array}))
-		| ({int} {compare} ALL ({array})) | ({int} = ANY ('{1,2,3}')) | {int}::boolean`,
+		| ({int} {compare} ALL ({array})) | ({int} = ANY ('{1,2,3}')) | {int}::boolean | ({uuid} {compare} {uuid})
+		| ({json} @> {json}) | ({json} ? '{key}') | ({array} && {array}) | ({array} <@ {array})
+		| (({instant}, {instant}) OVERLAPS ({instant}, {clock}))`,
 	"date": `({date} + {digit}) | ({date} - {digit}) | {instant}::date | date({clock}) | {date}::text::date
 		| make_date(2024, 2, 1 + abs({digit})) | to_date(to_char({date}, 'DD Mon YYYY'), 'DD Mon YYYY')`,
 	"instant": `({instant} + {interval}) | ({instant} - {interval}) | date_trunc('{unit}', {instant})
@@ -64,12 +66,14 @@ var forms = map[string]string{
 		| ({date} + {instant}::time)`,
 	"interval": `({interval} + {interval}) | ({interval} - {interval}) | (- {interval}) | ({interval} * {digit})
 		| ({instant} - {instant}) | ({clock} - {date}) | age({instant}, {instant}) | date_trunc('hour', {interval})
-		| ({instant}::time - {clock}::time) | {interval}::text::interval`,
+		| ({instant}::time - {clock}::time) | {interval}::text::interval | justify_hours({interval})
+		| justify_days({interval}) | justify_interval({interval})`,
+	"uuid": `md5({text})::uuid | upper({uuid}::text)::uuid`,
 	"array": `ARRAY[{int}, {int}] | ({array} || {array}) | ({array} || {int}) | array_prepend({int}, {array})
 		| {array}::text::int[]`,
 	"json": `({json} -> '{key}') | ({json} -> {digit}) | to_jsonb({text}) | to_jsonb({array})
 		| jsonb_build_object('n', {digit}, 'a', {text}, 'list', {json}) | jsonb_build_array({int}, {bool})
-		| jsonb_extract_path({json}, 'list', '1')`,
+		| jsonb_extract_path({json}, 'list', '1') | ({json} || {json}) | jsonb_strip_nulls({json}) | to_jsonb({instant})`,
 }
 
 // commonForms are for every kind, which replaces T.
@@ -86,7 +90,11 @@ const outerForms = `{int} / {int} | {bigint} % {int} | {numeric} / {numeric} | {
 	| date_part('{timepart}', {interval}) | extract({datepart} from {interval}) | substring({text} from 2 for {int})
 	| greatest({int}, {numeric}) | least({text}, {text}) | greatest({date}, {instant}) | jsonb_array_length({json})
 	| width_bucket({double}, -4, 4, 4) | regexp_match({text}, '{regexp}')
-	| encode(decode(md5({text}), 'hex'), 'base64') | {instant}::time`
+	| encode(decode(md5({text}), 'hex'), 'base64') | {instant}::time | jsonb_pretty({json}) | {json} - '{key}'
+	| {json} - {digit} | {json} #- '{path}' | jsonb_set({json}, '{path}', {json}, {bool})
+	| jsonb_insert({json}, '{path}', {json}, {bool}) | regexp_split_to_array({text}, '{regexp}', 'i')
+	| regexp_count({text}, '{regexp}') | regexp_substr({text}, '{regexp}', 1, {digit}) | quote_nullable({any})
+	| format('%s %L', {any}, {any}) | overlay({text} placing {text} from {digit} for {digit})`
 
 // aggregateForms are the aggregates that also work over a window.
 const aggregateForms = `count(*) | count({any}) | sum({int}) | sum({bigint}) | sum({numeric}) | sum({double})
@@ -121,13 +129,16 @@ var literals = map[string]string{
 	"date": `date '2024-02-29' | date '2023-12-31' | date '2024-01-31' | date '2021-01-03' | date '1969-07-20'
 		| date '2000-03-26'`,
 	"instant": `timestamptz '2024-03-31 01:30:00+00' | timestamptz '2024-10-27 02:30:00.25+02'
-		| timestamp with time zone '2023-12-31 23:59:59.999Z' | timestamptz '1969-12-31 12:00:01-05'
-		| timestamptz '2024-02-29 00:00:00+00'`,
-	"clock": `timestamp '2024-03-31 02:30' | timestamp '2024-10-27T02:30:00' | timestamp '2000-01-31 13:04:05.5'`,
+		| timestamp with time zone '2023-12-31 23:59:59.999999Z' | timestamptz '1969-12-31 12:00:01-05'
+		| timestamptz '2024-02-29 00:00:00+00' | timestamptz '2024-03-09 02:30:00.000001' | timestamptz '2024-11-03 01:30'`,
+	"clock": `timestamp '2024-03-31 02:30' | timestamp '2024-10-27T02:30:00' | timestamp '2000-01-31 13:04:05.5'
+		| timestamp '1969-12-31 23:59:59.123456'`,
 	"interval": `interval '1 day' | interval '90 days' | interval '3' month | interval '1' year | interval '-36 hours'
 		| interval '1 year 2 mons -3 days 04:05:06.5' | interval '1-6' year to month | interval '1.5 weeks'
 		| interval '2 3:04' day to minute | interval 'P1DT2H' | '15m'::interval | interval '2 hours ago'
-		| interval '0'`,
+		| interval '0' | interval '1 microsecond'`,
+	"uuid": `uuid 'A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11' | uuid 'a0eebc999c0b4ef8bb6d6bb9bd380a11'
+		| uuid '{B0000000-00000000-00000000-00000001}'`,
 	"array": `ARRAY[1, 2, 3] | ARRAY[5] | ARRAY[2, NULL] | ARRAY[]::int[] | '{0, -1}'::int[]`,
 	"json": `'{"n": 1, "a": "x", "list": [1, "two", {"n": 3}]}'::jsonb | '[1.50, null, [2]]'::jsonb
 		| '{"list":{"a":null},"a":true}'::jsonb | jsonb '"a\"b"'`,
@@ -143,13 +154,14 @@ var literals = map[string]string{
 	"like":     `a% | %b% | _ | %a%a_% | a\%% | % | %c | ab | %\_s%`,
 	"regexp":   `a | ^a.*c$ | [ab]+ | (a)(n)? | \d+ | \ya\y | a.*?a | [[:upper:]] | b(.)`,
 	"key":      `n | a | list`,
+	"path":     `{"n"} | {list,1} | {list,-9} | {list,2,n} | {list,a} | {2,7} | {-1} | {x,y} | {}`,
 	"datepart": `year | quarter | month | week | day | dow | isodow | doy | isoyear | decade | century`,
-	"timepart": `hour | minute | second | milliseconds`,
+	"timepart": `hour | minute | second | milliseconds | microseconds`,
 	"unit":     `second | minute | hour | day | week | month | quarter | year | decade | century`,
-	"width":    `15 minutes | 1 day | 7 seconds | 36 hours`,
+	"width":    `15 minutes | 1 day | 7 seconds | 36 hours | 7 us`,
 	"zone":     `UTC | Europe/Berlin | America/New_York | Asia/Kolkata | UTC+3 | CET`,
 	"template": `YYYY-MM-DD | HH24:MI:SS.MS | FMDay, FMDDth Month YY | Dy mon DAY | IYYY-"W"IW-ID | HH12:MI am TZ
-		| YYYY"Q"Q DDD D W WW | FMMM/FMDD US J`,
+		| YYYY"Q"Q DDD D W WW | FMMM/FMDD US J | OF TZH:TZM`,
 	"places": `999 | 990.00 | FM999,990.00 | 9,999.99 | FM999.99 | 0000 | FM990.0%`,
 	"join":   `JOIN | LEFT JOIN | RIGHT JOIN | FULL JOIN`,
 	"setop":  `UNION | UNION ALL | INTERSECT | INTERSECT ALL | EXCEPT | EXCEPT ALL`,

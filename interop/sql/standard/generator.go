@@ -9,12 +9,13 @@ import (
 
 // All tables have these columns.
 const columnDefinitions = "id int, i int, b bigint, n numeric(10, 2), d double precision, s text, f boolean, " +
-	"day date, at timestamptz, a int[], j text"
+	"day date, at timestamptz, a int[], j text, clock timestamp, u uuid, span interval"
 
 // columns has the column of each kind, in the order of the table.
 var columns = []struct{ kind, name string }{
 	{"int", "i"}, {"bigint", "b"}, {"numeric", "n"}, {"double", "d"}, {"text", "s"}, {"bool", "f"},
-	{"date", "day"}, {"instant", "at"}, {"array", "a"}, {"json", "j::jsonb"},
+	{"date", "day"}, {"instant", "at"}, {"array", "a"}, {"json", "j::jsonb"}, {"clock", "clock"}, {"uuid", "u"},
+	{"interval", "span"},
 }
 
 var tables = []struct {
@@ -25,8 +26,8 @@ var tables = []struct {
 // kindGroups are the placeholders that choose among kinds. Equal values of a sortable kind look alike.
 var kindGroups = map[string]string{
 	"any":       "int | bigint | numeric | double | text | bool | date | instant | clock | interval | array | json",
-	"sortable":  "int | bigint | text | date",
-	"groupable": "int | bigint | numeric | double | text | bool | date | instant",
+	"sortable":  "int | bigint | text | date | clock",
+	"groupable": "int | bigint | numeric | double | text | bool | date | instant | clock | uuid",
 }
 
 var placeholder = regexp.MustCompile(`\{[a-z]+\}`)

@@ -2,7 +2,7 @@
 // compares the names and types of their columns, their rows in text or binary, and the codes of their errors. The
 // topics are in memory.
 //
-//	go run ./interop/sql/standard -postgres URL [-queries 10000] [-seed 1] [-only SHAPE,…] [-f FILE]
+//	go run ./interop/sql/standard -postgres URL [-queries 10000] [-seed 1] [-only SHAPE,…] [-f FILE] [-zone ZONE]
 package main
 
 import (
@@ -14,6 +14,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -31,6 +32,7 @@ func main() {
 	seed := flag.Uint64("seed", 1, "the seed of the data and the queries")
 	only := flag.String("only", "", "the shapes of queries to generate, with commas between them")
 	file := flag.String("f", "", "a file of queries to run instead")
+	zone := flag.String("zone", "UTC", "the time zone of both sessions")
 	shown := flag.Int("show", 10, "how many differences to print")
 	flag.Parse()
 
@@ -40,11 +42,11 @@ func main() {
 
 	c := &comparison{klamm: startKlamm(), postgres: connect(*url), maxShown: *shown}
 	g := &generator{Rand: rand.New(rand.NewPCG(*seed, 0))}
-	c.setUp(g)
+	c.setUp(g, *zone)
 
 	name := fmt.Sprint("seed-", *seed)
 	if *file != "" {
-		name = "examples"
+		name = strings.TrimSuffix(filepath.Base(*file), ".sql")
 		c.runFile(*file)
 	} else {
 		shapes := shapesNamed(strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }))
@@ -53,6 +55,9 @@ func main() {
 		}
 	}
 
+	if *zone != "UTC" {
+		name += "-in-" + *zone
+	}
 	if c.different > 0 {
 		fmt.Printf("FAIL %s: %d of %d queries differ\n", name, c.different, c.queries)
 		os.Exit(1)
@@ -91,10 +96,11 @@ func startKlamm() *pgconn.PgConn {
 	return connect("postgres://ann@" + listener.Addr().String() + "/standard?sslmode=disable")
 }
 
-func (c *comparison) setUp(g *generator) {
+func (c *comparison) setUp(g *generator, zone string) {
 	execute := func(on *pgconn.PgConn, sql string) { check(on.Exec(context.Background(), sql).Close()) }
 
-	execute(c.postgres, "SET TIME ZONE 'UTC'; SET jit = off")
+	execute(c.postgres, "SET TIME ZONE '"+zone+"'; SET jit = off")
+	execute(c.klamm, "SET TIME ZONE '"+zone+"'")
 	for _, t := range tables {
 		execute(c.postgres, fmt.Sprintf("CREATE TEMPORARY TABLE %s (%s)", t.name, columnDefinitions))
 		execute(c.klamm, fmt.Sprintf("CREATE STREAM %s (%s) "+

@@ -32,7 +32,7 @@ func (d *definitions) addConstant(names, signature string, result any) {
 }
 
 var functionNames = sync.OnceValue(func() map[string]bool {
-	names := map[string]bool{}
+	names := map[string]bool{"FORMAT": true, "QUOTE_IDENT": true} // the engine has them, but they imply its standard dialect
 	for _, d := range new(snapshot).functions() {
 		names[d.Name] = true
 	}
@@ -149,11 +149,7 @@ func formatType(args []any) (any, error) {
 
 // helperFunctions returns the functions of Postgres that hardly occur outside of queries on the catalog.
 func helperFunctions() (list definitions) {
-	list.add("QUOTE_IDENT", "name STRING -> STRING", func(args []any) (any, error) {
-		return syntax.QuoteStandard(args[0].(string)), nil
-	})
 	list.add("PARSE_IDENT", "name STRING -> ARRAY<STRING>", parseName)
-	list.add("FORMAT", "template STRING, values STRING... -> STRING", format).TakesNull = true
 	list.add("INT8AND", "a BIGINT, b BIGINT -> BIGINT", func(args []any) (any, error) {
 		return args[0].(int64) & args[1].(int64), nil
 	})
@@ -177,57 +173,6 @@ func helperFunctions() (list definitions) {
 	}
 
 	return list
-}
-
-// format replaces %s with a value, %I with a value as a name, and %L with a value as a literal.
-func format(args []any) (any, error) {
-	rest, isText := args[0].(string)
-	if !isText {
-		return nil, nil
-	}
-
-	var out strings.Builder
-	for values := args[1:]; ; rest = rest[1:] {
-		plain, after, found := strings.Cut(rest, "%")
-		out.WriteString(plain)
-		rest = after
-
-		switch {
-		case !found:
-			return out.String(), nil
-		case strings.HasPrefix(rest, "%"):
-			out.WriteByte('%')
-			continue
-		case rest == "" || len(values) == 0:
-			return nil, errors.New("the template has more places than values; write %% for a percent sign")
-		}
-
-		value, err := formatValue(rest[0], values[0])
-		if err != nil {
-			return nil, err
-		}
-		out.WriteString(value)
-		values = values[1:]
-	}
-}
-
-func formatValue(verb byte, value any) (string, error) {
-	s, isText := value.(string)
-
-	switch {
-	case verb == 's':
-		return s, nil
-	case verb == 'I' && isText:
-		return syntax.QuoteStandard(s), nil
-	case verb == 'I':
-		return "", errors.New("a name cannot be NULL")
-	case verb == 'L' && isText:
-		return "'" + strings.ReplaceAll(s, "'", "''") + "'", nil
-	case verb == 'L':
-		return "NULL", nil
-	}
-
-	return "", errors.New("positions and widths are not supported; use %s, %I and %L")
 }
 
 func parseName(args []any) (any, error) {

@@ -48,8 +48,8 @@ var relatives = map[uint32]uint32{
 	pgtype.TimestampOID: pgtype.TimestamptzOID, pgtype.TimestampArrayOID: pgtype.TimestamptzArrayOID,
 	pgtype.VarcharOID: pgtype.TextOID, pgtype.VarcharArrayOID: pgtype.TextArrayOID,
 	pgtype.BPCharOID: pgtype.TextOID, pgtype.NameOID: pgtype.TextOID,
-	pgtype.JSONOID: pgtype.JSONBOID,
-	pgtype.OIDOID:  pgtype.Int8OID, pgtype.OIDArrayOID: pgtype.Int8ArrayOID,
+	pgtype.JSONOID: pgtype.JSONBOID, pgtype.JSONArrayOID: pgtype.JSONBArrayOID,
+	pgtype.OIDOID: pgtype.Int8OID, pgtype.OIDArrayOID: pgtype.Int8ArrayOID,
 }
 
 // postgresType returns the type that clients see. Maps, structs and the arrays that hold nested values are JSON.
@@ -86,9 +86,7 @@ func typeOf(oid uint32) types.Type {
 		case known.oid:
 			return t
 		case known.arrayOID:
-			if kind != types.KindJSON { // pgtype would decode its elements
-				return types.ArrayOf(t)
-			}
+			return types.ArrayOf(t)
 		}
 	}
 	return types.Type{}
@@ -233,6 +231,9 @@ func (c codec) decode(oid uint32, format int16, data []byte) (p check.Param, err
 		}
 		p.Value, err = types.StandardCast(types.Of(types.KindString), p.Type)(string(data))
 		return p, err
+	case p.Type.Has(types.KindJSON):
+		p.Value, err = c.decodeJSONArray(oid, format, data)
+		return p, err
 	case format == pgtype.TextFormatCode && (p.Type.Contains(types.Type.IsTemporal) || p.Type.Has(types.KindUUID)):
 		if p.Value, err = c.parse(string(data), p.Type); err == nil {
 			return p, nil
@@ -257,6 +258,22 @@ func (c codec) decode(oid uint32, format int16, data []byte) (p check.Param, err
 	}
 	p.Value = elements
 	return p, err
+}
+
+// decodeJSONArray reads the elements as text, because pgtype would round their numbers.
+func (c codec) decodeJSONArray(oid uint32, format int16, data []byte) (any, error) {
+	var texts pgtype.FlatArray[[]byte]
+	if err := c.m.Scan(oid, format, data, &texts); err != nil {
+		return nil, err
+	}
+
+	elements := make([]any, len(texts))
+	for i, text := range texts {
+		if text != nil {
+			elements[i] = string(text)
+		}
+	}
+	return types.StandardCast(types.ArrayOf(types.Of(types.KindString)), typeOf(oid))(elements)
 }
 
 // parse reads the text of times or UUIDs. pgJDBC adds its zone to all times, and ksqlDB's dialect has only instants.

@@ -78,7 +78,7 @@ func TestAFailedExpressionHasTheCodeOfPostgres(t *testing.T) {
 		"1 / (id - 2)":             "22012",
 		"id * 9223372036854775807": "22003",
 		`"Note"::int`:              "22P02",
-		"sqrt(-id)":                "22000",
+		"sqrt(-id)":                "2201F",
 	} {
 		_, err := c.Exec(t.Context(), "SELECT "+expression+" FROM orders")
 		if got, ok := errors.AsType[*pgconn.PgError](err); !ok || got.Code != want {

@@ -137,8 +137,11 @@ func (s *statement) decodeParams(ctx context.Context, codec codec, formats forma
 func paramBytes(oid uint32, data []byte) int64 {
 	const elementByteCost = 32
 
-	switch typeOf(oid).Kind {
+	switch t := typeOf(oid); t.Kind {
 	case types.KindArray:
+		if t.Has(types.KindJSON) {
+			return elementByteCost*int64(len(data)) + budget.JSONBytes(string(data))
+		}
 		return elementByteCost * int64(len(data))
 	case types.KindJSON:
 		return budget.JSONBytes(string(data))
