@@ -111,7 +111,7 @@ func (a arguments) samples(f *function.Function, p function.Param) (large, small
 	case "BIGINT", "UNIT":
 		large = []sample{{"the most elements", types.Of(types.Kind(kind)), int64(a.elements)}}
 		small = []sample{{"1", types.Of(types.Kind(kind)), int64(1)}}
-	case "DATETIME":
+	case "DATETIME", "INSTANT":
 		small = []sample{{kind, types.Of(types.KindTimestamp), types.Timestamp(1)}}
 	case "DECIMAL", "NUMERIC":
 		d, _ := types.ParseDecimal(strings.Repeat("9", types.MaxPrecision))

@@ -13,9 +13,9 @@ func defineOccurrences(s section) {
 	const search = "text STRING, pattern STRING, start BIGINT?"
 
 	s.add("REGEXP_COUNT", "Counts the matches from a position on.",
-		variant(search+", flags STRING? -> INTEGER", matching(3, func(_ *Call, find finder, args []any) (any, error) {
+		variant(search+", flags STRING? -> INTEGER", matching(3, func(c *Call, find finder, args []any) (any, error) {
 			count := int32(0)
-			err := eachMatch(find, args, func([]int) { count++ })
+			err := eachMatch(c, find, args, func([]int) { count++ })
 			return count, err
 		})))
 	s.add("REGEXP_SUBSTR", "Returns the nth match from a position on, or a group of it.",
@@ -42,7 +42,7 @@ func defineMatchRows(s section) {
 var errNotFromOne = sqlstate.InvalidParameterValue.Errorf("positions and matches are counted from 1")
 
 // eachMatch visits the matches in the first argument, from the position in the third.
-func eachMatch(find finder, args []any, visit func(match []int)) error {
+func eachMatch(c *Call, find finder, args []any, visit func(match []int)) error {
 	text, start := args[0].(string), clamped(optional(args, 2, int64(1)))
 	switch {
 	case start < 1:
@@ -54,7 +54,7 @@ func eachMatch(find finder, args []any, visit func(match []int)) error {
 			"with a position, a pattern cannot look at the text before a match; search in a SUBSTRING")
 	}
 
-	skipped := cutAt(text, start-1)
+	skipped, count := cutAt(text, start-1), 0
 	return find(text[skipped:], allMatches, func(match []int) error {
 		match = slices.Clone(match)
 		for i, offset := range match {
@@ -64,7 +64,8 @@ func eachMatch(find finder, args []any, visit func(match []int)) error {
 		}
 
 		visit(match)
-		return nil
+		count++
+		return c.holdResult(partBytes * count)
 	})
 }
 
@@ -77,13 +78,13 @@ func looksBack(pattern string) bool {
 }
 
 // nthMatch returns the match whose number is the fourth argument, or nil.
-func nthMatch(find finder, args []any) (found []int, err error) {
+func nthMatch(c *Call, find finder, args []any) (found []int, err error) {
 	n := optional(args, 3, int64(1))
 	if n < 1 {
 		return nil, errNotFromOne
 	}
 
-	err = eachMatch(find, args, func(match []int) {
+	err = eachMatch(c, find, args, func(match []int) {
 		n--
 		if n == 0 {
 			found = match
@@ -92,8 +93,8 @@ func nthMatch(find finder, args []any) (found []int, err error) {
 	return found, err
 }
 
-func matchedText(_ *Call, find finder, args []any) (any, error) {
-	match, err := nthMatch(find, args)
+func matchedText(c *Call, find finder, args []any) (any, error) {
+	match, err := nthMatch(c, find, args)
 	group := clamped(optional(args, 5, int64(0)))
 
 	switch {
@@ -107,8 +108,8 @@ func matchedText(_ *Call, find finder, args []any) (any, error) {
 	return optional[any](groupsOf(args[0].(string), match), group-1, nil), err
 }
 
-func matchPosition(_ *Call, find finder, args []any) (any, error) {
-	match, err := nthMatch(find, args)
+func matchPosition(c *Call, find finder, args []any) (any, error) {
+	match, err := nthMatch(c, find, args)
 	if match == nil {
 		return int32(0), err
 	}

@@ -176,7 +176,7 @@ func (p *Planner) addItem(l *selection, written syntax.Item) error {
 	switch {
 	case written.Alias.Value != "":
 		it.name = written.Alias.Label()
-	case index >= 0:
+	case index >= 0 && l.scope[index].Synonym != syntax.LabelOf(written.Expr):
 		it.name = p.columnName(l.scope, index)
 		it.plain = p.label(l.scope[index])
 	case p.Standard && e.Op == check.OpSubquery:

@@ -30,7 +30,7 @@ func TestCatalogIsQueriedLikeAnyRelation(t *testing.T) {
 		{"SELECT tablename FROM pg_tables ORDER BY 1 DESC", "tablename [orders] [Other-1] SELECT"},
 		{"SELECT attname FROM pg_attribute WHERE attname ILIKE 'n%' OR attname = 'x'", "attname [x] [Note] SELECT"},
 		{"SELECT proname FROM pg_catalog.pg_proc", "proname SELECT 0"},
-		{"SELECT 1 FROM pg_catalog.pg_nothing", "42601"},
+		{"SELECT 1 FROM pg_catalog.pg_nothing", "42P01"},
 		{"SELECT 'orders'::regclass || '!' AS a, concat(20::regtype) AS b", "a,b [orders! bigint]"},
 		{"SELECT format('%s %I %L %L%%', 20::regtype, 'A', 'b', NULL) AS a", `a [bigint "A" 'b' NULL%]`},
 		{"SELECT (SELECT relname FROM pg_class)", "21000"},

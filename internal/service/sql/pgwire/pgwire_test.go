@@ -175,14 +175,14 @@ func TestNamesWorkAsTheyAreShown(t *testing.T) {
 	ask(c, "CREATE STREAM s (id INT, `size` INT) WITH (kafka_topic='t', partitions=1, value_format='JSON')")
 	f.want(ask(c, `INSERT INTO public."s" ("id", "size") VALUES ($1, 2)`, 1), "INSERT 0 1")
 	f.want(ask(c, `SELECT "s"."id", "size" AS "Big" FROM "public"."s"`), "id,Big [1 2]")
-	f.want(ask(c, "SELECT `id` FROM s"), "42601")
+	f.want(ask(c, "SELECT `id` FROM s"), "42703")
 	f.want(ask(c, `SELECT "Note" FROM orders LIMIT 1`), "Note [a\tb]")
 }
 
 func TestErrorsHaveTheirPlaceAndLeaveTheConnectionUsable(t *testing.T) {
 	f, c := start(t)
-	f.want(ask(c, "SELECT 'ü' AS x,\r\n idd FROM public.orders"), "42601 at 20: ")
-	f.want(ask(c, "COPY (SELECT idd FROM orders) TO STDOUT"), "42601 at 14: ")
+	f.want(ask(c, "SELECT 'ü' AS x,\r\n idd FROM public.orders"), "42703 at 20: ")
+	f.want(ask(c, "COPY (SELECT idd FROM orders) TO STDOUT"), "42703 at 14: ")
 	f.want(ask(c, "SELECT $1 AS x", pgx.QueryExecModeExec), "08P01")
 	f.want(ask(c, "SELECT 1; SELECT 2"), "42601")
 	f.want(ask(c, "COPY orders FROM STDIN"), "0A000")
