@@ -18,7 +18,7 @@ func (o Object) String() string {
 }
 
 // Type returns the type whose values identify such objects.
-func (o Object) Type() Type { return Type{Kind: KindBigInt, Object: o} }
+func (o Object) Type() Type { return Type{Kind: KindBigInt, Object: o, IsOID: true} }
 
 // Identifies returns the kind of object that the values of a type identify, or the elements if it is an array.
 func (t Type) Identifies() Object {

@@ -52,6 +52,8 @@ type Type struct {
 	// Object marks a BIGINT that identifies something in Postgres's catalog, and is shown as its name. It is not
 	// stored, and Equal ignores it.
 	Object Object `json:"-"`
+	// IsOID marks such a BIGINT even if it is shown as a number. It is not stored either.
+	IsOID bool `json:"-"`
 	// Key is the type of a map's keys. Elem is the type of its values, or of an array's elements.
 	Key  *Type `json:"key,omitempty"`
 	Elem *Type `json:"elem,omitempty"`

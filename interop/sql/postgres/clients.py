@@ -107,7 +107,7 @@ def psycopg_prepares_and_recovers() -> None:
         try:
             c.execute("SELECT nothing FROM pgorders")
             raise AssertionError("no error")
-        except psycopg.errors.SyntaxError:
+        except psycopg.errors.UndefinedColumn:
             c.rollback()
         c.cursor().executemany("INSERT INTO pgvalues (k, i) VALUES (%s, %s)", [("many", 1), ("many", None)])
         same(c.execute("SELECT i FROM pgvalues WHERE k = 'many'").fetchall(), [(1,), (None,)])
@@ -196,7 +196,7 @@ def time_series_of_a_dashboard() -> None:
     in_range = "BETWEEN '2026-01-01T00:00:00Z' AND '2026-01-01T00:01:30.123456789Z'"
 
     with psycopg.connect(dbname="standard", autocommit=True) as c:
-        c.execute("CREATE STREAM series (at TIMESTAMP, seconds BIGINT, host STRING, load DOUBLE) "
+        c.execute("CREATE STREAM series (at TIMESTAMPTZ, seconds BIGINT, host STRING, load DOUBLE) "
                   "WITH (kafka_topic='dashboard', partitions=1, value_format='JSON', timestamp='at')")
         for offset, load in ((0, 1), (30, 2), (61, 4), (100, 8)):
             at = start + datetime.timedelta(seconds=offset)

@@ -74,7 +74,7 @@ func (t *table) define() {
 	for column := range strings.SplitSeq(t.definition, ",") {
 		words := strings.Fields(column)
 		kind, isArray := strings.CutSuffix(words[1], "[]")
-		typ := types.Of(kinds[kind])
+		typ := types.Type{Kind: kinds[kind], IsOID: kind == "oid"}
 		if isArray {
 			typ = types.ArrayOf(typ)
 		}

@@ -62,6 +62,8 @@ func postgresType(t types.Type) pgType {
 		return scalar
 	case ok:
 		return scalar
+	case t.Kind == types.KindArray && t.Elem.IsOID: // asyncpg needs this array to look up all others
+		return pgType{oid: pgtype.OIDArrayOID, size: -1, modifier: -1}
 	case t.Kind == types.KindArray && !t.Elem.IsNested():
 		elem := postgresType(*t.Elem)
 		return pgType{oid: elem.arrayOID, size: -1, modifier: elem.modifier}
