@@ -8,8 +8,9 @@ import (
 )
 
 // ErrSeveralRows ends a query whose scalar subquery has more than one row.
-var ErrSeveralRows = sqlstate.CardinalityViolation.Errorf("more than one row returned by a subquery used as an expression; " +
-	"add an aggregate, or LIMIT 1")
+var ErrSeveralRows = sqlstate.CardinalityViolation.Errorf(
+	"more than one row returned by a subquery used as an expression; " +
+		"add an aggregate, or LIMIT 1")
 
 // matchState is the best that a row of a join has met so far.
 type matchState byte

@@ -26,7 +26,8 @@ func (c *Checker) arithmetic(e *Expr) error {
 	}
 
 	if areLiterals {
-		return e.Failf(sqlstate.AmbiguousFunction, "%s needs numbers, and %s has two texts; add a CAST, or use ||", e.Op, e)
+		return e.Failf(sqlstate.AmbiguousFunction,
+			"%s needs numbers, and %s has two texts; add a CAST, or use ||", e.Op, e)
 	}
 
 	common, ok := types.Common(a, b)

@@ -61,6 +61,8 @@ func (c *Checker) shown(e *Expr) (*Expr, error) {
 
 // writesText reports whether a function writes arguments of any type as text or as JSON.
 func writesText(function string) bool {
-	names := []string{"CONCAT", "CONCAT_WS", "FORMAT", "ARRAY_TO_STRING", "ARRAY_JOIN"}
+	names := []string{
+		"CONCAT", "CONCAT_WS", "FORMAT", "ARRAY_TO_STRING", "ARRAY_JOIN", "QUOTE_LITERAL", "QUOTE_NULLABLE",
+	}
 	return slices.Contains(names, function) || strings.Contains(function, "JSON")
 }

@@ -20,7 +20,8 @@ func (c *Checker) jsonOperation(e *Expr) (*Expr, error) {
 
 	a, b := e.Args[0], e.Args[1]
 	meetsJSON := func(json, other *Expr) bool {
-		return json.Type.Kind == types.KindJSON && (isDocument(other) || other.untyped || other.Type.Kind == types.KindNull)
+		return json.Type.Kind == types.KindJSON &&
+			(isDocument(other) || other.untyped || other.Type.Kind == types.KindNull)
 	}
 
 	switch {

@@ -49,6 +49,8 @@ func (c *Checker) operation(e *syntax.Operation) (*Expr, error) {
 	default:
 		err = c.comparison(out)
 	}
+
+	out.Type.IsOID = false // arithmetic can leave their range
 	return out, err
 }
 

@@ -29,7 +29,8 @@ const (
 )
 
 // ErrRowTooLarge ends a query that has a row beyond MaxRowBytes.
-var ErrRowTooLarge = sqlstate.ProgramLimitExceeded.Errorf("a row would have more than %d MiB, which is the limit; select fewer or smaller values",
+var ErrRowTooLarge = sqlstate.ProgramLimitExceeded.Errorf(
+	"a row would have more than %d MiB, which is the limit; select fewer or smaller values",
 	MaxRowBytes>>20)
 
 var (

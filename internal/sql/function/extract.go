@@ -27,8 +27,9 @@ func defineExtract(s section) {
 		}
 	}
 
-	s.add("EXTRACT", "Returns a field such as year, quarter, month, week, day, dow, isodow, doy, hour, minute, second, "+
-		"timezone or epoch. Write EXTRACT(field FROM value).", exact...).inConstantTime()
+	s.add("EXTRACT",
+		"Returns a field such as year, quarter, month, week, day, dow, isodow, doy, hour, minute, second, "+
+			"timezone or epoch. Write EXTRACT(field FROM value).", exact...).inConstantTime()
 	s.add("DATE_PART", "Works like EXTRACT, with the field as text.", approximate...).inConstantTime()
 }
 

@@ -19,7 +19,8 @@ func defineJSONEdits(s section) {
 
 	s.addNames("JSONB_CONCAT", "Merges two objects, or joins other values into an array, as || does.", parsing,
 		variant("a JSON, b JSON -> JSON", editing(concatJSON)))
-	s.addNames("JSONB_DELETE", "Removes members, elements that are such strings, or the element at an index, as - does.",
+	s.addNames("JSONB_DELETE",
+		"Removes members, elements that are such strings, or the element at an index, as - does.",
 		parsing,
 		variant("json JSON, key STRING -> JSON", editing(deleteKeys)),
 		variant("json JSON, keys ARRAY<STRING> -> JSON", editing(func(v *jsontree.Value, args []any) error {
@@ -30,7 +31,8 @@ func defineJSONEdits(s section) {
 		})))
 	s.addNames("JSONB_DELETE_PATH", "Removes the value at a path, as #- does.", parsing,
 		variant(atPath+" -> JSON", editing(deletePath)))
-	s.addNames("JSONB_SET", "Replaces the value at a path. It adds a missing last step, unless create is false.", parsing,
+	s.addNames("JSONB_SET", "Replaces the value at a path. It adds a missing last step, unless create is false.",
+		parsing,
 		variant(atPath+", value JSON, create BOOLEAN? -> JSON", editing(setPath)))
 	s.addNames("JSONB_INSERT", "Adds a member, or an element before or after the one at a path.", parsing,
 		variant(atPath+", value JSON, after BOOLEAN? -> JSON", editing(insertAtPath)))
@@ -195,7 +197,8 @@ func insertAtPath(v *jsontree.Value, args []any) error {
 	case err != nil:
 		return err
 	case place.exists && place.parent.Kind == jsontree.Object:
-		return sqlstate.InvalidParameterValue.Errorf("the object has this key already; use JSONB_SET to replace its value")
+		return sqlstate.InvalidParameterValue.Errorf(
+			"the object has this key already; use JSONB_SET to replace its value")
 	case place.exists && optional(args, 2, false):
 		place.index++
 	}

@@ -94,7 +94,8 @@ func parseNumber(text, template string) (any, error) {
 
 	template = strings.NewReplacer("FM", "", "G", ",", "D", ".", "0", "9").Replace(strings.ToUpper(template))
 	if strings.Trim(template, "9,.SL$") != "" {
-		return nil, sqlstate.FeatureNotSupported.Errorf("the template can have 9, 0, S, L, commas or G, and a point or D")
+		return nil, sqlstate.FeatureNotSupported.Errorf(
+			"the template can have 9, 0, S, L, commas or G, and a point or D")
 	}
 
 	if strings.Contains(template, ",") {
@@ -105,7 +106,8 @@ func parseNumber(text, template string) (any, error) {
 	places, fractionPlaces, hasPoint := strings.Cut(template, ".")
 	digits, _, hasFraction := strings.Cut(strings.TrimLeft(text, "+-"), ".")
 	d, err := types.ParseDecimal(text)
-	if err != nil || len(digits) > strings.Count(places, "9") || hasFraction && !hasPoint || strings.ContainsAny(text, "eE") {
+	if err != nil || len(digits) > strings.Count(places, "9") || hasFraction &&
+		!hasPoint || strings.ContainsAny(text, "eE") {
 		return nil, fmt.Errorf("%w a number in this template", types.ErrInvalidText)
 	}
 

@@ -35,8 +35,9 @@ func defineQuoting(s section) {
 		variant("value ANY -> STRING", quote)).expanding(quotedSize)
 	s.add("QUOTE_NULLABLE", "Works like QUOTE_LITERAL, and writes NULL as that word.",
 		variant("value ANY -> STRING", quote).withNulls()).expanding(quotedSize)
-	s.add("FORMAT", "Replaces %s with a value, %I with a name, and %L with a literal. %2$s takes the second value, and "+
-		"%10s or %-10s pads it.",
+	s.add("FORMAT",
+		"Replaces %s with a value, %I with a name, and %L with a literal. %2$s takes the second value, and "+
+			"%10s or %-10s pads it.",
 		variant("template STRING, values ANY... -> STRING", withCall(formatValues)).withNulls()).expanding(allAsText)
 }
 

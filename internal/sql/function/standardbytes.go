@@ -21,11 +21,12 @@ func defineStandardBytes(s section) {
 	for name, newHash := range map[string]func() hash.Hash{
 		"SHA224": sha256.New224, "SHA256": sha256.New, "SHA384": sha512.New384, "SHA512": sha512.New,
 	} {
-		s.add(name, "Returns this hash of some bytes.", variant("data BYTES -> BYTES", withOne(func(data []byte) []byte {
-			h := newHash()
-			h.Write(data)
-			return h.Sum(nil)
-		})))
+		s.add(name, "Returns this hash of some bytes.",
+			variant("data BYTES -> BYTES", withOne(func(data []byte) []byte {
+				h := newHash()
+				h.Write(data)
+				return h.Sum(nil)
+			})))
 	}
 
 	s.add("CONVERT_TO", "Returns the bytes of a text. The encoding is 'UTF8'.",

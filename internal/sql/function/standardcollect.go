@@ -66,7 +66,8 @@ func stringAgg(*Call) (*Aggregator, error) {
 // objectAgg's state is an array with a key before each value.
 func objectAgg(c *Call) (*Aggregator, error) {
 	if c.Args[0].IsNested() {
-		return nil, sqlstate.InvalidParameterValue.Errorf("the key of %s cannot be nested; use one of its values", c.Name)
+		return nil, sqlstate.InvalidParameterValue.Errorf(
+			"the key of %s cannot be nested; use one of its values", c.Name)
 	}
 
 	t := types.MapOf(types.Of(types.KindString), c.Args[1])

@@ -81,7 +81,8 @@ func defineJSONRows(s section) {
 		return variant("json JSON -> STRUCT", rows(jsontree.Object, member)).returning(
 			func([]types.Type) types.Type { return types.StructOf(fields...) })
 	}
-	s.addNames("JSONB_EACH JSON_EACH", "Returns a row for each member of an object. In FROM, its columns are key and value.",
+	s.addNames("JSONB_EACH JSON_EACH",
+		"Returns a row for each member of an object. In FROM, its columns are key and value.",
 		parsing, members(types.KindJSON, asJSON))
 	s.addNames("JSONB_EACH_TEXT JSON_EACH_TEXT", "Works like JSONB_EACH, with the values as text.",
 		parsing, members(types.KindString, asPlainText))

@@ -36,7 +36,8 @@ func defineStandardText(s section) {
 		variant("data BYTES -> INTEGER", withOne(func(data []byte) int32 { return int32(len(data)) }))).inConstantTime()
 
 	s.add("BIT_LENGTH", "Counts the bits.",
-		variant("text STRING -> INTEGER", withOne(func(text string) int32 { return int32(8 * len(text)) }))).inConstantTime()
+		variant("text STRING -> INTEGER",
+			withOne(func(text string) int32 { return int32(8 * len(text)) }))).inConstantTime()
 
 	defineParts(s)
 	defineEdits(s)

@@ -22,7 +22,8 @@ type moment = types.MicroTimestamp
 func defineStandardTimes(s section) {
 	s.addNames(NamesOfNow, "Returns the start of the statement, or in a query that keeps running the current time. "+
 		"CURRENT_TIMESTAMP, LOCALTIMESTAMP and CURRENT_DATE follow it.", cost{},
-		variant("-> TIMESTAMP", onMoments(body(func([]any) (any, error) { return moment(time.Now().UnixMicro()), nil }))))
+		variant("-> TIMESTAMP",
+			onMoments(body(func([]any) (any, error) { return moment(time.Now().UnixMicro()), nil }))))
 
 	s.add("DATE_TRUNC", "Returns the start of a unit such as 'hour', 'week' or 'month', in the session's zone or in "+
 		"another.",
@@ -49,7 +50,8 @@ func defineStandardTimes(s section) {
 		variant("later DATETIME, earlier DATETIME -> INTERVAL", onMoments(withCall(age))))
 	s.add("ISFINITE", "Reports whether a timestamp is neither infinity nor -infinity.",
 		variant("time DATETIME -> BOOLEAN", onMoments(withOne(func(t moment) bool { return !t.IsInfinite() }))))
-	s.add("OVERLAPS", "Reports whether two periods share a moment. It is also written (start, end) OVERLAPS (start, end).",
+	s.add("OVERLAPS",
+		"Reports whether two periods share a moment. It is also written (start, end) OVERLAPS (start, end).",
 		variant("start T, end T, other_start T, other_end T -> BOOLEAN", body(overlaps)).withNulls())
 
 	defineTimeConstructors(s)

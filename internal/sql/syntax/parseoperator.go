@@ -80,7 +80,8 @@ func (p *parser) likeQuantified(first *token, text Expr) Expr {
 	}
 
 	test := p.operation(first, Like, text, pattern)
-	results := p.operator(first, "TRANSFORM", patterns, &Lambda{Node: p.node(first, test), Params: []Name{variable}, Body: test})
+	results := p.operator(first, "TRANSFORM", patterns,
+		&Lambda{Node: p.node(first, test), Params: []Name{variable}, Body: test})
 
 	// ALL holds if no pattern gives the other result.
 	sought := p.literal(first, negated == (quantifier == "ALL"), types.KindBoolean)

@@ -81,7 +81,8 @@ func ParseISO8601(text string) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, sqlstate.InvalidDatetimeFormat.Errorf("the text is not a timestamp such as 2026-12-31T23:59:01.000")
+	return time.Time{}, sqlstate.InvalidDatetimeFormat.Errorf(
+		"the text is not a timestamp such as 2026-12-31T23:59:01.000")
 }
 
 // ParseDate reads a date such as 2026-12-31. The day and the month may be missing.

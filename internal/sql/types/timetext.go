@@ -14,7 +14,8 @@ import (
 )
 
 var (
-	errNotATime = sqlstate.InvalidDatetimeFormat.Errorf("%w a date or a time such as 2026-12-31 23:59:01", ErrInvalidText)
+	errNotATime = sqlstate.InvalidDatetimeFormat.Errorf(
+		"%w a date or a time such as 2026-12-31 23:59:01", ErrInvalidText)
 
 	errNoSuchTime = sqlstate.DatetimeFieldOverflow.Errorf(
 		"%w a date or a time such as 2026-12-31 23:59:01, because a field is out of range", ErrInvalidText)

@@ -63,7 +63,8 @@ func (s *snapshot) sessionFunctions() (list definitions) {
 	list.addConstant("PG_IS_OTHER_TEMP_SCHEMA", "oid BIGINT -> BOOLEAN", false)
 
 	list.addConstant("PG_ADVISORY_UNLOCK_ALL", "-> STRING", "") // a session can hold no such lock
-	list.add("SET_CONFIG", "name STRING, value STRING, is_local BOOLEAN -> STRING", s.assignments.setConfig).TakesNull = true
+	list.add("SET_CONFIG", "name STRING, value STRING, is_local BOOLEAN -> STRING",
+		s.assignments.setConfig).TakesNull = true
 	list.add("CURRENT_SETTING", "name STRING, missing_ok BOOLEAN? -> STRING", func(args []any) (any, error) {
 		name := args[0].(string)
 		if value, ok := s.Parameters[strings.ToLower(name)]; ok {

@@ -107,7 +107,8 @@ func (f formats) of(i int) int16 {
 func (f formats) check(values int) error {
 	for _, code := range f {
 		if len(f) > 1 && len(f) != values || code != pgtype.TextFormatCode && code != pgtype.BinaryFormatCode {
-			return sqlstate.ProtocolViolation.Errorf("the %d format codes do not fit %d values in text or binary", len(f), values)
+			return sqlstate.ProtocolViolation.Errorf(
+				"the %d format codes do not fit %d values in text or binary", len(f), values)
 		}
 	}
 	return nil

@@ -117,7 +117,8 @@ var declareOptions = lazyRegexp(`^(NO SCROLL |A?SENSITIVE |INSENSITIVE )*CURSOR(
 func (c *conn) prepareDeclare(ctx context.Context, text syntax.Text, tokens []syntax.Token) (*statement, error) {
 	end := indexOf(tokens, "FOR")
 	if end < 3 || !declareOptions().MatchString(wordsOf(tokens[2:end])) {
-		return nil, sqlstate.FeatureNotSupported.Errorf("cursors only move forward; write DECLARE name CURSOR [WITH HOLD] FOR SELECT …")
+		return nil, sqlstate.FeatureNotSupported.Errorf(
+			"cursors only move forward; write DECLARE name CURSOR [WITH HOLD] FOR SELECT …")
 	}
 	inner, err := c.prepareInner(ctx, text, tokens[end].Offset+len(tokens[end].Raw), len(text.SQL))
 	if err != nil {
@@ -135,7 +136,8 @@ func (c *conn) prepareFetch(tokens []syntax.Token) (*statement, error) {
 	last := len(tokens) - 1
 	match := fetchDirection().FindStringSubmatch(wordsOf(tokens[:last]))
 	if match == nil {
-		return nil, sqlstate.FeatureNotSupported.Errorf("cursors only move forward; write FETCH [count | ALL] FROM name")
+		return nil, sqlstate.FeatureNotSupported.Errorf(
+			"cursors only move forward; write FETCH [count | ALL] FROM name")
 	}
 	count := int64(1)
 	if match[1] != "" {

@@ -37,7 +37,8 @@ func (c *conn) prepareCopy(ctx context.Context, sql syntax.Text, tokens []syntax
 	}
 	switch {
 	case to < 2 || !copyOptions().MatchString(wordsOf(tokens[to+2:])):
-		return nil, sqlstate.FeatureNotSupported.Errorf("the only form of COPY is COPY (query) TO STDOUT [WITH (FORMAT csv, HEADER)]; INSERT writes rows")
+		return nil, sqlstate.FeatureNotSupported.Errorf(
+			"the only form of COPY is COPY (query) TO STDOUT [WITH (FORMAT csv, HEADER)]; INSERT writes rows")
 	case tokens[1].Word == "(" && tokens[to-1].Word == ")":
 		inner, err = c.prepareInner(ctx, sql, tokens[1].Offset+1, tokens[to-1].Offset)
 	default:

@@ -208,7 +208,8 @@ func (c *conn) set(name, value string) error {
 		}
 		return c.setZone(value)
 	case name == applicationName && len(value) > maxApplicationNameBytes:
-		return sqlstate.ProgramLimitExceeded.Errorf("the limit for %s is %d bytes; choose a shorter one", name, maxApplicationNameBytes)
+		return sqlstate.ProgramLimitExceeded.Errorf("the limit for %s is %d bytes; choose a shorter one",
+			name, maxApplicationNameBytes)
 	case name == applicationName:
 		c.parameters[name] = cString(value)
 		c.send(&pgproto3.ParameterStatus{Name: name, Value: c.parameters[name]})
@@ -217,7 +218,8 @@ func (c *conn) set(name, value string) error {
 	case name == statementTimeout:
 		timeout, err := parseTimeout(value)
 		if err != nil || timeout < 0 {
-			return sqlstate.InvalidParameterValue.Errorf("statement_timeout cannot be %q; write milliseconds, or a time such as '30s'", syntax.Shorten(value))
+			return sqlstate.InvalidParameterValue.Errorf(
+				"statement_timeout cannot be %q; write milliseconds, or a time such as '30s'", syntax.Shorten(value))
 		}
 		c.parameters[name] = strconv.FormatInt((timeout+time.Millisecond-1).Milliseconds(), 10) + "ms"
 	case name == readOnly || name == defaultReadOnly:

@@ -219,7 +219,8 @@ func (c *conn) addPortal(name string, p *portal, s *statement) (err error) {
 	case c.portals[name] != nil:
 		err = sqlstate.DuplicateCursor.Errorf("the cursor or portal %q exists already", syntax.Shorten(name))
 	case len(c.portals) >= maxPortals:
-		err = sqlstate.ProgramLimitExceeded.Errorf("a connection may have %d cursors and portals; close some, or end the transaction", maxPortals)
+		err = sqlstate.ProgramLimitExceeded.Errorf(
+			"a connection may have %d cursors and portals; close some, or end the transaction", maxPortals)
 	default:
 		err = p.account.Charge("the cursor", size)
 	}

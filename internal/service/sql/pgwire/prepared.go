@@ -39,7 +39,8 @@ func (c *conn) parse(ctx context.Context, m *pgproto3.Parse) error {
 
 	c.script = m.Query
 	if c.statements[m.Name] != nil {
-		return sqlstate.DuplicatePreparedStatement.Errorf("the prepared statement %q exists already", syntax.Shorten(m.Name))
+		return sqlstate.DuplicatePreparedStatement.Errorf(
+			"the prepared statement %q exists already", syntax.Shorten(m.Name))
 	}
 
 	p := &prepared{script: m.Query, cost: preparedCost + len(m.Name) + len(m.Query)}
@@ -78,7 +79,8 @@ func (c *conn) load(ctx context.Context, p *prepared) (*statement, error) {
 	var texts []syntax.Text
 	for text := range syntax.SplitSeq(p.script) {
 		if len(texts) > 0 {
-			return nil, sqlstate.SyntaxError.Errorf("a prepared statement cannot have several statements; send them one by one")
+			return nil, sqlstate.SyntaxError.Errorf(
+				"a prepared statement cannot have several statements; send them one by one")
 		}
 		texts = append(texts, text)
 	}

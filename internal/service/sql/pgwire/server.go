@@ -123,7 +123,8 @@ func (s *Server) serve(ctx context.Context, socket net.Conn) {
 	}
 	id, ok := s.add(c)
 	if !ok {
-		w.fatal(sqlstate.TooManyConnections.Errorf("the server has %d sessions, which is its limit; close some, or use another server", MaxSessions))
+		w.fatal(sqlstate.TooManyConnections.Errorf(
+			"the server has %d sessions, which is its limit; close some, or use another server", MaxSessions))
 		return
 	}
 	defer s.remove(id)
@@ -153,7 +154,8 @@ func (s *Server) negotiate(socket net.Conn) (*wire, *pgproto3.StartupMessage) {
 			return nil, nil
 		case *pgproto3.StartupMessage:
 			if s.TLS != nil && !encrypted {
-				w.fatal(sqlstate.InvalidAuthorization.Errorf("this server requires TLS; connect with sslmode=verify-full"))
+				w.fatal(sqlstate.InvalidAuthorization.Errorf(
+					"this server requires TLS; connect with sslmode=verify-full"))
 				return nil, nil
 			}
 			return w, m

@@ -92,7 +92,8 @@ func (s *statement) openChecked(ctx context.Context, params []check.Param) (*res
 	case err != nil:
 		return nil, err
 	case len(r.columns) > maxColumns:
-		return nil, sqlstate.ProgramLimitExceeded.Errorf("the result has %d columns, and the protocol has room for %d; select fewer", len(r.columns), maxColumns)
+		return nil, sqlstate.ProgramLimitExceeded.Errorf(
+			"the result has %d columns, and the protocol has room for %d; select fewer", len(r.columns), maxColumns)
 	case s.shape == 0:
 		s.shape = shapeOfResult(r.columns)
 	case s.shape != shapeOfResult(r.columns):
@@ -103,7 +104,8 @@ func (s *statement) openChecked(ctx context.Context, params []check.Param) (*res
 
 func (s *statement) decodeParams(ctx context.Context, codec codec, formats formats, values [][]byte) ([]check.Param, error) {
 	if len(values) != len(s.declared) {
-		return nil, sqlstate.ProtocolViolation.Errorf("the statement has %d parameters, and the client has sent %d", len(s.declared), len(values))
+		return nil, sqlstate.ProtocolViolation.Errorf("the statement has %d parameters, and the client has sent %d",
+			len(s.declared), len(values))
 	}
 	if err := formats.check(len(values)); err != nil {
 		return nil, err

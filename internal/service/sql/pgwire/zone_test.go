@@ -67,7 +67,8 @@ func TestAParameterKeepsTheMicrosecondsThatItsColumnHas(t *testing.T) {
 		}
 
 		var fine, coarse time.Time
-		err := c.QueryRow(t.Context(), "SELECT fine, coarse FROM clocks WHERE n = $1 AND fine = $2", n, at).Scan(&fine, &coarse)
+		err := c.QueryRow(t.Context(), "SELECT fine, coarse FROM clocks WHERE n = $1 AND fine = $2",
+			n, at).Scan(&fine, &coarse)
 		if err != nil || !fine.Equal(at) || !coarse.Equal(at.Truncate(time.Millisecond)) {
 			t.Errorf("session %d reads %v and %v: %v", n, fine, coarse, err)
 		}
