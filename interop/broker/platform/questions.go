@@ -31,6 +31,7 @@ var questions = []question{
 	{"merged-orders", (*audit).askMergedOrders},
 	{"balances", (*audit).askBalances},
 	{"sql-totals", (*audit).askSQL},
+	{"sql-view", (*audit).askView},
 	{"database-totals", (*audit).askDatabase},
 	{"delivered-jobs", (*audit).askDeliveredJobs},
 	{"waiting-jobs", (*audit).askWaitingJobs},
@@ -106,6 +107,33 @@ func (a *audit) askSQL(ctx context.Context) error {
 	}
 
 	return cmp.Or(err, a.sameBalances(totals))
+}
+
+func (a *audit) askView(ctx context.Context) error {
+	type standing struct {
+		Customer string
+		business.Balance
+		Latest int64
+	}
+
+	var rows []standing
+	if err := a.site.parse(ctx, a.site.withServices(from("sql.md", "sql", "SELECT * FROM standings")), &rows); err != nil {
+		return err
+	}
+
+	got, want := map[string]standing{}, map[string]standing{}
+	for _, row := range rows {
+		got[row.Customer] = row
+	}
+	for _, o := range a.orders {
+		old := want[o.Customer]
+		want[o.Customer] = standing{Customer: o.Customer, Balance: old.Add(o), Latest: max(old.Latest, o.ID)}
+	}
+
+	if len(rows) != len(want) || !maps.Equal(got, want) {
+		return fmt.Errorf("the view has %v, and the model has %v", rows, want)
+	}
+	return nil
 }
 
 func (a *audit) askDatabase(ctx context.Context) error {

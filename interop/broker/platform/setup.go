@@ -33,6 +33,12 @@ CREATE STREAM IF NOT EXISTS orders WITH (KAFKA_TOPIC='` + business.Orders + `', 
 CREATE TABLE IF NOT EXISTS totals WITH (KAFKA_TOPIC='` + business.Totals + `') AS
   SELECT customer, count(*) AS orders, sum(cents) AS cents FROM orders GROUP BY customer;`
 
+// viewStatement creates the materialized view, which has the state of a join and of two aggregations.
+const viewStatement = `CREATE MATERIALIZED VIEW IF NOT EXISTS standings AS
+  SELECT customer, count(*) AS orders, sum(cents) AS cents, max(latest) AS latest
+  FROM orders JOIN (SELECT customer, max(id) AS latest FROM orders GROUP BY customer) l USING (customer)
+  GROUP BY customer`
+
 // setUp builds the platform and opens the shop. To add a feature, add its part here, and its answers to questions.
 func (r *run) setUp(ctx context.Context) error {
 	for _, part := range []func(context.Context) error{
@@ -40,6 +46,7 @@ func (r *run) setUp(ctx context.Context) error {
 		r.createTopics,
 		r.startCapture,
 		r.deploy,
+		r.createView,
 		r.startSink,
 	} {
 		if err := part(ctx); err != nil {
@@ -63,6 +70,7 @@ func (r *run) startPlatform(ctx context.Context) error {
 	err := s.do(ctx,
 		from("secure.md", "user add", servicesUser, "--password", "file:service.password"),
 		grant(servicesUser, "all", "topic:*", "group:*", "txn:*"),
+		grant(servicesUser, "describe,describe-configs", "cluster"), // to check the rights of a view's creator
 
 		from("secure.md", "user add", string(scheduler), "--password", "file:service.password"),
 		grant(string(scheduler), "read,write,delete,describe-configs", "topic:"+business.LaterJobs),
@@ -159,6 +167,15 @@ func (r *run) deploy(ctx context.Context) error {
 	}
 
 	return s.do(ctx, s.withServices(from("sql.md", "sql", "-f", "totals.sql")))
+}
+
+// createView does nothing before the upgrade. It is no part of deploy, so that a restore has to bring the view back.
+func (r *run) createView(ctx context.Context) error {
+	if r.site.release != r.klamm {
+		return nil
+	}
+
+	return r.site.do(ctx, r.site.withServices(from("sql.md", "sql", viewStatement)))
 }
 
 func (r *run) startSink(ctx context.Context) error {

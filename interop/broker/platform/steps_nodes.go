@@ -78,7 +78,12 @@ func (r *run) upgrade(ctx context.Context) error {
 		return err
 	}
 
-	return s.do(ctx, from("upgrade.md", "cluster upgrade", "--dry-run"), from("upgrade.md", "cluster upgrade"))
+	err := s.do(ctx, from("upgrade.md", "cluster upgrade", "--dry-run"), from("upgrade.md", "cluster upgrade"))
+	if err != nil {
+		return err
+	}
+
+	return r.createView(ctx)
 }
 
 // forgetServices restarts the hosts without the services that run stored work. Health must name all that work.
@@ -90,7 +95,8 @@ func (r *run) forgetServices(ctx context.Context) error {
 
 	err := s.restartNodes(ctx, hosts...)
 	if err == nil {
-		err = r.awaitLoud(ctx, "no worker runs .*"+capture+".*"+sink, "no SQL server runs .*TOTALS", "no scheduler serves")
+		err = r.awaitLoud(ctx, "no worker runs .*"+capture+".*"+sink, "no SQL server runs .*TOTALS",
+			"no SQL server runs .*STANDINGS", "no scheduler serves")
 	}
 
 	s.services = allServices
