@@ -37,6 +37,12 @@ type querySurvey struct {
 type storedQuery struct {
 	ID, Application string
 	Paused          bool
+	Plan            struct {
+		Sink struct {
+			Name         string
+			Materialized bool
+		}
+	}
 
 	written time.Time
 }
@@ -95,6 +101,10 @@ func (q *querySurvey) readCommands(ctx context.Context, cl *client.Client, topic
 	due := map[string]string{} // the ids of the queries that should run by now, by their groups
 	for _, query := range stored {
 		state := QueryState{ID: query.ID, State: running}
+		if query.Plan.Sink.Materialized && !query.Paused {
+			state, err = viewState(ctx, cl, query)
+			q.unknown = cmp.Or(q.unknown, err)
+		}
 		if query.Paused {
 			state.State = Paused
 		} else if cl.Now().Sub(query.written) > queryStartTime {

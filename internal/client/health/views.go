@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/kafka/materialize"
 )
 
 // View is how the query of a materialized view is doing. It has nothing from the view's rows.
@@ -18,6 +20,32 @@ type View struct {
 	StateBytes int64 `json:"stateBytes"`
 	// RowErrors counts the rows whose expressions fail. The view cannot be read while it has any.
 	RowErrors int64 `json:"rowErrors"`
+}
+
+// viewState reads the state of a view from the offsets of its group, if no server can be asked.
+func viewState(ctx context.Context, cl *client.Client, stored storedQuery) (QueryState, error) {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+
+	query := Query{ID: stored.ID, State: running}
+	progress, err := materialize.FetchProgress(ctx, cl.Admin, stored.Application)
+	if err != nil {
+		return query.Summary(), err
+	}
+
+	query.Faults.UnreadableRecords = progress.Skipped
+	query.View = &View{
+		Name:       stored.Plan.Sink.Name,
+		Building:   !progress.Ready && progress.Errors == 0,
+		Lag:        -1,
+		StateBytes: progress.StateBytes,
+		RowErrors:  progress.Errors,
+	}
+	if progress.Failure != "" {
+		query.State = "ERROR"
+	}
+
+	return query.Summary(), nil
 }
 
 // ViewDescription is a plain or materialized view as SHOW VIEWS describes it.
@@ -41,7 +69,7 @@ func ListViews(ctx context.Context, web *http.Client, url string) ([]ViewDescrip
 	return answers[0].Views, nil
 }
 
-// Views sums up materialized views.
+// Views sums up materialized views. Lag is negative if that of any view is unknown.
 type Views struct {
 	Count      int   `json:"count"`
 	Failed     int   `json:"failed"`
@@ -51,19 +79,25 @@ type Views struct {
 	RowErrors  int64 `json:"rowErrors"`
 }
 
-// ViewsOf sums up the views among some queries. One that several servers report counts once.
+// ViewsOf sums up the views among some queries, except paused ones. One that several servers report counts once.
 func ViewsOf(states []QueryState) (sum Views) {
 	seen := map[string]bool{}
 	for _, s := range states {
-		if s.View == nil || seen[s.ID] {
+		if s.View == nil || s.State == Paused || seen[s.ID] {
 			continue
 		}
 		seen[s.ID] = true
 
 		sum.Count++
-		sum.Lag += max(s.View.Lag, 0)
 		sum.StateBytes += s.View.StateBytes
 		sum.RowErrors += s.View.RowErrors
+
+		if sum.Lag < 0 || s.View.Lag < 0 {
+			sum.Lag = -1
+		} else {
+			sum.Lag += s.View.Lag
+		}
+
 		if s.State == "ERROR" {
 			sum.Failed++
 		} else if s.View.Building {
@@ -83,8 +117,10 @@ func (v Views) clause() string {
 		return ""
 	}
 
-	text := fmt.Sprintf("; %s with lag %d and %s of state",
-		humanize.Count(v.Count, "materialized view"), v.Lag, humanize.Bytes(v.StateBytes))
+	text := fmt.Sprintf("; %s with %s of state", humanize.Count(v.Count, "materialized view"), humanize.Bytes(v.StateBytes))
+	if v.Lag >= 0 {
+		text += fmt.Sprintf(" and lag %d", v.Lag)
+	}
 	if v.Building > 0 {
 		text += fmt.Sprintf(", %d still building", v.Building)
 	}
