@@ -63,6 +63,12 @@ public final class FlinkNexmark {
         for (String line = lines.readLine(); line != null; line = lines.readLine()) {
             String[] words = line.split(" ");
             TableEnvironment flink = TableEnvironment.create(settings(args[1]));
+            if (words[0].equals("changing")) {
+                runChanging(flink, words, args[0]);
+                System.out.println(0);
+                continue;
+            }
+
             flink.createTemporarySystemFunction("millis", Millis.class);
             flink.createTemporarySystemFunction("session_key", SessionKey.class);
             flink.executeSql(source("events", words[2], args[0]));
@@ -72,6 +78,29 @@ public final class FlinkNexmark {
             System.out.println(0);
         }
         System.exit(0);
+    }
+
+    /** Joins and sums two tables, as the view in worker/server.go does. */
+    private static void runChanging(TableEnvironment flink, String[] words, String brokers) throws Exception {
+        String table = """
+            CREATE TABLE %s (id STRING PRIMARY KEY NOT ENFORCED, %s) WITH (
+                'connector' = 'upsert-kafka', 'topic' = '%s', 'properties.bootstrap.servers' = '%s',
+                'key.format' = 'raw', 'value.format' = 'json', 'value.fields-include' = 'EXCEPT_KEY',
+                'properties.isolation.level' = 'read_committed', 'scan.bounded.mode' = 'latest-offset')""";
+        flink.executeSql(table.formatted("orders", "customer STRING, amount INT, status STRING", words[2], brokers));
+        flink.executeSql(table.formatted("customers", "region INT, name STRING", words[3], brokers));
+
+        // The sink's buffer saves most writes, as the cuts of a view do.
+        flink.executeSql("""
+            CREATE TABLE totals (region INT PRIMARY KEY NOT ENFORCED, n BIGINT, total BIGINT) WITH (
+                'connector' = 'upsert-kafka', 'topic' = '%s', 'properties.bootstrap.servers' = '%s',
+                'key.format' = 'json', 'value.format' = 'json',
+                'sink.buffer-flush.max-rows' = '10000', 'sink.buffer-flush.interval' = '1 s',
+                'sink.delivery-guarantee' = 'exactly-once', 'sink.transactional-id-prefix' = '%1$s',
+                'properties.transaction.timeout.ms' = '600000')""".formatted(words[1], brokers));
+        flink.executeSql("""
+            INSERT INTO totals SELECT region, COUNT(*), SUM(CAST(amount AS BIGINT))
+            FROM orders o JOIN customers c ON o.customer = c.id GROUP BY region""").await();
     }
 
     private static Configuration settings(String dir) {

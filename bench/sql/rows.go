@@ -19,7 +19,7 @@ const memoryHeader = `| aggregate | input records | MiB | ten times the records,
 // events has the number of events of all kinds for each row, chosen so that a pass takes Flink a few seconds.
 var events = map[string]int{
 	"q1": 1_000_000, "q2": 2_000_000, "q3": 4_000_000, "q5": 1_000_000, "q7": 2_000_000, "q8": 2_000_000, "q11": 500_000,
-	"memory": 500_000, "orders": 2_000_000,
+	"memory": 500_000, "orders": 2_000_000, "changing": 1_000_000,
 }
 
 // fewEvents is the input of the passes that show what it costs to plan, start and end a query.
@@ -43,6 +43,12 @@ func (b *bench) measure(ctx context.Context, name string) error {
 	case "tpch":
 		b.startTable(duelHeader)
 		return b.measureTPCH(ctx)
+	case "views":
+		b.startTable(viewHeader)
+		return b.measureViews(ctx)
+	case "changing":
+		b.startTable(changingHeader)
+		return b.measureChanging(ctx)
 	case "budget":
 		b.startTable(budgetHeader)
 		return b.measureBudget(ctx)

@@ -30,7 +30,7 @@ func (b *bench) measureTPCH(ctx context.Context) error {
 	const baseScale = 0.1
 
 	dir := filepath.Join(b.Dir, "tpch")
-	exported, err := exportTPCH(ctx, dir, baseScale**scale)
+	exported, err := exportTPCH(ctx, dir, baseScale**scale, 0)
 	if err != nil {
 		return err
 	}
@@ -61,8 +61,9 @@ func (b *bench) measureTPCH(ctx context.Context) error {
 	return err
 }
 
-func exportTPCH(ctx context.Context, dir string, scale float64) (exported tpch, err error) {
-	export := exec.CommandContext(ctx, "interop/sql/tpc/suite", "export", dir)
+// exportTPCH writes streams if share is 0, and otherwise tables with changes to that share of their rows.
+func exportTPCH(ctx context.Context, dir string, scale, share float64) (exported tpch, err error) {
+	export := exec.CommandContext(ctx, "interop/sql/tpc/suite", "export", dir, fmt.Sprint(share))
 	export.Env = append(os.Environ(), fmt.Sprint("SCALE=", scale))
 	export.Stderr = os.Stderr
 	if err := export.Run(); err != nil {

@@ -9,6 +9,7 @@
 //   - testclient: connects a test to a broker through client (testclient.go)
 //   - sim: whole clusters under faults in virtual time; machines tests the machines alone, history checks what
 //     clients see, and oracle compares streams and SQL with a batch (sim_test.go)
+//   - sqlserver: a SQL server without listeners, for suites and benchmarks (sqlserver.go)
 //   - capturetest: plays the worker's part for one task of change data capture (worker.go)
 //   - shoppb: generated Protobuf messages for the tests of the serdes (shop/order.proto)
 //   - guide: checks that the Go code in the manual is code that tests run (guide.go)

@@ -29,6 +29,8 @@ var Queries = map[string]Query{
 // Row is something to measure.
 type Row struct {
 	Name string
+	// Table is Query.Table for a row that is no query of Nexmark.
+	Table bool
 	// Pass runs it once, as the application id.
 	Pass func(w *Worker, id string) (Cost, error)
 	// Took returns the time that counts.
@@ -47,7 +49,7 @@ func (w *Worker) pass(ctx context.Context, row Row, id string, results *Digest) 
 		id, c.CPU.Seconds(), c.Compiling.Seconds(), c.Wall.Seconds(), c.Memory>>20)
 
 	if results != nil {
-		if *results, err = w.contest.digestOf(ctx, id, Queries[row.Name].Table); err != nil {
+		if *results, err = w.contest.digestOf(ctx, id, row.Table || Queries[row.Name].Table); err != nil {
 			return c, err
 		}
 	}

@@ -25,9 +25,16 @@ import (
 var side = flag.String("side", "sql", "the language of the queries: sql or go")
 
 func main() {
-	nexmark.Serve(func(query, id string, input []string, _ func()) error {
+	nexmark.Serve(func(query, id string, input []string, wait func()) error {
 		if *side == "go" {
 			return runToEnd(context.Background(), nexmark.Topology(query, id, input, true), id, nil)
+		}
+		if query == "server" {
+			wait()
+			return runOnServer(context.Background(), input[0], id)
+		}
+		if query == "changing" {
+			return runChanging(context.Background(), id, input)
 		}
 		if query != "file" {
 			return runScript(context.Background(), scripts[query], id, input)

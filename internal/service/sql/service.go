@@ -63,9 +63,8 @@ func New(o Options, env service.Env) (s *Service, err error) {
 	s.faults = newProcessingLog(s.config, o, env)
 	o.Engine.Store, s.log = catalog.Open(s.config, o.Engine.ServiceID, cmp.Or(o.ReplicationFactor, defaultReplicas), env.Logger)
 	s.o, s.engine = o, sync.OnceValue(func() *engine.Engine {
-		o.Engine.OnFault, o.Engine.StateOf = s.faults.add, s.supervisor.StateOf
-		o.Engine.CheckOwner = s.supervisor.CheckOwner
-		o.Engine.OwnClient, o.Engine.LookupsOf = s.supervisor.OwnClient, s.supervisor.LookupsOf
+		s.supervisor.Serve(&o.Engine)
+		o.Engine.OnFault = s.faults.add
 		o.Engine.SpillDir = cmp.Or(o.Engine.SpillDir, s.stateDir())
 		o.Engine.ProcessingLog.Topic, o.Engine.ProcessingLog.CreateTopic = o.ProcessingLog, s.faults.createTopic
 		if o.HidesProcessingLog {

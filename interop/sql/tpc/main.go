@@ -1,11 +1,10 @@
 // Sql-tpc runs the queries of a TPC benchmark as they are written, in the standard dialect, and compares their rows with
 // DuckDB's. export.py writes the directory. Without -b, the topics are in memory.
 //
-//	go run ./interop/sql/tpc [-b HOST:PORT] [-only NUMBER] [-explain] DIRECTORY
+//	go run ./interop/sql/tpc [-b HOST:PORT] [-only NUMBER] [-explain] [-views] DIRECTORY
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,8 +17,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/engine"
@@ -27,11 +24,12 @@ import (
 	"github.com/klamm/klamm/internal/sql/sqltest"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
+	"github.com/klamm/klamm/internal/testing/sqlserver"
 )
 
 // benchmark is what export.py writes.
 type benchmark struct {
-	// Tables has the columns of each table, as CREATE STREAM takes them.
+	// Tables has the columns of each table, as CREATE takes them.
 	Tables  map[string]string
 	Queries []query
 }
@@ -39,47 +37,65 @@ type benchmark struct {
 type query struct {
 	Number int
 	Text   string
-	Rows   [][]any
+	// ChangedRows is the answer after the changes, if the tables have any.
+	Rows, ChangedRows [][]any
 }
 
+var (
+	brokers = flag.String("b", "", "brokers without topics that begin with tpc-")
+	only    = flag.Int("only", 0, "the number of the only query to run")
+	explain = flag.Bool("explain", false, "print the plan of each query")
+	views   = flag.Bool("views", false, "run materialized views, which needs brokers and a directory with changes")
+)
+
+// failed says that a result has differed.
+var failed bool
+
 func main() {
-	brokers := flag.String("b", "", "brokers without topics that begin with tpc-")
-	only := flag.Int("only", 0, "the number of the only query to run")
-	explain := flag.Bool("explain", false, "print the plan of each query")
 	flag.Parse()
 
 	var b benchmark
 	text, err := os.ReadFile(filepath.Join(flag.Arg(0), "benchmark.json"))
 	check(err)
 	check(json.Unmarshal(text, &b))
+	b.Queries = slices.DeleteFunc(b.Queries, func(q query) bool { return *only != 0 && q.Number != *only })
 
+	if *views {
+		runViews(b, flag.Arg(0))
+	} else {
+		runQueries(b, flag.Arg(0))
+	}
+
+	if failed {
+		os.Exit(1)
+	}
+}
+
+func runQueries(b benchmark, dir string) {
 	cluster := connect(*brokers)
 	session := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(cluster)
 	execute(session, "SET 'klamm.dialect'='standard'")
 	for table, columns := range b.Tables {
 		const declaration = "CREATE STREAM %s (%s) WITH (KAFKA_TOPIC='tpc-%[1]s', VALUE_FORMAT='JSON', PARTITIONS=2)"
 		execute(session, fmt.Sprintf(declaration, table, columns))
-		load(cluster, "tpc-"+table, filepath.Join(flag.Arg(0), table+".json"))
+		load(cluster, "tpc-"+table, filepath.Join(dir, table+".json"))
 	}
 
-	failed := false
 	for _, q := range b.Queries {
-		if *only != 0 && q.Number != *only {
-			continue
-		}
+		verify(fmt.Sprint("query-", q.Number), q.Rows, func() error { return compare(session, q) })
+	}
+}
 
-		start := time.Now()
-		if err := compare(session, q, *explain); err != nil {
-			failed = true
-			fmt.Printf("FAIL query-%d: %.1000v\n", q.Number, err)
-		} else {
-			fmt.Printf("ok query-%d: %d rows agree, in %v\n", q.Number, len(q.Rows), time.Since(start).Round(time.Millisecond))
-		}
+// verify prints the outcome of a comparison.
+func verify(name string, want [][]any, compare func() error) {
+	start := time.Now()
+	if err := compare(); err != nil {
+		failed = true
+		fmt.Printf("FAIL %s: %.1000v\n", name, err)
+		return
 	}
 
-	if failed {
-		os.Exit(1)
-	}
+	fmt.Printf("ok %s: %d rows agree, in %v\n", name, len(want), time.Since(start).Round(time.Millisecond))
 }
 
 func check(err error) {
@@ -106,35 +122,23 @@ func execute(s *engine.Session, sql string) {
 	check(err)
 }
 
-// load writes each line of a file as a record.
 func load(cluster engine.Cluster, topic, path string) {
-	const recordsPerCall = 5000
-
-	data, err := os.ReadFile(path)
+	_, err := sqlserver.Load(context.Background(), cluster, topic, path)
 	check(err)
-
-	var records []*kgo.Record
-	for line := range bytes.Lines(data) {
-		records = append(records, &kgo.Record{Topic: topic, Value: bytes.TrimSpace(line)})
-	}
-
-	for chunk := range slices.Chunk(records, recordsPerCall) {
-		check(cluster.Produce(context.Background(), chunk...))
-	}
 }
 
-func compare(s *engine.Session, want query, explain bool) error {
-	result, err := s.Run(context.Background(), syntax.Split(want.Text)[0])
+// rowsOf returns the rows of a query, if it has as many as DuckDB.
+func rowsOf(s *engine.Session, text string, count int) (rows [][]any, err error) {
+	result, err := s.Run(context.Background(), syntax.Split(text)[0])
 	if err != nil {
-		return err
+		return nil, err
 	}
 
 	q := result.(*engine.Query)
-	if explain {
+	if *explain && !*views {
 		fmt.Print(q.Plan.Explain())
 	}
 
-	var rows [][]any
 	_, err = q.Run(context.Background(), func(c exec.Change) error {
 		rows = append(rows, nil)
 		return json.Unmarshal(types.TimesAsText.AppendArray(nil, c.Row, q.Plan.Fields()), &rows[len(rows)-1])
@@ -142,11 +146,20 @@ func compare(s *engine.Session, want query, explain bool) error {
 
 	switch {
 	case err != nil:
-		return err
+		return nil, err
 	case q.Faults() != "":
-		return errors.New(q.Faults())
-	case len(rows) != len(want.Rows):
-		return fmt.Errorf("the result has %d rows, and DuckDB's has %d", len(rows), len(want.Rows))
+		return nil, errors.New(q.Faults())
+	case len(rows) != count:
+		return nil, fmt.Errorf("the result has %d rows, and DuckDB's has %d", len(rows), count)
+	}
+
+	return rows, nil
+}
+
+func compare(s *engine.Session, want query) error {
+	rows, err := rowsOf(s, want.Text, len(want.Rows))
+	if err != nil {
+		return err
 	}
 
 	for i, row := range rows {

@@ -62,6 +62,14 @@ func New(o Options) *Supervisor {
 	return s
 }
 
+// Serve sets the options through which an engine asks about the queries.
+func (s *Supervisor) Serve(o *engine.Options) {
+	o.StateOf = s.StateOf
+	o.CheckOwner = s.CheckOwner
+	o.OwnClient = s.OwnClient
+	o.LookupsOf = s.lookupsOf
+}
+
 // StateOf returns how a query is doing. One that is about to start counts as running.
 func (s *Supervisor) StateOf(q *catalog.Query) engine.QueryState {
 	if err := s.o.Store.Mirror(); err != nil {

@@ -31,8 +31,8 @@ type viewJob struct {
 	awaited atomic.Pointer[catalog.Query]
 }
 
-// LookupsOf returns the index of a view, or nil.
-func (s *Supervisor) LookupsOf(q *catalog.Query) *materialize.Lookups {
+// lookupsOf returns the index of a view, or nil.
+func (s *Supervisor) lookupsOf(q *catalog.Query) *materialize.Lookups {
 	if j := s.snapshot()[q.Application]; j != nil {
 		return &j.view.lookups
 	}
