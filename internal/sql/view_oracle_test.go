@@ -61,9 +61,9 @@ func newViewRun(t *testing.T, random *rand.Rand, query string) *viewRun {
 	r.plan = current.CreatorOf("V").Plan
 
 	r.options = exec.View(t.Context(), r.plan, exec.ViewEnv{
-		Env:         exec.Env{Functions: r.session.Functions, OnFault: func(exec.Fault) {}},
-		Spill:       spill.Options{MemoryBytes: oneOf(random, 4<<10, 1<<24, 1<<24, 1<<24), Disk: spill.NewDisk(t.TempDir(), 1<<30)},
-		StepRecords: oneOf(random, 1, 5, 1000),
+		Env:       exec.Env{Functions: r.session.Functions, OnFault: func(exec.Fault) {}},
+		Spill:     spill.Options{MemoryBytes: oneOf(random, 4<<10, 1<<24, 1<<24, 1<<24), Disk: spill.NewDisk(t.TempDir(), 1<<30)},
+		StepBytes: oneOf(random, 1, 300, 1<<20),
 	})
 	r.memoryHost = &memoryHost{
 		world:     w,

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -165,7 +164,6 @@ func (h *memoryHost) Scan(from, to []byte, each func(key, value []byte) bool) {
 }
 
 func (h *memoryHost) Load() float64                      { return float64(len(h.changed)) / float64(h.capacity) }
-func (h *memoryHost) Changed() []string                  { return slices.Sorted(maps.Keys(h.changed)) }
 func (h *memoryHost) Committed(key []byte) []byte        { return bytes.Clone(h.committed[string(key)]) }
 func (h *memoryHost) IsRestored() bool                   { return true }
 func (h *memoryHost) Now() time.Time                     { return h.now }

@@ -101,8 +101,6 @@ type Store interface {
 
 	// Load returns the size of the uncommitted changes. At 1, they are due for a commit.
 	Load() float64
-	// Changed returns their keys.
-	Changed() []string
 	// Committed is Get without them. It returns a copy, and any goroutine may call it.
 	Committed(key []byte) []byte
 }

@@ -16,13 +16,10 @@ const (
 	pendingSpace  = 'p' // changes of the result that its index lacks
 	indexSpace    = 'r' // the result as its topic has it
 	programSpace  = 's'
-	undoSpace     = 'u' // the values that keys had at the last checkpoint
+	undoSpace     = 'u' // the blocks of the undo log, the latest first
 	// unfinishedSpace has one key, while the store has changes from after the last checkpoint.
 	unfinishedSpace = 'x'
 )
-
-// overload is the Store.Load at which a program's changes are committed, although it has not finished them.
-const overload = 2
 
 // head is what a run has to remember, apart from the positions of its inputs.
 type head struct {
@@ -43,10 +40,10 @@ type ledger struct {
 	head
 
 	// offsets are from the last checkpoint, and describe returns them for the next.
-	offsets      []Offset
-	describe     func() []Offset
-	isUnfinished bool
-	pages        []*page // that no scan uses
+	offsets  []Offset
+	describe func() []Offset
+	undoLog
+	pages []*page // that no scan uses
 }
 
 // hostFailure is the panic for an error of the host.
@@ -76,17 +73,6 @@ func (l *ledger) load() (bool, error) {
 	return true, nil
 }
 
-// rollBack returns to the last checkpoint. It can itself be interrupted and repeated.
-func (l *ledger) rollBack() {
-	l.isUnfinished = l.Get([]byte{unfinishedSpace}) != nil
-
-	l.drain(undoSpace, l.commit, func(key, before []byte) {
-		if l.isUnfinished {
-			l.Set(key, unwrap(before))
-		}
-	})
-}
-
 // checkSize notices a changelog that has lost records.
 func (l *ledger) checkSize() error {
 	var size int64
@@ -104,6 +90,7 @@ func (l *ledger) checkSize() error {
 // checkpoint commits a store that agrees with the head and the positions.
 func (l *ledger) checkpoint() {
 	l.offsets = l.describe()
+	l.block, l.blocks = nil, 0
 
 	stored, _ := json.Marshal(l.head) // plain data
 	l.Set([]byte{headSpace}, stored)
@@ -117,23 +104,6 @@ func (l *ledger) checkpoint() {
 		l.drain(undoSpace, l.commit, func(_, _ []byte) {})
 		l.commit()
 	}
-}
-
-// relieve commits between two checkpoints, if the changes would not fit in memory otherwise.
-func (l *ledger) relieve() {
-	if l.Load() < overload {
-		return
-	}
-
-	for _, key := range l.Changed() {
-		if undo := keyIn(undoSpace, key); l.Get(undo) == nil {
-			l.Insert(undo, wrap(l.Committed(undo[1:])))
-		}
-	}
-
-	l.isUnfinished = true
-	l.Set([]byte{unfinishedSpace}, []byte{1})
-	l.commit()
 }
 
 func (l *ledger) commit() {

@@ -58,9 +58,11 @@ func (r *result) set(key, value []byte) {
 
 // store moves the changes from memory to the store.
 func (r *result) store() {
-	for key, value := range r.held {
+	for _, key := range slices.Sorted(maps.Keys(r.held)) {
+		pending := keyIn(pendingSpace, key)
 		r.Result.Pending = true
-		r.Set(keyIn(pendingSpace, key), wrap(value))
+		r.remember(pending, r.Get(pending))
+		r.Set(pending, wrap(r.held[key]))
 		r.relieve()
 	}
 

@@ -18,8 +18,10 @@ const (
 	idleInterval = 5 * time.Second
 	// heartbeatInterval is how often it commits all the same, so that the next run knows how long none was reading.
 	heartbeatInterval = 5 * time.Minute
-	// checkpointInterval limits the work that a crash repeats.
-	checkpointInterval = 2 * time.Second
+	// The time between the checkpoints in a backlog doubles between these. Rare ones save writes, and early ones let a view
+	// get on although its runs keep failing.
+	firstCheckpointInterval   = 5 * time.Second
+	longestCheckpointInterval = 40 * time.Second
 )
 
 // run is the time for which one host has a result.
@@ -32,7 +34,7 @@ type run struct {
 	state   *State
 	program Program
 
-	isNew bool // the program has written nothing yet
+	checkpointInterval time.Duration
 	// These are zero until this run has done such a thing.
 	lastCut, lastCheckpoint, lastCheck time.Time
 }
@@ -49,7 +51,7 @@ func Run(h Host, o Options) (err error) {
 		}
 	}()
 
-	r := &run{ledger: &ledger{Host: h}, o: o}
+	r := &run{ledger: &ledger{Host: h}, o: o, checkpointInterval: firstCheckpointInterval}
 	r.describe = r.saveInputs
 	r.result = newResult(r.ledger, o.Result)
 	r.state = &State{ledger: r.ledger, result: r.result}
@@ -75,7 +77,6 @@ func (r *run) start() error {
 	r.offsets = r.saveInputs()
 
 	if !exists {
-		r.isNew = true
 		r.head = head{Version: version, Rules: r.o.Rules, CaughtUp: r.Now().UnixMilli()}
 	}
 	if r.Rules != r.o.Rules {
@@ -94,7 +95,7 @@ func (r *run) start() error {
 		}
 	}
 
-	r.rollBack()
+	rolledBack := r.rollBack()
 	if r.IsRestored() {
 		if err := r.checkSize(); err != nil {
 			return err
@@ -102,7 +103,7 @@ func (r *run) start() error {
 	}
 
 	// Without a reason to commit, the status keeps the last run's failure until this one has got further.
-	if r.isNew || r.isUnfinished || len(r.Changed()) > 0 {
+	if !exists || rolledBack {
 		r.checkpoint()
 	}
 
@@ -224,15 +225,6 @@ func (r *run) stableEnds() map[Partition]int64 {
 
 // read passes the records before some ends to the program.
 func (r *run) read(ends map[Partition]int64) (hadGap bool, err error) {
-	var total int64
-	for _, t := range r.topics {
-		total += t.backlog(ends)
-	}
-	if r.isNew {
-		const keysPerRecord = 2
-		r.isNew, r.state.written = false, newKeyFilter(keysPerRecord*total)
-	}
-
 	// Rows of a large topic usually refer to the keys of a smaller one, and finding those is cheaper than the reverse.
 	slices.SortStableFunc(r.topics, func(a, b *inputTopic) int { return cmp.Compare(a.backlog(ends), b.backlog(ends)) })
 
@@ -293,7 +285,7 @@ func (r *run) readTopic(t *inputTopic, ends map[Partition]int64) (hadGap bool, e
 }
 
 func (r *run) checkpointIfDue() error {
-	if r.Load() < 1 && !r.isUnfinished && r.Now().Sub(r.lastCheckpoint).Abs() < checkpointInterval {
+	if !r.isUnfinished && r.Now().Sub(r.lastCheckpoint).Abs() < r.checkpointInterval {
 		return nil
 	}
 	if err := r.program.Flush(); err != nil {
@@ -303,6 +295,7 @@ func (r *run) checkpointIfDue() error {
 	r.result.store()
 	r.checkpoint()
 	r.lastCheckpoint = r.Now()
+	r.checkpointInterval = min(2*r.checkpointInterval, longestCheckpointInterval)
 	return nil
 }
 
@@ -311,7 +304,6 @@ func (r *run) cut() (err error) {
 	if r.Faults, err = r.program.Cut(); err != nil {
 		return err
 	}
-	r.state.written = nil
 
 	if r.Errors == 0 {
 		r.result.publish()

@@ -1,15 +1,18 @@
 package materialize
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/protocol/taskmeta"
 )
 
@@ -98,11 +101,17 @@ func ProgressOf(offsets []Offset) Progress {
 	return p
 }
 
-// FetchProgress reads the offsets of a group.
+// FetchProgress reads the offsets of a group. It repeats the request after a transient error, until ctx ends.
 func FetchProgress(ctx context.Context, admin *kadm.Client, group string) (Progress, error) {
-	committed, err := admin.FetchOffsets(ctx, group)
-	if err == nil {
-		err = committed.Error()
+	fetch := func() (kadm.OffsetResponses, error) {
+		committed, err := admin.FetchOffsets(ctx, group)
+		return committed, cmp.Or(err, committed.Error())
+	}
+
+	// The client also reports an unknown topic id if another request has just emptied its cache of metadata.
+	committed, err := fetch()
+	for pauses := backoff.New(time.Millisecond, time.Second); kerr.IsRetriable(err) && ctx.Err() == nil; pauses.Wait(ctx) {
+		committed, err = fetch()
 	}
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return Progress{}, fmt.Errorf("read the offsets of group %s: %w", group, err)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -47,14 +48,15 @@ func (x *execution) planView(query *syntax.Select, columns []syntax.Name, name, 
 
 // ViewEnv returns what a materialized view runs with, if its stores have a budget of some bytes.
 func (e *Engine) ViewEnv(env exec.Env, memoryBytes int64) exec.ViewEnv {
-	// A step should write less than one commit takes.
-	const bytesPerRecord = 16 << 10
+	// A large step writes each key once, and in order, which costs a fraction of random writes.
+	const stepBytes = 256 << 20
 
-	return exec.ViewEnv{
-		Env:         env,
-		Spill:       spill.Options{MemoryBytes: int(memoryBytes / 2), Disk: e.disk},
-		StepRecords: int(memoryBytes / bytesPerRecord),
+	o := spill.Options{MemoryBytes: int(min(memoryBytes/2, stepBytes)), Disk: e.disk}
+	if o.Disk == nil {
+		return exec.ViewEnv{Env: env, Spill: o, StepBytes: o.MemoryBytes / 8}
 	}
+
+	return exec.ViewEnv{Env: env, Spill: o, StepBytes: int(min(stepBytes, cmp.Or(e.SpillBytes, DefaultSpillBytes)/32))}
 }
 
 // viewWatcher uses the server's login, because a reader of a view needs no right on its group or its inputs.

@@ -27,8 +27,8 @@ type ViewEnv struct {
 	Env
 	// Spill is for the changes of a step. Its Reserve is not used; a run charges the account of its context.
 	Spill spill.Options
-	// StepRecords is how many records a step has at most.
-	StepRecords int
+	// StepBytes is how many changes are collected for a step at most.
+	StepBytes int
 }
 
 // View describes a materialized view for package materialize. Its expressions are aborted when ctx ends.
@@ -56,12 +56,10 @@ func View(ctx context.Context, p *plan.Plan, env ViewEnv) materialize.Options {
 // view decodes records as a pull query does, and passes them to the operators. It implements materialize.Program.
 type view struct {
 	*puller
-	circuit *incremental.Circuit
-	sources map[string][]*viewSource // by topic
-	close   func()
-
-	// unstepped counts the records since the last step.
-	unstepped, stepRecords int
+	circuit   *incremental.Circuit
+	sources   map[string][]*viewSource // by topic
+	close     func()
+	stepBytes int
 }
 
 type viewSource struct {
@@ -93,10 +91,10 @@ func openView(ctx context.Context, p *plan.Plan, env ViewEnv, state *materialize
 	}
 
 	v := &view{
-		puller:      &puller{query: q, ctx: ctx},
-		sources:     map[string][]*viewSource{},
-		close:       account.Close,
-		stepRecords: env.StepRecords,
+		puller:    &puller{query: q, ctx: ctx},
+		sources:   map[string][]*viewSource{},
+		close:     account.Close,
+		stepBytes: env.StepBytes,
 	}
 	v.circuit, err = incremental.New(ctx, p, incremental.Env{
 		Env:    bounded.Env{Compiler: q.Compiler, Aggregator: q.aggregatorOf, Windows: hoppingWindows, Spill: env.Spill},
@@ -156,9 +154,8 @@ func (v *view) Add(records []*kgo.Record) (err error) {
 		}
 	}
 
-	v.unstepped += len(records)
-	if v.unstepped >= v.stepRecords {
-		return v.Flush()
+	if v.circuit.Collected() >= v.stepBytes {
+		v.circuit.Step()
 	}
 	return nil
 }
@@ -202,7 +199,6 @@ func (v *view) add(s *viewSource, record *kgo.Record) (skipped bool, err error) 
 func (v *view) Flush() (err error) {
 	defer recoverAbort(&err)
 
-	v.unstepped = 0
 	v.circuit.Step()
 	return nil
 }
@@ -211,7 +207,6 @@ func (v *view) Flush() (err error) {
 func (v *view) Cut() (_ materialize.Faults, err error) {
 	defer recoverAbort(&err)
 
-	v.unstepped = 0
 	return v.circuit.Cut(), nil
 }
 

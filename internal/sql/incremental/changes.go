@@ -30,7 +30,7 @@ type changes struct {
 	places  []place
 	memory  spill.Holder
 	charged int
-	sorter  *spill.Sorter // nil while all fit in memory
+	runs    runs
 	// waiting, unless it is nil, keeps the changes until a cut.
 	waiting *index
 }
@@ -46,7 +46,9 @@ type place struct {
 // waitingPart is the part of a step's state for changes.waiting.
 const waitingPart = 0
 
-func (c *Circuit) newChanges() *changes { return &changes{circuit: c, memory: c.space.NewHolder()} }
+func (c *Circuit) newChanges() *changes {
+	return &changes{circuit: c, memory: c.space.NewHolder(), runs: runs{space: c.space}}
+}
 
 // inputOf returns the changes for a step with one input.
 func (c *Circuit) inputOf(s *plan.Step) *changes {
@@ -64,9 +66,16 @@ func (b *changes) add(key, order []byte, row types.Row, weight int64) {
 	b.note(change{b.data[start:], len(key), len(key) + len(order), weight})
 }
 
+func (b *changes) addEncoded(c change) {
+	b.data = append(b.data, c.data...)
+	b.note(c)
+}
+
 // note adds the change at the end of the data.
 func (b *changes) note(c change) {
 	const placeBytes = 32
+
+	b.circuit.collected += len(c.data) + placeBytes
 
 	var first [8]byte
 	copy(first[:], c.data)
@@ -92,15 +101,7 @@ func (b *changes) note(c change) {
 }
 
 func (b *changes) spill() {
-	if b.sorter == nil {
-		byData := func(x, y types.Row) int { return bytes.Compare(x[0].([]byte), y[0].([]byte)) }
-		b.sorter = b.circuit.space.NewSorter(byData, 0)
-	}
-
-	b.memory.Release()
-	consolidate(b.sortMemory, func(c change) {
-		must(b.sorter.Add(types.Row{bytes.Clone(c.data), int64(c.keyEnd), int64(c.orderEnd), c.weight}))
-	})
+	b.runs.add(0, b.sortMemory)
 	b.release()
 }
 
@@ -114,7 +115,7 @@ func (b *changes) release() {
 // has no effect. The bytes stay valid until the next add.
 func (b *changes) drain(each func(change)) {
 	// Small buffers are kept for the next step.
-	const keptBytes = 256 << 10
+	const keptBytes = 64 << 10
 
 	switch {
 	case b.waiting == nil:
@@ -124,9 +125,9 @@ func (b *changes) drain(each func(change)) {
 		each = b.postpone
 	}
 
-	if b.sorter != nil {
+	if b.runs.levels != nil {
 		b.spill()
-		consolidate(b.sortDisk, each)
+		consolidate(b.runs.take(), each)
 		return
 	}
 
@@ -171,34 +172,6 @@ func (b *changes) sortMemory(each func(change)) {
 	}
 }
 
-func (b *changes) sortDisk(each func(change)) {
-	must(b.sorter.Each(func(row types.Row) error {
-		each(change{row[0].([]byte), int(row[1].(int64)), int(row[2].(int64)), row[3].(int64)})
-		return nil
-	}))
-
-	b.sorter = nil
-}
-
-func consolidate(sorted func(each func(change)), each func(change)) {
-	var last change
-	sorted(func(c change) {
-		if bytes.Equal(c.data, last.data) {
-			last.weight = sum(last.weight, c.weight)
-			return
-		}
-
-		if last.weight != 0 {
-			each(last)
-		}
-		last = c
-	})
-
-	if last.weight != 0 {
-		each(last)
-	}
-}
-
 // postpone stores a change. Only here can a weight be negative. The count of matches holds the length of the key.
 func (b *changes) postpone(c change) {
 	e := b.waiting.find(c)
@@ -210,13 +183,12 @@ func (b *changes) postpone(c change) {
 func (b *changes) resume() {
 	b.waiting.scan(nil, func(e *entry) bool {
 		data := e.key[len(b.waiting.prefix):]
-		b.data = append(b.data, data...)
-		b.note(change{data, int(e.matches), len(data) - len(e.row), e.weight})
+		b.addEncoded(change{data, int(e.matches), len(data) - len(e.row), e.weight})
 
 		e.weight = 0
 		b.waiting.save(e)
 		return true
 	})
 
-	b.waiting.isEmpty = true
+	b.waiting.limit = nil
 }

@@ -55,10 +55,12 @@ type Circuit struct {
 
 	head, stored head
 	// steps has what each operator with state does in a step, in the order of the flow.
-	steps  []func()
-	atCut  bool
-	shared map[int]*flow
-	clock  flow
+	steps []func()
+	atCut bool
+	// collected is the size of the changes since the last step.
+	collected int
+	shared    map[int]*flow
+	clock     flow
 
 	newErrors *changes
 	errors    *index
@@ -116,6 +118,9 @@ func (c *Circuit) Close() { c.space.Close() }
 // Skip counts a record that the view leaves out.
 func (c *Circuit) Skip() { c.head.Skipped++ }
 
+// Collected returns the bytes of the changes that wait for the next step.
+func (c *Circuit) Collected() int { return c.collected }
+
 // Step writes all changes so far to the state. The result may lack some of them until the next Cut.
 func (c *Circuit) Step() {
 	now := c.env.State.Time().UnixMilli()
@@ -139,6 +144,7 @@ func (c *Circuit) Step() {
 		c.head.Time = now
 	}
 	c.saveHead()
+	c.collected = 0
 }
 
 // Cut is Step that completes the result.

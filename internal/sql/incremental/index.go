@@ -15,7 +15,9 @@ import (
 type part struct {
 	state  *materialize.State
 	prefix []byte
-	key    []byte // reused
+	// No key is above limit, which is nil while there is none. A step writes in order, so a first build looks nothing up.
+	limit []byte
+	key   []byte // reused
 }
 
 // prefixOf returns how the keys in one part of a step's state begin.
@@ -24,7 +26,13 @@ func prefixOf(step, number int) []byte {
 }
 
 func (c *Circuit) newPart(step, number int) part {
-	return part{state: c.env.State, prefix: prefixOf(step, number)}
+	p := part{state: c.env.State, prefix: prefixOf(step, number)}
+	p.state.Scan(p.prefix, p.after(nil), func(_, _ []byte) bool {
+		p.limit = p.after(nil)
+		return false
+	})
+
+	return p
 }
 
 // fullKey returns a key with the prefix. It is valid until the next call.
@@ -33,24 +41,46 @@ func (p *part) fullKey(key []byte) []byte {
 	return p.key
 }
 
-func (p *part) get(key []byte) []byte { return p.state.Get(p.fullKey(key)) }
+func (p *part) get(key []byte) []byte {
+	if key = p.fullKey(key); bytes.Compare(key, p.limit) > 0 {
+		return nil
+	}
+
+	return p.state.Get(key)
+}
 
 // set replaces a value from get. nil means none.
 func (p *part) set(key, before, after []byte) {
 	if !bytes.Equal(before, after) {
-		p.state.Set(p.fullKey(key), before, after)
+		p.write(p.fullKey(key), before, after)
 	}
+}
+
+// write is set for a full key.
+func (p *part) write(key, before, after []byte) {
+	if bytes.Compare(key, p.limit) > 0 {
+		p.limit = append(p.limit[:0], key...)
+	}
+
+	p.state.Set(key, before, after)
 }
 
 // each passes the full keys from first up to those that begin with last, until visit returns false.
 func (p *part) each(first, last []byte, visit func(key, value []byte) bool) {
-	end := slices.Concat(p.prefix, last)
+	if first = p.fullKey(first); bytes.Compare(first, p.limit) <= 0 {
+		p.state.Scan(first, p.after(last), visit)
+	}
+}
+
+// after returns the lowest full key above all that begin with a key.
+func (p *part) after(key []byte) []byte {
+	end := slices.Concat(p.prefix, key)
 	for end[len(end)-1] == 0xff { // the prefix ends with a lower byte
 		end = end[:len(end)-1]
 	}
 	end[len(end)-1]++
 
-	p.state.Scan(p.fullKey(first), end, visit)
+	return end
 }
 
 // index keeps rows with their weights, in the order of their changes. Each row has its own entry.
@@ -58,7 +88,6 @@ type index struct {
 	part
 	// isUnique says that a key has at most one row. That is then in the value, so finding it needs no scan.
 	isUnique bool
-	isEmpty  bool // it is certain to have no entry
 
 	found entry
 	value []byte
@@ -75,15 +104,7 @@ type entry struct {
 // tally counts the rows of a join's other side for which its test is true, and NULL.
 type tally struct{ matches, unknowns int64 }
 
-func (c *Circuit) newIndex(step, number int) *index {
-	x := &index{part: c.newPart(step, number), isEmpty: true}
-	x.each(nil, nil, func(_, _ []byte) bool {
-		x.isEmpty = false
-		return false
-	})
-
-	return x
-}
+func (c *Circuit) newIndex(step, number int) *index { return &index{part: c.newPart(step, number)} }
 
 // find returns the entry for the row of a change. It is valid until the next call of a method other than save.
 func (x *index) find(c change) *entry {
@@ -92,9 +113,9 @@ func (x *index) find(c change) *entry {
 		key = c.key()
 	}
 
-	e := &x.found
-	*e = entry{key: x.fullKey(key)}
-	if value := x.state.Get(e.key); value != nil {
+	e, value := &x.found, x.get(key)
+	*e = entry{key: x.key}
+	if value != nil {
 		x.load(e, e.key, value)
 		verify(bytes.Equal(e.row, c.row()))
 	}
@@ -119,7 +140,7 @@ func (x *index) addWith(c change, t tally) int64 {
 
 func (x *index) save(e *entry) {
 	if e.weight == 0 {
-		x.state.Set(e.key, e.value, nil)
+		x.write(e.key, e.value, nil)
 		return
 	}
 
@@ -131,8 +152,7 @@ func (x *index) save(e *entry) {
 		x.value = append(x.value, e.row...)
 	}
 
-	x.isEmpty = false
-	x.state.Set(e.key, e.value, x.value)
+	x.write(e.key, e.value, x.value)
 }
 
 func (x *index) load(e *entry, key, value []byte) {
@@ -148,7 +168,7 @@ func (x *index) load(e *entry, key, value []byte) {
 
 // scan passes the entries of a key, or of all keys that begin with it, until visit returns false. visit may save its entry.
 func (x *index) scan(key []byte, visit func(*entry) bool) {
-	if !x.isUnique || x.isEmpty {
+	if !x.isUnique {
 		x.scanRange(key, key, visit)
 	} else if value := x.get(key); value != nil {
 		x.load(&x.found, x.key, value)
@@ -157,10 +177,6 @@ func (x *index) scan(key []byte, visit func(*entry) bool) {
 }
 
 func (x *index) scanRange(first, last []byte, visit func(*entry) bool) {
-	if x.isEmpty {
-		return
-	}
-
 	x.each(first, last, func(key, value []byte) bool {
 		x.load(&x.found, key, value)
 		return visit(&x.found)
@@ -192,7 +208,7 @@ func (f *fields) bytes() []byte {
 	return data
 }
 
-func appendField[T ~string | []byte](dst []byte, data T) []byte {
+func appendField[T ~string | ~[]byte](dst []byte, data T) []byte {
 	return append(binary.AppendVarint(dst, int64(len(data))), data...)
 }
 

@@ -201,7 +201,7 @@ func (j *join) apply(side, other *joinSide) {
 		j.batch = slices.DeleteFunc(j.batch, func(p probe) bool { return p.effect == 0 })
 	}
 
-	if len(j.batch) > 0 && !other.rows.isEmpty {
+	if len(j.batch) > 0 && other.rows.limit != nil {
 		j.scanCandidates(side, other, func(e *entry) bool {
 			j.meet(side, other, e)
 			return true

@@ -100,6 +100,9 @@ func (r *Run) Close() {
 	r.memory.Release()
 }
 
+// Open returns a cursor at the first row of a finished run.
+func (r *Run) Open() Cursor { return r.open() }
+
 func (r *Run) open() *runCursor { return &runCursor{run: r, memory: r.space.NewHolder()} }
 
 type runCursor struct {

@@ -47,6 +47,7 @@ func divideBudget(o Options) budget {
 	case len(o.Topology.Stores()) == 0:
 		b.fetched, b.produced = perThread/2, perThread/4
 		b.heapFloor = 0
+	case o.Topology.IsView(): // it needs a batch of only one input to go on
 	case slices.ContainsFunc(o.Topology.Subtopologies, joinsTable):
 		// Lookups keep the caches full. The peak comes with a commit, which copies the changes for the producer
 		// and for the database.

@@ -40,11 +40,6 @@ func (v *viewStore) Scan(from, to []byte, each func(key, value []byte) bool) {
 
 func (v *viewStore) Load() float64 { return v.Txn.Load() }
 
-func (v *viewStore) Changed() (keys []string) {
-	v.store.Changes(func(_ *state.Store, change state.Entry) { keys = append(keys, string(change.Key)) })
-	return keys
-}
-
 func (v *viewStore) Committed(key []byte) []byte {
 	e, _ := v.DB.Committed(v.store.Spec, v.store.Partition).Get(key)
 	return e.Value

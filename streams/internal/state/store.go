@@ -24,6 +24,8 @@ type Store struct {
 	hints     map[string]*cached
 	changes   *cached   // the list of entries that have changed since the last commit, in the order of their first change
 	unstaged  []*cached // changed since they were last written to the batch
+	// No unstaged key is outside these.
+	lowestUnstaged, highestUnstaged string
 
 	// How many keys were changed since the last commit, and how many of those were first read afterwards.
 	changed, readBack int
@@ -175,6 +177,11 @@ func (s *Store) change(c *cached, timestamp int64) *cached {
 		s.highest = max(s.highest, c.key)
 	}
 	if c.unstagedAt == 0 {
+		if len(s.unstaged) == 0 {
+			s.lowestUnstaged, s.highestUnstaged = c.key, c.key
+		}
+		s.lowestUnstaged, s.highestUnstaged = min(s.lowestUnstaged, c.key), max(s.highestUnstaged, c.key)
+
 		s.unstaged = append(s.unstaged, c)
 		c.unstagedAt = int32(len(s.unstaged))
 	}
@@ -206,6 +213,10 @@ func (s *Store) account(bytes int) {
 
 // stage writes the changes to the batch that scans read. It holds back a few new keys outside a range, which may yet be deleted.
 func (s *Store) stage(from, to []byte) {
+	if s.highestUnstaged < string(from) || to != nil && s.lowestUnstaged >= string(to) {
+		return
+	}
+
 	held, mayHold := s.unstaged[:0], len(s.unstaged) <= maxHeldBack
 	for _, c := range s.unstaged {
 		if mayHold && c.fresh && (c.key < string(from) || to != nil && c.key >= string(to)) {
