@@ -83,8 +83,10 @@ func FuzzQuery(f *testing.F) {
 			extract(dow from now() - interval '1-2' year to month * 1.5), id = ANY ('{1}'), customer ~* E'\\w' IS TRUE,
 			to_char(rowtime AT TIME ZONE 'CET', 'FMDay'), date '2024-1-5' + id, round(amount::numeric, -1) FROM orders`,
 		`SET 'klamm.dialect' = 'standard'; SET 'klamm.time.zone' = '-3.5'; SELECT to_jsonb(o) - 'id' #- '{a}' ?| '{b}',
-			items[1:id] @> '[{}]', customer NOT ILIKE ALL ('{a%}'), (now(), make_interval(days => id)) OVERLAPS (now(), NULL),
-			format('%2$-3s', key, md5(customer)::uuid) SIMILAR TO '[a]%', now()::time(0) FROM orders o, jsonb_each(items[1])`,
+			items[1:id] @> '[{}]', customer NOT ILIKE ALL ('{a%}'),
+			(now(), make_interval(days => id)) OVERLAPS (now(), NULL),
+			format('%2$-3s', key, md5(customer)::uuid) SIMILAR TO '[a]%', now()::time(0)
+			FROM orders o, jsonb_each(items[1])`,
 		"CREATE TABLE t AS SELECT region, COUNT(*), HISTOGRAM(name) FROM customers WHERE name LIKE 'a%' OR region IN ('a', NULL) GROUP BY region",
 	} {
 		mutate.Add(f, 100, seed)
@@ -155,7 +157,8 @@ func TestNoArgumentsBreakAFunction(t *testing.T) {
 		"DECIMAL": {"-9.5"}, "BOOLEAN": {"TRUE"}, "BYTES": {"TO_BYTES('a', 'utf8')"}, "ARRAY": {"ARRAY[1, NULL]", "SLICE(ARRAY['a'], 1, 0)"},
 		"MAP": {"MAP('a' := 1, NULL := NULL)"}, "DATE": {"DATE '1969-01-01'"}, "TIME": {"TIME '00:00'"}, "TIMESTAMP": {"TIMESTAMP '1969-01-01'"},
 		"UNIT": {"DAYS"}, "": {"1", "1.5", "'a'", "ARRAY[1]"},
-		"NUMERIC": {"0", "1.0 / 3"}, "JSON": {`'[{"a": 1}]'`}, "DATETIME": {"DATE '0001-01-01'", "TIMESTAMPTZ 'infinity'"},
+		"NUMERIC": {"0", "1.0 / 3"}, "JSON": {`'[{"a": 1}]'`},
+		"DATETIME": {"DATE '0001-01-01'", "TIMESTAMPTZ 'infinity'"},
 		"INTERVAL": {"INTERVAL '-2147483648 months'", "INTERVAL '0'"},
 	}
 	var try func(name string, args []string, params []function.Param)

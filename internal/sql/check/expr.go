@@ -43,8 +43,8 @@ type Expr struct {
 	// Standard gives the operator, the cast or the function the meaning that it has in Postgres. Plans of versions 1
 	// and 2 do not have it.
 	Standard bool `json:"standard,omitempty"`
-	// Zone names the session's time zone in an operation on times. Without it, the operation works in UTC, and reads and
-	// writes times as in plans of version 3.
+	// Zone names the session's time zone in an operation on times. Without it, the operation works in UTC, and reads
+	// and writes times as in plans of version 3.
 	Zone string `json:"zone,omitempty"`
 	// Source is where the expression was written. It is not stored.
 	Source syntax.Node `json:"-"`

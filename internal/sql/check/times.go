@@ -172,7 +172,7 @@ func toMillis(e *Expr, op syntax.Operator, position int) *Expr {
 	}
 	ceiling := floor(operate(syntax.Add, e, constant(types.Interval{Micros: 999}, types.Of(types.KindInterval))))
 
-	isOrder := slices.Contains([]syntax.Operator{syntax.Less, syntax.LessOrEqual, syntax.Greater, syntax.GreaterOrEqual}, op)
+	isOrder := op == syntax.Less || op == syntax.LessOrEqual || op == syntax.Greater || op == syntax.GreaterOrEqual
 	switch {
 	case !e.Type.Micro:
 		return floor(e)

@@ -121,7 +121,9 @@ func parseDay(text string) (MicroTimestamp, error) {
 	isSeparator := func(r rune) bool { return strings.ContainsRune("-/, ", r) }
 	text = strings.Join(strings.FieldsFunc(text, isSeparator), " ")
 
-	layouts := []string{"2006 1 2", "20060102", "1 2 2006", "Jan 2 2006", "January 2 2006", "2 Jan 2006", "2 January 2006"}
+	layouts := []string{
+		"2006 1 2", "20060102", "1 2 2006", "Jan 2 2006", "January 2 2006", "2 Jan 2006", "2 January 2006",
+	}
 	for _, layout := range layouts {
 		if t, err := time.Parse(layout, text); err == nil && t.Year() > 0 {
 			return MicroTimestamp(t.UnixMicro()), nil
@@ -156,7 +158,8 @@ func cutClock(text string) (clock MicroTimestamp, rest string, err error) {
 		}
 	}
 
-	micros := hour*HourMicros + minute*MinuteMicros + second*SecondMicros + int64(math.RoundToEven(fraction*SecondMicros))
+	micros := hour*HourMicros + minute*MinuteMicros + second*SecondMicros
+	micros += int64(math.RoundToEven(fraction * SecondMicros))
 	if minute > 59 || second > 60 || micros > DayMicros {
 		return 0, "", errNoSuchTime
 	}

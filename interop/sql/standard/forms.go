@@ -73,7 +73,8 @@ var forms = map[string]string{
 		| {array}::text::int[]`,
 	"json": `({json} -> '{key}') | ({json} -> {digit}) | to_jsonb({text}) | to_jsonb({array})
 		| jsonb_build_object('n', {digit}, 'a', {text}, 'list', {json}) | jsonb_build_array({int}, {bool})
-		| jsonb_extract_path({json}, 'list', '1') | ({json} || {json}) | jsonb_strip_nulls({json}) | to_jsonb({instant})`,
+		| jsonb_extract_path({json}, 'list', '1') | ({json} || {json}) | jsonb_strip_nulls({json})
+		| to_jsonb({instant})`,
 }
 
 // commonForms are for every kind, which replaces T.
@@ -130,7 +131,8 @@ var literals = map[string]string{
 		| date '2000-03-26'`,
 	"instant": `timestamptz '2024-03-31 01:30:00+00' | timestamptz '2024-10-27 02:30:00.25+02'
 		| timestamp with time zone '2023-12-31 23:59:59.999999Z' | timestamptz '1969-12-31 12:00:01-05'
-		| timestamptz '2024-02-29 00:00:00+00' | timestamptz '2024-03-09 02:30:00.000001' | timestamptz '2024-11-03 01:30'`,
+		| timestamptz '2024-02-29 00:00:00+00' | timestamptz '2024-03-09 02:30:00.000001'
+		| timestamptz '2024-11-03 01:30'`,
 	"clock": `timestamp '2024-03-31 02:30' | timestamp '2024-10-27T02:30:00' | timestamp '2000-01-31 13:04:05.5'
 		| timestamp '1969-12-31 23:59:59.123456'`,
 	"interval": `interval '1 day' | interval '90 days' | interval '3' month | interval '1' year | interval '-36 hours'

@@ -32,7 +32,8 @@ func (d *definitions) addConstant(names, signature string, result any) {
 }
 
 var functionNames = sync.OnceValue(func() map[string]bool {
-	names := map[string]bool{"FORMAT": true, "QUOTE_IDENT": true} // the engine has them, but they imply its standard dialect
+	// The engine has these two, but like the others, they choose the standard dialect.
+	names := map[string]bool{"FORMAT": true, "QUOTE_IDENT": true}
 	for _, d := range new(snapshot).functions() {
 		names[d.Name] = true
 	}
