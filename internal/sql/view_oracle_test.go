@@ -34,6 +34,7 @@ CREATE TABLE t0 (k int PRIMARY KEY, a int, b int, c bigint, d double precision, 
 	WITH (kafka_topic='t0', format='JSON', partitions=3);
 CREATE TABLE t1 (a int PRIMARY KEY, b int, c bigint) WITH (kafka_topic='t1', format='JSON', partitions=1);
 CREATE TABLE t2 (a int PRIMARY KEY, b int PRIMARY KEY, c bigint) WITH (kafka_topic='t2', format='JSON', partitions=2);
+CREATE TABLE t (id int PRIMARY KEY, n int, large text) WITH (kafka_topic='t', format='DEBEZIUM', partitions=3);
 CREATE STREAM s0 (a int, b int, c bigint, s text, at timestamptz) WITH (kafka_topic='s0', format='JSON', partitions=1)`
 
 // viewRun is a materialized view on a host in memory.
