@@ -113,3 +113,8 @@ SCHEDULES ?= 1
 schedules:
 	$(GO) test -vet=off ./streams/internal/inmemory -run TestEachSchedule -v -count=1 -timeout 0 \
 		-case $(SEED) -cases $(CASES) -schedules $(SCHEDULES)
+
+# Seeded materialized views against their pull queries, at every commit and under crashes: `make views CASES=1 SEED=7`.
+.PHONY: views
+views:
+	$(GO) test -vet=off ./internal/sql -run ViewEquals -count=1 -timeout 0 -views.seed $(SEED) -views $(CASES)

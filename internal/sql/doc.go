@@ -19,8 +19,9 @@
 //   - plan: the planner, and the versioned steps that a persistent query stores (plan.go, planner.go)
 //   - spill: rows in memory, and on disk beyond a budget: buffers, partitions and sorting (space.go, sorter.go)
 //   - bounded: the operators of pull queries: joins, groups, sets and window functions (bounded.go, join.go)
-//   - exec: runs a plan: a pull query with package bounded, the others as a topology of package streams (pull.go,
-//     topology.go)
+//   - incremental: the operators of materialized views, and the choice of their state (circuit.go, prepare.go)
+//   - exec: runs a plan: a pull query with package bounded, a materialized view with package incremental, the others
+//     as a topology of package streams (pull.go, view.go, topology.go)
 //   - optimize: rewrites a pull query's plan: turns subqueries into joins, moves filters down, drops unused columns
 //     and orders joins (optimize.go, node.go)
 //   - catalog: streams, tables, types and queries, and the format of the command topic (catalog.go)

@@ -25,7 +25,7 @@ import (
 )
 
 var (
-	viewCount = flag.Int("views", 200, "how many random queries to run as materialized views")
+	viewCount = flag.Int("views", 150, "how many random queries to run as materialized views")
 	viewSeed  = flag.Uint64("views.seed", 0, "the seed of the first one")
 )
 

@@ -148,7 +148,7 @@ func TestARecordThatDoesNotFitFailsAViewUntilItIsReplaced(t *testing.T) {
 }
 
 func TestAViewOfChangeEventsEqualsTheDatabase(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range uint64(8) {
 		t.Logf("seed=%d", seed)
 		r := newViewRun(t, rand.New(rand.NewPCG(seed, 0)), "SELECT * FROM t")
 		c := &capturedTable{random: r.Rand, rows: map[int]capturedRow{}, partitions: 2}

@@ -33,7 +33,7 @@ func loadTopic(h Host, name string) (t *inputTopic, err error) {
 	t = &inputTopic{name: name}
 	for number := range h.Partitions(name) {
 		in := &input{}
-		in.reader = reader{Partition: Partition{name, number}, position: &in.current.position}
+		in.reader = reader{Partition: Partition{name, number}, position: &in.current.position, hasTimes: true}
 		t.partitions = append(t.partitions, in)
 	}
 

@@ -36,9 +36,20 @@ func sumOf(key, value []byte) uint32 {
 type reader struct {
 	Partition
 	*position
+	// hasTimes includes the timestamp in the checksum. The writer of a topic does not know the one that the brokers give it.
+	hasTimes bool
 
 	cursor Cursor      // nil until it is needed
 	batch  fetch.Batch // with the records that were not taken yet
+}
+
+func (r *reader) sumOf(record *kgo.Record) uint32 {
+	sum := sumOf(record.Key, record.Value)
+	if r.hasTimes {
+		sum += uint32(record.Timestamp.UnixMilli())
+	}
+
+	return sum
 }
 
 // fill fetches more, unless records are left. It does not wait.
@@ -66,7 +77,7 @@ func (r *reader) take(end int64) (records []*kgo.Record, hasGap bool) {
 	r.Next = max(r.Next, min(r.batch.Next, end))
 	if n > 0 && records[n-1].Offset >= r.After {
 		last := records[n-1]
-		r.After, r.Sum = last.Offset+1, sumOf(last.Key, last.Value)
+		r.After, r.Sum = last.Offset+1, r.sumOf(last)
 	}
 
 	return records, hasGap
@@ -112,9 +123,11 @@ func findReplaced(h Host, readers []*reader) (replaced []*reader) {
 	return replaced
 }
 
-// isReplaced needs a cursor at the last record. Retention and compaction may have removed that.
+// isReplaced needs a cursor at the last record. Retention and compaction may have removed that. Only markers and
+// aborted records may follow it before Next.
 func (r *reader) isReplaced(h Host) bool {
-	for {
+	isExplained := false
+	for end := max(r.After, r.Next); ; {
 		batch := r.cursor.Take(1)
 		if _, ok := errors.AsType[*fetch.TrimmedError](batch.Err); ok {
 			return false
@@ -124,15 +137,18 @@ func (r *reader) isReplaced(h Host) bool {
 		}
 		must(batch.Err)
 
-		switch {
-		case len(batch.Records) > 0 && batch.Records[0].Offset < r.After:
-			return sumOf(batch.Records[0].Key, batch.Records[0].Value) != r.Sum
-		case batch.Next >= r.After:
-			return !batch.Gap
-		case !batch.At.IsZero() && batch.HighWatermark < r.After:
-			return true
-		}
+		hasRecord := len(batch.Records) > 0 && batch.Records[0].Offset < end
+		isExplained = isExplained || hasRecord || batch.Gap
 
-		must(h.Wait(stallCheck, batch.Stall))
+		switch {
+		case hasRecord && (batch.Records[0].Offset >= r.After || r.sumOf(batch.Records[0]) != r.Sum):
+			return true
+		case batch.Next >= end:
+			return !isExplained
+		case !batch.At.IsZero() && batch.HighWatermark < end:
+			return true
+		case !hasRecord:
+			must(h.Wait(stallCheck, batch.Stall))
+		}
 	}
 }

@@ -111,6 +111,7 @@ func (r *run) start() error {
 	if replaced != nil {
 		r.result.reset()
 	}
+	r.Result.Markers = 0 // the topic may have lost just that, so it is read
 
 	r.o.Lookups.use(r.Host)
 	r.lastCheckpoint = r.Now()
@@ -299,12 +300,19 @@ func (r *run) checkpointIfDue() error {
 	return nil
 }
 
-func (r *run) cut() (err error) {
-	r.Time = r.Clock
-	if r.Faults, err = r.program.Cut(); err != nil {
+func (r *run) cut() error {
+	faults, err := r.program.Cut()
+	if err != nil {
 		return err
 	}
 
+	// The transaction of a large result may time out, and the next attempt should not have to compute that again.
+	if r.isUnfinished {
+		r.result.store()
+		r.checkpoint()
+	}
+
+	r.Time, r.Faults = r.Clock, faults
 	if r.Errors == 0 {
 		r.result.publish()
 	} else {

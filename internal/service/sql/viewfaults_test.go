@@ -119,12 +119,12 @@ func TestAViewSeesOnlyCommittedTransactionsAndCanBeFollowed(t *testing.T) {
 }
 
 func TestAChangeThatTouchesAllRowsNeedNotFitInMemory(t *testing.T) {
-	const rows = 20_000
+	const rows = 4000
 
 	c := newCluster(t)
 	s := c.start("klamm.persistent.memory.bytes=8388608")
 	s.run(accounts + fmt.Sprintf(`CREATE MATERIALIZED VIEW wide AS SELECT n, max(cents) AS cents, '%s' AS filler
-		FROM accounts, generate_series(1, %d) n WHERE id = 1 GROUP BY n;`, strings.Repeat("x", 50), rows))
+		FROM accounts, generate_series(1, %d) n WHERE id = 1 GROUP BY n;`, strings.Repeat("x", 300), rows))
 
 	for cents := range 2 {
 		s.run(fmt.Sprintf("INSERT INTO accounts VALUES (1, 'ann', %d); REFRESH MATERIALIZED VIEW wide;", cents))
