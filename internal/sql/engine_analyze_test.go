@@ -42,3 +42,19 @@ func TestTheTimeOfAStepIncludesItsInputsAndNoOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestAClientCanTellWhichExplainIsAQuery(t *testing.T) {
+	for _, options := range []string{
+		"", "VERBOSE", "ANALYZE", "analyse verbose", "(ANALYZE)", "(COSTS OFF, ANALYZE ON)", "(ANALYZE 0)",
+		"(ANALYZE FALSE, TIMING)", "(FORMAT TEXT)",
+	} {
+		for _, query := range []string{"SELECT analyze FROM s", "(SELECT analyze FROM s)"} {
+			text := syntax.Text{SQL: "EXPLAIN " + options + " " + query}
+
+			parsed, _, err := syntax.Parse(text, syntax.Options{})
+			if _, isQuery := parsed.(*syntax.Select); err != nil || isQuery != syntax.IsAnalysis(text.SQL) {
+				t.Errorf("%s is a %T: %v", text.SQL, parsed, err)
+			}
+		}
+	}
+}

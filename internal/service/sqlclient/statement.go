@@ -19,6 +19,10 @@ func FirstWord(statement syntax.Text) string {
 // IsQuery reports whether a statement begins as a query does.
 func IsQuery(statement syntax.Text) bool {
 	word := FirstWord(statement)
+	if word == "EXPLAIN" {
+		return syntax.IsAnalysis(statement.SQL)
+	}
+
 	return word == "SELECT" || word == "WITH" || word == "VALUES" || strings.HasPrefix(statement.SQL, "(")
 }
 

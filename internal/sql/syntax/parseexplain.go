@@ -6,6 +6,21 @@ type Analysis struct {
 	Timing, Summary bool
 }
 
+// IsAnalysis reports whether a statement that begins with EXPLAIN is a query. Unlike Parse, it needs no types or variables.
+func IsAnalysis(sql string) bool {
+	tokens := Tokens(sql)
+	for i := 1; i+1 < len(tokens); i++ {
+		switch word, next := tokens[i].Word, tokens[i+1]; {
+		case word == "ANALYZE" || word == "ANALYSE":
+			return next.Word != "FALSE" && next.Word != "OFF" && next.Raw != "0"
+		case tokens[1].Raw != "(" || tokens[i].Raw == ")" || i > 1 && BeginsQuery(word):
+			return false
+		}
+	}
+
+	return false
+}
+
 // explain parses what follows EXPLAIN. With ANALYZE, the statement is a query, because it has to run like one.
 func (p *parser) explain() Statement {
 	if p.ahead(1).kind == endToken {

@@ -159,7 +159,8 @@ func (c *call) runStatement(ctx context.Context, text syntax.Text) (entity any, 
 		return nil, err
 	}
 	if isQuery(statement) {
-		err := errors.New("SELECT and PRINT return a stream of rows; send them to /query-stream or /query")
+		err := errors.New("SELECT and PRINT return a stream of rows; send them to /query-stream or /query, " +
+			"and EXPLAIN ANALYZE too")
 		return nil, &apiError{status: http.StatusBadRequest, code: codeQueryEndpoint, err: err}
 	}
 	result, err := c.Execute(ctx, statement, nil)
