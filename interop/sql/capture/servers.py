@@ -11,7 +11,7 @@ FIRST_PORT = int(os.environ.get("PORT", "22000"))
 POSTGRES, REGISTRY, CONNECT, REST, WIRE, BROKER = range(FIRST_PORT, FIRST_PORT + 6)
 
 DATABASE = f"postgres://klamm:klamm-test@127.0.0.1:{POSTGRES}/klamm"
-VIEWS = f"postgres://127.0.0.1:{WIRE}/klamm"
+VIEWS = f"postgres://127.0.0.1:{WIRE}/standard"
 
 # How long anything may take on a busy machine.
 TIMEOUT_SECONDS = 120

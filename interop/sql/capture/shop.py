@@ -232,9 +232,12 @@ def main() -> None:
             "truncate": shop.truncate,
             "new-columns": shop.add_columns,
             "lost-state": shop.lose_state,
-            "killed-node": partial(shop.kill, servers.node),
         }
-        for _ in range(int(os.environ.get("ROUNDS", "1"))):
+        rounds = int(os.environ.get("ROUNDS", "1"))
+        if rounds > 1:
+            steps["killed-node"] = partial(shop.kill, servers.node)
+
+        for _ in range(rounds):
             for name, step in steps.items():
                 check(name, step, shop.compare)
 
