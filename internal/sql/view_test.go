@@ -189,6 +189,7 @@ func TestAViewStopsIfItsStateNoLongerFollowsFromItsInput(t *testing.T) {
 		"partition 0 of topic t1": func(r *viewRun) { r.logs[input] = r.logs[input][:1] },
 		"deletions may be missing": func(r *viewRun) {
 			r.now, r.hasGaps = r.now.Add(2*time.Hour), true
+			r.logs[input][0] = nil
 			r.put("t1", 5, `{"b":5}`)
 		},
 		"other functions or time zones": func(r *viewRun) { r.options.Rules += "x" },
@@ -208,6 +209,16 @@ func TestAViewStopsIfItsStateNoLongerFollowsFromItsInput(t *testing.T) {
 		r.dropState()
 		r.runWith(0, nil)
 	}
+}
+
+func TestAViewPassesGapsAfterALongPauseIfAllThatItHasReadStillExists(t *testing.T) {
+	r := newView(t, "SELECT a, b FROM t1")
+	r.put("t1", 1, `{"b":1}`)
+	r.wantRows("[1,1]")
+
+	r.now, r.hasGaps = r.now.Add(2*time.Hour), true
+	r.put("t1", 5, `{"b":5}`)
+	r.wantRows("[1,1]", "[5,5]")
 }
 
 func TestAViewRepairsItsTopic(t *testing.T) {

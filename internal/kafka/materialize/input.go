@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/kafka/fetch"
 )
@@ -19,6 +22,9 @@ type inputHead struct {
 	position
 	// Cut is its offset in the last cut.
 	Cut int64 `json:"cut"`
+	// Records counts what was read. InDoubt says that a gap may have had a tombstone for some of that.
+	Records int64 `json:"records,omitempty"`
+	InDoubt bool  `json:"inDoubt,omitempty"`
 }
 
 // inputTopic is a topic that the program reads.
@@ -26,6 +32,10 @@ type inputTopic struct {
 	name       string
 	isTable    bool
 	partitions []*input
+
+	// hadGap is about the current round of reading, and tombstoneLife is only known with it.
+	hadGap        bool
+	tombstoneLife time.Duration
 }
 
 // loadTopic returns a topic with the positions that the store has.
@@ -68,10 +78,10 @@ func (in *input) save(s Store) {
 }
 
 // fetch is reader.fill for an input. Before the first cut, one begins at whatever its first record is by then.
-func (in *input) fetch(c Cluster, hasCut bool) error {
-	err := in.fill(c)
-	for !hasCut && in.After == 0 && in.skipTrimmed(err) {
-		err = in.fill(c)
+func (in *input) fetch(r *run) error {
+	err := in.fill(r)
+	for r.Time == 0 && in.After == 0 && in.skipTrimmed(err) {
+		err = in.fill(r)
 	}
 
 	_, isTrimmed := errors.AsType[*fetch.TrimmedError](err)
@@ -81,6 +91,27 @@ func (in *input) fetch(c Cluster, hasCut bool) error {
 	}
 
 	must(err)
+	return nil
+}
+
+// checkTombstones reads the partition again if it is in doubt. Compaction removes a row before its tombstone, so none is
+// missing if all records that were read still exist.
+func (in *input) checkTombstones(h Host) error {
+	if !in.current.InDoubt {
+		return nil
+	}
+
+	in.close() // a fetcher has one cursor for a partition
+	again := reader{Partition: in.Partition, position: &position{}}
+
+	var count int64
+	must(again.readAll(h, in.After, func(records []*kgo.Record) { count += int64(len(records)) }))
+	if count != in.current.Records {
+		return lost("topic %s was compacted while it was unread for longer than its delete.retention.ms, so deletions may be "+
+			"missing", in.Topic)
+	}
+
+	in.current.InDoubt = false
 	return nil
 }
 

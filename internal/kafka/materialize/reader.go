@@ -83,6 +83,29 @@ func (r *reader) take(end int64) (records []*kgo.Record, hasGap bool) {
 	return records, hasGap
 }
 
+// readAll passes the records that still exist before an offset, and closes the cursor.
+func (r *reader) readAll(h Host, end int64, each func([]*kgo.Record)) error {
+	defer r.close()
+
+	for r.Next < end {
+		if err := r.fill(h); r.skipTrimmed(err) {
+			continue
+		} else if err != nil {
+			return err
+		}
+
+		var wait time.Duration
+		if records, _ := r.take(end); len(records) > 0 {
+			each(records)
+		} else if r.Next < end {
+			wait = stallCheck
+		}
+		must(h.Wait(wait, r.batch.Stall))
+	}
+
+	return nil
+}
+
 // skipTrimmed continues at the first record if err says that those before it are gone, and reports whether it does.
 func (r *reader) skipTrimmed(err error) bool {
 	trimmed, ok := errors.AsType[*fetch.TrimmedError](err)

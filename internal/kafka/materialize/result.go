@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/klamm/klamm/internal/kafka/fetch"
 )
 
@@ -176,36 +178,29 @@ func (r *result) reconcile(end int64) bool {
 		return false
 	}
 
-	defer r.topic.close()
-	for h.Markers = 0; h.Next < end; {
-		err := r.topic.fill(r)
-		if r.topic.skipTrimmed(err) {
-			continue
-		}
-		if _, ok := errors.AsType[*fetch.TruncatedError](err); ok {
-			r.reset()
-		}
-		must(err)
-
-		records, _ := r.topic.take(end)
-		for _, record := range records {
-			if record.Key != nil {
-				r.keep(record.Key, r.indexed(record.Key))
-				r.index(record.Key, record.Value)
-			}
-		}
-
-		if r.Load() >= 1 {
-			r.checkpoint()
-		}
-		if len(records) == 0 && h.Next < end {
-			must(r.Wait(stallCheck, r.topic.batch.Stall))
-		}
+	h.Markers = 0
+	err := r.topic.readAll(r, end, r.indexForeign)
+	if _, ok := errors.AsType[*fetch.TruncatedError](err); ok {
+		r.reset()
 	}
+	must(err)
 
 	h.Indexed = h.Next
 	r.checkpoint()
 	return true
+}
+
+func (r *result) indexForeign(records []*kgo.Record) {
+	for _, record := range records {
+		if record.Key != nil {
+			r.keep(record.Key, r.indexed(record.Key))
+			r.index(record.Key, record.Value)
+		}
+	}
+
+	if r.Load() >= 1 {
+		r.checkpoint()
+	}
 }
 
 // checkStart calls reset if the beginning of the topic was deleted.

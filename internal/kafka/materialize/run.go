@@ -224,67 +224,6 @@ func (r *run) stableEnds() map[Partition]int64 {
 	}
 }
 
-// read passes the records before some ends to the program.
-func (r *run) read(ends map[Partition]int64) (hadGap bool, err error) {
-	// Rows of a large topic usually refer to the keys of a smaller one, and finding those is cheaper than the reverse.
-	slices.SortStableFunc(r.topics, func(a, b *inputTopic) int { return cmp.Compare(a.backlog(ends), b.backlog(ends)) })
-
-	for _, t := range r.topics {
-		hasGap, err := r.readTopic(t, ends)
-		if err != nil {
-			return false, err
-		}
-		hadGap = hadGap || hasGap
-	}
-
-	return hadGap, nil
-}
-
-func (r *run) readTopic(t *inputTopic, ends map[Partition]int64) (hadGap bool, err error) {
-	var life time.Duration
-	for t.backlog(ends) > 0 {
-		var stall error
-		wait := stallCheck
-
-		for _, in := range t.partitions {
-			from, hasRows := in.Next, in.After > 0
-			if from >= ends[in.Partition] {
-				continue
-			}
-			if err := in.fetch(r, r.Time > 0); err != nil {
-				return false, err
-			}
-
-			records, hasGap := in.take(ends[in.Partition])
-			if hasGap && t.isTable && !hadGap {
-				hadGap, life = true, r.TombstoneLife(t.name)
-			}
-			if hasGap && t.isTable && hasRows && r.Now().Sub(time.UnixMilli(r.CaughtUp)) > life {
-				return false, lost("topic %s was compacted while it was unread for longer than its delete.retention.ms, "+
-					"so deletions may be missing", t.name)
-			}
-
-			if len(records) > 0 {
-				if err := r.program.Add(records); err != nil {
-					return false, err
-				}
-			}
-			if err := r.checkpointIfDue(); err != nil {
-				return false, err
-			}
-
-			stall = cmp.Or(stall, in.batch.Stall)
-			if in.Next > from {
-				wait = 0
-			}
-		}
-
-		must(r.Wait(wait, stall))
-	}
-
-	return hadGap, nil
-}
-
 func (r *run) checkpointIfDue() error {
 	if !r.isUnfinished && r.Now().Sub(r.lastCheckpoint).Abs() < r.checkpointInterval {
 		return nil
@@ -336,7 +275,7 @@ func (r *run) awaitNews(began time.Time) error {
 		pause := cmp.Or(r.o.Tick, idleInterval)
 
 		for _, in := range r.inputs {
-			if err := in.fetch(r, true); err != nil {
+			if err := in.fetch(r); err != nil {
 				return err
 			}
 

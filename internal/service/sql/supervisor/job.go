@@ -188,7 +188,7 @@ func (j *job) run(ctx context.Context) {
 		}
 
 		j.readOnly.Store(nil)
-		err = engine.AdviseRebuild(j.query, exec.Reason(err))
+		err = engine.AdviseRebuild(j.renamed(), exec.Reason(err))
 		if time.Since(began) > maxBackoff {
 			delays.Reset()
 		}

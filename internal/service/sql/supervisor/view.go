@@ -94,12 +94,18 @@ func (j *job) watchView(ctx context.Context) {
 	}
 }
 
+// renamed returns the query with the names that it has now, because a rename does not restart the job.
+func (j *job) renamed() *catalog.Query {
+	current, _ := j.o.Store.Current()
+	return cmp.Or(current.Queries[j.query.ID], j.query)
+}
+
 func (j *job) addViewState(s *engine.QueryState) {
 	if awaited := j.view.awaited.Load(); awaited != nil {
 		s.Waits = append(s.Waits, "it waits for the first result of "+awaited.Plan.Sink.Noun())
 	}
 	if j.query.Plan.View != nil {
-		client.Deref(j.view.report.Load()).AddTo(s, j.query)
+		client.Deref(j.view.report.Load()).AddTo(s, j.renamed())
 	}
 }
 
