@@ -9,12 +9,13 @@ func TestViewsAreInTheCatalog(t *testing.T) {
 	f.want(ask(c, `ALTER TABLE "public"."a" RENAME TO "first"`), "ALTER TABLE")
 
 	for query, want := range map[string]string{
-		`SELECT relname FROM pg_class WHERE relkind = 'v'`:                                        "relname [b] [first] SELECT",
-		`SELECT count(*) FROM pg_tables WHERE tablename = 'b'`:                                    "count [0]",
-		`SELECT definition FROM pg_views WHERE viewname = 'b'`:                                    "definition [ SELECT a.n FROM first a;]",
-		`SELECT pg_get_viewdef('first') = pg_get_viewdef('first'::regclass, true)`:                "?column? [true]",
-		`SELECT table_name FROM information_schema.views`:                                         "table_name [b] [first] SELECT",
-		`SELECT column_name FROM information_schema.columns WHERE table_name = 'b'`:               "column_name [n] SELECT",
+		`SELECT relname FROM pg_class WHERE relkind = 'v'`:                          "relname [b] [first] SELECT",
+		`SELECT count(*) FROM pg_tables WHERE tablename = 'b'`:                      "count [0]",
+		`SELECT definition FROM pg_views WHERE viewname = 'b'`:                      "definition [ SELECT a.n FROM first a;]",
+		`SELECT pg_get_viewdef('first') = pg_get_viewdef('first'::regclass, true)`:  "?column? [true]",
+		`SELECT table_name FROM information_schema.views`:                           "table_name [b] [first] SELECT",
+		`SELECT column_name FROM information_schema.columns WHERE table_name = 'b'`: "column_name [n] SELECT",
+
 		`SELECT has_table_privilege('b', 'select') AS r, has_table_privilege('b', 'insert') AS w`: "r,w [true false]",
 		`SELECT ev_class::regclass AS v, refobjid::regclass AS input
 			FROM pg_depend JOIN pg_rewrite r ON r.oid = objid WHERE deptype = 'n'`: "v,input [b first] SELECT",

@@ -31,7 +31,7 @@ function State({ row }: { row: Row }): ReactNode {
   if (row.rowErrors > 0) return <Status tone="error">{plural(row.rowErrors, 'row')} with errors</Status>;
   if (row.building) return <Status tone="muted">Building</Status>;
 
-  return <Status tone="ok">Running</Status>;
+  return <Status tone="good">Running</Status>;
 }
 
 function isMeasured(row: Row): boolean {
