@@ -13,7 +13,19 @@ from functools import partial
 from pathlib import Path
 
 from guide import follow_guide
-from servers import DATABASE, KLAMM, POSTGRES, REGISTRY, VIEWS, Failure, Server, Servers, psql, run, until
+from servers import (
+    DATABASE,
+    KLAMM,
+    POSTGRES,
+    REGISTRY,
+    VIEWS,
+    Failure,
+    Server,
+    Servers,
+    psql,
+    run,
+    until,
+)
 
 TABLES = ["buyers", "sales"]
 SCHEMA = """
