@@ -117,6 +117,36 @@ func TestAChangeTouchesNoMoreStateWithTenTimesTheRows(t *testing.T) {
 	}
 }
 
+func TestAViewKeepsTheCaseOfQuotedNames(t *testing.T) {
+	r := newView(t, `SELECT a AS "ID", b AS id FROM t1`)
+	r.put("t1", 1, `{"b":2}`)
+	r.wantRows("[1,2]")
+
+	if columns := r.execute("SELECT * FROM v").(*engine.Query).Plan.Columns; columns[0].Name != "ID" || columns[1].Name != "id" {
+		t.Errorf("the columns are %v", columns)
+	}
+}
+
+func TestAGroupIsSpelledAsOneOfItsRowsAndFoundByAnySpelling(t *testing.T) {
+	for _, query := range []string{
+		"SELECT s::interval AS span FROM t0 GROUP BY 1",
+		"SELECT DISTINCT s::interval AS span FROM t0",
+		"SELECT s::interval AS span FROM t0 INTERSECT SELECT interval '720 hours'",
+	} {
+		r := newView(t, query)
+
+		for _, span := range []string{"30 days", "1 mon", "30 days"} {
+			r.put("t0", 1, `{"s":%q}`, span)
+			r.runWith(0, nil)
+
+			got, err := r.pull(r.execute("SELECT span::text FROM v WHERE span = '720 hours'").(*engine.Query).Plan)
+			if want := fmt.Sprintf("[%q]", span); err != nil || !slices.Equal(got, []string{want}) {
+				t.Errorf("%s has %v (%v), want %s", query, got, err, want)
+			}
+		}
+	}
+}
+
 func TestAViewTakesDoublesBackWithoutATrace(t *testing.T) {
 	r := newView(t, "SELECT sum(d), max(d) FROM t0")
 	r.put("t0", 1, `{"d":0.1}`)
@@ -237,7 +267,8 @@ func TestAViewRepairsItsTopic(t *testing.T) {
 				r.logs[r.result] = r.logs[r.result][:r.IntN(len(r.logs[r.result]))]
 			}
 			for range r.IntN(5) {
-				r.append(r.result, fmt.Appendf(nil, `{"a":%d}`, r.IntN(5)), oneOf(r.Rand, nil, []byte{}, []byte(`{"b":9}`)))
+				key := fmt.Appendf(nil, oneOf(r.Rand, `{"a":%d}`, `{"a": %d}`, `{"a":%d} `, `junk%d`), r.IntN(5))
+				r.append(r.result, oneOf(r.Rand, key, key, key, nil), oneOf(r.Rand, nil, []byte{}, []byte(`{"b":9}`)))
 			}
 		}
 	}
@@ -269,7 +300,8 @@ func TestALookupInAViewIsRightAtEveryCommitAndReadsNoRecordAtRest(t *testing.T) 
 		lookUp := func() (offsets int64) {
 			var got []string
 			topics := &countedTopics{world: r.world}
-			err := exec.Pull(t.Context(), p, env, topics, spill.Options{Reserve: func(int) error { return nil }}, func(row types.Row) error {
+			unlimited := spill.Options{Reserve: func(int) error { return nil }}
+			err := exec.Pull(t.Context(), p, env, topics, unlimited, func(row types.Row) error {
 				got = append(got, string(types.TimesAsText.AppendArray(nil, row, p.Fields())))
 				return nil
 			})

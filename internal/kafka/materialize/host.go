@@ -26,6 +26,8 @@ type Options struct {
 	Tick time.Duration
 	// Rules names all that decides what the program computes. State from other rules is refused.
 	Rules string
+	// Respell returns the program's own bytes for a key that somebody else has written to the result, or nil.
+	Respell func(key []byte) []byte
 	// Open returns the program for a run.
 	Open func(*State) (Program, error)
 	// Lookups gets the index of the result for the time of a run. It may be nil.
@@ -33,7 +35,7 @@ type Options struct {
 }
 
 // Topics returns the topics for which offsets are committed. The group can only fence a transaction that has an offset, so
-// the result stands in if there is no input.
+// a view without inputs commits one for its result.
 func (o *Options) Topics() []string {
 	if len(o.Inputs) == 0 {
 		return []string{o.Result}

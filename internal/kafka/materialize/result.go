@@ -29,17 +29,19 @@ type resultHead struct {
 // result writes the topic. Its index says what the topic has, so only differences are written.
 type result struct {
 	*ledger
-	topic *reader
+	topic   *reader
+	respell func(key []byte) []byte
 
 	held      map[string][]byte
 	heldBytes int
 }
 
-func newResult(l *ledger, topic string) *result {
+func newResult(l *ledger, topic string, respell func([]byte) []byte) *result {
 	return &result{
-		ledger: l,
-		topic:  &reader{Partition: Partition{Topic: topic}, position: &l.Result.position},
-		held:   map[string][]byte{},
+		ledger:  l,
+		respell: respell,
+		topic:   &reader{Partition: Partition{Topic: topic}, position: &l.Result.position},
+		held:    map[string][]byte{},
 	}
 }
 
@@ -92,15 +94,24 @@ func (r *result) publish() {
 	if r.Result.Pending {
 		r.store()
 		r.Result.Sent = true
-		r.scan([]byte{pendingSpace}, []byte{pendingSpace + 1}, func(key, value []byte) bool {
-			send(key[1:], unwrap(value))
-			return true
-		})
 	}
 
-	for _, key := range slices.Sorted(maps.Keys(r.held)) {
-		if value := r.held[key]; send([]byte(key), value) {
-			r.index([]byte(key), value)
+	// Tombstones go first, because readers can take different bytes for the same key.
+	held := slices.Sorted(maps.Keys(r.held))
+	for _, deletes := range []bool{true, false} {
+		if r.Result.Pending {
+			r.scan([]byte{pendingSpace}, []byte{pendingSpace + 1}, func(key, value []byte) bool {
+				if value = unwrap(value); (value == nil) == deletes {
+					send(key[1:], value)
+				}
+				return true
+			})
+		}
+
+		for _, key := range held {
+			if value := r.held[key]; (value == nil) == deletes && send([]byte(key), value) {
+				r.index([]byte(key), value)
+			}
 		}
 	}
 	r.forget()
@@ -192,9 +203,16 @@ func (r *result) reconcile(end int64) bool {
 
 func (r *result) indexForeign(records []*kgo.Record) {
 	for _, record := range records {
-		if record.Key != nil {
-			r.keep(record.Key, r.indexed(record.Key))
-			r.index(record.Key, record.Value)
+		if record.Key == nil {
+			continue
+		}
+
+		r.keep(record.Key, r.indexed(record.Key))
+		r.index(record.Key, record.Value)
+
+		if own := r.respell(record.Key); own != nil && !bytes.Equal(own, record.Key) {
+			r.keep(own, r.indexed(own))
+			r.index(own, []byte{})
 		}
 	}
 

@@ -53,7 +53,7 @@ func Run(h Host, o Options) (err error) {
 
 	r := &run{ledger: &ledger{Host: h}, o: o, checkpointInterval: firstCheckpointInterval}
 	r.describe = r.saveInputs
-	r.result = newResult(r.ledger, o.Result)
+	r.result = newResult(r.ledger, o.Result, o.Respell)
 	r.state = &State{ledger: r.ledger, result: r.result}
 	defer r.close()
 

@@ -36,6 +36,8 @@ type Faults struct {
 	Code   string `json:"code,omitempty"`
 	// Skipped counts the records that it has left out.
 	Skipped int64 `json:"skipped,omitempty"`
+	// Differing counts the records that it may have read only in part, because their columns were guessed from others.
+	Differing int64 `json:"differing,omitempty"`
 }
 
 // Status is what the owner of a result tells everybody else, with each commit.

@@ -131,3 +131,45 @@ func TestAChangeThatTouchesAllRowsNeedNotFitInMemory(t *testing.T) {
 		s.want(s.rows("SELECT COUNT(*), SUM(cents) FROM wide;"), fmt.Sprintf("[%d,%d]", rows, cents*rows))
 	}
 }
+
+func TestARowWithAnErrorShowsInAllThatFollowsItsView(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	s.run(accounts + `CREATE MATERIALIZED VIEW shares AS SELECT id, 60 / cents AS share FROM accounts;
+		CREATE MATERIALIZED VIEW total AS SELECT sum(share) FROM shares;`)
+	s.wantFresh("total", "[11]")
+
+	_, next := s.push(earliest + "SELECT * FROM total EMIT CHANGES;")
+	s.want(next(), "[11]")
+
+	s.run("INSERT INTO accounts VALUES (4, 'cy', 0);")
+	s.want(next(), "view SHARES has no result")
+	c.eventually("the view stalls", s.shows("DESCRIBE shares", "stalled: its topic stays"))
+	c.eventually("the one above stalls", s.shows("DESCRIBE total", "stalled: it depends on materialized view SHARES"))
+
+	s.run("INSERT INTO accounts VALUES (4, 'cy', 60);")
+	s.wantFresh("total", "[12]")
+}
+
+func TestALookupFindsAnotherSpellingOfItsKey(t *testing.T) {
+	s := newCluster(t).start()
+	s.run(accounts + "CREATE MATERIALIZED VIEW v AS SELECT id * interval '24 hours' AS span, count(*) AS n FROM accounts GROUP BY 1;")
+
+	s.want(s.rows("SET 'klamm.dialect'='standard'; SELECT n FROM v WHERE span = '1 day';"), "[1]")
+}
+
+func TestAViewTellsItsReadersOfRecordsThatDifferFromItsSample(t *testing.T) {
+	c := newCluster(t)
+	c.check(c.cl.Admin.CreateTopic(t.Context(), 1, 1, nil, "raw"))
+	produce := func(value string) {
+		c.check(nil, c.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "raw", Value: []byte(value)}).FirstErr())
+	}
+
+	s := c.start()
+	produce(`{"u":{"old":"x"}}`)
+	s.run("CREATE MATERIALIZED VIEW v AS SELECT count(u->>'new') FROM raw;")
+
+	produce(`{"u":{"new":"y"}}`)
+	s.run("REFRESH MATERIALIZED VIEW v;")
+	s.want(s.do("/query-stream", script("SELECT * FROM v;"), "Klamm-Events", "true"), "may lack values from 1 record")
+}

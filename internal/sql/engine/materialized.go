@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
@@ -98,6 +99,9 @@ func (q *Query) awaitViews(ctx context.Context) (map[string]*materialize.Lookups
 		if n := p.Skipped; n > 0 {
 			notes = append(notes, fmt.Sprintf("%s has skipped %d unreadable %s", view.Plan.Sink.Noun(), n, plural(n, "record")))
 		}
+		if note := differingNote(view, p.Faults); note != "" {
+			notes = append(notes, note)
+		}
 		if q.engine.LookupsOf != nil {
 			indexes[view.Plan.Sink.Topic] = q.engine.LookupsOf(view)
 		}
@@ -105,4 +109,22 @@ func (q *Query) awaitViews(ctx context.Context) (map[string]*materialize.Lookups
 
 	q.viewNotes.Store(&notes)
 	return indexes, nil
+}
+
+// watchViews ends a push query when a view below it has no result any more. Its topic would just fall silent.
+func (p *pusher) watchViews() {
+	const interval = 2 * time.Second
+
+	for len(p.views) > 0 && p.ctx.Err() == nil {
+		backoff.Sleep(p.ctx, interval)
+
+		for _, view := range p.views {
+			progress, _ := p.watcher.progress(p.ctx, view) // the query outlasts an outage
+			if progress.Lost {
+				p.cancel(p.watcher.obstacle(view, progress))
+			} else if err := rowFailure(view, progress.Faults); err != nil {
+				p.cancel(err)
+			}
+		}
+	}
 }

@@ -87,6 +87,8 @@ func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) e
 			return err
 		}
 	}
+
+	p.readers.Go(p.watchViews)
 	return exec.Reason(p.run(env))
 }
 

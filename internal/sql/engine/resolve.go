@@ -27,6 +27,9 @@ const maxSampleBytes = 8 << 20
 // authorize describes a topic, if the user may do an operation on it.
 func (x *execution) authorize(topic string, op kmsg.ACLOperation) (Topic, error) {
 	t, err := x.Cluster.Topic(x.ctx, topic)
+	if errors.Is(err, ErrNoTopic) && x.checkNotOfView(topic) != nil {
+		return t, fmt.Errorf("topic %s: %w; drop its materialized view, and create that again", topic, err)
+	}
 	if errors.Is(err, ErrNoTopic) {
 		return t, fmt.Errorf("topic %s: %w; create it with: klamm topic create %[1]s", topic, err)
 	}

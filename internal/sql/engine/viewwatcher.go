@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/klamm/klamm/internal/client/failure"
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
@@ -70,6 +71,33 @@ func (r ViewReport) AddTo(s *QueryState, q *catalog.Query) {
 	if failure := failureOf(q, r.Status); failure != nil && s.State != QueryPaused {
 		s.State, s.Failure = QueryError, failure
 	}
+	if r.Errors > 0 && s.State == QueryRunning {
+		s.Stall = "its topic stays at the last cut without errors"
+	}
+	if note := differingNote(q, r.Faults); note != "" {
+		s.Warnings = append(s.Warnings, note)
+	}
+}
+
+// rowFailure explains why a view with faults has no result, or returns nil.
+func rowFailure(q *catalog.Query, f materialize.Faults) error {
+	if f.Errors == 0 {
+		return nil
+	}
+
+	return sqlstate.Code(f.Code).Errorf("%s has no result, because its query fails for %d %s: %s; it recovers when a "+
+		"table's row is corrected or deleted. For any other remedy to apply, drop the view and create it again",
+		q.Plan.Sink.Noun(), f.Errors, plural(f.Errors, "row"), f.Error)
+}
+
+func differingNote(q *catalog.Query, f materialize.Faults) string {
+	if f.Differing == 0 {
+		return ""
+	}
+
+	return fmt.Sprintf("%s may lack values from %d %s, because it keeps the columns that it has guessed from earlier "+
+		"ones; declare its topics with CREATE STREAM, and create it again",
+		q.Plan.Sink.Noun(), f.Differing, plural(f.Differing, "record"))
 }
 
 func failureOf(q *catalog.Query, s materialize.Status) error {
@@ -153,12 +181,15 @@ func (w ViewWatcher) await(
 			return p, obstacle
 		case !suffices(p):
 		case p.Errors > 0:
-			return p, sqlstate.Code(p.Code).Errorf("%s has no result, because its query fails for %d %s: %s; it recovers "+
-				"when the input is corrected", noun, p.Errors, plural(p.Errors, "row"), p.Error)
+			return p, rowFailure(q, p.Faults)
 		default:
 			if visible, err := w.isVisible(ctx, q, p); visible || err != nil {
 				return p, err
 			}
+		}
+
+		if err := w.checkInputs(ctx, q); err != nil {
+			return p, err
 		}
 
 		switch obstacle = cmp.Or(obstacle, w.checkServer(ctx, q)); {
@@ -189,6 +220,20 @@ func (w ViewWatcher) obstacle(q *catalog.Query, p materialize.Progress) error {
 		return fmt.Errorf("%s has stopped: %w", noun, failure)
 	case local.Stall != "":
 		return fmt.Errorf("%s is waiting: %s", noun, local.Stall)
+	}
+
+	return nil
+}
+
+// checkInputs returns an error if a view has stopped, and one of its topics is gone. Waiting does not mend that.
+func (w ViewWatcher) checkInputs(ctx context.Context, q *catalog.Query) error {
+	if w.StateOf == nil || w.StateOf(q).State != QueryError {
+		return nil
+	}
+
+	_, err := w.spans(ctx, q.Plan.Topics(), committedOnly)
+	if err != nil && failure.From(err).Code == failure.CodeNotFound {
+		return fmt.Errorf("%s has stopped: %w", q.Plan.Sink.Noun(), err)
 	}
 
 	return nil

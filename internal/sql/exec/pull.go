@@ -171,7 +171,9 @@ func (p *puller) read(scan bounded.Scan, space *spill.Space, next consumer) erro
 			op.Source.Noun(), settings.TableScans)
 	}
 
-	if isLookup {
+	// A lookup compares bytes, and would miss '24 hours' for '1 day'.
+	isAmbiguous := func(key types.Row) bool { return types.HasOtherSpellings(types.Struct(key)) }
+	if isLookup && !slices.ContainsFunc(keys, isAmbiguous) {
 		rows, err := p.lookUpInView(op, keys)
 		if errors.Is(err, errNeedsScan) && p.Tables != nil {
 			rows, err = p.lookUp(op.Source, keys)

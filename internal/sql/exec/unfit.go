@@ -75,7 +75,10 @@ func (p *puller) report(r *reader, d *decoded) error {
 	if d.isAboutTime {
 		setting = settings.FailOnBadTimestamp
 	}
-	if p.needsValidRecords(r.Source, setting) && !errors.As(fault, new(malformedValue)) {
+
+	// A view writes only valid keys, so any other record in its topic is none of its rows.
+	isNoRow := errors.As(fault, new(malformedValue)) || r.Materialized && !d.hasKey()
+	if p.needsValidRecords(r.Source, setting) && !isNoRow {
 		return &UnfitError{Fault{p.position, Unreadable, fault}, r.Source, setting}
 	}
 

@@ -33,11 +33,13 @@ type ViewEnv struct {
 
 // View describes a materialized view for package materialize. Its expressions are aborted when ctx ends.
 func View(ctx context.Context, p *plan.Plan, env ViewEnv) materialize.Options {
+	keys := NewKeyCodec(p.Sink, nil)
 	o := materialize.Options{
 		Inputs:   p.Topics(),
 		Result:   p.Sink.Topic,
 		Interval: time.Duration(p.Settings.Int(settings.CommitInterval)) * time.Millisecond,
 		Rules:    incremental.Rules(p),
+		Respell:  func(key []byte) []byte { return respellViewKey(ctx, keys, key) },
 		Open:     func(state *materialize.State) (materialize.Program, error) { return openView(ctx, p, env, state) },
 	}
 
@@ -140,17 +142,20 @@ func (v *view) Add(records []*kgo.Record) (err error) {
 
 	sources := v.sources[records[0].Topic]
 	for _, record := range records {
-		isSkipped := false
+		isSkipped, differs := false, false
 		for _, s := range sources {
 			skipped, err := v.add(s, record)
 			if err != nil {
 				return err
 			}
 			isSkipped = isSkipped || skipped
+			differs = differs || s.reader.mismatch != nil
 		}
 
 		if isSkipped {
 			v.circuit.Skip()
+		} else if differs {
+			v.circuit.CountDiffering()
 		}
 	}
 

@@ -66,6 +66,21 @@ func (e *viewEncoder) encode(row types.Row, number int64) (_, _ []byte, err erro
 	return e.key, e.value, err
 }
 
+// respellViewKey implements materialize.Options.Respell.
+func respellViewKey(ctx context.Context, keys *KeyCodec, data []byte) []byte {
+	key := Key{Values: make(types.Row, keys.width)}
+	if keys.decodeInto(ctx, nil, data, &key) != nil {
+		return nil
+	}
+
+	own, err := keys.codec.Append(ctx, nil, key.Values)
+	if err != nil {
+		return nil
+	}
+
+	return own
+}
+
 // lookUpInView is lookUp for a view that runs in this process. It reads the view's index, and the records that this lacks.
 func (p *puller) lookUpInView(op *plan.Read, keys []types.Row) (rows []types.Row, err error) {
 	index := p.Views[op.Source.Topic]
@@ -102,14 +117,8 @@ func (p *puller) lookUpInView(op *plan.Read, keys []types.Row) (rows []types.Row
 	return rows, nil
 }
 
-// encodeViewKeys reports false if equal keys can have different bytes.
 func encodeViewKeys(ctx context.Context, s *plan.Source, keys []types.Row) (encoded [][]byte, ok bool) {
-	o := s.FormatOptions(plan.KeyRole, nil)
-	if !types.StructOf(o.Columns...).HasOneSpelling() {
-		return nil, false
-	}
-
-	codec := format.New(o)
+	codec := format.New(s.FormatOptions(plan.KeyRole, nil))
 	for _, key := range keys {
 		data, err := codec.Append(ctx, nil, key)
 		if err != nil {

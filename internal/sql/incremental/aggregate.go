@@ -19,10 +19,11 @@ type aggregation struct {
 	windows streams.Windows
 	calls   []*call
 	// keys is the number of values that identify a group.
-	keys   int
-	input  *changes
-	groups part
-	out    flow
+	keys      int
+	input     *changes
+	groups    part
+	spellings spellings
+	out       flow
 
 	row, result    types.Row
 	buffer         []byte
@@ -36,12 +37,13 @@ type aggregation struct {
 
 func (c *Circuit) aggregate(s *plan.Step, op *plan.Aggregate, in *flow) *flow {
 	a := &aggregation{
-		Circuit: c,
-		op:      op,
-		groupBy: c.columns(op.GroupBy...),
-		keys:    len(op.GroupBy),
-		input:   c.inputOf(s),
-		groups:  c.newPart(s.State.ID, 1),
+		Circuit:   c,
+		op:        op,
+		groupBy:   c.columns(op.GroupBy...),
+		keys:      len(op.GroupBy),
+		input:     c.inputOf(s),
+		groups:    c.newPart(s.State.ID, 1),
+		spellings: spellings{index: c.newIndex(s.State.ID, 2+len(op.Calls))},
 	}
 	if op.Sets != nil {
 		a.keys++
@@ -144,6 +146,7 @@ func (a *aggregation) add(c change) {
 	verify(a.count >= 0)
 
 	input := a.inputs.decode(c.row())
+	a.spellings.count(c, input[:a.keys])
 	for i, call := range a.calls {
 		call.add(c.key(), a.stateOf(i), input, c.weight)
 	}
@@ -152,6 +155,10 @@ func (a *aggregation) add(c change) {
 func (a *aggregation) end(key []byte) {
 	for i, call := range a.calls {
 		call.finish(key, a.stateOf(i))
+	}
+
+	if row := a.spellings.first(key, a.group[:a.keys]); row != nil {
+		copy(a.group, decode(row))
 	}
 
 	if a.count == 0 {

@@ -69,9 +69,10 @@ type Circuit struct {
 // head is what a circuit remembers besides rows.
 type head struct {
 	// Time is the row of the Clock, in ms since 1970. It is 0 before the first step.
-	Time    int64 `json:"time"`
-	Errors  int64 `json:"errors,omitempty"`
-	Skipped int64 `json:"skipped,omitempty"`
+	Time      int64 `json:"time"`
+	Errors    int64 `json:"errors,omitempty"`
+	Skipped   int64 `json:"skipped,omitempty"`
+	Differing int64 `json:"differing,omitempty"`
 }
 
 // consumer takes a change. It must not change the row, and may keep only its values.
@@ -118,6 +119,9 @@ func (c *Circuit) Close() { c.space.Close() }
 // Skip counts a record that the view leaves out.
 func (c *Circuit) Skip() { c.head.Skipped++ }
 
+// CountDiffering counts a record that differs from the sample of its topic.
+func (c *Circuit) CountDiffering() { c.head.Differing++ }
+
 // Collected returns the bytes of the changes that wait for the next step.
 func (c *Circuit) Collected() int { return c.collected }
 
@@ -153,7 +157,7 @@ func (c *Circuit) Cut() materialize.Faults {
 	c.Step()
 	c.atCut = false
 
-	faults := materialize.Faults{Errors: c.head.Errors, Skipped: c.head.Skipped}
+	faults := materialize.Faults{Errors: c.head.Errors, Skipped: c.head.Skipped, Differing: c.head.Differing}
 	if faults.Errors > 0 {
 		c.errors.scan(nil, func(e *entry) bool {
 			row := decode(e.row)

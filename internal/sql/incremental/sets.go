@@ -1,6 +1,7 @@
 package incremental
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/klamm/klamm/internal/sql/plan"
@@ -9,9 +10,10 @@ import (
 
 // setOperator runs Distinct, Intersect and Except. It keeps each row with how often each input has it.
 type setOperator struct {
-	op   plan.Operator
-	rows part
-	out  flow
+	op        plan.Operator
+	rows      part
+	spellings spellings
+	out       flow
 	decoder
 
 	// These are about the current row.
@@ -21,7 +23,7 @@ type setOperator struct {
 }
 
 func (c *Circuit) setOperator(s *plan.Step, inputs []*flow) *flow {
-	o := &setOperator{op: s.Op, rows: c.newPart(s.State.ID, 1)}
+	o := &setOperator{op: s.Op, rows: c.newPart(s.State.ID, 1), spellings: spellings{index: c.newIndex(s.State.ID, 2)}}
 
 	var key []byte
 	input := c.newChanges()
@@ -53,12 +55,17 @@ func (o *setOperator) add(c change) {
 	count := &o.counts[c.order()[0]]
 	*count = sum(*count, c.weight)
 	verify(*count >= 0)
+
+	o.spellings.count(c, o.decode(c.row()))
 }
 
 func (o *setOperator) end(key []byte) {
-	if weight := o.copies(o.counts) - o.copies(o.before); weight != 0 {
-		o.out.emit(o.decode(o.row), weight)
+	given := o.copies(o.before)
+	if row := o.spellings.first(key, o.decode(o.row)); row != nil && !bytes.Equal(row, o.row) {
+		o.emit(-given)
+		o.row, given = row, 0
 	}
+	o.emit(o.copies(o.counts) - given)
 
 	if o.counts == [2]int64{} {
 		o.rows.set(key, o.stored, nil)
@@ -68,6 +75,12 @@ func (o *setOperator) end(key []byte) {
 	o.buffer = binary.AppendVarint(binary.AppendVarint(o.buffer[:0], o.counts[0]), o.counts[1])
 	o.buffer = append(o.buffer, o.row...)
 	o.rows.set(key, o.stored, o.buffer)
+}
+
+func (o *setOperator) emit(weight int64) {
+	if weight != 0 {
+		o.out.emit(o.decode(o.row), weight)
+	}
 }
 
 // copies returns how often the result has a row.

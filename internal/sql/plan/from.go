@@ -114,8 +114,8 @@ func (p *Planner) read(from *syntax.Relation, source *Source, partitions int32, 
 
 	r := relation{scope: source.Scope(alias.Label()), window: source.Window, bounds: WindowStart}
 	r.partitions, r.what = partitions, source.Noun()
-	for i := range r.scope {
-		r.scope[i].IsStored = true
+	for i, c := range r.scope {
+		r.scope[i].IsStored = !source.Materialized || IsPseudocolumn(c.Name) // a view's query has chosen its names
 	}
 
 	read := &Read{Source: source}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+	"slices"
 	"strconv"
 )
 
@@ -63,6 +64,22 @@ func AppendOrdered(dst []byte, value any) []byte {
 // HasOneSpelling reports whether nothing can tell equal values of the type apart, as text does a day and 24 hours.
 func (t Type) HasOneSpelling() bool {
 	return !t.Has(KindInterval) && !t.Has(KindMap) && !t.Has(KindDouble)
+}
+
+// HasOtherSpellings reports whether a value may look different from an equal one. All equal values get the same answer.
+func HasOtherSpellings(value any) bool {
+	switch v := value.(type) {
+	case Interval, Map:
+		return true
+	case float64:
+		return v == 0
+	case []any:
+		return slices.ContainsFunc(v, HasOtherSpellings)
+	case Struct:
+		return slices.ContainsFunc(v, HasOtherSpellings)
+	}
+
+	return false
 }
 
 // AppendOrderedRow is AppendOrdered for each value.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/klamm/klamm/internal/sql/plan"
 	"hash/crc32"
 	"maps"
 	"slices"
@@ -165,10 +166,10 @@ func (s *snapshot) attributes(r *relation) ([]attribute, error) {
 	prepared, err := s.Session.Run(ctx, syntax.Text{SQL: "SELECT * FROM " + types.Quote(r.exact)})
 	switch {
 	case err == nil:
-		for _, column := range prepared.(*engine.Query).Plan.Fields() {
+		for _, column := range ShownColumns(prepared.(*engine.Query).Plan) {
 			oid, modifier := s.TypeOf(column.Type)
 			r.attributes = append(r.attributes, attribute{
-				name:      syntax.Lowered(column.Name),
+				name:      column.Name,
 				typ:       typeByOID(int64(oid)),
 				modifier:  modifier,
 				hasMicros: column.Type.Micro,
@@ -192,4 +193,16 @@ func (s *snapshot) faults() string {
 	}
 
 	return fmt.Sprintf("left out the columns of %d of the relations; the first: %v", count, *s.firstFailure.Load())
+}
+
+// ShownColumns returns the columns of a query as clients see them. The standard dialect has named them so already.
+func ShownColumns(p *plan.Plan) []types.Field {
+	columns := p.Fields()
+	if !p.Settings.IsStandard() {
+		for i := range columns {
+			columns[i].Name = syntax.Lowered(columns[i].Name)
+		}
+	}
+
+	return columns
 }

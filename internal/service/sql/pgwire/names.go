@@ -8,9 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/service/sql/pgcatalog"
 	"github.com/klamm/klamm/internal/sql/engine"
-	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/syntax"
-	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // schemaName is the one schema that clients see.
@@ -18,18 +16,6 @@ const schemaName = pgcatalog.Schema
 
 // shown returns a name as clients see it. Postgres folds names to lower case, and ksqlDB to upper case.
 func shown(name string) string { return syntax.Lowered(name) }
-
-// shownColumns returns the columns of a query as clients see them. The standard dialect has named them so already.
-func shownColumns(p *plan.Plan) []types.Field {
-	columns := p.Fields()
-	if !p.Settings.IsStandard() {
-		for i := range columns {
-			columns[i].Name = shown(columns[i].Name)
-		}
-	}
-
-	return columns
-}
 
 // foldNames undoes shown for clients that quote every name: in a query or in INSERT, "id" means the same as id. Backticks stay exact.
 func (c *conn) foldNames(s *engine.Statement) {

@@ -254,6 +254,20 @@ func TestCopyEscapesItsValues(t *testing.T) {
 	}
 }
 
+func TestAPushQueryWarnsIfDeletionsWouldLookLikeRows(t *testing.T) {
+	f, c := start(t)
+	ask(c, "CREATE TABLE t (id INT PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=1)")
+
+	for columns, warns := range map[string]bool{"id": true, "id, true AS present": false} {
+		f.notices = nil
+		ask(c, "SELECT "+columns+" FROM t EMIT CHANGES LIMIT 0")
+
+		if strings.Contains(fmt.Sprint(f.notices), "look like a new one") != warns {
+			t.Errorf("%s has the notices %q", columns, f.notices)
+		}
+	}
+}
+
 func TestPushQuerySendsAtOnceAndEndsOnRequest(t *testing.T) {
 	f, c := start(t)
 	ask(c, "SET auto.offset.reset = 'earliest'")

@@ -3,6 +3,7 @@ package pgwire
 import (
 	"context"
 	"fmt"
+	"github.com/klamm/klamm/internal/service/sql/pgcatalog"
 	"math"
 	"slices"
 	"strings"
@@ -215,8 +216,8 @@ func (c *conn) open(ctx context.Context, parsed *engine.Statement, params []chec
 	switch outcome := outcome.(type) {
 	case *engine.Query:
 		return &result{
-			columns: shownColumns(outcome.Plan), live: outcome.Plan.Mode == plan.Push,
-			warnings: outcome.Warnings, faults: outcome.Faults,
+			columns: pgcatalog.ShownColumns(outcome.Plan), live: outcome.Plan.Mode == plan.Push,
+			warnings: warningsOf(outcome), faults: outcome.Faults,
 			produce: func(ctx context.Context, each func(types.Row) error) error {
 				_, err := outcome.Run(ctx, func(change exec.Change) error { return each(change.Row) }, nil)
 				return err
@@ -238,6 +239,17 @@ func (c *conn) open(ctx context.Context, parsed *engine.Statement, params []chec
 		return textResult(names, rows), nil
 	}
 	return nil, fmt.Errorf("%w: the result is a %T", engine.ErrBug, outcome)
+}
+
+// warningsOf adds a warning if deletions would look like insertions, because this protocol has no flag for them.
+func warningsOf(q *engine.Query) []string {
+	hasValue := slices.ContainsFunc(q.Plan.Columns, func(c plan.Output) bool { return c.Key == 0 })
+	if q.Plan.Mode != plan.Push || !q.Plan.Root.Table || hasValue {
+		return q.Warnings
+	}
+
+	return append(slices.Clip(q.Warnings), "a deleted row will look like a new one, because all these columns belong to "+
+		"the key; also select true AS present, which is NULL for a deleted row")
 }
 
 // change executes a statement that returns no rows, and returns its command tag.

@@ -104,9 +104,29 @@ func (j *job) addViewState(s *engine.QueryState) {
 	if awaited := j.view.awaited.Load(); awaited != nil {
 		s.Waits = append(s.Waits, "it waits for the first result of "+awaited.Plan.Sink.Noun())
 	}
+	s.Stall = cmp.Or(s.Stall, j.stallBelow())
 	if j.query.Plan.View != nil {
 		client.Deref(j.view.report.Load()).AddTo(s, j.renamed())
 	}
+}
+
+// stallBelow names a view below the query whose topic stands still because of a fault, or returns "".
+func (j *job) stallBelow() string {
+	defer recoverPlan(new(error)) // the query's failure reports a damaged plan
+
+	current, _ := j.o.Store.Current()
+	for _, q := range current.ViewsBelow(j.query.Plan) {
+		below := j.snapshot()[q.Application]
+		if below == nil {
+			continue
+		}
+
+		if report := client.Deref(below.view.report.Load()); report.Errors > 0 || report.Lost {
+			return "it depends on " + q.Plan.Sink.Noun() + ", which has no result"
+		}
+	}
+
+	return ""
 }
 
 // OwnClient returns a client with the server's login, which stays open until Close.
