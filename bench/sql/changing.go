@@ -77,7 +77,8 @@ func (b *bench) writeChanging(ctx context.Context, records int) (topics []string
 			switch {
 			case random.IntN(10) == 0:
 			case i == 0:
-				lines = fmt.Appendf(lines, `{"customer":"%d","amount":%d,"status":"paid"}`, random.IntN(customers), random.IntN(1e5))
+				lines = fmt.Appendf(lines, `{"customer":"%d","amount":%d,"status":"paid"}`,
+					random.IntN(customers), random.IntN(1e5))
 			default:
 				lines = fmt.Appendf(lines, `{"region":%d,"name":"Customer %d"}`, random.IntN(regions), random.Int())
 			}

@@ -18,8 +18,8 @@ import (
 	"github.com/klamm/klamm/internal/testing/sqlserver"
 )
 
-const viewHeader = "| view | pull query, CPU-s | first build | ratio | one change, CPU-µs | with ten times the rows | ratio | MiB |\n" +
-	"|---|--:|--:|--:|--:|--:|--:|--:|"
+const viewHeader = "| view | pull query, CPU-s | first build | ratio | one change, CPU-µs " +
+	"| with ten times the rows | ratio | MiB |\n|---|--:|--:|--:|--:|--:|--:|--:|"
 
 // viewQueries are the queries of TPC-H that are measured as views.
 var viewQueries = []int{3, 5, 10}

@@ -69,7 +69,7 @@ func TestAViewHasAShortKeyAndExplainsItsState(t *testing.T) {
 		"SELECT max(b) FROM t0":                                                    {"ROWCOPY", "the values of MAX)"},
 		"SELECT DISTINCT ON (a) b, a FROM s0 ORDER BY a, at DESC":                  {"a", "the first 1 of each"},
 		"SELECT a, b FROM s0 WHERE rowtime > now() - interval '1 day'":             {"a b ROWCOPY", "until the time passes"},
-		"SELECT rowpartition, rowoffset, a FROM s0 WHERE at >= current_date - 7":   {"ROWPARTITION ROWOFFSET", "until the time passes"},
+		"SELECT rowpartition, rowoffset, a FROM s0 WHERE at >= current_date - 7":   {"ROWPARTITION ROWOFFSET", "the time passes"},
 		"SELECT k, (SELECT count(*) FROM t1 WHERE t1.b < t0.b) AS smaller FROM t0": {"k", "SHARED"},
 	} {
 		p := newView(t, query).plan

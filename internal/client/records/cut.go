@@ -13,7 +13,7 @@ const cutRounds = 8
 // ResolveCut returns the committed records of all partitions of some topics, as of one moment if it can.
 //
 // Partitions answer at slightly different times. If two rounds of answers agree, all partitions had those ends between
-// the rounds. If no two agree, the ends are those of the last round.
+// the rounds. If no two agree, the last round counts.
 func ResolveCut(ctx context.Context, cl *client.Client, topics []string) ([]Span, error) {
 	spans, err := Resolve(ctx, cl, topics, nil, Whole(), true)
 	if err != nil || len(spans) <= 1 {

@@ -153,7 +153,8 @@ func TestARowWithAnErrorShowsInAllThatFollowsItsView(t *testing.T) {
 
 func TestALookupFindsAnotherSpellingOfItsKey(t *testing.T) {
 	s := newCluster(t).start()
-	s.run(accounts + "CREATE MATERIALIZED VIEW v AS SELECT id * interval '24 hours' AS span, count(*) AS n FROM accounts GROUP BY 1;")
+	s.run(accounts + "CREATE MATERIALIZED VIEW v AS " +
+		"SELECT id * interval '24 hours' AS span, count(*) AS n FROM accounts GROUP BY 1;")
 
 	s.want(s.rows("SET 'klamm.dialect'='standard'; SELECT n FROM v WHERE span = '1 day';"), "[1]")
 }

@@ -41,7 +41,7 @@ type Env struct {
 	Encode func(row types.Row, number int64) (key, value []byte, err error)
 }
 
-// Circuit holds the operators of one view. Its methods and those of its sources can panic with a *meter.Abort, after which
+// Circuit holds the operators of one view. It and its sources can panic with a *meter.Abort. After that,
 // it can only be closed.
 type Circuit struct {
 	// Sources has one for each Read.

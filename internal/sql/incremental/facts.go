@@ -68,8 +68,8 @@ func (f *facts) at(columns []int) (variables []variable) {
 	return variables
 }
 
-// key returns columns among the first few in which any two rows differ, and of which none can be spared. It prefers early
-// ones. If there are no such columns, it returns all, and false.
+// key returns a minimal unique key among the first few columns, and prefers early ones. If there is none, it returns
+// all these columns, and false.
 func (f *facts) key(width int) (key []int, ok bool) {
 	for column := range width {
 		key = append(key, column)
@@ -92,7 +92,7 @@ func (f *facts) key(width int) (key []int, ok bool) {
 	return key, true
 }
 
-// deducer finds the facts of steps. It extends those of their inputs, which have no other use afterwards.
+// deducer finds the facts of steps. It extends an input's facts in place, so they cannot be used afterwards.
 type deducer struct{ variables variable }
 
 func (d *deducer) newVariable() variable {

@@ -26,7 +26,7 @@ type preparer struct {
 	err      error
 }
 
-// Prepare makes a pull query's plan that of a view, in place. The plan has passed Check, and was then optimized for a view.
+// Prepare turns a pull query's plan into a view's, in place. The plan has passed Check, and was then optimized for a view.
 // The compiler has the functions that the view runs with.
 func Prepare(p *plan.Plan, compiler *eval.Compiler) (warnings []string, err error) {
 	x := &preparer{compiler: compiler, shared: map[int]*facts{}}

@@ -8,14 +8,19 @@ import (
 
 func TestOrderedBytesSortAsTheirValuesCompare(t *testing.T) {
 	var decimals []any
-	for _, text := range []string{"0", "0.00", "1", "1.0", "1.01", "10", "9.9", "0.001", "-1", "-1.00", "-1.01", "-0.1", "1e30", "-1e30"} {
+	for _, text := range []string{
+		"0", "0.00", "1", "1.0", "1.01", "10", "9.9", "0.001", "-1", "-1.00", "-1.01", "-0.1", "1e30", "-1e30",
+	} {
 		d, _ := ParseDecimal(text)
 		decimals = append(decimals, d)
 	}
 
 	for _, values := range [][]any{
 		{false, true},
-		{int32(0), int64(0), int32(-1), int64(255), int64(256), int64(-256), int64(-257), int64(math.MaxInt64), int64(math.MinInt64)},
+		{
+			int32(0), int64(0), int32(-1), int64(255), int64(256), int64(-256), int64(-257),
+			int64(math.MaxInt64), int64(math.MinInt64),
+		},
 		{0.0, math.Copysign(0, -1), 1.5, -1.5, 1e-320, math.Inf(1), math.Inf(-1), math.NaN(), -math.NaN()},
 		decimals,
 		{"", "\x00", "\x00\x00", "\x01", "\x02", "a", "a\x00", "ab", "\xff"},

@@ -82,7 +82,7 @@ func (r *relation) relkind() string {
 	return "m"
 }
 
-// ruleOID returns the OID of a view's rule. It is below those of all relations.
+// ruleOID returns the OID of a view's rule. Every relation has a higher one.
 func (r *relation) ruleOID() int64 { return r.oid - firstRelationOID }
 
 // definition returns the query of a view, or nil for another relation.

@@ -44,8 +44,9 @@ var reportedParameters = []string{
 func defaultParameters(user, application string) map[string]string {
 	return map[string]string{
 		"server_version": serverVersion, "server_version_num": "150000", "server_encoding": "UTF8", "client_encoding": "UTF8",
-		"datestyle": "ISO, MDY", "intervalstyle": "postgres", timeZone: "UTC", "integer_datetimes": "on", "standard_conforming_strings": "on",
-		"application_name": application, "session_authorization": user, "is_superuser": "off", "search_path": schemaName,
+		"datestyle": "ISO, MDY", "intervalstyle": "postgres", timeZone: "UTC", "integer_datetimes": "on",
+		"standard_conforming_strings": "on",
+		"application_name":            application, "session_authorization": user, "is_superuser": "off", "search_path": schemaName,
 		"transaction_isolation": "read committed", readOnly: "off", defaultReadOnly: "off", statementTimeout: "0",
 		"extra_float_digits": "3", "max_identifier_length": "249", "max_index_keys": "32",
 		"default_transaction_isolation": "read committed", "jit": "off",
