@@ -21,6 +21,8 @@ import (
 const viewHeader = "| view | pull query, CPU-s | first build | ratio | one change, CPU-µs " +
 	"| with ten times the rows | ratio | MiB |\n|---|--:|--:|--:|--:|--:|--:|--:|"
 
+const refresh = "REFRESH MATERIALIZED VIEW v;"
+
 // viewQueries are the queries of TPC-H that are measured as views.
 var viewQueries = []int{3, 5, 10}
 
@@ -97,17 +99,29 @@ func (s *viewServer) measure(query string) (costs viewCosts) {
 		s.run(fmt.Sprintf("CREATE TABLE %s (%s) WITH (KAFKA_TOPIC='%s-%[1]s', FORMAT='JSON');", table, columns, s.name), nil)
 	}
 
-	const refresh = "REFRESH MATERIALIZED VIEW v;"
 	build := s.run("CREATE MATERIALIZED VIEW v AS "+query+refresh, nil)
-	costs.build, costs.memory = build.CPU, build.Memory
+	costs.build, costs.memory = build.CPU+s.settle(), build.Memory
 
 	changes := 1
 	changing := s.run(refresh, func() { changes = s.load(".changes") })
-	costs.change = changing.CPU / time.Duration(max(changes, 1))
+	costs.change = (changing.CPU + s.settle()) / time.Duration(max(changes, 1))
 
 	s.run("DROP MATERIALIZED VIEW v;", nil)
 	costs.pull = s.run(query, nil).CPU
 	return costs
+}
+
+// settle returns the CPU time of the compactions that are still under way, so that they count for what has caused them.
+func (s *viewServer) settle() (total time.Duration) {
+	const interval = time.Second
+
+	for {
+		cpu := s.run(refresh, func() { time.Sleep(interval) }).CPU
+		if cpu < interval/10 {
+			return total
+		}
+		total += cpu
+	}
 }
 
 // run measures some statements, and the time of a function before them, which may be nil.

@@ -251,7 +251,12 @@ func TestARandomViewEqualsItsQueryAtEveryCommit(t *testing.T) {
 		"(SELECT * FROM s0 WHERE at BETWEEN now() - interval '9 seconds' AND now())",
 	}
 
-	for seed := *viewSeed; seed < *viewSeed+uint64(*viewCount) && !t.Failed(); seed++ {
+	count := uint64(*viewCount)
+	if testing.Short() {
+		count /= 10
+	}
+
+	for seed := *viewSeed; seed < *viewSeed+count && !t.Failed(); seed++ {
 		t.Run(fmt.Sprint("views.seed=", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			g := &sqltest.NestedQueries{Rand: random, Relations: relations}

@@ -31,6 +31,7 @@ var examples = map[string]string{
 	"header.converter":            "org.apache.kafka.connect.storage.StringConverter",
 	"key.converter":               "org.apache.kafka.connect.storage.StringConverter",
 	"klamm.postgres.listener":     "127.0.0.1:1",
+	"klamm.time.zone":             "Europe/Berlin",
 	"ksql.connect.url":            "http://localhost:1",
 	"listeners":                   "http://localhost:1",
 	"num.standby.replicas":        "2",

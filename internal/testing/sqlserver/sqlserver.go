@@ -4,6 +4,7 @@ package sqlserver
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"log/slog"
 	"os"
 	"sync"
@@ -29,7 +30,7 @@ func Start(ctx context.Context, brokers, stateDir string) (_ *engine.Session, st
 		Store:     catalog.InMemory(),
 		ServiceID: rand.Text()[:8],
 		Settings:  settings.Settings{settings.Dialect: "standard"},
-		OnFault:   func(id string, f exec.Fault) { slog.Warn("a query has a fault", "query", id, "error", f) },
+		OnFault:   func(id string, f exec.Fault) { fmt.Fprintf(os.Stderr, "query %s: %v\n", id, f) },
 	}
 	s := supervisor.New(supervisor.Options{
 		Client:   config,

@@ -36,7 +36,7 @@ async def asyncpg_resets_a_pooled_session(pool: asyncpg.Pool) -> None:
 
 @check
 async def asyncpg_sends_and_reads_every_type_and_its_array(pool: asyncpg.Pool) -> None:
-    instant = datetime.datetime(2026, 3, 1, 9, 10, 0, 123456, datetime.timezone.utc)
+    instant = datetime.datetime(2026, 3, 1, 9, 10, 0, 123456, datetime.UTC)
     values = {
         "boolean": True,
         "int": -1,
