@@ -32,7 +32,7 @@ func (p *Planner) groupKeys(r relation, s *syntax.Select, l *selection) (_ []*ch
 		positions[i] = keys.Index(key)
 	}
 
-	if s.GroupingSets == nil {
+	if s.GroupingSets == nil && p.Standard {
 		p.addDependentColumns(r, &keys, l)
 	}
 

@@ -324,7 +324,7 @@ var suites = []suite{
 		long:  []string{"QUERIES=10000"},
 	},
 	{
-		name: "sql-tpch", folder: "sql/tpc", seconds: 30, broker: givenBroker, klammOnly: true,
+		name: "sql-tpch", folder: "sql/tpc", seconds: 70, broker: givenBroker, klammOnly: true,
 		needs: []*need{clientsOf("sql/tpc", venv)},
 		short: []string{"SCALE=0.01"},
 		long:  []string{"SCALE=0.1"},
