@@ -8,6 +8,8 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/foundation/backoff"
@@ -143,7 +145,8 @@ func (w ViewWatcher) isVisible(ctx context.Context, q *catalog.Query, p material
 
 // refresh waits for a cut with a time and with all records so far, including those behind open transactions.
 func (w ViewWatcher) refresh(ctx context.Context, q *catalog.Query, at time.Time) error {
-	spans, err := w.spans(ctx, q.Plan.Topics(), !committedOnly)
+	// Asking for rights bypasses the client's cache, which may lack a partition that was just added.
+	spans, err := w.spans(kadm.WithAuthorizedOps(ctx), q.Plan.Topics(), !committedOnly)
 	if err != nil {
 		return fmt.Errorf("refresh %s: %w", q.Plan.Sink.Noun(), err)
 	}
