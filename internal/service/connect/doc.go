@@ -5,6 +5,7 @@
 // Start reading each package at the files in parentheses:
 //
 //   - transform: transforms and predicates (chain.go)
+//   - install: installs Java's plugins and Apache's worker, and finds their classes (installer.go, index.go)
 //   - store: configurations, statuses and offsets in the formats of Java's worker (configs.go, offsets.go)
 //   - spec: reads and checks the keys of a worker and its connectors; hides secrets, and has the one check of their
 //     paths (connector.go)

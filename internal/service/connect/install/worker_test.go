@@ -1,0 +1,67 @@
+package install
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/klamm/klamm/internal/service/connect/install/maven"
+)
+
+var updateWorker = flag.Bool("update.worker", false, "write worker.sum anew, from Maven Central")
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// workerRoots are the artifacts that make up the worker, with their dependencies.
+func workerRoots() (roots []maven.Artifact) {
+	for _, name := range []string{"runtime", "json", "transforms", "file", "mirror", "basic-auth-extension"} {
+		roots = append(roots, maven.Artifact{Group: "org.apache.kafka", Name: "connect-" + name, Version: WorkerVersion})
+	}
+	for _, name := range []string{"log4j-core", "log4j-slf4j-impl", "log4j-1.2-api"} {
+		roots = append(roots, maven.Artifact{Group: "org.apache.logging.log4j", Name: name, Version: "2.25.5"})
+	}
+	return roots
+}
+
+func TestEveryJarOfTheWorkerIsPinned(t *testing.T) {
+	pins := workerSums
+	if *updateWorker {
+		pins = resolveWorker(t)
+		check(t, os.WriteFile("worker.sum", []byte(pins), 0o644))
+	}
+
+	jars, sums, err := parsePins(pins)
+	check(t, err)
+	for _, jar := range append(jars, workerRoots()...) {
+		if len(sums[jar]) != 64 {
+			t.Errorf("%s has no SHA-256 sum; run go generate", jar)
+		}
+	}
+}
+
+func resolveWorker(t *testing.T) string {
+	client, err := maven.NewClient(nil)
+	check(t, err)
+	jars, err := client.Resolve(t.Context(), workerRoots(), nil)
+	check(t, err)
+
+	dir := t.TempDir()
+	names, err := downloadAll(t.Context(), client, jars, nil, dir)
+	check(t, err)
+
+	var pins strings.Builder
+	for i, jar := range jars {
+		sum, err := sumFile(filepath.Join(dir, names[i]))
+		check(t, err)
+		fmt.Fprintln(&pins, sum, jar)
+	}
+	return pins.String()
+}
