@@ -29,6 +29,9 @@ func help(c *cobra.Command, top []*cobra.Command) {
 			section(w, g, top)
 		}
 	case c.HasAvailableSubCommands():
+		if !isNoun(c) {
+			fmt.Fprintf(w, "  %s\n", c.UseLine())
+		}
 		fmt.Fprintf(w, "  %s COMMAND\n", c.CommandPath())
 		list(w, "Commands", c.Commands())
 	default:
@@ -41,6 +44,9 @@ func help(c *cobra.Command, top []*cobra.Command) {
 		fmt.Fprintf(w, "\n%s --help lists the global flags, such as --brokers and --timeout.\n", c.Root().Name())
 	}
 }
+
+// isNoun reports whether a command has subcommands, and no arguments of its own.
+func isNoun(c *cobra.Command) bool { return c.HasSubCommands() && c.Use == c.Name() }
 
 // section lists the commands of a group. Those that few people need are listed by name only.
 func section(w io.Writer, g *cobra.Group, all []*cobra.Command) {

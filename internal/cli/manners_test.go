@@ -57,7 +57,7 @@ var printNothing = []string{
 	"schema delete", "registry serve", "streams reset", "sql serve", "sql test", "console serve", "scheduler serve", "rest serve",
 	"connect run", "connect serve", "connect create", "connect pause", "connect resume", "connect stop", "connect restart", "connect delete",
 	"backup delete", "connect snapshot", "team delete", "cluster balancer pause", "cluster balancer resume",
-	"mirror pause", "mirror resume", "mirror delete", "mirror serve",
+	"mirror pause", "mirror resume", "mirror delete", "mirror serve", "connect plugins add", "connect plugins remove",
 }
 
 // readRecords are the commands whose -o is the offset to start at and whose -f is the format.

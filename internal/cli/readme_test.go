@@ -36,10 +36,10 @@ func TestCommandsNamedInTheDocsExist(t *testing.T) {
 			if help, _ := c.Flags().GetBool("help"); help {
 				continue
 			}
-			if err == nil && !c.HasSubCommands() && c.Flags().NArg() > 0 { // without arguments, the text only names the command
+			if err == nil && !isNoun(c) && c.Flags().NArg() > 0 { // without arguments, the text only names the command
 				err = c.ValidateArgs(c.Flags().Args())
 			}
-			if err != nil || c == root || c.HasSubCommands() && c.Flags().NArg() > 0 {
+			if err != nil || c == root || isNoun(c) && c.Flags().NArg() > 0 {
 				t.Errorf("%s names klamm %s, which does not work: %v", page, m[1], err)
 			}
 		}
