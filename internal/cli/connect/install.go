@@ -36,6 +36,7 @@ func addPlugins(a *app.App) *cobra.Command {
 	c.Flags().StringVar(&o.SHA256, "sha256", "", "the checksum that the file must have")
 	c.Flags().StringVar(&o.Name, "name", "", "install under this name (default: the artifact's or file's)")
 	c.Flags().StringVar(&o.Into, "into", "", "add libraries to this plugin only")
+	c.Flags().StringSliceVar(&o.Exclude, "exclude", nil, "dependencies to leave out, as GROUP or GROUP:ARTIFACT")
 	c.Flags().StringArrayVar(&o.Repositories, "repository", nil,
 		"URL of a Maven repository, or central; repeatable (env KLAMM_MAVEN_REPOSITORIES; default: central)")
 
@@ -168,7 +169,7 @@ func installFailure(err error) error {
 		f.Code = failure.CodeTimeout
 	case errors.Is(err, maven.ErrNotFound):
 		f.Code = failure.CodeNotFound
-		f.Try = "check the coordinates, or name more repositories: --repository central --repository URL"
+		f.Try = "check the coordinates, use --repository central --repository URL, or --exclude a dependency"
 	case errors.Is(err, install.ErrNotInstalled), errors.Is(err, fs.ErrNotExist):
 		f.Code = failure.CodeNotFound
 	}

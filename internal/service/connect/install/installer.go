@@ -29,6 +29,8 @@ type Options struct {
 	Name string
 	// Into names an installed plugin that gets the sources as its own libraries.
 	Into string
+	// Exclude lists dependencies to leave out, as GROUP or GROUP:ARTIFACT. Either part may be "*".
+	Exclude []string
 	// DryRun fetches and checks the sources, but not the worker, and changes nothing.
 	DryRun bool
 	// Progress is called before each slow step.

@@ -22,10 +22,12 @@ func TestEachKindOfSourceIsInstalled(t *testing.T) {
 		"/g/thin/1/thin-1.pom": `<project><dependencies>
 			<dependency><groupId>org.apache.kafka</groupId><artifactId>connect-api</artifactId></dependency>
 			<dependency><groupId>h</groupId><artifactId>thin</artifactId><version>1</version></dependency>
+			<dependency><groupId>vendor</groupId><artifactId>gone</artifactId></dependency>
 			</dependencies></project>`,
 		"/h/thin/1/thin-1.pom": "<project/>",
 		"/h/thin/1/thin-1.jar": zipOf(t, files{"h/Helper.class": ""}),
 	})
+	o.Exclude = []string{"vendor"}
 	_, err := h.Add(t.Context(), []string{"g:packed:1", "g:fat:1:uber", "g:thin:1"}, o)
 	check(t, err)
 	check(t, addFile(t, h, o, "db-2.3.jre11 (1).JAR", driverJar(t)))

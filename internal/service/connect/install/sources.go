@@ -137,7 +137,13 @@ func (in *installer) fetchPackage(ctx context.Context, a maven.Artifact, folder 
 }
 
 func (in *installer) fetchWithDependencies(ctx context.Context, a maven.Artifact, folder string) error {
-	jars, err := in.client.Resolve(ctx, []maven.Artifact{a}, provided)
+	exclusions := slices.Clone(provided)
+	for _, exclusion := range in.Exclude {
+		group, name, _ := strings.Cut(exclusion, ":")
+		exclusions = append(exclusions, maven.Artifact{Group: group, Name: cmp.Or(name, "*")})
+	}
+
+	jars, err := in.client.Resolve(ctx, []maven.Artifact{a}, exclusions)
 	if err != nil {
 		return err
 	}
