@@ -47,8 +47,12 @@ func (db *DB) Tables(ctx context.Context, types []string) (tables []Table, err e
 }
 
 // Columns returns the columns of a table in their order, or none if it does not exist.
-func (db *DB) Columns(ctx context.Context, t Table) (columns []Column, err error) {
-	err = db.each(ctx, db.columnsQuery, []any{t.Schema, t.Name}, func(rows *sql.Rows) error {
+func (db *DB) Columns(ctx context.Context, t Table) ([]Column, error) {
+	return db.columnsIn(ctx, db, t)
+}
+
+func (db *DB) columnsIn(ctx context.Context, q Querier, t Table) (columns []Column, err error) {
+	err = eachRow(ctx, q, db.columnsQuery, []any{t.Schema, t.Name}, func(rows *sql.Rows) error {
 		var c Column
 		err := rows.Scan(&c.Name, &c.Type, &c.Declared, &c.Nullable, &c.IsKey)
 		columns = append(columns, c)
@@ -83,7 +87,11 @@ func (db *DB) CheckWrite(ctx context.Context, t Table, column, mode string, dele
 }
 
 func (db *DB) each(ctx context.Context, query string, args []any, scan func(*sql.Rows) error) error {
-	rows, err := db.QueryContext(ctx, query, args...)
+	return eachRow(ctx, db, query, args, scan)
+}
+
+func eachRow(ctx context.Context, q Querier, query string, args []any, scan func(*sql.Rows) error) error {
+	rows, err := q.QueryContext(ctx, query, args...)
 	if err != nil {
 		return err
 	}

@@ -48,6 +48,7 @@ type Dialect struct {
 	verbatim string
 	// onConflict returns the end of an INSERT that updates the other columns of an existing row. All names are quoted.
 	onConflict func(keys, others []string) string
+	keys       keyRules
 	// millis returns an expression that turns a timestamp into Unix milliseconds. It is nil if timestamps can be compared.
 	millis func(expression string) string
 

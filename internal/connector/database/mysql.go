@@ -32,6 +32,7 @@ func mysql() *Dialect {
 			bitsName: "BIT(64)", jsonName: "JSON", uuidName: "VARCHAR(36)", anyScaleName: "DECIMAL(65, 30)",
 			pointName: "POINT", geometryName: "GEOMETRY", geographyName: "GEOMETRY",
 		},
+		keys:     mysqlKeys(),
 		verbatim: "%s",
 		// The default collation would make one row of the keys a and A.
 		keyTypes: map[string]string{"string": "VARCHAR(256) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin", "bytes": "VARBINARY(1024)"},
@@ -63,8 +64,8 @@ func openMySQL(t target) (*sql.DB, error) {
 	config := MySQLConfig(net.JoinHostPort(t.url.Hostname(), cmp.Or(t.url.Port(), "3306")), t.user, t.password)
 	config.DBName = strings.TrimPrefix(t.url.Path, "/")
 	config.ClientFoundRows = true // an UPDATE that changes nothing has still found its row
-	// In strict mode, a value that does not fit is an error instead of being cut.
-	config.Params["sql_mode"] = "CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_ALL_TABLES')"
+	// In strict mode, a value that does not fit is an error instead of being cut. The other mode keeps the key 0.
+	config.Params["sql_mode"] = "CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO')"
 	err := t.security.SecureMySQL(t.env, config, &tls.Config{}, t.url.Scheme == "mariadb")
 	if err := errors.Join(err, config.Apply(driver.TinyInt1IsBool(false))); err != nil {
 		return nil, err

@@ -32,6 +32,7 @@ func postgres() *Dialect {
 			bitsName: "VARBIT", jsonName: "JSON", uuidName: "UUID", xmlName: "XML", anyScaleName: "DECIMAL",
 			pointName: "POINT", geometryName: "GEOMETRY", geographyName: "GEOGRAPHY",
 		},
+		keys:     postgresKeys(),
 		verbatim: "%s::text",
 		nowQuery: `SELECT floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint`,
 		tablesQuery: `SELECT n.nspname, c.relname, CASE WHEN c.relkind IN ('v', 'm') THEN 'VIEW' ELSE 'TABLE' END

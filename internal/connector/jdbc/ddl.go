@@ -23,13 +23,18 @@ func (o *sinkOptions) errNoTable(t database.Table) error {
 func (l *layout) prepareTable(ctx context.Context, log *slog.Logger) error {
 	var failed error
 	for previous := ""; ; {
-		columns, err := l.db.Columns(ctx, l.table)
+		shape, err := l.db.Describe(ctx, l.db, l.table)
+		if err == nil && len(shape.Columns) == 0 {
+			err = l.db.ChooseKeyCollation(ctx)
+		}
 		if err != nil {
 			return err
 		}
-		l.tableColumns = columns
-		statement, err := l.nextChange(columns)
+
+		l.shape = shape
+		statement, err := l.nextChange(shape.Columns)
 		if statement == "" {
+			l.fit = l.compareKeys()
 			return err
 		}
 		// A change that failed may have lost a race with another task, so only the table tells whether it is still needed.
@@ -60,6 +65,7 @@ func (l *layout) nextChange(columns []database.Column) (string, error) {
 		switch {
 		case j >= 0:
 			l.fields[i].column = columns[j]
+			l.fields[i].Traits = l.shape.Traits[columns[j].Name]
 			l.fields[i].precision = l.db.PrecisionOf(f.schema, columns[j])
 		case i < l.keys:
 			return "", fmt.Errorf("table %s has no column %q for the primary key; check %s", l.table, f.name, o.names.keyFields)

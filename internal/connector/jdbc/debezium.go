@@ -51,6 +51,7 @@ func (DebeziumSink) Definition() connect.Definition {
 		{Name: keyInclude, Type: connect.KeyList, Validate: checkPatterns, Doc: "The only fields to write, as FIELD or TOPIC:FIELD."},
 		{Name: keyExclude, Type: connect.KeyList, Validate: checkPatterns, Doc: "The fields to leave out, as FIELD or TOPIC:FIELD."},
 		roundingKey(),
+		matchingKey(),
 		{Name: "batch.size", Type: connect.KeyInt, Default: "500", Validate: connect.AtLeast(0), Doc: "The most rows in one statement."},
 		flag("delete.enabled", "Whether a delete or a tombstone deletes its row. Otherwise it is ignored."),
 		flag("truncate.enabled", "Whether a truncation empties its table. Otherwise it is ignored."),
@@ -138,6 +139,7 @@ func debeziumOptions(c connect.Config) *sinkOptions {
 		deletes:     c.Bool("delete.enabled"),
 		truncates:   c.Bool("truncate.enabled"),
 		readsEvents: true,
+		exactKeys:   c.String(keyMatching) == "exact",
 		tableName: func(topic string, source *connect.Struct) (string, error) {
 			return collectionName(c.String(keyCollection), topic, source)
 		},

@@ -54,16 +54,16 @@ func (w *writer) keepMovedRow(ctx context.Context, tx *sql.Tx, r row) error {
 
 	s := newStatement(r.layout)
 	s.WriteString("SELECT ")
-	for i, c := range r.tableColumns {
+	for i, c := range r.shape.Columns {
 		if i > 0 {
 			s.WriteString(", ")
 		}
 		s.WriteString(w.db.Verbatim(c))
 	}
 	s.WriteString(" FROM " + w.db.QuoteTable(r.table) + " WHERE ")
-	s.assign(r, 0, r.keys, " AND ")
+	s.ownRow(r)
 
-	values := make([]any, len(r.tableColumns))
+	values := make([]any, len(r.shape.Columns))
 	targets := make([]any, len(values))
 	for i := range values {
 		targets[i] = &values[i]
@@ -75,7 +75,7 @@ func (w *writer) keepMovedRow(ctx context.Context, tx *sql.Tx, r row) error {
 	}
 
 	stored := storedRow{}
-	for i, c := range r.tableColumns {
+	for i, c := range r.shape.Columns {
 		stored[c.Name] = values[i]
 	}
 	w.moves.Keep(r.record, stored)
@@ -84,11 +84,10 @@ func (w *writer) keepMovedRow(ctx context.Context, tx *sql.Tx, r row) error {
 
 // writeAroundGaps writes a row that has unavailable values. They stay as the table has them, or come from the row's old key.
 func (w *writer) writeAroundGaps(ctx context.Context, tx *sql.Tx, r row) error {
-	result, err := execute(ctx, tx, []row{r})
-	if err != nil {
-		return err
+	if r.whole.operation == opUpdate {
+		return w.store(ctx, tx, []row{r})
 	}
-	if matched, err := result.RowsAffected(); err != nil || matched > 0 || r.whole.operation == opUpdate {
+	if found, err := execute(ctx, tx, []row{r}); err != nil || found > 0 {
 		return err
 	}
 
@@ -109,6 +108,5 @@ func (w *writer) writeAroundGaps(ctx context.Context, tx *sql.Tx, r row) error {
 		complete.args = append(complete.args, value)
 	}
 
-	_, err = execute(ctx, tx, []row{complete})
-	return err
+	return w.store(ctx, tx, []row{complete})
 }

@@ -18,8 +18,9 @@ type layout struct {
 	operation string
 	fields    []field // the primary key first
 	keys      int     // how many fields the primary key has
-	// tableColumns are all columns that the table had when the layout was prepared.
-	tableColumns []database.Column
+	// shape and fit are known once the table is prepared.
+	shape *database.Shape
+	fit   keyFit
 }
 
 // layoutKey is what decides the columns of a change.
@@ -31,6 +32,7 @@ type layoutKey struct {
 
 // field is a part of a record that goes into a column.
 type field struct {
+	database.Traits
 	name      string
 	column    database.Column // has only a name until the table is prepared
 	precision database.Precision
@@ -41,6 +43,8 @@ type field struct {
 func newField(name string, schema *connect.Schema, value func(*connect.Record) any) field {
 	return field{name: name, column: database.Column{Name: name}, schema: schema, value: value}
 }
+
+func (f field) isUpdatable() bool { return !f.Generated && !f.Identity }
 
 func (o *sinkOptions) layoutKeyOf(c change) layoutKey {
 	key := layoutKey{topic: c.record.Topic, table: c.table, operation: c.operation, key: c.record.KeySchema}
@@ -92,7 +96,7 @@ func newLayout(db *database.DB, o *sinkOptions, c change) (l *layout, err error)
 }
 
 // rowOf returns the parameters for a record. If values are unavailable, the row has a layout of its own that leaves them alone.
-func (l *layout) rowOf(r *connect.Record, gaps unavailable.Gaps, rounded *rounding) (row, error) {
+func (l *layout) rowOf(r *connect.Record, gaps unavailable.Gaps, rounded *rounding, found *differences) (row, error) {
 	if value, ok := r.Value.(*connect.Struct); ok {
 		if err := gaps.CheckNames(func() []string { return fieldNames(value.Schema) }); err != nil {
 			return row{}, badRecord{err}
@@ -110,6 +114,8 @@ func (l *layout) rowOf(r *connect.Record, gaps unavailable.Gaps, rounded *roundi
 		switch missing := gaps.Has(f.name, v); {
 		case v == nil && i < l.keys:
 			return row{}, badRecordf("field %s of its primary key is null", f.name)
+		case missing && i >= l.keys && f.Generated:
+			v = nil
 		case missing && (i < l.keys || l.operation == opInsert):
 			return row{}, badRecord{unavailable.Error(f.name, "only an upsert or an update of another column can do without it")}
 		case missing:
@@ -118,7 +124,7 @@ func (l *layout) rowOf(r *connect.Record, gaps unavailable.Gaps, rounded *roundi
 			continue
 		}
 
-		if _, found := gaps.FindInside(v); found {
+		if _, inside := gaps.FindInside(v); inside {
 			return row{}, badRecord{unavailable.Error(f.name, "the sink cannot keep a part of a column")}
 		}
 		arg, err := l.db.Parameter(f.schema, v, f.column)
@@ -130,7 +136,7 @@ func (l *layout) rowOf(r *connect.Record, gaps unavailable.Gaps, rounded *roundi
 				return row{}, err
 			}
 		}
-		result.args = append(result.args, arg)
+		result.args = append(result.args, found.adapt(l, i, arg))
 	}
 	return result, nil
 }

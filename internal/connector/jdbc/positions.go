@@ -81,9 +81,7 @@ func (g *positionGuard) isTaken(ctx context.Context, r row) (bool, error) {
 		return false, err
 	}
 
-	update := *r.layout
-	update.operation = opUpdate
-	_, err = execute(ctx, tx, []row{{layout: &update, args: r.args}})
+	_, err = execute(ctx, tx, r.as(opUpdate))
 	if g.db.IsBadRow(err) { // so the row cannot be from this record
 		return true, nil
 	} else if err != nil {
@@ -104,7 +102,7 @@ func (g *positionGuard) endOf(ctx context.Context, r row) (int64, error) {
 	const offsetField = 2 // after the topic and the partition
 	s := newStatement(r.layout)
 	s.WriteString("SELECT COALESCE(MAX(" + s.columns[offsetField] + "), -1) FROM " + g.db.QuoteTable(r.table) + " WHERE ")
-	s.assign(r, 0, offsetField, " AND ")
+	s.allEqual(r, offsetField)
 
 	var last int64
 	if err := g.db.QueryRowContext(ctx, s.String(), s.args...).Scan(&last); err != nil {
@@ -124,7 +122,7 @@ func storedValues(ctx context.Context, tx *sql.Tx, r row) ([]any, error) {
 
 	s := newStatement(r.layout)
 	s.WriteString("SELECT " + strings.Join(columns, ", ") + " FROM " + r.db.QuoteTable(r.table) + " WHERE ")
-	s.assign(r, 0, r.keys, " AND ")
+	s.ownRow(r)
 
 	values := make([]any, len(columns))
 	targets := make([]any, len(values))

@@ -32,6 +32,7 @@ func (Sink) Definition() connect.Definition {
 			{Name: "table.name.format", Default: "${topic}", Doc: "The table for a topic. A dot separates the schema from the table."},
 			{Name: "batch.size", Type: connect.KeyInt, Default: "3000", Validate: connect.AtLeast(0), Doc: "The most rows in one statement."},
 			roundingKey(),
+			matchingKey(),
 			flag("auto.create", "false", "Whether to create missing tables."),
 			flag("auto.evolve", "false", "Whether to add missing columns."),
 			flag("delete.enabled", "false", "Whether a tombstone deletes its row."),

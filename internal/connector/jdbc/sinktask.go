@@ -27,6 +27,9 @@ type sinkTask struct {
 	rounding rounding
 	// hadGaps is set if a record of the last batch had an unavailable value.
 	hadGaps bool
+	// dependsOnOrder is set once the task has met a table that may refuse an old change.
+	dependsOnOrder bool
+	differences    *differences
 }
 
 func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect.SinkTask, error) {
@@ -38,12 +41,16 @@ func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect
 	if o.defaults != nil {
 		o.defaults.Warn = env.Warn
 	}
+
+	found := &differences{env: env.Env}
+	maxRows := max(int(env.Config.Int("batch.size")), 1)
 	return &sinkTask{
 		sinkOptions: o,
 		db:          db,
 		env:         env,
 		detector:    unavailable.NewDetector(env.Config),
-		writer:      &writer{db: db, maxRows: max(int(env.Config.Int("batch.size")), 1), reject: env.Reject},
+		writer:      &writer{db: db, maxRows: maxRows, reject: env.Reject, report: found.add},
+		differences: found,
 		guard:       &positionGuard{db: db, env: env, ends: map[tablePartition]int64{}},
 		layouts:     map[layoutKey]*layout{},
 		rounding:    rounding{env: env.Env},
@@ -52,6 +59,17 @@ func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect
 
 // Put implements connect.SinkTask. It writes all records in one transaction.
 func (t *sinkTask) Put(ctx context.Context, records []connect.Record) error {
+	err := t.put(ctx, records)
+	if err == errAltered {
+		err = t.put(ctx, records)
+	}
+	if err == errAltered {
+		return connect.Retriable(err)
+	}
+	return err
+}
+
+func (t *sinkTask) put(ctx context.Context, records []connect.Record) error {
 	// MySQL commits when a table changes, so the tables are prepared first.
 	rows := make([]row, 0, len(records))
 	var skipped []ignored
@@ -91,7 +109,8 @@ func (t *sinkTask) Put(ctx context.Context, records []connect.Record) error {
 }
 
 // NeedsCommit implements connect.EagerCommitter. A record with a gap is bad if it is repeated after its row was deleted.
-func (t *sinkTask) NeedsCommit() bool { return t.hadGaps }
+// And the writer gets past an old change only if the later ones are in the same batch.
+func (t *sinkTask) NeedsCommit() bool { return t.hadGaps || t.dependsOnOrder }
 
 // Close implements connect.SinkTask.
 func (t *sinkTask) Close() error { return t.db.Close() }
@@ -116,8 +135,9 @@ func (t *sinkTask) rowOf(ctx context.Context, r *connect.Record) (row, error) {
 			clear(t.layouts)
 		}
 		t.layouts[key] = l
+		t.dependsOnOrder = t.dependsOnOrder || l.dependsOnOrder()
 	}
-	return l.rowOf(c.record, t.detector.GapsOf(r), &t.rounding)
+	return l.rowOf(c.record, t.detector.GapsOf(r), &t.rounding, t.differences)
 }
 
 // count counts an ignored record, and warns if the target now differs from the source.

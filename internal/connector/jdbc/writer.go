@@ -1,11 +1,12 @@
 package jdbc
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/database"
@@ -38,21 +39,34 @@ type writer struct {
 	db      *database.DB
 	maxRows int
 	reject  func(connect.Record, error) error
+	report  func(difference)
 	moves   unavailable.Moves[storedRow]
+
+	// What the open transaction has found. It counts only if that is the one to be committed.
+	refused     []row
+	differences []difference
 }
 
-// write writes rows in their order, many with each statement. If the database refuses one, it starts over and writes them one by
-// one to find it.
+// The reasons to write a batch in another way.
+var (
+	errBadRow   = errors.New("a row is bad")
+	errConflict = errors.New("a row conflicts with another")
+)
+
+// write writes rows in their order, many with each statement. If the database refuses one, it starts over: without the
+// changes that the tables have already, if that may help, and then one by one.
 func (w *writer) write(ctx context.Context, rows []row) error {
 	noteLaterChanges(rows)
+
 	err := w.transact(ctx, rows, w.inBatches)
-	if err == errBadRow {
+	if err == errConflict && mayReorder(rows) {
+		err = w.transact(ctx, rows, w.withoutRepeats)
+	}
+	if err == errConflict || err == errBadRow {
 		err = w.transact(ctx, rows, w.oneByOne)
 	}
 	return err
 }
-
-var errBadRow = errors.New("a row is bad")
 
 func (w *writer) transact(ctx context.Context, rows []row, write func(context.Context, *sql.Tx, []row) error) error {
 	tx, err := w.db.BeginTx(ctx, nil)
@@ -62,61 +76,69 @@ func (w *writer) transact(ctx context.Context, rows []row, write func(context.Co
 
 	before := w.moves.Clone()
 	if err = write(ctx, tx, rows); err == nil {
-		err = w.db.Wrap("commit", tx.Commit())
+		err = w.commit(ctx, tx, rows)
 	}
 	if err != nil {
 		_ = tx.Rollback() // a lost connection rolls back too
 		w.moves = before
 	}
+
+	w.refused = nil
+	w.differences = nil
 	return err
+}
+
+func (w *writer) commit(ctx context.Context, tx *sql.Tx, rows []row) error {
+	if err := checkShapes(ctx, tx, rows); err != nil {
+		return err
+	}
+
+	slices.SortStableFunc(w.refused, func(a, b row) int {
+		return cmp.Compare(a.record.Origin.Offset, b.record.Origin.Offset)
+	})
+	for _, r := range w.refused {
+		if err := w.reject(*r.record, r.refusal); err != nil {
+			return err
+		}
+	}
+
+	if err := tx.Commit(); err != nil {
+		return w.db.Wrap("commit", err)
+	}
+	for _, d := range w.differences {
+		w.report(d)
+	}
+	return nil
 }
 
 func (w *writer) inBatches(ctx context.Context, tx *sql.Tx, rows []row) error {
 	for len(rows) > 0 {
 		if rows[0].refusal != nil {
-			return errBadRow
+			w.refuse(rows[0], rows[0].refusal)
+			rows = rows[1:]
+			continue
 		}
+
 		n := w.batchLength(rows)
-		if err := w.apply(ctx, tx, rows[:n]); w.isBadRow(err) {
+		switch err := w.apply(ctx, tx, rows[:n]); {
+		case isConflict(err):
+			return errConflict
+		case w.isBadRow(err):
 			return errBadRow
-		} else if err != nil {
-			return w.db.Wrap("write to table "+rows[0].table.String(), err)
+		case err != nil:
+			return rows[0].wrap(err)
 		}
 		rows = rows[n:]
 	}
 	return nil
 }
 
-func (w *writer) oneByOne(ctx context.Context, tx *sql.Tx, rows []row) error {
-	for i, r := range rows {
-		if r.refusal == nil {
-			var err error
-			if r.refusal, err = w.try(ctx, tx, rows[i:i+1]); err != nil {
-				return w.db.Wrap("write to table "+r.table.String(), err)
-			}
-		}
-		if r.refusal != nil {
-			if err := w.reject(*r.record, r.refusal); err != nil {
-				return err
-			}
-		}
+// refuse notes that a row is bad, unless reason is nil.
+func (w *writer) refuse(r row, reason error) {
+	if reason != nil {
+		r.refusal = reason
+		w.refused = append(w.refused, r)
 	}
-	return nil
-}
-
-// try writes rows inside a savepoint, so that the transaction outlives a refusal.
-func (w *writer) try(ctx context.Context, tx *sql.Tx, rows []row) (reason, err error) {
-	if _, err := tx.ExecContext(ctx, "SAVEPOINT one_row"); err != nil {
-		return nil, err
-	}
-	if err = w.apply(ctx, tx, rows); w.isBadRow(err) {
-		reason = fmt.Errorf("table %s refuses it: %w", rows[0].table, err)
-		_, err = tx.ExecContext(ctx, "ROLLBACK TO SAVEPOINT one_row")
-	}
-	if err == nil {
-		_, err = tx.ExecContext(ctx, "RELEASE SAVEPOINT one_row")
-	}
-	return reason, err
 }
 
 // apply writes rows that batchLength has put together.
@@ -130,13 +152,26 @@ func (w *writer) apply(ctx context.Context, tx *sql.Tx, rows []row) error {
 		}
 	}
 
-	_, err := execute(ctx, tx, rows)
-	return err
+	return w.store(ctx, tx, rows)
 }
 
 func (w *writer) isBadRow(err error) bool {
 	_, refused := errors.AsType[refusal](err)
-	return refused || w.db.IsBadRow(err)
+	return refused || isConflict(err) || w.db.IsBadRow(err)
+}
+
+func isConflict(err error) bool {
+	_, collides := errors.AsType[collision](err)
+	return collides || database.IsConflict(err)
+}
+
+// wrap names the table in an error of a statement. It returns nil for nil.
+func (l *layout) wrap(err error) error {
+	action := "write to table " + l.table.String()
+	if isMisfit(err) {
+		return fmt.Errorf("%s: %w", action, err)
+	}
+	return l.db.Wrap(action, err)
 }
 
 // batchLength returns how many of the first rows one statement can write. PostgreSQL refuses an upsert that has a key twice.
@@ -147,6 +182,9 @@ func (w *writer) batchLength(rows []row) int {
 	case opUpdate, opTruncate:
 		return 1
 	case opDelete:
+		if !l.fit.unique && l.options.exactKeys && l.options.insertMode != opInsert && l.isIndexed() {
+			return 1 // to see whether it finds several rows
+		}
 		limit = min(limit, maxDeletes)
 	}
 	seen, size := map[string]bool{}, 0
@@ -168,85 +206,4 @@ func (w *writer) batchLength(rows []row) int {
 		}
 	}
 	return limit
-}
-
-// execute writes rows that have one layout with one statement.
-func execute(ctx context.Context, tx *sql.Tx, rows []row) (sql.Result, error) {
-	l := rows[0].layout
-	s := newStatement(l)
-	switch table := l.db.QuoteTable(l.table); l.operation {
-	case opTruncate: // MySQL's TRUNCATE would commit
-		s.WriteString("DELETE FROM " + table)
-	case opDelete:
-		s.WriteString("DELETE FROM " + table + " WHERE ")
-		s.each(rows, " OR ", func(r row) { s.assign(r, 0, l.keys, " AND ") })
-	case opUpdate:
-		s.WriteString("UPDATE " + table + " SET ")
-		s.assign(rows[0], l.keys, len(l.fields), ", ")
-		if len(l.fields) == l.keys { // all other values are unavailable, and only the row's existence is in question
-			s.WriteString(s.columns[0] + " = " + s.columns[0])
-		}
-		s.WriteString(" WHERE ")
-		s.assign(rows[0], 0, l.keys, " AND ")
-	default:
-		s.WriteString("INSERT INTO " + table + " (" + strings.Join(s.columns, ", ") + ") VALUES ")
-		s.each(rows, ", ", s.values)
-		if l.operation == opUpsert {
-			s.WriteString(l.db.OnConflict(s.columns[:l.keys], s.columns[l.keys:]))
-		}
-	}
-	return tx.ExecContext(ctx, s.String(), s.args...)
-}
-
-// statement collects the text and the parameters of a statement.
-type statement struct {
-	strings.Builder
-	*layout
-	columns []string // quoted
-	args    []any
-}
-
-func newStatement(l *layout) *statement {
-	s := &statement{layout: l}
-	for _, f := range l.fields {
-		s.columns = append(s.columns, l.db.Quote(f.column.Name))
-	}
-	return s
-}
-
-// each calls write for each row, within parentheses.
-func (s *statement) each(rows []row, separator string, write func(row)) {
-	for i, r := range rows {
-		if i > 0 {
-			s.WriteString(separator)
-		}
-		s.WriteByte('(')
-		write(r)
-		s.WriteByte(')')
-	}
-}
-
-func (s *statement) values(r row) {
-	for i, arg := range r.args {
-		if i > 0 {
-			s.WriteByte(',')
-		}
-		s.bind(arg)
-	}
-}
-
-// assign writes column = value for the fields from first up to end.
-func (s *statement) assign(r row, first, end int, separator string) {
-	for i := first; i < end; i++ {
-		if i > first {
-			s.WriteString(separator)
-		}
-		s.WriteString(s.columns[i] + " = ")
-		s.bind(r.args[i])
-	}
-}
-
-func (s *statement) bind(arg any) {
-	s.args = append(s.args, arg)
-	s.WriteString(s.db.Placeholder(len(s.args)))
 }

@@ -1,0 +1,107 @@
+package jdbc
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// maxPasses limits how often the rows that conflict with others are tried.
+const maxPasses = 16
+
+// oneByOne finds the bad rows of a batch, and writes the others. A row that conflicts with another key's waits for the
+// rest of the batch, because the change that makes room for it may be in another partition.
+func (w *writer) oneByOne(ctx context.Context, tx *sql.Tx, rows []row) error {
+	for pass := 0; pass < maxPasses && mayReorder(rows); pass++ {
+		before := len(rows)
+
+		var err error
+		if rows, err = w.passOverConflicts(ctx, tx, rows); err != nil {
+			return err
+		}
+		if len(rows) == before {
+			break
+		}
+	}
+
+	for _, r := range rows {
+		reason, err := w.try(ctx, tx, r)
+		if err != nil {
+			return err
+		}
+
+		if isMisfit(reason) {
+			return r.wrap(errors.Unwrap(reason))
+		}
+		w.refuse(r, reason)
+	}
+	return nil
+}
+
+// mayReorder reports whether only the order within each key decides what the tables hold in the end.
+func mayReorder(rows []row) bool {
+	return !slices.ContainsFunc(rows, func(r row) bool {
+		if r.refusal != nil {
+			return false
+		}
+		return r.operation == opTruncate || r.options.insertMode == opInsert || !r.options.exactKeys
+	})
+}
+
+// passOverConflicts writes the rows that it can, and returns those that still wait, in their order.
+func (w *writer) passOverConflicts(ctx context.Context, tx *sql.Tx, rows []row) ([]row, error) {
+	waiting := map[string][]int{}
+	for i, r := range rows {
+		if r.refusal != nil {
+			w.refuse(r, r.refusal)
+			continue
+		}
+
+		// A change may overtake only those that it replaces. A row that leaves its key passes their values on.
+		id := r.identity()
+		if slices.ContainsFunc(waiting[id], func(j int) bool { return r.leavesKey() || !rows[j].isReplacedBy(r) }) {
+			waiting[id] = append(waiting[id], i)
+			continue
+		}
+
+		switch reason, err := w.try(ctx, tx, r); {
+		case err != nil:
+			return nil, err
+		case reason == nil:
+			delete(waiting, id)
+		case isConflict(reason), r.whole != nil && len(waiting) > 0: // its values may come from a row that waits
+			waiting[id] = append(waiting[id], i)
+		default:
+			w.refuse(r, reason)
+		}
+	}
+
+	var rest []row
+	for i, r := range rows {
+		if r.refusal == nil && slices.Contains(waiting[r.identity()], i) {
+			rest = append(rest, r)
+		}
+	}
+	return rest, nil
+}
+
+// try writes a row inside a savepoint, so that the transaction outlives a refusal.
+func (w *writer) try(ctx context.Context, tx *sql.Tx, r row) (reason, err error) {
+	if r.refusal != nil {
+		return r.refusal, nil
+	}
+	if _, err := tx.ExecContext(ctx, "SAVEPOINT one_row"); err != nil {
+		return nil, r.wrap(err)
+	}
+
+	if err = w.apply(ctx, tx, []row{r}); w.isBadRow(err) {
+		reason = fmt.Errorf("table %s refuses it: %w", r.table, err)
+		_, err = tx.ExecContext(ctx, "ROLLBACK TO SAVEPOINT one_row")
+	}
+	if err == nil {
+		_, err = tx.ExecContext(ctx, "RELEASE SAVEPOINT one_row")
+	}
+	return reason, r.wrap(err)
+}

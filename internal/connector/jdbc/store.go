@@ -1,0 +1,141 @@
+package jdbc
+
+import (
+	"context"
+	"database/sql"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/connector/database"
+)
+
+// store writes rows that have one layout, and checks that each has changed its own row and no other.
+func (w *writer) store(ctx context.Context, tx *sql.Tx, rows []row) (err error) {
+	switch rows[0].operation {
+	case opUpsert:
+		err = upsert(ctx, tx, rows)
+	case opUpdate:
+		err = w.update(ctx, tx, rows[0])
+	case opDelete:
+		err = w.delete(ctx, tx, rows)
+	default:
+		_, err = execute(ctx, tx, rows)
+	}
+
+	if err != nil {
+		return err
+	}
+	return w.compareGenerated(ctx, tx, rows)
+}
+
+func upsert(ctx context.Context, tx *sql.Tx, rows []row) error {
+	l := rows[0].layout
+	if l.fit.deferrable {
+		return updateOrInsert(ctx, tx, rows)
+	}
+
+	switch _, err := execute(ctx, tx, rows); {
+	case err == nil:
+	case l.guardsUpsert() && database.IsGuardError(err):
+		return l.errCollision()
+	case !l.fit.same && strings.Contains(err.Error(), "ON CONFLICT"):
+		return l.errKeys(err.Error())
+	default:
+		return err
+	}
+	if !l.countsAfterUpsert() {
+		return nil
+	}
+
+	switch found, err := countRows(ctx, tx, rows, (*statement).ownRow); {
+	case err != nil:
+		return err
+	case found > int64(len(rows)):
+		return l.errKeys("a key would have several rows, which only " + keyMatching + "=table allows")
+	case found < int64(len(rows)) && !l.guardsUpsert():
+		return l.errCollision()
+	}
+	return nil
+}
+
+func updateOrInsert(ctx context.Context, tx *sql.Tx, rows []row) error {
+	for _, r := range rows {
+		found, err := execute(ctx, tx, r.as(opUpdate))
+		if err == nil && found == 0 {
+			_, err = execute(ctx, tx, r.as(opInsert))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// as returns the row with another operation, as an argument for execute.
+func (r row) as(operation string) []row {
+	r.layout = new(*r.layout)
+	r.operation = operation
+	return []row{r}
+}
+
+func (w *writer) update(ctx context.Context, tx *sql.Tx, r row) error {
+	found, err := execute(ctx, tx, []row{r})
+	switch {
+	case err != nil:
+	case found == 0:
+		w.note(r.layout, noRow, 1)
+	case found > 1 && r.options.exactKeys:
+		w.note(r.layout, severalRows, 1)
+	}
+	return err
+}
+
+func (w *writer) delete(ctx context.Context, tx *sql.Tx, rows []row) error {
+	l := rows[0].layout
+	found, err := execute(ctx, tx, rows)
+	if err != nil || !l.options.exactKeys {
+		return err
+	}
+
+	if found > int64(len(rows)) && l.options.insertMode != opInsert {
+		w.note(l, severalRows, 1)
+	}
+	if found < int64(len(rows)) && l.fit.loose {
+		found, err = countRows(ctx, tx, rows, (*statement).similarRow)
+		w.note(l, similarRowKept, found)
+	}
+	return err
+}
+
+// compareGenerated notes the rows for which the table has computed something else than their records have. A null does
+// not count, because a log of changes may lack generated values.
+func (w *writer) compareGenerated(ctx context.Context, tx *sql.Tx, rows []row) error {
+	l := rows[0].layout
+	for i := l.keys; i < len(l.fields) && l.fit.unique; i++ {
+		if !l.fields[i].Generated || !database.IsComparable(l.fields[i].column) {
+			continue
+		}
+
+		given := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return r.args[i] == nil })
+		different, err := countRows(ctx, tx, given, func(s *statement, r row) {
+			s.ownRow(r)
+			s.WriteString(" AND (")
+			s.equal(r, i)
+			s.WriteString(") IS NOT TRUE")
+		})
+		if err != nil {
+			return err
+		}
+
+		for range different {
+			w.differences = append(w.differences, l.differenceIn(i, otherGeneratedValue))
+		}
+	}
+	return nil
+}
+
+func (w *writer) note(l *layout, kind differenceKind, times int64) {
+	for range times {
+		w.differences = append(w.differences, difference{kind, l.table, strings.Join(l.keyColumns(), ",")})
+	}
+}

@@ -1,0 +1,224 @@
+package jdbc_test
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/jdbc"
+)
+
+// watchedSink is a task that tolerates bad records, and what it has said.
+type watchedSink struct {
+	*fixture
+	connect.SinkTask
+	said []string
+}
+
+func (f *fixture) watch(pairs ...string) *watchedSink {
+	f.Helper()
+	s := &watchedSink{fixture: f}
+	env := connect.SinkEnv{Env: f.env(jdbc.Sink{}, slices.Concat(upserts, pairs)...)}
+	env.ShowWarning = func(text string) { s.said = append(s.said, "warned: "+text) }
+	env.Reject = func(_ connect.Record, why error) error {
+		s.said = append(s.said, "rejected: "+why.Error())
+		return nil
+	}
+
+	var err error
+	if s.SinkTask, err = (jdbc.Sink{}).OpenSink(f.Context(), env); err != nil {
+		f.Fatal(err)
+	}
+	f.Cleanup(func() { _ = s.Close() })
+	return s
+}
+
+// expect writes records, and checks the table and what the task says. An empty complaint demands silence.
+func (s *watchedSink) expect(rows, complaint string, records ...connect.Record) {
+	s.Helper()
+	s.said = nil
+	if err := s.Put(s.Context(), records); connect.IsRetriable(err) {
+		s.Fatal(err)
+	} else if err != nil {
+		s.said = append(s.said, "failed: "+err.Error())
+	}
+
+	said := strings.Join(s.said, "; ")
+	if !strings.Contains(said, complaint) || complaint == "" && said != "" {
+		s.Errorf("the task says %q, want %q", said, complaint)
+	}
+	s.equal(s.rows("SELECT * FROM $T"), rows)
+}
+
+var coded = structOf("name", texts)
+
+// code returns a record with a text as its key, or a tombstone if name is empty.
+func (f *fixture) code(id, name string) connect.Record {
+	r := connect.Record{Topic: f.table, KeySchema: texts, Key: id}
+	if name != "" {
+		r.Value = &connect.Struct{Schema: coded, Values: []any{name}}
+	}
+	return r
+}
+
+func TestAnUpsertNeverChangesTheRowOfAnotherKey(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		for _, columns := range []string{
+			"id INT PRIMARY KEY, name VARCHAR(9) UNIQUE",
+			"id INT UNIQUE, name VARCHAR(9) PRIMARY KEY",
+			"id INT PRIMARY KEY, name VARCHAR(9), UNIQUE " +
+				f.pick("(name) ON CONFLICT REPLACE", "(name) INCLUDE (id)", "(name(1))"),
+		} {
+			f.exec("DROP TABLE IF EXISTS $T", "CREATE TABLE $T ("+columns+")")
+			s := f.watch()
+			s.expect("1,a 3,c", "rejected", f.record(person, 1, "a"), f.record(person, 2, "a"), f.record(person, 3, "c"))
+			s.expect("1,a 3,c", "rejected", f.record(person, 3, "a"))
+			s.expect("1,b 3,a", "", f.record(person, 3, "a"), f.record(person, 1, "b"))
+		}
+	})
+}
+
+func TestACollationDoesNotMergeKeys(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		f.exec(f.pick("SELECT 1", "CREATE COLLATION $T (provider=icu, locale='und-u-ks-level2', deterministic=false)", ""))
+		collation := f.pick("NOCASE", "$T", "latin1_swedish_ci")
+		f.exec("CREATE TABLE $T (id VARCHAR(9) COLLATE " + collation + " PRIMARY KEY, name TEXT)")
+
+		s := f.watch()
+		s.expect("aé,2", "", f.code("aé", "1"), f.code("aé", "2"))
+		s.expect("aé,2 b,1", "collation", f.code("Aé", "3"), f.code("b", "1"), f.code("B", "2"))
+		s.expect("aé,2", "a delete has kept a row", f.code("Aé", ""), f.code("b", ""))
+		f.watch("insert.mode=update").expect("aé,2", "found no row", f.code("Aé", "4"))
+		s.expect("Aé,5", "", f.code("Aé", "5"), f.code("aé", ""))
+
+		s = f.watch("klamm.key.matching=table")
+		s.expect("Aé,6", "", f.code("aé", "6"))
+		s.expect("b,1", "", f.code("aé", ""), f.code("b", "1"))
+	})
+}
+
+func TestTrailingSpacesMakeAnotherKey(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		f.watch("auto.create=true").expect("a,1 a ,2", "", f.code("a", "1"), f.code("a ", "2"), f.code("a  ", ""))
+
+		// Spaces that fill a CHAR are not part of its value.
+		f.exec("DROP TABLE $T", "CREATE TABLE $T (id CHAR(3) PRIMARY KEY, name TEXT)")
+		s := f.watch()
+		s.expect("abc,1", "", f.code("a  ", "1"), f.code("a  ", "2"), f.code("a  ", ""), f.code("abc", "1"))
+		s.expect("abc,1", f.pick("", "trailing spaces", "trailing spaces"), f.code("a ", "1"), f.code("a ", ""))
+	})
+}
+
+func TestATableWithAnotherKeyFailsBeforeItDiffers(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		for key, fields := range map[string]string{"": "id", ", UNIQUE (id, name)": "id", ", PRIMARY KEY (id)": "id,name"} {
+			f.exec("DROP TABLE IF EXISTS $T", "CREATE TABLE $T (id INT, name VARCHAR(9)"+key+")")
+			f.exec("INSERT INTO $T VALUES (1, 'a')")
+
+			s := f.watch("pk.mode=record_value", "pk.fields="+fields, "delete.enabled=false")
+			s.expect("1,a", "give the table the records' primary key", f.record(person, 1, "b"))
+			s.expect("1,a", "failed", f.record(person, 1, "b"))
+			if f.db.UpsertsByAnyKey() {
+				s.expect("1,a 2,b", "", f.record(person, 2, "b"))
+			}
+		}
+	})
+}
+
+func TestUpdatesAndDeletesWarnUnlessTheyFindOneRow(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		f.exec("CREATE TABLE $T (id INT, name TEXT)", "INSERT INTO $T VALUES (1, 'a'), (2, 'b'), (2, 'b')")
+
+		s := f.watch("insert.mode=update")
+		s.expect("1,a 2,b 2,b", "", f.record(person, 1, "a"), f.record(nil, 3))
+		s.expect("1,a 2,b 2,b", "warned: an update has found no row", f.record(person, 3, "c"))
+		s.expect("1,a 2,c 2,c", "several rows", f.record(person, 2, "c"))
+		s.expect("1,a", "several rows", f.record(nil, 2))
+	})
+}
+
+func TestIdentityAndGeneratedColumnsAreCopied(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		const always = "INT GENERATED ALWAYS AS IDENTITY"
+		f.exec("CREATE TABLE $T (id " + f.pick("INTEGER", always, "INT AUTO_INCREMENT") + " PRIMARY KEY, name TEXT, " +
+			"size INT GENERATED ALWAYS AS (length(name)) STORED, n " + f.pick("INT", always, "") + ")")
+		schema := structOf("id", int32s, "name", texts, "size", int32s, "n", int32s)
+		row := func(id int, name string, size, n int32) connect.Record { return f.record(schema, id, name, size, n) }
+
+		f.watch("insert.mode=insert").expect("0,a,1,7", "", row(0, "a", 1, 7))
+		f.watch("insert.mode=update").expect("0,ab,2,7", "", row(0, "ab", 2, 7))
+
+		s := f.watch()
+		s.expect("0,abc,3,7 1,b,1,8", "", row(0, "abc", 3, 7), row(1, "b", 1, 8))
+		s.expect("1,b,1,8", "generated column", f.record(nil, 0), row(1, "b", 5, 8))
+		s.expect(f.pick("1,b,1,9", "1,b,1,8", ""), f.pick("", "identity column n", ""), row(1, "b", 1, 9))
+	})
+}
+
+func TestDeferrableAndGeneratedKeysTakeUpserts(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		f.exec("CREATE TABLE $T (id INT GENERATED ALWAYS AS (length(name)) STORED, name VARCHAR(9) UNIQUE, UNIQUE (id)" +
+			f.pick("", " DEFERRABLE", "") + ")")
+		f.watch().expect("1,b 2,cc", "", f.record(person, 1, "a"), f.record(person, 2, "cc"), f.record(person, 1, "b"))
+	})
+}
+
+func TestARunningSinkNoticesAnAlteredTable(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		f.exec("CREATE TABLE $T (id INT PRIMARY KEY, name VARCHAR(9))")
+		s := f.watch()
+		s.expect("1,a", "", f.record(person, 1, "a"))
+		if s.SinkTask.(connect.EagerCommitter).NeedsCommit() {
+			f.Error("a table with one key makes the task commit each batch")
+		}
+
+		f.exec("CREATE UNIQUE INDEX $T_name ON $T (name)")
+		s.expect("1,a", "rejected", f.record(person, 2, "a"))
+		if !s.SinkTask.(connect.EagerCommitter).NeedsCommit() {
+			f.Error("a crash could repeat several batches in a table with two keys")
+		}
+
+		f.exec("DROP TABLE $T", "CREATE TABLE $T (id INT, name TEXT)", "INSERT INTO $T VALUES (1, 'a')")
+		s.expect("1,a", "failed", f.record(person, 1, "b"))
+	})
+}
+
+func TestRepeatedChangesOfUniqueValuesGiveTheSameTable(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		f.exec("CREATE TABLE $T (id INT PRIMARY KEY, name VARCHAR(9))")
+		f.exec("CREATE UNIQUE INDEX $T_name ON $T " + f.pick("(lower(name)) WHERE id >= 0", "", "(name)"))
+
+		s := f.watch()
+		rng := rand.New(rand.NewPCG(1, 1))
+		names := map[int]string{9: "kept"}
+		s.expect("9,kept", "", f.record(person, 9, "kept"))
+
+		for range 30 {
+			var records []connect.Record
+			for len(records) < 30 {
+				id, name := rng.IntN(4), fmt.Sprint("n", rng.IntN(5))
+				if rng.IntN(30) == 0 {
+					delete(names, id)
+					records = append(records, f.record(nil, id))
+				} else if !slices.Contains(slices.Collect(maps.Values(names)), name) {
+					names[id] = name
+					records = append(records, f.record(person, id, name))
+				}
+			}
+
+			var rows []string
+			for _, id := range slices.Sorted(maps.Keys(names)) {
+				rows = append(rows, fmt.Sprint(id, ",", names[id]))
+			}
+
+			if err := s.Put(f.Context(), records[:rng.IntN(len(records)+1)]); err != nil {
+				f.Fatal(err)
+			}
+			s.expect(strings.Join(rows, " "), "", records...)
+		}
+	})
+}
