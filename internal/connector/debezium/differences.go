@@ -40,6 +40,16 @@ func SkippedTruncate(table TableName) string {
 	return fmt.Sprintf("the table %s was truncated, and %s has t; set it to none to get an event", table, keySkipped)
 }
 
+// Swapped is the reason why a topic may differ after a rename has put another table in the place of its own.
+func Swapped(table TableName, copied bool) string {
+	remedy := "klamm connect snapshot copies its rows"
+	if copied {
+		remedy = "the task copies its rows again"
+	}
+	return fmt.Sprintf("the table %s was replaced through a rename, as in an online migration; %s, "+
+		"but the topic keeps any keys that only the old table had", table, remedy)
+}
+
 // Warn logs a reason with further attributes, and shows it in the status, unless it is known. The table may be zero.
 func (d *Differences) Warn(table TableName, reason string, attributes ...any) {
 	if d.add(difference{Table: table, Reason: reason}) {

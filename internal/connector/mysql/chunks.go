@@ -117,6 +117,10 @@ func (c *chunkReader) chooseOrder(surrogate string) (*order, []string, error) {
 
 	if surrogate != "" {
 		i := slices.IndexFunc(t.columns, func(a attribute) bool { return strings.EqualFold(a.Name, surrogate) })
+		if i >= 0 && t.columns[i].isPaddedInIndex() && !t.columns[i].Nullable {
+			o = &order{table: t.name, columns: t.columns[i : i+1], hashed: true, ambiguous: true}
+			return o, []string{t.columns[i].Name}, nil
+		}
 		if i < 0 || t.columns[i].isUnordered() {
 			return nil, nil, fmt.Errorf("the surrogate key %q must be a NOT NULL column with numbers, short text or dates", surrogate)
 		}
@@ -259,7 +263,12 @@ func (c *chunkReader) lastPlace(ctx context.Context, o *order) ([]string, error)
 func (c *chunkReader) checkUnique(ctx context.Context, o *order, last []string) error {
 	cells, _ := o.parsePlace(last)
 	column := o.columns[0]
-	statement := fmt.Sprintf("SELECT 1 FROM %s WHERE %s = %s LIMIT 2", quoteTable(o.table), quote(column.Name), column.literal(cells[0]))
+	value := column.literal(cells[0])
+	if o.hashed {
+		value = fmt.Sprintf("x'%x'", cells[0])
+	}
+
+	statement := fmt.Sprintf("SELECT 1 FROM %s t WHERE %s = %s LIMIT 2", quoteTable(o.table), o.sortKeys()[0], value)
 	rows, err := query(ctx, c.session, o.table.String(), statement)
 	if len(rows) > 1 {
 		return fmt.Errorf("several rows have the same surrogate key %s; choose a unique column", column.Name)

@@ -21,6 +21,8 @@ type decoder struct {
 	position *position
 	// pending is the snapshot that waits for the log to reach it, or nil.
 	pending *snapshot
+	// replaced has the captured tables in whose place a rename has put another, until the task takes them.
+	replaced []debezium.TableName
 	// started is set once the events have reached the position, whose file has firstIdentity.
 	started       bool
 	firstIdentity string

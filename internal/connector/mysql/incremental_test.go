@@ -103,3 +103,26 @@ func TestAnIncrementalSnapshotContinuesAtTheKeysInDebeziumsFields(t *testing.T) 
 	}
 	f.Expect(records, "r[1 a] r[1 é] r[1 z] r[2 a]")
 }
+
+func TestAnIncrementalSnapshotHasAllKeysThatAnIndexPads(t *testing.T) {
+	f := newFixture(t, "snapshot.mode=no_data", "incremental.snapshot.chunk.size=1")
+	collation := "utf8mb4_0900_bin"
+	if f.mariaDB {
+		collation = "utf8mb4_nopad_bin"
+	}
+
+	keys := []string{"PRIMARY KEY (k)", "PRIMARY KEY (n, k)", "KEY (k)"}
+	for i, key := range keys {
+		f.exec(fmt.Sprintf("CREATE TABLE t%d (k char(8) COLLATE %s NOT NULL, n int DEFAULT 0, %s)", i, collation, key),
+			fmt.Sprintf(`INSERT INTO t%d (k) VALUES ('a'), ('a\r'), ('a\t'), ('a\0'), ('a b'), (''), ('b'), ('b\n')`, i))
+	}
+	f.Drain()
+
+	for i, surrogate := range []string{"", "", "k"} {
+		const signal = `{"type": "execute-snapshot", "data": {"data-collections": ["%s.t%d"], "surrogate-key": %q}}`
+		f.Signal(fmt.Sprintf(signal, f.name, i, surrogate))
+		if rows := len(f.Poll()) + len(f.DrainSnapshots()); rows != 8 {
+			t.Errorf("with %s, the snapshot has %d of 8 rows", keys[i], rows)
+		}
+	}
+}

@@ -19,8 +19,6 @@ func TestChangesWithoutRowsStopTheTaskUntilTheUserAcceptsThem(t *testing.T) {
 		"drop":      {"ALTER TABLE parts DROP PARTITION low", "DROP PARTITION"},
 		"truncate":  {"ALTER TABLE parts TRUNCATE PARTITION ALL", "TRUNCATE PARTITION"},
 		"exchange":  {"ALTER TABLE parts EXCHANGE PARTITION low WITH TABLE spare", "EXCHANGE PARTITION"},
-		"swap":      {"RENAME TABLE parts TO old, spare TO parts", "rename"},
-		"replace":   {"DROP TABLE parts; ALTER TABLE spare RENAME parts", "rename"},
 		"xa":        {"XA START 'x'; DELETE FROM parts WHERE id = 1; XA END 'x'; XA PREPARE 'x'; XA ROLLBACK 'x'", "XA"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -64,7 +64,13 @@ func (a attribute) isExactNumber() bool {
 // isUnordered reports whether literals would compare differently from the column's values.
 func (a attribute) isUnordered() bool {
 	ordered := []string{"char", "varchar", "binary", "varbinary", "date", "datetime", "timestamp", "uuid", "inet4", "inet6"}
-	return a.Nullable || !a.isExactNumber() && !slices.Contains(ordered, a.declared)
+	return a.Nullable || a.isPaddedInIndex() || !a.isExactNumber() && !slices.Contains(ordered, a.declared)
+}
+
+// isPaddedInIndex reports whether an index sorts the column with the spaces that fill it, although comparisons leave them
+// out. Only MariaDB has "nopad" in the names of collations; MySQL's indexes agree with its NO PAD ones.
+func (a attribute) isPaddedInIndex() bool {
+	return a.declared == "char" && (strings.Contains(a.collation, "_nopad_") || a.collation == "cp1250_czech_cs")
 }
 
 // isUnhashable reports whether the column's cells in the log may differ from the bytes that the server would hash.

@@ -107,7 +107,7 @@ func (d *decoder) checkDefinition(e binlog.Event, s ddl.Statement) error {
 	h := d.position.history
 	h.Vacated = slices.Clone(h.Vacated)
 
-	for _, t := range s.Targets {
+	for i, t := range s.Targets {
 		name, newName := debezium.TableName(t.Name), debezium.TableName(t.NewName)
 		if s.Unlogged != "" && (d.affects(t.Name) || d.affects(s.Exchanged)) {
 			reason := "%s has changed the rows of %s without logging them"
@@ -121,10 +121,8 @@ func (d *decoder) checkDefinition(e binlog.Event, s ddl.Statement) error {
 
 		switch {
 		case newName == name || !d.affects(t.NewName):
-		case slices.Contains(h.Vacated, newName):
-			if err := d.unlogged(e, "a rename has replaced the table %s by %s, whose rows the log lacks", newName, name); err != nil {
-				return err
-			}
+		case slices.Contains(h.Vacated, newName) && !isLeftover(newName):
+			d.replace(e, newName)
 		default:
 			d.warn(e, newName,
 				fmt.Sprintf("after a rename, the topic of %s lacks the rows of %s; klamm connect snapshot copies them", newName, name))
@@ -135,7 +133,9 @@ func (d *decoder) checkDefinition(e binlog.Event, s ddl.Statement) error {
 			d.warn(e, debezium.TableName{},
 				fmt.Sprintf("the database %s was dropped, and the topics of its captured tables keep their rows", name.Schema))
 		case d.affects(t.Name) && (s.Kind == ddl.DropTable || newName.Table != "" && newName != name):
-			d.warn(e, name, fmt.Sprintf("the table %s was dropped or renamed, and its topic keeps its rows", name))
+			if !slices.ContainsFunc(s.Targets[i:], func(later ddl.Target) bool { return later.NewName == t.Name }) {
+				d.warn(e, name, fmt.Sprintf("the table %s was dropped or renamed, and its topic keeps its rows", name))
+			}
 			h.vacate(name)
 		case d.affects(t.Name) && s.Reshapes:
 			d.warn(e, name, fmt.Sprintf("ALTER TABLE may have changed the existing rows of %s; "+

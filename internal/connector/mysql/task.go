@@ -202,6 +202,9 @@ func (t *task) readLog(ctx context.Context) (err error) {
 	if _, unlogged := errors.AsType[unloggedError](readErr); readErr != nil && !unlogged {
 		return readErr
 	}
+	if err := t.copyReplaced(ctx); err != nil {
+		return err
+	}
 	if err := t.incremental.Observe(ctx, &t.batch); err != nil {
 		return err
 	}

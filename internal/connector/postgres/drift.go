@@ -21,9 +21,12 @@ type drift struct {
 	incomplete []incomplete
 	// altered has the tables whose rows may have changed without events, which neither stops the task nor is repaired by a copy.
 	altered []notice
+	// emptied is like altered for tables that may have lost rows, which matters even if they have none now.
+	emptied []notice
 
 	before map[trackedKey]tracked
-	oids   map[uint32]bool
+	// files has the file that each table of the baseline had, by its OID.
+	files map[uint32]uint32
 }
 
 // notice is something to tell the user about a table, or about all if the table is nil.
@@ -41,13 +44,13 @@ type incomplete struct {
 
 // compare finds the drift since a baseline, which may be nil.
 func (c *coverage) compare(old *baseline) *drift {
-	d := &drift{coverage: c, next: &baseline{baselineHeader: c.header()}, before: map[trackedKey]tracked{}, oids: map[uint32]bool{}}
+	d := &drift{coverage: c, next: &baseline{baselineHeader: c.header()}, before: map[trackedKey]tracked{}, files: map[uint32]uint32{}}
 	if old == nil || old.Name != d.next.Name {
 		old = &baseline{}
 	}
 	for _, t := range old.tables {
 		d.before[t.trackedKey] = t
-		d.oids[t.OID] = true
+		d.files[t.OID] = t.Layout.File
 	}
 
 	// A table that the user adds to the filters gets a snapshot only on request.
@@ -138,6 +141,8 @@ func (d *drift) compareTable(m *member, sameFilters, allLost bool) (intact bool)
 		d.compareWithBirth(incomplete{member: m}, m)
 	case !known, old.Route == 0:
 		d.incomplete = append(d.incomplete, incomplete{member: m})
+	case old.OID != m.OID && m.Renamed && old.Route == now.Route: // the log has followed both tables
+		d.swap(m)
 	case old.OID != m.OID:
 		d.lose(m, "the table %s was replaced by another, through a rename or a drop")
 	case old.Version != m.Version && old.Owner == m.Owner:
@@ -159,7 +164,7 @@ func (d *drift) compareTable(m *member, sameFilters, allLost bool) (intact bool)
 func (d *drift) isOriginal(m *member, routes []route) bool {
 	hasFilters := slices.ContainsFunc([]string{keyTables, keyExcludedTables, keySchemas, keyExcludedSchemas},
 		func(key string) bool { return d.Config.String(key) != "" })
-	if d.oids[m.OID] || (m.Renamed || m.SchemaChanged) && hasFilters {
+	if _, known := d.files[m.OID]; known || (m.Renamed || m.SchemaChanged) && hasFilters {
 		return false
 	}
 
@@ -210,6 +215,12 @@ func (d *drift) compareLayout(old tracked, table incomplete, m *member) {
 		d.warn(table.member, "ALTER TABLE has rewritten %s"+oldKeys)
 	}
 
+	if m.File != old.Layout.File && !m.rewritten(old.Layout) && d.hidesTruncate(table) {
+		const reason = "%s was truncated, or rewritten as by VACUUM FULL, which the log does not tell; " +
+			"after a TRUNCATE, the topic of %s keeps the old rows"
+		d.emptied = append(d.emptied, notice{table.member, fmt.Sprintf(reason, m.name(), table.name())})
+	}
+
 	switch {
 	case m.rewritten(old.Layout), old.Enums.renamedIn(d.labelsOf(m)):
 		d.copyAgain(table)
@@ -219,6 +230,25 @@ func (d *drift) compareLayout(old tracked, table incomplete, m *member) {
 		d.warn(table.member, "a column of %s was renamed or replaced, and the old rows get no events; "+
 			"klamm connect snapshot copies them")
 	}
+}
+
+// hidesTruncate reports whether a table or a partition that has a new file may have been truncated without a trace in the log.
+func (d *drift) hidesTruncate(table incomplete) bool {
+	if !d.publication.Truncate || table.part == nil {
+		return !d.publication.Truncate
+	}
+
+	// A TRUNCATE of the root gives an event, and a new file to each partition.
+	untouched := func(m *member) bool { return !m.Partitioned && d.files[m.OID] == m.File && d.root(m) == table.member }
+	return d.events.Skips(debezium.Truncate) || slices.ContainsFunc(d.tables, untouched)
+}
+
+// swap continues after a rename has put m in the place of a captured table.
+func (d *drift) swap(m *member) {
+	if d.mayCopy(m) {
+		d.incomplete = append(d.incomplete, incomplete{member: m})
+	}
+	d.emptied = append(d.emptied, notice{m, debezium.Swapped(m.name(), d.mayCopy(m))})
 }
 
 // compareWithBirth is compareLayout for a table that has been created since the baseline. Its first file is named by its OID.
@@ -232,9 +262,14 @@ func (d *drift) compareWithBirth(table incomplete, m *member) {
 
 const valuesChanged = "DDL has given the rows of %s values that the log lacks; klamm connect snapshot copies them"
 
-// copyAgain only warns if the table has no key, or the user wants no old rows.
+// mayCopy is false if a table has no key, or the user wants no old rows.
+func (d *drift) mayCopy(m *member) bool {
+	return m.Keyed && d.wantsSnapshot() && d.events.Snapshots(m.name())
+}
+
+// copyAgain warns if it may not copy the table.
 func (d *drift) copyAgain(table incomplete) {
-	if table.Keyed && d.wantsSnapshot() && d.events.Snapshots(table.name()) {
+	if d.mayCopy(table.member) {
 		d.incomplete = append(d.incomplete, table)
 	} else {
 		d.warn(table.member, valuesChanged)

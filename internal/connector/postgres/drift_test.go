@@ -38,7 +38,6 @@ func TestWhatTheLogLeavesOutStopsTheTaskForGood(t *testing.T) {
 		"operations": {
 			"", alter + "SET (publish = 'insert'); DELETE FROM items;" + alter + "SET (publish = 'insert, update, delete')", "options",
 		},
-		"swapped":             {"", swap, "public.items was replaced"},
 		"swapped filtered":    {filtered, swap, "public.items was replaced"},
 		"renamed back":        {"", "ALTER TABLE items RENAME TO away; DELETE FROM away; ALTER TABLE away RENAME TO items", "renamed back"},
 		"schema renamed back": {filtered, schemaAway + "; DELETE FROM away.items;" + schemaBack, "public.items was changed while"},
@@ -72,6 +71,34 @@ func TestWhatTheLogLeavesOutStopsTheTaskForGood(t *testing.T) {
 			f.exec(c.change)
 			f.failure(c.want)
 		})
+	}
+}
+
+func TestASwapByRenameIsCopiedIfThePublicationHasBothTables(t *testing.T) {
+	f := newFixture(t, "table.include.list=public.items")
+	f.exec(items, "INSERT INTO items VALUES (1, 'a')")
+	f.Drain()
+	f.exec(`CREATE TABLE other (id int PRIMARY KEY, name text); INSERT INTO other VALUES (1, 'A');
+		ALTER TABLE items RENAME TO old; ALTER TABLE other RENAME TO items`)
+	f.Expect(f.until(1), "r[1 A]")
+
+	f.Crash()
+	f.exec("DROP TABLE old", "INSERT INTO items VALUES (2, 'b')")
+	f.Expect(f.DrainSnapshots(), "c[2 b]")
+	f.Shows("public.items was replaced")
+}
+
+func TestATruncateThatTheLogLacksGivesAWarning(t *testing.T) {
+	for _, options := range []string{"publish_via_partition_root", "publish = 'insert, update, delete'"} {
+		f := newFixture(t)
+		f.exec(parts, "INSERT INTO parts VALUES (1, 'a')", "CREATE PUBLICATION dbz_publication FOR ALL TABLES WITH ("+options+")")
+		f.Drain()
+		f.Crash()
+
+		f.exec("TRUNCATE parts_1")
+		f.Drain()
+		f.Shows("public.parts_1 was truncated")
+		f.Crash()
 	}
 }
 

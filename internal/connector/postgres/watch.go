@@ -222,6 +222,10 @@ func (w *watcher) report(ctx context.Context, d *drift) error {
 		w.events.Differences.Warn(name, loss.reason+"; deleted rows may remain", "event", "connect_changes_missed")
 	}
 
+	for _, n := range d.emptied {
+		w.events.Differences.Warn(n.table.name(), n.reason, "event", "connect_rows_altered")
+	}
+
 	for _, n := range d.altered {
 		var empty bool
 		err := w.withLockTimeout(ctx, func() (err error) {
