@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"net/url"
 	"strings"
@@ -45,7 +46,9 @@ func LoginKeys(userKey string) []connect.Key {
 // ZoneKey returns a key for [Options.Zone].
 func ZoneKey(name string) connect.Key {
 	return connect.Key{
-		Name: name, Default: "UTC", Doc: "The time zone of timestamps that the database stores without one.",
+		Name: name,
+		Doc: "The time zone of timestamps that the database stores without one, and of the session. " +
+			"By default, such timestamps are in UTC, and the session has the server's zone.",
 		Validate: func(zone string) error { _, err := LoadZone(zone); return err },
 	}
 }
@@ -66,16 +69,26 @@ func Keys() []connect.Key {
 
 // CheckUndefined is the [connect.Definition.CheckUndefined] of a connector that has Keys.
 func CheckUndefined(name, value string) (used bool, err error) {
+	if hasRule(name) {
+		return true, nil
+	}
 	return PassToDriver(driverPrefix)(name, value)
 }
 
-// Validate refuses the parameters about security that cannot take effect, in the URL and in keys. It needs a valid URL.
-func Validate(config connect.Config) error {
+// Validate refuses a sink's parameters about security or data that cannot take effect, in the URL and in keys.
+func Validate(config connect.Config) error { return validate(config, writing) }
+
+// ValidateSource is Validate for a connector that reads.
+func ValidateSource(config connect.Config) error { return validate(config, reading) }
+
+func validate(config connect.Config, d direction) error {
 	dialect, u, err := parseURL(config.String(keyURL))
 	if err != nil {
 		return &connect.KeyError{Key: keyURL, Reason: err.Error()}
 	}
-	return dialect.checkSecurity(newTarget(connect.Env{Config: config}, u, keyUser))
+
+	t := newTarget(connect.Env{Config: config}, u, keyUser)
+	return errors.Join(dialect.checkSecurity(t), t.parameters.check(u.Scheme, d))
 }
 
 // DB is a connection to a database, which is opened again after it was lost.
@@ -86,13 +99,17 @@ type DB struct {
 	Zone     *time.Location
 	unquoted bool
 	logical  bool
+	session  *session
+	// zeroDates says what becomes of MySQL's zero date, and unit is that of SQLite's numeric times, or zero to guess it.
+	zeroDates string
+	unit      time.Duration
 }
 
 // Options are the settings for which connectors have different keys.
 type Options struct {
 	// UserKey is the key that holds the user's name.
 	UserKey string
-	// Zone names the time zone of timestamps that have none. Empty means UTC.
+	// Zone names the time zone of timestamps that have none, and of the session. Empty means UTC, and the server's.
 	Zone string
 	// Unquoted applies the database's rules for names without quotes.
 	Unquoted bool
@@ -100,6 +117,10 @@ type Options struct {
 	LogicalTypes bool
 	// ReadOnly keeps SQLite from creating or changing its file.
 	ReadOnly bool
+	// UserSQL says that the connection reads the user's queries or views, which may depend on the session's time zone.
+	UserSQL bool
+	// ConvertsTimes says that such a query seems to convert times.
+	ConvertsTimes bool
 }
 
 // ConfluentOptions returns the options in the keys of [Keys].
@@ -113,7 +134,9 @@ type target struct {
 	url            *url.URL
 	user, password string
 	security       *Security
-	readOnly       bool
+	parameters     parameters
+	options        Options
+	session        *session
 }
 
 func newTarget(env connect.Env, u *url.URL, userKey string) target {
@@ -123,6 +146,8 @@ func newTarget(env connect.Env, u *url.URL, userKey string) target {
 		user:     cmp.Or(env.Config.String(userKey), u.Query().Get("user")),
 		password: cmp.Or(env.Config.String(keyPassword), u.Query().Get("password")),
 		security: ReadSecurity(env.Config, nil, driverPrefix),
+
+		parameters: readParameters(env.Config, u),
 	}
 	t.security.addURL(u.Query())
 	return t
@@ -145,8 +170,16 @@ func OpenWith(ctx context.Context, env connect.Env, o Options) (*DB, error) {
 	if db.Zone, err = LoadZone(o.Zone); err != nil {
 		return nil, err
 	}
+
 	t := newTarget(env, u, o.UserKey)
-	t.readOnly = o.ReadOnly
+	t.options = o
+	if t.session, err = newSession(t.parameters, o); err != nil {
+		return nil, err
+	}
+	db.session = t.session
+	db.zeroDates = fold(t.parameters.get("zeroDateTimeBehavior"))
+	db.unit = sqliteUnit(t.parameters)
+
 	if db.DB, err = dialect.open(t); err != nil {
 		return nil, fmt.Errorf("%s: %w", keyURL, err)
 	}
@@ -155,7 +188,28 @@ func OpenWith(ctx context.Context, env connect.Env, o Options) (*DB, error) {
 		_ = db.Close()
 		return nil, db.Wrap(fmt.Sprintf("connect to %s at %s", dialect.Name, u.Host+u.Path), ExplainConnect(err, o.UserKey, keyPassword))
 	}
+
+	if dialect.setZone != nil {
+		if err := dialect.setZone(ctx, db, t); err != nil {
+			_ = db.Close()
+			return nil, db.Wrap("set the session's time zone", err)
+		}
+	}
 	return db, nil
+}
+
+// Select runs a query whose values must keep all their digits.
+func (db *DB) Select(ctx context.Context, query string, args ...any) (*sql.Rows, error) {
+	if !db.roundsText {
+		return db.QueryContext(ctx, query, args...)
+	}
+
+	statement, err := db.PrepareContext(ctx, query)
+	if err != nil {
+		return nil, err
+	}
+	defer statement.Close() // takes effect when the rows are closed
+	return statement.QueryContext(ctx, args...)
 }
 
 // Wrap says what has failed, and marks an outage as retriable. It returns nil for nil.

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -31,6 +32,15 @@ type Dialect struct {
 	classify func(error) errorClass
 	typeOf   func(name string) connect.Type // of a column that is no decimal, date or time
 
+	// setZone gives an open connection its time zone. It is nil if open does that.
+	setZone func(context.Context, *DB, target) error
+	// findBlindSpot returns the reason why rows may commit late without being in the transactionLists, or "".
+	findBlindSpot    func(context.Context, *DB, Scope) (string, error)
+	transactionLists []TransactionList
+	readsUncommitted bool
+	// roundsText is set if only prepared statements return all digits of a float.
+	roundsText bool
+
 	quote         string
 	maxNameLength int
 	ignoresCase   bool // in the names of columns
@@ -50,7 +60,7 @@ type Dialect struct {
 	onConflict func(keys, others []string) string
 	keys       keyRules
 	// millis returns an expression that turns a timestamp into Unix milliseconds. It is nil if timestamps can be compared.
-	millis func(expression string) string
+	millis func(expression string, unit time.Duration) string
 
 	nowQuery     string // Unix milliseconds
 	tablesQuery  string // schema, name, TABLE or VIEW
@@ -134,17 +144,21 @@ func (d *Dialect) ColumnType(s *connect.Schema, isKey bool) string {
 func (d *Dialect) Verbatim(c Column) string { return fmt.Sprintf(d.verbatim, d.Quote(c.Name)) }
 
 // Instant returns an expression for a timestamp that can be compared with the result of BindInstant.
-func (d *Dialect) Instant(expression string) string {
-	if d.millis != nil {
-		return d.millis(expression)
+func (db *DB) Instant(expression string) string {
+	if db.millis != nil {
+		return db.millis(expression, db.unit)
 	}
 	return expression
 }
 
-// BindInstant returns a parameter to compare with an Instant of the column.
+// BindInstant returns a parameter to compare with an Instant of the column. For a column without a zone, t is the
+// reading of a clock, labelled as UTC.
 func (db *DB) BindInstant(t time.Time, c Column) any {
 	if db.millis != nil {
 		return t.UnixMilli()
+	}
+	if !db.IsZoned(c.Type) {
+		return t.UTC().Format(timestampLayout)
 	}
 	return db.Bind(connect.TimestampSchema(), t, c)
 }
@@ -152,8 +166,10 @@ func (db *DB) BindInstant(t time.Time, c Column) any {
 // Bind returns the parameter that stores a value in a column.
 func (db *DB) Bind(s *connect.Schema, v any, c Column) any {
 	switch v := v.(type) {
-	case nil, string:
-		return v
+	case nil:
+		return nil
+	case string:
+		return db.bindText(v, c)
 	case []byte:
 		return append([]byte{}, v...) // drivers take a nil slice for NULL
 	case connect.Decimal:
@@ -167,17 +183,18 @@ func (db *DB) Bind(s *connect.Schema, v any, c Column) any {
 	return v
 }
 
+const timestampLayout = "2006-01-02 15:04:05.999999"
+
 func (db *DB) formatTime(s *connect.Schema, t time.Time, c Column) string {
-	const layout = "2006-01-02 15:04:05.999999"
 	switch {
-	case s.Name == connect.DateName:
+	case s.Name == connect.DateName && (db.zonedType == "" || !db.IsZoned(c.Type)):
 		return t.UTC().Format(time.DateOnly)
 	case s.Name == connect.TimeName:
-		return t.UTC().Format("15:04:05.999")
+		return t.UTC().Format("15:04:05.999") + db.utcSuffix(c.Type)
 	case db.IsZoned(c.Type):
-		return t.UTC().Format(layout) // sessions use UTC
+		return t.In(db.sessionOffset()).Format(timestampLayout) + db.utcSuffix(c.Type)
 	}
-	return t.In(db.Zone).Format(layout)
+	return t.In(db.Zone).Format(timestampLayout)
 }
 
 // IsZoned reports whether a timestamp type holds points in time, and not the readings of a local clock.
@@ -188,7 +205,7 @@ func (d *Dialect) IsZoned(columnType string) bool {
 // ReadInstant converts the value of an Instant to a time. zone is the time zone of a timestamp without one.
 func (d *Dialect) ReadInstant(v any, zone *time.Location) (time.Time, error) {
 	if millis, ok := v.(int64); ok && d.millis != nil {
-		return time.UnixMilli(millis), nil
+		return time.UnixMilli(millis).UTC(), nil
 	} else if ok {
 		return time.Time{}, errors.New("the column holds numbers; use mode=incrementing for it")
 	}

@@ -18,7 +18,12 @@ import (
 func mysql() *Dialect {
 	return &Dialect{
 		Name: "MySQL", open: openMySQL, classify: classifyMySQL, typeOf: serverType,
-		checkSecurity: checkMySQLSecurity,
+		checkSecurity:    checkMySQLSecurity,
+		setZone:          setMySQLZone,
+		transactionLists: []TransactionList{mysqlStatements, mysqlTransactions},
+		findBlindSpot:    mysqlBlindSpot,
+		readsUncommitted: true,
+		roundsText:       true,
 
 		quote: "`", maxNameLength: 64, ignoresCase: true, hasSchemas: true, hasRights: true, zonedType: "timestamp",
 		types: map[string]string{
@@ -42,7 +47,7 @@ func mysql() *Dialect {
 			}
 			return " ON DUPLICATE KEY UPDATE " + joinEach(others, "%[1]s = VALUES(%[1]s)")
 		},
-		nowQuery: `SELECT CAST(FLOOR(UNIX_TIMESTAMP(NOW(3)) * 1000) AS SIGNED)`,
+		nowQuery: `SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000`,
 		tablesQuery: `SELECT table_schema, table_name, IF(table_type = 'VIEW', 'VIEW', 'TABLE') FROM information_schema.tables
 			WHERE table_schema = COALESCE(DATABASE(), table_schema)
 				AND table_schema NOT IN ('information_schema', 'performance_schema', 'mysql', 'sys')
@@ -64,8 +69,8 @@ func openMySQL(t target) (*sql.DB, error) {
 	config := MySQLConfig(net.JoinHostPort(t.url.Hostname(), cmp.Or(t.url.Port(), "3306")), t.user, t.password)
 	config.DBName = strings.TrimPrefix(t.url.Path, "/")
 	config.ClientFoundRows = true // an UPDATE that changes nothing has still found its row
-	// In strict mode, a value that does not fit is an error instead of being cut. The other mode keeps the key 0.
-	config.Params["sql_mode"] = "CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO')"
+	delete(config.Params, "time_zone")
+
 	err := t.security.SecureMySQL(t.env, config, &tls.Config{}, t.url.Scheme == "mariadb")
 	if err := errors.Join(err, config.Apply(driver.TinyInt1IsBool(false))); err != nil {
 		return nil, err
@@ -74,7 +79,7 @@ func openMySQL(t target) (*sql.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sql.OpenDB(connector), nil
+	return t.session.open(connector, mysqlSetup(t)), nil
 }
 
 // MySQLConfig returns the driver's settings for sessions in the time zone UTC, without TLS. The driver sends no file for

@@ -38,6 +38,8 @@ type mysqlTLS struct {
 	trustAll bool     // the user has turned the check of certificates off
 	roots    string   // the path of a PEM file, or ""
 	versions []uint16 // empty for all
+
+	trustStore, keyStore store
 }
 
 // CheckMySQL returns errors for the parameters that cannot take effect in MySQL's driver. It consumes s. If mariaDB is
@@ -63,6 +65,16 @@ func (s *Security) SecureMySQL(env connect.Env, config *driver.Config, base *tls
 	if t.roots != "" {
 		if base.RootCAs, err = readRoots(env, t.roots); err != nil {
 			return fmt.Errorf("serverSslCert: %w", err)
+		}
+	}
+	if t.trustStore.path != "" {
+		if base.RootCAs, err = t.trustStore.roots(env); err != nil {
+			return err
+		}
+	}
+	if t.keyStore.path != "" {
+		if base.Certificates, err = t.keyStore.keyPairs(env); err != nil {
+			return err
 		}
 	}
 
@@ -125,6 +137,20 @@ func (s *Security) mysqlTLS(mariaDB bool) (t mysqlTLS, err error) {
 		need(roots, required)
 	}
 
+	t.trustStore = s.takeStore("trustCertificateKeyStore", "trustStore")
+	t.keyStore = s.takeStore("clientCertificateKeyStore", "keyStore")
+	t.keyStore.keyPassword = s.take("keyPassword").value
+	for _, one := range []store{t.trustStore, t.keyStore} {
+		if one.path != "" {
+			need(one.location, required)
+		}
+	}
+
+	s.takeFlag("fallbackToSystemKeyStore") // there is none
+	if p := s.takeFlag("fallbackToSystemTrustStore"); p.value == "false" && t.trustStore.path+t.roots == "" {
+		s.refuse(p, "needs the certificates to trust; add trustCertificateKeyStoreUrl or serverSslCert")
+	}
+
 	// These two only restrict a connection that has TLS.
 	if t.mode >= required && trustAll.value == "false" {
 		need(trustAll, verifyCA)
@@ -145,7 +171,7 @@ func (s *Security) mysqlTLS(mariaDB bool) (t mysqlTLS, err error) {
 	}
 
 	t.mode = cmp.Or(t.mode, preferred)
-	return t, s.finish("use sslMode, tlsVersions, and serverSslCert with a PEM file")
+	return t, s.finish("use sslMode, tlsVersions, serverSslCert and the parameters for key stores")
 }
 
 // parseVersions returns the supported versions in a list.

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -15,10 +16,15 @@ import (
 	"github.com/klamm/klamm/connect"
 )
 
+// applicationName is what the connectors' sessions are called by default.
+const applicationName = "klamm-connect"
+
 func postgres() *Dialect {
 	return &Dialect{
 		Name: "PostgreSQL", open: openPostgres, classify: classifyPostgres, typeOf: serverType, onConflict: standardOnConflict,
-		checkSecurity: func(t target) error { return t.security.CheckPostgres() },
+		checkSecurity:    func(t target) error { return t.security.CheckPostgres() },
+		transactionLists: []TransactionList{postgresTransactions},
+		findBlindSpot:    postgresBlindSpot,
 
 		quote: `"`, maxNameLength: 63, hasSchemas: true, hasRights: true, numbered: true, bindsText: true, zonedType: "timestamptz",
 		types: map[string]string{
@@ -55,13 +61,30 @@ func openPostgres(t target) (*sql.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	return stdlib.OpenDB(*config), nil
+
+	config.RuntimeParams["client_encoding"] = "UTF8"
+	delete(config.RuntimeParams, "timezone")
+	if t.session.zone != nil {
+		config.RuntimeParams["timezone"] = postgresZone(t.session.zone)
+	}
+
+	// A server may be set to round floats, or to spell bytes in an old way. PgBouncer refuses both as startup parameters.
+	const exact = `SELECT set_config(name, CASE name WHEN 'bytea_output' THEN 'hex' ELSE max_val END, false) FROM pg_settings
+		WHERE name = 'bytea_output' AND setting <> 'hex' OR name = 'extra_float_digits' AND setting NOT IN ('1', '2', '3')`
+	return t.session.open(stdlib.GetConnector(*config), []string{exact}), nil
+}
+
+// postgresZone returns PostgreSQL's name for a time zone. Its offsets count westwards.
+func postgresZone(zone *time.Location) string {
+	seconds := offsetAt(time.Now(), zone)
+	return cmp.Or(regionOf(zone), "<"+formatOffset(seconds)+">"+formatOffset(-seconds))
 }
 
 // PostgresConfig returns the driver's settings for a URL that has the parameters of Java's driver. Those about security are
 // in security, which it consumes.
 func PostgresConfig(env connect.Env, u *url.URL, security *Security, user, password string) (*pgx.ConnConfig, error) {
-	return postgresConfig(target{env: env, url: u, security: security, user: user, password: password})
+	given := readParameters(connect.Config{}, u)
+	return postgresConfig(target{env: env, url: u, security: security, parameters: given, user: user, password: password})
 }
 
 // IsPostgresOutage reports whether an error from PostgreSQL's driver may end by itself.
@@ -76,22 +99,29 @@ func postgresConfig(t target) (*pgx.ConnConfig, error) {
 		return nil, err
 	}
 
-	given := t.url.Query()
+	given := t.parameters
 	for java, name := range map[string]string{"currentSchema": "search_path", "options": "options"} {
-		if given.Has(java) {
-			settings.Set(name, given.Get(java))
+		if given.get(java) != "" {
+			settings.Set(name, given.get(java))
 		}
 	}
-	if kind := given.Get("targetServerType"); kind == "primary" || kind == "master" {
+
+	switch fold(given.get("targetServerType")) {
+	case "primary", "master":
 		settings.Set("target_session_attrs", "primary")
+	case "secondary", "slave":
+		settings.Set("target_session_attrs", "standby")
+	case "prefersecondary", "preferslave":
+		settings.Set("target_session_attrs", "prefer-standby")
 	}
+
 	u := url.URL{Scheme: "postgres", Host: t.url.Host, Path: t.url.Path, RawQuery: strings.ReplaceAll(settings.Encode(), "+", "%20")}
 	config, err := pgx.ParseConfig(u.String())
 	if err != nil {
 		return nil, cmp.Or(errors.Unwrap(err), errors.New("PostgreSQL's driver cannot use the URL; check its parameters"))
 	}
 	config.User, config.Password, config.ConnectTimeout = cmp.Or(t.user, config.User), t.password, connectTimeout
-	config.RuntimeParams["application_name"] = cmp.Or(given.Get("ApplicationName"), "klamm-connect")
+	config.RuntimeParams["application_name"] = cmp.Or(given.get("ApplicationName"), applicationName)
 	config.RuntimeParams["timezone"], config.RuntimeParams["datestyle"] = "UTC", "ISO"
 	// Without prepared statements, a changed table needs no new plan, and PgBouncer works in every mode.
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec

@@ -59,16 +59,21 @@ func ReadSecurity(config connect.Config, own []connect.Key, prefixes ...string) 
 func parameterName(key string, prefixes []string) (string, bool) {
 	for _, prefix := range prefixes {
 		if name, ok := strings.CutPrefix(strings.ToLower(key), prefix); ok {
-			return name, connecttls.ConcernsSecurity(key) || slices.Contains(localParameters, fold(name))
+			return name, connecttls.ConcernsSecurity(key) || isOtherSecurity(name)
 		}
 	}
 	return "", false
 }
 
+// isOtherSecurity reports whether a parameter concerns security, although its name does not show it.
+func isOtherSecurity(name string) bool {
+	return slices.Contains(localParameters, fold(name)) || fold(name) == "keypassword"
+}
+
 // addURL adds the parameters in the query of connection.url.
 func (s *Security) addURL(query url.Values) {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
-		if !connecttls.ConcernsSecurity(name) && !slices.Contains(localParameters, fold(name)) {
+		if !connecttls.ConcernsSecurity(name) && !isOtherSecurity(name) {
 			continue
 		}
 		for _, value := range query[name] {
@@ -136,11 +141,15 @@ func (s *Security) takeFlag(name string) parameter {
 }
 
 func (s *Security) refuse(p parameter, reason string) {
+	s.problems = append(s.problems, p.refusal(reason))
+}
+
+func (p parameter) refusal(reason string) error {
 	subject := "it"
 	if p.inURL != "" {
 		subject = p.String()
 	}
-	s.problems = append(s.problems, &connect.KeyError{Key: p.key, Reason: subject + " " + reason})
+	return &connect.KeyError{Key: p.key, Reason: subject + " " + reason}
 }
 
 // finish refuses the parameters that were not taken, unless they ask for nothing. It returns all problems.

@@ -41,7 +41,7 @@ func TestAParameterAboutSecurityThatCannotTakeEffectIsRefusedByName(t *testing.T
 		"mysql://h/db?useSSL=false&allowPublicKeyRetrieval=no": "allowPublicKeyRetrieval",
 		"mysql://h/db?useSSL=maybe":                            "useSSL must be true or false",
 		"mysql://h/db?tls=true":                                "parameter tls",
-		"mysql://h/db?TRUSTCERTIFICATEKEYSTOREURL=file:/a":     "TRUSTCERTIFICATEKEYSTOREURL",
+		"mysql://h/db?TRUSTCERTIFICATEKEYSTOREURL=http:/a":     "TRUSTCERTIFICATEKEYSTOREURL",
 		"mysql://h/db?serverRSAPublicKeyFile=/a":               "serverRSAPublicKeyFile",
 		"mysql://h/db?tlsVersions=TLSv1.1":                     "tlsVersions",
 		"mysql://h/db?tlsCiphersuites=TLS_AES_256_GCM_SHA384":  "tlsCiphersuites",
@@ -82,6 +82,8 @@ func TestFilesInParametersPassTheCheckOfPaths(t *testing.T) {
 	for _, text := range []string{
 		"postgresql://127.0.0.1:1/db?SslRootCert=%61b", "postgresql://127.0.0.1:1/db connection.sslcert=ab",
 		"postgresql://127.0.0.1:1/db?ssl_key=ab", "mysql://127.0.0.1:1/db?serversslcert=ab",
+		"mysql://127.0.0.1:1/db?trustCertificateKeyStoreUrl=file:///x/%2561b", "mariadb://127.0.0.1:1/db?keyStore=ab",
+		"mysql://127.0.0.1:1/db connection.clientCertificateKeyStoreUrl=file:ab", "mariadb://127.0.0.1:1/db?trustStore=/ab",
 		"sqlite:ab", "sqlite:file:%61b?mode=ro", "sqlite:file://localhost/x%2Fab",
 	} {
 		var err error

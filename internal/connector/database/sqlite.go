@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	driver "modernc.org/sqlite"
 	codes "modernc.org/sqlite/lib"
@@ -37,12 +38,9 @@ func sqlite() *Dialect {
 			string(kindTimestamp): "TIMESTAMP", string(kindZonedTimestamp): "TIMESTAMP",
 			jsonName: "TEXT", anyScaleName: "TEXT", pointName: "BLOB", geometryName: "BLOB", geographyName: "BLOB",
 		},
-		keys:     sqliteKeys(),
-		verbatim: "+%s", // the driver parses the text of a column that is declared as a date, but not of an expression
-		millis: func(expression string) string {
-			return fmt.Sprintf(`(CASE WHEN typeof(%[1]s) <> 'integer' THEN CAST(round(unixepoch(%[1]s, 'subsec') * 1000) AS INTEGER)
-				WHEN abs(%[1]s) < %[2]d THEN %[1]s * 1000 ELSE %[1]s END)`, expression, maxUnixSeconds)
-		},
+		keys:        sqliteKeys(),
+		verbatim:    "+%s", // the driver parses the text of a column that is declared as a date, but not of an expression
+		millis:      sqliteMillis,
 		nowQuery:    `SELECT CAST(unixepoch('subsec') * 1000 AS INTEGER)`,
 		tablesQuery: `SELECT '', name, upper(type) FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*' ORDER BY 2`,
 		columnsQuery: `SELECT name, type, type, NOT "notnull" AND pk = 0, pk > 0 FROM pragma_table_xinfo(?2)
@@ -52,6 +50,21 @@ func sqlite() *Dialect {
 
 // maxUnixSeconds divides the integers that SQLite's users store as timestamps: smaller ones count seconds, and others milliseconds.
 const maxUnixSeconds int64 = 100_000_000_000
+
+// sqliteUnit returns the unit of the integers that are timestamps, or zero if their size decides.
+func sqliteUnit(all parameters) time.Duration {
+	units := map[string]time.Duration{"seconds": time.Second, "milliseconds": time.Millisecond}
+	return units[fold(all.get("date_precision"))]
+}
+
+func sqliteMillis(expression string, unit time.Duration) string {
+	factor := fmt.Sprint(unit.Milliseconds())
+	if unit == 0 {
+		factor = fmt.Sprintf("iif(abs(%s) < %d, 1000, 1)", expression, maxUnixSeconds)
+	}
+	return fmt.Sprintf("iif(typeof(%[1]s) = 'integer', %[1]s * %[2]s, CAST(round(unixepoch(%[1]s, 'subsec') * 1000) AS INTEGER))",
+		expression, factor)
+}
 
 // checkSQLiteSecurity refuses the parameters with which some of Java's drivers encrypt the file.
 func checkSQLiteSecurity(t target) error {
@@ -70,7 +83,16 @@ func openSQLite(t target) (*sql.DB, error) {
 		return nil, err
 	}
 	settings := url.Values{"_pragma": {"busy_timeout(10000)"}, "_txlock": {"immediate"}}
-	if t.readOnly {
+	for name := range strings.FieldsSeq(sqlitePragmas) {
+		if value := t.parameters.get(name); value != "" {
+			settings.Add("_pragma", fmt.Sprintf("%s(%t)", name, slices.Contains(strings.Split(isOn, "|"), fold(value))))
+		}
+	}
+
+	if mode := fold(t.parameters.get("mode")); mode == "ro" || mode == "rw" {
+		settings.Set("mode", mode)
+	}
+	if t.options.ReadOnly {
 		if _, err := os.Stat(path); err != nil {
 			return nil, err
 		}

@@ -100,7 +100,7 @@ func (db *DB) timeParameter(s *connect.Schema, v any, columnType string) (text s
 	case hasDays:
 		text, err = db.spelledInstant(t, iso, columnType)
 	case isNumber:
-		text = clockText(n, t.unit)
+		text = clockText(n, t.unit) + db.utcSuffix(columnType)
 		if holdsClock {
 			err = db.checkClock(n, t.unit)
 		}
@@ -209,14 +209,18 @@ func (db *DB) instantText(kind timeKind, t time.Time, columnType string) (string
 	if kind == kindDate {
 		layout = "-01-02"
 	}
+	if zoned {
+		t = t.In(db.sessionOffset())
+	}
+	rest := t.Format(layout) + db.utcSuffix(columnType)
 
 	switch year := t.Year(); {
 	case year < 1 && db.bindsText:
-		return fmt.Sprintf("%04d%s BC", 1-year, t.Format(layout)), nil
+		return fmt.Sprintf("%04d%s BC", 1-year, rest), nil
 	case (year < 0 || year > 9999) && !db.bindsText:
 		return "", fmt.Errorf("%s has only the years up to 9999, and none before Christ", db.Name)
 	default:
-		return fmt.Sprintf("%04d%s", year, t.Format(layout)), nil
+		return fmt.Sprintf("%04d%s", year, rest), nil
 	}
 }
 

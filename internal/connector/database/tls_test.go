@@ -85,6 +85,9 @@ func TestALoginIsSentOnlyToAServerThatTheTLSModeTrusts(t *testing.T) {
 		{"password=a#b&sslmode=require", "password=a#b&sslMode=REQUIRED", nil, ""},
 		{"a=b connection.sslmode=require", "a=b connection.sslMode=REQUIRED", nil, ""},
 		{"sslrootcert=RIGHT", "serverSslCert=RIGHT", nil, ""},
+		{"sslrootcert=RIGHT", "trustCertificateKeyStoreUrl=file:RIGHT", &right, "tls"},
+		{"sslrootcert=RIGHT", "trustCertificateKeyStoreUrl=file:RIGHT", &renamed, ""},
+		{"sslrootcert=RIGHT", "trustStore=RIGHT", nil, ""},
 		{"sslrootcert=RIGHT", "sslMode=REQUIRED&serverSslCert=RIGHT", &renamed, ""},
 		{"sslrootcert=RIGHT", "serverSslCert=RIGHT&tlsVersions=TLSv1.3", &right, "tls"},
 	} {

@@ -71,5 +71,5 @@ func parseSQLiteURL(text, escaped string) (*url.URL, error) {
 	if path == "" || strings.HasPrefix(path, ":") || strings.ContainsRune(path, 0) {
 		return nil, invalid
 	}
-	return &url.URL{Path: path, RawQuery: query}, nil
+	return &url.URL{Scheme: "sqlite", Path: path, RawQuery: query}, nil
 }

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"bytes"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -146,6 +147,23 @@ func decimalValue(s *connect.Schema, text string) (any, error) {
 		}
 	}
 	return nil, errors.New("a value is no decimal; correct it, or convert the column in a query")
+}
+
+// ReadTime applies the connection's parameters to what a driver has returned for a date or a timestamp.
+func (db *DB) ReadTime(v any) (any, error) {
+	if n, ok := v.(int64); ok && db.unit != 0 {
+		return time.UnixMilli(n * db.unit.Milliseconds()).UTC(), nil
+	}
+
+	if text, _ := v.([]byte); bytes.HasPrefix(text, []byte("0000-00-00")) {
+		switch db.zeroDates {
+		case "round":
+			return "0001-01-01", nil
+		case "exception":
+			return nil, errors.New("the date is zero; correct it, or set zeroDateTimeBehavior=CONVERT_TO_NULL")
+		}
+	}
+	return v, nil
 }
 
 func timeValue(s *connect.Schema, v any, zone *time.Location) (any, error) {

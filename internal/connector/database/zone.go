@@ -1,9 +1,12 @@
 package database
 
 import (
+	"cmp"
 	"errors"
+	"os"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 	_ "time/tzdata" // for machines without zone files
 )
@@ -48,4 +51,30 @@ func javaRegions() map[string]string {
 		"PNT": "America/Phoenix", "PRT": "America/Puerto_Rico", "PST": "America/Los_Angeles", "SST": "Pacific/Guadalcanal",
 		"VST": "Asia/Ho_Chi_Minh",
 	}
+}
+
+// regionOf returns a zone's name in the time zone database, or "" if it has none.
+func regionOf(zone *time.Location) string {
+	name := zone.String()
+	if name == localZone {
+		link, _ := os.Readlink("/etc/localtime")
+		_, name, _ = strings.Cut(link, "zoneinfo/")
+		name = cmp.Or(os.Getenv("TZ"), name)
+	}
+
+	if _, err := time.LoadLocation(name); err != nil {
+		return ""
+	}
+	return name
+}
+
+// offsetAt returns the seconds by which a zone is ahead of UTC.
+func offsetAt(t time.Time, zone *time.Location) int {
+	_, seconds := t.In(zone).Zone()
+	return seconds
+}
+
+// formatOffset returns an offset such as +05:30.
+func formatOffset(seconds int) string {
+	return time.Time{}.In(time.FixedZone("", seconds)).Format("-07:00")
 }

@@ -14,6 +14,7 @@ import (
 // poller finds the new rows of one table or query.
 type poller struct {
 	db        *database.DB
+	env       connect.Env
 	config    connect.Config
 	table     database.Table // zero for a query
 	name      string         // for errors
@@ -24,9 +25,27 @@ type poller struct {
 	number     string // the expression of the incrementing column, or ""
 	time       string // the expression of the timestamp, or ""
 	timeColumn database.Column
+	timeIsText bool
+	// indexedTime is the timestamp in the session's zone if time is an expression that no index serves, or "".
+	indexedTime string
+	// clock is the time zone of the timestamp's values. It is UTC if they are points in time.
+	clock *time.Location
+
+	// lists has the kinds of transactions to wait for, and fence the rows that are waiting, or nil.
+	lists []database.TransactionList
+	fence *fence
+	// blindSpots are the reasons why the lists were not enough.
+	blindSpots []string
+	// held says why new rows are not copied yet, for the task's status.
+	held string
+	// ties counts the rows at the position's time, in a database that does not show its transactions.
+	ties ties
+	// unsaved is set while no offset has the time at which the connector began.
+	unsaved bool
 
 	position position
 	due      time.Time
+	rounded  connect.Tally[string]
 	schema   *connect.Schema // of the last result, kept while it stays the same
 }
 
@@ -34,6 +53,7 @@ func newPoller(ctx context.Context, db *database.DB, env connect.SourceEnv, tabl
 	p := &poller{
 		db: db, config: env.Config, table: table, name: "table " + table.String(), from: db.QuoteTable(table) + " t",
 		topic: env.Config.String("topic.prefix") + table.Name, partition: map[string]any{"protocol": "1", "table": table.String()},
+		env: env.Env, clock: time.UTC,
 	}
 	offset := env.Offset(p.partition)
 	if query := userQuery(env.Config); query != "" {
@@ -46,33 +66,44 @@ func newPoller(ctx context.Context, db *database.DB, env connect.SourceEnv, tabl
 	if err != nil {
 		return nil, err
 	}
-	if err := p.chooseColumns(columns); err != nil {
+	if err := p.chooseColumns(ctx, columns); err != nil {
 		return nil, fmt.Errorf("%s: %w", p.name, err)
 	}
-	if p.position, err = parsePosition(offset); err != nil {
+	if p.position, err = parsePosition(offset, p.clock); err != nil {
 		return nil, fmt.Errorf("%s: %w", p.name, err)
 	}
-	switch initial := env.Config.Int("timestamp.initial"); {
-	case offset != nil || p.time == "" || initial == 0:
-	case initial > 0:
-		p.position.time = time.UnixMilli(initial)
-	default:
-		p.position.time, err = db.Now(ctx)
+
+	if initial := env.Config.Int("timestamp.initial"); offset == nil && p.time != "" && initial != 0 {
+		start := time.UnixMilli(initial)
+		if initial < 0 {
+			if start, err = db.Now(ctx); err != nil {
+				return nil, err
+			}
+			p.unsaved = true
+		}
+		p.position = position{time: earliestReading(start, p.clock), hasTime: true}
 	}
-	return p, err
+	return p, p.checkTransactions(ctx)
 }
 
 // columns returns the columns of the table or query. It runs a SELECT, which also tests the right to read them.
-func (p *poller) columns(ctx context.Context) (columns []database.Column, err error) {
-	rows, err := p.db.QueryContext(ctx, "SELECT t.* FROM "+p.from+" WHERE 1 = 0")
-	if err != nil {
-		return nil, p.db.Wrap("read "+p.name, err)
-	}
-	types, err := rows.ColumnTypes()
-	_ = rows.Close()
+func (p *poller) columns(ctx context.Context) ([]database.Column, error) {
+	columns, err := p.describe(ctx, "t.*")
 	if err == nil && p.table.Name != "" {
 		return p.db.Columns(ctx, p.table)
 	}
+	return columns, err
+}
+
+// describe returns the names and types of a list of expressions.
+func (p *poller) describe(ctx context.Context, list string) (columns []database.Column, err error) {
+	rows, err := p.db.QueryContext(ctx, "SELECT "+list+" FROM "+p.from+" WHERE 1 = 0")
+	if err != nil {
+		return nil, p.db.Wrap("read "+p.name, err)
+	}
+	defer rows.Close()
+
+	types, err := rows.ColumnTypes()
 	for _, t := range types {
 		columns = append(columns, database.Column{Name: t.Name(), Type: t.DatabaseTypeName()})
 	}
@@ -80,7 +111,7 @@ func (p *poller) columns(ctx context.Context) (columns []database.Column, err er
 }
 
 // chooseColumns sets the expressions by which the mode finds new rows.
-func (p *poller) chooseColumns(columns []database.Column) error {
+func (p *poller) chooseColumns(ctx context.Context, columns []database.Column) error {
 	if usesIncrementing(p.config) {
 		names, err := mappedColumns(p.config, keyIncrementingMapping, p.table, []string{p.config.String("incrementing.column.name")})
 		if err != nil {
@@ -91,10 +122,11 @@ func (p *poller) chooseColumns(columns []database.Column) error {
 		if keys := slices.DeleteFunc(slices.Clone(columns), func(c database.Column) bool { return !c.IsKey }); name == "" && len(keys) == 1 {
 			name = keys[0].Name
 		}
-		expression, _, err := p.expression(columns, "incrementing.column.name", []string{name})
-		if p.number = expression; err != nil {
+		quoted, err := p.quoteColumns(columns, "incrementing.column.name", []string{name})
+		if err != nil {
 			return err
 		}
+		p.number = quoted[0]
 	}
 	if usesTimestamp(p.config) {
 		names, err := mappedColumns(p.config, keyTimestampMapping, p.table, p.config.List("timestamp.column.name"))
@@ -102,16 +134,49 @@ func (p *poller) chooseColumns(columns []database.Column) error {
 			return err
 		}
 
-		expression, first, err := p.expression(columns, "timestamp.column.name", names)
-		p.time, p.timeColumn = p.db.Instant(expression), first
-		return err
+		quoted, err := p.quoteColumns(columns, "timestamp.column.name", names)
+		if err != nil {
+			return err
+		}
+		return p.chooseTime(ctx, quoted)
 	}
 	return nil
 }
 
-// expression returns the SQL for the first of some columns that is not null, and the first column.
-func (p *poller) expression(columns []database.Column, key string, names []string) (_ string, first database.Column, _ error) {
-	var quoted []string
+// chooseTime sets the timestamp to the first of some columns that is not null.
+func (p *poller) chooseTime(ctx context.Context, quoted []string) error {
+	// The columns may differ in their types.
+	described, err := p.describe(ctx, coalesce(quoted))
+	if err != nil {
+		return err
+	}
+	p.timeColumn = described[0]
+
+	switch kind := p.timeColumn.Type; {
+	case !p.db.IsZoned(kind):
+		p.clock = p.db.Zone
+		p.timeIsText = strings.HasSuffix(kind, "CHAR") || strings.HasSuffix(kind, "TEXT")
+	case p.db.NeedsUTC():
+		p.indexedTime = coalesce(quoted)
+		for i, column := range quoted {
+			quoted[i] = p.db.InUTC(column)
+		}
+	}
+
+	p.time = p.db.Instant(coalesce(quoted))
+	return nil
+}
+
+func coalesce(expressions []string) string {
+	if len(expressions) == 1 {
+		return expressions[0]
+	}
+	return "COALESCE(" + strings.Join(expressions, ", ") + ")"
+}
+
+// quoteColumns returns the SQL for the columns that a key names.
+func (p *poller) quoteColumns(columns []database.Column, key string, names []string) (quoted []string, _ error) {
+	var first database.Column
 	nullable := true
 	for _, name := range slices.Backward(names) {
 		i := p.db.FindColumn(columns, name)
@@ -119,79 +184,95 @@ func (p *poller) expression(columns []database.Column, key string, names []strin
 			i = p.db.FindColumn(columns, name[strings.LastIndexByte(name, '.')+1:])
 		}
 		if i < 0 {
-			return "", first, fmt.Errorf("it has no column %q; set %s to one of its columns", name, key)
+			return nil, fmt.Errorf("it has no column %q; set %s to one of its columns", name, key)
 		}
 		first, nullable = columns[i], nullable && columns[i].Nullable
 		quoted = slices.Insert(quoted, 0, "t."+p.db.Quote(first.Name))
 	}
 	if nullable && p.config.Bool("validate.non.null") {
-		return "", first, fmt.Errorf("%s allows NULL, and such rows are never copied; add NOT NULL, or set validate.non.null=false", first.Name)
+		return nil, fmt.Errorf("%s allows NULL, and such rows are never copied; add NOT NULL, or set validate.non.null=false", first.Name)
 	}
-	if len(quoted) > 1 {
-		return "COALESCE(" + strings.Join(quoted, ", ") + ")", first, nil
-	}
-	return quoted[0], first, nil
+	return quoted, nil
 }
 
-// statement returns the SELECT for the rows after the position and before end. Their time and number follow their columns.
-func (p *poller) statement(end time.Time) (query string, args []any) {
-	bind := func(v any) string {
-		if t, ok := v.(time.Time); ok {
-			v = p.db.BindInstant(t, p.timeColumn)
-		}
-		args = append(args, v)
-		return p.db.Placeholder(len(args))
+// query starts to read the new rows. It returns nil if there are none, or if they have to wait.
+func (p *poller) query(ctx context.Context) (*result, error) {
+	if err := p.db.FollowZone(ctx); err != nil {
+		return nil, err
 	}
-	var order, conditions []string
-	if p.time != "" {
-		order, conditions = append(order, p.time), append(conditions, p.time+" < "+bind(end))
+	if p.time+p.number == "" {
+		return p.read(ctx, nil)
 	}
-	if p.number != "" {
-		order, conditions = append(order, p.number), append(conditions, p.number+" IS NOT NULL")
+
+	last, err := p.passFence(ctx)
+	if last == nil {
+		return nil, err
 	}
-	at := p.position
-	switch byTime, byNumber := p.time != "" && !at.time.IsZero(), p.number != "" && at.hasNumber; {
-	case byTime && byNumber:
-		conditions = append(conditions, p.time+" >= "+bind(at.time), "("+p.time+" > "+bind(at.time)+" OR "+p.number+" > "+bind(at.number)+")")
-	case byTime:
-		conditions = append(conditions, p.time+" > "+bind(at.time))
-	case byNumber:
-		conditions = append(conditions, p.number+" > "+bind(at.number))
-	}
-	query = "SELECT " + strings.Join(append([]string{"t.*"}, order...), ", ") + " FROM " + p.from
-	if len(order) > 0 {
-		query += " WHERE " + strings.Join(conditions, " AND ") + " ORDER BY " + strings.Join(order, ", ")
-	}
-	return query + " " + p.config.String("query.suffix"), args
+	return p.read(ctx, last)
 }
 
-// query starts to read the new rows.
-func (p *poller) query(ctx context.Context) (_ *result, err error) {
-	var end time.Time
-	if p.time != "" {
-		if end, err = p.db.Now(ctx); err != nil {
-			return nil, err
-		}
-		// A column without fractions can still get more rows with the current second.
-		end = end.Add(-p.config.Millis("timestamp.delay.interval.ms")).Truncate(time.Second)
-	}
+// read starts to read the rows after the position, up to and including last. If that is nil, it reads all rows.
+func (p *poller) read(ctx context.Context, last *position) (_ *result, err error) {
 	var columns []database.Column
-	if p.table.Name != "" {
-		if columns, err = p.db.Columns(ctx, p.table); err != nil {
-			return nil, err
+	switch {
+	case p.table.Name != "":
+		columns, err = p.db.Columns(ctx, p.table)
+	case p.db.NeedsUTC():
+		columns, err = p.describe(ctx, "t.*")
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	r := &result{poller: p}
+	for _, c := range columns {
+		if p.db.NeedsUTC() && p.db.IsZoned(c.Type) {
+			r.inUTC = append(r.inUTC, c.Name)
 		}
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	query, args := p.statement(end)
-	rows, err := p.db.QueryContext(ctx, query, args...)
-	if err != nil {
-		cancel()
+
+	ctx, r.cancel = context.WithCancel(ctx)
+	query, args := p.selectRows(last, r.inUTC)
+	if r.rows, err = p.db.Select(ctx, query, args...); err != nil {
+		r.cancel()
 		return nil, p.db.Wrap("read "+p.name, err)
 	}
-	r := &result{poller: p, rows: rows, cancel: cancel}
 	if err := r.start(columns); err != nil {
 		r.close()
 		return nil, fmt.Errorf("%s: %w", p.name, err)
 	}
 	return r, nil
+}
+
+// positionOf converts the last values of a row, which are those of the mode's expressions.
+func (p *poller) positionOf(values []any) (at position, err error) {
+	if p.number != "" {
+		n, err := database.Value(&connect.Schema{Type: connect.TypeInt64}, values[len(values)-1], nil)
+		if err != nil {
+			return at, fmt.Errorf("incrementing.column.name: %w", err)
+		}
+		at.number, at.hasNumber = n.(int64)
+		values = values[:len(values)-1]
+	}
+
+	if p.time != "" {
+		zone := time.UTC
+		if p.db.IsZoned(p.timeColumn.Type) {
+			zone = p.db.ZoneOf(p.timeColumn.Type)
+		}
+
+		at.hasTime = true
+		if at.time, err = p.db.ReadInstant(values[len(values)-1], zone); err != nil {
+			return at, fmt.Errorf("timestamp.column.name: %w", err)
+		}
+		if p.timeIsText {
+			at.text = fmt.Sprintf("%s", values[len(values)-1])
+		}
+	}
+	return at, nil
+}
+
+// offsetRecord returns a record that only stores the position.
+func (p *poller) offsetRecord() connect.Record {
+	return connect.Record{SourcePartition: p.partition, SourceOffset: p.position.offset(p.clock)}
 }

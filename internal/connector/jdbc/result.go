@@ -3,7 +3,9 @@ package jdbc
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"strconv"
 	"time"
@@ -31,6 +33,9 @@ type result struct {
 	raw     []any
 	targets []any // point to raw
 	count   int64
+	// inUTC names the columns that the query selects a second time, in UTC, and twins has their indexes.
+	inUTC []string
+	twins []int
 
 	next         *connect.Struct // nil after the last row
 	nextPosition position
@@ -45,17 +50,11 @@ func (r *result) start(columns []database.Column) error {
 	}
 	r.raw = make([]any, len(types))
 	for i, t := range types {
-		zone := r.db.Zone
-		if r.db.IsZoned(t.DatabaseTypeName()) {
-			zone = time.UTC
-		}
-		r.zones, r.targets = append(r.zones, zone), append(r.targets, &r.raw[i])
+		r.zones = append(r.zones, r.db.ZoneOf(t.DatabaseTypeName()))
+		r.targets = append(r.targets, &r.raw[i])
 	}
-	for _, extra := range []string{r.time, r.number} {
-		if extra != "" {
-			types = types[:len(types)-1]
-		}
-	}
+	types = types[:len(types)-len(r.order())-len(r.inUTC)]
+
 	schema := &connect.Schema{Type: connect.TypeStruct, Name: r.table.Name}
 	for _, t := range types {
 		field := mapNumeric(r.db.SchemaOf(t), r.config.String("numeric.mapping"))
@@ -66,7 +65,7 @@ func (r *result) start(columns []database.Column) error {
 		}
 
 		i := r.db.FindColumn(columns, t.Name())
-		field.Optional = i < 0 || columns[i].Nullable
+		field.Optional = i < 0 || r.table.Name == "" || columns[i].Nullable
 		if schema.FieldIndex(t.Name()) >= 0 {
 			return fmt.Errorf("two columns have the name %q; rename one with AS", t.Name())
 		}
@@ -76,7 +75,19 @@ func (r *result) start(columns []database.Column) error {
 	if !reflect.DeepEqual(schema, r.schema) {
 		r.schema = schema
 	}
-	return r.advance()
+
+	for _, name := range r.inUTC {
+		r.twins = append(r.twins, schema.FieldIndex(name))
+	}
+	if err := r.advance(); err != nil {
+		return err
+	}
+
+	if r.hasMore() && !r.nextPosition.follows(r.position) {
+		return errors.New("the database does not compare the mode's columns as times or whole numbers, " +
+			"so rows would be repeated; convert the columns in a query")
+	}
+	return nil
 }
 
 // mapNumeric returns the schema that numeric.mapping chooses for a decimal. It returns other schemas as they are.
@@ -112,13 +123,19 @@ func (r *result) advance() (err error) {
 	if err := r.rows.Scan(r.targets...); err != nil {
 		return r.db.Wrap("read the rows", err)
 	}
-	if r.nextPosition, err = r.positionOfRow(); err != nil {
+	if r.nextPosition, err = r.positionOf(r.raw); err != nil {
 		return err
 	}
+	for k, i := range r.twins {
+		if exact := r.raw[len(r.schema.Fields)+k]; exact != nil && i >= 0 {
+			r.raw[i] = exact
+		}
+	}
+
 	r.next, r.nextBytes = connect.NewStruct(r.schema), 0
 	for i, f := range r.schema.Fields {
 		if r.next.Values[i], err = r.value(i); err != nil {
-			return fmt.Errorf("column %s of the row at %v: %w", f.Name, r.nextPosition.offset(), err)
+			return fmt.Errorf("column %s of the row at %v: %w", f.Name, r.nextPosition.offset(r.clock), err)
 		}
 		text, _ := r.raw[i].(string)
 		data, _ := r.raw[i].([]byte)
@@ -132,8 +149,17 @@ func (r *result) granularity() granularity {
 }
 
 // value converts a column of the current row.
-func (r *result) value(i int) (any, error) {
+func (r *result) value(i int) (_ any, err error) {
 	schema := r.schema.Fields[i].Schema
+	if r.precise[i] || schema.Name == connect.TimestampName || schema.Name == connect.DateName {
+		if r.raw[i], err = r.db.ReadTime(r.raw[i]); err != nil {
+			return nil, err
+		}
+	}
+	if f, ok := r.raw[i].(float64); ok && schema.Name == connect.DecimalName {
+		r.checkScale(r.schema.Fields[i], f)
+	}
+
 	if !r.precise[i] {
 		return database.Value(schema, r.raw[i], r.zones[i])
 	}
@@ -152,19 +178,20 @@ func (r *result) value(i int) (any, error) {
 	return r.granularity().value(t, r.db.Zone)
 }
 
-func (r *result) positionOfRow() (p position, err error) {
-	if i := len(r.schema.Fields); r.time != "" {
-		if p.time, err = r.db.ReadInstant(r.raw[i], r.zones[i]); err != nil {
-			return p, fmt.Errorf("timestamp.column.name: %w", err)
-		}
+// checkScale warns of a number with more digits than its column declares, which SQLite allows.
+func (r *result) checkScale(field connect.Field, f float64) {
+	const noise = 1e-13 // of calculations with floats
+
+	scale, _ := strconv.Atoi(field.Schema.Parameters["scale"])
+	scaled := math.Abs(f) * math.Pow10(scale)
+	if math.Abs(scaled-math.Round(scaled)) <= noise*scaled {
+		return
 	}
-	if r.number != "" {
-		n, err := database.Value(&connect.Schema{Type: connect.TypeInt64}, r.raw[len(r.raw)-1], nil)
-		if p.number, p.hasNumber = n.(int64); err != nil {
-			return p, fmt.Errorf("incrementing.column.name: %w", err)
-		}
+
+	if count, warn := r.rounded.Add(field.Name); warn {
+		r.env.Warn("values have more digits than their column declares, and are rounded; convert the column in a query",
+			"event", "connect_decimal_rounded", "source", r.name, "column", field.Name, "count", count)
 	}
-	return p, nil
 }
 
 // batch returns about limit rows. It adds the rest of the rows that share the last position, because an offset can only say that
@@ -175,6 +202,7 @@ func (r *result) batch(limit int) (records []connect.Record, err error) {
 		records = append(records, connect.Record{Topic: r.topic, ValueSchema: r.schema, Value: r.next, SourcePartition: r.partition})
 		at := r.nextPosition
 		size += r.nextBytes
+		r.ties.add(at.time)
 		if err := r.advance(); err != nil {
 			return nil, err
 		}
@@ -183,7 +211,7 @@ func (r *result) batch(limit int) (records []connect.Record, err error) {
 		}
 	}
 	if len(records) > 0 {
-		records[len(records)-1].SourceOffset = r.position.offset()
+		records[len(records)-1].SourceOffset = r.position.offset(r.clock)
 	}
 	r.count += int64(len(records))
 	return records, nil

@@ -59,6 +59,10 @@ func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect
 
 // Put implements connect.SinkTask. It writes all records in one transaction.
 func (t *sinkTask) Put(ctx context.Context, records []connect.Record) error {
+	if err := t.db.FollowZone(ctx); err != nil {
+		return err
+	}
+
 	err := t.put(ctx, records)
 	if err == errAltered {
 		err = t.put(ctx, records)

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -55,6 +56,7 @@ func (Source) Definition() connect.Definition {
 			number("timestamp.delay.interval.ms", "0", 0, "How old a row's time must be, so that earlier transactions can commit first."),
 			number("timestamp.initial", "0", -1, "The Unix time in milliseconds at which to begin, or -1 for now."),
 			granularityKey(),
+			transactionsKey(),
 			{Name: "numeric.precision.mapping", Type: connect.KeyBoolean, Default: "false", Importance: connect.Low,
 				Doc: "An older way to say numeric.mapping=precision_only."},
 			{Name: "transaction.isolation.mode", Default: "DEFAULT", Importance: connect.Low,
@@ -80,7 +82,7 @@ func upgradeSource(properties map[string]string) []string {
 }
 
 func validateSource(c connect.Config) error {
-	problems := []error{database.Validate(c)}
+	problems := []error{database.ValidateSource(c), validateSuffix(c)}
 	refuse := func(key, reason string) { problems = append(problems, &connect.KeyError{Key: key, Reason: reason}) }
 	for mapping, name := range map[string]string{
 		keyTimestampMapping: "timestamp.column.name", keyIncrementingMapping: "incrementing.column.name",
@@ -121,7 +123,7 @@ func (Source) CanReplay(c connect.Config) bool { return c.String("mode") != mode
 
 // CheckOffset implements connect.OffsetChecker.
 func (Source) CheckOffset(_ connect.Config, _, offset map[string]any) error {
-	_, err := parsePosition(offset)
+	_, err := parsePosition(offset, time.UTC)
 	return err
 }
 
@@ -162,7 +164,7 @@ func (s Source) Check(ctx context.Context, env connect.Env) error {
 
 // OpenSource implements connect.Source.
 func (Source) OpenSource(ctx context.Context, env connect.SourceEnv) (connect.SourceTask, error) {
-	db, err := database.Open(ctx, env.Env, true)
+	db, err := database.OpenWith(ctx, env.Env, sourceOptions(env.Config))
 	if err != nil {
 		return nil, err
 	}
@@ -171,6 +173,17 @@ func (Source) OpenSource(ctx context.Context, env connect.SourceEnv) (connect.So
 		return nil, errors.Join(err, t.Close())
 	}
 	return t, nil
+}
+
+func sourceOptions(c connect.Config) database.Options {
+	const conversions = `(?i)\b(unix_timestamp|from_unixtime|date|date_format|time|hour|day|extract|cast|convert)\s*\([^)]`
+	text := userQuery(c) + withoutLimit(c.String("query.suffix"))
+
+	o := database.ConfluentOptions(c)
+	o.ReadOnly = true
+	o.UserSQL = text != "" || strings.Contains(strings.ToUpper(c.String("table.types")), "VIEW")
+	o.ConvertsTimes = regexp.MustCompile(conversions).MatchString(text)
+	return o
 }
 
 // sourceTask queries its tables in turn, one at a time.
@@ -208,30 +221,65 @@ func (t *sourceTask) addPollers(ctx context.Context) (err error) {
 }
 
 // Poll implements connect.SourceTask.
-func (t *sourceTask) Poll(ctx context.Context) (_ []connect.Record, err error) {
+func (t *sourceTask) Poll(ctx context.Context) (records []connect.Record, err error) {
 	p := t.pollers[0]
 	if t.result == nil {
-		select {
-		case <-time.After(time.Until(p.due)):
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		// The first query has found no row to carry an offset, and a restart must not choose a later beginning.
+		if p.unsaved && !p.due.IsZero() {
+			p.unsaved = false
+			return []connect.Record{p.offsetRecord()}, nil
+		}
+
+		if err := sleep(ctx, time.Until(p.due)); err != nil {
+			return nil, err
 		}
 		if t.result, err = p.query(ctx); err != nil {
 			return nil, err
 		}
 	}
-	records, err := t.result.batch(int(t.env.Config.Int("batch.max.rows")))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", p.name, err)
+
+	if t.result != nil {
+		if records, err = t.result.batch(int(t.env.Config.Int("batch.max.rows"))); err != nil {
+			return nil, fmt.Errorf("%s: %w", p.name, err)
+		}
+		p.unsaved = p.unsaved && len(records) == 0
+		if t.result.hasMore() {
+			t.env.Progress(connect.Progress{Step: "reading " + p.name, Done: t.result.count})
+			return records, nil
+		}
 	}
-	if t.result.hasMore() {
-		t.env.Progress(connect.Progress{Step: "reading " + p.name, Done: t.result.count})
-		return records, nil
-	}
-	t.env.Progress(connect.Progress{})
-	p.due = time.Now().Add(t.env.Config.Millis("poll.interval.ms"))
-	t.pollers, t.result = append(t.pollers[1:], p), nil
+
+	t.result = nil
+	t.reschedule(p)
 	return records, nil
+}
+
+// reschedule ends the turn of the first poller.
+func (t *sourceTask) reschedule(p *poller) {
+	pause := t.env.Config.Millis("poll.interval.ms")
+	switch {
+	case p.unsaved:
+		pause = 0
+	case p.fence != nil:
+		pause = p.fence.pause()
+	}
+	p.due = time.Now().Add(pause)
+	slices.SortStableFunc(t.pollers, func(a, b *poller) int { return a.due.Compare(b.due) })
+
+	var status connect.Progress
+	for _, other := range t.pollers {
+		status.Step = max(status.Step, other.held) // the same one each time
+	}
+	t.env.Progress(status)
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // Close implements connect.SourceTask.
