@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connectvalue"
+	"github.com/klamm/klamm/internal/data/timeformat"
 )
 
 // timeKind is what one of Debezium's types for time means.
@@ -169,21 +170,11 @@ func (db *DB) spelledInstant(t timeType, iso, columnType string) (string, error)
 		return db.infinity(iso)
 	}
 
-	// Go parses only years of four digits. The calendar repeats every 400 years.
-	invalid := fmt.Errorf("the value is no %s in ISO 8601", t.kind)
-	end := strings.IndexByte(iso[min(1, len(iso)):], '-') + 1
-	year, err := strconv.Atoi(iso[:end])
-	if err != nil {
-		return "", invalid
+	instant, ok := timeformat.ParseISO(iso)
+	if !ok {
+		return "", fmt.Errorf("the value is no %s in ISO 8601", t.kind)
 	}
-	standIn := 2000 + year%400
-
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02Z07:00"} {
-		if instant, err := time.Parse(layout, strconv.Itoa(standIn)+iso[end:]); err == nil {
-			return db.instantText(t.kind, instant.AddDate(year-standIn, 0, 0), columnType)
-		}
-	}
-	return "", invalid
+	return db.instantText(t.kind, instant, columnType)
 }
 
 func (db *DB) infinity(text string) (string, error) {

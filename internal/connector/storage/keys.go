@@ -18,6 +18,7 @@ const (
 	keyPartitioner = "partitioner.class"
 	keyCompression = "s3.compression.type"
 	keyBuffer      = "klamm.buffer.bytes"
+	keyDebezium    = "klamm.parquet.debezium.types"
 	keyStoreURL    = "store.url"
 )
 
@@ -53,6 +54,10 @@ func commonKeys() []connect.Key {
 		{Name: "avro.codec", Default: "null", Values: []string{"null", "deflate", "snappy", "zstandard"}, Doc: "How Avro is compressed."},
 		{Name: "parquet.codec", Default: "snappy", Values: []string{"none", "snappy", "gzip", "lz4", "zstd"},
 			Doc: "How Parquet is compressed."},
+		{Name: keyDebezium, Type: connect.KeyBoolean, Default: "false",
+			Doc: "Whether Debezium's dates, times, timestamps and decimals get those types in Parquet."},
+		{Name: format.KeyVariableScale, Type: connect.KeyInt, Default: "18", Validate: between(0, 38),
+			Doc: "With " + keyDebezium + ", how many of the 38 digits of a VariableScaleDecimal follow the point."},
 		{Name: "json.decimal.format", Default: "BASE64", Values: []string{"BASE64", "NUMERIC"}, Doc: "How JSON holds decimals."},
 		{Name: "format.bytearray.extension", Default: ".bin", Validate: checkNamePart, Doc: "The extension of ByteArrayFormat's files."},
 		{Name: "format.bytearray.separator", Default: `\n`, KeepSpace: true,
@@ -149,7 +154,11 @@ func newFormat(config connect.Config) format.Format {
 		options := connectavro.Options{Metadata: config.Bool("connect.meta.data"), ScrubNames: config.Bool("scrub.invalid.names")}
 		return format.Avro{Options: options, Codec: config.String("avro.codec")}
 	case "ParquetFormat":
-		return format.Parquet{Codec: config.String("parquet.codec")}
+		return format.Parquet{
+			Codec:         config.String("parquet.codec"),
+			DebeziumTypes: config.Bool(keyDebezium),
+			VariableScale: int(config.Int(format.KeyVariableScale)),
+		}
 	case "JsonFormat":
 		lines.Suffix, lines.JSON = ".json", &connectjson.Encoder{NumericDecimals: config.String("json.decimal.format") == "NUMERIC"}
 	case "StringFormat":

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"crypto/tls"
 	"errors"
 	"net/http"
 	"strings"
@@ -86,6 +87,14 @@ func ownCredentials(config connect.Config, env s3.Environment) (s3.Provider, err
 		return nil, err
 	}
 	chain := s3.NewChain(env, config.String("s3.region"), roots)
+	if proxy, _ := proxyOf(config); proxy != nil { // validateS3 has checked it
+		chain.Remote = s3.NewHTTPClient(&http.Transport{
+			Proxy:             http.ProxyURL(proxy),
+			TLSClientConfig:   &tls.Config{RootCAs: roots},
+			DisableKeepAlives: true,
+		})
+	}
+
 	chain.Only, _ = s3.SourceOf(config.String(keyProvider))
 	return chain.Credentials, nil
 }

@@ -39,12 +39,11 @@ func s3Keys() []connect.Key {
 			"private", "public-read", "public-read-write", "authenticated-read", "aws-exec-read", "bucket-owner-read", "bucket-owner-full-control",
 		}},
 		{Name: "s3.sse.customer.key", Type: connect.KeyPassword, Unsupported: "use s3.ssea.name"},
-		{Name: "s3.proxy.url", Unsupported: "set HTTPS_PROXY in the worker's environment"},
 		{Name: "s3.object.tagging", Default: "false", Unsupported: "objects get no tags"},
 		{Name: "s3.schema.partition.affix.type", Default: "NONE", Unsupported: "route records by topic or by field instead"},
 		{Name: "store.kafka.keys", Default: "false", Unsupported: "only values are written"},
 		{Name: "store.kafka.headers", Default: "false", Unsupported: "only values are written"},
-	}, credentialKeys(), tlsNames().Keys(), connect.NoEffect(
+	}, credentialKeys(), proxyKeys(), tlsNames().Keys(), connect.NoEffect(
 		"s3.part.retries", "s3.retry.backoff.ms", "s3.wan.mode", "s3.http.send.expect.continue",
 		"s3.elastic.buffer.enable", "s3.elastic.buffer.init.capacity",
 	))
@@ -62,10 +61,14 @@ func validateS3(config connect.Config) error {
 	if err := validateCredentials(config); err != nil {
 		return err
 	}
+	proxy, err := proxyOf(config)
+	if err != nil {
+		return err
+	}
 	if config.String("s3.sse.kms.key.id") != "" && config.String("s3.ssea.name") != "aws:kms" {
 		return &connect.KeyError{Key: "s3.sse.kms.key.id", Reason: "it needs s3.ssea.name=aws:kms"}
 	}
-	if strings.HasPrefix(strings.ToLower(config.String(keyStoreURL)), "http:") {
+	if strings.HasPrefix(strings.ToLower(config.String(keyStoreURL)), "http:") && (proxy == nil || proxy.Scheme == "http") {
 		return tlsNames().Unused(config, "begin store.url with https://")
 	}
 	return nil
@@ -85,7 +88,13 @@ func newS3Transport(env connect.Env) (http.RoundTripper, error) {
 	if err == nil && tlsConfig.RootCAs == nil {
 		tlsConfig.RootCAs, err = s3.Environment(os.Getenv).Roots()
 	}
-	return transportWith(tlsConfig), err
+
+	transport := transportWith(tlsConfig)
+	proxy, proxyErr := proxyOf(env.Config)
+	if proxy != nil {
+		transport.Proxy = http.ProxyURL(proxy)
+	}
+	return transport, errors.Join(err, proxyErr)
 }
 
 func openS3(env connect.Env, httpClient *http.Client) (store, error) {
@@ -189,6 +198,9 @@ func (s s3Store) sweep(ctx context.Context, path string) {
 func explainS3(err error) error {
 	if errors.Is(err, s3.ErrNoCredentials) {
 		err = fmt.Errorf("%w; set %s and %s, or give the worker a role", err, keyAccessKey, keySecretKey)
+	}
+	if isProxyRefusal(err) {
+		err = fmt.Errorf("%w; check %s and %s", err, keyProxyUser, keyProxyPassword)
 	}
 	if s3.IsTransient(err) {
 		return connect.Retriable(err)

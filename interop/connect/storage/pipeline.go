@@ -32,6 +32,13 @@ const (
 		`{"field":"day","type":"int32","name":"org.apache.kafka.connect.data.Date"},` +
 		`{"field":"clock","type":"int32","name":"org.apache.kafka.connect.data.Time"},` +
 		`{"field":"created","type":"int64","name":"org.apache.kafka.connect.data.Timestamp"},` +
+		`{"field":"born","type":"int32","name":"io.debezium.time.Date"},` +
+		`{"field":"alarm","type":"int64","name":"io.debezium.time.MicroTime"},` +
+		`{"field":"seen","type":"int64","name":"io.debezium.time.Timestamp"},` +
+		`{"field":"paid","type":"int64","name":"io.debezium.time.MicroTimestamp"},` +
+		`{"field":"sent","type":"string","name":"io.debezium.time.ZonedTimestamp"},` +
+		`{"field":"rate","type":"struct","name":"io.debezium.data.VariableScaleDecimal",` +
+		`"fields":[{"field":"scale","type":"int32"},{"field":"value","type":"bytes"}]},` +
 		`{"field":"tags","type":"array","items":{"type":"string","optional":true}},` +
 		`{"field":"counts","type":"map","keys":{"type":"string"},"values":{"type":"int64"}},` +
 		`{"field":"item","type":"struct","name":"Item","optional":true,"fields":[{"field":"sku","type":"string"}]}]}`
@@ -44,8 +51,10 @@ func order(id int) []byte {
 	tags := []string{`[]`, `["a",null]`, `["Zoë"]`}[id%3]
 	item := []string{`null`, fmt.Sprintf(`{"sku":"%d"}`, id)}[id%2]
 	return fmt.Appendf(nil, `{"id":%[1]d,"shop":%[2]q,"small":%[3]d,"half":%[1]d.5,"even":%[4]t,"raw":"AP8=","price":-%[1]d.25,`+
+		`"born":%[3]d,"alarm":%[1]d,"seen":%[1]d,"paid":%[1]d,"sent":"1970-01-01T01:00:00.000001+01:00",`+
+		`"rate":{"scale":%[7]d,"value":"+w=="},`+
 		`"day":%[3]d,"clock":%[1]d,"created":%[1]d,"tags":%[5]s,"counts":{"n":%[1]d},"item":%[6]s}`,
-		id, []string{"north", "a b+c/50%"}[id%5/4], id%1000-500, id%2 == 0, tags, item)
+		id, []string{"north", "a b+c/50%"}[id%5/4], id%1000-500, id%2 == 0, tags, item, id%4)
 }
 
 // pipeline copies a topic into each store in each format, with one connector for each pair.
@@ -113,6 +122,7 @@ func (p *pipeline) writeConnectors() (files []string, err error) {
 			properties := []string{
 				"name=" + name, "connector.class=" + s.class, "topics=" + topic, "store.url=" + s.url, "topics.dir=" + format,
 				"format.class=" + format + "Format", "json.decimal.format=NUMERIC", "avro.codec=deflate",
+				"klamm.parquet.debezium.types=true",
 				"partitioner.class=FieldPartitioner", "partition.field.name=shop", "flush.size=2000", "rotate.schedule.interval.ms=3000",
 				"value.converter=JsonConverter", "value.converter.schema.content=" + schema, "errors.retry.delay.max.ms=1000",
 				"consumer.override.session.timeout.ms=6000", "consumer.override.heartbeat.interval.ms=1000",

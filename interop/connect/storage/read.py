@@ -31,6 +31,12 @@ PARQUET_TYPES = [
     "DATE",
     "TIME",
     "TIMESTAMP WITH TIME ZONE",
+    "DATE",
+    "TIME",
+    "TIMESTAMP",
+    "TIMESTAMP",
+    "TIMESTAMP WITH TIME ZONE",
+    "DECIMAL(38,18)",
     "VARCHAR[]",
     "MAP(VARCHAR, BIGINT)",
     "STRUCT(sku VARCHAR)",
@@ -92,6 +98,12 @@ def order(n: int) -> Row:
         "day": EPOCH.date() + datetime.timedelta(days=n % 1000 - 500),
         "clock": at.time(),
         "created": at,
+        "born": n % 1000 - 500,
+        "alarm": n,
+        "seen": n,
+        "paid": n,
+        "sent": "1970-01-01T01:00:00.000001+01:00",
+        "rate": {"scale": n % 4, "value": b"\xfb"},
         "tags": [[], ["a", None], ["Zoë"]][n % 3],
         "counts": {"n": n},
         "item": {"sku": str(n)} if n % 2 else None,
@@ -99,7 +111,22 @@ def order(n: int) -> Row:
 
 
 def json_order(n: int) -> Row:
-    return order(n) | {"raw": "AP8=", "day": n % 1000 - 500, "clock": n, "created": n}
+    rate = {"scale": n % 4, "value": "+w=="}
+    return order(n) | {"raw": "AP8=", "day": n % 1000 - 500, "clock": n, "created": n, "rate": rate}
+
+
+def parquet_order(n: int) -> Row:
+    """Has what Debezium's types mean."""
+    start = EPOCH.replace(tzinfo=None)
+    paid = start + datetime.timedelta(microseconds=n)
+    return order(n) | {
+        "born": start.date() + datetime.timedelta(days=n % 1000 - 500),
+        "alarm": paid.time(),
+        "seen": start + datetime.timedelta(milliseconds=n),
+        "paid": paid,
+        "sent": 1,
+        "rate": decimal.Decimal(-5).scaleb(-(n % 4)),
+    }
 
 
 def read_json(files: list[pathlib.Path]) -> Iterator[Row]:
@@ -120,7 +147,7 @@ def read_parquet(files: list[pathlib.Path]) -> Iterator[Row]:
     types = [str(column) for column in table.types]
     if types != PARQUET_TYPES:
         sys.exit(f"DuckDB finds the types {types}")
-    for values in table.select("* REPLACE (epoch_ms(created) AS created)").fetchall():
+    for values in table.select("* REPLACE (epoch_ms(created) AS created, epoch_us(sent) AS sent)").fetchall():
         row = dict(zip(table.columns, values, strict=True))
         yield row | {"created": EPOCH + datetime.timedelta(milliseconds=row["created"])}
 
@@ -131,7 +158,7 @@ def check(store: S3 | HDFS, form: str, records: int, directory: pathlib.Path) ->
         files.append(directory / path)
         files[-1].parent.mkdir(parents=True, exist_ok=True)
         files[-1].write_bytes(data)
-    expected = json_order if form == "Json" else order
+    expected = {"Json": json_order, "Avro": order, "Parquet": parquet_order}[form]
     missing = set(range(records))
     for row in {"Json": read_json, "Avro": read_avro, "Parquet": read_parquet}[form](files):
         if row["id"] not in missing:

@@ -33,6 +33,7 @@ type column struct {
 	path               []string
 	kind               parquet.Kind // of a leaf
 	decimalLimit       *big.Int     // the smallest number with too many digits
+	decode             decoder      // nil unless the leaf has one of Debezium's types
 }
 
 // newColumn maps a schema, and adds its leaves after the encoder's earlier ones. The root has no path.
@@ -42,21 +43,30 @@ func (e *parquetEncoder) newColumn(s *connect.Schema, path []string) (*column, e
 	}
 
 	c := &column{schema: s, firstLeaf: len(e.leaves), path: path}
+	if e.options.DebeziumTypes && path != nil {
+		c.node, c.decode = c.debeziumLeaf(e.options.VariableScale)
+	}
+
 	var err error
-	switch s.Type {
-	case connect.TypeStruct:
+	switch {
+	case c.decode != nil:
+	case s.Type == connect.TypeStruct:
 		c.node, err = e.addStruct(c)
-	case connect.TypeArray:
+	case s.Type == connect.TypeArray:
 		c.node, err = e.addList(c)
-	case connect.TypeMap:
+	case s.Type == connect.TypeMap:
 		c.node, err = e.addMap(c)
 	default:
-		c.node, err = e.addLeaf(c)
+		c.node, err = c.leafNode()
 	}
 	if err != nil {
 		return nil, err
 	}
 
+	if c.children == nil {
+		c.kind = c.node.Type().Kind()
+		e.leaves = append(e.leaves, c)
+	}
 	if s.Optional {
 		c.node = parquet.Optional(c.node)
 	}
@@ -121,16 +131,6 @@ func (e *parquetEncoder) addChildren(c *column, path []string, fields ...connect
 	return nil
 }
 
-func (e *parquetEncoder) addLeaf(c *column) (parquet.Node, error) {
-	node, err := c.leafNode()
-	if err != nil {
-		return nil, err
-	}
-	c.kind = node.Type().Kind()
-	e.leaves = append(e.leaves, c)
-	return node, nil
-}
-
 func (c *column) leafNode() (parquet.Node, error) {
 	kind := c.schema.Type
 	if connectvalue.IsLogical(c.schema) {
@@ -180,8 +180,12 @@ func (c *column) decimalNode() (parquet.Node, error) {
 			maxPrecision)
 	}
 
-	c.decimalLimit = new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(precision)), nil)
-	return parquet.Decimal(scale, precision, parquet.FixedLenByteArrayType(c.decimalBytes())), nil
+	return c.sizedDecimal(scale, precision), nil
+}
+
+func (c *column) sizedDecimal(scale, precision int) parquet.Node {
+	c.decimalLimit = powerOfTen(precision)
+	return parquet.Decimal(scale, precision, parquet.FixedLenByteArrayType(c.decimalBytes()))
 }
 
 func (c *column) decimalBytes() int { return c.decimalLimit.BitLen()/8 + 1 }

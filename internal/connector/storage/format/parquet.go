@@ -15,6 +15,10 @@ import (
 type Parquet struct {
 	// Codec is none, snappy, gzip, lz4 or zstd.
 	Codec string
+	// DebeziumTypes gives Debezium's dates, times, timestamps and decimals those types, and not the ones that encode them.
+	DebeziumTypes bool
+	// VariableScale is then the scale of a column for decimals that each have their own.
+	VariableScale int
 }
 
 // Extension implements Format. It names the codec as Hadoop's writers do.
@@ -30,7 +34,7 @@ func (p Parquet) Encoder(s *connect.Schema) (Encoder, error) {
 	if s.Type != connect.TypeStruct {
 		return nil, fmt.Errorf("a Parquet file needs structs, and the value is a %s; wrap it with the transform HoistField", s.Type)
 	}
-	e := &parquetEncoder{codec: p.Codec}
+	e := &parquetEncoder{options: p}
 	var err error
 	if e.root, err = e.newColumn(required(s), nil); err != nil {
 		return nil, err
@@ -41,9 +45,9 @@ func (p Parquet) Encoder(s *connect.Schema) (Encoder, error) {
 // parquetEncoder splits values into columns as Parquet's specification describes under "Nested Encoding". A row is a series of
 // cells: the leaf's number, the repetition level, the definition level, the size plus one or 0 for null, and the bytes.
 type parquetEncoder struct {
-	root   *column
-	leaves []*column
-	codec  string
+	root    *column
+	leaves  []*column
+	options Parquet
 }
 
 // levels says where a cell belongs in its row.
@@ -69,6 +73,9 @@ func (c *column) append(dst []byte, value any, at levels) ([]byte, error) {
 		at.definition++
 	}
 	physical, err := connectvalue.Physical(c.schema, value)
+	if err == nil && c.decode != nil {
+		physical, err = c.decode(physical)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -78,9 +78,9 @@ func (e *parquetEncoder) writerOptions(fileBytes int) ([]parquet.WriterOption, e
 		"gzip":   &parquet.Gzip,
 		"zstd":   &parquet.Zstd,
 		"lz4":    &parquet.Lz4Raw,
-	}[e.codec]
+	}[e.options.Codec]
 	if !ok {
-		return nil, fmt.Errorf("the codec %q is not one of Parquet's", e.codec)
+		return nil, fmt.Errorf("the codec %q is not one of Parquet's", e.options.Codec)
 	}
 
 	// The writer allocates a whole page for each column at once, which a small file with thousands of columns must not cost.
