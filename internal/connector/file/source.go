@@ -67,6 +67,8 @@ func (Source) Check(_ context.Context, env connect.Env) error {
 	if err != nil {
 		return fmt.Errorf("%w%s", err, patternHint(env.Config.String("file")))
 	}
+
+	tail.WarnIfUnterminated(env, f)
 	return f.Close()
 }
 

@@ -168,3 +168,22 @@ func TestTheStatusSaysWhatTheSourceWaitsFor(t *testing.T) {
 		}
 	})
 }
+
+func TestTheCheckMentionsAnUnterminatedLastLine(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "lines")
+	for content, want := range map[string]bool{
+		"a": true, strings.Repeat("a\n", 9000) + "b": true, "\xff\xfea\x00": true,
+		"": false, "a\n": false, "a\r": false, "\ufeff": false, "\xff\xfea\x00\n\x00": false,
+	} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		warned := false
+		env := connecttest.SourceEnv(t, file.Source{}, connecttest.Config("file="+path, "topic=t"))
+		env.ShowWarning = func(text string) { warned = strings.Contains(text, "last line") }
+		if err := (file.Source{}).Check(t.Context(), env.Env); err != nil || warned != want {
+			t.Errorf("%.20q: warned %t, error %v", content, warned, err)
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connecttls"
 	"github.com/klamm/klamm/internal/connector/intake"
+	"github.com/klamm/klamm/internal/connector/tail"
 )
 
 // Source writes a record for each event in the files that match its patterns. The key is the path of the log.
@@ -95,6 +96,12 @@ func (Source) Check(_ context.Context, env connect.Env) error {
 	}
 	if len(t.files) == 0 {
 		return fmt.Errorf("no readable file matches %s; check the key path", env.Config.String("path"))
+	}
+
+	for _, f := range t.files {
+		if f.archive == nil {
+			tail.WarnIfUnterminated(env, f.handle)
+		}
 	}
 	return nil
 }
