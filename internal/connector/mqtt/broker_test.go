@@ -86,6 +86,9 @@ func (b *broker) answer(p packets.ControlPacket) (answers []packets.ControlPacke
 	case *packets.UnsubscribePacket:
 		b.events = append(b.events, fmt.Sprint("unsubscribe ", p.Topics))
 	case *packets.SubscribePacket:
+		if p.Topics[0] == markerTopic {
+			return nil, false
+		}
 		ack := packets.NewControlPacket(packets.Suback).(*packets.SubackPacket)
 		ack.MessageID, ack.ReturnCodes = p.MessageID, p.Qoss
 		if p.Topics[0] == "forbidden" {

@@ -3,6 +3,7 @@ package mqtt
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	paho "github.com/eclipse/paho.mqtt.golang"
@@ -57,6 +58,7 @@ type sinkTask struct {
 type publication struct {
 	record connect.Record
 	token  paho.Token
+	size   int
 }
 
 // Put implements connect.SinkTask.
@@ -99,7 +101,7 @@ func (t *sinkTask) publish(ctx context.Context, records []connect.Record) error 
 	awaitUntil := func(left int) error {
 		for ; len(inFlight) > left; inFlight = inFlight[1:] {
 			if err := t.conn.await(ctx, inFlight[0].token); err != nil {
-				return err
+				return explainUnconfirmed(err, inFlight)
 			}
 			t.ledger.Done(inFlight[0].record)
 		}
@@ -114,7 +116,7 @@ func (t *sinkTask) publish(ctx context.Context, records []connect.Record) error 
 			continue
 		}
 		token := t.conn.client.Publish(r.Topic, t.qos, retain, payload)
-		inFlight = append(inFlight, publication{r, token})
+		inFlight = append(inFlight, publication{r, token, len(payload)})
 		left := window - 1
 		if token.Error() != nil { // no later record may overtake it
 			left = 0
@@ -124,6 +126,16 @@ func (t *sinkTask) publish(ctx context.Context, records []connect.Record) error 
 		}
 	}
 	return awaitUntil(0)
+}
+
+// explainUnconfirmed names the largest message in flight, because a broker can refuse one only by hanging up.
+func explainUnconfirmed(err error, inFlight []publication) error {
+	largest := slices.MaxFunc(inFlight, func(a, b publication) int { return a.size - b.size })
+	at := largest.record.Origin
+
+	return fmt.Errorf("%w; if that repeats, check the user's rights, and set klamm.mqtt.max.message.bytes to the broker's "+
+		"limit: the unconfirmed record at topic %s, partition %d, offset %d has %d bytes",
+		err, at.Topic, at.Partition, at.Offset, largest.size)
 }
 
 // payload also checks the topic, which a transform may have taken from the record's data.

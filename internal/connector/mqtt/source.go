@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +24,14 @@ const (
 	lostAtField = "last_lost"
 )
 
+// The fields that say how many messages the broker has dropped, and that it hangs up if it is asked for a marker.
+const (
+	droppedField  = "dropped"
+	noMarkerField = "no_marker"
+)
+
+const keyDetectDrops = "klamm.mqtt.detect.drops"
+
 var (
 	stringSchema  = &connect.Schema{Type: connect.TypeString}
 	bytesSchema   = &connect.Schema{Type: connect.TypeBytes}
@@ -41,6 +50,8 @@ func (Source) Definition() connect.Definition {
 		{Name: "kafka.topic", Default: "mqtt", Required: true, Importance: connect.High, Doc: "The topic to write to."},
 		{Name: "mqtt.clean.session.enabled", Type: connect.KeyBoolean, Default: "false",
 			Doc: "Whether the broker forgets the subscriptions, and drops their messages, whenever the task is not connected."},
+		{Name: keyDetectDrops, Type: connect.KeyBoolean, Default: "true", Importance: connect.Low,
+			Doc: "Whether to read " + markerTopic + " in order to find the messages that Mosquitto has dropped."},
 		{Name: "records.buffer.queue.size", Type: connect.KeyInt, Default: "4096", Validate: connect.AtLeast(1), Importance: connect.Low,
 			Doc: "The most messages that wait for Kafka."},
 	}, connect.NoEffect("records.buffer.queue.max.batch.size", "records.buffer.queue.empty.timeout")...)...)
@@ -86,6 +97,8 @@ func (Source) OpenSource(ctx context.Context, env connect.SourceEnv) (_ connect.
 		t.checkSession(offset)
 	}
 
+	t.watchDrops(offset)
+
 	previous, _ := offset["filters"].(string)
 	t.subscribe(strings.Split(previous, ","))
 	return t, nil
@@ -108,9 +121,44 @@ func (t *sourceTask) checkSession(offset map[string]any) {
 
 	t.offset[lostField] = count
 	t.offset[lostAtField] = latest
-	t.env.Progress(connect.Progress{
-		Step: fmt.Sprintf("messages may be missing: the MQTT broker has lost the session, last before %s (%d in all)", latest, count),
-	})
+	t.showLosses()
+}
+
+// watchDrops continues what the task that has committed an offset knew about dropped messages.
+func (t *sourceTask) watchDrops(offset map[string]any) {
+	t.copiesMarker = slices.ContainsFunc(t.filters, func(filter string) bool { return overlap(filter, markerTopic) })
+	t.drops.needsGap = t.clean // which would lose messages with its connection
+	t.drops.off = !t.env.Config.Bool(keyDetectDrops) || t.env.DryRun || t.copiesMarker || anyOverlap(t.filters)
+
+	if offset[noMarkerField] == true {
+		t.offset[noMarkerField] = true
+		t.drops.off = true
+	}
+	if n, _ := offset[droppedField].(int64); n > 0 {
+		t.addDropped(n)
+	}
+}
+
+// addDropped adds to the count in the offset, and shows it.
+func (t *sourceTask) addDropped(n int64) (total int64) {
+	total, _ = t.offset[droppedField].(int64)
+	total += n
+	t.offset[droppedField] = total
+
+	t.showLosses()
+	return total
+}
+
+func (t *sourceTask) showLosses() {
+	var losses []string
+	if count := t.offset[lostField]; count != nil {
+		losses = append(losses, fmt.Sprintf("lost the session, last before %s (%d in all)", t.offset[lostAtField], count))
+	}
+	if count := t.offset[droppedField]; count != nil {
+		losses = append(losses, fmt.Sprintf("dropped about %d messages", count))
+	}
+
+	t.env.Progress(connect.Progress{Step: "messages may be missing: the MQTT broker has " + strings.Join(losses, ", and ")})
 }
 
 func checkFilters(list string) error {
@@ -146,6 +194,10 @@ type sourceTask struct {
 	messages  chan paho.Message
 	closed    chan struct{}
 
+	drops        dropWatch
+	copiesMarker bool  // a filter matches markerTopic
+	warnedAt     int64 // the count of dropped messages in the last warning
+
 	subscription *paho.SubscribeToken // nil once it is answered
 	polled       []paho.Message       // not acknowledged yet
 }
@@ -177,7 +229,16 @@ func (t *sourceTask) Poll(ctx context.Context) ([]connect.Record, error) {
 		t.polled = append(t.polled, m)
 	case <-answered:
 		return t.subscribed()
+	case <-t.drops.due:
+		t.drops.ask(t.conn.client)
+		return t.Poll(ctx)
 	case <-t.conn.lost.Done():
+		if t.drops.wasRefused() {
+			t.drops.off = true
+			t.offset[noMarkerField] = true
+			return t.offsetRecord(), nil
+		}
+
 		// Messages with QoS 0 would not come again.
 		if len(t.messages) == 0 {
 			return nil, connect.Retriable(context.Cause(t.conn.lost))
@@ -188,11 +249,42 @@ func (t *sourceTask) Poll(ctx context.Context) ([]connect.Record, error) {
 	for range len(t.messages) {
 		t.polled = append(t.polled, <-t.messages)
 	}
-	records := make([]connect.Record, len(t.polled))
-	for i, m := range t.polled {
-		records[i] = t.record(m)
+	return t.polledRecords(), nil
+}
+
+func (t *sourceTask) polledRecords() []connect.Record {
+	records := make([]connect.Record, 0, len(t.polled))
+	for _, m := range t.polled {
+		t.drops.see(m)
+		if !t.isMarker(m) {
+			records = append(records, t.record(m))
+		}
 	}
-	return records, nil
+
+	dropped := t.drops.dropped()
+	if dropped > 0 {
+		t.reportDropped(dropped)
+	}
+
+	// The worker acknowledges a marker only if there is something to commit.
+	if dropped > 0 || len(records) == 0 {
+		records = append(records, t.offsetRecord()...)
+	}
+	return records
+}
+
+// isMarker is also true for one that an earlier task has asked for.
+func (t *sourceTask) isMarker(m paho.Message) bool {
+	return m.Topic() == markerTopic && !t.copiesMarker
+}
+
+// reportDropped warns each time the count has doubled. The task goes on, because stopping would lose more.
+func (t *sourceTask) reportDropped(n int64) {
+	if total := t.addDropped(n); total >= 2*t.warnedAt {
+		t.warnedAt = total
+		t.env.Warn("the MQTT broker has dropped messages, usually because the session's queue was full; "+
+			"raise its max_queued_messages", "event", "connect_messages_dropped", "count", total)
+	}
 }
 
 // subscribed checks the broker's answer, and returns the offset with the filters.
@@ -211,7 +303,11 @@ func (t *sourceTask) subscribed() ([]connect.Record, error) {
 				"raise the broker's limit, or accept that with mqtt.qos=0", filter)
 		}
 	}
-	return []connect.Record{{SourcePartition: t.partition, SourceOffset: t.offset}}, nil
+	return t.offsetRecord(), nil
+}
+
+func (t *sourceTask) offsetRecord() []connect.Record {
+	return []connect.Record{{SourcePartition: t.partition, SourceOffset: maps.Clone(t.offset)}}
 }
 
 func (t *sourceTask) record(m paho.Message) connect.Record {
@@ -252,7 +348,7 @@ func (t *sourceTask) Close() error {
 	for range len(t.messages) {
 		t.polled = append(t.polled, <-t.messages)
 	}
-	lost := slices.DeleteFunc(t.polled, func(m paho.Message) bool { return m.Qos() > 0 && !t.clean })
+	lost := slices.DeleteFunc(t.polled, func(m paho.Message) bool { return m.Qos() > 0 && !t.clean || t.isMarker(m) })
 	if len(lost) > 0 && !t.env.DryRun {
 		t.env.Warn("the task has stopped with messages that the MQTT broker will not send again; "+
 			"use QoS 1 without a clean session", "event", "connect_messages_dropped", "count", len(lost))
