@@ -129,3 +129,21 @@ func TestAnUnavailableValueIsABadRecord(t *testing.T) {
 		t.Errorf("got %v (%v), and rejected %v", s.messages(), err, task.Rejected)
 	}
 }
+
+func TestAfterARefusalNoMessageOvertakesAnother(t *testing.T) {
+	s := newServer(t)
+	task := connecttest.OpenSink(t, Sink{}, s.config())
+
+	for _, records := range [][]connect.Record{bodies("return"), bodies("a", "nack", "b")} {
+		if err := task.Put(records...); !connect.IsRetriable(err) {
+			t.Fatal(err)
+		}
+		if err := task.Put(records...); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if got := fmt.Sprint(s.messages()); got != "[return a nack b]" {
+		t.Errorf("got %s", got)
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -16,6 +15,10 @@ import (
 
 // maxInFlight limits rabbitmq.publish.max.batch.size.
 const maxInFlight = 10_000
+
+// cautiousMessages is how many messages are sent one at a time after a refusal. In a batch, those behind a refused one
+// would overtake it whenever a consumer makes room.
+const cautiousMessages = 500
 
 var errNoConfirmation = errors.New("no confirmation within rabbitmq.publish.ack.timeout; the server may be short of memory or disk space")
 
@@ -76,6 +79,8 @@ type sinkTask struct {
 	batchSize            int
 	conn                 *connection      // nil after an outage
 	returns              chan amqp.Return // has room for a batch, so that the library never waits for it
+	cautious             int              // how many more messages to send one at a time
+	overtaking           connect.Tally[struct{}]
 }
 
 // Put implements connect.SinkTask.
@@ -120,7 +125,14 @@ func (t *sinkTask) connect(ctx context.Context) (err error) {
 // send publishes messages in batches. The server answers a message that is too large by closing the channel, so the rest of that
 // batch is sent one at a time to find it.
 func (t *sinkTask) send(ctx context.Context, messages []message, batchSize int) error {
-	for batch := range slices.Chunk(messages, batchSize) {
+	for len(messages) > 0 {
+		batch := messages[:min(len(messages), batchSize)]
+		if t.cautious > 0 {
+			t.cautious--
+			batch = batch[:1]
+		}
+		messages = messages[len(batch):]
+
 		if err := t.connect(ctx); err != nil {
 			return err
 		}
@@ -129,7 +141,7 @@ func (t *sinkTask) send(ctx context.Context, messages []message, batchSize int) 
 		switch {
 		case refusal == nil || refusal.Code != amqp.PreconditionFailed || !strings.Contains(refusal.Reason, "message size"):
 			err = serverError("publish to RabbitMQ", err)
-		case batchSize == 1:
+		case len(batch) == 1:
 			err = t.ledger.Reject(batch[0].record, err)
 		default:
 			err = t.send(ctx, unconfirmed, 1)
@@ -161,6 +173,9 @@ func (t *sinkTask) publish(ctx context.Context, batch []message) (unconfirmed []
 			err = fmt.Errorf("no queue is bound to the exchange %q for the routing key %q", t.exchange, t.routingKey)
 		case confirmed[i]:
 			t.ledger.Done(m.record)
+			if len(unconfirmed) > 0 {
+				t.countOvertaking()
+			}
 			continue
 		default:
 			err = errors.New("a queue refused a message; it may be full or unavailable")
@@ -177,10 +192,18 @@ func (t *sinkTask) publish(ctx context.Context, batch []message) (unconfirmed []
 	case sendErr != nil:
 		err = sendErr
 	default:
+		t.cautious = cautiousMessages
 		return unconfirmed, err
 	}
 	_ = t.Close()
 	return unconfirmed, err
+}
+
+func (t *sinkTask) countOvertaking() {
+	if n, warn := t.overtaking.Add(struct{}{}); warn {
+		t.env.Warn("messages have overtaken one that RabbitMQ did not take at first; "+
+			"rabbitmq.publish.max.batch.size=1 keeps their order", "event", "connect_messages_reordered", "count", n)
+	}
 }
 
 // transmit sends messages, and reports which of them the server has confirmed.
