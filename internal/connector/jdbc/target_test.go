@@ -222,3 +222,16 @@ func TestRepeatedChangesOfUniqueValuesGiveTheSameTable(t *testing.T) {
 		}
 	})
 }
+
+func TestViewsAndPartitionedTablesTakeUpserts(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		const columns = " (id VARCHAR(9) PRIMARY KEY, name TEXT)"
+		f.exec("CREATE TABLE $T"+columns+f.pick("", " PARTITION BY LIST (id)", " PARTITION BY KEY (id) PARTITIONS 2"),
+			f.pick("SELECT 1", "CREATE TABLE $T_all PARTITION OF $T DEFAULT", ""),
+			"CREATE VIEW $T_view AS SELECT * FROM $T")
+
+		f.watch().expect("a,2", "", f.code("a", "1"), f.code("a", "2"))
+		f.watch("table.name.format=$T"+f.pick("", "_view", "_view")).
+			expect("a,3", "", f.code("a", "3"), f.code("b", "1"), f.code("b", ""))
+	})
+}

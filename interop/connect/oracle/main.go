@@ -54,7 +54,7 @@ func main() {
 	flag.Uint64Var(&r.seeds, "seeds", 1, "how many seeds to run")
 	flag.DurationVar(&r.timeout, "timeout", 2*time.Minute, "how long a target may differ from its source")
 	flag.BoolVar(&r.confluentOnly, "confluent", false, "never use Debezium's JDBC sink, which older releases lack")
-	servers := flag.String("servers", "postgres postgres18 mariadb mysql", "the servers to capture")
+	servers := flag.String("servers", "postgres postgres18 mariadb mysql sqlite mosquitto rabbitmq", "the servers to use")
 	search := flag.String("search", "", "opensearch, or empty for a mock")
 	only := flag.String("only", "", "a pattern for the rounds to run, which are named SERVER/SCENARIO")
 	flag.Parse()
@@ -94,6 +94,14 @@ func (r *rig) run(ctx context.Context, servers []string, search string) error {
 
 // runServer runs each scenario with each seed, several at a time.
 func (r *rig) runServer(ctx context.Context, kind string) error {
+	switch kind {
+	case "mosquitto", "rabbitmq":
+		return r.runQueues(ctx, kind)
+	case "sqlite":
+		r.runTrials(ctx, r.targetTrials(kind, nil))
+		return nil
+	}
+
 	var rounds []*round
 	for seed := r.seed; seed < r.seed+r.seeds; seed++ {
 		for _, s := range scenariosFor(kind) {
@@ -102,11 +110,13 @@ func (r *rig) runServer(ctx context.Context, kind string) error {
 			}
 		}
 	}
-	if len(rounds) == 0 {
+
+	shared := r.newServer(kind, kind, portShared)
+	trials := r.targetTrials(kind, shared)
+	if len(rounds)+len(trials) == 0 {
 		return nil
 	}
 
-	shared := r.newServer(kind, kind, portShared)
 	defer shared.Kill()
 	if err := shared.start(ctx); err != nil {
 		return err
@@ -129,6 +139,8 @@ func (r *rig) runServer(ctx context.Context, kind string) error {
 		})
 	}
 	running.Wait()
+
+	r.runTrials(ctx, trials)
 	return nil
 }
 
