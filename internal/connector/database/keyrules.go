@@ -120,10 +120,11 @@ func (d *Dialect) Abort() string { return d.keys.abort }
 func (d *Dialect) UpsertsByAnyKey() bool { return d.keys.upsertsByAny }
 
 // GuardedOnConflict is OnConflict for a dialect that UpsertsByAnyKey. It fails the statement unless the existing row
-// meets a condition, which it tests while it assigns a column to itself. MySQL has no function that raises an error, so a
+// meets a condition, which it tests while it assigns one column. MySQL has no function that raises an error, so a
 // subquery with two rows stands in for one.
 func GuardedOnConflict(condition, column string, others []string) string {
-	guard := fmt.Sprintf("%[1]s = IF(%[2]s, %[1]s, (SELECT NULL UNION ALL SELECT NULL))", column, condition)
+	others = slices.DeleteFunc(slices.Clone(others), func(name string) bool { return name == column })
+	guard := fmt.Sprintf("%[1]s = IF(%[2]s, VALUES(%[1]s), (SELECT NULL UNION ALL SELECT NULL))", column, condition)
 	return strings.TrimSuffix(" ON DUPLICATE KEY UPDATE "+guard+", "+joinEach(others, "%[1]s = VALUES(%[1]s)"), ", ")
 }
 

@@ -1,6 +1,7 @@
 package jdbc
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -122,10 +123,21 @@ func (s *statement) insert(table string, rows []row) {
 	switch {
 	case s.operation != opUpsert:
 	case s.guardsUpsert() && len(inserted) > 0:
-		s.WriteString(database.GuardedOnConflict(s.sameKey(), inserted[0], updated))
+		s.WriteString(database.GuardedOnConflict(s.sameKey(), cmp.Or(s.plainColumn(), inserted[0]), updated))
 	default:
 		s.WriteString(s.db.OnConflict(s.columns[:s.keys], updated))
 	}
+}
+
+// plainColumn returns an updated column whose values pass through an expression unchanged, or "". A guard prefers it to
+// the key, which the user may have no right to update.
+func (s *statement) plainColumn() string {
+	for i := s.keys; i < len(s.fields); i++ {
+		if s.fields[i].isUpdatable() && database.IsComparable(s.fields[i].column) {
+			return s.columns[i]
+		}
+	}
+	return ""
 }
 
 // sameKey returns the condition that the row which MySQL has found has the key of the new one.

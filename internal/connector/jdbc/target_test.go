@@ -235,3 +235,37 @@ func TestViewsAndPartitionedTablesTakeUpserts(t *testing.T) {
 			expect("a,3", "", f.code("a", "3"), f.code("b", "1"), f.code("b", ""))
 	})
 }
+
+func TestMySQLsGuardKeepsEveryTypeAndNeedsNoRightToUpdateTheKey(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		if !f.db.UpsertsByAnyKey() {
+			f.Skip("only MySQL and MariaDB need the guard")
+		}
+
+		for columnType, id := range map[string]string{
+			"BIGINT UNSIGNED AUTO_INCREMENT": "18446744073709551610",
+			"DECIMAL(30,9)":                  "123456789012345678901.123456789",
+			"DATETIME(6)":                    "2020-01-02 03:04:05.678901",
+			"ENUM('2','1')":                  "1",
+			"BINARY(2)":                      "é",
+			"BIT(8)":                         "a",
+			"FLOAT":                          "0.1",
+			"CHAR(2) CHARACTER SET utf16":    "é",
+		} {
+			plainType := strings.TrimSuffix(columnType, "AUTO_INCREMENT")
+			f.exec("CREATE TABLE $T (id " + columnType + " PRIMARY KEY, name " + plainType + " UNIQUE)")
+			f.mustPut(upserts, f.code(id, id))
+			before := f.rows("SELECT CONCAT(id, name) AS both_columns FROM $T")
+
+			f.mustPut(upserts, f.code(id, id))
+			f.equal(f.rows("SELECT CONCAT(id, name) AS both_columns FROM $T"), before)
+			f.exec("DROP TABLE $T")
+		}
+
+		if strings.HasPrefix(f.url, "jdbc:mysql:") { // MariaDB demands that right for any upsert
+			f.exec("CREATE TABLE $T (id VARCHAR(9) PRIMARY KEY, name TEXT)", "CREATE USER $T IDENTIFIED BY 'secret'",
+				"GRANT SELECT, INSERT, UPDATE (name) ON $T TO $T")
+			f.watch("connection.user=$T", "connection.password=secret").expect("a,2", "", f.code("a", "1"), f.code("a", "2"))
+		}
+	})
+}
