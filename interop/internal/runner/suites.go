@@ -274,9 +274,11 @@ var suites = []suite{
 		needs: []*need{postgres, mariaDB},
 		wants: []want{
 			optional(postgres18, "postgres18"), optional(mySQL, "mysql"), optional(searchServer("opensearch")),
+			optional(mosquitto), optional(rabbitMQ),
 		},
-		short: []string{"STEPS=12", "ONLY=postgres/large-text|postgres18/(types|new-partition|publication-dropped)|mariadb/swap|mysql/types"},
-		long:  []string{"SEEDS=4", "STEPS=60", "SEARCH=opensearch"},
+		short: []string{"STEPS=12", "ONLY=postgres/large-text|postgres18/(types|new-partition|publication-dropped)|mariadb/swap|mysql/types" +
+			"|(postgres|mariadb|sqlite)/target-(moving-unique|collation)|mosquitto/source-(bad|full)"},
+		long: []string{"SEEDS=4", "STEPS=60", "SEARCH=opensearch"},
 	},
 	{
 		name: "debezium", folder: "connect/debezium", seconds: 150, klammOnly: true,
