@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -52,7 +53,8 @@ worker is needed.`,
 		}
 		ctx, cancel := context.WithTimeout(c.Context(), a.Timeout()+*wait)
 		defer cancel()
-		log := slog.New(warnings{app: a})
+		var mayMiss atomic.Bool
+		log := slog.New(warnings{app: a, mayMiss: &mayMiss})
 		records, err := task.Check{Worker: worker, Config: config, Records: int(*count), Wait: *wait, Logger: log}.Run(ctx)
 		if err != nil {
 			return &failure.Error{Code: failure.CodeUnhealthy, What: "connector " + parsed.Name + " would not work", Why: err.Error()}
@@ -60,6 +62,9 @@ worker is needed.`,
 		guarantee := "at least once"
 		if sink, ok := parsed.Plugin.(sdk.Deduplicator); parsed.ExactlyOnce || ok && sink.ExactlyOnce(parsed.Config) {
 			guarantee = "exactly once"
+		}
+		if mayMiss.Load() {
+			guarantee = "what it sees, and can miss rows"
 		}
 		a.Say("connector %s passed the check; it copies %s", parsed.Name, guarantee)
 		return app.PrintFound(a, form, app.List[recordRow]{Items: client.Map(records, rowOf), Columns: []app.Column[recordRow]{

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/cli/app"
 )
@@ -13,6 +14,8 @@ import (
 type warnings struct {
 	app   *app.App
 	attrs []slog.Attr
+	// mayMiss is set once a source has warned that it can miss rows.
+	mayMiss *atomic.Bool
 }
 
 func (warnings) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelWarn }
@@ -24,6 +27,8 @@ func (w warnings) Handle(_ context.Context, r slog.Record) error {
 	for attr := range r.Attrs {
 		if attr.Key != "event" {
 			details = append(details, attr.String())
+		} else if attr.Value.String() == "connect_transactions_hidden" {
+			w.mayMiss.Store(true)
 		}
 	}
 	if details != nil {
@@ -34,7 +39,7 @@ func (w warnings) Handle(_ context.Context, r slog.Record) error {
 }
 
 func (w warnings) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return warnings{w.app, slices.Concat(w.attrs, attrs)}
+	return warnings{w.app, slices.Concat(w.attrs, attrs), w.mayMiss}
 }
 
 func (w warnings) WithGroup(string) slog.Handler { return w }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/database"
@@ -223,6 +224,31 @@ func TestSessionsHaveTheZoneThatIsNamedAndPointsInTimeStay(t *testing.T) {
 			s.crash()
 			f.equal(f.plain(s.poll()), "")
 		}
+	})
+}
+
+func TestASinksDefaultsUseItsZoneAndPointsInTimeStay(t *testing.T) {
+	eachServer(t, func(f *fixture) {
+		f.exec("CREATE TABLE $T (at " + f.pick("", "timestamptz", "timestamp") + " NULL, " +
+			"written " + f.pick("", "timestamp", "datetime") + " DEFAULT CURRENT_TIMESTAMP)")
+		task, err := jdbc.Sink{}.OpenSink(f.Context(), connect.SinkEnv{Env: f.env(jdbc.Sink{}, "db.timezone=Europe/Berlin")})
+		if err != nil {
+			f.Fatal(err)
+		}
+		defer task.Close()
+
+		// Clocks in Berlin show the same at both times.
+		schema := &connect.Schema{Type: connect.TypeStruct, Fields: []connect.Field{{Name: "at", Schema: connect.TimestampSchema()}}}
+		for hour := range 2 {
+			value := &connect.Struct{Schema: schema, Values: []any{time.Date(2024, 10, 27, hour, 30, 0, 0, time.UTC)}}
+			if err := task.Put(f.Context(), []connect.Record{{Topic: f.table, ValueSchema: schema, Value: value}}); err != nil {
+				f.Fatal(err)
+			}
+		}
+
+		f.equal(f.rows("SELECT at FROM $T"), "2024-10-27 00:30:00 +0000 UTC 2024-10-27 01:30:00 +0000 UTC")
+		f.url += "&timezone=UTC"
+		f.equal(f.rows("SELECT count(*) FROM $T WHERE written > LOCALTIMESTAMP + INTERVAL '30' MINUTE"), "2")
 	})
 }
 
