@@ -249,6 +249,8 @@ func TestMySQLsGuardKeepsEveryTypeAndNeedsNoRightToUpdateTheKey(t *testing.T) {
 			"ENUM('2','1')":                  "1",
 			"BINARY(2)":                      "é",
 			"BIT(8)":                         "a",
+			"CHAR(2) CHARACTER SET latin1":   "é",
+			"TIMESTAMP(3)":                   "2020-01-02 03:04:05.678",
 			"FLOAT":                          "0.1",
 			"CHAR(2) CHARACTER SET utf16":    "é",
 		} {
