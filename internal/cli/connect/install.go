@@ -157,6 +157,9 @@ func describeChange(change install.Change, home install.Home) string {
 	for _, other := range change.Overlaps {
 		text += "\nplugin " + other + " has the same connector, and Java uses the later version; remove one of them"
 	}
+	for _, warning := range change.Warnings {
+		text += "\nwarning: " + warning
+	}
 	return text
 }
 

@@ -37,6 +37,8 @@ type Index struct {
 	classes    []Class
 	aliases    map[string]bool
 	undeclared bool
+	outdated   []outdatedTask
+	called     []string // the callbacks that the worker knows
 	errs       []error
 }
 
@@ -52,11 +54,7 @@ func Scan(pluginPath, classPath []string) (*Index, error) {
 	for _, plugin := range plugins {
 		x.addPlugin(plugin)
 	}
-	for _, entry := range classPath {
-		l := openLoader(locate(entry))
-		x.add(l, l.declared())
-		l.close()
-	}
+	x.addClassPath(classPath)
 
 	slices.Sort(x.hashes)
 	x.hashes = slices.Clone(slices.Compact(x.hashes))
@@ -88,6 +86,17 @@ func (x *Index) Declared() bool { return !x.undeclared }
 // Unreadable returns an error for each file that was skipped.
 func (x *Index) Unreadable() []error { return slices.Clone(x.errs) }
 
+func (x *Index) addClassPath(entries []string) {
+	for _, entry := range entries {
+		l := openLoader(locate(entry))
+		if x.called == nil { // the first copy of a class counts
+			x.called = l.calledCallbacks()
+		}
+		x.add(l, l.declared())
+		l.close()
+	}
+}
+
 func (x *Index) addPlugin(plugin location) {
 	l := openLoader(plugin)
 	defer l.close()
@@ -103,6 +112,7 @@ func (x *Index) addPlugin(plugin location) {
 			x.undeclared = x.undeclared || c.Kind != Driver
 		}
 	}
+	x.outdated = append(x.outdated, l.outdatedTasks()...)
 	x.add(l, classes)
 }
 
@@ -113,15 +123,24 @@ func (x *Index) add(l *loader, classes []Class) {
 	x.classes = append(x.classes, classes...)
 	x.errs = append(x.errs, l.errs...)
 
-	suffixes := map[string]string{
-		Source: "Connector", Sink: "Connector", Converter: "Converter", HeaderConverter: "HeaderConverter",
-		Transformation: "Transformation", Predicate: "Predicate",
-	}
 	for _, c := range classes {
-		simple := c.Name[strings.LastIndex(c.Name, ".")+1:]
-		if suffix, ok := suffixes[c.Kind]; ok && !strings.Contains(simple, "$") {
-			x.aliases[simple] = true
-			x.aliases[cmp.Or(strings.TrimSuffix(simple, suffix), simple)] = true
+		for _, alias := range c.aliases() {
+			x.aliases[alias] = true
 		}
 	}
+}
+
+// aliasSuffixes are the endings that an alias may leave out, by kind.
+var aliasSuffixes = map[string]string{
+	Source: "Connector", Sink: "Connector", Converter: "Converter", HeaderConverter: "HeaderConverter",
+	Transformation: "Transformation", Predicate: "Predicate",
+}
+
+func (c Class) aliases() []string {
+	simple := c.Name[strings.LastIndex(c.Name, ".")+1:]
+	suffix, ok := aliasSuffixes[c.Kind]
+	if !ok || strings.Contains(simple, "$") {
+		return nil
+	}
+	return []string{simple, cmp.Or(strings.TrimSuffix(simple, suffix), simple)}
 }

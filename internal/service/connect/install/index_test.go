@@ -79,6 +79,7 @@ func TestTheStampChangesOnlyWithJars(t *testing.T) {
 
 func FuzzTheParentsOfAClassArePartOfIt(f *testing.F) {
 	mutate.Add(f, 200, []byte(class(1, sinkType, "java.io.Closeable")))
+	mutate.Add(f, 200, []byte(classWithMethods(sinkTask, "stop()V")))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, parent := range parseClass(data).parents {
 			if !strings.Contains(string(data), parent) {

@@ -45,6 +45,8 @@ type Change struct {
 	Replaced *Plugin
 	// Overlaps names other plugins that have one of its connectors.
 	Overlaps []string
+	// Warnings are those of Index.Warnings, for all its connectors.
+	Warnings []string
 }
 
 // installer is one call of Add.
@@ -179,11 +181,14 @@ func (in *installer) stage(ctx context.Context, source string) error {
 	if slices.ContainsFunc(in.changes, func(c Change) bool { return strings.EqualFold(c.Added.Name, p.Name) }) {
 		return fmt.Errorf("two arguments have the name %s; add one of them separately, with --name", p.Name)
 	}
-	if err := classify(&p, folder); err != nil {
+
+	x := newIndex()
+	x.addPlugin(locate(folder))
+	if err := classify(&p, x, folder); err != nil {
 		return fmt.Errorf("%s: %w", source, err)
 	}
 
-	change := Change{Added: p}
+	change := Change{Added: p, Warnings: in.warnings(p, x)}
 	for _, old := range in.installed {
 		if old.ID() == p.ID() {
 			change.Replaced = &old
@@ -218,10 +223,26 @@ func (in *installer) replace(old, next Plugin, folder string) error {
 	return os.CopyFS(filepath.Join(folder, addedDir), os.DirFS(added))
 }
 
-// classify reads the classes in a folder, to see whether they are a plugin or a library.
-func classify(p *Plugin, folder string) error {
-	x := newIndex()
-	x.addPlugin(locate(folder))
+// warnings compares a plugin with the worker that will run it.
+func (in *installer) warnings(p Plugin, x *Index) (warnings []string) {
+	if len(x.outdated) == 0 {
+		return nil
+	}
+
+	jars, _ := in.tx.home.Worker() // stageWorker reports errors
+	if in.KafkaHome != "" {
+		jars, _ = WorkerIn(in.KafkaHome)
+	}
+	x.addClassPath(jars)
+
+	for _, class := range p.Connectors {
+		warnings = union(warnings, x.Warnings(class))
+	}
+	return warnings
+}
+
+// classify decides by the index of a folder whether that is a plugin or a library.
+func classify(p *Plugin, x *Index, folder string) error {
 	if len(x.errs) > 0 {
 		return errors.New(strings.ReplaceAll(x.errs[0].Error(), folder+string(filepath.Separator), ""))
 	}

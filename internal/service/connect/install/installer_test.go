@@ -205,7 +205,7 @@ func FuzzAnArchiveStaysInItsFolder(f *testing.F) {
 		dir := t.TempDir()
 		folder := filepath.Join(dir, "folder")
 		if unpack(context.Background(), write(t, dir, "archive", string(data)), folder) == nil {
-			_ = classify(&Plugin{}, folder)
+			newIndex().addPlugin(locate(folder))
 		}
 
 		entries, err := os.ReadDir(dir)

@@ -3,6 +3,7 @@ package install
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -59,8 +60,10 @@ type jar struct {
 
 // header is what a class and its ancestors say about it.
 type header struct {
-	concrete bool
-	kinds    []string
+	concrete  bool
+	kinds     []string
+	task      string // sourceTask, sinkTask or empty
+	callbacks []string
 }
 
 func openLoader(from location) *loader {
@@ -134,7 +137,9 @@ func (l *loader) declared() (classes []Class) {
 // discover returns the classes that implement a service. Large jars are mostly libraries, and unpacking them would
 // take seconds, so it reads only their classes with a likely name.
 func (l *loader) discover() (classes []Class) {
-	hints := []string{"kafka", "connect.", "Connector", "Converter", "Transform", "transforms.", "smt", "predicates."}
+	hints := []string{
+		"kafka", "connect.", "Task", "Connector", "Converter", "Transform", "transforms.", "smt", "predicates.",
+	}
 
 	for _, name := range slices.Sorted(maps.Keys(l.classes)) {
 		likely := slices.ContainsFunc(hints, func(hint string) bool { return strings.Contains(name, hint) })
@@ -155,6 +160,9 @@ func (l *loader) header(name string) header {
 	if kind, ok := serviceKinds[name]; ok {
 		return header{kinds: []string{kind}}
 	}
+	if name == sourceTask || name == sinkTask {
+		return header{task: name}
+	}
 	if h, ok := l.headers[name]; ok {
 		return h
 	}
@@ -166,14 +174,19 @@ func (l *loader) header(name string) header {
 	l.headers[name] = header{} // ends a cycle
 	class := parseClass(l.read(r))
 
-	var kinds []string
+	h := header{concrete: class.concrete, callbacks: callbacksIn(class)}
 	for _, parent := range class.parents {
-		kinds = append(kinds, l.header(strings.ReplaceAll(parent, "/", ".")).kinds...)
+		inherited := l.header(strings.ReplaceAll(parent, "/", "."))
+		h.kinds = union(h.kinds, inherited.kinds)
+		h.callbacks = union(h.callbacks, inherited.callbacks)
+		h.task = cmp.Or(h.task, inherited.task)
 	}
-	slices.Sort(kinds)
+	l.headers[name] = h
+	return h
+}
 
-	l.headers[name] = header{concrete: class.concrete, kinds: slices.Compact(kinds)}
-	return l.headers[name]
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(append(a, b...))))
 }
 
 func (l *loader) describe(name, kind string) Class {
