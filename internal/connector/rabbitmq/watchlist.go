@@ -20,11 +20,12 @@ const (
 // watchlist has the messages at risk that a task or its predecessors could not copy. RabbitMQ tells no consumer when it
 // drops one at the delivery limit, so the task warns of those that do not come again.
 type watchlist struct {
-	env       connect.Env
-	partition map[string]any
-	messages  []string
-	stored    string    // the field in the last offset
-	deadline  time.Time // for the next message at risk; zero until the task waits for one
+	env        connect.Env
+	partition  map[string]any
+	messages   []string
+	stored     string    // the field in the last offset
+	deadline   time.Time // for the next message at risk; zero until the task waits for one
+	overtaking connect.Tally[struct{}]
 }
 
 func newWatchlist(env connect.SourceEnv) *watchlist {
@@ -44,11 +45,21 @@ func (w *watchlist) add(d delivery) {
 	}
 }
 
-// remove notes that a message at risk has been copied.
+// remove notes that a message at risk has been copied. A quorum queue puts one that is given back again behind the
+// other returned ones, so they overtake it.
 func (w *watchlist) remove(d delivery) {
 	name := describe(d)
 	w.messages = slices.DeleteFunc(w.messages, func(m string) bool { return m == name })
 	w.deadline = time.Time{}
+
+	queue := fmt.Sprintf("queue %q,", d.from.queue)
+	if !slices.ContainsFunc(w.messages, func(m string) bool { return strings.HasPrefix(m, queue) }) {
+		return
+	}
+	if n, warn := w.overtaking.Add(struct{}{}); warn {
+		w.env.Warn("messages have overtaken one that an earlier task could not copy",
+			"event", "connect_messages_reordered", "queue", d.from.queue, "count", n)
+	}
 }
 
 // overdue returns a channel that delivers when the messages count as missing, or nil if there are none.

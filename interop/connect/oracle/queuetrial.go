@@ -102,7 +102,7 @@ func (t *queueTrial) sourceBad() error {
 
 	stuck := t.status("too.large")
 	return inTurn(t.startSource("none"), t.publish(10), large, t.publish(50), stuck, t.restart, stuck,
-		allow, t.restart, t.verdict(""))
+		allow, t.restart, t.awaitAll, t.verdict("overtaken"))
 }
 
 func (t *queueTrial) sourceSkipped() error {
@@ -228,6 +228,21 @@ func (t *queueTrial) status(pattern string) step {
 
 func (t *queueTrial) verdict(cause string) step {
 	return func() error { return t.await(cause, t.compare) }
+}
+
+// awaitAll waits until every message has arrived, in any order.
+func (t *queueTrial) awaitAll() error {
+	return t.await("", func() error {
+		difference := t.compare()
+
+		t.mu.Lock()
+		defer t.mu.Unlock()
+
+		if slices.Equal(slices.Sorted(slices.Values(t.received)), t.sent) {
+			return nil
+		}
+		return difference
+	})
 }
 
 func (t *queueTrial) compare() error {
