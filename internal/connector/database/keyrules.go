@@ -125,7 +125,8 @@ func (d *Dialect) UpsertsByAnyKey() bool { return d.keys.upsertsByAny }
 // column's character set.
 func GuardedOnConflict(condition, column string, others []string) string {
 	others = slices.DeleteFunc(slices.Clone(others), func(name string) bool { return name == column })
-	guard := fmt.Sprintf("%[1]s = IF(IF(%[2]s, 1, (SELECT 1 UNION ALL SELECT 1)), VALUES(%[1]s), %[1]s)", column, condition)
+	guard := fmt.Sprintf("%[1]s = IF(IF(%[2]s, 1, (SELECT 1 UNION ALL SELECT 1)), VALUES(%[1]s), %[1]s)",
+		column, condition)
 	return strings.TrimSuffix(" ON DUPLICATE KEY UPDATE "+guard+", "+joinEach(others, "%[1]s = VALUES(%[1]s)"), ", ")
 }
 
@@ -147,7 +148,8 @@ func IsConflict(err error) bool {
 	}
 
 	refusal, ok := errors.AsType[*sqlitedriver.Error](err)
-	return ok && slices.Contains([]int{codes.SQLITE_CONSTRAINT_UNIQUE, codes.SQLITE_CONSTRAINT_PRIMARYKEY}, refusal.Code())
+	return ok &&
+		slices.Contains([]int{codes.SQLITE_CONSTRAINT_UNIQUE, codes.SQLITE_CONSTRAINT_PRIMARYKEY}, refusal.Code())
 }
 
 // HoldsText reports whether a column has one of the types for text.

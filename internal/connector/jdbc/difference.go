@@ -18,13 +18,15 @@ type difference struct {
 type differenceKind string
 
 const (
-	noRow          differenceKind = "an update has found no row, so its record is not stored; insert.mode=upsert would add it"
+	noRow differenceKind = "an update has found no row, so its record is not stored; " +
+		"insert.mode=upsert would add it"
 	severalRows    differenceKind = "one record has changed several rows, because its key is not unique in the table"
 	similarRowKept differenceKind = "a delete has kept a row whose key is equal only by its collation; " +
 		keyMatching + "=table would delete it"
 	otherGeneratedValue differenceKind = "a generated column has another value than the record"
-	paddedKey           differenceKind = "a key's column ignores its trailing spaces, so keys may share a row; use varchar"
-	numberedZero        differenceKind = "an AUTO_INCREMENT column has replaced 0 with its next number; " +
+	paddedKey           differenceKind = "a key's column ignores its trailing spaces, so keys may share a row; " +
+		"use varchar"
+	numberedZero differenceKind = "an AUTO_INCREMENT column has replaced 0 with its next number; " +
 		"make the field part of the primary key, or leave it out"
 )
 

@@ -49,7 +49,8 @@ func (l *layout) compareKeys() (fit keyFit) {
 	return fit
 }
 
-// guardsUpsert reports whether the statement must keep itself from updating the row of another key. A view shows no keys.
+// guardsUpsert reports whether the statement must keep itself from updating the row of another key. A view shows no
+// keys.
 func (l *layout) guardsUpsert() bool {
 	return l.options.exactKeys && l.db.UpsertsByAnyKey() && (l.fit.collides || !l.fit.same)
 }

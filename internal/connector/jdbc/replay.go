@@ -13,7 +13,8 @@ import (
 // conflict with its later ones, for example if a unique value has moved to another row.
 //
 // It finds how far the tables reflect each partition, and up to there writes only the last values of each key. The rows
-// end up the same wherever that point is, so a wrong guess loses nothing, and no offsets have to be kept in the database.
+// end up the same wherever that point is, so a wrong guess loses nothing, and no offsets have to be kept in the
+// database.
 func (w *writer) withoutRepeats(ctx context.Context, tx *sql.Tx, rows []row) error {
 	ends, err := reflectedEnds(ctx, tx, rows)
 	if w.isBadRow(err) {

@@ -84,7 +84,8 @@ func TestAnUpsertNeverChangesTheRowOfAnotherKey(t *testing.T) {
 
 func TestACollationDoesNotMergeKeys(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
-		f.exec(f.pick("SELECT 1", "CREATE COLLATION $T (provider=icu, locale='und-u-ks-level2', deterministic=false)", ""))
+		f.exec(f.pick("SELECT 1",
+			"CREATE COLLATION $T (provider=icu, locale='und-u-ks-level2', deterministic=false)", ""))
 		collation := f.pick("NOCASE", "$T", "latin1_swedish_ci")
 		f.exec("CREATE TABLE $T (id VARCHAR(9) COLLATE " + collation + " PRIMARY KEY, name TEXT)")
 
@@ -115,7 +116,8 @@ func TestTrailingSpacesMakeAnotherKey(t *testing.T) {
 
 func TestATableWithAnotherKeyFailsBeforeItDiffers(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
-		for key, fields := range map[string]string{"": "id", ", UNIQUE (id, name)": "id", ", PRIMARY KEY (id)": "id,name"} {
+		keys := map[string]string{"": "id", ", UNIQUE (id, name)": "id", ", PRIMARY KEY (id)": "id,name"}
+		for key, fields := range keys {
 			f.exec("DROP TABLE IF EXISTS $T", "CREATE TABLE $T (id INT, name VARCHAR(9)"+key+")")
 			f.exec("INSERT INTO $T VALUES (1, 'a')")
 
@@ -267,7 +269,26 @@ func TestMySQLsGuardKeepsEveryTypeAndNeedsNoRightToUpdateTheKey(t *testing.T) {
 		if strings.HasPrefix(f.url, "jdbc:mysql:") { // MariaDB demands that right for any upsert
 			f.exec("CREATE TABLE $T (id VARCHAR(9) PRIMARY KEY, name TEXT)", "CREATE USER $T IDENTIFIED BY 'secret'",
 				"GRANT SELECT, INSERT, UPDATE (name) ON $T TO $T")
-			f.watch("connection.user=$T", "connection.password=secret").expect("a,2", "", f.code("a", "1"), f.code("a", "2"))
+			f.watch("connection.user=$T", "connection.password=secret").
+				expect("a,2", "", f.code("a", "1"), f.code("a", "2"))
 		}
+	})
+}
+
+func TestRepeatedChangesGetPastAForeignKeyAndAnUnavailableValue(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		f.exec("CREATE TABLE $T_parent (n INT PRIMARY KEY)", "INSERT INTO $T_parent VALUES (1), (2)",
+			"CREATE TABLE $T (id INT PRIMARY KEY, n INT, name TEXT, FOREIGN KEY (n) REFERENCES $T_parent (n))")
+		schema := structOf("id", int32s, "n", int32s, "name", texts)
+		first := f.record(schema, 1, int32(1), "large")
+		second := f.record(schema, 1, int32(2), "__debezium_unavailable_value")
+
+		s := f.watch()
+		s.expect("1,1,large", "", first)
+		f.equal(fmt.Sprint(s.SinkTask.(connect.EagerCommitter).NeedsCommit()), f.pick("false", "true", "true"))
+		s.expect("1,2,large", "", second)
+
+		f.exec("DELETE FROM $T_parent WHERE n = 1")
+		s.expect("1,2,large", "", first, second)
 	})
 }

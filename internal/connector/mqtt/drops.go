@@ -19,9 +19,9 @@ const (
 
 // dropWatch finds the messages that Mosquitto has dropped because the session's queue was full.
 //
-// MQTT tells nobody of that. But Mosquitto numbers a client's messages before it queues them, so the dropped ones leave a
-// gap. A gap shows only when another message follows, and means nothing with other brokers. The task therefore asks for a
-// marker, the message of markerTopic, which settles both.
+// MQTT tells nobody of that. But Mosquitto numbers a client's messages before it queues them, so the dropped ones leave
+// a gap. A gap shows only when another message follows, and means nothing with other brokers. The task therefore asks
+// for a marker, the message of markerTopic, which settles both.
 type dropWatch struct {
 	off bool
 	// needsGap delays the first request until there is a gap. Some brokers answer it by closing the connection.

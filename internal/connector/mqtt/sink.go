@@ -133,8 +133,8 @@ func explainUnconfirmed(err error, inFlight []publication) error {
 	largest := slices.MaxFunc(inFlight, func(a, b publication) int { return a.size - b.size })
 	at := largest.record.Origin
 
-	return fmt.Errorf("%w; if that repeats, check the user's rights, and set klamm.mqtt.max.message.bytes to the broker's "+
-		"limit: the unconfirmed record at topic %s, partition %d, offset %d has %d bytes",
+	return fmt.Errorf("%w; if that repeats, check the user's rights, and set klamm.mqtt.max.message.bytes "+
+		"to the broker's limit: the unconfirmed record at topic %s, partition %d, offset %d has %d bytes",
 		err, at.Topic, at.Partition, at.Offset, largest.size)
 }
 

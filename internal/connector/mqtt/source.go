@@ -152,13 +152,15 @@ func (t *sourceTask) addDropped(n int64) (total int64) {
 func (t *sourceTask) showLosses() {
 	var losses []string
 	if count := t.offset[lostField]; count != nil {
-		losses = append(losses, fmt.Sprintf("lost the session, last before %s (%d in all)", t.offset[lostAtField], count))
+		losses = append(losses,
+			fmt.Sprintf("lost the session, last before %s (%d in all)", t.offset[lostAtField], count))
 	}
 	if count := t.offset[droppedField]; count != nil {
 		losses = append(losses, fmt.Sprintf("dropped about %d messages", count))
 	}
 
-	t.env.Progress(connect.Progress{Step: "messages may be missing: the MQTT broker has " + strings.Join(losses, ", and ")})
+	text := "messages may be missing: the MQTT broker has " + strings.Join(losses, ", and ")
+	t.env.Progress(connect.Progress{Step: text})
 }
 
 func checkFilters(list string) error {

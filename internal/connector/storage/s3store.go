@@ -68,7 +68,9 @@ func validateS3(config connect.Config) error {
 	if config.String("s3.sse.kms.key.id") != "" && config.String("s3.ssea.name") != "aws:kms" {
 		return &connect.KeyError{Key: "s3.sse.kms.key.id", Reason: "it needs s3.ssea.name=aws:kms"}
 	}
-	if strings.HasPrefix(strings.ToLower(config.String(keyStoreURL)), "http:") && (proxy == nil || proxy.Scheme == "http") {
+
+	secureProxy := proxy != nil && proxy.Scheme == "https"
+	if strings.HasPrefix(strings.ToLower(config.String(keyStoreURL)), "http:") && !secureProxy {
 		return tlsNames().Unused(config, "begin store.url with https://")
 	}
 	return nil

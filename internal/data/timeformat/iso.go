@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// ParseISO parses a date or a timestamp with an offset, as Java writes them in ISO 8601: the year may have a sign and any
-// number of digits, and the seconds may be missing.
+// ParseISO parses a date or a timestamp with an offset, as Java writes them in ISO 8601: the year may have a sign and
+// any number of digits, and the seconds may be missing.
 func ParseISO(text string) (_ time.Time, ok bool) {
 	end := strings.IndexByte(text[min(1, len(text)):], '-') + 1
 	year, err := strconv.ParseInt(text[:end], 10, 32)

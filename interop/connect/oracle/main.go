@@ -54,7 +54,7 @@ func main() {
 	flag.Uint64Var(&r.seeds, "seeds", 1, "how many seeds to run")
 	flag.DurationVar(&r.timeout, "timeout", 2*time.Minute, "how long a target may differ from its source")
 	flag.BoolVar(&r.confluentOnly, "confluent", false, "never use Debezium's JDBC sink, which older releases lack")
-	servers := flag.String("servers", "postgres postgres18 mariadb mysql sqlite mosquitto rabbitmq", "the servers to use")
+	servers := flag.String("servers", "postgres postgres18 mariadb mysql sqlite mosquitto rabbitmq", "the servers")
 	search := flag.String("search", "", "opensearch, or empty for a mock")
 	only := flag.String("only", "", "a pattern for the rounds to run, which are named SERVER/SCENARIO")
 	flag.Parse()

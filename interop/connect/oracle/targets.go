@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// target is a table that exists before its sink. Its records have the fields id, shop, name and size, which is the length
-// of name. No two rows of the source have the same name at once.
+// target is a table that exists before its sink. Its records have the fields id, shop, name and size, which is the
+// length of name. No two rows of the source have the same name at once.
 type target struct {
 	name string
 	// id and size replace the type INT of these columns.
@@ -70,7 +70,10 @@ func targetsFor(kind string) []target {
 		{name: "created", after: "DROP TABLE $T", ids: similar},
 		{name: "identity", keys: primary, id: by("INT GENERATED ALWAYS AS IDENTITY", "INT AUTO_INCREMENT", "INTEGER")},
 		{name: "generated", keys: primary, size: "INT GENERATED ALWAYS AS (length(name)) STORED"},
-		{name: "other-formula", keys: primary, size: "INT GENERATED ALWAYS AS (shop + 9) STORED", cause: "generated column"},
+		{
+			name: "other-formula", keys: primary, cause: "generated column",
+			size: "INT GENERATED ALWAYS AS (shop + 9) STORED",
+		},
 		{name: "update", keys: primary, mode: "update", cause: "found no row"},
 	}
 }

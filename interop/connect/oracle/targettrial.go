@@ -169,7 +169,8 @@ func (f fields) encode(names ...string) []byte {
 		payload[name] = f[name]
 	}
 
-	text, _ := json.Marshal(fields{"schema": fields{"type": "struct", "fields": schemas}, "payload": payload}) // cannot fail
+	schema := fields{"type": "struct", "fields": schemas}
+	text, _ := json.Marshal(fields{"schema": schema, "payload": payload}) // cannot fail
 	return text
 }
 
@@ -178,7 +179,8 @@ func (t *targetTrial) compare() error {
 
 	var got, want []string
 	for _, row := range t.source {
-		want = append(want, fmt.Sprintf(format, row["id"], row["shop"], cmp.Or(row["name"], "-"), cmp.Or(row["size"], -1)))
+		name := cmp.Or(row["name"], "-")
+		want = append(want, fmt.Sprintf(format, row["id"], row["shop"], name, cmp.Or(row["size"], -1)))
 	}
 
 	rows, err := t.db.QueryContext(t.ctx, "SELECT id, shop, COALESCE(name, '-'), COALESCE(size, -1) FROM "+t.id)

@@ -96,7 +96,7 @@ func (t *trial) report(err error) {
 	}
 
 	t.failures.Add(1)
-	fmt.Printf("FAIL %s: %s | settings and log: %s | replay: SEED=%d STEPS=%d ONLY='%[1]s$' interop/run connect-oracle\n",
+	fmt.Printf("FAIL %s: %s | files: %s | replay: SEED=%d STEPS=%d ONLY='%[1]s$' interop/run connect-oracle\n",
 		t.name, oneLine(err.Error()), t.dir, t.seed, t.steps)
 }
 

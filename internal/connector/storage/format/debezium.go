@@ -35,7 +35,8 @@ const (
 // decoder turns a value, which has the type of its schema, into the physical value of its column.
 type decoder func(any) (any, error)
 
-// debeziumLeaf returns the column for one of Debezium's dates, times, timestamps or decimals, and nil for other schemas.
+// debeziumLeaf returns the column for one of Debezium's dates, times, timestamps or decimals, and nil for other
+// schemas.
 func (c *column) debeziumLeaf(scale int) (parquet.Node, decoder) {
 	name, ok := strings.CutPrefix(c.schema.Name, "io.debezium.")
 	if !ok {

@@ -12,7 +12,8 @@ import (
 )
 
 func TestParquetHasDebeziumsTypesOnlyIfAsked(t *testing.T) {
-	decimal := structOf("scale", &connect.Schema{Type: connect.TypeInt32}, "value", &connect.Schema{Type: connect.TypeBytes})
+	decimal := structOf("scale", &connect.Schema{Type: connect.TypeInt32},
+		"value", &connect.Schema{Type: connect.TypeBytes})
 	decimal.Name = "io.debezium.data.VariableScaleDecimal"
 
 	for _, c := range []struct {
@@ -28,7 +29,8 @@ func TestParquetHasDebeziumsTypesOnlyIfAsked(t *testing.T) {
 		{"NanoTime", int64(5), "TIME(isAdjustedToUTC=false,unit=NANOS)", "5"},
 		{"MicroTime", int64(-1), "", "negative"},
 		{"ZonedTime", "00:00:01+01:00", "TIME(isAdjustedToUTC=true,unit=MICROS)", "82801000000"},
-		{"Timestamp", int64(-9223372036832400000), "TIMESTAMP(isAdjustedToUTC=false,unit=MILLIS)", "-9223372036854775807"},
+		{"Timestamp", int64(-9223372036832400000), "TIMESTAMP(isAdjustedToUTC=false,unit=MILLIS)",
+			"-9223372036854775807"},
 		{"IsoTimestamp", "+10000-01-01T00:00Z", "TIMESTAMP(isAdjustedToUTC=false,unit=MICROS)", "253402300800000000"},
 		{"ZonedTimestamp", "1970-01-01T01:00:00.000001+01:00", "TIMESTAMP(isAdjustedToUTC=true,unit=MICROS)", "1"},
 		{"ZonedTimestamp", "1970-01-01T00:00:00.0000001Z", "", "microseconds"},

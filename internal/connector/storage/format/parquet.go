@@ -15,7 +15,8 @@ import (
 type Parquet struct {
 	// Codec is none, snappy, gzip, lz4 or zstd.
 	Codec string
-	// DebeziumTypes gives Debezium's dates, times, timestamps and decimals those types, and not the ones that encode them.
+	// DebeziumTypes gives Debezium's dates, times, timestamps and decimals those types, and not the ones that encode
+	// them.
 	DebeziumTypes bool
 	// VariableScale is then the scale of a column for decimals that each have their own.
 	VariableScale int
