@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -54,7 +55,7 @@ worker is needed.`,
 		ctx, cancel := context.WithTimeout(c.Context(), a.Timeout()+*wait)
 		defer cancel()
 		var mayMiss atomic.Bool
-		log := slog.New(warnings{app: a, mayMiss: &mayMiss})
+		log := slog.New(warnings{app: a, mayMiss: &mayMiss, said: &sync.Map{}})
 		records, err := task.Check{Worker: worker, Config: config, Records: int(*count), Wait: *wait, Logger: log}.Run(ctx)
 		if err != nil {
 			return &failure.Error{Code: failure.CodeUnhealthy, What: "connector " + parsed.Name + " would not work", Why: err.Error()}

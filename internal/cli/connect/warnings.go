@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/cli/app"
@@ -16,6 +17,8 @@ type warnings struct {
 	attrs []slog.Attr
 	// mayMiss is set once a source has warned that it can miss rows.
 	mayMiss *atomic.Bool
+	// said has the warnings so far, because a check may open a connector twice.
+	said *sync.Map
 }
 
 func (warnings) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelWarn }
@@ -34,12 +37,14 @@ func (w warnings) Handle(_ context.Context, r slog.Record) error {
 	if details != nil {
 		r.Message += " (" + strings.Join(details, ", ") + ")"
 	}
-	w.app.Say("warning: %s", r.Message)
+	if _, repeated := w.said.LoadOrStore(r.Message, true); !repeated {
+		w.app.Say("warning: %s", r.Message)
+	}
 	return nil
 }
 
 func (w warnings) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return warnings{w.app, slices.Concat(w.attrs, attrs), w.mayMiss}
+	return warnings{w.app, slices.Concat(w.attrs, attrs), w.mayMiss, w.said}
 }
 
 func (w warnings) WithGroup(string) slog.Handler { return w }

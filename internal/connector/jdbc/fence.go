@@ -89,8 +89,8 @@ func (p *poller) tolerate(reason error) error {
 	}
 
 	const maxReasons = 10
-	if !slices.Contains(p.blindSpots, reason.Error()) && len(p.blindSpots) < maxReasons {
-		p.blindSpots = append(p.blindSpots, reason.Error())
+	if !p.blindSpots[reason.Error()] && len(p.blindSpots) < maxReasons {
+		p.blindSpots[reason.Error()] = true
 		p.env.Warn("rows can be missed if their transaction commits after a later one; remove the reason, or set "+
 			keyTransactions+"=ignore to accept that", "event", "connect_transactions_hidden", "reason", reason.Error())
 	}

@@ -34,8 +34,8 @@ type poller struct {
 	// lists has the kinds of transactions to wait for, and fence the rows that are waiting, or nil.
 	lists []database.TransactionList
 	fence *fence
-	// blindSpots are the reasons why the lists were not enough.
-	blindSpots []string
+	// blindSpots are the reasons why the lists were not enough. A task's pollers share them, so that it warns once.
+	blindSpots map[string]bool
 	// held says why new rows are not copied yet, for the task's status.
 	held string
 	// ties counts the rows at the position's time, in a database that does not show its transactions.
@@ -83,7 +83,7 @@ func newPoller(ctx context.Context, db *database.DB, env connect.SourceEnv, tabl
 		}
 		p.position = position{time: earliestReading(start, p.clock), hasTime: true}
 	}
-	return p, p.checkTransactions(ctx)
+	return p, nil
 }
 
 // columns returns the columns of the table or query. It runs a SELECT, which also tests the right to read them.

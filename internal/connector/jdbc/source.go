@@ -207,9 +207,16 @@ func (t *sourceTask) addPollers(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
+	blindSpots := map[string]bool{}
 	for _, table := range tables {
 		p, err := newPoller(ctx, t.db, t.env, table)
 		if err != nil {
+			return err
+		}
+
+		p.blindSpots = blindSpots
+		if err := p.checkTransactions(ctx); err != nil {
 			return err
 		}
 		t.pollers = append(t.pollers, p)
