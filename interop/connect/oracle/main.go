@@ -98,7 +98,7 @@ func (r *rig) runServer(ctx context.Context, kind string) error {
 	case "mosquitto", "rabbitmq":
 		return r.runQueues(ctx, kind)
 	case "sqlite":
-		r.runTrials(ctx, r.targetTrials(kind, nil))
+		r.runTrials(ctx, append(r.targetTrials(kind, nil), r.pollTrials(kind, nil)...))
 		return nil
 	}
 
@@ -112,7 +112,7 @@ func (r *rig) runServer(ctx context.Context, kind string) error {
 	}
 
 	shared := r.newServer(kind, kind, portShared)
-	trials := r.targetTrials(kind, shared)
+	trials := append(r.targetTrials(kind, shared), r.pollTrials(kind, shared)...)
 	if len(rounds)+len(trials) == 0 {
 		return nil
 	}

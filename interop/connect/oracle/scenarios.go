@@ -21,7 +21,7 @@ func scenariosFor(kind string) []scenario {
 		{name: "new-table", event: createTableLater},
 		{name: "swap", prepare: publishFiltered, event: swapByRename},
 		{name: "server-crash", ownServer: true, event: crashServer},
-	}, own)
+	}, operatorScenarios(), own)
 	return slices.DeleteFunc(all, func(s scenario) bool { return s.servers != nil && !slices.Contains(s.servers, kind) })
 }
 
@@ -166,10 +166,10 @@ func publishFiltered(r *round) {
 // swapByRename replaces a table by a copy, as tools for online migrations do.
 func swapByRename(r *round) {
 	r.maybeKillWorker()
-	r.mayStop("renam|replaced|publication")
 	r.exec("CREATE TABLE items_new %s", r.tables[0].definition())
 	r.exec("INSERT INTO items_new SELECT * FROM items")
 	if isPostgres(r.kind) {
+		r.mayStop("renam|replaced|publication")
 		r.exec("BEGIN; ALTER TABLE items RENAME TO items_old; ALTER TABLE items_new RENAME TO items; COMMIT")
 	} else {
 		r.exec("RENAME TABLE items TO items_old, items_new TO items")

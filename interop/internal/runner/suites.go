@@ -276,7 +276,8 @@ var suites = []suite{
 			optional(postgres18, "postgres18"), optional(mySQL, "mysql"), optional(searchServer("opensearch")),
 			optional(mosquitto), optional(rabbitMQ),
 		},
-		short: []string{"STEPS=12", "ONLY=postgres/large-text|postgres18/(types|new-partition|publication-dropped)|mariadb/swap|mysql/types" +
+		short: []string{"STEPS=12", "ONLY=postgres/large-text|postgres18/(types|new-partition|publication-dropped)|mysql/types" +
+			"|postgres/poll-both|mariadb/(online-migration|poll-incrementing|poll-named-zone)" +
 			"|(postgres|mariadb|sqlite)/target-(moving-unique|collation)|mosquitto/source-(bad|full)"},
 		long: []string{"SEEDS=4", "STEPS=60", "SEARCH=opensearch"},
 	},
