@@ -30,6 +30,13 @@ type HeaderUser interface {
 	DecodeWithHeaders(ctx context.Context, topic string, data []byte, headers []Header) (*connect.Schema, any, error)
 }
 
+// RecordEncoder is a Converter of values that also reads the headers of their records. Callers that have the record use
+// this method instead of Encode.
+type RecordEncoder interface {
+	// EncodeValue returns the bytes of the record's value.
+	EncodeValue(ctx context.Context, r *connect.Record) ([]byte, error)
+}
+
 // Header is a header of a record in Kafka.
 type Header struct {
 	Key   string
@@ -73,7 +80,8 @@ type Configured struct {
 // Plugins returns all converters. A short name means the first that has it.
 func Plugins() []Plugin {
 	return append(simplePlugins(),
-		jsonPlugin(), avroPlugin(), protobufPlugin(), jsonSchemaPlugin(), apicurioAvroPlugin(), apicurioJSONPlugin())
+		jsonPlugin(), avroPlugin(), protobufPlugin(), jsonSchemaPlugin(), apicurioAvroPlugin(), apicurioJSONPlugin(),
+		cloudEventsPlugin())
 }
 
 // New returns a converter for keys or for values. The properties lack the prefix "key.converter." or "value.converter.". It does
@@ -90,6 +98,15 @@ func Configure(class string, properties map[string]string, isKey bool) (Configur
 		part = schema.Key
 	}
 	return open(class, properties, part, func(p Plugin) bool { return p.ForRecords })
+}
+
+// NewJSON returns a JsonConverter that replaces nulls through defaults, or keeps them if that is nil.
+func NewJSON(properties map[string]string, defaults *connect.Defaults) (Converter, error) {
+	c, err := jsonPlugin().openWith(properties, &connect.Defaults{})
+	if err == nil {
+		c.(*jsonConverter).codec.Defaults = defaults
+	}
+	return c, err
 }
 
 // ConfigureHeader returns a converter for headers.
@@ -121,6 +138,15 @@ func open(class string, properties map[string]string, part schema.Part, usable f
 		return c, err
 	}
 	return Configured{}, fmt.Errorf("the converter %q is unknown; use one of %s", class, strings.Join(known, ", "))
+}
+
+// openWith returns a converter of values for use inside another converter or a transform.
+func (p Plugin) openWith(properties map[string]string, defaults *connect.Defaults) (Converter, error) {
+	config, err := p.Parse(properties)
+	if err != nil {
+		return nil, err
+	}
+	return p.open(settings{config, defaults}, schema.Value)
 }
 
 // CheckRegistry tries the connection to a converter's schema registry, if it uses one. It writes nothing.

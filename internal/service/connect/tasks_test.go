@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -47,7 +48,25 @@ func TestASinkCommitsUnderTheOriginalTopicWhateverTransformsDo(t *testing.T) {
 	}
 	w.await("GET /connectors/s/topics", `["in"]`)
 	w.want("GET /metrics", `klamm_connect_records_total{connector="s",task="0"} 1`,
+		`klamm_connect_filtered_records_total{connector="s",task="0"} 1`,
 		`klamm_connect_state{connector="s",state="RUNNING",task="0"} 1`)
+}
+
+func TestASourceCountsAndReportsWhatItsTransformsDrop(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "in")
+	if err := os.WriteFile(file, []byte("a\nb\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	w := newCluster(t).start("allowed.paths=" + dir)
+	w.put("s", "FileStreamSource", "file="+file, "topic=out", "transforms=empty,drop",
+		"transforms.empty.type=io.confluent.connect.transforms.Drop$Value",
+		"transforms.drop.type=io.confluent.connect.transforms.TombstoneHandler")
+
+	w.await("GET /connectors/s/offsets", `"position":4`)
+	w.await("GET /connectors/s/status", "a transform dropped a tombstone")
+	w.want("GET /metrics", `klamm_connect_filtered_records_total{connector="s",task="0"} 2`)
 }
 
 func TestASinkThatStartsAtTheEndMissesNothingWhileItIsDown(t *testing.T) {

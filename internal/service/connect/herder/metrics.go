@@ -14,7 +14,7 @@ type metrics struct {
 	h                                           *Herder
 	state                                       *prometheus.Desc
 	records, skipped, retries, failures, resets *prometheus.CounterVec
-	warnings                                    *prometheus.CounterVec
+	warnings, filtered                          *prometheus.CounterVec
 }
 
 func newMetrics(h *Herder, registry prometheus.Registerer) *metrics {
@@ -29,6 +29,7 @@ func newMetrics(h *Herder, registry prometheus.Registerer) *metrics {
 			[]string{"connector", "task", "state"}, nil),
 		records:  counter("klamm_connect_records_total", "Records that a source has committed to Kafka, or a sink has handed to its target."),
 		skipped:  counter("klamm_connect_skipped_records_total", "Bad records that were skipped or sent to a dead-letter topic."),
+		filtered: counter("klamm_connect_filtered_records_total", "Records that a transform has dropped."),
 		retries:  counter("klamm_connect_retries_total", "Attempts that failed because of an outage."),
 		failures: counter("klamm_connect_failures_total", "Failures after which a connector or a task was restarted."),
 		resets:   counter("klamm_connect_offset_resets_total", "Times that a sink's offset was no longer in its partition."),
@@ -57,7 +58,7 @@ func (m *metrics) Collect(collected chan<- prometheus.Metric) {
 }
 
 func (m *metrics) forget(job store.Job) {
-	for _, c := range []*prometheus.CounterVec{m.records, m.skipped, m.retries, m.failures, m.resets, m.warnings} {
+	for _, c := range []*prometheus.CounterVec{m.records, m.skipped, m.filtered, m.retries, m.failures, m.resets, m.warnings} {
 		c.DeleteLabelValues(labels(job)...)
 	}
 }

@@ -294,6 +294,9 @@ func (r *runner) Copied(records int) {
 	r.recovered()
 }
 
+// Filtered implements task.Observer.
+func (r *runner) Filtered() { r.h.metrics.filtered.WithLabelValues(labels(r.job)...).Inc() }
+
 // Skipped implements task.Observer.
 func (r *runner) Skipped() { r.h.metrics.skipped.WithLabelValues(labels(r.job)...).Inc() }
 

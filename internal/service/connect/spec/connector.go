@@ -90,8 +90,9 @@ func (c *Connector) Env(task int, log *slog.Logger) connect.Env {
 	}
 }
 
-// WarnOfDefaults makes the converters and transforms warn through env when they replace a null with a default.
+// WarnOfDefaults makes the converters and transforms warn through env, as when they replace a null with a default.
 func (c *Connector) WarnOfDefaults(env connect.Env) {
+	c.Transforms.Warn = env.Warn
 	for _, d := range slices.Concat(c.defaults, c.Transforms.Defaults) {
 		d.Warn = env.Warn
 	}

@@ -50,11 +50,13 @@ func Size(values map[string]string) (n int64) {
 func Cost(values map[string]string) int64 {
 	n := parsedCopies*Size(values) + int64(problemBytes*min(len(values), maxKeys))
 	for key, value := range values {
-		if !holdsPatterns(key) {
+		patterns := strings.Count(value, ",") + 1
+		if strings.HasPrefix(key, "transforms.") && strings.Contains(value, "[") && !holdsPatterns(key) {
+			patterns = strings.Count(value, "=~") // it may be a JSONPath
+		} else if !holdsPatterns(key) {
 			continue
 		}
 
-		patterns := strings.Count(value, ",") + 1
 		repeating := min(patterns, strings.Count(value, "{"))
 		n += int64(patternBytes*patterns + patternCopies*len(value) + repeatBytes*repeating + classBytes*countClasses(value))
 	}

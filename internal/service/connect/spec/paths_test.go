@@ -144,6 +144,7 @@ func TestEveryPathInTheWorkersKeysForAConnectorIsChecked(t *testing.T) {
 	lines := []string{
 		"value.converter.schema.registry.ssl.truststore.location=PATH",
 		"value.converter.schema.registry.ssl.keystore.location=PATH",
+		"value.converter.avro.schema.registry.ssl.keystore.location=PATH",
 		"value.converter.ssl.truststore.location=PATH",
 		"key.converter.ssl.keystore.location=PATH",
 		"password=${file:PATH:key}",

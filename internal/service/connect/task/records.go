@@ -91,7 +91,7 @@ func encode(ctx context.Context, c *spec.Connector, r *connect.Record, out *kgo.
 	if out.Key, err = encodePart(ctx, c.Key, out, r.KeySchema, r.Key); err != nil {
 		return &recordError{stageKey, c.Key.Class, err}
 	}
-	if out.Value, err = encodePart(ctx, c.Value, out, r.ValueSchema, r.Value); err != nil {
+	if out.Value, err = encodeValue(ctx, c.Value, out, r); err != nil {
 		return &recordError{stageValue, c.Value.Class, err}
 	}
 	for _, h := range r.Headers {
@@ -121,6 +121,13 @@ func decode(ctx context.Context, c *spec.Connector, in *kgo.Record, r *connect.R
 		r.Headers = append(r.Headers, connect.Header{Key: h.Key, Schema: schema, Value: value})
 	}
 	return applyTransforms(c, r)
+}
+
+func encodeValue(ctx context.Context, c spec.Converter, out *kgo.Record, r *connect.Record) ([]byte, error) {
+	if encoder, ok := c.Converter.(convert.RecordEncoder); ok {
+		return encoder.EncodeValue(ctx, r)
+	}
+	return encodePart(ctx, c, out, r.ValueSchema, r.Value)
 }
 
 // encodePart returns the bytes of a record's key or value, and adds the headers that its converter needs.

@@ -241,6 +241,8 @@ func (s *sink) copy(polled []*kgo.Record) error {
 			if failure = tolerate(s.Spec, sinkPosition(in), bad); failure == nil {
 				skipped = append(skipped, rejection{in, bad})
 			}
+		} else if failure == nil && !kept {
+			s.Observer.Filtered()
 		}
 		if failure != nil {
 			polled = polled[:i]

@@ -137,6 +137,8 @@ func (s *source) copy(records []connect.Record) error {
 			}
 		} else if kept {
 			batch = batch[:len(batch)+1]
+		} else if err == nil {
+			s.Observer.Filtered()
 		}
 		if err != nil {
 			return err

@@ -28,6 +28,8 @@ type Observer interface {
 	Copied(records int)
 	// Skipped says that a bad record was tolerated.
 	Skipped()
+	// Filtered says that a transform has dropped a record.
+	Filtered()
 	// OffsetReset says that a sink continues at another offset, because its own is no longer in the partition.
 	OffsetReset()
 	// Waiting reports an outage that the task waits for.

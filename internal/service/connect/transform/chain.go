@@ -1,5 +1,5 @@
-// Package transform has Connect's single message transforms and predicates, under the class names and with the keys of Kafka's
-// and Debezium's.
+// Package transform has Connect's single message transforms and predicates, under the class names and with the keys of Kafka's,
+// Debezium's, Confluent's and those of kafka-connect-transform-common.
 package transform
 
 import (
@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/unavailable"
 )
 
 const (
@@ -33,19 +35,15 @@ type Plugin struct {
 	newPredicate func(settings) (predicate, error)
 }
 
-// settings are what a transform or a predicate is opened with.
-type settings struct {
-	connect.Config
-	defaults *connect.Defaults // nil if nulls stay
-}
-
 // Plugins returns all transforms and predicates.
-func Plugins() []Plugin {
+func Plugins() []Plugin { return slices.Clone(allPlugins()) }
+
+var allPlugins = sync.OnceValue(func() []Plugin {
 	return slices.Concat(
 		castPlugins(), fieldPlugins(), flattenPlugins(), insertFieldPlugins(), timestampPlugins(), headerPlugins(), routerPlugins(),
-		debeziumPlugins(), predicatePlugins(),
+		debeziumPlugins(), confluentPlugins(), commonPlugins(), predicatePlugins(),
 	)
-}
+})
 
 // Chain is the transforms of one task. It is not safe for concurrent use.
 type Chain struct {
@@ -53,8 +51,11 @@ type Chain struct {
 	Warnings []string
 	// Defaults replace nulls, one for each transform that does that.
 	Defaults []*connect.Defaults
+	// Warn gets the warnings of transforms about records. It is usually [connect.Env.Warn], and may be nil.
+	Warn func(message string, args ...any)
 
 	steps []step
+	gaps  *unavailable.Detector
 }
 
 type step struct {
@@ -85,7 +86,7 @@ func (e *Error) Unwrap() error { return e.Err }
 // NewChain reads the keys "transforms" and "predicates" of a connector, and the keys below them. Its error joins a
 // [*connect.KeyError] for each problem.
 func NewChain(properties map[string]string) (*Chain, error) {
-	config, _ := connect.Definition{}.Parse(properties)
+	config, _ := connect.Definition{Keys: unavailable.Keys()}.Parse(properties)
 	var problems []error
 	predicates := map[string]predicate{}
 	for _, alias := range config.List("predicates") {
@@ -96,13 +97,13 @@ func NewChain(properties map[string]string) (*Chain, error) {
 		}
 		problems = append(problems, withPrefix(prefix, err)...)
 	}
-	chain := &Chain{}
+	chain := &Chain{gaps: unavailable.NewDetector(config)}
 	for _, alias := range config.List("transforms") {
 		if slices.ContainsFunc(chain.steps, func(s step) bool { return s.alias == alias }) {
 			problems = append(problems, &connect.KeyError{Key: "transforms", Reason: fmt.Sprintf("%q is listed twice; rename one", alias)})
 		}
 		prefix := "transforms." + alias + "."
-		s, err := newStep(alias, config.Prefixed(prefix), predicates)
+		s, err := chain.newStep(alias, config.Prefixed(prefix), predicates)
 		chain.steps, problems = append(chain.steps, s), append(problems, withPrefix(prefix, err)...)
 		for _, warning := range s.warnings {
 			chain.Warnings = append(chain.Warnings, prefix+warning)
@@ -117,7 +118,7 @@ func NewChain(properties map[string]string) (*Chain, error) {
 	return chain, nil
 }
 
-func newStep(alias string, properties map[string]string, predicates map[string]predicate) (s step, err error) {
+func (c *Chain) newStep(alias string, properties map[string]string, predicates map[string]predicate) (s step, err error) {
 	s.alias = alias
 	plugin, config, err := configure(properties, false, connect.Key{Name: "predicate"}, connect.Key{Name: "negate", Type: connect.KeyBoolean})
 	if err != nil {
@@ -132,15 +133,24 @@ func newStep(alias string, properties map[string]string, predicates map[string]p
 	if config.Bool(keyUseDefaults) {
 		s.defaults = &connect.Defaults{Remedy: "transforms." + alias + "." + keyUseDefaults + "=false"}
 	}
-	s.apply, err = plugin.newTransform(settings{config, s.defaults})
+	s.apply, err = plugin.newTransform(settings{Config: config, defaults: s.defaults, gaps: c.gaps, warn: c.warner(alias)})
 	return s, err
+}
+
+func (c *Chain) warner(alias string) func(text string) {
+	var tally connect.Tally[string]
+	return func(text string) {
+		if count, due := tally.Add(text); due && c.Warn != nil {
+			c.Warn("a transform "+text, "event", "connect_transform_lossy", "transform", alias, "count", count)
+		}
+	}
 }
 
 // configure finds the plugin that the key "type" names, and checks its keys.
 func configure(properties map[string]string, isPredicate bool, more ...connect.Key) (Plugin, connect.Config, error) {
 	class := strings.TrimSpace(properties["type"])
 	var known []string
-	for _, p := range Plugins() {
+	for _, p := range allPlugins() {
 		if p.IsPredicate != isPredicate {
 			continue
 		}
@@ -149,7 +159,12 @@ func configure(properties map[string]string, isPredicate bool, more ...connect.K
 			config, err := p.Parse(properties)
 			return p, config, err
 		}
-		known = append(known, shortName(p.Class))
+
+		// The other packages would make the message too long to read.
+		isOther := strings.HasPrefix(p.Class, commonPackage) || strings.HasPrefix(p.Class, confluentPackage)
+		if !isOther || strings.HasPrefix(class, strings.TrimSuffix(p.Class, shortName(p.Class))) {
+			known = append(known, shortName(p.Class))
+		}
 	}
 	reason := fmt.Sprintf("the class %q is unknown; use one of %s", class, strings.Join(slices.Sorted(slices.Values(known)), ", "))
 	return Plugin{}, connect.Config{}, &connect.KeyError{Key: "type", Reason: reason}

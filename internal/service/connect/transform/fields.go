@@ -96,7 +96,7 @@ func hoistField(config settings) (partTransform, error) {
 // projection is a struct schema that has some fields of another one.
 type projection struct {
 	schema  *connect.Schema
-	sources []int // the index of each field in the other schema
+	sources []int // the index of each field in the other schema, or -1 for a new one
 }
 
 // projecting returns a function that gives each struct the projection that derive returns for its schema.
@@ -109,7 +109,9 @@ func projecting(derive func(*connect.Schema) (projection, error), defaults *conn
 		}
 		result := connect.NewStruct(p.schema)
 		for i, source := range p.sources {
-			result.Values[i] = defaults.Field(v, source)
+			if source >= 0 {
+				result.Values[i] = defaults.Field(v, source)
+			}
 		}
 		return result, nil
 	}

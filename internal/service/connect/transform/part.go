@@ -33,12 +33,43 @@ func keyAndValue(name string, open func(settings) (partTransform, error), keys .
 	}
 }
 
+// partReader is a transform that goes by a record's key or value, and leaves that alone.
+type partReader func(r *connect.Record, s *connect.Schema, v any) (keep bool, err error)
+
+// readingKeyOrValue is like keyAndValue, for a partReader.
+func readingKeyOrValue(name string, open func(settings) (partReader, error), keys ...connect.Key) []Plugin {
+	return []Plugin{
+		newPlugin(name+"$Key", func(config settings) (transform, error) {
+			read, err := open(config)
+			return func(r *connect.Record) (bool, error) { return read(r, r.KeySchema, r.Key) }, err
+		}, keys...),
+		newPlugin(name+"$Value", func(config settings) (transform, error) {
+			read, err := open(config)
+			return func(r *connect.Record) (bool, error) { return read(r, r.ValueSchema, r.Value) }, err
+		}, keys...),
+	}
+}
+
+// inPackage moves plugins from Kafka's Java package to another.
+func inPackage(prefix string, groups ...[]Plugin) []Plugin {
+	plugins := slices.Concat(groups...)
+	for i := range plugins {
+		plugins[i].Class = prefix + shortName(plugins[i].Class)
+	}
+	return plugins
+}
+
 func newPlugin(name string, open func(settings) (transform, error), keys ...connect.Key) Plugin {
 	return Plugin{Definition: connect.Definition{Class: transformPackage + name, Keys: keys}, newTransform: open}
 }
 
 func requiredKey(name string, t connect.KeyType, doc string) connect.Key {
 	return connect.Key{Name: name, Type: t, Required: true, Importance: connect.High, Doc: doc}
+}
+
+// choiceKey returns a key whose default is the first of its values.
+func choiceKey(name, doc string, choices ...string) connect.Key {
+	return connect.Key{Name: name, Default: choices[0], Values: choices, Doc: doc}
 }
 
 const keyUseDefaults = "replace.null.with.default"
@@ -103,14 +134,33 @@ func memo[T any](derive func(*connect.Schema) (T, error)) func(*connect.Schema) 
 
 // structOf returns a struct schema with the name, version, doc and parameters of s. It refuses two fields with one name.
 func structOf(s *connect.Schema, fields []connect.Field) (*connect.Schema, error) {
+	if err := checkFieldNames(fields); err != nil {
+		return nil, err
+	}
+	return &connect.Schema{Type: connect.TypeStruct, Name: s.Name, Version: s.Version, Doc: s.Doc, Parameters: s.Parameters, Fields: fields}, nil
+}
+
+func checkFieldNames(fields []connect.Field) error {
 	seen := map[string]bool{}
 	for _, f := range fields {
 		if seen[f.Name] {
-			return nil, fmt.Errorf("the result would have two fields named %q; rename one", f.Name)
+			return errTwoFields(f.Name)
 		}
 		seen[f.Name] = true
 	}
-	return &connect.Schema{Type: connect.TypeStruct, Name: s.Name, Version: s.Version, Doc: s.Doc, Parameters: s.Parameters, Fields: fields}, nil
+	return nil
+}
+
+func errTwoFields(name string) error {
+	return fmt.Errorf("the result would have two fields named %q; rename one", name)
+}
+
+// fieldSchema returns nil if s is nil or lacks the field.
+func fieldSchema(s *connect.Schema, name string) *connect.Schema {
+	if s == nil || s.FieldIndex(name) < 0 {
+		return nil
+	}
+	return s.Fields[s.FieldIndex(name)].Schema
 }
 
 // fieldValues returns a copy of a struct's values.

@@ -51,9 +51,13 @@ func predicatePlugins() []Plugin {
 // wholePattern compiles a key's pattern so that it matches only whole texts, as Java's matches does.
 func wholePattern(config settings, key string) (*regexp.Regexp, error) {
 	if _, err := regexp.Compile(config.String(key)); err != nil {
-		return nil, &connect.KeyError{Key: key, Reason: err.Error() + "; lookarounds and backreferences are not available"}
+		return nil, errPattern(key, err)
 	}
 	return regexp.Compile(`^(?:` + config.String(key) + `)$`)
+}
+
+func errPattern(key string, err error) error {
+	return &connect.KeyError{Key: key, Reason: err.Error() + "; lookarounds and backreferences are not available"}
 }
 
 func regexRouter(config settings) (transform, error) {

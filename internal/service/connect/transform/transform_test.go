@@ -36,7 +36,11 @@ func properties(prefix string, pairs ...string) map[string]string {
 
 // apply runs one case, and returns the result in the form of java.jsonl.
 func apply(t *testing.T, input, class string, pairs []string) (string, error) {
-	config := properties("transforms.t.", append(pairs, "type=org.apache.kafka.connect.transforms."+class)...)
+	if class == "CloudEventsConverter" {
+		return cloudEvent(t, input, pairs)
+	}
+
+	config := properties("transforms.t.", append(pairs, "type="+class)...)
 	config["transforms"] = "t"
 	chain, err := transform.NewChain(config)
 	if err != nil {
@@ -62,10 +66,33 @@ func apply(t *testing.T, input, class string, pairs []string) (string, error) {
 	for _, h := range r.Headers {
 		headers = append(headers, h.Key+"="+values.Format(h.Value))
 	}
+	if !r.Timestamp.Equal(original.Timestamp) {
+		headers = append(headers, fmt.Sprint("(timestamp)=", r.Timestamp.UnixMilli()))
+	}
 	key, keyErr := c.Encode(t.Context(), "t", r.KeySchema, r.Key)
 	value, valueErr := c.Encode(t.Context(), "t", r.ValueSchema, r.Value)
 	text, err := json.Marshal([]any{r.Topic, json.RawMessage(key), json.RawMessage(value), headers})
 	return string(text), errors.Join(keyErr, valueErr, err)
+}
+
+// cloudEvent converts a record whose headers have all the metadata that the converter may ask for.
+func cloudEvent(t *testing.T, input string, pairs []string) (string, error) {
+	r := recordOf(t, input)
+	for _, name := range []string{"id", "type", "traceparent", "dataSchemaName"} {
+		r.Headers = append(r.Headers, connect.Header{Key: name, Value: "my-" + name})
+	}
+	if event, ok := r.Value.(*connect.Struct); ok {
+		for i, f := range event.Schema.Fields {
+			r.Headers = append(r.Headers, connect.Header{Key: f.Name, Value: event.Values[i]})
+		}
+	}
+
+	c, err := convert.New("io.debezium.converters.CloudEventsConverter", properties("", pairs...), false)
+	if err != nil {
+		return "", err
+	}
+	data, err := c.(convert.RecordEncoder).EncodeValue(t.Context(), &r)
+	return string(data), err
 }
 
 // parsed keeps the spelling of numbers, and forgets the order of members.
