@@ -76,6 +76,7 @@ registry: # port 8081
     limits: {memory: 512Mi}
 connect: # port 8083
   enabled: false
+  image: {} # its own repository or tag, such as an image with Java and plugins
   replicas: 1
   config: {}
   env: []

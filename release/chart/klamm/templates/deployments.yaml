@@ -33,6 +33,7 @@
 
 {{- range $name, $port := $ports }}
 {{- $values := index $.Values $name }}
+{{- $image := merge (dict) ($values.image | default dict) $.Values.image }}
 {{- $fullName := printf "%s-%s" $.Release.Name $name }}
 {{- $selector := printf "app.kubernetes.io/name: klamm-%s\n%s" $name (include "klamm.anyService" $) }}
 {{- $labels := mergeOverwrite (include "klamm.labels" $ | fromYaml) (fromYaml $selector) | toYaml }}
@@ -114,7 +115,7 @@ spec:
       {{- with $.Values.pod }}{{ toYaml . | nindent 6 }}{{ end }}
       containers:
         - name: {{ $name }}
-          image: {{ printf "%s:%s" $.Values.image.repository ($.Values.image.tag | default $.Chart.AppVersion) | quote }}
+          image: {{ printf "%s:%s" $image.repository ($image.tag | default $.Chart.AppVersion) | quote }}
           command:
             - klamm
             - {{ $name }}
