@@ -71,6 +71,13 @@ func (b bench) compareCapture(ctx context.Context, server string) (err error) {
 
 // passes captures a tenth of the rows, which also warms the worker up, and then all of them.
 func (s source) passes(ctx context.Context, pid int, name string) (map[string]cost, error) {
+	if s.config["plugin.name"] != "" { // PostgreSQL has too few slots for all workers
+		const drop = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active"
+		if _, err := s.db.ExecContext(ctx, drop); err != nil {
+			return nil, err
+		}
+	}
+
 	small, err := s.pass(ctx, pid, name+"_small", *rows/10)
 	if err != nil {
 		return nil, err

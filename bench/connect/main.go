@@ -1,6 +1,7 @@
 // Command connect compares the CPU time and the memory that Klamm's Connect worker and Java's need to copy a file into a topic, and
 // the topic into a file. With -capture, it compares Klamm's change data capture with Debezium's instead, on servers that
 // interop/internal/databases has installed. It needs Linux, java and mvn, runs in the repository's root, and uses only 127.0.0.1.
+// Java's memory is measured with the smallest heap that keeps 90 % of the rate of its default heap.
 //
 //	go run ./bench/connect -klamm ./klamm -jars "$(interop/internal/kafka/kafka cp tools)"
 //	go run ./bench/connect -klamm ./klamm -capture postgres,mariadb -debezium "$(interop/connect/debezium/jars)"
@@ -83,7 +84,7 @@ func main() {
 func run() (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Minute)
 	defer cancel()
 	b := bench{broker: fmt.Sprint("127.0.0.1:", *port), url: fmt.Sprint("http://127.0.0.1:", *port+1)}
 	for _, address := range []string{b.broker, strings.TrimPrefix(b.url, "http://"), fmt.Sprint("127.0.0.1:", *port+2)} {
@@ -145,9 +146,7 @@ func (b bench) compare(ctx context.Context, w workload) error {
 	if err != nil || *jars == "" {
 		return err
 	}
-	// Kafka's connect-distributed.sh sets this heap and this collector.
-	theirs, err := b.measure(ctx, w, "java_"+w.name, "java", "-Xms256M", "-Xmx2G", "-XX:+UseG1GC",
-		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", *jars, "org.apache.kafka.connect.cli.ConnectDistributed")
+	theirs, err := b.measureJava(ctx, w)
 	if err != nil {
 		return err
 	}
