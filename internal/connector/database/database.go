@@ -119,8 +119,8 @@ type Options struct {
 	ReadOnly bool
 	// UserSQL says that the connection reads the user's queries or views, which may depend on the session's time zone.
 	UserSQL bool
-	// ConvertsTimes says that such a query seems to convert times.
-	ConvertsTimes bool
+	// FixedOffset keeps points in time exact where [DB.BlursInstants] would be true, at the price of [DB.ApproximatesZone].
+	FixedOffset bool
 }
 
 // ConfluentOptions returns the options in the keys of [Keys].

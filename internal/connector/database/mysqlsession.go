@@ -63,8 +63,11 @@ func setMySQLZone(ctx context.Context, db *DB, t target) error {
 	}
 
 	varies := slices.Min(offsets) != slices.Max(offsets)
-	if varies && t.options.UserSQL && name != "" {
+	if varies && t.options.UserSQL && !t.options.FixedOffset && name != "" {
 		s.ambiguous = true
+		if err := db.QueryRowContext(ctx, "SELECT VERSION() NOT LIKE '%MariaDB%'").Scan(&s.blurs); err != nil {
+			return err
+		}
 		return db.setMySQLZoneName(ctx, name)
 	}
 
@@ -78,10 +81,6 @@ func setMySQLZone(ctx context.Context, db *DB, t target) error {
 		return err
 	}
 
-	if t.options.ConvertsTimes {
-		t.env.Warn("the server does not know the time zone, so a query converts the times of all seasons with today's "+
-			"offset; load the server's time zone tables", "event", "connect_zone_inexact", "zone", s.zone.String())
-	}
 	s.currentOffset = func(ctx context.Context) (seconds int, err error) {
 		if s.zone != nil {
 			return offsetAt(time.Now(), s.zone), nil

@@ -32,6 +32,8 @@ type session struct {
 	offset *time.Location
 	// ambiguous is set if the server spells points in time in a zone that repeats an hour, so that they need [DB.InUTC].
 	ambiguous bool
+	// blurs is set if not even that helps.
+	blurs bool
 	// currentOffset returns the seconds by which the zone is ahead of UTC. It is nil unless offset has to follow it.
 	currentOffset func(context.Context) (int, error)
 }
@@ -102,6 +104,13 @@ func (db *DB) ZoneOf(columnType string) *time.Location {
 
 // NeedsUTC reports whether points in time must be read and compared through [DB.InUTC].
 func (db *DB) NeedsUTC() bool { return db.session.ambiguous }
+
+// BlursInstants reports whether the points in time of a repeated hour cannot be told apart. Unlike MariaDB, MySQL passes
+// them through the session's clock when they leave a subquery or a view.
+func (db *DB) BlursInstants() bool { return db.session.blurs }
+
+// ApproximatesZone reports whether the session has only the current offset of a zone that has others too.
+func (db *DB) ApproximatesZone() bool { return db.session.currentOffset != nil }
 
 // InUTC returns an expression for a point in time as a clock in UTC reads it. It is NULL for MySQL's zero date.
 func (db *DB) InUTC(column string) string {

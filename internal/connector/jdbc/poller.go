@@ -66,6 +66,9 @@ func newPoller(ctx context.Context, db *database.DB, env connect.SourceEnv, tabl
 	if err != nil {
 		return nil, err
 	}
+	if err := p.checkZone(ctx, columns); err != nil {
+		return nil, err
+	}
 	if err := p.chooseColumns(ctx, columns); err != nil {
 		return nil, fmt.Errorf("%s: %w", p.name, err)
 	}
@@ -225,10 +228,8 @@ func (p *poller) read(ctx context.Context, last *position) (_ *result, err error
 	}
 
 	r := &result{poller: p}
-	for _, c := range columns {
-		if p.db.NeedsUTC() && p.db.IsZoned(c.Type) {
-			r.inUTC = append(r.inUTC, c.Name)
-		}
+	if r.inUTC, err = p.ambiguousColumns(columns); err != nil {
+		return nil, err
 	}
 
 	ctx, r.cancel = context.WithCancel(ctx)

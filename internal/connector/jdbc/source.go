@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -164,7 +163,17 @@ func (s Source) Check(ctx context.Context, env connect.Env) error {
 
 // OpenSource implements connect.Source.
 func (Source) OpenSource(ctx context.Context, env connect.SourceEnv) (connect.SourceTask, error) {
-	db, err := database.OpenWith(ctx, env.Env, sourceOptions(env.Config))
+	o := sourceOptions(env.Config)
+	task, err := openSource(ctx, env, o)
+	if errors.Is(err, errBlurred) {
+		o.FixedOffset = true
+		return openSource(ctx, env, o)
+	}
+	return task, err
+}
+
+func openSource(ctx context.Context, env connect.SourceEnv, o database.Options) (connect.SourceTask, error) {
+	db, err := database.OpenWith(ctx, env.Env, o)
 	if err != nil {
 		return nil, err
 	}
@@ -173,17 +182,6 @@ func (Source) OpenSource(ctx context.Context, env connect.SourceEnv) (connect.So
 		return nil, errors.Join(err, t.Close())
 	}
 	return t, nil
-}
-
-func sourceOptions(c connect.Config) database.Options {
-	const conversions = `(?i)\b(unix_timestamp|from_unixtime|date|date_format|time|hour|day|extract|cast|convert)\s*\([^)]`
-	text := userQuery(c) + withoutLimit(c.String("query.suffix"))
-
-	o := database.ConfluentOptions(c)
-	o.ReadOnly = true
-	o.UserSQL = text != "" || strings.Contains(strings.ToUpper(c.String("table.types")), "VIEW")
-	o.ConvertsTimes = regexp.MustCompile(conversions).MatchString(text)
-	return o
 }
 
 // sourceTask queries its tables in turn, one at a time.

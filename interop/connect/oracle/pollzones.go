@@ -25,7 +25,7 @@ func (t *pollTrial) inServerZone() error {
 	if err := t.exec("%s = '%s'", t.by("ALTER DATABASE "+t.id+" SET timezone", "SET GLOBAL time_zone", ""), zone); err != nil {
 		return err
 	}
-	return t.pollHours()
+	return t.pollHours(zone)
 }
 
 func (t *pollTrial) inNamedZone() error {
@@ -39,13 +39,24 @@ func (t *pollTrial) inNamedZone() error {
 	} else {
 		t.config["connection.url"] += t.by("&options=-c%20TimeZone%3D", "&connectionTimeZone=", "") + zone
 	}
-	return t.pollHours()
+	return t.pollHours(zone)
 }
 
 // pollHours lets the source's session compute the versions that fillSeasons has stored.
-func (t *pollTrial) pollHours() error {
-	hour := t.by("extract(hour FROM at)::int", "HOUR(at)", "")
-	return t.startSource("SELECT " + t.choose("", "DISTINCT ") + "id, " + hour + " AS version, at FROM " + t.id)
+func (t *pollTrial) pollHours(zone string) error {
+	start := t.choose("SELECT", "SELECT DISTINCT")
+	query := func(hour string) string { return start + " id, " + hour + " AS version, at FROM " + t.id }
+	plain := query(t.by("extract(hour FROM at)::int", "HOUR(at)", ""))
+	if t.kind != "mysql" {
+		return t.startSource(plain)
+	}
+
+	// MySQL cannot give both the hours and the points in time. The task must say so, and its advice must work.
+	if err := errors.Join(t.startSource(plain+" WHERE id < 0"), t.awaitStatus("CONVERT_TZ")); err != nil {
+		return err
+	}
+	t.pipeline.worker.Log = filepath.Join(t.dir, "advised-worker.log")
+	return t.startSource(query("HOUR(CONVERT_TZ(at, @@time_zone, '" + zone + "'))"))
 }
 
 // fillSeasons inserts points in time around two changes of a zone's offset. The version of each is its hour in that zone.
