@@ -16,6 +16,7 @@ import (
 
 	"github.com/klamm/klamm"
 	sdk "github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/file"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 )
 
@@ -54,13 +55,13 @@ func TestASinkCommitsUnderTheOriginalTopicWhateverTransformsDo(t *testing.T) {
 
 func TestASourceCountsAndReportsWhatItsTransformsDrop(t *testing.T) {
 	dir := t.TempDir()
-	file := filepath.Join(dir, "in")
-	if err := os.WriteFile(file, []byte("a\nb\n"), 0o600); err != nil {
+	path := filepath.Join(dir, "in")
+	if err := os.WriteFile(path, []byte("a\nb\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 
-	w := newCluster(t).start("allowed.paths=" + dir)
-	w.put("s", "FileStreamSource", "file="+file, "topic=out", "transforms=empty,drop",
+	w := newCluster(t, file.Source{}).start("allowed.paths=" + dir)
+	w.put("s", "FileStreamSource", "file="+path, "topic=out", "transforms=empty,drop",
 		"transforms.empty.type=io.confluent.connect.transforms.Drop$Value",
 		"transforms.drop.type=io.confluent.connect.transforms.TombstoneHandler")
 
