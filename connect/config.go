@@ -125,6 +125,10 @@ func NoEffect(names ...string) []Key {
 	return keys
 }
 
+// ErrNoDriver is what [Key.Validate] wraps for the JDBC URL of a database that the connector has no driver for. The worker
+// then runs the connector in Java, if a plugin there has its class.
+var ErrNoDriver = errors.New("no built-in driver reads this URL")
+
 // KeyError says what is wrong with a key.
 type KeyError struct {
 	// Key is the key's name.

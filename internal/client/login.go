@@ -133,6 +133,16 @@ func (c *Config) oauth() (sasl.Mechanism, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	extensions := c.oauthExtensions()
+	return oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+		token, err := c.token(ctx)
+		return oauth.Auth{Token: token, Extensions: extensions}, err
+	}), nil
+}
+
+// oauthExtensions returns the SASL extensions that librdkafka's property and Java's options name.
+func (c *Config) oauthExtensions() map[string]string {
 	extensions := map[string]string{}
 	for pair := range strings.SplitSeq(c.values["sasl.oauthbearer.extensions"], ",") {
 		if name, value, ok := strings.Cut(strings.TrimSpace(pair), "="); ok {
@@ -144,10 +154,7 @@ func (c *Config) oauth() (sasl.Mechanism, error) {
 			extensions[name] = value
 		}
 	}
-	return oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
-		token, err := c.token(ctx)
-		return oauth.Auth{Token: token, Extensions: extensions}, err
-	}), nil
+	return extensions
 }
 
 // User returns the name that brokers with the default rules know this client by. It is empty if only they can tell, as with a

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"regexp"
 	"slices"
@@ -45,6 +46,11 @@ func Parse(value string) (Module, error) {
 			"as listener.name.LISTENER.MECHANISM.sasl.jaas.config")
 	}
 	return m, err
+}
+
+// Required returns a module with the flag "required".
+func Required(class string, options map[string]string) Module {
+	return Module{Class: class, Options: options, flag: "required", names: slices.Sorted(maps.Keys(options))}
 }
 
 // String returns the module as a value of sasl.jaas.config, with its secrets.

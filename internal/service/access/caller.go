@@ -89,6 +89,11 @@ func (c *Caller) Allowed(ctx context.Context, op kmsg.ACLOperation, topics []str
 
 // MayDescribeCluster reports whether the cluster's ACLs allow the user to describe the cluster.
 func (c *Caller) MayDescribeCluster(ctx context.Context) (bool, error) {
+	return c.AllowedOnCluster(ctx, kmsg.ACLOperationDescribe)
+}
+
+// AllowedOnCluster reports whether the cluster's ACLs allow the user an operation on the cluster.
+func (c *Caller) AllowedOnCluster(ctx context.Context, op kmsg.ACLOperation) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
 	cl, err := c.Client.Connect(ctx)
@@ -103,5 +108,5 @@ func (c *Caller) MayDescribeCluster(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return response.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0, nil
+	return response.ClusterAuthorizedOperations&(1<<op) != 0, nil
 }

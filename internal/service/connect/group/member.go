@@ -28,7 +28,8 @@ const (
 )
 
 // ErrMixed says that the group has other members than workers of this kind.
-var ErrMixed = errors.New("the group has Java workers or consumers; stop them all first, or choose another group.id")
+var ErrMixed = errors.New("the group has Java workers or consumers; stop them all first. " +
+	"Klamm's worker runs Java plugins too; to keep Java's workers beside it, choose another group.id and other storage topics")
 
 // Worker runs the jobs of a member.
 type Worker interface {

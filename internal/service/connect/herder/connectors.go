@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
+	"github.com/klamm/klamm/internal/service/secrets"
 )
 
 // Error is a refused request.
@@ -75,7 +76,7 @@ func (h *Herder) Connector(ctx context.Context, name string) (store.Connector, e
 
 // Describe returns what users may see of a connector.
 func (h *Herder) Describe(c store.Connector) Info {
-	info := Info{Name: c.Name, Config: h.o.Worker.Redact(c.Config), Tasks: []store.Job{}, Type: h.typeOf(c)}
+	info := Info{Name: c.Name, Config: h.o.Worker.Mask(c).Redact(c.Config), Tasks: []store.Job{}, Type: h.typeOf(c)}
 	for task := range c.Tasks {
 		info.Tasks = append(info.Tasks, store.Job{Connector: c.Name, Task: task})
 	}
@@ -84,9 +85,18 @@ func (h *Herder) Describe(c store.Connector) Info {
 
 // DescribeTasks returns what users may see of a connector's tasks.
 func (h *Herder) DescribeTasks(c store.Connector) []TaskInfo {
+	mask := h.o.Worker.Mask(c)
+	var scrubber secrets.Scrubber
+	if c.InJava() {
+		scrubber = secrets.NewScrubber(h.o.Worker.SecretsOf(c))
+	}
+
 	tasks := []TaskInfo{}
 	for task, config := range c.Tasks {
-		shown := h.o.Worker.Redact(config)
+		shown := mask.Redact(h.o.Worker.Redact(config)) // a task may still be of an earlier class
+		if c.InJava() {
+			scrubCopies(shown, c.Config, scrubber)
+		}
 		delete(shown, keyOrigin) // a hash would let a reader test guesses of a password
 		tasks = append(tasks, TaskInfo{store.Job{Connector: c.Name, Task: task}, shown})
 	}
@@ -126,28 +136,37 @@ func (h *Herder) Patch(ctx context.Context, name string, changes map[string]*str
 	return info, err
 }
 
+// edit returns the next configuration of a connector.
+type edit func(c store.Connector, exists bool) (map[string]string, error)
+
 // put stores the configuration that next returns. target applies to a new connector.
-func (h *Herder) put(ctx context.Context, name string, target store.Target,
-	next func(c store.Connector, exists bool) (map[string]string, error)) (info Info, created bool, err error) {
+func (h *Herder) put(ctx context.Context, name string, target store.Target, next edit) (info Info, created bool, err error) {
+	placed, err := h.place(ctx, name, next)
+	if err != nil {
+		return info, false, err
+	}
+	if placed.runtime.Name == store.RuntimeJava {
+		ctx = patient(ctx)
+	}
+
 	err = h.change(ctx, func(snapshot store.Snapshot) ([]store.Record, error) {
 		c, exists := snapshot[name]
-		config, err := next(c, exists)
+		config, err := h.edited(snapshot, name, next)
 		if err != nil {
 			return nil, err
 		}
-
-		release, err := ChargeConfig(ctx, config)
-		if err != nil {
+		if err := placed.covers(c, config); err != nil {
 			return nil, err
 		}
-		defer release()
 
-		if c.Config, err = h.check(snapshot, name, config); err != nil {
-			return nil, err
-		}
 		c.Name = name
-		info, created = h.Describe(c), !exists
-		records := []store.Record{store.ConnectorRecord(name, c.Config)}
+		c.Config, c.Runtime = config, placed.runtime
+		if err := h.check(ctx, snapshot, c); err != nil {
+			return nil, err
+		}
+
+		info, created = h.Describe(h.WithJavaTasks(c)), !exists
+		records := []store.Record{c.Record()}
 		if created {
 			// This also replaces a target state that compaction may have left of an earlier connector.
 			records = slices.Insert(records, 0, store.TargetRecord(name, target))
@@ -160,8 +179,14 @@ func (h *Herder) put(ctx context.Context, name string, target store.Target,
 	return info, created, err
 }
 
-// check returns the configuration to store.
-func (h *Herder) check(snapshot store.Snapshot, name string, sent map[string]string) (map[string]string, error) {
+// edited returns the configuration to store, with its name and its secrets.
+func (h *Herder) edited(snapshot store.Snapshot, name string, next edit) (map[string]string, error) {
+	stored, exists := snapshot[name]
+	sent, err := next(stored, exists)
+	if err != nil {
+		return nil, err
+	}
+
 	if own, ok := sent["name"]; ok && own != name {
 		return nil, errorf(http.StatusBadRequest, "Connector name configuration (%s) doesn't match connector name in the URL (%s)", own, name)
 	}
@@ -170,29 +195,48 @@ func (h *Herder) check(snapshot store.Snapshot, name string, sent map[string]str
 	}
 	config := map[string]string{"name": name}
 	maps.Copy(config, sent)
-	if keys := h.o.Worker.Restore(config, snapshot[name].Config); len(keys) > 0 {
+	if keys := h.o.Worker.Mask(stored).Restore(config, stored.Config); len(keys) > 0 {
 		return nil, errorf(http.StatusBadRequest, "The value of %s contains %s in place of a secret; send the secret itself, or a "+
 			"reference to a config provider.", strings.Join(keys, ", "), spec.Hidden)
 	}
 
-	parsed, err := h.o.Worker.ParseNew(config)
-	if err != nil {
-		return nil, errorf(http.StatusBadRequest, "Connector configuration is invalid and contains the following %d error(s):\n%v\n"+
-			"You can also find the above list of errors at the endpoint `/connector-plugins/{connectorType}/config/validate`",
-			len(spec.KeyErrors(err)), err)
-	}
-
-	// Only a sink is sure to use all of tasks.max. The connector checks again when it knows its tasks.
-	next := usage{connectors: 1}
-	if spec.IsSink(parsed.Plugin) {
-		next.tasks = parsed.Config.Int("tasks.max")
-	}
-	next.bytes = (1 + next.tasks) * spec.Size(config)
-	if err := checkRoom(snapshot, name, next); err != nil {
-		return nil, errorf(http.StatusBadRequest, "There is no room for connector %s: %v.", name, err)
-	}
-
 	return config, nil
+}
+
+// check returns an error unless a connector may be stored. Java's worker has validated its own.
+func (h *Herder) check(ctx context.Context, snapshot store.Snapshot, c store.Connector) error {
+	release, err := ChargeConfig(ctx, c.Config)
+	if err != nil {
+		return err
+	}
+	defer release()
+
+	next := usage{connectors: 1}
+	if !c.InJava() {
+		parsed, err := h.o.Worker.ParseNew(c.Config)
+		if err != nil {
+			return invalid(err)
+		}
+
+		// Only a sink is sure to use all of tasks.max. The connector checks again when it knows its tasks.
+		if spec.IsSink(parsed.Plugin) {
+			next.tasks = parsed.Config.Int("tasks.max")
+		}
+	}
+
+	next.bytes = (1 + next.tasks) * spec.Size(c.Config)
+	if err := checkRoom(snapshot, c.Name, next); err != nil {
+		return errorf(http.StatusBadRequest, "There is no room for connector %s: %v.", c.Name, err)
+	}
+
+	return nil
+}
+
+// invalid returns the refusal of a configuration with problems.
+func invalid(problems error) error {
+	return errorf(http.StatusBadRequest, "Connector configuration is invalid and contains the following %d error(s):\n%v\n"+
+		"You can also find the above list of errors at the endpoint `/connector-plugins/{connectorType}/config/validate`",
+		len(spec.KeyErrors(problems)), problems)
 }
 
 // Delete removes a connector. Its offsets stay.
@@ -204,6 +248,11 @@ func (h *Herder) Delete(ctx context.Context, name string) error {
 	})
 	if err != nil {
 		return err
+	}
+	if deleted.InJava() {
+		// Java's workers then treat a new connector of this name as new. If this fails, they get the change a moment later.
+		_ = h.java.Load().Align(ctx, name)
+		_ = h.java.Load().ResetTopics(ctx, name)
 	}
 	// Their workers do this too, unless they have crashed.
 	for task := -1; task < len(deleted.Tasks); task++ {
@@ -239,6 +288,15 @@ func (h *Herder) Restart(ctx context.Context, name string, r store.Restart) (Sta
 			mark(&status.Tasks[i].JobStatus)
 		}
 	}
+
+	if status.Runtime == store.RuntimeJava {
+		if err := h.Ready(ctx); err != nil {
+			return status, err
+		}
+		if err := h.java.Load().Restart(ctx, name, r); err != nil {
+			return status, err
+		}
+	}
 	return status, h.changeConnector(ctx, name, func(store.Connector) ([]store.Record, error) {
 		return []store.Record{store.RestartRecord(name, r)}, nil
 	})
@@ -246,6 +304,12 @@ func (h *Herder) Restart(ctx context.Context, name string, r store.Restart) (Sta
 
 // RestartTask restarts one task.
 func (h *Herder) RestartTask(ctx context.Context, job store.Job) error {
+	if worker, err := h.javaOf(ctx, job.Connector); err != nil {
+		return err
+	} else if worker != nil {
+		return worker.Call(patient(ctx), http.MethodPost, job.Connector, fmt.Sprintf("/tasks/%d/restart", job.Task), nil, nil)
+	}
+
 	return h.changeConnector(ctx, job.Connector, func(c store.Connector) ([]store.Record, error) {
 		if job.Task >= len(c.Tasks) {
 			return nil, errorf(http.StatusNotFound, "Unknown task: %s", job)
@@ -288,6 +352,10 @@ func (h *Herder) change(ctx context.Context, decide func(store.Snapshot) ([]stor
 }
 
 func (h *Herder) typeOf(c store.Connector) string {
+	if c.InJava() {
+		return c.Runtime.Type
+	}
+
 	plugin, err := h.o.Worker.Find(strings.TrimSpace(c.Config["connector.class"]))
 	if err != nil {
 		return "unknown"

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -21,6 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/connect/group"
+	"github.com/klamm/klamm/internal/service/connect/java"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
@@ -90,7 +92,9 @@ type Herder struct {
 	capacity    *capacity
 	offsetGuard *statelog.Guard
 	statusGuard *statelog.Guard
-	link        store.Link // of cl
+	link        store.Link                  // of cl
+	java        atomic.Pointer[java.Worker] // set before the herder first becomes available
+	rivalry     atomic.Pointer[error]
 
 	// These are set before the herder first becomes available.
 	id       string
@@ -189,6 +193,12 @@ func (h *Herder) Run(ctx context.Context, id string) {
 		return
 	}
 	wg.Go(func() { h.watchTopics(background) })
+
+	h.java.Store(h.newJava())
+	var jvm sync.WaitGroup
+	defer jvm.Wait() // the worker stays in its group until then, so that it can still read the topics
+	jvm.Go(func() { h.java.Load().Run(ctx) })
+
 	if h.member == nil {
 		h.setProblem(nil)
 	} else {
@@ -227,7 +237,7 @@ func (h *Herder) Ready(ctx context.Context) error {
 		h.mu.Lock()
 		problem, changed := h.problem, h.changed
 		h.mu.Unlock()
-		if problem == nil || errors.Is(problem, group.ErrMixed) {
+		if problem == nil || errors.Is(problem, group.ErrMixed) || errors.Is(problem, group.ErrRival) {
 			return problem
 		}
 		select {
@@ -321,7 +331,6 @@ func (h *Herder) start(ctx context.Context) bool {
 		h.statuses = store.NewStatuses(nil, h.statusGuard)
 		return true
 	}
-	h.statuses = store.NewStatuses(h.cl, h.statusGuard)
 	h.member = group.NewMember(group.Options{
 		Group:             w.Config.String("group.id"),
 		Topics:            group.Topics{Config: w.Topic("config").Name, Status: w.Topic("status").Name},
@@ -347,7 +356,14 @@ func (h *Herder) connect(ctx context.Context) (err error) {
 	if err := h.cl.Ping(ctx); err != nil || h.o.Mode == Standalone {
 		return err
 	}
-	return h.createTopics(ctx)
+	if err := h.createTopics(ctx); err != nil {
+		return err
+	}
+
+	if h.statuses == nil {
+		h.statuses = store.NewStatuses(h.cl, h.statusGuard)
+	}
+	return h.findRival(ctx)
 }
 
 func (h *Herder) setProblem(err error) {
@@ -377,8 +393,9 @@ func (h *Herder) running() []store.Job {
 	return slices.Collect(maps.Keys(h.runners))
 }
 
-// repairStatuses has statuses written again that were lost, or overwritten by a job's previous worker.
+// repairStatuses has statuses written again that were lost, or overwritten by a job's previous worker or by a rival.
 func (h *Herder) repairStatuses(ctx context.Context) {
+	var javaReports int
 	for client.Sleep(ctx, repairInterval) {
 		limited, cancel := context.WithTimeout(ctx, requestTimeout)
 		err := errors.Join(h.statuses.Flush(limited), h.statuses.Sync(limited))
@@ -386,13 +403,23 @@ func (h *Herder) repairStatuses(ctx context.Context) {
 		if err != nil {
 			continue
 		}
+
+		suspicious := h.rival() != nil || h.statuses.JavaReports() != javaReports
+		javaReports = h.statuses.JavaReports()
+
 		h.mu.Lock()
 		for job, r := range h.runners {
 			if !h.statuses.Stored(job, r.published) {
 				r.published = store.Status{}
+				suspicious = true
 			}
 		}
 		h.mu.Unlock()
+
+		// Listing all groups is too costly to do without a sign.
+		if suspicious {
+			h.watchRival(ctx)
+		}
 	}
 }
 

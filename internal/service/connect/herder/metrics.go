@@ -50,6 +50,14 @@ func (m *metrics) Collect(collected chan<- prometheus.Metric) {
 		if state := r.currentStatus().State; state != "" {
 			states = append(states, append(labels(job), string(state)))
 		}
+
+		r.mu.Lock()
+		for task, status := range r.javaTasks {
+			if job := (store.Job{Connector: job.Connector, Task: task}); m.h.runners[job] == nil {
+				states = append(states, append(labels(job), string(status.State)))
+			}
+		}
+		r.mu.Unlock()
 	}
 	m.h.mu.Unlock()
 	for _, values := range states {

@@ -28,7 +28,13 @@ const (
 
 // Offsets returns the committed offsets of a connector.
 func (h *Herder) Offsets(ctx context.Context, name string) (offsets []store.Offset, err error) {
-	_, s, err := h.parsed(ctx, name)
+	if worker, err := h.javaOf(ctx, name); err != nil {
+		return nil, err
+	} else if worker != nil {
+		return javaOffsets(ctx, worker, name)
+	}
+
+	s, err := h.parsed(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +61,7 @@ func (h *Herder) Offsets(ctx context.Context, name string) (offsets []store.Offs
 
 // AlterOffsets stores offsets of a stopped connector. Without any, it removes all.
 func (h *Herder) AlterOffsets(ctx context.Context, name string, offsets []store.Offset) error {
-	c, s, err := h.parsed(ctx, name)
+	c, err := h.Connector(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -64,6 +70,17 @@ func (h *Herder) AlterOffsets(ctx context.Context, name string, offsets []store.
 			"done for the specified connector by issuing a 'PUT' request to the '/connectors/%s/stop' endpoint", name)
 	}
 	if err := h.awaitStop(ctx, name); err != nil {
+		return err
+	}
+	if c.InJava() {
+		return h.java.Load().AlterOffsets(patient(ctx), name, offsets)
+	}
+
+	s, err := h.parsed(ctx, name)
+	if err != nil {
+		return err
+	}
+	if err := h.reclaim(ctx, name); err != nil {
 		return err
 	}
 	if spec.IsSink(s.Plugin) {
@@ -87,19 +104,19 @@ func (h *Herder) AlterOffsets(ctx context.Context, name string, offsets []store.
 	})
 }
 
-func (h *Herder) parsed(ctx context.Context, name string) (store.Connector, *spec.Connector, error) {
+func (h *Herder) parsed(ctx context.Context, name string) (*spec.Connector, error) {
 	c, err := h.Connector(ctx, name)
 	if err != nil {
-		return c, nil, err
+		return nil, err
 	}
 	if _, err := ChargeConfig(ctx, c.Config); err != nil { // until the request ends
-		return c, nil, err
+		return nil, err
 	}
 	s, err := h.o.Worker.Parse(c.Config)
 	if err != nil {
-		return c, nil, errorf(http.StatusBadRequest, "The configuration of connector %s is invalid: %v", name, err)
+		return nil, errorf(http.StatusBadRequest, "The configuration of connector %s is invalid: %v", name, err)
 	}
-	return c, s, h.Ready(ctx)
+	return s, h.Ready(ctx)
 }
 
 func (h *Herder) withSourceOffsets(ctx context.Context, s *spec.Connector, f func(*task.SourceOffsets, []store.Offset) error) error {

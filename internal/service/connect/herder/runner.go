@@ -53,16 +53,17 @@ type runner struct {
 	stopping  time.Time
 	published store.Status
 
-	mu      sync.Mutex // guards what follows
-	status  store.Status
-	started time.Time // of the current attempt, while it has had no error
-	worked  bool      // since the last pause
+	mu        sync.Mutex // guards what follows
+	status    store.Status
+	started   time.Time      // of the current attempt, while it has had no error
+	worked    bool           // since the last pause
+	javaTasks []store.Status // of a connector that runs in Java
 }
 
 func startRunner(ctx context.Context, h *Herder, job store.Job, c store.Connector) *runner {
 	r := &runner{h: h, job: job, connector: c, restarts: c.Restarts(job.Task), done: make(chan struct{})}
 	class := c.Config["connector.class"]
-	if plugin, err := h.o.Worker.Find(class); err == nil {
+	if plugin, err := h.o.Worker.Find(class); err == nil && !c.InJava() {
 		class, r.status.Version = plugin.Definition().Class, spec.Version(plugin.Definition())
 	}
 	if r.log = h.Loggers.logger(class).With("connector", job.Connector); job.IsTask() {
@@ -93,6 +94,8 @@ func (r *runner) outdated(c store.Connector) bool {
 		return true
 	case c.Target != old.Target, c.PausedByRestore != old.PausedByRestore, !maps.Equal(c.Config, old.Config):
 		return true
+	case c.InJava() != old.InJava():
+		return true
 	default:
 		return r.job.IsTask() && (c.Generation != old.Generation || c.Fenced != old.Fenced)
 	}
@@ -100,8 +103,16 @@ func (r *runner) outdated(c store.Connector) bool {
 
 func (r *runner) run(ctx context.Context) {
 	switch c := r.connector; {
-	case c.Target == store.Stopped && !r.job.IsTask():
-		r.set(store.StateStopped, nil)
+	case c.InJava() && r.job.IsTask(): // until the connector has removed its tasks here
+		r.set(store.StateUnassigned, nil)
+	case c.InJava():
+		if c.PausedByRestore {
+			r.reportRestore()
+		}
+		r.supervise(ctx, r.runInJava)
+	case c.Target != store.Started && !c.PausedByRestore && !r.job.IsTask():
+		r.set(store.State(c.Target), nil)
+		_, _ = r.h.adopt(ctx, c) // otherwise that happens when it is resumed
 	case c.PausedByRestore:
 		r.reportRestore()
 	case c.Target == store.Paused:
@@ -118,12 +129,16 @@ func (r *runner) run(ctx context.Context) {
 
 // reportRestore says why a job is paused although nobody has asked for that.
 func (r *runner) reportRestore() {
-	r.set(store.StatePaused, fmt.Errorf("paused because the cluster was restored, and the other system may have moved on "+
-		"since the restore point; unless this is a drill, continue with: klamm connect resume %s", r.job.Connector))
+	r.set(store.StatePaused, restoreReason(r.job.Connector))
 
 	if !r.job.IsTask() {
 		r.log.Warn("paused, because the cluster was restored", "event", "connect_paused_by_restore")
 	}
+}
+
+func restoreReason(name string) error {
+	return fmt.Errorf("paused because the cluster was restored, and the other system may have moved on "+
+		"since the restore point; unless this is a drill, continue with: klamm connect resume %s", name)
 }
 
 // runWithinLimits supervises a job once the worker has room for it. Until then, the job shows as failed.

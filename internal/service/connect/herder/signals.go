@@ -12,7 +12,13 @@ import (
 // Signal stores a signal for a source, and restarts its first task, which then reads it. A paused or stopped connector gets the
 // signal when it resumes.
 func (h *Herder) Signal(ctx context.Context, name string, signal []byte) error {
-	_, s, err := h.parsed(ctx, name)
+	if worker, err := h.javaOf(ctx, name); err != nil {
+		return err
+	} else if worker != nil {
+		return errorf(http.StatusBadRequest, "Connector %s runs in Java, so send signals as its plugin describes.", name)
+	}
+
+	s, err := h.parsed(ctx, name)
 	if err != nil {
 		return err
 	}

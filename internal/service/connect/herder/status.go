@@ -20,6 +20,9 @@ type Status struct {
 	Tasks []TaskStatus `json:"tasks"`
 	// Type is source, sink or unknown.
 	Type string `json:"type"`
+	// Runtime is java if Klamm runs the connector on Java's worker, and otherwise empty. RuntimeReason says why.
+	Runtime       string `json:"runtime,omitempty"`
+	RuntimeReason string `json:"runtime_reason,omitempty"`
 }
 
 // JobStatus is the status of a connector or a task.
@@ -68,6 +71,7 @@ func (h *Herder) Statuses(ctx context.Context, connectors store.Snapshot) (map[s
 	readOnly := h.syncStatuses(ctx)
 	if readOnly == nil {
 		reported = h.statuses.All()
+		connectors = h.addJavaStatuses(ctx, connectors, reported)
 	} else if !mirrored.IsError(readOnly) {
 		return nil, readOnly
 	}
@@ -85,6 +89,9 @@ func (h *Herder) Statuses(ctx context.Context, connectors store.Snapshot) (map[s
 		status := Status{Name: name, Connector: of(name, -1), Tasks: []TaskStatus{}, Type: h.typeOf(c)}
 		for task := range c.Tasks {
 			status.Tasks = append(status.Tasks, TaskStatus{task, of(name, task)})
+		}
+		if c.InJava() {
+			status.Runtime, status.RuntimeReason = store.RuntimeJava, c.Runtime.Reason
 		}
 		statuses[name] = status
 	}
@@ -105,6 +112,9 @@ func (h *Herder) Topics(ctx context.Context, name string) ([]string, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	if snapshot[name].InJava() {
+		return h.java.Load().Topics(ctx, name)
+	}
 	return append([]string{}, h.statuses.Topics(name)...), nil
 }
 
@@ -115,6 +125,9 @@ func (h *Herder) ResetTopics(ctx context.Context, name string) error {
 	}
 	if topics, err := h.Topics(ctx, name); err != nil || len(topics) == 0 {
 		return err
+	}
+	if h.configs.Snapshot()[name].InJava() {
+		return h.java.Load().ResetTopics(ctx, name)
 	}
 	return h.forgetTopics(ctx, name)
 }

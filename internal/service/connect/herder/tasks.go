@@ -39,7 +39,17 @@ func isTaskOf(config, task map[string]string) bool { return task[keyOrigin] == f
 
 // runConnector keeps the connector's tasks up to date.
 func (r *runner) runConnector(ctx context.Context) (err error) {
+	if adopted, err := r.h.adopt(ctx, r.connector); err != nil {
+		return err
+	} else if adopted {
+		<-ctx.Done()
+		return nil
+	}
+
 	if r.spec, err = r.h.o.Worker.Parse(r.connector.Config); err != nil {
+		return err
+	}
+	if err := r.h.reclaim(ctx, r.job.Connector); err != nil {
 		return err
 	}
 	if r.currentStatus().State == "" {
@@ -79,7 +89,7 @@ func (r *runner) writeTasks(ctx context.Context, tasks []map[string]string) erro
 	var full error
 	err := r.h.update(ctx, func(snapshot store.Snapshot) ([]store.Record, error) {
 		switch c := snapshot[r.job.Connector]; {
-		case c.Target != store.Started || !maps.Equal(c.Config, r.connector.Config):
+		case c.Target != store.Started || c.InJava() || !maps.Equal(c.Config, r.connector.Config):
 			return nil, errChanged
 		case slices.EqualFunc(c.Tasks, tasks, maps.Equal):
 			return nil, nil

@@ -10,9 +10,10 @@ import (
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
 
-// topicProblem returns a *statelog.TopicError if one of the internal topics is unsafe. The worker then runs no jobs.
+// topicProblem returns a *statelog.TopicError if one of the internal topics is unsafe, or group.ErrRival if another group
+// uses them. The worker then runs no jobs.
 func (h *Herder) topicProblem() error {
-	return cmp.Or(h.configs.Problem(), h.offsetGuard.Problem(), h.statusGuard.Problem())
+	return cmp.Or(h.configs.Problem(), h.offsetGuard.Problem(), h.statusGuard.Problem(), h.rival())
 }
 
 // mirror returns a *mirrored.Error if one of the internal topics is a mirror. The workers of its source run the jobs then.
@@ -81,7 +82,7 @@ func (h *Herder) createTopics(ctx context.Context) error {
 
 func (h *Herder) hasSourceTasks(snapshot store.Snapshot) bool {
 	for _, c := range snapshot {
-		if len(c.Tasks) > 0 && h.typeOf(c) == "source" {
+		if (len(c.Tasks) > 0 || c.InJava()) && h.typeOf(c) == "source" {
 			return true
 		}
 	}

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"encoding/json"
+	"errors"
 	"maps"
 	"net/http"
 	"net/url"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/process/version"
+	"github.com/klamm/klamm/internal/service/connect/group"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
@@ -64,7 +66,7 @@ func (a *API) root(r *http.Request) (int, any, error) {
 func (a *API) health(*http.Request) (int, any, error) {
 	if err := a.herder.Health(); err != nil {
 		status, message := "starting", "Worker cannot run connectors yet"
-		if statelog.IsTopicError(err) {
+		if statelog.IsTopicError(err) || errors.Is(err, group.ErrRival) {
 			status, message = "unhealthy", "Worker has stopped its connectors"
 		}
 
@@ -99,6 +101,7 @@ func (a *API) list(r *http.Request) (int, any, error) {
 			expanded[name]["status"] = status
 		}
 		if slices.Contains(expand, "info") {
+			c = a.herder.WithJavaTasks(c)
 			if err := chargeResponse(r, configBytes(c)); err != nil {
 				return 0, nil, err
 			}
@@ -129,6 +132,7 @@ func (a *API) show(size func(store.Connector) int64, view func(store.Connector) 
 			return 0, nil, err
 		}
 
+		c = a.herder.WithJavaTasks(c)
 		if err := chargeResponse(r, size(c)); err != nil {
 			return 0, nil, err
 		}

@@ -2,6 +2,9 @@ package rest
 
 import (
 	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -9,7 +12,9 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/data/convert"
 	"github.com/klamm/klamm/internal/service/connect/herder"
+	"github.com/klamm/klamm/internal/service/connect/java"
 	"github.com/klamm/klamm/internal/service/connect/spec"
+	"github.com/klamm/klamm/internal/service/connect/store"
 	"github.com/klamm/klamm/internal/service/connect/transform"
 )
 
@@ -24,6 +29,8 @@ type Plugin struct {
 	Type string `json:"type"`
 	// Version is the plugin's version.
 	Version string `json:"version"`
+	// Runtime is java for a Java plugin, and otherwise empty.
+	Runtime string `json:"runtime,omitempty"`
 
 	keys, common []connect.Key
 }
@@ -32,7 +39,7 @@ type Plugin struct {
 func Plugins(connectors []connect.Connector, all bool) []Plugin {
 	plugins := []Plugin{}
 	add := func(d connect.Definition, kind string, common []connect.Key) {
-		plugins = append(plugins, Plugin{d.Class, kind, spec.Version(d), d.Keys, common})
+		plugins = append(plugins, Plugin{Class: d.Class, Type: kind, Version: spec.Version(d), keys: d.Keys, common: common})
 	}
 	for _, c := range connectors {
 		add(c.Definition(), spec.Type(c), spec.CommonKeys(c))
@@ -132,11 +139,19 @@ func (p Plugin) Keys() []KeyDefinition {
 }
 
 func (a *API) listPlugins(r *http.Request) (int, any, error) {
-	return http.StatusOK, Plugins(a.worker.Connectors, strings.EqualFold(r.URL.Query().Get("connectorsOnly"), "false")), nil
+	plugins, err := InstalledPlugins(a.worker, strings.EqualFold(r.URL.Query().Get("connectorsOnly"), "false"))
+	if err != nil { // the built-in plugins still work
+		a.log.Warn("a problem in the configuration", "event", "config_warning", "warning", err.Error())
+	}
+	return http.StatusOK, plugins, nil
 }
 
 func (a *API) findPlugin(name string, all bool) (Plugin, error) {
 	if p, ok := FindPlugin(Plugins(a.worker.Connectors, all), name); ok {
+		return p, nil
+	}
+	installed, _ := InstalledPlugins(a.worker, all) // the list reports the error
+	if p, ok := FindPlugin(installed, name); ok {
 		return p, nil
 	}
 	return Plugin{}, errorf(http.StatusNotFound, "Unknown plugin %s.", name)
@@ -144,7 +159,13 @@ func (a *API) findPlugin(name string, all bool) (Plugin, error) {
 
 func (a *API) pluginKeys(r *http.Request) (int, any, error) {
 	p, err := a.findPlugin(r.PathValue("plugin"), true)
-	return http.StatusOK, p.Keys(), err
+	if p.Runtime != store.RuntimeJava {
+		return http.StatusOK, p.Keys(), err
+	}
+
+	var keys json.RawMessage
+	err = a.herder.UseJava(r.Context(), func(ctx context.Context, api *java.API) error { return api.Keys(ctx, p.Class, &keys) })
+	return http.StatusOK, keys, err
 }
 
 func (a *API) validate(r *http.Request) (int, any, error) {
@@ -165,6 +186,14 @@ func (a *API) validate(r *http.Request) (int, any, error) {
 		return 0, nil, err
 	}
 
+	inJava, err := a.herder.ValidateInJava(r.Context(), config)
+	if _, invalid := errors.AsType[*connect.KeyError](err); inJava != nil || err != nil && !invalid {
+		return http.StatusOK, inJava, err
+	}
+	if err == nil {
+		_, err = a.worker.ParseNew(config)
+	}
+
 	shown := a.worker.Redact(config)
 	var results []keyResult
 	positions := map[string]int{}
@@ -179,7 +208,6 @@ func (a *API) validate(r *http.Request) (int, any, error) {
 	for _, d := range p.Keys() {
 		add(d)
 	}
-	_, err = a.worker.ParseNew(config)
 	problems := spec.KeyErrors(err)
 	for _, problem := range problems {
 		i, listed := positions[problem.Key]

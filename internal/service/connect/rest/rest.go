@@ -25,6 +25,7 @@ import (
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/connect/group"
 	"github.com/klamm/klamm/internal/service/connect/herder"
+	"github.com/klamm/klamm/internal/service/connect/java"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )
 
@@ -69,37 +70,43 @@ func New(h *herder.Herder, w *spec.Worker, logins *access.Logins, log *slog.Logg
 
 // ServeHTTP implements http.Handler.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	patient, cancelPatient := context.WithTimeout(r.Context(), JavaTimeout)
+	defer cancelPatient()
+	ctx, cancel := context.WithTimeout(patient, requestTimeout)
 	defer cancel()
 	r = r.Clone(ctx)
 	if r.URL.Path != "/" && strings.HasSuffix(r.URL.EscapedPath(), "/") { // many scripts post to /connectors/
 		r.URL.Path, r.URL.RawPath = strings.TrimSuffix(r.URL.Path, "/"), strings.TrimSuffix(r.URL.RawPath, "/")
 	}
-	user, err := a.admit(r)
+	login, err := a.admit(r)
 	if err != nil {
 		fail(w, err)
 		return
 	}
 	if changes(r) {
+		user := "ANONYMOUS"
+		if login != nil {
+			user = cmp.Or(login.Name, "bearer token")
+		}
 		a.log.Info("received a change", "event", "connect_request", "method", r.Method, "path", r.URL.Path, "user", user)
 	}
-	a.mux.ServeHTTP(w, r)
+	a.mux.ServeHTTP(w, r.WithContext(herder.WithCaller(ctx, caller{login: login, patient: patient})))
 }
 
 func changes(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
 
 // admit checks the caller's right on the config topic, which stands for the whole cluster of workers. A connector acts with the
-// worker's own access, so only operators may change one.
-func (a *API) admit(r *http.Request) (user string, err error) {
+// worker's own access, so only operators may change one. Without logins, it returns nil.
+func (a *API) admit(r *http.Request) (*access.Caller, error) {
 	if a.origins.Check(r) != nil {
-		return "", errorf(http.StatusForbidden, "A web page of another origin may not change connectors.")
+		return nil, errorf(http.StatusForbidden, "A web page of another origin may not change connectors.")
 	}
 	if a.logins == nil || r.URL.Path == "/health" {
-		return "ANONYMOUS", nil
+		return nil, nil
 	}
 	caller, err := a.logins.Authenticate(r)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	operation, name, topic := kmsg.ACLOperationDescribeConfigs, "describe-configs", a.worker.Topic("config").Name
 	if changes(r) {
@@ -110,7 +117,7 @@ func (a *API) admit(r *http.Request) (user string, err error) {
 		err = errorf(http.StatusForbidden, "This request needs the right to %s topic %s: klamm acl grant %s %s topic:%s",
 			name, topic, cmp.Or(caller.Name, "USER"), name, topic)
 	}
-	return cmp.Or(caller.Name, "bearer token"), err
+	return caller, err
 }
 
 func (a *API) handler(e endpoint) http.HandlerFunc {
@@ -144,13 +151,16 @@ func fail(w http.ResponseWriter, err error) {
 	}
 
 	exceeded, noMemory := errors.AsType[*budget.ExceededError](err)
+	ofJava, isOfJava := errors.AsType[*java.Refusal](err)
 	switch {
+	case isOfJava:
+		refusal.Status = ofJava.Status
 	case noMemory && exceeded.Temporary:
 		refusal.Status = http.StatusTooManyRequests
 		w.Header().Set("Retry-After", "1")
 	case noMemory:
 		refusal.Status = http.StatusRequestEntityTooLarge
-	case statelog.IsTopicError(err):
+	case statelog.IsTopicError(err), errors.Is(err, group.ErrRival), errors.Is(err, java.ErrUnavailable):
 		refusal.Status = http.StatusServiceUnavailable
 	case errors.Is(err, access.ErrNoCredentials), errors.Is(err, access.ErrRejected):
 		refusal.Status = http.StatusUnauthorized

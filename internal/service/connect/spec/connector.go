@@ -59,8 +59,7 @@ func (w *Worker) ParseTask(of, raw map[string]string) (*Connector, error) {
 		return nil, err
 	}
 
-	c := &Connector{Worker: w}
-	c.trusted = slices.ContainsFunc(w.Trusted, func(trusted map[string]string) bool { return maps.Equal(trusted, of) })
+	c := w.newConnector(of)
 	values, problems := c.resolve(raw)
 	var err error
 	if c.Plugin, err = w.Find(strings.TrimSpace(values["connector.class"])); err != nil {
@@ -72,6 +71,9 @@ func (w *Worker) ParseTask(of, raw map[string]string) (*Connector, error) {
 	if len(problems) == 0 {
 		problems = c.parse(values)
 	}
+	if len(problems) > 0 {
+		w.suggestPlugin(of, problems)
+	}
 	var errs []error
 	for _, p := range problems {
 		errs = append(errs, &connect.KeyError{Key: cmp.Or(p.Key, "connector.class"), Reason: c.Scrub(p.Reason)})
@@ -80,6 +82,11 @@ func (w *Worker) ParseTask(of, raw map[string]string) (*Connector, error) {
 		return nil, errors.Join(errs...)
 	}
 	return c, nil
+}
+
+func (w *Worker) newConnector(raw map[string]string) *Connector {
+	trusted := slices.ContainsFunc(w.Trusted, func(trusted map[string]string) bool { return maps.Equal(trusted, raw) })
+	return &Connector{Worker: w, trusted: trusted}
 }
 
 // Env returns the environment for calls of the plugin.

@@ -25,6 +25,10 @@ func CommonKeys(c connect.Connector) []connect.Key {
 			Name: "tasks.max", Type: connect.KeyInt, Default: "1", Importance: connect.High, Validate: taskCount,
 			Doc: "The most tasks that the connector may run.",
 		},
+		{
+			Name: KeyRuntime, Default: "auto", Values: []string{"auto", store.RuntimeJava},
+			Doc: "With java, a Java plugin runs the connector even if Klamm has everything that it needs.",
+		},
 		{Name: "tasks.max.enforce", Type: connect.KeyBoolean, Default: "true", Doc: "Has no effect: tasks.max is always enforced."},
 		{Name: "key.converter", Type: connect.KeyClass, Doc: "The format of keys in Kafka. By default, the worker's."},
 		{Name: "value.converter", Type: connect.KeyClass, Doc: "The format of values in Kafka. By default, the worker's."},
@@ -150,7 +154,7 @@ func countOrDefault(value string) error {
 // onlyBasicAuth refuses other extensions, because one of them may be what keeps strangers out.
 func onlyBasicAuth(classes string) error {
 	if !strings.HasSuffix(classes, ".BasicAuthSecurityRestExtension") || strings.Contains(classes, ",") {
-		return errors.New("plugins in Java are not supported; use the cluster's logins and ACLs for security")
+		return errors.New("extensions in Java are not supported; use the cluster's logins and ACLs for security")
 	}
 	return nil
 }

@@ -99,8 +99,7 @@ func checkKeyCount(values map[string]string) error {
 	return nil
 }
 
-// checkLimits refuses lists and regular expressions that would take much time or memory to parse.
-func checkLimits(values map[string]string) (problems []*connect.KeyError) {
+func checkAliases(values map[string]string) (problems []*connect.KeyError) {
 	for _, key := range []string{"transforms", "predicates", "topic.creation.groups"} {
 		if n := len(config.SplitList(values[key])); n > maxAliases {
 			reason := fmt.Sprintf("the list has %d aliases, and the limit is %d; split the connector", n, maxAliases)
@@ -108,6 +107,12 @@ func checkLimits(values map[string]string) (problems []*connect.KeyError) {
 		}
 	}
 
+	return problems
+}
+
+// checkLimits refuses lists and regular expressions that would take much time or memory to parse.
+func checkLimits(values map[string]string) []*connect.KeyError {
+	problems := checkAliases(values)
 	for key, value := range values {
 		if holdsPatterns(key) && isExcessive(value) {
 			reason := "the regular expression is too large: it may have 32 KiB, 20 Unicode classes, and repetitions of 2,000 " +

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/service/connect/store"
 	"github.com/klamm/klamm/internal/service/secrets"
 )
 
@@ -49,9 +50,28 @@ func (w *Worker) Redact(raw map[string]string) map[string]string {
 	return Mask{w.secretKeys(raw)}.Redact(raw)
 }
 
-// Restore is Mask.Restore with the passwords that the stored connector defines.
-func (w *Worker) Restore(sent, stored map[string]string) (unknown []string) {
-	return Mask{w.secretKeys(stored)}.Restore(sent, stored)
+// Mask returns the mask for a stored connector, with the passwords that Klamm's class and Java's plugins define.
+func (w *Worker) Mask(c store.Connector) Mask {
+	m := Mask{w.secretKeys(c.Config)}
+	for _, name := range c.Runtime.Passwords {
+		m.Passwords = append(m.Passwords, connect.Key{Name: name})
+	}
+
+	return m
+}
+
+// SecretsOf returns what must not be shown of a connector that runs in Java. Its references are resolved without the file
+// guard, as Java's worker resolves them.
+func (w *Worker) SecretsOf(c store.Connector) (hidden []string) {
+	providers := w.providers()
+	values := make(map[string]string, len(c.Config))
+	for key, raw := range c.Config {
+		value, provided, _ := secrets.Expand(providers, raw) // Java's worker reports that
+		values[key] = value
+		hidden = append(hidden, provided...)
+	}
+
+	return append(hidden, secretsOf(values, w.Mask(c).Passwords)...)
 }
 
 // Scrub removes the connector's secrets, and everything that came from a config provider, from a message.

@@ -34,7 +34,12 @@ type Worker struct {
 	// Reserved is out of reach for connectors.
 	secrets.Reserved
 
-	environ []string
+	// Given holds the worker's keys without their defaults.
+	Given map[string]string
+	// Environ is the worker's environment, as NAME=value.
+	Environ []string
+
+	installed installations
 }
 
 // clientKinds are the prefixes of the client properties for connectors.
@@ -45,9 +50,9 @@ var clientKinds = []string{"producer", "consumer", "admin"}
 func ParseWorker(values map[string]string, prefix string, environ []string) (*Worker, error) {
 	definition := workerDefinition()
 	config, err := definition.Parse(values)
-	w := &Worker{Config: config, Client: map[string]string{}, environ: environ}
+	w := &Worker{Config: config, Client: map[string]string{}, Given: maps.Clone(values), Environ: environ}
 	w.ReserveOwn(config.Prefixed(""), environ)
-	w.Reserve(config.String("offset.storage.file.filename"))
+	w.Reserve(config.String("offset.storage.file.filename"), w.pluginHome().Dir)
 	problems := KeyErrors(err)
 
 	// Unlike Keys.Parse, a worker leaves the spaces around a client property, and removes secrets from its errors.
@@ -69,8 +74,9 @@ func ParseWorker(values map[string]string, prefix string, environ []string) (*Wo
 	for key, err := range w.providers().Unusable {
 		problems = append(problems, &connect.KeyError{Key: key, Reason: err.Error()})
 	}
+	problems = slices.DeleteFunc(problems, w.leftToJava)
 	if len(problems) == 0 {
-		problems = new(Connector).setConverters(connect.Config{}, config)
+		problems = slices.DeleteFunc(new(Connector).setConverters(connect.Config{}, config), w.leftToJava)
 	}
 
 	scrubber := secrets.NewScrubber(w.secrets())
@@ -122,7 +128,7 @@ func (w *Worker) ExactlyOnce() bool {
 }
 
 func (w *Worker) providers() *properties.Providers {
-	return properties.NewProviders(w.Config.String, w.environ)
+	return properties.NewProviders(w.Config.String, w.Environ)
 }
 
 // setConverters takes a converter's keys from the configuration that names its class, as Java does.

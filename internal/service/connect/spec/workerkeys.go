@@ -11,9 +11,8 @@ import (
 	"github.com/klamm/klamm/internal/service"
 )
 
-// withoutEffect are keys of Java's worker about its class loaders and the requests between workers, which this one
-// does not need.
-const withoutEffect = `plugin.discovery connect.protocol worker.sync.timeout.ms worker.unsync.backoff.ms
+// withoutEffect are keys of Java's worker that this one does not need. It passes them on to Java's.
+const withoutEffect = `connect.protocol worker.sync.timeout.ms worker.unsync.backoff.ms
 rest.advertised.listener inter.worker.key.generation.algorithm inter.worker.key.size inter.worker.key.ttl.ms
 inter.worker.signature.algorithm inter.worker.verification.algorithms offset.flush.timeout.ms`
 
@@ -36,7 +35,7 @@ func workerKeys(connection map[string]string) (keys service.Keys) {
 		})
 	}
 
-	const why = "this worker loads no classes, and sends no requests to other workers"
+	const why = "Klamm's own connectors do not need them"
 	return slices.Concat(
 		keys,
 		service.ClientKeys("", client.KnownProperty, service.SetEntry(connection, "")),
@@ -92,6 +91,7 @@ func keyGroups() []keyGroup {
 		{keys: limitKeys(), since: "0.5"},
 		{keys: groupKeys()},
 		{keys: storageKeys()},
+		{keys: javaKeys(), since: "0.6"},
 	}
 }
 

@@ -77,6 +77,8 @@ type Connector struct {
 	Name string
 	// Config is the user's configuration, with references to config providers unresolved.
 	Config map[string]string
+	// Runtime says where the connector runs.
+	Runtime Runtime
 	// Target is the state that the user wants.
 	Target Target
 	// PausedByRestore says that Target is Paused only because the cluster was restored.
@@ -137,6 +139,7 @@ type Configs struct {
 	connectors map[string]Connector // includes deleted ones, whose Config is nil
 	commits    int
 	levels     []Level
+	authority  string
 }
 
 // Level is a request to change the level of a logger on all workers.
@@ -153,6 +156,13 @@ func NewConfigs(o *statelog.Options, changed func()) *Configs {
 	if o != nil {
 		c.log = statelog.New(*o, c)
 	}
+	return c
+}
+
+// NewCopyOfConfigs returns configurations in a topic as Java's workers read them, which a restore does not pause.
+func NewCopyOfConfigs(o statelog.Options) *Configs {
+	c := NewConfigs(nil, func() {})
+	c.log = statelog.New(o, struct{ statelog.State }{c}) // which is no statelog.Heir
 	return c
 }
 
@@ -236,6 +246,7 @@ func (c *Configs) Reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.connectors)
+	c.authority = ""
 }
 
 // The keys of the config topic begin with these.
@@ -261,6 +272,8 @@ type configValue struct {
 	IncludeTasks bool               `json:"include-tasks"`
 	OnlyFailed   bool               `json:"only-failed"`
 	Level        string             `json:"level"`
+	Runtime      Runtime            `json:"klamm_runtime_v1"`
+	PEM          string             `json:"pem"`
 }
 
 // Apply implements statelog.State.
@@ -283,6 +296,10 @@ func (c *Configs) apply(key, value []byte, from origin) error {
 		} else if ok {
 			return c.applyValue(prefix, name, v, from)
 		}
+	}
+	if string(key) == KeyAuthority {
+		c.authority = v.PEM
+		return nil
 	}
 	if string(key) == "session-key" { // signs requests between Java's workers
 		return nil
@@ -315,7 +332,7 @@ func (c *Configs) applyValue(prefix, name string, v configValue, from origin) (e
 	connector := c.connectors[job.Connector]
 	switch prefix {
 	case prefixConnector:
-		connector.Config = withoutNulls(v.Properties)
+		connector.Config, connector.Runtime = withoutNulls(v.Properties), v.Runtime
 		if from == inherited {
 			connector.origin = inherited
 		}

@@ -12,7 +12,7 @@ func (c *Configs) Inherit(key, value []byte) error { return c.apply(key, value, 
 // InheritAll gives configurations in memory the connectors that a standalone worker had when its cluster was restored.
 func (c *Configs) InheritAll(connectors Snapshot) (err error) {
 	for name, connector := range connectors {
-		for _, r := range []Record{TargetRecord(name, connector.Target), ConnectorRecord(name, connector.Config)} {
+		for _, r := range []Record{TargetRecord(name, connector.Target), connector.Record()} {
 			err = errors.Join(err, c.Inherit(r.Key, r.Value))
 		}
 	}

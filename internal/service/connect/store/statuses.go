@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"maps"
@@ -74,10 +75,12 @@ type Statuses struct {
 	turn   turn           // guards reader
 	reader reader
 
-	mu       sync.Mutex // guards what follows
-	jobs     map[Job]Status
-	shadowed map[Job]bool // the topic's last record for the job was ignored
-	topics   map[string]map[string]bool
+	mu          sync.Mutex // guards what follows
+	jobs        map[Job]Status
+	shadowed    map[Job]bool // the topic's last record for the job was ignored
+	topics      map[string]map[string]bool
+	inJava      map[Job]string // the worker of Java that has last said that it has the job
+	javaReports int
 }
 
 // NewStatuses returns statuses in the topic of a guard, or in memory if cl is nil.
@@ -112,6 +115,26 @@ func (s *Statuses) Stored(job Job, status Status) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.jobs[job] == status && !s.shadowed[job]
+}
+
+// JavaWorkers returns the connectors on which Java's workers have reported, by the workers' ids.
+func (s *Statuses) JavaWorkers() map[string][]string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	workers := map[string][]string{}
+	for job, worker := range s.inJava {
+		workers[worker] = append(workers[worker], job.Connector)
+	}
+	return workers
+}
+
+// JavaReports counts the statuses of Java's workers that were read.
+func (s *Statuses) JavaReports() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return s.javaReports
 }
 
 // Put writes a status in the background.
@@ -183,6 +206,7 @@ func (s *Statuses) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.jobs, s.shadowed, s.topics = map[Job]Status{}, map[Job]bool{}, map[string]map[string]bool{}
+	s.inJava = map[Job]string{}
 }
 
 // apply ignores records that it does not understand. Statuses are only reports, and their workers write them again.
@@ -210,8 +234,18 @@ func (s *Statuses) applyStatus(job Job, value []byte) {
 	var status Status
 	if value == nil || unmarshal(value, &status) != nil {
 		delete(s.jobs, job)
+		delete(s.inJava, job)
 		return
 	}
+
+	if bytes.Contains(value, []byte(`"trace":null`)) { // Klamm leaves the field out
+		s.javaReports++
+		s.inJava[job] = status.Worker
+		if status.State == StateUnassigned {
+			delete(s.inJava, job)
+		}
+	}
+
 	// A worker that gave up a job may report that after the next one has started it.
 	current, known := s.jobs[job]
 	if known && status.State == StateUnassigned && status.Worker != current.Worker && status.Generation <= current.Generation {

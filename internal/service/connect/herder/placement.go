@@ -1,0 +1,157 @@
+package herder
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/service/connect/java"
+	"github.com/klamm/klamm/internal/service/connect/store"
+)
+
+// Caller is the sender of a request, as far as Java's worker needs more of it.
+type Caller interface {
+	// AdmitToJava returns an error unless the caller may configure a connector that runs in Java for a reason.
+	AdmitToJava(ctx context.Context, reason string) error
+	// Patient returns the request's context with enough time for a JVM to start.
+	Patient() context.Context
+}
+
+type callerKey struct{}
+
+// WithCaller returns the context for a request. Without one, a request comes from the worker's own user.
+func WithCaller(ctx context.Context, c Caller) context.Context {
+	return context.WithValue(ctx, callerKey{}, c)
+}
+
+func admitToJava(ctx context.Context, reason string) error {
+	if c, ok := ctx.Value(callerKey{}).(Caller); ok {
+		return c.AdmitToJava(ctx, reason)
+	}
+
+	return nil
+}
+
+// patient returns the context for the rest of a request that may have to start a JVM.
+func patient(ctx context.Context) context.Context {
+	if c, ok := ctx.Value(callerKey{}).(Caller); ok {
+		return WithCaller(c.Patient(), c)
+	}
+
+	return ctx
+}
+
+// placement is the runtime for a configuration that is about to be stored. It is found beforehand, because Java's worker
+// may take long, and the config topic cannot wait for it.
+type placement struct {
+	runtime  store.Runtime
+	config   map[string]string
+	fromJava bool // the caller may replace a configuration that runs in Java
+}
+
+// place finds the runtime for the next configuration of a connector.
+func (h *Herder) place(ctx context.Context, name string, next edit) (p placement, err error) {
+	snapshot, err := h.configs.Sync(ctx)
+	if err != nil {
+		return p, err
+	}
+	if p.config, err = h.edited(snapshot, name, next); err != nil {
+		return p, err
+	}
+
+	// Another class could show the stored secrets as ordinary values.
+	if stored := snapshot[name]; stored.InJava() {
+		if err := admitToJava(ctx, stored.Runtime.Reason); err != nil {
+			return p, err
+		}
+		p.fromJava = true
+	}
+
+	release, err := ChargeConfig(ctx, p.config)
+	if err != nil {
+		return p, err
+	}
+	defer release()
+
+	p.runtime.Name = store.RuntimeKlamm
+	validation, err := h.ValidateInJava(ctx, p.config)
+	if validation != nil {
+		p.runtime, err = validation.Runtime, validation.Err()
+	}
+
+	if _, isInvalid := errors.AsType[*connect.KeyError](err); isInvalid {
+		return p, invalid(err)
+	}
+	return p, err
+}
+
+// covers returns an error if another request has changed the connector in a way that the placement has not seen.
+func (p placement) covers(stored store.Connector, config map[string]string) error {
+	if stored.InJava() && !p.fromJava || p.runtime.Name == store.RuntimeJava && !maps.Equal(config, p.config) {
+		return errorf(http.StatusConflict, "Connector %s was changed by another request; try again.", config["name"])
+	}
+
+	return nil
+}
+
+// ValidateInJava has Java's worker check a configuration. It returns nil if the connector does not need Java. What can be
+// refused without a JVM is an error that joins a *connect.KeyError for each problem.
+func (h *Herder) ValidateInJava(ctx context.Context, config map[string]string) (v *java.Validation, err error) {
+	reason, err := h.o.Worker.JavaReason(config)
+	if reason == "" {
+		return nil, err
+	}
+
+	// A validation runs the plugin's code too.
+	if err := admitToJava(ctx, reason); err != nil {
+		return nil, err
+	}
+	if err := h.o.Worker.CheckForJava(config); err != nil {
+		return nil, err
+	}
+
+	err = h.UseJava(ctx, func(ctx context.Context, api *java.API) (err error) {
+		v, err = api.Validate(ctx, config)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	v.Runtime.Reason = reason
+	return v, nil
+}
+
+// adopt sends a connector to Java if its runtime is open and Java has its plugins. That happens after a takeover from
+// Java's workers. It reports whether it has done so; the job then starts again.
+func (h *Herder) adopt(ctx context.Context, c store.Connector) (bool, error) {
+	ranHere := len(c.Tasks) > 0 && isTaskOf(c.Config, c.Tasks[0])
+	if c.Runtime.Name != "" || ranHere {
+		return false, nil
+	}
+
+	reason, err := h.o.Worker.JavaReason(c.Config)
+	if reason == "" {
+		return false, err
+	}
+
+	// It is not validated, because the other system need not be up for a takeover.
+	err = h.UseJava(ctx, func(ctx context.Context, api *java.API) (err error) {
+		c.Runtime, err = api.Inspect(ctx, c.Config)
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	c.Runtime.Reason = reason
+
+	err = h.update(ctx, func(snapshot store.Snapshot) ([]store.Record, error) {
+		if now := snapshot[c.Name]; now.Runtime.Name != "" || !maps.Equal(now.Config, c.Config) {
+			return nil, errChanged
+		}
+		return []store.Record{c.Record()}, nil
+	})
+	return err == nil, err
+}

@@ -1,0 +1,190 @@
+package java
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/klamm/klamm/internal/service/connect/install"
+	"github.com/klamm/klamm/internal/service/connect/spec"
+)
+
+const (
+	// startTimeout allows for a scan of many large plugins on a busy machine.
+	startTimeout = 5 * time.Minute
+	startPause   = 200 * time.Millisecond
+
+	fileProperties = "worker.properties"
+	fileStore      = "identity.jks"
+	fileClassPath  = "classpath"
+)
+
+// launch describes a JVM.
+type launch struct {
+	spec      *spec.Worker
+	installed *spec.Installation
+	address   address
+	authority string
+	// group has the keys for the JVM's group and topics. Without it, the JVM is standalone and writes nothing to Kafka.
+	group   map[string]string
+	secrets *secretSet
+	log     *slog.Logger
+}
+
+// process is a running JVM.
+type process struct {
+	api    *API
+	dir    string
+	cmd    *exec.Cmd
+	output *output
+	exited chan struct{} // closed once the JVM and its files are gone
+}
+
+// start starts a JVM, which ends with this process at the latest. The caller must call kill.
+func (l launch) start(ctx context.Context) (*process, error) {
+	java, err := install.FindJava(ctx)
+	if err != nil {
+		return nil, err
+	}
+	id, err := newIdentity(l.authority, l.address.host)
+	if err != nil {
+		return nil, err
+	}
+
+	// Klamm's connectors may not use hidden directories, even below an allowed path.
+	dir, err := os.MkdirTemp("", ".klamm-java-")
+	if err != nil {
+		return nil, fmt.Errorf("%w; name a writable directory in TMPDIR", err)
+	}
+	arguments, err := l.prepare(dir, id)
+	if err != nil {
+		_ = os.RemoveAll(dir) // the first error says more
+		return nil, err
+	}
+
+	p := &process{
+		api:    newAPI(l, id.tls),
+		dir:    dir,
+		cmd:    exec.Command(java, arguments...),
+		output: &output{log: l.log, secrets: l.secrets},
+		exited: make(chan struct{}),
+	}
+	p.cmd.Env = l.spec.Environ
+	p.cmd.Stdout, p.cmd.Stderr = p.output, p.output
+	p.cmd.WaitDelay = time.Second // a child of the JVM may hold its output open
+
+	started := make(chan error, 1)
+	go p.run(started)
+	return p, <-started
+}
+
+// prepare writes the files of a JVM, and returns its arguments. Those hold no secret, because all users can read them.
+func (l launch) prepare(dir string, id *identity) ([]string, error) {
+	values, err := workerProperties(l.spec, l.installed)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(values, l.group)
+	maps.Copy(values, listenerProperties(l.address, filepath.Join(dir, fileStore), id.password))
+	l.secrets.addConfig(values, nil)
+
+	main := "org.apache.kafka.connect.cli.ConnectDistributed"
+	if l.group == nil {
+		main = "org.apache.kafka.connect.cli.ConnectStandalone"
+		values["offset.storage.file.filename"] = filepath.Join(dir, "offsets")
+	}
+
+	// A class path can be longer than a command line may be.
+	classPath := strings.Join(append([]string{dir}, l.installed.ClassPath...), string(os.PathListSeparator))
+	files := logConfigurations(l.log)
+	files[fileClassPath] = `-cp "` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(classPath) + `"`
+	files[fileProperties] = formatProperties(values)
+	files[fileStore] = string(id.store)
+
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			return nil, err
+		}
+	}
+
+	return slices.Concat(
+		// A JVM that has run out of memory may have lost any of its threads. The user's options come later, and win.
+		[]string{"-Xms32m", "-XX:+ExitOnOutOfMemoryError", "-Djava.awt.headless=true", "-Dfile.encoding=UTF-8"},
+		tokenOptions(values),
+		strings.Fields(l.spec.Config.String(spec.KeyJavaOptions)),
+		[]string{"@" + filepath.Join(dir, fileClassPath), main, filepath.Join(dir, fileProperties)},
+	), nil
+}
+
+func (p *process) run(started chan<- error) {
+	// Linux ties the life of a child to the thread that has started it.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+
+	defer close(p.exited)
+	defer os.RemoveAll(p.dir)
+	defer p.api.http.CloseIdleConnections()
+
+	release, err := startTied(p.cmd, p.dir)
+	started <- err
+	if err != nil {
+		return
+	}
+
+	_ = p.cmd.Wait() // exitError reads the state
+	release()
+}
+
+// awaitAPI waits until the JVM answers requests.
+func (p *process) awaitAPI(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("it has not started within %s", startTimeout))
+	defer cancel()
+
+	for p.api.ping(ctx) != nil {
+		select {
+		case <-p.exited:
+			return p.exitError()
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(startPause):
+		}
+	}
+
+	return os.Remove(filepath.Join(p.dir, fileProperties)) // it has the worker's login
+}
+
+// exitError says why the JVM has ended.
+func (p *process) exitError() error {
+	if reason := p.output.lastError; reason != "" && p.cmd.ProcessState.Exited() {
+		return fmt.Errorf("it has ended (%s): %s", p.cmd.ProcessState, reason)
+	}
+
+	return fmt.Errorf("it has ended (%s)", p.cmd.ProcessState)
+}
+
+// stop gives the JVM some time to commit its offsets and to leave its group. Windows has no such signal.
+func (p *process) stop(grace time.Duration) {
+	if p.cmd.Process.Signal(syscall.SIGTERM) == nil {
+		select {
+		case <-p.exited:
+		case <-time.After(grace):
+		}
+	}
+
+	p.kill()
+}
+
+// kill ends the JVM at once, and waits for that.
+func (p *process) kill() {
+	_ = p.cmd.Process.Kill() // it may have ended
+	<-p.exited
+}

@@ -1,0 +1,122 @@
+package java
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/kafka/errclass"
+	"github.com/klamm/klamm/internal/service/connect/spec"
+	"github.com/klamm/klamm/internal/service/connect/store"
+)
+
+// stallTime is how long a connector may wait for its tasks before its status says so.
+const stallTime = 45 * time.Second
+
+// Report is the state of a connector on Java's workers. It has no secrets.
+type Report struct {
+	// Connector is the status of the connector itself.
+	Connector store.Status
+	// Tasks are the statuses of its tasks, in order.
+	Tasks []store.Status
+}
+
+// Report returns the state of a connector when the topics were last read, which is at least once a second.
+func (w *Worker) Report(c store.Connector) Report {
+	v := w.current()
+	jvm, _ := w.jvm.current()
+
+	status := func(task int) store.Status {
+		s := v.judge(c, task, jvm)
+		s.Trace = w.describe(s.Trace)
+		return s
+	}
+
+	r := Report{Connector: status(-1)}
+	for task := range v.connectors[c.Name].Tasks {
+		r.Tasks = append(r.Tasks, status(task))
+	}
+
+	if since, waits := v.waiting[c.Name]; waits && v.read.Sub(since) > stallTime {
+		r.Connector.Trace = cmp.Or(r.Connector.Trace, "Java's workers do not run all of its tasks. The connector may have no "+
+			"work; otherwise look for connect_java_error in the workers' logs, and check that they can reach each other at "+
+			"klamm.connect."+spec.KeyJavaListener)
+	}
+
+	return r
+}
+
+// judge returns the status of a job, and explains why no JVM has it.
+func (v view) judge(c store.Connector, task int, jvm jvmState) store.Status {
+	s := v.status(c.Name, task)
+
+	switch {
+	case v.err != nil && errclass.IsPermanent(v.err):
+		s.State, s.Trace = store.StateFailed, v.err.Error()
+	case v.err != nil:
+		s.State, s.Trace = store.StateUnassigned, "its state is unknown: "+v.err.Error()
+	case s.State != store.StateUnassigned:
+	case c.Target != store.Started: // which needs no JVM
+		s.State = store.State(c.Target)
+	case len(v.members) > 0:
+	case jvm.problem != nil:
+		s.State, s.Trace = store.StateFailed, jvm.problem.Error()
+	default:
+		s.Progress.Step = "starting Java's worker"
+	}
+
+	return s
+}
+
+// describe returns a stack trace without secrets. Its first line, which lists show, gets the root cause.
+func (w *Worker) describe(trace string) string {
+	trace = w.secrets.scrub(trace)
+	if _, rest, found := strings.Cut(trace, "\n"); found {
+		trace = summarize(trace) + "\n" + rest
+	}
+
+	return strings.ToValidUTF8(trace[:min(len(trace), maxShownBytes)], "")
+}
+
+// Overall returns one status for the connector and its tasks, for the readers of Klamm's status topic.
+func (r Report) Overall() store.Status {
+	s := r.Connector
+	for task, status := range r.Tasks {
+		if status.State == store.StateFailed && s.State != store.StateFailed {
+			s.State, s.Trace = store.StateFailed, fmt.Sprintf("task %d: %s", task, status.Trace)
+		}
+	}
+
+	// This is how Klamm's own jobs say that they wait for an outage to end.
+	if s.State == store.StateUnassigned && s.Trace != "" {
+		s.State = store.StateRunning
+	}
+
+	return s
+}
+
+// Tasks returns the configurations of a connector's tasks, with their secrets.
+func (w *Worker) Tasks(name string) []map[string]string { return w.current().connectors[name].Tasks }
+
+// Topics returns the topics that a connector has used, sorted.
+func (w *Worker) Topics(ctx context.Context, name string) ([]string, error) {
+	v, err := w.refresh(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	return append([]string{}, v.topics.statuses.Topics(name)...), nil
+}
+
+// ResetTopics forgets which topics a connector has used.
+func (w *Worker) ResetTopics(ctx context.Context, name string) error {
+	v, err := w.refresh(ctx)
+	if err != nil {
+		return err
+	}
+
+	v.topics.statuses.ResetTopics(name)
+	return v.topics.statuses.Flush(ctx)
+}

@@ -1,0 +1,8 @@
+//go:build unix && !linux
+
+package java
+
+import "syscall"
+
+// dieWithParent reports that only the watchdog can kill a process when its parent ends.
+func dieWithParent(*syscall.SysProcAttr) bool { return false }

@@ -1,0 +1,133 @@
+package spec
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/service/connect/install"
+)
+
+// The worker's keys for Java.
+const (
+	// KeyJavaOptions has the options of the JVM.
+	KeyJavaOptions = "java.options"
+	// KeyJavaListener has the address of the REST port of Java's worker.
+	KeyJavaListener = "java.listener"
+
+	keyPluginPath = "plugin.path"
+	keyPluginsDir = "plugins.dir"
+)
+
+func javaKeys() []connect.Key {
+	return []connect.Key{
+		{Name: keyPluginPath, Type: connect.KeyList, Doc: "Directories with Java plugins, besides those that were added."},
+		{
+			Name: keyPluginsDir,
+			Doc:  "The directory of klamm connect plugins add. By default KLAMM_PLUGINS, or else the user's.",
+		},
+		{Name: "plugin.discovery", Doc: "How Java's worker finds its plugins. By default, the fastest way that finds them all."},
+		{Name: KeyJavaOptions, Doc: "Options for the JVM of Java's worker, separated by spaces, such as -Xmx1g."},
+		{
+			Name: KeyJavaListener, Validate: checkAddresses,
+			Doc: "The HOST:PORT on which Java's worker listens for the others. " +
+				"By default, a free port of the address from which this machine reaches the brokers.",
+		},
+	}
+}
+
+// Installation is what this machine has for Java's worker.
+type Installation struct {
+	// PluginPath has the directories with plugins, and ClassPath the jars of the worker and of libraries.
+	PluginPath, ClassPath []string
+	// Index knows the classes in both.
+	Index *install.Index
+	// NoWorker says why ClassPath lacks Apache's worker, or is nil.
+	NoWorker error
+
+	stamp string
+}
+
+// IsEmpty reports whether the machine has nothing for Java.
+func (i *Installation) IsEmpty() bool { return len(i.PluginPath)+len(i.ClassPath) == 0 }
+
+// installations caches the last scan.
+type installations struct {
+	mu   sync.Mutex // guards last
+	last *Installation
+}
+
+// Installation returns the Java plugins of this machine. It returns the same pointer until one of their files changes.
+func (w *Worker) Installation() (*Installation, error) {
+	w.installed.mu.Lock()
+	defer w.installed.mu.Unlock()
+
+	home := w.pluginHome()
+	libraries, err := home.Libraries()
+	if err != nil {
+		return nil, err
+	}
+
+	found := &Installation{}
+	found.ClassPath, found.NoWorker = home.Worker()
+	if kafkaHome := w.getenv("KAFKA_HOME"); errors.Is(found.NoWorker, install.ErrNoWorker) && kafkaHome != "" {
+		if jars, err := install.WorkerIn(kafkaHome); err == nil {
+			found.ClassPath, found.NoWorker = jars, nil
+		}
+	}
+	found.ClassPath = slices.Concat(found.ClassPath, libraries)
+
+	for _, dir := range append(w.Config.List(keyPluginPath), home.PluginPath()) {
+		if _, err := os.Stat(dir); err == nil {
+			found.PluginPath = append(found.PluginPath, dir)
+		}
+	}
+
+	found.stamp = install.Stamp(found.PluginPath, found.ClassPath)
+	if last := w.installed.last; last != nil && last.stamp == found.stamp {
+		return last, nil
+	}
+
+	if found.Index, err = install.Scan(found.PluginPath, found.ClassPath); err != nil {
+		return nil, fmt.Errorf("the Java plugins cannot be read: %w", err)
+	}
+	w.installed.last = found
+	return found, nil
+}
+
+// hasInJava reports whether a Java plugin has a class.
+func (w *Worker) hasInJava(class string) bool {
+	installed, err := w.Installation()
+	return err == nil && installed.Index.Has(class)
+}
+
+// leftToJava reports whether a problem of the worker's own keys is only that it names a class of a Java plugin. The
+// connectors that use the class then run in Java.
+func (w *Worker) leftToJava(problem *connect.KeyError) bool {
+	class := strings.TrimSpace(w.Config.String(problem.Key))
+	if slices.Contains(converterKeys, problem.Key) {
+		return !w.has(Class{Name: class, noun: "converter"}) && w.hasInJava(class)
+	}
+
+	isProvider := strings.HasPrefix(problem.Key, "config.providers.") && strings.HasSuffix(problem.Key, ".class")
+	return isProvider && !strings.HasPrefix(class, "org.apache.kafka.") && w.hasInJava(class)
+}
+
+func (w *Worker) pluginHome() install.Home {
+	return install.Home{Dir: cmp.Or(w.Config.String(keyPluginsDir), w.getenv("KLAMM_PLUGINS"), install.DefaultHome().Dir)}
+}
+
+func (w *Worker) getenv(name string) (value string) {
+	for _, entry := range w.Environ {
+		if found, ok := strings.CutPrefix(entry, name+"="); ok {
+			value = found
+		}
+	}
+
+	return value
+}

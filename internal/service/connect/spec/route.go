@@ -1,0 +1,190 @@
+package spec
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert"
+	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/foundation/properties"
+	"github.com/klamm/klamm/internal/service/connect/store"
+	"github.com/klamm/klamm/internal/service/connect/transform"
+	"github.com/klamm/klamm/internal/service/secrets"
+)
+
+const (
+	// KeyRuntime is the key with which a connector asks for Java.
+	KeyRuntime = "klamm.runtime"
+
+	keyClass  = "connector.class"
+	addPlugin = "klamm connect plugins add ZIP|JAR|GROUP:ARTIFACT:VERSION"
+)
+
+var converterKeys = []string{"key.converter", "value.converter", "header.converter"}
+
+// Class is a class that a configuration uses.
+type Class struct {
+	// Key names the class, and Prefix comes before the keys of the class.
+	Key, Prefix string
+	// Name is the class as it is configured.
+	Name string
+
+	noun string
+}
+
+// Classes returns the classes of a connector and of its converters, transforms and predicates. The connector's comes first.
+func (w *Worker) Classes(raw map[string]string) []Class {
+	classes := []Class{{Key: keyClass, Name: strings.TrimSpace(raw[keyClass]), noun: "connector"}}
+	for _, key := range converterKeys {
+		name := cmp.Or(strings.TrimSpace(raw[key]), w.Config.String(key))
+		classes = append(classes, Class{Key: key, Prefix: key + ".", Name: name, noun: "converter"})
+	}
+
+	for _, noun := range []string{"transform", "predicate"} {
+		aliases := config.SplitList(raw[noun+"s"])
+		for _, alias := range aliases[:min(len(aliases), maxAliases)] {
+			prefix := noun + "s." + alias + "."
+			name := strings.TrimSpace(raw[prefix+"type"])
+			classes = append(classes, Class{Key: prefix + "type", Prefix: prefix, Name: name, noun: noun})
+		}
+	}
+
+	// The check of the configuration deals with the others.
+	return slices.DeleteFunc(classes, func(c Class) bool { return c.Name == "" || strings.Contains(c.Name, "${") })
+}
+
+// JavaReason returns why a connector has to run in Java, or "" if it is for Parse to accept or refuse. Its error joins a
+// *connect.KeyError for each thing that Java's worker would lack.
+func (w *Worker) JavaReason(raw map[string]string) (string, error) {
+	if checkKeyCount(raw) != nil || strings.TrimSpace(raw[keyClass]) == "" {
+		return "", nil
+	}
+
+	key, reason := w.findLack(raw)
+	if reason == "" {
+		return "", nil
+	}
+
+	refuse := func(key string, problem any) error {
+		return &connect.KeyError{Key: key, Reason: fmt.Sprintf("the connector needs Java because %s, but %v", reason, problem)}
+	}
+
+	installed, err := w.Installation()
+	if err != nil {
+		return "", refuse(key, err)
+	}
+
+	var missing []error
+	for _, class := range w.Classes(raw) {
+		switch {
+		case installed.Index.Has(class.Name):
+		case class.Key == key: // nobody has it, so it may be misspelt, and Parse lists the choices
+			return "", nil
+		default:
+			problem := fmt.Sprintf("no Java plugin has the %s %s; add it with: %s", class.noun, class.Name, addPlugin)
+			missing = append(missing, refuse(class.Key, problem))
+		}
+	}
+
+	switch {
+	case installed.IsEmpty() && key != KeyRuntime:
+		return "", nil
+	case installed.NoWorker != nil:
+		return "", refuse(key, installed.NoWorker)
+	case len(missing) > 0:
+		return "", errors.Join(missing...)
+	}
+
+	return reason, nil
+}
+
+// CheckForJava applies the worker's own rules to a new configuration that Java's worker is to run.
+func (w *Worker) CheckForJava(raw map[string]string) error {
+	if err := checkName(raw["name"]); err != nil {
+		return &connect.KeyError{Key: "name", Reason: err.Error()}
+	}
+	if problems := checkAliases(raw); len(problems) > 0 {
+		return problems[0]
+	}
+
+	tasks, _ := strconv.ParseInt(strings.TrimSpace(raw["tasks.max"]), 10, 64) // Java checks the syntax
+	if err := w.CheckTasks(tasks); err != nil {
+		return &connect.KeyError{Key: "tasks.max", Reason: err.Error()}
+	}
+
+	return nil
+}
+
+// findLack returns the first key that keeps this binary from running a connector, and why. Both are empty if there is none.
+func (w *Worker) findLack(raw map[string]string) (key, reason string) {
+	if strings.EqualFold(strings.TrimSpace(raw[KeyRuntime]), store.RuntimeJava) {
+		return KeyRuntime, KeyRuntime + " says so"
+	}
+
+	for _, class := range w.Classes(raw) {
+		if !w.has(class) {
+			return class.Key, fmt.Sprintf("Klamm lacks the %s %s", class.noun, class.Name)
+		}
+	}
+
+	unusable := w.providers().Unusable
+	for _, key := range slices.Sorted(maps.Keys(raw)) {
+		for _, reference := range secrets.References(raw[key]) {
+			provider, _, _ := strings.Cut(strings.TrimPrefix(reference, "${"), ":")
+			if unusable[properties.KeyProviders+"."+provider+".class"] != nil {
+				return key, "Klamm lacks the config provider " + provider
+			}
+		}
+	}
+
+	if key := w.findUnknownDriver(raw); key != "" {
+		return key, "Klamm lacks a driver for the database in " + key
+	}
+
+	return "", ""
+}
+
+func (w *Worker) has(class Class) bool {
+	switch class.noun {
+	case "connector":
+		return slices.ContainsFunc(w.Connectors, func(c connect.Connector) bool { return Names(class.Name, c.Definition().Class) })
+	case "converter":
+		return slices.ContainsFunc(convert.Plugins(), func(p convert.Plugin) bool { return Names(class.Name, p.Class) })
+	default:
+		return slices.ContainsFunc(transform.Plugins(), func(p transform.Plugin) bool { return Names(class.Name, p.Class) })
+	}
+}
+
+// findUnknownDriver returns the key whose JDBC URL the connector has no driver for, or "".
+func (w *Worker) findUnknownDriver(raw map[string]string) string {
+	plugin, err := w.Find(strings.TrimSpace(raw[keyClass]))
+	if err != nil {
+		return ""
+	}
+
+	values, _ := w.newConnector(raw).resolve(raw) // Parse reports the problems
+	for _, key := range plugin.Definition().Keys {
+		value := strings.TrimSpace(values[key.Name])
+		if key.Validate != nil && strings.HasPrefix(value, "jdbc:") && errors.Is(key.Validate(value), connect.ErrNoDriver) {
+			return key.Name
+		}
+	}
+
+	return ""
+}
+
+// suggestPlugin adds the remedy to the problem that a Java plugin would solve.
+func (w *Worker) suggestPlugin(raw map[string]string, problems []*connect.KeyError) {
+	key, _ := w.findLack(raw)
+	for _, p := range problems {
+		if key != "" && p.Key == key {
+			p.Reason += ". To use a Java plugin instead, run: " + addPlugin
+		}
+	}
+}
