@@ -31,6 +31,7 @@ func create(a *app.App) *cobra.Command {
 			return err
 		}
 
+		allowForJava(a, w)
 		did, would := "created", "would create"
 		send := func() error { return w.Create(ctx, creation) }
 		if *replace && exists(ctx, w, creation.Name) == nil {

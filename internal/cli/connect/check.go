@@ -32,7 +32,7 @@ func check(a *app.App) *cobra.Command {
 		Use: "check FILE", Short: "Try a connector and show its first records, without writing anything", Args: app.Exactly("FILE"),
 		Long: `Check a connector's settings, its connection to the other system, and its permissions there and on its
 topics. Then show the first records after transforms, whatever its offsets are. Nothing is written, and no
-worker is needed.`,
+worker is needed. A connector that runs in Java is checked by its plugins, and shows no records.`,
 		Example: "  klamm connect check lines.properties\n  klamm connect check sink.json --config worker.properties -n 20 -o json",
 	}
 	form := app.OutputFlag(c)
@@ -45,6 +45,14 @@ worker is needed.`,
 			return err
 		}
 		worker, config := w.Options.Worker, w.Connectors[0].Config.Set()
+		if reason, _ := worker.JavaReason(config); reason != "" { // Read has returned the error
+			sayRunsInJava(a, config["name"], reason)
+			if err := checkInJava(a, c, worker, config); err != nil {
+				return err
+			}
+			return printRecords(a, form, nil, "its records cannot be shown")
+		}
+
 		parsed, err := worker.Parse(config)
 		if err != nil {
 			return err
@@ -68,14 +76,18 @@ worker is needed.`,
 			guarantee = "what it sees, and can miss rows"
 		}
 		a.Say("connector %s passed the check; it copies %s", parsed.Name, guarantee)
-		return app.PrintFound(a, form, app.List[recordRow]{Items: client.Map(records, rowOf), Columns: []app.Column[recordRow]{
-			{Name: "topic"},
-			{Name: "key", Text: func(r recordRow) string { return compact(r.Key) }},
-			{Name: "value", Text: func(r recordRow) string { return compact(r.Value) }},
-			{Name: "headers", Sparse: true, Text: describeHeaders},
-		}}, nil, "it has no records yet")
+		return printRecords(a, form, records, "it has no records yet")
 	}
 	return c
+}
+
+func printRecords(a *app.App, form *app.Form, records []sdk.Record, ifNone string) error {
+	return app.PrintFound(a, form, app.List[recordRow]{Items: client.Map(records, rowOf), Columns: []app.Column[recordRow]{
+		{Name: "topic"},
+		{Name: "key", Text: func(r recordRow) string { return compact(r.Key) }},
+		{Name: "value", Text: func(r recordRow) string { return compact(r.Value) }},
+		{Name: "headers", Sparse: true, Text: describeHeaders},
+	}}, nil, ifNone)
 }
 
 func describeHeaders(r recordRow) string {

@@ -32,6 +32,7 @@ func offsets(a *app.App) *cobra.Command {
 	reset := c.Flags().Bool("reset", false, "remove all offsets, so that the connector starts from the beginning")
 	from := c.Flags().String("from", "", "store the offsets in this `FILE`, a list as -o json prints it")
 	return withWorker(a, c, func(ctx context.Context, w *connectclient.Client, args []string) error {
+		allowForJava(a, w)
 		name, target := args[0], connectclient.Path(args[0])+"/offsets"
 		method, body := http.MethodDelete, any(nil)
 		switch {

@@ -6,9 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/service/connect/rest"
 	"github.com/klamm/klamm/internal/service/connectclient"
@@ -17,7 +15,7 @@ import (
 func plugins(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "plugins [CLASS]", Short: "List the connectors, converters and transforms, or the settings of one", Args: app.AtMostOne,
-		Long: "List this binary's connectors, or a worker's with --url. With a class, list its settings.",
+		Long: "List the built-in connectors and this machine's Java plugins, or a worker's with --url.\nWith a class, list its settings.",
 		Example: `  klamm connect plugins
   klamm connect plugins --all                  # also converters, transforms and predicates
   klamm connect plugins FileStreamSource`,
@@ -32,13 +30,16 @@ func plugins(a *app.App) *cobra.Command {
 			if w, err = newWorker(a, c); err != nil {
 				return err
 			}
+			allowForJava(a, w)
 		}
 		if len(args) == 0 {
-			l := app.List[rest.Plugin]{Columns: []app.Column[rest.Plugin]{{Name: "class"}, {Name: "type"}, {Name: "version", Wide: true}}}
+			l := app.List[rest.Plugin]{Columns: []app.Column[rest.Plugin]{
+				{Name: "class"}, {Name: "type"}, {Name: "version", Wide: true}, {Name: "runtime", Sparse: true},
+			}}
 			if w != nil {
 				l.Items, err = w.Plugins(c.Context(), *all)
 			} else {
-				l.Items = rest.Plugins(run.Connectors(a), *all)
+				l.Items, err = localPlugins(a, *all)
 			}
 			if err != nil {
 				return err
@@ -53,10 +54,8 @@ func plugins(a *app.App) *cobra.Command {
 		}}
 		if w != nil {
 			l.Items, err = w.Keys(c.Context(), args[0])
-		} else if p, ok := rest.FindPlugin(rest.Plugins(run.Connectors(a), true), args[0]); ok {
-			l.Items = p.Keys()
 		} else {
-			err = failure.NotFound("plugin", args[0], "klamm connect plugins --all")
+			l.Items, err = localKeys(a, c, args[0])
 		}
 		if err != nil {
 			return err

@@ -39,10 +39,14 @@ func list(a *app.App) *cobra.Command {
 			{Name: "name"}, {Name: "type"},
 			{Name: "state", Text: func(r connectclient.Summary) string { return humanize.OrDash(r.Overall) }},
 			{Name: "tasks"}, {Name: "running"}, {Name: "failed"}, {Name: "retrying"}, {Name: "class", Wide: true},
+			{Name: "runtime", Sparse: true},
 			{Name: "warnings", Sparse: true, Text: describeWarnings},
 			{Name: "error", Sparse: true, Text: func(r connectclient.Summary) string { return firstLine(r.Error) }},
 		}}
 		l.Items = client.Map(connectors, connectclient.Connector.Summary)
+		if slices.ContainsFunc(l.Items, func(r connectclient.Summary) bool { return r.Runtime != "" }) {
+			defer a.Say("some connectors run in Java; %s", javaCaveat)
+		}
 		return app.PrintFound(a, form, l, nil, "no connectors yet; klamm connect create FILE adds one")
 	})
 	a.Watchable(c)
@@ -92,6 +96,9 @@ func status(a *app.App) *cobra.Command {
 		}
 		if err := app.PrintList(a, form, l); err != nil {
 			return err
+		}
+		if s.Runtime == store.RuntimeJava {
+			sayRunsInJava(a, s.Name, s.RuntimeReason)
 		}
 		for _, row := range l.Items {
 			for _, warning := range row.Warnings {

@@ -148,7 +148,7 @@ func (f *WorkerFlags) Read(a *app.App, c *cobra.Command, files []string) (*Worke
 
 	for i, creation := range w.Connectors {
 		worker.Trusted = append(worker.Trusted, creation.Config.Set())
-		_, err := worker.Parse(creation.Config.Set())
+		err := checkConnector(worker, creation.Config.Set())
 		_, stateErr := creation.Target()
 		if slices.ContainsFunc(w.Connectors[:i], func(other spec.Creation) bool { return other.Name == creation.Name }) {
 			err = errors.Join(err, fmt.Errorf("name: an earlier file has the name %q too", creation.Name))
@@ -163,6 +163,25 @@ func (f *WorkerFlags) Read(a *app.App, c *cobra.Command, files []string) (*Worke
 		}
 	}
 	return w, nil
+}
+
+// DefaultWorker returns a worker without a configuration, for the cluster that the command line names.
+func DefaultWorker(a *app.App, c *cobra.Command) (*Worker, error) {
+	return (&WorkerFlags{level: new("info")}).Read(a, c, nil)
+}
+
+// checkConnector finds what is wrong with a configuration, as far as that needs no JVM.
+func checkConnector(worker *spec.Worker, config map[string]string) error {
+	reason, err := worker.JavaReason(config)
+	if err != nil {
+		return err
+	}
+	if reason != "" {
+		return worker.CheckForJava(config)
+	}
+
+	_, err = worker.Parse(config)
+	return err
 }
 
 func (f *WorkerFlags) options(a *app.App, c *cobra.Command, file string, standalone bool) (o connect.Options, err error) {

@@ -57,6 +57,9 @@ func (s *Cluster) findConnectors(
 // mayHaveConnectors reports whether a topic looks like a config topic, such as connect-configs or docker-connect-configs.
 func mayHaveConnectors(t kadm.TopicDetail) bool {
 	name := strings.ToLower(t.Topic)
+	if strings.Contains(name, javaWorkersMark) {
+		return false
+	}
 	return len(t.Partitions) == 1 && strings.Contains(name, "connect") && strings.Contains(name, "config")
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,6 +20,8 @@ const (
 	// defaultWorkersGroup and defaultStatusTopic are for workers that do not publish their topics.
 	defaultWorkersGroup = "connect-cluster"
 	defaultStatusTopic  = "connect-status"
+	// javaWorkersMark is in the group and the topics of the JVMs that Klamm's workers run. Those workers report on them.
+	javaWorkersMark = "-klamm-java"
 )
 
 // serviceGroups is what the groups with members say about the services, wherever those run.
@@ -58,7 +61,7 @@ func findServiceGroups(ctx context.Context, cl *client.Client) (found serviceGro
 	for _, g := range rows {
 		switch {
 		case g.State == "Empty" || g.State == "Dead":
-		case g.ProtocolType == workersProtocolType:
+		case g.ProtocolType == workersProtocolType && !strings.Contains(g.Group, javaWorkersMark):
 			names = append(names, g.Group)
 		case g.ProtocolType == delay.ProtocolType:
 			found.scheduler = true

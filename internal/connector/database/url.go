@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+
+	"github.com/klamm/klamm/connect"
 )
 
 // parseURL parses a JDBC URL. Its errors do not repeat the URL, which may hold a password.
@@ -13,8 +15,8 @@ func parseURL(text string) (*Dialect, *url.URL, error) {
 	scheme, rest, _ := strings.Cut(strings.TrimPrefix(text, "jdbc:"), ":")
 	dialect := map[string]func() *Dialect{"postgresql": postgres, "mysql": mysql, "mariadb": mysql, "sqlite": sqlite}[scheme]
 	if dialect == nil {
-		return nil, nil, errors.New("expected jdbc:postgresql:, jdbc:mysql:, jdbc:mariadb: or jdbc:sqlite:; " +
-			"for other databases, run Java's worker on this cluster")
+		return nil, nil, fmt.Errorf("%w; expected jdbc:postgresql:, jdbc:mysql:, jdbc:mariadb: or jdbc:sqlite:FILE",
+			connect.ErrNoDriver)
 	}
 
 	// A JDBC URL has no fragment, so the parameters continue after a # in a password.

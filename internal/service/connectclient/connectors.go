@@ -40,12 +40,15 @@ type Summary struct {
 	Error string `json:"error"`
 	// Overall is State, except for a running connector with failed tasks: FAILED if all have failed, and otherwise DEGRADED.
 	Overall string `json:"overall_state"`
+	// Runtime is java if Klamm runs the connector on Java's worker, and otherwise empty.
+	Runtime string `json:"runtime,omitempty"`
 }
 
 // Summary counts the tasks of a connector by their states.
 func (c Connector) Summary() Summary {
 	s, class := c.Status, c.Info.Config[KeyClass]
 	row := Summary{Name: s.Name, Type: s.Type, State: s.Connector.State, Tasks: len(s.Tasks), Class: class, Error: s.Connector.Trace}
+	row.Runtime = s.Runtime
 	for _, task := range s.Tasks {
 		row.Error = cmp.Or(row.Error, task.Trace)
 		row.Warnings += len(task.Warnings)

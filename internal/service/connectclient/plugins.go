@@ -48,6 +48,9 @@ func (c *Client) Unmask(ctx context.Context, name string, config spec.Values) er
 	if !slices.ContainsFunc(slices.Collect(maps.Values(sent)), func(value string) bool { return strings.Contains(value, spec.Hidden) }) {
 		return nil
 	}
+	if status, err := c.Status(ctx, name); err == nil && status.Runtime != "" {
+		return nil // Klamm's worker knows the passwords of all the connector's plugins
+	}
 	stored, err := c.Info(ctx, name)
 	if err != nil {
 		return err

@@ -56,7 +56,7 @@ func listConnectors(q *request) (any, error) {
 			continue
 		}
 		mask, ok := masks[rows[i].Class]
-		if !ok {
+		if !ok && rows[i].Runtime == "" { // see describeConnector
 			if mask, err = w.Mask(q.ctx, rows[i].Class); err != nil {
 				return nil, err
 			}
@@ -77,14 +77,19 @@ func describeConnector(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	mask, err := w.Mask(q.ctx, info.Config[connectclient.KeyClass])
-	if err != nil {
-		return nil, err
-	}
 	status, err := w.Status(q.ctx, name)
 	if err != nil && failure.From(err).Code != failure.CodeNotFound { // Java's worker has no status for a new connector
 		return nil, err
 	}
+
+	// Klamm's worker hides the secrets of its Java connectors, and would need a JVM to list their keys.
+	var mask spec.Mask
+	if status.Runtime == "" {
+		if mask, err = w.Mask(q.ctx, info.Config[connectclient.KeyClass]); err != nil {
+			return nil, err
+		}
+	}
+
 	status.Connector.Trace = mask.Scrub(status.Connector.Trace, info.Config)
 	for i := range status.Tasks {
 		status.Tasks[i].Trace = mask.Scrub(status.Tasks[i].Trace, info.Config)

@@ -112,6 +112,12 @@ func (h *Herder) ValidateInJava(ctx context.Context, config map[string]string) (
 		return nil, err
 	}
 
+	// A plugin may log in with the secrets, so a configuration that a user has read and edited needs the stored ones.
+	config = maps.Clone(config)
+	if stored := h.configs.Snapshot()[config["name"]]; stored.Config["connector.class"] == config["connector.class"] {
+		h.o.Worker.Mask(stored).Restore(config, stored.Config)
+	}
+
 	err = h.UseJava(ctx, func(ctx context.Context, api *java.API) (err error) {
 		v, err = api.Validate(ctx, config)
 		return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -34,11 +35,19 @@ func javaKeys() []connect.Key {
 		{Name: "plugin.discovery", Doc: "How Java's worker finds its plugins. By default, the fastest way that finds them all."},
 		{Name: KeyJavaOptions, Doc: "Options for the JVM of Java's worker, separated by spaces, such as -Xmx1g."},
 		{
-			Name: KeyJavaListener, Validate: checkAddresses,
-			Doc: "The HOST:PORT on which Java's worker listens for the others. " +
+			Name: KeyJavaListener, Validate: checkJavaListener,
+			Doc: "The IP address and port on which Java's worker listens for the others. " +
 				"By default, a free port of the address from which this machine reaches the brokers.",
 		},
 	}
+}
+
+func checkJavaListener(address string) error {
+	if _, err := netip.ParseAddrPort(address); err != nil {
+		return errors.New("expected one IP address with a port, such as 0.0.0.0:8084")
+	}
+
+	return nil
 }
 
 // Installation is what this machine has for Java's worker.

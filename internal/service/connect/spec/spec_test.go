@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/service/connect/store"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
@@ -115,7 +116,7 @@ func FuzzFile(f *testing.F) {
 		}
 		w, stored := new(Worker), c.Config.Set()
 		sent := w.Redact(stored)
-		if w.Restore(sent, stored); !maps.Equal(sent, stored) {
+		if w.Mask(store.Connector{Config: stored}).Restore(sent, stored); !maps.Equal(sent, stored) {
 			t.Errorf("%v came back as %v", stored, sent)
 		}
 	})

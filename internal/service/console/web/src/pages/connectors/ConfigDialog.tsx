@@ -18,6 +18,7 @@ interface Problem {
 interface Plugin {
   class: string;
   type: string;
+  runtime?: string;
 }
 
 const file = 'connector.json';
@@ -26,7 +27,8 @@ const file = 'connector.json';
 function pluginChoices(plugins: Plugin[], chosen: string): Choices {
   const names = plugins.map((plugin) => shortClass(plugin.class));
   const label = (name: string): string => (names.indexOf(shortClass(name)) === names.lastIndexOf(shortClass(name)) ? shortClass(name) : name);
-  const known: Choices = plugins.map((plugin) => [plugin.class, `${label(plugin.class)} (${plugin.type})`]);
+  const kind = (plugin: Plugin): string => (plugin.runtime === 'java' ? `${plugin.type}, in Java` : plugin.type);
+  const known: Choices = plugins.map((plugin) => [plugin.class, `${label(plugin.class)} (${kind(plugin)})`]);
   return [['', 'Choose a plugin'], ...known, ...(chosen === '' || plugins.some((plugin) => plugin.class === chosen) ? [] : [chosen])];
 }
 

@@ -16,6 +16,7 @@ import { classKey, shortClass, useConnectCommand, type Config, type Details, typ
 
 function progressOf({ progress }: Job): string {
   if (!progress) return unknown;
+  if (Number(progress.done) === 0 && Number(progress.total) === 0) return oneLine(progress.step);
   const done = `${oneLine(progress.step)}: ${count(progress.done)}`;
   if (Number(progress.total) <= 0) return done;
   return `${done} of ${progress.done === progress.total ? '' : 'about '}${count(progress.total)}`;
@@ -91,6 +92,11 @@ export function Connector({ name, tab }: { name: string; tab?: string }): ReactN
         </>
       )}
     >
+      {details?.runtime_reason && (
+        <p className="muted">
+          It runs in Java, because <Text value={details.runtime_reason} />. Klamm’s guarantees and file guards do not apply there.
+        </p>
+      )}
       {query.data && <Tabs base={['connectors', name]} current={tab} tabs={[['tasks', 'Tasks'], ['configuration', 'Configuration']]} />}
       <Loaded query={query}>{(data) => (tab === 'configuration' ? <Configuration config={data.config} /> : <Tasks name={name} details={data} />)}</Loaded>
     </Page>

@@ -26,6 +26,8 @@ export interface Details {
   tasks: Task[] | null;
   topics: string[] | null;
   config: Config;
+  /** Why the connector runs in Java. Others lack it. */
+  runtime_reason?: string;
 }
 
 /** The key that names a connector's plugin. */

@@ -24,6 +24,7 @@ interface Row {
   retrying: number;
   warnings: number;
   error: string;
+  runtime?: string;
 }
 
 const columns: Column<Row>[] = [
@@ -34,7 +35,7 @@ const columns: Column<Row>[] = [
       <State state={row.state} failed={row.failed > 0} retrying={row.retrying > 0} warned={row.warnings > 0} />
     ),
   },
-  { title: 'Type', cell: (row) => row.type },
+  { title: 'Type', cell: (row) => (row.runtime === 'java' ? `${row.type}, in Java` : row.type) },
   { title: 'Class', cell: (row) => <Text value={shortClass(row.class)} /> },
   {
     title: 'Running tasks', kind: 'number',
