@@ -1,6 +1,6 @@
 //go:build unix
 
-// Command connect tests Klamm's Connect worker beside Java's, and under crashes. The script suite runs it.
+// Command connect tests Klamm's Connect worker beside Java's, and under crashes. The suites connect and connect-java run it.
 package main
 
 import (
@@ -24,6 +24,7 @@ import (
 // suite is one run. Its topics and groups begin with prefix, because the brokers may have seen earlier runs.
 type suite struct {
 	klamm, jars, bootstrap string
+	plugins, systems       string
 	port, rounds, backlog  int
 	seed                   uint64
 	only                   *regexp.Regexp
@@ -31,10 +32,18 @@ type suite struct {
 	brokers                []*procs.Process
 }
 
+type test struct {
+	name      string
+	needsJava bool
+	run       func(context.Context) error
+}
+
 func main() {
 	s := &suite{prefix: fmt.Sprintf("c%d", time.Now().UnixMilli())}
 	flag.StringVar(&s.klamm, "klamm", "klamm", "the binary")
 	flag.StringVar(&s.jars, "jars", "", "the class path of Java's worker; without it, those tests are skipped")
+	flag.StringVar(&s.plugins, "plugins", "", "the work directory of the suite connect-java, which selects its tests")
+	flag.StringVar(&s.systems, "systems", "", "the class path of that suite's Systems.java")
 	flag.StringVar(&s.bootstrap, "bootstrap", "", "brokers to use instead of three new ones")
 	flag.IntVar(&s.port, "port", 21800, "the first of ten ports")
 	flag.IntVar(&s.rounds, "rounds", 1, "rounds of faults")
@@ -56,16 +65,18 @@ func (s *suite) run(ctx context.Context, dir string) (err error) {
 			return err
 		}
 	}
-	var failed error
-	for _, test := range []struct {
-		name      string
-		needsJava bool
-		run       func(context.Context) error
-	}{
+
+	tests := []test{
 		{"same-rest-answers", true, s.compareREST},
 		{"take-over-from-java-and-back", true, s.takeOver},
 		{"crashes", false, s.crash},
-	} {
+	}
+	if s.plugins != "" {
+		tests = s.javaTests()
+	}
+
+	var failed error
+	for _, test := range tests {
 		if !s.only.MatchString(test.name) {
 			continue
 		}

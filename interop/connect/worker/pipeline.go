@@ -24,6 +24,7 @@ import (
 type pipeline struct {
 	suite         *suite
 	name, in, out string
+	more          string // further members for the JSON of both connectors, each after a comma
 	lines, bytes  int
 }
 
@@ -42,7 +43,7 @@ func (p *pipeline) create(ctx context.Context, w *worker, batchSize int) error {
 			"topic.creation.default.partitions": 1, "topic.creation.default.replication.factor": %[3]d}`, p.name, p.in, replicas, batchSize),
 		fmt.Sprintf(`PUT /connectors/%s-sink/config {"connector.class": "FileStreamSink", "file": %q, "topics": %[1]q}`, p.name, p.out),
 	} {
-		if _, err := w.await(ctx, request, `"config"`); err != nil {
+		if _, err := w.await(ctx, strings.TrimSuffix(request, "}")+p.more+"}", `"config"`); err != nil {
 			return err
 		}
 		if err := p.grow(1); err != nil {
@@ -213,10 +214,15 @@ func (s *suite) checkRefused(ctx context.Context, cluster string) error {
 	if err != nil {
 		return err
 	}
+	return w.checkRefused(ctx, "stop them all first")
+}
+
+// checkRefused requires the worker to end at its start, for a reason.
+func (w *worker) checkRefused(ctx context.Context, reason string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, w.Args[0], w.Args[1:]...).CombinedOutput()
-	if err == nil || ctx.Err() != nil || !strings.Contains(string(out), "stop them all first") {
+	if err == nil || ctx.Err() != nil || !strings.Contains(string(out), reason) {
 		return fmt.Errorf("a worker beside Java's ended with %v: %s", err, out)
 	}
 	return nil

@@ -236,6 +236,11 @@ var suites = []suite{
 		long:  []string{"BACKLOG=20000"},
 	},
 	{
+		name: "connect-java", folder: "connect/java", seconds: 60, klammOnly: true,
+		needs: []*need{maven, program("ps", "procps")},
+		short: []string{"ONLY=java-take-over"},
+	},
+	{
 		name: "connect-transforms", folder: "connect/transforms", seconds: 5, klammOnly: true,
 		needs: []*need{toolJars},
 	},

@@ -55,6 +55,10 @@ func (l launch) start(ctx context.Context) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, err := range l.installed.Index.Unreadable() {
+		l.log.Warn("a problem in the configuration", "event", "config_warning", "warning", err.Error())
+	}
+
 	id, err := newIdentity(l.authority, l.address.host)
 	if err != nil {
 		return nil, err

@@ -62,9 +62,12 @@ func workerProperties(w *spec.Worker, installed *spec.Installation) (map[string]
 	if len(installed.PluginPath) > 0 {
 		values["plugin.path"] = strings.Join(installed.PluginPath, ",")
 	}
+
+	discovery := "hybrid_warn"
 	if installed.Index.Declared() {
-		values["plugin.discovery"] = cmp.Or(values["plugin.discovery"], "service_load")
+		discovery = "service_load"
 	}
+	values["plugin.discovery"] = cmp.Or(values["plugin.discovery"], discovery)
 
 	return values, nil
 }

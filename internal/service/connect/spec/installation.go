@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -127,8 +128,24 @@ func (w *Worker) leftToJava(problem *connect.KeyError) bool {
 	return isProvider && !strings.HasPrefix(class, "org.apache.kafka.") && w.hasInJava(class)
 }
 
+// reservePlugins keeps connectors from writing code for Java's worker. It leaves out a directory of plugin.path in which
+// the operator has allowed a path.
+func (w *Worker) reservePlugins() {
+	w.Reserve(w.pluginHome().Dir)
+
+	for _, dir := range w.Config.List(keyPluginPath) {
+		contains := func(allowed string) bool {
+			relative, err := filepath.Rel(dir, allowed)
+			return err == nil && filepath.IsLocal(relative)
+		}
+		if !slices.ContainsFunc(w.Config.List("allowed.paths"), contains) {
+			w.Reserve(dir)
+		}
+	}
+}
+
 func (w *Worker) pluginHome() install.Home {
-	return install.Home{Dir: cmp.Or(w.Config.String(keyPluginsDir), w.getenv("KLAMM_PLUGINS"), install.DefaultHome().Dir)}
+	return install.Home{Dir: cmp.Or(w.Config.String(keyPluginsDir), install.HomeFrom(w.getenv).Dir)}
 }
 
 func (w *Worker) getenv(name string) (value string) {

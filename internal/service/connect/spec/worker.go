@@ -52,7 +52,8 @@ func ParseWorker(values map[string]string, prefix string, environ []string) (*Wo
 	config, err := definition.Parse(values)
 	w := &Worker{Config: config, Client: map[string]string{}, Given: maps.Clone(values), Environ: environ}
 	w.ReserveOwn(config.Prefixed(""), environ)
-	w.Reserve(config.String("offset.storage.file.filename"), w.pluginHome().Dir)
+	w.Reserve(config.String("offset.storage.file.filename"))
+	w.reservePlugins()
 	problems := KeyErrors(err)
 
 	// Unlike Keys.Parse, a worker leaves the spaces around a client property, and removes secrets from its errors.
