@@ -191,7 +191,8 @@ func TestBadRequestsAreRefused(t *testing.T) {
 	w.want("GET /connectors", "200 []")
 }
 
-func TestTheClustersLoginsAndACLsApplyToTheAPI(t *testing.T) {
+// newClusterWithLogins has the users admin, operator, reader and other, whose password is pw.
+func newClusterWithLogins(t *testing.T) *cluster {
 	t.Parallel()
 	broker := apptest.Broker(t,
 		"listeners=SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol=SASL_PLAINTEXT",
@@ -208,14 +209,20 @@ func TestTheClustersLoginsAndACLsApplyToTheAPI(t *testing.T) {
 	if _, err := admin.CreateACLs(t.Context(), grant.Operations(kadm.OpAlterConfigs)); err != nil {
 		t.Fatal(err)
 	}
-	c := &cluster{t: t, connectors: []sdk.Connector{numbers{events: &syncBuffer{}}}, client: map[string]string{
+	return &cluster{t: t, connectors: []sdk.Connector{numbers{events: &syncBuffer{}}}, client: map[string]string{
 		"bootstrap.servers": broker, "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
 		"sasl.username": "admin", "sasl.password": "pw",
 	}}
-	nobody := c.start()
-	as := func(user, password string) worker {
-		return worker{t: t, url: nobody.url, user: user, password: password}
-	}
+}
+
+func (w worker) as(user, password string) worker {
+	w.user, w.password = user, password
+	return w
+}
+
+func TestTheClustersLoginsAndACLsApplyToTheAPI(t *testing.T) {
+	nobody := newClusterWithLogins(t).start()
+	as := nobody.as
 	for _, line := range []string{"GET /", "GET /connectors", "GET /metrics", "GET /nothing", configRequest("n", "Numbers")} {
 		nobody.want(line, "401")
 		as("admin", "wrong").want(line, "401")
@@ -231,7 +238,7 @@ func TestAWorkerWithoutLoginsStaysOnThisMachine(t *testing.T) {
 	c := &cluster{client: map[string]string{"bootstrap.servers": "127.0.0.1:1"}}
 	for setting, want := range map[string]string{
 		"listeners=http://0.0.0.0:0":               "--insecure-listen",
-		"rest.extension.classes=com.example.Guard": "plugins in Java",
+		"rest.extension.classes=com.example.Guard": "extensions in Java",
 		"rest.extension.classes=org.apache.kafka.connect.rest.basic.auth.extension.BasicAuthSecurityRestExtension": "asks for logins",
 	} {
 		if _, err := c.newService(io.Discard, setting); err == nil || !strings.Contains(err.Error(), want) {

@@ -11,6 +11,7 @@
 //     paths (connector.go)
 //   - group: the workers' group, and the plan that spreads connectors and tasks over it (assign.go)
 //   - task: runs one source or sink task: conversion, transactions, commits and dead letters (source.go, sink.go)
+//   - java: runs the connectors that need a Java plugin on Apache's worker (doc.go, supervisor.go)
 //   - herder: keeps a worker's jobs running, and carries out requests (reconcile.go, runner.go)
 //   - rest: Java's REST API, and who may use it (connectors.go)
 package connect

@@ -24,7 +24,7 @@ func differences(wanted, copied store.Connector) (records []store.Record) {
 		return store.DeleteRecords(copied)
 	}
 
-	name, config := wanted.Name, forJava(wanted.Config)
+	name, config := wanted.Name, wanted.Config
 	changed := !maps.Equal(config, copied.Config)
 
 	// Java's workers act on each record by itself, so a connector is halted first, and started last.
@@ -65,7 +65,7 @@ func (w *Worker) Align(ctx context.Context, name string) error {
 			w.secrets.addConfig(c.Config, c.Runtime.Passwords)
 			err = w.prepareOffsets(ctx, t, c)
 		}
-		return differences(wanted[name], copies[name]), err
+		return differences(w.translate(wanted[name]), copies[name]), err
 	})
 	if err != nil {
 		return err
@@ -73,6 +73,11 @@ func (w *Worker) Align(ctx context.Context, name string) error {
 
 	_, err = w.refresh(ctx)
 	return err
+}
+
+func (w *Worker) translate(c store.Connector) store.Connector {
+	c.Config = w.o.Spec.ForJava(c.Config)
+	return c
 }
 
 // prepareOffsets does nothing unless the offsets are in a file.
@@ -88,7 +93,7 @@ func (w *Worker) prepareOffsets(ctx context.Context, t *topics, c store.Connecto
 
 // IsAligned reports whether Align had nothing to do for a connector when the topics were last read.
 func (w *Worker) IsAligned(c store.Connector) bool {
-	return len(differences(c, w.current().connectors[c.Name])) == 0
+	return len(differences(w.translate(c), w.current().connectors[c.Name])) == 0
 }
 
 // Restart asks Java's workers to restart a connector.

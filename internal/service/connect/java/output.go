@@ -35,8 +35,12 @@ log4j.rootLogger=%s,out
 `
 )
 
-// harmless are parts of the errors that Java's worker logs about the records that Klamm writes to its config topic.
-var harmless = []string{"invalid key: " + store.KeyAuthority, "because it is unexpectedly null"}
+// harmless are parts of errors that a healthy JVM logs.
+var harmless = []string{
+	"invalid key: " + store.KeyAuthority,
+	"because it is unexpectedly null", // Klamm deletes the configurations of tasks
+	"Uncaught exception in REST call", // the caller gets the error, or repeats the request
+}
 
 // logConfigurations returns the files that Log4j finds on the class path, by their names.
 func logConfigurations(log *slog.Logger) map[string]string {
@@ -76,15 +80,15 @@ func (o *output) Write(data []byte) (int, error) {
 
 // emit logs a line one level lower than Java has, whose healthy worker warns of many things.
 func (o *output) emit(line string) {
-	var level, logger string
-	if fields := strings.SplitN(line, "\t", 3); len(fields) == 3 && fields[0] != "" {
-		level, logger = fields[0], fields[1]
-		line = fields[2]
-	}
-
 	// A secret may have a line break, or the two characters that stand for one.
 	text := strings.NewReplacer(`\n`, "\n", `\r`, "").Replace(o.secrets.scrub(line))
 	text = o.secrets.scrub(text)
+
+	var level, logger string
+	if fields := strings.SplitN(text, "\t", 3); len(fields) == 3 && fields[0] != "" {
+		level, logger = fields[0], fields[1]
+		text = fields[2]
+	}
 	shown := text[:min(len(text), maxShownBytes)]
 
 	switch {

@@ -20,8 +20,8 @@ var withheld = strings.Fields(`listeners admin.listeners rest. login. access.con
 producer. consumer. admin. config.storage. offset.storage. status.storage. java. allowed.`)
 
 // inheritedDefaults are the keys for which the JVM gets Klamm's default instead of its own.
-var inheritedDefaults = strings.Fields(`key.converter value.converter header.converter offset.flush.interval.ms
-session.timeout.ms heartbeat.interval.ms connector.client.config.override.policy`)
+var inheritedDefaults = strings.Fields(`offset.flush.interval.ms session.timeout.ms heartbeat.interval.ms
+connector.client.config.override.policy`)
 
 // workerProperties returns the configuration of a JVM, except its listener, its group and its topics.
 func workerProperties(w *spec.Worker, installed *spec.Installation) (map[string]string, error) {
@@ -51,6 +51,9 @@ func workerProperties(w *spec.Worker, installed *spec.Installation) (map[string]
 
 	for _, key := range inheritedDefaults {
 		values[key] = w.Config.String(key)
+	}
+	for _, converter := range w.Classes(nil) {
+		values[converter.Key] = converter.Name
 	}
 
 	// Klamm writes configurations and offsets in transactions.

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
@@ -65,7 +63,7 @@ func (a *API) Inspect(ctx context.Context, config map[string]string) (store.Runt
 		return runtime, err
 	}
 	for _, plugin := range plugins {
-		if spec.Names(classOf(config), plugin.Class) {
+		if spec.Names(a.classOf(config), plugin.Class) {
 			runtime.Type = plugin.Type
 		}
 	}
@@ -101,8 +99,8 @@ func (a *API) Validate(ctx context.Context, config map[string]string) (v *Valida
 	}
 	a.secrets.addConfig(config, v.Runtime.Passwords) // before the JVM can log them
 
-	path := "/connector-plugins/" + url.PathEscape(classOf(config)) + "/config/validate"
-	if err := a.call(ctx, http.MethodPut, path, forJava(config), v); err != nil {
+	path := "/connector-plugins/" + url.PathEscape(a.classOf(config)) + "/config/validate"
+	if err := a.call(ctx, http.MethodPut, path, a.spec.ForJava(config), v); err != nil {
 		return nil, err
 	}
 
@@ -148,13 +146,6 @@ func WithTemporary(ctx context.Context, w *spec.Worker, log *slog.Logger, f func
 	return f(p.api)
 }
 
-func classOf(config map[string]string) string { return strings.TrimSpace(config["connector.class"]) }
-
-// forJava returns a configuration as Java's worker gets it.
-func forJava(config map[string]string) map[string]string {
-	config = maps.Clone(config)
-	config["connector.class"] = classOf(config)
-	delete(config, spec.KeyRuntime)
-
-	return config
+func (a *API) classOf(config map[string]string) string {
+	return a.spec.ForJava(config)["connector.class"]
 }

@@ -121,7 +121,7 @@ func (w *Worker) hasInJava(class string) bool {
 func (w *Worker) leftToJava(problem *connect.KeyError) bool {
 	class := strings.TrimSpace(w.Config.String(problem.Key))
 	if slices.Contains(converterKeys, problem.Key) {
-		return !w.has(Class{Name: class, noun: "converter"}) && w.hasInJava(class)
+		return w.builtIn(Class{Name: class, noun: "converter"}) == "" && w.hasInJava(class)
 	}
 
 	isProvider := strings.HasPrefix(problem.Key, "config.providers.") && strings.HasSuffix(problem.Key, ".class")

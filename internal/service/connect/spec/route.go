@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/convert"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/foundation/properties"
@@ -32,7 +33,7 @@ var converterKeys = []string{"key.converter", "value.converter", "header.convert
 type Class struct {
 	// Key names the class, and Prefix comes before the keys of the class.
 	Key, Prefix string
-	// Name is the class as it is configured.
+	// Name is the class. It is short only if Klamm lacks it, because a short name may mean another class to Java.
 	Name string
 
 	noun string
@@ -55,8 +56,28 @@ func (w *Worker) Classes(raw map[string]string) []Class {
 		}
 	}
 
+	for i, class := range classes {
+		if !strings.Contains(class.Name, ".") {
+			classes[i].Name = cmp.Or(w.builtIn(class), class.Name)
+		}
+	}
+
 	// The check of the configuration deals with the others.
 	return slices.DeleteFunc(classes, func(c Class) bool { return c.Name == "" || strings.Contains(c.Name, "${") })
+}
+
+// ForJava returns a configuration as Java's worker gets it.
+func (w *Worker) ForJava(raw map[string]string) map[string]string {
+	config := maps.Clone(raw)
+	delete(config, KeyRuntime)
+
+	for _, class := range w.Classes(raw) {
+		if raw[class.Key] != "" {
+			config[class.Key] = class.Name
+		}
+	}
+
+	return config
 }
 
 // JavaReason returns why a connector has to run in Java, or "" if it is for Parse to accept or refuse. Its error joins a
@@ -81,7 +102,7 @@ func (w *Worker) JavaReason(raw map[string]string) (string, error) {
 	}
 
 	var missing []error
-	for _, class := range w.Classes(raw) {
+	for _, class := range append(w.Classes(raw), w.defaultsInPlaceOf(raw)...) {
 		switch {
 		case installed.Index.Has(class.Name):
 		case class.Key == key: // nobody has it, so it may be misspelt, and Parse lists the choices
@@ -102,6 +123,18 @@ func (w *Worker) JavaReason(raw map[string]string) (string, error) {
 	}
 
 	return reason, nil
+}
+
+// defaultsInPlaceOf returns the worker's converters that a connector replaces. Java's worker does not start without them.
+func (w *Worker) defaultsInPlaceOf(raw map[string]string) (classes []Class) {
+	for _, class := range w.Classes(nil) {
+		if !slices.Contains(w.Classes(raw), class) {
+			class.Key = "the worker's " + class.Key
+			classes = append(classes, class)
+		}
+	}
+
+	return classes
 }
 
 // CheckForJava applies the worker's own rules to a new configuration that Java's worker is to run.
@@ -128,7 +161,7 @@ func (w *Worker) findLack(raw map[string]string) (key, reason string) {
 	}
 
 	for _, class := range w.Classes(raw) {
-		if !w.has(class) {
+		if w.builtIn(class) == "" {
 			return class.Key, fmt.Sprintf("Klamm lacks the %s %s", class.noun, class.Name)
 		}
 	}
@@ -150,15 +183,25 @@ func (w *Worker) findLack(raw map[string]string) (key, reason string) {
 	return "", ""
 }
 
-func (w *Worker) has(class Class) bool {
+// builtIn returns the full name of a class if this binary has it, and otherwise "".
+func (w *Worker) builtIn(class Class) string {
+	var names []string
 	switch class.noun {
 	case "connector":
-		return slices.ContainsFunc(w.Connectors, func(c connect.Connector) bool { return Names(class.Name, c.Definition().Class) })
+		names = client.Map(w.Connectors, func(c connect.Connector) string { return c.Definition().Class })
 	case "converter":
-		return slices.ContainsFunc(convert.Plugins(), func(p convert.Plugin) bool { return Names(class.Name, p.Class) })
+		names = client.Map(convert.Plugins(), func(p convert.Plugin) string { return p.Class })
 	default:
-		return slices.ContainsFunc(transform.Plugins(), func(p transform.Plugin) bool { return Names(class.Name, p.Class) })
+		names = client.Map(transform.Plugins(), func(p transform.Plugin) string { return p.Class })
 	}
+
+	for _, name := range names {
+		if Names(class.Name, name) {
+			return name
+		}
+	}
+
+	return ""
 }
 
 // findUnknownDriver returns the key whose JDBC URL the connector has no driver for, or "".
