@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/service/connect/install"
 	"github.com/klamm/klamm/internal/service/connect/java"
 	"github.com/klamm/klamm/internal/service/connect/rest"
 	"github.com/klamm/klamm/internal/service/connect/spec"
@@ -32,6 +33,10 @@ func allowForJava(a *app.App, w *connectclient.Client) {
 // checkInJava has the plugins of a connector validate it. Java's API has no way to read records without effects.
 func checkInJava(a *app.App, c *cobra.Command, worker *spec.Worker, config map[string]string) error {
 	err := withTemporaryJava(a, c, worker, func(ctx context.Context, api *java.API) error {
+		for _, warning := range api.Warnings(config) {
+			a.Say("warning: %s", warning)
+		}
+
 		validation, err := api.Validate(ctx, config)
 		if err != nil {
 			return err
@@ -47,8 +52,8 @@ func checkInJava(a *app.App, c *cobra.Command, worker *spec.Worker, config map[s
 }
 
 // localPlugins returns the plugins of this binary and the Java plugins of this machine.
-func localPlugins(a *app.App, all bool) ([]rest.Plugin, error) {
-	worker, err := spec.ParseWorker(nil, "", a.Environ)
+func localPlugins(a *app.App, home install.Home, all bool) ([]rest.Plugin, error) {
+	worker, err := spec.ParseWorker(map[string]string{spec.KeyPluginsDir: home.Dir}, "", a.Environ)
 	if err != nil {
 		return nil, err
 	}
@@ -62,8 +67,8 @@ func localPlugins(a *app.App, all bool) ([]rest.Plugin, error) {
 }
 
 // localKeys returns the keys of one of localPlugins.
-func localKeys(a *app.App, c *cobra.Command, class string) (keys []rest.KeyDefinition, err error) {
-	plugins, err := localPlugins(a, true)
+func localKeys(a *app.App, c *cobra.Command, home install.Home, class string) (keys []rest.KeyDefinition, err error) {
+	plugins, err := localPlugins(a, home, true)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +81,7 @@ func localKeys(a *app.App, c *cobra.Command, class string) (keys []rest.KeyDefin
 		return plugin.Keys(), nil
 	}
 
-	w, err := run.DefaultWorker(a, c)
+	w, err := run.DefaultWorker(a, c, spec.KeyPluginsDir+"="+home.Dir)
 	if err != nil {
 		return nil, err
 	}

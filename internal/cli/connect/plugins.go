@@ -23,6 +23,7 @@ func plugins(a *app.App) *cobra.Command {
 	c.AddCommand(addPlugins(a), removePlugins(a))
 	form := app.OutputFlag(c)
 	all := c.Flags().Bool("all", false, "include converters, transforms and predicates")
+	home := pluginDirFlag(a, c)
 	app.WorkerFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		var w *connectclient.Client
@@ -39,7 +40,7 @@ func plugins(a *app.App) *cobra.Command {
 			if w != nil {
 				l.Items, err = w.Plugins(c.Context(), *all)
 			} else {
-				l.Items, err = localPlugins(a, *all)
+				l.Items, err = localPlugins(a, home(), *all)
 			}
 			if err != nil {
 				return err
@@ -55,7 +56,7 @@ func plugins(a *app.App) *cobra.Command {
 		if w != nil {
 			l.Items, err = w.Keys(c.Context(), args[0])
 		} else {
-			l.Items, err = localKeys(a, c, args[0])
+			l.Items, err = localKeys(a, c, home(), args[0])
 		}
 		if err != nil {
 			return err

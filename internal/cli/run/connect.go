@@ -165,9 +165,9 @@ func (f *WorkerFlags) Read(a *app.App, c *cobra.Command, files []string) (*Worke
 	return w, nil
 }
 
-// DefaultWorker returns a worker without a configuration, for the cluster that the command line names.
-func DefaultWorker(a *app.App, c *cobra.Command) (*Worker, error) {
-	return (&WorkerFlags{level: new("info")}).Read(a, c, nil)
+// DefaultWorker returns a worker without a file, for the cluster that the command line names. overrides are key=value.
+func DefaultWorker(a *app.App, c *cobra.Command, overrides ...string) (*Worker, error) {
+	return (&WorkerFlags{level: new("info"), overrides: overrides}).Read(a, c, nil)
 }
 
 // checkConnector finds what is wrong with a configuration, as far as that needs no JVM.

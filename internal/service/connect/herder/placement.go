@@ -79,6 +79,9 @@ func (h *Herder) place(ctx context.Context, name string, next edit) (p placement
 	validation, err := h.ValidateInJava(ctx, p.config)
 	if validation != nil {
 		p.runtime, err = validation.Runtime, validation.Err()
+
+		stored := snapshot[name]
+		p.runtime.Moved = stored.Runtime.Name == store.RuntimeKlamm || ranHere(stored)
 	}
 
 	if _, isInvalid := errors.AsType[*connect.KeyError](err); isInvalid {
@@ -130,11 +133,13 @@ func (h *Herder) ValidateInJava(ctx context.Context, config map[string]string) (
 	return v, nil
 }
 
+// ranHere reports whether Klamm's worker has made the tasks of a connector.
+func ranHere(c store.Connector) bool { return len(c.Tasks) > 0 && isTaskOf(c.Config, c.Tasks[0]) }
+
 // adopt sends a connector to Java if its runtime is open and Java has its plugins. That happens after a takeover from
 // Java's workers. It reports whether it has done so; the job then starts again.
 func (h *Herder) adopt(ctx context.Context, c store.Connector) (bool, error) {
-	ranHere := len(c.Tasks) > 0 && isTaskOf(c.Config, c.Tasks[0])
-	if c.Runtime.Name != "" || ranHere {
+	if c.Runtime.Name != "" || ranHere(c) {
 		return false, nil
 	}
 

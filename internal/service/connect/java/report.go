@@ -39,6 +39,10 @@ func (w *Worker) Report(c store.Connector) Report {
 		r.Tasks = append(r.Tasks, status(task))
 	}
 
+	if len(r.Tasks) > 0 {
+		r.Tasks[0].Warnings = strings.Join(warningsOf(c, jvm.api), "\n")
+	}
+
 	if since, waits := v.waiting[c.Name]; waits && v.read.Sub(since) > stallTime {
 		r.Connector.Trace = cmp.Or(r.Connector.Trace, "Java's workers do not run all of its tasks. The connector may have no "+
 			"work; otherwise look for connect_java_error in the workers' logs, and check that they can reach each other at "+
@@ -46,6 +50,20 @@ func (w *Worker) Report(c store.Connector) Report {
 	}
 
 	return r
+}
+
+// warningsOf says why the target of a connector may differ from its source. api may be nil.
+func warningsOf(c store.Connector, api *API) (warnings []string) {
+	if api != nil {
+		warnings = append(warnings, api.Warnings(c.Config)...)
+	}
+
+	if c.Runtime.Moved && c.Runtime.Type == "source" {
+		warnings = append(warnings, "the plugin has continued from the offsets of Klamm's connector, and may have repeated or "+
+			"skipped records there; compare the topics with their source, and store the configuration again to clear this warning")
+	}
+
+	return warnings
 }
 
 // judge returns the status of a job, and explains why no JVM has it.

@@ -121,6 +121,11 @@ func (a *API) Validate(ctx context.Context, config map[string]string) (v *Valida
 	return v, nil
 }
 
+// Warnings says what is known not to work between a connector's plugin and this release of Java's worker.
+func (a *API) Warnings(config map[string]string) []string {
+	return a.installed.Index.Warnings(a.classOf(config))
+}
+
 // WithTemporary calls f with a JVM of its own, which joins no group and writes nothing. It needs a broker.
 func WithTemporary(ctx context.Context, w *spec.Worker, log *slog.Logger, f func(*API) error) (err error) {
 	l := launch{spec: w, secrets: newSecretSet(w), log: log}

@@ -21,16 +21,17 @@ const (
 	KeyJavaOptions = "java.options"
 	// KeyJavaListener has the address of the REST port of Java's worker.
 	KeyJavaListener = "java.listener"
+	// KeyPluginsDir has the directory of the plugins that were added.
+	KeyPluginsDir = "plugins.dir"
 
 	keyPluginPath = "plugin.path"
-	keyPluginsDir = "plugins.dir"
 )
 
 func javaKeys() []connect.Key {
 	return []connect.Key{
 		{Name: keyPluginPath, Type: connect.KeyList, Doc: "Directories with Java plugins, besides those that were added."},
 		{
-			Name: keyPluginsDir,
+			Name: KeyPluginsDir,
 			Doc:  "The directory of klamm connect plugins add. By default KLAMM_PLUGINS, or else the user's.",
 		},
 		{Name: "plugin.discovery", Doc: "How Java's worker finds its plugins. By default, the fastest way that finds them all."},
@@ -145,7 +146,7 @@ func (w *Worker) reservePlugins() {
 }
 
 func (w *Worker) pluginHome() install.Home {
-	return install.Home{Dir: cmp.Or(w.Config.String(keyPluginsDir), install.HomeFrom(w.getenv).Dir)}
+	return install.Home{Dir: cmp.Or(w.Config.String(KeyPluginsDir), install.HomeFrom(w.getenv).Dir)}
 }
 
 func (w *Worker) getenv(name string) (value string) {

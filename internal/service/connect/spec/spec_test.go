@@ -39,7 +39,7 @@ func TestJavasWorkerFileIsRead(t *testing.T) {
 		"offset.storage.topic": "offsets", "offset.storage.min.insync.replicas": "2", "offset.storage.replication.factor": "-1",
 	}, "", nil)
 	got := fmt.Sprint(w.Client, w.Warnings, w.Topic("offset"))
-	const want = "map[bootstrap.servers:b:9092] [plugin.path is unknown and ignored] {offsets 25 -1 map[min.insync.replicas:2]}"
+	const want = "map[bootstrap.servers:b:9092] [] {offsets 25 -1 map[min.insync.replicas:2]}"
 	if got != want || err != nil {
 		t.Errorf("got %s, %v", got, err)
 	}

@@ -17,6 +17,8 @@ type Runtime struct {
 	Type string `json:"type,omitempty"`
 	// Passwords are the keys that Java's plugins define as passwords.
 	Passwords []string `json:"passwords,omitempty"`
+	// Moved says that this configuration has moved the connector from Klamm to Java.
+	Moved bool `json:"moved,omitempty"`
 }
 
 // InJava reports whether Java's worker runs the connector.
