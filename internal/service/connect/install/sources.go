@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/service/connect/install/maven"
 )
 
@@ -93,13 +94,15 @@ func (in *installer) fetchFile(ctx context.Context, path, folder string) (Plugin
 	return p, nil
 }
 
-// readHubManifest takes the name and version from an archive of Confluent Hub.
+// readHubManifest takes the name and version from an archive of Confluent Hub. Other archives may have any
+// file of that name, so it ignores one that it cannot read.
 func readHubManifest(p *Plugin, folder string) {
 	nested, _ := fs.Glob(os.DirFS(folder), "*/manifest.json") // the pattern is valid
 	for _, name := range append(nested, "manifest.json") {
 		var manifest struct{ Name, Version string }
-		if readJSON(filepath.Join(folder, name), &manifest) == nil && manifest.Name != "" {
-			p.Name = manifest.Name
+		data, err := text.ReadFileBytes(filepath.Join(folder, name), maxEntryBytes)
+		if err == nil && text.UnmarshalJSON(data, &manifest) == nil && manifest.Name != "" {
+			p.Name = strings.TrimSpace(manifest.Name)
 			p.Version = cmp.Or(manifest.Version, p.Version)
 			return
 		}
