@@ -17,7 +17,8 @@ import (
 // errUnknownZone is the number of MySQL's error for a time zone or an offset that it does not know.
 const errUnknownZone = 1298
 
-// mysqlSetup returns the statements that apply the user's parameters, and then the settings that the connectors rely on.
+// mysqlSetup returns the statements that apply the user's parameters, and then the settings that the connectors rely
+// on.
 func mysqlSetup(t target) (statements []string) {
 	// In a sink, the collation's character set could lack characters that the columns have.
 	if name := t.parameters.get("connectionCollation"); name != "" && t.options.ReadOnly {
@@ -49,8 +50,8 @@ func splitStatements(text string) []string {
 }
 
 // setMySQLZone gives the session its time zone. MySQL spells a TIMESTAMP in that zone without an offset, which is
-// ambiguous in the hour that repeats. So the session gets the zone's current offset, unless it runs the user's SQL, which
-// may convert the times of other seasons.
+// ambiguous in the hour that repeats. So the session gets the zone's current offset, unless it runs the user's SQL,
+// which may convert the times of other seasons.
 func setMySQLZone(ctx context.Context, db *DB, t target) error {
 	s := db.session
 	if s.zone == time.UTC {
@@ -91,8 +92,8 @@ func setMySQLZone(ctx context.Context, db *DB, t target) error {
 	return nil
 }
 
-// findMySQLZone returns the server's name for the session's zone, or "" if it has none. It also returns the zone's offsets:
-// the current one, and those of the last winters and summers.
+// findMySQLZone returns the server's name for the session's zone, or "" if it has none. It also returns the zone's
+// offsets: the current one, and those of the last winters and summers.
 func (db *DB) findMySQLZone(ctx context.Context) (name string, offsets []int, err error) {
 	const years = 10
 
@@ -136,7 +137,8 @@ func (db *DB) mysqlOffsets(ctx context.Context, zone string, times []time.Time) 
 	}
 
 	var list sql.NullString
-	if err := db.QueryRowContext(ctx, "SELECT CONCAT_WS(' ', "+strings.Join(expressions, ", ")+")").Scan(&list); err != nil {
+	query := "SELECT CONCAT_WS(' ', " + strings.Join(expressions, ", ") + ")"
+	if err := db.QueryRowContext(ctx, query).Scan(&list); err != nil {
 		return nil, err
 	}
 

@@ -80,8 +80,8 @@ func (s *session) Connect(ctx context.Context) (sqldriver.Conn, error) {
 	return conn, nil
 }
 
-// FollowZone keeps the session's clock right when daylight saving time begins or ends. Call it before each unit of work,
-// because it changes how times are read and bound.
+// FollowZone keeps the session's clock right when daylight saving time begins or ends. Call it before each unit of
+// work, because it changes how times are read and bound.
 func (db *DB) FollowZone(ctx context.Context) error {
 	if db.session.currentOffset == nil {
 		return nil
@@ -105,8 +105,8 @@ func (db *DB) ZoneOf(columnType string) *time.Location {
 // NeedsUTC reports whether points in time must be read and compared through [DB.InUTC].
 func (db *DB) NeedsUTC() bool { return db.session.ambiguous }
 
-// BlursInstants reports whether the points in time of a repeated hour cannot be told apart. Unlike MariaDB, MySQL passes
-// them through the session's clock when they leave a subquery or a view.
+// BlursInstants reports whether the points in time of a repeated hour cannot be told apart. Unlike MariaDB, MySQL
+// passes them through the session's clock when they leave a subquery or a view.
 func (db *DB) BlursInstants() bool { return db.session.blurs }
 
 // ApproximatesZone reports whether the session has only the current offset of a zone that has others too.
@@ -114,7 +114,8 @@ func (db *DB) ApproximatesZone() bool { return db.session.currentOffset != nil }
 
 // InUTC returns an expression for a point in time as a clock in UTC reads it. It is NULL for MySQL's zero date.
 func (db *DB) InUTC(column string) string {
-	return "TIMESTAMPADD(MICROSECOND, NULLIF(UNIX_TIMESTAMP(" + column + "), 0) * 1000000, TIMESTAMP '1970-01-01 00:00:00')"
+	return "TIMESTAMPADD(MICROSECOND, NULLIF(UNIX_TIMESTAMP(" + column + "), 0) * 1000000, " +
+		"TIMESTAMP '1970-01-01 00:00:00')"
 }
 
 func (db *DB) sessionOffset() *time.Location {

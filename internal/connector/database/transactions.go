@@ -35,11 +35,12 @@ type Scope struct {
 // TransactionList returns the transactions of one kind that are open.
 type TransactionList func(context.Context, *DB, Scope) ([]Transaction, error)
 
-// TransactionLists returns the lists to wait for, one after the other. After that, each row is either visible, or has got
-// its number and its time since the wait began. SQLite has none.
+// TransactionLists returns the lists to wait for, one after the other. After that, each row is either visible, or
+// has got its number and its time since the wait began. SQLite has none.
 func (d *Dialect) TransactionLists() []TransactionList { return d.transactionLists }
 
-// CheckTransactions returns the reason why a wait for the TransactionLists would not be enough, or nil. An outage is retriable.
+// CheckTransactions returns the reason why a wait for the TransactionLists would not be enough, or nil. An outage is
+// retriable.
 func (db *DB) CheckTransactions(ctx context.Context, scope Scope) error {
 	if db.findBlindSpot == nil {
 		return nil
@@ -176,8 +177,8 @@ func mysqlStatements(ctx context.Context, db *DB, _ Scope) (open []Transaction, 
 	return open, db.Wrap("list the running statements", err)
 }
 
-// mysqlTransactions lists the transactions that have changed rows. The table innodb_trx would be easier to read, but it is
-// a cache that stays stale for as long as anyone reads it ten times a second.
+// mysqlTransactions lists the transactions that have changed rows. The table innodb_trx would be easier to read, but
+// it is a cache that stays stale for as long as anyone reads it ten times a second.
 func mysqlTransactions(ctx context.Context, db *DB, _ Scope) ([]Transaction, error) {
 	var engine, name, status string
 	if err := db.QueryRowContext(ctx, "SHOW ENGINE INNODB STATUS").Scan(&engine, &name, &status); err != nil {

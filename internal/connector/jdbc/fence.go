@@ -69,7 +69,9 @@ func (p *poller) checkTransactions(ctx context.Context) error {
 }
 
 // uncommittedRows is a last resort if the server's own lists are not enough.
-func (p *poller) uncommittedRows(ctx context.Context, db *database.DB, _ database.Scope) ([]database.Transaction, error) {
+func (p *poller) uncommittedRows(
+	ctx context.Context, db *database.DB, _ database.Scope,
+) ([]database.Transaction, error) {
 	if len(p.blindSpots) == 0 {
 		return nil, nil
 	}
@@ -214,8 +216,8 @@ func (p *poller) findLast(ctx context.Context) (_ *position, err error) {
 	return &last, err
 }
 
-// mayBeCurrent reports whether a clock in some time zone shows the second of t. Sessions that are behind db.timezone are
-// then still writing it. Zones differ by quarters of an hour.
+// mayBeCurrent reports whether a clock in some time zone shows the second of t. Sessions that are behind db.timezone
+// are then still writing it. Zones differ by quarters of an hour.
 func mayBeCurrent(t, now time.Time) bool {
 	behind := now.Truncate(time.Second).Sub(t.Truncate(time.Second))
 	return behind.Abs() < 24*time.Hour && behind%(15*time.Minute) == 0

@@ -173,13 +173,16 @@ func TestALimitDoesNotDivideRowsWithOnePosition(t *testing.T) {
 func TestTimesThatAClockSkipsOrRepeatsAreCopiedOnce(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
 		f.createEvents()
-		times := []string{"03-09 01:45", "03-09 02:30", "03-09 03:10", "03-30 02:30", "03-30 03:10", "10-26 02:30", "11-02 01:30"}
+		times := []string{
+			"03-09 01:45", "03-09 02:30", "03-09 03:10", "03-30 02:30", "03-30 03:10", "10-26 02:30", "11-02 01:30",
+		}
 		for id, at := range times {
 			f.exec(fmt.Sprintf("INSERT INTO $T VALUES (%d, '2025-%s:00')", id, at))
 		}
 
 		for _, zone := range []string{"America/New_York", "Europe/Berlin"} {
-			s := f.source("mode=timestamp", "timestamp.column.name=at", "table.whitelist=$T", "batch.max.rows=1", "db.timezone="+zone)
+			s := f.source("mode=timestamp", "timestamp.column.name=at", "table.whitelist=$T", "batch.max.rows=1",
+				"db.timezone="+zone)
 			for id := range times {
 				f.equal(s.ids(), fmt.Sprint(id))
 				s.crash()
@@ -215,7 +218,8 @@ func TestSessionsHaveTheZoneThatIsNamedAndPointsInTimeStay(t *testing.T) {
 
 		for _, key := range []string{
 			"db.timezone=Asia/Shanghai", "db.timezone=GMT+8", "connection.url=" + f.url + "&serverTimezone=GMT+8",
-			"connection.url=" + f.url + f.pick("", "&options=-c+TimeZone%3DAsia/Shanghai", "&sessionVariables=time_zone='+08:00'"),
+			"connection.url=" + f.url + f.pick("", "&options=-c+TimeZone%3DAsia/Shanghai",
+				"&sessionVariables=time_zone='+08:00'"),
 			f.pick("", "connection.options=--timezone=PRC", "connection.initSql=SET @a = ';'; SET time_zone = '+08:00'"),
 		} {
 			s := f.source("mode=timestamp", "timestamp.column.name=at", "topic.prefix=q", key,
@@ -238,7 +242,8 @@ func TestASinksDefaultsUseItsZoneAndPointsInTimeStay(t *testing.T) {
 		defer task.Close()
 
 		// Clocks in Berlin show the same at both times.
-		schema := &connect.Schema{Type: connect.TypeStruct, Fields: []connect.Field{{Name: "at", Schema: connect.TimestampSchema()}}}
+		fields := []connect.Field{{Name: "at", Schema: connect.TimestampSchema()}}
+		schema := &connect.Schema{Type: connect.TypeStruct, Fields: fields}
 		for hour := range 2 {
 			value := &connect.Struct{Schema: schema, Values: []any{time.Date(2024, 10, 27, hour, 30, 0, 0, time.UTC)}}
 			if err := task.Put(f.Context(), []connect.Record{{Topic: f.table, ValueSchema: schema, Value: value}}); err != nil {
@@ -266,7 +271,8 @@ func TestParametersAboutDataTakeEffect(t *testing.T) {
 			f.equal(f.rows("SELECT d, 'a' = 'A', @@group_concat_max_len, @@autocommit + 0 FROM $T"),
 				"0001-01-01 00:00:00 +0000 UTC,0,9,1")
 		default:
-			s := f.source("mode=bulk", "topic.prefix=q", "query=SELECT current_schema AS id", "connection.currentSchema=pg_catalog")
+			s := f.source("mode=bulk", "topic.prefix=q", "query=SELECT current_schema AS id",
+				"connection.currentSchema=pg_catalog")
 			f.equal(s.ids(), "pg_catalog")
 		}
 	})

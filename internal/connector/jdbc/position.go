@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// offsetSkipped is the field of an offset with the seconds to add to the clock's reading at its timestamp. Only a time that
-// the clock has skipped needs it, because no point in time has that reading.
+// offsetSkipped is the field of an offset with the seconds to add to the clock's reading at its timestamp. Only a
+// time that the clock has skipped needs it, because no point in time has that reading.
 const offsetSkipped = "klamm.skipped_seconds"
 
 // position is how far a table has been copied: up to and including the row with this time and number.
 type position struct {
-	// time is the value that the database compares. In a column without a zone, that is a clock's reading, labelled as UTC.
+	// time is the value that the database compares. In a column without a zone, that is a clock's reading, labelled as
+	// UTC.
 	time time.Time
 	// text is the time as a column of text spells it, if that is known.
 	text               string
@@ -24,7 +25,8 @@ func parsePosition(offset map[string]any, clock *time.Location) (p position, err
 	known := []string{"incrementing", "timestamp", "timestamp_nanos", offsetSkipped}
 	for key, value := range offset {
 		if _, ok := value.(int64); !ok || !slices.Contains(known, key) {
-			return p, errors.New(`an offset has whole numbers under "incrementing", "timestamp" and "timestamp_nanos", and nothing else`)
+			return p, errors.New(`an offset has whole numbers under "incrementing", "timestamp" and "timestamp_nanos", ` +
+				"and nothing else")
 		}
 	}
 
@@ -80,7 +82,8 @@ func reading(t time.Time, clock *time.Location) time.Time {
 	return t.UTC().Add(time.Duration(seconds) * time.Second)
 }
 
-// earliestReading returns the least that a clock shows from t on. That is less than its reading if it is about to go back.
+// earliestReading returns the least that a clock shows from t on. That is less than its reading if it is about to go
+// back.
 func earliestReading(t time.Time, clock *time.Location) time.Time {
 	now := reading(t, clock)
 	if _, change := t.In(clock).ZoneBounds(); change.After(t) && reading(change, clock).Before(now) {

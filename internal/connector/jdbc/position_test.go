@@ -12,7 +12,8 @@ func TestPollingStaysBeforeAnHourThatWillRepeat(t *testing.T) {
 	}
 
 	for utc, want := range map[string]string{
-		"11-02 04:30": "00:30", "11-02 05:30": "01:00", "11-02 06:30": "01:30", "03-09 06:30": "01:30", "03-09 07:30": "03:30",
+		"11-02 04:30": "00:30", "11-02 05:30": "01:00", "11-02 06:30": "01:30", "03-09 06:30": "01:30",
+		"03-09 07:30": "03:30",
 	} {
 		now, _ := time.Parse("2006-01-02 15:04", "2025-"+utc)
 		if got := earliestReading(now, clock).Format("15:04"); got != want {

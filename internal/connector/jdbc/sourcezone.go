@@ -64,7 +64,8 @@ func (p *poller) checkZone(ctx context.Context, columns []database.Column) error
 func convertsTimes(text string) bool {
 	const (
 		exact      = `(?i)\(\s*(convert_tz|now|curdate|current_\w+)\b`
-		converting = `(?i)\b(unix_timestamp|from_unixtime|(date|time)\w*|hour|day\w*|week\w*|month\w*|year\w*|extract)\s*\([^)]` +
+		converting = `(?i)\b(unix_timestamp|from_unixtime|(date|time)\w*|` +
+			`hour|day\w*|week\w*|month\w*|year\w*|extract)\s*\([^)]` +
 			`|\bas\s+(date|time|char)\w*\s*[()]|'\d{4}-\d\d-\d\d`
 	)
 	return regexp.MustCompile(converting).MatchString(regexp.MustCompile(exact).ReplaceAllString(text, "()"))

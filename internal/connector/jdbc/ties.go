@@ -21,7 +21,8 @@ func (t *ties) add(at time.Time) {
 
 // checkTies warns if rows have appeared at the position after it was stored.
 func (p *poller) checkTies(ctx context.Context) error {
-	if p.time == "" || !p.position.hasTime || p.db.TransactionLists() != nil || p.config.String(keyTransactions) == "ignore" {
+	ignores := p.config.String(keyTransactions) == "ignore"
+	if p.time == "" || !p.position.hasTime || p.db.TransactionLists() != nil || ignores {
 		return nil
 	}
 

@@ -8,10 +8,11 @@ import (
 	"github.com/klamm/klamm/internal/connector/debezium"
 )
 
-// isLeftover reports whether a table has the name that gh-ost or pt-online-schema-change gives to the one it has replaced.
-// Nobody wants a copy of that.
+// isLeftover reports whether a table has the name that gh-ost or pt-online-schema-change gives to the one it has
+// replaced. Nobody wants a copy of that.
 func isLeftover(name debezium.TableName) bool {
-	return strings.HasPrefix(name.Table, "_") && (strings.HasSuffix(name.Table, "_del") || strings.HasSuffix(name.Table, "_old"))
+	return strings.HasPrefix(name.Table, "_") &&
+		(strings.HasSuffix(name.Table, "_del") || strings.HasSuffix(name.Table, "_old"))
 }
 
 // replace continues after a rename has put another table in the place of a captured one. An online migration keeps the

@@ -9,9 +9,11 @@ import (
 )
 
 func TestCaptureContinuesThroughAnOnlineMigration(t *testing.T) {
-	const trigger = "CREATE TRIGGER pt AFTER INSERT ON items FOR EACH ROW REPLACE INTO _items_new VALUES (NEW.id, NEW.name, 7);"
+	const trigger = "CREATE TRIGGER pt AFTER INSERT ON items FOR EACH ROW " +
+		"REPLACE INTO _items_new VALUES (NEW.id, NEW.name, 7);"
 	for name, swap := range map[string]string{
-		"gh-ost":    "CREATE TABLE _items_del (id int); DROP TABLE _items_del; RENAME /* gh-ost */ TABLE items TO _items_del, _items_new TO items",
+		"gh-ost": "CREATE TABLE _items_del (id int); DROP TABLE _items_del; " +
+			"RENAME /* gh-ost */ TABLE items TO _items_del, _items_new TO items",
 		"two steps": "ALTER TABLE items RENAME _items_del; ALTER TABLE _items_new RENAME items",
 		"percona":   trigger + "RENAME TABLE $DB.items TO $DB._items_old, $DB._items_new TO $DB.items; DROP TABLE _items_old",
 		"drop":      "DROP TABLE items; RENAME TABLE _items_new TO items",

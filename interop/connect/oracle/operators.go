@@ -68,12 +68,14 @@ func createPaddedKeys(r *round) {
 }
 
 func snapshotPaddedKeys(r *round) {
-	r.exec(`SET sql_log_bin = 0; INSERT INTO padded VALUES (2, 'b'), (3, 'b\r'), (4, 'b\t'), (5, 'c'); SET sql_log_bin = 1`)
+	r.exec(`SET sql_log_bin = 0; INSERT INTO padded VALUES (2, 'b'), (3, 'b\r'), (4, 'b\t'), (5, 'c');
+		SET sql_log_bin = 1`)
 	r.fill()
 	r.awaitWarning("source RUNNING")
 
 	r.try(func() error {
-		command := exec.CommandContext(r.ctx, r.klamm, "connect", "snapshot", r.id+"-source", r.id+".padded", "--url", r.pipeline.url)
+		command := exec.CommandContext(r.ctx, r.klamm, "connect", "snapshot", r.id+"-source", r.id+".padded",
+			"--url", r.pipeline.url)
 		if out, err := command.CombinedOutput(); err != nil {
 			return fmt.Errorf("ask for a snapshot: %w: %s", err, out)
 		}

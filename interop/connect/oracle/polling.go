@@ -18,7 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// pollTrial writes to a table that a JDBC source polls. The topic must get the last version of each row, and none twice.
+// pollTrial writes to a table that a JDBC source polls. The topic must get the last version of each row, and none
+// twice.
 type pollTrial struct {
 	*trial
 	kind   string

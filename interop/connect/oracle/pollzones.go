@@ -22,7 +22,8 @@ func (t *pollTrial) inServerZone() error {
 	}
 
 	// MySQL keeps the zone, on which no other trial depends.
-	if err := t.exec("%s = '%s'", t.by("ALTER DATABASE "+t.id+" SET timezone", "SET GLOBAL time_zone", ""), zone); err != nil {
+	setDefault := t.by("ALTER DATABASE "+t.id+" SET timezone", "SET GLOBAL time_zone", "")
+	if err := t.exec("%s = '%s'", setDefault, zone); err != nil {
 		return err
 	}
 	return t.pollHours(zone)
@@ -59,7 +60,8 @@ func (t *pollTrial) pollHours(zone string) error {
 	return t.startSource(query("HOUR(CONVERT_TZ(at, @@time_zone, '" + zone + "'))"))
 }
 
-// fillSeasons inserts points in time around two changes of a zone's offset. The version of each is its hour in that zone.
+// fillSeasons inserts points in time around two changes of a zone's offset. The version of each is its hour in that
+// zone.
 func (t *pollTrial) fillSeasons(name string) error {
 	zone, err := time.LoadLocation(name)
 	if err != nil {
@@ -80,7 +82,8 @@ func (t *pollTrial) fillSeasons(name string) error {
 	return t.exec("INSERT INTO %s (version, at) VALUES %s", t.id, strings.Join(rows, ", "))
 }
 
-// teachZone fills MySQL's time zone tables, which are empty at first. The name comes last, because the server caches a zone.
+// teachZone fills MySQL's time zone tables, which are empty at first. The name comes last, because the server caches
+// a zone.
 func (t *pollTrial) teachZone(zone *time.Location) error {
 	if isPostgres(t.kind) {
 		return nil
@@ -104,7 +107,8 @@ func (t *pollTrial) teachZone(zone *time.Location) error {
 	return t.exec("%s", &script)
 }
 
-// turnClockBack writes the readings of a clock whose summers and winters last a few seconds. Only the worker knows its zone.
+// turnClockBack writes the readings of a clock whose summers and winters last a few seconds. Only the worker knows
+// its zone.
 func (t *pollTrial) turnClockBack() error {
 	const name = "Iceland" // a name that the servers accept
 
@@ -123,12 +127,14 @@ func (t *pollTrial) turnClockBack() error {
 	t.config["timestamp.column.name"] = "reading"
 	t.config["db.timezone"] = name
 	t.environment = append(t.environment, "ZONEINFO="+t.dir)
-	if err := errors.Join(t.startSource("SELECT id, version, at AS reading FROM "+t.id), t.awaitStatus("RUNNING")); err != nil {
+	query := "SELECT id, version, at AS reading FROM " + t.id
+	if err := errors.Join(t.startSource(query), t.awaitStatus("RUNNING")); err != nil {
 		return err
 	}
 
 	for end := time.Now().Add(3 * season); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if err := t.exec("INSERT INTO %s (at) VALUES ('%s')", t.id, time.Now().In(zone).Format(time.DateTime+".000")); err != nil {
+		reading := time.Now().In(zone).Format(time.DateTime + ".000")
+		if err := t.exec("INSERT INTO %s (at) VALUES ('%s')", t.id, reading); err != nil {
 			return err
 		}
 	}
