@@ -226,6 +226,14 @@ func (s *supervisor) isNeeded() bool {
 	return needed
 }
 
+// isIdle reports whether no JVM runs, and none has been asked for lately.
+func (s *supervisor) isIdle() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return s.state.api == nil && s.requests == 0 && time.Since(s.needed) > linger
+}
+
 // retire reports whether the JVM has been idle for long enough. If so, no further request gets it.
 func (s *supervisor) retire() bool {
 	s.mu.Lock()

@@ -165,6 +165,28 @@ func (w *Worker) createTopics(ctx context.Context) (*topics, error) {
 	return t, nil
 }
 
+// closeIfUnused stops reading the topics once nothing is left in Java, so that an operator can delete them.
+func (w *Worker) closeIfUnused() {
+	select {
+	case w.turn <- struct{}{}:
+		defer func() { <-w.turn }()
+	default:
+		return
+	}
+
+	v := w.current()
+	if w.topics == nil || w.o.Standalone || len(v.connectors)+len(v.members)+len(w.connectors()) > 0 || !w.jvm.isIdle() {
+		return
+	}
+
+	w.topics.close()
+	w.topics = nil
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.view = view{}
+}
+
 // close ends the use of the topics, once the JVM has stopped. A standalone worker deletes its own.
 func (w *Worker) close(ctx context.Context) {
 	w.turn <- struct{}{} // for good, so that nobody opens them again

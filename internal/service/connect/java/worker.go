@@ -75,6 +75,7 @@ func (w *Worker) Run(ctx context.Context) {
 	for client.Sleep(ctx, tick) {
 		if w.current().topics != nil || len(w.connectors()) > 0 {
 			w.tend(ctx)
+			w.closeIfUnused()
 		}
 	}
 
