@@ -123,6 +123,7 @@ func (l launch) prepare(dir string, id *identity) ([]string, error) {
 	return slices.Concat(
 		// A JVM that has run out of memory may have lost any of its threads. The user's options come later, and win.
 		[]string{"-Xms32m", "-XX:+ExitOnOutOfMemoryError", "-Djava.awt.headless=true", "-Dfile.encoding=UTF-8"},
+		[]string{"-Djava.io.tmpdir=" + os.TempDir()}, // the JVM ignores TMPDIR
 		tokenOptions(values),
 		strings.Fields(l.spec.Config.String(spec.KeyJavaOptions)),
 		[]string{"@" + filepath.Join(dir, fileClassPath), main, filepath.Join(dir, fileProperties)},

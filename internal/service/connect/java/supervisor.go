@@ -143,6 +143,7 @@ func (s *supervisor) announce(p *process, id string) {
 	s.w.o.Logger.Info("started Java's worker", "event", "connect_java_started", "pid", p.cmd.Process.Pid, "worker", id)
 
 	s.update(func(state *jvmState) {
+		s.needed = time.Now() // a request that has given up on a slow start may come again
 		state.api, state.problem = p.api, nil
 		if state.lost == id {
 			state.lost = ""
