@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -42,8 +41,7 @@ func (b bench) measureJava(ctx context.Context, w workload) (map[string]cost, er
 			return nil, err
 		}
 
-		isSlower := func(kind string) bool { return costs[kind].cpu.Seconds()*keptRate > reference[kind].cpu.Seconds() }
-		if err != nil || slices.ContainsFunc(w.kinds, isSlower) {
+		if err != nil || totalCPU(costs)*keptRate > totalCPU(reference) {
 			candidates = candidates[middle+1:]
 			continue
 		}
@@ -52,11 +50,24 @@ func (b bench) measureJava(ctx context.Context, w workload) (map[string]cost, er
 		candidates = candidates[:middle]
 	}
 
+	// Falling back to the default heap would flatter Klamm.
+	if smallestMiB == defaultHeapMiB {
+		return nil, errors.New("no smaller heap has kept Java's rate; measure again on a quiet machine")
+	}
+
 	fmt.Printf("java_%s keeps %.0f %% of its rate with -Xmx%dm\n", w.name, 100*keptRate, smallestMiB)
 	for _, kind := range w.kinds {
 		smallest[kind] = cost{cpu: reference[kind].cpu, memory: smallest[kind].memory}
 	}
 	return smallest, nil
+}
+
+// totalCPU returns the seconds of all passes, which vary less than those of one.
+func totalCPU(costs map[string]cost) (seconds float64) {
+	for _, c := range costs {
+		seconds += c.cpu.Seconds()
+	}
+	return seconds
 }
 
 func (b bench) measureHeap(ctx context.Context, w workload, heapMiB int) (map[string]cost, error) {

@@ -51,7 +51,7 @@ type outdatedTask struct {
 	class, jar string
 }
 
-// Warnings says why a connector, named by its class or an alias, may not work correctly on the worker in the class path.
+// Warnings says why a connector, given as a class or an alias, may misbehave on the worker in the class path.
 func (x *Index) Warnings(connectorClass string) (warnings []string) {
 	for _, task := range x.outdated {
 		isOwner := func(c Class) bool {

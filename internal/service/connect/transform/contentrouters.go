@@ -99,8 +99,9 @@ func setTopic(config settings, r *connect.Record, v any) error {
 	isSpecial := func(c rune) bool {
 		return !unicode.IsLetter(c) && !unicode.IsDigit(c) && !strings.ContainsRune("._-/:", c)
 	}
-	if strings.Trim(topic, "./") == "" || strings.Contains("/"+topic+"/", "/../") || strings.ContainsFunc(topic, isSpecial) {
-		return fmt.Errorf("the %s for the new topic is not a name of letters, digits and the signs ._-/: only", values.Describe(v))
+	leavesFolder := strings.Contains("/"+topic+"/", "/../")
+	if strings.Trim(topic, "./") == "" || leavesFolder || strings.ContainsFunc(topic, isSpecial) {
+		return fmt.Errorf("the %s for the new topic is not a name of letters, digits and ._-/: only", values.Describe(v))
 	}
 	r.Topic = topic
 	return nil
