@@ -8,6 +8,7 @@
 //   - budget: the memory that requests to all services of a process share; work charges it before allocating
 //     (budget.go)
 //   - stages: runs the long-lived parts of a process, and stops them in order (stages.go)
+//   - child: runs commands that do not outlive this process (child.go)
 //   - logging: a logger for each component, with levels that change at run time; suppresses repeated warnings
 //     (loggers.go)
 //   - httpserver: an HTTP server for operators' pages: TLS, authentication, host checks, profiles, and fixed limits

@@ -86,7 +86,9 @@ func refusal(resp *http.Response, body []byte) error {
 	case http.StatusBadRequest:
 		f.Code = failure.CodeConfig
 	case http.StatusUnauthorized, http.StatusForbidden:
-		f.Code, f.Try = failure.CodeAuth, "a profile with a login of the cluster, and --url; beyond this machine, the login needs https"
+		f.Code = failure.CodeAuth
+		f.Try = "a profile with a login of the cluster, and --url; " +
+			"beyond this machine, or if the brokers use TLS, the login needs https"
 	case http.StatusNotFound:
 		f.Code, f.Try = failure.CodeNotFound, "klamm connect list"
 	case http.StatusConflict:

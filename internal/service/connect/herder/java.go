@@ -188,7 +188,7 @@ func (r *runner) relay(report java.Report) {
 
 // reclaim is the reverse of handOver. It waits until no task of a connector runs in Java any more.
 func (h *Herder) reclaim(ctx context.Context, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()
 
 	return connect.Retriable(h.java.Load().Reclaim(ctx, name))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"net/http"
+	"strings"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/service/connect/java"
@@ -81,7 +82,12 @@ func (h *Herder) place(ctx context.Context, name string, next edit) (p placement
 		p.runtime, err = validation.Runtime, validation.Err()
 
 		stored := snapshot[name]
-		p.runtime.Moved = stored.Runtime.Name == store.RuntimeKlamm || ranHere(stored)
+		moves := stored.Runtime.Name == store.RuntimeKlamm || ranHere(stored)
+		p.runtime.Moved = moves || stored.Runtime.Moved && !maps.Equal(stored.Config, p.config)
+
+		if builtIn, missing := h.o.Worker.Find(strings.TrimSpace(p.config["connector.class"])); moves && missing == nil {
+			err = errors.Join(err, validation.CompareDefaults(builtIn.Definition().Keys, p.config))
+		}
 	}
 
 	if _, isInvalid := errors.AsType[*connect.KeyError](err); isInvalid {

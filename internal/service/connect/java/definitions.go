@@ -147,7 +147,12 @@ func (w *Worker) Reclaim(ctx context.Context, name string) error {
 
 func (w *Worker) runsTasksOf(name string) bool {
 	v := w.current()
-	for job, status := range v.statuses {
+	if v.topics == nil {
+		return false
+	}
+
+	// A task that Java's worker has to cancel never reports its end.
+	for job, status := range v.topics.statuses.AllAndDeleted(w.stopTime()) {
 		active := status.State == store.StateRunning || status.State == store.StatePaused
 		if job.Connector == name && job.IsTask() && active && v.members[status.Worker] {
 			return true

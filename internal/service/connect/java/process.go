@@ -8,12 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/klamm/klamm/internal/process/child"
 	"github.com/klamm/klamm/internal/service/connect/install"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )
@@ -131,22 +131,11 @@ func (l launch) prepare(dir string, id *identity) ([]string, error) {
 }
 
 func (p *process) run(started chan<- error) {
-	// Linux ties the life of a child to the thread that has started it.
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-
 	defer close(p.exited)
-	defer os.RemoveAll(p.dir)
 	defer p.api.http.CloseIdleConnections()
 
-	release, err := startTied(p.cmd, p.dir)
-	started <- err
-	if err != nil {
-		return
-	}
-
-	_ = p.cmd.Wait() // exitError reads the state
-	release()
+	// start takes only the first result. Once the JVM has begun, exitError reads its state.
+	started <- child.Run(p.cmd, p.dir, func() { started <- nil })
 }
 
 // awaitAPI waits until the JVM answers requests.

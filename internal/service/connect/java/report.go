@@ -60,7 +60,7 @@ func warningsOf(c store.Connector, api *API) (warnings []string) {
 
 	if c.Runtime.Moved && c.Runtime.Type == "source" {
 		warnings = append(warnings, "the plugin has continued from the offsets of Klamm's connector, and may have repeated or "+
-			"skipped records there; compare the topics with their source, and store the configuration again to clear this warning")
+			"skipped records there; compare the topics with their source, and store the same configuration again to clear this")
 	}
 
 	return warnings

@@ -21,7 +21,7 @@ const (
 	silenceLimit = time.Minute
 	// probeInterval is how often the JVM and the files of its plugins are checked.
 	probeInterval = 3 * time.Second
-	// exitTime is what a JVM that stops gets beyond task.shutdown.graceful.timeout.ms.
+	// exitTime is what a JVM or a task that stops gets beyond task.shutdown.graceful.timeout.ms.
 	exitTime = 10 * time.Second
 
 	// The pause before a JVM starts again doubles from minBackoff to maxBackoff.
@@ -204,7 +204,7 @@ func (s *supervisor) stop(ctx context.Context, p *process, t *topics) {
 	defer cancel()
 
 	if t.guard.Check(ctx, s.w.o.Client) == nil {
-		p.stop(s.w.o.Spec.Config.Millis("task.shutdown.graceful.timeout.ms") + exitTime)
+		p.stop(s.w.stopTime())
 	}
 	s.w.o.Logger.Info("stopped Java's worker", "event", "connect_java_stopped")
 }

@@ -1,12 +1,15 @@
 package java
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
@@ -48,6 +51,29 @@ func (v *Validation) Err() error {
 		}
 		for _, reason := range key.Value.Errors {
 			problems = append(problems, &connect.KeyError{Key: key.Value.Name, Reason: reason})
+		}
+	}
+
+	return errors.Join(problems...)
+}
+
+// CompareDefaults joins a *connect.KeyError for each choice that a configuration leaves open, and for which the plugin has
+// another default than a built-in connector with some keys.
+func (v *Validation) CompareDefaults(builtIn []connect.Key, config map[string]string) error {
+	defaults := map[string]string{}
+	for _, key := range v.Configs {
+		name, _ := key.Definition["name"].(string)
+		defaults[name], _ = key.Definition["default_value"].(string)
+	}
+
+	var problems []error
+	for _, key := range builtIn {
+		theirs := cmp.Or(defaults[key.Name], key.Default)
+		isChoice := len(key.Values) > 0 || key.Type == connect.KeyBoolean
+		if isChoice && config[key.Name] == "" && key.Default != "" && !strings.EqualFold(theirs, key.Default) {
+			reason := fmt.Sprintf("the connector moves to Java, where the default is %s; to keep what it has now, set %s=%s",
+				theirs, key.Name, key.Default)
+			problems = append(problems, &connect.KeyError{Key: key.Name, Reason: reason})
 		}
 	}
 

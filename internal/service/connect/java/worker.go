@@ -113,6 +113,10 @@ func (w *Worker) connectors() store.Snapshot {
 	return found
 }
 
+func (w *Worker) stopTime() time.Duration {
+	return w.o.Spec.Config.Millis("task.shutdown.graceful.timeout.ms") + exitTime
+}
+
 // Use calls f with the JVM, and starts that if necessary.
 func (w *Worker) Use(ctx context.Context, f func(*API) error) error { return w.jvm.use(ctx, f) }
 

@@ -17,7 +17,7 @@ type Runtime struct {
 	Type string `json:"type,omitempty"`
 	// Passwords are the keys that Java's plugins define as passwords.
 	Passwords []string `json:"passwords,omitempty"`
-	// Moved says that this configuration has moved the connector from Klamm to Java.
+	// Moved says that the connector has come from Klamm, and that no user has confirmed that yet.
 	Moved bool `json:"moved,omitempty"`
 }
 

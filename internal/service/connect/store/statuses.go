@@ -81,6 +81,13 @@ type Statuses struct {
 	topics      map[string]map[string]bool
 	inJava      map[Job]string // the worker of Java that has last said that it has the job
 	javaReports int
+	deleted     map[Job]deletedStatus
+}
+
+// deletedStatus is the last status of a job, and when its tombstone was read.
+type deletedStatus struct {
+	Status
+	at time.Time
 }
 
 // NewStatuses returns statuses in the topic of a guard, or in memory if cl is nil.
@@ -108,6 +115,21 @@ func (s *Statuses) All() map[Job]Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.jobs)
+}
+
+// AllAndDeleted is like All, and adds the last statuses of the jobs that were deleted within some time. The leader of Java's
+// workers deletes the status of a task before the task has stopped.
+func (s *Statuses) AllAndDeleted(within time.Duration) map[Job]Status {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	all := maps.Clone(s.jobs)
+	for job, last := range s.deleted {
+		if time.Since(last.at) < within {
+			all[job] = last.Status
+		}
+	}
+	return all
 }
 
 // Stored reports whether status is the last record of a job, which is the one that compaction keeps.
@@ -206,7 +228,7 @@ func (s *Statuses) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.jobs, s.shadowed, s.topics = map[Job]Status{}, map[Job]bool{}, map[string]map[string]bool{}
-	s.inJava = map[Job]string{}
+	s.inJava, s.deleted = map[Job]string{}, map[Job]deletedStatus{}
 }
 
 // apply ignores records that it does not understand. Statuses are only reports, and their workers write them again.
@@ -233,10 +255,14 @@ func (s *Statuses) applyStatus(job Job, value []byte) {
 	delete(s.shadowed, job)
 	var status Status
 	if value == nil || unmarshal(value, &status) != nil {
+		if last, known := s.jobs[job]; known {
+			s.noteDeleted(job, last)
+		}
 		delete(s.jobs, job)
 		delete(s.inJava, job)
 		return
 	}
+	delete(s.deleted, job)
 
 	if bytes.Contains(value, []byte(`"trace":null`)) { // Klamm leaves the field out
 		s.javaReports++
@@ -253,6 +279,13 @@ func (s *Statuses) applyStatus(job Job, value []byte) {
 		return
 	}
 	s.jobs[job] = status
+}
+
+func (s *Statuses) noteDeleted(job Job, last Status) {
+	if len(s.deleted) >= MaxTasks {
+		clear(s.deleted)
+	}
+	s.deleted[job] = deletedStatus{last, time.Now()}
 }
 
 func (s *Statuses) addTopic(connector, topic string) {

@@ -1,4 +1,4 @@
-package java
+package child
 
 import (
 	"fmt"
@@ -13,7 +13,7 @@ import (
 func startTied(cmd *exec.Cmd, _ string) (release func(), err error) {
 	job, err := windows.CreateJobObject(nil, nil)
 	if err != nil {
-		return nil, fmt.Errorf("create a job object for the JVM: %w", err)
+		return nil, fmt.Errorf("create a job object for the command: %w", err)
 	}
 	release = func() { _ = windows.CloseHandle(job) }
 
@@ -26,7 +26,7 @@ func startTied(cmd *exec.Cmd, _ string) (release func(), err error) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 		release()
-		return nil, fmt.Errorf("put the JVM into a job object: %w", err)
+		return nil, fmt.Errorf("put the command into a job object: %w", err)
 	}
 
 	return release, nil

@@ -1,6 +1,6 @@
 //go:build unix
 
-package java
+package child
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 )
 
 // watchdogScript waits for the end of its input, removes a directory, and kills its own process group.
-const watchdogScript = `trap '' HUP INT TERM; read -r _; rm -rf -- "$1"; kill -s KILL 0`
+const watchdogScript = `trap '' HUP INT TERM; read -r _; [ -z "$1" ] || rm -rf -- "$1"; kill -s KILL 0`
 
 // startTied starts a command that cannot outlive this process, and neither can its children or dir. The caller must call
 // release once the command has ended.
@@ -21,7 +21,7 @@ func startTied(cmd *exec.Cmd, dir string) (release func(), err error) {
 
 	cmd.SysProcAttr.Pgid, release, err = startWatchdog(dir)
 	if err != nil && !byKernel {
-		return nil, fmt.Errorf("start the watchdog of the JVM: %w", err)
+		return nil, fmt.Errorf("start the watchdog of the command: %w", err)
 	}
 	if err != nil { // an image without a shell
 		release = func() {}

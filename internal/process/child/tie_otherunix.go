@@ -1,6 +1,6 @@
 //go:build unix && !linux
 
-package java
+package child
 
 import "syscall"
 

@@ -1,4 +1,4 @@
-package java
+package child
 
 import "syscall"
 
