@@ -95,6 +95,11 @@ func (w *Worker) describe(trace string) string {
 		trace = summarize(trace) + "\n" + rest
 	}
 
+	// Java's own words for this name neither the cause nor the remedy.
+	if strings.Contains(trace, "not a recognizable type") || strings.Contains(trace, "Failed to find any class") {
+		trace = "the machine of this worker lacks the plugin; run klamm connect plugins add there\n" + trace
+	}
+
 	return strings.ToValidUTF8(trace[:min(len(trace), maxShownBytes)], "")
 }
 
