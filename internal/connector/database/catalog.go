@@ -32,13 +32,18 @@ type Column struct {
 	IsKey bool
 }
 
-// Tables lists the user's tables of some types, TABLE or VIEW, in the order of their names.
+// Tables lists the user's tables of some types, in the order of their names. TABLE and VIEW include their special
+// kinds, such as PARTITIONED TABLE.
 func (db *DB) Tables(ctx context.Context, types []string) (tables []Table, err error) {
 	err = db.each(ctx, db.tablesQuery, nil, func(rows *sql.Rows) error {
 		var t Table
 		var kind string
 		err := rows.Scan(&t.Schema, &t.Name, &kind)
-		if slices.ContainsFunc(types, func(want string) bool { return strings.EqualFold(want, kind) }) {
+
+		includes := func(want string) bool {
+			return strings.HasSuffix(" "+strings.ToUpper(kind), " "+strings.ToUpper(want))
+		}
+		if slices.ContainsFunc(types, includes) {
 			tables = append(tables, t)
 		}
 		return err

@@ -41,7 +41,9 @@ func postgres() *Dialect {
 		keys:     postgresKeys(),
 		verbatim: "%s::text",
 		nowQuery: `SELECT floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint`,
-		tablesQuery: `SELECT n.nspname, c.relname, CASE WHEN c.relkind IN ('v', 'm') THEN 'VIEW' ELSE 'TABLE' END
+		tablesQuery: `SELECT n.nspname, c.relname,
+				CASE c.relkind WHEN 'v' THEN 'VIEW' WHEN 'm' THEN 'MATERIALIZED VIEW'
+					WHEN 'p' THEN 'PARTITIONED TABLE' WHEN 'f' THEN 'FOREIGN TABLE' ELSE 'TABLE' END
 			FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 			WHERE c.relkind IN ('r', 'p', 'f', 'v', 'm') AND NOT c.relispartition
 				AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'

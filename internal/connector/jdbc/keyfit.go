@@ -128,7 +128,7 @@ func (l *layout) describeKeys() string {
 		keys = append(keys, key.String())
 	}
 
-	table := "the table has no unique key"
+	table := "the table shows no unique key"
 	if len(keys) > 0 {
 		table = "the table has a unique key on " + strings.Join(keys, " and on ")
 	}

@@ -319,3 +319,19 @@ func TestSQLiteWarnsOfLateRowsAndRoundedDecimals(t *testing.T) {
 		f.shows(status, "are rounded")
 	})
 }
+
+func TestTableTypesHaveTheNamesOfJavasDriver(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		if f.db.Name != "PostgreSQL" {
+			f.Skip("only PostgreSQL has these types")
+		}
+
+		f.exec("CREATE TABLE $T (id INT) PARTITION BY LIST (id)", "CREATE TABLE $T_all PARTITION OF $T DEFAULT",
+			"INSERT INTO $T VALUES (1)", "CREATE MATERIALIZED VIEW $T_view AS SELECT 2 AS id")
+
+		ids := map[string]string{"TABLE": "1", "partitioned table": "1", "VIEW": "2", "MATERIALIZED VIEW": "2"}
+		for kind, want := range ids {
+			f.equal(f.source("mode=bulk", "table.include.list=.*$T.*", "table.types="+kind).ids(), want)
+		}
+	})
+}

@@ -60,7 +60,7 @@ func upsert(ctx context.Context, tx *sql.Tx, rows []row) error {
 
 func updateOrInsert(ctx context.Context, tx *sql.Tx, rows []row) error {
 	for _, r := range rows {
-		found, err := execute(ctx, tx, r.as(opUpdate))
+		found, err := updateRow(ctx, tx, r.as(opUpdate)[0])
 		if err == nil && found == 0 {
 			_, err = execute(ctx, tx, r.as(opInsert))
 		}
@@ -79,7 +79,7 @@ func (r row) as(operation string) []row {
 }
 
 func (w *writer) update(ctx context.Context, tx *sql.Tx, r row) error {
-	found, err := execute(ctx, tx, []row{r})
+	found, err := updateRow(ctx, tx, r)
 	switch {
 	case err != nil:
 	case found == 0:
@@ -88,6 +88,38 @@ func (w *writer) update(ctx context.Context, tx *sql.Tx, r row) error {
 		w.note(r.layout, severalRows, 1)
 	}
 	return err
+}
+
+// updateRow returns how many rows have the record's values afterwards. The database's own count lacks those for which
+// a trigger has skipped an update that would change nothing.
+func updateRow(ctx context.Context, tx *sql.Tx, r row) (int64, error) {
+	rows := []row{r}
+	if found, err := execute(ctx, tx, rows); err != nil || found > 0 {
+		return found, err
+	}
+
+	// The key comes first, because the user may lack the right to read the other columns.
+	if found, err := countRows(ctx, tx, rows, (*statement).ownRow); err != nil || found == 0 {
+		return 0, err
+	}
+	return countRows(ctx, tx, rows, (*statement).unchangedRow)
+}
+
+// unchangedRow writes the condition that a record's row certainly has its values.
+func (s *statement) unchangedRow(r row) {
+	s.ownRow(r)
+
+	for i := s.keys; i < len(s.fields); i++ {
+		s.WriteString(" AND ")
+		switch {
+		case r.args[i] == nil:
+			s.WriteString(s.columns[i] + " IS NULL")
+		case database.IsComparable(s.fields[i].column):
+			s.equal(r, i)
+		default:
+			s.WriteString("FALSE")
+		}
+	}
 }
 
 func (w *writer) delete(ctx context.Context, tx *sql.Tx, rows []row) error {

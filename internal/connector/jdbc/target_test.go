@@ -225,6 +225,24 @@ func TestRepeatedChangesOfUniqueValuesGiveTheSameTable(t *testing.T) {
 	})
 }
 
+func TestATriggerMaySkipOnlyUpdatesThatChangeNothing(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		if f.db.UpsertsByAnyKey() {
+			f.Skip("MySQL's triggers cannot skip a row")
+		}
+
+		f.exec("CREATE TABLE $T (id INT PRIMARY KEY"+f.pick("", " DEFERRABLE", "")+", name TEXT)",
+			"INSERT INTO $T VALUES (1, 'a')",
+			f.pick("SELECT 1", "CREATE FUNCTION $T() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'", ""),
+			"CREATE TRIGGER skips BEFORE UPDATE ON $T FOR EACH ROW "+
+				f.pick("BEGIN SELECT RAISE(IGNORE); END", "EXECUTE FUNCTION $T()", ""))
+
+		f.watch().expect("1,a", "", f.record(person, 1, "a"))
+		f.watch("insert.mode=update").expect("1,a", "", f.record(person, 1, "a"))
+		f.watch("insert.mode=update").expect("1,a", "not stored", f.record(person, 1, "b"))
+	})
+}
+
 func TestViewsAndPartitionedTablesTakeUpserts(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
 		const columns = " (id VARCHAR(9) PRIMARY KEY, name TEXT)"
