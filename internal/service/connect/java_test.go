@@ -61,6 +61,7 @@ func TestJavaIsUsedOnlyOnceAConnectorNeedsIt(t *testing.T) {
 	w.want(configRequest("q", vendorClass, "value.converter=JsonConverter"), "400",
 		"no Java plugin has the converter org.apache.kafka.connect.json.JsonConverter")
 	w.want(configRequest("own", "Numbers", "klamm.runtime=java"), "400", "no Java plugin has the connector test.NumbersConnector")
+	w.want(configRequest("a%2Fb", vendorClass), "400", "choose another")
 	w.want(configRequest("q", vendorClass, "tasks.max=101"), "400", "limit of 100")
 	if strings.Contains(c.topics()+w.log.String(), "java") {
 		t.Fatalf("Java was used: %s", c.topics())
@@ -154,6 +155,14 @@ func TestTheJVMIsReplacedAndEndsWithItsWorker(t *testing.T) {
 	if !hasEnded(pid) {
 		t.Error("the JVM has outlived its worker")
 	}
+}
+
+func TestACopyThatABrokerHasCreatedIsReplaced(t *testing.T) {
+	c := newCluster(t)
+	check(c.cl.Admin.CreateTopic(t.Context(), 2, 1, nil, javaConfigs))
+
+	c.startWithVendor().await(configRequest("q", vendorClass, "pin=open-sesame"), `"tasks":[`)
+	c.awaitCopy("connector-q", vendorClass)
 }
 
 func TestTheJVMEndsWhenTheOffsetsAreLost(t *testing.T) {

@@ -4,6 +4,8 @@ package install
 type classFile struct {
 	// concrete is set for a public class that is not abstract.
 	concrete bool
+	// release is the oldest Java that can load it.
+	release int
 	// parents are its superclass and its interfaces, with slashes.
 	parents []string
 	// methods are the names of its own methods, each followed by its descriptor.
@@ -24,12 +26,14 @@ type classReader struct {
 // parseClass returns as much as it can read of a malformed class.
 func parseClass(data []byte) (c classFile) {
 	const public, abstract = 0x0001, 0x0400
+	const firstMajor = 44
 
 	r := &classReader{rest: data}
 	if string(r.bytes(4)) != "\xCA\xFE\xBA\xBE" {
 		return c
 	}
-	r.bytes(4) // the version
+	r.bytes(2) // the minor version
+	c.release = r.number(2) - firstMajor
 	r.readPool()
 
 	c.concrete = r.number(2)&(public|abstract) == public

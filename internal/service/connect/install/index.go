@@ -36,6 +36,7 @@ type Index struct {
 	hashes     []uint64 // of all class names, sorted; the names themselves would take many megabytes
 	classes    []Class
 	aliases    map[string]bool
+	releases   map[string]int // the oldest Java that can load each of classes
 	undeclared bool
 	outdated   []outdatedTask
 	called     []string // the callbacks that the worker knows
@@ -67,7 +68,7 @@ func Scan(pluginPath, classPath []string) (*Index, error) {
 	return x, nil
 }
 
-func newIndex() *Index { return &Index{aliases: map[string]bool{}} }
+func newIndex() *Index { return &Index{aliases: map[string]bool{}, releases: map[string]int{}} }
 
 // Has reports whether a class exists. It takes a full name such as a.b.C$Value, or Connect's alias of a plugin.
 func (x *Index) Has(class string) bool {
@@ -119,6 +120,9 @@ func (x *Index) addPlugin(plugin location) {
 func (x *Index) add(l *loader, classes []Class) {
 	for name := range l.classes {
 		x.hashes = append(x.hashes, xxhash.Sum64String(name))
+	}
+	for _, c := range classes {
+		x.releases[c.Name] = parseClass(l.read(l.classes[c.Name])).release
 	}
 	x.classes = append(x.classes, classes...)
 	x.errs = append(x.errs, l.errs...)

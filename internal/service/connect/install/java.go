@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -49,4 +50,15 @@ func FindJava(ctx context.Context) (path string, err error) {
 		return "", fmt.Errorf("%s is Java %d, which is too old for Apache's worker; %s", path, major, javaRemedy)
 	}
 	return path, nil
+}
+
+// Advice returns what may keep Java from loading a plugin, given as a class or an alias.
+func (x *Index) Advice(class string) string {
+	for _, c := range x.classes {
+		if release := x.releases[c.Name]; release > minJava && (c.Name == class || slices.Contains(c.aliases(), class)) {
+			return fmt.Sprintf("it needs Java %d or later, so check the worker's JAVA_HOME", release)
+		}
+	}
+
+	return "look for connect_java_error in the worker's log, which may name a library that the plugin lacks"
 }

@@ -56,8 +56,9 @@ func workerProperties(w *spec.Worker, installed *spec.Installation) (map[string]
 		values[converter.Key] = converter.Name
 	}
 
-	// Klamm writes configurations and offsets in transactions.
+	// Klamm creates the internal topics, and writes to them in transactions.
 	values["isolation.level"] = "read_committed"
+	values["allow.auto.create.topics"] = "false"
 	// Java's group would wait for the whole delay even if the lost JVM is back at once.
 	values["scheduled.rebalance.max.delay.ms"] = "0"
 

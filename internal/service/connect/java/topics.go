@@ -125,10 +125,10 @@ func (w *Worker) createTopics(ctx context.Context) (*topics, error) {
 	cl, n := w.o.Client, w.names
 
 	t := &topics{guard: &statelog.Guard{Topic: n.status.Name, Stakes: stakes}}
-	if err := n.status.CreateCompacted(ctx, cl, t.guard); err != nil {
+	if err := w.createCopy(ctx, n.status, t.guard); err != nil {
 		return nil, err
 	}
-	if err := n.config.CreateCompacted(ctx, cl, &statelog.Guard{Topic: n.config.Name, Stakes: stakes}); err != nil {
+	if err := w.createCopy(ctx, n.config, &statelog.Guard{Topic: n.config.Name, Stakes: stakes}); err != nil {
 		return nil, err
 	}
 
@@ -163,6 +163,17 @@ func (w *Worker) createTopics(ctx context.Context) (*topics, error) {
 	}
 
 	return t, nil
+}
+
+// createCopy creates one of the topics. If it was deleted under a JVM, a broker may have created it again for that JVM,
+// without compaction. Such a topic is deleted, so that the next attempt succeeds.
+func (w *Worker) createCopy(ctx context.Context, topic store.Topic, guard *statelog.Guard) error {
+	err := topic.CreateCompacted(ctx, w.o.Client, guard)
+	if statelog.IsTopicError(err) {
+		_, _ = w.o.Client.Admin.DeleteTopic(ctx, topic.Name) // without the right, err has the remedy
+	}
+
+	return err
 }
 
 // closeIfUnused stops reading the topics once nothing is left in Java, so that an operator can delete them.

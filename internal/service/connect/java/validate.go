@@ -100,8 +100,8 @@ func (a *API) Inspect(ctx context.Context, config map[string]string) (store.Runt
 			Type connect.KeyType
 		}
 		if err := a.Keys(ctx, class.Name, &keys); hasStatus(err, http.StatusNotFound) {
-			return runtime, &connect.KeyError{Key: class.Key, Reason: "Java's worker could not load " + class.Name +
-				"; look for connect_java_error in the worker's log, which may name a library that the plugin lacks"}
+			reason := "Java's worker could not load " + class.Name + "; " + a.installed.Index.Advice(class.Name)
+			return runtime, &connect.KeyError{Key: class.Key, Reason: reason}
 		} else if err != nil {
 			return runtime, err
 		}

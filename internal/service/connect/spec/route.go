@@ -142,6 +142,9 @@ func (w *Worker) CheckForJava(raw map[string]string) error {
 	if err := checkName(raw["name"]); err != nil {
 		return &connect.KeyError{Key: "name", Reason: err.Error()}
 	}
+	if strings.ContainsAny(raw["name"], `/\%`) {
+		return &connect.KeyError{Key: "name", Reason: `Java's workers cannot pass on a name with /, \ or %; choose another`}
+	}
 	if problems := checkAliases(raw); len(problems) > 0 {
 		return problems[0]
 	}
