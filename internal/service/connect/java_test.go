@@ -82,6 +82,8 @@ func TestThePasswordsOfJavaPluginsStayHidden(t *testing.T) {
 	c.environ = []string{"PIN=from-provider"}
 	w := c.startWithVendor("config.providers=env", "config.providers.env.class=EnvVarConfigProvider")
 
+	w.want(configRequest("q", vendorClass, "pin=open-sesame", "user=${env:TYPO}"), "400", "user: ${env:TYPO} cannot be read")
+
 	shown := w.want(configRequest("q", vendorClass, "pin=first-guess"), "400", "pin: [hidden] is wrong")
 	shown += w.want(configRequest("q", vendorClass, "pin=open-sesame", "user=${env:PIN}"), "201", `"pin":"[hidden]"`)
 	shown += w.want(configRequest("q", vendorClass, "pin=[hidden]", "user=${env:PIN}"), "200")
@@ -176,7 +178,9 @@ func TestTheJVMEndsWhenTheOffsetsAreLost(t *testing.T) {
 }
 
 func TestAJVMThatCannotStartSaysWhy(t *testing.T) {
-	w := newCluster(t).startWithVendor("java.options=-Xwrong")
+	c := newCluster(t)
+	c.environ = []string{"KAFKA_OPTS=-Xwrong"}
+	w := c.startWithVendor()
 
 	w.want(configRequest("q", vendorClass), "503", "Unrecognized option: -Xwrong")
 	w.want("GET /connectors", "[]")

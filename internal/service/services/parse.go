@@ -41,7 +41,7 @@ func connectDefaults(n *Node) map[string]string {
 func parseConnect(properties map[string]string, prefix string, p Process) (*Config, error) {
 	o, err := connect.ParseOptions(properties, prefix, p.Environ, p.Connectors)
 	if n := p.Node; n != nil {
-		o.Mode = herder.OnDemand
+		o.Mode, o.Worker.BesideNode = herder.OnDemand, true
 		if n.Dev {
 			o.Mode = herder.OnDemandAlone
 			o.AwaitTopic = n.AwaitTopic

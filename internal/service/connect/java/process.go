@@ -125,7 +125,7 @@ func (l launch) prepare(dir string, id *identity) ([]string, error) {
 		[]string{"-Xms32m", "-XX:+ExitOnOutOfMemoryError", "-Djava.awt.headless=true", "-Dfile.encoding=UTF-8"},
 		[]string{"-Djava.io.tmpdir=" + os.TempDir()}, // the JVM ignores TMPDIR
 		tokenOptions(values),
-		strings.Fields(l.spec.Config.String(spec.KeyJavaOptions)),
+		l.spec.JavaOptions(),
 		[]string{"@" + filepath.Join(dir, fileClassPath), main, filepath.Join(dir, fileProperties)},
 	), nil
 }

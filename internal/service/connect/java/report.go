@@ -40,7 +40,7 @@ func (w *Worker) Report(c store.Connector) Report {
 	}
 
 	if len(r.Tasks) > 0 {
-		r.Tasks[0].Warnings = strings.Join(warningsOf(c, jvm.api), "\n")
+		r.Tasks[0].Warnings = strings.Join(w.warningsOf(c, jvm.api), "\n")
 	}
 
 	if since, waits := v.waiting[c.Name]; waits && v.read.Sub(since) > stallTime {
@@ -53,9 +53,13 @@ func (w *Worker) Report(c store.Connector) Report {
 }
 
 // warningsOf says why the target of a connector may differ from its source. api may be nil.
-func warningsOf(c store.Connector, api *API) (warnings []string) {
+func (w *Worker) warningsOf(c store.Connector, api *API) (warnings []string) {
 	if api != nil {
 		warnings = append(warnings, api.Warnings(c.Config)...)
+	}
+
+	for _, problem := range spec.KeyErrors(w.o.Spec.CheckReferences(c.Config)) {
+		warnings = append(warnings, "a task that starts now gets the text of a reference: "+problem.Error())
 	}
 
 	if c.Runtime.Moved && c.Runtime.Type == "source" {

@@ -17,14 +17,13 @@ import (
 
 // The worker's keys for Java.
 const (
-	// KeyJavaOptions has the options of the JVM.
-	KeyJavaOptions = "java.options"
 	// KeyJavaListener has the address of the REST port of Java's worker.
 	KeyJavaListener = "java.listener"
 	// KeyPluginsDir has the directory of the plugins that were added.
 	KeyPluginsDir = "plugins.dir"
 
-	keyPluginPath = "plugin.path"
+	keyJavaOptions = "java.options"
+	keyPluginPath  = "plugin.path"
 )
 
 func javaKeys() []connect.Key {
@@ -35,7 +34,7 @@ func javaKeys() []connect.Key {
 			Doc:  "The directory of klamm connect plugins add. By default KLAMM_PLUGINS, or else the user's.",
 		},
 		{Name: "plugin.discovery", Doc: "How Java's worker finds its plugins. By default, the fastest way that finds them all."},
-		{Name: KeyJavaOptions, Doc: "Options for the JVM of Java's worker, separated by spaces, such as -Xmx1g."},
+		{Name: keyJavaOptions, Doc: "Options for the JVM of Java's worker, separated by spaces, such as -Xmx1g."},
 		{
 			Name: KeyJavaListener, Validate: checkJavaListener,
 			Doc: "The IP address and port on which Java's worker listens for the others. " +
@@ -109,6 +108,17 @@ func (w *Worker) Installation() (*Installation, error) {
 	}
 	w.installed.last = found
 	return found, nil
+}
+
+// JavaOptions returns the user's options for the JVM. Like Kafka's scripts, it takes some from the environment, unless those
+// are meant for a broker.
+func (w *Worker) JavaOptions() []string {
+	options := w.Config.String(keyJavaOptions)
+	if !w.BesideNode {
+		options = w.getenv("KAFKA_HEAP_OPTS") + " " + w.getenv("KAFKA_OPTS") + " " + options
+	}
+
+	return strings.Fields(options)
 }
 
 // hasInJava reports whether a Java plugin has a class.

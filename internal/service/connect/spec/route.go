@@ -154,7 +154,34 @@ func (w *Worker) CheckForJava(raw map[string]string) error {
 		return &connect.KeyError{Key: "tasks.max", Reason: err.Error()}
 	}
 
-	return nil
+	return w.CheckReferences(raw)
+}
+
+// CheckReferences joins a *connect.KeyError for each value that one of Kafka's own config providers cannot resolve. Java's
+// worker would silently use the text of the reference.
+func (w *Worker) CheckReferences(raw map[string]string) error {
+	providers := w.providers()
+
+	var problems []error
+	for _, key := range slices.Sorted(maps.Keys(raw)) {
+		if _, err := providers.Expand(raw[key]); err != nil && unusableProvider(providers, raw[key]) == "" {
+			problems = append(problems, &connect.KeyError{Key: key, Reason: err.Error()})
+		}
+	}
+
+	return errors.Join(problems...)
+}
+
+// unusableProvider returns a provider that a value refers to and that Klamm lacks, or "".
+func unusableProvider(providers *properties.Providers, value string) string {
+	for _, reference := range secrets.References(value) {
+		name, _, _ := strings.Cut(strings.TrimPrefix(reference, "${"), ":")
+		if providers.Unusable[properties.KeyProviders+"."+name+".class"] != nil {
+			return name
+		}
+	}
+
+	return ""
 }
 
 // findLack returns the first key that keeps this binary from running a connector, and why. Both are empty if there is none.
@@ -169,13 +196,10 @@ func (w *Worker) findLack(raw map[string]string) (key, reason string) {
 		}
 	}
 
-	unusable := w.providers().Unusable
+	providers := w.providers()
 	for _, key := range slices.Sorted(maps.Keys(raw)) {
-		for _, reference := range secrets.References(raw[key]) {
-			provider, _, _ := strings.Cut(strings.TrimPrefix(reference, "${"), ":")
-			if unusable[properties.KeyProviders+"."+provider+".class"] != nil {
-				return key, "Klamm lacks the config provider " + provider
-			}
+		if name := unusableProvider(providers, raw[key]); name != "" {
+			return key, "Klamm lacks the config provider " + name
 		}
 	}
 

@@ -38,6 +38,8 @@ type Worker struct {
 	Given map[string]string
 	// Environ is the worker's environment, as NAME=value.
 	Environ []string
+	// BesideNode says that the environment is a node's.
+	BesideNode bool
 
 	installed installations
 }
