@@ -32,6 +32,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/partition"
 	"github.com/klamm/klamm/internal/cli/profile"
 	"github.com/klamm/klamm/internal/cli/properties"
+	"github.com/klamm/klamm/internal/cli/queue"
 	"github.com/klamm/klamm/internal/cli/quota"
 	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/cli/run"
@@ -160,8 +161,8 @@ func Root(a *app.App) *cobra.Command {
 		run.Scheduler(a),
 		properties.Init(a), properties.Noun(a), run.Format(a))
 	add("data", topic.Noun(a), recordcmd.Produce(a), recordcmd.Consume(a), recordcmd.Tail(a), group.Noun(a),
-		share.Noun(a), sql.Noun(a, run.SQLServe(a)), streams.Noun(a), schemacmd.Noun(a), connectcmd.Noun(a),
-		txn.Noun(a))
+		share.Noun(a), queue.Noun(a), sql.Noun(a, run.SQLServe(a)), streams.Noun(a), schemacmd.Noun(a),
+		connectcmd.Noun(a), txn.Noun(a))
 	add("operate", cluster.Noun(a), cluster.Nodes(a), partition.Noun(a), backup.Noun(a),
 		mirror.Noun(a, run.MirrorServe(a)), team.Noun(a), user.Noun(a),
 		token.Noun(a), acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a),

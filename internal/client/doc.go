@@ -29,6 +29,7 @@
 //   - records: searches, reads, writes and formats records
 //   - restore: restores topics and clusters from the store
 //   - settings: reads and changes the settings of topics, brokers and loggers
+//   - queues: sets up job queues, counts their jobs, and works on them
 //   - shares: describes share groups
 //   - statelog: keeps a service's state in a compacted topic, which any instance writes after fencing the others
 //   - subjects: manages a schema registry, and converts records to and from JSON

@@ -12,6 +12,7 @@
 //     itself; splits refused batches, and adapts to quotas (writer.go, sender.go, quota.go)
 //   - kgotxn: ends a transaction of franz-go's own producer safely, for tools and tests (end.go)
 //   - member: a member of a classic group whose protocol belongs to the caller (classic.go, stay.go)
+//   - sharemember: a member of a share group that fetches while it holds records (member.go, lease.go)
 //   - materialize: keeps a topic equal to a function of others: the cuts, commits and repairs of a materialized view
 //     (host.go, run.go)
 //   - incarnation: whether a cluster comes from a restore point, so that a client's own state may be ahead

@@ -9,6 +9,7 @@
 //   - taskmeta: what streams' tasks commit with their offsets: clocks and progress in event time (metadata.go)
 //   - metadata: the cluster as an immutable value, and changes to it (image.go)
 //   - balancing: what the balancer shares with clients: its keys and its status (status.go)
+//   - queue: what brokers and clients share about job queues: keys, and the counts of jobs
 //   - delay: what brokers, the scheduler and clients share about delay topics: keys, headers and the checkpoint
 //     (checkpoint.go)
 //   - mirroring: what brokers and the mirror share: the keys of a mirror topic, and the append that keeps offsets

@@ -482,7 +482,7 @@ func (api *groupAPIs) ownFields(ctx context.Context, c *rpc.Call, id string, ask
 		case historyTag:
 			body, err = api.groups.Call(ctx, id, group.History(id))
 		case unfinishedTag:
-			body = api.delivery.Survey(id, func(topic string) bool { return api.sees(c, auth.Describe, auth.Topic, topic) })
+			body = api.delivery.Survey(ctx, id, func(topic string) bool { return api.sees(c, auth.Describe, auth.Topic, topic) })
 		}
 		if body == nil || err != nil {
 			continue

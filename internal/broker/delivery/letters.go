@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -28,8 +29,9 @@ const (
 	letterBytes   = 512 << 10
 )
 
-// bury writes the records that the group has given up on to the dead letter topic. If that fails for good, they are only
-// logged, as in Kafka, so that a wrong configuration does not stop the group.
+// bury writes the records that the group has given up on to the dead letter topic. They wait through an outage. If the
+// topic refuses them, they are only logged, as in Kafka, so that a wrong configuration does not stop the group. The jobs of a
+// queue wait then too.
 func (p *Partition) bury(ctx context.Context) {
 	for {
 		p.mu.Lock()
@@ -47,59 +49,87 @@ func (p *Partition) bury(ctx context.Context) {
 		s := p.settings
 		p.mu.Unlock()
 
-		// Workers move to a cluster before its topics are promoted, so a copy is no wrong configuration.
-		if mirror := mirroring.Name(p.set.latest().Config(metadata.TopicResource, s.LetterTopic)); mirror != "" {
-			p.log.Warn("dead letters wait until their topic is promoted", "event", "dead_letters_waiting",
-				"dead_letter_topic", s.LetterTopic, "mirror", mirror)
-			select {
-			case <-time.After(lastPause):
-				continue
-			case <-p.life.Done():
-			case <-ctx.Done():
-			}
+		l.Last = min(l.Last, l.First+lettersAtOnce-1)
+		next, err := p.send(ctx, &s, l)
+		if ctx.Err() != nil || p.life.Err() != nil {
 			return // the next leader does it
 		}
 
-		l.Last = min(l.Last, l.First+lettersAtOnce-1)
-		if s.LetterTopic != "" {
-			if err := p.send(ctx, &s, l); ctx.Err() != nil {
-				return
-			} else if err == nil {
-				p.set.metrics.letters.Add(float64(l.Last - l.First + 1))
-			} else {
-				p.log.Error("records that the group has given up on could not be written to its dead letter topic", "event", "dead_letters_lost",
-					"dead_letter_topic", s.LetterTopic, "first_offset", l.First, "last_offset", l.Last, "error", err)
-			}
+		if err != nil && s.Queue == "" && isFinal(err) {
+			p.log.Error("records that the group has given up on could not be written to its dead letter topic",
+				"event", "dead_letters_lost", "dead_letter_topic", s.LetterTopic, "first_offset", next, "last_offset", l.Last,
+				"error", err)
+			next, err = l.Last+1, nil
 		}
-		p.mu.Lock()
-		if p.state != nil {
-			p.state.Buried(l)
-			p.changed()
+
+		l.Last = next - 1
+		p.buried(l, &s, err)
+		if err != nil && !backoff.Sleep(p.life, lastPause) {
+			return
 		}
-		p.mu.Unlock()
 	}
 }
 
-// send writes dead letters, and tries again after errors that may pass.
-func (p *Partition) send(ctx context.Context, s *Settings, l share.Letter) error {
+// errUnpromoted says that the dead letter topic is a mirror's copy. Workers move to a cluster before its topics are
+// promoted, so that is no wrong configuration.
+var errUnpromoted = errors.New("a mirror writes the topic until it is promoted")
+
+// isFinal reports whether a dead letter was refused, and has not only met an outage.
+func isFinal(err error) bool {
+	refusals := []code.Error{
+		code.InvalidConfig, code.InvalidRecord, code.InvalidTimestamp, code.CorruptMessage, code.MessageTooLarge,
+		code.RecordListTooLarge, code.PolicyViolation, code.TopicAuthorizationFailed, code.UnknownTopicOrPartition,
+	}
+	return slices.Contains(refusals, code.Of(err))
+}
+
+// buried notes that the records of l need no dead letter any more. waits is why later ones have none yet, or nil.
+func (p *Partition) buried(l share.Letter, s *Settings, waits error) {
+	if waits != nil {
+		p.log.Warn("dead letters wait until their topic takes them", "event", "dead_letters_waiting",
+			"dead_letter_topic", s.LetterTopic, "mirror", p.set.mirrorOf(s.LetterTopic), "error", waits)
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if s.Queue != "" {
+		p.letterErr = waits
+	}
+	if p.state != nil {
+		p.state.Buried(l)
+		p.refresh(time.Now()) // an operator may have corrected the settings
+		p.changed()
+	}
+}
+
+func (s *Set) mirrorOf(topic string) string {
+	return mirroring.Name(s.latest().Config(metadata.TopicResource, topic))
+}
+
+// send writes dead letters, and tries again for a while. It returns the offset of the first that it has not written.
+func (p *Partition) send(ctx context.Context, s *Settings, l share.Letter) (next int64, err error) {
+	switch {
+	case s.LetterTopic == "" && s.Queue != "":
+		return l.First, errors.New("the group of the queue has no errors.deadletterqueue.topic.name")
+	case s.LetterTopic == "":
+		return l.Last + 1, nil
+	case p.set.mirrorOf(s.LetterTopic) != "":
+		return l.First, errUnpromoted
+	}
+
 	delays := backoff.New(firstPause, lastPause)
 	for attempt := 1; ; attempt++ {
 		topic, err := p.set.letterTopic(ctx, s.LetterTopic)
 		for err == nil && l.First <= l.Last {
-			var next int64
 			if next, err = p.produce(ctx, topic, s, l); err == nil {
+				p.set.metrics.letters.Add(float64(next - l.First))
 				l.First = next
 			}
 		}
-		if err == nil || attempt == attempts || code.Of(err) == code.InvalidConfig {
-			return err
-		}
-		select {
-		case <-time.After(delays.Next()):
-		case <-p.life.Done():
-			return nil // the next leader does it
-		case <-ctx.Done():
-			return ctx.Err()
+
+		if err == nil || attempt == attempts || code.Of(err) == code.InvalidConfig || !backoff.Sleep(p.life, delays.Next()) {
+			return l.First, err
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/share"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // Settings are the configuration of a share group that matters to its share partitions.
@@ -28,6 +29,8 @@ type Settings struct {
 	LetterTopic string
 	// CopyLetters says that dead letters contain the record, not only where it is.
 	CopyLetters bool
+	// Queue is the topic with which the group forms a job queue, or empty.
+	Queue string
 }
 
 // The values of share.auto.offset.reset, except for durations.
@@ -68,6 +71,9 @@ func (s *Set) Settings(group string) Settings {
 		CopyLetters: text("errors.deadletterqueue.copy.record.enable") == "true",
 	}
 	o.DeadLetters = o.LetterTopic != ""
+	if s.queues[group] {
+		o.Queue = group
+	}
 	if back, ok := strings.CutPrefix(o.Reset, "by_duration:"); ok {
 		o.Back, _ = parseDuration(back) // checked when it was set
 	}
@@ -161,5 +167,5 @@ func ConfigKeys() []config.Key {
 		key(config.Broker, "group.share.max."+k.name, k.max, "The highest value of share."+k.name+" that a share group can set.")
 		key(config.Group, "share."+k.name, k.value, k.doc, "group.share."+k.name)
 	}
-	return keys
+	return append(keys, queue.ConfigKeys()...)
 }

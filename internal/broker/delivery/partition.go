@@ -35,6 +35,7 @@ type Partition struct {
 	timer      *time.Timer
 	watchers   [2]map[replica.Waker]struct{}
 	settings   Settings
+	letterErr  error // why the dead letters wait, or nil
 }
 
 // Event is what wakes a Watch.
@@ -136,7 +137,7 @@ func (p *Partition) release(now time.Time, member string) {
 
 // refresh brings the state up to date before it is used. mu is held.
 func (p *Partition) refresh(now time.Time) {
-	p.settings = p.set.Settings(p.key.Group)
+	p.settings = p.set.Settings(p.key.Group).forTopic(p.replica.Topic())
 	p.state.StartMoved(p.replica.Start())
 	if p.state.Expire(now, &p.settings.Options) {
 		p.wake(OnRecords)
@@ -147,6 +148,9 @@ func (p *Partition) refresh(now time.Time) {
 func (p *Partition) changed() {
 	if p.err != nil || p.state == nil {
 		return
+	}
+	if dropped := p.state.TakeDropped(); dropped.Records > 0 {
+		p.noteDropped(dropped)
 	}
 	if at := p.state.NextExpiry(); !at.IsZero() {
 		if d := time.Until(at); p.timer == nil {

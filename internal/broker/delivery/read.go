@@ -156,7 +156,7 @@ func (p *Partition) Acquire(now time.Time, w *share.Want, r *Records) ([]share.A
 
 // reset returns where a group begins in a partition that it has never read.
 func (p *Partition) reset(ctx context.Context) (int64, error) {
-	s := p.set.Settings(p.key.Group)
+	s := p.set.Settings(p.key.Group).forTopic(p.replica.Topic())
 	if s.Reset == Earliest {
 		return p.replica.Start(), nil
 	}

@@ -64,6 +64,8 @@ type Set struct {
 	partitions map[Key]*Partition
 	image      *metadata.Image
 	settings   map[string]Settings // by group, until a configuration changes
+	queues     map[string]bool     // the topics that are job queues
+	dropped    map[Key]Dropped
 	ctx        context.Context
 	stopped    bool
 	workers    sync.WaitGroup
@@ -72,6 +74,7 @@ type Set struct {
 // New returns a Set without share partitions.
 func New(cfg Config) *Set {
 	s := &Set{cfg: cfg, log: cfg.Logger, partitions: make(map[Key]*Partition), settings: make(map[string]Settings)}
+	s.queues, s.dropped = map[string]bool{}, map[Key]Dropped{}
 	s.metrics = newMetrics(s, cfg.Registerer)
 	return s
 }
@@ -84,7 +87,7 @@ func (s *Set) Run(ctx context.Context) error {
 	for _, p := range s.matching(func(*Partition) bool { return true }) {
 		p.begin()
 	}
-	<-ctx.Done()
+	s.trimQueues(ctx)
 	s.mu.Lock()
 	s.stopped = true
 	s.mu.Unlock()
@@ -113,6 +116,7 @@ func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 	if len(delta.Configs) > 0 {
 		clear(s.settings)
 	}
+	s.observeQueues(delta)
 	s.mu.Unlock()
 	if delta.Backup && image.Backup().Restoring() { // their stored state is being replaced
 		s.drop(func(*Partition) bool { return true }, code.NotLeaderOrFollower)

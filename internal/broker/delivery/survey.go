@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/share"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // Survey is what a share group has not finished on this broker. klamm explain gets it as JSON.
@@ -16,6 +18,10 @@ type Survey struct {
 	Records []Unfinished `json:"records"`
 	// Blocked are the partitions in which so many records wait that later ones are not delivered.
 	Blocked []Blocked `json:"blocked,omitempty"`
+	// Dropped counts the records that the group has lost to its delivery limit.
+	Dropped []Dropped `json:"dropped,omitempty"`
+	// Backlogs count the jobs in each partition, if the group belongs to a queue.
+	Backlogs []queue.Backlog `json:"backlogs,omitempty"`
 	// LetterTopic is the group's dead letter topic, and LetterProblem why it cannot be used, or empty.
 	LetterTopic   string `json:"letter_topic"`
 	LetterProblem string `json:"letter_problem"`
@@ -60,10 +66,16 @@ const mostUnfinished = 200
 
 // Survey returns what a share group has not finished in the partitions that this broker leads, ordered by partition. It leaves out topics that
 // the caller may not see.
-func (s *Set) Survey(group string, sees func(topic string) bool) Survey {
-	a := Survey{Records: []Unfinished{}}
+func (s *Set) Survey(ctx context.Context, group string, sees func(topic string) bool) Survey {
+	a := Survey{Records: []Unfinished{}, Dropped: s.droppedBy(group, sees)}
+	if s.Settings(group).Queue != "" && sees(group) {
+		a.Backlogs = s.backlogs(ctx, group)
+	}
+
+	var letterErr error
 	for _, p := range s.matching(func(p *Partition) bool { return p.key.Group == group && sees(p.replica.Topic()) }) {
 		p.mu.Lock()
+		letterErr = cmp.Or(letterErr, p.letterErr)
 		var list []share.Unfinished
 		if p.state != nil {
 			list = p.state.Unfinished(mostUnfinished)
@@ -85,7 +97,8 @@ func (s *Set) Survey(group string, sees func(topic string) bool) Survey {
 	})
 	if topic := s.Settings(group).LetterTopic; topic != "" && sees(topic) {
 		a.LetterTopic = topic
-		if _, err := s.usableLetterTopic(a.LetterTopic); err != nil {
+		_, unusable := s.usableLetterTopic(a.LetterTopic)
+		if err := cmp.Or(unusable, letterErr); err != nil {
 			a.LetterProblem = err.Error()
 			if message := code.Message(err); message != nil {
 				a.LetterProblem = *message

@@ -64,6 +64,8 @@ type Partition struct {
 	// and at the coordinator, however they ended.
 	wide bool
 
+	dropped Dropped // since the last TakeDropped
+
 	soonest time.Time        // when Expire has something to do, or earlier; zero for never
 	keys    map[int64]uint64 // what a record's key hashes to, if the group is ordered; 0 means that it has none
 }
@@ -231,6 +233,8 @@ func (p *Partition) after(r *run, o *Options) State {
 	case o.DeadLetters:
 		return Archiving
 	}
+
+	p.dropped = Dropped{Records: p.dropped.Records + int64(r.len()), Last: r.last}
 	return Archived
 }
 

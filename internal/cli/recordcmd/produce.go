@@ -27,6 +27,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/schema"
@@ -54,27 +55,18 @@ func Produce(a *app.App) *cobra.Command {
 	}
 	f := c.Flags()
 	p := producing{app: a}
-	f.StringVarP(&p.layout, "format", "f", `%v\n`, `input format: json, csv, array, or a text such as %k\t%v\n (default "%v\n")`)
-	f.Lookup("format").DefValue = "" // pflag would double the backslash
-	_ = c.RegisterFlagCompletionFunc("format", app.CompleteValues("json", records.CSV, records.Array, `%v\n`, `%k\t%v\n`))
-	f.StringArrayVar(&p.files, "file", nil, "input file, or - for standard input (repeatable; default: standard input)")
-	f.StringVarP(&p.key, "key", "k", "", "key of every record")
+	p.addInputFlags(c)
 	f.Int32VarP(&p.partition, "partition", "p", -1, "partition of every record (default: from the input or the key)")
 	f.BoolVar(&p.repartition, "repartition", false, "ignore the partitions in the input")
-	f.StringArrayVarP(&p.headers, "header", "H", nil, "header of every record, as key=value (repeatable)")
 	f.StringVar(&p.timestamp, "timestamp", "", "timestamp of every record (default: from the input, or now)")
 	f.BoolVar(&p.tombstone, "tombstone", false, "turn empty values into null, which deletes the key in a compacted topic")
-	f.BoolVar(&p.binary, "binary", false, "keep byte order marks, UTF-16 and CRLF in lines as they are")
 	f.StringVar(&p.rate, "rate", "", "maximum number of records per second")
-	p.table = newTableFlags(c)
-	p.delay = newDelayFlags(c)
 	encodings := []*encodeFlags{newEncodeFlags(a, c, schema.Key, "encode-key", "key-"), newEncodeFlags(a, c, schema.Value, "encode", "")}
 	a.RegistryFlag(c)
 	client := NewProducerFlags(c, "", 10*time.Millisecond)
 	dry := app.DryRunFlag(c)
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
 	c.RunE = func(c *cobra.Command, args []string) error {
-		p.keyed = f.Changed("key")
 		if len(args) > 0 {
 			p.topic = args[0]
 		}
@@ -196,6 +188,7 @@ const chosen = int32(-1)
 type producing struct {
 	app         *app.App
 	topic       string
+	queue       string // the queue that topic belongs to, or ""
 	layout      string
 	files       []string
 	key         string
@@ -219,6 +212,21 @@ type producing struct {
 	encoders []*subjects.Encoder
 }
 
+// addInputFlags adds the flags that say what the records are.
+func (p *producing) addInputFlags(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVarP(&p.layout, "format", "f", `%v\n`,
+		`input format: json, csv, array, or a text such as %k\t%v\n (default "%v\n")`)
+	f.Lookup("format").DefValue = "" // pflag would double the backslash
+	_ = c.RegisterFlagCompletionFunc("format", app.CompleteValues("json", records.CSV, records.Array, `%v\n`, `%k\t%v\n`))
+	f.StringArrayVar(&p.files, "file", nil, "input file, or - for standard input (repeatable; default: standard input)")
+	f.StringVarP(&p.key, "key", "k", "", "key of every record")
+	f.StringArrayVarP(&p.headers, "header", "H", nil, "header of every record, as key=value (repeatable)")
+	f.BoolVar(&p.binary, "binary", false, "keep byte order marks, UTF-16 and CRLF in lines as they are")
+	p.table = newTableFlags(c)
+	p.delay = newDelayFlags(c)
+}
+
 // check validates and parses the flags.
 func (p *producing) check(c *cobra.Command) error {
 	if p.partition < -1 {
@@ -233,6 +241,7 @@ func (p *producing) check(c *cobra.Command) error {
 	if err := p.delay.check(c, p.topic, p.app.Time()); err != nil {
 		return err
 	}
+	p.keyed = c.Flags().Changed("key")
 	if p.keyed {
 		p.base.Key = []byte(p.key)
 	}
@@ -394,8 +403,8 @@ func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Rec
 // run writes all input.
 func (p *producing) run(c *cobra.Command, opts []kgo.Opt) error {
 	a, ctx := p.app, c.Context()
-	opts = append(opts, records.WriterOptions()...)
-	if !p.delay.isSet() { // a topic that the broker creates is no delay topic
+	opts = append(records.WriterOptions(), opts...)
+	if !p.delay.isSet() && p.queue == "" { // a topic that the broker creates is neither a delay topic nor a queue
 		opts = append(opts, kgo.AllowAutoTopicCreation())
 	}
 	cl, err := a.Client(ctx, c, opts...)
@@ -404,6 +413,11 @@ func (p *producing) run(c *cobra.Command, opts []kgo.Opt) error {
 	}
 	defer cl.Close()
 	p.client = cl
+	if p.queue != "" {
+		if err := queues.Check(ctx, cl, p.queue); err != nil {
+			return err
+		}
+	}
 	if err := p.delay.checkTopic(ctx, cl, p.topic); err != nil {
 		return err
 	}
@@ -429,7 +443,11 @@ func (p *producing) run(c *cobra.Command, opts []kgo.Opt) error {
 		return f
 	}
 	records, bytes := w.Written()
-	a.Say("%s", app.Summary(records, bytes, " written to "+to, time.Since(began)))
+	if p.queue != "" {
+		a.Say("sent %s to queue %s", humanize.Count(records, "job"), p.queue)
+	} else {
+		a.Say("%s", app.Summary(records, bytes, " written to "+to, time.Since(began)))
+	}
 	switch {
 	case in == nil:
 		return nil

@@ -3,10 +3,9 @@ package recordcmd
 import (
 	"cmp"
 	"context"
-	"errors"
+	"maps"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,16 +16,15 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/kafka/sharemember"
 )
+
+// sharedAtOnce is how many records consume --share holds at a time.
+const sharedAtOnce = 500
 
 // asWorker consumes as a member of a share group. It acknowledges records once they are printed.
 func (o *consuming) asWorker(ctx context.Context, c *cobra.Command, topics []string, sink *Sink) error {
-	a := o.app
-	opts := []kgo.Opt{kgo.ShareGroup(o.share), kgo.ConsumeTopics(topics...), kgo.FetchMaxWait(records.FetchWait)}
-	if o.count > 0 { // others can have the rest
-		opts = append(opts, kgo.ShareMaxRecords(int32(min(o.count, math.MaxInt32))), kgo.ShareMaxRecordsStrict())
-	}
-	cl, err := a.Client(ctx, c, opts...)
+	cl, err := o.app.Client(ctx, c, sharemember.ClientOption())
 	if err != nil {
 		return err
 	}
@@ -34,43 +32,55 @@ func (o *consuming) asWorker(ctx context.Context, c *cobra.Command, topics []str
 	if _, err := records.LookUp(ctx, cl, topics); err != nil {
 		return err
 	}
-	err = checkShareVersion(ctx, cl)
-	for err == nil && ctx.Err() == nil && (o.count == 0 || sink.Records < o.count) {
-		fetches := cl.PollFetches(ctx)
-		fetches.EachError(func(_ string, _ int32, ferr error) {
-			if !errors.Is(ferr, context.Canceled) && !errors.Is(ferr, context.DeadlineExceeded) {
-				err = cmp.Or(err, ferr)
-			}
-		})
-		var printed []*kgo.Record
-		fetches.EachRecord(func(r *kgo.Record) {
-			if err == nil && (o.count == 0 || sink.Records < o.count) {
-				if err = sink.Print(r); err == nil {
-					printed = append(printed, r)
-				}
-			}
-		})
-		if ferr := sink.Flush(); ferr != nil {
-			err = cmp.Or(err, ferr)
-			printed = nil
+	if err := checkShareVersion(ctx, cl); err != nil {
+		return err
+	}
+
+	joining, cancel := context.WithTimeout(ctx, cl.Timeout)
+	defer cancel()
+	member, err := sharemember.Join(joining, cl.Client, sharemember.Options{Group: o.share, Topics: topics})
+	if err != nil && ctx.Err() == nil {
+		return failure.Wrap(err, "could not join share group %s", o.share)
+	} else if err != nil {
+		return nil
+	}
+	defer member.Close() // which releases what was not printed
+
+	limit := cmp.Or(o.count, math.MaxInt64)
+	for ctx.Err() == nil && sink.Records < limit {
+		wanted := int(min(limit-sink.Records, sharedAtOnce)) // others can have the rest
+		fetched, err := member.Fetch(ctx, wanted)
+		if err != nil {
+			return err
 		}
-		if len(printed) > 0 {
-			cl.MarkAcks(kgo.AckAccept, printed...)
-		}
-		if fetches.NumRecords() > len(printed) {
-			cl.MarkAcks(kgo.AckRelease)
+		if err := o.printShared(member, fetched[:min(int64(len(fetched)), limit-sink.Records)], sink); err != nil {
+			return err
 		}
 	}
-	end, stop := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
-	defer stop()
-	if ferr := cl.FlushAcks(end); ferr != nil && err == nil {
-		err = failure.Wrap(ferr, "printed %s, but could not tell share group %s", humanize.Count(sink.Records, "record"), o.share)
+
+	return nil
+}
+
+// printShared accepts the records that it has printed.
+func (o *consuming) printShared(member *sharemember.Member, fetched []*kgo.Record, sink *Sink) (err error) {
+	printed := map[*kgo.Record]sharemember.Verdict{}
+	for _, r := range fetched {
+		if err = sink.Print(r); err != nil {
+			break
+		}
+		printed[r] = sharemember.Accept
+	}
+	if flushErr := sink.Flush(); flushErr != nil {
+		return cmp.Or(err, flushErr)
+	}
+
+	if failed := slices.Collect(maps.Values(member.Acknowledge(printed))); len(failed) > 0 {
+		o.app.Say("warning: share group %s may deliver %s again: %v", o.share, humanize.Count(len(failed), "printed record"), failed[0])
 	}
 	return err
 }
 
-// checkShareVersion fails if the cluster has share groups but has not turned them on, as after an upgrade. The client library
-// would not pass on the broker's advice.
+// checkShareVersion fails if the cluster has share groups but has not turned them on, as after an upgrade.
 func checkShareVersion(ctx context.Context, cl *client.Client) error {
 	const feature = "share.version"
 	req := kmsg.NewPtrApiVersionsRequest()

@@ -30,18 +30,40 @@ func (e *explainer) shareGroup(ctx context.Context, g shares.Description, topics
 	}
 	const isolation = "share.isolation.level"
 	config := settings.Describe(ctx, e.cl, settings.Query{Kind: kmsg.ConfigResourceTypeGroupConfig, Names: []string{g.Group}, Keys: []string{isolation}})[g.Group]
-	found, held := shareCauses(g, shares.Ask(ctx, e.cl, g.Group), facts, config != nil && config.Value(isolation) == "read_committed", e.cl.Now())
+	deliveries := shares.Ask(ctx, e.cl, g.Group)
+	found, held := shareCauses(g, deliveries, facts, config != nil && config.Value(isolation) == "read_committed", e.cl.Now())
 	if k, isCopy := mirrorCause(ctx, e.cl, len(g.Members), facts); isCopy {
 		found = []Cause{k}
 	}
 
-	fine := "It has no members, and has processed everything."
+	// It may have given up on some, so this does not say that it has processed them.
+	fine := "It has no members, and no unfinished records."
 	if len(g.Members) > 0 {
-		fine = fmt.Sprintf("Nothing holds it up: it has %s, and has processed everything.", humanize.Count(len(g.Members), "member"))
+		fine = fmt.Sprintf("Nothing holds it up: it has %s, and no unfinished records.", humanize.Count(len(g.Members), "member"))
+	}
+	if dropped := droppedText(deliveries.Dropped); len(found) > 0 {
+		found[len(found)-1].Why += dropped
+	} else {
+		fine += dropped
 	}
 	e.add("group", g.Group, found, fine)
 	e.addPartitions(held)
 	return nil
+}
+
+// droppedText returns a further sentence about records that a group has lost, or "". They do not hold it up.
+func droppedText(dropped []shares.Dropped) string {
+	if len(dropped) == 0 {
+		return ""
+	}
+
+	var total int64
+	for _, d := range dropped {
+		total += d.Records
+	}
+
+	return fmt.Sprintf(" It has given up on at least %s after too many deliveries, such as offset %d of %s/%d, "+
+		"with no dead letter topic to keep them.", humanize.Count(total, "record"), dropped[0].Last, dropped[0].Topic, dropped[0].Partition)
 }
 
 // often is how many deliveries of a record mean that something is wrong with it or with its worker.
@@ -52,7 +74,13 @@ const often = 3
 func shareCauses(g shares.Description, d shares.Deliveries, all []*facts, committed bool, now time.Time) (list []Cause, held []*facts) {
 	describe := "klamm share describe " + humanize.Quote(g.Group)
 	held = leaderless(all)
-	if d.LetterProblem != "" {
+	if d.LetterProblem != "" && len(d.Backlogs) > 0 {
+		list = append(list, Cause{
+			State: Stuck,
+			Why:   fmt.Sprintf("Jobs that it gives up on stay in its topic, because %s cannot take them: %s.", d.LetterTopic, d.LetterProblem),
+			Try:   "klamm queue describe " + humanize.Quote(g.Group),
+		})
+	} else if d.LetterProblem != "" {
 		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Records that it gives up on are lost, because its dead letter topic %s cannot be used: %s.", d.LetterTopic, d.LetterProblem),
 			Try: "klamm config explain errors.deadletterqueue.topic.name"})
 	}

@@ -27,6 +27,8 @@ type RedriveOptions struct {
 	To string
 	// All also takes the dead letters that earlier runs have taken.
 	All bool
+	// Remove deletes the dead letters instead of remembering a position. They must be copies, and all be the group's.
+	Remove bool
 	// DryRun only counts the dead letters.
 	DryRun bool
 	// Note receives messages. It may be nil.
@@ -93,7 +95,7 @@ func (d *redrive) run(ctx context.Context) error {
 		return err
 	}
 	position := "klamm-redrive-" + d.group
-	if !d.o.All {
+	if !d.o.All && !d.o.Remove {
 		done, err := d.cl.Admin.FetchOffsets(ctx, position)
 		if err != nil {
 			return failure.Wrap(err, "could not read where the last run has ended")
@@ -105,14 +107,29 @@ func (d *redrive) run(ctx context.Context) error {
 		}
 	}
 	d.next, d.sizes = kadm.Offsets{}, map[string]int32{}
-	mine := func(r *kgo.Record) bool { return header(r, "group") == d.group }
+	if d.o.Remove && !d.o.DryRun { // this deletes nothing, but shows a missing right before any record is written twice
+		for _, s := range spans {
+			d.next.Add(kadm.Offset{Topic: d.From, Partition: s.Partition, At: s.Start, LeaderEpoch: -1})
+		}
+		if err := d.remove(ctx); err != nil {
+			return err
+		}
+	}
+	mine := func(r *kgo.Record) bool { return header(r, "group") == d.group || d.o.Remove }
 	err = records.Read(ctx, d.cl, spans, records.ReadOptions{Committed: true, Filter: mine, Note: d.o.Note}, func(r *kgo.Record) error {
+		if header(r, "group") != d.group {
+			return fmt.Errorf("offset %d of partition %d of topic %s is not a dead letter of %s, and would be deleted; "+
+				"klamm share redrive deletes nothing", r.Offset, r.Partition, r.Topic, d.group)
+		}
 		if d.Found++; d.o.DryRun {
 			return nil
 		}
 		l, err := parseLetter(r)
 		if err != nil {
 			return failure.Input(err, "offset %d of partition %d of topic %s is not a dead letter", r.Offset, r.Partition, r.Topic)
+		}
+		if d.o.Remove && l.topic == d.group { // a queue always copies, also a job without key and value
+			l.record = r
 		}
 		d.letters = append(d.letters, l)
 		d.next.Add(kadm.Offset{Topic: d.From, Partition: r.Partition, At: r.Offset + 1, LeaderEpoch: -1})
@@ -167,6 +184,9 @@ func (d *redrive) deliver(ctx context.Context, position string) error {
 	}
 	w := records.NewWriter(ctx, d.cl, nil, d.o.Note)
 	defer w.Close()
+	if d.o.Remove {
+		w.FitBatchesTo(ctx, d.group)
+	}
 	for _, l := range d.letters {
 		if l.record == nil {
 			d.Gone++
@@ -194,9 +214,22 @@ func (d *redrive) deliver(ctx context.Context, position string) error {
 		return f
 	}
 	d.letters = d.letters[:0]
-	if _, err := d.cl.Admin.CommitOffsets(ctx, position, d.next); err != nil {
+	if d.o.Remove {
+		return d.remove(ctx)
+	}
+	if err := d.cl.Admin.CommitAllOffsets(ctx, position, d.next); err != nil {
 		return failure.Wrap(err, "could not commit the position")
 	}
+	return nil
+}
+
+// remove deletes the dead letters that were written again.
+func (d *redrive) remove(ctx context.Context) error {
+	deleted, err := d.cl.Admin.DeleteRecords(ctx, d.next)
+	if err := cmp.Or(err, deleted.Error()); err != nil {
+		return failure.Wrap(err, "could not delete the dead letters of topic %s", d.From)
+	}
+
 	return nil
 }
 

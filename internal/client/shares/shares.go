@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // Description describes a share group.
@@ -155,12 +156,24 @@ type Blocked struct {
 	Waiting   int64  `json:"waiting"`
 }
 
+// Dropped counts the records of a partition that a group without a dead letter topic has lost to its delivery limit, since a
+// broker has started.
+type Dropped struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Records   int64  `json:"records"`
+	Last      int64  `json:"last_offset"`
+}
+
 // Deliveries is what brokers know about a share group's records.
 type Deliveries struct {
 	// Known is false if no broker has answered. Apache Kafka does not know the question.
 	Known   bool         `json:"-"`
 	Records []Unfinished `json:"records"`
 	Blocked []Blocked    `json:"blocked,omitempty"`
+	Dropped []Dropped    `json:"dropped,omitempty"`
+	// Backlogs count the jobs of a queue, in each partition whose leader has answered.
+	Backlogs []queue.Backlog `json:"backlogs,omitempty"`
 	// LetterTopic is the group's dead letter topic, and LetterProblem why it cannot be used, or empty.
 	LetterTopic   string `json:"letter_topic"`
 	LetterProblem string `json:"letter_problem"`
@@ -187,6 +200,9 @@ func Ask(ctx context.Context, cl *client.Client, name string) (all Deliveries) {
 			}
 			d.Known, d.Records = true, append(all.Records, d.Records...)
 			d.Blocked = append(all.Blocked, d.Blocked...)
+			d.Dropped = append(all.Dropped, d.Dropped...)
+			d.Backlogs = append(all.Backlogs, d.Backlogs...)
+			d.LetterProblem = cmp.Or(d.LetterProblem, all.LetterProblem)
 			all = d
 		})
 	}

@@ -224,6 +224,9 @@ func (a *alteration) decide(img *metadata.Image, env *Env, receiver int32) ([]*w
 	}
 	switch scope {
 	case config.Topic:
+		if err := addQueueConfigs(next); err != nil {
+			return nil, err
+		}
 		if err := alterDelayTopic(a.name, old, next); err != nil {
 			return nil, err
 		}

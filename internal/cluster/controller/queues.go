@@ -2,11 +2,14 @@ package controller
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // queueSetting returns one of a resource's configs that needs metadata.QueueFeature, as key=value, or "".
@@ -39,4 +42,27 @@ func queuesNeeded(img *metadata.Image) string {
 		}
 	}
 	return ""
+}
+
+// addQueueConfigs gives the topic of a job queue the configs that keep its jobs, and refuses other values for their keys.
+// They are stored, so they also hold on a node of an older release and in a copy of the topic.
+func addQueueConfigs(values map[string]string) error {
+	if !queue.IsQueue(values) {
+		return nil
+	}
+	if delay.Target(values) != "" {
+		return code.Errorf(code.InvalidConfig, "A delay topic cannot be a queue; set %s on its target.", queue.KeyEnable)
+	}
+
+	needed := queue.KeepAll()
+	for _, key := range slices.Sorted(maps.Keys(needed)) {
+		if value, set := values[key]; set && strings.TrimSpace(value) != needed[key] {
+			return code.Errorf(code.InvalidConfig,
+				"A queue needs %s=%s, or it could lose unfinished jobs. It removes finished ones after %s.",
+				key, needed[key], queue.KeyKeepFinished)
+		}
+	}
+
+	maps.Copy(values, needed)
+	return nil
 }

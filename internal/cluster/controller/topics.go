@@ -114,6 +114,9 @@ func (c *creation) create(t *wire.CreateTopicsRequestCreatableTopic, result *wir
 		}
 		values[k.Name] = *k.Value
 	}
+	if err := addQueueConfigs(values); err != nil {
+		return err
+	}
 	t, err := prepareDelayTopic(c.img, t, values)
 	if err != nil {
 		return err

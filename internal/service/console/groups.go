@@ -138,17 +138,21 @@ func applyRedrive(q *request) (any, error) {
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}
-	// Many dead letters take longer than a request may.
-	return events(func(ctx context.Context, send sender) error {
+	return q.redrive(body.Name, shares.RedriveOptions{To: body.To, All: body.All}), nil
+}
+
+// redrive answers with events, because many dead letters take longer than a request may.
+func (q *request) redrive(group string, o shares.RedriveOptions) events {
+	return func(ctx context.Context, send sender) error {
 		cl, err := q.connectWriter(ctx)
 		if err != nil {
 			return err
 		}
 		defer cl.Close()
-		done, err := shares.Redrive(ctx, cl, body.Name, shares.RedriveOptions{To: body.To, All: body.All})
+		done, err := shares.Redrive(ctx, cl, group, o)
 		if err != nil {
 			return err
 		}
 		return send("done", done)
-	}), nil
+	}
 }

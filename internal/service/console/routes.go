@@ -51,6 +51,7 @@ func routes() []route {
 		topicChangeRoutes(),
 		recordRoutes(),
 		groupRoutes(),
+		queueRoutes(),
 		transactionRoutes(),
 		clientRoutes(),
 		teamRoutes(),

@@ -220,7 +220,7 @@ func (q *request) readPartitions() (partitions []kadm.Partition, err error) {
 	return partitions, nil
 }
 
-func acknowledge(ctx context.Context, q *request, i *instance) (any, error) {
+func acknowledge(_ context.Context, q *request, i *instance) (any, error) {
 	var body struct {
 		Acks []ack `json:"acks"`
 	}
@@ -232,5 +232,5 @@ func acknowledge(ctx context.Context, q *request, i *instance) (any, error) {
 		return nil, refuse(codeIllegalState,
 			`only a subscribed instance with "group.type":"share" acknowledges; others POST to /offsets`)
 	}
-	return nil, i.member.acknowledge(ctx, body.Acks)
+	return nil, i.member.acknowledge(body.Acks)
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/process/budget"
 )
 
 const (
@@ -41,6 +43,9 @@ func poll(ctx context.Context, q *request, i *instance) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if i.member != nil {
+		next = printableFirst(q.Context(), i, next)
+	}
 	if next, err = limitPoll(next, i.settings.maxRecords, maxBytes); err != nil {
 		return nil, err
 	}
@@ -70,6 +75,22 @@ func poll(ctx context.Context, q *request, i *instance) (any, error) {
 		q.service.metrics.delivered.Add(float64(printed))
 	}
 	return answered{}, nil
+}
+
+// printableFirst returns the records of a share group with those of a wrong format at the end.
+func printableFirst(ctx context.Context, i *instance, next []*kgo.Record) []*kgo.Record {
+	for _, r := range next {
+		trial, account := budget.Scope(ctx)
+		_, err := i.printer.appendCharged(trial, nil, r)
+		account.Close()
+
+		if err != nil && problemOf(err).Code == codeWrongFormat {
+			i.member.postpone(r)
+		}
+	}
+
+	next, _ = i.member.pending()
+	return next
 }
 
 // readPoll returns how long a poll waits, and how many bytes of keys and values it may return.

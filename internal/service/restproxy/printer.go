@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/kafka/sharemember"
 )
 
 // printer writes records as JSON on one line, in a format.
@@ -52,7 +53,7 @@ func (p printer) append(ctx context.Context, b []byte, r *kgo.Record) ([]byte, e
 	line = strconv.AppendInt(append(line, `,"partition":`...), int64(r.Partition), 10)
 	line = strconv.AppendInt(append(line, `,"offset":`...), r.Offset, 10)
 	line = strconv.AppendInt(append(line, `,"timestamp":`...), r.Timestamp.UnixMilli(), 10)
-	if count := r.DeliveryCount(); count > 0 {
+	if count := sharemember.Deliveries(r); count > 0 {
 		line = strconv.AppendInt(append(line, `,"delivery_count":`...), int64(count), 10)
 	}
 	return append(appendHeaders(line, r.Headers), '}'), nil

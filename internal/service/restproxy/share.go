@@ -9,11 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/kafka/sharemember"
 	"github.com/klamm/klamm/internal/process/budget"
 )
 
@@ -42,240 +42,243 @@ type recordID struct {
 
 func idOf(r *kgo.Record) recordID { return recordID{r.Topic, r.Partition, r.Offset} }
 
-// shareConsumer is a source that is a member of a share group. One goroutine at a time may call peek, and another acknowledge.
-//
-// The library accepts all records of a poll at the next one. So the consumer first releases those without a verdict.
+// shareConsumer is a source that is a member of a share group. One goroutine at a time may read records, and another
+// acknowledge them.
 type shareConsumer struct {
 	group      string
-	member     *client.Client
-	disconnect context.CancelFunc
+	cl         *client.Client
+	member     *sharemember.Member
 	account    *budget.Account
 	maxRecords int
-	// settled wakes awaitAcks.
+	// settled wakes refill.
 	settled signal
-	charged int64 // for the records of the last poll
 
 	mu          sync.Mutex // guards what follows
 	undelivered []*kgo.Record
-	held        map[recordID]*kgo.Record // without a verdict, delivered or not
-	ackErr      error
+	held        map[recordID]*heldRecord // without a verdict
+}
+
+type heldRecord struct {
+	*kgo.Record
+	delivered   bool
+	unprintable bool
 }
 
 // newShareConsumer joins a share group. The caller must close it.
 func newShareConsumer(ctx context.Context, config *client.Config, memory *budget.Pool, s consumerSettings,
 	topics []string) (*shareConsumer, error) {
-	connected, disconnect := context.WithCancel(context.Background())
-	c := &shareConsumer{
+	cl, err := config.Connect(ctx,
+		sharemember.ClientOption(), kgo.FetchMaxBytes(feedBytes), kgo.BrokerMaxReadBytes(maxShareBatchBytes))
+	if err != nil {
+		return nil, err
+	}
+	if _, err := (subscription{topics: topics}).existingTopics(ctx, cl); err != nil {
+		cl.Close()
+		return nil, err
+	}
+
+	options := sharemember.Options{Group: s.group, Topics: topics, MaxBytes: feedBytes, MaxBatchBytes: maxShareBatchBytes}
+	member, err := sharemember.Join(ctx, cl.Client, options)
+	if err != nil {
+		cl.Close()
+		return nil, shareProblem(err, s.group)
+	}
+
+	return &shareConsumer{
 		group:      s.group,
-		disconnect: disconnect,
+		cl:         cl,
+		member:     member,
 		account:    memory.Open(),
 		maxRecords: cmp.Or(s.maxRecords, defaultShareRecords),
 		settled:    make(signal, 1),
-		held:       map[recordID]*kgo.Record{},
-	}
-
-	var err error
-	c.member, err = config.Connect(ctx,
-		kgo.WithContext(connected),
-		kgo.ShareGroup(s.group),
-		kgo.ConsumeTopics(topics...),
-		kgo.ShareMaxRecords(int32(c.maxRecords)),
-		kgo.ShareMaxRecordsStrict(), // and it fetches only while a client polls
-		kgo.ShareAckCallback(c.acknowledged),
-		kgo.MetadataMaxAge(metadataAge),
-		kgo.FetchMaxWait(records.FetchWait), // acknowledgements wait behind a fetch
-		kgo.FetchMaxBytes(feedBytes),
-		kgo.BrokerMaxReadBytes(maxShareBatchBytes),
-		kgo.MaxDecompressBatchBytes(maxShareBatchBytes),
-	)
-	if err != nil {
-		disconnect()
-		return nil, err
-	}
-
-	if _, err := (subscription{topics: topics}).existingTopics(ctx, c.member); err != nil {
-		c.close()
-		return nil, err
-	}
-	return c, nil
+		held:       map[recordID]*heldRecord{},
+	}, nil
 }
 
+func shareProblem(err error, group string) error {
+	if errors.Is(err, sharemember.ErrOtherType) {
+		return refuse(codeIllegalState, "%v", err)
+	}
+
+	return within(err, "could not read as share group %s", group)
+}
+
+// peek is for a poll, which releases the records that the client has left without a verdict.
 func (c *shareConsumer) peek(ctx context.Context) ([]*kgo.Record, error) {
-	c.mu.Lock()
-	c.undelivered = slices.DeleteFunc(c.undelivered, func(r *kgo.Record) bool { return isExpired(r) || c.held[idOf(r)] == nil })
-	next := slices.Clone(c.undelivered)
-	c.mu.Unlock()
-
-	for len(next) == 0 {
-		if c.releaseHeld() {
-			_ = c.member.FlushAcks(ctx) // a record that is not released comes again when its lock expires
-		}
-
-		var err error
-		next, err = c.hold(c.member.PollRecords(ctx, c.maxRecords))
-		if err != nil || ctx.Err() != nil {
-			return next, err
-		}
-	}
-	return next, nil
-}
-
-// hold takes the records of a poll, and returns those that are still locked for this member.
-func (c *shareConsumer) hold(fetches kgo.Fetches) (next []*kgo.Record, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	c.account.Release(c.charged)
-	c.charged = 0
-
-	var bytes int64
-	for _, r := range fetches.Records() {
-		if isExpired(r) || c.held[idOf(r)] != nil {
-			r.Ack(kgo.AckRelease)
-			continue
-		}
-
-		c.held[idOf(r)] = r
-		bytes += records.Size(r)
-		next = append(next, r)
-	}
-	if err := c.account.Charge("the records that it reads", bytes); err != nil {
-		return nil, err
-	}
-	c.charged = bytes
-	c.undelivered = slices.Clone(next)
+	next, held := c.pending()
 	if len(next) > 0 {
 		return next, nil
 	}
 
-	for _, failed := range fetches.Errors() {
-		ended := errors.Is(failed.Err, context.Canceled) || errors.Is(failed.Err, context.DeadlineExceeded)
-		if !ended && !kerr.IsRetriable(failed.Err) && !isRebalance(failed.Err) {
-			return nil, within(failed.Err, "could not read as share group %s", c.group)
-		}
-	}
-	return nil, nil
+	c.release(held...)
+	return c.fetch(ctx, c.maxRecords)
 }
 
-func isExpired(r *kgo.Record) bool { return time.Now().After(r.AcquisitionDeadline()) }
+// refill is peek for a socket. The client keeps its records, and each verdict makes room for another.
+func (c *shareConsumer) refill(ctx context.Context) ([]*kgo.Record, error) {
+	for {
+		next, held := c.pending()
+		if len(next) > 0 {
+			return next, nil
+		}
+		if len(held) < c.maxRecords {
+			return c.fetch(ctx, c.maxRecords-len(held))
+		}
+
+		firstExpiry := slices.MinFunc(client.Map(held, sharemember.Deadline), time.Time.Compare)
+		select {
+		case <-c.settled:
+		case <-time.After(time.Until(firstExpiry)):
+		case <-ctx.Done():
+			return nil, nil
+		}
+	}
+}
+
+// pending forgets the records whose locks have expired, and returns the others.
+func (c *shareConsumer) pending() (undelivered, held []*kgo.Record) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for id, r := range c.held {
+		if time.Now().After(sharemember.Deadline(r.Record)) {
+			c.forgetLocked(id)
+		} else {
+			held = append(held, r.Record)
+		}
+	}
+
+	c.undelivered = slices.DeleteFunc(c.undelivered, func(r *kgo.Record) bool { return c.held[idOf(r)] == nil })
+	return slices.Clone(c.undelivered), held
+}
+
+func (c *shareConsumer) fetch(ctx context.Context, limit int) ([]*kgo.Record, error) {
+	fetched, err := c.member.Fetch(ctx, limit)
+	if err != nil {
+		return nil, shareProblem(err, c.group)
+	}
+
+	var bytes int64
+	for _, r := range fetched {
+		bytes += records.Size(r)
+	}
+	if err := c.account.Charge("the records that it reads", bytes); err != nil {
+		c.release(fetched...)
+		return nil, err
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for _, r := range fetched {
+		c.forgetLocked(idOf(r)) // an earlier delivery
+		c.held[idOf(r)] = &heldRecord{Record: r}
+	}
+	c.undelivered = slices.Clone(fetched)
+	return fetched, nil
+}
+
+func (c *shareConsumer) forgetLocked(id recordID) {
+	if r := c.held[id]; r != nil {
+		c.account.Release(records.Size(r.Record))
+		delete(c.held, id)
+	}
+}
 
 func (c *shareConsumer) advance(delivered []*kgo.Record) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	c.undelivered = c.undelivered[len(delivered):]
+	for _, r := range delivered {
+		if held := c.held[idOf(r)]; held != nil {
+			held.delivered = !held.unprintable
+		}
+	}
+}
+
+// postpone puts a record that cannot be printed behind its neighbors, so that its error does not keep them from the client.
+func (c *shareConsumer) postpone(r *kgo.Record) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	held := c.held[idOf(r)]
+	if held == nil || held.unprintable {
+		return
+	}
+
+	held.unprintable = true
+	c.undelivered = append(slices.DeleteFunc(c.undelivered, func(other *kgo.Record) bool { return other == r }), r)
 }
 
 func (c *shareConsumer) takeNotices() []string { return nil }
 
-// releaseHeld gives up the records without a verdict, and reports whether there were any.
-func (c *shareConsumer) releaseHeld() bool {
+// release gives records back. If that fails, they come again when their locks expire.
+func (c *shareConsumer) release(list ...*kgo.Record) {
+	verdicts := map[*kgo.Record]sharemember.Verdict{}
+
 	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	released := len(c.held) > 0
-	for _, r := range c.held {
-		r.Ack(kgo.AckRelease)
+	for _, r := range list {
+		verdicts[r] = sharemember.Release
+		c.forgetLocked(idOf(r))
 	}
-	clear(c.held)
-	c.undelivered = nil
-	return released
-}
+	c.mu.Unlock()
 
-// awaitAcks reports whether the client has acknowledged what it was sent, or the locks have expired, before ctx ends.
-func (c *shareConsumer) awaitAcks(ctx context.Context) bool {
-	for {
-		var deadline time.Time
-		c.mu.Lock()
-		for _, r := range c.deliveredLocked() {
-			if r.AcquisitionDeadline().After(deadline) {
-				deadline = r.AcquisitionDeadline()
-			}
-		}
-		if len(c.undelivered) > 0 { // they are a part of the same batch
-			deadline = time.Time{}
-		}
-		c.mu.Unlock()
-
-		if !time.Now().Before(deadline) {
-			return true
-		}
-		select {
-		case <-c.settled:
-		case <-time.After(time.Until(deadline)):
-		case <-ctx.Done():
-			return false
-		}
-	}
-}
-
-// deliveredLocked returns the records that the client has, and has given no verdict on.
-func (c *shareConsumer) deliveredLocked() []*kgo.Record {
-	delivered := maps.Clone(c.held)
-	for _, r := range c.undelivered {
-		delete(delivered, idOf(r))
-	}
-	return slices.Collect(maps.Values(delivered))
+	c.member.Acknowledge(verdicts)
 }
 
 // acknowledge returns once the brokers have stored some verdicts. Nil accepts all delivered records.
-func (c *shareConsumer) acknowledge(ctx context.Context, acks []ack) error {
+func (c *shareConsumer) acknowledge(acks []ack) error {
 	defer c.settled.raise()
 
-	if err := c.mark(acks); err != nil {
+	verdicts, err := c.takeVerdicts(acks)
+	if err != nil {
 		return err
 	}
-	if err := c.member.FlushAcks(ctx); err != nil {
-		return within(err, "the acknowledgements may not have been stored")
-	}
 
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	if c.ackErr != nil {
+	if failed := slices.Collect(maps.Values(c.member.Acknowledge(verdicts))); len(failed) > 0 {
 		return refuse(codeIllegalState, "the broker refused acknowledgements, so their records will be delivered again: %v; "+
-			"acknowledge or renew each record before its lock expires", c.ackErr)
+			"acknowledge or renew each record before its lock expires", failed[0])
 	}
 	return nil
 }
 
-// mark passes verdicts to the library: all of them, or none if one is invalid.
-func (c *shareConsumer) mark(acks []ack) error {
+// takeVerdicts takes all acknowledgements, or none if one is invalid.
+func (c *shareConsumer) takeVerdicts(acks []ack) (map[*kgo.Record]sharemember.Verdict, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	verdicts := map[*kgo.Record]kgo.AckStatus{}
-	if acks == nil {
-		for _, r := range c.deliveredLocked() {
-			verdicts[r] = kgo.AckAccept
+	verdicts := map[*kgo.Record]sharemember.Verdict{}
+	for _, r := range c.held {
+		if acks == nil && r.delivered {
+			verdicts[r.Record] = sharemember.Accept
 		}
 	}
 	for i, a := range acks {
-		r, status, err := c.findLocked(a)
+		r, verdict, err := c.findLocked(a)
 		if err == nil && verdicts[r] != 0 {
 			err = invalid("the list has this record twice")
 		}
 		if err != nil {
-			return within(err, "acks[%d]", i)
+			return nil, within(err, "acks[%d]", i)
 		}
-		verdicts[r] = status
+		verdicts[r] = verdict
 	}
 
-	c.ackErr = nil
-	for r, status := range verdicts {
-		r.Ack(status)
-		if status != kgo.AckRenew {
-			delete(c.held, idOf(r))
+	for r, verdict := range verdicts {
+		if verdict != sharemember.Renew {
+			c.forgetLocked(idOf(r))
 		}
 	}
-	return nil
+	return verdicts, nil
 }
 
-func (c *shareConsumer) findLocked(a ack) (*kgo.Record, kgo.AckStatus, error) {
-	statuses := map[string]kgo.AckStatus{
-		"": kgo.AckAccept, "accept": kgo.AckAccept, "release": kgo.AckRelease, "reject": kgo.AckReject, "renew": kgo.AckRenew,
-	}
-	status, ok := statuses[a.Type]
+var verdictsByType = map[string]sharemember.Verdict{
+	"accept": sharemember.Accept, "release": sharemember.Release, "reject": sharemember.Reject, "renew": sharemember.Renew,
+}
+
+func (c *shareConsumer) findLocked(a ack) (*kgo.Record, sharemember.Verdict, error) {
+	verdict, ok := verdictsByType[cmp.Or(a.Type, "accept")]
 	if !ok {
 		return nil, 0, invalid("%.40q is not accept, release, reject or renew", a.Type)
 	}
@@ -288,19 +291,12 @@ func (c *shareConsumer) findLocked(a ack) (*kgo.Record, kgo.AckStatus, error) {
 		return nil, 0, refuse(codeIllegalState, "this consumer does not hold offset %d in partition %d of %.249s; "+
 			"acknowledge each record once, before the next poll and before its lock expires", *a.Offset, *a.Partition, a.Topic)
 	}
-	return r, status, nil
-}
-
-func (c *shareConsumer) acknowledged(_ *kgo.Client, results kgo.ShareAckResults) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	c.ackErr = cmp.Or(c.ackErr, results.Error())
+	return r.Record, verdict, nil
 }
 
 // close releases the records without a verdict, and leaves the group.
 func (c *shareConsumer) close() {
-	c.releaseHeld()
-	leave(c.member, c.disconnect)
+	c.member.Close()
+	c.cl.Close()
 	c.account.Close()
 }

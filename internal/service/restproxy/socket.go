@@ -229,7 +229,7 @@ func (s *socket) execute(ctx context.Context, message []byte, c *command) ([]byt
 	case "produce":
 		return s.produce(ctx, c)
 	case "ack":
-		return append(beginMessage("acked", c.ID), '}'), s.acknowledge(ctx, c.Acks)
+		return append(beginMessage("acked", c.ID), '}'), s.acknowledge(c.Acks)
 	}
 	return nil, invalid("%.40q is not a type of message; use produce or ack", c.Type)
 }
@@ -250,7 +250,7 @@ func (s *socket) produce(ctx context.Context, c *command) ([]byte, error) {
 	return withFields(beginMessage("produced", c.ID), response), nil
 }
 
-func (s *socket) acknowledge(ctx context.Context, acks []ack) error {
+func (s *socket) acknowledge(acks []ack) error {
 	if s.pump == nil || s.pump.member == nil {
 		return refuse(codeIllegalState, "only a member of a share group acknowledges; connect with group=NAME")
 	}
@@ -264,9 +264,7 @@ func (s *socket) acknowledge(ctx context.Context, acks []ack) error {
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, s.request.user.config.Timeout)
-	defer cancel()
-	return s.pump.member.acknowledge(ctx, acks)
+	return s.pump.member.acknowledge(acks)
 }
 
 func (s *socket) record(json, id []byte) {

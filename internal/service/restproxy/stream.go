@@ -122,6 +122,12 @@ func (p *pump) run(ctx context.Context, to sink) error {
 			to.notice(text)
 		}
 		sent, err := p.send(ctx, next[:min(int64(len(next)), p.limit)], to)
+		if err != nil && p.member != nil && problemOf(err).Code == codeWrongFormat {
+			// Closing the socket would cost all its records an attempt.
+			to.notice("a record was released: " + problemOf(err).Message)
+			p.member.release(next[0])
+			err = to.flush(ctx)
+		}
 		if err != nil {
 			return err
 		}
@@ -144,10 +150,7 @@ func (p *pump) next(ctx context.Context) (source, []*kgo.Record, error) {
 		return p.tail, next, err
 	}
 
-	if !p.member.awaitAcks(tick) {
-		return p.member, nil, nil
-	}
-	next, err := p.member.peek(tick)
+	next, err := p.member.refill(tick)
 	return p.member, next, err
 }
 

@@ -169,7 +169,9 @@ func TestAnotherSocketGetsTheJobsThatOneLeavesBehind(t *testing.T) {
 	first.next("ready")
 	equal(t, valuesOf([]message{first.next("record"), first.next("record")}), jobs[:2]...)
 	first.send(`{"type":"ack","acks":[{"partition":0,"offset":0}]}`)
-	first.next("acked") // and no further record, because one is still held
+	if a, b := first.next("acked", "record"), first.next("acked", "record"); a.Type == b.Type {
+		t.Fatalf("one acknowledgement should make room for one record: %+v, %+v", a, b)
+	}
 	_ = first.conn.CloseNow()
 
 	second := p.socket(path)

@@ -109,19 +109,17 @@ func (r *run) createTopics(ctx context.Context) error {
 		}
 		return from("topics.md", "topic create", args...)
 	}
-	const queue = "share.auto.offset.reset=earliest,share.isolation.level=read_committed,share.delivery.count.limit=10"
+
+	// The audit reads all jobs.
+	queue := append(create(business.Jobs, tiered...).args, "--attempts", "10", "--keep-finished", "7d")
 
 	return s.do(ctx,
 		create(business.WebOrders, tiered...),
 		create(business.DatabaseOrders),
 		create(business.Orders, tiered...),
 		create(business.Balances, "cleanup.policy=compact", "segment.ms=10000"),
-		create(business.Jobs, tiered...),
-		create(business.LaterJobs, "klamm.delay.target="+business.Jobs),
+		from("job-queue.md", "queue create", queue...),
 		create(business.Receipts),
-		from("job-queue.md", "kafka-configs",
-			"--bootstrap-server", s.address(1), "--command-config", s.clientProperties(),
-			"--alter", "--group", business.Workers, "--add-config", queue),
 	)
 }
 

@@ -177,6 +177,10 @@ var suites = []suite{
 		long:  []string{"RECORDS=1000000", "SPREAD=120s", "KILLS=3", "SCALE=true"},
 	},
 	{
+		name: "queues", folder: "broker/queues", seconds: 30, klammOnly: true,
+		long: []string{"JOBS=100000", "KILLS=6", "SLOW=20s"},
+	},
+	{
 		name: "platform", folder: "broker/platform", seconds: 120, klammOnly: true, aloneWhenLong: true,
 		needs: []*need{postgres},
 		long:  []string{"DURATION=30m", "LAST=5f6459a2"},

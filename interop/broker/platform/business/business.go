@@ -35,8 +35,8 @@ const (
 	LaterJobs = "shop.jobs.later"
 	// Receipts has the id of each job that a worker has done. It is outside the team, so workers go on while that is full.
 	Receipts = "receipts"
-	// Workers is the workers' share group.
-	Workers = "shop.workers"
+	// Workers is the workers' share group, which has the name of its queue.
+	Workers = Jobs
 )
 
 // restartDelay is the pause before a program that has failed starts again.

@@ -1,6 +1,6 @@
 import {
   Activity, Archive, ArrowLeftRight, Building2, Cable, Code, Copy, DatabaseBackup, FileJson, Layers, Plug, Server, Shield, Users,
-  Workflow, type LucideIcon,
+  ListTodo, Workflow, type LucideIcon,
 } from 'lucide-react';
 import { lazy, type ComponentType } from 'react';
 
@@ -34,6 +34,7 @@ export const sections: Section[] = [
   section('overview', 'Overview', '', Activity),
   section('topics', 'Topics', 'Data', Layers, { route: '/topics', field: 'name', noun: 'topic' }),
   section('groups', 'Groups', 'Data', Users, { route: '/groups', field: 'group', noun: 'group' }),
+  section('queues', 'Queues', 'Data', ListTodo),
   section('transactions', 'Transactions', 'Data', ArrowLeftRight, {
     route: '/transactions', field: 'transactional_id', noun: 'transactional id',
   }),

@@ -1,0 +1,220 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/broker/share"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/queue"
+)
+
+const (
+	// trimInterval is how often the finished jobs of queues are looked for.
+	trimInterval = 5 * time.Second
+	peekTimeout  = 3 * time.Second
+	// maxMarks limits what is remembered of a partition's progress.
+	maxMarks = 16
+)
+
+// forTopic returns a group's settings for one topic. A queue loses no job, whatever its group's configuration says.
+func (s Settings) forTopic(topic string) Settings {
+	if s.Queue != topic {
+		s.Queue = ""
+		return s
+	}
+
+	s.Reset = Earliest
+	s.DeadLetters, s.CopyLetters = true, true
+	return s
+}
+
+// queuePartition is a partition of a queue that this broker leads.
+type queuePartition struct {
+	key     Key
+	replica *replica.Partition
+	epoch   int32
+}
+
+// ledPartitions returns nothing unless the topic is a queue.
+func (s *Set) ledPartitions(image *metadata.Image, name string) (led []queuePartition) {
+	topic := image.Topic(name)
+	if topic == nil || !queue.IsQueue(image.Config(metadata.TopicResource, name)) {
+		return nil
+	}
+
+	for index := range int32(len(topic.Partitions)) {
+		r, err := s.cfg.Replicas.PartitionByID(topic.ID, index)
+		if err != nil {
+			continue
+		}
+		if epoch, leading := r.Leading(); leading {
+			led = append(led, queuePartition{Key{Group: name, Topic: topic.ID, Index: index}, r, epoch})
+		}
+	}
+
+	return led
+}
+
+// peek returns the state that the share coordinator has stored for a partition. It needs no member.
+func (s *Set) peek(ctx context.Context, q queuePartition) (*share.Partition, error) {
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	defer cancel()
+
+	p := newPartition(s, q.key, q.replica, q.epoch)
+	p.log = slog.New(slog.DiscardHandler) // no client waits for it
+	defer p.kill()
+
+	state, _, err := p.read(ctx)
+	if errors.Is(err, code.InvalidRequest) || errors.Is(err, code.GroupIdNotFound) { // the group has not begun there
+		return share.New(q.replica.Start()), nil
+	}
+	return state, err
+}
+
+// backlogs counts the unfinished jobs of a queue. It leaves out the partitions whose state it cannot get.
+func (s *Set) backlogs(ctx context.Context, name string) (list []queue.Backlog) {
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	defer cancel()
+
+	for _, q := range s.ledPartitions(s.latest(), name) {
+		backlog, loaded := s.Find(q.key).backlog()
+		if !loaded {
+			state, err := s.peek(ctx, q)
+			if err != nil {
+				continue
+			}
+
+			// The next worker finds it so.
+			options := s.Settings(name).Options
+			state.StartMoved(q.replica.Start())
+			state.Resume(time.Now(), &options)
+			backlog = state.Backlog(time.Now())
+		}
+
+		backlog.Partition = q.key.Index
+		list = append(list, backlog)
+	}
+
+	return list
+}
+
+// backlog returns false if the share partition is nil or has no state.
+func (p *Partition) backlog() (queue.Backlog, bool) {
+	if p == nil {
+		return queue.Backlog{}, false
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if p.state == nil {
+		return queue.Backlog{}, false
+	}
+
+	p.refresh(time.Now())
+	p.changed()
+	return p.state.Backlog(time.Now()), true
+}
+
+// mark says that all jobs before an offset were finished at a time.
+type mark struct {
+	offset int64
+	at     time.Time
+}
+
+// progress is the marks of a partition, oldest first. A new leader begins without any, and so keeps jobs for longer.
+type progress []mark
+
+// advance notes the group's start offset, and returns the offset before which jobs have been finished for keep.
+func (p *progress) advance(start int64, now time.Time, keep time.Duration) (expired int64) {
+	marks := *p
+	for i := range marks {
+		marks[i].offset = min(marks[i].offset, start) // an operator may have moved the group back
+	}
+	if len(marks) == 0 || now.Sub(marks[len(marks)-1].at) >= keep/maxMarks {
+		marks = append(marks, mark{start, now})
+	}
+
+	for len(marks) > 0 && now.Sub(marks[0].at) >= keep {
+		expired = marks[0].offset
+		marks = marks[1:]
+	}
+
+	*p = marks
+	return expired
+}
+
+// trimQueues deletes the finished jobs of queues until ctx ends.
+func (s *Set) trimQueues(ctx context.Context) {
+	var known map[queuePartition]progress
+	for backoff.Sleep(ctx, trimInterval) {
+		s.mu.Lock()
+		image, names := s.image, slices.Sorted(maps.Keys(s.queues))
+		s.mu.Unlock()
+
+		next := map[queuePartition]progress{}
+		for _, name := range names {
+			configs := image.Config(metadata.TopicResource, name)
+			if mirroring.Name(configs) != "" || image.Backup().Restoring() {
+				continue
+			}
+
+			millis := s.cfg.Keys.Int64(config.Topic, queue.KeyKeepFinished, config.Layers{Resource: configs})
+			keep := time.Duration(min(millis, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+			for _, q := range s.ledPartitions(image, name) {
+				next[q] = s.trim(ctx, q, known[q], keep)
+			}
+		}
+		known = next
+	}
+}
+
+// trim goes by the coordinator's state and not by this broker's, which a failover may take back.
+func (s *Set) trim(ctx context.Context, q queuePartition, marks progress, keep time.Duration) progress {
+	if q.replica.Start() >= q.replica.HighWatermark() {
+		return nil
+	}
+
+	state, err := s.peek(ctx, q)
+	if err != nil {
+		return marks
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	defer cancel()
+
+	expired := marks.advance(min(state.Start(), q.replica.HighWatermark()), time.Now(), keep)
+	if expired > q.replica.Start() {
+		_, _ = q.replica.DeleteRecords(ctx, expired) // a later mark or the next leader deletes them
+	}
+	return marks
+}
+
+// observeQueues keeps the names of the queues up to date. mu is held.
+func (s *Set) observeQueues(delta *metadata.Delta) {
+	update := func(topic string) {
+		delete(s.queues, topic)
+		if queue.IsQueue(s.image.Config(metadata.TopicResource, topic)) {
+			s.queues[topic] = true
+		}
+	}
+
+	for _, resource := range delta.Configs {
+		update(resource.Name)
+	}
+	for _, topic := range slices.Concat(delta.Deleted, delta.Created) {
+		update(topic.Name)
+		delete(s.settings, topic.Name)
+	}
+}

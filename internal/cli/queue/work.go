@@ -1,0 +1,181 @@
+package queue
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/queues"
+	"github.com/klamm/klamm/internal/kafka/sharemember"
+	"github.com/klamm/klamm/internal/process/child"
+)
+
+const (
+	// exitReject is EX_DATAERR of sysexits.h: the input was wrong.
+	exitReject  = 65
+	maxParallel = 1000
+	// maxKeyBytes keeps a job's key within what every system allows for a variable.
+	maxKeyBytes = 16 << 10
+)
+
+func work(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "work NAME -- COMMAND...", Short: "Run a command for each job of a queue", Args: app.AtLeast("NAME", "COMMAND"),
+		Long: `Run a command for each job, with the job and a newline on its standard input. It may take any time.
+Exit code 0 finishes the job, 65 makes it dead at once, and any other has it tried again later.
+
+The command gets KLAMM_JOB_QUEUE, KLAMM_JOB_ID, KLAMM_JOB_ATTEMPT and KLAMM_JOB_KEY. A job can run twice
+after a crash. Ctrl-C takes no more jobs, and waits for those that run.`,
+		Example: `  klamm queue work emails -- ./send-email
+  klamm queue work images --parallel 8 --job-timeout 10m -- sh -c 'read -r file; convert "$file" "$file.png"'`,
+		ValidArgsFunction: app.CompleteOnce(completeQueues(a)),
+	}
+	parallel := c.Flags().Int("parallel", 1, "how many jobs run at a time")
+	count := c.Flags().Uint32P("count", "n", 0, "stop after this many attempts")
+	raw := c.Flags().Bool("raw", false, "add no newline to a job")
+	timeout := app.DurationFlag(c, "job-timeout", 0, "kill a command after this time, and count that as a failure")
+
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if *parallel < 1 || *parallel > maxParallel {
+			return app.Usage(c, "--parallel %d: expected 1 to %d; start another worker for more", *parallel, maxParallel)
+		}
+		if _, err := exec.LookPath(args[1]); err != nil { // before it costs any job an attempt
+			return app.Usage(c, "%v; for a line of the shell, write: -- sh -c 'LINE'", err)
+		}
+
+		h := &handler{app: a, command: args[1:], raw: *raw, timeout: *timeout}
+		return h.work(c, args[0], queues.WorkOptions{Parallel: *parallel, Limit: int64(*count), Handle: h.run, Note: h.say})
+	}
+	return c
+}
+
+// handler gives jobs to a command.
+type handler struct {
+	app     *app.App
+	command []string
+	raw     bool
+	timeout time.Duration
+
+	output sync.Mutex // guards the app's writers
+}
+
+func (h *handler) work(c *cobra.Command, name string, o queues.WorkOptions) error {
+	ctx := c.Context()
+	cl, err := h.app.Client(ctx, c, sharemember.ClientOption())
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+
+	if err := queues.Check(ctx, cl, name); err != nil {
+		return err
+	}
+
+	defer context.AfterFunc(ctx, func() { h.say("stopping once the running jobs have ended") })()
+	tally, err := queues.Work(ctx, cl, name, o)
+
+	summary := humanize.Count(tally.Done, "job") + " done"
+	if failed := tally.Failed + tally.Rejected; failed > 0 {
+		summary += ", " + humanize.Count(failed, "attempt") + " failed"
+	}
+	if tally.Lost > 0 {
+		summary += ", " + humanize.Count(tally.Lost, "result") + " not stored"
+	}
+	h.say("%s", summary)
+
+	return err
+}
+
+// run runs the command for one job. It fails only if the command cannot start, which would happen to every job.
+func (h *handler) run(job *kgo.Record) (sharemember.Verdict, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(h.timeout, math.MaxInt64))
+	defer cancel()
+
+	input := job.Value
+	if !h.raw && !bytes.HasSuffix(input, []byte("\n")) {
+		input = append(slices.Clip(input), '\n')
+	}
+
+	cmd := exec.CommandContext(ctx, h.command[0], h.command[1:]...)
+	cmd.Env = h.environment(job)
+	cmd.Stdin = bytes.NewReader(input)
+	cmd.Stdout, cmd.Stderr = h.shared(h.app.Out), h.shared(h.app.Err)
+	cmd.WaitDelay = time.Second // a child of the command may keep its input open
+
+	err := child.Run(cmd, "", func() {})
+	if cmd.ProcessState == nil && !errors.Is(err, context.DeadlineExceeded) {
+		return sharemember.Release, failure.Input(err, "could not start %s", h.command[0])
+	}
+
+	switch code := cmd.ProcessState.ExitCode(); {
+	case code == 0:
+		return sharemember.Accept, nil
+	case code == exitReject:
+		h.say("job %s is dead: %v", queues.JobID(job), err)
+		return sharemember.Reject, nil
+	case ctx.Err() != nil:
+		err = fmt.Errorf("it was killed after %s", humanize.Duration(h.timeout))
+	}
+
+	h.say("job %s failed in attempt %d: %v", queues.JobID(job), sharemember.Deliveries(job), err)
+	return sharemember.Release, nil
+}
+
+func (h *handler) environment(job *kgo.Record) []string {
+	key := job.Key
+	if len(key) > maxKeyBytes || bytes.IndexByte(key, 0) >= 0 {
+		h.say("job %s gets no KLAMM_JOB_KEY, because its key is binary or too long", queues.JobID(job))
+		key = nil
+	}
+
+	return slices.Concat(h.app.Environ, []string{
+		"KLAMM_JOB_QUEUE=" + job.Topic,
+		"KLAMM_JOB_ID=" + queues.JobID(job),
+		"KLAMM_JOB_ATTEMPT=" + strconv.Itoa(sharemember.Deliveries(job)),
+		"KLAMM_JOB_KEY=" + string(key),
+	})
+}
+
+func (h *handler) say(format string, args ...any) {
+	h.output.Lock()
+	defer h.output.Unlock()
+
+	h.app.Say(format, args...)
+}
+
+// shared returns a writer that several commands can use. They inherit a file as it is.
+func (h *handler) shared(w io.Writer) io.Writer {
+	if file, ok := w.(*os.File); ok {
+		return file
+	}
+
+	return lockedWriter{w, &h.output}
+}
+
+type lockedWriter struct {
+	w  io.Writer
+	mu *sync.Mutex
+}
+
+func (l lockedWriter) Write(data []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	return l.w.Write(data)
+}

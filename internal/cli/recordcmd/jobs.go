@@ -1,0 +1,45 @@
+package recordcmd
+
+import (
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/queues"
+	"github.com/klamm/klamm/internal/client/records"
+)
+
+// jobsAtOnce keeps batches small, because a worker gets the whole batch of each job.
+const jobsAtOnce = 200
+
+// SendJobs returns klamm queue send, which is klamm produce for a queue.
+func SendJobs(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "send NAME", Short: "Send each line of standard input or of files as a job", Args: app.Exactly("NAME"),
+		Example: `  echo 'welcome ada' | klamm queue send emails
+  echo 'survey ada' | klamm queue send emails --delay 7d
+  klamm queue send emails --file customers.csv -f csv`,
+	}
+
+	p := producing{app: a, partition: chosen, repartition: true}
+	p.addInputFlags(c)
+	c.Flags().Lookup("delay").Usage = "run each job after this time, such as 5m"
+	c.Flags().Lookup("deliver-at").Usage = "run the jobs at this time"
+
+	c.RunE = func(c *cobra.Command, args []string) error {
+		p.queue, p.topic = args[0], args[0]
+		if err := p.check(c); err != nil {
+			return err
+		}
+		if p.delay.isSet() {
+			p.topic = queues.DelayTopic(p.queue)
+		}
+
+		return p.run(c, []kgo.Opt{
+			kgo.RecordPartitioner(records.KeepPartitions(kgo.StickyKeyPartitioner(nil))),
+			kgo.ProducerLinger(0),
+			kgo.MaxBufferedRecords(jobsAtOnce),
+		})
+	}
+	return c
+}

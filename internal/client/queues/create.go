@@ -1,0 +1,306 @@
+package queues
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/shares"
+	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/queue"
+)
+
+// The keys of a queue's group.
+const (
+	KeyAttempts      = "share.delivery.count.limit"
+	KeyRetryDelay    = "klamm.share.redelivery.delay.ms"
+	KeyMaxRetryDelay = "klamm.share.redelivery.delay.max.ms"
+	KeyLock          = "share.record.lock.duration.ms"
+	KeyOrdering      = "klamm.share.ordering"
+
+	keyDeadTopic = "errors.deadletterqueue.topic.name"
+)
+
+const (
+	keyTakesLetters = "errors.deadletterqueue.group.enable"
+	// segmentBytes is small, because finished jobs free their space one segment at a time.
+	segmentBytes = 64 << 20
+	// letterBytes has room for a job that was sent compressed, and for the headers of its dead letter.
+	letterBytes = 64 << 20
+)
+
+// Spec describes a new queue, or the changes to one.
+type Spec struct {
+	// Partitions and Replicas are 0 for the brokers' default, or for no change.
+	Partitions int32
+	Replicas   int16
+	// Topic and Group are configs of the queue's topic and of its group.
+	Topic, Group map[string]string
+	// DryRun only asks the brokers whether they would accept it.
+	DryRun bool
+}
+
+// groupDefaults returns the configs that a queue's group gets. They also keep its jobs on brokers that know no queues.
+func groupDefaults(deadTopic string) map[string]string {
+	return map[string]string{
+		"share.auto.offset.reset":                   "earliest",
+		"share.isolation.level":                     "read_committed",
+		"errors.deadletterqueue.copy.record.enable": "true",
+
+		keyDeadTopic:  deadTopic,
+		KeyRetryDelay: "1000",
+	}
+}
+
+// creation is one call of Create.
+type creation struct {
+	cl   *client.Client
+	name string
+	spec Spec
+
+	deadTopic string
+	group     map[string]string      // the configs to set
+	missing   []string               // the topics to create, in order
+	specs     map[string]topics.Spec // of those
+}
+
+// Create sets up a queue, and returns the topics that it has created. It completes a queue that lacks a part, so an
+// interrupted call can be repeated. A whole queue is a failure with CodeExists.
+func Create(ctx context.Context, cl *client.Client, name string, spec Spec) (created []string, err error) {
+	c := &creation{cl: cl, name: name, spec: spec, specs: map[string]topics.Spec{}}
+	if err := c.planGroup(ctx); err != nil {
+		return nil, err
+	}
+	if err := c.planTopics(ctx); err != nil {
+		return nil, err
+	}
+
+	if len(c.missing)+len(c.group) == 0 {
+		return nil, &failure.Error{
+			Code: failure.CodeExists, What: "queue " + name + " exists already", Try: "klamm queue describe " + humanize.Quote(name),
+		}
+	}
+	maps.Copy(c.group, spec.Group)
+
+	if err := c.validate(ctx); err != nil || spec.DryRun {
+		return c.missing, err
+	}
+	return c.missing, c.apply(ctx)
+}
+
+func (c *creation) planGroup(ctx context.Context) error {
+	listed, _, _ := groups.List(ctx, c.cl) // a worker would report it too
+	for _, g := range listed {
+		if g.Group == c.name && g.Type != shares.Type {
+			return c.taken(fmt.Sprintf("group %s exists, and is a %s group", g.Group, g.Type))
+		}
+	}
+
+	configs := groupConfigs(ctx, c.cl, c.name)
+	if configs.Err != nil {
+		return configs.Failure("could not read the configuration of group %s", c.name)
+	}
+	if _, known := configs.Row(KeyRetryDelay); !known {
+		return &failure.Error{Code: failure.CodeNotHere, What: "queues need Klamm's brokers", Try: "klamm share --help"}
+	}
+
+	c.deadTopic = cmp.Or(configs.Value(keyDeadTopic), deadPrefix(ctx, c.cl)+c.name)
+	c.group = groupDefaults(c.deadTopic)
+	maps.DeleteFunc(c.group, func(key, value string) bool {
+		isChosen := key == KeyRetryDelay && configs.Value(keyDeadTopic) != ""
+		return configs.Value(key) == value || isChosen
+	})
+
+	return c.checkGroupIsFree(ctx)
+}
+
+// checkGroupIsFree keeps the queue's settings from a share group that does other work.
+func (c *creation) checkGroupIsFree(ctx context.Context) error {
+	described, _ := shares.Describe(ctx, c.cl, []string{c.name}) // usually it does not exist
+	for _, group := range described {
+		for _, o := range group.Offsets {
+			if o.Topic != c.name && len(c.group) > 0 {
+				return c.taken(fmt.Sprintf("share group %s exists, and reads topic %s", c.name, o.Topic))
+			}
+		}
+	}
+
+	return nil
+}
+
+// deadPrefix returns what the names of dead letter topics have to begin with, as far as the client may see that.
+func deadPrefix(ctx context.Context, cl *client.Client) string {
+	const key = "errors.deadletterqueue.topic.name.prefix"
+
+	brokers, _ := cl.Admin.ListBrokers(ctx) // the next request reports that
+	for _, broker := range brokers[:min(len(brokers), 1)] {
+		id := strconv.Itoa(int(broker.NodeID))
+		query := settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: []string{id}, Keys: []string{key}}
+		if prefix := settings.Describe(ctx, cl, query)[id].Value(key); prefix != "" {
+			return prefix
+		}
+	}
+
+	return "dlq."
+}
+
+func (c *creation) planTopics(ctx context.Context) error {
+	dead := queue.KeepAll()
+	dead["max.message.bytes"] = strconv.Itoa(letterBytes)
+
+	for _, part := range []struct {
+		topic, key, value string // the key and the value show that a topic is this part
+		partitions        int32
+		configs           map[string]string
+	}{
+		// The queue comes first, so that whatever an interrupted call leaves behind is listed.
+		{c.name, queue.KeyEnable, "true", cmp.Or(c.spec.Partitions, -1), c.spec.Topic},
+		{c.deadTopic, keyTakesLetters, "true", 1, dead},
+		{DelayTopic(c.name), delay.KeyTarget, c.name, -1, nil},
+	} {
+		switch existing := topicConfigs(ctx, c.cl, part.topic); {
+		case isMissing(existing):
+		case existing.Err != nil:
+			return existing.Failure("could not create queue %s, which needs topic %s", c.name, part.topic)
+		case existing.Value(part.key) != part.value:
+			return c.taken(fmt.Sprintf("topic %s exists, and lacks %s=%s", part.topic, part.key, part.value))
+		default:
+			continue
+		}
+
+		configs := map[string]*string{"segment.bytes": new(strconv.Itoa(segmentBytes))}
+		for key, value := range part.configs {
+			configs[key] = &value
+		}
+		configs[part.key] = &part.value
+
+		c.missing = append(c.missing, part.topic)
+		c.specs[part.topic] = topics.Spec{Partitions: part.partitions, Replicas: cmp.Or(c.spec.Replicas, -1), Configs: configs}
+	}
+
+	return nil
+}
+
+func (c *creation) taken(reason string) error {
+	return &failure.Error{Code: failure.CodeRefused, What: "queue " + c.name + " was not created", Why: reason, Try: "another name"}
+}
+
+// validate leaves out the keys that name a topic, which the brokers accept only once it exists.
+func (c *creation) validate(ctx context.Context) error {
+	for _, topic := range c.missing {
+		spec := c.specs[topic]
+		spec.Configs = maps.Clone(spec.Configs)
+		delete(spec.Configs, delay.KeyTarget)
+
+		if _, err := createTopic(ctx, c.cl, topic, spec, topics.CreateOptions{DryRun: true}); err != nil {
+			return err
+		}
+	}
+
+	group := maps.Clone(c.group)
+	delete(group, keyDeadTopic)
+	return Spec{Group: group, DryRun: true}.setConfigs(ctx, c.cl, c.name)
+}
+
+func (c *creation) apply(ctx context.Context) error {
+	var err error
+	for _, topic := range c.missing {
+		var created []topics.Summary
+		if created, err = createTopic(ctx, c.cl, topic, c.specs[topic], topics.CreateOptions{Exists: func(string) {}}); err != nil {
+			break
+		}
+		topics.SettleEverywhere(ctx, c.cl, topics.PartitionCounts(created))
+	}
+	if err == nil {
+		err = Spec{Group: c.group}.setConfigs(ctx, c.cl, c.name)
+	}
+	if err == nil {
+		return nil
+	}
+
+	f := failure.From(err)
+	f.What = "queue " + c.name + " is incomplete, and the same command completes it: " + f.What
+	return f
+}
+
+func createTopic(ctx context.Context, cl *client.Client, name string, spec topics.Spec,
+	o topics.CreateOptions) ([]topics.Summary, error) {
+	created, fails, err := spec.Create(ctx, cl, []string{name}, o)
+	if len(fails) > 0 {
+		return nil, fails[0]
+	}
+
+	return created, err
+}
+
+// Alter changes the settings of a queue, and adds partitions to it.
+func Alter(ctx context.Context, cl *client.Client, name string, spec Spec) error {
+	if err := checkIsQueue(ctx, cl, topicConfigs(ctx, cl, name)); err != nil {
+		return err
+	}
+
+	trial := spec
+	trial.DryRun = true
+	if err := trial.setConfigs(ctx, cl, name); err != nil {
+		return err
+	}
+
+	if err := spec.grow(ctx, cl, name); err != nil || spec.DryRun {
+		return err
+	}
+	if err := spec.grow(ctx, cl, DelayTopic(name)); err != nil { // which may not have more partitions than its target
+		return err
+	}
+	return spec.setConfigs(ctx, cl, name)
+}
+
+func (s Spec) grow(ctx context.Context, cl *client.Client, topic string) error {
+	if s.Partitions == 0 {
+		return nil
+	}
+
+	detail, err := topics.FindOne(ctx, cl, topic)
+	if err != nil || len(detail.Partitions) == int(s.Partitions) {
+		return err
+	}
+	if f := topics.Grow(ctx, cl, []kadm.TopicDetail{detail}, int(s.Partitions), s.DryRun)[topic]; f != nil {
+		return f
+	}
+
+	return nil
+}
+
+func (s Spec) setConfigs(ctx context.Context, cl *client.Client, name string) error {
+	configs := map[kmsg.ConfigResourceType]map[string]string{
+		kmsg.ConfigResourceTypeTopic:       s.Topic,
+		kmsg.ConfigResourceTypeGroupConfig: s.Group,
+	}
+
+	for _, kind := range slices.Sorted(maps.Keys(configs)) {
+		var changes []settings.Change
+		for key, value := range configs[kind] {
+			changes = append(changes, settings.Change{Key: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
+		}
+		if len(changes) == 0 {
+			continue
+		}
+
+		if outcome := settings.Alter(ctx, cl, kind, []string{name}, changes, s.DryRun)[0]; outcome.Err != nil {
+			return outcome.Failure("could not configure queue %s", name)
+		}
+	}
+
+	return nil
+}

@@ -1,0 +1,52 @@
+package restproxy
+
+import "testing"
+
+func TestAJobOfAWrongFormatComesAfterItsNeighbors(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.createTopic("jobs", 1)
+	c.shareFromStart("workers")
+	c.write("jobs", 0, "not JSON", `"a"`, `"b"`)
+
+	p := c.startProxy()
+	instance := p.consumer("workers", `{"group.type":"share","format":"json"}`, "jobs")
+	var got []message
+	until(t, "a poll without a wait", func() bool {
+		got = p.poll(instance, "timeout=0")
+		return len(got) > 0
+	})
+	equal(t, valuesOf(got), "a", "b")
+
+	// Accepting everything that was delivered leaves the bad job to its own verdict.
+	p.expect("GET "+instance+"/records", "", 406)
+	p.expect("POST "+instance+"/acks", "", 204)
+	p.expect("POST "+instance+"/acks", `{"acks":[{"topic":"jobs","partition":0,"offset":0,"type":"reject"}]}`, 204)
+}
+
+func TestAShareConsumerIsToldOfAGroupOfAnotherType(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.createTopic("jobs", 1)
+	c.write("jobs", 0, "a")
+
+	p := c.startProxy()
+	p.receive(p.consumer("g", `{"format":"text","auto.offset.reset":"earliest"}`, "jobs"), 1)
+	p.expect("POST /consumers/g", `{"name":"w","group.type":"share"}`, 200)
+	p.expect("POST /consumers/g/instances/w/subscription", `{"topics":["jobs"]}`, 409, "is not a share group")
+}
+
+func TestAJobOfAWrongFormatDoesNotCloseASocket(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.createTopic("jobs", 1)
+	c.shareFromStart("workers")
+	c.write("jobs", 0, "not JSON", `"a"`)
+
+	worker := c.startProxy().socket("/topics/jobs/socket?group=workers&format=json")
+	worker.next("ready")
+	worker.next("notice")
+	if neighbor := worker.next("record"); neighbor.Value != "a" || neighbor.Deliveries != 1 {
+		t.Errorf("got %+v", neighbor)
+	}
+}
