@@ -58,6 +58,7 @@ var printNothing = []string{
 	"connect run", "connect serve", "connect create", "connect pause", "connect resume", "connect stop", "connect restart", "connect delete",
 	"backup delete", "connect snapshot", "team delete", "cluster balancer pause", "cluster balancer resume",
 	"mirror pause", "mirror resume", "mirror delete", "mirror serve", "connect plugins add", "connect plugins remove",
+	"queue create", "queue alter", "queue send", "queue work", "queue retry", "queue delete",
 }
 
 // readRecords are the commands whose -o is the offset to start at and whose -f is the format.

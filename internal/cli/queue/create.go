@@ -16,12 +16,13 @@ import (
 )
 
 // specFlags adds the flags for a queue's settings, and returns the function that reads those that were given.
-func specFlags(c *cobra.Command) func() (queues.Spec, error) {
+func specFlags(a *app.App, c *cobra.Command) func() (queues.Spec, error) {
 	flags := c.Flags()
 	partitions := flags.Int32P("partitions", "p", 0, "number of partitions; any number of workers can share one")
 	attempts := flags.Int("attempts", 0, "how often a job is tried before it is dead (at first 5)")
 	ordered := flags.Bool("ordered", false, "run the jobs of each key one at a time, in order")
 	configs := flags.StringArrayP("config", "c", nil, "setting of the queue's topic as key=value (repeatable)")
+	_ = c.RegisterFlagCompletionFunc("config", a.CompleteTopicConfigs(false))
 	dry := app.DryRunFlag(c)
 
 	durations := map[string]*time.Duration{}
@@ -78,7 +79,7 @@ func create(a *app.App) *cobra.Command {
 Any Kafka client can use them. If a queue lacks one of these parts, the command adds it.`,
 		Example: "  klamm queue create emails\n  klamm queue create payments --attempts 10 --retry-delay 30s --ordered",
 	}
-	readSpec := specFlags(c)
+	readSpec := specFlags(a, c)
 	replicas := c.Flags().Int16P("replicas", "r", 0, "replication factor of its topics (default: the brokers')")
 	ifMissing := c.Flags().Bool("if-not-exists", false, "succeed if the queue exists")
 
@@ -111,7 +112,7 @@ func alter(a *app.App) *cobra.Command {
 		Example:           "  klamm queue alter emails --attempts 8\n  klamm queue alter emails --partitions 6 --dry-run",
 		ValidArgsFunction: app.CompleteOnce(completeQueues(a)),
 	}
-	readSpec := specFlags(c)
+	readSpec := specFlags(a, c)
 
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
 		spec, err := readSpec()

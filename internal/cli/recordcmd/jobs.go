@@ -25,6 +25,7 @@ func SendJobs(a *app.App) *cobra.Command {
 	p.addInputFlags(c)
 	c.Flags().Lookup("delay").Usage = "run each job after this time, such as 5m"
 	c.Flags().Lookup("deliver-at").Usage = "run the jobs at this time"
+	dry := app.DryRunFlag(c)
 
 	c.RunE = func(c *cobra.Command, args []string) error {
 		p.queue, p.topic = args[0], args[0]
@@ -35,6 +36,9 @@ func SendJobs(a *app.App) *cobra.Command {
 			p.topic = queues.DelayTopic(p.queue)
 		}
 
+		if *dry {
+			return p.dryRun(c, &ProducerFlags{partitioner: "murmur2"})
+		}
 		return p.run(c, []kgo.Opt{
 			kgo.RecordPartitioner(records.KeepPartitions(kgo.StickyKeyPartitioner(nil))),
 			kgo.ProducerLinger(0),

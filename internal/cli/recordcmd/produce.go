@@ -413,12 +413,7 @@ func (p *producing) run(c *cobra.Command, opts []kgo.Opt) error {
 	}
 	defer cl.Close()
 	p.client = cl
-	if p.queue != "" {
-		if err := queues.Check(ctx, cl, p.queue); err != nil {
-			return err
-		}
-	}
-	if err := p.delay.checkTopic(ctx, cl, p.topic); err != nil {
+	if err := p.checkTopic(ctx, cl); err != nil {
 		return err
 	}
 	p.announce(ctx)
@@ -455,6 +450,17 @@ func (p *producing) run(c *cobra.Command, opts []kgo.Opt) error {
 		return p.unreadable(in, "; nothing was written")
 	}
 	return p.unreadable(in, "; the records before it were written")
+}
+
+// checkTopic refuses a topic that is not the queue or the delay topic that the command needs.
+func (p *producing) checkTopic(ctx context.Context, cl *client.Client) error {
+	if p.queue != "" {
+		if err := queues.Check(ctx, cl, p.queue); err != nil {
+			return err
+		}
+	}
+
+	return p.delay.checkTopic(ctx, cl, p.topic)
 }
 
 // unreadable returns the failure for input that does not match its format.
@@ -508,7 +514,7 @@ func (p *producing) dryRun(c *cobra.Command, flags *ProducerFlags) error {
 		return err
 	}
 	defer cl.Close()
-	if err := p.delay.checkTopic(c.Context(), cl, p.topic); err != nil {
+	if err := p.checkTopic(c.Context(), cl); err != nil {
 		return err
 	}
 	err = p.each(c.Context(), func(r *kgo.Record) error {

@@ -30,6 +30,7 @@ const (
 	requestTimeout = 15 * time.Second
 	closeTimeout   = 3 * time.Second
 	retryPause     = 250 * time.Millisecond
+	refusalPause   = 5 * time.Second
 	// eagerTime is how long a new member asks for its first partitions more often than the coordinator suggests.
 	eagerTime = 10 * time.Second
 
@@ -59,6 +60,8 @@ type Member struct {
 	o    Options
 	id   string
 	stop func() // ends the heartbeats, and waits for that
+	// answered is closed once the group has accepted or refused the member.
+	answered chan struct{}
 
 	epoch        int32 // only heartbeats use it
 	routes       routes
@@ -76,19 +79,20 @@ type partition struct {
 	index int32
 }
 
-// Join joins a group. cl needs ClientOption, and must not fetch anything else. The caller must call Close.
-func Join(ctx context.Context, cl *kgo.Client, o Options) (*Member, error) {
+// Start returns a member that joins its group in the background, so Fetch reports a refusal. cl needs ClientOption, and must
+// not fetch anything else. The caller must call Close.
+func Start(cl *kgo.Client, o Options) *Member {
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // it never fails
 
 	o.MaxBytes = cmp.Or(o.MaxBytes, 1<<20)
-	m := &Member{cl: cl, o: o, id: base64.RawURLEncoding.EncodeToString(id[:]), sessions: map[int32]*session{}}
-	m.decompressor = decompressor{codecs: record.NewCodecs(1), limit: cmp.Or(o.MaxBatchBytes, math.MaxInt32)}
-
-	for _, err := m.heartbeat(ctx); err != nil; _, err = m.heartbeat(ctx) {
-		if isFatal(err) || !backoff.Sleep(ctx, retryPause) {
-			return nil, err
-		}
+	m := &Member{
+		cl:           cl,
+		o:            o,
+		id:           base64.RawURLEncoding.EncodeToString(id[:]),
+		answered:     make(chan struct{}),
+		decompressor: decompressor{codecs: record.NewCodecs(1), limit: cmp.Or(o.MaxBatchBytes, math.MaxInt32)},
+		sessions:     map[int32]*session{},
 	}
 
 	staying, cancel := context.WithCancel(context.Background())
@@ -97,6 +101,24 @@ func Join(ctx context.Context, cl *kgo.Client, o Options) (*Member, error) {
 	m.stop = func() {
 		cancel()
 		wg.Wait()
+	}
+
+	return m
+}
+
+// Join is like Start, and waits until the group has accepted the member.
+func Join(ctx context.Context, cl *kgo.Client, o Options) (m *Member, err error) {
+	m = Start(cl, o)
+
+	select {
+	case <-m.answered:
+		err = m.Problem()
+	case <-ctx.Done():
+		err = cmp.Or(m.Problem(), ctx.Err())
+	}
+	if err != nil {
+		m.Close()
+		return nil, err
 	}
 
 	return m, nil
@@ -132,7 +154,9 @@ func (m *Member) Close() {
 
 func (m *Member) stay(ctx context.Context) {
 	joined := time.Now()
-	for pause := retryPause; backoff.Sleep(ctx, pause); {
+	announce := sync.OnceFunc(func() { close(m.answered) })
+
+	for pause := time.Duration(0); backoff.Sleep(ctx, pause); {
 		interval, err := m.heartbeat(ctx)
 
 		m.mu.Lock()
@@ -140,9 +164,17 @@ func (m *Member) stay(ctx context.Context) {
 		eager := len(m.assigned) == 0 && time.Since(joined) < eagerTime
 		m.mu.Unlock()
 
-		pause = max(interval, retryPause)
-		if eager {
+		if err == nil || isFatal(err) {
+			announce()
+		}
+
+		switch {
+		case isFatal(err):
+			pause = refusalPause
+		case eager:
 			pause = retryPause
+		default:
+			pause = max(interval, retryPause)
 		}
 	}
 }

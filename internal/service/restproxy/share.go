@@ -78,16 +78,10 @@ func newShareConsumer(ctx context.Context, config *client.Config, memory *budget
 	}
 
 	options := sharemember.Options{Group: s.group, Topics: topics, MaxBytes: feedBytes, MaxBatchBytes: maxShareBatchBytes}
-	member, err := sharemember.Join(ctx, cl.Client, options)
-	if err != nil {
-		cl.Close()
-		return nil, shareProblem(err, s.group)
-	}
-
 	return &shareConsumer{
 		group:      s.group,
 		cl:         cl,
-		member:     member,
+		member:     sharemember.Start(cl.Client, options),
 		account:    memory.Open(),
 		maxRecords: cmp.Or(s.maxRecords, defaultShareRecords),
 		settled:    make(signal, 1),

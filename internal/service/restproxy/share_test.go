@@ -1,6 +1,9 @@
 package restproxy
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestAJobOfAWrongFormatComesAfterItsNeighbors(t *testing.T) {
 	t.Parallel()
@@ -32,8 +35,9 @@ func TestAShareConsumerIsToldOfAGroupOfAnotherType(t *testing.T) {
 
 	p := c.startProxy()
 	p.receive(p.consumer("g", `{"format":"text","auto.offset.reset":"earliest"}`, "jobs"), 1)
-	p.expect("POST /consumers/g", `{"name":"w","group.type":"share"}`, 200)
-	p.expect("POST /consumers/g/instances/w/subscription", `{"topics":["jobs"]}`, 409, "is not a share group")
+	if text := p.refusal(p.consumer("g", `{"group.type":"share"}`, "jobs")); !strings.Contains(text, "is not a share group") {
+		t.Error(text)
+	}
 }
 
 func TestAJobOfAWrongFormatDoesNotCloseASocket(t *testing.T) {
