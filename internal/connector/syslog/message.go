@@ -27,6 +27,13 @@ type message struct {
 	Message   string                    `json:"message"`
 	Peer      string                    `json:"peer"`
 	Truncated bool                      `json:"truncated,omitempty"`
+
+	// The rest comes from Cisco's headers.
+	Sequence       string `json:"sequence,omitempty"`
+	Node           string `json:"node,omitempty"`
+	Uptime         string `json:"uptime,omitempty"`
+	LocalTime      string `json:"local_time,omitempty"` // replaces Time if the zone is unknown
+	Unsynchronized bool   `json:"unsynchronized,omitempty"`
 }
 
 // parse reads a message of RFC 5424 or RFC 3164. now gives the latter its year and its zone.
@@ -53,7 +60,7 @@ func cutPriority(text string) (priority int, rest string, ok bool) {
 }
 
 func parseRFC5424(text string) (m message, ok bool) {
-	text, ok = strings.CutPrefix(text, "1 ")
+	text, ok = strings.CutPrefix(strings.TrimLeft(text, " "), "1 ")
 	if !ok {
 		return m, false
 	}
@@ -140,62 +147,4 @@ func cutQuoted(text string) (value, rest string, ok bool) {
 		unescaped = append(unescaped, text[i])
 	}
 	return "", "", false
-}
-
-// parseRFC3164 also takes the time of RFC 3339 that rsyslog can send, and a missing host. Without a time, all is the message.
-func parseRFC3164(text string, now time.Time) (m message) {
-	m.Time, text = cutTime(text, now)
-	if m.Time == "" {
-		return message{Message: text}
-	}
-
-	if host, rest, ok := strings.Cut(text, " "); ok && !strings.HasSuffix(host, ":") && !strings.Contains(host, "[") {
-		m.Host = host
-		text = rest
-	}
-
-	tag, rest, _ := strings.Cut(text, " ")
-	tag, isTag := strings.CutSuffix(tag, ":")
-	if !isTag {
-		m.Message = text
-		return m
-	}
-
-	m.App = tag
-	m.Message = rest
-	if app, id, ok := strings.Cut(tag, "["); ok && strings.HasSuffix(id, "]") {
-		m.App = app
-		m.ProcessID = strings.TrimSuffix(id, "]")
-	}
-	return m
-}
-
-// cutTime returns the time at the start of text as in RFC 3339, or "" and text.
-func cutTime(text string, now time.Time) (stamp, rest string) {
-	if first, rest, _ := strings.Cut(text, " "); isRFC3339(first) {
-		return first, rest
-	}
-
-	size := len(time.Stamp)
-	if len(text) <= size || text[size] != ' ' {
-		return "", text
-	}
-	t, err := time.Parse(time.Stamp, text[:size])
-	if err != nil {
-		return "", text
-	}
-
-	// A sender's clock may be a little ahead, but its queue may be months behind.
-	const maxAhead = 31 * 24 * time.Hour
-	for year := now.Year() + 1; ; year-- {
-		dated := time.Date(year, t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), 0, now.Location())
-		if dated.Month() == t.Month() && dated.Sub(now) < maxAhead {
-			return dated.Format(time.RFC3339), text[size+1:]
-		}
-	}
-}
-
-func isRFC3339(text string) bool {
-	_, err := time.Parse(time.RFC3339, text)
-	return err == nil
 }

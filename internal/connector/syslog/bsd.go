@@ -1,0 +1,107 @@
+package syslog
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+var (
+	// ciscoCounters has the numbers of a message as its group. NX-OS sends only the colon.
+	ciscoCounters = lazyRegexp(`^(?:: )?((?:\d{1,10}: ){0,2})`)
+	// ciscoOrigin has the groups host, and host and node of IOS XR.
+	ciscoOrigin = lazyRegexp(`^(?:([\w.-]+) ?: |(?:([\w.-]+) )?([A-Z]+/\d[\w/]*):)`)
+	ciscoUptime = lazyRegexp(`^(\d\d:\d\d:\d\d|\d+[ywd]\d+[wdh]): `)
+	// mnemonic finds Cisco's name for a kind of message, such as %LINK-3-UPDOWN.
+	mnemonic     = lazyRegexp(`%[A-Z][\w-]*-[0-7]-\w+ ?:`)
+	libraryStamp = lazyRegexp(`^\d{4}-\d\d-\d\d `)
+	// processTag is a tag that ordinary text does not begin with.
+	processTag = lazyRegexp(`^[\w./-]+\[\d+\]: `)
+)
+
+// levels follow the time in the formats of logging libraries, which have no host.
+var levels = []string{"TRACE", "DEBUG", "INFO", "NOTICE", "WARN", "WARNING", "ERROR", "CRITICAL", "FATAL"}
+
+// parseRFC3164 also takes the variants that devices and libraries send. Without a known header, all is the message.
+func parseRFC3164(text string, now time.Time) (m message) {
+	header := strings.TrimLeft(text, " ")
+	if rest, ok := m.cutTime(header, now); ok {
+		m.setContent(m.cutHost(rest))
+
+		// A library's line begins with such a date too, and any word may follow it.
+		if m.App == "" && libraryStamp().MatchString(header) {
+			m.Host = ""
+			m.Message = rest
+		}
+		return m
+	}
+	if processTag().MatchString(header) {
+		m.setContent(header)
+		return m
+	}
+	if m, ok := parseCisco(header, now); ok {
+		return m
+	}
+	return message{Message: text}
+}
+
+// parseCisco reads "NUMBER: HOST: NUMBER: TIME: %MNEMONIC: text", in which a device may leave out any part.
+func parseCisco(text string, now time.Time) (m message, ok bool) {
+	text = m.cutCounters(text)
+	if parts := ciscoOrigin().FindStringSubmatch(text); parts != nil && !ciscoUptime().MatchString(text) {
+		m.Host = parts[1] + parts[2]
+		m.Node = parts[3]
+		text = m.cutCounters(text[len(parts[0]):])
+	}
+
+	if parts := ciscoUptime().FindStringSubmatch(text); parts != nil {
+		m.Uptime = parts[1]
+		text = text[len(parts[0]):]
+	}
+
+	// The format EMBLEM has a colon before the time.
+	text, hasTime := m.cutTime(strings.TrimPrefix(text, ":"), now)
+	m.setContent(strings.TrimPrefix(text, ": "))
+
+	at := mnemonic().FindStringIndex(text)
+	if hasTime {
+		return m, m.Sequence != "" || at != nil
+	}
+	return m, at != nil && at[0] == 0
+}
+
+func (m *message) cutCounters(text string) (rest string) {
+	parts := ciscoCounters().FindStringSubmatch(text)
+	m.Sequence = strings.TrimSpace(m.Sequence + " " + strings.ReplaceAll(parts[1], ":", ""))
+	return text[len(parts[0]):]
+}
+
+func (m *message) cutHost(text string) (rest string) {
+	host, rest, ok := strings.Cut(text, " ")
+	if at := mnemonic().FindStringIndex(rest); at != nil && at[0] == 0 {
+		host = strings.TrimSuffix(host, ":")
+	}
+	if !ok || strings.HasSuffix(host, ":") || strings.Contains(host, "[") || slices.Contains(levels, host) {
+		return text
+	}
+
+	m.Host = host
+	return strings.TrimPrefix(rest, ": ")
+}
+
+// setContent reads the tag, if there is one, and the message.
+func (m *message) setContent(text string) {
+	tag, rest, _ := strings.Cut(text, " ")
+	tag, isTag := strings.CutSuffix(tag, ":")
+	if !isTag {
+		m.Message = text
+		return
+	}
+
+	m.App = tag
+	m.Message = rest
+	if app, id, ok := strings.Cut(tag, "["); ok && strings.HasSuffix(id, "]") {
+		m.App = app
+		m.ProcessID = strings.TrimSuffix(id, "]")
+	}
+}
