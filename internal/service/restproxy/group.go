@@ -46,8 +46,9 @@ type groupConsumer struct {
 	settings consumerSettings
 	client   *client.Client
 	// starts has where partitions without a committed offset begin. Partitions that it lacks are newer, and begin at 0.
-	starts    positions
-	committed positions
+	starts positions
+	// committed has the int64 that is stored for a kadm.Partition. Committing it again would erase its metadata.
+	committed sync.Map
 
 	// The rest is for a subscription.
 	member     *client.Client
@@ -64,7 +65,7 @@ func newGroupConsumer(ctx context.Context, config *client.Config, memory *budget
 	if err != nil {
 		return nil, err
 	}
-	return &groupConsumer{feed: newFeed(cl, memory, s.readCommitted), settings: s, client: cl, committed: positions{}}, nil
+	return &groupConsumer{feed: newFeed(cl, memory, s.readCommitted), settings: s, client: cl}, nil
 }
 
 // assign gives the consumer partitions without joining the group.
@@ -98,6 +99,7 @@ func (c *groupConsumer) assign(ctx context.Context, partitions []kadm.Partition)
 			return failure.Wrap(o.Err, "could not read the offsets of group %s", c.settings.group)
 		} else if ok && o.At >= 0 {
 			offsets[p] = o.At
+			c.committed.Store(p, o.At)
 		}
 	}
 
@@ -127,6 +129,7 @@ func (c *groupConsumer) subscribe(ctx context.Context, s subscription) error {
 		kgo.WithContext(connected),
 		kgo.ConsumerGroup(c.settings.group),
 		kgo.ConsumeTopics(s.topics...),
+		kgo.Balancers(c.balancers()...),
 		kgo.DisableAutoCommit(),
 		kgo.HeartbeatInterval(heartbeatInterval),
 		kgo.MetadataMaxAge(metadataAge),
@@ -144,6 +147,20 @@ func (c *groupConsumer) subscribe(ctx context.Context, s subscription) error {
 
 	c.watching.Go(func() { c.watchMember(connected) })
 	return nil
+}
+
+// balancers returns the configured assignors, and then those of other clients: a group needs one that all members have.
+func (c *groupConsumer) balancers() []kgo.GroupBalancer {
+	configured, _ := c.client.OptValue(kgo.Balancers).([]kgo.GroupBalancer)
+	all := slices.Clone(configured)
+
+	for _, other := range []kgo.GroupBalancer{kgo.RangeBalancer(), kgo.RoundRobinBalancer(), kgo.StickyBalancer()} {
+		isSame := func(b kgo.GroupBalancer) bool { return b.ProtocolName() == other.ProtocolName() }
+		if !slices.ContainsFunc(all, isSame) {
+			all = append(all, other)
+		}
+	}
+	return all
 }
 
 // existingTopics returns the subscribed topics that exist. It fails for a topic that the user may not describe.
@@ -196,6 +213,7 @@ func (c *groupConsumer) takeOver(_ context.Context, stored startOffsets) (startO
 		for index, offset := range partitions {
 			p := kadm.Partition{Topic: topic, Partition: index}
 			offsets[p] = offset.EpochOffset().Offset
+			c.committed.Store(p, offsets[p])
 			if offsets[p] < 0 {
 				offsets[p] = c.starts[p]
 			}
@@ -255,24 +273,24 @@ func (c *groupConsumer) autoCommit(ctx context.Context) error {
 
 	changed := c.position()
 	maps.DeleteFunc(changed, func(p kadm.Partition, offset int64) bool {
-		last, ok := c.committed[p]
+		last, ok := c.committed.Load(p)
 		return ok && last == offset
 	})
-	if err := c.commit(ctx, changed); !isRebalance(err) {
+	if err := c.commit(ctx, changed, nil); !isRebalance(err) {
 		return c.commitProblem(err)
 	}
 	return nil
 }
 
 // commit returns the error of the library.
-func (c *groupConsumer) commit(ctx context.Context, offsets positions) error {
+func (c *groupConsumer) commit(ctx context.Context, offsets positions, metadata commitMetadata) error {
 	if len(offsets) == 0 {
 		return nil
 	}
 
 	var all kadm.Offsets
 	for p, offset := range offsets {
-		all.AddOffset(p.Topic, p.Partition, offset, -1)
+		all.Add(kadm.Offset{Topic: p.Topic, Partition: p.Partition, At: offset, LeaderEpoch: -1, Metadata: metadata[p]})
 	}
 
 	var err error
@@ -281,10 +299,14 @@ func (c *groupConsumer) commit(ctx context.Context, offsets positions) error {
 	} else {
 		err = commitAsMember(ctx, c.member, all)
 	}
-	if err == nil {
-		maps.Copy(c.committed, offsets)
+	if err != nil {
+		return err
 	}
-	return err
+
+	for p, offset := range offsets {
+		c.committed.Store(p, offset)
+	}
+	return nil
 }
 
 func commitAsMember(ctx context.Context, member *client.Client, all kadm.Offsets) (err error) {
@@ -294,6 +316,16 @@ func commitAsMember(ctx context.Context, member *client.Client, all kadm.Offsets
 			offsets[o.Topic] = map[int32]kgo.EpochOffset{}
 		}
 		offsets[o.Topic][o.Partition] = kgo.EpochOffset{Epoch: -1, Offset: o.At}
+	})
+
+	// The library would store the member's id as the metadata.
+	ctx = kgo.PreCommitFnContext(ctx, func(r *kmsg.OffsetCommitRequest) error {
+		for _, topic := range r.Topics {
+			for i, partition := range topic.Partitions {
+				topic.Partitions[i].Metadata = new(all[topic.Topic][partition.Partition].Metadata)
+			}
+		}
+		return nil
 	})
 
 	member.CommitOffsetsSync(ctx, offsets,
@@ -315,6 +347,8 @@ func (c *groupConsumer) commitProblem(err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, kerr.OffsetMetadataTooLarge):
+		return invalid("could not commit an offset whose metadata exceeds offset.metadata.max.bytes; shorten it")
 	case isRebalance(err) && c.member == nil:
 		return refuse(codeIllegalState, "could not commit, because group %s has members; subscribe, or use another group",
 			c.settings.group)

@@ -3,6 +3,7 @@ package restproxy
 import (
 	"context"
 	"errors"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,6 +17,9 @@ type offsetRef struct {
 	Offset   *int64 `json:"offset"`
 	Metadata string `json:"metadata"`
 }
+
+// commitMetadata has the texts that a client stores with its offsets.
+type commitMetadata map[kadm.Partition]string
 
 // groupConsumer returns the instance's consumer once it has joined its group.
 func (i *instance) groupConsumer(ctx context.Context) (*groupConsumer, error) {
@@ -32,27 +36,34 @@ func (i *instance) groupConsumer(ctx context.Context) (*groupConsumer, error) {
 }
 
 // readOffsets returns nil if the request has no list.
-func (q *request) readOffsets() (positions, error) {
+func (q *request) readOffsets() (positions, commitMetadata, error) {
 	var body struct {
 		Offsets []offsetRef `json:"offsets"`
 	}
 	if err := q.decode(&body); err != nil || body.Offsets == nil {
-		return nil, err
+		return nil, nil, err
 	}
 
 	offsets := positions{}
+	metadata := commitMetadata{}
 	for i, ref := range body.Offsets {
 		if ref.Topic == "" || ref.Partition == nil || ref.Offset == nil || *ref.Offset < 0 || *ref.Offset >= 1<<62 {
-			return nil, invalid("offsets[%d] needs a topic, a partition and an offset of 0 or more", i)
+			return nil, nil, invalid("offsets[%d] needs a topic, a partition and an offset of 0 or more", i)
 		}
-		offsets[kadm.Partition{Topic: ref.Topic, Partition: *ref.Partition}] = *ref.Offset
+		if len(ref.Metadata) > math.MaxInt16 {
+			return nil, nil, invalid("the metadata of offsets[%d] exceeds %d bytes; shorten it", i, math.MaxInt16)
+		}
+
+		p := kadm.Partition{Topic: ref.Topic, Partition: *ref.Partition}
+		offsets[p] = *ref.Offset
+		metadata[p] = ref.Metadata
 	}
-	return offsets, nil
+	return offsets, metadata, nil
 }
 
 // commit commits the listed offsets, or else all that was delivered.
 func commit(ctx context.Context, q *request, i *instance) (any, error) {
-	offsets, err := q.readOffsets()
+	offsets, metadata, err := q.readOffsets()
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +74,7 @@ func commit(ctx context.Context, q *request, i *instance) (any, error) {
 
 	delivered := c.position()
 	if offsets == nil {
-		return nil, c.commitProblem(c.commit(ctx, delivered))
+		return nil, c.commitProblem(c.commit(ctx, delivered, nil))
 	}
 
 	for p, offset := range offsets {
@@ -79,7 +90,7 @@ func commit(ctx context.Context, q *request, i *instance) (any, error) {
 			offsets[p] = offset + 1
 		}
 	}
-	return nil, c.commitProblem(c.commit(ctx, offsets))
+	return nil, c.commitProblem(c.commit(ctx, offsets, metadata))
 }
 
 func describeCommitted(ctx context.Context, q *request, i *instance) (any, error) {
@@ -112,7 +123,7 @@ func describeCommitted(ctx context.Context, q *request, i *instance) (any, error
 }
 
 func seek(ctx context.Context, q *request, i *instance) (any, error) {
-	offsets, err := q.readOffsets()
+	offsets, _, err := q.readOffsets()
 	if err != nil {
 		return nil, err
 	}

@@ -69,6 +69,10 @@ func (q *request) refuseSchedule() error {
 // parseRecords reads a body as its Content-Type says.
 func (q *request) parseRecords(body []byte) (envelope, format, error) {
 	contentType := mediaType(q.Header.Get("Content-Type"))
+	if slices.Contains(lineTypes, contentType) {
+		return parseLines(q.Context(), body, q.URL.RawQuery)
+	}
+
 	name, isEnvelope := embeddedFormat(contentType)
 	if contentType == typeV2 {
 		name, isEnvelope = string(formatBinary), true
