@@ -20,6 +20,7 @@ type ending int
 const (
 	nothingEnded ending = iota
 	eventEnded          // the last event gets no more lines
+	fileReplaced        // a partial line gets no more parts, because the next file has begun
 	fileEnded           // the last line gets no more bytes either
 )
 
@@ -27,22 +28,27 @@ const (
 type batch struct {
 	env           connect.Env
 	topic         string
+	format        string
 	textField     string
 	maxRecords    int
 	maxEventBytes int
 
-	records []connect.Record
-	bytes   int // of the chunks, to which the records refer
-	event   event
-	key     any // the current log
+	records  []connect.Record
+	bytes    int // of the chunks, to which the records refer
+	event    event
+	origin   origin  // of the event's first line
+	heldBack bool    // complete lines of the chunk wait for a partial one
+	plain    [1]line // saves an allocation for each line
+	key      any     // the current log
 
-	divided, recoded connect.Tally[struct{}]
+	divided, recoded, malformed, unfinished connect.Tally[struct{}]
 }
 
 func newBatch(env connect.Env) *batch {
 	b := &batch{
 		env:           env,
 		topic:         env.Config.String("topic"),
+		format:        env.Config.String("line.format"),
 		textField:     env.Config.String("text.field"),
 		maxRecords:    int(env.Config.Int("batch.size")),
 		maxEventBytes: int(env.Config.Int("max.event.bytes")),
@@ -65,12 +71,16 @@ func (b *batch) full() bool { return len(b.records) >= b.maxRecords || b.bytes >
 // chunkBytes is enough for the longest event and the line that ends it, so that each chunk has a record.
 func (b *batch) chunkBytes() int {
 	const lineEndings = 16
+	if b.format != formatPlain {
+		return b.maxEventBytes + 2*b.wrappedBytes() + lineEndings
+	}
 	return max(2*b.maxEventBytes+lineEndings, 256<<10)
 }
 
 // addChunk adds the complete events of a chunk. It returns how many bytes they take, and what follows them.
 func (b *batch) addChunk(log string, chunk *tail.Chunk, end ending) (used int, state readState) {
 	b.key = log
+	b.heldBack = false
 	b.event.reset()
 	if !chunk.AtEnd {
 		end = nothingEnded
@@ -90,7 +100,7 @@ func (b *batch) addChunk(log string, chunk *tail.Chunk, end ending) (used int, s
 	switch {
 	case !exhausted || !chunk.AtEnd:
 		return used, behind
-	case isHolding:
+	case isHolding || b.heldBack:
 		return used, holding
 	case chunk.Rest() > 0:
 		return used, unterminated
@@ -111,38 +121,65 @@ func (b *batch) addLines(chunk *tail.Chunk, end ending) (used int, exhausted boo
 			used = before
 		}
 
-		line, ok := b.nextLine(chunk, end)
-		if !ok {
+		lines := b.nextLines(chunk, end)
+		if len(lines) == 0 {
 			return used, true
 		}
 
-		joins := b.event.continuesWith(line)
-		if joins && chunk.Offset()-used > b.maxEventBytes {
-			b.warnOfDivision()
-			joins = false
-		}
-		if !joins {
-			b.flush()
-			used = before
+		for _, l := range lines {
+			joins := l.stream == b.origin.stream && b.event.continuesWith(l.text)
+			if joins && chunk.Offset()-used > b.maxEventBytes {
+				b.warnOfDivision()
+				joins = false
+			}
+			if !joins {
+				b.flush()
+				b.origin = l.origin
+				used = before
+			}
+
+			if l.partial {
+				b.warnOfUnfinished()
+			}
+			if complete := b.event.add(l.text); complete || l.partial {
+				b.flush()
+			}
 		}
 
-		if complete := b.event.add(line); complete {
+		// No task can resume between lines whose parts alternate, and a chunk has no room to hold a longer event.
+		if len(lines) > 1 || b.format != formatPlain && chunk.Offset()-used > b.maxEventBytes {
 			b.flush()
+		}
+		if b.event.empty() {
 			used = chunk.Offset()
 		}
 	}
 	return used, false
 }
 
-func (b *batch) nextLine(chunk *tail.Chunk, end ending) (string, bool) {
-	if chunk.Exceeds(b.maxEventBytes) {
+// nextLines returns the next line, if it is complete. Only a container's log can have several at once.
+func (b *batch) nextLines(chunk *tail.Chunk, end ending) []line {
+	if b.format != formatPlain {
+		return b.nextUnwrapped(chunk, end)
+	}
+
+	text, ok := b.nextLine(chunk, end, b.maxEventBytes)
+	if !ok {
+		return nil
+	}
+	b.plain[0].text = text
+	return b.plain[:]
+}
+
+func (b *batch) nextLine(chunk *tail.Chunk, end ending, limit int) (string, bool) {
+	if chunk.Exceeds(limit) {
 		b.warnOfDivision()
-		return chunk.Cut(b.maxEventBytes), true
+		return chunk.Cut(limit), true
 	}
 
 	line, ok := chunk.Next()
 	if !ok && end == fileEnded && chunk.Rest() > 0 {
-		return chunk.Cut(b.maxEventBytes), true
+		return chunk.Cut(limit), true
 	}
 	return line, ok
 }
@@ -155,6 +192,24 @@ func (b *batch) flush() {
 	text := b.event.text()
 	b.event.reset()
 
+	if b.format == formatPlain {
+		b.addRecord(text)
+		return
+	}
+	if b.origin.stream == "" {
+		b.warnOfMalformed()
+	}
+
+	// A wrapped line could not be divided before it was unwrapped.
+	if len(text) > b.maxEventBytes {
+		b.warnOfDivision()
+	}
+	for rest := (tail.Chunk{Data: text}); rest.Rest() > 0; {
+		b.addRecord(rest.Cut(b.maxEventBytes))
+	}
+}
+
+func (b *batch) addRecord(text string) {
 	if !utf8.ValidString(text) {
 		if count, due := b.recoded.Add(struct{}{}); due {
 			b.env.Warn("an event is not UTF-8, so its invalid bytes were read as Latin-1",
@@ -166,7 +221,23 @@ func (b *batch) flush() {
 		text = intake.JSON(map[string]string{b.textField: text})
 	}
 
-	b.records = append(b.records, intake.Record(b.topic, b.key, text))
+	record := intake.Record(b.topic, b.key, text)
+	record.Headers = b.origin.headers()
+	b.records = append(b.records, record)
+}
+
+func (b *batch) warnOfMalformed() {
+	if count, due := b.malformed.Add(struct{}{}); due {
+		b.env.Warn("a line does not have the format in line.format, so it was passed on as it is",
+			"event", "connect_log_malformed", "path", b.key, "count", count)
+	}
+}
+
+func (b *batch) warnOfUnfinished() {
+	if count, due := b.unfinished.Add(struct{}{}); due {
+		b.env.Warn("a partial line was passed on without its end, which becomes another record",
+			"event", "connect_log_divided", "path", b.key, "count", count)
+	}
 }
 
 func (b *batch) warnOfDivision() {

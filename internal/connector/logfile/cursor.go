@@ -3,6 +3,8 @@ package logfile
 import (
 	"bytes"
 	"errors"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -31,6 +33,7 @@ type cursor struct {
 	file      *file        // nil while no file is known to have the content
 	reader    *tail.Reader // nil without a file, and for an archive that an earlier task has finished
 	beginning []byte       // the bytes of the checksum head
+	readings  []name       // of log, once they were needed
 	lostAt    time.Time    // since when file is nil
 	warned    bool         // about that
 }
@@ -61,9 +64,26 @@ func (c *cursor) seeking() bool {
 	return c.position > 0 && (c.file == nil || !c.file.listed && c.state != behind)
 }
 
+// mayHaveMovedTo reports whether a rotated file may be of the cursor's log, although their names were read differently.
+func (c *cursor) mayHaveMovedTo(f *file) bool {
+	switch {
+	case !f.rotated():
+		return false
+	case c.file != nil:
+		return f.related(c.file.log)
+	case c.legacy && c.path != c.log:
+		return filepath.Dir(c.path) == filepath.Dir(f.path)
+	}
+
+	if c.readings == nil {
+		c.readings = parseName(c.log, "*")
+	}
+	return slices.ContainsFunc(c.readings, func(n name) bool { return n.log == f.log })
+}
+
 // resumeIn attaches the cursor to a file if that has all the content which the cursor has passed.
 func (c *cursor) resumeIn(f *file) (bool, error) {
-	head, err := tail.ReadAt(f.content(), 0, int(min(c.position, headBytes)))
+	head, err := f.readHead(min(c.position, headBytes))
 	if err != nil || xxhash.Sum64(head) != c.head {
 		return false, err
 	}
@@ -89,7 +109,7 @@ func (c *cursor) resumeIn(f *file) (bool, error) {
 // resumeAfter attaches the cursor to the end of a copy that was made before the last lines that the cursor has passed.
 func (c *cursor) resumeAfter(f *file) (bool, error) {
 	headSize := int(min(c.position, headBytes))
-	head, err := tail.ReadAt(f.content(), 0, headSize)
+	head, err := f.readHead(int64(headSize))
 	if err != nil || checksumFirstLine(head) != c.firstLine || len(head) == headSize && xxhash.Sum64(head) != c.head {
 		return false, err
 	}
@@ -98,14 +118,29 @@ func (c *cursor) resumeAfter(f *file) (bool, error) {
 	if err != nil || s.size >= c.position {
 		return false, err
 	}
+
+	err = c.attachAtEnd(f)
+	return err == nil, err
+}
+
+// attachAtEnd continues after all that a file has.
+func (c *cursor) attachAtEnd(f *file) error {
+	s, err := f.takeSample()
+	if err != nil {
+		return err
+	}
+	head, err := f.readHead(min(s.size, headBytes))
+	if err != nil {
+		return err
+	}
 	reader, err := tail.Open(f.content(), s.size)
 	if err != nil {
-		return false, err
+		return err
 	}
 
 	c.attach(f, reader, head)
 	c.advance("")
-	return true, nil
+	return nil
 }
 
 // advance moves the position past the first bytes of the chunk that was read last.

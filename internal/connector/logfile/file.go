@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/connector/tail"
@@ -38,10 +39,17 @@ type file struct {
 	cursor    *cursor   // nil while it is empty, unreadable or a copy
 
 	// The following fields are reset when the file changes.
+	head     *head // also reset before files are compared, unless it is an archive's
 	sample   *sample
 	original *file // the compressed file that this one was copied from
 	err      error // why it cannot be read
 	warned   bool
+}
+
+// head is the result of reading the first headBytes of a file.
+type head struct {
+	data []byte
+	err  error
 }
 
 // sample is the size and the end of a file's content.
@@ -65,6 +73,7 @@ func (f *file) update(info fs.FileInfo) {
 
 	f.info = info
 	f.changedAt = time.Now()
+	f.head = nil
 	f.sample = nil
 	f.original = nil
 	f.err = nil
@@ -88,6 +97,19 @@ func (f *file) release() {
 func (f *file) close() {
 	f.release()
 	_ = f.handle.Close() // it was only read
+}
+
+// readHead returns up to size of the first headBytes. It keeps them, so that comparing all files reads each only once.
+func (f *file) readHead(size int64) ([]byte, error) {
+	if f.head == nil {
+		data, err := tail.ReadAt(f.content(), 0, headBytes)
+		f.head = &head{data: data, err: err}
+	}
+
+	if int64(len(f.head.data)) >= size {
+		return slices.Clip(f.head.data[:size]), nil
+	}
+	return slices.Clip(f.head.data), f.head.err
 }
 
 // takeSample has to decompress all of an archive, so it keeps the result.
@@ -115,7 +137,10 @@ func (f *file) takeSample() (_ *sample, err error) {
 // isCopyOf reports whether other begins with the content of f, which begins with head. An error is about f.
 func (f *file) isCopyOf(other *file, head []byte) (bool, error) {
 	defer other.release()
-	if !other.has(head, 0) {
+
+	// other may have grown since its head was kept, so that can only rule it out.
+	kept, _ := other.readHead(int64(len(head)))
+	if !bytes.HasPrefix(head, kept) || !other.has(head, 0) {
 		return false, nil
 	}
 
@@ -133,6 +158,11 @@ func (f *file) has(want []byte, offset int64) bool {
 
 // compareAge puts the older file of a log first.
 func compareAge(a, b *file) int {
+	// The kubelet compresses a file after the next one's last line, and does not keep its time.
+	if a.log == b.log && a.generation != b.generation && a.hasKubeletTime() && b.hasKubeletTime() {
+		return cmp.Compare(a.generation, b.generation)
+	}
+
 	rank := func(f *file) int {
 		if f.listed && !f.rotated() {
 			return 1

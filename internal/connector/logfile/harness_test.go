@@ -137,7 +137,10 @@ func (w *worker) must(err error) {
 
 func (w *worker) path(name string) string { return filepath.Join(w.dir, name) }
 
-func (w *worker) write(name, text string) { w.must(os.WriteFile(w.path(name), []byte(text), 0o600)) }
+func (w *worker) write(name, text string) {
+	w.must(os.MkdirAll(filepath.Dir(w.path(name)), 0o700))
+	w.must(os.WriteFile(w.path(name), []byte(text), 0o600))
+}
 
 func (w *worker) append(name, text string) {
 	f, err := os.OpenFile(w.path(name), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
@@ -150,6 +153,11 @@ func (w *worker) read(name string) string {
 	data, err := os.ReadFile(w.path(name))
 	w.must(err)
 	return string(data)
+}
+
+func (w *worker) link(name, target string) {
+	w.must(os.MkdirAll(filepath.Dir(w.path(name)), 0o700))
+	w.must(os.Symlink(target, w.path(name)))
 }
 
 func (w *worker) rename(from, to string) { w.must(os.Rename(w.path(from), w.path(to))) }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 )
@@ -24,8 +23,13 @@ func (t *tracker) list() (stable bool, err error) {
 		f.listed = false
 	}
 
+	names, err := t.finder.names(t.knownLogs())
+	if err != nil {
+		return false, err
+	}
+
 	stable = true
-	for _, n := range t.names() {
+	for _, n := range names {
 		if at, ok := t.refused[n.path]; ok && time.Since(at) < reopenDelay {
 			continue
 		}
@@ -61,48 +65,12 @@ var (
 		"divide the patterns among several connectors, or remove old files", maxFiles)
 )
 
-// names returns the files that belong to the patterns.
-func (t *tracker) names() (names []name) {
-	// Parsing a name takes several regular expressions, and most names are the same in every scan.
-	previous := t.parsed
-	t.parsed = make(map[[2]string]name, len(previous))
-
-	for _, pattern := range t.patterns {
-		dirs, _ := filepath.Glob(filepath.Dir(pattern)) // checkPatterns has accepted it
-		for _, dir := range dirs {
-			for _, path := range t.readDir(dir) {
-				key := [2]string{pattern, path}
-				n, known := previous[key]
-				if !known {
-					n = parseName(path, filepath.Base(pattern))
-				}
-
-				t.parsed[key] = n
-				if n.path != "" {
-					names = append(names, n)
-				}
-			}
-		}
+// knownLogs returns the logs of the cursors, except those that release 0.5 may have guessed from a name.
+func (t *tracker) knownLogs() (logs []string) {
+	for _, c := range t.cursors(func(c *cursor) bool { return !c.legacy || c.path == c.log }) {
+		logs = append(logs, c.log)
 	}
-	return names
-}
-
-// readDir returns the paths in a directory, without its subdirectories.
-func (t *tracker) readDir(dir string) (paths []string) {
-	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
-		return nil
-	}
-
-	entries, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		t.refuse(dir, err)
-	}
-	for _, entry := range entries {
-		if !entry.IsDir() {
-			paths = append(paths, filepath.Join(dir, entry.Name()))
-		}
-	}
-	return paths
+	return logs
 }
 
 // visit notes that a file has a name, and opens it if it is new.

@@ -11,6 +11,10 @@ const (
 	// numbered and reused.
 	slotField     = "slot"
 	offsetVersion = 1
+	// unwrappedVersion has the same fields. It stops release 0.5, which would ignore line.format.
+	unwrappedVersion = 2
+	// revisionField is missing from the offsets of release 0.5, which ignores it.
+	revisionField = "revision"
 )
 
 // offset is what is stored about a cursor. The zero value marks a free slot.
@@ -25,18 +29,22 @@ type offset struct {
 
 	finished       bool  // the file was rotated, and is read to its end
 	compressedSize int64 // of a finished archive, which saves decompressing it after a restart
+
+	legacy    bool // release 0.5 has written it
+	unwrapped bool // line.format is not plain
 }
 
 func parseOffset(fields map[string]any) (offset, error) {
-	if fields["version"] != int64(offsetVersion) {
-		return offset{}, fmt.Errorf("the offset has version %v, and this release reads version %d",
-			fields["version"], offsetVersion)
+	unwrapped := fields["version"] == int64(unwrappedVersion)
+	if fields["version"] != int64(offsetVersion) && !unwrapped {
+		return offset{}, fmt.Errorf("the offset has version %v, and this release reads up to version %d",
+			fields["version"], unwrappedVersion)
 	}
 	if len(fields) == 1 {
 		return offset{}, nil
 	}
 
-	var o offset
+	o := offset{legacy: fields[revisionField] == nil, unwrapped: unwrapped}
 	o.log, _ = fields["log"].(string)
 	o.path, _ = fields["path"].(string)
 	o.position, _ = fields["position"].(int64)
@@ -60,6 +68,13 @@ func (o offset) fields() map[string]any {
 	fields := map[string]any{"version": int64(offsetVersion)}
 	if o == (offset{}) {
 		return fields
+	}
+
+	if o.unwrapped {
+		fields["version"] = int64(unwrappedVersion)
+	}
+	if !o.legacy {
+		fields[revisionField] = int64(1)
 	}
 
 	fields["log"] = o.log

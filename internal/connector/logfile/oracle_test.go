@@ -130,7 +130,13 @@ func runScenario(t *testing.T, seed uint64, rounds int, rotate func(s *scenario,
 	random := rand.New(rand.NewPCG(seed, 0))
 	config := []string{fmt.Sprint("batch.size=", 1+random.IntN(30))}
 
-	run(t, config, func(w *worker) {
+	// The logs are found by their own names, with the rotated ones, or through links.
+	path := []string{"*.log", "**/[ab]*", ".links/*.log"}[seed%3]
+
+	run(t, append(config, "path=DIR/"+path), func(w *worker) {
+		w.link(".links/a.log", "../a.log")
+		w.link(".links/b.log", w.path("b.log"))
+
 		s := &scenario{worker: w, random: random, written: map[string][]string{}, rotations: map[string]int{}}
 		for range rounds {
 			log := []string{"a.log", "b.log"}[random.IntN(2)]

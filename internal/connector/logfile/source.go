@@ -39,6 +39,11 @@ func (Source) Definition() connect.Definition {
 				Name: "start.position", Default: "beginning", Values: []string{"beginning", "end"},
 				Doc: "Whether a connector without offsets reads what the logs already have.",
 			},
+			{
+				Name: "line.format", Default: formatPlain,
+				Values: []string{formatPlain, formatCRI, formatDocker, formatContainer},
+				Doc:    "How a container runtime has wrapped the lines. container takes both cri and docker.",
+			},
 			{Name: "multiline", Type: connect.KeyBoolean, Default: "true", Doc: "Whether to join the lines of stack traces."},
 			{
 				Name: "multiline.start.pattern", Validate: checkRegexp,
@@ -137,13 +142,13 @@ func checkPatterns(list string) error {
 	}
 
 	for pattern := range strings.SplitSeq(list, ",") {
-		if strings.Contains(pattern, "**") {
-			return errors.New("** is not supported; write a pattern for each depth, as in /logs/*.log,/logs/*/*.log")
-		}
 		if strings.ContainsAny(pattern, "{}") {
 			return errors.New("braces are not supported; write a pattern for each alternative")
 		}
-		for part := range strings.SplitSeq(filepath.ToSlash(pattern), "/") {
+		for part := range strings.SplitSeq(filepath.ToSlash(strings.TrimSpace(pattern)), "/") {
+			if part != anyDepth && strings.Contains(part, anyDepth) {
+				return fmt.Errorf("%s: ** must be a whole part of the path, as in /logs/**/*.log", pattern)
+			}
 			if _, err := filepath.Match(part, ""); err != nil {
 				return fmt.Errorf("%s: %w", pattern, err)
 			}

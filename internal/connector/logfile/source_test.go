@@ -89,7 +89,11 @@ func TestRotatedNamesBelongToTheirLog(t *testing.T) {
 		"app.log.old":  "app.log",
 		"worker-1.log": "worker-1.log", "10.0.0.1.log": "10.0.0.1.log", "app.log.lock": "", ".app.log": "", "app.txt.1": "",
 	} {
-		if got := parseName(base, "*.log").log; got != log {
+		var got string
+		if readings := parseName(base, "*.log"); readings != nil {
+			got = newLogSet(nil, []string{"app.log"}).choose(match{readings: readings, pattern: "*.log"}).log
+		}
+		if got != log {
 			t.Errorf("%s belongs to %q, want %q", base, got, log)
 		}
 	}
@@ -241,7 +245,9 @@ func TestABusyLogDoesNotStarveTheOthers(t *testing.T) {
 }
 
 func TestMistakesInKeysAndOffsetsAreRefused(t *testing.T) {
-	for _, line := range []string{"path=/a/**/b", "path=/a/[", "path=/{a,b}", "multiline.start.pattern=(", "max.event.bytes=1"} {
+	for _, line := range []string{
+		"path=/a/**.log", "path=/a/[", "path=/{a,b}", "multiline.start.pattern=(", "max.event.bytes=1",
+	} {
 		_, err := Source{}.Definition().Parse(connecttest.Config("path=a", "topic=t", line))
 		if key, _, _ := strings.Cut(line, "="); !strings.HasPrefix(fmt.Sprint(err), key+": ") {
 			t.Errorf("%s: got %v", line, err)
@@ -250,7 +256,7 @@ func TestMistakesInKeysAndOffsetsAreRefused(t *testing.T) {
 
 	moved := offset{log: "a", position: 10}.fields()
 	moved["position"] = int64(5)
-	for _, fields := range []map[string]any{moved, {"version": int64(2)}, {"position": int64(1)}} {
+	for _, fields := range []map[string]any{moved, {"version": int64(3)}, {"position": int64(1)}} {
 		if (Source{}).CheckOffset(connect.Config{}, partitionOf(0), fields) == nil {
 			t.Errorf("%v was accepted", fields)
 		}

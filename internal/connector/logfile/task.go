@@ -96,16 +96,23 @@ func (t *task) fill(ctx context.Context, logs [][]*cursor) {
 
 // readLog reads the files of a log, each to its end before the next. It returns the file at which the batch became full.
 func (t *task) readLog(ctx context.Context, log []*cursor) *file {
+	lastBehind := -1
+	for i, c := range log {
+		if c.state == behind {
+			lastBehind = i
+		}
+	}
+
 	for i, c := range log {
 		f := c.file
-		if !needsReading(c) {
-			continue
-		}
 
 		// The next file's events must not overtake the last event of this one.
 		least := nothingEnded
-		if slices.ContainsFunc(log[i+1:], func(newer *cursor) bool { return newer.state == behind }) {
-			least = eventEnded
+		if i < lastBehind {
+			least = fileReplaced
+		}
+		if !needsReading(c, least) {
+			continue
 		}
 
 		for more := true; more; more = c.state == behind && f.err == nil {
@@ -136,7 +143,7 @@ func (t *task) read(c *cursor, least ending) {
 	case f.archive != nil, !hasGrown && isAbandoned(f):
 		end = fileEnded
 	case !hasGrown && f.idle() >= t.env.Config.Millis("multiline.timeout.ms"):
-		end = eventEnded
+		end = max(least, eventEnded)
 	}
 
 	var used int
@@ -168,7 +175,7 @@ func (t *task) awaited(logs [][]*cursor) string {
 	return ""
 }
 
-func needsReading(c *cursor) bool {
+func needsReading(c *cursor, least ending) bool {
 	f := c.file
 	switch {
 	case f.err != nil || c.reader == nil:
@@ -178,7 +185,7 @@ func needsReading(c *cursor) bool {
 	case f.archive != nil:
 		return false
 	}
-	return f.idle() < activeTime || c.state == unterminated && isAbandoned(f)
+	return f.idle() < activeTime || c.state == unterminated && (least == fileReplaced || isAbandoned(f))
 }
 
 func isAbandoned(f *file) bool { return (f.rotated() || !f.listed) && f.idle() >= abandonTime }

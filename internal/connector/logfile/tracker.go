@@ -36,22 +36,30 @@ type slot struct {
 
 // tracker knows which file has the content of each cursor.
 type tracker struct {
-	env      connect.Env
-	patterns []string
+	env       connect.Env
+	finder    finder
+	unwrapped bool // line.format is not plain
 
 	files   map[fileID]*file
 	slots   []slot
-	parsed  map[[2]string]name   // by pattern and path
 	refused map[string]time.Time // when a path last failed
 }
 
 func newTracker(env connect.Env) (*tracker, error) {
 	t := &tracker{env: env, files: map[fileID]*file{}, refused: map[string]time.Time{}}
+	t.finder = finder{checkPath: env.CheckPath, refuse: t.refuse}
+	t.unwrapped = env.Config.String("line.format") != formatPlain
+
 	for _, pattern := range env.Config.List("path") {
 		if err := env.CheckPath(pattern); err != nil {
 			return nil, err
 		}
-		t.patterns = append(t.patterns, filepath.Clean(pattern))
+
+		pattern = filepath.Clean(pattern)
+		if filepath.Base(pattern) == anyDepth {
+			pattern = filepath.Join(pattern, "*")
+		}
+		t.finder.patterns = append(t.finder.patterns, pattern)
 	}
 	return t, nil
 }
@@ -71,6 +79,7 @@ func (t *tracker) restore(stored func(partition map[string]any) map[string]any) 
 		t.slots = append(t.slots, make([]slot, i-len(t.slots))...)
 		t.slots = append(t.slots, slot{stored: o, isStored: true})
 		if o.position > 0 {
+			o.unwrapped = t.unwrapped
 			t.slots[i].cursor = &cursor{offset: o, slot: i, lostAt: time.Now()}
 		}
 	}
@@ -144,11 +153,15 @@ func (t *tracker) cursors(keep func(*cursor) bool) (cursors []*cursor) {
 func (t *tracker) assign() (stable bool, err error) {
 	var unknown []*file
 	for _, f := range t.files {
+		if f.archive == nil {
+			f.head = nil
+		}
 		if f.cursor == nil && f.info.Size() > 0 && f.err == nil {
 			unknown = append(unknown, f)
 		}
 	}
 	if len(unknown) == 0 {
+		t.upgradeCursors(nil)
 		return true, nil
 	}
 	slices.SortFunc(unknown, func(a, b *file) int { return compareAge(b, a) })
@@ -158,9 +171,17 @@ func (t *tracker) assign() (stable bool, err error) {
 	}
 	t.resume(unknown)
 
+	originals := map[string][]*file{} // by the base name of the log
+	for _, c := range t.cursors(func(c *cursor) bool { return c.file != nil }) {
+		base := filepath.Base(c.file.log)
+		originals[base] = append(originals[base], c.file)
+	}
+
 	var added []*file
 	for _, f := range unknown {
-		if f.cursor == nil && f.err == nil && !t.isCopy(f, added) {
+		base := filepath.Base(f.log)
+		if f.cursor == nil && f.err == nil && !t.isCopy(f, originals[base]) {
+			originals[base] = append(originals[base], f)
 			added = append(added, f)
 		}
 	}
@@ -174,6 +195,8 @@ func (t *tracker) assign() (stable bool, err error) {
 			return false, err
 		}
 	}
+
+	t.upgradeCursors(added)
 	return true, nil
 }
 
@@ -207,7 +230,7 @@ func (t *tracker) resume(unknown []*file) {
 
 	// Different logs may begin with the same few lines.
 	t.match(unknown, func(c *cursor, f *file) (bool, error) {
-		if f.log != c.log && c.position < headBytes {
+		if f.log != c.log && c.position < headBytes && !c.mayHaveMovedTo(f) {
 			return false, nil
 		}
 
@@ -253,7 +276,7 @@ func (t *tracker) match(files []*file, try func(*cursor, *file) (bool, error)) {
 
 // isCopy reports whether a rotated file only repeats one that is read or about to be, or whether that cannot be told. With
 // copytruncate, a file is such a copy until its original is truncated.
-func (t *tracker) isCopy(f *file, added []*file) bool {
+func (t *tracker) isCopy(f *file, originals []*file) bool {
 	if !f.rotated() {
 		return false
 	}
@@ -267,8 +290,8 @@ func (t *tracker) isCopy(f *file, added []*file) bool {
 		return true
 	}
 
-	for _, other := range t.files {
-		if !f.related(other.log) || other.cursor == nil && !slices.Contains(added, other) {
+	for _, other := range originals {
+		if !f.related(other.log) && !other.related(f.log) {
 			continue
 		}
 
@@ -314,7 +337,7 @@ func (t *tracker) addCursor(f *file) error {
 		return err
 	}
 
-	c := &cursor{offset: offset{log: f.log}, slot: i}
+	c := &cursor{offset: offset{log: f.log, unwrapped: t.unwrapped}, slot: i}
 	c.attach(f, reader, nil)
 	t.slots[i].cursor = c
 	return nil

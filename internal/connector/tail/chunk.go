@@ -12,6 +12,8 @@ type Chunk struct {
 	Data string
 	// AtEnd says that the file ended after Data.
 	AtEnd bool
+	// OnlyLF makes CR a part of the line in UTF-8.
+	OnlyLF bool
 
 	encoding encoding
 	next     int // where the next line begins
@@ -94,7 +96,7 @@ func (c *Chunk) lineEnd() int {
 			c.nextLF = c.next + i
 		}
 	}
-	if i := strings.IndexByte(c.Data[c.next:c.nextLF], '\r'); i >= 0 {
+	if i := strings.IndexByte(c.Data[c.next:c.nextLF], '\r'); i >= 0 && !c.OnlyLF {
 		return c.next + i
 	}
 	if c.nextLF == len(c.Data) {
