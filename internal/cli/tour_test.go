@@ -57,13 +57,19 @@ func startDev(t *testing.T, dir string, overrides ...string) string {
 // runDev runs klamm dev with an environment and further arguments until the test ends, and returns its address for clients.
 func runDev(t *testing.T, env func(string) string, args ...string) string {
 	t.Helper()
+	return runUntilCleanup(t, env, append([]string{"klamm", "dev", "--listen", "127.0.0.1:0"}, args...))
+}
+
+// runUntilCleanup is runDev for any command line that runs a node.
+func runUntilCleanup(t *testing.T, env func(string) string, line []string) string {
+	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	logs, stderr := io.Pipe()
 	exit := make(chan int, 1)
 	go func() {
 		a := app.New(strings.NewReader(""), io.Discard, stderr)
 		a.Env = env
-		code := Run(ctx, a, append([]string{"klamm", "dev", "--listen", "127.0.0.1:0"}, args...))
+		code := Run(ctx, a, line)
 		_ = stderr.Close()
 		exit <- code
 	}()

@@ -222,8 +222,8 @@ func (t *teams) collect(now time.Time) *wire.ReportTeamsRequest {
 				report.Sizes = append(report.Sizes, entry)
 			}
 		}
-		// A full team may have room after its topics were deleted, and then no size is left to report.
-		changed := len(report.Sizes) > 0 || s.Full > 0 && (s.unreported || len(measured[name]) != len(s.sizes))
+		// A full team may have room after its topics were deleted or purged, and then no size is left to report.
+		changed := len(report.Sizes) > 0 || s.Full > 0
 		s.sizes, s.unreported = measured[name], false
 
 		wasBusy := s.busy

@@ -260,6 +260,9 @@ func (api *configAPIs) alterConfigs(ctx context.Context, c *rpc.Call, q *wire.Al
 				err = api.mayRestoreFromStore(c, k.Name, k.Value)
 			}
 		}
+		if err == nil {
+			err = api.ownReplacement(c, &r)
+		}
 		if err == nil && r.ResourceType == metadata.BrokerLoggerResource {
 			err = code.Errorf(code.InvalidRequest, "Unknown resource type %d", r.ResourceType)
 		}
@@ -301,6 +304,9 @@ func (api *configAPIs) incrementalAlterConfigs(ctx context.Context, c *rpc.Call,
 			if err == nil && k.Name == tiering.KeyTakeOver {
 				err = api.mayRestoreFromStore(c, k.Name, k.Value)
 			}
+		}
+		if err == nil {
+			err = api.ownChange(c, &r)
 		}
 		if err == nil && isLogger {
 			if err = checkLoggerKeys(r.Configs); err == nil {

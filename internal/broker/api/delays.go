@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/foundation/code"
@@ -22,8 +22,8 @@ import (
 // copyOverhead is what the scheduler's producer may need besides a record's key, value and headers.
 const copyOverhead = 512
 
-// DelayTopics knows the delay topics, and refuses records that the scheduler could not deliver: one of those would hold up all
-// others. It must observe the metadata before the replicas do, so that a new topic never accepts an unchecked record.
+// DelayTopics knows the delay topics, and refuses records that the scheduler could not deliver.
+// It must observe the metadata before the replicas do, so that a new topic never accepts an unchecked record.
 type DelayTopics struct {
 	codecs  *record.Codecs
 	options func(*metadata.Image, string) (commitlog.Options, error)
@@ -38,9 +38,12 @@ type delaySet struct {
 
 type delayTopic struct {
 	delay.Topic
-	maxDelay       int64 // in milliseconds
-	targetMaxBytes int   // 0 means no limit
-	targetNeedsKey bool
+	maxDelay         int64 // in milliseconds
+	targetMaxBytes   int   // 0 means no limit
+	targetNeedsKey   bool
+	targetPartitions int32        // 0 if the target is missing
+	owner            string       // empty if none is on record
+	warned           *atomic.Bool // about the missing owner
 }
 
 // NewDelayTopics returns an empty set. options returns the effective configuration of a topic.
@@ -66,6 +69,7 @@ func (d *DelayTopics) Observe(delta *metadata.Delta, image *metadata.Image) {
 	topics := map[string]delayTopic{}
 	for _, name := range names {
 		if t, ok := d.describe(image, name); ok {
+			t.warned = cmp.Or(before.topics[name].warned, new(atomic.Bool))
 			topics[name] = t
 		}
 	}
@@ -107,9 +111,13 @@ func (d *DelayTopics) describe(image *metadata.Image, name string) (delayTopic, 
 	t := delayTopic{
 		Topic:    delay.Topic{Name: name, ID: topic.ID, Partitions: int32(len(topic.Partitions)), Target: target},
 		maxDelay: delay.DefaultMaxDelay,
+		owner:    strings.TrimSpace(configs[delay.KeyOwner]),
 	}
 	if limit, err := strconv.ParseInt(strings.TrimSpace(configs[delay.KeyMaxDelay]), 10, 64); err == nil {
 		t.maxDelay = limit
+	}
+	if found := image.Topic(target); found != nil {
+		t.targetPartitions = int32(len(found.Partitions))
 	}
 	if options, err := d.options(image, target); err == nil {
 		t.targetMaxBytes = options.MaxMessageBytes
@@ -122,29 +130,26 @@ func (d *DelayTopics) describe(image *metadata.Image, name string) (delayTopic, 
 // feeds reports whether source is a delay topic whose scheduler writes to a topic: to the target, or to source itself when it
 // appends old records again. d may be nil.
 func (d *DelayTopics) feeds(source, topic string) bool {
-	if d == nil {
-		return false
-	}
-
-	t, ok := d.current.Load().topics[source]
+	t, ok := d.find(source)
 	return ok && (topic == t.Target || topic == source)
 }
 
-// check checks the records for a partition if it belongs to a delay topic, and notes the invalid ones in produced. It returns the
-// topic's target, or "" for other topics. d may be nil.
-func (d *DelayTopics) check(p *replica.Partition, produced *replica.Produced, now time.Time) (target string, err error) {
-	if d == nil {
-		return "", nil
-	}
-	t, ok := d.current.Load().topics[p.Topic()]
-	if !ok {
-		return "", nil
+// find returns the delay topic with a name. d may be nil.
+func (d *DelayTopics) find(name string) (t delayTopic, ok bool) {
+	if d != nil {
+		t, ok = d.current.Load().topics[name]
 	}
 
-	return t.Target, t.checkBatch(p, produced, d.codecs, now.UnixMilli())
+	return t, ok
 }
 
+// checkBatch notes the invalid records in produced.
 func (t delayTopic) checkBatch(p *replica.Partition, produced *replica.Produced, codecs *record.Codecs, now int64) error {
+	if p.Index() >= t.targetPartitions {
+		return code.Errorf(code.PolicyViolation, "topic %s delivers to %s, which is missing or has no partition %d; "+
+			"restore it, or give it %d partitions", t.Name, t.Target, p.Index(), t.Partitions)
+	}
+
 	var index int32
 	for r, err := range record.All(produced.Records, codecs, record.OutputLimit(p.Options().MaxMessageBytes)) {
 		if err != nil {

@@ -164,7 +164,7 @@ func (api *produceAPI) readProduce(ctx context.Context, s *scratch, i int32, c *
 			l.err = api.admit(c, l, s.reader.TransactionalID)
 		}
 		if l.err == nil {
-			l.err = api.checkRecords(ctx, c, l)
+			l.err = api.checkRecords(ctx, c, l, s.reader.TransactionalID)
 		}
 		if l.err != nil {
 			noteRefusal(c, l)
@@ -175,16 +175,24 @@ func (api *produceAPI) readProduce(ctx context.Context, s *scratch, i int32, c *
 }
 
 // checkRecords makes the checks that a topic asks for. A record in a delay topic must pass its target's validation too.
-func (api *produceAPI) checkRecords(ctx context.Context, c *rpc.Call, l *slot) error {
-	target, err := api.delays.check(l.partition, &l.produced, c.Arrived)
-	if err != nil {
-		return err
+func (api *produceAPI) checkRecords(ctx context.Context, c *rpc.Call, l *slot, transactionalID string) error {
+	validations := api.schemas.Validations(l.partition.Topic())
+	if t, ok := api.delays.find(l.partition.Topic()); ok {
+		if err := api.mayDelay(c, t); err != nil {
+			return err
+		}
+
+		// The scheduler appends accepted records again, whatever the rules have become. The target still checks them.
+		if l.produced.Transactional() && transactionalID == delay.Group(t.Name) {
+			return nil
+		}
+
+		if err := t.checkBatch(l.partition, &l.produced, api.delays.codecs, c.Arrived.UnixMilli()); err != nil {
+			return err
+		}
+		validations = slices.Concat(validations, api.schemas.Validations(t.Target))
 	}
 
-	validations := api.schemas.Validations(l.partition.Topic())
-	if target != "" {
-		validations = slices.Concat(validations, api.schemas.Validations(target))
-	}
 	if len(validations) == 0 {
 		return nil
 	}

@@ -121,6 +121,10 @@ func (api *shareAPIs) check(c *rpc.Call, f *shareCall, renew bool) error {
 	case renew && !api.shares.Settings(f.group).Renew:
 		return code.Errorf(code.InvalidRequest, "the group does not let its members renew locks; see share.renew.acknowledge.enable")
 	}
+	if err := api.mayCauseLetters(c, api.feed.Image(), f.group); err != nil {
+		return err
+	}
+
 	c.Conn.Did.Member(f.group)
 	return nil
 }

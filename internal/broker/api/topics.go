@@ -69,6 +69,10 @@ func (api *topicAPIs) createTopics(ctx context.Context, c *rpc.Call, q *wire.Cre
 		a.Topics = append(a.Topics, r)
 		return true
 	})
+	for i := range q.Topics {
+		api.ownDelayTopic(c, api.feed.Image(), &q.Topics[i])
+	}
+
 	response, err := api.controller.ask(ctx, c, q)
 	if err != nil {
 		for i := range q.Topics {

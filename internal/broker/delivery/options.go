@@ -116,6 +116,9 @@ func checkReset(value string) error {
 	return nil
 }
 
+// KeyLetterOwner names the principal with whose rights a group writes its dead letters.
+const KeyLetterOwner = "klamm.share.deadletter.owner"
+
 // ConfigKeys returns the configuration keys that say how share groups get their records, and what becomes of those that they
 // give up on.
 func ConfigKeys() []config.Key {
@@ -130,6 +133,9 @@ func ConfigKeys() []config.Key {
 			Doc: "Whether the dead letter topic gets a copy of each record that the group gives up on, instead of a reference (KIP-1191)."},
 		{Name: "errors.deadletterqueue.topic.name", Scope: config.Group, Kind: config.String, Default: "",
 			Doc: "The dead letter topic for records that the group gives up on; empty for none (KIP-1191)."},
+		{Name: KeyLetterOwner, Scope: config.Group, Kind: config.String, Default: "", Since: "0.6",
+			Doc: "The principal that chose the dead letter topic, unless that was an operator; the brokers set it. " +
+				"A member is refused unless it or this principal may write there."},
 		{Name: "share.auto.offset.reset", Scope: config.Group, Kind: config.String, Default: Latest, Check: checkReset,
 			Doc: "Where the group starts in a partition that it has not read yet: latest, earliest, or by_duration: followed by an ISO 8601 duration."},
 		{Name: "share.isolation.level", Scope: config.Group, Kind: config.String, Default: "read_uncommitted", Check: config.OneOf("read_uncommitted", "read_committed"),

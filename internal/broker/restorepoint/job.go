@@ -146,6 +146,7 @@ func (p *planner) configsOf(image *metadata.Image, t *points.Topic, defaults map
 	if !p.whole() {
 		delete(configs, delay.KeyTarget)
 		delete(configs, delay.KeyMaxDelay)
+		delete(configs, delay.KeyOwner)
 	}
 	if !p.whole() || !t.LeftOut && !isCompacted(t) && !isInternal(t.Name) {
 		maps.Copy(configs, p.Configs)

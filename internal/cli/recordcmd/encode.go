@@ -1,12 +1,15 @@
 package recordcmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/schema"
@@ -53,11 +56,28 @@ func (e *encodeFlags) encoder(a *app.App, c *cobra.Command, topic string) (*subj
 	}
 	choice := subjects.Choice{ID: int(e.id), Message: e.message}
 	choice.Subject, choice.Version = subjects.SplitVersion(e.subject)
+	choice.TargetOf = func(ctx context.Context, topic string) string { return delayTarget(ctx, a, c, topic) }
 	encoder := registry.NewEncoder(e.part, choice)
 	if topic != "" {
 		err = app.Misuse(c, encoder.Prepare(c.Context(), topic))
 	}
 	return encoder, err
+}
+
+// delayTarget returns the target of a delay topic, or "". A dry run needs no brokers, so it does not wait long for them.
+func delayTarget(ctx context.Context, a *app.App, c *cobra.Command, topic string) string {
+	const timeout = 5 * time.Second
+
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	cl, err := a.Client(ctx, c)
+	if err != nil {
+		return ""
+	}
+	defer cl.Close()
+
+	return delays.TargetOf(ctx, cl, topic)
 }
 
 // encodeFailure returns the failure for an error of an Encoder. where names the record in the input.

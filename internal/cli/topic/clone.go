@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
@@ -51,10 +52,15 @@ func clone(a *app.App) *cobra.Command {
 			for _, r := range of.Rows {
 				// Copy only the topic's own settings. The others come from the brokers, for the new topic too.
 				_, other := others[r.Key]
-				if !other && r.From() == kmsg.ConfigSourceDynamicTopicConfig && !mirroring.IsKey(r.Key) {
+				if !other && r.From() == kmsg.ConfigSourceDynamicTopicConfig && !mirroring.IsKey(r.Key) &&
+					r.Key != delay.KeyOwner {
 					spec.Configs[r.Key] = r.Value
 				}
 			}
+			if client.Deref(spec.Configs[delay.KeyTarget]) != "" {
+				spec.Partitions = *partitions // by default, as many as its target has
+			}
+
 			done, fails, err := spec.Create(ctx, cl, []string{to}, topics.CreateOptions{DryRun: *dry})
 			if err != nil {
 				return err
@@ -62,7 +68,7 @@ func clone(a *app.App) *cobra.Command {
 			if form.Human() {
 				say(a, *dry, done)
 				if len(done) > 0 && !*dry {
-					a.Say("to copy the records: klamm topic replay %s %s", from, to)
+					tellCloneSteps(ctx, a, cl, from, to, spec)
 				}
 			} else if err := app.PrintList(a, form, listOf(done)); err != nil {
 				return err

@@ -111,6 +111,8 @@ func tellLoss(ctx context.Context, a *app.App, cl *client.Client, details []kadm
 		}
 		a.Say("%s delete topic %s: %s", will, t.Topic, text)
 	}
+
+	tellDelayLoss(ctx, a, cl, names)
 }
 
 // confirmAll puts all topics into the advice of a refusal, so that the next attempt succeeds. If there are very many, the

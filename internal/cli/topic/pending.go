@@ -54,6 +54,9 @@ func printPending(w io.Writer, p delays.Pending) {
 	if p.Overdue > 0 {
 		fmt.Fprintf(w, ", %d overdue", p.Overdue)
 	}
+	if p.Refused > 0 {
+		fmt.Fprintf(w, ", %d refused by the target", p.Refused)
+	}
 	fmt.Fprintln(w)
 
 	if !p.Complete {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -39,6 +40,8 @@ type Pending struct {
 	Records int64  `json:"records"`
 	// Overdue counts the records that were due more than a second ago.
 	Overdue int64 `json:"overdue"`
+	// Refused counts those that the target has refused. The scheduler keeps trying them.
+	Refused int64 `json:"refused"`
 	// LastDue is when the last record is due, or nil.
 	LastDue *string `json:"last_due_time"`
 	// Complete is false if the time ran out before the end of the topic. The other fields then describe its oldest part.
@@ -161,6 +164,11 @@ func (s *survey) add(r *kgo.Record) error {
 		return nil
 	}
 
+	if due := RefusedDue(r); due != 0 {
+		s.Refused++
+		position.Due = due
+	}
+
 	dueIn := time.UnixMilli(position.Due).Sub(s.now)
 	s.Records++
 	s.lastDue = max(s.lastDue, position.Due)
@@ -221,4 +229,16 @@ func excerpt(data []byte) *string {
 	}
 
 	return new(strings.ToValidUTF8(string(data[:min(len(data), excerptBytes)]), "\uFFFD"))
+}
+
+// RefusedDue returns when a record that its target has refused was first due, and 0 for other records.
+func RefusedDue(r *kgo.Record) int64 {
+	for _, h := range r.Headers {
+		if h.Key == delay.HeaderRefused {
+			due, _ := strconv.ParseInt(string(h.Value), 10, 64) // 0 unless it is a number
+			return min(max(due, 0), delay.MaxDue)
+		}
+	}
+
+	return 0
 }

@@ -87,6 +87,30 @@ func Describe(ctx context.Context, cl *client.Client, name string) (delay.Topic,
 	return topic, nil
 }
 
+// TargetOf returns the target of a delay topic. It returns "" for other topics, and if the brokers do not tell.
+func TargetOf(ctx context.Context, cl *client.Client, name string) string {
+	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
+	defer cancel()
+
+	return strings.TrimSpace(describeTargets(ctx, cl, []string{name})[name].Value(delay.KeyTarget))
+}
+
+// ByTarget returns the sorted names of each topic's delay topics, as far as the brokers tell.
+func ByTarget(ctx context.Context, cl *client.Client) map[string][]string {
+	const timeout = 3 * time.Second
+
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	all, _ := Topics(ctx, cl)
+	names := map[string][]string{}
+	for _, topic := range all {
+		names[topic.Target] = append(names[topic.Target], topic.Name)
+	}
+
+	return names
+}
+
 // Checkpoints returns the checkpoint of each partition. With kadm.RequireStable, it waits for a transaction that changes them.
 func Checkpoints(ctx context.Context, cl *client.Client, topic delay.Topic) ([]delay.Checkpoint, error) {
 	group := delay.Group(topic.Name)

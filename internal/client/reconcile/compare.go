@@ -128,6 +128,7 @@ func (c *comparison) values(change Change, want, have Values) {
 	for _, key := range have.Keys() {
 		_, replaced := change.Set[key]
 		_, wanted := want[key]
+		wanted = wanted || key == delay.KeyOwner // brokers add it, and keep it
 		unset := !wanted && c.prune.Key != nil && c.prune.Key(change.Kind, change.Name, key)
 		if unset {
 			change.Unset = append(change.Unset, key)

@@ -23,6 +23,8 @@ type Choice struct {
 	ID      int // if it is not 0, it replaces Subject and Version
 	// Message names a Protobuf message. The default is the first.
 	Message string
+	// TargetOf returns the target of a delay topic, and "" for other topics. It may be nil.
+	TargetOf func(ctx context.Context, topic string) string
 }
 
 // Encoder converts the keys or the values of records from JSON to Confluent's wire format. Only one goroutine may use it.
@@ -52,8 +54,7 @@ func (e *Encoder) Prepare(ctx context.Context, topic string) (err error) {
 	if e.choice.ID != 0 {
 		v, err = e.registry.ByID(ctx, e.choice.ID)
 	} else {
-		subject := cmp.Or(e.choice.Subject, topic+"-"+string(e.part))
-		v, err = e.registry.Get(ctx, subject, cmp.Or(e.choice.Version, Latest), false)
+		v, err = e.registry.Find(ctx, topic, e.part, e.choice)
 	}
 	if err != nil {
 		return err
@@ -66,6 +67,31 @@ func (e *Encoder) Prepare(ctx context.Context, topic string) (err error) {
 		e.byTopic[topic] = encoding{schema.Header{ID: int32(v.ID)}, parsed}
 	}
 	return err
+}
+
+// Find returns the version of a subject that a choice means for a topic. A delay topic uses its target's subject,
+// because its records are checked and read there. It uses its own only if the target has none.
+func (r *Registry) Find(ctx context.Context, topic string, part schema.Part, c Choice) (Version, error) {
+	version := cmp.Or(c.Version, Latest)
+	subject := c.SubjectOf(ctx, topic, part)
+	found, err := r.Get(ctx, subject, version, false)
+
+	own := cmp.Or(c.Subject, topic+"-"+string(part))
+	if err != nil && own != subject {
+		if found, err := r.Get(ctx, own, version, false); err == nil {
+			return found, nil
+		}
+	}
+	return found, err
+}
+
+// SubjectOf returns the subject that the choice means for a topic.
+func (c Choice) SubjectOf(ctx context.Context, topic string, part schema.Part) string {
+	if c.Subject == "" && c.TargetOf != nil {
+		topic = cmp.Or(c.TargetOf(ctx, topic), topic)
+	}
+
+	return cmp.Or(c.Subject, topic+"-"+string(part))
 }
 
 // FieldKinds returns what the schema of a prepared topic expects in the fields of values. It is nil for an Encoder of keys.

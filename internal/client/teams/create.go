@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/quotas"
 	"github.com/klamm/klamm/internal/client/users"
+	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/scram"
@@ -114,19 +115,26 @@ func SetPassword(ctx context.Context, cl *client.Client, name string, l team.Lis
 }
 
 // Rights returns the ACLs of a team. Subjects need none, because the registry applies the ACLs of topics.
-func Rights(name string) (entries []acl.Entry) {
-	for _, resource := range []auth.ResourceType{auth.Topic, auth.Group, auth.TransactionalID} {
-		entries = append(entries, acl.Entry{
+func Rights(name string) []acl.Entry {
+	allow := func(op auth.Operation, resource auth.ResourceType, prefix string) acl.Entry {
+		return acl.Entry{
 			ResourceType:   int8(resource),
-			ResourceName:   team.Prefix(name),
+			ResourceName:   prefix,
 			PatternType:    acl.Prefixed,
 			Principal:      principal(name),
 			Host:           "*",
-			Operation:      int8(auth.All),
+			Operation:      int8(op),
 			PermissionType: acl.Allow,
-		})
+		}
 	}
-	return entries
+
+	return []acl.Entry{
+		allow(auth.All, auth.Topic, team.Prefix(name)),
+		allow(auth.All, auth.Group, team.Prefix(name)),
+		allow(auth.All, auth.TransactionalID, team.Prefix(name)),
+		allow(auth.All, auth.Topic, team.LetterPrefix(name)),
+		allow(auth.Describe, auth.Group, delay.Group(team.Prefix(name))), // to count its pending records
+	}
 }
 
 // checkCluster returns an error if the cluster would not hold the team to its prefix and its limits.
@@ -148,6 +156,10 @@ func checkCluster(s Status, r Request) error {
 		f.Code = failure.CodeExists
 		f.Why = principal(r.Name) + " is in super.users, so ACLs do not apply to it"
 		f.Try = "choose another name"
+	case r.Name == team.Letters:
+		f.Code = failure.CodeExists
+		f.Why = "it would own the dead letter topics of all teams"
+		f.Try = "choose another name"
 	default:
 		return s.CheckLimits(team.Limits{}, r.Limits)
 	}
@@ -162,7 +174,9 @@ func warnings(cluster *team.Cluster, entries []acl.Entry, topics []string, name 
 			"are limited")
 	}
 
-	topics = slices.DeleteFunc(topics, func(t string) bool { return !strings.HasPrefix(t, prefix) })
+	topics = slices.DeleteFunc(topics, func(t string) bool {
+		return !strings.HasPrefix(t, prefix) && !strings.HasPrefix(t, team.LetterPrefix(name))
+	})
 	if len(topics) > 0 {
 		slices.Sort(topics)
 		list = append(list, fmt.Sprintf("the team takes over %s, which count against its limits; clients without an ACL "+
@@ -184,14 +198,15 @@ func warnings(cluster *team.Cluster, entries []acl.Entry, topics []string, name 
 
 // overlaps reports whether an entry applies to any name that belongs to a team.
 func overlaps(e acl.Entry, name string) bool {
-	prefix := team.Prefix(name)
-	if !slices.ContainsFunc(Rights(name), func(r acl.Entry) bool { return r.ResourceType == e.ResourceType }) {
-		return false
-	}
-	if e.PatternType == acl.Prefixed && strings.HasPrefix(prefix, e.ResourceName) {
-		return true
-	}
-	return e.ResourceName == "*" || strings.HasPrefix(e.ResourceName, prefix)
+	return slices.ContainsFunc(Rights(name), func(r acl.Entry) bool {
+		if r.ResourceType != e.ResourceType || r.Operation != int8(auth.All) {
+			return false
+		}
+		if e.PatternType == acl.Prefixed && strings.HasPrefix(r.ResourceName, e.ResourceName) {
+			return true
+		}
+		return e.ResourceName == "*" || strings.HasPrefix(e.ResourceName, r.ResourceName)
+	})
 }
 
 // hasRights reports whether entries include all ACLs of a team.

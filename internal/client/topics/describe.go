@@ -45,6 +45,8 @@ type Description struct {
 	LastRecord *string     `json:"last_record_time"` // the greatest timestamp; null if unknown
 	Partitions []Partition `json:"partitions"`
 	Configs    []Setting   `json:"configs"` // keys that differ from the default
+	// DelayTopics deliver their records to this topic.
+	DelayTopics []string `json:"delay_topics,omitempty"`
 	// Tiers is null if the topic is not tiered. Bytes counts only the leaders' disks.
 	Tiers *tiers.Topic `json:"tiered"`
 	// Compaction is null if the topic is not compacted.
@@ -171,6 +173,7 @@ func Describe(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail,
 		pages = append(pages, p)
 	}
 	addTiers(ctx, cl, pages, configs)
+	addDelays(ctx, cl, pages, configs)
 	return pages
 }
 

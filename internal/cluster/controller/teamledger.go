@@ -116,18 +116,33 @@ func (l *teamLedger) of(t team.Team, img *metadata.Image) *teamUse {
 	use.stored = 0
 	use.unknown = 0
 	for topic := range t.Topics(img) {
+		use.stored += uploadedBytes(img, topic)
 		for n, p := range topic.Partitions {
 			size, known := l.sizes[partitionID{topic.ID, int32(n)}]
 			use.stored += size * team.Copies(p)
-			if tier := img.Tier(metadata.PartitionID{Topic: topic.ID, Index: int32(n)}); tier != nil {
-				use.stored += tier.Bytes
-			}
 			if !known && p.Leader != metadata.NoLeader {
 				use.unknown++
 			}
 		}
 	}
+
+	// A disk that gets full drops deleted topics, but the store keeps them for as long as they can be restored.
+	for deleted := range img.DeletedTopics() {
+		if t.Owns(img, deleted.Name) {
+			use.stored += uploadedBytes(img, deleted.Topic)
+		}
+	}
 	return use
+}
+
+// uploadedBytes returns what a topic has in the store.
+func uploadedBytes(img *metadata.Image, topic *metadata.Topic) (bytes int64) {
+	for n := range topic.Partitions {
+		if tier := img.Tier(metadata.PartitionID{Topic: topic.ID, Index: int32(n)}); tier != nil {
+			bytes += tier.Bytes
+		}
+	}
+	return bytes
 }
 
 // note records the size of one of a team's partitions. Only its leader's word counts, so that no partition counts twice.

@@ -134,6 +134,9 @@ func (g *teamGrowth) restore(topic string, id wire.UUID, old *metadata.DeletedTo
 			ledger.sizes[partitionID{id, int32(n)}] = size // until its leader reports
 		}
 	}
+	if !t.Owns(g.img, old.Name) { // otherwise they count already
+		bytes += uploadedBytes(g.img, old.Topic)
+	}
 	if total := ledger.of(t, g.img).stored + g.restored[t.Name] + bytes; t.CheckStorage(total) != nil {
 		return code.Errorf(code.PolicyViolation, "With topic '%s', team '%s' would store %d bytes, and its storage limit "+
 			"is %d (%s). Delete other topics, or ask an operator to raise the limit.",
@@ -187,6 +190,11 @@ func limitTeamTopic(img *metadata.Image, env *Env, topic string, old, next map[s
 	}
 	if t.Retention == 0 {
 		return nil
+	}
+
+	// SQL asks for endless retention in the topics that it trims itself, and its users cannot choose another.
+	if !exists && strings.HasPrefix(topic, team.Prefix(t.Name)+"_klamm-sql-") && next[team.RetentionMs] == "-1" {
+		next[team.RetentionMs] = strconv.FormatInt(t.Retention, 10)
 	}
 
 	for _, key := range team.RetentionKeys(next) {

@@ -203,3 +203,33 @@ func TestNeitherAMoveNorAnElectionDisturbsTheEndOfTiering(t *testing.T) {
 		t.Error("the preferred replica has to wait exactly if it has yielded")
 	}
 }
+
+func TestADeletedTopicsUploadsCountUntilItIsPurged(t *testing.T) {
+	c := newTieredCluster(t)
+	c.alter(TierCommit, metadata.Tier{End: 50, Bytes: 1000, Sequence: 1}, nil)
+	c.apply([]metadata.Record{
+		&wire.ClientQuotaRecord{Entity: team.Entity("pay"), KeyField: team.KeyVersion, Value: 1},
+		&wire.ClientQuotaRecord{Entity: team.Entity("small"), KeyField: team.KeyVersion, Value: 1},
+		&wire.ClientQuotaRecord{Entity: team.Entity("small"), KeyField: team.KeyStorage, Value: 999},
+	})
+	c.apply([]metadata.Record{metadata.KeepDeleted(c.id.Topic, metadata.Deletion{At: 1, Until: 1 << 60})})
+
+	stored := func() int64 {
+		q := &wire.ReportTeamsRequest{BrokerId: 1, Teams: []wire.ReportTeamsRequestTeam{{Name: "pay"}}}
+		return c.ask(q).(*wire.ReportTeamsResponse).Teams[0].Stored
+	}
+	if got := stored(); got != 1000 {
+		t.Errorf("the deleted topic counts as %d bytes", got)
+	}
+
+	old := c.img.DeletedTopic(c.id.Topic)
+	err := newTeamGrowth(c.img, c.env).restore("small.events", wire.UUID{8}, old, func(int) error { return nil })
+	if code.Of(err) != code.PolicyViolation {
+		t.Errorf("restoring it for a team without room: %v", err)
+	}
+
+	c.apply([]metadata.Record{metadata.ForgetDeleted(c.id.Topic)})
+	if got := stored(); got != 0 {
+		t.Errorf("the purged topic counts as %d bytes", got)
+	}
+}

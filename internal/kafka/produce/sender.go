@@ -179,21 +179,24 @@ func (w *Writer) handleResult(b *batch) {
 	p, err := b.partition, b.result.err
 	defer func() { p.inFlight = false }() // until then, a failure leaves the batch alone
 
-	isTooLarge := errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
 	switch {
 	case err == nil:
 		w.acknowledge(b)
-	case isTooLarge && b.builder.Count() == 1:
-		w.fail(p.topic.writeError(b.tooLarge(err)))
-	case isTooLarge:
+	case isTooLarge(err) && b.builder.Count() > 1:
 		// takeBatch splits it (KIP-126). If an earlier attempt has arrived after all, the broker refuses the pieces' sequences.
 		p.topic.batchBytes = min(p.topic.batchBytes, b.builder.Size()/2)
 		b.sealed = false
 		w.queuedBytes += b.bytes
+	case w.survives(b, err):
+		w.dropRefused(p, err)
+	case isTooLarge(err):
+		w.fail(p.topic.writeError(b.tooLarge(err)))
 	case b.result.hint.id != noLeader && b.result.hint.epoch > p.leaderEpoch:
 		// The refusal names the next leader (KIP-951). Epochs only rise, so brokers cannot pass a batch around without a pause.
 		w.setLeader(p, b.result.hint)
+		p.inDoubt = true
 	default:
+		p.inDoubt = p.inDoubt || mayHaveWritten(err)
 		w.retryLater(p, err)
 	}
 }
@@ -204,6 +207,7 @@ func (w *Writer) acknowledge(b *batch) {
 	p.batches = slices.Delete(p.batches, 0, 1)
 	p.attempts = nil
 	p.delay = nil
+	p.inDoubt = false
 	p.end = b.result.offset + int64(b.builder.Count())
 	if p.topic.onWritten != nil {
 		p.topic.onWritten(p.index, b.result.offset, b.timestamps)

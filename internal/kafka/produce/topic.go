@@ -68,6 +68,9 @@ type partition struct {
 	delay    error
 	retryAt  time.Time
 	outdated bool // the topic has to be described first
+	inDoubt  bool // an attempt may have reached the log
+
+	refusal Refusal
 }
 
 // leadership says which broker leads a partition.

@@ -4,7 +4,7 @@
 // which would take a fifth of a join's time. A Writer encodes a record into its batch at once, and forgets it.
 //
 // A partition has one batch in flight, which is repeated unchanged, so brokers recognize a duplicate and nothing is reordered.
-// Only a batch that is refused for its size is split. A writer recovers from nothing else: after any error, the caller closes it
+// Only a batch that is refused for its size is split. By default, a writer recovers from nothing else: the caller closes it
 // and starts over from what it has committed. The next writer settles a transaction that was in doubt.
 package produce
 
@@ -48,6 +48,9 @@ type Options struct {
 	BufferBytes int
 	// Partitioner chooses the partition of a record that has none. If the result is negative, any will do. nil means ByKey.
 	Partitioner func(r *kgo.Record, partitions int32) int32
+	// SurvivesRefusals keeps the writer and its transaction usable after a broker has refused a batch for its records or
+	// for a limit. The caller must then use TakeRefusal.
+	SurvivesRefusals bool
 }
 
 // Writer writes records in the background, and never commits after one has failed. One goroutine may use it.
@@ -202,6 +205,11 @@ func (w *Writer) append(ctx context.Context, t *Topic, r *kgo.Record) error {
 	p, err := w.partitionOf(ctx, t, r)
 	if err != nil || w.failure != nil {
 		return err
+	}
+
+	if p.refusal.Err != nil { // it must not overtake the refused records
+		p.refusal.Records++
+		return nil
 	}
 
 	wasHurried := w.isHurried()

@@ -14,6 +14,10 @@ const (
 	HeaderDeliverAt = "x-deliver-at"
 )
 
+// HeaderRefused marks a record that the scheduler has appended again because its target refused it. It has the time at
+// which the record was first due, in milliseconds since 1970.
+const HeaderRefused = "klamm-delay-refused"
+
 // MaxDue is the latest due time, in the year 2527.
 const MaxDue = 1<<44 - 1
 
@@ -31,7 +35,9 @@ type Schedule struct {
 }
 
 // IsHeader reports whether a header belongs to the schedule. The scheduler removes these from the records that it delivers.
-func IsHeader(key string) bool { return key == HeaderDelay || key == HeaderDeliverAt }
+func IsHeader(key string) bool {
+	return key == HeaderDelay || key == HeaderDeliverAt || key == HeaderRefused
+}
 
 // Add reads one header of the record, and ignores those that are no part of a schedule. It allocates only for an error.
 func (s *Schedule) Add(key string, value []byte) error {

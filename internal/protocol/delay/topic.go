@@ -15,6 +15,8 @@ const (
 	KeyTarget = "klamm.delay.target"
 	// KeyMaxDelay limits the delay of a record, in milliseconds.
 	KeyMaxDelay = "klamm.delay.max.ms"
+	// KeyOwner names the principal whose right to write to the target the producers may use.
+	KeyOwner = "klamm.delay.owner"
 )
 
 const (
@@ -67,6 +69,11 @@ func ConfigKeys() []config.Key {
 			Name: KeyMaxDelay, Scope: config.Topic, Kind: config.Long, Default: strconv.Itoa(DefaultMaxDelay), Since: "0.5",
 			Check: config.Range(0, longestDelay),
 			Doc:   "The longest delay that a delay topic accepts.",
+		},
+		{
+			Name: KeyOwner, Scope: config.Topic, Kind: config.String, Default: "", Since: "0.6",
+			Doc: "The principal that created a delay topic; the brokers set it. " +
+				"A record is refused unless this principal or its producer may write to the target.",
 		},
 	}
 }

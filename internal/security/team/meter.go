@@ -1,7 +1,6 @@
 package team
 
 import (
-	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -25,10 +24,12 @@ func (ms *Meters) OfTopic(topic string) *Meter {
 	if len(byName) == 0 {
 		return nil
 	}
-	if name, _, dotted := strings.Cut(topic, "."); dotted {
-		return byName[name]
-	}
-	return nil
+
+	meter, _ := ownerOf(topic, func(name string) (*Meter, bool) {
+		m, ok := byName[name]
+		return m, ok
+	})
+	return meter
 }
 
 func (ms *Meters) all() map[string]*Meter {

@@ -81,6 +81,7 @@ func (t Team) CheckStorage(bytes int64) error {
 	}
 	return code.Errorf(code.PolicyViolation,
 		"Team '%s' has reached its storage limit of %d bytes (%s): its topics have grown to %d bytes with all replicas. "+
-			"Delete topics or records, shorten their retention, or ask an operator to raise the limit.",
+			"Delete topics or records, shorten their retention, or ask an operator to raise the limit. "+
+			"A deleted tiered topic counts until it is purged.",
 		t.Name, t.Storage, KeyStorage, bytes)
 }

@@ -153,6 +153,28 @@ func CheckName(name string) error {
 // Prefix returns how the names of a team's topics, groups, transactional ids and subjects begin.
 func Prefix(name string) string { return name + "." }
 
+// Letters and a dot begin the names of dead letter topics, unless the brokers are told otherwise.
+const Letters = "dlq"
+
+// LetterPrefix returns how the names of a team's dead letter topics begin.
+func LetterPrefix(name string) string { return Prefix(Letters) + Prefix(name) }
+
+// ownerOf looks up the team that a topic belongs to. A team named like Letters keeps all of its prefix.
+func ownerOf[T any](topic string, find func(name string) (T, bool)) (owner T, ok bool) {
+	name, rest, dotted := strings.Cut(topic, ".")
+	if dotted {
+		owner, ok = find(name)
+	}
+	if ok || name != Letters {
+		return owner, ok
+	}
+
+	if name, _, dotted := strings.Cut(rest, "."); dotted {
+		return find(name)
+	}
+	return owner, false
+}
+
 // Team is a team in the metadata.
 type Team struct {
 	Name string
@@ -181,11 +203,13 @@ func Find(image *metadata.Image, name string) (t Team, ok bool) {
 
 // Owner returns the team that a topic belongs to. The topic need not exist.
 func Owner(image *metadata.Image, topic string) (t Team, ok bool) {
-	name, _, dotted := strings.Cut(topic, ".")
-	if !dotted {
-		return Team{}, false
-	}
-	return Find(image, name)
+	return ownerOf(topic, func(name string) (Team, bool) { return Find(image, name) })
+}
+
+// Owns reports whether a topic belongs to the team. The topic need not exist.
+func (t Team) Owns(image *metadata.Image, topic string) bool {
+	owner, ok := Owner(image, topic)
+	return ok && owner.Name == t.Name
 }
 
 // All returns all teams, sorted by name.
@@ -198,13 +222,22 @@ func All(image *metadata.Image) (teams []Team) {
 	return teams
 }
 
-// Topics yields the team's topics, sorted by name.
+// Topics yields the team's topics, and then its dead letter topics, each sorted by name.
 func (t Team) Topics(image *metadata.Image) iter.Seq[*metadata.Topic] {
 	return func(yield func(*metadata.Topic) bool) {
-		prefix := Prefix(t.Name)
-		for topic := range image.TopicsFrom(prefix) {
-			if !strings.HasPrefix(topic.Name, prefix) || !yield(topic) {
-				return
+		prefixes := []string{Prefix(t.Name)}
+		if _, taken := Find(image, Letters); !taken {
+			prefixes = append(prefixes, LetterPrefix(t.Name))
+		}
+
+		for _, prefix := range prefixes {
+			for topic := range image.TopicsFrom(prefix) {
+				if !strings.HasPrefix(topic.Name, prefix) {
+					break
+				}
+				if !yield(topic) {
+					return
+				}
 			}
 		}
 	}

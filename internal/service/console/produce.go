@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
@@ -73,7 +74,9 @@ func (q *request) encode(r *records.JSONRecord, part schema.Part) error {
 	if err != nil {
 		return err
 	}
-	err = registry.NewEncoder(part, subjects.Choice{}).Encode(q.ctx, r)
+
+	targetOf := func(ctx context.Context, topic string) string { return delays.TargetOf(ctx, q.client, topic) }
+	err = registry.NewEncoder(part, subjects.Choice{TargetOf: targetOf}).Encode(q.ctx, r)
 	if mismatch, ok := errors.AsType[*subjects.MismatchError](err); ok {
 		return failure.Input(mismatch.Err, "the %s does not match schema id %d", part, mismatch.ID)
 	}

@@ -84,6 +84,9 @@ func (q *request) parseRecords(body []byte) (envelope, format, error) {
 			return envelope{}, "", refuse(http.StatusUnsupportedMediaType, "Content-Type: %v", err)
 		}
 		e, err := parseEnvelope(q.Context(), body, f)
+		if err == nil {
+			err = q.addURLParts(q.Context(), e.records...)
+		}
 		return e, f, err
 	}
 
@@ -162,7 +165,7 @@ func sendAllTo(batch []*kgo.Record, text string) error {
 
 	for i, r := range batch {
 		if r.Partition != anyPartition && r.Partition != partition {
-			return invalid("records[%d] names partition %d, but the path names %d; leave one out", i, r.Partition, partition)
+			return invalid("records[%d] names partition %d, but the URL names %d; leave one out", i, r.Partition, partition)
 		}
 		r.Partition = partition
 	}

@@ -1,7 +1,6 @@
 package restproxy
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -10,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/registryclient"
@@ -23,6 +23,7 @@ import (
 type schemas struct {
 	registry *subjects.Registry
 	parsed   *registryclient.Resolver[schema.Schema]
+	client   *client.Client
 }
 
 // schemaChoice is how a request names a schema. The zero value is the latest version of the topic's subject.
@@ -70,6 +71,7 @@ func (s *Service) schemasOf(session *session) (*schemas, error) {
 	}
 
 	fresh := &schemas{registry: registry, parsed: registryclient.NewResolver(registry.Client(), formats.Parse)}
+	fresh.client = session.client
 	session.schemas.Store(fresh)
 	return fresh, nil
 }
@@ -77,7 +79,7 @@ func (s *Service) schemasOf(session *session) (*schemas, error) {
 // encoder returns the encoder for a part of a topic's records. kind may be "" unless the choice has a text.
 func (s *schemas) encoder(ctx context.Context, topic string, part schema.Part, kind schema.Type,
 	c schemaChoice) (encoder, error) {
-	id, err := s.findID(ctx, cmp.Or(c.subject, topic+"-"+string(part)), kind, c)
+	id, err := s.findID(ctx, topic, part, kind, c)
 	if err != nil {
 		return encoder{}, asSchemaProblem(err)
 	}
@@ -97,16 +99,24 @@ func (s *schemas) encoder(ctx context.Context, topic string, part schema.Part, k
 	return encoder{id: id, schema: parsed, plain: c.plain}, nil
 }
 
-func (s *schemas) findID(ctx context.Context, subject string, kind schema.Type, c schemaChoice) (int, error) {
+func (s *schemas) targetOf(ctx context.Context, topic string) string {
+	return delays.TargetOf(ctx, s.client, topic)
+}
+
+func (s *schemas) findID(ctx context.Context, topic string, part schema.Part, kind schema.Type,
+	c schemaChoice) (int, error) {
 	if c.id != 0 {
 		return c.id, nil
 	}
+
+	choice := subjects.Choice{Subject: c.subject, Version: c.version, TargetOf: s.targetOf}
 	if c.text == "" {
-		found, err := s.registry.Get(ctx, subject, cmp.Or(c.version, subjects.Latest), false)
+		found, err := s.registry.Find(ctx, topic, part, choice)
 		return found.ID, err
 	}
 
 	const name = "the schema of the request"
+	subject := choice.SubjectOf(ctx, topic, part)
 	verdict, err := s.registry.Create(ctx, subject, subjects.Draft{File: name, Text: c.text, Type: kind})
 	if err != nil {
 		return 0, err

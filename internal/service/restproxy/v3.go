@@ -346,6 +346,9 @@ func (c converterV3) record(ctx context.Context, u *upload) (*kgo.Record, error)
 	for _, h := range given.Headers {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Name, Value: h.Value})
 	}
+	if err := c.request.addURLParts(ctx, r); err != nil {
+		return nil, err
+	}
 
 	u.result = resultV3{Code: http.StatusOK, Cluster: c.request.PathValue("cluster"), Topic: r.Topic}
 	var err error

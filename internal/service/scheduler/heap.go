@@ -82,10 +82,10 @@ func (h *heap[T]) pop() T {
 	return first
 }
 
-// removeBelow removes the elements whose offset is below end.
-func (h *heap[T]) removeBelow(end int64) {
+// remove removes the elements that drops chooses.
+func (h *heap[T]) remove(drops func(entry) bool) {
 	for i := h.len - 1; i >= 0; i-- {
-		if (*h.at(i)).key().offset < end {
+		if drops((*h.at(i)).key()) {
 			h.swap(i, h.len-1)
 			h.dropLast()
 		}

@@ -2,7 +2,9 @@ package scheduler
 
 import (
 	"bytes"
+	"cmp"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -21,6 +23,7 @@ type message struct {
 	entry
 	recordKey, value []byte
 	headers          []kgo.RecordHeader // without the schedule's headers
+	refusedDue       int64              // see delays.RefusedDue
 }
 
 // entryOf returns the entry of a record in a delay topic. Brokers refuse malformed headers, so an error means that the topic is
@@ -42,7 +45,7 @@ func entryOf(r *kgo.Record) (entry, error) {
 }
 
 func newMessage(e entry, r *kgo.Record) message {
-	m := message{entry: e, recordKey: bytes.Clone(r.Key), value: bytes.Clone(r.Value)}
+	m := message{entry: e, recordKey: bytes.Clone(r.Key), value: bytes.Clone(r.Value), refusedDue: delays.RefusedDue(r)}
 	for _, h := range r.Headers {
 		if !delay.IsHeader(h.Key) {
 			m.headers = append(m.headers, kgo.RecordHeader{Key: h.Key, Value: bytes.Clone(h.Value)})
@@ -60,6 +63,21 @@ func (m message) delivery(target string, partition int32) *kgo.Record {
 // renewal returns the record that replaces m at the end of its delay topic.
 func (m message) renewal(topic string, partition int32) *kgo.Record {
 	r := m.delivery(topic, partition)
-	r.Headers = append(r.Headers, kgo.RecordHeader{Key: delay.HeaderDeliverAt, Value: strconv.AppendInt(nil, m.due(), 10)})
+	r.Headers = append(r.Headers, timeHeader(delay.HeaderDeliverAt, m.due()))
 	return r
+}
+
+// retry is renewal for a record that its target has refused.
+func (m message) retry(topic string, partition int32, at time.Time) *kgo.Record {
+	r := m.delivery(topic, partition)
+	r.Headers = append(r.Headers,
+		timeHeader(delay.HeaderDeliverAt, at.UnixMilli()), timeHeader(delay.HeaderRefused, m.firstDue()))
+	return r
+}
+
+// firstDue returns when the record's producer wanted it delivered.
+func (m message) firstDue() int64 { return cmp.Or(m.refusedDue, m.due()) }
+
+func timeHeader(key string, millis int64) kgo.RecordHeader {
+	return kgo.RecordHeader{Key: key, Value: strconv.AppendInt(nil, millis, 10)}
 }

@@ -55,7 +55,7 @@ func (o *Options) keys() service.Keys {
 		{
 			Name: keyMaxPending, Kind: config.Long, Default: strconv.Itoa(defaultMaxPending),
 			Doc: "How many pending records the scheduler tracks, at 16 bytes each. " +
-				"At the limit it reads no newer ones, and is unhealthy.",
+				"Near the limit it reads distant records again later instead. A small memory budget lowers it.",
 			Set: service.SetParsed(&o.MaxPending, parsePositive),
 		},
 	}

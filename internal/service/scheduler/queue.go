@@ -47,6 +47,11 @@ type queue struct {
 	ready      heap[message]
 	readyBytes int
 
+	// horizon is how soon a new record must be due to be tracked. The others are only summed up in untracked.
+	horizon   int64
+	untracked untracked
+	rescan    *rescan // nil if none is under way
+
 	// behind says that the last round has left due records. Adding more then would lengthen the checkpoint.
 	behind    bool
 	delivered int // since the last search for the oldest record
@@ -59,6 +64,7 @@ type queue struct {
 type load struct {
 	entries []entry // by offset
 	first   entry   // by position
+	bytes   int
 	// renewBelow is 0 unless the records are to be appended again. They then stay in the queue, and are all that it has below
 	// this offset.
 	renewBelow int64
@@ -68,10 +74,10 @@ type load struct {
 type age struct{ offset, appended int64 }
 
 func newQueue(checkpoint delay.Checkpoint, maxBytes int) *queue {
-	return &queue{checkpoint: checkpoint, next: checkpoint.Start, maxBytes: maxBytes}
+	return &queue{checkpoint: checkpoint, next: checkpoint.Start, maxBytes: maxBytes, horizon: never}
 }
 
-// len returns how many records are pending.
+// len returns how many pending records are tracked.
 func (q *queue) len() int {
 	n := q.waiting.len + q.ready.len
 	if q.delivering() {
@@ -98,6 +104,17 @@ func (q *queue) add(r *kgo.Record, now int64) error {
 		q.ages = append(q.ages, age{offset: r.Offset, appended: appended})
 	}
 
+	q.place(e, r, now)
+	return nil
+}
+
+// place keeps as much of a pending record as its time and the memory allow.
+func (q *queue) place(e entry, r *kgo.Record, now int64) {
+	if e.due()-now > q.horizon {
+		q.untracked.add(e, now)
+		return
+	}
+
 	// Records that are due keep a quarter for themselves, or each of them would have to be read twice.
 	room := q.maxBytes * 3 / 4
 	if e.due() <= now {
@@ -108,8 +125,17 @@ func (q *queue) add(r *kgo.Record, now int64) error {
 	} else {
 		q.waiting.push(e)
 	}
+}
 
-	return nil
+// remove drops some of the records that are not being loaded.
+func (q *queue) remove(drops func(entry) bool) {
+	q.waiting.remove(drops)
+	q.ready.remove(drops)
+
+	q.readyBytes = 0
+	for e := range q.ready.entries() {
+		q.readyBytes += e.size()
+	}
 }
 
 // skipTo notes that no further record lies below an offset.
@@ -139,9 +165,27 @@ func (q *queue) take(now int64, limit int) (due []message) {
 	return due
 }
 
+// giveBack undoes the last take for the end of its records. before is the checkpoint that take has advanced.
+func (q *queue) giveBack(before delay.Checkpoint, rest []message) {
+	if len(rest) == 0 {
+		return
+	}
+
+	for _, m := range rest {
+		q.pushReady(m)
+	}
+
+	q.behind = true
+	q.checkpoint = before.Advance(before.Start, delay.Mark{End: q.next, Next: rest[0].position()})
+}
+
 // deliverAt returns when take has something to return, unless the queue changes.
 func (q *queue) deliverAt() int64 {
-	if first, pending := q.first(); pending && q.ready.len > 0 && q.ready.first() == first {
+	first, pending := q.first()
+	if q.rescan != nil && first == q.rescan.first { // the checkpoint cannot pass it yet
+		return never
+	}
+	if pending && q.ready.len > 0 && q.ready.first() == first {
 		return first.due() + 1
 	}
 
@@ -183,12 +227,7 @@ func (q *queue) loaded(messages []message) (renewed []message) {
 	}
 
 	renewed = slices.DeleteFunc(messages, func(m message) bool { return q.checkpoint.Covers(m.position()) })
-	q.waiting.removeBelow(end)
-	q.ready.removeBelow(end)
-	q.readyBytes = 0
-	for e := range q.ready.entries() {
-		q.readyBytes += e.size()
-	}
+	q.remove(func(e entry) bool { return e.offset < end })
 
 	q.checkpoint = q.checkpoint.Advance(q.oldest(), delay.Mark{})
 	return renewed
@@ -214,6 +253,12 @@ func (q *queue) first() (first entry, pending bool) {
 		}
 	}
 
+	if q.untracked.count > 0 {
+		consider(q.untracked.first)
+	}
+	if q.rescan != nil {
+		consider(q.rescan.first)
+	}
 	if q.waiting.len > 0 {
 		consider(q.waiting.first())
 	}
@@ -248,6 +293,12 @@ func (q *queue) start() int64 {
 // oldest returns the lowest offset that is pending, or next.
 func (q *queue) oldest() int64 {
 	oldest := q.next
+	if q.untracked.count > 0 {
+		oldest = q.untracked.oldest
+	}
+	if q.rescan != nil {
+		oldest = min(oldest, q.rescan.oldest)
+	}
 	for e := range q.waiting.entries() {
 		oldest = min(oldest, e.offset)
 	}
@@ -280,6 +331,7 @@ func (q *queue) prefetch(now int64) *load {
 	for room := q.maxBytes*3/4 - q.readyBytes; room > 0 && q.waiting.len > 0 && q.waiting.first().due() < now+lookahead; {
 		e := q.waiting.pop()
 		l.entries = append(l.entries, e)
+		l.bytes += e.size()
 		room -= e.size()
 	}
 
@@ -299,7 +351,7 @@ func (q *queue) evict() {
 
 // renewAt returns when the oldest records may be old enough to be appended again.
 func (q *queue) renewAt() int64 {
-	if len(q.ages) == 0 || q.behind {
+	if len(q.ages) == 0 || q.behind || q.untracked.count > 0 || q.rescan != nil {
 		return never
 	}
 
@@ -317,16 +369,16 @@ func (q *queue) renewal(now int64) *load {
 	}
 
 	entries := q.entriesBelow(min(q.ageEnd(), oldest+renewWindow))
-	count := 0
-	for room := q.maxBytes / 2; count < len(entries) && room > 0 && entries[count].due() > now+renewMargin; count++ {
-		room -= entries[count].size()
+	count, bytes := 0, 0
+	for ; count < len(entries) && bytes < q.maxBytes/2 && entries[count].due() > now+renewMargin; count++ {
+		bytes += entries[count].size()
 	}
 	if count == 0 {
 		q.renewAfter = now + renewMargin
 		return nil
 	}
 
-	return &load{entries: entries[:count], renewBelow: entries[count-1].offset + 1}
+	return &load{entries: entries[:count], bytes: bytes, renewBelow: entries[count-1].offset + 1}
 }
 
 // ageEnd returns the offset after the records of the first age.

@@ -21,6 +21,7 @@ type model struct {
 	log       []*kgo.Record // nil for markers and aborted records
 	committed delay.Checkpoint
 	queue     *queue
+	rescanned int64
 
 	due       map[string]int64 // of the records that have not been delivered, by value
 	renewed   int
@@ -58,6 +59,20 @@ func (m *model) produce(wait int64) {
 }
 
 func (m *model) scan(limit int) {
+	if m.queue.rescanAt() <= m.now {
+		m.rescanned = m.queue.beginRescan()
+	}
+	for n := 0; n < limit && m.queue.rescan != nil; n++ {
+		if r := m.log[m.rescanned]; r != nil {
+			if err := m.queue.addAgain(r, m.now); err != nil {
+				m.t.Fatal(err)
+			}
+		}
+
+		m.rescanned++
+		m.queue.rescannedTo(m.rescanned)
+	}
+
 	for ; limit > 0 && !m.queue.behind && m.queue.next < int64(len(m.log)); limit-- {
 		if r := m.log[m.queue.next]; r == nil {
 			m.queue.skipTo(m.queue.next + 1)
@@ -67,9 +82,16 @@ func (m *model) scan(limit int) {
 	}
 }
 
-func (m *model) round(limit int) {
+func (m *model) round(limit int) { m.partialRound(limit, limit) }
+
+// partialRound is a round in which the target takes only some records.
+func (m *model) partialRound(limit, taken int) {
+	before := m.queue.checkpoint
 	messages := m.queue.take(m.now, limit)
-	for _, message := range messages {
+	taken = min(taken, len(messages))
+	m.queue.giveBack(before, messages[taken:])
+
+	for _, message := range messages[:taken] {
 		due, pending := m.due[string(message.value)]
 		if !pending || due >= m.now || len(message.headers) > 0 {
 			m.t.Fatalf("record %s: pending %t, due %d, delivered at %d with headers %v",
@@ -117,7 +139,8 @@ func (m *model) settle() {
 		m.finishLoad()
 
 		q := m.queue
-		if q.next == int64(len(m.log)) && !q.behind && min(q.deliverAt(), q.loadAt()) > m.now {
+		isRead := q.next == int64(len(m.log)) && q.rescan == nil
+		if isRead && !q.behind && min(q.deliverAt(), q.loadAt(), q.rescanAt()) > m.now {
 			return
 		}
 	}
@@ -137,6 +160,10 @@ func (m *model) randomStep() {
 		m.log = append(m.log, nil)
 	case n < 38:
 		m.scan(1 + m.rand.IntN(60))
+	case n < 39:
+		m.queue.horizon = []int64{25_000, never}[m.rand.IntN(2)]
+	case n < 43:
+		m.partialRound(30, m.rand.IntN(10))
 	case n < 58:
 		m.round(1 + m.rand.IntN(30))
 	case n < 70:

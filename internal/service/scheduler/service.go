@@ -35,6 +35,7 @@ type Service struct {
 	requiresLogin bool
 	metrics       *metrics
 	pending       atomic.Int64
+	memory        *memory
 
 	mu          sync.Mutex // guards what follows
 	workers     []*runningWorker
@@ -62,7 +63,8 @@ func New(o Options, env service.Env) (*Service, error) {
 		config.UseDialer(env.Dial)
 	}
 
-	s := &Service{options: o, env: env, config: config, metrics: newMetrics(env.Metrics)}
+	s := &Service{options: o, env: env, config: config, metrics: newMetrics(env.Metrics), memory: newMemory(env.Memory)}
+	s.options.MaxPending = s.memory.maxEntries(o.MaxPending)
 	if len(o.HTTP.Listeners) == 0 {
 		return s, nil
 	}
@@ -141,6 +143,8 @@ func (s *Service) Health(ctx context.Context) *service.Problem {
 
 // serve stops and starts workers until there is one for each topic. A topic that has grown or was created again gets a new one.
 func (s *Service) serve(ctx context.Context, topics []delay.Topic) {
+	s.memory.topics.Store(int64(len(topics)))
+
 	var kept, stopped []*runningWorker
 	for _, w := range s.workers { // only this goroutine changes it
 		if slices.Contains(topics, w.topic) {
@@ -176,6 +180,7 @@ func (s *Service) start(ctx context.Context, topic delay.Topic) *runningWorker {
 		logger:  s.env.Logger.With("topic", topic.Name),
 		metrics: s.metrics.of(topic.Name),
 		total:   &s.pending,
+		memory:  s.memory,
 	}}
 
 	w.running.Go(func() { w.run(ctx) })

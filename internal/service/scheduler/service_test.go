@@ -25,6 +25,7 @@ import (
 	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/kafka/kgotxn"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/testing/testcluster"
@@ -43,6 +44,7 @@ type fixture struct {
 	producer *kgo.Client
 	log      testcluster.Log
 	dials    atomic.Int64 // of schedulers
+	memory   *budget.Pool
 
 	mu      sync.Mutex
 	due     map[string]time.Time
@@ -137,8 +139,9 @@ func (f *fixture) start(o Options) *scheduler {
 	}
 
 	var err error
-	s.Service, err = New(o,
-		service.Env{Client: f.properties(), Dial: dial, Logger: slog.New(&f.log), Metrics: prometheus.NewRegistry()})
+	s.Service, err = New(o, service.Env{
+		Client: f.properties(), Dial: dial, Logger: slog.New(&f.log), Metrics: prometheus.NewRegistry(), Memory: f.memory,
+	})
 	f.check(err)
 
 	ctx, cancel := context.WithCancel(context.Background())

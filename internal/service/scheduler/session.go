@@ -1,16 +1,15 @@
 package scheduler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/klamm/klamm/internal/foundation/backoff"
-	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 )
 
@@ -20,8 +19,10 @@ const (
 	// roundRecords limits a transaction. Each partition may have minRoundRecords in any case.
 	roundRecords    = 10_000
 	minRoundRecords = 100
-	// scanRecords is how many records of a partition are read between two looks at the clock.
-	scanRecords = 2000
+	// scanStep is how many records are decoded together, each of which may keep a decompressed batch in memory. A scan
+	// ends with a step that is not full, which an odd size makes likely, or after scanSteps.
+	scanStep  = 7
+	scanSteps = 20_000
 
 	// readyBytes limits the contents of a topic's records that are in memory. Each partition may have minReadyBytes in any case.
 	readyBytes    = 16 << 20
@@ -30,6 +31,13 @@ const (
 	scanBytes = 4 << 20
 	// scanWait is how long a broker holds a fetch while nothing arrives.
 	scanWait = 2 * time.Second
+
+	// copies is how often a record's contents are in memory: in its queue, and in the producer.
+	copies = 2
+	// loaderBytes covers the responses that the loads of a topic hold, and their decompressed batches.
+	loaderBytes = 2 * concurrentLoads * maxLoadBytes
+	// memoryPause is how long a session waits after it has been refused memory.
+	memoryPause = 50 * time.Millisecond
 
 	// maxSleep makes a session notice that the clock was set, or that the machine was suspended.
 	maxSleep = 5 * time.Second
@@ -46,6 +54,7 @@ type session struct {
 	store   *store
 	fetcher *fetch.Fetcher
 	loader  *loader
+	claim   *claim
 
 	partitions []*partition
 	news       chan struct{} // signals that a cursor has something
@@ -54,15 +63,24 @@ type session struct {
 
 	nextRound time.Time
 	trimAt    time.Time // zero if there is nothing to trim
+	nextLoads int64
+
+	// aside says why a record was last set aside. That is a problem until its next attempt has had its time.
+	aside      error
+	asideUntil int64
 }
 
 type partition struct {
 	*queue
 	index  int32
 	cursor *fetch.Cursor
+	again  *fetch.Cursor // of the rescan, or nil
 	// stall and loadFailure say why it cannot be read, or are nil.
 	stall, loadFailure error
 	retry              backoff.Backoff
+	// refusal says why the target takes none of its records, or is nil.
+	refusal     error
+	pausedUntil int64
 }
 
 type loadResult struct {
@@ -84,18 +102,21 @@ func (w *worker) deliver(ctx context.Context) error {
 		return err
 	}
 
+	fetchBytes := min(scanBytes, max(w.memory.perTopic(w.memory.limit/4), minReadyBytes))
+	queueBytes := min(readyBytes, int(w.memory.limit/8))
 	s := &session{
+		claim:  w.memory.open(),
 		worker: w,
 		store:  store,
 		fetcher: fetch.New(store.cl.Client,
-			fetch.Options{PartitionBytes: scanBytes / 4, MemoryBytes: scanBytes, MaxWait: scanWait}),
+			fetch.Options{PartitionBytes: int32(fetchBytes / 4), MemoryBytes: int(fetchBytes), MaxWait: scanWait}),
 		news:  make(chan struct{}, 1),
 		loads: make(chan loadResult, len(checkpoints)),
 	}
 	s.loader = newLoader(w.cl.Client, s.source())
 	for i, checkpoint := range checkpoints {
 		p := &partition{
-			queue: newQueue(checkpoint, max(readyBytes/len(checkpoints), minReadyBytes)),
+			queue: newQueue(checkpoint, max(queueBytes/len(checkpoints), minReadyBytes)),
 			index: int32(i),
 			retry: backoff.New(firstRetry, time.Second),
 		}
@@ -106,6 +127,7 @@ func (w *worker) deliver(ctx context.Context) error {
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer w.report(status{})
+	defer s.claim.close()
 	defer s.background.Wait()
 	defer cancel()
 
@@ -141,6 +163,7 @@ func (s *session) run(ctx context.Context) error {
 			return err
 		}
 
+		s.claimOrEvict()
 		s.startLoads(ctx)
 		s.trim(ctx)
 		s.report(s.status())
@@ -148,111 +171,9 @@ func (s *session) run(ctx context.Context) error {
 	}
 }
 
-// scan adds new records to the queues.
-func (s *session) scan() error {
-	now := time.Now().UnixMilli()
-	for _, p := range s.partitions {
-		if p.behind || s.full() {
-			continue
-		}
-
-		batch := p.cursor.Take(scanRecords)
-		if batch.Err != nil {
-			if err := s.reopen(p, batch.Err); err != nil {
-				return err
-			}
-			continue
-		}
-
-		for _, r := range batch.Records {
-			if err := p.add(r, now); err != nil {
-				return fmt.Errorf("offset %d of partition %d: %w; klamm topic trim removes the record", r.Offset, p.index, err)
-			}
-		}
-		p.skipTo(batch.Next)
-		p.stall = batch.Stall
-
-		if len(batch.Records) > 0 {
-			cadence.Wake(s.news) // there may be more
-		}
-	}
-
-	return nil
-}
-
-// reopen continues at the start of a partition that no longer has the checkpoint's offset. It returns other errors.
-func (s *session) reopen(p *partition, err error) error {
-	trimmed, isTrimmed := errors.AsType[*fetch.TrimmedError](err)
-	_, isTruncated := errors.AsType[*fetch.TruncatedError](err)
-	if !isTrimmed && !isTruncated || p.len() > 0 || p.load != nil {
-		return err
-	}
-
-	s.logger.Warn("records of a delay topic were removed or lost, and are not delivered if they were pending",
-		"event", "delay_records_missing", "partition", p.index, "error", err)
-
-	checkpoint := p.checkpoint
-	checkpoint.Start = 0
-	if isTrimmed {
-		checkpoint.Start = trimmed.Start
-	}
-
-	p.cursor.Close()
-	p.queue = newQueue(checkpoint, p.maxBytes)
-	p.renewAfter = s.renewAfter
-	p.cursor = s.fetcher.Open(s.source(), p.index, p.next, s.news)
-	return nil
-}
-
-// round delivers the records that are due, in one transaction.
-func (s *session) round(ctx context.Context) error {
-	began := time.Now()
-	if began.Before(s.nextRound) {
-		return nil
-	}
-
-	var records []*kgo.Record
-	var changed []*partition
-	firstDue := began.UnixMilli()
-	for _, p := range s.partitions {
-		wasBehind := p.behind
-		due := p.take(began.UnixMilli(), max(roundRecords/len(s.partitions), minRoundRecords))
-		if wasBehind && !p.behind {
-			cadence.Wake(s.news) // its cursor was left alone
-		}
-		if len(due) == 0 {
-			continue
-		}
-
-		changed = append(changed, p)
-		firstDue = min(firstDue, due[0].due())
-		for _, m := range due {
-			records = append(records, m.delivery(s.topic.Target, p.index))
-		}
-	}
-	if len(records) == 0 {
-		return nil
-	}
-
-	if err := s.commit(ctx, records, changed...); err != nil {
-		return err
-	}
-	s.metrics.delivered(len(records), time.Since(time.UnixMilli(firstDue)))
-	cadence.Wake(s.news) // the scheduler may have room again
-
-	s.nextRound = began.Add(roundInterval)
-	for _, p := range changed {
-		if p.behind {
-			s.nextRound = began
-		}
-	}
-
-	return nil
-}
-
-// commit writes records and the checkpoints of some partitions, all or none.
-func (s *session) commit(ctx context.Context, records []*kgo.Record, changed ...*partition) error {
-	if err := s.store.commit(ctx, records, checkpointsOf(changed)); err != nil {
+// commit stores what write appends and the checkpoints of some partitions, all or none.
+func (s *session) commit(ctx context.Context, changed []*partition, write func(context.Context) error) error {
+	if err := s.store.commit(ctx, changed, write); err != nil {
 		return err
 	}
 
@@ -265,10 +186,22 @@ func (s *session) commit(ctx context.Context, records []*kgo.Record, changed ...
 }
 
 func (s *session) startLoads(ctx context.Context) {
-	for _, p := range s.partitions {
-		l := p.nextLoad(time.Now().UnixMilli())
+	// Memory goes to the partitions that have waited longest.
+	byUrgency := func(a, b *partition) int { return cmp.Compare(a.loadAt(), b.loadAt()) }
+	for _, p := range slices.SortedFunc(slices.Values(s.partitions), byUrgency) {
+		now := time.Now().UnixMilli()
+		if now < max(s.nextLoads, p.pausedUntil) {
+			continue
+		}
+
+		l := p.nextLoad(now)
 		if l == nil {
 			continue
+		}
+		if !s.claimMemory() {
+			p.failed()
+			s.awaitMemory()
+			return
 		}
 
 		pause := p.retry.Last()
@@ -306,12 +239,17 @@ func (s *session) renew(ctx context.Context, p *partition, old []message) error 
 		return nil
 	}
 
-	var records []*kgo.Record
-	for _, m := range old {
-		records = append(records, m.renewal(s.topic.Name, p.index))
-	}
+	err := s.commit(ctx, []*partition{p}, func(ctx context.Context) error {
+		for _, m := range old {
+			s.store.append(ctx, m.renewal(s.topic.Name, p.index))
+		}
+		if err := s.store.producer.Flush(ctx); err != nil {
+			return err
+		}
 
-	if err := s.commit(ctx, records, p); err != nil {
+		return s.store.takeRefusal(s.topic.Name, p.index).Err
+	})
+	if err != nil {
 		s.renewAfter = time.Now().Add(renewPause).UnixMilli()
 		return fmt.Errorf("append old records again: %w", err)
 	}
@@ -340,21 +278,26 @@ func (s *session) sleepTime() time.Duration {
 	wake := now.Add(maxSleep).UnixMilli()
 	nextRound := now.Add(s.nextRound.Sub(now)).UnixMilli() + 1
 	for _, p := range s.partitions {
-		wake = min(wake, p.loadAt(), max(p.deliverAt(), nextRound))
+		work := min(max(p.loadAt(), s.nextLoads), max(p.deliverAt(), nextRound))
+		wake = min(wake, p.rescanAt(), max(work, p.pausedUntil))
 	}
 
 	return time.UnixMilli(wake).Sub(now)
 }
 
 func (s *session) status() status {
-	st := status{active: true}
+	st := status{active: true, entries: s.entries()}
+	if time.Now().UnixMilli() < s.asideUntil {
+		st.stall = s.aside
+	}
+
 	for _, p := range s.partitions {
-		st.pending += int64(p.len())
+		st.pending += int64(p.len()) + p.untrackedLen()
 		if first, pending := p.first(); pending && (st.nextDue == 0 || first.due() < st.nextDue) {
 			st.nextDue = first.due()
 		}
 		if st.stall == nil {
-			st.stall = errors.Join(p.stall, p.loadFailure)
+			st.stall = errors.Join(p.stall, p.loadFailure, p.refusal)
 		}
 	}
 

@@ -34,6 +34,8 @@ type store struct {
 	topic    delay.Topic
 	cl       *client.Client
 	producer *produce.Writer
+	// targetPartitions is how many the target had when it was last described.
+	targetPartitions int32
 }
 
 func openStore(ctx context.Context, config *client.Config, topic delay.Topic) (*store, error) {
@@ -50,12 +52,14 @@ func openStore(ctx context.Context, config *client.Config, topic delay.Topic) (*
 
 	var err error
 	o := produce.Options{Connect: connect, TransactionalID: delay.Group(topic.Name), Timeout: transactionTimeout}
+	o.SurvivesRefusals = true
 	if s.producer, err = produce.Open(ctx, o); err != nil {
 		return nil, fmt.Errorf("take over the transactional id %s: %w", o.TransactionalID, err)
 	}
 
 	// A missing target shows now, and not only when the first record is due.
-	if _, err := s.producer.Partitions(ctx, s.producer.Topic(topic.Target, produce.MaxBatchBytes, nil)); err != nil {
+	s.targetPartitions, err = s.producer.Partitions(ctx, s.handle(topic.Target))
+	if err != nil {
 		s.producer.Close()
 		return nil, err
 	}
@@ -71,8 +75,41 @@ func (s *store) checkpoints(ctx context.Context) ([]delay.Checkpoint, error) {
 	return delays.Checkpoints(kadm.RequireStable(ctx), s.cl, s.topic)
 }
 
-// commit writes records and checkpoints in one transaction. After an error, it may or may not be committed.
-func (s *store) commit(ctx context.Context, records []*kgo.Record, checkpoints map[int32]delay.Checkpoint) error {
+func (s *store) handle(topic string) *produce.Topic {
+	return s.producer.Topic(topic, produce.MaxBatchBytes, nil)
+}
+
+// append adds a record to the transaction. The caller must flush the producer, and then call takeRefusal.
+func (s *store) append(ctx context.Context, r *kgo.Record) {
+	s.producer.Append(ctx, s.handle(r.Topic), r)
+}
+
+func (s *store) takeRefusal(topic string, partition int32) produce.Refusal {
+	return s.producer.TakeRefusal(s.handle(topic), partition)
+}
+
+// checkPartition returns an error if the target lacks a partition, as it can after it was created again.
+func (s *store) checkPartition(ctx context.Context, partition int32) error {
+	if partition < s.targetPartitions {
+		return nil
+	}
+
+	details, err := s.cl.Admin.ListTopics(ctx, s.topic.Target)
+	if err != nil {
+		return err
+	}
+
+	s.targetPartitions = int32(len(details[s.topic.Target].Partitions))
+	if partition < s.targetPartitions {
+		return nil
+	}
+	return fmt.Errorf("the target has no partition %d; run klamm topic add-partitions %s --to %d",
+		partition, s.topic.Target, s.topic.Partitions)
+}
+
+// commit calls write, and commits its records with the checkpoints that some partitions have then. After an error,
+// they may or may not be committed.
+func (s *store) commit(ctx context.Context, changed []*partition, write func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
 
@@ -87,14 +124,15 @@ func (s *store) commit(ctx context.Context, records []*kgo.Record, checkpoints m
 		}
 	})()
 
-	for _, r := range records {
-		s.producer.Append(limited, s.producer.Topic(r.Topic, produce.MaxBatchBytes, nil), r)
-	}
-	if err := s.producer.Flush(limited); err != nil {
+	if err := write(limited); err != nil {
 		return err
 	}
 
-	offsets := s.offsets(checkpoints)
+	if !s.producer.InTransaction() { // all records have gone back to their queues
+		return nil
+	}
+
+	offsets := s.offsets(checkpointsOf(changed))
 	retry := backoff.New(10*time.Millisecond, time.Second)
 	err := s.producer.AddOffsets(limited, offsets)
 	for (errclass.IsTransient(err) || errors.Is(err, kerr.ConcurrentTransactions)) && backoff.Sleep(limited, retry.Next()) {

@@ -30,7 +30,8 @@ type worker struct {
 	options Options
 	logger  *slog.Logger
 	metrics *topicMetrics
-	total   *atomic.Int64 // the pending records of all workers
+	total   *atomic.Int64 // the entries of all workers
+	memory  *memory
 
 	cl *client.Client // for the group and for loads
 
@@ -49,6 +50,7 @@ type worker struct {
 type status struct {
 	active  bool
 	pending int64
+	entries int64 // the pending records that are tracked
 	nextDue int64 // 0 if nothing is pending
 	stall   error
 }
@@ -121,15 +123,30 @@ func (w *worker) report(s status) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	w.total.Add(s.pending - w.current.pending)
+	w.total.Add(s.entries - w.current.entries)
 	w.current = s
 	if s.active && time.Since(w.failedAt) > transactionTimeout+lastRetry { // it has lasted, even if nothing was due
 		w.failure = nil
 	}
 }
 
-// full reports whether the scheduler holds as many records as it may.
-func (w *worker) full() bool { return w.total.Load() >= w.options.MaxPending }
+// full reports whether a topic with so many entries must read no more. One below its equal part always may.
+func (w *worker) full(entries int64) bool {
+	return w.total.Load() >= w.options.MaxPending && entries >= max(w.memory.perTopic(w.options.MaxPending), 1)
+}
+
+// horizon returns how soon a record must be due to get an entry, in milliseconds. added counts the entries that are
+// not yet reported. So distant records never take the room of those that are due sooner.
+func (w *worker) horizon(added int64) int64 {
+	switch room := w.options.MaxPending - w.total.Load() - added; {
+	case room > w.options.MaxPending/4:
+		return never
+	case room > w.options.MaxPending/8:
+		return time.Hour.Milliseconds()
+	}
+
+	return time.Minute.Milliseconds()
+}
 
 // problem returns why the topic's records are not delivered on time, or nil.
 func (w *worker) problem() *service.Problem {
@@ -143,7 +160,7 @@ func (w *worker) problem() *service.Problem {
 	case w.groupFailure != nil:
 		return &service.Problem{Reason: service.NotMember,
 			Cause: fmt.Errorf("group %s: %w", delay.Group(w.topic.Name), w.groupFailure)}
-	case w.current.active && w.full():
+	case w.current.active && w.full(w.current.entries):
 		cause = fmt.Errorf("%d records are pending, so newer ones are not read; raise %s", w.total.Load(), keyMaxPending)
 	case w.current.nextDue != 0 && late > delays.StalledAfter:
 		cause = fmt.Errorf("a record has been due for %s", late.Round(time.Second))

@@ -2,7 +2,6 @@ package sql
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"sync"
@@ -82,8 +81,7 @@ func identify(ctx context.Context, cl *client.Client, name string) (auth.Identit
 	case err != nil || who.Principal != "":
 		return who, err
 	case name == "":
-		return who, errors.New("a view belongs to its creator, and these brokers do not tell whose a token is; " +
-			"log in with a name and a password")
+		return who, engine.ErrUnknownUser
 	}
 
 	// Brokers of release 0.5 have teams. They refuse a user who is none, and Apache Kafka refuses everybody.

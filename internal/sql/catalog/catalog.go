@@ -139,7 +139,7 @@ func Put(kind Kind, name string, entry any) statelog.Record {
 }
 
 // versionOf returns the version of the record for an entry. Version 1 would take a materialized view for a table,
-// and drop microseconds and time zones.
+// drop microseconds and time zones, and ignore a query's owner.
 func versionOf(entry any) int {
 	version := 1
 	switch entry := entry.(type) {
@@ -154,7 +154,7 @@ func versionOf(entry any) int {
 			version = 2
 		}
 	case *Query:
-		if entry.Plan.HasExtendedTypes() {
+		if entry.Plan.HasExtendedTypes() || entry.Owner != "" {
 			version = 2
 		}
 		for _, source := range append(entry.Plan.Sources(), entry.Plan.Sink) {

@@ -17,7 +17,13 @@ func (x *execution) describeSource(s *syntax.Describe) (Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	source := c.Sources[s.Name.Value]
+
+	name := s.Name
+	if err := x.localize(&name); err != nil {
+		return nil, err
+	}
+
+	source := c.Sources[name.Value]
 	if source == nil {
 		if source, _, err = x.resolve(s.Name); err != nil {
 			return nil, err

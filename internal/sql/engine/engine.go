@@ -282,9 +282,16 @@ type execution struct {
 	expanded []string
 	// createdTopic is the topic that this attempt or an earlier one has created for a materialized view.
 	createdTopic string
+	// user is nil until identify has asked.
+	user *auth.Identity
 }
 
 func (x *execution) execute(statement syntax.Statement) (Result, error) {
+	statement, err := x.localized(statement)
+	if err != nil {
+		return nil, err
+	}
+
 	switch s := statement.(type) {
 	case *syntax.Select:
 		return x.query(s)

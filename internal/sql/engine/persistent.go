@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/security/team"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/plan"
@@ -36,6 +37,7 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 		return nil, err
 	}
 	p.Sink.Statement = x.sql
+	p.Sink.Topic = strings.Replace(p.Sink.Topic, p.Sink.Name, localName(p.Sink.Name), 1)
 	if err := x.growCatalog(planSize(p) + sourceSize(p.Sink)); err != nil {
 		return nil, err
 	}
@@ -51,7 +53,7 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 		x.warn(warning)
 	}
 
-	q, err := x.newQuery(fmt.Sprintf("C%cAS_%s_%d", s.Kind[0], s.Name.Value, x.catalog.Head.Sequence), p)
+	q, err := x.newQuery(fmt.Sprintf("C%cAS_%s_%d", s.Kind[0], localName(s.Name.Value), x.catalog.Head.Sequence), p)
 	if err != nil {
 		return nil, err
 	}
@@ -61,6 +63,7 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 		q.Application = replaced.Application
 		q.Start = replaced.Start
 		q.Paused = replaced.Paused
+		q.Owner = cmp.Or(q.Owner, replaced.Owner)
 	}
 	if err := x.checkQueryLimit(q.ID, p); err != nil {
 		return nil, err
@@ -174,6 +177,21 @@ func (x *execution) applicationOf(q *catalog.Query) string {
 	return fmt.Sprintf("%s%s.%d", ApplicationPrefix(x.ServiceID), safeName(q.ID), q.Revision)
 }
 
+// assignToTeam makes a team's query run with its rights, and keep its state under its prefix, where brokers count it.
+func (x *execution) assignToTeam(q *catalog.Query) error {
+	user, err := x.member()
+	if user.Team == "" {
+		return err
+	}
+
+	q.Owner = user.Principal
+	q.Application = team.Prefix(user.Team) + q.Application
+	if x.CheckOwner == nil {
+		return nil
+	}
+	return x.CheckOwner(x.ctx, q)
+}
+
 // newQuery checks that a plan gives a topology, and fixes where it starts, so that it misses nothing while a server picks it up.
 func (x *execution) newQuery(id string, p *plan.Plan) (*catalog.Query, error) {
 	if err := x.checkNotOfView(p.Sink.Topic); err != nil {
@@ -184,6 +202,9 @@ func (x *execution) newQuery(id string, p *plan.Plan) (*catalog.Query, error) {
 	q := &catalog.Query{ID: id, Statement: x.sql, Plan: p, Revision: revision, Start: map[string][]int64{}}
 	q.Application = x.applicationOf(q)
 	q.Views = x.expanded
+	if err := x.assignToTeam(q); err != nil {
+		return nil, err
+	}
 
 	b, err := exec.Persistent(p, exec.Env{Functions: x.Functions, Meter: x.meter})
 	if err == nil {

@@ -45,6 +45,10 @@ func (x *execution) authorize(topic string, op kmsg.ACLOperation) (Topic, error)
 
 // declared returns a stream or a table of the catalog, if the user may describe its topic.
 func (x *execution) declared(name syntax.Name) (*plan.Source, error) {
+	if err := x.localize(&name); err != nil {
+		return nil, err
+	}
+
 	if source := x.catalog.Sources[name.Value]; source != nil {
 		// Errors name the columns of a source, so nothing else is checked before this. A source outlives its topic.
 		if _, err := x.Cluster.Topic(x.ctx, source.Topic); err != nil && !errors.Is(err, ErrNoTopic) {
@@ -86,6 +90,10 @@ func (x *execution) sourcesOf(topics []string) []string {
 // resolve returns what a name in FROM means: a declared source, a view, or else a topic. The user must be allowed to
 // read it.
 func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
+	if err := x.localize(&name); err != nil {
+		return nil, 0, err
+	}
+
 	if source := x.catalog.Sources[name.Value]; source != nil {
 		t, err := x.authorize(source.Topic, kmsg.ACLOperationRead)
 		x.meter.Hold(sourceSize(source)) // for its scope and its decoder

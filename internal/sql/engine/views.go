@@ -71,9 +71,16 @@ func (x *execution) identify() (auth.Identity, error) {
 		return auth.Identity{}, nil
 	}
 
+	if x.user != nil {
+		return *x.user, nil
+	}
+
 	who, err := x.Identify(x.ctx)
 	if who.Principal == auth.Anonymous.String() {
 		who = auth.Identity{}
+	}
+	if err == nil {
+		x.user = &who
 	}
 	return who, err
 }
@@ -145,7 +152,7 @@ func (x *execution) createMaterialized(s *syntax.CreateView, v *catalog.View, us
 	p.Sink.Statement = x.sql
 
 	q := &catalog.Query{
-		ID:        fmt.Sprintf("VIEW_%s_%d", v.Name, x.catalog.Head.Sequence),
+		ID:        fmt.Sprintf("VIEW_%s_%d", localName(v.Name), x.catalog.Head.Sequence),
 		Statement: x.sql,
 		Plan:      p,
 		Creates:   true,

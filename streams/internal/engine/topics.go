@@ -236,10 +236,13 @@ func (in *Instance) createTopics(ctx context.Context, names []string, sizes task
 			values[key] = &value
 		}
 		if err := in.retry(ctx, "create topic "+name, func(ctx context.Context) error {
-			_, err := kadm.NewClient(in.admin).CreateTopic(ctx, sizes[name], in.o.ReplicationFactor, values, name)
+			result, err := kadm.NewClient(in.admin).CreateTopic(ctx, sizes[name], in.o.ReplicationFactor, values, name)
 			if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.PolicyViolation) { // Kafka before 3.6 lacks the key
 				delete(values, timestampLimitKey)
-				_, err = kadm.NewClient(in.admin).CreateTopic(ctx, sizes[name], in.o.ReplicationFactor, values, name)
+				result, err = kadm.NewClient(in.admin).CreateTopic(ctx, sizes[name], in.o.ReplicationFactor, values, name)
+			}
+			if errors.Is(err, kerr.PolicyViolation) {
+				return fmt.Errorf("%w (%s)", err, result.ErrMessage) // it names the limit
 			}
 			if errors.Is(err, kerr.TopicAlreadyExists) {
 				return nil

@@ -60,7 +60,7 @@ func (r *rights) check(q *catalog.Query) error {
 		return nil // the brokers check those rights
 	}
 	if r.err != nil {
-		return fmt.Errorf("the view runs with the rights of %s, and the server cannot read the ACLs: %v; its user needs "+
+		return fmt.Errorf("the query runs with the rights of %s, and the server cannot read the ACLs: %v; its user needs "+
 			"Describe and DescribeConfigs on the cluster", q.Owner, r.err)
 	}
 
@@ -85,7 +85,7 @@ func (r *rights) require(owner string, op auth.Operation, topic string) error {
 		return nil
 	}
 
-	return fmt.Errorf("the view runs with the rights of %s, who may not %s topic %s: %w; grant that right in an ACL",
+	return fmt.Errorf("the query runs with the rights of %s, who may not %s topic %s: %w; grant that right in an ACL",
 		owner, strings.ToLower(op.String()), topic, engine.ErrForbidden)
 }
 
