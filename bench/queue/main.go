@@ -35,8 +35,11 @@ var (
 	port  = flag.Int("port", 21840, "the first of four free ports")
 )
 
-// load is one row of the comparison. A sender and a worker run at the same time, and each has up to window jobs under way.
-type load struct{ jobs, window int }
+// load is one row of the comparison. A sender and a worker each have up to window jobs under way.
+type load struct {
+	jobs, window int
+	backlog      bool // the worker starts when the sender has ended
+}
 
 // side is a running server with its queue.
 type side struct {
@@ -79,8 +82,8 @@ func run() (err error) {
 		return err
 	}
 
-	fmt.Println("| jobs under way | Klamm, jobs/CPU-s | RabbitMQ | ratio | ratio with the clients | Klamm, jobs/s | RabbitMQ |")
-	for _, l := range []load{{1000, 1}, {5000, 10}, {20_000, 100}} {
+	fmt.Println("| window | backlog | Klamm, jobs/CPU-s | RabbitMQ | ratio | ratio with the clients | Klamm, jobs/s | RabbitMQ |")
+	for _, l := range []load{{1000, 1, false}, {5000, 10, false}, {20_000, 100, false}, {10_000, 10, true}} {
 		k, err := ours.measure(ctx, l)
 		if err != nil {
 			return err
@@ -91,7 +94,7 @@ func run() (err error) {
 		}
 
 		rate := func(d time.Duration) float64 { return float64(l.jobs) / d.Seconds() }
-		fmt.Printf("| %d | %.0f | %.0f | %.1f | %.1f | %.0f | %.0f |\n", l.window, rate(k.server), rate(r.server),
+		fmt.Printf("| %d | %t | %.0f | %.0f | %.1f | %.1f | %.0f | %.0f |\n", l.window, l.backlog, rate(k.server), rate(r.server),
 			rate(k.server)/rate(r.server), rate(k.server+k.clients)/rate(r.server+r.clients), rate(k.wall), rate(r.wall))
 	}
 
@@ -109,6 +112,9 @@ func (s side) measure(ctx context.Context, l load) (cost, error) {
 
 		began := time.Now()
 		both, ctx := errgroup.WithContext(ctx)
+		if l.backlog {
+			both.SetLimit(1)
+		}
 		both.Go(func() error { return s.send(ctx, l) })
 		both.Go(func() error { return s.work(ctx, l) })
 		if err := both.Wait(); err != nil {

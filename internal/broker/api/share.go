@@ -350,7 +350,7 @@ func (f *shareCall) enough(now time.Time) bool {
 // take acquires up to left records of a partition.
 func (f *shareCall) take(now time.Time, p *sharePart, left, room int) {
 	for p.err == nil {
-		p.err = p.partition.Read(now, min(shareRead, room), &p.records)
+		p.err = p.partition.ReadFor(now, left, min(shareRead, room), &p.records)
 		if p.err != nil || p.records.Len() == 0 {
 			return
 		}

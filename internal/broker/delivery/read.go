@@ -36,6 +36,25 @@ func (r *Records) Release() {
 	r.places = r.places[:0]
 }
 
+// ReadFor is Read for a member that wants some number of records. It tries a small read first, because reading max bytes of
+// a backlog for each single job would cost far more than the job.
+func (p *Partition) ReadFor(now time.Time, records, max int, out *Records) error {
+	const leastBytes, recordBytes = 8 << 10, 2 << 10
+
+	if guess := leastBytes + recordBytes*int64(records); guess < int64(max) {
+		end := p.replica.HighWatermark()
+		if err := p.Read(now, int(guess), out); err != nil || out.Len() == 0 {
+			return err
+		}
+		if next := out.span.Last + 1; next >= min(out.span.First+int64(records), end) {
+			return nil
+		}
+		out.Release()
+	}
+
+	return p.Read(now, max, out)
+}
+
 // Read reads what could be acquired, up to max bytes but at least one batch. There may be nothing.
 func (p *Partition) Read(now time.Time, max int, out *Records) error {
 	p.mu.Lock()

@@ -19,6 +19,8 @@ import (
 const (
 	// renewTick is how often the locks of running jobs are looked at.
 	renewTick = 250 * time.Millisecond
+	// gatherTime is how long a verdict waits for those of other running jobs. Each request costs the brokers a flush.
+	gatherTime = time.Millisecond
 	// outageTime is how long an outage lasts before the worker mentions it.
 	outageTime = 5 * time.Second
 )
@@ -50,9 +52,9 @@ func JobID(job *kgo.Record) string { return fmt.Sprintf("%d:%d", job.Partition, 
 type worker struct {
 	o      WorkOptions
 	member *sharemember.Member
-	// places has an element for each job from its fetch until its verdict is stored. A crash so repeats at most
-	// Parallel jobs.
-	places chan struct{}
+	// freed receives the number of jobs whose verdicts were just stored. Only then are their places free, so a crash repeats
+	// at most Parallel jobs.
+	freed  chan int
 	events chan event
 	tally  Tally // only settle uses it
 }
@@ -75,7 +77,7 @@ func Work(ctx context.Context, cl *client.Client, name string, o WorkOptions) (T
 	}
 	defer member.Close()
 
-	w := &worker{o: o, member: member, places: make(chan struct{}, o.Parallel), events: make(chan event, 2*o.Parallel)}
+	w := &worker{o: o, member: member, freed: make(chan int, o.Parallel), events: make(chan event, 2*o.Parallel)}
 	var settling sync.WaitGroup
 	settling.Go(w.settle)
 
@@ -90,23 +92,28 @@ func Work(ctx context.Context, cl *client.Client, name string, o WorkOptions) (T
 
 // dispatch fetches a job for each free place, and starts it.
 func (w *worker) dispatch(ctx context.Context, jobs *errgroup.Group) error {
+	free := w.o.Parallel
 	for left := cmp.Or(w.o.Limit, math.MaxInt64); left > 0 && ctx.Err() == nil; {
-		select {
-		case w.places <- struct{}{}: // only this goroutine takes places, so it stays free
-			<-w.places
-		case <-ctx.Done():
-			return nil
+		for free <= 0 || len(w.freed) > 0 {
+			select {
+			case places := <-w.freed:
+				free += places
+			case <-ctx.Done():
+				return nil
+			}
 		}
 
-		fetched, err := w.fetch(ctx, int(min(int64(cap(w.places)-len(w.places)), left)))
+		fetched, err := w.fetch(ctx, int(min(int64(free), left)))
 		if err != nil {
 			return failure.Wrap(err, "could not get further jobs")
 		}
 
+		left -= int64(len(fetched))
+		free -= len(fetched)
 		for _, job := range fetched {
-			left--
-			w.places <- struct{}{}
 			w.events <- event{job, sharemember.Renew}
+		}
+		for _, job := range fetched {
 			jobs.Go(func() error { return w.run(job) })
 		}
 	}
@@ -174,19 +181,41 @@ func (w *worker) settle() {
 				}
 			}
 		}
-		for len(w.events) > 0 {
-			note(<-w.events)
-		}
 
-		failed := w.member.Acknowledge(verdicts)
-		for job, verdict := range verdicts {
-			delete(renewals, job)
-			if verdict == sharemember.Renew && failed[job] == nil {
-				renewals[job] = renewalTime(job)
-			} else {
-				w.conclude(job, verdict, failed[job])
+		gathered := time.After(gatherTime)
+		for more := true; more && (len(w.events) > 0 || len(verdicts) > 0 && len(verdicts) < len(renewals)); {
+			select {
+			case e := <-w.events: // they do not end while a job runs
+				note(e)
+			case <-gathered:
+				more = false
 			}
 		}
+
+		w.store(verdicts, renewals)
+	}
+}
+
+// store sends verdicts, plans the next renewals, and frees the places of the jobs that have ended.
+func (w *worker) store(verdicts map[*kgo.Record]sharemember.Verdict, renewals map[*kgo.Record]time.Time) {
+	ended := 0
+	failed := w.member.Acknowledge(verdicts)
+	for job, verdict := range verdicts {
+		delete(renewals, job)
+
+		switch err := failed[job]; {
+		case verdict != sharemember.Renew:
+			w.count(job, verdict, err)
+			ended++
+		case err == nil:
+			renewals[job] = renewalTime(job)
+		default:
+			w.o.Note("job %s is still running, but another worker may get it too: %v", JobID(job), err)
+		}
+	}
+
+	if ended > 0 {
+		w.freed <- ended
 	}
 }
 
@@ -195,11 +224,8 @@ func renewalTime(job *kgo.Record) time.Time {
 	return time.Now().Add(time.Until(sharemember.Deadline(job)) / 3)
 }
 
-func (w *worker) conclude(job *kgo.Record, verdict sharemember.Verdict, err error) {
+func (w *worker) count(job *kgo.Record, verdict sharemember.Verdict, err error) {
 	switch {
-	case verdict == sharemember.Renew:
-		w.o.Note("job %s is still running, but another worker may get it too: %v", JobID(job), err)
-		return
 	case err != nil:
 		w.o.Note("job %s may run again, because its result was not stored: %v", JobID(job), err)
 		w.tally.Lost++
@@ -210,6 +236,4 @@ func (w *worker) conclude(job *kgo.Record, verdict sharemember.Verdict, err erro
 	default:
 		w.tally.Failed++
 	}
-
-	<-w.places
 }

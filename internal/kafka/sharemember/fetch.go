@@ -39,7 +39,16 @@ func (m *Member) Fetch(ctx context.Context, limit int) ([]*kgo.Record, error) {
 	// A request that is cancelled closes its connection, and so releases all records.
 	uncancelled := context.WithoutCancel(ctx)
 
-	for wait := time.Duration(0); ; {
+	// With several brokers, the first round does not wait, or one without records would hold up the backlog of the next.
+	for hurry := len(m.routes.byBroker) != 1; ; hurry = false {
+		wait := roundWait
+		if deadline, ok := ctx.Deadline(); ok {
+			wait = max(time.Millisecond, min(wait, time.Until(deadline)))
+		}
+		if hurry {
+			wait = 0
+		}
+
 		started := time.Now()
 		records, err := m.fetchRound(uncancelled, limit, wait)
 
@@ -57,11 +66,6 @@ func (m *Member) Fetch(ctx context.Context, limit int) ([]*kgo.Record, error) {
 			return nil, err
 		case ctx.Err() != nil, !backoff.Sleep(ctx, wait-time.Since(started)): // no broker may have waited
 			return nil, nil
-		}
-
-		wait = roundWait
-		if deadline, ok := ctx.Deadline(); ok {
-			wait = max(time.Millisecond, min(wait, time.Until(deadline)))
 		}
 	}
 }
