@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/queue"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 const (
@@ -75,11 +76,23 @@ func (s *Set) peek(ctx context.Context, q queuePartition) (*share.Partition, err
 	p.log = slog.New(slog.DiscardHandler) // no client waits for it
 	defer p.kill()
 
-	state, _, err := p.read(ctx)
-	if errors.Is(err, code.InvalidRequest) || errors.Is(err, code.GroupIdNotFound) { // the group has not begun there
-		return share.New(q.replica.Start()), nil
+	// A topic that was restored has its state under an earlier id, until a worker has joined.
+	ids := []wire.UUID{q.key.Topic}
+	if t := s.latest().TopicByID(q.key.Topic); t != nil {
+		ids = append(ids, t.Origin.IDs()...)
 	}
-	return state, err
+
+	for _, id := range ids {
+		switch stored, err := p.readState(ctx, id); {
+		case errors.Is(err, code.InvalidRequest), errors.Is(err, code.GroupIdNotFound): // the group has not begun there
+		case err != nil:
+			return nil, err
+		case stored.StartOffset >= 0:
+			return share.Load(stored.StartOffset, stored.StateBatches)
+		}
+	}
+
+	return share.New(q.replica.Start()), nil
 }
 
 // backlogs counts the unfinished jobs of a queue. It leaves out the partitions whose state it cannot get.

@@ -30,7 +30,9 @@ func list(a *app.App) *cobra.Command {
 
 		described, fails := queues.DescribeAll(ctx, cl, names)
 		defer sayProblems(a, described)
-		return app.PrintFound(a, form, listOf(described), fails, "no queues yet; klamm queue create NAME adds one")
+
+		const none = "no queues, as far as you may read the settings of topics; klamm queue create NAME adds one"
+		return app.PrintFound(a, form, listOf(described), fails, none)
 	})
 	a.Watchable(c)
 	return c

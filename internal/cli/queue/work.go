@@ -22,6 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/queues"
+	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/kafka/sharemember"
 	"github.com/klamm/klamm/internal/process/child"
 )
@@ -49,6 +50,8 @@ after a crash. Ctrl-C takes no more jobs, and waits for those that run.`,
 	parallel := c.Flags().Int("parallel", 1, "how many jobs run at a time")
 	count := c.Flags().Uint32P("count", "n", 0, "stop after this many attempts")
 	raw := c.Flags().Bool("raw", false, "add no newline to a job")
+	decode := c.Flags().Bool("decode", false, "turn each job into JSON with its schema")
+	a.RegistryFlag(c)
 	timeout := app.DurationFlag(c, "job-timeout", 0, "kill a command after this time, and count that as a failure")
 
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -60,6 +63,14 @@ after a crash. Ctrl-C takes no more jobs, and waits for those that run.`,
 		}
 
 		h := &handler{app: a, command: args[1:], raw: *raw, timeout: *timeout}
+		if *decode {
+			registry, err := a.Registry(c)
+			if err != nil {
+				return err
+			}
+			h.decoder = registry.NewDecoder(false, true)
+		}
+
 		return h.work(c, args[0], queues.WorkOptions{Parallel: *parallel, Limit: int64(*count), Handle: h.run, Note: h.say})
 	}
 	return c
@@ -70,6 +81,7 @@ type handler struct {
 	app     *app.App
 	command []string
 	raw     bool
+	decoder *subjects.Decoder // may be nil
 	timeout time.Duration
 
 	output sync.Mutex // guards the app's writers
@@ -102,15 +114,18 @@ func (h *handler) work(c *cobra.Command, name string, o queues.WorkOptions) erro
 	return err
 }
 
-// run runs the command for one job. It fails only if the command cannot start, which would happen to every job.
+// run runs the command for one job. It fails only for what would happen to every job, such as a command that cannot start.
 func (h *handler) run(job *kgo.Record) (sharemember.Verdict, error) {
+	input, err := h.input(job)
+	if _, isInvalid := errors.AsType[*subjects.RecordError](err); isInvalid {
+		h.say("job %s is dead: %v", queues.JobID(job), err)
+		return sharemember.Reject, nil
+	} else if err != nil {
+		return sharemember.Release, err
+	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(h.timeout, math.MaxInt64))
 	defer cancel()
-
-	input := job.Value
-	if !h.raw && !bytes.HasSuffix(input, []byte("\n")) {
-		input = append(slices.Clip(input), '\n')
-	}
 
 	cmd := exec.CommandContext(ctx, h.command[0], h.command[1:]...)
 	cmd.Env = h.environment(job)
@@ -118,7 +133,7 @@ func (h *handler) run(job *kgo.Record) (sharemember.Verdict, error) {
 	cmd.Stdout, cmd.Stderr = h.shared(h.app.Out), h.shared(h.app.Err)
 	cmd.WaitDelay = time.Second // a child of the command may keep its input open
 
-	err := child.Run(cmd, "", func() {})
+	err = child.Run(cmd, "", func() {})
 	if cmd.ProcessState == nil && !errors.Is(err, context.DeadlineExceeded) {
 		return sharemember.Release, failure.Input(err, "could not start %s", h.command[0])
 	}
@@ -135,6 +150,25 @@ func (h *handler) run(job *kgo.Record) (sharemember.Verdict, error) {
 
 	h.say("job %s failed in attempt %d: %v", queues.JobID(job), sharemember.Deliveries(job), err)
 	return sharemember.Release, nil
+}
+
+func (h *handler) input(job *kgo.Record) ([]byte, error) {
+	input := job.Value
+	if h.decoder != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), h.app.Timeout())
+		defer cancel()
+
+		decoded, err := h.decoder.Decode(ctx, job)
+		if err != nil {
+			return nil, err
+		}
+		input = decoded.Value
+	}
+
+	if h.raw || bytes.HasSuffix(input, []byte("\n")) {
+		return input, nil
+	}
+	return append(slices.Clip(input), '\n'), nil
 }
 
 func (h *handler) environment(job *kgo.Record) []string {

@@ -35,6 +35,9 @@ func SendJobs(a *app.App) *cobra.Command {
 		if p.delay.isSet() {
 			p.topic = queues.DelayTopic(p.queue)
 		}
+		if err := p.openEncoders(c); err != nil {
+			return err
+		}
 
 		if *dry {
 			return p.dryRun(c, &ProducerFlags{partitioner: "murmur2"})

@@ -61,8 +61,6 @@ func Produce(a *app.App) *cobra.Command {
 	f.StringVar(&p.timestamp, "timestamp", "", "timestamp of every record (default: from the input, or now)")
 	f.BoolVar(&p.tombstone, "tombstone", false, "turn empty values into null, which deletes the key in a compacted topic")
 	f.StringVar(&p.rate, "rate", "", "maximum number of records per second")
-	encodings := []*encodeFlags{newEncodeFlags(a, c, schema.Key, "encode-key", "key-"), newEncodeFlags(a, c, schema.Value, "encode", "")}
-	a.RegistryFlag(c)
 	client := NewProducerFlags(c, "", 10*time.Millisecond)
 	dry := app.DryRunFlag(c)
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
@@ -77,17 +75,8 @@ func Produce(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		for _, flags := range encodings {
-			encoder, err := flags.encoder(a, c, p.topic)
-			if err != nil {
-				return err
-			}
-			if encoder != nil {
-				p.encoders = append(p.encoders, encoder)
-			}
-			if encoder != nil && p.layout == records.CSV {
-				p.table.Fields = encoder.FieldKinds(p.topic) // the encoder of values comes last
-			}
+		if err := p.openEncoders(c); err != nil {
+			return err
 		}
 		if *dry {
 			return p.dryRun(c, client)
@@ -209,7 +198,8 @@ type producing struct {
 	client *client.Client
 	read   int64
 
-	encoders []*subjects.Encoder
+	encodings []*encodeFlags
+	encoders  []*subjects.Encoder
 }
 
 // addInputFlags adds the flags that say what the records are.
@@ -225,6 +215,29 @@ func (p *producing) addInputFlags(c *cobra.Command) {
 	f.BoolVar(&p.binary, "binary", false, "keep byte order marks, UTF-16 and CRLF in lines as they are")
 	p.table = newTableFlags(c)
 	p.delay = newDelayFlags(c)
+	p.encodings = []*encodeFlags{
+		newEncodeFlags(p.app, c, schema.Key, "encode-key", "key-"),
+		newEncodeFlags(p.app, c, schema.Value, "encode", ""),
+	}
+	p.app.RegistryFlag(c)
+}
+
+// openEncoders finds the schemas that the flags ask for.
+func (p *producing) openEncoders(c *cobra.Command) error {
+	for _, flags := range p.encodings {
+		encoder, err := flags.encoder(p.app, c, p.topic)
+		if err != nil {
+			return err
+		}
+		if encoder != nil {
+			p.encoders = append(p.encoders, encoder)
+		}
+		if encoder != nil && p.layout == records.CSV {
+			p.table.Fields = encoder.FieldKinds(p.topic) // the encoder of values comes last
+		}
+	}
+
+	return nil
 }
 
 // check validates and parses the flags.
@@ -460,7 +473,11 @@ func (p *producing) checkTopic(ctx context.Context, cl *client.Client) error {
 		}
 	}
 
-	return p.delay.checkTopic(ctx, cl, p.topic)
+	err := p.delay.checkTopic(ctx, cl, p.topic)
+	if err != nil && p.queue != "" && failure.From(err).Code == failure.CodeAuth {
+		return nil // a sender need not be allowed to see how a queue is set up
+	}
+	return err
 }
 
 // unreadable returns the failure for input that does not match its format.

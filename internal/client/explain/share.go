@@ -85,9 +85,13 @@ func shareCauses(g shares.Description, d shares.Deliveries, all []*facts, commit
 			Try: "klamm config explain errors.deadletterqueue.topic.name"})
 	}
 	if len(g.Members) == 0 {
+		remove := "if the group is no longer used: klamm share delete "
+		if len(d.Backlogs) > 0 {
+			remove = "if the queue is no longer used: klamm queue delete "
+		}
 		if g.Lag != nil && *g.Lag > 0 {
 			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("It has no members, so nobody processes the %s that it has not finished.", humanize.Count(*g.Lag, "record")),
-				Try: "start its workers; if the group is no longer used: klamm share delete " + humanize.Quote(g.Group)})
+				Try: "start its workers; " + remove + humanize.Quote(g.Group)})
 		}
 		return list, held
 	}

@@ -3,6 +3,7 @@ package queues_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/klamm/klamm"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/queues"
+	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/kafka/sharemember"
 	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/testing/testclient"
@@ -180,4 +182,29 @@ func TestAnOrderedQueueRunsOneJobOfAKeyAtATime(t *testing.T) {
 		next[job.Key[0]]++
 		return sharemember.Accept
 	})
+}
+
+func TestARestoredQueueCountsOnlyItsUnfinishedJobs(t *testing.T) {
+	f := newFixture(t, queues.Spec{Topic: map[string]string{queue.KeyKeepFinished: "3600000"}})
+	f.send(f.cl, "a", "b", "c")
+	f.work(1, 2, func(*kgo.Record) sharemember.Verdict { return sharemember.Accept })
+
+	f.must(topics.Delete(t.Context(), f.cl, topics.Doomed{Names: []string{"q"}}))
+	f.must(topics.Restore(t.Context(), f.cl, "q", topics.RestoreOptions{}))
+	f.await("1 waiting")
+}
+
+func TestAnEmptyQueueFreesItsSpace(t *testing.T) {
+	f := newFixture(t, queues.Spec{Topic: map[string]string{queue.KeyKeepFinished: "0"}})
+	job := make([]byte, 900_000)
+	f.must(rand.NewChaCha8([32]byte{}).Read(job))
+	f.send(f.cl, string(job), string(job))
+
+	f.work(1, 2, func(*kgo.Record) sharemember.Verdict { return sharemember.Accept })
+	f.await("from 2")
+
+	dirs, err := f.cl.Admin.DescribeAllLogDirs(t.Context(), kadm.TopicsSet{"q": {0: {}}})
+	if size := dirs[1].Size(); size > 0 || len(dirs[1]) == 0 {
+		t.Errorf("the topic has %d bytes in %v, %v", size, dirs, err)
+	}
 }

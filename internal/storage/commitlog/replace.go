@@ -169,6 +169,9 @@ func (l *Log) AdvanceStart(offset int64) error {
 	if err := l.Failed(); err != nil {
 		return err
 	}
+	if err := l.sealIfEmptied(offset); err != nil {
+		return err
+	}
 	l.store.st.Lock()
 	start, hw, segs := l.store.start, l.store.hw, l.store.segs
 	l.store.st.Unlock()
@@ -204,6 +207,24 @@ func (l *Log) AdvanceStart(offset int64) error {
 		l.store.stale = true
 		l.d.metrics.deleted.Add(float64(len(old)))
 	})
+}
+
+// sealIfEmptied seals a large active segment if a new start deletes all its records, and no retention would ever free it.
+func (l *Log) sealIfEmptied(start int64) error {
+	const worthBytes = 1 << 20
+
+	if o := l.opts.Load(); o.Tiered || !o.Delete || o.RetentionMs >= 0 {
+		return nil
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	n := len(l.store.segs)
+	if n == 0 || l.store.segs[n-1].size < worthBytes || start != l.store.end {
+		return nil
+	}
+	return l.writer.roll(l.store.end)
 }
 
 // retain deletes the segments that retention no longer protects, and seals an active segment that
