@@ -22,6 +22,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
+	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
@@ -63,7 +64,10 @@ type Member struct {
 	// answered is closed once the group has accepted or refused the member.
 	answered chan struct{}
 
-	epoch        int32 // only heartbeats use it
+	// Only heartbeats use these.
+	coordinator *member.Coordinator
+	epoch       int32
+
 	routes       routes
 	decompressor decompressor
 
@@ -90,6 +94,7 @@ func Start(cl *kgo.Client, o Options) *Member {
 		cl:           cl,
 		o:            o,
 		id:           base64.RawURLEncoding.EncodeToString(id[:]),
+		coordinator:  member.NewCoordinator(cl, o.Group),
 		answered:     make(chan struct{}),
 		decompressor: decompressor{codecs: record.NewCodecs(1), limit: cmp.Or(o.MaxBatchBytes, math.MaxInt32)},
 		sessions:     map[int32]*session{},
@@ -191,7 +196,7 @@ func (m *Member) heartbeat(ctx context.Context) (time.Duration, error) {
 		request.SubscribedTopicNames = m.o.Topics
 	}
 
-	response, err := request.RequestWith(ctx, m.cl)
+	response, err := request.RequestWith(ctx, m.coordinator)
 	if err == nil {
 		err = errorOf(response.ErrorCode, response.ErrorMessage)
 	}
@@ -199,6 +204,7 @@ func (m *Member) heartbeat(ctx context.Context) (time.Duration, error) {
 		err = ErrOtherType
 	}
 	if err != nil {
+		m.coordinator.Forget()
 		m.epoch = 0 // a lost response may have had an assignment, and joining again gets it
 		return 0, fmt.Errorf("group %s: %w", m.o.Group, err)
 	}
