@@ -21,7 +21,7 @@
 //   - intake: what the sources of logs share: allowed listeners, a queue that reports commits, and records as text
 //     (queue.go, endpoint.go)
 //   - syslog: receives syslog messages over TCP, TLS and UDP (receive.go, message.go)
-//   - otlp: receives OpenTelemetry's logs, metrics and traces over HTTP, with one table of fields for both encodings
+//   - otlp: receives OpenTelemetry's logs, metrics and traces over HTTP
 //     (handler.go, schema.go)
 //   - datagen: a source of random records, from an annotated Avro schema (source.go, generator.go)
 //   - ledger: remembers which records of a batch a sink has settled, so that a retry sends only the others

@@ -14,6 +14,8 @@
 //   - unavailable: finds the large values that change data capture has left out, so that no sink stores their
 //     placeholders (detector.go)
 //   - jsonscan: a JSON scanner that builds no values, for schemas, converters and SQL (scanner.go)
+//   - otlpdata: decodes OpenTelemetry's protocol an item at a time, for its connector and for clients' metrics
+//     (decoder.go)
 //   - timeformat: Java's patterns for times, in the dialects of DateTimeFormatter, SimpleDateFormat and Joda-Time
 //     (pattern.go)
 package data

@@ -1,13 +1,15 @@
 package telemetry
 
 import (
+	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
+	"github.com/klamm/klamm/internal/data/otlpdata"
 	"github.com/klamm/klamm/internal/foundation/code"
 )
 
@@ -19,6 +21,9 @@ const (
 	longestKey     = 64
 	longestValue   = 128
 )
+
+// maxValues limits the memory for decoding a point and its resource. A push with a larger one is refused.
+const maxValues = 10_000
 
 // kind is the meaning of a point's value.
 type kind uint8
@@ -41,217 +46,139 @@ type point struct {
 	kind   kind
 }
 
-// The field numbers of OTLP's metrics, version 1.
+// Values of OTLP's fields.
 const (
-	dataResource     = 1 // MetricsData.resource_metrics
-	resourceResource = 1 // ResourceMetrics.resource
-	resourceScope    = 2 // ResourceMetrics.scope_metrics
-	attributesOf     = 1 // Resource.attributes
-	scopeMetric      = 2 // ScopeMetrics.metrics
-	metricName       = 1
-	metricGauge      = 5
-	metricSum        = 7
-	metricHistogram  = 9 // 10 is an exponential one, 11 a summary
-	metricSummary    = 11
-	sumPoint         = 1 // of a gauge too
-	sumTemporality   = 2
-	sumMonotonic     = 3
-	pointDouble      = 4
-	pointInt         = 6
-	pointAttribute   = 7
-	pointFlags       = 8
 	deltaTemporality = 1
-	noRecordedValue  = 1
+	noRecordedValue  = 1 // a flag
 )
+
+var metricsSignal = sync.OnceValue(otlpdata.Metrics)
 
 // decode decodes MetricsData of OTLP. It returns the points of sums and gauges, and how many it skipped: histograms,
 // summaries, points without a number, and those beyond the limits. It returns code.InvalidRecord if b is invalid.
 func decode(b []byte) (points []point, skipped int, err error) {
-	d := decoder{}
-	d.message(b, func(f field) {
-		if f.number == dataResource {
-			d.resource(f.bytes)
-		}
-	})
-	if d.bad {
-		return nil, 0, code.Errorf(code.InvalidRecord, "the metrics (%d bytes) are not valid MetricsData of the OpenTelemetry protocol", len(b))
+	r := pointReader{decoder: otlpdata.Decoder{MaxValues: maxValues}}
+	push, err := r.decoder.Decode(b, metricsSignal())
+	if err == nil {
+		err = r.decoder.Each(push["resources"], r.addResource)
 	}
-	return d.points, d.skipped, nil
+
+	if err != nil {
+		return nil, 0, code.Errorf(code.InvalidRecord,
+			"the metrics (%d bytes) are not valid MetricsData of the OpenTelemetry protocol: %.300v", len(b), err)
+	}
+	return r.points, r.skipped, nil
 }
 
-// decoder decodes one push.
-type decoder struct {
+// pointReader collects the points of one push.
+type pointReader struct {
+	decoder otlpdata.Decoder
 	points  []point
 	skipped int
-	bad     bool
 }
 
-// field is a field of a message.
-type field struct {
-	number protowire.Number
-	kind   protowire.Type
-	bytes  []byte // of a message or string; nil for numbers
-	n      uint64 // of a number
+func (r *pointReader) addResource(group otlpdata.Object) error {
+	common := withAttributes(nil, otlpdata.Child(group, "resource"))
+
+	return r.decoder.Each(group["scopes"], func(scope otlpdata.Object) error {
+		return r.decoder.Each(scope["items"], func(metric otlpdata.Object) error { return r.addMetric(metric, common) })
+	})
 }
 
-// message calls visit for each field of b. It refuses groups, which OTLP does not use.
-func (d *decoder) message(b []byte, visit func(f field)) {
-	for len(b) > 0 && !d.bad {
-		number, kind, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			d.bad = true
-			return
-		}
-		b = b[n:]
-		f := field{number: number, kind: kind}
-		switch kind {
-		case protowire.VarintType:
-			f.n, n = protowire.ConsumeVarint(b)
-		case protowire.Fixed64Type:
-			f.n, n = protowire.ConsumeFixed64(b)
-		case protowire.Fixed32Type:
-			var v uint32
-			v, n = protowire.ConsumeFixed32(b)
-			f.n = uint64(v)
-		case protowire.BytesType:
-			f.bytes, n = protowire.ConsumeBytes(b)
-		default:
-			n = -1
-		}
-		if n < 0 {
-			d.bad = true
-			return
-		}
-		b = b[n:]
-		visit(f)
+func (r *pointReader) addMetric(metric otlpdata.Object, common []label) error {
+	metricType, data := otlpdata.TakeData(metric)
+	if data != nil && metricType != "gauge" && metricType != "sum" {
+		r.skipped++
+		return nil
 	}
-}
 
-// resource decodes a ResourceMetrics. Its attributes apply to all of its points, even if they come later.
-func (d *decoder) resource(b []byte) {
-	var common []label
-	d.message(b, func(f field) {
-		if f.number == resourceResource {
-			d.message(f.bytes, func(f field) {
-				if f.number == attributesOf {
-					common = d.attribute(common, f.bytes)
-				}
-			})
+	name, _ := metric["name"].(string)
+	if len(name) > longestName {
+		name = ""
+	}
+	name = letters(name)
+
+	return r.decoder.Each(data["data_points"], func(p otlpdata.Object) error {
+		value := valueOf(p)
+		if math.IsNaN(value) || name == "" || len(r.points) >= mostPoints {
+			r.skipped++
+			return nil
 		}
-	})
-	d.message(b, func(f field) {
-		if f.number == resourceScope {
-			d.message(f.bytes, func(f field) {
-				if f.number == scopeMetric {
-					d.metric(f.bytes, common)
-				}
-			})
-		}
+
+		r.points = append(r.points, point{name: name, labels: withAttributes(common, p), value: value, kind: kindOf(data)})
+		return nil
 	})
 }
 
-// metric decodes a Metric.
-func (d *decoder) metric(b []byte, common []label) {
-	var name string
-	d.message(b, func(f field) {
-		if f.number == metricName && len(f.bytes) <= longestName {
-			name = letters(string(f.bytes))
-		}
-	})
-	d.message(b, func(f field) {
-		switch {
-		case f.number == metricGauge, f.number == metricSum:
-			d.numbers(f, name, common)
-		case f.number >= metricHistogram && f.number <= metricSummary:
-			d.skipped++
-		}
-	})
+// kindOf returns the kind of the points of a sum or a gauge.
+func kindOf(data otlpdata.Object) kind {
+	monotonic, _ := data["is_monotonic"].(bool)
+	temporality, _ := data["aggregation_temporality"].(uint64)
+
+	switch {
+	case temporality == deltaTemporality && monotonic:
+		return delta
+	case temporality == deltaTemporality:
+		return change
+	case monotonic:
+		return counter
+	}
+	return gauge
 }
 
-// numbers decodes the points of a Sum or Gauge.
-func (d *decoder) numbers(f field, name string, common []label) {
-	of := gauge
-	if f.number == metricSum {
-		monotonic, temporality := false, uint64(0)
-		d.message(f.bytes, func(f field) {
-			switch f.number {
-			case sumMonotonic:
-				monotonic = f.n != 0
-			case sumTemporality:
-				temporality = f.n
-			}
-		})
-		switch {
-		case temporality == deltaTemporality && monotonic:
-			of = delta
-		case temporality == deltaTemporality:
-			of = change
-		case monotonic:
-			of = counter
+// valueOf returns the number of a data point, or NaN if it has none.
+func valueOf(p otlpdata.Object) float64 {
+	if flags, _ := p["flags"].(uint64); flags&noRecordedValue != 0 {
+		return math.NaN()
+	}
+	return toFloat(p["value"])
+}
+
+func toFloat(value any) float64 {
+	switch v := value.(type) {
+	case float64:
+		return v
+	case int64:
+		return float64(v)
+	case otlpdata.NonFinite:
+		number, _ := strconv.ParseFloat(string(v), 64) // it knows all three names
+		return number
+	}
+	return math.NaN()
+}
+
+// withAttributes returns a sorted copy of labels with the attributes of a resource or a point, which replace those of
+// the same name.
+func withAttributes(labels []label, owner otlpdata.Object) []label {
+	labels = slices.Clone(labels)
+	attributes, _ := owner["attributes"].(otlpdata.Object)
+
+	for _, key := range slices.Sorted(maps.Keys(attributes)) {
+		if value, ok := labelValue(attributes[key]); ok && len(key) <= longestKey {
+			labels = setLabel(labels, label{letters(key), value})
 		}
 	}
-	d.message(f.bytes, func(f field) {
-		if f.number != sumPoint {
-			return
-		}
-		if p, ok := d.number(f.bytes, common); ok && name != "" && len(d.points) < mostPoints {
-			p.name, p.kind = name, of
-			d.points = append(d.points, p)
-		} else {
-			d.skipped++
-		}
-	})
+
+	slices.SortFunc(labels, func(a, b label) int { return strings.Compare(a.name, b.name) })
+	return labels
 }
 
-// number decodes a NumberDataPoint.
-func (d *decoder) number(b []byte, common []label) (p point, ok bool) {
-	p.labels = slices.Clone(common)
-	d.message(b, func(f field) {
-		switch {
-		case f.number == pointDouble && f.kind == protowire.Fixed64Type:
-			p.value, ok = math.Float64frombits(f.n), true
-		case f.number == pointInt && f.kind == protowire.Fixed64Type:
-			p.value, ok = float64(int64(f.n)), true
-		case f.number == pointAttribute:
-			p.labels = d.attribute(p.labels, f.bytes)
-		case f.number == pointFlags && f.n&noRecordedValue != 0:
-			p.value = math.NaN()
-		}
-	})
-	slices.SortStableFunc(p.labels, func(a, b label) int { return strings.Compare(a.name, b.name) })
-	return p, ok && !math.IsNaN(p.value)
+// labelValue takes only strings, booleans and numbers.
+func labelValue(value any) (string, bool) {
+	switch v := value.(type) {
+	case string:
+		start := strings.Clone(v[:min(len(v), longestValue)]) // the label must not keep the rest in memory
+		return strings.ToValidUTF8(start, "\uFFFD"), true
+	case bool, int64:
+		return fmt.Sprint(v), true
+	case float64, otlpdata.NonFinite:
+		return strconv.FormatFloat(toFloat(v), 'g', -1, 64), true
+	}
+	return "", false
 }
 
-// attribute adds a KeyValue to labels. If a key is repeated, the last value wins. It ignores values other than strings,
-// booleans and numbers.
-func (d *decoder) attribute(labels []label, b []byte) []label {
-	var l label
-	ok := false
-	d.message(b, func(f field) {
-		switch f.number {
-		case 1:
-			if len(f.bytes) <= longestKey {
-				l.name = letters(string(f.bytes))
-			}
-		case 2:
-			d.message(f.bytes, func(f field) {
-				ok = true
-				switch f.number {
-				case 1:
-					l.value = strings.ToValidUTF8(string(f.bytes[:min(len(f.bytes), longestValue)]), "\uFFFD")
-				case 2:
-					l.value = strconv.FormatBool(f.n != 0)
-				case 3:
-					l.value = strconv.FormatInt(int64(f.n), 10)
-				case 4:
-					l.value = strconv.FormatFloat(math.Float64frombits(f.n), 'g', -1, 64)
-				default:
-					ok = false
-				}
-			})
-		}
-	})
-	if !ok || l.name == "" || fixed(l.name) {
+func setLabel(labels []label, l label) []label {
+	if l.name == "" || fixed(l.name) {
 		return labels
 	}
 	if l.name[0] >= '0' && l.name[0] <= '9' || strings.HasPrefix(l.name, "__") {

@@ -16,6 +16,26 @@ import (
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
+// The field numbers of OTLP's metrics, version 1.
+const (
+	dataResource     = 1 // MetricsData.resource_metrics
+	resourceResource = 1 // ResourceMetrics.resource
+	resourceScope    = 2 // ResourceMetrics.scope_metrics
+	attributesOf     = 1 // Resource.attributes
+	scopeMetric      = 2 // ScopeMetrics.metrics
+	metricName       = 1
+	metricGauge      = 5
+	metricSum        = 7
+	metricHistogram  = 9 // 10 is an exponential one, 11 a summary
+	sumPoint         = 1 // of a gauge too
+	sumTemporality   = 2
+	sumMonotonic     = 3
+	pointDouble      = 4
+	pointInt         = 6
+	pointAttribute   = 7
+	pointFlags       = 8
+)
+
 // nested is a message in a field of another.
 func nested(n protowire.Number, parts ...[]byte) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(nil, n, protowire.BytesType), bytes.Join(parts, nil))

@@ -11,8 +11,8 @@ import (
 const (
 	// maxBatchBytes is the size from which a batch takes no more records.
 	maxBatchBytes = 8 << 20
-	// recordBytes is about what a record takes besides its value.
-	recordBytes = 256
+	// RecordBytes is about what a record takes besides its value.
+	RecordBytes = 256
 )
 
 // Queue collects the records of many goroutines while the worker commits the previous ones. It implements the methods Poll and

@@ -17,7 +17,7 @@ func Record(topic string, key any, value string) connect.Record {
 }
 
 // Size returns about how many bytes of memory a record from [Record] takes.
-func Size(r connect.Record) int { return len(r.Value.(string)) + recordBytes }
+func Size(r connect.Record) int { return len(r.Value.(string)) + RecordBytes }
 
 // DefaultToStrings is a [connect.Definition]'s Upgrade. It keeps the worker's JsonConverter from wrapping text in a JSON string.
 func DefaultToStrings(properties map[string]string) (warnings []string) {

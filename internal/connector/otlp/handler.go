@@ -5,26 +5,20 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
-	"io"
 	"mime"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
-	"github.com/klauspost/compress/gzip"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/klamm/klamm/internal/connector/intake"
+	"github.com/klamm/klamm/internal/process/budget"
 )
 
 const (
 	protobufType = "application/x-protobuf"
 	jsonType     = "application/json"
-
-	// maxBodyBytes limits a request after decompression.
-	maxBodyBytes = 8 << 20
 )
 
 // refusal is an error that the client must not answer with a retry.
@@ -75,60 +69,79 @@ func (t *task) admit(r *http.Request, mediaType string) (signal, error) {
 	case mediaType != protobufType && mediaType != jsonType:
 		return s, &refusal{http.StatusUnsupportedMediaType, "the Content-Type must be " + protobufType + " or " + jsonType}
 	case r.ContentLength > maxBodyBytes:
-		return s, tooLarge("8 MiB")
+		return s, errLargeBody
 	}
 	return s, nil
 }
 
 // export returns once Kafka has the records of a request, except those that it has rejected for their size.
 func (t *task) export(w http.ResponseWriter, r *http.Request, s signal, mediaType string) (rejected int, err error) {
-	stored, rejected, err := t.enqueue(w, r, s, mediaType)
-	if err != nil || stored == nil {
-		return rejected, err
+	account := t.memory.Open()
+	defer account.Close()
+
+	out := output{
+		queue:          t.Queue,
+		topic:          t.env.Config.String(s.name + ".topic"),
+		maxRecordBytes: int(t.env.Config.Int("max.record.bytes")),
+		partBytes:      partBytes(t.memory),
+		memory:         budget.NewReservation(account),
 	}
 
-	select {
-	case <-stored:
-	case <-r.Context().Done():
+	stored, err := t.enqueue(w, r.WithContext(budget.NewContext(r.Context(), account)), s, mediaType, &out)
+	if err == nil && stored != nil {
+		err = awaitStored(r.Context(), stored)
 	}
-
-	// The last commit of a task comes just before it is closed.
-	select {
-	case <-stored:
-		return rejected, nil
-	default:
-		return 0, r.Context().Err()
-	}
+	return out.rejected, err
 }
 
-// enqueue returns no channel if there is nothing to store.
-func (t *task) enqueue(w http.ResponseWriter, r *http.Request, s signal, mediaType string) (<-chan struct{}, int, error) {
-	if err := acquire(r.Context(), t.requests); err != nil {
-		return nil, 0, err
+// enqueue returns no channel if there is nothing to wait for.
+func (t *task) enqueue(w http.ResponseWriter, r *http.Request, s signal, mediaType string,
+	out *output) (<-chan struct{}, error) {
+	ctx, account := budget.Scope(r.Context())
+	defer account.Close()
+
+	if err := acquire(ctx, t.requests); err != nil {
+		return nil, err
 	}
 	defer func() { <-t.requests }()
 
-	body, err := readBody(w, r)
-	if err != nil {
-		return nil, 0, err
+	// A burst takes turns. Otherwise its bodies would fill the budget, and leave no room to decode one.
+	if t.memory != nil {
+		done, err := t.memory.Admit(ctx, expectedBytes(r))
+		if err != nil {
+			return nil, err
+		}
+		defer done()
 	}
 
-	if err := acquire(r.Context(), t.decoding); err != nil {
-		return nil, 0, err
+	body, err := readBody(w, r, account)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := acquire(ctx, t.decoding); err != nil {
+		return nil, err
 	}
 	defer func() { <-t.decoding }()
 
-	request, err := decode(body, mediaType, s.request)
+	parsed, err := parseRequest(body, mediaType, s, account, out.inspect)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
+	return out.enqueue(ctx, parsed)
+}
 
-	out := output{topic: t.env.Config.String(s.name + ".topic"), maxRecordBytes: int(t.env.Config.Int("max.record.bytes"))}
-	if err := out.addRequest(s, request); err != nil || len(out.records) == 0 {
-		return nil, out.rejected, err
+// expectedBytes guesses how much memory a request takes.
+func expectedBytes(r *http.Request) int64 {
+	const copies, compressionRatio = 6, 20
+
+	switch {
+	case r.ContentLength < 0:
+		return maxPartBytes
+	case r.Header.Get("Content-Encoding") != "":
+		return copies * compressionRatio * r.ContentLength
 	}
-	stored, err := t.Add(r.Context(), out.records...)
-	return stored, out.rejected, err
+	return copies * r.ContentLength
 }
 
 func acquire(ctx context.Context, semaphore chan struct{}) error {
@@ -138,44 +151,6 @@ func acquire(ctx context.Context, semaphore chan struct{}) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	// The deadline is lifted only after the whole body, because the server reads what is left of it.
-	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Now().Add(readTimeout)) // a closed connection fails the read
-
-	input := r.Body
-	switch strings.ToLower(r.Header.Get("Content-Encoding")) {
-	case "", "identity":
-	case "gzip":
-		decompressor, err := gzip.NewReader(input)
-		if err != nil {
-			return nil, explainRead(err)
-		}
-		input = decompressor
-	default:
-		return nil, &refusal{http.StatusUnsupportedMediaType, "the Content-Encoding must be gzip, or none"}
-	}
-
-	body, err := io.ReadAll(io.LimitReader(input, maxBodyBytes+1))
-	if err != nil {
-		return nil, explainRead(err)
-	}
-	if len(body) > maxBodyBytes {
-		return nil, tooLarge("8 MiB")
-	}
-
-	_ = control.SetReadDeadline(time.Time{})
-	return body, nil
-}
-
-// explainRead leaves a network's error as it is, so that the client tries again.
-func explainRead(err error) error {
-	if _, ok := errors.AsType[net.Error](err); ok {
-		return err
-	}
-	return &refusal{http.StatusBadRequest, "the body cannot be read: " + err.Error()}
 }
 
 // writeSuccess writes an Export…ServiceResponse.
@@ -201,6 +176,13 @@ func (t *task) writeSuccess(w http.ResponseWriter, mediaType string, s signal, r
 func (t *task) writeError(w http.ResponseWriter, mediaType string, err error) {
 	status := http.StatusServiceUnavailable
 	reason := fmt.Sprintf("the records may not be stored (%v); send them again", err)
+
+	if exceeded, ok := errors.AsType[*budget.ExceededError](err); ok {
+		reason = exceeded.Error()
+		if !exceeded.Temporary {
+			err = &refusal{http.StatusRequestEntityTooLarge, reason}
+		}
+	}
 
 	if r, ok := errors.AsType[*refusal](err); ok {
 		status = r.status

@@ -1,113 +1,184 @@
 package otlp
 
 import (
-	"maps"
+	"context"
+	"strings"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/intake"
+	"github.com/klamm/klamm/internal/data/otlpdata"
+	"github.com/klamm/klamm/internal/process/budget"
 )
 
-// maxOutputBytes limits the records of a request. Each record repeats its resource and its scope.
-const maxOutputBytes = 32 << 20
+const (
+	// maxOutputBytes limits the work for a request, in which each record repeats its resource and its scope.
+	maxOutputBytes = 256 << 20
+	// maxPartBytes limits how much of a request's records is in memory at a time.
+	maxPartBytes = 8 << 20
+	// partShare divides a small budget, and gives a lower limit.
+	partShare = 16
+	// recordCopies covers a record as text, as bytes, and in the producer's batch.
+	recordCopies = 3
+)
 
-// output collects the records of a request.
+// output stores the records of a request. It keeps the first part of them while the request is checked, so most requests
+// are decoded only once. The rest follows in parts, each once Kafka has the one before it.
 type output struct {
+	queue          *intake.Queue
 	topic          string
 	maxRecordBytes int
+	partBytes      int
+	memory         budget.Reservation
 
-	records  []connect.Record
-	bytes    int
+	part     []connect.Record
+	bytes    int // of part
 	rejected int
+
+	inspected int // records
+	added     int // records, including the rejected ones
+	total     int // the least bytes of the inspected records
 }
 
-func (o *output) addRequest(s signal, request object) error {
-	for _, group := range children(request, "resources") {
-		resource := withSchemaURL(group, "resource")
-		attributes, _ := resource["attributes"].(object)
-		service, _ := attributes["service.name"].(string)
+// inspect is the visitor of the first pass. It applies all limits, so that no request is refused after a part is stored.
+func (o *output) inspect(key string, value object) error {
+	size := minJSONBytes(value)
+	o.inspected++
+	o.total += size + intake.RecordBytes
+	if o.total > maxOutputBytes {
+		return tooLarge("256 MiB of records")
+	}
 
-		for _, group := range children(group, "scopes") {
-			scope := withSchemaURL(group, "scope")
-			for _, item := range children(group, "items") {
-				item["resource"] = resource
-				item["scope"] = scope
-				if err := o.addItem(s, service, item); err != nil {
-					return err
-				}
+	// The record is in the encoder's buffers too.
+	needed := min(o.bytes, o.partBytes) + intake.RecordBytes + 2*min(size, o.maxRecordBytes)
+	if err := o.memory.Grow("the records", recordCopies*needed); err != nil {
+		return err
+	}
+
+	if o.bytes < o.partBytes {
+		o.add(key, value, size)
+	}
+	return nil
+}
+
+// enqueue hands over all records of an inspected request. The channel is closed once Kafka has the last of them, and
+// nil if there is nothing to wait for.
+func (o *output) enqueue(ctx context.Context, r *request) (<-chan struct{}, error) {
+	if o.added < o.inspected {
+		if err := o.addRest(ctx, r); err != nil {
+			return nil, err
+		}
+	}
+
+	if len(o.part) == 0 {
+		return nil, nil
+	}
+	return o.queue.Add(ctx, o.part...)
+}
+
+func (o *output) addRest(ctx context.Context, r *request) error {
+	skip := o.added
+
+	return r.each(func(key string, value object) error {
+		if skip > 0 {
+			skip--
+			return nil
+		}
+
+		if o.bytes >= o.partBytes {
+			if err := o.storePart(ctx); err != nil {
+				return err
 			}
 		}
-	}
-	return nil
+
+		o.add(key, value, minJSONBytes(value))
+		return nil
+	})
 }
 
-// addItem keeps the spans of a trace in one partition, and the other records of a service.
-func (o *output) addItem(s signal, service string, item object) error {
-	switch s.name {
-	case "metrics":
-		return o.addMetric(service, item)
-	case "traces":
-		trace, _ := item["trace_id"].(string)
-		return o.add(trace, item)
+func (o *output) storePart(ctx context.Context) error {
+	stored, err := o.queue.Add(ctx, o.part...)
+	if err != nil {
+		return err
 	}
-	return o.add(service, item)
+
+	o.part = nil
+	o.bytes = 0
+	return awaitStored(ctx, stored)
 }
 
-// addMetric adds a record for each data point, with the fields of the metric.
-func (o *output) addMetric(service string, metric object) error {
-	var points []object
-	for _, name := range metricTypes {
-		if data, ok := metric[name].(object); ok {
-			points = children(data, "data_points")
-			delete(data, "data_points")
-			delete(metric, name)
-			maps.Copy(metric, data)
-			metric["type"] = name
-		}
+// add does not encode a value whose least size is already too large.
+func (o *output) add(key string, value object, minBytes int) {
+	o.added++
+	if minBytes > o.maxRecordBytes {
+		o.rejected++
+		return
 	}
 
-	for _, point := range points {
-		maps.Copy(point, metric)
-		if err := o.add(service, point); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (o *output) add(key string, value object) error {
 	text := intake.JSON(value)
+	if len(key)+len(text) > o.maxRecordBytes {
+		o.rejected++
+		return
+	}
+
 	r := intake.Record(o.topic, nil, text)
 	if key != "" {
 		r.Key = key
 	}
-
-	o.bytes += intake.Size(r)
-	if o.bytes > maxOutputBytes {
-		return tooLarge("32 MiB of records")
-	}
-
-	if len(key)+len(text) > o.maxRecordBytes {
-		o.rejected++
-	} else {
-		o.records = append(o.records, r)
-	}
-	return nil
+	o.part = append(o.part, r)
+	o.bytes += len(key) + intake.Size(r)
 }
 
-// withSchemaURL returns the resource or the scope of a group, with the group's schema URL.
-func withSchemaURL(group object, name string) object {
-	c := child(group, name)
-	if url, ok := group["schema_url"]; ok {
-		c["schema_url"] = url
+func partBytes(memory *budget.Pool) int {
+	if memory == nil {
+		return maxPartBytes
 	}
-	return c
+	return int(min(maxPartBytes, memory.Limit()/partShare))
 }
 
-func children(o object, name string) []object {
-	list, _ := o[name].([]any)
-	objects := make([]object, len(list))
-	for i, element := range list {
-		objects[i] = element.(object)
+func awaitStored(ctx context.Context, stored <-chan struct{}) error {
+	select {
+	case <-stored:
+	case <-ctx.Done():
 	}
-	return objects
+
+	// The last commit of a task comes just before it is closed.
+	select {
+	case <-stored:
+		return nil
+	default:
+		return ctx.Err()
+	}
+}
+
+// minJSONBytes returns a lower bound for the size of a value as JSON.
+func minJSONBytes(value any) int {
+	size := 1
+
+	switch v := value.(type) {
+	case string:
+		return minQuotedBytes(v)
+	case otlpdata.Base64:
+		return minQuotedBytes(string(v))
+	case []any:
+		for _, element := range v {
+			size += minJSONBytes(element) + len(",")
+		}
+	case object:
+		for name, member := range v {
+			size += minQuotedBytes(name) + minJSONBytes(member) + len(":,")
+		}
+	}
+	return size
+}
+
+func minQuotedBytes(text string) int {
+	const shortEscapes = "\b\f\n\r\t"
+
+	size := len(text) + len(`""`)
+	for i := range len(text) {
+		if text[i] < ' ' && strings.IndexByte(shortEscapes, text[i]) < 0 {
+			size += len("u0000")
+		}
+	}
+	return size
 }

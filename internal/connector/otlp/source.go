@@ -1,6 +1,4 @@
 // Package otlp has the source that receives logs, metrics and traces by OpenTelemetry's protocol over HTTP.
-//
-// It reads both encodings with one table of fields, because generated Protobuf code would register itself in every process.
 package otlp
 
 import (
@@ -15,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/intake"
+	"github.com/klamm/klamm/internal/process/budget"
 )
 
 const (
@@ -54,12 +53,13 @@ func (Source) Check(_ context.Context, env connect.Env) error {
 }
 
 // OpenSource implements connect.Source.
-func (Source) OpenSource(_ context.Context, env connect.SourceEnv) (connect.SourceTask, error) {
+func (Source) OpenSource(ctx context.Context, env connect.SourceEnv) (connect.SourceTask, error) {
 	endpoints, err := intake.Endpoints(env.Env)
 	if err != nil {
 		return nil, err
 	}
 	t := newTask(env.Env)
+	t.memory = budget.PoolOf(ctx)
 
 	// A trial stores nothing, so it could answer no request.
 	if env.DryRun {
@@ -81,6 +81,7 @@ type task struct {
 	*intake.Queue
 	env       connect.Env
 	signals   map[string]signal // by path
+	memory    *budget.Pool      // nil without a limit
 	server    *http.Server
 	addresses []net.Addr
 
@@ -89,7 +90,7 @@ type task struct {
 	running sync.WaitGroup
 
 	requests chan struct{} // has an element for each request that may read its body
-	decoding chan struct{} // has one while a request is decoded and queued, which takes many times the body's memory
+	decoding chan struct{} // has one while a request is decoded and queued
 
 	refused, rejected intake.Counter
 }

@@ -11,9 +11,11 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/klamm/klamm/connect/connecttest"
+	"github.com/klamm/klamm/internal/connector/intake"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
@@ -74,6 +76,19 @@ func gzipped(text string) string {
 	return out.String()
 }
 
+// zstdOf compresses as the Collector does.
+func zstdOf(text string) string {
+	var out bytes.Buffer
+	w, _ := zstd.NewWriter(&out, zstd.WithEncoderConcurrency(1)) // the option is valid
+	_, _ = io.WriteString(w, text)
+	_ = w.Close()
+	return out.String()
+}
+
+func wrap(number protowire.Number, data string) string {
+	return string(appendString(nil, number, data))
+}
+
 // The .pb files hold the requests of the .json files, as the package opentelemetry-proto for Python encodes them.
 func TestBothEncodingsGiveTheSameRecords(t *testing.T) {
 	for _, name := range []string{"logs", "metrics", "traces"} {
@@ -83,6 +98,7 @@ func TestBothEncodingsGiveTheSameRecords(t *testing.T) {
 				{read(t, name+".json")},
 				{read(t, name+".pb"), "Content-Type", protobufType},
 				{gzipped(read(t, name+".pb")), "Content-Type", protobufType, "Content-Encoding", "gzip"},
+				{zstdOf(read(t, name+".pb")), "Content-Type", protobufType, "Content-Encoding", "zstd"},
 			} {
 				answer := post(task, "/v1/"+name, request[0], request[1:]...)
 				if got := commit(t, task); got != read(t, name+".txt") {
@@ -135,7 +151,6 @@ func TestARecordThatKafkaWouldRefuseIsRejectedAlone(t *testing.T) {
 }
 
 func TestABadRequestGetsItsReasonAndStoresNothing(t *testing.T) {
-	wrap := func(number protowire.Number, data string) string { return string(appendString(nil, number, data)) }
 	logs := func(records string) string { return wrap(1, wrap(2, records)) }
 	largeScope := wrap(1, wrap(1, strings.Repeat("x", 1<<20)))
 	deep := strings.Repeat(`{"arrayValue":{"values":[`, 60)
@@ -161,9 +176,12 @@ func TestABadRequestGetsItsReasonAndStoresNothing(t *testing.T) {
 		{"/v1/logs", strings.Replace(oneLog, `"body":`, `"body":`+deep, 1), nil, 400, "nests"},
 		{"/v1/logs", "\x0a\x05", protobuf, 400, "unexpected EOF"},
 		{"/v1/traces", read(t, "logs.pb"), protobuf, 400, "wire type"},
-		{"/v1/logs", gzipped(strings.Repeat(" ", maxBodyBytes+1)), []string{"Content-Encoding", "gzip"}, 413, "8 MiB"},
-		{"/v1/logs", logs(strings.Repeat(wrap(2, ""), maxValues+1)), protobuf, 413, "values"},
-		{"/v1/logs", logs(largeScope + strings.Repeat(wrap(2, ""), 33)), protobuf, 413, "32 MiB"},
+		{"/v1/logs", gzipped(strings.Repeat(" ", maxBodyBytes+1)), []string{"Content-Encoding", "gzip"}, 413, "64 MiB"},
+		{"/v1/logs", logs(wrap(2, strings.Repeat(wrap(6, ""), maxValues+1))), protobuf, 413, "values"},
+		{"/v1/logs", logs(largeScope + strings.Repeat(wrap(2, ""), 257)), protobuf, 413, "256 MiB"},
+		{"/v1/logs", logs(strings.Repeat(wrap(2, ""), 40_000) + wrap(2, "\x0a\x05")), protobuf, 400, "unexpected EOF"},
+		{"/v1/logs", oneLog, []string{"Content-Encoding", "zstd"}, 400, "magic number"},
+		{"/v1/logs", zstdOf(strings.Repeat(" ", maxBodyBytes+1)), []string{"Content-Encoding", "zstd"}, 413, "64 MiB"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			task := testTask(t, "bearer.token=secret")
@@ -200,12 +218,15 @@ func FuzzRequest(f *testing.F) {
 	}
 	signals := newSignals()
 
-	f.Fuzz(func(_ *testing.T, data []byte) {
+	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, s := range signals {
 			for _, mediaType := range []string{jsonType, protobufType} {
-				if request, err := decode(data, mediaType, s.request); err == nil {
-					_ = (&output{maxRecordBytes: 1 << 20}).addRequest(s, request)
-				}
+				_, _ = parseRequest(data, mediaType, s, nil, func(_ string, value object) error {
+					if text := intake.JSON(value); minJSONBytes(value) > len(text) {
+						t.Errorf("%s has less than %d bytes", text, minJSONBytes(value))
+					}
+					return nil
+				})
 			}
 		}
 	})

@@ -171,6 +171,8 @@ func New(o Options) (*Herder, error) {
 // Run runs jobs until ctx ends, and then stops them. id is the host and port that statuses name the worker by.
 func (h *Herder) Run(ctx context.Context, id string) {
 	h.id = id
+	ctx = budget.WithPool(ctx, h.o.Memory)
+
 	// The config topic and the group outlast the jobs, which use them until they have stopped.
 	background, stopBackground := context.WithCancel(context.WithoutCancel(ctx))
 	var wg sync.WaitGroup

@@ -1,4 +1,4 @@
-package otlp
+package otlpdata
 
 import (
 	"encoding/base64"
@@ -9,38 +9,65 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
-
-	"github.com/klamm/klamm/internal/connector/intake"
 )
 
 // readProtobuf decodes a message. It skips unknown fields, as the protocol demands.
-func (d *decoder) readProtobuf(data []byte, m *message) (any, error) {
+func (d *Decoder) readProtobuf(data []byte, m *message) (any, error) {
 	if err := d.enter(); err != nil {
 		return nil, err
 	}
 
-	o := object{}
+	o := Object{}
+	err := eachField(data, func(number protowire.Number, wireType protowire.Type, value []byte) error {
+		i := slices.IndexFunc(m.fields, func(f field) bool { return f.number == number })
+		if i < 0 {
+			return nil
+		}
+
+		f := &m.fields[i]
+		if f.streamed && wireType == protowire.BytesType {
+			if o[f.name] == nil {
+				o[f.name] = stream{f, data}
+			}
+			return nil
+		}
+
+		if err := d.readProtobufField(o, f, wireType, value); err != nil {
+			return fmt.Errorf("%s: %w", f.protoName, err)
+		}
+		return nil
+	})
+	return d.leave(m, o), err
+}
+
+func (d *Decoder) eachProtobuf(s stream, deliver func(any, error) error) error {
+	return eachField(s.parent, func(number protowire.Number, _ protowire.Type, value []byte) error {
+		if number != s.field.number {
+			return nil
+		}
+
+		element, _ := protowire.ConsumeBytes(value) // readProtobuf has checked the type and the length
+		return deliver(d.readProtobuf(element, s.field.message))
+	})
+}
+
+func eachField(data []byte, visit func(number protowire.Number, wireType protowire.Type, value []byte) error) error {
 	for len(data) > 0 {
 		number, wireType, size := protowire.ConsumeField(data)
 		if size < 0 {
-			return nil, protowire.ParseError(size)
+			return protowire.ParseError(size)
 		}
-		_, _, tagSize := protowire.ConsumeTag(data)
-		value := data[tagSize:size]
-		data = data[size:]
 
-		i := slices.IndexFunc(m.fields, func(f field) bool { return f.number == number })
-		if i < 0 {
-			continue
+		_, _, tagSize := protowire.ConsumeTag(data)
+		if err := visit(number, wireType, data[tagSize:size]); err != nil {
+			return err
 		}
-		if err := d.readProtobufField(o, &m.fields[i], wireType, value); err != nil {
-			return nil, fmt.Errorf("%s: %w", m.fields[i].protoName, err)
-		}
+		data = data[size:]
 	}
-	return d.leave(m, o), nil
+	return nil
 }
 
-func (d *decoder) readProtobufField(o object, f *field, wireType protowire.Type, data []byte) error {
+func (d *Decoder) readProtobufField(o Object, f *field, wireType protowire.Type, data []byte) error {
 	want := f.kind.wireType()
 	isPacked := f.repeated && want != protowire.BytesType && wireType == protowire.BytesType
 	if wireType != want && !isPacked {
@@ -48,6 +75,12 @@ func (d *decoder) readProtobufField(o object, f *field, wireType protowire.Type,
 	}
 	if wireType == protowire.BytesType {
 		data, _ = protowire.ConsumeBytes(data) // the caller has checked the length
+	}
+
+	if want == protowire.BytesType && f.kind != kindMessage {
+		if err := d.hold(textCopies * len(data)); err != nil {
+			return err
+		}
 	}
 
 	switch f.kind {
@@ -58,12 +91,12 @@ func (d *decoder) readProtobufField(o object, f *field, wireType protowire.Type,
 		}
 		return d.set(o, f, value)
 	case kindString:
-		if !utf8.Valid(data) {
-			return d.set(o, f, intake.Repair(string(data)))
+		if d.Repair != nil && !utf8.Valid(data) {
+			return d.set(o, f, d.Repair(string(data)))
 		}
 		return d.set(o, f, string(data))
 	case kindBytes:
-		return d.set(o, f, base64.StdEncoding.EncodeToString(data))
+		return d.set(o, f, Base64(base64.StdEncoding.EncodeToString(data)))
 	case kindID:
 		return d.set(o, f, hex.EncodeToString(data))
 	}

@@ -1,4 +1,4 @@
-package otlp
+package otlpdata
 
 import (
 	"slices"
@@ -30,11 +30,12 @@ const (
 type shape int
 
 const (
-	shapeObject shape = iota
-	shapeValue        // its field "value", as AnyValue does
-	shapeArray        // its list "values"
-	shapeMap          // its pairs "values"
-	shapePair         // a KeyValue; a list of them becomes an object
+	shapeObject  shape = iota
+	shapeRequest       // an object too
+	shapeValue         // its field "value", as AnyValue does
+	shapeArray         // its list "values"
+	shapeMap           // its pairs "values"
+	shapePair          // a KeyValue; a list of them becomes an object
 )
 
 // message describes a message of opentelemetry-proto.
@@ -50,6 +51,7 @@ type field struct {
 	name      string // in records
 	kind      kind
 	repeated  bool
+	streamed  bool // a list that Decoder.Each decodes
 	message   *message
 }
 
@@ -81,21 +83,30 @@ func (f field) list() field {
 	return f
 }
 
-// signal is logs, metrics or traces.
-type signal struct {
-	name          string
-	request       *message
-	rejectedField string // of a partial success in JSON
+func (f field) stream() field {
+	f.streamed = true
+	return f
 }
 
-// newSignals returns the signals by their paths.
-func newSignals() map[string]signal {
+// Signal describes the requests of logs, metrics or traces. It is safe for concurrent use.
+type Signal struct{ request *message }
+
+// Logs builds the Signal whose items are log records.
+func Logs() Signal {
 	s := newSchema()
-	return map[string]signal{
-		"/v1/logs":    {"logs", s.request("logs", "log_records", s.logRecord()), "rejectedLogRecords"},
-		"/v1/metrics": {"metrics", s.request("metrics", "metrics", s.metric()), "rejectedDataPoints"},
-		"/v1/traces":  {"traces", s.request("spans", "spans", s.span()), "rejectedSpans"},
-	}
+	return Signal{s.request("logs", "log_records", s.logRecord())}
+}
+
+// Metrics builds the Signal whose items are metrics. It describes MetricsData too.
+func Metrics() Signal {
+	s := newSchema()
+	return Signal{s.request("metrics", "metrics", s.metric())}
+}
+
+// Traces builds the Signal whose items are spans.
+func Traces() Signal {
+	s := newSchema()
+	return Signal{s.request("spans", "spans", s.span())}
 }
 
 // schema has the messages that all signals use.
@@ -131,7 +142,7 @@ func (s schema) request(suffix, itemsName string, item *message) *message {
 		scalar(1, "name", kindString), scalar(2, "version", kindString), s.attributes(3), dropped(4, "attributes"))
 	scopes := newMessage(shapeObject,
 		nested(1, "scope", scope),
-		nested(2, itemsName, item).list().as("items"),
+		nested(2, itemsName, item).stream().as("items"),
 		scalar(3, "schema_url", kindString),
 	)
 
@@ -144,10 +155,10 @@ func (s schema) request(suffix, itemsName string, item *message) *message {
 	resource := newMessage(shapeObject, s.attributes(1), dropped(2, "attributes"), nested(3, "entity_refs", entity).list())
 	resources := newMessage(shapeObject,
 		nested(1, "resource", resource),
-		nested(2, "scope_"+suffix, scopes).list().as("scopes"),
+		nested(2, "scope_"+suffix, scopes).stream().as("scopes"),
 		scalar(3, "schema_url", kindString),
 	)
-	return newMessage(shapeObject, nested(1, "resource_"+suffix, resources).list().as("resources"))
+	return newMessage(shapeRequest, nested(1, "resource_"+suffix, resources).stream().as("resources"))
 }
 
 func (s schema) logRecord() *message {
@@ -189,8 +200,16 @@ func (s schema) span() *message {
 	)
 }
 
-// metricTypes are the fields of a metric that hold its data points.
-var metricTypes = [...]string{"gauge", "sum", "histogram", "exponential_histogram", "summary"}
+// TakeData removes the data from a metric, and returns it with its type, such as "gauge". Both are empty if it has none.
+func TakeData(metric Object) (metricType string, data Object) {
+	for _, name := range [...]string{"gauge", "sum", "histogram", "exponential_histogram", "summary"} {
+		if found, ok := metric[name].(Object); ok {
+			metricType, data = name, found
+			delete(metric, name)
+		}
+	}
+	return metricType, data
+}
 
 func (s schema) metric() *message {
 	times := []field{scalar(2, "start_time_unix_nano", kindTime), scalar(3, "time_unix_nano", kindTime)}
@@ -208,7 +227,7 @@ func (s schema) metric() *message {
 
 	temporality := scalar(2, "aggregation_temporality", kindUnsigned)
 	points := func(point *message, others ...field) *message {
-		return extend(others, nested(1, "data_points", point).list())
+		return extend(others, nested(1, "data_points", point).stream())
 	}
 
 	return newMessage(shapeObject,
