@@ -27,7 +27,7 @@ type kind struct {
 func allKinds() []kind {
 	return slices.Concat(
 		smallKinds(), functionKinds(), rowKinds(), statementKinds(), postgresKinds(),
-		consoleKinds(), registryKinds(), connectKinds(),
+		consoleKinds(), registryKinds(), connectKinds(), otlpKinds(),
 	)
 }
 

@@ -24,7 +24,7 @@ import (
 
 var (
 	klamm    = flag.String("klamm", os.Getenv("KLAMM"), "path of the klamm binary")
-	port     = flag.Int("port", 22000, "first port; uses seven")
+	port     = flag.Int("port", 22000, "first port; uses eight")
 	duration = flag.Duration("duration", 2*time.Minute, "how long new requests are sent; each kind is sent at least once")
 	clients  = flag.Int("clients", 8, "requests at a time")
 	seed     = flag.Uint64("seed", 1, "seed for the order of the requests")
@@ -50,6 +50,9 @@ func run(ctx context.Context, dir string) error {
 		return err
 	}
 	if err := prepare(ctx, node); err != nil {
+		return err
+	}
+	if err := startOTLP(ctx, node); err != nil {
 		return err
 	}
 

@@ -33,6 +33,7 @@ const (
 	sqlPort
 	postgresPort
 	consolePort
+	otlpPort
 )
 
 // node is klamm dev with all services.
