@@ -105,7 +105,8 @@ func (r *pointReader) addMetric(metric otlpdata.Object, common []label) error {
 			return nil
 		}
 
-		r.points = append(r.points, point{name: name, labels: withAttributes(common, p), value: value, kind: kindOf(data)})
+		labels := withAttributes(common, p)
+		r.points = append(r.points, point{name: name, labels: labels, value: value, kind: kindOf(data)})
 		return nil
 	})
 }

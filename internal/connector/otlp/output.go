@@ -21,7 +21,7 @@ const (
 	recordCopies = 3
 )
 
-// output stores the records of a request. It keeps the first part of them while the request is checked, so most requests
+// output stores the records of a request. It keeps their first part while the request is checked, so most requests
 // are decoded only once. The rest follows in parts, each once Kafka has the one before it.
 type output struct {
 	queue          *intake.Queue
@@ -39,7 +39,7 @@ type output struct {
 	total     int // the least bytes of the inspected records
 }
 
-// inspect is the visitor of the first pass. It applies all limits, so that no request is refused after a part is stored.
+// inspect is the visitor of the first pass. It applies all limits, so no request is refused after a part is stored.
 func (o *output) inspect(key string, value object) error {
 	size := minJSONBytes(value)
 	o.inspected++

@@ -27,8 +27,8 @@ var ErrTooManyValues = errors.New("an item has too many values")
 
 var errTooDeep = fmt.Errorf("the request nests more than %d messages", maxDepth)
 
-// Object is a decoded message. Its fields have the protocol's names. Attributes are an Object of plain values, and times
-// and ids are strings.
+// Object is a decoded message. Its fields have the protocol's names. Attributes are an Object of plain values, and
+// times and ids are strings.
 type Object = map[string]any
 
 // Base64 is a value of bytes.

@@ -200,7 +200,7 @@ func (s schema) span() *message {
 	)
 }
 
-// TakeData removes the data from a metric, and returns it with its type, such as "gauge". Both are empty if it has none.
+// TakeData removes the data from a metric, and returns it with its type, such as "gauge". Both may be empty.
 func TakeData(metric Object) (metricType string, data Object) {
 	for _, name := range [...]string{"gauge", "sum", "histogram", "exponential_histogram", "summary"} {
 		if found, ok := metric[name].(Object); ok {
