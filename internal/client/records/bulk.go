@@ -31,7 +31,7 @@ const (
 	// A load is full at loadBytes or at loadBatches, so that it stays in the processor's cache.
 	loadBytes   = 1 << 20
 	loadBatches = 256
-	// bulkRoom is how much of a budget must be free, because these reads take no turns.
+	// bulkRoom is how much of a budget must be free, because these reads do not wait.
 	bulkRoom = 128 << 20
 )
 

@@ -5,16 +5,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"net"
-	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/protocol/record"
 )
 
 const (
@@ -25,26 +23,40 @@ const (
 	headerBytes = 40
 	// fetchShare divides the budget. A small budget gets small fetches, so that many readers fit.
 	fetchShare = 256
-	// firstOutputBytes is the first guess for the size of a decompressed batch.
-	firstOutputBytes = 256 << 10
+	// decodedShare divides the budget, and gives what a fetch should decode to. maxDecodedShare gives where decoding stops.
+	decodedShare    = 32
+	maxDecodedShare = 8
+
+	// smallResponseBytes is the size up to which a response gets no credit.
+	smallResponseBytes = 16 << 10
+	// responseExpansion is how much larger a response of the smallest records is once it is decoded, without compression.
+	responseExpansion = 32
+	// responseTimeout is how long a response may take to arrive after it has waited for memory.
+	responseTimeout = 30 * time.Second
 
 	fetchedRecords = "the records that it reads"
 )
 
 // fetchMemory charges a budget for what a consumer fetches: each response before it is read, and each batch before it is
-// decompressed. A refusal ends the reading. It is safe for concurrent use.
+// decompressed. It waits for the memory of a response and of its first batch. It leaves further batches to the next fetch
+// instead, so that readers do not wait for each other with half of their records. A refusal ends the reading. It is safe
+// for concurrent use.
 type fetchMemory struct {
+	ctx     context.Context
 	account *budget.Account
 	refuse  context.CancelCauseFunc
-	codecs  *record.Codecs
-	turns   turns
-	// unpolled is the bytes charged for records that have not been polled yet.
-	unpolled atomic.Int64
+	sizer   FetchSizer
+
+	// credit is the bytes charged for decoding responses, and not yet used.
+	credit atomic.Int64
+	// unpolled is the bytes charged for records that have not been polled yet, and decoded their part in compressed batches.
+	unpolled, decoded atomic.Int64
+	// working counts the calls that wait or decompress.
+	working atomic.Int32
 }
 
 func newFetchMemory(ctx context.Context, refuse context.CancelCauseFunc) *fetchMemory {
-	account := budget.FromContext(ctx)
-	return &fetchMemory{account: account, refuse: refuse, turns: turns{ctx: ctx, pool: account.Pool()}}
+	return &fetchMemory{ctx: ctx, account: budget.FromContext(ctx), refuse: refuse}
 }
 
 // options returns the options that make a consumer charge its memory. It must connect as cl does.
@@ -62,112 +74,127 @@ func (m *fetchMemory) options(cl *client.Client) []kgo.Opt {
 		return &chargedConn{Conn: conn, memory: m}, nil
 	}
 
-	m.codecs = record.NewCodecs(1)
-	maxBytes := max(min(fetchBytes, m.account.Pool().Limit()/fetchShare), partitionBytes)
-
 	return []kgo.Opt{
 		kgo.DialTLSConfig(nil), // dial has it
 		kgo.Dialer(chargingDial),
 		kgo.WithDecompressor(m),
 		kgo.WithHooks(m),
-		kgo.FetchMaxBytes(int32(maxBytes)),
+		kgo.FetchMaxBytes(m.maxFetchBytes()),
 	}
 }
 
-// polled takes over the charges for the records that a poll has returned. Call release when they are processed.
-func (m *fetchMemory) polled() (release func()) {
+func (m *fetchMemory) maxFetchBytes() int32 {
+	return int32(max(min(fetchBytes, m.account.Pool().Limit()/fetchShare), partitionBytes))
+}
+
+// resize makes a consumer ask for no more than it will decode.
+func (m *fetchMemory) resize(consumer *kgo.Client, perPartition int32) {
+	if m.account == nil {
+		return
+	}
+
+	size := m.sizer.Size(m.account.Pool().Limit()/decodedShare, m.maxFetchBytes())
+	consumer.UpdateFetchMaxBytes(size, min(size, perPartition))
+}
+
+// polled takes over the charges for the records that a poll has returned. Call release when they are processed. heldUp
+// says that records have arrived which the poll lacks.
+func (m *fetchMemory) polled(fetches kgo.Fetches) (release func(), heldUp bool) {
+	fetches.EachError(func(_ string, _ int32, err error) { heldUp = heldUp || errors.Is(err, ErrPostponed) })
+	if !heldUp && fetches.Empty() && m.working.Load() > 0 {
+		return func() {}, true
+	}
+
+	m.dropCredit()
+	m.decoded.Store(0)
 	bytes := m.unpolled.Swap(0)
-	endTurns := m.turns.handOver()
-
-	return func() {
-		m.account.Release(bytes)
-		endTurns()
-	}
+	return func() { m.account.Release(bytes) }, heldUp
 }
 
-func (m *fetchMemory) charge(bytes int) error {
-	if err := m.account.Charge(fetchedRecords, int64(bytes)); err != nil {
+// admit waits for the memory of a response, and for credit to decode it.
+func (m *fetchMemory) admit(bytes int64) (err error) {
+	m.working.Add(1)
+	defer m.working.Add(-1)
+
+	var credit int64
+	if bytes <= smallResponseBytes {
+		err = m.account.Await(m.ctx, fetchedRecords, bytes)
+	} else {
+		m.dropCredit()
+		wanted := min(responseExpansion*bytes, m.account.Pool().Limit()/maxDecodedShare)
+		credit, err = m.account.AwaitStart(m.ctx, fetchedRecords, bytes, wanted)
+	}
+	if err != nil {
 		m.refuse(err)
 		return err
 	}
 
-	m.unpolled.Add(int64(bytes))
+	m.credit.Add(credit)
+	m.unpolled.Add(bytes)
 	return nil
 }
 
-// OnFetchBatchRead implements kgo.HookFetchBatchRead. The library has no earlier hook for an uncompressed batch, but the size of
-// the response bounds its records.
+// tryTake gets bytes from the credit or else from the pool, without waiting.
+func (m *fetchMemory) tryTake(bytes int64) bool {
+	credit := m.credit.Swap(0)
+	if credit < bytes && !m.account.TryCharge(bytes-credit) {
+		m.credit.Add(credit)
+		return false
+	}
+
+	m.credit.Add(max(credit-bytes, 0))
+	return true
+}
+
+// take gets bytes from the credit, or else waits for them.
+func (m *fetchMemory) take(bytes int64) error {
+	if m.credit.Load() >= bytes && m.tryTake(bytes) {
+		return nil
+	}
+
+	m.working.Add(1)
+	defer m.working.Add(-1)
+
+	m.dropCredit()
+	err := m.account.Await(m.ctx, fetchedRecords, bytes)
+	if err != nil {
+		m.refuse(err)
+	}
+	return err
+}
+
+// takeOrPostpone is take for a batch that can be fetched again.
+func (m *fetchMemory) takeOrPostpone(bytes int64) error {
+	share := int64(maxDecodedShare)
+	pool := m.account.Pool()
+	if pool.Contended() {
+		share = decodedShare
+	}
+
+	if m.decoded.Load() > pool.Limit()/share || !m.tryTake(bytes) {
+		return ErrPostponed
+	}
+	return nil
+}
+
+func (m *fetchMemory) dropCredit() {
+	if m.credit.Load() > 0 {
+		m.account.Release(m.credit.Swap(0))
+	}
+}
+
+// OnFetchRecordBuffered implements kgo.HookFetchRecordBuffered. The response is decoded, and its poll may be far off.
+func (m *fetchMemory) OnFetchRecordBuffered(*kgo.Record) { m.dropCredit() }
+
+// OnFetchBatchRead implements kgo.HookFetchBatchRead. The library has no earlier hook for an uncompressed batch, but the
+// credit of the response is meant for its records.
 func (m *fetchMemory) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, batch kgo.FetchBatchMetrics) {
-	if batch.CompressionType == 0 {
-		_ = m.charge(batch.NumRecords * recordBytes) // a refusal ends the reading
+	m.sizer.Observe(batch)
+
+	bytes := int64(batch.NumRecords) * recordBytes
+	if batch.CompressionType == 0 && (m.tryTake(bytes) || m.take(bytes) == nil) { // a refusal ends the reading
+		m.unpolled.Add(bytes)
 	}
-}
-
-// Decompress implements kgo.Decompressor.
-func (m *fetchMemory) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	scratch := m.account.Child()
-	defer scratch.Close()
-
-	// Most formats do not say how large their output is.
-	for limit := max(firstOutputBytes, 4*len(src)); ; limit *= 2 {
-		if err := scratch.Charge(fetchedRecords, int64(limit)); err != nil {
-			m.refuse(err)
-			return nil, err
-		}
-
-		output, err := m.codecs.Decompress(src, record.Codec(codec), 0, limit) // magic 0 accepts both framings of LZ4
-		if errors.Is(err, code.MessageTooLarge) && limit < maxBatchBytes {
-			continue
-		}
-		if err != nil {
-			return nil, errors.New(err.Error()) // without its code, which would be mistaken for the broker's
-		}
-
-		return m.keep(output)
-	}
-}
-
-// keep charges for a decompressed batch and its records, and returns a copy.
-func (m *fetchMemory) keep(output *record.Buffer) ([]byte, error) {
-	defer output.Release()
-
-	if err := m.charge(len(output.Bytes()) + decodedBytes(output.Bytes())); err != nil {
-		return nil, err
-	}
-
-	return slices.Clone(output.Bytes()), nil
-}
-
-// decodedBytes returns what the consumer allocates for the records of a batch. It stops at the first malformed one.
-func decodedBytes(records []byte) (bytes int) {
-	for {
-		length, n := binary.Varint(records)
-		if n <= 0 || length <= 0 || length > int64(len(records)-n) {
-			return bytes
-		}
-
-		bytes += recordBytes + headerBytes*headerCount(records[n:n+int(length)])
-		records = records[n+int(length):]
-	}
-}
-
-// headerCount returns how many headers a record has, given its bytes after the length.
-func headerCount(body []byte) int {
-	body = body[1:] // the attributes
-	next := func() int {
-		value, n := binary.Varint(body)
-		body = body[max(n, 0):]
-		return int(min(max(value, 0), int64(len(body))))
-	}
-
-	next() // the timestamp
-	next() // the offset
-	for range 2 {
-		length := next() // of the key, and then of the value
-		body = body[length:]
-	}
-
-	return next()
 }
 
 // chargedConn charges for each response when its size arrives, before the consumer allocates it.
@@ -198,9 +225,12 @@ func (c *chargedConn) Read(b []byte) (int, error) {
 	c.left = int(binary.BigEndian.Uint32(c.size))
 	c.size = c.size[:0]
 
-	c.memory.turns.await(c.left)
-	if err := c.memory.charge(c.left); err != nil {
+	began := time.Now()
+	if err := c.memory.admit(int64(c.left)); err != nil {
 		return 0, err
+	}
+	if time.Since(began) > time.Second { // the broker is not to blame for that time
+		_ = c.SetReadDeadline(time.Now().Add(responseTimeout)) // the next read reports a closed connection
 	}
 
 	return n, err

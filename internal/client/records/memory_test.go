@@ -3,6 +3,7 @@ package records_test
 import (
 	"bytes"
 	"errors"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -68,5 +69,50 @@ func TestReadChargesForResponsesAndForWhatTheyExpandTo(t *testing.T) {
 				t.Errorf("with too little: got %v", err)
 			}
 		})
+	}
+}
+
+func TestReadersOfMoreThanTheBudgetGetEachRecordInOrder(t *testing.T) {
+	const readers, partitions, count = 12, 3, 600
+	cl := testclient.Connect(t, apptest.Broker(t),
+		kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if _, err := cl.Admin.CreateTopic(t.Context(), partitions, 1, nil, "logs"); err != nil {
+		t.Fatal(err)
+	}
+
+	value := bytes.Repeat([]byte("x"), 50_000)
+	var written []*kgo.Record
+	for i := range int32(count) {
+		written = append(written, &kgo.Record{Topic: "logs", Partition: i % partitions, Value: value})
+	}
+	if err := cl.ProduceSync(t.Context(), written...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+
+	pool := budget.New(16 << 20)
+	var reading sync.WaitGroup
+	for range readers {
+		reading.Go(func() {
+			var next [partitions]int64
+			ctx := budget.NewContext(t.Context(), pool.Open())
+			query := records.Query{Topics: []string{"logs"}, Range: records.Whole()}
+			err := records.Scan(ctx, cl, query, func(r *kgo.Record) error {
+				if r.Offset != next[r.Partition] || !bytes.Equal(r.Value, value) {
+					return errors.New("a record is wrong")
+				}
+
+				next[r.Partition]++
+				return nil
+			})
+
+			if err != nil || next[0]+next[1]+next[2] != count {
+				t.Errorf("read up to %v: %v", next, err)
+			}
+		})
+	}
+	reading.Wait()
+
+	if pool.Used() != 0 {
+		t.Errorf("%d bytes are still charged", pool.Used())
 	}
 }

@@ -35,6 +35,8 @@ const (
 	FetchWait = 500 * time.Millisecond
 	// silence is how long Read waits for records before it finds out why none arrive, and growEvery how often it calls Grow.
 	silence, growEvery = 200 * time.Millisecond, 5 * time.Second
+	// busySilence is how long Read waits before it fetches records a second time while memory is scarce.
+	busySilence = 2 * time.Second
 )
 
 // ReadOptions configure Read. The zero value reads all records of the spans.
@@ -123,7 +125,7 @@ func Scan(ctx context.Context, cl *client.Client, q Query, each func(*kgo.Record
 //
 // Read returns after the last span or Limit records, when each returns an error, or with ctx's error when ctx ends. If a
 // topic is deleted in the meantime, Read returns an error after reading the others. Records belong to each. If ctx has a memory
-// budget, Read charges it for the records until each has returned, and fails with a *budget.ExceededError if it has no room.
+// budget, Read charges it for the records until each has returned, and waits for room as budget.Account.Await does.
 func Read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, each func(*kgo.Record) error) error {
 	return read(ctx, cl, spans, o, nil, each)
 }
@@ -141,7 +143,7 @@ func read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, b
 
 	ctx, account := budget.Scope(ctx)
 	defer account.Close()
-	if err := account.Charge("a consumer", consumerBytes); err != nil {
+	if err := account.Await(ctx, "a consumer", consumerBytes); err != nil {
 		return err
 	}
 
@@ -164,9 +166,8 @@ func read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, b
 	r.cl = &client.Client{Client: consumer, Admin: cl.Admin, Timeout: cl.Timeout, Now: cl.Now}
 	r.idle = cl
 	defer func() {
-		refuse(nil) // a response may be waiting for its turn
+		refuse(nil) // a response may be waiting for memory
 		r.cl.Close()
-		r.memory.polled()()
 	}()
 
 	err = r.run(ctx)
@@ -254,9 +255,9 @@ func (r *reader) run(ctx context.Context) error {
 			return ctx.Err()
 		}
 
-		// A response that is held up is no silence of the broker, and looking into that would need a turn too.
-		heldUp := r.memory.turns.busy()
-		release := r.memory.polled()
+		// A response that is held up is no silence of the broker.
+		release, heldUp := r.memory.polled(fetches)
+		r.memory.resize(r.cl.Client, cmp.Or(r.o.PartitionBytes, partitionBytes))
 		fail := r.checkHistory(fetches)
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if fail == nil {
@@ -403,7 +404,7 @@ func (r *reader) end(c *cursor) { delete(r.open, kadm.Partition{Topic: c.topic, 
 // failed handles the error of a partition. The consumer repeats what can be repeated.
 func (r *reader) failed(ctx context.Context, c *cursor, err error) error {
 	switch {
-	case err == nil, len(c.spans) == 0:
+	case err == nil, len(c.spans) == 0, errors.Is(err, ErrPostponed):
 		return nil
 	case errors.Is(err, kerr.UnknownTopicID):
 		r.deleted(c)
@@ -476,7 +477,7 @@ func (r *reader) missed(ctx context.Context, c *cursor, to int64) error {
 		}
 		got.RecordBatches = firstBatch(got.RecordBatches)
 		o := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: at}
-		if _, err := after(o, got, to, r.decompressor()); err != nil {
+		if _, err := after(o, got, to, r.decompressor(true)); err != nil {
 			if err := r.unreadable(ctx, c, err); err != nil {
 				return err
 			}
@@ -646,8 +647,19 @@ func (r *reader) findOut(ctx context.Context, quiet time.Duration) error {
 // probe fetches what comes next in a partition that has more than the consumer passes on.
 func (r *reader) probe(ctx context.Context, c *cursor, leader int32, id kadm.TopicID, end int64,
 	quiet time.Duration) error {
+	pool := r.memory.account.Pool()
+	if pool.Scarce() && quiet < busySilence {
+		return nil
+	}
+
+	// The consumer's connection may wait for memory that only the next poll releases.
+	cl := r.cl
+	if pool != nil {
+		cl = r.idle
+	}
+
 	o := r.decodeOptions(c)
-	got, err := r.fetch(ctx, r.cl.Broker(int(leader)), id, c.topic, c.index, o.Offset, partitionBytes)
+	got, err := r.fetch(ctx, cl.Broker(int(leader)), id, c.topic, c.index, o.Offset, partitionBytes)
 	if err != nil {
 		return nil // the consumer tries again
 	}
@@ -655,7 +667,7 @@ func (r *reader) probe(ctx context.Context, c *cursor, leader int32, id kadm.Top
 		return r.awaitStore(ctx, c, leader, kerr.ErrorForCode(got.ErrorCode), quiet)
 	}
 
-	next, err := after(o, got, end, r.decompressor())
+	next, err := after(o, got, end, r.decompressor(false))
 	if err != nil {
 		return r.passUnreadable(ctx, c, err)
 	}
@@ -699,8 +711,12 @@ func (r *reader) fetch(ctx context.Context, leader *kgo.Broker, id kadm.TopicID,
 	return probe.Send(ctx, leader)
 }
 
-// decompressor returns the consumer's, which may charge a budget.
-func (r *reader) decompressor() kgo.Decompressor {
+// decompressor returns the consumer's, which may charge a budget. Unless it may wait, it can return ErrPostponed.
+func (r *reader) decompressor(wait bool) kgo.Decompressor {
+	if r.memory != nil && r.memory.account != nil {
+		return r.memory.decompressor(wait)
+	}
+
 	return r.cl.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
 }
 
@@ -711,7 +727,7 @@ func after(o kgo.ProcessFetchPartitionOpts, raw *kmsg.FetchResponseTopicPartitio
 	switch {
 	case raw.ErrorCode == kerr.CorruptMessage.Code: // the consumer tries for ever
 		return 0, errDamaged
-	case raw.ErrorCode != 0 || len(got.Records) > 0: // the consumer gets it too
+	case raw.ErrorCode != 0 || len(got.Records) > 0 || errors.Is(got.Err, ErrPostponed): // the consumer gets it too
 		return o.Offset, nil
 	case len(raw.RecordBatches) == 0:
 		return end, nil

@@ -102,7 +102,7 @@ func (r *reader) probeStalled(ctx context.Context, s stalled) error {
 	}
 
 	// Unlike probe, this leaves readable batches to the consumer, which may have them in its buffer.
-	if _, why := after(r.decodeOptions(s.cursor), got, next, r.decompressor()); why != nil {
+	if _, why := after(r.decodeOptions(s.cursor), got, next, r.decompressor(false)); why != nil {
 		return r.passUnreadable(ctx, s.cursor, why)
 	}
 	return nil

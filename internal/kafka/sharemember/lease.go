@@ -1,13 +1,11 @@
 package sharemember
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,7 +57,7 @@ func Deliveries(r *kgo.Record) int {
 // Deadline returns when the lock on a record from Fetch ends. It is zero if the lock is known to be gone.
 func Deadline(r *kgo.Record) time.Time { return *r.Context.(*lease).deadline.Load() }
 
-// lend returns a record with a new lease. It is a copy, so that it does not keep its whole batch in memory.
+// lend gives a record a new lease, and returns it.
 func (s *session) lend(r *kgo.Record, at position, deliveries int, deadline time.Time) *kgo.Record {
 	if earlier := s.leases[at]; earlier != nil { // a late verdict on that delivery must not count for this one
 		earlier.end()
@@ -69,15 +67,8 @@ func (s *session) lend(r *kgo.Record, at position, deliveries int, deadline time
 	l.deadline.Store(&deadline)
 	s.leases[at] = l
 
-	own := *r
-	own.Context = l
-	own.Key, own.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
-	own.Headers = slices.Clone(r.Headers)
-	for i, h := range own.Headers {
-		own.Headers[i] = kgo.RecordHeader{Key: strings.Clone(h.Key), Value: bytes.Clone(h.Value)}
-	}
-
-	return &own
+	r.Context = l
+	return r
 }
 
 // answer is a verdict on the offsets from a position to last.

@@ -12,7 +12,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"math"
 	"sync"
 	"time"
 
@@ -23,7 +22,6 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/member"
-	"github.com/klamm/klamm/internal/protocol/record"
 )
 
 const (
@@ -48,8 +46,8 @@ type Options struct {
 	Topics []string
 	// MaxBytes limits a response, except for its first batch. 0 means 1 MiB.
 	MaxBytes int32
-	// MaxBatchBytes limits a batch once it is decompressed. 0 means 2 GiB.
-	MaxBatchBytes int
+	// Memory decompresses batches. Nil means without a budget.
+	Memory Memory
 }
 
 // ClientOption returns what a member's client needs. A broker takes a member's records back when its connection closes.
@@ -68,8 +66,7 @@ type Member struct {
 	coordinator *member.Coordinator
 	epoch       int32
 
-	routes       routes
-	decompressor decompressor
+	routes routes
 
 	mu       sync.Mutex // guards what follows
 	assigned []partition
@@ -90,14 +87,17 @@ func Start(cl *kgo.Client, o Options) *Member {
 	_, _ = rand.Read(id[:]) // it never fails
 
 	o.MaxBytes = cmp.Or(o.MaxBytes, 1<<20)
+	if o.Memory == nil {
+		o.Memory = unlimited{kgo.DefaultDecompressor()}
+	}
+
 	m := &Member{
-		cl:           cl,
-		o:            o,
-		id:           base64.RawURLEncoding.EncodeToString(id[:]),
-		coordinator:  member.NewCoordinator(cl, o.Group),
-		answered:     make(chan struct{}),
-		decompressor: decompressor{codecs: record.NewCodecs(1), limit: cmp.Or(o.MaxBatchBytes, math.MaxInt32)},
-		sessions:     map[int32]*session{},
+		cl:          cl,
+		o:           o,
+		id:          base64.RawURLEncoding.EncodeToString(id[:]),
+		coordinator: member.NewCoordinator(cl, o.Group),
+		answered:    make(chan struct{}),
+		sessions:    map[int32]*session{},
 	}
 
 	staying, cancel := context.WithCancel(context.Background())

@@ -1,7 +1,6 @@
 package sharemember
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,8 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/klamm/klamm/internal/protocol/record"
 )
 
 const (
@@ -76,7 +73,7 @@ func (s *session) fetch(ctx context.Context, w want) (records []*kgo.Record, pro
 			decoded, err := s.decode(w.names[topic.TopicID], &p)
 			if err != nil {
 				problem = fmt.Errorf("partition %d of topic %s: %w", p.Partition, w.names[topic.TopicID], err)
-				continue
+				p.AcquiredRecords = upToLast(p.AcquiredRecords, decoded) // the others are no gaps, and must come again
 			}
 
 			taken, missing := s.take(partition{topic.TopicID, p.Partition}, decoded, p.AcquiredRecords, deadline)
@@ -130,41 +127,6 @@ func byTopic(partitions, except []partition) map[[16]byte][]int32 {
 	}
 
 	return indexes
-}
-
-// decode returns the records of a partition from the first acquired one on.
-func (s *session) decode(topic string, p *kmsg.ShareFetchResponseTopicPartition) ([]*kgo.Record, error) {
-	if err := errorOf(p.ErrorCode, p.ErrorMessage); err != nil || len(p.AcquiredRecords) == 0 {
-		return nil, err
-	}
-
-	slices.SortFunc(p.AcquiredRecords, func(a, b acquired) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-	options := kgo.ProcessFetchPartitionOpts{Offset: p.AcquiredRecords[0].FirstOffset, Topic: topic, Partition: p.Partition}
-	batches := &kmsg.FetchResponseTopicPartition{Partition: p.Partition, RecordBatches: p.Records}
-
-	decoded, _ := kgo.ProcessFetchPartition(options, batches, s.m.decompressor, nil)
-	if decoded.Err != nil {
-		return nil, fmt.Errorf("%w: %w", errUnreadable, decoded.Err)
-	}
-	return decoded.Records, nil
-}
-
-// decompressor is a kgo.Decompressor with a limit.
-type decompressor struct {
-	codecs *record.Codecs
-	limit  int
-}
-
-// Decompress implements kgo.Decompressor.
-func (d decompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	const magic = 2
-	output, err := d.codecs.Decompress(src, record.Codec(codec), magic, d.limit)
-	if err != nil {
-		return nil, err
-	}
-	defer output.Release()
-
-	return slices.Clone(output.Bytes()), nil
 }
 
 type acquired = kmsg.ShareFetchResponseTopicPartitionAcquiredRecord

@@ -1,9 +1,10 @@
 // Package budget bounds the memory that requests take in all services of a process together. Work charges an Account before it
-// allocates, and is refused if the Pool has no room, so that no request can end the process.
+// allocates, and waits or is refused if the Pool has no room, so that no request can end the process.
 package budget
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"runtime/debug"
@@ -32,11 +33,13 @@ type Pool struct {
 
 	refusals atomic.Int64
 	admitted *semaphore.Weighted
+	// starting has the callers of AwaitStart, and continuing those of Await.
+	starting, continuing *line
 }
 
 // New returns a Pool of limit bytes.
 func New(limit int64) *Pool {
-	return &Pool{limit: limit, admitted: semaphore.NewWeighted(limit / admittedShare)}
+	return &Pool{limit: limit, admitted: semaphore.NewWeighted(limit / admittedShare), starting: newLine(), continuing: newLine()}
 }
 
 // ForProcess returns a Pool with a third of Go's memory limit, or with 2 GiB if no limit is set.
@@ -67,17 +70,21 @@ func (p *Pool) Open() *Account {
 	return &Account{pool: p, family: new(atomic.Int64)}
 }
 
-// take reserves n bytes for a request that then holds total bytes.
-func (p *Pool) take(what string, n, total int64) error {
-	limit := p.limit
+// limitFor returns how far a request of total bytes may fill the pool.
+func (p *Pool) limitFor(total int64) int64 {
 	if total > smallRequestBytes {
-		limit -= p.limit / reserveShare
+		return p.limit - p.limit/reserveShare
 	}
 
+	return p.limit
+}
+
+// take reserves n bytes for a request that then holds total bytes, if spare bytes stay free.
+func (p *Pool) take(what string, n, total, spare int64) error {
+	limit := p.limitFor(total)
 	for {
 		used := p.used.Load()
-		if n > limit-used {
-			p.refusals.Add(1)
+		if n > limit-used-spare {
 			return &ExceededError{What: what, Needed: total, Limit: p.limit, Temporary: total <= limit}
 		}
 
@@ -101,6 +108,15 @@ type Account struct {
 // Charge adds n bytes to the account. If the pool has no room, it adds nothing and returns an *ExceededError. what names the
 // memory in that error, as in "the schema".
 func (a *Account) Charge(what string, n int64) error {
+	err := a.charge(what, n, 0)
+	if err != nil {
+		a.pool.refusals.Add(1)
+	}
+
+	return err
+}
+
+func (a *Account) charge(what string, n, spare int64) error {
 	if a == nil || n <= 0 {
 		return nil
 	}
@@ -114,7 +130,7 @@ func (a *Account) Charge(what string, n int64) error {
 	}
 
 	family := a.family.Load()
-	if err := a.pool.take(what, n, family+min(n, math.MaxInt64-family)); err != nil {
+	if err := a.pool.take(what, n, family+min(n, math.MaxInt64-family), spare); err != nil {
 		return err
 	}
 
@@ -201,6 +217,12 @@ type ExceededError struct {
 	Limit int64
 	// Temporary reports that the charge would fit if other requests ended.
 	Temporary bool
+}
+
+// IsTemporary reports whether err is a refusal of a charge that would fit if other requests ended.
+func IsTemporary(err error) bool {
+	refusal, ok := errors.AsType[*ExceededError](err)
+	return ok && refusal.Temporary
 }
 
 // Error names the limit and a remedy.

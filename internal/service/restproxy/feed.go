@@ -15,12 +15,17 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/process/budget"
 )
 
 const (
 	// feedBytes is how much a feed reads ahead of its client.
 	feedBytes = 1 << 20
+	// scarceFeedBytes replaces feedBytes while memory is scarce.
+	scarceFeedBytes = 64 << 10
+	// memoryPause is how long a reader waits after a refusal of memory before it tries again.
+	memoryPause = 100 * time.Millisecond
 	// feedPatience is how long a full feed waits for its client. Then it stops reading, which frees the memory of the fetch.
 	feedPatience = 2 * time.Second
 	// maxNotices is how many notices a feed keeps for its client.
@@ -273,7 +278,14 @@ func (f *feed) read(ctx context.Context, from positions) error {
 			return nil
 		},
 	}
-	return records.Read(ctx, f.client, spans, options, func(r *kgo.Record) error { return f.push(ctx, r) })
+
+	var heldUp time.Duration
+	err := records.Read(ctx, f.client, spans, options, func(r *kgo.Record) error { return f.push(ctx, r, &heldUp) })
+	if budget.IsTemporary(err) { // the next reader continues
+		backoff.Sleep(ctx, memoryPause)
+		return nil
+	}
+	return err
 }
 
 // checkTopics fails if a topic was replaced since the last reader, because the offsets would then skip records.
@@ -314,14 +326,16 @@ func (f *feed) endReader(ctx context.Context, err error) {
 	f.changed.raise()
 }
 
-// push adds a record to the buffer, and returns when there is room for another.
-func (f *feed) push(ctx context.Context, r *kgo.Record) error {
+// push adds a record to the buffer, and returns when there is room for another. heldUp adds up how long the client has
+// made others wait for the memory of the fetch, so that a slow client cannot keep that by taking a little at a time.
+func (f *feed) push(ctx context.Context, r *kgo.Record, heldUp *time.Duration) error {
 	full, err := f.append(ctx, r)
 	if !full || err != nil {
 		return err
 	}
 
 	f.changed.raise()
+	began := time.Now()
 	patience := time.NewTimer(feedPatience)
 	defer patience.Stop()
 	for f.isFull() {
@@ -332,6 +346,13 @@ func (f *feed) push(ctx context.Context, r *kgo.Record) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+	}
+
+	if f.account.Pool().Contended() {
+		*heldUp += time.Since(began)
+	}
+	if *heldUp > feedPatience {
+		return records.ErrStop
 	}
 	return nil
 }
@@ -351,14 +372,18 @@ func (f *feed) append(ctx context.Context, r *kgo.Record) (full bool, err error)
 	f.buffer = append(f.buffer, records.Detach(r))
 	f.bytes += size
 	f.fetched[partitionOf(r)] = r.Offset + 1
-	return f.bytes >= feedBytes, nil
+	return f.isFullLocked(), nil
 }
 
 func (f *feed) isFull() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	return f.bytes >= feedBytes
+	return f.isFullLocked()
+}
+
+func (f *feed) isFullLocked() bool {
+	return f.bytes >= feedBytes || f.bytes >= scarceFeedBytes && f.account.Pool().Scarce()
 }
 
 func (f *feed) note(format string, args ...any) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/process/budget"
 )
 
@@ -51,6 +52,9 @@ func poll(ctx context.Context, q *request, i *instance) (any, error) {
 	}
 
 	body, printed, err := printArray(q.Context(), i.printer, next)
+	for budget.IsTemporary(err) && backoff.Sleep(waiting, memoryPause) {
+		body, printed, err = printArray(q.Context(), i.printer, next)
+	}
 	if err != nil {
 		if i.member != nil && problemOf(err).Code == codeWrongFormat { // the client can reject it, or the next poll releases it
 			source.advance(next[:1])

@@ -21,7 +21,7 @@ const (
 	// defaultShareRecords and maxShareRecords are for how many records a member of a share group holds at a time.
 	defaultShareRecords = 10
 	maxShareRecords     = 1000
-	// maxShareBatchBytes limits what a member reads or decompresses before it can charge for it.
+	// maxShareBatchBytes limits a response to a member, and a decompressed batch.
 	maxShareBatchBytes = 16 << 20
 )
 
@@ -77,16 +77,32 @@ func newShareConsumer(ctx context.Context, config *client.Config, memory *budget
 		return nil, err
 	}
 
-	options := sharemember.Options{Group: s.group, Topics: topics, MaxBytes: feedBytes, MaxBatchBytes: maxShareBatchBytes}
+	account := memory.Open()
+	batches := shareMemory{records.NewBatchMemory(budget.NewContext(context.Background(), account), maxShareBatchBytes)}
+
+	options := sharemember.Options{Group: s.group, Topics: topics, MaxBytes: feedBytes, Memory: batches}
 	return &shareConsumer{
 		group:      s.group,
 		cl:         cl,
 		member:     sharemember.Start(cl.Client, options),
-		account:    memory.Open(),
+		account:    account,
 		maxRecords: cmp.Or(s.maxRecords, defaultShareRecords),
 		settled:    make(signal, 1),
 		held:       map[recordID]*heldRecord{},
 	}, nil
+}
+
+// shareMemory charges for the batches of a member. Its records stay charged until they are forgotten.
+type shareMemory struct{ records.BatchMemory }
+
+// Keep implements sharemember.Memory.
+func (m shareMemory) Keep(kept []*kgo.Record) error {
+	var bytes int64
+	for _, r := range kept {
+		bytes += records.Size(r)
+	}
+
+	return m.BatchMemory.Keep(bytes)
 }
 
 func shareProblem(err error, group string) error {
@@ -147,18 +163,17 @@ func (c *shareConsumer) pending() (undelivered, held []*kgo.Record) {
 }
 
 func (c *shareConsumer) fetch(ctx context.Context, limit int) ([]*kgo.Record, error) {
+	// Waiting for room is free before the fetch. Afterwards, the locks of the records are running.
+	if c.account.Pool().Scarce() {
+		if _, err := c.account.AwaitStart(ctx, "the records that it reads", feedBytes, 0); err != nil {
+			return nil, nil // the client's verdicts or other requests will make room
+		}
+		c.account.Release(feedBytes)
+	}
+
 	fetched, err := c.member.Fetch(ctx, limit)
 	if err != nil {
 		return nil, shareProblem(err, c.group)
-	}
-
-	var bytes int64
-	for _, r := range fetched {
-		bytes += records.Size(r)
-	}
-	if err := c.account.Charge("the records that it reads", bytes); err != nil {
-		c.release(fetched...)
-		return nil, err
 	}
 
 	c.mu.Lock()

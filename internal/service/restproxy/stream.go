@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/access"
 )
@@ -25,7 +26,7 @@ const (
 // must call end.
 func (q *request) beginStream() (_ context.Context, end func(), err error) {
 	s := q.service
-	if err := charge(q.Context(), "a stream", clientBytes); err != nil {
+	if err := budget.FromContext(q.Context()).Await(q.Context(), "a stream", clientBytes); err != nil {
 		return nil, nil, err
 	}
 	if err := s.streams.take(q.user.owner); err != nil {
@@ -122,6 +123,10 @@ func (p *pump) run(ctx context.Context, to sink) error {
 			to.notice(text)
 		}
 		sent, err := p.send(ctx, next[:min(int64(len(next)), p.limit)], to)
+		if budget.IsTemporary(err) { // the source keeps the records
+			backoff.Sleep(ctx, memoryPause)
+			err = to.flush(ctx)
+		}
 		if err != nil && p.member != nil && problemOf(err).Code == codeWrongFormat {
 			// Closing the socket would cost all its records an attempt.
 			to.notice("a record was released: " + problemOf(err).Message)

@@ -143,7 +143,10 @@ func (k Check) readTopics(ctx context.Context, c *spec.Connector) (records []con
 	if err := k.checkRights(ctx, c, "consumer", kmsg.ACLOperationRead, c.Config.List("topics")); err != nil {
 		return nil, err
 	}
-	cl, err := dial(ctx, c, "consumer", 0, append(subscription(c), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
+
+	limit := newFetchLimit(func() int64 { return checkFetchBytes })
+	cl, err := dial(ctx, c, "consumer", 0, append(subscription(c),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.WithDecompressor(limit), kgo.WithHooks(limit))...)
 	if err != nil {
 		return nil, err
 	}

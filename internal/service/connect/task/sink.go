@@ -17,6 +17,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )
@@ -41,6 +42,7 @@ type sink struct {
 	stop, work  context.Context
 	task        connect.SinkTask
 	deadLetters *deadLetters
+	fetches     *fetchLimit
 
 	mu        sync.Mutex // serializes the loop and the consumer's callbacks, so that the plugin is never called twice at once
 	failure   error      // once it is set, the plugin is not called again
@@ -72,11 +74,15 @@ func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err err
 		return err
 	}
 	defer func() { err = errors.Join(err, s.task.Close()) }()
+
+	s.fetches = newFetchLimit(t.FetchBytes)
 	cl, err := dial(stop, t.Spec, "consumer", t.ID, append(subscription(t.Spec),
 		kgo.ConsumerGroup(t.Spec.Group()),
 		kgo.DisableAutoCommit(),
 		kgo.BlockRebalanceOnPoll(),
 		kgo.WithPools(new(recordPool)),
+		kgo.WithDecompressor(s.fetches),
+		kgo.WithHooks(s.fetches),
 		kgo.KeepControlRecords(), // so that the committed offset passes the marker of the last transaction
 		kgo.AdjustFetchOffsetsFn(s.assign),
 		kgo.OnPartitionsRevoked(func(_ context.Context, cl *kgo.Client, revoked map[string][]int32) { s.revoke(cl, revoked) }),
@@ -134,21 +140,6 @@ func subscription(c *spec.Connector) []kgo.Opt {
 	return opts
 }
 
-// fetchLimiter returns a function that limits the fetches of a consumer to the task's share of the memory, which changes as
-// other tasks start and stop. A size in the configuration applies as it is.
-func (s *sink) fetchLimiter(cl *kgo.Client) func() {
-	if s.FetchBytes == nil || s.Spec.ClientProperties("consumer")["fetch.max.bytes"] != "" {
-		return func() {}
-	}
-
-	most, _ := cl.OptValue(kgo.FetchMaxBytes).(int32)
-	perPartition, _ := cl.OptValue(kgo.FetchMaxPartitionBytes).(int32)
-	return func() {
-		size := int32(max(min(s.FetchBytes(), int64(most)), 1))
-		cl.UpdateFetchMaxBytes(size, min(size, perPartition))
-	}
-}
-
 func (s *sink) loop(cl *kgo.Client) error {
 	limit, _ := strconv.Atoi(strings.TrimSpace(s.Spec.ClientProperties("consumer")["max.poll.records"]))
 	if limit <= 0 {
@@ -204,6 +195,9 @@ func (s *sink) guarded(f func() error) error {
 func (s *sink) fetchError(cl *kgo.Client, fetches kgo.Fetches) error {
 	for _, f := range fetches.Errors() {
 		if errors.Is(f.Err, context.DeadlineExceeded) || errors.Is(f.Err, context.Canceled) {
+			continue
+		}
+		if errors.Is(f.Err, records.ErrPostponed) {
 			continue
 		}
 		err := KafkaError(fmt.Errorf("read %s: %w", strings.TrimSpace("from Kafka "+f.Topic), f.Err))

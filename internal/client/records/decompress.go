@@ -1,0 +1,139 @@
+package records
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"runtime"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/record"
+)
+
+// The first guess for the size of a decompressed batch is firstExpansion times its size, and at least firstOutputBytes.
+const (
+	firstExpansion   = 8
+	firstOutputBytes = 256 << 10
+)
+
+// ErrPostponed is a decompressor's error for a batch that it leaves to a later fetch. The consumer returns the records
+// before that batch, or this error if there are none, and asks for the batch again.
+var ErrPostponed = errors.New("the batch is left to the next fetch")
+
+// sharedCodecs keeps idle readers from holding buffers of their own.
+var sharedCodecs = sync.OnceValue(func() *record.Codecs { return record.NewCodecs(runtime.GOMAXPROCS(0)) })
+
+// Decompress implements kgo.Decompressor.
+func (m *fetchMemory) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	return m.decompressor(m.decoded.Load() == 0).Decompress(src, codec)
+}
+
+// decompressor returns one that waits for memory, or one that returns ErrPostponed instead.
+func (m *fetchMemory) decompressor(wait bool) chargedDecompressor {
+	if wait {
+		return chargedDecompressor{memory: m, take: m.take, maxBytes: maxBatchBytes}
+	}
+	return chargedDecompressor{memory: m, take: m.takeOrPostpone, maxBytes: maxBatchBytes}
+}
+
+// chargedDecompressor charges for a batch and its records before it allocates them.
+type chargedDecompressor struct {
+	memory   *fetchMemory
+	take     func(bytes int64) error
+	maxBytes int
+}
+
+// Decompress implements kgo.Decompressor. It holds no output while it waits, and starts again afterwards.
+func (d chargedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	m := d.memory
+	m.working.Add(1)
+	defer m.working.Add(-1)
+
+	// Most formats do not say how large their output is.
+	limit := min(max(firstOutputBytes, min(firstExpansion*len(src), len(src)+fetchBytes)), d.maxBytes)
+	var cost int64 // of the result, once it is known
+	for {
+		taken := int64(limit) + cost
+		if err := d.take(taken); err != nil {
+			return nil, err
+		}
+
+		output, err := sharedCodecs().Decompress(src, record.Codec(codec), 0, limit) // magic 0 accepts both framings of LZ4
+		m.credit.Add(taken)
+		if errors.Is(err, code.MessageTooLarge) && limit < d.maxBytes {
+			limit = min(2*limit, d.maxBytes)
+			continue
+		}
+		if err != nil {
+			return nil, errors.New(err.Error()) // without its code, which would be mistaken for the broker's
+		}
+
+		cost = int64(len(output.Bytes()) + decodedBytes(output.Bytes()))
+		if !m.tryTake(int64(limit) + cost) {
+			output.Release()
+			continue
+		}
+
+		plain := slices.Clone(output.Bytes())
+		output.Release()
+
+		m.credit.Add(int64(limit))
+		m.unpolled.Add(cost)
+		m.decoded.Add(cost)
+		return plain, nil
+	}
+}
+
+// BatchMemory is a kgo.Decompressor for a caller that decodes one batch at a time. It waits for the memory of each.
+type BatchMemory struct{ chargedDecompressor }
+
+// NewBatchMemory returns a BatchMemory that charges the account of ctx, for batches of up to maxBytes.
+func NewBatchMemory(ctx context.Context, maxBytes int) BatchMemory {
+	m := newFetchMemory(ctx, func(error) {})
+	return BatchMemory{chargedDecompressor{memory: m, take: m.take, maxBytes: maxBytes}}
+}
+
+// Keep releases the memory of the last batch except for some bytes, which the caller must release from the account.
+func (b BatchMemory) Keep(bytes int64) error {
+	m := b.memory
+	m.credit.Add(m.unpolled.Swap(0))
+	defer m.dropCredit()
+
+	return m.take(bytes)
+}
+
+// decodedBytes returns what the consumer allocates for the records of a batch. It stops at the first malformed one.
+func decodedBytes(records []byte) (bytes int) {
+	for {
+		length, n := binary.Varint(records)
+		if n <= 0 || length <= 0 || length > int64(len(records)-n) {
+			return bytes
+		}
+
+		bytes += recordBytes + headerBytes*headerCount(records[n:n+int(length)])
+		records = records[n+int(length):]
+	}
+}
+
+// headerCount returns how many headers a record has, given its bytes after the length.
+func headerCount(body []byte) int {
+	body = body[1:] // the attributes
+	next := func() int {
+		value, n := binary.Varint(body)
+		body = body[max(n, 0):]
+		return int(min(max(value, 0), int64(len(body))))
+	}
+
+	next() // the timestamp
+	next() // the offset
+	for range 2 {
+		length := next() // of the key, and then of the value
+		body = body[length:]
+	}
+
+	return next()
+}

@@ -1,0 +1,104 @@
+package budget
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+)
+
+const (
+	// Patience is how long work waits in a line that does not move. Then it is refused, because those who have the memory
+	// may be waiting for it.
+	Patience = 10 * time.Second
+
+	// retryInterval is how often the first in a line looks for room. So releasing memory has nobody to wake.
+	retryInterval = 2 * time.Millisecond
+	// halvingInterval is how often the first in a line halves what it would like beyond its need.
+	halvingInterval = 200 * time.Millisecond
+	// yieldTime is how long new work lets work go first that has begun.
+	yieldTime = time.Second
+	// spareShare divides the budget, and gives what waiting work tries to leave for work that cannot wait.
+	spareShare = 8
+	// passingBytes is the largest charge that may pass a line.
+	passingBytes = 512 << 10
+)
+
+// line is work that waits for memory, in the order of its arrival.
+type line struct {
+	first   *semaphore.Weighted
+	blocked atomic.Bool // the first has found no room
+	moved   time.Time   // when one was last served; first guards it
+}
+
+func newLine() *line { return &line{first: semaphore.NewWeighted(1)} }
+
+// Contended reports whether work is waiting for memory.
+func (p *Pool) Contended() bool {
+	return p != nil && (p.starting.blocked.Load() || p.continuing.blocked.Load())
+}
+
+// Scarce reports whether work should do without memory that only makes it faster.
+func (p *Pool) Scarce() bool { return p != nil && (p.Used() > p.limit/2 || p.Contended()) }
+
+// TryCharge is Charge for work that can do without the memory. It takes little while others wait, and counts no refusal.
+func (a *Account) TryCharge(n int64) bool {
+	return (n <= passingBytes || !a.Pool().Contended()) && a.charge("", n, 0) == nil
+}
+
+// Await is like Charge, but waits in line for room. It returns an *ExceededError if the charge can never fit or the line
+// has not moved for Patience, and ctx's error if that ends.
+func (a *Account) Await(ctx context.Context, what string, n int64) error {
+	if a == nil || n <= passingBytes && a.TryCharge(n) {
+		return nil
+	}
+
+	_, err := a.wait(ctx, a.pool.continuing, what, n, 0)
+	return err
+}
+
+// AwaitStart is Await for the first charge of work that may need extra bytes to finish. It charges as many of those as it
+// can get soon, and returns their number. So a burst of work takes turns, instead of filling the pool with parts.
+func (a *Account) AwaitStart(ctx context.Context, what string, n, extra int64) (granted int64, _ error) {
+	if a == nil {
+		return extra, nil
+	}
+
+	return a.wait(ctx, a.pool.starting, what, n, extra)
+}
+
+func (a *Account) wait(ctx context.Context, l *line, what string, n, extra int64) (granted int64, _ error) {
+	p := a.pool
+	arrived := time.Now()
+	if !l.first.TryAcquire(1) {
+		if err := l.first.Acquire(ctx, 1); err != nil {
+			return 0, err
+		}
+	}
+	defer l.first.Release(1)
+	defer l.blocked.Store(false)
+
+	for began := time.Now(); ; {
+		total := a.family.Load() + n
+		if total > p.limitFor(total) || min(time.Since(arrived), time.Since(l.moved)) >= Patience {
+			return 0, a.Charge(what, n)
+		}
+
+		waited := time.Since(began)
+		halvings := waited / halvingInterval
+		yields := l == p.starting && p.continuing.blocked.Load() && waited < yieldTime
+		granted = extra >> halvings
+		if !yields && a.charge(what, n+granted, (p.limit/spareShare)>>halvings) == nil {
+			l.moved = time.Now()
+			return granted, nil
+		}
+
+		l.blocked.Store(true)
+		select {
+		case <-time.After(retryInterval):
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		}
+	}
+}
