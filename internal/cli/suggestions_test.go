@@ -23,7 +23,8 @@ import (
 var (
 	// commandStart and commandEnd find a command line within a sentence.
 	commandStart = regexp.MustCompile("(^|[\\s(\"'`])klamm ")
-	commandEnd   = regexp.MustCompile("[,;:.]( |$)|[\n|#()\"'`<>&]|  | -- | (and|or|to|with|then|for|has|is|in|on|shows|says|sets|manages|what) ")
+	commandEnd   = regexp.MustCompile("[,;:.]( |$)|[\n|#()\"'`<>&]|  | -- |" +
+		" (and|or|to|with|then|for|has|is|in|on|shows|says|sets|manages|what) ")
 	plainWord    = regexp.MustCompile(`^[a-z][a-z-]*$`)
 	flagWord     = regexp.MustCompile(`^(?:--([a-z][a-z0-9-]*)|-([a-zA-Z]))(?:=|$)`)
 )

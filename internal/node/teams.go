@@ -83,6 +83,11 @@ func (t *teams) Observe(delta *metadata.Delta, image *metadata.Image) {
 		t.define(time.Now())
 	}
 
+	// A purge or a change in the store can give a full team room, although no log here shrinks.
+	for _, s := range t.states {
+		s.unreported = s.unreported || s.Full > 0
+	}
+
 	if len(t.states) == 0 || !delta.Quotas && len(delta.Created)+len(delta.Deleted)+len(delta.Changed)+len(delta.Brokers) == 0 {
 		return
 	}
@@ -223,7 +228,7 @@ func (t *teams) collect(now time.Time) *wire.ReportTeamsRequest {
 			}
 		}
 		// A full team may have room after its topics were deleted or purged, and then no size is left to report.
-		changed := len(report.Sizes) > 0 || s.Full > 0
+		changed := len(report.Sizes) > 0 || s.Full > 0 && (s.unreported || len(measured[name]) != len(s.sizes))
 		s.sizes, s.unreported = measured[name], false
 
 		wasBusy := s.busy
