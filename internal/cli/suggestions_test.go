@@ -25,8 +25,8 @@ var (
 	commandStart = regexp.MustCompile("(^|[\\s(\"'`])klamm ")
 	commandEnd   = regexp.MustCompile("[,;:.]( |$)|[\n|#()\"'`<>&]|  | -- |" +
 		" (and|or|to|with|then|for|has|is|in|on|shows|says|sets|manages|what) ")
-	plainWord    = regexp.MustCompile(`^[a-z][a-z-]*$`)
-	flagWord     = regexp.MustCompile(`^(?:--([a-z][a-z0-9-]*)|-([a-zA-Z]))(?:=|$)`)
+	plainWord = regexp.MustCompile(`^[a-z][a-z-]*$`)
+	flagWord  = regexp.MustCompile(`^(?:--([a-z][a-z0-9-]*)|-([a-zA-Z]))(?:=|$)`)
 )
 
 func TestEveryCommandThatAMessageSuggestsExists(t *testing.T) {
