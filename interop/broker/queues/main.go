@@ -156,6 +156,16 @@ func (c *cluster) awaitDone(ctx context.Context, count int) error {
 	})
 }
 
+// drain waits for the queue to empty for as long as new jobs get done. The worker that starts a shell for each has a backlog.
+func (c *cluster) drain(ctx context.Context) error {
+	for {
+		before := len(setOf(c.done()))
+		if err := c.awaitEmpty(ctx); err == nil || len(setOf(c.done())) == before {
+			return err
+		}
+	}
+}
+
 // awaitEmpty waits until the queue reports no unfinished job, and its topic has no record left.
 func (c *cluster) awaitEmpty(ctx context.Context) error {
 	return procs.Retry(ctx, func() error {
@@ -179,7 +189,7 @@ func (c *cluster) awaitEmpty(ctx context.Context) error {
 
 // check requires each job to be dead if it cannot be done, and otherwise done.
 func (c *cluster) check(ctx context.Context) error {
-	if err := c.awaitEmpty(ctx); err != nil {
+	if err := c.drain(ctx); err != nil {
 		return err
 	}
 
