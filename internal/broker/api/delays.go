@@ -38,12 +38,11 @@ type delaySet struct {
 
 type delayTopic struct {
 	delay.Topic
-	maxDelay         int64 // in milliseconds
-	targetMaxBytes   int   // 0 means no limit
-	targetNeedsKey   bool
-	targetPartitions int32        // 0 if the target is missing
-	owner            string       // empty if none is on record
-	warned           *atomic.Bool // about the missing owner
+	maxDelay       int64 // in milliseconds
+	targetMaxBytes int   // 0 means no limit
+	targetNeedsKey bool
+	owner          string       // empty if none is on record
+	warned         *atomic.Bool // about the missing owner
 }
 
 // NewDelayTopics returns an empty set. options returns the effective configuration of a topic.
@@ -116,9 +115,6 @@ func (d *DelayTopics) describe(image *metadata.Image, name string) (delayTopic, 
 	if limit, err := strconv.ParseInt(strings.TrimSpace(configs[delay.KeyMaxDelay]), 10, 64); err == nil {
 		t.maxDelay = limit
 	}
-	if found := image.Topic(target); found != nil {
-		t.targetPartitions = int32(len(found.Partitions))
-	}
 	if options, err := d.options(image, target); err == nil {
 		t.targetMaxBytes = options.MaxMessageBytes
 		t.targetNeedsKey = options.Compact
@@ -145,11 +141,6 @@ func (d *DelayTopics) find(name string) (t delayTopic, ok bool) {
 
 // checkBatch notes the invalid records in produced.
 func (t delayTopic) checkBatch(p *replica.Partition, produced *replica.Produced, codecs *record.Codecs, now int64) error {
-	if p.Index() >= t.targetPartitions {
-		return code.Errorf(code.PolicyViolation, "topic %s delivers to %s, which is missing or has no partition %d; "+
-			"restore it, or give it %d partitions", t.Name, t.Target, p.Index(), t.Partitions)
-	}
-
 	var index int32
 	for r, err := range record.All(produced.Records, codecs, record.OutputLimit(p.Options().MaxMessageBytes)) {
 		if err != nil {

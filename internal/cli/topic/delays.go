@@ -22,7 +22,7 @@ func tellDelayLoss(ctx context.Context, a *app.App, cl *client.Client, doomed []
 			case slices.Contains(doomed, name):
 				a.Say("%s is a delay topic with %s for %s", name, pendingText(ctx, cl, name), target)
 			case slices.Contains(doomed, target):
-				a.Say("the delay topic %s stays, with %s for %s; it refuses new ones until that topic exists again",
+				a.Say("the delay topic %s stays, with %s for %s; it delivers nothing until that topic exists again",
 					name, pendingText(ctx, cl, name), target)
 				a.Say("to delete it too: klamm topic delete %s", name)
 			}
