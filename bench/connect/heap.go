@@ -62,7 +62,7 @@ func (b bench) measureJava(ctx context.Context, w workload) (map[string]cost, er
 	return smallest, nil
 }
 
-// totalCPU returns the seconds of all passes, which vary less than those of one.
+// totalCPU returns the seconds of all passes, which vary less than one pass does.
 func totalCPU(costs map[string]cost) (seconds float64) {
 	for _, c := range costs {
 		seconds += c.cpu.Seconds()

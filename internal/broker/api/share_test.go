@@ -264,7 +264,9 @@ func TestMembersOfAShareGroupShareAPartition(t *testing.T) {
 	two.wants(two.fetch(0), "")
 	b.put("d")
 	two.wants(two.fetch(long), "3-3(1)")
-	if all, none := b.shares.Survey(t.Context(), "g", func(topic string) bool { return topic == "t" }), b.shares.Survey(t.Context(), "g", func(string) bool { return false }); len(all.Records) == 0 || len(none.Records) > 0 {
+	all := b.shares.Survey(t.Context(), "g", func(topic string) bool { return topic == "t" })
+	none := b.shares.Survey(t.Context(), "g", func(string) bool { return false })
+	if len(all.Records) == 0 || len(none.Records) > 0 {
 		t.Errorf("who may see the topic learns %v, and who may not %v", all, none)
 	}
 	one.acks = []wire.ShareFetchRequestAcknowledgementBatch{{FirstOffset: 0, LastOffset: 2, AcknowledgeTypes: []int8{1, 2, 1}}}

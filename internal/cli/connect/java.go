@@ -44,7 +44,9 @@ func checkInJava(a *app.App, c *cobra.Command, worker *spec.Worker, config map[s
 		return validation.Err()
 	})
 	if err != nil {
-		return &failure.Error{Code: failure.CodeUnhealthy, What: "connector " + config["name"] + " would not work", Why: err.Error()}
+		return &failure.Error{
+			Code: failure.CodeUnhealthy, What: "connector " + config["name"] + " would not work", Why: err.Error(),
+		}
 	}
 
 	a.Say("connector %s passed the check of its plugins, which may not have tried the other system", config["name"])
@@ -100,7 +102,8 @@ func withTemporaryJava(a *app.App, c *cobra.Command, worker *spec.Worker, f func
 	ctx, cancel := context.WithTimeout(c.Context(), a.Timeout()+2*rest.JavaTimeout)
 	defer cancel()
 
-	return java.WithTemporary(ctx, worker, slog.New(javaWarnings{warnings{app: a}}), func(api *java.API) error { return f(ctx, api) })
+	log := slog.New(javaWarnings{warnings{app: a}})
+	return java.WithTemporary(ctx, worker, log, func(api *java.API) error { return f(ctx, api) })
 }
 
 func pingBrokers(ctx context.Context, a *app.App, worker *spec.Worker) error {

@@ -15,7 +15,8 @@ import (
 func plugins(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "plugins [CLASS]", Short: "List the connectors, converters and transforms, or the settings of one", Args: app.AtMostOne,
-		Long: "List the built-in connectors and this machine's Java plugins, or a worker's with --url.\nWith a class, list its settings.",
+		Long: "List the built-in connectors and this machine's Java plugins, or a worker's with --url.\n" +
+			"With a class, list its settings.",
 		Example: `  klamm connect plugins
   klamm connect plugins --all                  # also converters, transforms and predicates
   klamm connect plugins FileStreamSource`,

@@ -99,7 +99,8 @@ Any Kafka client can use them. If a queue lacks one of these parts, the command 
 		case len(created) == 0 || created[0] != args[0]:
 			a.Say("%s queue %s", app.Verb(spec.DryRun, "completed", "would complete"), args[0])
 		default:
-			a.Say("%s queue %s (topics %s)", app.Verb(spec.DryRun, "created", "would create"), args[0], strings.Join(created, ", "))
+			verb := app.Verb(spec.DryRun, "created", "would create")
+			a.Say("%s queue %s (topics %s)", verb, args[0], strings.Join(created, ", "))
 		}
 		return nil
 	})

@@ -14,7 +14,8 @@ import (
 func remove(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete NAME", Short: "Delete a job queue with all its jobs", Args: app.Exactly("NAME"),
-		Example:           "  klamm queue delete emails                   # asks for confirmation\n  klamm queue delete emails -y",
+		Example: "  klamm queue delete emails                   # asks for confirmation\n" +
+			"  klamm queue delete emails -y",
 		ValidArgsFunction: app.CompleteOnce(completeQueues(a)),
 	}
 	harm := app.HarmFlags(c)

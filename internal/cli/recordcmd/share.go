@@ -75,7 +75,8 @@ func (o *consuming) printShared(member *sharemember.Member, fetched []*kgo.Recor
 	}
 
 	if failed := slices.Collect(maps.Values(member.Acknowledge(printed))); len(failed) > 0 {
-		o.app.Say("warning: share group %s may deliver %s again: %v", o.share, humanize.Count(len(failed), "printed record"), failed[0])
+		o.app.Say("warning: share group %s may deliver %s again: %v",
+			o.share, humanize.Count(len(failed), "printed record"), failed[0])
 	}
 	return err
 }

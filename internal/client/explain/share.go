@@ -63,7 +63,8 @@ func droppedText(dropped []shares.Dropped) string {
 	}
 
 	return fmt.Sprintf(" It has given up on at least %s after too many deliveries, such as offset %d of %s/%d, "+
-		"with no dead letter topic to keep them.", humanize.Count(total, "record"), dropped[0].Last, dropped[0].Topic, dropped[0].Partition)
+		"with no dead letter topic to keep them.",
+		humanize.Count(total, "record"), dropped[0].Last, dropped[0].Topic, dropped[0].Partition)
 }
 
 // often is how many deliveries of a record mean that something is wrong with it or with its worker.
@@ -77,8 +78,9 @@ func shareCauses(g shares.Description, d shares.Deliveries, all []*facts, commit
 	if d.LetterProblem != "" && len(d.Backlogs) > 0 {
 		list = append(list, Cause{
 			State: Stuck,
-			Why:   fmt.Sprintf("Jobs that it gives up on stay in its topic, because %s cannot take them: %s.", d.LetterTopic, d.LetterProblem),
-			Try:   "klamm queue describe " + humanize.Quote(g.Group),
+			Why: fmt.Sprintf("Jobs that it gives up on stay in its topic, because %s cannot take them: %s.",
+				d.LetterTopic, d.LetterProblem),
+			Try: "klamm queue describe " + humanize.Quote(g.Group),
 		})
 	} else if d.LetterProblem != "" {
 		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Records that it gives up on are lost, because its dead letter topic %s cannot be used: %s.", d.LetterTopic, d.LetterProblem),

@@ -89,7 +89,8 @@ func Create(ctx context.Context, cl *client.Client, name string, spec Spec) (cre
 
 	if len(c.missing)+len(c.group) == 0 {
 		return nil, &failure.Error{
-			Code: failure.CodeExists, What: "queue " + name + " exists already", Try: "klamm queue describe " + humanize.Quote(name),
+			Code: failure.CodeExists, What: "queue " + name + " exists already",
+			Try: "klamm queue describe " + humanize.Quote(name),
 		}
 	}
 	maps.Copy(c.group, spec.Group)
@@ -194,7 +195,9 @@ func (c *creation) planTopics(ctx context.Context) error {
 }
 
 func (c *creation) taken(reason string) error {
-	return &failure.Error{Code: failure.CodeRefused, What: "queue " + c.name + " was not created", Why: reason, Try: "another name"}
+	return &failure.Error{
+		Code: failure.CodeRefused, What: "queue " + c.name + " was not created", Why: reason, Try: "another name",
+	}
 }
 
 // validate leaves out the keys that name a topic, which the brokers accept only once it exists.
@@ -218,7 +221,8 @@ func (c *creation) apply(ctx context.Context) error {
 	var err error
 	for _, topic := range c.missing {
 		var created []topics.Summary
-		if created, err = createTopic(ctx, c.cl, topic, c.specs[topic], topics.CreateOptions{Exists: func(string) {}}); err != nil {
+		created, err = createTopic(ctx, c.cl, topic, c.specs[topic], topics.CreateOptions{Exists: func(string) {}})
+		if err != nil {
 			break
 		}
 		topics.SettleEverywhere(ctx, c.cl, topics.PartitionCounts(created))

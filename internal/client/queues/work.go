@@ -19,7 +19,7 @@ import (
 const (
 	// renewTick is how often the locks of running jobs are looked at.
 	renewTick = 250 * time.Millisecond
-	// gatherTime is how long a verdict waits for those of other running jobs. Each request costs the brokers a flush.
+	// gatherTime is how long a verdict waits for other running jobs to finish. Each request costs the brokers a flush.
 	gatherTime = time.Millisecond
 	// outageTime is how long an outage lasts before the worker mentions it.
 	outageTime = 5 * time.Second

@@ -47,7 +47,9 @@ const zoneParameters = "connectionTimeZone serverTimezone timezone"
 
 func rules() []rule {
 	const (
-		pg, my, lite = "postgresql", "mysql mariadb", "sqlite"
+		pg   = "postgresql"
+		my   = "mysql mariadb"
+		lite = "sqlite"
 
 		inQuery   = "remove it, and convert the column in a query or with a transform"
 		inAddress = "remove it, and write //HOST:PORT/DATABASE"
@@ -110,7 +112,7 @@ func hasRule(key string) bool {
 	})
 }
 
-// parameters are those of a URL and of the keys that Java passes to its driver, by their folded names.
+// parameters come from a URL and from the keys that Java passes to its driver, by their folded names.
 type parameters map[string]parameter
 
 // readParameters lets the URL win, as Java's drivers do.

@@ -38,11 +38,12 @@ func sqlite() *Dialect {
 			string(kindTimestamp): "TIMESTAMP", string(kindZonedTimestamp): "TIMESTAMP",
 			jsonName: "TEXT", anyScaleName: "TEXT", pointName: "BLOB", geometryName: "BLOB", geographyName: "BLOB",
 		},
-		keys:        sqliteKeys(),
-		verbatim:    "+%s", // the driver parses the text of a column that is declared as a date, but not of an expression
-		millis:      sqliteMillis,
-		nowQuery:    `SELECT CAST(unixepoch('subsec') * 1000 AS INTEGER)`,
-		tablesQuery: `SELECT '', name, upper(type) FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*' ORDER BY 2`,
+		keys:     sqliteKeys(),
+		verbatim: "+%s", // the driver parses the text of a column that is declared as a date, but not of an expression
+		millis:   sqliteMillis,
+		nowQuery: `SELECT CAST(unixepoch('subsec') * 1000 AS INTEGER)`,
+		tablesQuery: `SELECT '', name, upper(type) FROM sqlite_schema
+			WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*' ORDER BY 2`,
 		columnsQuery: `SELECT name, type, type, NOT "notnull" AND pk = 0, pk > 0 FROM pragma_table_xinfo(?2)
 			WHERE ?1 = '' AND hidden <> 1 ORDER BY cid`,
 	}

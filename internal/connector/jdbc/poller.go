@@ -193,7 +193,8 @@ func (p *poller) quoteColumns(columns []database.Column, key string, names []str
 		quoted = slices.Insert(quoted, 0, "t."+p.db.Quote(first.Name))
 	}
 	if nullable && p.config.Bool("validate.non.null") {
-		return nil, fmt.Errorf("%s allows NULL, and such rows are never copied; add NOT NULL, or set validate.non.null=false", first.Name)
+		return nil, fmt.Errorf("%s allows NULL, and such rows are never copied; add NOT NULL, or set validate.non.null=false",
+			first.Name)
 	}
 	return quoted, nil
 }
@@ -245,7 +246,7 @@ func (p *poller) read(ctx context.Context, last *position) (_ *result, err error
 	return r, nil
 }
 
-// positionOf converts the last values of a row, which are those of the mode's expressions.
+// positionOf converts the last values of a row, which come from the mode's expressions.
 func (p *poller) positionOf(values []any) (at position, err error) {
 	if p.number != "" {
 		n, err := database.Value(&connect.Schema{Type: connect.TypeInt64}, values[len(values)-1], nil)

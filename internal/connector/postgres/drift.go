@@ -44,7 +44,12 @@ type incomplete struct {
 
 // compare finds the drift since a baseline, which may be nil.
 func (c *coverage) compare(old *baseline) *drift {
-	d := &drift{coverage: c, next: &baseline{baselineHeader: c.header()}, before: map[trackedKey]tracked{}, files: map[uint32]uint32{}}
+	d := &drift{
+		coverage: c,
+		next:     &baseline{baselineHeader: c.header()},
+		before:   map[trackedKey]tracked{},
+		files:    map[uint32]uint32{},
+	}
 	if old == nil || old.Name != d.next.Name {
 		old = &baseline{}
 	}

@@ -86,7 +86,8 @@ func (m *Member) Acknowledge(verdicts map[*kgo.Record]Verdict) (failed map[*kgo.
 	bySession := map[*session][]answer{}
 	for r, verdict := range verdicts {
 		l := r.Context.(*lease)
-		bySession[l.session] = append(bySession[l.session], answer{position: l.position, last: l.offset, verdict: verdict, record: r})
+		given := answer{position: l.position, last: l.offset, verdict: verdict, record: r}
+		bySession[l.session] = append(bySession[l.session], given)
 	}
 
 	var wg sync.WaitGroup

@@ -149,7 +149,7 @@ func (c *groupConsumer) subscribe(ctx context.Context, s subscription) error {
 	return nil
 }
 
-// balancers returns the configured assignors, and then those of other clients: a group needs one that all members have.
+// balancers returns the configured assignors, and then other clients' defaults: a group needs one that all members have.
 func (c *groupConsumer) balancers() []kgo.GroupBalancer {
 	configured, _ := c.client.OptValue(kgo.Balancers).([]kgo.GroupBalancer)
 	all := slices.Clone(configured)

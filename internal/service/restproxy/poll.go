@@ -81,7 +81,7 @@ func poll(ctx context.Context, q *request, i *instance) (any, error) {
 	return answered{}, nil
 }
 
-// printableFirst returns the records of a share group with those of a wrong format at the end.
+// printableFirst moves a share group's malformed records to the end.
 func printableFirst(ctx context.Context, i *instance, next []*kgo.Record) []*kgo.Record {
 	for _, r := range next {
 		trial, account := budget.Scope(ctx)

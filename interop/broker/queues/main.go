@@ -114,7 +114,8 @@ func (c *cluster) crash(ctx context.Context, upTo int, worker, node *procs.Proce
 
 	worker.Kill()
 	node.Kill()
-	if err := errors.Join(worker.Start(), c.send(ctx, upTo-c.sent, ""), c.awaitDone(ctx, before+7*part), node.Start()); err != nil {
+	err := errors.Join(worker.Start(), c.send(ctx, upTo-c.sent, ""), c.awaitDone(ctx, before+7*part), node.Start())
+	if err != nil {
 		return err
 	}
 
@@ -220,7 +221,8 @@ func setOf(jobs []string) map[string]bool {
 
 func (c *cluster) command(ctx context.Context, line, input string) (string, error) {
 	var messages strings.Builder
-	cmd := exec.CommandContext(ctx, *klamm, append(strings.Fields(line), "-b", c.bootstrap, "--timeout", commandTimeout.String())...)
+	args := append(strings.Fields(line), "-b", c.bootstrap, "--timeout", commandTimeout.String())
+	cmd := exec.CommandContext(ctx, *klamm, args...)
 	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &messages
 
 	output, err := cmd.Output()

@@ -25,7 +25,7 @@ type targetTrial struct {
 	source map[string]fields // by the records' keys
 }
 
-// fields are those of a key or a row.
+// fields are a key's or a row's fields.
 type fields map[string]any
 
 // targetTrials returns the trials for a kind of server. SQLite needs none.

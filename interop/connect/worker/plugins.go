@@ -123,7 +123,8 @@ func (s *suite) activeMQ(topic string) plugged {
 		"connect.jms.connection.factory": "ConnectionFactory",
 		"connect.jms.kcql": "INSERT INTO %s SELECT * FROM jobs WITHTYPE QUEUE",
 		"value.converter": "org.apache.kafka.connect.converters.ByteArrayConverter", "transforms": "body",
-		"transforms.body.type": "org.apache.kafka.connect.transforms.ExtractField$Value", "transforms.body.field": "bytes_payload"}`,
+		"transforms.body.type": "org.apache.kafka.connect.transforms.ExtractField$Value",
+		"transforms.body.field": "bytes_payload"}`,
 		s.port+activeMQPort, topic)
 
 	check := func(ctx context.Context, o *systems) error {

@@ -137,7 +137,9 @@ func structOf(s *connect.Schema, fields []connect.Field) (*connect.Schema, error
 	if err := checkFieldNames(fields); err != nil {
 		return nil, err
 	}
-	return &connect.Schema{Type: connect.TypeStruct, Name: s.Name, Version: s.Version, Doc: s.Doc, Parameters: s.Parameters, Fields: fields}, nil
+	return &connect.Schema{
+		Type: connect.TypeStruct, Name: s.Name, Version: s.Version, Doc: s.Doc, Parameters: s.Parameters, Fields: fields,
+	}, nil
 }
 
 func checkFieldNames(fields []connect.Field) error {
