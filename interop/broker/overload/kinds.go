@@ -27,7 +27,7 @@ type kind struct {
 func allKinds() []kind {
 	return slices.Concat(
 		smallKinds(), functionKinds(), rowKinds(), statementKinds(), postgresKinds(),
-		consoleKinds(), registryKinds(), connectKinds(), otlpKinds(),
+		consoleKinds(), registryKinds(), connectKinds(), otlpKinds(), restKinds(),
 	)
 }
 
@@ -217,5 +217,17 @@ func connectKinds() []kind {
 		{name: "connect-too-many-tasks", send: configure("10000")},
 		{name: "connect-many-tasks", send: inTurn(configure("50"), get(connectPort, "/connectors?expand=status&expand=info"))},
 		{name: "connect-oversized", send: post(connectPort, "/connectors", oversized())},
+	}
+}
+
+func restKinds() []kind {
+	long := `[` + strings.Repeat("1,", 3_900_000) + `1]`
+
+	return []kind{
+		{name: "rest-large-events", send: get(restPort, "/topics/large/events?from=start&limit=20")},
+		{name: "rest-compressed-events", send: get(restPort, "/topics/compressed/events?from=start&limit=40")},
+		{name: "rest-tiny-events", send: get(restPort, "/topics/tiny/events?from=start&limit=50000")},
+		{name: "rest-long-body", send: post(restPort, "/topics/target", []byte(long))},
+		{name: "rest-oversized", send: post(restPort, "/topics/target", oversized())},
 	}
 }

@@ -1,8 +1,8 @@
 //go:build linux
 
-// Command overload sends a seeded mix of the largest requests that the limits allow to the four services of klamm dev, beside a
+// Command overload sends a seeded mix of the largest requests that the limits allow to the services of klamm dev, beside a
 // producer. The process has 1 GiB of memory. It must stay alive and lose no record, and each request must get an answer or a
-// refusal that names a limit. Small requests must get their answers.
+// refusal that names a limit. Small requests must get their answers. Then backlogs that exceed the memory must be worked off.
 //
 // It prints a line "ok NAME" or "FAIL NAME: why" for each kind of request, and for the process.
 package main
@@ -24,9 +24,11 @@ import (
 
 var (
 	klamm    = flag.String("klamm", os.Getenv("KLAMM"), "path of the klamm binary")
-	port     = flag.Int("port", 22000, "first port; uses eight")
+	port     = flag.Int("port", 22000, "first port; uses nine")
 	duration = flag.Duration("duration", 2*time.Minute, "how long new requests are sent; each kind is sent at least once")
 	clients  = flag.Int("clients", 8, "requests at a time")
+	readers  = flag.Int("readers", 200, "readers of a backlog at a time")
+	depth    = flag.Int("depth", 1, "multiplies how many records each of them reads; at most 150")
 	seed     = flag.Uint64("seed", 1, "seed for the order of the requests")
 	only     = flag.String("only", "", "regular expression for the kinds of requests to send")
 	verbose  = flag.Bool("v", false, "print each outcome to standard error, with the memory of the process")
@@ -70,6 +72,18 @@ func run(ctx context.Context, dir string) error {
 		report(k.name, tallies[i].String(), tallies[i].failure)
 	}
 	report("producer", produced, producerErr)
+
+	for _, b := range allBacklogs() {
+		if !chosen.MatchString(b.name) {
+			continue
+		}
+
+		limited, cancel := context.WithTimeout(ctx, hangTimeout)
+		began := time.Now()
+		figures, err := b.run(limited, node)
+		cancel()
+		report(b.name, fmt.Sprintf("%s in %.1f s, %s", figures, time.Since(began).Seconds(), node.memory()), err)
+	}
 
 	peak, err := node.checkMemory()
 	if err != nil {

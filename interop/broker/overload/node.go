@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -34,6 +36,7 @@ const (
 	postgresPort
 	consolePort
 	otlpPort
+	restPort
 )
 
 // node is klamm dev with all services.
@@ -61,6 +64,7 @@ func startNode(ctx context.Context, dir string) (*node, error) {
 		"--override", "klamm.sql.listeners=http://" + address(sqlPort),
 		"--override", "klamm.sql.klamm.postgres.listener=" + address(postgresPort),
 		"--override", "klamm.console.listeners=http://" + address(consolePort),
+		"--override", "klamm.rest.listeners=http://" + address(restPort),
 	}}
 	if err == nil {
 		err = n.process.Start()
@@ -139,4 +143,33 @@ func (n *node) checkBudget(ctx context.Context) error {
 	})
 
 	return last
+}
+
+// command runs klamm against the node.
+func (n *node) command(ctx context.Context, args ...string) error {
+	output, err := exec.CommandContext(ctx, *klamm, append(args, "-b", n.brokers())...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, output)
+	}
+
+	return nil
+}
+
+// awaitCount waits until the series of a counter add up to a number.
+func (*node) awaitCount(ctx context.Context, metric string, want int) error {
+	series := regexp.MustCompile(`(?m)^` + metric + `\b.* (\d+)$`)
+	for sum := 0; sum != want; time.Sleep(200 * time.Millisecond) {
+		_, page, err := exchange(ctx, http.MethodGet, adminPort, "/metrics", nil)
+		if err != nil {
+			return fmt.Errorf("%s is %d instead of %d: %w", metric, sum, want, err)
+		}
+
+		sum = 0
+		for _, match := range series.FindAllStringSubmatch(page, -1) {
+			count, _ := strconv.Atoi(match[1]) // it has only digits
+			sum += count
+		}
+	}
+
+	return nil
 }

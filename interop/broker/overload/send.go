@@ -23,10 +23,13 @@ const keptBytes = 4 << 20
 // sender sends one request. It returns the text of a refusal, or an error if there was no answer.
 type sender func(ctx context.Context, n *node) (refusal string, err error)
 
-// lateError returns the error at the end of a response that has begun with status 200, or "". SQL, the console's events and
-// its exports each have their own form.
+// lateError returns the error at the end of a response that has begun with status 200, or "". SQL, streams of events and
+// the console's exports each have their own form.
 func lateError(text string) string {
-	for _, start := range []string{`{"@type":"statement_error"`, `{"@type":"generic_error"`, "event: error\n", `{"error":`} {
+	starts := []string{
+		`{"@type":"statement_error"`, `{"@type":"generic_error"`, "event: error\n", "event: problem\n", `{"error":`,
+	}
+	for _, start := range starts {
 		if i := strings.LastIndex(text, start); i >= 0 {
 			return text[i:]
 		}

@@ -29,6 +29,7 @@ func prepare(ctx context.Context, n *node) error {
 		{"large", large, 150, kgo.NoCompression()},
 		{"compressed", large, 600, kgo.ZstdCompression()},
 		{"tiny", "1", 500_000, kgo.ZstdCompression()},
+		{"lines", `{"level":"info","msg":"the order was paid"}`, 300_000, kgo.SnappyCompression()},
 		{"nested", `{"a":[` + strings.Repeat("{},", 300_000) + `{}]}`, 1, kgo.NoCompression()},
 	}
 
@@ -45,10 +46,10 @@ func prepare(ctx context.Context, n *node) error {
 		CREATE STREAM inserted (n INT, a ARRAY<INT>) WITH (KAFKA_TOPIC='target', VALUE_FORMAT='JSON');`)(ctx, n))
 }
 
-// fill creates a topic with copies of one value. A compressed batch has up to 32 MiB of them.
+// fill creates a topic with copies of one value. A compressed batch of large ones has up to 32 MiB of them.
 func fill(ctx context.Context, n *node, topic, value string, count int, codec kgo.CompressionCodec) error {
 	batchBytes := int32(1_000_000)
-	if codec != kgo.NoCompression() && len(value) > 1 {
+	if codec != kgo.NoCompression() && len(value) > 1000 {
 		batchBytes = 32 << 20
 	}
 
