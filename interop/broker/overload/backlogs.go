@@ -155,7 +155,7 @@ func runSinks(ctx context.Context, n *node) (string, error) {
 // deliverDelayed makes jobs of many delay topics due at the same moment.
 func deliverDelayed(ctx context.Context, n *node) (string, error) {
 	const jobs = 150
-	topics := strings.Split(numbered("later%d", *readers/2), ",")
+	topics := strings.Split(numbered("later%d", min(40**depth, 100)), ",")
 	if err := n.command(ctx, "topic", "create", "due"); err != nil {
 		return "", err
 	}
