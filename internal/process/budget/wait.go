@@ -2,6 +2,7 @@ package budget
 
 import (
 	"context"
+	"math/bits"
 	"sync/atomic"
 	"time"
 
@@ -15,8 +16,11 @@ const (
 
 	// retryInterval is how often the first in a line looks for room. So releasing memory has nobody to wake.
 	retryInterval = 2 * time.Millisecond
-	// halvingInterval is how often the first in a line halves what it would like beyond its need.
+	// halvingInterval is how often the first in a long line halves what it would like beyond its need.
 	halvingInterval = 200 * time.Millisecond
+	// longLine is how many make a burst. In a shorter line, the first halves at each try: so few cannot fill the pool with
+	// parts, and the memory is more likely held by work that keeps it.
+	longLine = 12
 	// yieldTime is how long new work lets work go first that has begun.
 	yieldTime = time.Second
 	// spareShare divides the budget, and gives what waiting work tries to leave for work that cannot wait.
@@ -28,6 +32,7 @@ const (
 // line is work that waits for memory, in the order of its arrival.
 type line struct {
 	first   *semaphore.Weighted
+	length  atomic.Int32
 	blocked atomic.Bool // the first has found no room
 	moved   time.Time   // when one was last served; first guards it
 }
@@ -71,6 +76,9 @@ func (a *Account) AwaitStart(ctx context.Context, what string, n, extra int64) (
 func (a *Account) wait(ctx context.Context, l *line, what string, n, extra int64) (granted int64, _ error) {
 	p := a.pool
 	arrived := time.Now()
+	l.length.Add(1)
+	defer l.length.Add(-1)
+
 	if !l.first.TryAcquire(1) {
 		if err := l.first.Acquire(ctx, 1); err != nil {
 			return 0, err
@@ -79,19 +87,26 @@ func (a *Account) wait(ctx context.Context, l *line, what string, n, extra int64
 	defer l.first.Release(1)
 	defer l.blocked.Store(false)
 
-	for began := time.Now(); ; {
+	began := time.Now()
+	halved := began
+	for halvings := 0; ; {
 		total := a.family.Load() + n
 		if total > p.limitFor(total) || min(time.Since(arrived), time.Since(l.moved)) >= Patience {
 			return 0, a.Charge(what, n)
 		}
 
-		waited := time.Since(began)
-		halvings := waited / halvingInterval
-		yields := l == p.starting && p.continuing.blocked.Load() && waited < yieldTime
-		granted = extra >> halvings
-		if !yields && a.charge(what, n+granted, (p.limit/spareShare)>>halvings) == nil {
-			l.moved = time.Now()
-			return granted, nil
+		yields := l == p.starting && p.continuing.blocked.Load() && time.Since(began) < yieldTime
+		for shift := 0; !yields && shift <= halvings; shift++ {
+			granted = extra >> shift
+			if a.charge(what, n+granted, (p.limit/spareShare)>>shift) == nil {
+				l.moved = time.Now()
+				return granted, nil
+			}
+		}
+
+		if !yields && (l.length.Load() < longLine || time.Since(halved) >= halvingInterval) {
+			halvings = min(halvings+1, bits.Len64(uint64(p.limit)))
+			halved = time.Now()
 		}
 
 		l.blocked.Store(true)

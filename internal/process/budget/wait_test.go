@@ -64,3 +64,18 @@ func TestWorkThatWaitsForEachOtherIsRefused(t *testing.T) {
 		}
 	})
 }
+
+func TestALoneReaderIsQuickBesideWorkThatKeepsItsMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := New(256 << 20)
+		if err := pool.Open().Charge("cursors", 215<<20); err != nil {
+			t.Fatal(err)
+		}
+
+		began := time.Now()
+		granted, err := pool.Open().AwaitStart(t.Context(), "a response", 1<<20, 32<<20)
+		if waited := time.Since(began); err != nil || granted == 0 || waited > 5*retryInterval {
+			t.Errorf("got %d extra bytes after %v: %v", granted, waited, err)
+		}
+	})
+}
