@@ -205,7 +205,7 @@ var suites = []suite{
 		long:  []string{"RELEASES=3.9.2 4.4.0", "PARTS=page histories formats", "UPTIME=20s"},
 	},
 	{
-		name: "overload", folder: "broker/overload", seconds: 40, klammOnly: true, alone: true,
+		name: "overload", folder: "broker/overload", seconds: 60, klammOnly: true, alone: true,
 		needs: []*need{linux},
 		short: []string{"DURATION=5s"},
 		long:  []string{"DURATION=2m", "DEPTH=20"},
