@@ -114,7 +114,7 @@ func TestAnInvalidEnvelopeWritesNothing(t *testing.T) {
 	} {
 		p.expect("POST /topics/orders", body, 422, want)
 	}
-	p.expect("POST /topics/orders/partitions/0", `{"records":[{"value":"a","partition":1}]}`, 422, "the path")
+	p.expect("POST /topics/orders/partitions/0", `{"records":[{"value":"a","partition":1}]}`, 422, "the URL names 0")
 	p.as(formatAvro.mediaType()).expect("POST /topics/orders", `{"records":[{"value":1}]}`, 501, "schema.registry.url")
 	equal(t, c.values("orders"))
 
