@@ -321,7 +321,7 @@ func TestSQLiteWarnsOfLateRowsAndRoundedDecimals(t *testing.T) {
 }
 
 func TestTableTypesHaveTheNamesOfJavasDriver(t *testing.T) {
-	eachDatabase(t, func(f *fixture) {
+	eachServer(t, func(f *fixture) {
 		if f.db.Name != "PostgreSQL" {
 			f.Skip("only PostgreSQL has these types")
 		}

@@ -257,7 +257,7 @@ func TestViewsAndPartitionedTablesTakeUpserts(t *testing.T) {
 }
 
 func TestMySQLsGuardKeepsEveryTypeAndNeedsNoRightToUpdateTheKey(t *testing.T) {
-	eachDatabase(t, func(f *fixture) {
+	eachServer(t, func(f *fixture) {
 		if !f.db.UpsertsByAnyKey() {
 			f.Skip("only MySQL and MariaDB need the guard")
 		}
