@@ -29,6 +29,7 @@ var examples = map[string]string{
 	"cluster.colour":              "red",
 	"connect.url":                 "http://localhost:1",
 	"header.converter":            "org.apache.kafka.connect.storage.StringConverter",
+	"java.listener":               "127.0.0.1:1",
 	"key.converter":               "org.apache.kafka.connect.storage.StringConverter",
 	"klamm.postgres.listener":     "127.0.0.1:1",
 	"klamm.time.zone":             "Europe/Berlin",
@@ -152,6 +153,7 @@ func optionsInForce(t *testing.T, kind Kind, properties map[string]string) (any,
 	case Connect:
 		o, err := connect.ParseOptions(properties, "", nil, nil)
 		o.Worker.Warnings = nil
+		o.Worker.Given = nil // a copy of the input, with which every key would seem to have an effect
 		return o, err
 
 	case SQL:
