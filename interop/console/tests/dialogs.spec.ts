@@ -36,6 +36,7 @@ const output = (line: string) => (klamm: Klamm) => klamm.shell(line);
 const records = (topic: string) => output(`klamm consume ${topic} -o start:end -f '%p %o %k %v %h{%k=%v}\\n' | sort`);
 const topicNames = output('klamm topic list -o name');
 const lag = (group: string) => fields(`group lag ${group}`, 'lag');
+const jobs = fields('queue list', 'waiting', 'dead');
 const connector = output("klamm connect list -o json | grep -oE '\"(name|state)\": *\"[^\"]*\"' || true");
 const queries = output("klamm sql 'SHOW QUERIES' -o json | grep -oE 'CSAS_B|PAUSED' | sort -u || true");
 const quotas = output('klamm quota list -o json');
@@ -84,6 +85,18 @@ const ofTopics: Use[] = [
   {
     source: 'transactions/Transaction', arrange: (klamm) => openTransaction(klamm, 'restored', 'payer', 'draft'),
     path: '/transactions/payer', button: 'Abort', state: fields('txn list', 'transactional_id', 'state'),
+  },
+];
+
+const ofQueues: Use[] = [
+  { source: 'queues/index', path: '/queues', button: 'Create queue', fill: { Name: 'emails' }, state: topicNames },
+  {
+    source: 'queues/index', path: '/queues', button: 'Retry the dead jobs of emails',
+    arrange: async (klamm) => {
+      klamm.shell("echo a | klamm queue send emails && klamm queue work emails -n 1 -- sh -c 'exit 65'");
+      await expect.poll(() => jobs(klamm)).toEqual([[0, 1]]);
+    },
+    state: jobs,
   },
 ];
 
@@ -288,6 +301,7 @@ async function open(page: Page, klamm: Klamm, use: Use): Promise<Locator> {
 const suites = [
   ['topics', ofTopics, startNode],
   ['groups', ofGroups, startNode],
+  ['queues', ofQueues, startNode],
   ['services', ofServices, startNode],
   ['security', ofSecurity, startGuardedNode],
   ['nodes', ofNodes, startCluster],

@@ -115,7 +115,7 @@ var suites = []suite{
 		// These scripts are only for Klamm.
 		maySkip: []string{
 			"acl", "backup", "cluster", "cluster_recover", "cluster_restore", "connect", "connect_server", "group_history", "grow",
-			"local", "login", "mirror", "node", "node_balancer", "records_csv_schema", "schema", "secure",
+			"local", "login", "mirror", "node", "node_balancer", "queue", "records_csv_schema", "schema", "secure",
 			"topic_pending", "topic_restore",
 		},
 	},
