@@ -113,6 +113,9 @@ func (s *source) poll() []connect.Record {
 		}
 	}
 	records, err := s.Poll(s.Context())
+	for err == nil && len(records) == 0 && jdbc.ResumeAfterServer(s.SourceTask) {
+		records, err = s.Poll(s.Context())
+	}
 	if err != nil {
 		s.Fatal(err)
 	}

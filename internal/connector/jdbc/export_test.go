@@ -1,0 +1,26 @@
+package jdbc
+
+import (
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/database"
+)
+
+// ResumeAfterServer reports whether a table waits for work that no test controls, and gives it the next turn. MySQL
+// lists a statement for a moment after it has answered, and saves its statistics in transactions without a session.
+func ResumeAfterServer(task connect.SourceTask) bool {
+	isServers := func(t database.Transaction) bool { return t.MaxAge > 0 || t.Name == "a prepared transaction" }
+
+	t := task.(*sourceTask)
+	for i, p := range t.pollers {
+		if p.fence != nil && slices.ContainsFunc(p.fence.open, isServers) {
+			p.due = time.Now()
+			t.pollers = slices.Insert(slices.Delete(t.pollers, i, i+1), 0, p)
+			return true
+		}
+	}
+
+	return false
+}
