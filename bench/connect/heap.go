@@ -15,7 +15,7 @@ const (
 )
 
 // heapsMiB are the candidates. A binary search tries three of them.
-var heapsMiB = []int{32, 48, 64, 96, 128, 256, 512}
+var heapsMiB = []int{64, 96, 128, 256, 512, 768, 1024}
 
 // measureJava returns Java's CPU time with its default heap, and its memory with the smallest heap that keeps its rate.
 func (b bench) measureJava(ctx context.Context, w workload) (map[string]cost, error) {
