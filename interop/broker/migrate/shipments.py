@@ -10,7 +10,7 @@ to OUTPUT for each record that is acknowledged or read.
 import json
 import signal
 import sys
-import threading
+import time
 from pathlib import Path
 from typing import Any, TextIO
 
@@ -22,7 +22,9 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 TOPIC = "shipments"
 CONTEXT = SerializationContext(TOPIC, MessageField.VALUE)
 NAMING = {"subject.name.strategy.type": "TOPIC"}
-stopping = threading.Event()
+
+# The handler of SIGTERM adds to this. It must take no lock, not even an Event's: the code that it interrupts may hold that.
+signals: list[int] = []
 
 
 def produce(kafka: dict[str, Any], registry: Any, out: TextIO, number: int, fields: int) -> None:
@@ -36,7 +38,8 @@ def produce(kafka: dict[str, Any], registry: Any, out: TextIO, number: int, fiel
         print(TOPIC, message.partition(), f"{message.key().decode()}:{fields}", file=out, flush=True)
 
     producer = Producer({**kafka, "enable.idempotence": True, "compression.type": "zstd", "linger.ms": 100})
-    while not stopping.wait(0.02):
+    while not signals:
+        time.sleep(0.02)
         producer.produce(TOPIC, serialize({"number": number}, CONTEXT), str(number), on_delivery=acknowledged)
         producer.poll(0)
         number += 1
@@ -48,7 +51,7 @@ def consume(kafka: dict[str, Any], registry: Any, out: TextIO) -> None:
     consumer = Consumer({**kafka, "group.id": "shipping", "auto.offset.reset": "earliest", "auto.commit.interval.ms": 500})
     consumer.subscribe([TOPIC])
 
-    while not stopping.is_set():
+    while not signals:
         for message in consumer.consume(1000, 0.2):
             if message.error():
                 sys.exit(f"could not read a shipment: {message.error()}")
@@ -58,7 +61,7 @@ def consume(kafka: dict[str, Any], registry: Any, out: TextIO) -> None:
 
 
 def main() -> None:
-    signal.signal(signal.SIGTERM, lambda *_: stopping.set())
+    signal.signal(signal.SIGTERM, lambda number, _: signals.append(number))
     settings = json.loads(Path(sys.argv[2]).read_text())
     registry = SchemaRegistryClient(settings["registry"])
 
