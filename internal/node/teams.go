@@ -123,6 +123,7 @@ func (t *teams) define(now time.Time) {
 
 	t.states = states
 	t.meters.Set(meters)
+	t.meters.SetGroups(t.image)
 }
 
 // signal makes run look for something to report.

@@ -7,6 +7,7 @@
 //   - testcluster: whole clusters in one process, for tests: disks and network in memory, nodes that are stopped,
 //     killed and started again (cluster.go)
 //   - testclient: connects a test to a broker through client (testclient.go)
+//   - issuer: signs OAuth tokens that the brokers of a test accept (issuer.go)
 //   - sim: whole clusters under faults in virtual time; machines tests the machines alone, history checks what
 //     clients see, and oracle compares streams and SQL with a batch (sim_test.go)
 //   - sqlserver: a SQL server without listeners, for suites and benchmarks (sqlserver.go)

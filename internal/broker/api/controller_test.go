@@ -93,7 +93,7 @@ type denying struct {
 	topic string
 }
 
-func (d denying) Allowed(_ auth.Principal, _ net.Addr, _ auth.Operation, resource auth.ResourceType, name string) bool {
+func (d denying) Allowed(_ auth.Subject, _ net.Addr, _ auth.Operation, resource auth.ResourceType, name string) bool {
 	return resource == auth.Topic && name != d.topic
 }
 

@@ -238,7 +238,7 @@ var noRecords = []byte{}
 
 // readable returns an error if the client on conn may not read the topic.
 func (api *fetchAPI) readable(conn *rpc.Conn, topic string) error {
-	if !api.authorizer.Allowed(conn.Principal, conn.Remote, auth.Read, auth.Topic, topic) {
+	if !api.authorizer.Allowed(conn.Subject(), conn.Remote, auth.Read, auth.Topic, topic) {
 		api.refused(conn, keyFetch, auth.Read, auth.Topic, topic)
 		return code.TopicAuthorizationFailed
 	}

@@ -34,12 +34,12 @@ func newHolder(t *testing.T) *holder {
 }
 
 // Allowed implements auth.Authorizer.
-func (h *holder) Allowed(_ auth.Principal, _ net.Addr, _ auth.Operation, _ auth.ResourceType, name string) bool {
+func (h *holder) Allowed(_ auth.Subject, _ net.Addr, _ auth.Operation, _ auth.ResourceType, name string) bool {
 	return h.asked == nil || h.asked(name)
 }
 
 // AllowedSomewhere implements auth.Authorizer.
-func (h *holder) AllowedSomewhere(auth.Principal, net.Addr, auth.Operation, auth.ResourceType) bool {
+func (h *holder) AllowedSomewhere(auth.Subject, net.Addr, auth.Operation, auth.ResourceType) bool {
 	return true
 }
 

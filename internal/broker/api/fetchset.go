@@ -63,6 +63,7 @@ type fetch struct {
 	failed    bool // there is something besides records that the client has to know at once
 	deadline  time.Time
 	judged    int64     // the authorizer's count of changes when denied was set
+	groups    []string  // of the client at that time
 	swept     time.Time // when a follower's session last told all its partitions that the follower is alive
 	hurried   bool      // the follower wants its response now, because it has another request
 	idle      bool      // the follower's last request has timed out without news
@@ -179,8 +180,9 @@ func (f *fetch) ask(c *rpc.Call, q *wire.FetchReader, room int) {
 		}
 		f.forget(fetchKey{topicKey{topic, id}, index})
 	}
-	if changes := f.api.authorizer.Changes(); changes != f.judged { // a session names only what has changed
-		f.judged = changes
+	changes, groups := f.api.authorizer.Changes(), c.Conn.Subject().Groups
+	if changes != f.judged || !slices.Equal(groups, f.groups) { // a session names only what has changed
+		f.judged, f.groups = changes, groups
 		for slot, p := range f.parts {
 			if p.live {
 				p.denied = f.permission(p)

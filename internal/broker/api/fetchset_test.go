@@ -202,7 +202,7 @@ type except struct {
 	topic string
 }
 
-func (e except) Allowed(_ auth.Principal, _ net.Addr, _ auth.Operation, resource auth.ResourceType, name string) bool {
+func (e except) Allowed(_ auth.Subject, _ net.Addr, _ auth.Operation, resource auth.ResourceType, name string) bool {
 	return resource != auth.Topic || name != e.topic
 }
 

@@ -140,7 +140,7 @@ func (api *groupAPIs) consumerGroupHeartbeat(_ context.Context, c *rpc.Call, r *
 
 // sees reports whether the member may see a topic.
 func (p *memberCall) sees(topic string) bool {
-	return p.api.authorizer.Allowed(p.conn.Principal, p.conn.Remote, auth.Describe, auth.Topic, topic)
+	return p.api.authorizer.Allowed(p.conn.Subject(), p.conn.Remote, auth.Describe, auth.Topic, topic)
 }
 
 // refuseMember returns the response to a ConsumerGroupHeartbeat that failed.

@@ -84,9 +84,10 @@ func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.Metad
 
 // identityOf returns who a client is. With a token or a certificate, it cannot tell that by itself.
 func identityOf(conn *rpc.Conn, image *metadata.Image) auth.Identity {
-	who := auth.Identity{Principal: conn.Principal.String(), Address: acl.AddressOf(conn.Remote)}
-	if t, ok := team.Find(image, conn.Principal.Name); ok {
-		who.Team = t.Name
+	subject := conn.Subject()
+	who := auth.Identity{Principal: subject.String(), Groups: subject.Groups, Address: acl.AddressOf(conn.Remote)}
+	for _, t := range team.Of(image, subject) {
+		who.Teams = append(who.Teams, t.Name)
 	}
 
 	return who

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -39,24 +40,47 @@ func (p permissions) isOperator(c *rpc.Call) bool {
 
 // ownerMayWrite reports whether an owner may write to a topic, from the caller's address.
 func (p permissions) ownerMayWrite(c *rpc.Call, owner, topic string) bool {
-	kind, name, _ := strings.Cut(strings.TrimSpace(owner), ":")
-	return p.authorizer.Allowed(auth.Principal{Type: kind, Name: name}, c.Conn.Remote, auth.Write, auth.Topic, topic)
+	who := auth.ParseSubject(strings.TrimSpace(owner))
+	return p.authorizer.Allowed(who, c.Conn.Remote, auth.Write, auth.Topic, topic)
+}
+
+// ownerFor returns the caller's principal, or the group through which the caller may write to a topic. Brokers do not
+// know a user's groups once the user has gone.
+func (p permissions) ownerFor(c *rpc.Call, topic string) string {
+	caller := c.Conn.Subject()
+	if p.ownerMayWrite(c, caller.String(), topic) {
+		return caller.String()
+	}
+
+	for _, name := range caller.Groups {
+		if group := auth.GroupPrincipal(name).String(); p.ownerMayWrite(c, group, topic) {
+			return group
+		}
+	}
+	return caller.String()
 }
 
 // ownDelayTopic makes the caller the owner of a new delay topic. An operator's copy keeps the owner of its original.
 func (p permissions) ownDelayTopic(c *rpc.Call, image *metadata.Image, t *wire.CreateTopicsRequestCreatableTopic) {
 	type entry = wire.CreateTopicsRequestCreatableTopicConfig
 
-	has := func(key string) bool {
-		return slices.ContainsFunc(t.Configs, func(k entry) bool { return k.Name == key && trimmed(k.Value) != "" })
+	valueOf := func(key string) (value string) {
+		for _, k := range t.Configs {
+			if k.Name == key {
+				value = cmp.Or(trimmed(k.Value), value)
+			}
+		}
+		return value
 	}
-	if !has(delay.KeyTarget) || has(delay.KeyOwner) && p.isOperator(c) {
+
+	target := valueOf(delay.KeyTarget)
+	if target == "" || valueOf(delay.KeyOwner) != "" && p.isOperator(c) {
 		return
 	}
 
 	t.Configs = slices.DeleteFunc(slices.Clone(t.Configs), func(k entry) bool { return k.Name == delay.KeyOwner })
 	if p.recordsOwners(image) {
-		t.Configs = append(t.Configs, entry{Name: delay.KeyOwner, Value: new(c.Conn.Principal.String())})
+		t.Configs = append(t.Configs, entry{Name: delay.KeyOwner, Value: new(p.ownerFor(c, target))})
 	}
 }
 
@@ -75,7 +99,7 @@ func (p permissions) nextOwner(c *rpc.Call, image *metadata.Image, resource meta
 	}
 
 	old := image.Config(resource.Type, resource.Name)
-	caller := c.Conn.Principal.String()
+	caller := c.Conn.Subject()
 	topic := strings.TrimSpace(next[topicKey])
 	isNewTopic := topic != strings.TrimSpace(old[topicKey])
 	isNewOwner := next[key] != "" && next[key] != old[key]
@@ -92,14 +116,16 @@ func (p permissions) nextOwner(c *rpc.Call, image *metadata.Image, resource meta
 	case !p.allowed(c, auth.Write, auth.Topic, topic):
 		return "", "", code.Errorf(code.TopicAuthorizationFailed,
 			"not allowed to write to topic %s, and so not to name it in %s", topic, topicKey)
-	case !isNewTopic && next[key] != caller:
+	case !isNewTopic && !caller.Is(auth.ParseSubject(next[key]).Principal):
 		return "", "", code.Errorf(code.ClusterAuthorizationFailed,
-			"not allowed to alter the cluster, and so not to set %s to anyone but %s", key, caller)
+			"not allowed to alter the cluster, and so not to set %s to anyone but %s or one of its groups", key, caller)
 	case !p.recordsOwners(image):
 		return key, "", nil
+	case !isNewTopic && next[key] != caller.String():
+		return key, next[key], nil
 	}
 
-	return key, caller, nil
+	return key, p.ownerFor(c, topic), nil
 }
 
 // ownReplacement applies nextOwner to a resource of AlterConfigs.

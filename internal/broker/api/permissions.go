@@ -28,7 +28,7 @@ func (d *Deps) permissions() permissions {
 
 // sees reports whether the caller may do op to a resource. A refusal only changes what the response has, so it is not noted.
 func (p permissions) sees(c *rpc.Call, op auth.Operation, resource auth.ResourceType, name string) bool {
-	return p.authorizer.Allowed(c.Conn.Principal, c.Conn.Remote, op, resource, name)
+	return p.authorizer.Allowed(c.Conn.Subject(), c.Conn.Remote, op, resource, name)
 }
 
 // allowed is like sees, and notes in the audit log whom a request is refused.
@@ -69,5 +69,5 @@ func (p permissions) operations(asked bool, c *rpc.Call, resource auth.ResourceT
 	if !p.sees(c, auth.Describe, resource, name) {
 		return 0
 	}
-	return auth.AuthorizedOperations(p.authorizer, c.Conn.Principal, c.Conn.Remote, resource, name)
+	return auth.AuthorizedOperations(p.authorizer, c.Conn.Subject(), c.Conn.Remote, resource, name)
 }

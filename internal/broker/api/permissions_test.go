@@ -16,7 +16,7 @@ import (
 type brokersOnly struct{ auth.Open }
 
 // Allowed implements auth.Authorizer.
-func (brokersOnly) Allowed(p auth.Principal, _ net.Addr, op auth.Operation, _ auth.ResourceType, _ string) bool {
+func (brokersOnly) Allowed(p auth.Subject, _ net.Addr, op auth.Operation, _ auth.ResourceType, _ string) bool {
 	return op != auth.ClusterAction || p.Name == "broker"
 }
 

@@ -320,7 +320,7 @@ func (f *shareCall) open(i int32) {
 	switch {
 	case t == nil:
 		p.err = code.UnknownTopicId
-	case !f.api.authorizer.Allowed(f.conn.Principal, f.conn.Remote, auth.Read, auth.Topic, t.Name):
+	case !f.api.authorizer.Allowed(f.conn.Subject(), f.conn.Remote, auth.Read, auth.Topic, t.Name):
 		f.api.refused(f.conn, keyShareFetch, auth.Read, auth.Topic, t.Name)
 		p.err = code.TopicAuthorizationFailed
 	default:

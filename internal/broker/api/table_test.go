@@ -43,7 +43,7 @@ type checks struct {
 func (*checks) Enabled() bool { return true }
 
 // Allowed implements auth.Authorizer. What a response lists as the caller's operations (KIP-430) is no check.
-func (c *checks) Allowed(_ auth.Principal, _ net.Addr, op auth.Operation, resource auth.ResourceType, _ string) bool {
+func (c *checks) Allowed(_ auth.Subject, _ net.Addr, op auth.Operation, resource auth.ResourceType, _ string) bool {
 	callers := make([]uintptr, 1)
 	runtime.Callers(2, callers)
 	if by, _ := runtime.CallersFrames(callers).Next(); !strings.HasSuffix(by.Function, "auth.AuthorizedOperations") {
@@ -58,8 +58,8 @@ func (c *checks) Allowed(_ auth.Principal, _ net.Addr, op auth.Operation, resour
 func (*checks) Changes() int64 { return 0 }
 
 // AllowedSomewhere implements auth.Authorizer.
-func (c *checks) AllowedSomewhere(_ auth.Principal, _ net.Addr, op auth.Operation, resource auth.ResourceType) bool {
-	return c.Allowed(auth.Principal{}, nil, op, resource, "")
+func (c *checks) AllowedSomewhere(_ auth.Subject, _ net.Addr, op auth.Operation, resource auth.ResourceType) bool {
+	return c.Allowed(auth.Subject{}, nil, op, resource, "")
 }
 
 // filler sets the fields of a request: text in strings, kind in types of resources, one element in lists.

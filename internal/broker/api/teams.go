@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/rpc"
@@ -15,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/sasl"
 	"github.com/klamm/klamm/internal/security/team"
 )
 
@@ -35,20 +37,18 @@ type teamAPI struct {
 	listeners  []team.Listener // see Deps.TeamListeners
 }
 
-// describe returns the status of the team with a name, or of all if it is empty. Each team may see itself.
+// describe returns the status of the team with a name, or of all if it is empty. Members may see their teams.
 func (api *teamAPI) describe(ctx context.Context, c *rpc.Call, name string) wire.Message {
 	image := api.feed.Image()
 	status := team.Status{Teams: []team.Description{}}
-	caller, isTeam := team.Find(image, c.Conn.Principal.Name)
+	isOther := func(t team.Team) bool { return name != "" && t.Name != name }
 
-	var teams []team.Team
+	teams := slices.DeleteFunc(team.Of(image, c.Conn.Subject()), isOther)
 	switch {
 	case api.sees(c, auth.DescribeConfigs, auth.Cluster, auth.ClusterName):
-		teams = slices.DeleteFunc(team.All(image), func(t team.Team) bool { return name != "" && t.Name != name })
+		teams = slices.DeleteFunc(team.All(image), isOther)
 		status.Cluster = api.describeCluster(image, c.Conn)
-	case isTeam && (name == "" || name == caller.Name):
-		teams = []team.Team{caller}
-	default:
+	case len(teams) == 0:
 		api.refused(c.Conn, c.Header.Key, auth.DescribeConfigs, auth.Cluster, auth.ClusterName)
 		return &wire.DescribeClientQuotasResponse{ErrorCode: int16(code.ClusterAuthorizationFailed)}
 	}
@@ -99,6 +99,8 @@ func (api *teamAPI) askUsage(ctx context.Context, teams []team.Team) map[string]
 // describeTeam adds what the metadata says about a team's topics to the controller's figures.
 func (api *teamAPI) describeTeam(image *metadata.Image, t team.Team, usage team.Usage) team.Description {
 	d := team.Description{Name: t.Name, Prefix: team.Prefix(t.Name), Limits: t.Limits, Usage: usage, Breaches: []string{}}
+	d.Groups = t.Groups(image)
+
 	note := func(breach error) {
 		if breach == nil {
 			return
@@ -136,6 +138,9 @@ func (api *teamAPI) describeCluster(image *metadata.Image, conn *rpc.Conn) *team
 		Brokers:    len(image.Brokers()),
 		Authorizer: api.authorizer.Enabled(),
 		Open:       api.keys.Bool(config.Broker, acl.KeyOpen, config.Layers{Static: api.static}),
+	}
+	for key, value := range api.static {
+		cluster.Groups = cluster.Groups || value != "" && strings.HasSuffix(key, sasl.KeyGroups)
 	}
 	for _, p := range api.nodes.Super {
 		cluster.SuperUsers = append(cluster.SuperUsers, p.String())

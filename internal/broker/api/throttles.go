@@ -67,7 +67,7 @@ func (m *meter) set(l quota.Limits, w quota.Window) {
 // open returns the account of the caller, and how long it still has to wait for what it used before. The account of a client
 // without limits is zero.
 func (m *meter) open(c *rpc.Call) (a account, owes time.Duration) {
-	limited, ofTeam := m.limited.Load(), m.teams.OfUser(c.Conn.Principal.Name)
+	limited, ofTeam := m.limited.Load(), m.teams.OfMember(c.Conn.Subject(), m.direction)
 	if !limited && ofTeam == nil || exempt(m.nodes, c.Conn) {
 		return a, 0
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
@@ -30,9 +31,26 @@ func (api *tokenAPIs) mayAsk(c *rpc.Call) error {
 	return nil
 }
 
+// mayExtend is mayAsk for a new or a renewed token. A token has no groups, so it would escape what is denied to them.
+func (api *tokenAPIs) mayExtend(c *rpc.Call) error {
+	caller := c.Conn.Subject()
+	if err := api.mayAsk(c); err != nil || len(caller.Groups) == 0 || caller.IsAmong(api.nodes.Super) {
+		return err
+	}
+
+	alone := auth.Subject{Principal: caller.Principal}
+	for e := range api.feed.Image().ACLs() {
+		if e.PermissionType == acl.Deny && acl.Names(e, caller) && !acl.Names(e, alone) {
+			api.refused(c.Conn, c.Header.Key, auth.CreateTokens, auth.UserResource, caller.String())
+			return code.DelegationTokenAuthorizationFailed
+		}
+	}
+	return nil
+}
+
 // createDelegationToken creates a token for the caller, or for another user if the caller may do that (KIP-373).
 func (api *tokenAPIs) createDelegationToken(ctx context.Context, c *rpc.Call, q *wire.CreateDelegationTokenRequest, _ *rpc.Reply) wire.Message {
-	err, who := api.mayAsk(c), c.Conn.Principal
+	err, who := api.mayExtend(c), c.Conn.Principal
 	if owner := q.OwnerPrincipalName; owner != nil && *owner != "" {
 		who = auth.Principal{Type: "User", Name: *owner}
 		if q.OwnerPrincipalType != nil {
@@ -53,7 +71,7 @@ func (api *tokenAPIs) createDelegationToken(ctx context.Context, c *rpc.Call, q 
 
 // renewDelegationToken lets a token be valid for longer.
 func (api *tokenAPIs) renewDelegationToken(ctx context.Context, c *rpc.Call, q *wire.RenewDelegationTokenRequest, _ *rpc.Reply) wire.Message {
-	return api.ask(ctx, c, q, api.mayAsk(c), func(e int16) wire.Message {
+	return api.ask(ctx, c, q, api.mayExtend(c), func(e int16) wire.Message {
 		return &wire.RenewDelegationTokenResponse{ErrorCode: e, ExpiryTimestampMs: -1}
 	})
 }

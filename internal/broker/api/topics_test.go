@@ -157,7 +157,7 @@ func TestRowsAreCompleteAndInOrder(t *testing.T) {
 type deletesOnly struct{ auth.Open }
 
 // Allowed implements auth.Authorizer.
-func (deletesOnly) Allowed(_ auth.Principal, _ net.Addr, op auth.Operation, _ auth.ResourceType, _ string) bool {
+func (deletesOnly) Allowed(_ auth.Subject, _ net.Addr, op auth.Operation, _ auth.ResourceType, _ string) bool {
 	return op != auth.Read
 }
 

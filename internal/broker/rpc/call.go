@@ -45,6 +45,16 @@ type Conn struct {
 	host string
 }
 
+// Subject returns the principal with its groups, which can change whenever the client authenticates again.
+func (c *Conn) Subject() auth.Subject {
+	who := auth.Subject{Principal: c.Principal}
+	if c.Login != nil {
+		who.Groups = c.Login.Groups()
+	}
+
+	return who
+}
+
 // Host returns the client's address as Java writes it, such as "/192.0.2.1". Only handlers may call it.
 func (c *Conn) Host() string {
 	if c.host == "" {

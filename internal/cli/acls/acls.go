@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/teams"
 	"github.com/klamm/klamm/internal/security/acl"
 )
 
@@ -100,7 +101,7 @@ func failed(err error, what string) error {
 	return failure.Refusal(err, failure.Message(err), "%s", what)
 }
 
-const grammar = `A principal is a user's name; write Group:ops for another type, and '*' for everybody.
+const grammar = `A principal is a user's name, Group:NAME for the members of a group of the OAuth provider, or '*' for everybody.
 
 An operation is one of read, write, create, delete, alter, describe, describe-configs, alter-configs,
 idempotent-write, cluster-action, create-tokens, describe-tokens, two-phase-commit and all. Several are
@@ -116,6 +117,7 @@ func grant(a *app.App) *cobra.Command {
 		Long: "Allow something, or deny it with --deny. What is denied stays denied, whatever else is allowed.\n\n" + grammar,
 		Example: `  klamm acl grant alice read topic:orders group:billing
   klamm acl grant bob write 'topic:orders-*' --from 10.1.0.0/16
+  klamm acl grant Group:analysts read 'topic:sales.*'
   klamm acl grant '*' delete 'topic:*' --deny`,
 		ValidArgsFunction: completion(a),
 	}
@@ -137,10 +139,20 @@ func grant(a *app.App) *cobra.Command {
 				}
 			}
 			say(a, *dryRun, "added", "add", entries)
+			if acls.IsGroup(args[0]) {
+				warnWithoutGroups(ctx, a, cl)
+			}
 			return nil
 		})
 	}
 	return c
+}
+
+// warnWithoutGroups warns if the brokers are known to read no groups from tokens.
+func warnWithoutGroups(ctx context.Context, a *app.App, cl *client.Client) {
+	if status, err := teams.Ask(ctx, cl); err == nil && status.Cluster != nil && !status.Cluster.Groups {
+		a.Say("warning: %s", teams.NoGroups)
+	}
 }
 
 // say says which entries were created or deleted, or would be: did and do are the verb.
@@ -235,14 +247,14 @@ func revoke(a *app.App) *cobra.Command {
 }
 
 // question reads the arguments of check and explain.
-func question(c *cobra.Command, args []string, host string) (q acls.Question, err error) {
+func question(c *cobra.Command, args []string, host string, groups []string) (q acls.Question, err error) {
 	var from netip.Addr
 	if host != "" {
 		if from, err = netip.ParseAddr(host); err != nil {
 			return q, app.Usage(c, "--from %s: write an IP address, such as 10.1.2.3", host)
 		}
 	}
-	if q, err = acls.NewQuestion(rule(args), from); err != nil {
+	if q, err = acls.NewQuestion(rule(args), from, groups...); err != nil {
 		return q, app.Usage(c, "%v", err)
 	}
 	return q, nil
@@ -262,7 +274,7 @@ func check(a *app.App) *cobra.Command {
 func explain(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "explain PRINCIPAL OPERATION RESOURCE", Short: "Say why somebody may do something or not",
-		Example: "  klamm acl explain alice write topic:orders",
+		Example: "  klamm acl explain alice write topic:orders\n  klamm acl explain alice read topic:orders --group analysts",
 	}
 	return asking(a, c, func(w io.Writer, is acls.Answer) { fmt.Fprintf(w, "%s: %s\n", yes(is), is.Reason) }, app.ExitOK)
 }
@@ -279,8 +291,10 @@ func asking(a *app.App, c *cobra.Command, page func(io.Writer, acls.Answer), den
 	c.Args, c.ValidArgsFunction = app.Exactly("PRINCIPAL", "OPERATION", "RESOURCE"), completion(a)
 	form := app.OutputFlag(c)
 	host := hostFlag(c, "the client's `address`; without it, only ACLs for all hosts count")
+	groups := c.Flags().StringArray("group", nil, "a `group` in the user's OAuth token; can be repeated")
+	_ = c.RegisterFlagCompletionFunc("group", cobra.NoFileCompletions)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		q, err := question(c, args, *host)
+		q, err := question(c, args, *host, *groups)
 		if err != nil {
 			return err
 		}

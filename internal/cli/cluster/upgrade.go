@@ -49,7 +49,7 @@ func downgrade(a *app.App) *cobra.Command {
 		Long: "Lower the feature levels that begin with klamm. to 0, so that nodes of release 0.4 can join the\n" +
 			"cluster again. What depends on them stops, such as the balancer. Partitions stay where they are,\n" +
 			"and running moves finish. klamm cluster upgrade raises the levels again.\n\n" +
-			"--to 0.5 lowers only the levels of restore points and mirrors, which is enough for that release.\n" +
+			"--to 0.5 lowers only the levels of restore points, mirrors and teams, which is enough for that release.\n" +
 			"The points have to be deleted first.",
 	}
 	release := c.Flags().String("to", "0.4", "the `RELEASE` to roll back to: 0.4 or 0.5")

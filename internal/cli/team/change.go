@@ -22,6 +22,7 @@ type result struct {
 	Team   string      `json:"team"`
 	Prefix string      `json:"prefix"`
 	Limits team.Limits `json:"limits"`
+	Groups []string    `json:"groups,omitempty"`
 	// Files is the directory with the files for clients, if any were written.
 	Files  string `json:"files"`
 	DryRun bool   `json:"dry_run"`
@@ -49,10 +50,12 @@ and subjects that begin with "NAME.", the limits, and files with which clients c
 cluster, and those that you leave out do not apply. If the command is interrupted, run it again to finish.`,
 		Example: `  klamm team create payments --produce 20MB --consume 40MB --storage 100GB --partitions 200
   klamm team create audit --storage 1TB --max-retention 30d --min-replication-factor 3
-  klamm team create search --produce 5MB --no-login     # authenticates with a certificate, OAuth or Kerberos`,
+  klamm team create search --produce 5MB --no-login     # authenticates with a certificate, OAuth or Kerberos
+  klamm team create risk --group risk-engineers         # with the people in a group of the OAuth provider`,
 	}
 	form, dryRun, files := app.OutputFlag(c), app.DryRunFlag(c), addFileFlags(c)
 	noLogin := c.Flags().Bool("no-login", false, "create no password and no files, for a user that exists or authenticates another way")
+	addGroupFlag(c, groupFlag, groupHelp)
 	addLimitFlags(c)
 
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -70,6 +73,7 @@ cluster, and those that you leave out do not apply. If the command is interrupte
 
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			request := teams.Request{Name: name, Limits: wanted, NoLogin: *noLogin, Listener: files.listener}
+			request.Groups = groupsIn(c, groupFlag)
 			r, err := createTeam(ctx, a, cl, request, files, *dryRun)
 			if err != nil {
 				return err
@@ -84,6 +88,8 @@ func createTeam(
 	ctx context.Context, a *app.App, cl *client.Client, request teams.Request, files *fileFlags, dryRun bool,
 ) (result, error) {
 	r := result{Team: request.Name, Prefix: team.Prefix(request.Name), Limits: request.Limits, DryRun: dryRun}
+	r.Groups = request.Groups
+
 	plan, err := teams.PlanCreation(ctx, cl, request)
 	if err != nil {
 		return r, err
@@ -116,6 +122,7 @@ func createTeam(
 	}
 	a.Say("%s team %s: %s", verb, r.Team, cmp.Or(changesText(team.Limits{}, r.Limits), "no limits"))
 	a.Say("it owns the topics, groups, transactional ids and subjects that begin with %q", r.Prefix)
+	announceGroups(a, nil, r)
 	if l != nil {
 		l.announce(a, dryRun)
 	}
@@ -125,22 +132,25 @@ func createTeam(
 // alter returns klamm team alter.
 func alter(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "alter NAME", Short: "Change the limits or the password of a team", Args: app.Exactly("NAME"),
+		Use: "alter NAME", Short: "Change the limits, groups or password of a team", Args: app.Exactly("NAME"),
 		ValidArgsFunction: app.CompleteOnce(complete(a)),
-		Long: `Change the limits or the password of a team. Limits that you do not name stay, and "none" lifts one. A lower
+		Long: `Change the limits, groups or password of a team. Limits that you do not name stay, and "none" lifts one. A lower
 limit deletes nothing and changes no topic: klamm team describe lists the topics that break it.`,
 		Example: `  klamm team alter payments --storage 200GB --partitions 400
   klamm team alter payments --consume none
+  klamm team alter payments --group payments-engineers
   klamm team alter payments --new-password     # and write the files for clients again`,
 	}
 	form, dryRun, files := app.OutputFlag(c), app.DryRunFlag(c), addFileFlags(c)
 	newPassword := c.Flags().Bool("new-password", false, "replace the password, and write the files for clients again")
+	addGroupFlag(c, groupFlag, groupHelp)
+	addGroupFlag(c, removeGroupFlag, "take the team's rights away from this `group`; can be repeated")
 	addLimitFlags(c)
 
 	c.RunE = func(c *cobra.Command, args []string) error {
 		named := slices.ContainsFunc(limits(), func(l limit) bool { return c.Flags().Changed(l.flag) })
 		switch {
-		case !named && !c.Flags().Changed(compactionFlag) && !*newPassword:
+		case !named && !c.Flags().Changed(compactionFlag) && !changesGroups(c) && !*newPassword:
 			return app.Usage(c, "say what to change, such as --storage 200GB")
 		case !*newPassword && files.given():
 			return app.Usage(c, "--dir and --listener are for the files that --new-password writes; add it, or leave them out")
@@ -182,7 +192,10 @@ func alterTeam(
 	if r.Limits, err = withFlags(c, old.Limits); err != nil {
 		return r, err
 	}
-	if err := status.CheckLimits(old.Limits, r.Limits); err != nil {
+	if r.Groups, err = nextGroups(c, old); err != nil {
+		return r, err
+	}
+	if err := cmp.Or(status.CheckLimits(old.Limits, r.Limits), status.CheckGroups(r.Groups)); err != nil {
 		return r, err
 	}
 
@@ -202,8 +215,17 @@ func alterTeam(
 		if err := changeLimits(ctx, a, cl, old, r.Limits, dryRun); err != nil {
 			return r, err
 		}
-	} else if l == nil {
+	} else if l == nil && !changesGroups(c) {
 		a.Say("team %s has these limits already", name)
+	}
+
+	if c.Flags().Changed(groupFlag) && !status.Cluster.Groups {
+		a.Say("warning: %s", teams.NoGroups)
+	}
+	if changesGroups(c) {
+		if err := changeGroups(ctx, a, cl, old.Groups, r); err != nil {
+			return r, err
+		}
 	}
 	if l == nil {
 		return r, nil

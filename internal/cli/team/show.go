@@ -127,6 +127,9 @@ func printPage(w io.Writer, r row) {
 	_ = t.Flush()
 
 	var lines []string
+	for _, group := range r.Groups {
+		lines = append(lines, "The members of group "+group+" belong to the team.")
+	}
 	if r.Retention != nil {
 		line := "Topics keep records for at most " + retentionText(*r.Retention)
 		if r.Compaction {

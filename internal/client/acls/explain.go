@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"strings"
+	"slices"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/security/acl"
@@ -19,17 +19,20 @@ type Answer struct {
 	Resource  string `json:"resource"`
 	Allowed   bool   `json:"allowed"`
 	Reason    string `json:"reason"`
+	// Group is the group that decides, if one does.
+	Group string `json:"group,omitempty"`
 }
 
 // Question asks whether somebody may do one thing to one resource.
 type Question struct {
-	entry acl.Entry
-	from  netip.Addr
+	entry  acl.Entry
+	from   netip.Addr
+	groups []string
 }
 
 // NewQuestion returns the question about a rule with one operation and one resource. from is the client's address; without a
-// valid one, only ACLs for all hosts count.
-func NewQuestion(r Rule, from netip.Addr) (Question, error) {
+// valid one, only ACLs for all hosts count. groups are those of the principal, if they are known.
+func NewQuestion(r Rule, from netip.Addr, groups ...string) (Question, error) {
 	entries, err := r.Entries()
 	switch {
 	case err != nil:
@@ -39,21 +42,32 @@ func NewQuestion(r Rule, from netip.Addr) (Question, error) {
 	case entries[0].PatternType != acl.Literal || entries[0].ResourceName == "*":
 		return Question{}, errors.New("ask about one resource, without a *")
 	}
-	return Question{entries[0], from.Unmap()}, nil
+	return Question{entries[0], from.Unmap(), ParseGroups(groups)}, nil
 }
 
 // Explain decides on a question as the brokers do. entries are all ACLs of the cluster.
 func Explain(ctx context.Context, cl *client.Client, entries []acl.Entry, q Question) Answer {
 	e := q.entry
-	kind, name, _ := strings.Cut(e.Principal, ":")
+	groups, known := q.groupsOfPrincipal(ctx, cl)
+	action := acl.Action{
+		Subject:   auth.ParseSubject(e.Principal, groups...),
+		From:      q.from,
+		Operation: auth.Operation(e.Operation),
+		Resource:  auth.ResourceType(e.ResourceType),
+		Name:      e.ResourceName,
+	}
+
 	options, _ := settings(ctx, cl) // the ACLs alone explain most decisions
-	v := acl.Explain(acl.Pointers(entries), options, acl.Action{Principal: auth.Principal{Type: kind, Name: name}, From: q.from,
-		Operation: auth.Operation(e.Operation), Resource: auth.ResourceType(e.ResourceType), Name: e.ResourceName})
+	v := acl.Explain(acl.Pointers(entries), options, action)
 	a := Answer{Principal: e.Principal, Operation: auth.Operation(e.Operation).String(), Resource: ResourceText(e), Allowed: v.Allowed}
+
+	var decider auth.Principal
 	switch v.Reason {
 	case acl.SuperUser:
-		a.Reason = e.Principal + " is in super.users, and may do everything"
+		decider = options.Super[slices.IndexFunc(options.Super, action.Subject.Is)]
+		a.Reason = decider.String() + " is in super.users, and may do everything"
 	case acl.ByEntry:
+		decider = auth.ParseSubject(v.Entry.Principal).Principal
 		a.Reason = "an ACL says: " + Sentence(*v.Entry)
 	case acl.NoMatch:
 		a.Reason = fmt.Sprintf("there are ACLs for %s, but none that allows this to %s", a.Resource, e.Principal)
@@ -62,6 +76,14 @@ func Explain(ctx context.Context, cl *client.Client, entries []acl.Entry, q Ques
 		if v.Allowed {
 			a.Reason = fmt.Sprintf("there is no ACL for %s, and then everyone may use it (%s=true)", a.Resource, acl.KeyOpen)
 		}
+	}
+
+	if decider != action.Subject.Principal && action.Subject.Is(decider) {
+		a.Group = decider.Name
+		a.Reason = fmt.Sprintf("%s is in group %s, and %s", e.Principal, a.Group, a.Reason)
+	}
+	if !known {
+		a.Reason += exceptions(entries, options, action, v.Allowed)
 	}
 	return a
 }

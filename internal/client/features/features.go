@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/points"
 )
@@ -139,11 +140,17 @@ func Downgrade(all []Feature) []Change {
 	return changes
 }
 
-// DowngradeTo05 returns those changes of [Downgrade] that release 0.5 needs. The result is never nil.
+// DowngradeTo05 returns the changes that release 0.5 needs. The result is never nil.
 func DowngradeTo05(all []Feature) []Change {
-	return slices.DeleteFunc(Downgrade(all), func(c Change) bool {
-		return c.Feature != points.Feature && c.Feature != mirroring.Feature
-	})
+	highest := map[string]int16{points.Feature: 0, mirroring.Feature: 0, metadata.TeamsFeature: 1}
+
+	changes := []Change{}
+	for _, f := range all {
+		if level, ok := highest[f.Name]; ok && f.Level > level {
+			changes = append(changes, Change{Feature: f.Name, From: f.Level, To: level, Own: true})
+		}
+	}
+	return changes
 }
 
 // Unraised returns the names of Klamm's own features that all brokers support at a higher level.

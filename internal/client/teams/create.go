@@ -1,6 +1,7 @@
 package teams
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -23,6 +24,8 @@ import (
 type Request struct {
 	Name   string
 	Limits team.Limits
+	// Groups are groups of the OAuth provider whose members belong to the team.
+	Groups []string
 	// NoLogin creates no password, for a user that exists already or logs in another way.
 	NoLogin bool
 	// Listener names the listener that the team's clients use; empty means the best one.
@@ -65,8 +68,10 @@ func PlanCreation(ctx context.Context, cl *client.Client, r Request) (Creation, 
 
 	old, missing := status.Find(r.Name)
 	c.Resumed = missing == nil
+	differs := old.Limits != r.Limits || len(without(old.Groups, r.Groups)) > 0
+	isWhole := !needsLogin && hasRights(entries, r) && len(without(r.Groups, old.Groups)) == 0
 	switch {
-	case c.Resumed && (old.Limits != r.Limits || !needsLogin && hasRights(entries, r.Name)):
+	case c.Resumed && (differs || isWhole):
 		return c, &failure.Error{
 			Code: failure.CodeExists,
 			What: "team " + r.Name + " exists already",
@@ -88,7 +93,7 @@ func PlanCreation(ctx context.Context, cl *client.Client, r Request) (Creation, 
 		}
 		c.Login = &l
 	}
-	c.Warnings = warnings(status.Cluster, entries, client.AllTopics(ctx, cl), r.Name)
+	c.Warnings = warnings(status.Cluster, entries, client.AllTopics(ctx, cl), r)
 	return c, quotas.Validate(ctx, cl, Change(r.Name, nil, &r.Limits))
 }
 
@@ -101,7 +106,7 @@ func (c Creation) Create(ctx context.Context, cl *client.Client) error {
 	if err := acls.Create(ctx, cl, Rights(c.Name)); err != nil {
 		return failure.Wrap(err, "could not create the ACLs of team %s", c.Name)
 	}
-	return nil
+	return SetGroups(ctx, cl, c.Name, nil, c.Groups)
 }
 
 // SetPassword gives a team's user a password for both mechanisms of SCRAM. The listener's comes first, so that the files for
@@ -161,14 +166,17 @@ func checkCluster(s Status, r Request) error {
 		f.Why = "it would own the dead letter topics of all teams"
 		f.Try = "choose another name"
 	default:
-		return s.CheckLimits(team.Limits{}, r.Limits)
+		return cmp.Or(s.CheckLimits(team.Limits{}, r.Limits), s.CheckGroups(r.Groups))
 	}
 	return f
 }
 
 // warnings says where a team is not as separate from others as its operator may think.
-func warnings(cluster *team.Cluster, entries []acl.Entry, topics []string, name string) (list []string) {
-	prefix := team.Prefix(name)
+func warnings(cluster *team.Cluster, entries []acl.Entry, topics []string, r Request) (list []string) {
+	name, prefix := r.Name, team.Prefix(r.Name)
+	if len(r.Groups) > 0 && !cluster.Groups {
+		list = append(list, NoGroups)
+	}
 	if cluster.Open {
 		list = append(list, acl.KeyOpen+" is on, so the team can also use every topic without ACLs, where only its rates "+
 			"are limited")
@@ -183,10 +191,11 @@ func warnings(cluster *team.Cluster, entries []acl.Entry, topics []string, name 
 			"for them lose access: %s", humanize.Count(len(topics), "topic"), humanize.Some(topics, 5, "more")))
 	}
 
+	rights := r.rights()
 	var overlapping []string
 	for _, e := range entries {
 		own := e.Principal == principal(name) || e.Principal == "User:*"
-		if !isRight(e, name) && (own || e.PermissionType == acl.Allow && overlaps(e, name)) {
+		if !contains(rights, e) && (own || e.PermissionType == acl.Allow && overlaps(e, name)) {
 			overlapping = append(overlapping, acls.Sentence(e))
 		}
 	}
@@ -210,18 +219,16 @@ func overlaps(e acl.Entry, name string) bool {
 }
 
 // hasRights reports whether entries include all ACLs of a team.
-func hasRights(entries []acl.Entry, name string) bool {
-	n := 0
-	for _, e := range entries {
-		if isRight(e, name) {
-			n++
-		}
-	}
-	return n >= len(Rights(name))
+func hasRights(entries []acl.Entry, r Request) bool {
+	return !slices.ContainsFunc(r.rights(), func(e acl.Entry) bool { return !contains(entries, e) })
 }
 
-func isRight(e acl.Entry, name string) bool {
-	return slices.ContainsFunc(Rights(name), func(r acl.Entry) bool { return acl.Compare(r, e) == 0 })
+func (r Request) rights() []acl.Entry {
+	return append(Rights(r.Name), GroupRights(r.Name, r.Groups...)...)
+}
+
+func contains(entries []acl.Entry, e acl.Entry) bool {
+	return slices.ContainsFunc(entries, func(other acl.Entry) bool { return acl.Compare(other, e) == 0 })
 }
 
 func principal(name string) string { return "User:" + name }

@@ -17,7 +17,8 @@ type Deletion struct {
 	team.Description
 	// Login has no mechanisms if the team has no password.
 	Login users.User
-	// ACLs are all that name the team's user, so that a later user of that name inherits none.
+	// ACLs are all that name the team's user, so that a later user of that name inherits none, and those that
+	// its groups have as its members.
 	ACLs []acl.Entry
 }
 
@@ -41,6 +42,7 @@ func PlanDeletion(ctx context.Context, cl *client.Client, s Status, name string)
 		if d.ACLs, err = acls.Find(ctx, cl, filter); err != nil {
 			return d, failure.Wrap(err, "could not list the ACLs of team %s", name)
 		}
+		d.ACLs = append(d.ACLs, GroupRights(name, d.Groups...)...)
 	}
 	return d, nil
 }
@@ -56,5 +58,8 @@ func (d Deletion) Delete(ctx context.Context, cl *client.Client) error {
 			return failure.Wrap(err, "could not delete the ACLs of team %s", d.Name)
 		}
 	}
-	return quotas.Apply(ctx, cl, Change(d.Name, &d.Limits, nil))
+
+	change := Change(d.Name, &d.Limits, nil)
+	change.Ops = append(change.Ops, groupOps(d.Groups, nil)...)
+	return quotas.Apply(ctx, cl, change)
 }

@@ -25,6 +25,7 @@ type Summary struct {
 	Retention       *int64   `json:"max_retention_ms"`
 	Compaction      bool     `json:"allow_compaction"`
 	Replicas        *int64   `json:"min_replication_factor"`
+	Groups          []string `json:"groups"`
 	Notes           []string `json:"notes"`
 }
 
@@ -54,6 +55,7 @@ func (s Status) Summarize(d team.Description) Summary {
 		Retention:       set(d.Limits.Retention),
 		Compaction:      d.Limits.Compaction,
 		Replicas:        set(d.Limits.Replicas),
+		Groups:          append([]string{}, d.Groups...),
 		Notes:           notes(d, s.Cluster),
 	}
 }
@@ -63,6 +65,9 @@ func notes(d team.Description, cluster *team.Cluster) []string {
 	list := []string{}
 	if cluster != nil && !cluster.Authorizer {
 		list = append(list, "The cluster has no authorizer, so nothing keeps the team to its prefix, or others out of it.")
+	}
+	if cluster != nil && !cluster.Groups && len(d.Groups) > 0 {
+		list = append(list, "The team has groups, but "+NoGroups+".")
 	}
 
 	switch {

@@ -161,7 +161,7 @@ func needed(img *metadata.Image, name string, level int16) string {
 	case metadata.QueueFeature:
 		return queuesNeeded(img)
 	case metadata.TeamsFeature:
-		return teamsNeeded(img)
+		return teamsNeeded(img, level)
 	case tiering.Feature:
 		return tiersNeeded(img)
 	case points.Feature:

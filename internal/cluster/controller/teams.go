@@ -27,6 +27,10 @@ func checkTeamQuota(img *metadata.Image, entity []wire.ClientQuotaRecordEntityDa
 			"not enforce their limits. Install this release on all nodes, then run klamm cluster upgrade.",
 			metadata.TeamsFeature)
 	}
+	if team.IsGroupKey(key) && img.Feature(metadata.TeamsFeature) < team.GroupsLevel {
+		return code.Errorf(code.UnsupportedVersion, "Groups in teams need level %d of the feature %s. Install this "+
+			"release on all nodes, then run klamm cluster upgrade.", team.GroupsLevel, metadata.TeamsFeature)
+	}
 	if len(entity) != 1 || entity[0].EntityType != quota.User || entity[0].EntityName == nil {
 		return code.Errorf(code.InvalidRequest, "The quota %s is for teams, and %s cannot be one; name only a user.", key,
 			entityText(entity))
@@ -62,11 +66,17 @@ func checkTeamIsWhole(
 		"create and delete teams.", team.KeyVersion, entityText(entity))
 }
 
-// teamsNeeded returns why the feature of teams cannot be turned off, or "".
-func teamsNeeded(img *metadata.Image) string {
-	if all := team.All(img); len(all) > 0 {
-		return "team " + all[0].Name + " exists; delete all teams first"
+// teamsNeeded returns why the feature of teams cannot be lowered to a level, or "".
+func teamsNeeded(img *metadata.Image, level int16) string {
+	for _, t := range team.All(img) {
+		switch {
+		case level < team.Version:
+			return "team " + t.Name + " exists; delete all teams first"
+		case level < team.GroupsLevel && len(t.Groups(img)) > 0:
+			return "team " + t.Name + " has groups; remove them first with klamm team alter --remove-group"
+		}
 	}
+
 	return ""
 }
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -81,16 +80,16 @@ type access struct {
 }
 
 // Allowed implements httpserver.Authorizer.
-func (a access) Allowed(r *http.Request, who auth.Principal) bool {
+func (a access) Allowed(r *http.Request, who auth.Subject) bool {
 	c := a.components.Load()
 	if c == nil {
-		return slices.Contains(a.superUsers, who)
+		return who.IsAmong(a.superUsers)
 	}
 	return c.Authorizer.Allowed(who, httpserver.RemoteAddr(r), operation(r), auth.Cluster, auth.ClusterName)
 }
 
 // Refuse implements httpserver.Authorizer.
-func (a access) Refuse(w http.ResponseWriter, r *http.Request, who auth.Principal) {
+func (a access) Refuse(w http.ResponseWriter, r *http.Request, who auth.Subject) {
 	if a.components.Load() == nil {
 		http.Error(w, "the node is starting, and only knows the permissions of super.users", http.StatusServiceUnavailable)
 		return

@@ -95,7 +95,8 @@ func (r *reader) whyNotForAll(listeners []Listener, key string) string {
 		}
 	case key == sasl.KeyMechanisms && !slices.ContainsFunc(listeners, Listener.SASL):
 		return "no listener uses SASL; map one to SASL_SSL"
-	case key == sasl.KeyJWKS && !slices.ContainsFunc(listeners, func(l Listener) bool { return r.uses(l, "oauthbearer") }):
+	case (key == sasl.KeyJWKS || key == sasl.KeyGroups) &&
+		!slices.ContainsFunc(listeners, func(l Listener) bool { return r.uses(l, "oauthbearer") }):
 		return "no listener has the mechanism OAUTHBEARER; add it to " + sasl.KeyMechanisms
 	}
 	return ""
@@ -132,7 +133,7 @@ func (r *reader) whyNotForListener(cfg *Config, listeners []Listener, key, name 
 		return "it needs a mechanism, as in " + listenerKey(l.Name, "plain."+name)
 	case mechanism != "" && !r.uses(l, mechanism):
 		return fmt.Sprintf("listener %s does not have the mechanism %s", l.Name, strings.ToUpper(mechanism))
-	case strings.HasPrefix(name, "sasl.oauthbearer.") && cmp.Or(mechanism, "oauthbearer") != "oauthbearer":
+	case sasl.IsOAuthKey(name) && cmp.Or(mechanism, "oauthbearer") != "oauthbearer":
 		return "it belongs to another mechanism; write " + listenerKey(l.Name, "oauthbearer."+name)
 	case strings.HasPrefix(name, "sasl.kerberos.") && cmp.Or(mechanism, "gssapi") != "gssapi":
 		return "it belongs to another mechanism; write " + listenerKey(l.Name, "gssapi."+name)

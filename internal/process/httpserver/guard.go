@@ -36,9 +36,9 @@ type Certificates interface {
 // Authorizer decides what an authenticated client may do.
 type Authorizer interface {
 	// Allowed reports whether the principal may make the request.
-	Allowed(r *http.Request, who auth.Principal) bool
+	Allowed(r *http.Request, who auth.Subject) bool
 	// Refuse responds to a request that is not allowed.
-	Refuse(w http.ResponseWriter, r *http.Request, who auth.Principal)
+	Refuse(w http.ResponseWriter, r *http.Request, who auth.Subject)
 }
 
 // GuardOptions configure a Guard.
@@ -116,12 +116,13 @@ func (g *Guard) admit(w http.ResponseWriter, r *http.Request) bool {
 }
 
 // authenticate returns who makes a request.
-func (g *Guard) authenticate(r *http.Request) (who auth.Principal, err error) {
+func (g *Guard) authenticate(r *http.Request) (who auth.Subject, err error) {
 	switch certified := r.TLS != nil && len(r.TLS.PeerCertificates) > 0; {
 	case !certified && (g.o.RequireCertificate || len(g.o.Logins) == 0):
 		return who, errNoCertificate
 	case certified && len(g.o.Logins) == 0: // otherwise the login says who it is, as on Kafka's listeners
-		return g.o.Certificates.Principal(*r.TLS)
+		who.Principal, err = g.o.Certificates.Principal(*r.TLS)
+		return who, err
 	}
 	kind, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	name, password, basic := r.BasicAuth()
@@ -140,7 +141,7 @@ func (g *Guard) authenticate(r *http.Request) (who auth.Principal, err error) {
 			i, err = l.Bearer(strings.TrimSpace(token), began)
 		}
 		if err == nil {
-			who = i.Principal
+			who = auth.Subject{Principal: i.Principal, Groups: i.Groups}
 			break
 		}
 	}

@@ -20,10 +20,17 @@ type reference struct {
 	entries []*wire.AccessControlEntryRecord
 	super   string
 	open    bool
+	groups  []string // of the principal that is asked about
+}
+
+func (r *reference) names(entry, principal string) bool {
+	group, isGroup := strings.CutPrefix(entry, "Group:")
+	return entry == principal || entry == "User:*" || isGroup && slices.Contains(r.groups, group) ||
+		entry == "Group:*" && (len(r.groups) > 0 || strings.HasPrefix(principal, "Group:"))
 }
 
 func (r *reference) allowed(principal, host string, op auth.Operation, resource auth.ResourceType, name string) bool {
-	if principal == r.super {
+	if principal == r.super || slices.Contains(r.groups, "root") {
 		return true
 	}
 	found, allowed := false, false
@@ -35,7 +42,7 @@ func (r *reference) allowed(principal, host string, op auth.Operation, resource 
 			continue
 		}
 		found = true
-		if e.Principal != principal && e.Principal != "User:*" || !r.host(e.Host, host) {
+		if !r.names(e.Principal, principal) || !r.host(e.Host, host) {
 			continue
 		}
 		does := auth.Operation(e.Operation)
@@ -68,7 +75,7 @@ func (r *reference) somewhere(principal, host string, op auth.Operation, resourc
 	}
 	var allow, deny []*wire.AccessControlEntryRecord
 	for _, e := range r.entries {
-		if e.ResourceType == int8(resource) && (e.Principal == principal || e.Principal == "User:*") && r.host(e.Host, host) &&
+		if e.ResourceType == int8(resource) && r.names(e.Principal, principal) && r.host(e.Host, host) &&
 			(e.Operation == int8(op) || e.Operation == int8(auth.All)) {
 			if e.PermissionType == 3 {
 				allow = append(allow, e)
@@ -95,7 +102,7 @@ func TestAMillionRandomRequestsAreAnsweredAsTheRulesSay(t *testing.T) {
 	}
 	r := rand.New(rand.NewPCG(seed, 0))
 	hosts := []string{"10.1.2.3", "10.1.9.9", "10.2.0.1", "192.168.0.1", "2001:db8::1", "2001:db9::1"}
-	principals := []string{"User:alice", "User:bob", "User:carol", "Group:alice", "User:*"}
+	principals := []string{"User:alice", "User:bob", "User:carol", "Group:alice", "User:*", "Group:ops", "Group:*"}
 	name := func() string {
 		b := make([]byte, 1+r.IntN(4))
 		for i := range b {
@@ -116,7 +123,7 @@ func TestAMillionRandomRequestsAreAnsweredAsTheRulesSay(t *testing.T) {
 			}
 			ref.entries, recs = append(ref.entries, e), append(recs, e)
 		}
-		o := Options{Super: []auth.Principal{{Type: "User", Name: "carol"}}, Open: ref.open}
+		o := Options{Super: []auth.Principal{{Type: "User", Name: "carol"}, auth.GroupPrincipal("root")}, Open: ref.open}
 		a, image := New(o), metadata.New("c")
 		// The entries come one by one and among others that are deleted again, or from a snapshot.
 		for n, rec := range recs {
@@ -137,8 +144,8 @@ func TestAMillionRandomRequestsAreAnsweredAsTheRulesSay(t *testing.T) {
 		}
 		for n := range requests {
 			who, host, op, resource, name := pick(r, principals[:4]...), pick(r, hosts...), auth.Operation(3+r.IntN(13)), pick(r, auth.Topic, auth.Topic, auth.Group), name()
-			kind, person, _ := strings.Cut(who, ":")
-			p, from := auth.Principal{Type: kind, Name: person}, &net.TCPAddr{IP: net.ParseIP(host), Port: 1}
+			ref.groups = strings.Fields(pick(r, "", "", "", "ops", "alice ops", "bob carol", "alice", "ops root"))
+			p, from := auth.ParseSubject(who, ref.groups...), &net.TCPAddr{IP: net.ParseIP(host), Port: 1}
 			want := ref.allowed(who, host, op, resource, name)
 			if got := a.Allowed(p, from, op, resource, name); got != want {
 				t.Fatalf("seed %d, set %d: %s from %s, operation %d on %d %q: %v, want %v\n%s", seed, set, who, host, op, resource, name, got, want, show(ref.entries))
@@ -183,7 +190,7 @@ func FuzzEntries(f *testing.F) {
 			t.Fatal(err)
 		}
 		o := Options{Open: how&16 > 0}
-		a, ref, alice := New(o), &reference{entries: []*wire.AccessControlEntryRecord{e}, open: o.Open}, auth.Principal{Type: "User", Name: "alice"}
+		a, ref, alice := New(o), &reference{entries: []*wire.AccessControlEntryRecord{e}, open: o.Open}, auth.ParseSubject("User:alice")
 		a.Observe(image.Whole(), image)
 		for _, op := range []auth.Operation{auth.Read, auth.Describe, auth.Alter} {
 			want := ref.allowed("User:alice", addr.String(), op, auth.Topic, asked)
@@ -236,7 +243,7 @@ func many(t testing.TB) *Authorizer {
 
 func TestAnAnswerDoesNotAllocate(t *testing.T) {
 	a, from := many(t), &net.TCPAddr{IP: net.IP{10, 1, 2, 3}}
-	who := auth.Principal{Type: "User", Name: "app-500"}
+	who := auth.ParseSubject("User:app-500", "dev", "ops")
 	if n := testing.AllocsPerRun(100, func() {
 		if !a.Allowed(who, from, auth.Read, auth.Topic, "team-0.app-500.orders") || a.Allowed(who, from, auth.Read, auth.Topic, "other") {
 			t.Error("the answer is wrong")
@@ -249,9 +256,9 @@ func TestAnAnswerDoesNotAllocate(t *testing.T) {
 func BenchmarkAllowedWith10000Entries(b *testing.B) {
 	a, from := many(b), &net.TCPAddr{IP: net.ParseIP("10.1.2.3")}
 	names := make([]string, 100)
-	people := make([]auth.Principal, len(names))
+	people := make([]auth.Subject, len(names))
 	for i := range names {
-		names[i], people[i] = fmt.Sprintf("team-0.app-%d.orders", i*10), auth.Principal{Type: "User", Name: fmt.Sprintf("app-%d", i*10)}
+		names[i], people[i] = fmt.Sprintf("team-0.app-%d.orders", i*10), auth.ParseSubject(fmt.Sprintf("User:app-%d", i*10))
 	}
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {

@@ -3,13 +3,13 @@
 // [Explain] answers the same for people, with the reason.
 //
 // The rules: super users may do everything. Otherwise one entry that denies wins over all that allow. If none matches,
-// the answer is no, unless no entry at all applies to the resource and everyone may use such resources.
+// the answer is no, unless no entry at all applies to the resource and everyone may use such resources. The entries
+// of a subject's groups count like its own.
 package acl
 
 import (
 	"net"
 	"net/netip"
-	"slices"
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/foundation/config"
@@ -58,13 +58,13 @@ func (*Authorizer) Enabled() bool { return true }
 func (a *Authorizer) Changes() int64 { return a.index.Load().changes }
 
 // Allowed implements auth.Authorizer.
-func (a *Authorizer) Allowed(who auth.Principal, from net.Addr, op auth.Operation, resource auth.ResourceType, name string) bool {
-	return slices.Contains(a.options.Super, who) || a.index.Load().allowed(who, AddressOf(from), op, resource, name, a.options.Open)
+func (a *Authorizer) Allowed(who auth.Subject, from net.Addr, op auth.Operation, resource auth.ResourceType, name string) bool {
+	return who.IsAmong(a.options.Super) || a.index.Load().allowed(who, AddressOf(from), op, resource, name, a.options.Open)
 }
 
 // AllowedSomewhere implements auth.Authorizer.
-func (a *Authorizer) AllowedSomewhere(who auth.Principal, from net.Addr, op auth.Operation, resource auth.ResourceType) bool {
-	return slices.Contains(a.options.Super, who) || a.index.Load().allowedSomewhere(who, AddressOf(from), op, resource, a.options.Open)
+func (a *Authorizer) AllowedSomewhere(who auth.Subject, from net.Addr, op auth.Operation, resource auth.ResourceType) bool {
+	return who.IsAmong(a.options.Super) || a.index.Load().allowedSomewhere(who, AddressOf(from), op, resource, a.options.Open)
 }
 
 // AddressOf returns the IP address of a client, or the zero value for a connection inside the process, to which only

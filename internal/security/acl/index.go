@@ -17,6 +17,9 @@ import (
 // everybody is the principal of entries that apply to all principals.
 var everybody = auth.Principal{Type: "User", Name: "*"}
 
+// anyGroup is the principal of entries that apply to the members of all groups.
+var anyGroup = auth.Principal{Type: auth.GroupType, Name: "*"}
+
 // index has the entries of an image, arranged so that a request only touches those that could decide it. It never
 // changes.
 type index struct {
@@ -231,12 +234,10 @@ func maskOf(op auth.Operation, permission int8) mask {
 }
 
 // allowed reports whether who, connected from an address, may do op to a resource.
-func (x *index) allowed(who auth.Principal, from netip.Addr, op auth.Operation, resource auth.ResourceType, name string, open bool) bool {
+func (x *index) allowed(who auth.Subject, from netip.Addr, op auth.Operation, resource auth.ResourceType, name string, open bool) bool {
 	var m mask
-	x.everyone.resources[resource].collect(&m, from, name, true)
-	if mine := x.people[who]; mine != nil {
-		mine.resources[resource].collect(&m, from, name, true)
-	}
+	x.visit(who, func(p *person) { p.resources[resource].collect(&m, from, name, true) })
+
 	switch bit := uint32(1) << op; {
 	case m.deny&bit != 0:
 		return false
@@ -244,6 +245,26 @@ func (x *index) allowed(who auth.Principal, from netip.Addr, op auth.Operation, 
 		return true
 	}
 	return open && !x.all()[resource].apply(name)
+}
+
+// visit calls f with the entries of each principal that applies to a subject.
+func (x *index) visit(who auth.Subject, f func(*person)) {
+	f(x.everyone)
+	if own := x.people[who.Principal]; own != nil {
+		f(own)
+	}
+	if !who.HasGroup() {
+		return
+	}
+
+	if all := x.people[anyGroup]; all != nil {
+		f(all)
+	}
+	for _, name := range who.Groups {
+		if group := x.people[auth.GroupPrincipal(name)]; group != nil {
+			f(group)
+		}
+	}
 }
 
 // collect adds what entries say about an address: those for a resource of that name, or if exact is false, those for all
@@ -287,15 +308,15 @@ func (p *patterns) apply(name string) bool {
 
 // allowedSomewhere reports whether who may do op to some resource of a type: one that has no entries, or one whose names an
 // entry allows and no entry for at least the same names denies (KIP-679).
-func (x *index) allowedSomewhere(who auth.Principal, from netip.Addr, op auth.Operation, resource auth.ResourceType, open bool) bool {
+func (x *index) allowedSomewhere(who auth.Subject, from netip.Addr, op auth.Operation, resource auth.ResourceType, open bool) bool {
 	const unused = "hardcode" // the name with which Kafka asks this
 	if x.allowed(who, from, op, resource, unused, open) {
 		return true
 	}
-	relevant := []*patterns{&x.everyone.resources[resource]}
-	if mine := x.people[who]; mine != nil {
-		relevant = append(relevant, &mine.resources[resource])
-	}
+
+	relevant := make([]*patterns, 0, 8) // on the stack
+	x.visit(who, func(p *person) { relevant = append(relevant, &p.resources[resource]) })
+
 	bit := uint32(1) << op
 	permits := func(name string, exact bool, g *grant) bool {
 		var by, all mask

@@ -97,10 +97,10 @@ const ClusterName = "kafka-cluster"
 // Authorizer decides what principals may do. It is called for every resource of every request, and must not allocate
 // or wait.
 type Authorizer interface {
-	// Allowed reports whether principal, connected from that address, may do op to the resource.
-	Allowed(principal Principal, from net.Addr, op Operation, resource ResourceType, name string) bool
-	// AllowedSomewhere reports whether principal may do op to at least one resource of a type (KIP-679).
-	AllowedSomewhere(principal Principal, from net.Addr, op Operation, resource ResourceType) bool
+	// Allowed reports whether a subject, connected from that address, may do op to the resource.
+	Allowed(who Subject, from net.Addr, op Operation, resource ResourceType, name string) bool
+	// AllowedSomewhere reports whether a subject may do op to at least one resource of a type (KIP-679).
+	AllowedSomewhere(who Subject, from net.Addr, op Operation, resource ResourceType) bool
 	// Changes returns a number that is another one after permissions have changed. Who keeps an answer for later requests asks
 	// again then.
 	Changes() int64
@@ -112,10 +112,10 @@ type Authorizer interface {
 type Open struct{}
 
 // Allowed returns true.
-func (Open) Allowed(Principal, net.Addr, Operation, ResourceType, string) bool { return true }
+func (Open) Allowed(Subject, net.Addr, Operation, ResourceType, string) bool { return true }
 
 // AllowedSomewhere returns true.
-func (Open) AllowedSomewhere(Principal, net.Addr, Operation, ResourceType) bool { return true }
+func (Open) AllowedSomewhere(Subject, net.Addr, Operation, ResourceType) bool { return true }
 
 // Changes returns 0.
 func (Open) Changes() int64 { return 0 }
@@ -138,10 +138,10 @@ func OperationsOf(resource ResourceType) []Operation { return operationsOf[resou
 
 // AuthorizedOperations returns the bit field for responses that describe a resource (KIP-430): bit n is set if operation
 // n is allowed.
-func AuthorizedOperations(a Authorizer, p Principal, from net.Addr, resource ResourceType, name string) int32 {
+func AuthorizedOperations(a Authorizer, who Subject, from net.Addr, resource ResourceType, name string) int32 {
 	var bits int32
 	for _, op := range operationsOf[resource] {
-		if a.Allowed(p, from, op, resource, name) {
+		if a.Allowed(who, from, op, resource, name) {
 			bits |= 1 << op
 		}
 	}

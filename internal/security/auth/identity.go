@@ -11,6 +11,8 @@ type Identity struct {
 	Principal string `json:"principal"`
 	// Address is where the client connects from, or zero if that is unknown.
 	Address netip.Addr `json:"address,omitzero"`
-	// Team is the name of its team, or empty.
-	Team string `json:"team,omitempty"`
+	// Groups are those that its token names.
+	Groups []string `json:"groups,omitempty"`
+	// Teams are the names of its teams. One whose user it is comes first.
+	Teams []string `json:"teams,omitempty"`
 }

@@ -74,7 +74,7 @@ func (t *TLS) Principal(s tls.ConnectionState) (Principal, error) {
 	if len(s.PeerCertificates) == 0 {
 		return Anonymous, nil
 	}
-	subject, err := Subject(s.PeerCertificates[0].RawSubject)
+	subject, err := DistinguishedName(s.PeerCertificates[0].RawSubject)
 	if err != nil {
 		return Principal{}, err
 	}
@@ -87,7 +87,7 @@ func (t *TLS) Self() (Principal, error) {
 	if chain == nil {
 		return Anonymous, nil
 	}
-	subject, err := Subject(chain.Leaf.RawSubject)
+	subject, err := DistinguishedName(chain.Leaf.RawSubject)
 	if err != nil {
 		return Principal{}, err
 	}

@@ -228,12 +228,12 @@ func TestSubjectsAreWrittenAsInJava(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := Subject(raw); got != test.want || err != nil {
+		if got, err := DistinguishedName(raw); got != test.want || err != nil {
 			t.Errorf("%s, %v; want %s", got, err, test.want)
 		}
 	}
 	for _, bad := range [][]byte{nil, {1}, {0x30, 2, 0x31, 5}, {0x30, 3, 0x31, 1, 1}} {
-		if s, err := Subject(bad); err == nil {
+		if s, err := DistinguishedName(bad); err == nil {
 			t.Errorf("%x is read as %q", bad, s)
 		}
 	}

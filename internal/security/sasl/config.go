@@ -39,6 +39,7 @@ const (
 	keyAnyIssuer = "sasl.oauthbearer.allow.unverified.issuer"
 	keySkew      = "sasl.oauthbearer.clock.skew.seconds"
 	keySubject   = "sasl.oauthbearer.sub.claim.name"
+	KeyGroups    = "klamm.sasl.oauthbearer.groups.claim.name"
 )
 
 // ConfigKeys returns the keys for SASL that this package obeys.
@@ -83,6 +84,9 @@ func ConfigKeys() []config.Key {
 			Doc: "The allowed difference between the clocks of the OAuth provider and the broker, in seconds."},
 		{Name: keySubject, Scope: config.Broker, Kind: config.String, Default: "sub",
 			Doc: "The name of the claim that contains the user's name."},
+		{Name: KeyGroups, Scope: config.Broker, Kind: config.String, Null: true, Since: "0.6",
+			Doc: "The name of the claim that contains the user's groups, such as groups or realm_access.roles. " +
+				"Without it, ACLs for Group:NAME apply to nobody."},
 	}
 }
 
@@ -92,7 +96,12 @@ type Values func(mechanism, key string) string
 
 // PerMechanism reports whether a key can have a value for one mechanism: listener.name.LISTENER.MECHANISM.KEY.
 func PerMechanism(key string) bool {
-	return key == KeyJAAS || key == keyMaxReauth || strings.HasPrefix(key, "sasl.oauthbearer.") || strings.HasPrefix(key, "sasl.kerberos.")
+	return key == KeyJAAS || key == keyMaxReauth || IsOAuthKey(key) || strings.HasPrefix(key, "sasl.kerberos.")
+}
+
+// IsOAuthKey reports whether a key belongs to the mechanism OAUTHBEARER.
+func IsOAuthKey(key string) bool {
+	return key == KeyGroups || strings.HasPrefix(key, "sasl.oauthbearer.")
 }
 
 // Mechanisms returns the mechanisms of a listener: those that clients may use, and those with which a node would log in at it.
@@ -228,6 +237,7 @@ func oauthFrom(values Values, m jaas.Module) (OAuth, error) {
 		Issuer:    value(keyIssuer),
 		Audiences: config.SplitList(value(keyAudience)),
 		Subject:   value(keySubject),
+		Groups:    value(KeyGroups),
 		Options:   m.Options,
 	}
 	var n [4]int64

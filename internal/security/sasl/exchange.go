@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
@@ -24,6 +25,17 @@ type Exchange struct {
 	begun   time.Time // when the client last began to authenticate again
 	early   bool      // not all users were known when the login began
 	failed  error
+
+	groups atomic.Pointer[[]string] // of who
+}
+
+// Groups returns the groups of the latest login. Unlike the other methods, it is safe for concurrent use.
+func (e *Exchange) Groups() []string {
+	if groups := e.groups.Load(); groups != nil {
+		return *groups
+	}
+
+	return nil
 }
 
 // Identity returns who has logged in, or nil.
@@ -130,6 +142,7 @@ func (e *Exchange) Token(token []byte, now time.Time) (reply []byte, left time.D
 		return reply, 0, nil
 	}
 	e.who, e.machine, e.ends = who, nil, time.Time{}
+	e.groups.Store(&who.Groups)
 	most := e.l.o.MaxSession[e.name]
 	if most == 0 && who.Expires.IsZero() {
 		return reply, 0, nil

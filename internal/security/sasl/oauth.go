@@ -24,6 +24,8 @@ type OAuth struct {
 	Audiences []string
 	// Subject is the name of the claim with the user's name.
 	Subject string
+	// Groups is the name of the claim with the user's groups, or empty.
+	Groups string
 	// Skew is the allowed difference between the clocks.
 	Skew time.Duration
 	// Refresh is how often the keys are fetched.
@@ -72,6 +74,9 @@ func (k *keyring) check(text string, now time.Time) (*Identity, error) {
 	}
 	who := user(name)
 	who.Expires = claims.Expiry.Time()
+	if who.Groups, err = groupsOf(all, k.o.Groups); err != nil {
+		return nil, err
+	}
 	return who, nil
 }
 

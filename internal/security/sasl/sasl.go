@@ -17,6 +17,8 @@ const Plain = "PLAIN"
 // Identity is who has authenticated.
 type Identity struct {
 	Principal auth.Principal
+	// Groups are those that an OAuth token names, sorted.
+	Groups []string
 	// Expires is when the credential ends, in case it does; a connection does not outlive it.
 	Expires time.Time
 	// Token says that the client has logged in with a delegation token.

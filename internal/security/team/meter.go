@@ -1,17 +1,68 @@
 package team
 
 import (
+	"cmp"
+	"math"
+	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // Meters are the meters of all teams on one broker. Lookups take no lock and do not allocate. Nil and the zero value have none.
 type Meters struct {
-	byName atomic.Pointer[map[string]*Meter]
+	byName  atomic.Pointer[map[string]*Meter]
+	byGroup [Directions]atomic.Pointer[map[string]rankedMeter]
+}
+
+// rankedMeter is the meter of a team, with the team's place among all. The lowest rate comes first.
+type rankedMeter struct {
+	meter *Meter
+	rank  int
 }
 
 // Set replaces the meters. The map must not change afterwards.
 func (ms *Meters) Set(byName map[string]*Meter) { ms.byName.Store(&byName) }
+
+// SetGroups reads the groups of the teams from an image. Call it after Set.
+func (ms *Meters) SetGroups(image *metadata.Image) {
+	for d := range Directions {
+		rate := func(t Team) float64 { return cmp.Or(t.Rate(d), math.Inf(1)) }
+		teams := All(image)
+		slices.SortStableFunc(teams, func(a, b Team) int { return cmp.Compare(rate(a), rate(b)) })
+
+		byGroup := map[string]rankedMeter{}
+		for rank, t := range slices.Backward(teams) {
+			for _, group := range t.Groups(image) {
+				byGroup[group] = rankedMeter{meter: ms.OfUser(t.Name), rank: rank}
+			}
+		}
+		ms.byGroup[d].Store(&byGroup)
+	}
+}
+
+// OfMember returns the meter that counts a subject's traffic, or nil. For a member of several teams it is the one with
+// the lowest rate, so that joining another team lifts no limit.
+func (ms *Meters) OfMember(who auth.Subject, d Direction) *Meter {
+	if own := ms.OfUser(who.Name); own != nil || ms == nil {
+		return own
+	}
+
+	byGroup := ms.byGroup[d].Load()
+	if byGroup == nil {
+		return nil
+	}
+
+	lowest := rankedMeter{rank: math.MaxInt}
+	for _, group := range who.Groups {
+		if m, ok := (*byGroup)[group]; ok && m.rank < lowest.rank {
+			lowest = m
+		}
+	}
+	return lowest.meter
+}
 
 // OfUser returns the meter of the team that logs in as a user, or nil.
 func (ms *Meters) OfUser(name string) *Meter {
@@ -44,7 +95,7 @@ func (ms *Meters) all() map[string]*Meter {
 
 // Meter counts what a team uses of one broker, and enforces its limits there.
 type Meter struct {
-	// Buckets throttle the team's user.
+	// Buckets throttle the team's members.
 	Buckets [Directions]Bucket
 
 	origin   time.Time

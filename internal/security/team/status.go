@@ -20,6 +20,8 @@ type Cluster struct {
 	// Authorizer says that ACLs are enforced, and Open that resources without ACLs are open to everybody.
 	Authorizer bool `json:"authorizer"`
 	Open       bool `json:"open"`
+	// Groups says that the broker reads groups from tokens.
+	Groups bool `json:"groups"`
 	// SuperUsers are the principals that ACLs do not apply to.
 	SuperUsers []string `json:"super_users"`
 	// Listeners are the listeners that accept SCRAM, with the best one for clients first.
@@ -40,6 +42,8 @@ type Description struct {
 	Prefix string `json:"prefix"`
 	Limits Limits `json:"limits"`
 	Usage  Usage  `json:"usage"`
+	// Groups are the groups whose members belong to the team, sorted.
+	Groups []string `json:"groups,omitempty"`
 	// Breaches describe topics that break the longest retention or the lowest replication factor, because they are older than
 	// the limit. The list has the first few, and BreachCount counts all.
 	Breaches    []string `json:"breaches"`

@@ -17,7 +17,7 @@ import (
 const (
 	// KeyVersion makes a user a team. Its value is the version of the stored form.
 	KeyVersion = "klamm.team.version"
-	// KeyProduce and KeyConsume limit the bytes per second of the team's user, on all brokers together.
+	// KeyProduce and KeyConsume limit the bytes per second of the team's members, on all brokers together.
 	KeyProduce = "klamm.team.producer_byte_rate"
 	KeyConsume = "klamm.team.consumer_byte_rate"
 	// KeyStorage limits the bytes in the team's topics, with all replicas.
@@ -122,7 +122,14 @@ func CheckValue(key string, value float64) error {
 	case KeyReplicas:
 		most = math.MaxInt16
 	default:
-		return fmt.Errorf("teams have no limit %s in this release", key)
+		group, isGroup := strings.CutPrefix(key, groupKeyPrefix)
+		if !isGroup {
+			return fmt.Errorf("teams have no limit %s in this release", key)
+		}
+		if err := CheckGroup(group); err != nil {
+			return err
+		}
+		most = 1
 	}
 
 	if value < 1 || value > most || value != math.Trunc(value) {

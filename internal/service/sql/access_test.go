@@ -26,13 +26,14 @@ import (
 )
 
 // newSecureCluster returns a cluster whose servers may do everything. alice and bob may use the topics that begin with their names.
-func newSecureCluster(t *testing.T) *cluster {
+func newSecureCluster(t *testing.T, overrides ...string) *cluster {
 	t.Parallel()
-	addr := apptest.Broker(t, "listeners=SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol=SASL_PLAINTEXT",
+	config := []string{"listeners=SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol=SASL_PLAINTEXT",
 		"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", "connection.failed.authentication.delay.ms=0",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:app;User:ANONYMOUS", noRebalanceDelay+"=0",
-		`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required `+
-			`username="app" password="right" user_app="right" user_alice="alice-secret" user_bob="bob-secret";`)
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:app;User:ANONYMOUS", noRebalanceDelay + "=0",
+		`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required ` +
+			`username="app" password="right" user_app="right" user_alice="alice-secret" user_bob="bob-secret";`}
+	addr := apptest.Broker(t, append(config, overrides...)...)
 	c := &cluster{t: t, cl: testclient.Connect(t, addr, kgo.SASL(plain.Auth{User: "app", Pass: "right"}.AsMechanism()))}
 	c.client = map[string]string{
 		"bootstrap.servers": addr, "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": "app", "sasl.password": "right",

@@ -56,6 +56,7 @@ type server struct {
 	stop           func()
 	web            *http.Client
 	user, password string
+	token          string
 }
 
 func (c *cluster) start(settings ...string) server {
@@ -126,6 +127,9 @@ func (s server) open(path string, body io.Reader, headers ...string) *http.Respo
 	}
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
+	}
+	if s.token != "" {
+		r.Header.Set("Authorization", "Bearer "+s.token)
 	}
 	if s.user != "" {
 		r.SetBasicAuth(s.user, s.password)

@@ -87,7 +87,7 @@ func identify(ctx context.Context, cl *client.Client, name string) (auth.Identit
 	// Brokers of release 0.5 have teams. They refuse a user who is none, and Apache Kafka refuses everybody.
 	who.Principal = "User:" + name
 	if status, err := teams.Ask(ctx, cl); err == nil && slices.Contains(status.Names(), name) {
-		who.Team = name
+		who.Teams = []string{name}
 	}
 	return who, ctx.Err()
 }

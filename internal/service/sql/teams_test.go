@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/client/quotas"
 	"github.com/klamm/klamm/internal/client/teams"
 	"github.com/klamm/klamm/internal/security/team"
+	"github.com/klamm/klamm/internal/testing/issuer"
 )
 
 const createCounts = `CREATE TABLE counts WITH (kafka_topic='alice.counts') AS
@@ -73,4 +74,30 @@ func TestTwoTeamsUseTheSameNames(t *testing.T) {
 	s.want(s.as("bob").do("/ksql", script("CREATE VIEW `alice::PLAIN` AS SELECT 9")), "belong to teams")
 	s.as("bob").run("DROP MATERIALIZED VIEW total; DROP VIEW plain")
 	s.want(s.as("alice").rows("TABLE plain"), "[0]")
+}
+
+func TestAMembersQueryRunsWithTheRightsOfItsGroups(t *testing.T) {
+	tokens := issuer.New(t)
+	c := newSecureCluster(t, append(tokens.Config(), "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER")...)
+	setGroups := func(name string, old, next []string) {
+		if err := teams.SetGroups(t.Context(), c.cl, name, old, next); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"ads", "alice"} {
+		c.makeTeam(name, team.Limits{})
+		setGroups(name, nil, []string{"dev"})
+	}
+
+	s := c.start()
+	ann := s
+	ann.token = tokens.Token("ann", "dev")
+	ann.run(createPay + createCounts + `INSERT INTO pay VALUES ('b', 7);
+		CREATE MATERIALIZED VIEW total WITH (kafka_topic='alice.total') AS SELECT sum(amount) FROM pay;`)
+	s.want(ann.changes("SELECT n FROM counts WHERE amount = 7", 1), "[1]")
+	s.want(ann.rows("TABLE total"), "[12]")
+	s.want(" "+c.topics(), " alice._klamm-sql-default_query_CTAS", "! ads.")
+
+	setGroups("alice", []string{"dev"}, nil)
+	c.eventually("the query stops", s.as("alice").shows("SHOW QUERIES EXTENDED", "User:ann, who may not"))
 }

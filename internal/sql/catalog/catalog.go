@@ -63,6 +63,8 @@ type Query struct {
 	Views []string `json:"views,omitempty"`
 	// Owner is the principal with whose rights it runs. If it is empty, the query runs with the server's.
 	Owner string `json:"owner,omitempty"`
+	// OwnerGroups are the groups that the owner had when it created the query.
+	OwnerGroups []string `json:"ownerGroups,omitempty"`
 }
 
 // Status is the outcome of a statement that has changed the catalog.

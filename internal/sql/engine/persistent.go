@@ -12,7 +12,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/statelog"
-	"github.com/klamm/klamm/internal/security/team"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/plan"
@@ -63,7 +62,9 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 		q.Application = replaced.Application
 		q.Start = replaced.Start
 		q.Paused = replaced.Paused
-		q.Owner = cmp.Or(q.Owner, replaced.Owner)
+		if q.Owner == "" {
+			q.Owner, q.OwnerGroups = replaced.Owner, replaced.OwnerGroups
+		}
 	}
 	if err := x.checkQueryLimit(q.ID, p); err != nil {
 		return nil, err
@@ -180,12 +181,12 @@ func (x *execution) applicationOf(q *catalog.Query) string {
 // assignToTeam makes a team's query run with its rights, and keep its state under its prefix, where brokers count it.
 func (x *execution) assignToTeam(q *catalog.Query) error {
 	user, err := x.member()
-	if user.Team == "" {
+	if len(user.Teams) == 0 {
 		return err
 	}
 
-	q.Owner = user.Principal
-	q.Application = team.Prefix(user.Team) + q.Application
+	q.Owner, q.OwnerGroups = user.Principal, user.Groups
+	q.Application = teamPrefix(user, q.Plan.Sink.Topic) + q.Application
 	if x.CheckOwner == nil {
 		return nil
 	}

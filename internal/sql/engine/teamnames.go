@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/team"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -18,14 +19,26 @@ const teamSeparator = "::"
 var ErrUnknownUser = errors.New("a view belongs to its creator, and these brokers do not tell whose a token is; " +
 	"log in with a name and a password")
 
-// member returns who the user is if that is a team, and otherwise zero.
+// member returns who the user is if that is a member of a team, and otherwise zero.
 func (x *execution) member() (auth.Identity, error) {
 	user, err := x.identify()
-	if errors.Is(err, ErrUnknownUser) || err == nil && user.Team == "" {
+	if errors.Is(err, ErrUnknownUser) || err == nil && len(user.Teams) == 0 {
 		return auth.Identity{}, nil
 	}
 
 	return user, err
+}
+
+// teamPrefix returns the prefix of the user's team that has a topic, or else of the user's first team, or "".
+func teamPrefix(user auth.Identity, topic string) string {
+	if len(user.Teams) == 0 {
+		return ""
+	}
+
+	if owner, _, _ := strings.Cut(topic, "."); slices.Contains(user.Teams, owner) {
+		return team.Prefix(owner)
+	}
+	return team.Prefix(user.Teams[0])
 }
 
 // localize changes a name that the user has written to the team's own, if the catalog has that.
@@ -35,15 +48,25 @@ func (x *execution) localize(name *syntax.Name) error {
 	}
 
 	user, err := x.member()
-	if user.Team == "" {
+	if err != nil {
 		return err
 	}
 
-	for _, local := range []string{name.Value, name.Label()} {
-		if own := user.Team + teamSeparator + local; x.catalog.KindOf(own) != "" {
-			name.Value = own
-			break
+	var found []string
+	for _, owner := range user.Teams {
+		for _, local := range []string{name.Value, name.Label()} {
+			if own := owner + teamSeparator + local; x.catalog.KindOf(own) != "" {
+				found = append(found, own)
+				break
+			}
 		}
+	}
+
+	if len(found) > 1 {
+		return name.Pos.Errorf("several of your teams have %s; write `%s`", name.Value, strings.Join(found, "` or `"))
+	}
+	if len(found) == 1 {
+		name.Value = found[0]
 	}
 	return nil
 }
@@ -79,10 +102,10 @@ func (x *execution) localizeNew(name *syntax.Name) error {
 	switch {
 	case err != nil:
 		return err
-	case isFull && owner != user.Team: // it would change what that team's statements mean
+	case isFull && !slices.Contains(user.Teams, owner): // it would change what that team's statements mean
 		return name.Pos.Errorf("names with %s belong to teams; choose another name", teamSeparator)
-	case !isFull && user.Team != "" && x.isHiddenName(name.Value):
-		name.Value = user.Team + teamSeparator + name.Value
+	case !isFull && len(user.Teams) > 0 && x.isHiddenName(name.Value):
+		name.Value = user.Teams[0] + teamSeparator + name.Value
 	}
 	return nil
 }

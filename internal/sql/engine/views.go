@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/security/auth"
-	"github.com/klamm/klamm/internal/security/team"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
@@ -132,13 +132,7 @@ func (x *execution) authorizeViewChange(v *catalog.View) error {
 
 // createMaterialized creates the topic of a materialized view, and stores the view with its source and its query.
 func (x *execution) createMaterialized(s *syntax.CreateView, v *catalog.View, user auth.Identity) (Result, error) {
-	// Brokers count topics for a team by their names, so the changelog gets the prefix too.
-	var prefix string
-	if user.Team != "" {
-		prefix = team.Prefix(user.Team)
-	}
-
-	topic, spec, err := x.viewTopic(s, prefix)
+	topic, spec, err := x.viewTopic(s, teamPrefix(user, x.planner.Settings.String(settings.TopicPrefix)))
 	if err != nil {
 		return nil, err
 	}
@@ -152,18 +146,21 @@ func (x *execution) createMaterialized(s *syntax.CreateView, v *catalog.View, us
 	p.Sink.Statement = x.sql
 
 	q := &catalog.Query{
-		ID:        fmt.Sprintf("VIEW_%s_%d", localName(v.Name), x.catalog.Head.Sequence),
-		Statement: x.sql,
-		Plan:      p,
-		Creates:   true,
-		Revision:  x.catalog.Head.Sequence + 1,
-		Views:     x.expanded,
-		Owner:     v.Owner,
+		ID:          fmt.Sprintf("VIEW_%s_%d", localName(v.Name), x.catalog.Head.Sequence),
+		Statement:   x.sql,
+		Plan:        p,
+		Creates:     true,
+		Revision:    x.catalog.Head.Sequence + 1,
+		Views:       x.expanded,
+		Owner:       v.Owner,
+		OwnerGroups: user.Groups,
 	}
 	for x.catalog.Queries[q.ID] != nil { // INSERT INTO can choose such an id
 		q.ID += "_"
 	}
-	q.Application = prefix + x.applicationOf(q)
+
+	// Brokers count topics for a team by their names, so the changelog gets the prefix too.
+	q.Application = teamPrefix(user, topic) + x.applicationOf(q)
 
 	size := viewSize(v) + planSize(p) + sourceSize(p.Sink)
 	if err := cmp.Or(x.checkChangeable(), x.growCatalog(size), x.checkQueryLimit(q.ID, p)); err != nil {

@@ -44,7 +44,7 @@ type teamCluster struct {
 	reports atomic.Int64
 }
 
-func startTeamCluster(t *testing.T, limits team.Limits) *teamCluster {
+func startTeamCluster(t *testing.T, limits team.Limits, overrides ...string) *teamCluster {
 	c := &teamCluster{Cluster: testcluster.New(t, 0), t: t}
 	common := []string{
 		fmt.Sprintf("controller.quorum.bootstrap.servers=node%d:9093", teamController),
@@ -56,6 +56,8 @@ func startTeamCluster(t *testing.T, limits team.Limits) *teamCluster {
 		"offsets.topic.num.partitions=1",
 		"share.coordinator.state.topic.num.partitions=1",
 	}
+	common = append(common, overrides...)
+
 	for id := range int32(teamBrokers) {
 		n := c.Add(id+1, common...)
 		n.Config = append(n.Config, "process.roles=broker",
@@ -100,9 +102,14 @@ func (c *teamCluster) addTopic(name string, partitions [][]int32) {
 
 // as returns a client that logs in as a user, and writes each record to the partition that it names.
 func (c *teamCluster) as(user string, opts ...kgo.Opt) *kgo.Client {
+	return c.with(kgo.SASL(plain.Auth{User: user, Pass: "secret"}.AsMechanism()), opts...)
+}
+
+// with is like as, for any login.
+func (c *teamCluster) with(login kgo.Opt, opts ...kgo.Opt) *kgo.Client {
 	return c.Client(c.t, append([]kgo.Opt{
 		kgo.SeedBrokers("node1:9092", "node2:9092", "node3:9092"),
-		kgo.SASL(plain.Auth{User: user, Pass: "secret"}.AsMechanism()),
+		login,
 		kgo.DefaultProduceTopic(teamTopic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),

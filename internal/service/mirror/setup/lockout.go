@@ -50,7 +50,8 @@ func (c *clusters) withoutLockout(ctx context.Context, changes []reconcile.Chang
 	}
 
 	return slices.DeleteFunc(changes, func(change reconcile.Change) bool {
-		isOwn := change.ACL.Principal == self.String() || change.ACL.Principal == "User:*"
+		isOwn := change.ACL.Principal == self.String() || change.ACL.Principal == "User:*" ||
+			self.Name == "" && acls.IsGroup(change.ACL.Principal) // its token may name that group
 		return change.Action != reconcile.Remove || change.ACL.PermissionType == acl.Deny || isOwn
 	})
 }
@@ -144,7 +145,7 @@ func lostRights(
 	before, after := newIndex(entries, self), newIndex(slices.Collect(maps.Keys(next)), self)
 
 	allowed := func(applying []acl.Entry, r resource, op auth.Operation) bool {
-		action := acl.Action{Principal: self, Operation: op, Resource: r.kind, Name: r.name}
+		action := acl.Action{Subject: auth.Subject{Principal: self}, Operation: op, Resource: r.kind, Name: r.name}
 		return acl.Explain(acl.Pointers(applying), o, action).Allowed
 	}
 

@@ -65,17 +65,16 @@ func (r *rights) check(q *catalog.Query) error {
 	}
 
 	for _, topic := range inputsOf(q) {
-		if err := r.require(q.Owner, auth.Read, topic); err != nil {
+		if err := r.require(q, auth.Read, topic); err != nil {
 			return err
 		}
 	}
-	return r.require(q.Owner, auth.Write, q.Plan.Sink.Topic)
+	return r.require(q, auth.Write, q.Plan.Sink.Topic)
 }
 
-func (r *rights) require(owner string, op auth.Operation, topic string) error {
-	kind, name, _ := strings.Cut(owner, ":")
+func (r *rights) require(q *catalog.Query, op auth.Operation, topic string) error {
 	action := acl.Action{
-		Principal: auth.Principal{Type: kind, Name: name},
+		Subject:   auth.ParseSubject(q.Owner, q.OwnerGroups...),
 		From:      r.server.Address, // the owner's own statements come from there too
 		Operation: op,
 		Resource:  auth.Topic,
@@ -86,7 +85,7 @@ func (r *rights) require(owner string, op auth.Operation, topic string) error {
 	}
 
 	return fmt.Errorf("the query runs with the rights of %s, who may not %s topic %s: %w; grant that right in an ACL",
-		owner, strings.ToLower(op.String()), topic, engine.ErrForbidden)
+		q.Owner, strings.ToLower(op.String()), topic, engine.ErrForbidden)
 }
 
 // sharedRights lets all queries use one reading of the ACLs. It is safe for concurrent use.
