@@ -45,11 +45,13 @@ func (s *Cluster) hasUnderReplicated(t kadm.TopicDetail) bool {
 	return slices.ContainsFunc(t.Partitions.Sorted(), s.underReplicated)
 }
 
-// underReplicated reports whether a replica is out of sync. One that the balancer is adding does not count, because the
+func (s *Cluster) underReplicated(p kadm.PartitionDetail) bool { return len(s.outOfSync(p)) > 0 }
+
+// outOfSync returns the replicas that are out of sync. One that the balancer is adding does not count, because the
 // partition keeps its other replicas until then.
-func (s *Cluster) underReplicated(p kadm.PartitionDetail) bool {
+func (s *Cluster) outOfSync(p kadm.PartitionDetail) []int32 {
 	if len(p.ISR) >= len(p.Replicas) {
-		return false
+		return nil
 	}
 
 	var move balancing.Move
@@ -57,8 +59,8 @@ func (s *Cluster) underReplicated(p kadm.PartitionDetail) bool {
 		move, _ = s.balancer.Move(p.Topic, p.Partition)
 	}
 	later := s.laterTopics[p.Topic].Partitions[p.Partition]
-	return slices.ContainsFunc(p.Replicas, func(id int32) bool {
-		return !slices.Contains(p.ISR, id) && !slices.Contains(move.Adding, id) && !slices.Contains(later.ISR, id)
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool {
+		return slices.Contains(p.ISR, id) || slices.Contains(move.Adding, id) || slices.Contains(later.ISR, id)
 	})
 }
 

@@ -51,6 +51,16 @@ type Options struct {
 
 // Check runs all checks. It fails only if it cannot describe the cluster.
 func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
+	findings, err := Diagnose(ctx, cl, o)
+	if err != nil {
+		return nil, err
+	}
+
+	return client.Map(findings, func(f Finding) Result { return f.Result }), nil
+}
+
+// Diagnose is like Check, and says which failures only follow from others.
+func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, error) {
 	s, err := Describe(ctx, cl, true)
 	if err != nil {
 		return nil, err
@@ -73,7 +83,8 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 		asking.Go(func() { mirrors = s.checkMirrors(ctx, cl, copies) })
 	}
 
-	report := s.checks(Versions(ctx, cl, s.Answering()), minISRs, LogDirs(ctx, cl), o.MinFree)
+	versions := Versions(ctx, cl, s.Answering())
+	report := s.checks(versions, minISRs, LogDirs(ctx, cl), o.MinFree)
 	report = slices.Concat(
 		report, s.checkBalancer(cl.Now()), checkFeatures(ctx, cl),
 		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), delays,
@@ -81,7 +92,7 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 	)
 
 	asking.Wait()
-	return slices.Concat(report, mirrors, services), nil
+	return s.findings(slices.Concat(report, mirrors, services), versions, minISRs), nil
 }
 
 // Err returns a failure if a check is bad.
@@ -174,7 +185,7 @@ const SingleCopies = "single_copies"
 func (s *Cluster) checkCopies() Result {
 	const name = SingleCopies
 	var single []kadm.PartitionDetail
-	all := topics.All(s.Topics)
+	all := s.partitions()
 	for _, p := range all {
 		if len(p.Replicas) == 1 {
 			single = append(single, p)
@@ -270,11 +281,9 @@ func (s *Cluster) checkController() Result {
 	return Result{"controller", statusOK, fmt.Sprintf("node %d", s.Controller), ""}
 }
 
-// checkPartitions looks for partitions that have no leader, too few replicas in sync, or any replica out of sync.
-func (s *Cluster) checkPartitions(minISR map[string]int) []Result {
-	var offline, few, thin []kadm.PartitionDetail
-	all := topics.All(s.Topics)
-	for _, p := range all {
+// troubled returns the partitions that have no leader, too few replicas in sync, and any replica out of sync.
+func (s *Cluster) troubled(minISR map[string]int) (offline, few, thin []kadm.PartitionDetail) {
+	for _, p := range s.partitions() {
 		if p.Leader < 0 {
 			offline = append(offline, p)
 		} else if settings.RefusesAcksAll(p, minISR[p.Topic]) {
@@ -284,6 +293,14 @@ func (s *Cluster) checkPartitions(minISR map[string]int) []Result {
 			thin = append(thin, p)
 		}
 	}
+
+	return offline, few, thin
+}
+
+// checkPartitions has a check for each kind of troubled partition.
+func (s *Cluster) checkPartitions(minISR map[string]int) []Result {
+	all := topics.All(s.Topics)
+	offline, few, thin := s.troubled(minISR)
 	one := func(name, well, wrong string, list []kadm.PartitionDetail) Result {
 		if len(list) == 0 {
 			return Result{name, statusOK, well, ""}

@@ -18,7 +18,7 @@ func overviewRoutes() []route {
 
 func checkHealth(q *request) (any, error) {
 	o := q.console.o
-	return health.Check(q.ctx, q.client, health.Options{
+	return health.Diagnose(q.ctx, q.client, health.Options{
 		MinFree:  minFreePercent,
 		Services: health.NamedServices{Registry: o.Registry, Connect: o.ConnectURL, SQL: o.SQLURL},
 	})
