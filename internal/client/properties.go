@@ -26,7 +26,7 @@ type Config struct {
 	// Warnings are about properties that do not do what their author expects. The caller should show them.
 	Warnings []string
 
-	authorization string // the header for HTTP servers, if As has set one
+	authorization func() string // the header for HTTP servers, if As has set one
 
 	opts    []kgo.Opt
 	network dialFunc                     // nil unless UseDialer has replaced the network

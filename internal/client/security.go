@@ -91,9 +91,9 @@ func (w *web) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	switch strings.ToUpper(cmp.Or(w.conn.values["sasl.mechanism"], "none")) {
 	case "NONE":
-		if w.conn.authorization != "" {
+		if w.conn.authorization != nil {
 			r = r.Clone(r.Context())
-			r.Header.Set("Authorization", w.conn.authorization)
+			r.Header.Set("Authorization", w.conn.authorization())
 		}
 	case "OAUTHBEARER":
 		if token, err := w.conn.token(r.Context()); err == nil {

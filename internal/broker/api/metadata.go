@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 
 	"github.com/klamm/klamm/internal/broker/coordinator"
@@ -51,8 +52,11 @@ func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.Metad
 	if incarnation := image.Backup().Incarnation(); incarnation != nil {
 		a.Tags = ownTag(points.Tag, incarnation)
 	}
-	if _, asked := q.Tags.Field(auth.IdentityTag); asked {
-		tags := ownTag(auth.IdentityTag, identityOf(c.Conn, image))
+	if question, asked := q.Tags.Field(auth.IdentityTag); asked {
+		who := identityOf(c.Conn, image)
+		who.Allowed = api.hasRights(c, question)
+
+		tags := ownTag(auth.IdentityTag, who)
 		if a.Tags != nil {
 			tags.Fields = append(tags.Fields, a.Tags.Fields...) // in the order of their ids
 		}
@@ -91,6 +95,26 @@ func identityOf(conn *rpc.Conn, image *metadata.Image) auth.Identity {
 	}
 
 	return who
+}
+
+// hasRights answers the question in auth.IdentityTag, up to its first right that is not valid.
+func (p permissions) hasRights(c *rpc.Call, question []byte) (allowed []bool) {
+	var rights [auth.MaxRights]auth.Right // an array drops what does not fit
+	if json.Unmarshal(question, &rights) != nil {
+		return nil
+	}
+
+	for _, r := range rights {
+		switch {
+		case r.Resource < auth.Topic, r.Resource > auth.UserResource, r.Operation < auth.Read, r.Operation > auth.TwoPhaseCommit:
+			return allowed
+		case r.Name == "":
+			allowed = append(allowed, p.authorizer.AllowedSomewhere(c.Conn.Subject(), c.Conn.Remote, r.Operation, r.Resource))
+		default:
+			allowed = append(allowed, p.sees(c, r.Operation, r.Resource, r.Name))
+		}
+	}
+	return allowed
 }
 
 // refuseTopicIDs responds to versions 10 and 11, which have topic ids in the format but do not support them.

@@ -47,10 +47,14 @@ func (p Policy) Allows(a acl.Action) bool {
 }
 
 // Identify asks a broker who the client is. The result is zero on Apache Kafka, and on Klamm before 0.6.
-func Identify(ctx context.Context, cl *client.Client) (who auth.Identity, err error) {
+func Identify(ctx context.Context, cl *client.Client) (auth.Identity, error) {
+	return identify(ctx, cl, nil)
+}
+
+func identify(ctx context.Context, cl *client.Client, question []byte) (who auth.Identity, err error) {
 	q := kmsg.NewPtrMetadataRequest()
 	q.Topics = []kmsg.MetadataRequestTopic{} // not nil, which would ask for all
-	q.UnknownTags.Set(auth.IdentityTag, nil)
+	q.UnknownTags.Set(auth.IdentityTag, question)
 
 	response, err := q.RequestWith(ctx, cl)
 	if err != nil {

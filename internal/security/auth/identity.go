@@ -2,8 +2,20 @@ package auth
 
 import "net/netip"
 
-// IdentityTag is a tagged field of Metadata. A request that has it gets the caller's Identity in it, as JSON.
+// IdentityTag is a tagged field of Metadata. A request that has it gets the caller's Identity in it, as JSON. In the
+// request, it is empty or has a list of up to MaxRights values of Right, as JSON.
 const IdentityTag = 0x6b69
+
+// MaxRights is how many rights one request can ask about.
+const MaxRights = 32
+
+// Right is an operation on a resource.
+type Right struct {
+	Operation Operation    `json:"operation"`
+	Resource  ResourceType `json:"resource"`
+	// Name is empty for at least one resource of the type.
+	Name string `json:"name"`
+}
 
 // Identity is who a client is to a broker.
 type Identity struct {
@@ -15,4 +27,6 @@ type Identity struct {
 	Groups []string `json:"groups,omitempty"`
 	// Teams are the names of its teams. One whose user it is comes first.
 	Teams []string `json:"teams,omitempty"`
+	// Allowed says for each right in the request whether the client has it.
+	Allowed []bool `json:"allowed,omitempty"`
 }

@@ -31,6 +31,10 @@ const (
 	// CacheTime is how long a login and its rights are used before a broker is asked again.
 	CacheTime = 30 * time.Second
 
+	// OperatorHeader is a header in a service's responses to those who have logged in. It names the topic on which
+	// the service's operators have the right AlterConfigs.
+	OperatorHeader = "Klamm-Operator-Topic"
+
 	maxCallers   = 10_000
 	maxLogins    = 16 // at a time
 	loginTimeout = 15 * time.Second
@@ -101,14 +105,21 @@ func (l *Logins) Authenticate(r *http.Request) (*Caller, error) {
 		if err != nil {
 			return nil, err
 		}
+		header := r.Header.Get("Authorization")
 		caller = &Caller{
-			Name: name, Client: l.config.As(mechanism, r.Header.Get("Authorization")),
+			Name: name, Client: l.config.As(mechanism, func() string { return header }),
 			logins: l, mechanism: mechanism, expires: time.Now().Add(CacheTime), operations: map[string]int32{},
 		}
 		l.remember(key, caller)
 		return caller, nil
 	}
 	return nil, ErrRejected
+}
+
+// WithTokens returns a configuration that logs in with a token that changes. token returns the present one.
+func (l *Logins) WithTokens(token func() string) *client.Config {
+	mechanism := oauth.Oauth(func(context.Context) (oauth.Auth, error) { return oauth.Auth{Token: token()}, nil })
+	return l.config.As(mechanism, func() string { return "Bearer " + token() })
 }
 
 // Ping checks that a broker answers, without a login.

@@ -49,6 +49,9 @@ func (c *call) run(e endpoint) (any, error) {
 	if err := c.authenticate(); err != nil {
 		return nil, err
 	}
+	if c.caller != nil {
+		c.w.Header().Set(access.OperatorHeader, c.registry.o.Topic)
+	}
 	if c.request.ContentLength != 0 {
 		select {
 		case c.registry.bodies <- struct{}{}:

@@ -79,6 +79,9 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r.URL.Path, r.URL.RawPath = strings.TrimSuffix(r.URL.Path, "/"), strings.TrimSuffix(r.URL.RawPath, "/")
 	}
 	login, err := a.admit(r)
+	if login != nil {
+		w.Header().Set(access.OperatorHeader, a.worker.Topic("config").Name)
+	}
 	if err != nil {
 		fail(w, err)
 		return
