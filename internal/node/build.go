@@ -35,7 +35,7 @@ func (n *instance) build(ctx context.Context) (err error) {
 	}
 	epoch := new(atomic.Int64)
 	epoch.Store(-1)
-	if n.data, err = newDataPlane(e, n.dirs.data, net.peers, epoch.Load); err != nil {
+	if n.data, err = newDataPlane(e, n.dirs.data, net.brokers, epoch.Load); err != nil {
 		return err
 	}
 	data := n.data

@@ -24,7 +24,8 @@ import (
 // network is what a node needs before it has a cluster: the server, which answers other nodes, and the connections to them.
 type network struct {
 	server    *server.Server
-	peers     *peer.Client
+	peers     *peer.Client // to controllers
+	brokers   *peer.Client // the same, unless the configuration has a ControllerLink
 	probes    *peer.Client // of the failure detector, so that they do not wait behind larger requests
 	discovery *membership.Discovery
 
@@ -47,7 +48,15 @@ func newNetwork(e environment) (*network, error) {
 	if e.cfg.Account.User != "" {
 		dial.Login = e.cfg.Account.Login()
 	}
-	n.peers, n.probes = peer.New(dial), peer.New(dial)
+	n.brokers = peer.New(dial)
+	n.peers = n.brokers
+	if e.cfg.ControllerLink != nil {
+		if dial, err = controllerDial(e, dial); err != nil {
+			return nil, err
+		}
+		n.peers = peer.New(dial)
+	}
+	n.probes = peer.New(dial)
 	n.discovery = membership.NewDiscovery(e.cfg, e.identity, e.cluster, n.peers, e.log)
 	greeter := api.NewGreeter(e.cfg.TrustedNodes(), e.loggers.Logger("api"), n.discovery.Meet)
 	n.server = server.New(serve, greeter, e.loggers.Logger("server"), e.reg)
@@ -67,7 +76,7 @@ func (n *network) loadCertificates(e environment) error {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}
 		n.certificates[l.Name] = c
-		if len(e.cfg.Voters) == 0 || !e.cfg.ForNodes(l) || l.SASL() {
+		if len(e.cfg.Voters) == 0 || !e.cfg.ForNodes(l) || l.SASL() || slices.Contains(e.cfg.OpenListeners, l.Name) {
 			continue
 		}
 		if who, err := c.Self(); err != nil {
@@ -82,11 +91,31 @@ func (n *network) loadCertificates(e environment) error {
 // dialTLS returns the configuration of TLS for connections to other nodes, or nil for plain text.
 func (n *network) dialTLS(cfg *nodeconfig.Config) func() *tls.Config {
 	for _, l := range cfg.Listeners {
-		if c := n.certificates[l.Name]; c != nil && cfg.ForNodes(l) {
+		if c := n.certificates[l.Name]; c != nil && cfg.ForNodes(l) && (cfg.ControllerLink == nil || !l.Controller) {
 			return c.Client
 		}
 	}
 	return nil
+}
+
+// controllerDial returns dial with the TLS and the login of the configuration's ControllerLink.
+func controllerDial(e environment, dial peer.Options) (peer.Options, error) {
+	link := e.cfg.ControllerLink
+
+	dial.Login = nil
+	if link.Account.User != "" {
+		dial.Login = link.Account.Login()
+	}
+
+	dial.TLS = nil
+	if link.TLS() {
+		c, err := auth.NewTLS(e.cfg.SSLValues(link.Listener), e.cfg.Controller, e.loggers.Logger("server"))
+		if err != nil {
+			return dial, fmt.Errorf("listener %s: %w", link.Name, err)
+		}
+		dial.TLS = c.Client
+	}
+	return dial, nil
 }
 
 // serverConfig returns the configuration of the server, and creates the logins of its SASL listeners.

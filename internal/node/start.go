@@ -59,6 +59,9 @@ func (n *instance) openNetwork(context.Context) (err error) {
 		return err
 	}
 	n.stages.Start("connections to other nodes", n.network.peers.Run)
+	if n.network.brokers != n.network.peers {
+		n.stages.Start("connections to other brokers", n.network.brokers.Run)
+	}
 	n.stages.Start("connections for probes", n.network.probes.Run)
 	n.stages.Start("logins", n.network.runLogins)
 	n.stages.Start("admin listener", n.admin.Run)

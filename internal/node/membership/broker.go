@@ -188,7 +188,7 @@ func (b *Broker) alive(ctx context.Context, now []wire.BrokerRegistrationRequest
 		return nil
 	}
 	addr, ok := b.Config.BrokerAddress(known)
-	if !ok || slices.ContainsFunc(now, func(l wire.BrokerRegistrationRequestListener) bool {
+	if !ok || !b.Config.CanProbe(known) || slices.ContainsFunc(now, func(l wire.BrokerRegistrationRequestListener) bool {
 		return addr == net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
 	}) {
 		return nil

@@ -124,7 +124,7 @@ func (c *Cluster) nodeAddress(id int32) (addr string, ok bool) {
 	if r := image.Controller(id); r != nil && len(r.EndPoints) > 0 {
 		return net.JoinHostPort(r.EndPoints[0].Host, strconv.Itoa(int(r.EndPoints[0].Port))), true
 	}
-	if b := image.Broker(id); b != nil {
+	if b := image.Broker(id); b != nil && c.cfg.CanProbe(b) {
 		return c.cfg.BrokerAddress(b)
 	}
 	return "", false

@@ -18,7 +18,6 @@ import (
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
-	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
 // Discovery exchanges Meet requests with other nodes. It finds the cluster for a newcomer, says who this node is, and
@@ -63,7 +62,7 @@ func (d *Discovery) Join(ctx context.Context) error {
 	}
 	d.waiting.Store(nil)
 	if d.id.ClusterID = plan.ClusterID; d.id.ClusterID == "" {
-		d.id.ClusterID = wire.UUID(commitlog.NewDirectoryID()).String()
+		d.id.ClusterID = d.id.newClusterID()
 	}
 	d.id.NewCluster = plan.Action == bootstrap.Create
 	d.id.Observer = !plan.Votes(self.Directory)

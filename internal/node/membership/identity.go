@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -89,9 +90,14 @@ func (id *Identity) load() error {
 		return nil
 	}
 	if id.NewCluster = meta.ClusterID == ""; id.ClusterID == "" {
-		id.ClusterID = wire.UUID(commitlog.NewDirectoryID()).String()
+		id.ClusterID = id.newClusterID()
 	}
 	return id.joinDirs()
+}
+
+// newClusterID returns the id for a cluster that this node creates.
+func (id *Identity) newClusterID() string {
+	return cmp.Or(id.cfg.NewClusterID, wire.UUID(commitlog.NewDirectoryID()).String())
 }
 
 // joinDirs makes all directories part of the node's cluster.

@@ -35,6 +35,9 @@ type Config struct {
 	// ClusterID is the id for a new cluster, or empty for a random one. If the directories already have a
 	// cluster id, this must be the same or empty.
 	ClusterID string
+	// NewClusterID replaces the random id if this node creates a cluster. Unlike ClusterID, it does not keep the node
+	// from a cluster with another id.
+	NewClusterID string
 	// Listeners are all listeners, including those for controllers, in the file's order.
 	Listeners []Listener
 	// Advertised holds the addresses that clients are told to connect to, by listener name. For other
@@ -49,6 +52,12 @@ type Config struct {
 	Logins map[string]sasl.Options
 	// Account is this node's user at the others. It has no name if nodes do not use SASL.
 	Account sasl.Account
+	// ControllerLink is how this node connects to controllers. It is nil if it connects to all nodes in the same way.
+	ControllerLink *Link
+	// NodeUsers are the accounts of this node that count as nodes although SuperUsers lacks them. See Source.KafkaTrust.
+	NodeUsers []auth.Principal
+	// OpenListeners are the names of the listeners on which every client may act as a node. See Source.KafkaTrust.
+	OpenListeners []string
 	// FirstUsers are created with a new cluster.
 	FirstUsers []User
 	// LogDirs are the log directories, at least one.

@@ -26,6 +26,9 @@ func isSecurityKey(key string) bool {
 // ignoredSecurityKeys warns of each security key that is set but does not do what its author expects.
 func (r *reader) ignoredSecurityKeys(cfg *Config) {
 	listeners := slices.Clone(cfg.Listeners)
+	if cfg.ControllerLink != nil && !cfg.Controller {
+		listeners = append(listeners, cfg.ControllerLink.Listener)
+	}
 	if cfg.AdminListener != "" {
 		listeners = append(listeners, Listener{Name: AdminName, Protocol: cfg.AdminProtocol})
 	}

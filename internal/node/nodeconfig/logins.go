@@ -98,6 +98,7 @@ func (r *reader) logins(cfg *Config) {
 		case err != nil && len(cfg.Voters) == 0: // it has nobody to log in at
 		case err != nil:
 			fail(l.Name, err)
+		case r.source.KafkaTrust && l.Controller && cfg.Broker: // controllerLink keeps this account
 		case from != "" && a != cfg.Account:
 			fail(l.Name, fmt.Errorf("this node has another user, password or mechanism here than on listener %s; give it the same for both", from))
 		default:
@@ -108,8 +109,16 @@ func (r *reader) logins(cfg *Config) {
 		o.Own = cfg.Account
 		cfg.Logins[name] = o
 	}
-	self := auth.Principal{Type: "User", Name: cfg.Account.User}
-	if supers, err := auth.ParsePrincipals(r.value("super.users")); err == nil && len(cfg.Voters) > 0 && self.Name != "" && !slices.Contains(supers, self) {
+}
+
+// trustAccount makes sure that an account of this node counts as a node.
+func (r *reader) trustAccount(cfg *Config, account sasl.Account) {
+	self := auth.Principal{Type: "User", Name: account.User}
+	switch {
+	case self.Name == "" || slices.Contains(cfg.SuperUsers, self):
+	case r.trustsClients(cfg):
+		cfg.NodeUsers = append(cfg.NodeUsers, self)
+	case len(cfg.Voters) > 0:
 		r.fail("super.users", fmt.Sprintf("this node logs in at the others as %s, which is not listed, so they would refuse it", self), fmt.Sprintf("add %s on all nodes", self))
 	}
 }

@@ -31,6 +31,9 @@ type Source struct {
 	Overrides []string
 	// InsecureListen allows listeners that other machines can reach.
 	InsecureListen bool
+	// KafkaTrust accepts the listeners between nodes that Kafka accepts, and warns of those that are unsafe. The
+	// container image sets it.
+	KafkaTrust bool
 	// Strict also refuses a contradiction that a starting node only warns of, because earlier releases could run with it.
 	Strict bool
 	// Keys are the configuration keys; nil means Keys().
@@ -61,6 +64,7 @@ func Read(s Source) (Config, error) {
 	r.admin(&cfg)
 	r.voters(&cfg)
 	r.logins(&cfg)
+	r.controllerLink(&cfg)
 	r.trust(&cfg)
 	r.directories(&cfg)
 	r.store(&cfg)
@@ -142,20 +146,40 @@ const variablePrefix = "KAFKA_"
 // ofBitnami begins the names in Bitnami's images: KAFKA_CFG_NUM_PARTITIONS.
 const ofBitnami = "CFG_"
 
+// KeyOfVariable returns the key that an environment variable spells, if it begins with KAFKA_.
+func KeyOfVariable(name string) (key string, ok bool) {
+	rest, ok := strings.CutPrefix(name, variablePrefix)
+	if !ok {
+		return "", false
+	}
+
+	rest = strings.TrimPrefix(rest, ofBitnami)
+	return strings.NewReplacer("___", "-", "__", "_", "_", ".").Replace(strings.ToLower(rest)), true
+}
+
+// VariableOfKey returns the name of the environment variable that sets a key.
+func VariableOfKey(key string) string {
+	return variablePrefix + strings.ToUpper(strings.NewReplacer("-", "___", "_", "__", ".", "_").Replace(key))
+}
+
+// IsKey reports whether key belongs to a node, its config providers or its services.
+func IsKey(keys *config.Set, key string) bool {
+	_, known := keys.LookupListener(key)
+	return known || strings.HasPrefix(key, properties.KeyProviders+".") || ServiceOf(key) != ""
+}
+
 // environment adds the values of environment variables.
 func (r *reader) environment() {
 	for _, kv := range r.source.Environment {
 		name, value, _ := strings.Cut(kv, "=")
-		rest, ok := strings.CutPrefix(name, variablePrefix)
+		key, ok := KeyOfVariable(name)
 		if !ok {
 			continue
 		}
-		rest = strings.TrimPrefix(rest, ofBitnami)
-		key := strings.NewReplacer("___", "-", "__", "_", "_", ".").Replace(strings.ToLower(rest))
-		if _, known := r.keys.LookupListener(key); !known && !strings.HasPrefix(key, properties.KeyProviders+".") && ServiceOf(key) == "" {
+		if !IsKey(r.keys, key) {
 			// Many other variables begin like this, such as KAFKA_OPTS, so only what looks like a typing error is worth a warning.
 			if near := r.keys.Nearest(config.Broker, key); near != "" && config.Distance(key, near, 3) < 3 && len(key) > 8 {
-				r.warn("%s in the environment has no effect; did you mean %s%s?", name, variablePrefix, strings.ToUpper(strings.NewReplacer("-", "___", "_", "__", ".", "_").Replace(near)))
+				r.warn("%s in the environment has no effect; did you mean %s?", name, VariableOfKey(near))
 			} else if isSecurityKey(key) {
 				r.warn("%s in the environment is ignored, because %s is no key; write __ for an underscore and ___ for a dash", name, key)
 			}

@@ -14,7 +14,7 @@ import (
 // TrustedNodes returns who is a node of the cluster: the principals in super.users, and without TLS whoever connects to a
 // listener that only nodes use. On loopback, clients may use it too.
 func (c *Config) TrustedNodes() auth.Nodes {
-	nodes := auth.Nodes{Super: c.SuperUsers}
+	nodes := auth.Nodes{Super: slices.Concat(c.SuperUsers, c.NodeUsers), Open: c.OpenListeners}
 	for _, l := range c.Listeners {
 		if l.Protocol == plaintext && c.ForNodes(l) && (l.local() || !c.ForClients(l)) {
 			nodes.Listeners = append(nodes.Listeners, l.Name)
@@ -70,7 +70,14 @@ func (r *reader) trust(cfg *Config) {
 	var err error
 	if cfg.SuperUsers, err = auth.ParsePrincipals(r.value("super.users")); err != nil {
 		r.fail("super.users", err.Error(), "")
+		return
 	}
+
+	r.trustAccount(cfg, cfg.Account)
+	if cfg.ControllerLink != nil {
+		r.trustAccount(cfg, cfg.ControllerLink.Account)
+	}
+	r.openListeners(cfg)
 	if len(cfg.Voters) == 0 || len(r.errs) > 0 {
 		return
 	}
@@ -81,8 +88,9 @@ func (r *reader) trust(cfg *Config) {
 			continue
 		}
 		switch {
-		case protocol != "" && protocol != l.Protocol:
+		case protocol != "" && protocol != l.Protocol && cfg.ControllerLink == nil:
 			r.fail("listeners", fmt.Sprintf("nodes use %s on listener %s and %s on another one", l.Protocol, l.Name, protocol), "map the listeners that nodes use to the same protocol in listener.security.protocol.map")
+		case slices.Contains(cfg.OpenListeners, l.Name):
 		case l.Protocol == secure && r.listenerValue(l.Name, "ssl.client.auth") != "required":
 			r.fail("listeners", fmt.Sprintf("nodes use listener %s, but it does not ask them for a certificate", l.Name), fmt.Sprintf("write listener.name.%s.ssl.client.auth=required", strings.ToLower(l.Name)))
 		case l.Protocol == secure && len(cfg.SuperUsers) == 0:
@@ -100,7 +108,7 @@ func (r *reader) trust(cfg *Config) {
 func (r *reader) controllerProtocol(cfg *Config) {
 	names := config.SplitList(strings.ToUpper(r.value("controller.listener.names")))
 	own := slices.IndexFunc(cfg.Listeners, cfg.ForNodes)
-	if cfg.Controller || len(names) == 0 || own < 0 {
+	if cfg.Controller || cfg.ControllerLink != nil || len(names) == 0 || own < 0 {
 		return
 	}
 	mapped, _ := protocols(r.value("listener.security.protocol.map")) // listeners has refused errors

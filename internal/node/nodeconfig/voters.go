@@ -36,6 +36,10 @@ func (r *reader) voters(cfg *Config) {
 	case named >= 0 && !cfg.Controller:
 		r.fail(voters, fmt.Sprintf("node %d is listed, but process.roles does not make it a controller", cfg.NodeID), "write process.roles=broker,controller, or remove it from the list")
 	case len(cfg.Voters) == 1 && cfg.Controller && (named == 0 || r.own(cfg, cfg.Voters[0])):
+		if _, told := cfg.Advertised[cfg.NodeListener()]; !told && r.source.KafkaTrust && len(cfg.ControllerListeners()) > 0 {
+			// Brokers in other containers reach it there.
+			cfg.Advertised[cfg.NodeListener()] = Endpoint{cfg.Voters[0].Host, cfg.Voters[0].Port}
+		}
 		cfg.Voters = nil // it is its own only voter, as in Kafka's sample files
 	}
 }

@@ -26,10 +26,15 @@ type Nodes struct {
 	Listeners []string
 	// Super are the principals that are nodes wherever they have authenticated (super.users).
 	Super []Principal
+	// Open are the names of the listeners on which everybody is a node, as in Kafka without an authorizer.
+	Open []string
 }
 
 // Include reports whether a connection to a listener belongs to a node.
 func (n Nodes) Include(listener string, p Principal) bool {
+	if slices.Contains(n.Open, listener) {
+		return true
+	}
 	if p.Authenticated() {
 		return slices.Contains(n.Super, p)
 	}
