@@ -113,6 +113,8 @@ func rootFor(a *app.App, args []string) *cobra.Command {
 	switch args[1] {
 	case "server":
 		return newRoot(a, run.Server(a))
+	case "image": // only the scripts of the container image call it
+		return newRoot(a, run.Image(a))
 	case "dev":
 		return newRoot(a, run.Dev(a))
 	}

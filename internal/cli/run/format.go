@@ -42,7 +42,7 @@ func Format(a *app.App) *cobra.Command {
 		}
 		cfg.ClusterID = *cluster
 		for _, text := range *users {
-			u, err := firstUser(text)
+			u, err := firstUser(text, app.Referred)
 			if err != nil {
 				return app.Usage(c, "--add-scram: %s", err)
 			}
@@ -80,9 +80,9 @@ func Format(a *app.App) *cobra.Command {
 	return c
 }
 
-// firstUser reads a value of --add-scram, which is written as for kafka-storage. The password must be a reference, because others could
-// see it in the list of processes.
-func firstUser(text string) (nodeconfig.User, error) {
+// firstUser reads a value of --add-scram, which is written as for kafka-storage. resolve returns the password that
+// the text stands for.
+func firstUser(text string, resolve func(string) (string, error)) (nodeconfig.User, error) {
 	name, rest, _ := strings.Cut(text, "=")
 	m, known := scram.Parse(strings.TrimSpace(name))
 	inner, ok := strings.CutPrefix(rest, "[")
@@ -103,7 +103,7 @@ func firstUser(text string) (nodeconfig.User, error) {
 				return nil, fmt.Errorf("iterations is not a number from %d to %d", scram.LeastIterations, scram.MostIterations)
 			}
 		case "password":
-			if password, err = app.Referred(v); err != nil {
+			if password, err = resolve(v); err != nil {
 				return nil, err
 			}
 		default:
@@ -113,6 +113,11 @@ func firstUser(text string) (nodeconfig.User, error) {
 	if user == "" || password == "" {
 		return nil, errors.New("name and password are needed")
 	}
+	return scramUser(user, password, m, iterations)
+}
+
+// scramUser returns a user of a new cluster.
+func scramUser(user, password string, m scram.Mechanism, iterations int) (nodeconfig.User, error) {
 	salt := scram.NewSalt()
 	salted, err := m.Salted(password, salt, iterations)
 	if err != nil {
