@@ -8,9 +8,24 @@ image:
 # Keys of server.properties, such as num.partitions: 6. They override what the chart sets.
 # For tiered storage, set remote.log.storage.system.enable and the rsm.config keys here, and the credentials in env.
 config: {}
+configEscaped: false # true if you have escaped the values of every config as in a properties file
 
 # Further variables of the container, as in a pod. KAFKA_* sets keys of server.properties, also from secrets.
 env: []
+
+# Further volumes of the nodes, and where their container mounts them.
+volumes: []
+volumeMounts: []
+
+# The nodes' account: create, name and annotations. By default the chart creates one with the name of the release.
+serviceAccount: {}
+
+rack:
+  enabled: true # a node's rack is the zone in its pod's labels, which Kubernetes sets from 1.35 on
+  nodeLabel: "" # reads this label of the machine instead, such as topology.kubernetes.io/zone; creates a ClusterRole
+
+# Refuses an upgrade that would stop a node while another one is down.
+upgradeCheck: true
 
 storage:
   size: 20Gi
@@ -65,6 +80,7 @@ external:
 
 # The services. Each is a Deployment with a Service of the same name, such as klamm-registry, and they find each other.
 # With sasl.secret, their users log in as users of the cluster. With tls.secret, they serve HTTPS.
+# Each also takes serviceAccount, volumes, volumeMounts and pod, for its own pods.
 registry: # port 8081
   enabled: false
   replicas: 1
@@ -77,6 +93,12 @@ registry: # port 8081
 connect: # port 8083
   enabled: false
   image: {} # its own repository or tag, such as an image with Java and plugins
+  ingest: # the Service klamm-ingest, for the OTLP and syslog sources
+    ports: [] # as in a Service, such as {name: syslog, port: 514, targetPort: 5514, protocol: UDP}
+    type: ClusterIP
+    annotations: {}
+    loadBalancerSourceRanges: []
+    from: [] # who may send, besides networkPolicy.clients
   replicas: 1
   config: {}
   env: []
@@ -144,5 +166,6 @@ networkPolicy:
 antiAffinity: required
 
 # Further fields of the pods, such as nodeSelector, tolerations, topologySpreadConstraints, priorityClassName or imagePullSecrets.
+# volumes, initContainers and containers are added to the chart's. The fields of affinity and securityContext replace the chart's one by one.
 pod: {}
 podAnnotations: {}

@@ -89,14 +89,22 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $_ := set $c "klamm.admin.open.pages" "/livez,/readyz,/metrics,/metrics/detail" }}
 {{- end }}
 {{- if $super }}{{ $_ := set $c "super.users" (join ";" $super) }}{{ end }}
-{{- include "klamm.keys" (mergeOverwrite $c .Values.config) }}
+{{- include "klamm.keys" (dict "root" . "configMap" .Release.Name "keys" (mergeOverwrite $c .Values.config)) }}
 {{- end }}
 
-{{- /* The lines of a properties file, from a dictionary. */}}
+{{- /* The lines of a properties file, from the dictionary keys. configMap names the object that has the file. */}}
 {{- define "klamm.keys" -}}
-{{- range $key, $value := . }}
+{{- $files := (lookup "v1" "ConfigMap" .root.Release.Namespace .configMap).data | default dict }}
+{{- $installed := printf "\n%s\n" (values $files | join "\n") }}
+{{- range $key, $value := .keys }}
 {{- /* Helm reads whole numbers as floating-point ones, and would print large ones with an exponent. */}}
 {{- if and (kindIs "float64" $value) (eq $value (floor $value)) }}{{ $value = int64 $value }}{{ end }}
+{{- $value = regexReplaceAll `\n+$` (toString $value) "" }}
+{{- /* The chart of 0.5 escaped nothing. An installed value that its author has escaped keeps its meaning. */}}
+{{- $looksEscaped := regexMatch `^([^\\\n]|\\[\\\nnrt:=#! ]|\\u[0-9a-fA-F]{4})*$` $value }}
+{{- if not (or $.root.Values.configEscaped (and $looksEscaped (contains (printf "\n%s=%s\n" $key $value) $installed))) }}
+{{- $value = $value | replace `\` `\\` | replace "\n" `\n` | replace "\r" `\r` }}
+{{- end }}
 {{ $key }}={{ $value }}
 {{- end }}
 {{- end }}

@@ -61,7 +61,16 @@
 {{- $_ := set $c "cluster.name" (printf "%s/%s" $.Release.Namespace $.Release.Name) }}
 {{- $c = merge $c $client (dict "bootstrap.servers" $brokers) }}
 {{- end }}
-{{- $properties := include "klamm.keys" (mergeOverwrite $c ($values.config | default dict)) | trim }}
+{{- if and $values.ingest (ne $name "connect") }}{{ fail (printf "only connect has ingest; remove %s.ingest" $name) }}{{ end }}
+{{- $c = mergeOverwrite $c ($values.config | default dict) }}
+{{- range ($values.ingest | default dict).ports }}
+{{- $allowed := splitList "," (get $c "klamm.connect.allowed.listeners") }}
+{{- $allowed = append $allowed (printf "0.0.0.0:%d" (.targetPort | default .port | int)) }}
+{{- $_ := set $c "klamm.connect.allowed.listeners" ($allowed | compact | uniq | join ",") }}
+{{- end }}
+{{- $properties := include "klamm.keys" (dict "root" $ "configMap" $fullName "keys" $c) | trim }}
+{{- $account := include "klamm.account" (dict "root" $ "kind" "Deployment" "name" $fullName "values" $values) | fromYaml }}
+{{- include "klamm.accountObject" (dict "root" $ "account" $account) }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -102,78 +111,89 @@ spec:
       labels: {{- $selector | nindent 8 }}
       annotations:
         checksum/config: {{ sha256sum $properties }}
-    spec:
-      terminationGracePeriodSeconds: 60
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
-        fsGroup: 1000
-        seccompProfile: {type: RuntimeDefault}
-      {{- with $.Values.pod }}{{ toYaml . | nindent 6 }}{{ end }}
-      containers:
-        - name: {{ $name }}
-          image: {{ printf "%s:%s" $image.repository ($image.tag | default $.Chart.AppVersion) | quote }}
-          command:
-            - klamm
-            - {{ $name }}
-            - serve
-            - --config=/etc/klamm/config/{{ $name }}.properties
-            {{- if not $logins }}
-            - --insecure-listen
-            {{- end }}
-            {{- /* Only flags may refer to the file with a password. The console needs none. */}}
-            {{- if ne $name "console" }}
-            - --brokers={{ $brokers }}
-            {{- range $key, $value := $client }}
-            - -X{{ $key }}={{ $value }}
-            {{- end }}
-            {{- end }}
-            {{- if $ownUser }}
-            - {{ printf "-Xsasl.username=%s" $sasl.user | quote }}
-            - -Xsasl.password=file:/etc/klamm/sasl/password
-            {{- end }}
-          env:
-            - {name: TMPDIR, value: /var/lib/klamm}
-            {{- with $values.env }}{{ toYaml . | nindent 12 }}{{ end }}
-          ports:
-            - {name: api, containerPort: {{ $port }}}
-            {{- if eq $name "sql" }}
-            - {name: postgres, containerPort: 5433}
-            {{- end }}
-          # A service stays reachable while the nodes are down, and tells its users so.
-          readinessProbe:
-            tcpSocket: {port: api}
-            periodSeconds: 5
-          securityContext: {{- include "klamm.securityContext" $ | nindent 12 }}
-          resources: {{- toYaml ($values.resources | default dict) | nindent 12 }}
-          volumeMounts:
-            - {name: scratch, mountPath: /var/lib/klamm}
-            - {name: config, mountPath: /etc/klamm/config, readOnly: true}
-            {{- if $tls }}
-            - {name: tls, mountPath: /etc/klamm/tls, readOnly: true}
-            {{- end }}
-            {{- if $ownUser }}
-            - {name: sasl, mountPath: /etc/klamm/sasl, readOnly: true}
-            {{- end }}
-            {{- range $i, $secret := $sources }}
-            - {name: source-{{ $i }}, mountPath: /etc/klamm/sources/{{ $secret }}, readOnly: true}
-            {{- end }}
-      volumes:
-        - {name: scratch, emptyDir: {}}
-        - {name: config, configMap: {name: {{ $fullName }}}}
-        {{- if $tls }}
-        - name: tls
-          secret: {secretName: {{ $.Values.tls.servicesSecret }}, defaultMode: 0440}
-        {{- end }}
-        {{- if $ownUser }}
-        - name: sasl
-          secret: {secretName: {{ $sasl.secret }}, defaultMode: 0440}
-        {{- end }}
-        {{- range $i, $secret := $sources }}
-        - name: source-{{ $i }}
-          secret: {secretName: {{ $secret | quote }}, defaultMode: 0440}
-        {{- end }}
+    {{- $spec := include "klamm.servicePod" (dict "root" $ "account" $account "selector" $selector
+      "name" $name "image" $image "logins" $logins "brokers" $brokers "client" $client "ownUser" $ownUser
+      "sasl" $sasl "values" $values "port" $port "tls" $tls "sources" $sources "fullName" $fullName) }}
+    {{- $pods := list $.Values.pod $values.pod (dict "volumes" $values.volumes) }}
+    spec: {{- include "klamm.pod" (dict "spec" $spec "pods" $pods) | nindent 6 }}
+{{- end }}
+
+{{- define "klamm.servicePod" -}}
+{{- with .account.name }}
+serviceAccountName: {{ quote . }}
+{{- end }}
+{{ include "klamm.spread" . }}
+terminationGracePeriodSeconds: 60
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  seccompProfile: {type: RuntimeDefault}
+containers:
+  - name: {{ .name }}
+    image: {{ printf "%s:%s" .image.repository (.image.tag | default $.root.Chart.AppVersion) | quote }}
+    command:
+      - klamm
+      - {{ .name }}
+      - serve
+      - --config=/etc/klamm/config/{{ .name }}.properties
+      {{- if not .logins }}
+      - --insecure-listen
+      {{- end }}
+      {{- /* Only flags may refer to the file with a password. The console needs none. */}}
+      {{- if ne .name "console" }}
+      - --brokers={{ .brokers }}
+      {{- range $key, $value := .client }}
+      - -X{{ $key }}={{ $value }}
+      {{- end }}
+      {{- end }}
+      {{- if .ownUser }}
+      - {{ printf "-Xsasl.username=%s" .sasl.user | quote }}
+      - -Xsasl.password=file:/etc/klamm/sasl/password
+      {{- end }}
+    env:
+      - {name: TMPDIR, value: /var/lib/klamm}
+      {{- with .values.env }}{{ toYaml . | nindent 6 }}{{ end }}
+    ports:
+      - {name: api, containerPort: {{ .port }}}
+      {{- if eq .name "sql" }}
+      - {name: postgres, containerPort: 5433}
+      {{- end }}
+    # A service stays reachable while the nodes are down, and tells its users so.
+    readinessProbe:
+      tcpSocket: {port: api}
+      periodSeconds: 5
+    securityContext: {{- include "klamm.securityContext" $ | nindent 6 }}
+    resources: {{- toYaml (.values.resources | default dict) | nindent 6 }}
+    volumeMounts:
+      - {name: scratch, mountPath: /var/lib/klamm}
+      - {name: config, mountPath: /etc/klamm/config, readOnly: true}
+      {{- if .tls }}
+      - {name: tls, mountPath: /etc/klamm/tls, readOnly: true}
+      {{- end }}
+      {{- if .ownUser }}
+      - {name: sasl, mountPath: /etc/klamm/sasl, readOnly: true}
+      {{- end }}
+      {{- range $i, $secret := .sources }}
+      - {name: source-{{ $i }}, mountPath: /etc/klamm/sources/{{ $secret }}, readOnly: true}
+      {{- end }}
+      {{- with .values.volumeMounts }}{{ toYaml . | nindent 6 }}{{ end }}
+volumes:
+  - {name: scratch, emptyDir: {}}
+  - {name: config, configMap: {name: {{ .fullName }}}}
+  {{- if .tls }}
+  - name: tls
+    secret: {secretName: {{ $.root.Values.tls.servicesSecret }}, defaultMode: 0440}
+  {{- end }}
+  {{- if .ownUser }}
+  - name: sasl
+    secret: {secretName: {{ .sasl.secret }}, defaultMode: 0440}
+  {{- end }}
+  {{- range $i, $secret := .sources }}
+  - name: source-{{ $i }}
+    secret: {secretName: {{ $secret | quote }}, defaultMode: 0440}
+  {{- end }}
 {{- end }}
