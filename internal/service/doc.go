@@ -22,8 +22,8 @@
 //   - sql: the SQL server, which joins the packages below it and gives each user a session (service.go, sessions.go)
 //   - connectclient: manages the connectors of a worker, for the command line and the console (connectors.go)
 //   - sqlclient: sends statements to a SQL server, for the command line and the console (client.go)
-//   - console: the web console: its built page, its API and its logins; web has the page's sources (DESIGN.md,
-//     routes.go)
+//   - console: the web console: its built page, its API and its logins; web has the page's sources, and openid is
+//     the client of an OpenID Connect provider (DESIGN.md, routes.go)
 //   - restproxy: the REST proxy: produce, consumer instances, server-sent events and WebSockets (routes.go,
 //     producer.go, feed.go)
 package service

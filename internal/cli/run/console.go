@@ -24,7 +24,7 @@ func serveConsole(a *app.App) *cobra.Command {
 		Long: `Serve the web console for Klamm or Apache Kafka. It stores nothing. If the brokers require authentication, so
 does the console, and the cluster's ACLs decide what a user may see and do.
 
-The file of --config takes client properties, and the settings listeners, listeners.https.ssl.*, login.*,
+The file of --config takes client properties, and the settings listeners, listeners.https.ssl.*, login.*, oidc.*,
 read.only, cluster.name, cluster.colour, schema.registry.url, schema.registry.ssl.*, connect.url, sql.url,
 path.prefix, history.interval.ms and protobuf.descriptors. With the prefix clusters.ID., a setting applies to a
 further cluster.`,

@@ -85,5 +85,5 @@ func WithLetterTopic(ctx context.Context, cl *client.Client, topic string) ([]st
 	}
 
 	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeGroupConfig, Names: names})
-	return slices.DeleteFunc(names, func(name string) bool { return configs[name].Value(letterTopicKey) != topic }), nil
+	return slices.DeleteFunc(names, func(name string) bool { return configs[name].Value(LetterTopicKey) != topic }), nil
 }

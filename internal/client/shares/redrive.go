@@ -72,8 +72,10 @@ type letter struct {
 }
 
 const (
-	// letterTopicKey is the key of a share group that names its dead letter topic.
-	letterTopicKey = "errors.deadletterqueue.topic.name"
+	// RedrivePrefix and the name of a share group are the group that has the position of Redrive.
+	RedrivePrefix = "klamm-redrive-"
+	// LetterTopicKey is the key of a share group that names its dead letter topic.
+	LetterTopicKey = "errors.deadletterqueue.topic.name"
 	// letterHeader begins the names of the headers of dead letters (KIP-1191).
 	letterHeader = "__dlq.errors."
 	// atOnce is how many dead letters are written before the position is committed.
@@ -86,7 +88,7 @@ func (d *redrive) run(ctx context.Context) error {
 		if f := of.Failure("could not read the configuration of share group %s", d.group); f != nil {
 			return f
 		}
-		if d.From = of.Value(letterTopicKey); d.From == "" {
+		if d.From = of.Value(LetterTopicKey); d.From == "" {
 			return &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("share group %s has no dead letter topic", d.group), Try: "--from TOPIC, if it had one before"}
 		}
 	}
@@ -94,7 +96,7 @@ func (d *redrive) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	position := "klamm-redrive-" + d.group
+	position := RedrivePrefix + d.group
 	if !d.o.All && !d.o.Remove {
 		done, err := d.cl.Admin.FetchOffsets(ctx, position)
 		if err != nil {

@@ -159,6 +159,9 @@ func TestAConsoleThatWouldShareRightsDoesNotStart(t *testing.T) {
 		"other machines can reach":              {"listeners": "http://0.0.0.0:0"},
 		"would share the login":                 {"security.protocol": "SASL_PLAINTEXT", "basic.auth.user.info": "a:b"},
 		"readonly: the console has no such key": {"readonly": "true"},
+		"these brokers check no logins":         {"oidc.issuer.url": "https://localhost:1", "oidc.client.id": "console"},
+		"needs both oidc.issuer.url":            {"security.protocol": "SASL_PLAINTEXT", "oidc.client.id": "console"},
+		"chooses this parameter itself":         {"oidc.parameter.state": "fixed"},
 		`read.only: "yes" is not`:               {"read.only": "yes"},
 		"sql.url: expected a URL":               {"sql.url": "http://me:secret@localhost"},
 	} {

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"slices"
+
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/service"
 )
@@ -60,7 +62,7 @@ func (o *Options) keys() service.Keys {
 			Set:  service.SetParsed(&o.SQLURL, parseServiceURL),
 		},
 	}
-	return append(own, service.RegistryAndClientKeys("the console", o.Registry, o.Client)...)
+	return slices.Concat(own, o.OpenID.Keys(), service.RegistryAndClientKeys("the console", o.Registry, o.Client))
 }
 
 func refuseUndeclared() service.Setter { return service.RefuseUndeclared("the console", "console") }

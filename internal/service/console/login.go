@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/base64"
 	"errors"
+	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -19,24 +20,44 @@ import (
 // failedLoginDelay slows down the guessing of passwords.
 const failedLoginDelay = time.Second
 
+// The ways to log in.
+const (
+	byPassword = "password"
+	byToken    = "token"
+	byOpenID   = "oidc"
+)
+
+// The cookies of a session, and of logins that have begun at the provider.
+const (
+	sessionCookie = "klamm_session"
+	attemptCookie = "klamm_login"
+)
+
 func loginRoutes() []route {
 	return []route{
 		{"GET /session", anybody, describeSession},
 		{"POST /login", anybody, logIn},
+		{"POST /login/begin", anybody, beginOpenID},
+		{"POST /login/finish", anybody, finishOpenID},
 		{"POST /logout", anybody, logOut},
 	}
 }
 
-// sessionInfo is what the page needs before it shows anything. Until the user has logged in, it has only the first five fields.
+// sessionInfo is what the page needs before it shows anything. Until the user has logged in, it has only the first block.
 type sessionInfo struct {
 	Cluster       string `json:"cluster"`
 	Colour        string `json:"colour"`
 	RequiresLogin bool   `json:"requires_login"`
 	LoggedIn      bool   `json:"logged_in"`
+	// OpenID says that users can log in at a provider, and Ended that this browser's session is over.
+	OpenID bool `json:"openid"`
+	Ended  bool `json:"ended"`
 	// Clusters are all that the console has, if there are several.
 	Clusters []clusterLink `json:"clusters"`
 
-	User     string `json:"user"`
+	User string `json:"user"`
+	// Person is the provider's name for the user, whose principal may be a number.
+	Person   string `json:"person"`
 	Brokers  string `json:"brokers"`
 	ReadOnly bool   `json:"read_only"`
 	Version  string `json:"version"`
@@ -68,10 +89,17 @@ func describeSession(q *request) (any, error) {
 	s := q.console
 	info := sessionInfo{Cluster: cmp.Or(s.o.Name, "the cluster"), Colour: s.o.Colour, RequiresLogin: s.requiresLogin()}
 	info.Clusters = s.service.clusterLinks()
+	info.OpenID = s.provider != nil
+
 	found := s.sessions.find(q.http)
 	if found == nil {
+		info.Ended = cookieOf(q.http, sessionCookie) != ""
 		return info, nil
 	}
+	if found.grant != nil {
+		info.Person = found.grant.Name
+	}
+
 	info.LoggedIn, info.User, info.ReadOnly, info.Version = true, found.user, s.o.ReadOnly, version.Current
 	info.Brokers = strings.Join(s.brokers, ",")
 	first, _, _ := strings.Cut(info.Brokers, ",")
@@ -93,36 +121,75 @@ func logIn(q *request) (any, error) {
 	if err := q.decode(&body); err != nil || !q.console.requiresLogin() {
 		return nil, err
 	}
-	authorization := "Basic " + base64.StdEncoding.EncodeToString([]byte(body.User+":"+body.Password))
+
+	fresh := &session{method: byPassword, user: body.User}
+	fresh.authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(body.User+":"+body.Password))
 	if body.Token != "" {
-		authorization = "Bearer " + strings.TrimSpace(body.Token)
-	} else if strings.Contains(body.User, ":") { // the rest of the name would become a part of the password
-		return nil, failure.Invalid("a user with a colon in the name cannot log in to the console")
+		fresh = &session{method: byToken, authorization: "Bearer " + strings.TrimSpace(body.Token)}
 	}
-	id, err := q.console.sessions.begin(q.ctx, authorization)
-	if errors.Is(err, access.ErrRejected) || errors.Is(err, access.ErrNoCredentials) {
-		q.console.env.Logger.Warn("a client could not log in", "event", "login_failed",
-			"listener", "console", "remote", q.http.RemoteAddr, "reason", err.Error())
-		client.Sleep(q.ctx, failedLoginDelay)
-		return nil, &failure.Error{Code: failure.CodeAuth, What: access.ErrRejected.Error(), Try: "check the name and the password"}
+
+	if strings.Contains(fresh.user, ":") { // the rest of the name would become a part of the password
+		return nil, q.concludeLogin(fresh, failure.Invalid("a user with a colon in the name cannot log in to the console"))
 	}
+	return nil, q.concludeLogin(fresh, q.console.sessions.admit(q.ctx, fresh))
+}
+
+// concludeLogin is where every login succeeds or fails. It begins the session unless there is an error, and returns
+// what the user is told. After an error, the session has only its method, and perhaps the name that was claimed.
+func (q *request) concludeLogin(fresh *session, err error) error {
 	if err == nil {
-		q.setCookie(id, int(sessionLifetime.Seconds()))
+		q.setCookie(sessionCookie, q.console.sessions.begin(fresh), int(sessionLifetime.Seconds()))
+		return nil
 	}
-	return nil, err
+
+	q.console.env.Logger.Warn("a client could not log in", "event", "login_failed",
+		"listener", "console", "mechanism", fresh.method, "remote", q.http.RemoteAddr, "reason", err.Error())
+	if !errors.Is(err, access.ErrRejected) && !errors.Is(err, access.ErrNoCredentials) {
+		return err
+	}
+
+	client.Sleep(q.ctx, failedLoginDelay)
+	rejected := &failure.Error{Code: failure.CodeAuth, What: access.ErrRejected.Error(), Try: "check the name and the password"}
+	if fresh.method != byPassword {
+		rejected.Why = "the brokers need OAUTHBEARER, and a JWT that has not expired, with the issuer and the audience that they expect"
+		rejected.Try = "look for the event login_failed in a broker's log, which has the reason"
+	}
+	return rejected
 }
 
 func logOut(q *request) (any, error) {
-	if found := q.console.sessions.find(q.http); found != nil && q.console.requiresLogin() {
-		q.console.sessions.end(found)
+	q.setCookie(sessionCookie, "", -1)
+	found := q.console.sessions.find(q.http)
+	if found == nil || !q.console.requiresLogin() {
+		return nil, nil
 	}
-	q.setCookie("", -1)
+
+	q.console.sessions.end(found)
+	if found.grant != nil {
+		found.grant.Revoke(q.ctx)
+	}
 	return nil, nil
 }
 
-func (q *request) setCookie(id string, seconds int) {
+// cookieName adds the port to a name, because browsers send a cookie to every port of a host.
+func cookieName(r *http.Request, name string) string {
+	_, port, _ := net.SplitHostPort(r.Host)
+	return name + port
+}
+
+// cookieOf returns the value of a cookie, or "".
+func cookieOf(r *http.Request, name string) string {
+	cookie, err := r.Cookie(cookieName(r, name))
+	if err != nil {
+		return ""
+	}
+
+	return cookie.Value
+}
+
+func (q *request) setCookie(name, value string, seconds int) {
 	cookie := http.Cookie{
-		Name: cookieName(q.http), Value: id, Path: q.console.base() + apiPrefix,
+		Name: cookieName(q.http, name), Value: value, Path: q.console.base() + apiPrefix,
 		MaxAge: seconds, HttpOnly: true, SameSite: http.SameSiteStrictMode,
 		// The browser names the origin, so this also holds behind a proxy that ends TLS.
 		Secure: q.http.TLS != nil || strings.HasPrefix(q.http.Header.Get("Origin"), "https:"),

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/console/openid"
 )
 
 // DefaultURL is where a console listens by default.
@@ -36,6 +37,8 @@ const (
 // Options configure a Service.
 type Options struct {
 	HTTP service.HTTPOptions
+	// OpenID names the provider at which users log in, if there is one.
+	OpenID openid.Options
 	// Client holds the client properties from the console's configuration. The caller merges them into service.Env.Client.
 	Client map[string]string
 	// Registry holds the URL, the login and the ssl keys of the schema registry, as client.Config.Registry takes them.
@@ -60,7 +63,12 @@ type Options struct {
 }
 
 func newOptions() *Options {
-	return &Options{HTTP: service.NewHTTPOptions(), Client: map[string]string{}, Registry: map[string]string{}}
+	return &Options{
+		HTTP:     service.NewHTTPOptions(),
+		OpenID:   openid.NewOptions(),
+		Client:   map[string]string{},
+		Registry: map[string]string{},
+	}
 }
 
 // ParseOptions reads the properties of a console. Errors put prefix before a key.

@@ -39,12 +39,15 @@ type request struct {
 	http    *http.Request
 	query   url.Values
 	header  http.Header // of the response
+
+	interrupted <-chan struct{} // see session.interrupted
 }
 
 func (q *request) authenticate() (err error) {
 	if q.session, err = q.console.sessions.of(q.ctx, q.http); err != nil {
 		return err
 	}
+	q.interrupted = q.session.interrupted() // first, or it could belong to a later client
 	q.client, err = q.session.connect(q.ctx)
 	return err
 }

@@ -39,6 +39,7 @@ type route struct {
 func routes() []route {
 	return slices.Concat(
 		loginRoutes(),
+		actionRoutes(),
 		schemaRoutes(),
 		connectorRoutes(),
 		applicationRoutes(),

@@ -70,6 +70,9 @@ func listACLs(q *request) (any, error) {
 
 func listOperations(*request) (any, error) { return acls.Operations(), nil }
 
+// isSemicolon separates groups, whose names can have spaces and commas.
+func isSemicolon(r rune) bool { return r == ';' }
+
 func explainAccess(q *request) (any, error) {
 	var from netip.Addr
 	if host := q.query.Get("from"); host != "" {
@@ -79,7 +82,7 @@ func explainAccess(q *request) (any, error) {
 		}
 	}
 	rule := acls.Rule{Principal: q.query.Get("principal"), Operations: q.query["operation"], Resources: q.query["resource"]}
-	question, err := acls.NewQuestion(rule, from)
+	question, err := acls.NewQuestion(rule, from, strings.FieldsFunc(q.query.Get("groups"), isSemicolon)...)
 	if err != nil {
 		return nil, failure.Invalid("%s", err)
 	}

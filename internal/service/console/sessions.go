@@ -1,21 +1,25 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
+	"log/slog"
 	"maps"
-	"net"
 	"net/http"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/explain"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/service/access"
+	"github.com/klamm/klamm/internal/service/console/openid"
 )
 
 const (
@@ -29,25 +33,57 @@ var errNoSession = errors.New("log in with the name and password of a user of th
 // sessions are the users who have logged in.
 type sessions struct {
 	// shared is the one session of a console without logins. If it is set, the other fields are unused.
-	shared *session
-	logins *access.Logins
+	shared  *session
+	logins  *access.Logins
+	log     *slog.Logger
+	running sync.WaitGroup // what keeps tokens fresh
 
 	mu   sync.Mutex // guards open
 	open map[string]*session
 }
 
-func newSessions(logins *access.Logins) *sessions {
-	return &sessions{logins: logins, open: map[string]*session{}}
+func newSessions(logins *access.Logins, log *slog.Logger) *sessions {
+	return &sessions{logins: logins, log: log, open: map[string]*session{}}
 }
 
-// begin checks the value of an Authorization header, and returns the id of a new session.
-func (s *sessions) begin(ctx context.Context, authorization string) (id string, err error) {
-	caller, err := s.check(ctx, authorization)
+// admit checks the credentials of a new session at the brokers, and sets who its user is.
+func (s *sessions) admit(ctx context.Context, fresh *session) error {
+	caller, err := s.check(ctx, fresh.credentials())
 	if err != nil {
-		return "", err
+		return err
 	}
+
+	fresh.config = caller.Client
+	if fresh.grant != nil {
+		fresh.config = s.logins.WithTokens(fresh.grant.Token)
+	}
+	if fresh.method == byPassword {
+		return nil
+	}
+
+	fresh.identity, err = identify(ctx, fresh.config)
+	fresh.user = cmp.Or(auth.ParseSubject(fresh.identity.Principal).Name, fresh.user)
+	return err
+}
+
+// identify asks a broker whose a token is. It uses a new connection, as an open one may have an older token.
+func identify(ctx context.Context, config *client.Config) (auth.Identity, error) {
+	cl, err := config.Connect(ctx)
+	if err != nil {
+		return auth.Identity{}, err
+	}
+	defer cl.Close()
+
+	return client.Persist(ctx, cl, func() (auth.Identity, error) { return acls.Identify(ctx, cl) })
+}
+
+// begin opens a session that was admitted, and returns its id.
+func (s *sessions) begin(fresh *session) (id string) {
 	id = rand.Text()
-	fresh := &session{user: caller.Name, config: caller.Client, authorization: authorization, began: time.Now(), ended: make(chan struct{})}
+	fresh.began = time.Now()
+	fresh.alive, fresh.cancel = context.WithCancel(context.Background())
+	fresh.streams, fresh.endStreams = context.WithCancel(fresh.alive)
+
 	fresh.history = new(history)
 	var oldest *session
 	count := 0
@@ -66,7 +102,10 @@ func (s *sessions) begin(ctx context.Context, authorization string) (id string, 
 	if count >= maxSessionsPerUser {
 		s.end(oldest)
 	}
-	return id, nil
+	if fresh.grant != nil {
+		s.running.Go(func() { s.keepFresh(fresh) })
+	}
+	return id
 }
 
 func (s *sessions) check(ctx context.Context, authorization string) (*access.Caller, error) {
@@ -88,7 +127,11 @@ func (s *sessions) verify(ctx context.Context, which *session) error {
 		return nil
 	}
 
-	_, err := s.check(ctx, which.authorization)
+	if which.grant != nil && which.grant.Expired() {
+		return errTokenExpired()
+	}
+
+	_, err := s.check(ctx, which.credentials())
 	if errors.Is(err, access.ErrRejected) {
 		s.end(which)
 		return errNoSession
@@ -118,13 +161,12 @@ func (s *sessions) withHistory(limit int) (chosen []*session) {
 
 // find is like of, but does not ask the cluster. It returns nil if there is no session.
 func (s *sessions) find(r *http.Request) *session {
-	cookie, err := r.Cookie(cookieName(r))
-	if s.shared != nil || err != nil {
+	if s.shared != nil {
 		return s.shared
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.open[cookie.Value]
+	return s.open[cookieOf(r, sessionCookie)]
 }
 
 func (s *sessions) end(which *session) {
@@ -133,7 +175,7 @@ func (s *sessions) end(which *session) {
 
 // endUser ends the sessions of a user at once. Call it when the user is deleted or gets another password.
 func (s *sessions) endUser(name string) {
-	s.endIf(func(other *session) bool { return other.user == name })
+	s.endIf(func(other *session) bool { return other.method == byPassword && other.user == name })
 }
 
 func (s *sessions) endIf(chosen func(*session) bool) {
@@ -148,7 +190,7 @@ func (s *sessions) endIf(chosen func(*session) bool) {
 	s.mu.Unlock()
 	for _, other := range ended {
 		other.expiry.Stop()
-		close(other.ended)
+		other.cancel()
 		other.disconnect()
 	}
 }
@@ -158,38 +200,81 @@ func (s *sessions) close() {
 		s.shared.disconnect()
 	}
 	s.endIf(func(*session) bool { return true })
-}
-
-// cookieName has the port in it, because browsers send a cookie to every port of a host.
-func cookieName(r *http.Request) string {
-	_, port, _ := net.SplitHostPort(r.Host)
-	return "klamm_session" + port
+	s.running.Wait()
 }
 
 // session is one login, with its connection to the cluster.
 type session struct {
-	user          string // "" for a token, and without logins
-	config        *client.Config
-	authorization string
-	began         time.Time
-	expiry        *time.Timer
-	ended         chan struct{} // nil if it never ends
-	history       *history      // is shared by the sessions of one user
-	groups        explain.Watch
-	exports       exportReports
+	user   string // "" without logins, and for a token unless the brokers or the provider name its user
+	method string // byPassword, byToken or byOpenID
+	config *client.Config
 
-	mu       sync.Mutex // guards what follows
-	client   *client.Client
-	registry *subjects.Registry
-	closed   bool
+	authorization string        // the header, if there is no grant
+	grant         *openid.Grant // with byOpenID
+	identity      auth.Identity // of a token; once the session has begun, only keepFresh uses it
+
+	began   time.Time
+	expiry  *time.Timer
+	alive   context.Context // nil if it never ends
+	cancel  func()
+	history *history // is shared by the sessions of one user
+	groups  explain.Watch
+	exports exportReports
+
+	mu         sync.Mutex // guards what follows
+	client     *client.Client
+	registry   *subjects.Registry
+	closed     bool
+	streams    context.Context // ends when streams must; nil if they never have to
+	endStreams func()
 }
 
-// owner identifies the user, or the token of somebody whose name the console does not know.
+// owner identifies those who may share a history. Two tokens of one user can have different groups.
 func (s *session) owner() string {
-	if s.user == "" {
-		return s.authorization
+	switch s.method {
+	case byPassword:
+		return s.method + " " + s.user
+	case byOpenID:
+		return s.method + " " + s.grant.Subject
 	}
-	return s.user
+
+	return s.authorization
+}
+
+// credentials returns the present value of an Authorization header.
+func (s *session) credentials() string {
+	if s.grant != nil {
+		return "Bearer " + s.grant.Token()
+	}
+
+	return s.authorization
+}
+
+// interrupted returns a channel that is closed when the session ends or its client is retired.
+func (s *session) interrupted() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.streams == nil {
+		return nil
+	}
+	return s.streams.Done()
+}
+
+// retireClient ends the session's streams, and returns its client for the caller to close. That may be nil.
+func (s *session) retireClient() *client.Client {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.closed {
+		return nil
+	}
+	s.endStreams()
+	s.streams, s.endStreams = context.WithCancel(s.alive)
+
+	old := s.client
+	s.client = nil
+	return old
 }
 
 // connect returns the session's client, and creates it on first use.

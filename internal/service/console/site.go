@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/client/decode"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
+	"github.com/klamm/klamm/internal/service/console/openid"
 )
 
 // site is the console of one cluster. It shares no login and no connection with the others.
@@ -23,6 +24,7 @@ type site struct {
 	brokers     []string
 	descriptors *decode.Descriptors // may be nil
 	logins      *access.Logins      // nil if anybody may use it
+	provider    *openid.Provider    // nil without OpenID Connect
 	sessions    *sessions
 	api         http.Handler
 }
@@ -49,12 +51,16 @@ func newSite(owner *Service, path string, o Options, env service.Env) (*site, er
 		}
 	}
 
+	if err := s.openProvider(); err != nil {
+		return nil, err
+	}
+
 	if logins != nil {
 		if client.HasRegistryLogin(o.Registry) {
 			return nil, errors.New("all users would share the login for the schema registry; remove it, " +
 				"and each user's own is sent")
 		}
-		s.sessions = newSessions(logins)
+		s.sessions = newSessions(logins, env.Logger)
 		return s, nil
 	}
 

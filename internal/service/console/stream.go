@@ -70,7 +70,7 @@ func (q *request) serveStream(w http.ResponseWriter, st streamer) {
 			select {
 			case <-ctx.Done():
 				return
-			case <-q.session.ended:
+			case <-q.interrupted:
 				cancel()
 			case <-ticker.C:
 				out.beat()

@@ -37,6 +37,8 @@ var examples = map[string]string{
 	"listeners":                   "http://localhost:1",
 	"num.standby.replicas":        "2",
 	"num.stream.threads":          "2",
+	"oidc.issuer.url":             "https://localhost:1",
+	"oidc.token":                  "id",
 	"rest.extension.classes":      "org.apache.kafka.connect.rest.basic.auth.extension.BasicAuthSecurityRestExtension",
 	"schema.compatibility.level":  "FULL",
 	"sql.url":                     "http://localhost:1",

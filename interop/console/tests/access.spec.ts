@@ -29,12 +29,16 @@ test('a user with few rights sees and does no more than the ACLs allow', async (
   }
   await inspect(page, 'no-permission');
 
+  // A right that is revoked while its dialog is open.
+  klamm.run(['acl', 'grant', 'reader', 'write', 'topic:orders']);
   await page.goto(`${klamm.url}/topics/orders?live=true`);
   await expect(page.getByRole('grid')).toContainText('an order');
   await page.getByRole('button', { name: 'Produce record' }).click();
+  klamm.run(['acl', 'revoke', 'reader', 'write', 'topic:orders']);
   await page.getByRole('dialog').getByRole('button', { name: 'Produce' }).click();
   await expect(page.getByRole('dialog').getByRole('alert')).toContainText('acl grant reader write topic:orders');
   await page.keyboard.press('Escape');
+  await expect(page.getByRole('button', { name: /Produce|Delete|Trim|Empty/ })).toHaveCount(0);
   klamm.run(['acl', 'grant', 'reader', 'read', 'topic:orders', '--deny']);
   await expect(page.getByRole('heading', { name: 'No permission' })).toBeVisible();
 

@@ -6,7 +6,13 @@ export interface Session {
   colour: string;
   requires_login: boolean;
   logged_in: boolean;
+  /** Whether users can log in at an OpenID Connect provider. */
+  openid: boolean;
+  /** Whether this browser had a session that is over. */
+  ended: boolean;
   user: string;
+  /** The provider's name for the user, or ''. */
+  person: string;
   brokers: string;
   read_only: boolean;
   version: string;

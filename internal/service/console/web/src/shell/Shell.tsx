@@ -3,6 +3,7 @@ import { Fragment, Suspense, useEffect, useState, type MouseEvent, type ReactNod
 import { post, queries } from '../lib/api';
 import { Link, href, useSegments } from '../lib/router';
 import { useSession } from '../lib/session';
+import { oneLine } from '../lib/text';
 import { TitleContext } from '../ui/Page';
 import { Empty, Skeleton } from '../ui/States';
 import { Text } from '../ui/Text';
@@ -43,7 +44,9 @@ function Bar(props: { current?: Section; name?: string; menuOpen: boolean; onMen
       <button type="button" className="find" title="Find" onClick={props.onFind}><Search /><span>Find</span><kbd>Ctrl K</kbd></button>
       {session.read_only && <span className="tag">read-only</span>}
       {session.clusters ? <Clusters /> : <span className="cluster" title="Cluster"><Text value={session.cluster} /></span>}
-      {session.user !== '' && <span className="user muted" title="User"><Text value={session.user} /></span>}
+      {session.user !== '' && (
+        <span className="user muted" title={oneLine(`User:${session.user}`)}><Text value={session.person || session.user} /></span>
+      )}
       <button type="button" className="icon" aria-label="Change theme" title="Change theme" onClick={toggleTheme}><SunMoon /></button>
       {session.requires_login && <button type="button" className="icon" aria-label="Log out" title="Log out" onClick={logOut}><LogOut /></button>}
     </header>

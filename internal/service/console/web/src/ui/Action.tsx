@@ -1,4 +1,5 @@
 import { useState, type FormEvent, type ReactNode } from 'react';
+import { useAllowed, type Change } from '../lib/allowed';
 import { refresh } from '../lib/api';
 import { useSession } from '../lib/session';
 import { oneLine } from '../lib/text';
@@ -9,8 +10,10 @@ import { Failure } from './States';
 import { Status } from './Text';
 import { announce } from './Toast';
 
-/** The properties of an ActionButton. */
-export interface ActionButtonProps {
+/** The properties of an ActionButton. Only a harmless one can do without an action. */
+export type ActionButtonProps = ButtonProps & (Change | { harmless: true });
+
+interface ButtonProps extends Partial<Change> {
   label: string;
   kind?: 'primary' | 'danger' | 'small';
   /** The name for screen readers, if each row of a table has such a button. */
@@ -21,13 +24,15 @@ export interface ActionButtonProps {
   children: (close: () => void) => ReactNode;
 }
 
-/** A button that opens the dialog of an action. It is left out in read-only mode. */
-export function ActionButton({ label, kind, name, harmless, children }: ActionButtonProps): ReactNode {
+/** A button that opens the dialog of an action. It is left out in read-only mode, and if the user lacks the rights. */
+export function ActionButton({ label, kind, name, harmless, children, ...change }: ActionButtonProps): ReactNode {
   const [open, setOpen] = useState(false);
-  if (useSession().read_only && !harmless) return null;
+  const readOnly = useSession().read_only;
+  const allowed = useAllowed(readOnly ? {} : change);
+  const offered = readOnly ? harmless : allowed;
   return (
     <>
-      <button type="button" className={kind} aria-label={name} onClick={() => setOpen(true)}>{label}</button>
+      {offered && <button type="button" className={kind} aria-label={name} onClick={() => setOpen(true)}>{label}</button>}
       {open && children(() => setOpen(false))}
     </>
   );

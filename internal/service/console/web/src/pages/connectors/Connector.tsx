@@ -88,7 +88,9 @@ export function Connector({ name, tab }: { name: string; tab?: string }): ReactN
           <Control name={name} verb="delete" />
           <Control name={name} verb="restart" />
           <Control key={String(halted)} name={name} verb={halted ? 'resume' : 'pause'} />
-          <ActionButton label="Edit" kind="primary">{(close) => <ConfigDialog stored={{ ...details.config, name }} onClose={close} />}</ActionButton>
+          <ActionButton action="/connector/save" label="Edit" kind="primary">
+            {(close) => <ConfigDialog stored={{ ...details.config, name }} onClose={close} />}
+          </ActionButton>
         </>
       )}
     >

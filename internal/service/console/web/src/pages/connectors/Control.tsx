@@ -43,7 +43,8 @@ function ControlDialog({ name, verb, task, onClose }: ControlProps & { onClose: 
 export function Control(props: ControlProps): ReactNode {
   const ofTask = props.task !== undefined;
   return (
-    <ActionButton label={verbs[props.verb].label} name={ofTask ? `Restart task ${props.task}` : undefined}
+    <ActionButton action="/connector/control"
+      label={verbs[props.verb].label} name={ofTask ? `Restart task ${props.task}` : undefined}
       kind={ofTask ? 'small' : props.verb === 'delete' ? 'danger' : undefined}>
       {(close) => <ControlDialog {...props} onClose={close} />}
     </ActionButton>

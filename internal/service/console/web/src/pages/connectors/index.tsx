@@ -49,7 +49,9 @@ function Connectors(): ReactNode {
   const command = useConnectCommand();
   const connectors = useGet<List<Row>>('/connectors', params, { keep: true, every: 3000 });
   const create = (kind?: 'primary'): ReactNode => (
-    <ActionButton label="Create connector" kind={kind}>{(close) => <ConfigDialog onClose={close} />}</ActionButton>
+    <ActionButton action="/connector/save" label="Create connector" kind={kind}>
+      {(close) => <ConfigDialog onClose={close} />}
+    </ActionButton>
   );
   return (
     <Page title="Connectors" facts={connectors.data && plural(connectors.data.total, 'connector')}

@@ -42,9 +42,18 @@ export function GroupPage({ name, tab }: { name: string; tab?: string }): ReactN
   const group = query.data;
   const actions = group && (
     <>
-      <ActionButton label="Delete" kind="danger">{(close) => <DeleteDialog group={group} onClose={close} />}</ActionButton>
-      {group.type === 'share' && <ActionButton label="Redrive dead letters">{(close) => <RedriveDialog name={name} onClose={close} />}</ActionButton>}
-      <ActionButton label="Move offsets" kind="primary" harmless>{(close) => <SeekDialog group={group} onDone={setSeeked} onClose={close} />}</ActionButton>
+      <ActionButton action="/group/delete" on={name} label="Delete" kind="danger">
+        {(close) => <DeleteDialog group={group} onClose={close} />}
+      </ActionButton>
+      {group.type === 'share' && (
+        <ActionButton action="/group/redrive" on={name} label="Redrive dead letters">
+          {(close) => <RedriveDialog name={name} onClose={close} />}
+        </ActionButton>
+      )}
+      <ActionButton action="/group/seek" on={name} topics={group.offsets.map(({ topic }) => topic)}
+        label="Move offsets" kind="primary" harmless>
+        {(close) => <SeekDialog group={group} onDone={setSeeked} onClose={close} />}
+      </ActionButton>
     </>
   );
   return (

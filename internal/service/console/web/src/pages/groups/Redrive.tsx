@@ -31,7 +31,8 @@ export function DeadLetters({ name }: { name: string }): ReactNode {
 export function RedriveButtons({ topic }: { topic: string }): ReactNode {
   const groups = useGet<string[]>('/topic/redrive', { name: topic }).data ?? [];
   return groups.map((name) => (
-    <ActionButton key={name} label={groups.length === 1 ? 'Redrive dead letters' : `Redrive for ${name}`}>
+    <ActionButton action="/group/redrive" on={name}
+      key={name} label={groups.length === 1 ? 'Redrive dead letters' : `Redrive for ${name}`}>
       {(close) => <RedriveDialog name={name} onClose={close} />}
     </ActionButton>
   ));

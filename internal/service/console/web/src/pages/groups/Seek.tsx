@@ -124,7 +124,7 @@ export function Undo({ group, seeked, onDone }: { group: Group; seeked: Seeked; 
             <Status tone="good">Moved the group{seeked.undo.length > 0 && ` in ${plural(seeked.undo.length, 'partition')}`}.</Status>
           </span>
           {seeked.undo.length > 0 && (
-            <ActionButton label="Undo">
+            <ActionButton action="/group/seek" on={group.group} label="Undo">
               {(close) => (
                 <ActionDialog title={`Move ${group.group} back`} submit="Move back" wide run={run} onClose={close} loss={effect(seeked.undo)}
                   command={klamm(`${commandNoun(group)} seek`, [group.group], { to, apply: true })}>

@@ -151,7 +151,8 @@ function SwitchButton({ verb }: { verb: keyof typeof switches }): ReactNode {
     return done;
   };
   return (
-    <ActionButton label={label} name={`${label} the balancer`}>
+    <ActionButton action={verb === 'pause' ? '/balancer/pause' : '/balancer/resume'}
+      label={label} name={`${label} the balancer`}>
       {(close) => (
         <ActionDialog title={`${label} the balancer`} submit={label}
           command={klamm(`cluster balancer ${verb}`)} run={run} onClose={close}>

@@ -60,12 +60,13 @@ export function DrainButton({ node, small }: { node: Node; small?: boolean }): R
   return (
     <>
       {node.cordoned && (
-        <ActionButton label="Undrain" name={`Undrain node ${id}`} kind={small ? 'small' : undefined}>
+        <ActionButton action="/node/undrain"
+          label="Undrain" name={`Undrain node ${id}`} kind={small ? 'small' : undefined}>
           {(close) => <UndrainDialog id={id} onClose={close} />}
         </ActionButton>
       )}
       {drainable && (
-        <ActionButton label="Drain" name={`Drain node ${id}`} kind={small ? 'small' : 'primary'}>
+        <ActionButton action="/node/drain" label="Drain" name={`Drain node ${id}`} kind={small ? 'small' : 'primary'}>
           {(close) => <DrainDialog id={id} onClose={close} />}
         </ActionButton>
       )}

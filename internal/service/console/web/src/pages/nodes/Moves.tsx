@@ -28,7 +28,8 @@ function CancelButton({ move }: { move?: Move }): ReactNode {
     return `Canceled ${plural(total, 'move')}.`;
   };
   return (
-    <ActionButton label={move ? 'Cancel' : 'Cancel all'} name={`Cancel ${name}`} kind={move ? 'small' : undefined}>
+    <ActionButton action="/moves/cancel"
+      label={move ? 'Cancel' : 'Cancel all'} name={`Cancel ${name}`} kind={move ? 'small' : undefined}>
       {(close) => (
         <ActionDialog title={`Cancel ${name}`} submit={move ? 'Stop the move' : 'Stop all moves'} run={run} onClose={close}
           command={klamm('partition cancel', move ? [`${move.topic}:${move.partition}`] : [])}

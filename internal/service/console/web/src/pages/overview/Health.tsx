@@ -13,6 +13,8 @@ interface Check {
   status: 'ok' | 'bad' | 'warning' | 'unknown';
   detail: string;
   try: string;
+  /** Another check, whose failure explains all of this one. */
+  cause?: string;
 }
 
 const tones: Record<Check['status'], Tone> = { ok: 'good', bad: 'error', warning: 'warning', unknown: 'muted' };
@@ -44,7 +46,7 @@ const pages: Record<string, [url: string, label: string]> = {
 const groupsUnchecked: Check = { check: 'stuck_groups', status: 'unknown', detail: 'the check did not end', try: '' };
 
 function Verdict({ checks, pending }: { checks: Check[]; pending: boolean }): ReactNode {
-  const having = (status: Check['status']): number => checks.filter((check) => check.status === status).length;
+  const having = (status: Check['status']): number => checks.filter((check) => check.status === status && !check.cause).length;
   const warnings = having('warning') > 0 && plural(having('warning'), 'warning');
   if (having('bad') > 0) {
     return <Status tone="error">The cluster has {plural(having('bad'), 'problem')}{warnings && ` and ${warnings}`}.</Status>;
@@ -56,25 +58,37 @@ function Verdict({ checks, pending }: { checks: Check[]; pending: boolean }): Re
   return <Status tone="good">The cluster is healthy{unchecked}.</Status>;
 }
 
-function Problem({ check }: { check: Check }): ReactNode {
+/** The effects of a failure, from the worst for users to the mildest. */
+const effectOrder = ['offline_partitions', 'under_min_isr_partitions', 'under_replicated_partitions', 'quorum', 'leaders'];
+
+function Detail({ check }: { check: Check }): ReactNode {
   const page = pages[check.check];
+  return <>{visible(check.detail)}. {page && <Link to={page[0]}>{page[1]}</Link>}</>;
+}
+
+function Problem({ check, checks }: { check: Check; checks: Check[] }): ReactNode {
+  const effects = checks
+    .filter(({ cause }) => cause === check.check)
+    .toSorted((x, y) => effectOrder.indexOf(x.check) - effectOrder.indexOf(y.check));
   return (
     <div className="problem">
       <p className="lines">
-        <strong>{title(check)}{check.status === 'warning' && ' (warning)'}:</strong> {visible(check.detail)}.{' '}
-        {page && <Link to={page[0]}>{page[1]}</Link>}
+        <strong>{title(check)}{check.status === 'warning' && ' (warning)'}:</strong> <Detail check={check} />
       </p>
+      {effects.length > 0 && (
+        <ul aria-label="Effects">{effects.map((effect) => <li key={effect.check}><Detail check={effect} /></li>)}</ul>
+      )}
       <Remedy text={check.try} />
     </div>
   );
 }
 
 function Checks({ checks, pending }: { checks: Check[]; pending: boolean }): ReactNode {
-  const problems = (['bad', 'warning'] as const).flatMap((status) => checks.filter((check) => check.status === status));
+  const problems = (['bad', 'warning'] as const).flatMap((status) => checks.filter((check) => check.status === status && !check.cause));
   return (
     <section className="card stack health" aria-label="Health">
       <h2><Verdict checks={checks} pending={pending} /></h2>
-      {problems.map((check) => <Problem key={check.check} check={check} />)}
+      {problems.map((check) => <Problem key={check.check} check={check} checks={checks} />)}
       <details>
         <summary>All {checks.length} checks</summary>
         <div className="stack">

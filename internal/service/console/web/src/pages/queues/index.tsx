@@ -74,7 +74,8 @@ const columns: Column<Queue>[] = [
   {
     title: 'Actions', kind: 'actions',
     cell: (q) => Boolean(q.dead) && (
-      <ActionButton label="Retry" name={`Retry the dead jobs of ${q.queue}`} kind="small">
+      <ActionButton action="/queue/retry" on={q.queue}
+        label="Retry" name={`Retry the dead jobs of ${q.queue}`} kind="small">
         {(close) => <RetryDialog queue={q} onClose={close} />}
       </ActionButton>
     ),
@@ -85,7 +86,11 @@ const columns: Column<Queue>[] = [
 export default function Queues(): ReactNode {
   const params = useListParams();
   const queues = useGet<List<Queue>>('/queues', params, { keep: true, every: 5000 });
-  const create = <ActionButton label="Create queue" kind="primary">{(close) => <CreateDialog onClose={close} />}</ActionButton>;
+  const create = (
+    <ActionButton action="/queue/create" label="Create queue" kind="primary">
+      {(close) => <CreateDialog onClose={close} />}
+    </ActionButton>
+  );
 
   return (
     <Page title="Queues" facts={queues.data && plural(queues.data.total, 'queue')} actions={queues.data && create}>

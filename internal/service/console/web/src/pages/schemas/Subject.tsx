@@ -23,7 +23,7 @@ function Versions({ name, history, newest }: { name: string; history: History; n
       <div className="row">
         <VersionSelect label="Version" history={history} value={number} onChange={(value) => setParams({ version: value }, true)} />
         <span className="grow" />
-        <ActionButton label="Delete version" kind="danger">
+        <ActionButton action="/subject/delete" on={name} label="Delete version" kind="danger">
           {(close) => <DeleteDialog subject={name} version={Number(number)} history={history} onClose={close} />}
         </ActionButton>
       </div>
@@ -57,9 +57,17 @@ export function Subject({ name, tab }: { name: string; tab?: string }): ReactNod
       facts={facts?.join(' · ')}
       actions={history && latest && (
         <>
-          <ActionButton label="Delete subject" kind="danger">{(close) => <DeleteDialog subject={name} history={history} onClose={close} />}</ActionButton>
-          {level && <ActionButton label="Set compatibility">{(close) => <LevelDialog subject={name} current={level} onClose={close} />}</ActionButton>}
-          <ActionButton label="Register version" kind="primary">{(close) => <RegisterDialog subject={name} latest={latest} onClose={close} />}</ActionButton>
+          <ActionButton action="/subject/delete" on={name} label="Delete subject" kind="danger">
+            {(close) => <DeleteDialog subject={name} history={history} onClose={close} />}
+          </ActionButton>
+          {level && (
+            <ActionButton action="/subject/level" on={name} label="Set compatibility">
+              {(close) => <LevelDialog subject={name} current={level} onClose={close} />}
+            </ActionButton>
+          )}
+          <ActionButton action="/subject/register" on={name} label="Register version" kind="primary">
+            {(close) => <RegisterDialog subject={name} latest={latest} onClose={close} />}
+          </ActionButton>
         </>
       )}
     >

@@ -17,7 +17,9 @@ function Part({ title, subject, query }: { title: string; subject: string; query
       <Section title={title}>
         <Empty title={`No ${title.toLowerCase()} schema`} text={`The registry has no subject ${oneLine(subject)}.`}
           command={command('create', [subject, 'schema.avsc'])}>
-          <ActionButton label={`Register ${title.toLowerCase()} schema`}>{(close) => <RegisterDialog subject={subject} onClose={close} />}</ActionButton>
+          <ActionButton action="/subject/register" on={subject} label={`Register ${title.toLowerCase()} schema`}>
+            {(close) => <RegisterDialog subject={subject} onClose={close} />}
+          </ActionButton>
         </Empty>
       </Section>
     );

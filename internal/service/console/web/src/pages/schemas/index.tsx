@@ -44,7 +44,9 @@ function Subjects(): ReactNode {
   const subjects = useGet<List<Row>>('/subjects', { ...params, deleted }, { keep: true, every: 10_000 });
   const level = useGet<Compatibility>('/subject/level').data;
   const register = (kind?: 'primary'): ReactNode => (
-    <ActionButton label="Register schema" kind={kind}>{(close) => <RegisterDialog onClose={close} />}</ActionButton>
+    <ActionButton action="/subject/register" label="Register schema" kind={kind}>
+      {(close) => <RegisterDialog onClose={close} />}
+    </ActionButton>
   );
   return (
     <Page
@@ -55,7 +57,7 @@ function Subjects(): ReactNode {
       actions={subjects.data && (
         <>
           {level && (
-            <ActionButton label="Set default compatibility">
+            <ActionButton action="/subject/level" label="Set default compatibility">
               {(close) => <LevelDialog subject="" current={level} onClose={close} />}
             </ActionButton>
           )}

@@ -29,7 +29,7 @@ function RevokeButton({ acl }: { acl: Acl }): ReactNode {
     return `Removed: ${rule}.`;
   };
   return (
-    <ActionButton label="Revoke" name={`Revoke: ${rule}`} kind="small">
+    <ActionButton action="/acls/revoke" label="Revoke" name={`Revoke: ${rule}`} kind="small">
       {(close) => (
         <ActionDialog title="Revoke ACL" submit="Revoke" command={revokeCommand(acl)} run={run} onClose={close}
           loss={`This rule ends at once, also for open connections: ${rule}.`} />

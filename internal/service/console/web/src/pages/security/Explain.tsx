@@ -16,6 +16,8 @@ interface Question {
   operation: string;
   resource: string;
   from: string;
+  /** The groups in the user's token, with semicolons between them. */
+  groups: string;
 }
 
 interface Answer {
@@ -26,6 +28,10 @@ interface Answer {
   reason: string;
 }
 
+function splitGroups(text: string): string[] {
+  return text.split(';').map((name) => name.trim()).filter(Boolean);
+}
+
 function QuestionForm({ asked }: { asked: Question }): ReactNode {
   const [firstKind, firstName] = splitResource(asked.resource || 'topic:');
   const [principal, setPrincipal] = useState(asked.principal);
@@ -33,15 +39,17 @@ function QuestionForm({ asked }: { asked: Question }): ReactNode {
   const [kind, setKind] = useState(firstKind);
   const [name, setName] = useState(firstName);
   const [from, setFrom] = useState(asked.from);
+  const [groups, setGroups] = useState(asked.groups);
   const operations = useOperations(kind);
   const operation = operations.includes(chosen) ? chosen : (operations[0] ?? '');
   const submit = (event: FormEvent): void => {
     event.preventDefault();
-    setParams({ principal, operation, resource: joinResource(kind, name), from, page: '' });
+    setParams({ principal, operation, resource: joinResource(kind, name), from, groups: splitGroups(groups).join(';'), page: '' });
   };
   return (
     <form className="row question" aria-label="Question" onSubmit={submit}>
       <Field label="Principal" required placeholder="alice" value={principal} onChange={setPrincipal} />
+      <Field label="Member of" placeholder="Optional: dev; ops" value={groups} onChange={setGroups} />
       <Select label="Operation" value={operation} onChange={setChosen} choices={operations} />
       <Select label="Resource" value={kind} onChange={setKind} choices={kinds} />
       {kind !== 'cluster' && <Field label="Name" required placeholder="orders" value={name} onChange={setName} />}
@@ -62,7 +70,7 @@ function Verdict({ asked }: { asked: Question }): ReactNode {
             <p>{sentence(reason)}</p>
             {asked.from === '' && <p className="muted">Without the client's address, only the ACLs for all hosts count.</p>}
           </output>
-          <Command line={klamm('acl explain', [asked.principal, operation, resource], { from: asked.from })} />
+          <Command line={klamm('acl explain', [asked.principal, operation, resource], { from: asked.from, group: splitGroups(asked.groups) })} />
           <Section title="ACLs that apply to this resource" actions={<GrantButton principal={principal} operation={operation} resource={resource} />}>
             <AclList resource={resource} />
           </Section>
@@ -74,7 +82,13 @@ function Verdict({ asked }: { asked: Question }): ReactNode {
 
 /** Says whether somebody may do something, and why. The question is in the URL. */
 export function Explain(): ReactNode {
-  const asked = { principal: useParam('principal'), operation: useParam('operation'), resource: useParam('resource'), from: useParam('from') };
+  const asked = {
+    principal: useParam('principal'),
+    operation: useParam('operation'),
+    resource: useParam('resource'),
+    from: useParam('from'),
+    groups: useParam('groups'),
+  };
   return (
     <>
       <QuestionForm asked={asked} />

@@ -80,7 +80,11 @@ function ClearDialog({ quota, onClose }: { quota: Quota; onClose: () => void }):
 
 /** Opens the dialog that sets a quota. */
 export function SetQuotaButton(): ReactNode {
-  return <ActionButton label="Set quota" kind="primary">{(close) => <SetDialog onClose={close} />}</ActionButton>;
+  return (
+    <ActionButton action="/quotas/set" label="Set quota" kind="primary">
+      {(close) => <SetDialog onClose={close} />}
+    </ActionButton>
+  );
 }
 
 /** The buttons that change and remove a quota. */
@@ -88,8 +92,12 @@ export function QuotaButtons({ quota }: { quota: Quota }): ReactNode {
   const who = entityText(quota.entity);
   return (
     <>
-      <ActionButton label="Change" name={`Change the quota of ${who}`} kind="small">{(close) => <SetDialog existing={quota} onClose={close} />}</ActionButton>
-      <ActionButton label="Remove" name={`Remove the quota of ${who}`} kind="small">{(close) => <ClearDialog quota={quota} onClose={close} />}</ActionButton>
+      <ActionButton action="/quotas/set" label="Change" name={`Change the quota of ${who}`} kind="small">
+        {(close) => <SetDialog existing={quota} onClose={close} />}
+      </ActionButton>
+      <ActionButton action="/quotas/clear" label="Remove" name={`Remove the quota of ${who}`} kind="small">
+        {(close) => <ClearDialog quota={quota} onClose={close} />}
+      </ActionButton>
     </>
   );
 }

@@ -47,7 +47,11 @@ function PasswordDialog({ existing, onClose }: { existing?: User; onClose: () =>
 
 /** Opens the dialog that creates a user. */
 export function CreateUserButton(): ReactNode {
-  return <ActionButton label="Create user" kind="primary">{(close) => <PasswordDialog onClose={close} />}</ActionButton>;
+  return (
+    <ActionButton action="/users/create" label="Create user" kind="primary">
+      {(close) => <PasswordDialog onClose={close} />}
+    </ActionButton>
+  );
 }
 
 function UserActions({ user, small }: { user: User; small?: boolean }): ReactNode {
@@ -60,10 +64,11 @@ function UserActions({ user, small }: { user: User; small?: boolean }): ReactNod
   };
   return (
     <>
-      <ActionButton label="Change password" name={`Change password of ${name}`} kind={small ? 'small' : undefined}>
+      <ActionButton action="/users/password"
+        label="Change password" name={`Change password of ${name}`} kind={small ? 'small' : undefined}>
         {(close) => <PasswordDialog existing={user} onClose={close} />}
       </ActionButton>
-      <ActionButton label="Delete" name={`Delete ${name}`} kind={small ? 'small' : 'danger'}>
+      <ActionButton action="/users/delete" label="Delete" name={`Delete ${name}`} kind={small ? 'small' : 'danger'}>
         {(close) => (
           <ActionDialog title={`Delete user ${name}`} submit="Delete" run={remove} onClose={close} confirm={name}
             command={klamm('user delete', [name], { confirm: name })}

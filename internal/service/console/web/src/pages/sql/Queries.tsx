@@ -41,7 +41,8 @@ function Control({ row, verb }: { row: Row; verb: keyof typeof effects }): React
     return `${verb}d ${row.id}.`;
   };
   return (
-    <ActionButton label={verb} name={`${verb} ${oneLine(row.id)}`} kind="small">
+    <ActionButton action="/sql/queries/control" on={row.topic}
+      label={verb} name={`${verb} ${oneLine(row.id)}`} kind="small">
       {(close) => (
         <ActionDialog title={`${verb} ${row.id}`} submit={verb} run={run} onClose={close}
           command={command(`${verb.toUpperCase()} \`${row.id.replaceAll('`', '``')}\``)}

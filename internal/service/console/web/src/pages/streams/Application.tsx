@@ -156,7 +156,10 @@ export function Application({ name, tab }: { name: string; tab?: string }): Reac
       )}
       actions={details && (
         <>
-          <ActionButton label="Reset" kind="danger">{(close) => <ResetDialog name={group} details={details} onClose={close} />}</ActionButton>
+          <ActionButton action="/application/reset" on={group} topics={details.internal_topics.map(({ topic }) => topic)}
+            label="Reset" kind="danger">
+            {(close) => <ResetDialog name={group} details={details} onClose={close} />}
+          </ActionButton>
           <Link className="button" to={href(['groups', group])}>Open group</Link>
         </>
       )}

@@ -17,6 +17,7 @@ interface Team extends Record<Resource | `${Resource}_limit`, Int64 | null> {
   prefix: string;
   topics: number;
   max_retention_ms: Int64 | null;
+  groups: string[];
   notes: string[];
 }
 
@@ -38,6 +39,7 @@ function usageColumn(title: string, resource: Resource, format: (n: Int64) => st
 
 const columns: Column<Team>[] = [
   { title: 'Team', cell: (team) => <Text value={team.team} /> },
+  { title: 'Member groups', kind: 'text', cell: ({ groups }) => groups.length > 0 && <Text value={groups.join('; ')} /> },
   {
     title: 'Topics',
     cell: (team) => <Link to={href(['topics'], { filter: team.prefix })}>{plural(team.topics, 'topic')}</Link>,

@@ -74,7 +74,8 @@ export function Config({ topic }: { topic: string }): ReactNode {
               {
                 title: 'Actions', kind: 'actions',
                 cell: (setting) => !setting.read_only && (
-                  <ActionButton label="Change" kind="small" name={`Change ${setting.key}`}>
+                  <ActionButton action="/topic/config" on={topic}
+                    label="Change" kind="small" name={`Change ${setting.key}`}>
                     {(close) => <EditDialog topic={topic} setting={setting} onClose={close} />}
                   </ActionButton>
                 ),

@@ -38,7 +38,11 @@ function CreateDialog({ onClose }: { onClose: () => void }): ReactNode {
 
 /** The button that creates a topic. */
 export function CreateTopic({ primary }: { primary?: boolean }): ReactNode {
-  return <ActionButton label="Create topic" kind={primary ? 'primary' : undefined}>{(close) => <CreateDialog onClose={close} />}</ActionButton>;
+  return (
+    <ActionButton action="/topics/create" label="Create topic" kind={primary ? 'primary' : undefined}>
+      {(close) => <CreateDialog onClose={close} />}
+    </ActionButton>
+  );
 }
 
 /** The empty state of a cluster without topics. */

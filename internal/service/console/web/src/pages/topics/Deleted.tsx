@@ -48,7 +48,7 @@ const columns: Column<DeletedTopic>[] = [
   {
     title: 'Actions', kind: 'actions',
     cell: (topic) => (
-      <ActionButton label="Restore" name={`Restore ${topic.name}`} kind="small">
+      <ActionButton action="/topic/restore" on={topic.name} label="Restore" name={`Restore ${topic.name}`} kind="small">
         {(close) => <RestoreDialog topic={topic} onClose={close} />}
       </ActionButton>
     ),

@@ -59,7 +59,8 @@ function ProduceDialog({ topic, onClose }: { topic: Topic; onClose: () => void }
 /** The button that writes a record. */
 export function Produce({ topic, primary }: { topic: Topic; primary?: boolean }): ReactNode {
   return (
-    <ActionButton label="Produce record" kind={primary ? 'primary' : undefined}>
+    <ActionButton action="/records/produce" on={topic.name}
+      label="Produce record" kind={primary ? 'primary' : undefined}>
       {(close) => <ProduceDialog topic={topic} onClose={close} />}
     </ActionButton>
   );

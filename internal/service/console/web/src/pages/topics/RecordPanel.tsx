@@ -122,7 +122,11 @@ export function RecordPanel({ search, id }: { search: Search; id: string }): Rea
     <aside className="card stack panel" aria-label="Record">
       <div className="row">
         <h2 className="grow">Record</h2>
-        {committed && <ActionButton label="Replay">{(onClose) => <ReplayDialog at={at} onClose={onClose} />}</ActionButton>}
+        {committed && (
+          <ActionButton action="/record/replay" label="Replay">
+            {(onClose) => <ReplayDialog at={at} onClose={onClose} />}
+          </ActionButton>
+        )}
         <button type="button" className="icon" aria-label="Close the record" onClick={close}><X /></button>
       </div>
       <Loaded query={record}>{(loaded) => <Detail at={at} record={loaded} formats={formats} />}</Loaded>

@@ -33,7 +33,9 @@ function PartitionsDialog({ topic, onClose }: DialogProps): ReactNode {
 /** The button that adds partitions to a topic. */
 export function AddPartitions({ topic }: { topic: Topic }): ReactNode {
   return (
-    <ActionButton label="Add partitions">{(close) => <PartitionsDialog topic={topic} onClose={close} />}</ActionButton>
+    <ActionButton action="/topic/partitions" on={topic.name} label="Add partitions">
+      {(close) => <PartitionsDialog topic={topic} onClose={close} />}
+    </ActionButton>
   );
 }
 
@@ -62,6 +64,8 @@ function ReplicasDialog({ topic, onClose }: DialogProps): ReactNode {
 /** The button that changes the replication factor of a topic, after a preview of the moves. */
 export function ChangeReplicas({ topic }: { topic: Topic }): ReactNode {
   return (
-    <ActionButton label="Change replicas">{(close) => <ReplicasDialog topic={topic} onClose={close} />}</ActionButton>
+    <ActionButton action="/topic/replicas" label="Change replicas">
+      {(close) => <ReplicasDialog topic={topic} onClose={close} />}
+    </ActionButton>
   );
 }

@@ -77,7 +77,9 @@ export default function TopicPage({ name, tab }: { name: string; tab?: string })
   const topic = query.data;
   const actions = topic && (
     <>
-      <ActionButton label="Delete" kind="danger">{(close) => <DeleteDialog topic={topic} onClose={close} />}</ActionButton>
+      <ActionButton action="/topic/delete" on={topic.name} label="Delete" kind="danger">
+        {(close) => <DeleteDialog topic={topic} onClose={close} />}
+      </ActionButton>
       <RedriveButtons topic={topic.name} />
       <Produce topic={topic} primary />
     </>

@@ -68,7 +68,7 @@ function TrimDialog({ name, all, onClose }: { name: string; all?: boolean; onClo
 /** The button that deletes the oldest records of a topic. */
 export function Trim({ topic }: { topic: Topic }): ReactNode {
   return (
-    <ActionButton label="Trim" kind="danger">
+    <ActionButton action="/topic/trim" on={topic.name} label="Trim" kind="danger">
       {(close) => <TrimDialog name={topic.name} onClose={close} />}
     </ActionButton>
   );
@@ -77,7 +77,7 @@ export function Trim({ topic }: { topic: Topic }): ReactNode {
 /** The button that deletes all records of a topic. */
 export function EmptyTopic({ topic }: { topic: Topic }): ReactNode {
   return (
-    <ActionButton label="Empty" kind="danger">
+    <ActionButton action="/topic/trim" on={topic.name} label="Empty" kind="danger">
       {(close) => <TrimDialog name={topic.name} all onClose={close} />}
     </ActionButton>
   );

@@ -65,7 +65,7 @@ function Abort({ name, details }: { name: string; details: Details }): ReactNode
 
   const written = `What it has written to ${plural(details.partitions.length, 'partition')} is discarded.`;
   return (
-    <ActionButton label="Abort" kind="danger">
+    <ActionButton action="/transaction/abort" on={name} label="Abort" kind="danger">
       {(close) => (
         <ActionDialog title={`Abort transaction ${name}`} submit="Abort transaction" run={run} onClose={close}
           command={klamm('txn abort', [name], { confirm: name })}
