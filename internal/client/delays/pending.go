@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/kafka/mirrored"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
@@ -118,6 +119,14 @@ type survey struct {
 
 // read reads each partition up to where it ended at first.
 func (s *survey) read(ctx context.Context, cl *client.Client) error {
+	ctx, account := budget.Scope(ctx)
+	defer account.Close()
+	if pool := account.Pool(); pool != nil {
+		if err := account.Await(ctx, "the pending records", min(fetch.ReaderMemory, pool.Limit()/4)); err != nil {
+			return err
+		}
+	}
+
 	reader := fetch.NewReader(cl.Timeout)
 	if err := findLeaders(ctx, cl, reader, s.Topic); err != nil {
 		return err

@@ -4,13 +4,12 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"runtime"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
@@ -23,9 +22,6 @@ const (
 // ErrPostponed is a decompressor's error for a batch that it leaves to a later fetch. The consumer returns the records
 // before that batch, or this error if there are none, and asks for the batch again.
 var ErrPostponed = errors.New("the batch is left to the next fetch")
-
-// sharedCodecs keeps idle readers from holding buffers of their own.
-var sharedCodecs = sync.OnceValue(func() *record.Codecs { return record.NewCodecs(runtime.GOMAXPROCS(0)) })
 
 // Decompress implements kgo.Decompressor.
 func (m *fetchMemory) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
@@ -62,7 +58,7 @@ func (d chargedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecTy
 			return nil, err
 		}
 
-		output, err := sharedCodecs().Decompress(src, record.Codec(codec), 0, limit) // magic 0 accepts both framings of LZ4
+		output, err := fetch.Codecs.Decompress(src, record.Codec(codec), 0, limit) // magic 0 accepts both framings of LZ4
 		m.credit.Add(taken)
 		if errors.Is(err, code.MessageTooLarge) && limit < d.maxBytes {
 			limit = min(2*limit, d.maxBytes)
@@ -72,7 +68,7 @@ func (d chargedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecTy
 			return nil, errors.New(err.Error()) // without its code, which would be mistaken for the broker's
 		}
 
-		cost = int64(len(output.Bytes()) + decodedBytes(output.Bytes()))
+		cost = BatchSize(output.Bytes())
 		if !m.tryTake(int64(limit) + cost) {
 			output.Release()
 			continue
@@ -105,6 +101,9 @@ func (b BatchMemory) Keep(bytes int64) error {
 
 	return m.take(bytes)
 }
+
+// BatchSize returns the memory that a consumer needs for the decompressed records of a batch.
+func BatchSize(records []byte) int64 { return int64(len(records) + decodedBytes(records)) }
 
 // decodedBytes returns what the consumer allocates for the records of a batch. It stops at the first malformed one.
 func decodedBytes(records []byte) (bytes int) {

@@ -12,9 +12,6 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
-// codecByte is the byte of a batch whose lowest three bits name its compression.
-const codecByte = 22
-
 // decoder returns the committed records of a partition's responses, a few at a time. The library decodes a whole response at once,
 // and its records take several times the memory of their bytes.
 type decoder struct {
@@ -30,10 +27,17 @@ type decoder struct {
 
 	batch   record.Batch // nil between batches
 	iter    record.Iter
-	legacy  []*kgo.Record // the rest of a message in a format before v2
+	copies  []*kgo.Record // the rest of a message in a format before v2, or of a window
 	records []*kgo.Record // reused
 	filled  int           // how many of them hold bytes
 	used    int           // how many of them the current call has filled
+
+	memory Memory // may be nil
+	// window is how many decompressed bytes the decoder may keep without asking memory. 0 means any.
+	window     int
+	unfinished record.Batch // a compressed batch with more records than the copies
+	expanded   int          // the bytes that the current call has decompressed
+	charged    int64
 }
 
 // completeBatches cuts off a batch that a response has truncated. It returns the offset after the others, or 0 if there are none,
@@ -75,19 +79,33 @@ func (d *decoder) start(p *kmsg.FetchResponseTopicPartition) {
 	})
 }
 
-func (d *decoder) empty() bool { return d.data == nil && d.batch == nil && len(d.legacy) == 0 }
+func (d *decoder) empty() bool {
+	return d.data == nil && d.batch == nil && len(d.copies) == 0 && d.unfinished == nil
+}
 
-// decode returns up to limit records, and fewer only if that empties the decoder. They are valid until the next call, and their
+// hasFilledWindow reports whether the records of the current call keep as much in memory as they may.
+func (d *decoder) hasFilledWindow() bool {
+	return d.used > 0 && (d.charged > 0 || d.window > 0 && d.expanded >= d.window)
+}
+
+// decode returns up to limit records, and none only if that empties the decoder. They are valid until the next call, and their
 // keys, values and headers for ever.
 func (d *decoder) decode(limit int) (results []*kgo.Record, err error) {
+	d.expanded = 0
 	for d.used = 0; d.used < limit && !d.empty() && err == nil; {
 		switch {
+		case len(d.copies) > 0:
+			*d.nextRecord(), d.next, d.copies = *d.copies[0], d.copies[0].Offset+1, d.copies[1:]
 		case d.batch != nil:
 			err = d.readBatch(limit)
-		case len(d.legacy) > 0:
-			*d.nextRecord(), d.next, d.legacy = *d.legacy[0], d.legacy[0].Offset+1, d.legacy[1:]
-		case len(d.data) == 0:
-			d.data, d.legacy = nil, nil
+		case len(d.data) == 0 && d.unfinished == nil:
+			d.data, d.copies = nil, nil
+		case d.hasFilledWindow():
+			limit = d.used
+		case d.charged > 0:
+			d.release()
+		case d.unfinished != nil:
+			err = d.expand(d.unfinished)
 		case record.Magic(d.data) == 2:
 			err = d.openBatch()
 		default:
@@ -132,13 +150,7 @@ func (d *decoder) openBatch() (err error) {
 		return nil
 	}
 	if b.Codec() != record.None {
-		// Not into pooled memory, because serdes and the producer may keep the bytes.
-		plain, err := d.decompressor.Decompress(b.Records(), kgo.CompressionCodecType(b.Codec()))
-		if err != nil {
-			return err
-		}
-		b = slices.Concat(b[:record.HeaderSize], plain)
-		b[codecByte] &^= 7
+		return d.expand(b)
 	}
 	d.batch, d.iter = b, b.Iter(nil, 0)
 	return nil
@@ -212,6 +224,6 @@ func (d *decoder) openMessage() error {
 	o := kgo.ProcessFetchPartitionOpts{Offset: d.next, Topic: d.topic, Partition: d.partition}
 	message := &kmsg.FetchResponseTopicPartition{Partition: d.partition, RecordBatches: d.data[:size]}
 	fetched, _ := kgo.ProcessFetchPartition(o, message, d.decompressor, nil)
-	d.data, d.legacy = d.data[size:], fetched.Records
+	d.data, d.copies = d.data[size:], fetched.Records
 	return fetched.Err
 }

@@ -121,3 +121,58 @@ func FuzzDecoder(f *testing.F) {
 		}
 	})
 }
+
+// limitedMemory is a Memory for one goroutine.
+type limitedMemory struct{ used, limit int64 }
+
+func (m *limitedMemory) TryTake(bytes int64) bool {
+	if m.used+bytes > m.limit {
+		return false
+	}
+	m.used += bytes
+	return true
+}
+
+func (m *limitedMemory) Release(bytes int64) { m.used -= bytes }
+func (m *limitedMemory) Close()              { m.used = 0 }
+
+func TestALackOfMemoryChangesNoRecord(t *testing.T) {
+	rng, decompressor := rand.New(rand.NewPCG(2, 2)), kgo.DefaultDecompressor()
+	for round := range 200 {
+		// A broker sends no marker from before the offset, and the library would overlook one.
+		p, offset := randomResponse(t, rng, Codecs), rng.Int64N(4)
+		o := kgo.ProcessFetchPartitionOpts{Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: "t"}
+		fetched, wantNext := kgo.ProcessFetchPartition(o, p, decompressor, nil)
+		want := appendTexts(nil, fetched.Records)
+
+		memory := &limitedMemory{limit: rng.Int64N(100)}
+		d := &decoder{topic: "t", decompressor: decompressor, next: offset, memory: memory, window: 1 + rng.IntN(50)}
+		got, _, err := decodeAll(d, *p, 1+rng.IntN(8))
+		d.release()
+
+		if err != nil || !slices.Equal(got, want) || d.next != wantNext || memory.used != 0 {
+			t.Fatalf("round %d: %v; next is %d, want %d; %d bytes are charged\n got %q\nwant %q",
+				round, err, d.next, wantNext, memory.used, got, want)
+		}
+	}
+}
+
+func TestAReaderLeavesWhatExpandsTooMuchToTheNextFetch(t *testing.T) {
+	var data []byte
+	for offset := range int64(4) {
+		b := record.NewBuilder(Codecs, record.BuilderOptions{BaseOffset: offset, LeaderEpoch: int32(offset), Codec: record.Zstd})
+		b.Append(0, nil, make([]byte, readerWindowBytes/2))
+		batch, err := b.Finish()
+		if err != nil {
+			t.Fatal(err)
+		}
+		data = append(data, batch...)
+	}
+
+	p := newPosition(Topic{Name: "t"}, 0, 0)
+	from := result{data: &kmsg.FetchResponseTopicPartition{RecordBatches: data}, next: 4, lastEpoch: 3}
+	got, err := NewReader(0).take(&p, from)
+	if err != nil || len(got.Records) != 2 || got.Next != 2 || p.lastEpoch != 1 {
+		t.Fatalf("%d records up to %d in epoch %d, %v; want 2 up to 2 in epoch 1", len(got.Records), got.Next, p.lastEpoch, err)
+	}
+}

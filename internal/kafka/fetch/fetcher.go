@@ -48,6 +48,8 @@ type Options struct {
 	PartitionBytes int32
 	// MemoryBytes is about how much all cursors keep.
 	MemoryBytes int
+	// Memory grants what decompressed batches need beyond another MemoryBytes. Run closes it. Without it, they have no limit.
+	Memory Memory
 	// MaxWait replaces maxWait for a caller that is mostly idle. It must be well below five seconds.
 	MaxWait time.Duration
 	// MayRest saves requests while there are no records. Batch.At can then be several seconds old.
@@ -130,7 +132,7 @@ func (f *Fetcher) Open(topic Topic, partition int32, offset int64, ready chan<- 
 	c := &Cursor{
 		fetcher: f,
 		ready:   ready,
-		decoder: decoder{topic: topic.Name, partition: partition, decompressor: f.decompressor, next: offset},
+		decoder: decoder{topic: topic.Name, partition: partition, decompressor: f.decompressor, next: offset, memory: f.o.Memory},
 		at:      newPosition(topic, partition, offset),
 	}
 
@@ -148,9 +150,11 @@ func (c *Cursor) Take(limit int) (batch Batch) {
 	f := c.fetcher
 	if c.decoder.empty() {
 		c.decoder.dropRecords(0)
+		c.decoder.release()
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	c.decoder.window = max(f.o.MemoryBytes/max(len(f.cursors), 1), minWindowBytes)
 	for len(batch.Records) == 0 && c.status.Err == nil && (c.decoding > 0 || c.waiting != nil) {
 		if c.decoding == 0 {
 			c.decoder.start(c.waiting)
@@ -186,6 +190,7 @@ func (c *Cursor) Close() {
 	defer f.mu.Unlock()
 	f.cursors = slices.DeleteFunc(f.cursors, func(other *Cursor) bool { return other == c })
 	c.closed = true
+	c.decoder.release()
 	if c.waiting != nil {
 		c.decoding += len(c.waiting.RecordBatches)
 	}

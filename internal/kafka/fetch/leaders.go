@@ -24,6 +24,10 @@ const (
 
 // Run fetches until ctx ends.
 func (f *Fetcher) Run(ctx context.Context) {
+	if f.o.Memory != nil {
+		defer f.o.Memory.Close()
+	}
+
 	var wg sync.WaitGroup
 	defer wg.Wait()
 

@@ -13,8 +13,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// readerBytes is how much a Reader asks a broker for.
-const readerBytes = 4 << 20
+const (
+	// readerBytes is how much a Reader asks a broker for.
+	readerBytes = 4 << 20
+	// readerWindowBytes is where it stops decompressing a partition's response. It fetches the other batches again.
+	readerWindowBytes = 8 << 20
+
+	// ReaderMemory is about what a Reader holds during a fetch, in bytes.
+	ReaderMemory = readerBytes + readerWindowBytes
+)
 
 // Reader reads one topic on demand, from offset 0. It has no goroutine and retries nothing: after an error, the caller describes
 // the topic again, calls Update, and continues or gives up. One goroutine may use it.
@@ -123,8 +130,13 @@ func (r *Reader) take(p *position, from result) (Batch, error) {
 	var records []*kgo.Record
 	if from.err == nil {
 		d := decoder{topic: p.topic.Name, partition: p.partition, decompressor: r.decompressor, next: p.next}
+		d.window = readerWindowBytes
 		d.start(from.data)
 		records, from.err = d.decode(math.MaxInt)
+
+		if all := from.data.RecordBatches; from.err == nil && len(d.data) > 0 {
+			_, from.next, from.lastEpoch, from.err = completeBatches(all[:len(all)-len(d.data)])
+		}
 	}
 
 	p.advance(from)

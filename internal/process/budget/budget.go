@@ -35,6 +35,7 @@ type Pool struct {
 	admitted *semaphore.Weighted
 	// starting has the callers of AwaitStart, and continuing those of Await.
 	starting, continuing *line
+	leases               [purposes]leases
 }
 
 // New returns a Pool of limit bytes.

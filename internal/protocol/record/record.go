@@ -147,6 +147,21 @@ func (b Batch) Iter(c *Codecs, limit int) Iter {
 	return it
 }
 
+// Decompressed returns the decompressed records of a compressed batch. They are valid until Close.
+func (it *Iter) Decompressed() []byte {
+	if it.buf == nil {
+		return nil
+	}
+	return it.buf.Bytes()
+}
+
+// Detached returns an iterator over a copy of the remaining records. They stay valid, and it needs no Close.
+func (it *Iter) Detached() Iter {
+	detached := *it
+	detached.b, detached.buf = append([]byte(nil), it.b...), nil
+	return detached
+}
+
 // Next reads the next record into r. Its bytes are part of the batch, or are valid until Close if
 // the batch is compressed. Next returns false at the end and after an error.
 func (it *Iter) Next(r *Record) bool {

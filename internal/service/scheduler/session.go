@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/process/budget"
 )
 
 const (
@@ -108,8 +109,12 @@ func (w *worker) deliver(ctx context.Context) error {
 		claim:  w.memory.open(),
 		worker: w,
 		store:  store,
-		fetcher: fetch.New(store.cl.Client,
-			fetch.Options{PartitionBytes: int32(fetchBytes / 4), MemoryBytes: int(fetchBytes), MaxWait: scanWait}),
+		fetcher: fetch.New(store.cl.Client, fetch.Options{
+			PartitionBytes: int32(fetchBytes / 4),
+			MemoryBytes:    int(fetchBytes),
+			Memory:         w.memory.pool.Lease(budget.ReadAhead),
+			MaxWait:        scanWait,
+		}),
 		news:  make(chan struct{}, 1),
 		loads: make(chan loadResult, len(checkpoints)),
 	}

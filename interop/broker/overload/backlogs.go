@@ -24,7 +24,7 @@ type backlog struct {
 }
 
 func allBacklogs() []backlog {
-	return []backlog{
+	all := []backlog{
 		{"backlog-of-compressed-lines", streams("lines", *readers, 2000**depth)},
 		{"backlog-of-large-records", streams("large", *readers, *depth)},
 		{"backlog-of-huge-batches", streams("compressed", *readers/10, *depth)},
@@ -32,6 +32,11 @@ func allBacklogs() []backlog {
 		{"backlog-of-sinks", runSinks},
 		{"backlog-of-delays", deliverDelayed},
 	}
+	if *depth > 1 { // they take a minute
+		all = append(all, backlog{"backlog-of-tasks", runTasks}, backlog{"backlog-of-a-query", runQuery})
+	}
+
+	return all
 }
 
 // streams returns a backlog's function in which each of many event streams must get the first records of a topic.
@@ -136,20 +141,30 @@ func runSinks(ctx context.Context, n *node) (string, error) {
 		return "", err
 	}
 
+	if err := startSink(ctx, n, "sunk", topics...); err != nil {
+		return "", err
+	}
+
+	total := records * len(topics)
+	return fmt.Sprint(total, " records"), awaitSinks(ctx, n, "sunk", total)
+}
+
+// startSink starts a sink that drops its records.
+func startSink(ctx context.Context, n *node, name string, topics ...string) error {
 	config := map[string]string{
 		"connector.class":      "FileStreamSink",
-		"file":                 "sunk",
+		"file":                 name,
 		"topics":               strings.Join(topics, ","),
 		"value.converter":      "org.apache.kafka.connect.converters.ByteArrayConverter",
 		"transforms":           "drop",
 		"transforms.drop.type": "org.apache.kafka.connect.transforms.Filter",
 	}
-	if err := succeeded(request(http.MethodPut, connectPort, "/connectors/sunk/config", config)(ctx, n)); err != nil {
-		return "", err
-	}
+	return succeeded(request(http.MethodPut, connectPort, "/connectors/"+name+"/config", config)(ctx, n))
+}
 
-	total := records * len(topics)
-	return fmt.Sprint(total, " records"), n.awaitCount(ctx, "klamm_connect_filtered_records_total", total)
+// awaitSinks waits until the sinks whose names have a prefix have dropped some records together.
+func awaitSinks(ctx context.Context, n *node, prefix string, records int) error {
+	return n.awaitCount(ctx, `klamm_connect_filtered_records_total{connector="`+prefix, records)
 }
 
 // deliverDelayed makes jobs of many delay topics due at the same moment.

@@ -149,7 +149,7 @@ func (n *node) checkBudget(ctx context.Context) error {
 func (n *node) command(ctx context.Context, args ...string) error {
 	output, err := exec.CommandContext(ctx, *klamm, append(args, "-b", n.brokers())...).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("%w: %s", err, output)
+		return fmt.Errorf("%w: %s", err, bytes.TrimSpace(output))
 	}
 
 	return nil

@@ -24,6 +24,7 @@ import (
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/kafka/incarnation"
+	shared "github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/streams/internal/group"
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
@@ -263,7 +264,7 @@ func (in *Instance) runWithStores(ctx context.Context, first *topics) error {
 		return err
 	}
 	defer cl.Close()
-	in.restorer = newRestorer(in, cl)
+	in.restorer = newRestorer(ctx, in, cl)
 
 	// The threads commit once more when they are stopped, and need the rest until then.
 	threadsCtx, stopThreads := context.WithCancelCause(ctx)
@@ -371,11 +372,12 @@ func NewClient(id string, opts []kgo.Opt) (*kgo.Client, error) {
 	}, opts...)...)
 }
 
-// newFetcher returns a fetcher that reports its stalls.
-func (in *Instance) newFetcher(cl *kgo.Client, partitionBytes int32, memoryBytes int) *fetch.Fetcher {
+// newFetcher returns a fetcher that reports its stalls, and charges the memory budget of ctx if there is one.
+func (in *Instance) newFetcher(ctx context.Context, cl *kgo.Client, partitionBytes int32, memoryBytes int) *fetch.Fetcher {
 	return fetch.New(cl, fetch.Options{
 		PartitionBytes: partitionBytes,
 		MemoryBytes:    memoryBytes,
+		Memory:         shared.PoolOf(ctx).Lease(shared.ReadAhead),
 		MayRest:        !in.o.Topology.WatchesIdleInputs(),
 		Observer:       in.admin,
 		Rack:           in.o.Rack,

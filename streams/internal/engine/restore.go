@@ -36,10 +36,10 @@ type restorer struct {
 	bulk    map[Role]chan struct{}
 }
 
-func newRestorer(in *Instance, cl *kgo.Client) *restorer {
+func newRestorer(ctx context.Context, in *Instance, cl *kgo.Client) *restorer {
 	slots := map[Role]chan struct{}{Active: make(chan struct{}, maxCatchingUp), Standby: make(chan struct{}, maxCatchingUp)}
 	bulk := map[Role]chan struct{}{Active: make(chan struct{}, maxLoaders), Standby: make(chan struct{}, maxLoaders)}
-	return &restorer{in, in.newFetcher(cl, restoreBytes, in.budget.restoring), slots, bulk}
+	return &restorer{in, in.newFetcher(ctx, cl, restoreBytes, in.budget.restoring), slots, bulk}
 }
 
 type topicPartition struct {

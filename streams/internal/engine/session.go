@@ -86,7 +86,7 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 	if s.producer, err = newProducer(ctx, s); err != nil {
 		return err
 	}
-	s.fetcher = in.newFetcher(s.producer.writer.Client(), inputBytes, in.budget.fetched)
+	s.fetcher = in.newFetcher(ctx, s.producer.writer.Client(), inputBytes, in.budget.fetched)
 	s.env = s.newEnv(ctx)
 	s.watchdog = newWatchdog(s)
 

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/convert"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )
 
@@ -144,7 +145,9 @@ func (k Check) readTopics(ctx context.Context, c *spec.Connector) (records []con
 		return nil, err
 	}
 
-	limit := newFetchLimit(func() int64 { return checkFetchBytes })
+	limit := newFetchLimit(ctx, budget.FromContext(ctx).Pool(), func() int64 { return checkFetchBytes })
+	defer limit.close()
+
 	cl, err := dial(ctx, c, "consumer", 0, append(subscription(c),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.WithDecompressor(limit), kgo.WithHooks(limit))...)
 	if err != nil {

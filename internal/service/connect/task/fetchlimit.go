@@ -1,7 +1,10 @@
 package task
 
 import (
+	"context"
+	"errors"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -10,6 +13,8 @@ import (
 
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/protocol/record"
 )
 
 const (
@@ -21,19 +26,21 @@ const (
 )
 
 // fetchLimit is a consumer's decompressor and hook. It keeps what a response expands to within the task's share of the
-// memory, except for its first batch. It charges nothing, because a sink keeps its records for as long as its destination
-// is down, and requests would wait for that. It is safe for concurrent use.
+// memory, except for its first batch. If that alone is larger, it is charged to the budget. It is safe for concurrent use.
 type fetchLimit struct {
-	fetchBytes   func() int64 // may be nil
-	decompressor kgo.Decompressor
-	sizer        records.FetchSizer
+	fetchBytes func() int64 // may be nil
+	large      largeBatches
+	sizer      records.FetchSizer
 	// room is what the latest response may still decode to.
 	room atomic.Int64
 }
 
-func newFetchLimit(fetchBytes func() int64) *fetchLimit {
-	return &fetchLimit{fetchBytes: fetchBytes, decompressor: fetch.NewDecompressor()}
+// newFetchLimit returns a limit that charges a pool, which may be nil, and waits until ctx ends. The caller must close it.
+func newFetchLimit(ctx context.Context, pool *budget.Pool, fetchBytes func() int64) *fetchLimit {
+	return &fetchLimit{fetchBytes: fetchBytes, large: largeBatches{ctx: ctx, lease: pool.Lease(budget.SinkBatches)}}
 }
+
+func (l *fetchLimit) close() { l.large.lease.Close() }
 
 func (l *fetchLimit) share() int64 {
 	if l.fetchBytes == nil {
@@ -62,7 +69,32 @@ func (l *fetchLimit) Decompress(src []byte, codec kgo.CompressionCodecType) ([]b
 	if l.room.Load() < 0 {
 		return nil, records.ErrPostponed
 	}
-	return l.decompressor.Decompress(src, codec)
+
+	plain, missing, err := l.expand(src, codec, l.large.tryTake)
+	if missing == 0 {
+		return plain, err
+	}
+
+	// It holds no output while it waits, and starts again afterwards.
+	if !l.large.await(missing) {
+		return nil, records.ErrPostponed
+	}
+	plain, _, err = l.expand(src, codec, func(int64) bool { return true })
+	return plain, err
+}
+
+// expand returns a decompressed batch, or the memory that take has refused for it.
+func (l *fetchLimit) expand(src []byte, codec kgo.CompressionCodecType, take func(int64) bool) ([]byte, int64, error) {
+	output, err := fetch.Codecs.Decompress(src, record.Codec(codec), 0, math.MaxInt32) // magic 0 accepts both framings of LZ4
+	if err != nil {
+		return nil, 0, errors.New(err.Error()) // without its code, which would be mistaken for the broker's
+	}
+	defer output.Release()
+
+	if size := records.BatchSize(output.Bytes()); size > maxExpansion*l.share() && !take(size) {
+		return nil, size, nil
+	}
+	return slices.Clone(output.Bytes()), 0, nil
 }
 
 // fetchLimiter returns a function that limits the fetches of a consumer to the task's share of the memory, which changes as

@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/kafka/member"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )
 
@@ -75,7 +76,8 @@ func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err err
 	}
 	defer func() { err = errors.Join(err, s.task.Close()) }()
 
-	s.fetches = newFetchLimit(t.FetchBytes)
+	s.fetches = newFetchLimit(stop, budget.PoolOf(stop), t.FetchBytes)
+	defer s.fetches.close()
 	cl, err := dial(stop, t.Spec, "consumer", t.ID, append(subscription(t.Spec),
 		kgo.ConsumerGroup(t.Spec.Group()),
 		kgo.DisableAutoCommit(),
@@ -156,10 +158,12 @@ func (s *sink) loop(cl *kgo.Client) error {
 		ctx, cancel := context.WithTimeout(s.stop, flushInterval)
 		fetches := cl.PollRecords(ctx, limit)
 		cancel()
+		release := s.fetches.large.polled(cl.BufferedFetchRecords())
 		err := s.guarded(func() error {
+			defer release()
 			polled := fetches.Records()
 			defer recycle(polled)
-			if err := errors.Join(s.copy(polled), s.fetchError(cl, fetches)); err != nil {
+			if err := errors.Join(s.copy(polled), s.fetchError(cl, fetches), s.fetches.large.check()); err != nil {
 				return err
 			}
 			if flushes.isDue() {

@@ -235,7 +235,7 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 		j.earlier.Store(new(j.warnings(a)))
 		j.attempt.Store(nil)
 	}()
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := context.WithCancelCause(budget.WithPool(ctx, j.engine.Memory))
 	defer cancel(nil)
 	var running sync.WaitGroup
 	for _, thread := range a.threads {
