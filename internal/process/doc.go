@@ -11,6 +11,7 @@
 //   - child: runs commands that do not outlive this process (child.go)
 //   - logging: a logger for each component, with levels that change at run time; suppresses repeated warnings
 //     (loggers.go)
+//   - audit: the entries of the audit log, for brokers and services
 //   - httpserver: an HTTP server for operators' pages: TLS, authentication, host checks, profiles, and fixed limits
 //     on connections and concurrent requests (server.go, guard.go)
 package process

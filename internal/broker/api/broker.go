@@ -141,13 +141,15 @@ type domains struct {
 	users        *userAPIs
 	tokens       *tokenAPIs
 	telemetry    *telemetryAPIs
+	auditor      *auditor
 }
 
 // newDomains gives each domain what it needs of d.
 func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 	p, f, e := d.permissions(), failures{d.Logger}, endpoints{d.Feed, d.Endpoint, d.NodeID, d.Replicas.CutOff}
 	s := settings{d.NodeID, d.Keys, d.Static}
-	cc := &controllerClient{d.Controller, d.Feed, d.NodeID, d.ControllerListeners, d.Quorum, d.Authorizer.Enabled(), d.permissions().audit}
+	auditor := newAuditor(d, s)
+	cc := &controllerClient{d.Controller, d.Feed, d.NodeID, d.ControllerListeners, d.Quorum, auditor}
 	t := newThrottles(d.Nodes, d.Teams)
 	d.Registerer.MustRegister(newThrottleMetrics(t))
 	all := &domains{
@@ -179,6 +181,7 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 	all.quotas.teams = &teamAPI{permissions: p, failures: f, endpoints: e, settings: s, controller: cc,
 		listeners: d.TeamListeners}
 	store := &storeAPI{permissions: p, failures: f, store: d.Store, points: d.Points, nodeID: d.NodeID}
+	all.auditor, all.produce.auditor = auditor, auditor
 	all.topics.store, all.operations.store = store, store
 	all.transactions = &transactionAPIs{groupAPIs: all.groups, producers: all.producers}
 	all.shareGroups = &shareGroupAPIs{groupAPIs: all.groups, replicas: d.Replicas, send: d.Send}

@@ -11,6 +11,7 @@ import (
 type connState struct {
 	closers  map[any]func()
 	refusals refusals
+	commits  outsideCommits
 	cutOffAt time.Time // when the client was first denied a leader because this broker is cut off
 }
 

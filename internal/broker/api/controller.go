@@ -2,8 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 
@@ -11,7 +9,6 @@ import (
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
-	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // Controller is the cluster's active controller, wherever it runs.
@@ -38,10 +35,8 @@ type controllerClient struct {
 	// direct are the names of the listeners on which clients reach the controller itself.
 	direct []string
 	// quorum is the controller of this node, or nil. It knows at once when the leader has failed.
-	quorum Controller
-	// audited says that audit has to know of changes.
-	audited bool
-	audit   *slog.Logger
+	quorum  Controller
+	auditor *auditor
 }
 
 // broker returns which of some brokers clients are told is the controller. All brokers pass requests on to it. While there is
@@ -78,70 +73,8 @@ func (cc *controllerClient) ask(ctx context.Context, c *rpc.Call, q wire.Message
 	if err == nil {
 		err = cc.feed.Reached(ctx, at)
 	}
-	if cc.audited && c != nil {
-		cc.note(c, by, q, err)
+	if create, ok := q.(*wire.CreateTopicsRequest); ok && c != nil && c.Header.Key != keyCreateTopics {
+		cc.auditor.created(c, create, response)
 	}
 	return response, err
-}
-
-// note notes in the audit log who has asked for a change.
-func (cc *controllerClient) note(c *rpc.Call, by controller.Asker, q wire.Message, err error) {
-	if what := subjects(q); what != nil {
-		known, _ := wire.APIOf(q.Key())
-		cc.audit.Info("asked the controller for a change", "event", "audit_change", "principal", by.Principal, "remote", fmt.Sprint(c.Conn.Remote), "client_id", by.ClientID, "api", known.Name, "names", what, "error", err)
-	}
-}
-
-// subjects returns what a request to the controller is about, or nil if it changes nothing that people care about. It never has
-// the value of a setting, which may be a secret.
-func subjects(q wire.Message) []string {
-	names := []string{}
-	add := func(name string) { names = append(names, strings.Clone(name)) }
-	switch q := q.(type) {
-	case *wire.AllocateProducerIdsRequest:
-		return nil
-	case *wire.CreateTopicsRequest:
-		for i := range q.Topics {
-			add(q.Topics[i].Name)
-		}
-	case *wire.DeleteTopicsRequest:
-		for i := range q.Topics {
-			if t := &q.Topics[i]; t.Name != nil {
-				add(*t.Name)
-			} else {
-				add(t.TopicId.String())
-			}
-		}
-	case *wire.CreatePartitionsRequest:
-		for i := range q.Topics {
-			add(q.Topics[i].Name)
-		}
-	case *wire.AlterPartitionReassignmentsRequest:
-		for i := range q.Topics {
-			add(q.Topics[i].Name)
-		}
-	case *wire.AlterConfigsRequest:
-		for i := range q.Resources {
-			add(q.Resources[i].ResourceName)
-		}
-	case *wire.IncrementalAlterConfigsRequest:
-		for i := range q.Resources {
-			for k := range q.Resources[i].Configs {
-				add(q.Resources[i].ResourceName + " " + q.Resources[i].Configs[k].Name)
-			}
-		}
-	case *wire.CreateAclsRequest:
-		for i := range q.Creations {
-			e := &q.Creations[i]
-			add(fmt.Sprintf("%s %s %s:%s", e.Principal, auth.Operation(e.Operation), auth.ResourceType(e.ResourceType), e.ResourceName))
-		}
-	case *wire.AlterUserScramCredentialsRequest:
-		for i := range q.Upsertions {
-			add(q.Upsertions[i].Name)
-		}
-		for i := range q.Deletions {
-			add(q.Deletions[i].Name)
-		}
-	}
-	return names
 }

@@ -158,6 +158,9 @@ func (api *groupAPIs) offsetCommit(_ context.Context, c *rpc.Call, r *rpc.Reply)
 		return nil
 	}
 	q := &p.commit.Request
+	if q.GenerationIdOrMemberEpoch < 0 {
+		stateOf(c.Conn).commits.note(q.GroupId, c.Arrived)
+	}
 	if !api.allowed(c, auth.Read, auth.Group, q.GroupId) {
 		return group.CommitError(q, code.GroupAuthorizationFailed)
 	}

@@ -22,6 +22,7 @@ import (
 
 // produceAPI answers Produce.
 type produceAPI struct {
+	auditor *auditor
 	permissions
 	failures
 	endpoints
@@ -317,6 +318,9 @@ func (api *produceAPI) appendGroup(s *scratch, head int32, c *rpc.Call, alone bo
 				l.err = l.produced.Entry.Err
 			}
 			api.metrics.appended(l)
+			if l.err == nil {
+				api.auditor.appended(c, l)
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
@@ -101,9 +102,18 @@ func dropOld[T any](m map[uint64]T, old func(T) bool) {
 	}
 }
 
+// isDenial reports whether a record is an entry of the audit log that a client without any right can cause.
+func isDenial(rec slog.Record) (denied bool) {
+	rec.Attrs(func(a slog.Attr) bool {
+		denied = a.Key == "outcome" && a.Value.String() == string(audit.Denied)
+		return !denied
+	})
+	return denied
+}
+
 // once returns the record to log, or false to suppress it. before is the sum of its logger's attributes.
 func (r *repeats) once(before uint64, rec slog.Record) (slog.Record, bool) {
-	if rec.Level < slog.LevelWarn {
+	if rec.Level < slog.LevelWarn && !isDenial(rec) {
 		return rec, true
 	}
 	line := r.sum(before, slog.String("msg", rec.Message))

@@ -1,0 +1,84 @@
+// Package changes says what Kafka's requests change, and reads from their responses how each change has ended. Package api
+// writes the result to the audit log.
+package changes
+
+import (
+	"reflect"
+
+	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/process/audit"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// Cluster is the cluster as it was before a request.
+type Cluster struct {
+	// Image names the topics and tokens that a request identifies in another way.
+	Image *metadata.Image
+	// Keys says which values are secret.
+	Keys *config.Set
+	// TokenSecret is delegation.token.secret.key.
+	TokenSecret string
+}
+
+// Change is what a request does to one object.
+type Change struct {
+	audit.Entry
+	// result is the name of its result in the response, as resultNames gives it. Empty means the whole response.
+	result string
+}
+
+func change(resource, name, detail string) Change {
+	return Change{Entry: audit.Entry{Resource: resource, Name: name, Detail: detail}, result: name}
+}
+
+// in returns the change with its result under another name than its own.
+func (c Change) in(result string) Change {
+	c.result = result
+	return c
+}
+
+// Covers reports whether the requests of an API can have changes for Of.
+func Covers(key int16) bool {
+	_, covered := Cluster{Image: metadata.New("")}.describe(wire.NewRequest(key))
+	return covered
+}
+
+// Of returns the changes that a request asks for. A dry run has none.
+func (c Cluster) Of(request wire.Message) []Change {
+	if dry := reflect.ValueOf(request).Elem().FieldByName("ValidateOnly"); dry.IsValid() && dry.Bool() {
+		return nil
+	}
+
+	all, _ := c.describe(request)
+	return all
+}
+
+func (c Cluster) describe(request wire.Message) (all []Change, covered bool) {
+	subjects := []func(wire.Message) ([]Change, bool){c.ofTopics, c.ofConfigs, c.ofGroups, c.ofSecurity, ofNodes}
+	for _, subject := range subjects {
+		if all, covered = subject(request); covered {
+			return all, true
+		}
+	}
+
+	return nil, false
+}
+
+// topicName returns the name of a topic that a request gives by name or by id.
+func (c Cluster) topicName(name string, id wire.UUID) string {
+	if name != "" {
+		return name
+	}
+	if t := c.Image.TopicByID(id); t != nil {
+		return t.Name
+	}
+	return id.String()
+}
+
+func orElse(text *string, fallback string) string {
+	if text == nil {
+		return fallback
+	}
+	return *text
+}

@@ -1,0 +1,92 @@
+package changes
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// The types of resources that the metadata has no constant for.
+const (
+	loggerResource  = 8
+	metricsResource = 16
+)
+
+var (
+	resourceNames = map[int8]string{
+		metadata.TopicResource:  "topic",
+		metadata.BrokerResource: "node",
+		metadata.GroupResource:  "group",
+		loggerResource:          "loggers",
+		metricsResource:         "client-metrics",
+	}
+	scopes = map[int8]config.Scope{
+		metadata.TopicResource:  config.Topic,
+		metadata.BrokerResource: config.Broker,
+		metadata.GroupResource:  config.Group,
+	}
+	configOperations = map[int8]string{0: "set", 1: "reset", 2: "append", 3: "subtract"}
+)
+
+func (c Cluster) ofConfigs(request wire.Message) (all []Change, covered bool) {
+	switch q := request.(type) {
+	case *wire.AlterConfigsRequest:
+		for _, r := range q.Resources {
+			settings := list(r.Configs, func(k wire.AlterConfigsRequestAlterableConfig) string {
+				return c.setting(r.ResourceType, k.Name, k.Value)
+			})
+			all = append(all, configChange(r.ResourceType, r.ResourceName, "replace all settings with "+cmp.Or(settings, "none")))
+		}
+
+	case *wire.IncrementalAlterConfigsRequest:
+		for _, r := range q.Resources {
+			var steps, names []string
+			for _, k := range r.Configs {
+				steps = append(steps, configOperations[k.ConfigOperation]+" "+c.setting(r.ResourceType, k.Name, k.Value))
+				names = append(names, r.ResourceName+" "+k.Name)
+			}
+
+			one := configChange(r.ResourceType, r.ResourceName, strings.Join(steps, ", "))
+			one.Names = names
+			all = append(all, one)
+		}
+
+	default:
+		return nil, false
+	}
+
+	return all, true
+}
+
+func configChange(kind int8, name, detail string) Change {
+	one := change(cmp.Or(resourceNames[kind], "unknown"), cmp.Or(name, "*"), detail).in(configResult(kind, name))
+	one.Names = []string{name}
+	return one
+}
+
+func configResult(kind int8, name string) string { return fmt.Sprint(kind, ":", name) }
+
+// setting returns KEY=VALUE, or only the key if the value could be a secret. That includes the value of a misspelled key, and a
+// node's texts, such as URLs.
+func (c Cluster) setting(kind int8, name string, value *string) string {
+	if value == nil {
+		return name
+	}
+
+	key, known := c.Keys.Lookup(scopes[kind], name)
+	isPlain := known && !key.Secret() && (kind != metadata.BrokerResource || isNumberOrBool(*value))
+	if isPlain || kind == loggerResource {
+		return name + "=" + *value
+	}
+	return name
+}
+
+func isNumberOrBool(text string) bool {
+	_, err := strconv.ParseFloat(text, 64)
+	return err == nil || text == "true" || text == "false"
+}

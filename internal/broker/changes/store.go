@@ -1,0 +1,63 @@
+package changes
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+
+	"github.com/klamm/klamm/internal/process/audit"
+	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// ofStore returns the changes of a query about the store. Those travel in the tags of AlterPartitionReassignments.
+func ofStore(tags *wire.Tags) (all []Change, isQuery bool) {
+	if _, asked := tags.Field(tiering.Tag); asked {
+		return nil, true
+	}
+
+	var q points.Query
+	text, asked := tags.Field(points.Tag)
+	if !asked || json.Unmarshal(text, &q) != nil {
+		return nil, asked
+	}
+
+	if q.Create != nil && q.Create.Ticket == nil {
+		all = append(all, change("restore-point", "(new)", "create"))
+	}
+	for _, id := range q.Delete {
+		all = append(all, change("restore-point", fmt.Sprint(id), "delete"))
+	}
+
+	switch r := q.Restore; {
+	case r == nil || !r.Begin:
+	case r.Topic == "":
+		all = append(all, change("cluster", "*", "restore"))
+	default:
+		all = append(all, change("topic", cmp.Or(r.As, r.Topic), "restore "+r.Topic))
+	}
+
+	return all, true
+}
+
+// addStoreAnswer adds what the answer to such a query says beyond its error code.
+func addStoreAnswer(e *audit.Entry, tags *wire.Tags) {
+	var answer points.Answer
+	if text, ok := tags.Field(points.Tag); !ok || json.Unmarshal(text, &answer) != nil {
+		return
+	}
+
+	switch plan := answer.Plan; {
+	case answer.Creation != nil:
+		e.Outcome = audit.Submitted
+	case plan == nil:
+	case !plan.Begun:
+		e.Outcome, e.Error = audit.Failed, "the plan has an obstacle"
+	default:
+		e.Outcome = audit.Submitted
+		if plan.Point != nil {
+			e.Detail += fmt.Sprint(" from point ", plan.Point.ID)
+		}
+	}
+}
