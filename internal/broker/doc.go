@@ -27,5 +27,6 @@
 //   - telemetry: clients' own metrics (KIP-714): subscriptions, and what was pushed last (manager.go)
 //   - rpc: the types that server and api exchange (call.go)
 //   - server: listeners, connections, the order of replies, limits (DESIGN.md, conn.go)
+//   - changes: what requests change and how that has ended, for the audit log (changes.go)
 //   - api: Kafka's APIs: a small struct for each domain, and one table of all (table.go)
 package broker

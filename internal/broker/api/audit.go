@@ -67,7 +67,8 @@ func isRoutine(c *rpc.Call) bool {
 		s, _ := c.Conn.Attach.(*connState)
 		return s == nil || !s.commits.takeReset()
 	case keyWriteTxnMarkers:
-		return c.Conn.Node.Load() && strings.HasPrefix(c.Header.ClientID, "NODECLIENT")
+		// An operator who aborts a transaction may have the listener and the rights of a node.
+		return c.Conn.Node.Load() && strings.HasPrefix(c.Header.ClientID, "klamm-node-")
 	}
 	return false
 }

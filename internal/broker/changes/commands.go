@@ -10,9 +10,9 @@ import (
 
 // The topics to which commands write their changes directly, without asking a service.
 const (
-	mirrorsTopic   = "MIRRORS"
-	sqlTopicPrefix = "SQLPREFIX"
-	sqlTopicSuffix = "SQLSUFFIX"
+	mirrorsTopic   = "_klamm_mirrors"
+	sqlTopicPrefix = "_klamm-sql-"
+	sqlTopicSuffix = "commands"
 )
 
 // commandedPhases are the phases of a mirrored topic that only a command begins.
@@ -33,7 +33,7 @@ func OfCommand(topic string, key, value []byte) (e audit.Entry, isChange bool) {
 
 	if topic != mirrorsTopic {
 		e.Resource = "sql-" + kind
-		return e, name != ""
+		return e, kind != "head" && kind != "status"
 	}
 	if kind != "mirror" && kind != "topic" {
 		return e, false

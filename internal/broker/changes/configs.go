@@ -11,19 +11,13 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// The types of resources that the metadata has no constant for.
-const (
-	loggerResource  = 8
-	metricsResource = 16
-)
-
 var (
 	resourceNames = map[int8]string{
-		metadata.TopicResource:  "topic",
-		metadata.BrokerResource: "node",
-		metadata.GroupResource:  "group",
-		loggerResource:          "loggers",
-		metricsResource:         "client-metrics",
+		metadata.TopicResource:         "topic",
+		metadata.BrokerResource:        "node",
+		metadata.GroupResource:         "group",
+		metadata.BrokerLoggerResource:  "loggers",
+		metadata.ClientMetricsResource: "client-metrics",
 	}
 	scopes = map[int8]config.Scope{
 		metadata.TopicResource:  config.Topic,
@@ -80,7 +74,7 @@ func (c Cluster) setting(kind int8, name string, value *string) string {
 
 	key, known := c.Keys.Lookup(scopes[kind], name)
 	isPlain := known && !key.Secret() && (kind != metadata.BrokerResource || isNumberOrBool(*value))
-	if isPlain || kind == loggerResource {
+	if isPlain || kind == metadata.BrokerLoggerResource {
 		return name + "=" + *value
 	}
 	return name

@@ -59,7 +59,7 @@ func (c Cluster) ofSecurity(request wire.Message) (all []Change, covered bool) {
 
 type rule = wire.CreateAclsRequestAclCreation
 
-var permissions = map[int8]string{metadata.AnyPermission: "allow or deny", 2: "deny", 3: "allow"}
+var permissions = map[int8]string{metadata.AnyPermission: "allow or deny", metadata.Deny: "deny", metadata.Allow: "allow"}
 
 func aclChange(verb string, r rule) Change {
 	resource := fmt.Sprintf("%s:%s", auth.ResourceType(r.ResourceType), r.ResourceName)

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,6 +29,7 @@ type Caller struct {
 	logins    *Logins
 	mechanism sasl.Mechanism
 	expires   time.Time
+	principal atomic.Pointer[string] // of a token, once a broker has named it
 
 	mu         sync.Mutex           // guards what follows
 	tried      map[configRight]bool // the answers of tryConfigRight

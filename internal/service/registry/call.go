@@ -40,6 +40,7 @@ type call struct {
 	query    url.Values
 	caller   *access.Caller
 	stale    error // why the state may lack writes of other instances
+	written  bool  // it has changed the registry
 }
 
 func (c *call) run(e endpoint) (any, error) {
@@ -117,6 +118,7 @@ func update[T any](c *call, decide func(*catalog.Catalog) (T, []statelog.Record,
 		return result, fmt.Errorf("%w: %w", errTimeout, err)
 	}
 	if err == nil && written {
+		c.written = true
 		c.registry.logger.Info("changed the schema registry", "event", "registry_changed",
 			"method", c.request.Method, "path", c.request.URL.Path, "user", c.user())
 	}

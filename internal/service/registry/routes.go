@@ -116,6 +116,7 @@ func (r *Registry) handler(route string, e endpoint) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		c := &call{registry: r, w: w, request: q}
 		result, err := c.run(e)
+		c.audit(route, result, err)
 		status := r.respond(w, result, err)
 		r.requests.WithLabelValues(route, strconv.Itoa(status)).Inc()
 	})

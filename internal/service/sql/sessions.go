@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/teams"
 	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/sql/engine"
@@ -38,13 +39,14 @@ func (s *Service) Open(r *http.Request) (session *engine.Session, end func(), er
 func (s *Service) open(ctx context.Context, authenticate authenticator) (*engine.Session, func(), error) {
 	config := s.config
 	var name string
+	var login *access.Caller
 	if s.logins != nil {
 		caller, err := authenticate(ctx)
 		if err != nil {
 			return nil, nil, err
 		}
 		config = caller.Client
-		name = caller.Name
+		name, login = caller.Name, caller
 	}
 	c, err := s.connections.acquire(ctx, config)
 	if err != nil {
@@ -58,6 +60,10 @@ func (s *Service) open(ctx context.Context, authenticate authenticator) (*engine
 
 	session := s.engine().NewSession(engine.NewCluster(c.client, registry))
 	session.Connect = engine.Connect{URL: s.o.ConnectURL, Client: c.web}
+	session.OnChange = func(ctx context.Context, e audit.Entry) {
+		e.Principal = login.Principal(ctx)
+		audit.OfService(s.env.Logger).Change(e)
+	}
 
 	stopWatching := func() {}
 	if s.logins != nil {

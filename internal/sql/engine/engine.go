@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/kafka/materialize"
+	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/sql/catalog"
@@ -107,6 +108,10 @@ type Session struct {
 	Login context.Context
 	// Identify returns who the user is. It is nil without logins.
 	Identify func(context.Context) (auth.Identity, error)
+	// OnChange gets the entries for the audit log, without their principal. It may be nil.
+	OnChange func(context.Context, audit.Entry)
+	// Caller is where the user connects from.
+	Caller audit.Caller
 }
 
 // NewSession returns a session without overrides and variables.
@@ -188,6 +193,7 @@ func (s *Session) Run(ctx context.Context, text syntax.Text) (Result, error) {
 // that have neither a type nor a value, their types. A mistake in the statement is often a *syntax.Error. Missing rights give an
 // error that wraps ErrForbidden. It charges the account of ctx for the plan and the result.
 func (s *Session) Execute(ctx context.Context, statement *Statement, params []check.Param) (result Result, err error) {
+	defer func() { s.audit(ctx, statement.Statement, err) }()
 	defer recoverAsError(&err)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)

@@ -48,9 +48,9 @@ func (a *API) routes() map[string]endpoint {
 		"DELETE" + c + "/offsets":   a.resetOffsets,
 		"POST" + c + "/signals":     a.signal,
 
-		"GET /connector-plugins":                          a.listPlugins,
-		"GET /connector-plugins/{plugin}/config":          a.pluginKeys,
-		"PUT /connector-plugins/{plugin}/config/validate": a.validate,
+		"GET /connector-plugins":                 a.listPlugins,
+		"GET /connector-plugins/{plugin}/config": a.pluginKeys,
+		validationRoute:                          a.validate,
 
 		"GET /admin/loggers":          a.loggers,
 		"GET /admin/loggers/{logger}": a.logger,
@@ -116,6 +116,7 @@ func (a *API) create(r *http.Request) (int, any, error) {
 	if err := readBody(r, &body); err != nil {
 		return 0, nil, err
 	}
+	auditConfig(r, strings.TrimSpace(body.Name), body.Config)
 	target, err := body.Target()
 	if err != nil {
 		return 0, nil, errorf(http.StatusBadRequest, "%v", err)
@@ -146,6 +147,7 @@ func (a *API) putConfig(r *http.Request) (int, any, error) {
 	if err := readBody(r, &config); err != nil {
 		return 0, nil, err
 	}
+	auditConfig(r, r.PathValue("name"), config)
 	info, created, err := a.herder.Put(r.Context(), r.PathValue("name"), config.Set())
 	if created {
 		return http.StatusCreated, info, err
@@ -158,6 +160,7 @@ func (a *API) patchConfig(r *http.Request) (int, any, error) {
 	if err := readBody(r, &changes); err != nil {
 		return 0, nil, err
 	}
+	auditConfig(r, r.PathValue("name"), changes)
 	info, err := a.herder.Patch(r.Context(), r.PathValue("name"), changes)
 	return http.StatusOK, info, err
 }

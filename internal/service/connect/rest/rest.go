@@ -82,6 +82,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if login != nil {
 		w.Header().Set(access.OperatorHeader, a.worker.Topic("config").Name)
 	}
+	w, ctx = a.audited(w, r, login)
 	if err != nil {
 		fail(w, err)
 		return

@@ -18,6 +18,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/sqlstate"
@@ -110,6 +111,7 @@ func (s *Server) serve(ctx context.Context, socket net.Conn) {
 		return
 	}
 	defer release()
+	session.Caller = audit.Caller{Remote: socket.RemoteAddr().String(), ClientID: startup.Parameters["application_name"]}
 
 	account := s.Memory.Open()
 	defer account.Close()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/foundation/text"
+	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/sql/engine"
@@ -113,6 +114,7 @@ func (a *api) withSession(handle func(*call) error) http.HandlerFunc {
 		session, end, err := a.server.Open(r)
 		if err == nil {
 			defer end()
+			session.Caller = audit.CallerOf(r)
 			err = serve(handle, session, w, r)
 		} else if errors.Is(err, access.ErrNoCredentials) || errors.Is(err, access.ErrRejected) {
 			w.Header().Set("WWW-Authenticate", `Basic realm="klamm", charset="UTF-8"`)
