@@ -27,7 +27,10 @@ func newMetrics(s *Set, r prometheus.Registerer) *metrics {
 	for t, name := range map[int]string{share.Gap: "gap", share.Accept: "accept", share.Release: "release", share.Reject: "reject", share.Renew: "renew"} {
 		m.acks[t] = acks.WithLabelValues(name)
 	}
-	r.MustRegister(m.delivered, m.redelivered, m.letters, acks, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "klamm_share_partitions_open", Help: "Partitions that share groups read from this broker, counted for each group."}, func() float64 {
+	r.MustRegister(m.delivered, m.redelivered, m.letters, acks, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "klamm_share_partitions_open",
+		Help: "Partitions that share groups read from this broker, counted for each group.",
+	}, func() float64 {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return float64(len(s.partitions))
