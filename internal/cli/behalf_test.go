@@ -27,7 +27,7 @@ type site struct {
 	env         map[string]string
 }
 
-func startSite(t *testing.T) site {
+func startSite(t *testing.T, watchers ...func(line []byte)) site {
 	s := site{t: t, dir: t.TempDir(), env: map[string]string{"HOME": t.TempDir()}}
 	names := []string{"registry", "connect", "sql", "scheduler", "mirror"}
 	properties := []string{
@@ -52,7 +52,7 @@ func startSite(t *testing.T) site {
 	}
 
 	file := site{t: t, dir: t.TempDir()}.file("server.properties", strings.Join(properties, "\n"))
-	s.broker = runUntilCleanup(t, func(string) string { return "" }, []string{"klamm", "server", "--config", file})
+	s.broker = runUntilCleanup(t, func(string) string { return "" }, []string{"klamm", "server", "--config", file}, watchers...)
 
 	s.must("admin team create pay --no-login")
 	return s

@@ -61,7 +61,7 @@ func runDev(t *testing.T, env func(string) string, args ...string) string {
 }
 
 // runUntilCleanup is runDev for any command line that runs a node.
-func runUntilCleanup(t *testing.T, env func(string) string, line []string) string {
+func runUntilCleanup(t *testing.T, env func(string) string, line []string, watchers ...func(line []byte)) string {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	logs, stderr := io.Pipe()
@@ -80,6 +80,9 @@ func runUntilCleanup(t *testing.T, env func(string) string, line []string) strin
 		defer close(read)
 		for s := bufio.NewScanner(logs); s.Scan(); {
 			said.WriteString(s.Text() + "\n")
+			for _, watch := range watchers {
+				watch(s.Bytes())
+			}
 			var line struct{ Event, Addr string }
 			if json.Unmarshal(s.Bytes(), &line) == nil && line.Event == "ready" {
 				addr <- line.Addr
