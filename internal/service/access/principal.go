@@ -8,8 +8,8 @@ import (
 	"github.com/klamm/klamm/internal/process/audit"
 )
 
-// unknownBearer stands for the owner of a token if no broker says who that is. Apache Kafka never does.
-const unknownBearer = "(bearer token)"
+// UnknownBearer stands for the owner of a token if no broker says who that is. Apache Kafka never does.
+const UnknownBearer = "(bearer token)"
 
 // Principal returns the caller as ACLs name it, or "" for a nil Caller. For a token it asks a broker, even if ctx has ended:
 // hanging up must not hide who has made a change.
@@ -29,13 +29,13 @@ func (c *Caller) Principal(ctx context.Context) string {
 
 	cl, err := c.Client.Connect(ctx)
 	if err != nil {
-		return unknownBearer
+		return UnknownBearer
 	}
 	defer cl.Close()
 
 	who, err := acls.Identify(ctx, cl)
 	if err != nil || who.Principal == "" {
-		return unknownBearer
+		return UnknownBearer
 	}
 
 	c.principal.Store(&who.Principal)

@@ -21,7 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
-func newConsole(properties map[string]string) (*Service, error) {
+func newConsole(properties map[string]string, logs ...slog.Handler) (*Service, error) {
 	o, err := ParseOptions(properties, "")
 	if err != nil {
 		return nil, err
@@ -29,11 +29,11 @@ func newConsole(properties map[string]string) (*Service, error) {
 	if properties["listeners"] == "" {
 		o.HTTP.Listeners, _ = service.ParseListeners("http://localhost:0")
 	}
-	return New(o, service.Env{Client: o.Client, Listen: net.Listen, Logger: slog.New(slog.DiscardHandler)})
+	return New(o, service.Env{Client: o.Client, Listen: net.Listen, Logger: slog.New(slog.NewMultiHandler(logs...))})
 }
 
-func start(t *testing.T, properties map[string]string) *Service {
-	s, err := newConsole(properties)
+func start(t *testing.T, properties map[string]string, logs ...slog.Handler) *Service {
+	s, err := newConsole(properties, logs...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -137,6 +137,7 @@ func logIn(q *request) (any, error) {
 // concludeLogin is where every login succeeds or fails. It begins the session unless there is an error, and returns
 // what the user is told. After an error, the session has only its method, and perhaps the name that was claimed.
 func (q *request) concludeLogin(fresh *session, err error) error {
+	q.auditSession("login", fresh, err)
 	if err == nil {
 		q.setCookie(sessionCookie, q.console.sessions.begin(fresh), int(sessionLifetime.Seconds()))
 		return nil
@@ -164,6 +165,7 @@ func logOut(q *request) (any, error) {
 		return nil, nil
 	}
 
+	q.auditSession("logout", found, nil)
 	q.console.sessions.end(found)
 	if found.grant != nil {
 		found.grant.Revoke(q.ctx)

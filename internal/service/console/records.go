@@ -16,7 +16,7 @@ import (
 func recordRoutes() []route {
 	return []route{
 		{"GET /records", reads, searchRecords},
-		{"GET /records/export", reads, exportRecords},
+		{exportRoute, reads, exportRecords},
 		{"GET /records/export/report", reads, reportExport},
 		{"GET /record", reads, describeRecord},
 		{"GET /record/bytes", reads, downloadRecord},

@@ -39,6 +39,7 @@ type request struct {
 	http    *http.Request
 	query   url.Values
 	header  http.Header // of the response
+	body    any         // what decode has filled
 
 	interrupted <-chan struct{} // see session.interrupted
 }
@@ -62,6 +63,7 @@ func (q *request) checkWritable() error {
 
 // decode reads the JSON body into v. Use json.Number for 64-bit numbers, which the page sends as strings.
 func (q *request) decode(v any) error {
+	q.body = v
 	body, err := service.ReadJSON(q.http, maxBodyBytes)
 	if errors.As(err, new(*budget.ExceededError)) {
 		return err

@@ -91,17 +91,8 @@ func (s *site) serve(w http.ResponseWriter, r *http.Request, rt route) error {
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	q := &request{ctx: ctx, console: s, http: r, query: r.URL.Query(), header: w.Header()}
-	if rt.rule != anybody {
-		if err := q.authenticate(); err != nil {
-			return err
-		}
-	}
-	if rt.rule == changes {
-		if err := q.checkWritable(); err != nil {
-			return err
-		}
-	}
 	result, err := q.run(rt)
+	result = q.audited(rt, result, err)
 	if err != nil {
 		return err
 	}
@@ -115,8 +106,20 @@ func (s *site) serve(w http.ResponseWriter, r *http.Request, rt route) error {
 	return writeJSON(w, r, http.StatusOK, result)
 }
 
-// run calls the handler of a route. A GET changes nothing, so it is repeated if it has only drawn a dead broker.
+// run calls the handler of a route, if its rule allows that.
 func (q *request) run(rt route) (any, error) {
+	if rt.rule != anybody {
+		if err := q.authenticate(); err != nil {
+			return nil, err
+		}
+	}
+	if rt.rule == changes {
+		if err := q.checkWritable(); err != nil {
+			return nil, err
+		}
+	}
+
+	// A GET changes nothing, so it is repeated if it has only drawn a dead broker.
 	if q.http.Method != http.MethodGet || q.client == nil {
 		return rt.handle(q)
 	}

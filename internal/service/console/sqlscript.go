@@ -100,11 +100,20 @@ func runStatement(ctx context.Context, q *request, server *sqlclient.Client, sta
 	if refusal := q.checkWritable(); refusal != nil && err != nil {
 		return err
 	} else if refusal != nil && changing {
+		q.audit("POST /sql/run", refusal)
 		return refusal
 	}
+	switch parsed.(type) {
+	case *syntax.Select, *syntax.Print:
+		q.auditQuery()
+	}
+
 	// A statement that does not parse here is still the server's to judge, because the server may be newer.
 	result := newSQLResult(send, account)
 	err = result.collect(func() error { return server.Execute(ctx, statement, result) })
+	if changing {
+		q.audit("POST /sql/run", err) // the SQL server's entry names the object
+	}
 	if err == nil && changing {
 		q.logChange("POST /sql/run")
 	}
