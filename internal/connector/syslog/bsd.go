@@ -17,6 +17,8 @@ var (
 	libraryStamp = lazyRegexp(`^\d{4}-\d\d-\d\d `)
 	// processTag is a tag that ordinary text does not begin with.
 	processTag = lazyRegexp(`^[\w./-]+\[\d+\]: `)
+	// payload is the start of JSON, XML, CEF, LEEF or pairs of keys and values, whose first word is no host or tag.
+	payload = lazyRegexp(`^(?:\[?[{"<]|(?:CEF|LEEF):\d|[\w.-]+=)`)
 )
 
 // levels follow the time in the formats of logging libraries, which have no host.
@@ -25,8 +27,10 @@ var levels = []string{"TRACE", "DEBUG", "INFO", "NOTICE", "WARN", "WARNING", "ER
 // parseRFC3164 also takes the variants that devices and libraries send. Without a known header, all is the message.
 func parseRFC3164(text string, now time.Time) (m message) {
 	header := strings.TrimLeft(text, " ")
-	if rest, ok := m.cutTime(header, now); ok {
-		m.setContent(m.cutHost(rest))
+	if rest, ok := m.cutTime(header, now, false); ok {
+		content := m.cutHost(rest)
+		m.setContent(content)
+		m.readRelayed(content, now)
 
 		// A library's line begins with such a date too, and any word may follow it.
 		if m.App == "" && libraryStamp().MatchString(header) {
@@ -60,7 +64,7 @@ func parseCisco(text string, now time.Time) (m message, ok bool) {
 	}
 
 	// The format EMBLEM has a colon before the time.
-	text, hasTime := m.cutTime(strings.TrimPrefix(text, ":"), now)
+	text, hasTime := m.cutTime(strings.TrimPrefix(text, ":"), now, true)
 	m.setContent(strings.TrimPrefix(text, ": "))
 
 	at := mnemonic().FindStringIndex(text)
@@ -70,6 +74,19 @@ func parseCisco(text string, now time.Time) (m message, ok bool) {
 	return m, at != nil && at[0] == 0
 }
 
+// readRelayed reads a Cisco header that follows a relay's. It stays in the message, because it has a time of its own.
+func (m *message) readRelayed(content string, now time.Time) {
+	if m.App == "" || strings.Trim(m.App, "0123456789") != "" {
+		return
+	}
+
+	if device, ok := parseCisco(content, now); ok {
+		m.App = device.App
+		m.Sequence = device.Sequence
+		m.Message = content
+	}
+}
+
 func (m *message) cutCounters(text string) (rest string) {
 	parts := ciscoCounters().FindStringSubmatch(text)
 	m.Sequence = strings.TrimSpace(m.Sequence + " " + strings.ReplaceAll(parts[1], ":", ""))
@@ -77,6 +94,10 @@ func (m *message) cutCounters(text string) (rest string) {
 }
 
 func (m *message) cutHost(text string) (rest string) {
+	if payload().MatchString(text) {
+		return text
+	}
+
 	host, rest, ok := strings.Cut(text, " ")
 	if at := mnemonic().FindStringIndex(rest); at != nil && at[0] == 0 {
 		host = strings.TrimSuffix(host, ":")
@@ -93,7 +114,7 @@ func (m *message) cutHost(text string) (rest string) {
 func (m *message) setContent(text string) {
 	tag, rest, _ := strings.Cut(text, " ")
 	tag, isTag := strings.CutSuffix(tag, ":")
-	if !isTag {
+	if !isTag || payload().MatchString(tag) && !strings.HasSuffix(tag, "]") {
 		m.Message = text
 		return
 	}
