@@ -40,3 +40,8 @@ func (c *Config) Transport() (dial func(ctx context.Context, network, addr strin
 	}
 	return model.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error)), mechanism, nil
 }
+
+// Protocol reports what security.protocol consists of.
+func (c *Config) Protocol() (usesTLS, usesSASL bool) {
+	return c.encrypted(), strings.HasPrefix(strings.ToUpper(c.values["security.protocol"]), "SASL_")
+}

@@ -29,8 +29,7 @@ const (
 	KeyMaxRetryDelay = "klamm.share.redelivery.delay.max.ms"
 	KeyLock          = "share.record.lock.duration.ms"
 	KeyOrdering      = "klamm.share.ordering"
-
-	keyDeadTopic = "errors.deadletterqueue.topic.name"
+	KeyDeadTopic     = "errors.deadletterqueue.topic.name"
 )
 
 const (
@@ -52,15 +51,45 @@ type Spec struct {
 	DryRun bool
 }
 
-// groupDefaults returns the configs that a queue's group gets. They also keep its jobs on brokers that know no queues.
-func groupDefaults(deadTopic string) map[string]string {
+// GroupDefaults returns the configs that a queue's group gets. They also keep its jobs on brokers that know no queues.
+func GroupDefaults(deadTopic string) map[string]string {
 	return map[string]string{
 		"share.auto.offset.reset":                   "earliest",
 		"share.isolation.level":                     "read_committed",
 		"errors.deadletterqueue.copy.record.enable": "true",
 
-		keyDeadTopic:  deadTopic,
+		KeyDeadTopic:  deadTopic,
 		KeyRetryDelay: "1000",
+	}
+}
+
+// Part is one of a queue's topics.
+type Part struct {
+	Topic string
+	// Key is the config whose value shows that a topic is this part.
+	Key string
+	// Partitions is -1 if the brokers choose.
+	Partitions int32
+	Configs    map[string]string
+}
+
+// Parts returns the topics of a new queue. Its own comes first, so that whatever an interrupted creation leaves behind
+// is listed.
+func Parts(name, deadTopic string, spec Spec) []Part {
+	part := func(topic, key, value string, partitions int32, more map[string]string) Part {
+		configs := map[string]string{"segment.bytes": strconv.Itoa(segmentBytes)}
+		maps.Copy(configs, more)
+		configs[key] = value
+		return Part{Topic: topic, Key: key, Partitions: partitions, Configs: configs}
+	}
+
+	dead := queue.KeepAll()
+	dead["max.message.bytes"] = strconv.Itoa(letterBytes)
+
+	return []Part{
+		part(name, queue.KeyEnable, "true", cmp.Or(spec.Partitions, -1), spec.Topic),
+		part(deadTopic, keyTakesLetters, "true", 1, dead),
+		part(DelayTopic(name), delay.KeyTarget, name, -1, nil),
 	}
 }
 
@@ -101,6 +130,15 @@ func Create(ctx context.Context, cl *client.Client, name string, spec Spec) (cre
 	return c.missing, c.apply(ctx)
 }
 
+// CheckFree returns an error if the cluster has no queues, or uses one of a queue's names for something else.
+func CheckFree(ctx context.Context, cl *client.Client, name string) error {
+	c := &creation{cl: cl, name: name, specs: map[string]topics.Spec{}}
+	if err := c.planGroup(ctx); err != nil {
+		return err
+	}
+	return c.planTopics(ctx)
+}
+
 func (c *creation) planGroup(ctx context.Context) error {
 	listed, _, _ := groups.List(ctx, c.cl) // a worker would report it too
 	for _, g := range listed {
@@ -117,10 +155,10 @@ func (c *creation) planGroup(ctx context.Context) error {
 		return &failure.Error{Code: failure.CodeNotHere, What: "queues need Klamm's brokers", Try: "klamm share --help"}
 	}
 
-	c.deadTopic = cmp.Or(configs.Value(keyDeadTopic), deadPrefix(ctx, c.cl)+c.name)
-	c.group = groupDefaults(c.deadTopic)
+	c.deadTopic = cmp.Or(configs.Value(KeyDeadTopic), DeadPrefix(ctx, c.cl)+c.name)
+	c.group = GroupDefaults(c.deadTopic)
 	maps.DeleteFunc(c.group, func(key, value string) bool {
-		isChosen := key == KeyRetryDelay && configs.Value(keyDeadTopic) != ""
+		isChosen := key == KeyRetryDelay && configs.Value(KeyDeadTopic) != ""
 		return configs.Value(key) == value || isChosen
 	})
 
@@ -141,8 +179,8 @@ func (c *creation) checkGroupIsFree(ctx context.Context) error {
 	return nil
 }
 
-// deadPrefix returns what the names of dead letter topics have to begin with, as far as the client may see that.
-func deadPrefix(ctx context.Context, cl *client.Client) string {
+// DeadPrefix returns what the names of dead letter topics have to begin with, as far as the client may see that.
+func DeadPrefix(ctx context.Context, cl *client.Client) string {
 	const key = "errors.deadletterqueue.topic.name.prefix"
 
 	brokers, _ := cl.Admin.ListBrokers(ctx) // the next request reports that
@@ -158,37 +196,24 @@ func deadPrefix(ctx context.Context, cl *client.Client) string {
 }
 
 func (c *creation) planTopics(ctx context.Context) error {
-	dead := queue.KeepAll()
-	dead["max.message.bytes"] = strconv.Itoa(letterBytes)
-
-	for _, part := range []struct {
-		topic, key, value string // the key and the value show that a topic is this part
-		partitions        int32
-		configs           map[string]string
-	}{
-		// The queue comes first, so that whatever an interrupted call leaves behind is listed.
-		{c.name, queue.KeyEnable, "true", cmp.Or(c.spec.Partitions, -1), c.spec.Topic},
-		{c.deadTopic, keyTakesLetters, "true", 1, dead},
-		{DelayTopic(c.name), delay.KeyTarget, c.name, -1, nil},
-	} {
-		switch existing := topicConfigs(ctx, c.cl, part.topic); {
+	for _, part := range Parts(c.name, c.deadTopic, c.spec) {
+		switch existing := topicConfigs(ctx, c.cl, part.Topic); {
 		case isMissing(existing):
 		case existing.Err != nil:
-			return existing.Failure("could not create queue %s, which needs topic %s", c.name, part.topic)
-		case existing.Value(part.key) != part.value:
-			return c.taken(fmt.Sprintf("topic %s exists, and lacks %s=%s", part.topic, part.key, part.value))
+			return existing.Failure("could not create queue %s, which needs topic %s", c.name, part.Topic)
+		case existing.Value(part.Key) != part.Configs[part.Key]:
+			return c.taken(fmt.Sprintf("topic %s exists, and lacks %s=%s", part.Topic, part.Key, part.Configs[part.Key]))
 		default:
 			continue
 		}
 
-		configs := map[string]*string{"segment.bytes": new(strconv.Itoa(segmentBytes))}
-		for key, value := range part.configs {
+		configs := map[string]*string{}
+		for key, value := range part.Configs {
 			configs[key] = &value
 		}
-		configs[part.key] = &part.value
 
-		c.missing = append(c.missing, part.topic)
-		c.specs[part.topic] = topics.Spec{Partitions: part.partitions, Replicas: cmp.Or(c.spec.Replicas, -1), Configs: configs}
+		c.missing = append(c.missing, part.Topic)
+		c.specs[part.Topic] = topics.Spec{Partitions: part.Partitions, Replicas: cmp.Or(c.spec.Replicas, -1), Configs: configs}
 	}
 
 	return nil
@@ -213,7 +238,7 @@ func (c *creation) validate(ctx context.Context) error {
 	}
 
 	group := maps.Clone(c.group)
-	delete(group, keyDeadTopic)
+	delete(group, KeyDeadTopic)
 	return Spec{Group: group, DryRun: true}.setConfigs(ctx, c.cl, c.name)
 }
 

@@ -73,7 +73,7 @@ func Delete(ctx context.Context, cl *client.Client, name string, own []string) e
 // resetGroup removes the queue's configs of its group, which would outlast the group.
 func resetGroup(ctx context.Context, cl *client.Client, name string) error {
 	keys := []string{KeyAttempts, KeyMaxRetryDelay, KeyLock, KeyOrdering}
-	changes := client.Map(slices.AppendSeq(keys, maps.Keys(groupDefaults(""))), func(key string) settings.Change {
+	changes := client.Map(slices.AppendSeq(keys, maps.Keys(GroupDefaults(""))), func(key string) settings.Change {
 		return settings.Change{Key: key, Op: kmsg.IncrementalAlterConfigOpDelete}
 	})
 

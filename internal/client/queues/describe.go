@@ -126,7 +126,7 @@ func (d *Description) readSettings(ctx context.Context, cl *client.Client) error
 	d.MaxRetryDelayMs, _ = group.Int(KeyMaxRetryDelay)
 	d.LockMs, _ = group.Int(KeyLock)
 	d.Ordered = group.Value(KeyOrdering) != "none"
-	d.DeadTopic = group.Value(keyDeadTopic)
+	d.DeadTopic = group.Value(KeyDeadTopic)
 
 	detail, err := topics.FindOne(ctx, cl, d.Queue)
 	d.Partitions = len(detail.Partitions)

@@ -121,7 +121,7 @@ func (c *comparison) resources(kind Kind, want, have map[string]Values) {
 func (c *comparison) values(change Change, want, have Values) {
 	change.Set = want.Without(func(key string) bool {
 		value, ok := have[key]
-		return ok && value == want[key]
+		return ok && Same(key, value, want[key])
 	})
 
 	change.Old = Values{}

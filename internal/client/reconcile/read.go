@@ -172,11 +172,20 @@ func (s *State) readTopics(ctx context.Context, cl *client.Client, selected func
 			s.Details[name] = Detail{ID: t.ID, Inherited: shared}
 			s.Topics[name] = Topic{
 				Partitions: int32(len(t.Partitions)),
-				Replicas:   int16(t.Partitions.NumReplicas()),
+				Replicas:   replicationFactor(t.Partitions),
 				Configs:    own(r, KindTopic),
 			}
 		}
 	}
+}
+
+// replicationFactor returns the fewest replicas of any partition, because one that is moving has more.
+func replicationFactor(partitions kadm.PartitionDetails) int16 {
+	fewest := partitions.NumReplicas()
+	for _, p := range partitions {
+		fewest = min(fewest, len(p.Replicas))
+	}
+	return int16(fewest)
 }
 
 // own returns the values that a resource itself sets. It leaves out secrets, which brokers do not reveal.

@@ -43,7 +43,7 @@ func (r *Registry) Resolve(ctx context.Context, subject string, d Draft) (v Vers
 		return v, &failure.Error{Code: failure.CodeInput, What: d.File + " is empty"}
 	}
 	if v.Type == "" {
-		if v.Type, err = inferType(d.File, d.Text); err != nil {
+		if v.Type, err = InferType(d.File, d.Text); err != nil {
 			f := failure.Input(err, "could not tell the format of %s", d.File)
 			f.Try = "--type avro, --type protobuf or --type json"
 			return v, f
@@ -75,8 +75,8 @@ func (r *Registry) Resolve(ctx context.Context, subject string, d Draft) (v Vers
 	return v, nil
 }
 
-// inferType returns the format of a schema by the extension of its file, or else by its content.
-func inferType(file, source string) (schema.Type, error) {
+// InferType returns the format of a schema by the extension of its file, or else by its content.
+func InferType(file, source string) (schema.Type, error) {
 	extension := strings.ToLower(filepath.Ext(file))
 	switch start := strings.TrimSpace(source); {
 	case extension == ".avsc":

@@ -18,7 +18,7 @@ func TestInferType(t *testing.T) {
 		`{"type": "string"}`:                   "",
 		`{"type": `:                            "",
 	} {
-		if got, err := inferType("standard input", source); got != want || (err != nil) != (want == "") {
+		if got, err := InferType("standard input", source); got != want || (err != nil) != (want == "") {
 			t.Errorf("%s is %q, %v; want %q", source, got, err, want)
 		}
 	}

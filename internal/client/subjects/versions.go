@@ -41,6 +41,8 @@ type Version struct {
 	Deleted    bool        `json:"deleted"`
 	References []Reference `json:"references"`
 	Schema     string      `json:"schema"`
+
+	hasContract bool // metadata or rules
 }
 
 // Text returns the schema for people to read: indented if it is JSON, and with one line feed at the end.
@@ -56,6 +58,7 @@ func newVersion(s sr.SubjectSchema) Version {
 	return Version{
 		Subject: s.Subject, Version: s.Version, ID: s.ID, Type: schema.Type(s.Type.String()),
 		References: append([]Reference{}, s.References...), Schema: s.Schema.Schema,
+		hasContract: s.SchemaMetadata != nil || s.SchemaRuleSet != nil,
 	}
 }
 

@@ -11,17 +11,6 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// delayConfigs returns the configs that every delay topic has. Only the scheduler may remove its records, and a delay begins at
-// the broker's time.
-func delayConfigs() map[string]string {
-	return map[string]string{
-		"cleanup.policy":         "delete",
-		"message.timestamp.type": "LogAppendTime",
-		"retention.bytes":        "-1",
-		"retention.ms":           "-1",
-	}
-}
-
 // prepareDelayTopic checks a new topic if it is a delay topic, and completes its configs. It returns the request with the number
 // of partitions that the topic needs.
 func prepareDelayTopic(img *metadata.Image, t *wire.CreateTopicsRequestCreatableTopic,
@@ -88,9 +77,9 @@ func alterDelayTopic(name string, old, next map[string]string) error {
 	return addDelayConfigs(next)
 }
 
-// addDelayConfigs adds delayConfigs to values, and refuses other values for their keys.
+// addDelayConfigs adds delay.NeededConfigs to values, and refuses other values for their keys.
 func addDelayConfigs(values map[string]string) error {
-	needed := delayConfigs()
+	needed := delay.NeededConfigs()
 	for _, key := range slices.Sorted(maps.Keys(needed)) {
 		if value, set := values[key]; set && strings.TrimSpace(value) != needed[key] {
 			return code.Errorf(code.InvalidConfig,

@@ -77,3 +77,14 @@ func ConfigKeys() []config.Key {
 		},
 	}
 }
+
+// NeededConfigs returns the configs that every delay topic has. Only the scheduler may remove its records, and a delay begins at
+// the broker's time.
+func NeededConfigs() map[string]string {
+	return map[string]string{
+		"cleanup.policy":         "delete",
+		"message.timestamp.type": "LogAppendTime",
+		"retention.bytes":        "-1",
+		"retention.ms":           "-1",
+	}
+}

@@ -213,6 +213,11 @@ func Owner(image *metadata.Image, topic string) (t Team, ok bool) {
 	return ownerOf(topic, func(name string) (Team, bool) { return Find(image, name) })
 }
 
+// OwnerAmong is like Owner for the teams that find returns by name.
+func OwnerAmong(topic string, find func(name string) (Team, bool)) (t Team, ok bool) {
+	return ownerOf(topic, find)
+}
+
 // Owns reports whether a topic belongs to the team. The topic need not exist.
 func (t Team) Owns(image *metadata.Image, topic string) bool {
 	owner, ok := Owner(image, topic)
