@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/cli/acls"
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/apply"
 	"github.com/klamm/klamm/internal/cli/backup"
 	"github.com/klamm/klamm/internal/cli/benchcmd"
 	"github.com/klamm/klamm/internal/cli/cluster"
@@ -165,7 +166,7 @@ func Root(a *app.App) *cobra.Command {
 	add("data", topic.Noun(a), recordcmd.Produce(a), recordcmd.Consume(a), recordcmd.Tail(a), group.Noun(a),
 		share.Noun(a), queue.Noun(a), sql.Noun(a, run.SQLServe(a)), streams.Noun(a), schemacmd.Noun(a),
 		connectcmd.Noun(a), txn.Noun(a))
-	add("operate", cluster.Noun(a), cluster.Nodes(a), partition.Noun(a), backup.Noun(a),
+	add("operate", cluster.Noun(a, apply.Export(a)), apply.Command(a), cluster.Nodes(a), partition.Noun(a), backup.Noun(a),
 		mirror.Noun(a, run.MirrorServe(a)), team.Noun(a), user.Noun(a),
 		token.Noun(a), acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a),
 		benchcmd.Noun(a), generate.Noun(a), dump.Noun(a), debug.Noun(a), profile.Noun(a))

@@ -7,14 +7,17 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 )
 
-// Noun returns klamm cluster.
-func Noun(a *app.App) *cobra.Command {
-	return app.Noun("cluster", "", "Inspect and balance a cluster: health, version, configuration", `  klamm cluster info
+// Noun returns klamm cluster. more are subcommands that would make this package link services.
+func Noun(a *app.App, more ...*cobra.Command) *cobra.Command {
+	c := app.Noun("cluster", "", "Inspect and balance a cluster: health, version, configuration", `  klamm cluster info
   klamm cluster health
   klamm cluster balancer
   klamm cluster config --all`,
 		info(a), healthCommand(a), balancerCommand(a), rebalance(a), config(a), id(a), upgrade(a), downgrade(a),
 		copyCluster(a), compare(a), recoverCluster(a), stored(a), restoreCluster(a))
+
+	c.AddCommand(more...)
+	return c
 }
 
 // Nodes returns klamm node.

@@ -115,7 +115,7 @@ func (c *Client) Imports(ctx context.Context, subject string, references []sr.Sc
 	var collect func(subject string, references []sr.SchemaReference) error
 	collect = func(subject string, references []sr.SchemaReference) error {
 		for _, r := range references {
-			if r.Subject = inContextOf(subject, r.Subject); seen[r] {
+			if r.Subject = InContextOf(subject, r.Subject); seen[r] {
 				continue
 			}
 			if seen[r] = true; len(seen) > schema.MaxImports {
@@ -142,8 +142,8 @@ func IsNotFound(err error) bool {
 	return ok && refusal.ErrorCode/100 == http.StatusNotFound
 }
 
-// inContextOf puts a subject into the context of another, unless it names its own.
-func inContextOf(other, subject string) string {
+// InContextOf puts a subject into the context of another, unless it names its own.
+func InContextOf(other, subject string) string {
 	if !strings.HasPrefix(other, ":.") || strings.HasPrefix(subject, ":.") {
 		return subject
 	}

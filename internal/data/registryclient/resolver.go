@@ -49,7 +49,7 @@ func NewResolver[T any](client *Client, parse Parser[T]) *Resolver[T] {
 func (r *Resolver[T]) Cached(h schema.Header, subject string) (T, bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	parsed, ok := r.parsed[cacheKey{h, inContextOf(subject, "")}]
+	parsed, ok := r.parsed[cacheKey{h, InContextOf(subject, "")}]
 	return parsed, ok
 }
 
@@ -64,7 +64,7 @@ func (r *Resolver[T]) Resolve(ctx context.Context, h schema.Header, subject stri
 	ctx, account := budget.Scope(ctx)
 	defer account.Close()
 
-	key := cacheKey{h, inContextOf(subject, "")}
+	key := cacheKey{h, InContextOf(subject, "")}
 	found, err := r.client.ByHeader(ctx, h, key.context)
 	if err != nil {
 		return parsed, fmt.Errorf("schema %s: %w", h, err)

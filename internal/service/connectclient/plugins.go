@@ -2,6 +2,7 @@ package connectclient
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/http"
 	"net/url"
@@ -87,12 +88,29 @@ func (c *Client) Validate(ctx context.Context, config spec.Values) (problems []P
 			}
 		}
 	}
-	target := "/connector-plugins/" + url.PathEscape(config.Set()[KeyClass]) + "/config/validate"
-	err = c.Call(ctx, http.MethodPut, target, config, &result)
+	err = c.Call(ctx, http.MethodPut, validationPath(config), config, &result)
 	for _, key := range result.Configs {
 		for _, message := range key.Value.Errors {
 			problems = append(problems, Problem{key.Value.Name, message})
 		}
 	}
 	return problems, err
+}
+
+// ChangedKeys returns the keys of a configuration whose values differ from the stored ones, including secrets. Only
+// Klamm's workers since 0.6 can tell.
+func (c *Client) ChangedKeys(ctx context.Context, config spec.Values) ([]string, error) {
+	var result struct {
+		Keys []string `json:"changed_keys"`
+	}
+
+	err := c.Call(ctx, http.MethodPut, validationPath(config)+"?compare=true", config, &result)
+	if err == nil && result.Keys == nil {
+		err = errors.New("the worker is too old to compare secrets")
+	}
+	return result.Keys, err
+}
+
+func validationPath(config spec.Values) string {
+	return "/connector-plugins/" + url.PathEscape(config.Set()[KeyClass]) + "/config/validate"
 }

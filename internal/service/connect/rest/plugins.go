@@ -174,6 +174,10 @@ func (a *API) validate(r *http.Request) (int, any, error) {
 		return 0, nil, err
 	}
 	name, config := r.PathValue("plugin"), body.Set()
+	if isTrue(r, "compare") {
+		return a.compare(r, config)
+	}
+
 	p, err := a.findPlugin(name, false)
 	if err != nil {
 		return 0, nil, err
@@ -220,6 +224,25 @@ func (a *API) validate(r *http.Request) (int, any, error) {
 	return http.StatusOK, map[string]any{
 		"name": config["connector.class"], "error_count": len(problems), "groups": []string{commonGroup}, "configs": results,
 	}, nil
+}
+
+// compare names the keys of a configuration that differ from those of the stored connector, which a client cannot tell
+// for secrets. It is not in Java's API. The caller may change connectors, and so could send their secrets anywhere.
+func (a *API) compare(r *http.Request, config map[string]string) (int, any, error) {
+	stored, err := a.herder.Connector(r.Context(), config["name"])
+	if err != nil {
+		return 0, nil, err
+	}
+
+	changed := []string{}
+	for key, value := range config {
+		if old, ok := stored.Config[key]; !ok || old != value {
+			changed = append(changed, key)
+		}
+	}
+
+	slices.Sort(changed)
+	return http.StatusOK, map[string]any{"changed_keys": changed}, nil
 }
 
 func orNull(s string) *string {

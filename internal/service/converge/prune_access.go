@@ -1,0 +1,139 @@
+package converge
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/manifest"
+	"github.com/klamm/klamm/internal/client/reconcile"
+	"github.com/klamm/klamm/internal/client/teams"
+	"github.com/klamm/klamm/internal/client/users"
+	"github.com/klamm/klamm/internal/security/acl"
+)
+
+func (p *planner) pruneUsers(context.Context) error {
+	for _, u := range p.users {
+		_, isTeam := p.teamNamed(u.Name)
+
+		switch {
+		case isTeam || !p.isPruned(manifest.Users, u.Name):
+		case u.Name == p.self:
+			p.warn("user %s is not pruned, because this command logs in with it", u.Name)
+		case p.teams.Cluster != nil && slices.Contains(p.teams.Cluster.SuperUsers, "User:"+u.Name):
+			p.warn("user %s is not pruned, because it is a super user", u.Name)
+		default:
+			p.add(deletion("user", u.Name, "its password"), func(ctx context.Context) error {
+				return users.Delete(ctx, p.Client, u)
+			})
+		}
+	}
+	return nil
+}
+
+func (p *planner) pruneTeams(ctx context.Context) error {
+	declared := setOf(p.files.ACLs)
+
+	for _, name := range p.teams.Names() {
+		if !p.isPruned(manifest.Teams, name) {
+			continue
+		}
+		if name == p.self {
+			p.warn("team %s is not pruned, because this command logs in with it", name)
+			continue
+		}
+
+		d, err := teams.PlanDeletion(ctx, p.Client, p.teams, name)
+		if err != nil {
+			return err
+		}
+
+		lost := "its login, rights and limits; its topics stay"
+		d.ACLs = slices.DeleteFunc(d.ACLs, func(e acl.Entry) bool { return declared[e] })
+		if p.files.Mentions(manifest.Users, name) {
+			lost = "its rights and limits; its user and its topics stay"
+			d.Login = users.User{}
+		}
+		p.add(deletion("team", name, lost), func(ctx context.Context) error { return d.Delete(ctx, p.Client) })
+	}
+	return nil
+}
+
+// extraACLs returns the entries that are neither in the files nor part of a team.
+func (p *planner) extraACLs() []acl.Entry {
+	owned := append(allRights(p.teams), p.files.ACLs...)
+	for name, t := range p.files.Teams {
+		owned = append(owned, rightsOf(name, t.Groups)...)
+	}
+
+	isOwned := setOf(owned)
+	return slices.DeleteFunc(slices.Clone(p.state.ACLs), func(e acl.Entry) bool {
+		return isOwned[e] || slices.Contains(p.files.Unmanaged, strings.TrimPrefix(e.Principal, "User:"))
+	})
+}
+
+func (p *planner) isPrunedACL(e acl.Entry) bool {
+	return p.prunes(manifest.ACLs) && p.Prune.matchACL(e) && e.Principal != "User:"+p.self
+}
+
+// warnOfExtraACLs tells whoever has removed a line from a file that the right is still in force.
+func (p *planner) warnOfExtraACLs() {
+	named := map[string]bool{}
+	for _, e := range p.files.ACLs {
+		named[e.Principal] = true
+	}
+
+	staying := slices.DeleteFunc(p.extraACLs(), func(e acl.Entry) bool {
+		isNamed := named[e.Principal] || p.files.Mentions(manifest.Users, strings.TrimPrefix(e.Principal, "User:"))
+		return !isNamed || p.isPrunedACL(e)
+	})
+	if len(staying) > 0 && p.files.Has[manifest.ACLs] {
+		p.warn("these ACLs are not in the files, and stay unless they are pruned: %s",
+			humanize.List(client.Map(staying, acls.Sentence)))
+	}
+}
+
+func (p *planner) pruneACLs(context.Context) error {
+	extra := &reconcile.State{Settings: reconcile.Settings{ACLs: p.extraACLs()}}
+	changes := reconcile.Compare(reconcile.Settings{}, extra, &reconcile.Prune{ACL: p.isPrunedACL})
+
+	p.addSettings(changes, func(c reconcile.Change) *Change {
+		change := deletion("acl", c.Name, "a right")
+		change.Confirm = c.ACL.Principal
+		if c.ACL.PermissionType == acl.Deny {
+			change.Loss = "a denial, so other ACLs may allow this"
+		}
+		return change
+	})
+	return nil
+}
+
+func (p *planner) pruneQuotas(context.Context) error {
+	matching := func(entity kadm.ClientQuotaEntity) string {
+		for _, part := range entity {
+			if name := client.Deref(part.Name); p.Prune.matchUser(name) && !slices.Contains(p.files.Unmanaged, name) {
+				return name
+			}
+		}
+		return ""
+	}
+
+	var empty reconcile.Settings
+	for _, q := range p.state.Quotas {
+		if matching(q.Entity) != "" && !has(p.files.Quotas, reconcile.EntityKey(q.Entity)) {
+			empty.Quotas = append(empty.Quotas, reconcile.Quota{Entity: q.Entity})
+		}
+	}
+
+	p.addSettings(reconcile.Compare(empty, p.state, &reconcile.Prune{Key: isRemovable}), func(c reconcile.Change) *Change {
+		change := deletion("quota", c.Name, c.Old.String())
+		change.Confirm = matching(c.Entity)
+		return change
+	})
+	return nil
+}
