@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -43,7 +44,6 @@ const viewStatement = `CREATE MATERIALIZED VIEW IF NOT EXISTS standings AS
 func (r *run) setUp(ctx context.Context) error {
 	for _, part := range []func(context.Context) error{
 		r.startPlatform,
-		r.createTopics,
 		r.startCapture,
 		r.deploy,
 		r.createView,
@@ -57,7 +57,7 @@ func (r *run) setUp(ctx context.Context) error {
 	return nil
 }
 
-// startPlatform starts the nodes, creates the users, and then adds the services.
+// startPlatform starts the nodes, applies the files in cluster, and then adds the services.
 func (r *run) startPlatform(ctx context.Context) error {
 	s := r.site
 	if err := s.writeFiles(ctx, firstNodes); err != nil {
@@ -67,29 +67,17 @@ func (r *run) startPlatform(ctx context.Context) error {
 		return err
 	}
 
-	err := s.do(ctx,
-		from("secure.md", "user add", servicesUser, "--password", "file:service.password"),
-		grant(servicesUser, "all", "topic:*", "group:*", "txn:*"),
-		grant(servicesUser, "describe,describe-configs", "cluster"), // to check the rights of a view's creator
-
-		from("secure.md", "user add", string(scheduler), "--password", "file:service.password"),
-		grant(string(scheduler), "read,write,delete,describe-configs", "topic:"+business.LaterJobs),
-		grant(string(scheduler), "write,describe-configs", "topic:"+business.Jobs),
-		grant(string(scheduler), "read", "group:klamm-scheduler-*"),
-		grant(string(scheduler), "write", "txn:klamm-scheduler-*"),
-
-		from("teams.md", "team create", business.Team, "--produce", "20MB", "--storage", storageLimit, "--partitions", "200"),
-		grant(business.Team, "write", "topic:"+business.Receipts),
-	)
-	if err != nil {
-		return err
+	jobs := "cluster/jobs.yaml"
+	if r.earlier != "" {
+		jobs = "cluster/jobs-0.5.yaml"
 	}
 
-	password, err := os.ReadFile(s.path("klamm-team-"+business.Team, "password"))
-	if err != nil {
+	s.teamPassword = rand.Text()
+	apply := from("apply.md", "apply", "-f", "cluster/access.yaml", "-f", "cluster/topics.yaml", "-f", jobs)
+	apply.env = []string{"PASSWORD=" + s.teamPassword}
+	if err := errors.Join(os.CopyFS(s.dir, clusterFiles), s.do(ctx, apply)); err != nil {
 		return err
 	}
-	s.teamPassword = strings.TrimSpace(string(password))
 
 	s.services = allServices
 	return s.restartNodes(ctx, hosts...)
@@ -97,30 +85,6 @@ func (r *run) startPlatform(ctx context.Context) error {
 
 func grant(user, operations string, resources ...string) command {
 	return from("acls.md", "acl grant", append([]string{user, operations}, resources...)...)
-}
-
-// createTopics creates tiered, plain and compacted topics, and the queue.
-func (r *run) createTopics(ctx context.Context) error {
-	s := r.site
-	create := func(topic string, configs ...string) command {
-		args := []string{topic, "-p", "2"}
-		for _, config := range configs {
-			args = append(args, "-c", config)
-		}
-		return from("topics.md", "topic create", args...)
-	}
-
-	// The audit reads all jobs.
-	queue := append(create(business.Jobs, tiered...).args, "--attempts", "10", "--keep-finished", "7d")
-
-	return s.do(ctx,
-		create(business.WebOrders, tiered...),
-		create(business.DatabaseOrders),
-		create(business.Orders, tiered...),
-		create(business.Balances, "cleanup.policy=compact", "segment.ms=10000"),
-		from("job-queue.md", "queue create", queue...),
-		create(business.Receipts),
-	)
 }
 
 func (r *run) startCapture(ctx context.Context) error {
@@ -148,7 +112,7 @@ func (r *run) deploy(ctx context.Context) error {
 	if err := errors.Join(s.writeLines("order.avsc", business.OrderSchema), s.writeLines("totals.sql", statements)); err != nil {
 		return err
 	}
-	if err := s.do(ctx, s.withRegistry(from("schemas.md", "schema create", business.WebOrders+"-value", "order.avsc"))); err != nil {
+	if err := s.apply(ctx, "version: 1\nschemas: {"+business.WebOrders+"-value: {file: order.avsc}}"); err != nil {
 		return err
 	}
 	if err := s.startPrograms(); err != nil {
@@ -179,7 +143,7 @@ func (r *run) createView(ctx context.Context) error {
 func (r *run) startSink(ctx context.Context) error {
 	return r.createConnector(ctx, sink,
 		"connector.class=JdbcSink",
-		fmt.Sprintf("connection.url=jdbc:postgresql://127.0.0.1:%d/%s", r.database.port, databaseUser),
+		"connection.url="+r.jdbcURL(),
 		"connection.user="+databaseUser,
 		"connection.password="+databasePassword,
 		"topics="+business.Totals,
@@ -192,16 +156,18 @@ func (r *run) startSink(ctx context.Context) error {
 	)
 }
 
+func (r *run) jdbcURL() string {
+	return fmt.Sprintf("jdbc:postgresql://127.0.0.1:%d/%s", r.database.port, databaseUser)
+}
+
 // createConnector creates or replaces a connector with text keys and Avro values.
 func (r *run) createConnector(ctx context.Context, name string, settings ...string) error {
 	s := r.site
-	authority, err := os.ReadFile(s.authority())
-	if err != nil {
+	if err := s.publishAuthority(); err != nil {
 		return err
 	}
 
 	common := []string{
-		"name=" + name,
 		"key.converter=StringConverter",
 		"value.converter=AvroConverter",
 		"value.converter.schema.registry.url=" + strings.Join(s.urls(registry), ","),
@@ -209,15 +175,22 @@ func (r *run) createConnector(ctx context.Context, name string, settings ...stri
 		"value.converter.basic.auth.credentials.source=USER_INFO",
 		"value.converter.basic.auth.user.info=" + servicesUser + ":" + servicePassword,
 	}
-	file := name + ".properties"
-	err = errors.Join(
-		os.MkdirAll(s.path(publicDir), 0o700),
-		os.WriteFile(s.path(publicDir, "ca.pem"), authority, 0o600),
-		s.writeLines(file, slices.Concat(common, settings)...),
-	)
+
+	document := fmt.Sprintf("version: 1\nconnectors:\n  %s:\n    config:\n", name)
+	for _, setting := range slices.Concat(common, settings) {
+		key, value, _ := strings.Cut(setting, "=")
+		document += fmt.Sprintf("      %s: %q\n", key, value)
+	}
+
+	return s.apply(ctx, document)
+}
+
+// publishAuthority copies the authority's certificate to where connectors may read it.
+func (s *site) publishAuthority() error {
+	authority, err := os.ReadFile(s.authority())
 	if err != nil {
 		return err
 	}
 
-	return s.do(ctx, s.withServices(from("connect.md", "connect create", file, "--replace")))
+	return errors.Join(os.MkdirAll(s.path(publicDir), 0o700), os.WriteFile(s.path(publicDir, "ca.pem"), authority, 0o600))
 }

@@ -22,6 +22,7 @@ var steps = []step{
 	{"delete-topic", (*run).deleteTopic},
 	{"export", (*run).exportAndImport},
 	{"rewind-topic", (*run).rewindTopic},
+	{"declare", (*run).declare},
 	{"drill", (*run).drill},
 	{"disaster", (*run).disaster},
 	{"move", (*run).move},

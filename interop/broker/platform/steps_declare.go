@@ -1,0 +1,118 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/rogpeppe/go-internal/diff"
+
+	"github.com/klamm/klamm/interop/broker/platform/business"
+)
+
+// clusterFiles declare what the business needs of the brokers.
+//
+//go:embed cluster
+var clusterFiles embed.FS
+
+// declare exports the cluster, applies the file to an empty one, and expects the same export there.
+func (r *run) declare(ctx context.Context) error {
+	old := r.site
+	exported, err := old.export(ctx)
+	if err != nil {
+		return err
+	}
+	for _, secret := range []string{servicePassword, old.teamPassword, old.adminPassword()} {
+		if strings.Contains(exported, secret) {
+			return errors.New("the export has a password")
+		}
+	}
+
+	access, err := old.export(ctx, "--only", "teams,users,acls")
+	if err := errors.Join(err, old.apply(ctx, exported, "--check")); err != nil {
+		return err
+	}
+
+	s, err := r.prepareSite(ctx, "declared")
+	if err != nil {
+		return err
+	}
+	defer s.kill()
+
+	// The services can log in once their users exist.
+	s.services = nil
+	if err := errors.Join(s.writeSecrets(r.jdbcURL()), s.publishAuthority(), s.startCluster(ctx)); err != nil {
+		return err
+	}
+	if err := s.apply(ctx, access, "--secrets", "secrets"); err != nil {
+		return err
+	}
+	s.services = allServices
+	if err := s.restartNodes(ctx, hosts...); err != nil {
+		return err
+	}
+
+	// Running connectors would share production's database.
+	wanted := strings.NewReplacer("state: running", "state: stopped", old.dir, s.dir).Replace(exported)
+	if err := s.apply(ctx, wanted, "--secrets", "secrets", "-y"); err != nil {
+		return err
+	}
+
+	return r.until(ctx, func() error { // all brokers know the last change
+		copied, err := s.export(ctx)
+		if err == nil && copied != wanted {
+			err = fmt.Errorf("the exports differ: %s", diff.Diff("production", []byte(wanted), "copy", []byte(copied)))
+		}
+		return errors.Join(err, s.apply(ctx, wanted, "--secrets", "secrets", "--check"))
+	})
+}
+
+// writeSecrets writes what an export hides.
+func (s *site) writeSecrets(jdbcURL string) (err error) {
+	const registryLogin = "value.converter.basic.auth.user.info"
+
+	for name, secrets := range map[string]map[string]string{
+		business.Team:     {"password": s.teamPassword},
+		servicesUser:      {"password": servicePassword},
+		string(scheduler): {"password": servicePassword},
+		capture:           {"database.password": databasePassword, registryLogin: servicesUser + ":" + servicePassword},
+		sink: {
+			"connection.url":      jdbcURL,
+			"connection.password": databasePassword,
+			registryLogin:         servicesUser + ":" + servicePassword,
+		},
+	} {
+		err = errors.Join(err, os.MkdirAll(s.path("secrets", name), 0o700))
+		for key, secret := range secrets {
+			err = errors.Join(err, os.WriteFile(s.path("secrets", name, key), []byte(secret), 0o600))
+		}
+	}
+
+	return err
+}
+
+func (s *site) export(ctx context.Context, args ...string) (string, error) {
+	return s.output(ctx, s.withAllServices(from("apply.md", "cluster export", args...)))
+}
+
+func (s *site) apply(ctx context.Context, document string, args ...string) error {
+	c := s.withAllServices(from("apply.md", "apply", append([]string{"-f", "-"}, args...)...))
+	c.input = document
+	return s.do(ctx, c)
+}
+
+// withAllServices tells a command how the administrator reaches the registry and Connect.
+func (s *site) withAllServices(c command) command {
+	c = s.withServices(c)
+	c.env = append(c.env, "KLAMM_REGISTRY="+strings.Join(s.urls(registry), ","), "PASSWORD="+s.adminPassword())
+	c.args = append(c.args,
+		"-X", "schema.registry.ssl.ca.location="+s.authority(),
+		"-X", "basic.auth.user.info=admin:env:PASSWORD",
+	)
+	return c
+}
