@@ -78,7 +78,8 @@ func (s site) run(lines ...string) (out string, ok bool) {
 		user, args := words[0], words[1:]
 		login := "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=" + plainLogin(user, "")
 
-		flags := []string{"-b", s.broker, "--timeout", "2m"}
+		password := site{t: s.t, dir: s.t.TempDir()}.file("password", "pw")
+		flags := []string{"-b", s.broker, "--timeout", "2m", "-X", "basic.auth.user.info=" + user + ":file:" + password}
 		for property := range strings.SplitSeq(login, "\n") {
 			flags = append(flags, "-X", property)
 		}

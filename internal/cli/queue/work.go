@@ -23,6 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/subjects"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/sharemember"
 	"github.com/klamm/klamm/internal/process/child"
 )
@@ -71,7 +72,7 @@ after a crash. Ctrl-C takes no more jobs, and waits for those that run.`,
 			h.decoder = registry.NewDecoder(false, true)
 		}
 
-		return h.work(c, args[0], queues.WorkOptions{Parallel: *parallel, Limit: int64(*count), Handle: h.run, Note: h.say})
+		return h.work(c, args[0], queues.WorkOptions{Parallel: *parallel, Limit: int64(*count), Note: h.say})
 	}
 	return c
 }
@@ -100,6 +101,7 @@ func (h *handler) work(c *cobra.Command, name string, o queues.WorkOptions) erro
 	}
 
 	defer context.AfterFunc(ctx, func() { h.say("stopping once the running jobs have ended") })()
+	o.Handle = func(job *kgo.Record) (sharemember.Verdict, error) { return h.run(ctx, job) }
 	tally, err := queues.Work(ctx, cl, name, o)
 
 	summary := humanize.Count(tally.Done, "job") + " done"
@@ -115,8 +117,9 @@ func (h *handler) work(c *cobra.Command, name string, o queues.WorkOptions) erro
 }
 
 // run runs the command for one job. It fails only for what would happen to every job, such as a command that cannot start.
-func (h *handler) run(job *kgo.Record) (sharemember.Verdict, error) {
-	input, err := h.input(job)
+// A command that has started outlasts the context working.
+func (h *handler) run(working context.Context, job *kgo.Record) (sharemember.Verdict, error) {
+	input, err := h.awaitInput(working, job)
 	if _, isInvalid := errors.AsType[*subjects.RecordError](err); isInvalid {
 		h.say("job %s is dead: %v", queues.JobID(job), err)
 		return sharemember.Reject, nil
@@ -150,6 +153,25 @@ func (h *handler) run(job *kgo.Record) (sharemember.Verdict, error) {
 
 	h.say("job %s failed in attempt %d: %v", queues.JobID(job), sharemember.Deliveries(job), err)
 	return sharemember.Release, nil
+}
+
+// awaitInput keeps a job through an outage of the registry, because giving it back would cost it an attempt.
+func (h *handler) awaitInput(ctx context.Context, job *kgo.Record) ([]byte, error) {
+	pause := backoff.New(100*time.Millisecond, 5*time.Second)
+	for first := true; ; first = false {
+		input, err := h.input(job)
+		_, isInvalid := errors.AsType[*subjects.RecordError](err)
+		if err == nil || isInvalid || failure.From(err).Code == failure.CodeAuth {
+			return input, err
+		}
+
+		if first {
+			h.say("job %s waits for its schema: %s", queues.JobID(job), failure.From(err).Why)
+		}
+		if !pause.Wait(ctx) {
+			return nil, err
+		}
+	}
 }
 
 func (h *handler) input(job *kgo.Record) ([]byte, error) {

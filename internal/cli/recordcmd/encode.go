@@ -38,7 +38,8 @@ func newEncodeFlags(a *app.App, c *cobra.Command, part schema.Part, name, prefix
 }
 
 // encoder returns the Encoder that the flags ask for, or nil. It has the schema of topic, unless that is empty.
-func (e *encodeFlags) encoder(a *app.App, c *cobra.Command, topic string) (*subjects.Encoder, error) {
+// queue names the queue that the topic belongs to, if that is known.
+func (e *encodeFlags) encoder(a *app.App, c *cobra.Command, topic, queue string) (*subjects.Encoder, error) {
 	bySubject, byID := c.Flags().Changed(e.prefix+"schema"), c.Flags().Changed(e.prefix+"schema-id")
 	switch {
 	case !e.on && !bySubject && !byID && e.message == "":
@@ -56,7 +57,12 @@ func (e *encodeFlags) encoder(a *app.App, c *cobra.Command, topic string) (*subj
 	}
 	choice := subjects.Choice{ID: int(e.id), Message: e.message}
 	choice.Subject, choice.Version = subjects.SplitVersion(e.subject)
-	choice.TargetOf = func(ctx context.Context, topic string) string { return delayTarget(ctx, a, c, topic) }
+	choice.TargetOf = func(ctx context.Context, topic string) string {
+		if queue != "" { // a sender may lack the right to ask the brokers
+			return queue
+		}
+		return delayTarget(ctx, a, c, topic)
+	}
 	encoder := registry.NewEncoder(e.part, choice)
 	if topic != "" {
 		err = app.Misuse(c, encoder.Prepare(c.Context(), topic))

@@ -225,7 +225,7 @@ func (p *producing) addInputFlags(c *cobra.Command) {
 // openEncoders finds the schemas that the flags ask for.
 func (p *producing) openEncoders(c *cobra.Command) error {
 	for _, flags := range p.encodings {
-		encoder, err := flags.encoder(p.app, c, p.topic)
+		encoder, err := flags.encoder(p.app, c, p.topic, p.queue)
 		if err != nil {
 			return err
 		}

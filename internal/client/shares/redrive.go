@@ -28,6 +28,7 @@ type RedriveOptions struct {
 	// All also takes the dead letters that earlier runs have taken.
 	All bool
 	// Remove deletes the dead letters instead of remembering a position. They must be copies, and all be the group's.
+	// Those whose records are refused stay, and make the run fail at its end.
 	Remove bool
 	// DryRun only counts the dead letters.
 	DryRun bool
@@ -61,6 +62,9 @@ type redrive struct {
 	letters []letter
 	next    kadm.Offsets     // of the dead letter topic
 	sizes   map[string]int32 // the number of partitions of topics
+
+	kept    int64          // letters whose records were refused
+	refusal *failure.Error // of the first of them
 }
 
 // letter is a dead letter: a record, or where it was.
@@ -69,6 +73,8 @@ type letter struct {
 	partition int32
 	offset    int64
 	record    *kgo.Record // nil if it has to be read
+	source    *kgo.Record // the letter itself
+	unwritten *kgo.Record // what was sent for it, until that is acknowledged
 }
 
 const (
@@ -151,7 +157,7 @@ func (d *redrive) run(ctx context.Context) error {
 		f.Why = cmp.Or(f.Why, failure.From(err).What)
 		return f
 	}
-	return nil
+	return d.keptFailure()
 }
 
 // header returns what a dead letter says about its record.
@@ -165,6 +171,7 @@ func header(r *kgo.Record, name string) string {
 }
 
 func parseLetter(r *kgo.Record) (l letter, err error) {
+	l.source = r
 	l.topic = header(r, "topic")
 	partition, err := strconv.ParseInt(header(r, "partition"), 10, 32)
 	if err == nil {
@@ -189,7 +196,8 @@ func (d *redrive) deliver(ctx context.Context, position string) error {
 	if d.o.Remove {
 		w.FitBatchesTo(ctx, d.group)
 	}
-	for _, l := range d.letters {
+	for i := range d.letters {
+		l := &d.letters[i]
 		if l.record == nil {
 			d.Gone++
 			continue
@@ -207,12 +215,17 @@ func (d *redrive) deliver(ctx context.Context, position string) error {
 		if out.Partition >= size {
 			out.Partition = -1 // by key
 		}
-		w.Write(out, nil)
+		l.unwritten = out
+		w.Write(out, func(*kgo.Record) { l.unwritten = nil })
 	}
 	w.Flush()
 	n, _ := w.Written()
 	d.Written += n
-	if f := w.Failure(cmp.Or(d.o.To, "the topics that they came from")); f != nil {
+	if d.o.Remove && isRefusal(w.Err()) {
+		if err := d.deliverSingly(ctx); err != nil {
+			return err
+		}
+	} else if f := w.Failure(cmp.Or(d.o.To, "the topics that they came from")); f != nil {
 		return f
 	}
 	d.letters = d.letters[:0]
