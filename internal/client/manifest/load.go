@@ -179,8 +179,13 @@ func (l *loader) parse(file, content string) {
 
 func syntaxProblem(file, content string, err error) string {
 	reason := strings.TrimPrefix(err.Error(), "yaml: ")
-	if strings.Contains(content, "\n\t") {
+	switch {
+	case strings.HasPrefix(content, "```"):
+		reason += "; remove the lines with Markdown's ```"
+	case strings.Contains(content, "\n\t"):
 		reason += "; indent with spaces, not tabs"
+	case strings.Contains(content, "\u00a0"):
+		reason += "; replace the file's no-break spaces with ordinary ones"
 	}
 
 	if numbered, ok := strings.CutPrefix(reason, "line "); ok {

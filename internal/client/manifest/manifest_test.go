@@ -30,6 +30,7 @@ func TestMistakesAreNamedWithTheirLines(t *testing.T) {
 		"topics:\n a:\n  partition: 1":                    `:4: unknown key "partition"`,
 		"topics:\n a:\n a:":                               ":4: a is also in line 3",
 		"topics:\n - name: a":                             ":2: topics must consist of",
+		"topics:\n a:\u00a0\n  replicas: 1":               "no-break spaces",
 		"topics:\n\ta:":                                   "spaces, not tabs",
 		"topics: {a: {partitions: 1.000}}":                ":2: partitions is",
 		"topics: {a: {config: {retention.ms: }}}":         ":2: retention.ms has no value",

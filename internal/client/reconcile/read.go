@@ -201,7 +201,7 @@ func own(r *settings.Resource, kind Kind) Values {
 }
 
 func inherited(r *settings.Resource) Values {
-	values := Values{}
+	values := make(Values, len(r.Rows))
 	for _, row := range r.Rows {
 		if value := row.Inherited(); value != nil {
 			values[row.Key] = *value

@@ -173,6 +173,7 @@ func Describe(ctx context.Context, cl *client.Client, q Query) map[string]*Resou
 		}
 		for _, r := range shard.Resp.(*kmsg.DescribeConfigsResponse).Resources {
 			res := &Resource{Name: r.ResourceName, Err: kerr.ErrorForCode(r.ErrorCode), Message: client.Deref(r.ErrorMessage)}
+			res.Rows = slices.Grow(res.Rows, len(r.Configs))
 			for i := range r.Configs {
 				res.Rows = append(res.Rows, newRow(&r.Configs[i]))
 			}
