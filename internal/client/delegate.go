@@ -12,7 +12,8 @@ import (
 )
 
 // As returns a copy of a configuration without a login that acts for somebody else: it logs in to brokers with a mechanism, and
-// to HTTP servers with the present value of an Authorization header. Unlike properties, these credentials cannot refer to a file or a command.
+// to HTTP servers with the present value of an Authorization header. Unlike properties, these credentials
+// cannot refer to a file or a command.
 func (c *Config) As(mechanism sasl.Mechanism, authorization func() string) *Config {
 	other := *c
 	other.opts, other.authorization = append(slices.Clip(c.opts), kgo.SASL(mechanism)), authorization

@@ -99,7 +99,8 @@ func (api *producerAPIs) initProducerID(ctx context.Context, c *rpc.Call, q *wir
 		return a
 	case q.TransactionalId != nil:
 		return api.transactions.initProducerID(ctx, c, q)
-	case !api.sees(c, auth.IdempotentWrite, auth.Cluster, auth.ClusterName) && !api.authorizer.AllowedSomewhere(c.Conn.Subject(), c.Conn.Remote, auth.Write, auth.Topic):
+	case !api.sees(c, auth.IdempotentWrite, auth.Cluster, auth.ClusterName) &&
+		!api.authorizer.AllowedSomewhere(c.Conn.Subject(), c.Conn.Remote, auth.Write, auth.Topic):
 		a.ErrorCode = int16(code.ClusterAuthorizationFailed)
 		return a
 	}

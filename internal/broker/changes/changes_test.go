@@ -70,7 +70,8 @@ func TestEachAuditedAPIHasAnObjectAndItsOutcomeButNoSecret(t *testing.T) {
 				t.Errorf("%s has no entry", api.Name)
 			}
 			for _, e := range entries {
-				if e.Outcome != want || e.Resource == "" || e.Name == "" || e.Detail == "" || strings.Contains(fmt.Sprint(e), "secret") {
+				if e.Outcome != want || e.Resource == "" || e.Name == "" || e.Detail == "" ||
+					strings.Contains(fmt.Sprint(e), "secret") {
 					t.Errorf("%s with %s: %+v", api.Name, failure, e)
 				}
 			}
@@ -79,9 +80,10 @@ func TestEachAuditedAPIHasAnObjectAndItsOutcomeButNoSecret(t *testing.T) {
 }
 
 func TestEachObjectOfARequestHasItsOwnOutcome(t *testing.T) {
+	type topics = []wire.DeleteRecordsRequestDeleteRecordsTopic
 	type results = []wire.DeleteRecordsResponseDeleteRecordsPartitionResult
 	bad := int16(code.OffsetOutOfRange)
-	request := &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestDeleteRecordsTopic{{Name: "a"}, {Name: "b"}, {Name: "c"}}}
+	request := &wire.DeleteRecordsRequest{Topics: topics{{Name: "a"}, {Name: "b"}, {Name: "c"}}}
 	response := &wire.DeleteRecordsResponse{Topics: []wire.DeleteRecordsResponseDeleteRecordsTopicResult{
 		{Name: "c", Partitions: results{{}, {ErrorCode: bad}}},
 		{Name: "b", Partitions: results{{ErrorCode: bad}}},

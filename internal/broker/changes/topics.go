@@ -34,9 +34,7 @@ func (c Cluster) ofTopics(request wire.Message) (all []Change, covered bool) {
 
 	case *wire.DeleteRecordsRequest:
 		for _, t := range q.Topics {
-			add(t.Name, "delete records before "+list(t.Partitions, func(p wire.DeleteRecordsRequestDeleteRecordsPartition) string {
-				return position(p.PartitionIndex, p.Offset)
-			}))
+			add(t.Name, "delete records before "+list(t.Partitions, cut))
 		}
 
 	case *wire.ElectLeadersRequest:
@@ -91,6 +89,10 @@ func (c Cluster) creation(t wire.CreateTopicsRequestCreatableTopic) string {
 	}
 
 	return strings.Join(parts, " ")
+}
+
+func cut(p wire.DeleteRecordsRequestDeleteRecordsPartition) string {
+	return position(p.PartitionIndex, p.Offset)
 }
 
 func move(p wire.AlterPartitionReassignmentsRequestReassignablePartition) string {

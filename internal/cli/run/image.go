@@ -128,7 +128,7 @@ func (i *image) formatCommand() *cobra.Command {
 
 		cfg := setup.Config
 		cfg.ClusterID = *clusterID
-		cfg.FirstUsers = nil // the start adds those of the configuration
+		cfg.FirstUsers = nil // the start adds the configured users
 		for _, text := range *users {
 			user, err := firstUser(text, func(password string) (string, error) { return password, nil })
 			if err != nil {

@@ -31,7 +31,7 @@ type Question struct {
 }
 
 // NewQuestion returns the question about a rule with one operation and one resource. from is the client's address; without a
-// valid one, only ACLs for all hosts count. groups are those of the principal, if they are known.
+// valid one, only ACLs for all hosts count. groups are the principal's groups, if they are known.
 func NewQuestion(r Rule, from netip.Addr, groups ...string) (Question, error) {
 	entries, err := r.Entries()
 	switch {

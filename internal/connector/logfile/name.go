@@ -16,7 +16,7 @@ type name struct {
 	generation  string // the number or date that rotation has added
 	compression string // the extension, such as ".gz"
 
-	evident    bool // the name is that of a rotated file even if its log is unknown
+	evident    bool // the name marks a rotated file even if its log is unknown
 	besideLog  bool // log exists, so the file has not come from another directory
 	behindLink bool // log is a link, and the file is beside its target
 }

@@ -41,7 +41,7 @@ type NonFinite string
 type Decoder struct {
 	// JSON selects that encoding instead of Protobuf.
 	JSON bool
-	// MaxValues limits the values of an item together with those of its scope and resource. An attribute counts as four.
+	// MaxValues limits the values of an item together with its scope and resource. An attribute counts as four.
 	MaxValues int
 	// Repair makes UTF-8 of a string in Protobuf that is not. If it is nil, such a string stays as it is.
 	Repair func(string) string

@@ -33,7 +33,7 @@ type Pool struct {
 
 	refusals atomic.Int64
 	admitted *semaphore.Weighted
-	// starting has the callers of AwaitStart, and continuing those of Await.
+	// starting has the callers of AwaitStart, and continuing the callers of Await.
 	starting, continuing *line
 	leases               [purposes]leases
 }

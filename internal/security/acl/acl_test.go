@@ -190,7 +190,8 @@ func FuzzEntries(f *testing.F) {
 			t.Fatal(err)
 		}
 		o := Options{Open: how&16 > 0}
-		a, ref, alice := New(o), &reference{entries: []*wire.AccessControlEntryRecord{e}, open: o.Open}, auth.ParseSubject("User:alice")
+		a, ref := New(o), &reference{entries: []*wire.AccessControlEntryRecord{e}, open: o.Open}
+		alice := auth.ParseSubject("User:alice")
 		a.Observe(image.Whole(), image)
 		for _, op := range []auth.Operation{auth.Read, auth.Describe, auth.Alter} {
 			want := ref.allowed("User:alice", addr.String(), op, auth.Topic, asked)

@@ -234,7 +234,8 @@ func maskOf(op auth.Operation, permission int8) mask {
 }
 
 // allowed reports whether who, connected from an address, may do op to a resource.
-func (x *index) allowed(who auth.Subject, from netip.Addr, op auth.Operation, resource auth.ResourceType, name string, open bool) bool {
+func (x *index) allowed(who auth.Subject, from netip.Addr, op auth.Operation, resource auth.ResourceType,
+	name string, open bool) bool {
 	var m mask
 	x.visit(who, func(p *person) { p.resources[resource].collect(&m, from, name, true) })
 
@@ -308,7 +309,8 @@ func (p *patterns) apply(name string) bool {
 
 // allowedSomewhere reports whether who may do op to some resource of a type: one that has no entries, or one whose names an
 // entry allows and no entry for at least the same names denies (KIP-679).
-func (x *index) allowedSomewhere(who auth.Subject, from netip.Addr, op auth.Operation, resource auth.ResourceType, open bool) bool {
+func (x *index) allowedSomewhere(who auth.Subject, from netip.Addr, op auth.Operation, resource auth.ResourceType,
+	open bool) bool {
 	const unused = "hardcode" // the name with which Kafka asks this
 	if x.allowed(who, from, op, resource, unused, open) {
 		return true

@@ -135,8 +135,8 @@ type rawAttribute struct {
 	Value asn1.RawValue
 }
 
-// DistinguishedName returns the subject of a certificate, which is x509.Certificate.RawSubject, as RFC 2253 writes it and Java does, such
-// as CN=node1,OU=kafka,O=Example. Kafka's principals and mapping rules are in this form.
+// DistinguishedName returns the subject of a certificate, which is x509.Certificate.RawSubject, as RFC 2253 writes it
+// and Java does, such as CN=node1,OU=kafka,O=Example. Kafka's principals and mapping rules are in this form.
 func DistinguishedName(raw []byte) (string, error) {
 	var sets []asn1.RawValue
 	if _, err := asn1.Unmarshal(raw, &sets); err != nil {

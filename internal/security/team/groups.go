@@ -51,7 +51,7 @@ func GroupsOf(quotas map[string]float64) (groups []string) {
 // Groups returns the team's groups, sorted.
 func (t Team) Groups(image *metadata.Image) []string { return GroupsOf(image.QuotasOf(Entity(t.Name))) }
 
-// Of returns the teams of a subject: first the one whose user it is, and then those of its groups, sorted by name.
+// Of returns the teams of a subject: first the one whose user it is, and then its groups' teams, sorted by name.
 func Of(image *metadata.Image, who auth.Subject) (teams []Team) {
 	if own, ok := Find(image, who.Name); ok {
 		teams = append(teams, own)

@@ -13,7 +13,8 @@ import (
 // changesNothing reports whether a route only reads. All others are audited, so a new one cannot be forgotten.
 func changesNothing(route string) bool {
 	method, path, _ := strings.Cut(route, " ")
-	return path == "" || method == http.MethodGet || route == "POST /subjects/{subject}" || strings.HasPrefix(path, "/compatibility/")
+	return path == "" || method == http.MethodGet ||
+		route == "POST /subjects/{subject}" || strings.HasPrefix(path, "/compatibility/")
 }
 
 // audit logs a call that has changed the registry, or has failed to. Each producer registers its schema when it starts, which

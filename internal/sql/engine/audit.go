@@ -67,7 +67,8 @@ func describeChange(statement syntax.Statement) (audit.Entry, []syntax.Name) {
 	case *syntax.Rebuild:
 		return change("REBUILD", "MATERIALIZED VIEW", "", s.Name)
 	case *syntax.DropSource:
-		return change("DROP", s.Kind, onlyIf(s.DeleteTopic, " with its topic")+onlyIf(s.Cascade, " and its dependents"), s.Names...)
+		detail := onlyIf(s.DeleteTopic, " with its topic") + onlyIf(s.Cascade, " and its dependents")
+		return change("DROP", s.Kind, detail, s.Names...)
 	case *syntax.Insert:
 		return change("INSERT INTO", syntax.Stream, " with a query", s.Target)
 	case *syntax.CreateType:

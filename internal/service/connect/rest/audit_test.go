@@ -12,7 +12,8 @@ import (
 )
 
 func TestEveryRouteThatChangesHasOneAuditEntry(t *testing.T) {
-	logins, err := access.NewLogins(map[string]string{"bootstrap.servers": "localhost:1", "security.protocol": "SASL_PLAINTEXT"}, nil)
+	properties := map[string]string{"bootstrap.servers": "localhost:1", "security.protocol": "SASL_PLAINTEXT"}
+	logins, err := access.NewLogins(properties, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
