@@ -59,7 +59,7 @@ func TestTheAuditLogSaysWhoChangedWhatAndHowItEnded(t *testing.T) {
 	s := startSite(t, trail.add)
 	s.must("admin acl grant ann all topic:* group:* txn:* cluster")
 
-	schema := s.file("s.avsc", `"string"`) + " -X basic.auth.user.info=ann:file:" + s.file("password", "pw")
+	schema := s.file("s.avsc", `"string"`)
 	sink := s.file("sink.properties", "name=copy\nconnector.class=FileStreamSink\ntopics=orders\nfile="+
 		strings.ReplaceAll(s.dir, `\`, "/")+"/precious")
 

@@ -17,6 +17,8 @@ var (
 	libraryStamp = lazyRegexp(`^\d{4}-\d\d-\d\d `)
 	// processTag is a tag that ordinary text does not begin with.
 	processTag = lazyRegexp(`^[\w./-]+\[\d+\]: `)
+	// joinedTag is a tag without a space after its colon. An IPv6 address has more colons, and a host's port only digits.
+	joinedTag = lazyRegexp(`^[\w./-]+:[^\s:\d][^\s:]* `)
 	// payload is the start of JSON, XML, CEF, LEEF or pairs of keys and values, whose first word is no host or tag.
 	payload = lazyRegexp(`^(?:\[?[{"<]|(?:CEF|LEEF):\d|[\w.-]+=)`)
 )
@@ -94,7 +96,7 @@ func (m *message) cutCounters(text string) (rest string) {
 }
 
 func (m *message) cutHost(text string) (rest string) {
-	if payload().MatchString(text) {
+	if payload().MatchString(text) || joinedTag().MatchString(text) {
 		return text
 	}
 
