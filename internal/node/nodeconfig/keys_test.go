@@ -89,6 +89,8 @@ func differences() map[string]string {
 		"broker leader.replication.throttled.rate":              "only shown when set",
 		"broker follower.replication.throttled.rate":            "only shown when set",
 		"broker replica.alter.log.dirs.io.max.bytes.per.second": "only shown when set",
+
+		"broker klamm.sasl.oauthbearer.groups.claim.name": "Kafka's authorizer knows no groups",
 	}
 }
 
