@@ -58,7 +58,8 @@ var actionRights = []struct{ path, target, rights, body string }{
 	{"/users/password", "", "alter cluster", `{"user":"u","password":"another password"}`},
 	{"/users/delete", "", "alter cluster", `{"user":"u"}`},
 	{"/acls/grant", "", "alter cluster", `{"principal":"u","operations":["read"],"resources":["topic:t"]}`},
-	{"/acls/revoke", "", "alter cluster", `{"principal":"User:u","permission":"allow","operation":"read","resource":"topic:t","host":"*"}`},
+	{"/acls/revoke", "", "alter cluster",
+		`{"principal":"User:u","permission":"allow","operation":"read","resource":"topic:t","host":"*"}`},
 	{"/quotas/set", "", "alter-configs cluster", ""},
 	{"/quotas/clear", "", "alter-configs cluster", ""},
 }
@@ -121,7 +122,11 @@ func TestAnActionIsOfferedOnlyWithAllOfItsRights(t *testing.T) {
 		rights = append(rights, "describe-configs,describe cluster", "describe-configs,describe topic:*")
 		for _, right := range rights {
 			operations, resource, _ := strings.Cut(right, " ")
-			rule := acls.Rule{Principal: "Group:" + right, Operations: strings.Split(operations, ","), Resources: []string{resource}}
+			rule := acls.Rule{
+				Principal:  "Group:" + right,
+				Operations: strings.Split(operations, ","),
+				Resources:  []string{resource},
+			}
 			entries, err := rule.Entries()
 			if err == nil {
 				err = acls.Create(t.Context(), admin, entries)

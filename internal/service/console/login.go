@@ -152,7 +152,8 @@ func (q *request) concludeLogin(fresh *session, err error) error {
 	client.Sleep(q.ctx, failedLoginDelay)
 	rejected := &failure.Error{Code: failure.CodeAuth, What: access.ErrRejected.Error(), Try: "check the name and the password"}
 	if fresh.method != byPassword {
-		rejected.Why = "the brokers need OAUTHBEARER, and a JWT that has not expired, with the issuer and the audience that they expect"
+		rejected.Why = "the brokers need OAUTHBEARER, and a JWT that has not expired, " +
+			"with the issuer and the audience that they expect"
 		rejected.Try = "look for the event login_failed in a broker's log, which has the reason"
 	}
 	return rejected

@@ -127,7 +127,7 @@ func (s *sessions) verify(ctx context.Context, which *session) error {
 		return nil
 	}
 
-	if which.grant != nil && which.grant.Expired() {
+	if which.awaitsToken() {
 		return errTokenExpired()
 	}
 
@@ -249,6 +249,9 @@ func (s *session) credentials() string {
 
 	return s.authorization
 }
+
+// awaitsToken reports whether the token has expired while the provider is down.
+func (s *session) awaitsToken() bool { return s.grant != nil && s.grant.Expired() }
 
 // interrupted returns a channel that is closed when the session ends or its client is retired.
 func (s *session) interrupted() <-chan struct{} {

@@ -75,6 +75,9 @@ func (q *request) serveStream(w http.ResponseWriter, st streamer) {
 			case <-ticker.C:
 				out.beat()
 				_, _ = q.console.sessions.of(ctx, q.http) // it ends the session if the cluster no longer knows the user
+				if q.session.awaitsToken() {
+					cancel() // the page tries again after an outage, but not after the brokers' refusal
+				}
 			}
 		}
 	})

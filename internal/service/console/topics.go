@@ -55,6 +55,7 @@ func listTopics(q *request) (any, error) {
 		names = slices.DeleteFunc(names, func(name string) bool {
 			return topics.Summarize([]kadm.TopicDetail{all[name]})[0].Problem == ""
 		})
+		names = usersFirst(names, all)
 	}
 	summarize := func(names []string) []topics.Summary {
 		details := client.Map(names, func(name string) kadm.TopicDetail { return all[name] })
@@ -91,6 +92,13 @@ func listTopics(q *request) (any, error) {
 // isHidden reports whether a topic is internal or belongs to a service. Such topics are listed only on request.
 func isHidden(t kadm.TopicDetail) bool {
 	return t.IsInternal || strings.HasPrefix(t.Topic, "_") || topics.OfService(t.Topic)
+}
+
+// usersFirst moves the hidden topics to the end of a list.
+func usersFirst(names []string, all kadm.TopicDetails) []string {
+	hidden := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isHidden(all[name]) })
+	users := slices.DeleteFunc(names, func(name string) bool { return isHidden(all[name]) })
+	return append(users, hidden...)
 }
 
 // directed returns the result of a comparison for the direction of a column.

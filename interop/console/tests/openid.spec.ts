@@ -151,6 +151,7 @@ test('a session outlasts its tokens and an outage of the provider, but not a ref
   await test.step('the buttons and the open tail follow the groups', async () => {
     provider.accounts.set('ann', ['support']);
     await expect(button(page, /Produce|Delete|Trim|Empty/)).toHaveCount(0);
+    await expect(page.getByText('Live: 0 new records')).toBeVisible(); // it has started again
     await inspect(page, 'topic-without-actions');
     provider.accounts.set('ann', []);
     await expect(page.getByRole('heading', { name: 'No permission' })).toBeVisible();

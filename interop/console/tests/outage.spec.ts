@@ -79,6 +79,9 @@ test('a dead node, an offline partition, a failed connector and a stalled query 
     await expect(health.getByRole('list', { name: 'Effects' })).toContainText(/no leader: single.*out of sync: COPY.*silent/s);
     await expect(page.getByText('3 nodes · 1 down')).toBeVisible();
     await inspect(page, 'overview-degraded');
+    await health.getByRole('link', { name: 'Show the topics' }).first().click();
+    await expect(page.getByRole('table')).toContainText(/orders.*single.*__consumer_offsets/s);
+    await page.goBack();
     await health.getByRole('link', { name: 'Show the connectors' }).click();
     await expect(page.getByRole('row', { name: /^broken/ })).toContainText(/failed/i);
   });

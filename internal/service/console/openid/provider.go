@@ -132,7 +132,12 @@ func (p *Provider) discover(ctx context.Context) (*discovery, error) {
 	}
 
 	return &discovery{
-		config:        oauth2.Config{ClientID: p.o.ClientID, ClientSecret: p.o.ClientSecret, Endpoint: endpoint, Scopes: p.o.Scopes},
+		config: oauth2.Config{
+			ClientID:     p.o.ClientID,
+			ClientSecret: p.o.ClientSecret,
+			Endpoint:     endpoint,
+			Scopes:       p.o.Scopes,
+		},
 		verifier:      found.Verifier(&oidc.Config{ClientID: p.o.ClientID}),
 		revocationURL: more.RevocationURL,
 	}, nil

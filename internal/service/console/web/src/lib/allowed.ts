@@ -18,7 +18,8 @@ export function useAllowed({ action, on, topics }: Partial<Change>): boolean {
   const params = { action, name: on, topics: [...new Set(topics)].join(',') };
   const answer = useQuery({
     queryKey: ['/allowed', queryString(params)],
-    queryFn: ({ signal, client, queryKey }) => get<boolean>('/allowed', params, signal).catch(() => client.getQueryData<boolean>(queryKey) ?? true),
+    queryFn: ({ signal, client, queryKey }) =>
+      get<boolean>('/allowed', params, signal).catch(() => client.getQueryData<boolean>(queryKey) ?? true),
     enabled: action !== undefined,
     staleTime: recheckMs,
     refetchInterval: recheckMs,

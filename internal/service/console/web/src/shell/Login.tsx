@@ -8,7 +8,7 @@ import { Clusters } from './Clusters';
 import logo from './logo.svg';
 import { beginLogin } from './openid';
 
-/** Asks for the credentials of a user of the cluster, or leads to the provider. The URL stays, so the view that was asked for follows. */
+/** Asks for credentials, or leads to the provider. The URL stays, so the view that was asked for follows. */
 export function Login({ failed }: { failed: unknown }): ReactNode {
   const { cluster, openid, ended } = useSession();
   const [atProvider, setAtProvider] = useState(openid);
@@ -38,7 +38,8 @@ export function Login({ failed }: { failed: unknown }): ReactNode {
       {token === undefined ? (
         <>
           <Field label="User" value={user} onChange={setUser} autoComplete="username" required />
-          <Field label="Password" type="password" value={password} onChange={setPassword} autoComplete="current-password" required />
+          <Field label="Password" type="password" value={password} onChange={setPassword}
+            autoComplete="current-password" required />
         </>
       ) : (
         <Field label="Token" type="password" value={token} onChange={setToken} required />

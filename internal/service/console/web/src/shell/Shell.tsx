@@ -45,7 +45,9 @@ function Bar(props: { current?: Section; name?: string; menuOpen: boolean; onMen
       {session.read_only && <span className="tag">read-only</span>}
       {session.clusters ? <Clusters /> : <span className="cluster" title="Cluster"><Text value={session.cluster} /></span>}
       {session.user !== '' && (
-        <span className="user muted" title={oneLine(`User:${session.user}`)}><Text value={session.person || session.user} /></span>
+        <span className="user muted" title={oneLine(`User:${session.user}`)}>
+          <Text value={session.person || session.user} />
+        </span>
       )}
       <button type="button" className="icon" aria-label="Change theme" title="Change theme" onClick={toggleTheme}><SunMoon /></button>
       {session.requires_login && <button type="button" className="icon" aria-label="Log out" title="Log out" onClick={logOut}><LogOut /></button>}

@@ -84,7 +84,8 @@ function Problem({ check, checks }: { check: Check; checks: Check[] }): ReactNod
 }
 
 function Checks({ checks, pending }: { checks: Check[]; pending: boolean }): ReactNode {
-  const problems = (['bad', 'warning'] as const).flatMap((status) => checks.filter((check) => check.status === status && !check.cause));
+  const problems = (['bad', 'warning'] as const)
+    .flatMap((status) => checks.filter((check) => check.status === status && !check.cause));
   return (
     <section className="card stack health" aria-label="Health">
       <h2><Verdict checks={checks} pending={pending} /></h2>

@@ -44,7 +44,8 @@ function QuestionForm({ asked }: { asked: Question }): ReactNode {
   const operation = operations.includes(chosen) ? chosen : (operations[0] ?? '');
   const submit = (event: FormEvent): void => {
     event.preventDefault();
-    setParams({ principal, operation, resource: joinResource(kind, name), from, groups: splitGroups(groups).join(';'), page: '' });
+    const resource = joinResource(kind, name);
+    setParams({ principal, operation, resource, from, groups: splitGroups(groups).join(';'), page: '' });
   };
   return (
     <form className="row question" aria-label="Question" onSubmit={submit}>
@@ -61,6 +62,7 @@ function QuestionForm({ asked }: { asked: Question }): ReactNode {
 
 function Verdict({ asked }: { asked: Question }): ReactNode {
   const answer = useGet<Answer>('/acls/explain', { ...asked }, { every: 10_000 });
+  const flags = { from: asked.from, group: splitGroups(asked.groups) };
   return (
     <Loaded query={answer} rows={3}>
       {({ principal, operation, resource, allowed, reason }) => (
@@ -70,7 +72,7 @@ function Verdict({ asked }: { asked: Question }): ReactNode {
             <p>{sentence(reason)}</p>
             {asked.from === '' && <p className="muted">Without the client's address, only the ACLs for all hosts count.</p>}
           </output>
-          <Command line={klamm('acl explain', [asked.principal, operation, resource], { from: asked.from, group: splitGroups(asked.groups) })} />
+          <Command line={klamm('acl explain', [asked.principal, operation, resource], flags)} />
           <Section title="ACLs that apply to this resource" actions={<GrantButton principal={principal} operation={operation} resource={resource} />}>
             <AclList resource={resource} />
           </Section>

@@ -55,7 +55,8 @@ function GrantDialog({ start, onClose }: { start: Grant; onClose: () => void }):
     <ActionDialog title="Add ACL" submit="Add" command={klamm('acl grant', words, { from: host, deny })} run={run} onClose={onClose}
       loss={deny ? 'A denial takes effect at once, and wins over everything that is allowed.' : undefined}>
       <div className="row">
-        <Field label="Principal" required value={principal} onChange={setPrincipal} hint="A user's name, Group:NAME, or * for everybody" />
+        <Field label="Principal" required value={principal} onChange={setPrincipal}
+          hint="A user's name, Group:NAME, or * for everybody" />
         <Select label="Permission" value={permission} onChange={setPermission} choices={[['allow', 'Allow'], ['deny', 'Deny']]} />
       </div>
       <div className="row">
