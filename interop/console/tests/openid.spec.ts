@@ -19,7 +19,12 @@ const test = base.extend<{ provider: Provider }>({
 });
 
 function clientSettings({ issuer }: Provider): string[] {
-  return [`oidc.issuer.url=${issuer}`, 'oidc.client.id=console', `oidc.parameter.resource=${resource}`, 'oidc.parameter.prompt=consent'];
+  return [
+    `oidc.issuer.url=${issuer}`,
+    'oidc.client.id=console',
+    `oidc.parameter.resource=${resource}`,
+    'oidc.parameter.prompt=consent',
+  ];
 }
 
 /** Starts a cluster in which the group support reads the topic of a team. */
@@ -62,7 +67,9 @@ async function isAllowed(page: Page, klamm: Klamm, action: string, name = ''): P
   return (await page.request.get(`${klamm.url}/api/v1/allowed`, { params: { action, name } })).json();
 }
 
-test('only a valid login at the provider begins a session, which follows its groups', async ({ page, context, provider, idle: klamm }) => {
+test('only a valid login at the provider begins a session, which follows its groups', async ({
+  page, context, provider, idle: klamm,
+}) => {
   await startAll(klamm, provider);
   const view = `${klamm.url}/topics/payments.orders?live=true`;
   const alert = page.getByRole('alert');
@@ -177,7 +184,9 @@ test('a session outlasts its tokens and an outage of the provider, but not a ref
   });
 });
 
-test('a confidential client logs in and out behind a proxy with a prefix', { tag: '@long' }, async ({ page, provider, idle: klamm }) => {
+test('a confidential client logs in and out behind a proxy with a prefix', {
+  tag: '@long',
+}, async ({ page, provider, idle: klamm }) => {
   const proxy = createServer((request, response) => {
     const { method, headers } = request;
     const inner = forward(new URL(request.url?.replace('/kafka', '') ?? '', klamm.url), { method, headers }, (answer) => {

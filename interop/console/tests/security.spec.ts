@@ -36,10 +36,10 @@ test('a user is created, and loses the login when deleted', {
   await other.goto(`${klamm.url}/security`);
   await logIn(other, markup, 'other horse');
   await expect(other.getByRole('heading', { name: 'No permission' })).toBeVisible();
-  await other.getByRole('button', { name: 'Create user' }).click();
-  for (const label of ['Name', 'Password', 'Repeat it']) await other.getByRole('dialog').getByLabel(label).fill('intruder');
-  await other.getByRole('button', { name: 'Create', exact: true }).click();
-  await expect(other.getByRole('dialog').getByRole('alert')).toContainText('CLUSTER_AUTHORIZATION_FAILED');
+  await expect(other.getByRole('button', { name: 'Create user' })).toHaveCount(0);
+  const data = { user: 'intruder', password: 'intruder' };
+  const refusal = await other.request.post(`${klamm.url}/api/v1/users/create`, { data });
+  expect(await refusal.text()).toContain('CLUSTER_AUTHORIZATION_FAILED');
 
   await page.getByRole('link', { name: markup }).click();
   await expect(page.getByText('No ACL names this user')).toBeVisible();
