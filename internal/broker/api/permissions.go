@@ -43,9 +43,9 @@ func (p permissions) allowed(c *rpc.Call, op auth.Operation, resource auth.Resou
 // refused notes that somebody was not allowed to do op to a resource.
 func (p permissions) refused(conn *rpc.Conn, api int16, op auth.Operation, resource auth.ResourceType, name string) {
 	known, _ := wire.APIOf(api)
-	p.audit.Warn("refused a request", "event", "audit_refused", "outcome", "denied",
+	p.audit.Warn("refused a request", "event", "audit_refused",
 		"principal", conn.Principal.String(), "remote", fmt.Sprint(conn.Remote), "api", known.Name,
-		"operation", op.String(), "resource", resource.String(), "name", name)
+		"operation", op.String(), "resource", resource.String(), "name", name, "outcome", "denied")
 }
 
 // isNode reports whether the caller is another node of the cluster, which may do ClusterAction. Nobody else may fetch as a

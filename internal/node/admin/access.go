@@ -95,9 +95,10 @@ func (a access) Refuse(w http.ResponseWriter, r *http.Request, who auth.Subject)
 		return
 	}
 	op := operation(r)
-	a.audit.Warn("refused a request", "event", "audit_refused", "outcome", "denied",
+	a.audit.Warn("refused a request", "event", "audit_refused",
 		"principal", who.String(), "remote", httpserver.RemoteAddr(r).IP.String(),
-		"api", r.URL.Path, "operation", op.String(), "resource", auth.Cluster.String(), "name", auth.ClusterName)
+		"api", r.URL.Path, "operation", op.String(), "resource", auth.Cluster.String(), "name", auth.ClusterName,
+		"outcome", "denied")
 	text := fmt.Sprintf("%s may not see this page; allow it with klamm acl grant %s %s cluster", who, who.Name, op)
 	http.Error(w, text, http.StatusForbidden)
 }

@@ -114,8 +114,8 @@ func (l Log) write(message string, e Entry, args ...any) {
 	}
 
 	args = append(args, "principal", shorten(cmp.Or(e.Principal, auth.Anonymous.String())), "remote", e.Remote,
-		"client_id", shorten(e.ClientID), "api", e.API, "resource", e.Resource, "name", shorten(e.Name),
-		"detail", shorten(e.Detail), "outcome", string(e.Outcome), "error", failure, "names", names)
+		"client_id", shorten(e.ClientID), "api", e.API, "names", names, "error", failure,
+		"resource", e.Resource, "name", shorten(e.Name), "detail", shorten(e.Detail), "outcome", string(e.Outcome))
 	if e.ForwardedFor != "" {
 		args = append(args, "forwarded_for", shorten(e.ForwardedFor))
 	}
