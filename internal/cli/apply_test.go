@@ -189,6 +189,7 @@ func TestApplyFindsAndMendsWhatDiffers(t *testing.T) {
 	}
 
 	c.apply(0, "acls: {principal: ann, operations: all, resources: cluster}", "")
+	c.as("ann", "s3cret-2").apply(0, "acls:", "--prune --prefix ann", "not pruned.*User:ann may")
 	c.setSecret("ann/password", "s3cret-3")
 	c.as("ann", "s3cret-2").expect(0, "version: 1\nusers: {ann: }", "apply -f - --secrets "+c.secrets, "made 1 change")
 	c.as("ann", "s3cret-3").run("user list")
@@ -210,7 +211,8 @@ func TestPruningSparesWhatBelongsToSomethingElse(t *testing.T) {
 	for _, letter := range "_abcdelmpst" {
 		prune += " --prefix " + string(letter)
 	}
-	c.apply(app.ExitRefused, "topics:", prune)
+	c.run("topic create __old")
+	c.apply(app.ExitRefused, "topics:", prune, "__old is not pruned")
 
 	for _, step := range []struct{ sections, deleted string }{
 		{"topics: {shop.orders.later: {config: {klamm.delay.target: shop.orders}}}", ""},
@@ -236,7 +238,7 @@ func TestAnExportSaysWhatItsUserMayNotSee(t *testing.T) {
 	c.apply(0, "", "-f "+everything)
 	ann := c.as("ann", "s3cret")
 
-	ann.run("cluster export --only topics --prefix shop.", "shop.orders")
+	ann.run("cluster export --only topics --prefix shop.", "shop.orders", "may not list ACLs")
 	exported := ann.expect(app.ExitPartly, "", "cluster export", "ACLs", "users", `may not describe topic:\*`)
 	c.apply(1, exported, "--prune --prefix 0 -y", "incomplete export")
 

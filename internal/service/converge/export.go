@@ -193,6 +193,10 @@ func (e *exporter) findHiddenTopics(ctx context.Context) error {
 		slices.Sort(hidden)
 		return fmt.Errorf("topics and subjects may be missing, because this user may not describe %s", humanize.List(hidden))
 	}
+
+	if unread := e.state.Failed(reconcile.KindACL); unread != nil && !unread.Absent() {
+		e.out.Warnings = append(e.out.Warnings, "this user may not list ACLs; if one denies it a topic, that is missing")
+	}
 	return nil
 }
 
@@ -269,7 +273,7 @@ func (e *exporter) topicsAndGroups(ctx context.Context) error {
 			e.out.Topics[name] = t
 		}
 	}
-	foldQueues(e.out, queues.DeadPrefix(ctx, e.Client))
+	foldQueues(e.out, e.state, queues.DeadPrefix(ctx, e.Client))
 
 	if !e.wants(manifest.Topics) {
 		clear(e.out.Topics)

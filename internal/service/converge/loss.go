@@ -1,14 +1,22 @@
 package converge
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reconcile"
+	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
@@ -54,10 +62,33 @@ func (p *planner) defaultsLoss() string {
 		}
 	}
 
-	if len(affected) == 0 {
-		return ""
+	var lost []string
+	if len(affected) > 0 {
+		lost = append(lost, "records of the topics that inherit these values: "+humanize.List(affected))
 	}
-	return "records of the topics that inherit these values: " + humanize.List(affected)
+	if next, ok := p.want.Brokers[points.KeyRetention]; ok && isTighter(next, p.pointsRetention) {
+		lost = append(lost, fmt.Sprintf("restore points beyond %s=%s", points.KeyRetention, next))
+	}
+	return strings.Join(lost, "; ")
+}
+
+// readPointsRetention finds out how long restore points stay, if the files set that. It asks a single broker, because
+// the defaults of all brokers lack a value from server.properties.
+func (p *planner) readPointsRetention(ctx context.Context) error {
+	if !has(p.want.Brokers, points.KeyRetention) {
+		return nil
+	}
+
+	cluster, err := p.Client.CurrentMetadata(ctx)
+	if err != nil {
+		return failure.Wrap(err, "could not list the brokers")
+	}
+
+	id := fmt.Sprint(cluster.Controller)
+	query := settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: []string{id}, Keys: []string{points.KeyRetention}}
+	row, _ := settings.Describe(ctx, p.Client, query)[id].Row(points.KeyRetention)
+	p.pointsRetention = cmp.Or(client.Deref(row.Value), "-1") // an unknown value counts as the longest
+	return nil
 }
 
 // loss says which records a topic can lose that it would have kept before. An unknown value counts as the worst one.

@@ -92,6 +92,8 @@ type planner struct {
 	users users.Users
 	self  string // the client's user, if it is known
 
+	pointsRetention string // see readPointsRetention
+
 	shared       map[[2]string]*Change // see changeOf
 	usedSubjects map[string]bool       // by declared ones
 	ownLogin     func()                // plans the change of the client's own password
@@ -106,6 +108,7 @@ func NewPlan(ctx context.Context, c Cluster, files *manifest.Manifest, o Options
 	for _, part := range []func(context.Context) error{
 		p.expandQueues,
 		p.read,
+		p.readPointsRetention,
 		p.planTeamLimits,
 		p.planSettings,
 		p.planTeamRights,

@@ -153,8 +153,10 @@ func (p *planner) sparedTopics(isCandidate func(string) bool) map[string]string 
 		}
 
 		switch target := delay.Target(t.Configs); {
-		case topics.OfService(name) || strings.HasPrefix(name, "__"):
+		case topics.OfService(name):
 			spared[name] = ""
+		case strings.HasPrefix(name, "__"):
+			spared[name] = "names that begin with __ are internal; klamm topic delete deletes it"
 		case mirrorOf(t) != "":
 			spared[name] = fmt.Sprintf("mirror %s writes it", mirrorOf(t))
 		case isOfStreams(name):

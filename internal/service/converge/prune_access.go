@@ -90,7 +90,7 @@ func (p *planner) warnOfExtraACLs() {
 
 	staying := slices.DeleteFunc(p.extraACLs(), func(e acl.Entry) bool {
 		isNamed := named[e.Principal] || p.files.Mentions(manifest.Users, strings.TrimPrefix(e.Principal, "User:"))
-		return !isNamed || p.isPrunedACL(e)
+		return !isNamed || p.prunes(manifest.ACLs) && p.Prune.matchACL(e)
 	})
 	if len(staying) > 0 && p.files.Has[manifest.ACLs] {
 		p.warn("these ACLs are not in the files, and stay unless they are pruned: %s",
@@ -101,6 +101,12 @@ func (p *planner) warnOfExtraACLs() {
 func (p *planner) pruneACLs(context.Context) error {
 	extra := &reconcile.State{Settings: reconcile.Settings{ACLs: p.extraACLs()}}
 	changes := reconcile.Compare(reconcile.Settings{}, extra, &reconcile.Prune{ACL: p.isPrunedACL})
+
+	for _, e := range extra.ACLs {
+		if p.Prune.matchACL(e) && !p.isPrunedACL(e) {
+			p.warn("an ACL is not pruned, because this command logs in with its user: %s", acls.Sentence(e))
+		}
+	}
 
 	p.addSettings(changes, func(c reconcile.Change) *Change {
 		change := deletion("acl", c.Name, "a right")

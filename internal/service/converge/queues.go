@@ -103,7 +103,7 @@ func (p *planner) checkQueues(ctx context.Context) {
 }
 
 // foldQueues is the reverse of expandQueues. What differs from the usual queue stays among the topics and groups.
-func foldQueues(m *manifest.Manifest, deadPrefix string) {
+func foldQueues(m *manifest.Manifest, state *reconcile.State, deadPrefix string) {
 	all := maps.Clone(m.Topics)
 	for _, name := range sortedKeys(all) {
 		if !queue.IsQueue(all[name].Configs) {
@@ -125,12 +125,13 @@ func foldQueues(m *manifest.Manifest, deadPrefix string) {
 			Group: without(group, usualGroup),
 			Owner: all[queues.DelayTopic(name)].Configs[delay.KeyOwner],
 		}
-		q.Configs = without(q.Configs, usualParts[0].Configs)
+		q.Configs = without(q.Configs, merged(usualParts[0].Configs, protection(state, name)))
 		m.Queues[name] = q
 		delete(m.Groups, name)
 
 		for _, part := range partsOf(name, group[queues.KeyDeadTopic], q) {
 			t := all[part.Topic]
+			t.Configs = without(t.Configs, protection(state, part.Topic))
 			isUsual := t.Partitions == part.Partitions && t.Replicas == q.Replicas && maps.Equal(t.Configs, part.Configs)
 			if isUsual && strings.Contains(part.Topic, name) {
 				delete(m.Topics, part.Topic)

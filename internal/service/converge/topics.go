@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,6 +55,9 @@ func (p *planner) completeTopic(name string) {
 	isDropped := func(key string) bool { return has(have, key) && !has(want, key) }
 
 	added := implied(want, p.want.Topics, p.state.Topics)
+	if !has(p.want.Brokers, keyMinISR) {
+		maps.Copy(added, protection(p.state, name))
+	}
 	if topics.OfService(name) {
 		added = have // the service depends on them
 	}

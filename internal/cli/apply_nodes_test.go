@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/apptest"
+)
+
+// declaredAt returns a cluster without logins or services.
+func declaredAt(t *testing.T, broker string) declaredCluster {
+	env := map[string]string{"HOME": t.TempDir(), "XDG_RUNTIME_DIR": t.TempDir()}
+	return declaredCluster{
+		t:       t,
+		env:     func(name string) string { return env[name] },
+		secrets: t.TempDir(),
+		flags:   []string{"--timeout", "1m", "-b", broker},
+	}
+}
+
+func TestApplyKeepsTheInSyncReplicasThatBrokersGiveATopic(t *testing.T) {
+	t.Parallel()
+	brokers, _, _ := apptest.Cluster(t, 3)
+	c := declaredAt(t, brokers[0])
+
+	// A broker may lag behind the one that apply has read back from, so there is no second run.
+	apply := func(sections string, patterns ...string) {
+		t.Helper()
+		c.expect(0, "version: 1\n"+sections, "apply -f -", patterns...)
+	}
+
+	apply(`queues: {emails: }
+topics:
+  plain:
+  strict: {config: {min.insync.replicas: 3}}
+  pair: {replicas: 2, config: {min.insync.replicas: 2}}`, "made 4 changes")
+
+	exported := c.run("cluster export", `plain:\s+partitions: 1\s+replicas: 3\s+config:\s+min.insync.replicas: 2`)
+	if strings.Contains(exported, "emails.later") || strings.Contains(exported, "dlq.emails") {
+		t.Errorf("the export has the parts of a usual queue:\n%s", exported)
+	}
+	c.expect(0, exported, "apply -f - --check")
+
+	apply("topics: {plain: , strict: , pair: }", "made 2 changes",
+		"strict\n  min.insync.replicas: 3 -> 2", `pair\n  min.insync.replicas: 2 -> \(not set\)`)
+	apply("defaults: {config: {min.insync.replicas: 3}}\ntopics: {plain: }",
+		`plain\n  min.insync.replicas: 2 -> \(not set\)`)
+}
+
+func TestApplyAsksBeforeRestorePointsExpireSooner(t *testing.T) {
+	t.Parallel()
+	c := declaredAt(t, apptest.Broker(t, "klamm.backup.retention.ms=604800000"))
+
+	c.apply(app.ExitRefused, "defaults: {config: {klamm.backup.retention.ms: 2d}}", "", "DELETES restore points")
+	c.apply(0, "defaults: {config: {klamm.backup.retention.ms: 9d}}", "")
+	c.apply(0, "defaults: {config: {klamm.backup.retention.ms: 8d}}", "--confirm defaults", "DELETES restore points")
+}

@@ -1,0 +1,24 @@
+package converge
+
+import (
+	"github.com/klamm/klamm/internal/client/reconcile"
+	"github.com/klamm/klamm/internal/protocol/queue"
+)
+
+// Klamm's controller gives a topic with safeReplicas or more its own keyMinISR, unless the cluster has a default.
+const (
+	keyMinISR    = "min.insync.replicas"
+	safeMinISR   = "2"
+	safeReplicas = 3
+)
+
+// protection returns that config if an existing topic needs it. Without it, one replica could confirm a record.
+func protection(state *reconcile.State, topic string) reconcile.Values {
+	_, isKlamm := state.Effective(topic, queue.KeyEnable)
+	inherited, isKnown := state.Details[topic].Inherited[keyMinISR]
+	if !isKlamm || state.Topics[topic].Replicas < safeReplicas || isKnown && inherited != "1" {
+		return nil
+	}
+
+	return reconcile.Values{keyMinISR: safeMinISR}
+}
