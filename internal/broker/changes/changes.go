@@ -73,6 +73,9 @@ func (c Cluster) topicName(name string, id wire.UUID) string {
 	if t := c.Image.TopicByID(id); t != nil {
 		return t.Name
 	}
+	if t := c.Image.DeletedTopic(id); t != nil {
+		return t.Name
+	}
 	return id.String()
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -19,12 +20,16 @@ func (c Cluster) ofTopics(request wire.Message) (all []Change, covered bool) {
 		}
 
 	case *wire.DeleteTopicsRequest:
+		detail := "delete"
+		if controller.ForGood(q) {
+			detail = "delete for good"
+		}
 		for _, name := range q.TopicNames {
-			add(name, "delete")
+			add(name, detail)
 		}
 		for _, t := range q.Topics {
 			name := orElse(t.Name, "")
-			all = append(all, change("topic", c.topicName(name, t.TopicId), "delete").in(cmp.Or(name, t.TopicId.String())))
+			all = append(all, change("topic", c.topicName(name, t.TopicId), detail).in(cmp.Or(name, t.TopicId.String())))
 		}
 
 	case *wire.CreatePartitionsRequest:
@@ -77,6 +82,10 @@ func (c Cluster) ofTopics(request wire.Message) (all []Change, covered bool) {
 }
 
 func (c Cluster) creation(t wire.CreateTopicsRequestCreatableTopic) string {
+	if deleted, ok := controller.Restores(&t); ok {
+		return "restore the deleted topic " + deleted
+	}
+
 	parts := []string{"create"}
 	if partitions := max(int(t.NumPartitions), len(t.Assignments)); partitions > 0 {
 		parts = append(parts, fmt.Sprint("partitions=", partitions))

@@ -26,6 +26,9 @@ const Root = "root"
 // prefix turns the name of a component into the name of its logger.
 const prefix = "klamm."
 
+// auditComponent writes the audit log. An operator who makes root quieter does not mean to turn that off.
+const auditComponent = "audit"
+
 // Level is the name of a logger with its effective level, such as INFO.
 type Level struct{ Name, Level string }
 
@@ -45,6 +48,8 @@ type logger struct {
 	logger *slog.Logger
 	level  slog.LevelVar // the level in effect
 	own    bool          // the level was set for this logger, and not for root
+	// quietest is the highest level that it inherits from root.
+	quietest slog.Level
 }
 
 // New returns a logger for each component, writing to h. The level of root is that of h, or INFO if h takes nothing,
@@ -61,7 +66,10 @@ func New(h slog.Handler, components ...string) *Loggers {
 	for _, component := range components {
 		name := prefix + component
 		l.names = append(l.names, name)
-		one := &logger{}
+		one := &logger{quietest: levels[0].level}
+		if component == auditComponent {
+			one.quietest = max(l.root, slog.LevelInfo)
+		}
 		one.level.Set(l.root)
 		both := &logHandler{level: &one.level, given: h, ring: ring, repeats: repeats}
 		one.logger = slog.New(both.WithAttrs([]slog.Attr{slog.String("logger", name)}))
@@ -101,13 +109,16 @@ func (l *Loggers) Set(name, level string) {
 		l.root = to
 		for _, one := range l.all {
 			if !one.own {
-				one.level.Set(to)
+				one.level.Set(min(to, one.quietest))
 			}
 		}
 		return
 	}
 	if one := l.all[name]; one != nil {
 		one.own = level != ""
+		if !one.own {
+			to = min(to, one.quietest)
+		}
 		one.level.Set(to)
 	}
 }
