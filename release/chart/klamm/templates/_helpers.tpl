@@ -98,7 +98,10 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $installed := printf "\n%s\n" (values $files | join "\n") }}
 {{- range $key, $value := .keys }}
 {{- /* Helm reads whole numbers as floating-point ones, and would print large ones with an exponent. */}}
-{{- if and (kindIs "float64" $value) (eq $value (floor $value)) }}{{ $value = int64 $value }}{{ end }}
+{{- if and (kindIs "float64" $value) (eq $value (floor $value)) }}
+{{- /* Kafka's largest number, which means "never", is rounded up and would overflow. */}}
+{{- $value = ternary "9223372036854775807" (printf "%.0f" $value) (eq $value 9223372036854775808.0) }}
+{{- end }}
 {{- $value = regexReplaceAll `\n+$` (toString $value) "" }}
 {{- /* The chart of 0.5 escaped nothing. An installed value that its author has escaped keeps its meaning. */}}
 {{- $looksEscaped := regexMatch `^([^\\\n]|\\[\\\nnrt:=#! ]|\\u[0-9a-fA-F]{4})*$` $value }}
