@@ -51,7 +51,7 @@ func In(key, value string) (secrets []string) {
 	if secretName().MatchString(key) {
 		secrets = append(secrets, value)
 	}
-	for _, s := range findURLPasswords(value, addressName().MatchString(key)) {
+	for _, s := range findParts(key, value) {
 		secrets = append(secrets, urlSpellings(value[s.start:s.end])...)
 	}
 	return secrets
@@ -62,7 +62,12 @@ func Redact(key, value string) string {
 	if secretName().MatchString(key) {
 		return HideUnlessReference(value)
 	}
-	return replaceSpans(value, findURLPasswords(value, addressName().MatchString(key)), HideUnlessReference)
+	return replaceSpans(value, findParts(key, value), HideUnlessReference)
+}
+
+// findParts returns the secrets within a value, in order and without overlaps.
+func findParts(key, value string) []span {
+	return merge(append(findURLPasswords(value, addressName().MatchString(key)), findHeaderSecrets(key, value)...))
 }
 
 // HideUnlessReference returns Hidden, unless a secret consists of references.
