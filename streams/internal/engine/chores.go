@@ -40,9 +40,7 @@ func (s *session) doChores() {
 		if err != nil {
 			return
 		}
-		if len(processed) > 0 {
-			_, _ = kadm.NewClient(s.in.admin).DeleteRecords(ctx, processed)
-		}
+		s.trimmer.trim(ctx, kadm.NewClient(s.in.admin), processed)
 
 		for _, name := range s.in.o.Topology.SourceTopics() {
 			if err := s.topics.checkSource(name, now); err != nil {

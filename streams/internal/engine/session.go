@@ -40,6 +40,7 @@ type session struct {
 	fetcher     *fetch.Fetcher
 	time        timekeeper
 	watchdog    *watchdog
+	trimmer     trimmer
 	spanRecords int64 // see backlog.Span
 	// latestTopics has the sources and the written topics as the last chore has seen them.
 	latestTopics atomic.Pointer[topics]
