@@ -48,6 +48,8 @@ func OfCommand(topic string, key, value []byte) (e audit.Entry, isChange bool) {
 	e.Resource = "mirror"
 	if state.Paused {
 		e.Detail = "store as paused"
+	} else if value != nil {
+		e.Detail = "store as running"
 	}
 	if kind == "mirror" {
 		return e, true
