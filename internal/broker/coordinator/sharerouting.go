@@ -32,13 +32,6 @@ func (r *Router) ServeShareState(ctx context.Context, q wire.Message, refused co
 
 // decideShares makes the decisions on some parts of a request, which this broker coordinates.
 func (r *Router) decideShares(ctx context.Context, parts []aboutShare, some []int) {
-	// This is each acknowledgement's case, and a new goroutine would first have to grow its stack.
-	if len(some) == 1 {
-		part := &parts[some[0]]
-		part.result = r.shares.Decide(ctx, part.key, part.decision)
-		return
-	}
-
 	var group errgroup.Group
 	group.SetLimit(64)
 	for _, i := range some {
@@ -104,10 +97,11 @@ func (r *Router) askCoordinators(ctx context.Context, q wire.Message, parts []ab
 	}
 	var group errgroup.Group
 	for leader, list := range at {
-		if leader == r.cfg.NodeID {
-			continue
-		}
 		group.Go(func() error {
+			if leader == r.cfg.NodeID {
+				r.decideShares(ctx, parts, list)
+				return nil
+			}
 			var results []sharestate.Result
 			if leader >= 0 {
 				if response, err := r.cfg.Call(ctx, leader, q); err == nil {
@@ -122,6 +116,5 @@ func (r *Router) askCoordinators(ctx context.Context, q wire.Message, parts []ab
 			return nil
 		})
 	}
-	r.decideShares(ctx, parts, at[r.cfg.NodeID])
 	_ = group.Wait() // each part has its own error
 }

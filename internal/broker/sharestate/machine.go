@@ -30,9 +30,7 @@ type Key struct {
 }
 
 // String returns the key by which Kafka's clients and brokers find the coordinator.
-func (k Key) String() string {
-	return k.Group + ":" + k.Topic.String() + ":" + strconv.Itoa(int(k.Partition))
-}
+func (k Key) String() string { return fmt.Sprintf("%s:%s:%d", k.Group, k.Topic, k.Partition) }
 
 // ParseKey reads what String writes. The group may contain colons.
 func ParseKey(s string) (k Key, err error) {
