@@ -28,6 +28,18 @@ func (s *Setup) hasBitnamiVolume() bool {
 	})
 }
 
+// warnOfBitnamiPort names a derived port that the container may not publish. Set-ups for release 0.5 rely on that port.
+func (s *Setup) warnOfBitnamiPort() {
+	all := s.listeners("advertised.listeners")
+	if len(all) != 1 || all[0].port == "9092" || !strings.HasPrefix(s.name("advertised.listeners"), bitnamiPrefix) {
+		return
+	}
+
+	usual := strings.Replace(s.get("listeners"), "://:"+all[0].port, "://:9092", 1)
+	s.warn("the node listens on its advertised port %s, and Bitnami's image on 9092; if the container publishes 9092, "+
+		"set KAFKA_CFG_LISTENERS=%s", all[0].port, usual)
+}
+
 // readBitnamiCertificates uses the certificates that are mounted where Bitnami's image expects them.
 func (s *Setup) readBitnamiCertificates() {
 	store := s.findBitnami("certs/kafka.keystore.jks")

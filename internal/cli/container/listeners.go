@@ -45,6 +45,7 @@ func (s *Setup) controllerNames() []string {
 func (s *Setup) setListeners() {
 	if s.File == "" && !s.has("listeners") {
 		s.set("listeners", s.derivedListeners())
+		s.warnOfBitnamiPort()
 	}
 	s.setDefault("listeners", "PLAINTEXT://:9092")
 

@@ -98,10 +98,26 @@ func TestEachVariableWithoutEffectIsNamedOnce(t *testing.T) {
 	for _, name := range []string{
 		"KAFKA_JMX_PORT", "KAFKA_HEAP_OPTS", "KAFKA_CREATE_TOPICS", "KAFKA_CFG_SOMETHING", "CONFLUENT_METRICS_ENABLE",
 		"KAFKA_NUM_PARTITION", "KAFKA_CONTROLLER_PASSWORD", "KAFKA_CERTIFICATE_PASSWORD", "KAFKA_OPTS", "KAFKA_SSL_OTHER",
+		"JAVA_TOOL_OPTIONS", "ADVERTISED_HOST", "ADVERTISED_PORT", "CREATE_TOPICS", "NODE_ID", "NODE_ROLE",
 	} {
 		_, cfg, _ := mustRead(t, nil, name+"=-Dx=hidden", "HOME=/", "KAFKA_NUM_PARTITIONS=2", "CLUSTER_ID=id")
 		if w := cfg.Warnings; len(w) != 1 || !strings.Contains(w[0], name) || strings.Contains(w[0], "hidden") {
 			t.Errorf("%s: %q", name, w)
+		}
+	}
+}
+
+func TestAPortThatDiffersFromBitnamisIsNamed(t *testing.T) {
+	const remedy = "KAFKA_CFG_LISTENERS=PLAINTEXT://:9092"
+	for variables, want := range map[string]bool{
+		"KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://a:19092":           true,
+		"KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://a:19092 " + remedy: false,
+		"KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://a:9092":            false,
+		"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:19092":               false,
+	} {
+		_, cfg, _ := mustRead(t, nil, strings.Fields("KAFKA_CFG_BROKER_ID=1 "+variables)...)
+		if strings.Contains(fmt.Sprint(cfg.Warnings), remedy) != want {
+			t.Errorf("%s: %q", variables, cfg.Warnings)
 		}
 	}
 }

@@ -58,7 +58,7 @@ func (s *Setup) warnOfJavaOptions() {
 func isForBroker(name string) bool {
 	prefixes := []string{"KAFKA_", "CONFLUENT_", "BITNAMI_", "JMX_", "LOG4J_", "ZOOKEEPER_", "ALLOW_PLAINTEXT_LISTENER",
 		"STORAGE_FORMAT_ARGS", "EXTRA_ARGS", "CUSTOM_INIT_SCRIPT", "BROKER_ID", "HOSTNAME_COMMAND", "PORT_COMMAND",
-		"RACK_COMMAND"}
+		"RACK_COMMAND", "JAVA_TOOL_OPTIONS", "ADVERTISED_", "CREATE_TOPICS", "NODE_ID", "NODE_ROLE"}
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
@@ -73,12 +73,16 @@ func whyUnused(name string) string {
 		return "Klamm keeps its own metadata, and only KAFKA_CONTROLLER_QUORUM_VOTERS joins nodes into a cluster"
 	case has("JMX"):
 		return "there is no JMX; for Prometheus, set KAFKA_ADMIN_LISTENER=0.0.0.0:9644"
-	case has("LOG4J", "_OPTS", "EXTRA_ARGS"):
+	case has("LOG4J", "_OPTS", "EXTRA_ARGS", "JAVA_"):
 		return "the node does not run on Java"
 	case has("_COMMAND", "_SCRIPT"):
 		return "the image runs no commands from variables; set the value itself"
 	case has("CREATE_TOPICS"):
 		return "create the topics with klamm apply or kafka-topics"
+	case has("ADVERTISED_"):
+		return "clients are given the addresses in KAFKA_ADVERTISED_LISTENERS"
+	case has("NODE_ID", "NODE_ROLE"):
+		return "the image reads KAFKA_NODE_ID and KAFKA_PROCESS_ROLES"
 	case has("KAFKA_REST_"):
 		return "for a REST proxy, set KAFKA_KLAMM_SERVICES=rest"
 	case has("CONTROLLER_USER", "CONTROLLER_PASSWORD", "INTER_BROKER_USER", "INTER_BROKER_PASSWORD"):
