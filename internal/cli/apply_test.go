@@ -266,3 +266,22 @@ func TestApplyReadsStrimzisResources(t *testing.T) {
 	c.as("web-chosen", "s3cret-chosen").run("topic list")
 	c.as("web-random", "file:"+filepath.Join(c.secrets, "web-random", "password")).run("topic list")
 }
+
+func TestDelayedJobsMayBeAsLargeAsTheOthers(t *testing.T) {
+	t.Parallel()
+	c := startDeclaredCluster(t)
+	c.apply(0, "queues: {applied: {}, altered: {}, apart: {}, partial: {}}", "")
+
+	c.apply(0, "queues: {applied: {config: {max.message.bytes: 3000000}}}", "")
+	c.run("topic config applied.later -o json", "3000000")
+
+	c.run("queue alter altered -c max.message.bytes=4000000")
+	c.run("topic config altered.later -o json", "4000000")
+
+	c.run("topic delete partial.later -y")
+	c.run("queue alter partial -c max.message.bytes=4000000")
+
+	// An export still matches a queue whose topics differ.
+	c.run("topic alter apart --set max.message.bytes=5000000")
+	c.apply(0, c.run("cluster export --only topics,queues --prefix a"), "", "nothing to change")
+}

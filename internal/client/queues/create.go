@@ -32,6 +32,9 @@ const (
 	KeyDeadTopic     = "errors.deadletterqueue.topic.name"
 )
 
+// KeyMaxBytes is the key of a queue's topic that its delay topic shares, because jobs pass through both.
+const KeyMaxBytes = "max.message.bytes"
+
 const (
 	keyTakesLetters = "errors.deadletterqueue.group.enable"
 	// segmentBytes is small, because finished jobs free their space one segment at a time.
@@ -84,7 +87,7 @@ func Parts(name, deadTopic string, spec Spec) []Part {
 	}
 
 	dead := queue.KeepAll()
-	dead["max.message.bytes"] = strconv.Itoa(letterBytes)
+	dead[KeyMaxBytes] = strconv.Itoa(letterBytes)
 
 	return []Part{
 		part(name, queue.KeyEnable, "true", cmp.Or(spec.Partitions, -1), spec.Topic),
@@ -329,6 +332,30 @@ func (s Spec) setConfigs(ctx context.Context, cl *client.Client, name string) er
 		if outcome := settings.Alter(ctx, cl, kind, []string{name}, changes, s.DryRun)[0]; outcome.Err != nil {
 			return outcome.Failure("could not configure queue %s", name)
 		}
+	}
+
+	return s.setDelayLimit(ctx, cl, name)
+}
+
+// setDelayLimit passes a new KeyMaxBytes on to the delay topic. Brokers do that only when they create it.
+func (s Spec) setDelayLimit(ctx context.Context, cl *client.Client, name string) error {
+	limit, ok := s.Topic[KeyMaxBytes]
+	if !ok {
+		return nil
+	}
+
+	topic := DelayTopic(name)
+	switch configs := topicConfigs(ctx, cl, topic); {
+	case configs.Err != nil && !isMissing(configs):
+		return configs.Failure("could not read the configuration of topic %s", topic)
+	case configs.Value(delay.KeyTarget) != name:
+		return nil
+	}
+
+	changes := []settings.Change{{Key: KeyMaxBytes, Op: kmsg.IncrementalAlterConfigOpSet, Value: &limit}}
+	outcome := settings.Alter(ctx, cl, kmsg.ConfigResourceTypeTopic, []string{topic}, changes, s.DryRun)[0]
+	if outcome.Err != nil {
+		return outcome.Failure("could not configure topic %s of queue %s", topic, name)
 	}
 
 	return nil

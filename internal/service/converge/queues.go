@@ -85,6 +85,9 @@ func partsOf(name, deadTopic string, q manifest.Queue) []queues.Part {
 		if q.Owner != "" {
 			part.Configs[delay.KeyOwner] = q.Owner
 		}
+		if limit, ok := q.Configs[queues.KeyMaxBytes]; ok {
+			part.Configs[queues.KeyMaxBytes] = limit
+		}
 	}
 	return parts
 }
@@ -132,6 +135,10 @@ func foldQueues(m *manifest.Manifest, state *reconcile.State, deadPrefix string)
 		for _, part := range partsOf(name, group[queues.KeyDeadTopic], q) {
 			t := all[part.Topic]
 			t.Configs = without(t.Configs, protection(state, part.Topic))
+			if limit, ok := state.Topics[part.Topic].Configs[queues.KeyMaxBytes]; ok {
+				t.Configs[queues.KeyMaxBytes] = limit // m lacks one that is implied
+			}
+
 			isUsual := t.Partitions == part.Partitions && t.Replicas == q.Replicas && maps.Equal(t.Configs, part.Configs)
 			if isUsual && strings.Contains(part.Topic, name) {
 				delete(m.Topics, part.Topic)
