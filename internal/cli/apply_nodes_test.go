@@ -56,3 +56,19 @@ func TestApplyAsksBeforeRestorePointsExpireSooner(t *testing.T) {
 	c.apply(0, "defaults: {config: {klamm.backup.retention.ms: 9d}}", "")
 	c.apply(0, "defaults: {config: {klamm.backup.retention.ms: 8d}}", "--confirm defaults", "DELETES restore points")
 }
+
+func TestApplyShowsWhatAWorkerWouldIgnore(t *testing.T) {
+	t.Parallel()
+	const file = `connectors:
+  totals:
+    state: stopped
+    config:
+      connector.class: JdbcSink
+      topics: orders
+      connection.url: jdbc:postgresql://127.0.0.1:1/shop
+      connection.password: ${vault:shop:password}
+      batch.sise: 1
+      transforms.mask.type: MaskField$Value`
+
+	startDeclaredCluster(t).apply(0, file, "", "totals: .*batch.sise", "add mask to the key", "config provider vault")
+}

@@ -79,22 +79,30 @@ type Problem struct {
 }
 
 // Validate returns the problems of a configuration. It changes nothing.
-func (c *Client) Validate(ctx context.Context, config spec.Values) (problems []Problem, err error) {
+func (c *Client) Validate(ctx context.Context, config spec.Values) ([]Problem, error) {
+	problems, _, err := c.Review(ctx, config)
+	return problems, err
+}
+
+// Review is like Validate, and also returns the warnings about a valid configuration. Only Klamm's workers since 0.6
+// have those.
+func (c *Client) Review(ctx context.Context, config spec.Values) (problems []Problem, warnings []string, err error) {
 	var result struct {
-		Configs []struct {
+		Warnings []string
+		Configs  []struct {
 			Value struct {
 				Name   string
 				Errors []string
 			}
 		}
 	}
-	err = c.Call(ctx, http.MethodPut, validationPath(config), config, &result)
+	err = c.Call(ctx, http.MethodPut, validationPath(config)+"?warnings=true", config, &result)
 	for _, key := range result.Configs {
 		for _, message := range key.Value.Errors {
 			problems = append(problems, Problem{key.Value.Name, message})
 		}
 	}
-	return problems, err
+	return problems, result.Warnings, err
 }
 
 // ChangedKeys returns the keys of a configuration whose values differ from the stored ones, including secrets. Only

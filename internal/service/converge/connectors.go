@@ -143,9 +143,13 @@ func (p *planner) validateConnector(ctx context.Context, c *connector) {
 		return
 	}
 
-	problems, err := p.Worker.Validate(ctx, c.values())
+	problems, warnings, err := p.Worker.Review(ctx, c.values())
 	if err != nil {
 		problems = append(problems, connectclient.Problem{Key: connectclient.KeyClass, Message: err.Error()})
+	}
+
+	for _, warning := range warnings {
+		p.warn("%s: connector %s: %s", p.files.Place(manifest.Connectors, c.name, ""), c.name, c.scrub(warning))
 	}
 
 	for _, problem := range problems {

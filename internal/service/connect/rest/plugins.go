@@ -194,8 +194,10 @@ func (a *API) validate(r *http.Request) (int, any, error) {
 	if _, invalid := errors.AsType[*connect.KeyError](err); inJava != nil || err != nil && !invalid {
 		return http.StatusOK, inJava, err
 	}
+
+	var parsed *spec.Connector
 	if err == nil {
-		_, err = a.worker.ParseNew(config)
+		parsed, err = a.worker.ParseNew(config)
 	}
 
 	shown := a.worker.Redact(config)
@@ -221,9 +223,14 @@ func (a *API) validate(r *http.Request) (int, any, error) {
 		}
 		results[i].Value.Errors = append(results[i].Value.Errors, problem.Error())
 	}
-	return http.StatusOK, map[string]any{
+
+	answer := map[string]any{
 		"name": config["connector.class"], "error_count": len(problems), "groups": []string{commonGroup}, "configs": results,
-	}, nil
+	}
+	if err == nil && isTrue(r, "warnings") { // only on request, because Java's clients refuse unknown fields
+		answer["warnings"] = parsed.ShownWarnings()
+	}
+	return http.StatusOK, answer, nil
 }
 
 // compare names the keys of a configuration that differ from those of the stored connector, which a client cannot tell

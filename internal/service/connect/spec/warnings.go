@@ -14,6 +14,15 @@ import (
 // maxTypos is the most letters in which a misspelt key differs from the intended one.
 const maxTypos = 2
 
+// ShownWarnings returns Warnings without passwords and the values of config providers.
+func (c *Connector) ShownWarnings() []string {
+	shown := []string{}
+	for _, warning := range c.Warnings {
+		shown = append(shown, c.scrubber.Scrub(warning))
+	}
+	return shown
+}
+
 // unknownKey returns the warning about a key that none of keys defines.
 func unknownKey(prefix, name string, keys []connect.Key) string {
 	suggestion, least := "", maxTypos+1
