@@ -129,6 +129,8 @@ func (q *request) entry(s *session, err error) audit.Entry {
 	switch {
 	case e.Error == failure.CodeAuth:
 		e.Outcome = audit.Denied
+	case q.client == nil: // nothing has been sent
+		e.Outcome = audit.Failed
 	case e.Error == failure.CodeTimeout, e.Error == failure.CodeUnreachable, q.http.Context().Err() != nil:
 		e.Outcome = audit.Unknown
 	default:

@@ -323,6 +323,7 @@ type script struct {
 func (s script) Read(b []byte) (int, error) { return s.in.Read(b) }
 func (script) Write(b []byte) (int, error)  { return len(b), nil }
 func (script) Close() error                 { return nil }
+func (script) RemoteAddr() net.Addr         { return new(net.TCPAddr) }
 func (script) SetDeadline(time.Time) error  { return nil }
 
 func FuzzMessages(f *testing.F) {
