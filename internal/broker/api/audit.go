@@ -14,7 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// auditor writes the changes that clients ask for to the audit log. It reads requests and responses as they are on the wire, so
+// auditor writes the changes that clients ask for to the audit log. It decodes their requests again, so
 // no handler has to know of it. A nil auditor does nothing.
 type auditor struct {
 	log      audit.Log
@@ -31,33 +31,33 @@ func newAuditor(d *Deps, s settings) *auditor {
 }
 
 // watch returns a handler that also logs the changes of an API, if it has any.
-func (a *auditor) watch(key int16, handle rpc.Handler) rpc.Handler {
+func (a *auditor) watch(key int16, h handler) handler {
 	if a == nil || !changes.Covers(key) {
-		return handle
+		return h
 	}
 
 	secret := a.settings.string("delegation.token.secret.key")
-	return func(ctx context.Context, c *rpc.Call, r *rpc.Reply) {
+	return handler{waits: h.waits, call: func(ctx context.Context, c *rpc.Call, r *rpc.Reply) wire.Message {
 		before := changes.Cluster{Image: a.feed.Image(), Keys: a.settings.keys, TokenSecret: secret}
-		start := len(r.Buf)
-		handle(ctx, c, r)
+		response := h.call(ctx, c, r)
 		if r.Close || isRoutine(c) {
-			return
+			return response
 		}
 
-		// From a copy, because a parked reply outlives the request's memory.
+		// Handlers edit their requests, and a parked reply outlives the request's memory.
 		request := decodeMessage(wire.NewRequest(key), slices.Clone(c.Body), c.Header.Version)
 		if request == nil || isOwnLeave(c, request) {
-			return
+			return response
 		}
 
-		p := &auditedReply{Parked: r.Parked(), call: a.begin(c, key, before.Of(request)), version: c.Header.Version, start: start}
-		if p.Parked == nil {
-			p.log(r)
+		call := a.begin(c, before, request)
+		if r.Parked() == nil {
+			call.end(response)
 		} else {
-			r.Park(p)
+			r.Park(&auditedReply{Parked: r.Parked(), call: call, version: c.Header.Version})
 		}
-	}
+		return response
+	}}
 }
 
 // isRoutine reports whether a call that has been handled is the daily work of a consumer or a coordinator.
@@ -96,7 +96,7 @@ func decodeMessage(m wire.Message, data []byte, version int16) wire.Message {
 // created logs the topics that the broker has created for a request of another API. response may be nil.
 func (a *auditor) created(c *rpc.Call, q *wire.CreateTopicsRequest, response wire.Message) {
 	if a != nil {
-		a.begin(c, keyCreateTopics, changes.Cluster{Keys: a.settings.keys}.Of(q)).end(response)
+		a.begin(c, changes.Cluster{Keys: a.settings.keys}, q).end(response)
 	}
 }
 
@@ -111,7 +111,7 @@ func (a *auditor) appended(c *rpc.Call, l *slot) {
 		return // no command uses an old format
 	}
 
-	call := a.begin(c, keyProduce, nil)
+	call := a.begin(c, changes.Cluster{}, new(wire.ProduceRequest))
 	_ = batch.Each(a.codecs, record.MinOutputLimit, func(r record.Record) error { // no service can read a malformed one either
 		if e, ok := changes.OfCommand(l.partition.Topic(), r.Key, r.Value); ok {
 			call.write(e)
@@ -120,31 +120,29 @@ func (a *auditor) appended(c *rpc.Call, l *slot) {
 	})
 }
 
-// auditedCall is the changes of a call whose outcome is not known yet.
+// auditedCall is a call whose outcome is not known yet.
 type auditedCall struct {
 	log     audit.Log
 	caller  audit.Caller
-	key     int16
-	changes []changes.Change
+	before  changes.Cluster
+	request wire.Message
 }
 
-func (a *auditor) begin(c *rpc.Call, key int16, all []changes.Change) auditedCall {
+func (a *auditor) begin(c *rpc.Call, before changes.Cluster, request wire.Message) auditedCall {
 	caller := audit.Caller{
 		Principal: c.Conn.Principal.String(),
 		Remote:    fmt.Sprint(c.Conn.Remote),
 		ClientID:  strings.Clone(c.Header.ClientID),
 	}
-	return auditedCall{log: a.log, caller: caller, key: key, changes: all}
+	return auditedCall{log: a.log, caller: caller, before: before, request: request}
 }
 
 func (c auditedCall) end(response wire.Message) {
-	for _, e := range changes.Outcomes(c.changes, response) {
-		c.write(e)
-	}
+	c.before.Report(c.request, response, c.write)
 }
 
 func (c auditedCall) write(e audit.Entry) {
-	known, _ := wire.APIOf(c.key)
+	known, _ := wire.APIOf(c.request.Key())
 	e.Caller, e.API = c.caller, known.Name
 	c.log.Change(e)
 }
@@ -154,21 +152,16 @@ type auditedReply struct {
 	rpc.Parked
 	call    auditedCall
 	version int16
-	start   int // of the response in the reply's buffer
-}
-
-func (p *auditedReply) log(r *rpc.Reply) {
-	p.call.end(decodeMessage(wire.NewResponse(p.call.key), r.Buf[p.start:], p.version))
 }
 
 // Finish implements rpc.Parked.
 func (p *auditedReply) Finish(r *rpc.Reply, now time.Time) bool {
-	p.start = len(r.Buf)
+	start := len(r.Buf)
 	if !p.Parked.Finish(r, now) {
 		return false
 	}
 
-	p.log(r)
+	p.call.end(decodeMessage(wire.NewResponse(p.call.request.Key()), r.Buf[start:], p.version))
 	return true
 }
 

@@ -109,7 +109,7 @@ const highestAPIVersions = 5
 func (d *domains) rows(errors *errorCounts) []row {
 	api := func(key, highest int16, h handler, a ...access) row {
 		known, _ := wire.APIOf(key)
-		handle := d.auditor.watch(key, h.counting(errors, d.throttles))
+		handle := d.auditor.watch(key, h).counting(errors, d.throttles)
 		return row{rpc.API{Key: key, Name: known.Name, Min: known.Min, Max: highest, Handle: handle, Blocks: h.waits}, a}
 	}
 	longPoll := func(r row) row { r.LongPoll = true; return r }

@@ -159,6 +159,7 @@ func (api *topicAPIs) deleteTopics(ctx context.Context, c *rpc.Call, q *wire.Del
 	all := api.sees(c, auth.Delete, auth.Cluster, auth.ClusterName)
 	a := &wire.DeleteTopicsResponse{}
 	ask := &wire.DeleteTopicsRequest{TimeoutMs: q.TimeoutMs, Tags: q.Tags}
+	ask.Topics = slices.Grow(ask.Topics, len(states))
 	for _, s := range states {
 		r := wire.DeleteTopicsResponseDeletableTopicResult{Name: s.Name, TopicId: s.TopicId}
 		if err := api.deletable(image, c, &s, controller.ForGood(q), &r); err != nil && !all {
@@ -183,8 +184,8 @@ func (api *topicAPIs) deleteTopics(ctx context.Context, c *rpc.Call, q *wire.Del
 		return a
 	}
 	done := response.(*wire.DeleteTopicsResponse)
-	a.Responses, a.ThrottleTimeMs = append(a.Responses, done.Responses...), done.ThrottleTimeMs
-	return a
+	done.Responses = slices.Insert(done.Responses, 0, a.Responses...)
+	return done
 }
 
 // deletable returns an error if the client may not delete the topic. The controller reports all other errors. A client that

@@ -24,8 +24,10 @@ type Cluster struct {
 // Change is what a request does to one object.
 type Change struct {
 	audit.Entry
-	// result is the name of its result in the response, as resultNames gives it. Empty means the whole response.
+	// result is the name of its result in the response, as appendNames gives it.
 	result string
+	// isWhole says that the whole response is about it instead.
+	isWhole bool
 }
 
 func change(resource, name, detail string) Change {
@@ -38,31 +40,26 @@ func (c Change) in(result string) Change {
 	return c
 }
 
-// Covers reports whether the requests of an API can have changes for Of.
+// whole returns the change as one that all results of the response are about.
+func (c Change) whole() Change {
+	c.isWhole = true
+	return c
+}
+
+// Covers reports whether the requests of an API can have changes for Report.
 func Covers(key int16) bool {
-	_, covered := Cluster{Image: metadata.New("")}.describe(wire.NewRequest(key))
-	return covered
+	return Cluster{Image: metadata.New("")}.describe(wire.NewRequest(key), func(Change) {})
 }
 
-// Of returns the changes that a request asks for. A dry run has none.
-func (c Cluster) Of(request wire.Message) []Change {
-	if dry := reflect.ValueOf(request).Elem().FieldByName("ValidateOnly"); dry.IsValid() && dry.Bool() {
-		return nil
-	}
-
-	all, _ := c.describe(request)
-	return all
+func isDryRun(request wire.Message) bool {
+	field := reflect.ValueOf(request).Elem().FieldByName("ValidateOnly")
+	return field.IsValid() && field.Bool()
 }
 
-func (c Cluster) describe(request wire.Message) (all []Change, covered bool) {
-	subjects := []func(wire.Message) ([]Change, bool){c.ofTopics, c.ofConfigs, c.ofGroups, c.ofSecurity, ofNodes}
-	for _, subject := range subjects {
-		if all, covered = subject(request); covered {
-			return all, true
-		}
-	}
-
-	return nil, false
+// describe emits one change at a time, because a few bytes of a request suffice for each.
+func (c Cluster) describe(request wire.Message, emit func(Change)) (covered bool) {
+	return c.ofTopics(request, emit) || c.ofConfigs(request, emit) || c.ofGroups(request, emit) ||
+		c.ofSecurity(request, emit) || ofNodes(request, emit)
 }
 
 // topicName returns the name of a topic that a request gives by name or by id.

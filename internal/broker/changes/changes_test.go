@@ -45,6 +45,23 @@ func fill(v reflect.Value, field string, failure code.Error) (hasCode bool) {
 	return hasCode
 }
 
+func entriesOf(c Cluster, request, response wire.Message) (all []audit.Entry) {
+	c.Report(request, response, func(e audit.Entry) { all = append(all, e) })
+	return all
+}
+
+func TestRefusalsCannotFillTheLogOrHideAChange(t *testing.T) {
+	request := &wire.DeleteGroupsRequest{GroupsNames: append(make([]string, 500), "billing")}
+	response := &wire.DeleteGroupsResponse{Results: []wire.DeleteGroupsResponseDeletableGroupResult{
+		{ErrorCode: int16(code.InvalidGroupId)}, {GroupId: "billing"},
+	}}
+
+	rest := entriesOf(Cluster{}, request, response)[maxRefusals:]
+	if len(rest) != 2 || rest[0].Name != "billing" || !strings.HasPrefix(rest[1].Detail, "400 more") {
+		t.Errorf("%d entries follow the first refusals; the first is %+v", len(rest), rest[0])
+	}
+}
+
 func TestEachAuditedAPIHasAnObjectAndItsOutcomeButNoSecret(t *testing.T) {
 	keys, _ := config.NewSet()
 	cluster := Cluster{Image: metadata.New("c"), Keys: keys}
@@ -65,7 +82,7 @@ func TestEachAuditedAPIHasAnObjectAndItsOutcomeButNoSecret(t *testing.T) {
 			fill(reflect.ValueOf(request).Elem(), "", 0)
 			fill(reflect.ValueOf(response).Elem(), "", failure)
 
-			entries := Outcomes(cluster.Of(request), response)
+			entries := entriesOf(cluster, request, response)
 			if len(entries) == 0 {
 				t.Errorf("%s has no entry", api.Name)
 			}
@@ -90,7 +107,7 @@ func TestEachObjectOfARequestHasItsOwnOutcome(t *testing.T) {
 		{Name: "a", Partitions: results{{}}},
 	}}
 
-	got := list(Outcomes(Cluster{}.Of(request), response), func(e audit.Entry) string { return e.Name + " " + string(e.Outcome) })
+	got := list(entriesOf(Cluster{}, request, response), func(e audit.Entry) string { return e.Name + " " + string(e.Outcome) })
 	if want := "a done, b failed, c partial"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -27,14 +27,14 @@ var (
 	configOperations = map[int8]string{0: "set", 1: "reset", 2: "append", 3: "subtract"}
 )
 
-func (c Cluster) ofConfigs(request wire.Message) (all []Change, covered bool) {
+func (c Cluster) ofConfigs(request wire.Message, emit func(Change)) (covered bool) {
 	switch q := request.(type) {
 	case *wire.AlterConfigsRequest:
 		for _, r := range q.Resources {
 			settings := list(r.Configs, func(k wire.AlterConfigsRequestAlterableConfig) string {
 				return c.setting(r.ResourceType, k.Name, k.Value)
 			})
-			all = append(all, configChange(r.ResourceType, r.ResourceName, "replace all settings with "+cmp.Or(settings, "none")))
+			emit(configChange(r.ResourceType, r.ResourceName, "replace all settings with "+cmp.Or(settings, "none")))
 		}
 
 	case *wire.IncrementalAlterConfigsRequest:
@@ -47,14 +47,14 @@ func (c Cluster) ofConfigs(request wire.Message) (all []Change, covered bool) {
 
 			one := configChange(r.ResourceType, r.ResourceName, strings.Join(steps, ", "))
 			one.Names = names
-			all = append(all, one)
+			emit(one)
 		}
 
 	default:
-		return nil, false
+		return false
 	}
 
-	return all, true
+	return true
 }
 
 func configChange(kind int8, name, detail string) Change {

@@ -13,8 +13,8 @@ type (
 	sharedOffset    = wire.AlterShareGroupOffsetsRequestAlterShareGroupOffsetsRequestPartition
 )
 
-func (c Cluster) ofGroups(request wire.Message) (all []Change, covered bool) {
-	add := func(group, result, detail string) { all = append(all, change("group", group, detail).in(result)) }
+func (c Cluster) ofGroups(request wire.Message, emit func(Change)) (covered bool) {
+	add := func(group, result, detail string) { emit(change("group", group, detail).in(result)) }
 
 	switch q := request.(type) {
 	case *wire.DeleteGroupsRequest:
@@ -26,7 +26,7 @@ func (c Cluster) ofGroups(request wire.Message) (all []Change, covered bool) {
 		members := list(q.Members, func(m wire.LeaveGroupRequestMemberIdentity) string {
 			return orElse(m.GroupInstanceId, m.MemberId)
 		})
-		add(q.GroupId, "", "remove the members "+cmp.Or(members, q.MemberId))
+		emit(change("group", q.GroupId, "remove the members "+cmp.Or(members, q.MemberId)).whole())
 
 	case *wire.OffsetCommitRequest:
 		for _, t := range q.Topics {
@@ -52,8 +52,8 @@ func (c Cluster) ofGroups(request wire.Message) (all []Change, covered bool) {
 		}
 
 	default:
-		return nil, false
+		return false
 	}
 
-	return all, true
+	return true
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-func ofNodes(request wire.Message) (all []Change, covered bool) {
-	add := func(id int32, detail string) { all = append(all, change("node", fmt.Sprint(id), detail).in("")) }
+func ofNodes(request wire.Message, emit func(Change)) (covered bool) {
+	add := func(id int32, detail string) { emit(change("node", fmt.Sprint(id), detail).whole()) }
 
 	switch q := request.(type) {
 	case *wire.UnregisterBrokerRequest:
@@ -20,11 +20,11 @@ func ofNodes(request wire.Message) (all []Change, covered bool) {
 		add(q.VoterId, "remove the voter")
 	case *wire.UpdateFeaturesRequest:
 		for _, f := range q.FeatureUpdates {
-			all = append(all, change("feature", f.Feature, fmt.Sprint("set the level ", f.MaxVersionLevel)))
+			emit(change("feature", f.Feature, fmt.Sprint("set the level ", f.MaxVersionLevel)).whole())
 		}
 	default:
-		return nil, false
+		return false
 	}
 
-	return all, true
+	return true
 }

@@ -15,36 +15,77 @@ import (
 // nameFields are the fields by which a result in a response says what it is about.
 var nameFields = []string{"Name", "TopicName", "Topic", "TopicId", "GroupId", "User", "Feature", "ProducerId"}
 
-// Outcomes returns an entry for each change of a request. response is nil if there was none.
-func Outcomes(all []Change, response wire.Message) []audit.Entry {
+// maxRefusals is how many refused changes of one request get their own entries. Otherwise a small request could fill the log.
+const maxRefusals = 100
+
+// Report calls write with an entry for each change of a request. A dry run has none. response is nil if there was none.
+func (c Cluster) Report(request, response wire.Message, write func(audit.Entry)) {
+	if isDryRun(request) {
+		return
+	}
+
+	r := report{response: response, write: write}
+	r.readResponse()
+
+	emit := r.add
 	if deleted, ok := response.(*wire.DeleteAclsResponse); ok {
-		all = deletedACLs(all, deleted)
+		emit = func(filter Change) { deletedACLs(filter, deleted, r.add) }
+	}
+	c.describe(request, emit)
+
+	if more := r.refusals - maxRefusals; more > 0 {
+		e := r.lastRefusal
+		e.Name, e.Names = "*", nil
+		e.Detail = fmt.Sprintf("%d more changes of the request were refused", more)
+		write(e)
+	}
+}
+
+// report is one call of Report.
+type report struct {
+	response wire.Message
+	overall  code.Error
+	all      tally
+	results  map[string]tally // by their names
+	write    func(audit.Entry)
+
+	refusals    int
+	lastRefusal audit.Entry
+}
+
+func (r *report) add(c Change) {
+	result, found := r.results[c.result]
+	if c.isWhole || !found {
+		result = r.all
+	}
+	if r.overall != code.None {
+		result = tally{failure: r.overall}
+	}
+	if result == (tally{}) && !c.isWhole { // it names no partition
+		return
 	}
 
-	overall, results := resultsOf(response)
-	entries := make([]audit.Entry, len(all))
-	for i, c := range all {
-		result := results[c.result]
-		if overall != code.None {
-			result = tally{failure: overall}
-		}
-
-		e := c.Entry
-		e.Outcome = result.outcome()
-		if result.failure != code.None {
-			e.Error = result.failure.Error()
-		}
-
-		switch a := response.(type) {
-		case *wire.CreateDelegationTokenResponse:
-			e.Name = cmp.Or(a.TokenId, e.Name)
-		case *wire.AlterPartitionReassignmentsResponse:
-			addStoreAnswer(&e, a.Tags)
-		}
-		entries[i] = e
+	e := c.Entry
+	e.Outcome = result.outcome()
+	if result.failure != code.None {
+		e.Error = result.failure.Error()
 	}
 
-	return entries
+	switch a := r.response.(type) {
+	case *wire.CreateDelegationTokenResponse:
+		e.Name = cmp.Or(a.TokenId, e.Name)
+	case *wire.AlterPartitionReassignmentsResponse:
+		addStoreAnswer(&e, a.Tags)
+	}
+
+	if e.Outcome == audit.Denied || e.Outcome == audit.Failed {
+		r.refusals++
+		r.lastRefusal = e
+		if r.refusals > maxRefusals {
+			return
+		}
+	}
+	r.write(e)
 }
 
 // tally sums up the error codes of a result and its parts.
@@ -78,33 +119,35 @@ func (t *tally) add(result reflect.Value) {
 		return
 	}
 
-	for _, part := range partsOf(result).Seq2() {
-		t.add(part)
+	parts := partsOf(result)
+	for i := range parts.Len() {
+		t.add(parts.Index(i))
 	}
 }
 
-// resultsOf returns the error of a whole response, and its results by their names. The name "" has all of them.
-func resultsOf(response wire.Message) (overall code.Error, results map[string]tally) {
-	if response == nil {
-		return code.RequestTimedOut, nil
+// readResponse finds the error of the whole response, and its results.
+func (r *report) readResponse() {
+	if r.response == nil {
+		r.overall = code.RequestTimedOut
+		return
 	}
 
-	v := reflect.ValueOf(response).Elem()
+	v := reflect.ValueOf(r.response).Elem()
 	if field := v.FieldByName("ErrorCode"); field.IsValid() {
-		overall = code.Error(field.Int())
+		r.overall = code.Error(field.Int())
 	}
 
-	results = map[string]tally{}
+	r.results = map[string]tally{}
+	names := make([]string, 0, len(nameFields))
 	parts := partsOf(v)
 	for i := range parts.Len() {
-		for _, name := range append(resultNames(parts.Index(i), i), "") {
-			t := results[name]
+		r.all.add(parts.Index(i))
+		for _, name := range appendNames(names, parts.Index(i), i) {
+			t := r.results[name]
 			t.add(parts.Index(i))
-			results[name] = t
+			r.results[name] = t
 		}
 	}
-
-	return overall, results
 }
 
 // partsOf returns a struct's list of structs. Each response and result that this package reads has at most one.
@@ -118,15 +161,15 @@ func partsOf(v reflect.Value) reflect.Value {
 	return reflect.ValueOf([]struct{}{})
 }
 
-// resultNames returns what a result is about, or its index if it does not say.
-func resultNames(result reflect.Value, index int) (names []string) {
-	switch r := result.Interface().(type) {
-	case wire.AlterConfigsResponseAlterConfigsResourceResponse:
-		return []string{configResult(r.ResourceType, r.ResourceName)}
-	case wire.IncrementalAlterConfigsResponseAlterConfigsResourceResponse:
-		return []string{configResult(r.ResourceType, r.ResourceName)}
-	case wire.AlterClientQuotasResponseEntryData:
-		return []string{entityName(r.Entity)}
+// appendNames appends what a result is about, or its index if it does not say.
+func appendNames(names []string, result reflect.Value, index int) []string {
+	switch r := result.Addr().Interface().(type) {
+	case *wire.AlterConfigsResponseAlterConfigsResourceResponse:
+		return append(names, configResult(r.ResourceType, r.ResourceName))
+	case *wire.IncrementalAlterConfigsResponseAlterConfigsResourceResponse:
+		return append(names, configResult(r.ResourceType, r.ResourceName))
+	case *wire.AlterClientQuotasResponseEntryData:
+		return append(names, entityName(r.Entity))
 	}
 
 	for _, name := range nameFields {
@@ -135,8 +178,8 @@ func resultNames(result reflect.Value, index int) (names []string) {
 		}
 	}
 
-	if names == nil {
-		return []string{strconv.Itoa(index)}
+	if len(names) == 0 {
+		return append(names, strconv.Itoa(index))
 	}
 	return names
 }

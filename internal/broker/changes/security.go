@@ -15,46 +15,46 @@ import (
 	"github.com/klamm/klamm/internal/security/scram"
 )
 
-func (c Cluster) ofSecurity(request wire.Message) (all []Change, covered bool) {
+func (c Cluster) ofSecurity(request wire.Message, emit func(Change)) (covered bool) {
 	switch q := request.(type) {
 	case *wire.CreateAclsRequest:
 		for i, e := range q.Creations {
-			all = append(all, aclChange("create", e).in(strconv.Itoa(i)))
+			emit(aclChange("create", e).in(strconv.Itoa(i)))
 		}
 
 	case *wire.DeleteAclsRequest:
 		for i, f := range q.Filters {
-			all = append(all, aclChange("delete what matches", filterRule(f)).in(strconv.Itoa(i)))
+			emit(aclChange("delete what matches", filterRule(f)).in(strconv.Itoa(i)))
 		}
 
 	case *wire.AlterClientQuotasRequest:
 		for _, e := range q.Entries {
-			all = append(all, change("quota", entityName(e.Entity), list(e.Ops, quotaStep)))
+			emit(change("quota", entityName(e.Entity), list(e.Ops, quotaStep)))
 		}
 
 	case *wire.AlterUserScramCredentialsRequest:
 		for _, u := range q.Upsertions {
-			all = append(all, change("user", u.Name, "set the password for "+scram.Mechanism(u.Mechanism).String()))
+			emit(change("user", u.Name, "set the password for "+scram.Mechanism(u.Mechanism).String()))
 		}
 		for _, u := range q.Deletions {
-			all = append(all, change("user", u.Name, "delete the password for "+scram.Mechanism(u.Mechanism).String()))
+			emit(change("user", u.Name, "delete the password for "+scram.Mechanism(u.Mechanism).String()))
 		}
 
 	case *wire.CreateDelegationTokenRequest:
 		owner := cmp.Or(orElse(q.OwnerPrincipalName, ""), "the caller")
-		all = append(all, change("token", "(new)", "create for "+owner).in(""))
+		emit(change("token", "(new)", "create for "+owner).whole())
 
 	case *wire.RenewDelegationTokenRequest:
-		all = append(all, change("token", c.tokenID(q.Hmac), "renew").in(""))
+		emit(change("token", c.tokenID(q.Hmac), "renew").whole())
 
 	case *wire.ExpireDelegationTokenRequest:
-		all = append(all, change("token", c.tokenID(q.Hmac), "expire").in(""))
+		emit(change("token", c.tokenID(q.Hmac), "expire").whole())
 
 	default:
-		return nil, false
+		return false
 	}
 
-	return all, true
+	return true
 }
 
 type rule = wire.CreateAclsRequestAclCreation
@@ -88,29 +88,26 @@ func filterRule(f wire.DeleteAclsRequestDeleteAclsFilter) rule {
 	}
 }
 
-// deletedACLs replaces each filter that has succeeded with the ACLs that it has deleted.
-func deletedACLs(filters []Change, response *wire.DeleteAclsResponse) (all []Change) {
-	for i, filter := range filters {
-		if i >= len(response.FilterResults) || response.FilterResults[i].ErrorCode != 0 {
-			all = append(all, filter)
-			continue
-		}
-
-		for _, m := range response.FilterResults[i].MatchingAcls {
-			deleted := rule{
-				ResourceType:        m.ResourceType,
-				ResourceName:        m.ResourceName,
-				ResourcePatternType: m.PatternType,
-				Principal:           m.Principal,
-				Host:                m.Host,
-				Operation:           m.Operation,
-				PermissionType:      m.PermissionType,
-			}
-			all = append(all, aclChange("delete", deleted).in(filter.result))
-		}
+// deletedACLs emits the ACLs that a filter has deleted, or the filter itself if it has failed.
+func deletedACLs(filter Change, response *wire.DeleteAclsResponse, emit func(Change)) {
+	i, _ := strconv.Atoi(filter.result) // it is the filter's index
+	if i >= len(response.FilterResults) || response.FilterResults[i].ErrorCode != 0 {
+		emit(filter)
+		return
 	}
 
-	return all
+	for _, m := range response.FilterResults[i].MatchingAcls {
+		deleted := rule{
+			ResourceType:        m.ResourceType,
+			ResourceName:        m.ResourceName,
+			ResourcePatternType: m.PatternType,
+			Principal:           m.Principal,
+			Host:                m.Host,
+			Operation:           m.Operation,
+			PermissionType:      m.PermissionType,
+		}
+		emit(aclChange("delete", deleted).in(filter.result))
+	}
 }
 
 // entityName sorts the parts of a quota's entity, because a response may have them in another order.

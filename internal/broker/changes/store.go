@@ -12,33 +12,33 @@ import (
 )
 
 // ofStore returns the changes of a query about the store. Those travel in the tags of AlterPartitionReassignments.
-func ofStore(tags *wire.Tags) (all []Change, isQuery bool) {
+func ofStore(tags *wire.Tags, emit func(Change)) (isQuery bool) {
 	if _, asked := tags.Field(tiering.Tag); asked {
-		return nil, true
+		return true
 	}
 
 	var q points.Query
 	text, asked := tags.Field(points.Tag)
 	if !asked || json.Unmarshal(text, &q) != nil {
-		return nil, asked
+		return asked
 	}
 
 	if q.Create != nil && q.Create.Ticket == nil {
-		all = append(all, change("restore-point", "(new)", "create"))
+		emit(change("restore-point", "(new)", "create").whole())
 	}
 	for _, id := range q.Delete {
-		all = append(all, change("restore-point", fmt.Sprint(id), "delete"))
+		emit(change("restore-point", fmt.Sprint(id), "delete").whole())
 	}
 
 	switch r := q.Restore; {
 	case r == nil || !r.Begin:
 	case r.Topic == "":
-		all = append(all, change("cluster", "*", "restore"))
+		emit(change("cluster", "*", "restore").whole())
 	default:
-		all = append(all, change("topic", cmp.Or(r.As, r.Topic), "restore "+r.Topic))
+		emit(change("topic", cmp.Or(r.As, r.Topic), "restore "+r.Topic).whole())
 	}
 
-	return all, true
+	return true
 }
 
 // addStoreAnswer adds what the answer to such a query says beyond its error code.

@@ -10,8 +10,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-func (c Cluster) ofTopics(request wire.Message) (all []Change, covered bool) {
-	add := func(topic, detail string) { all = append(all, change("topic", topic, detail)) }
+func (c Cluster) ofTopics(request wire.Message, emit func(Change)) (covered bool) {
+	add := func(topic, detail string) { emit(change("topic", topic, detail)) }
 
 	switch q := request.(type) {
 	case *wire.CreateTopicsRequest:
@@ -29,7 +29,7 @@ func (c Cluster) ofTopics(request wire.Message) (all []Change, covered bool) {
 		}
 		for _, t := range q.Topics {
 			name := orElse(t.Name, "")
-			all = append(all, change("topic", c.topicName(name, t.TopicId), detail).in(cmp.Or(name, t.TopicId.String())))
+			emit(change("topic", c.topicName(name, t.TopicId), detail).in(cmp.Or(name, t.TopicId.String())))
 		}
 
 	case *wire.CreatePartitionsRequest:
@@ -48,15 +48,15 @@ func (c Cluster) ofTopics(request wire.Message) (all []Change, covered bool) {
 			detail = "elect unclean leaders"
 		}
 		if q.TopicPartitions == nil {
-			all = append(all, change("topic", "*", detail).in(""))
+			emit(change("topic", "*", detail).whole())
 		}
 		for _, t := range q.TopicPartitions {
 			add(t.Topic, fmt.Sprint(detail, " of partitions ", t.Partitions))
 		}
 
 	case *wire.AlterPartitionReassignmentsRequest:
-		if stored, isQuery := ofStore(q.Tags); isQuery {
-			return stored, true
+		if ofStore(q.Tags, emit) {
+			return true
 		}
 		for _, t := range q.Topics {
 			add(t.Name, list(t.Partitions, move))
@@ -71,14 +71,14 @@ func (c Cluster) ofTopics(request wire.Message) (all []Change, covered bool) {
 
 	case *wire.WriteTxnMarkersRequest:
 		for _, m := range q.Markers {
-			all = append(all, ending(m))
+			emit(ending(m))
 		}
 
 	default:
-		return nil, false
+		return false
 	}
 
-	return all, true
+	return true
 }
 
 func (c Cluster) creation(t wire.CreateTopicsRequestCreatableTopic) string {
