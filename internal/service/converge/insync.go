@@ -1,9 +1,9 @@
 package converge
 
-import (
-	"github.com/klamm/klamm/internal/client/reconcile"
-	"github.com/klamm/klamm/internal/protocol/queue"
-)
+import "github.com/klamm/klamm/internal/client/reconcile"
+
+// keyOfKlamm is a key that topics have in every release of Klamm, and not in Apache Kafka.
+const keyOfKlamm = "flush.before.ack"
 
 // Klamm's controller gives a topic with safeReplicas or more its own keyMinISR, unless the cluster has a default.
 const (
@@ -14,7 +14,7 @@ const (
 
 // protection returns that config if an existing topic needs it. Without it, one replica could confirm a record.
 func protection(state *reconcile.State, topic string) reconcile.Values {
-	_, isKlamm := state.Effective(topic, queue.KeyEnable)
+	_, isKlamm := state.Effective(topic, keyOfKlamm)
 	inherited, isKnown := state.Details[topic].Inherited[keyMinISR]
 	if !isKlamm || state.Topics[topic].Replicas < safeReplicas || isKnown && inherited != "1" {
 		return nil
