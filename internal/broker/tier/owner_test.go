@@ -56,6 +56,18 @@ func (w *world) purge() {
 	w.Until(w.t, "the entries are gone", func(context.Context) bool { return slices.Collect(w.image().Tiers()) == nil })
 }
 
+// awaitEmptyTrash waits until all that the cluster has discarded is deleted. That follows the next restore point.
+func (w *world) awaitEmptyTrash() {
+	w.Until(w.t, "the trash is empty", func(ctx context.Context) bool {
+		lists := 0
+		err := w.store.List(ctx, w.image().PointsFolder().Trash(), func(objectstore.Object) error {
+			lists++
+			return nil
+		})
+		return err == nil && lists == 0
+	})
+}
+
 // purgeKeeps purges the topic, and fails if that deletes an object of the home.
 func (w *world) purgeKeeps(home tiering.Home) {
 	w.t.Helper()
@@ -182,6 +194,7 @@ func TestObjectsHaveOneOwner(t *testing.T) {
 	late := source.Objects(0) + tiering.Name{End: 21}.String() + tiering.LogExtension
 	w.put(late, nil)
 	w.purge()
+	w.awaitEmptyTrash()
 	if left := w.objectsOf(source); !slices.Equal(left, []string{late}) {
 		t.Errorf("the source has %v", left)
 	}
