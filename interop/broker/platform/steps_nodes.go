@@ -78,7 +78,8 @@ func (r *run) upgrade(ctx context.Context) error {
 		return err
 	}
 
-	err := s.do(ctx, from("upgrade.md", "cluster upgrade", "--dry-run"), from("upgrade.md", "cluster upgrade"))
+	err := s.do(ctx, from("upgrade.md", "cluster upgrade", "--dry-run"), from("upgrade.md", "cluster upgrade"),
+		from("indirect-writes.md", "topic alter", "shop.jobs.later", "--set", "klamm.delay.owner=User:admin"))
 	if err != nil {
 		return err
 	}
