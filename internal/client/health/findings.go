@@ -63,7 +63,7 @@ func (s *Cluster) awaited(p kadm.PartitionDetail) []int32 {
 	return s.outOfSync(p)
 }
 
-// partitions returns all partitions, those of users' topics first, because a check names only a few.
+// partitions returns all partitions, with users' topics first, because a check names only a few.
 func (s *Cluster) partitions() []kadm.PartitionDetail {
 	var users, internal []kadm.PartitionDetail
 	for _, p := range topics.All(s.Topics) {

@@ -20,7 +20,7 @@ const (
 	// serverKinds are Strimzi's kinds that run something.
 	serverKinds = "Kafka KafkaNodePool KafkaConnect KafkaConnectS2I KafkaBridge KafkaMirrorMaker KafkaMirrorMaker2 " +
 		"KafkaRebalance"
-	// metadataKeys are those of Kubernetes' ObjectMeta.
+	// metadataKeys are the fields of Kubernetes' ObjectMeta.
 	metadataKeys = "name namespace labels annotations uid resourceVersion generation creationTimestamp finalizers " +
 		"managedFields ownerReferences selfLink generateName clusterName deletionTimestamp deletionGracePeriodSeconds"
 )

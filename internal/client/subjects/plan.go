@@ -47,7 +47,7 @@ type plannedSubject struct {
 	highest int // of all numbers, including deleted and planned versions
 
 	planned []*plannedVersion // the first of Versions
-	added   []schema.Schema   // those of them that the registry lacks
+	added   []schema.Schema   // the ones that the registry lacks
 	busy    bool              // the next version is being planned
 	failed  bool
 }

@@ -33,7 +33,7 @@ type Verifier struct {
 	listeners map[string][][]string
 }
 
-// NewVerifier returns a Verifier for the client's own listener, and for those of cluster, which may be nil.
+// NewVerifier returns a Verifier for the client's own listener and the cluster's others. cluster may be nil.
 func NewVerifier(cl *client.Client, cluster *team.Cluster) *Verifier {
 	v := &Verifier{cl: cl, listeners: map[string][][]string{}}
 	usesTLS, usesSASL := cl.Config.Protocol()

@@ -37,7 +37,7 @@ type exporter struct {
 	prefixes Prefixes
 
 	state *reconcile.State
-	// settings are those of state that suit any cluster.
+	// settings is the part of state that suits any cluster.
 	settings reconcile.Settings
 	managed  map[string]bool // topics of applications and mirrors
 }

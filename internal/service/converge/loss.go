@@ -141,7 +141,7 @@ func (l lookup) isTrue(key string) bool {
 	return reconcile.Same(key, value, "true")
 }
 
-// isTighter compares two limits, of which a negative one is none. Brokers refuse those that are no numbers.
+// isTighter compares two limits. A negative one means no limit, and brokers refuse values that are not numbers.
 func isTighter(next, old string) bool {
 	x, _ := strconv.ParseInt(strings.TrimSpace(next), 10, 64)
 	y, _ := strconv.ParseInt(strings.TrimSpace(old), 10, 64)

@@ -81,7 +81,7 @@ func (p *planner) isPrunedACL(e acl.Entry) bool {
 	return p.prunes(manifest.ACLs) && p.Prune.matchACL(e) && e.Principal != "User:"+p.self
 }
 
-// warnOfExtraACLs tells whoever has removed a line from a file that the right is still in force.
+// warnOfExtraACLs tells a user who has removed a line from a file that the right is still in force.
 func (p *planner) warnOfExtraACLs() {
 	named := map[string]bool{}
 	for _, e := range p.files.ACLs {

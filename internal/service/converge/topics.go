@@ -19,7 +19,7 @@ func isOfBrokers(topic string) bool {
 	return slices.Contains([]string{"__consumer_offsets", "__transaction_state", "__share_group_state"}, topic)
 }
 
-// isOfStreams reports whether a name ends like that of a stream application's internal topic.
+// isOfStreams reports whether a name has the suffix of a stream application's internal topic.
 func isOfStreams(topic string) bool {
 	suffixes := []string{"-changelog", "-repartition", "-subscription-registration-topic", "-subscription-response-topic"}
 	return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(topic, suffix) })

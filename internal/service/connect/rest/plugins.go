@@ -233,7 +233,7 @@ func (a *API) validate(r *http.Request) (int, any, error) {
 	return http.StatusOK, answer, nil
 }
 
-// compare names the keys of a configuration that differ from those of the stored connector, which a client cannot tell
+// compare names the keys of a configuration that differ from the stored connector's, which a client cannot tell
 // for secrets. It is not in Java's API. The caller may change connectors, and so could send their secrets anywhere.
 func (a *API) compare(r *http.Request, config map[string]string) (int, any, error) {
 	stored, err := a.herder.Connector(r.Context(), config["name"])
