@@ -3,9 +3,21 @@ package disk
 import (
 	"errors"
 	"os"
+	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/klamm/klamm/internal/storage/offheap"
 )
+
+// copiedDirectBytes is the most that one direct write takes from memory that is not aligned.
+const copiedDirectBytes = 64 << 10
+
+// alignedBuffers has memory at addresses that every disk accepts for direct writes.
+var alignedBuffers = sync.Pool{New: func() any {
+	page := os.Getpagesize()
+	return (*[copiedDirectBytes]byte)(offheap.Align(make([]byte, copiedDirectBytes+page), page))
+}}
 
 // directState is what WriteDirect knows about a file.
 type directState struct {
@@ -23,11 +35,9 @@ func (f *osFile) WriteDirect(p []byte, off int64) error {
 	if !f.direct.refused && f.direct.on != f.f {
 		f.direct.on, f.direct.refused = f.f, f.setFlags(unix.O_DIRECT) != nil
 	}
-	buf := takeAligned(len(p))
-	defer buf.release()
+
 	for len(p) > 0 && !f.direct.refused {
-		n := copy(buf.bytes, p)
-		_, err := f.f.WriteAt(buf.bytes[:n], off)
+		n, err := f.writeAligned(p, off)
 		if errors.Is(err, unix.EINVAL) { // the disk has larger sectors
 			f.direct.refused, err, n = true, f.setFlags(0), 0
 		}
@@ -38,6 +48,19 @@ func (f *osFile) WriteDirect(p []byte, off int64) error {
 	}
 	_, err := f.f.WriteAt(p, off)
 	return mark(err)
+}
+
+// writeAligned writes p, or a copy of its beginning if it is not aligned. It returns how many bytes that was.
+func (f *osFile) writeAligned(p []byte, off int64) (int, error) {
+	if offheap.IsAligned(p, os.Getpagesize()) {
+		return f.f.WriteAt(p, off)
+	}
+
+	buf := alignedBuffers.Get().(*[copiedDirectBytes]byte)
+	defer alignedBuffers.Put(buf)
+
+	n := copy(buf[:], p)
+	return f.f.WriteAt(buf[:n], off)
 }
 
 func (f *osFile) setFlags(flags int) error {

@@ -6,11 +6,15 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/klamm/klamm/internal/storage/offheap"
 )
 
 func TestDirectWritesArriveAlsoIfTheSystemRefusesThem(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
-	want := make([]byte, 3*hugePageBytes)
+	memory := offheap.NewHuge(3 * offheap.HugePageBytes)
+	defer memory.Free()
+	want := memory.Bytes()
 	if err := os.WriteFile(path, want, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -20,9 +24,11 @@ func TestDirectWritesArriveAlsoIfTheSystemRefusesThem(t *testing.T) {
 	}
 	defer f.Close()
 	random := rand.NewChaCha8([32]byte{1})
-	// No disk takes the third directly, just as one with larger sectors does not take the first.
+	// The second is written from where it is, and the third through several copies. No disk takes the fourth directly, just as
+	// one with larger sectors does not take the first.
 	for _, write := range []struct{ off, n int }{
-		{MinSectorSize, MinSectorSize}, {4096, 2*hugePageBytes + MinSectorSize}, {1, 100}, {0, 4096},
+		{MinSectorSize, MinSectorSize}, {4096, 2*offheap.HugePageBytes + MinSectorSize},
+		{MinSectorSize, 3*copiedDirectBytes + MinSectorSize}, {1, 100}, {0, 4096},
 	} {
 		data := want[write.off:][:write.n]
 		_, _ = random.Read(data)

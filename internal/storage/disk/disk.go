@@ -94,6 +94,7 @@ type WriteBacker interface {
 type Direct interface {
 	// WriteDirect is like WriteAt, and saves the next Sync the work of finding and writing dirty pages (O_DIRECT). off and the
 	// length of p must be multiples of MinSectorSize. It writes through the page cache where the system demands more than that.
+	// Memory that begins at a page is not copied.
 	// Calls must not overlap, and the file must not be read or written in another way afterwards.
 	WriteDirect(p []byte, off int64) error
 }

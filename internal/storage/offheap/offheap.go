@@ -8,7 +8,7 @@ import "runtime"
 // Buffer is memory outside the heap. It falls back to the heap on Windows, and when mapping fails.
 type Buffer struct {
 	b       []byte
-	mapped  bool
+	mapping []byte // has b; nil if that is on the heap
 	cleanup runtime.Cleanup
 }
 
@@ -18,7 +18,7 @@ func New(size int) *Buffer {
 	if err != nil {
 		return &Buffer{b: make([]byte, size)}
 	}
-	buf := &Buffer{b: b, mapped: true}
+	buf := &Buffer{b: b, mapping: b}
 	buf.cleanup = runtime.AddCleanup(buf, unmapMemory, b)
 	return buf
 }
@@ -28,9 +28,9 @@ func (b *Buffer) Bytes() []byte { return b.b }
 
 // Free returns the memory to the system, and leaves the buffer empty.
 func (b *Buffer) Free() {
-	if b.mapped {
+	if b.mapping != nil {
 		b.cleanup.Stop()
-		unmapMemory(b.b)
+		unmapMemory(b.mapping)
 	}
 	*b = Buffer{}
 }

@@ -75,8 +75,6 @@ const (
 
 	maxRound = 4 << 20 // the most that one commit writes; entries that do not fit are refused
 	maxFile  = 16 << 20
-
-	keptBuffer = 1 << 20 // larger buffers of rounds are not used again
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -130,26 +128,6 @@ type Log struct {
 	pairs pairing
 }
 
-// round is what one commit makes durable.
-type round struct {
-	number uint64
-	buf    []byte // begins with space for the head
-	parts  []part
-	next   *file // begins with this round; nil if that continues the current file
-	n      int   // entries
-	file   *file
-	pos    int64
-	first  uint64
-	took   time.Duration // to make it durable
-}
-
-// part is what a round has of one owner.
-type part struct {
-	owner Owner
-	place *Place
-	mark  Mark
-}
-
 // unsettled is an owner whose entries the log still needs.
 type unsettled struct {
 	owner Owner
@@ -178,7 +156,8 @@ func New(fs disk.FS, dir string, o Options) *Log {
 	w := &Log{fs: fs, dir: dir, opt: o, id: binary.BigEndian.Uint64(id[:]), work: make(chan struct{}, 1), first: 1}
 	w.sector = int64(fs.SectorSize(dir))
 	w.wanted.L, w.aged.L, w.vacant.L, w.ended.L = &w.mu, &w.mu, &w.mu, &w.mu
-	w.open = &round{number: 1, buf: make([]byte, roundHead)}
+	w.open = newRound()
+	w.open.number = 1
 	return w
 }
 
@@ -191,10 +170,13 @@ func (w *Log) Add(o Owner, p *Place, m Mark, head []byte, pieces [][]byte, n int
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r := w.open
-	if !w.fits(r, len(r.buf)+entryHead+n) {
+	size := len(r.buf) + entryHead + n
+	if !w.fits(r, size) {
 		w.poke()
 		return false
 	}
+
+	r.reserve(size)
 	r.buf = binary.BigEndian.AppendUint32(r.buf, uint32(n))
 	r.n++
 	r.buf = append(r.buf, head...)
@@ -312,7 +294,7 @@ func (w *Log) take() *round {
 	if n := len(w.spare); n > 0 {
 		w.open, w.spare = w.spare[n-1], w.spare[:n-1]
 	} else {
-		w.open = &round{buf: make([]byte, roundHead)}
+		w.open = newRound()
 	}
 	w.open.number = r.number + 1
 	return r
@@ -418,11 +400,7 @@ func (w *Log) tell(r *round, err error) {
 	w.told = r.number
 	w.ended.Broadcast()
 	w.running--
-	clear(r.parts)
-	if cap(r.buf) > keptBuffer {
-		r.buf = make([]byte, roundHead)
-	}
-	*r = round{buf: r.buf[:roundHead], parts: r.parts[:0]}
+	r.reset()
 	w.spare = append(w.spare, r)
 }
 
