@@ -421,20 +421,24 @@ func olderStorageError(c int16, version, since int16) int16 {
 }
 
 // parkedProduce is a complete Produce response that waits for its records to be
-// committed. It registers with the partitions only once it is the next response to
+// committed. It registers with a partition only once it is the next response to
 // send: by then, the records of those behind it have mostly been committed too.
+//
+// It waits for one partition at a time, from the last to the first. The last was appended last, so a
+// response is mostly woken once, however many partitions it has.
 type parkedProduce struct {
-	api        *produceAPI
-	waiter     *replica.Waiter
-	waits      []produceWait
-	lost       bool // one of them is
-	conn       *rpc.Conn
-	body       int // where the response begins in the reply's buffer
-	registered bool
-	moved      []int32
-	acks       int16
-	version    int16
-	deadline   time.Time
+	api      *produceAPI
+	waiter   *replica.Waiter
+	watch    replica.Watch
+	waits    []produceWait
+	settled  int  // waits, from the end
+	lost     bool // one of them is
+	conn     *rpc.Conn
+	body     int // where the response begins in the reply's buffer
+	moved    []int32
+	acks     int16
+	version  int16
+	deadline time.Time
 }
 
 // produceWait is one partition of a parked response.
@@ -443,9 +447,8 @@ type produceWait struct {
 	last      int64
 	cuts      uint32 // of the partition when the records were appended
 	place     int    // among the partitions of the response
-	code      int    // position of the error code in the reply's buffer; -1 once it is settled
+	code      int    // position of the error code in the reply's buffer
 	lost      bool   // another broker leads by now
-	watch     replica.Watch
 }
 
 // newParked returns a parkedProduce from the pool, which Drop gives back.
@@ -470,60 +473,58 @@ func (p *parkedProduce) Deadline() time.Time { return p.deadline }
 
 // Finish implements rpc.Parked.
 func (p *parkedProduce) Finish(r *rpc.Reply, now time.Time) bool {
-	if p.settle(r, now) {
-		p.Drop()
-		return true
-	}
-	if p.registered { // changes from here on wake it again, and are checked below
-		p.moved = p.waiter.Moved(p.moved[:0], p.watch)
-	} else {
-		p.registered = true
-		for i := range p.waits {
-			w := &p.waits[i]
-			w.watch.Start(w.partition, p.waiter, int32(i), replica.OnWatermark|replica.OnFlush)
-		}
-	}
-	if p.settle(r, now) {
-		p.Drop()
-		return true
-	}
-	return false
-}
+	// Changes from here on wake it again, so it looks at a partition only after this, and after it has begun to watch it.
+	p.moved = p.waiter.Moved(p.moved[:0], p.watchOf)
 
-func (p *parkedProduce) watch(slot int32) *replica.Watch { return &p.waits[slot].watch }
-
-// settle reports whether the response can be sent. It writes an error for partitions that will not commit the records.
-func (p *parkedProduce) settle(r *rpc.Reply, now time.Time) bool {
-	late := !now.Before(p.deadline)
-	open := 0
-	for i := range p.waits {
-		w := &p.waits[i]
-		if w.code < 0 || committed(w.partition, p.acks, w.last, w.cuts) {
-			continue
-		}
-		var err code.Error
-		switch _, leading := w.partition.Leading(); {
-		case !leading, w.partition.Cuts() != w.cuts, w.partition.CutOff(now): // checked first, because the log of a deleted topic fails too
-			err = code.NotLeaderOrFollower
-		case w.partition.Log().Failed() != nil:
-			err = code.Error(olderStorageError(int16(code.KafkaStorageError), p.version, 4))
-		case late && p.acks == -1 && w.partition.UnderMinISR():
-			err = code.NotEnoughReplicasAfterAppend
-		case late:
-			err = code.RequestTimedOut
+	for p.settled < len(p.waits) {
+		w := &p.waits[len(p.waits)-1-p.settled]
+		switch {
+		case p.settle(w, r, now):
+			p.settled++
+		case p.watch.Partition() == w.partition:
+			return false
 		default:
-			open++
-			continue
+			p.watch.Start(w.partition, p.waiter, 0, replica.OnWatermark|replica.OnFlush)
 		}
-		p.api.errors.count(keyProduce, int16(err))
-		binary.BigEndian.PutUint16(r.Buf[w.code:], uint16(err))
-		w.code, w.lost = -1, err == code.NotLeaderOrFollower
-		p.lost = p.lost || w.lost
 	}
-	if open == 0 && p.lost && p.version >= leaderHints {
+
+	if p.lost && p.version >= leaderHints {
 		p.redirect(r)
 	}
-	return open == 0
+	p.Drop()
+	return true
+}
+
+func (p *parkedProduce) watchOf(int32) *replica.Watch { return &p.watch }
+
+// settle reports whether a partition has its outcome. It writes an error if the partition will not commit the records.
+func (p *parkedProduce) settle(w *produceWait, r *rpc.Reply, now time.Time) bool {
+	if committed(w.partition, p.acks, w.last, w.cuts) {
+		return true
+	}
+
+	late := !now.Before(p.deadline)
+	_, leading := w.partition.Leading()
+
+	var err code.Error
+	switch {
+	case !leading, w.partition.Cuts() != w.cuts, w.partition.CutOff(now): // checked first, because the log of a deleted topic fails too
+		err = code.NotLeaderOrFollower
+	case w.partition.Log().Failed() != nil:
+		err = code.Error(olderStorageError(int16(code.KafkaStorageError), p.version, 4))
+	case late && p.acks == -1 && w.partition.UnderMinISR():
+		err = code.NotEnoughReplicasAfterAppend
+	case late:
+		err = code.RequestTimedOut
+	default:
+		return false
+	}
+
+	p.api.errors.count(keyProduce, int16(err))
+	binary.BigEndian.PutUint16(r.Buf[w.code:], uint16(err))
+	w.lost = err == code.NotLeaderOrFollower
+	p.lost = p.lost || w.lost
+	return true
 }
 
 // redirect adds to a complete response which brokers lead the partitions now.
@@ -550,11 +551,10 @@ func (p *parkedProduce) redirect(r *rpc.Reply) {
 
 // Drop implements rpc.Parked.
 func (p *parkedProduce) Drop() {
-	for i := range p.waits {
-		p.waits[i].watch.Stop()
-	}
-	clear(p.waits)
-	p.waits, p.registered, p.lost, p.conn = p.waits[:0], false, false, nil
+	p.watch.Stop()
 	p.waiter.Reset()
+
+	clear(p.waits)
+	*p = parkedProduce{api: p.api, waiter: p.waiter, waits: p.waits[:0], moved: p.moved}
 	p.api.parked.Put(p)
 }
