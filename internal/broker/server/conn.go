@@ -932,7 +932,7 @@ func (c *conn) finish(err error) {
 	}
 	if c.Login != nil && c.Login.Failed() != nil {
 		c.s.metrics.refused.login.Inc()
-		c.l.gate.failed(c.from.ip, time.Now())
+		c.l.gate.failed(c.from.ip)
 	}
 	c.report(err)
 	c.s.leave(c)

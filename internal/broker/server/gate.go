@@ -1,23 +1,30 @@
 package server
 
 import (
+	"context"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 // Limits of the connections that have not authenticated yet, on each listener where clients have to.
 const (
 	// mostGuests is how many there may be. At the limit, the oldest one makes room for a new one.
 	mostGuests = 1024
-	// mostGuestsPerIP is how many one address may have.
+	// mostGuestsPerIP is how many one address may have. Further ones wait, because a proxy may have thousands of clients behind it.
 	mostGuestsPerIP = 256
+	// mostWaiting is how many may wait. Beyond that, the address with the longest queue loses its newest one.
+	mostWaiting = 4096
 	// guestsPerSecond is how many failed connections an address may have a second before further ones wait.
 	guestsPerSecond = 50
 	// mostGuestBytes is how much memory their requests may take together, if these are larger than logins usually are. Beyond that, the oldest
 	// of these connections is closed.
 	mostGuestBytes = 32 << 20
-	// longestHeld is how long a connection waits for that at most; one that would have to wait longer is refused.
+	// longestHeld is how long a connection waits before it is refused. It is shorter than the timeouts of clients, so that
+	// connections which they have given up do not enter, and count as failures.
 	longestHeld = 5 * time.Second
 )
 
@@ -27,12 +34,16 @@ type guest struct {
 	since uint64
 	close func()
 	bytes int // of memory for its request; see hold
+
+	refused bool          // it has lost its place in the queue
+	moved   chan struct{} // has a value when it may be able to enter, or was refused
 }
 
 // visitor is what a gate knows of an address.
 type visitor struct {
 	guests int
-	rate   float64 // connections that it may still make; below zero while some wait
+	queue  []*guest // that wait to enter, oldest first
+	rate   float64  // failures that it may still have; nobody enters below 1
 	at     time.Time
 }
 
@@ -42,6 +53,7 @@ type gate struct {
 	mu       sync.Mutex // guards what follows
 	last     uint64
 	bytes    int // of all guests
+	waiting  int // in all queues
 	guests   map[*guest]struct{}
 	visitors map[netip.Addr]*visitor
 	prune    int // number of visitors at which those are forgotten that do nothing
@@ -60,37 +72,113 @@ func network(ip netip.Addr) netip.Addr {
 	return ip
 }
 
-// enter counts a connection, and returns how long it has to wait before anything is read from it. It returns nil if the address has
-// too many. close is called if the connection has to make room.
-func (g *gate) enter(ip netip.Addr, now time.Time, close func()) (*guest, time.Duration) {
+// await returns once a connection may authenticate, which it then has to report to leave. It returns nil if the connection is
+// refused, or ctx has ended. close is called if the connection has to make room later.
+func (g *gate) await(ctx context.Context, ip netip.Addr, close func()) *guest {
+	ctx, cancel := context.WithTimeout(ctx, longestHeld)
+	defer cancel()
+
+	n := g.arrive(ip, close)
+	for {
+		entered, wait := g.enter(n)
+		switch {
+		case entered:
+			return n
+		case wait == 0:
+			return nil
+		}
+
+		select {
+		case <-n.moved:
+		case <-time.After(wait):
+		case <-ctx.Done():
+			g.giveUp(n)
+			return nil
+		}
+	}
+}
+
+// arrive puts a connection at the end of its address's queue.
+func (g *gate) arrive(ip netip.Addr, close func()) *guest {
+	n := &guest{from: network(ip), close: close, moved: make(chan struct{}, 1)}
+	if !n.from.IsValid() {
+		return n
+	}
+
 	g.mu.Lock()
-	v := &visitor{}
-	if ip = network(ip); ip.IsValid() {
-		v = g.visitor(ip, now)
+	defer g.mu.Unlock()
+
+	longest := g.visitor(n.from)
+	longest.queue = append(longest.queue, n)
+	g.waiting++
+	if g.waiting <= mostWaiting {
+		return n
 	}
-	if v.guests >= mostGuestsPerIP || v.rate <= 1-guestsPerSecond*longestHeld.Seconds() && ip.IsValid() {
+
+	for _, v := range g.visitors {
+		if len(v.queue) > len(longest.queue) {
+			longest = v
+		}
+	}
+
+	newest := longest.queue[len(longest.queue)-1]
+	g.dequeue(newest)
+	newest.refused = true
+	cadence.Wake(newest.moved)
+	return n
+}
+
+// enter makes a connection a guest if it is its turn. Otherwise it returns how long to wait, unless the connection's moved
+// gets a value earlier. That is 0 if it is refused.
+func (g *gate) enter(n *guest) (entered bool, wait time.Duration) {
+	g.mu.Lock()
+	if n.refused {
 		g.mu.Unlock()
-		return nil, 0
+		return false, 0
 	}
+
+	if n.from.IsValid() {
+		v := g.visitor(n.from)
+		if wait := v.delay(n); wait > 0 {
+			g.mu.Unlock()
+			return false, wait
+		}
+
+		v.guests++
+		g.dequeue(n)
+	}
+
 	var oldest *guest
 	if len(g.guests) >= mostGuests {
 		oldest = g.removeOldest(func(*guest) bool { return true })
 	}
 	g.last++
-	n := &guest{from: ip, since: g.last, close: close}
+	n.since = g.last
 	g.guests[n] = struct{}{}
-	var wait time.Duration
-	if ip.IsValid() {
-		v.guests++
-		if v.rate--; v.rate < 0 {
-			wait = time.Duration(-v.rate / guestsPerSecond * float64(time.Second))
-		}
-	}
 	g.mu.Unlock()
+
 	if oldest != nil {
 		oldest.close()
 	}
-	return n, wait
+	return true, 0
+}
+
+// giveUp takes a connection out of its queue, unless it was refused.
+func (g *gate) giveUp(n *guest) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	if !n.refused {
+		g.dequeue(n)
+	}
+}
+
+func (g *gate) dequeue(n *guest) {
+	v := g.visitors[n.from]
+	i := slices.Index(v.queue, n)
+	v.queue = slices.Delete(v.queue, i, i+1)
+	g.waiting--
+	v.wakeFirst()
 }
 
 // hold notes how much memory the request of a connection takes. Others may have to make room for it.
@@ -126,23 +214,28 @@ func (g *gate) removeOldest(kind func(*guest) bool) (oldest *guest) {
 
 // failed counts a client that had authenticated and could not do so again like one that never has. Otherwise a user could guess the passwords
 // of others as fast as the network is.
-func (g *gate) failed(ip netip.Addr, now time.Time) {
-	if ip = network(ip); !ip.IsValid() {
-		return
-	}
+func (g *gate) failed(ip netip.Addr) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.visitor(ip, now).rate--
+
+	g.countFailure(network(ip))
+}
+
+func (g *gate) countFailure(ip netip.Addr) {
+	if ip.IsValid() {
+		g.visitor(ip).rate--
+	}
 }
 
 // leave takes a connection off the counts, which has authenticated or ended.
 func (g *gate) leave(n *guest, authenticated bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.remove(n)
-	if v := g.visitors[n.from]; v != nil && authenticated {
-		v.rate = min(v.rate+1, guestsPerSecond)
+
+	if !authenticated {
+		g.countFailure(n.from)
 	}
+	g.remove(n)
 }
 
 // remove forgets a guest unless that has happened already.
@@ -154,14 +247,16 @@ func (g *gate) remove(n *guest) {
 	g.bytes -= n.bytes
 	if v := g.visitors[n.from]; v != nil {
 		v.guests--
+		v.wakeFirst()
 	}
 }
 
 // visitor returns what is known of an address.
-func (g *gate) visitor(ip netip.Addr, now time.Time) *visitor {
+func (g *gate) visitor(ip netip.Addr) *visitor {
+	now := time.Now()
 	if len(g.visitors) >= g.prune {
 		for ip, v := range g.visitors {
-			if v.refill(now); v.guests == 0 && v.rate == guestsPerSecond {
+			if v.refill(now); v.guests == 0 && len(v.queue) == 0 && v.rate == guestsPerSecond {
 				delete(g.visitors, ip)
 			}
 		}
@@ -174,6 +269,23 @@ func (g *gate) visitor(ip netip.Addr, now time.Time) *visitor {
 	}
 	v.refill(now)
 	return v
+}
+
+// delay returns how long a connection in the queue has to wait, unless it is woken.
+func (v *visitor) delay(n *guest) time.Duration {
+	switch {
+	case v.queue[0] != n, v.guests >= mostGuestsPerIP:
+		return longestHeld
+	case v.rate < 1:
+		return time.Duration((1-v.rate)/guestsPerSecond*float64(time.Second)) + 1
+	}
+	return 0
+}
+
+func (v *visitor) wakeFirst() {
+	if len(v.queue) > 0 {
+		cadence.Wake(v.queue[0].moved)
+	}
 }
 
 func (v *visitor) refill(now time.Time) {

@@ -1,62 +1,182 @@
 package server
 
 import (
+	"context"
 	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
+
+// inBubble runs a test of a new gate in virtual time.
+func inBubble(t *testing.T, test func(*testing.T, *gate)) {
+	synctest.Test(t, func(t *testing.T) { test(t, newGate()) })
+}
+
+// timedAwait also returns how long the connection has waited.
+func timedAwait(t *testing.T, g *gate, ip netip.Addr) (*guest, time.Duration) {
+	began := time.Now()
+	n := g.await(t.Context(), ip, func() {})
+	return n, time.Since(began)
+}
 
 // Case 55 of the failure catalogue: whoever fails to log in again and again has to wait, and finally is refused. Those who do log in
 // never wait.
 func TestFailedLoginsAreLimitedByAddress(t *testing.T) {
-	g, now := newGate(), time.Unix(1000, 0)
-	bad, good := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
-	var waits []time.Duration
-	refused := 0
-	for range 1000 {
-		n, wait := g.enter(bad, now, nil)
-		if n == nil {
-			refused++
-			continue
+	inBubble(t, func(t *testing.T, g *gate) {
+		bad, good := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
+
+		var mu sync.Mutex
+		var waits []time.Duration
+		var all sync.WaitGroup
+		for range 1000 {
+			all.Go(func() {
+				if n, wait := timedAwait(t, g, bad); n != nil {
+					g.leave(n, false)
+					mu.Lock()
+					defer mu.Unlock()
+					waits = append(waits, wait)
+				}
+			})
+			synctest.Wait()
 		}
-		waits = append(waits, wait)
-		g.leave(n, false)
-	}
-	if len(waits) < guestsPerSecond || waits[guestsPerSecond-1] != 0 || waits[len(waits)-1] < longestHeld-time.Second || waits[len(waits)-1] > longestHeld || refused < 500 {
-		t.Errorf("%d admitted, the last one after %v; %d refused", len(waits), waits[len(waits)-1], refused)
-	}
-	for range 1000 {
-		n, wait := g.enter(good, now, nil)
-		if n == nil || wait > 0 {
-			t.Fatalf("a client that logs in waits %v", wait)
+
+		for range 1000 {
+			n, wait := timedAwait(t, g, good)
+			if n == nil || wait > 0 {
+				t.Fatalf("a client that logs in waits %v", wait)
+			}
+			g.leave(n, true)
 		}
-		g.leave(n, true)
-	}
-	if n, wait := g.enter(bad, now.Add(10*time.Second), nil); n == nil || wait > 0 {
-		t.Errorf("after ten quiet seconds a client still waits %v", wait)
-	}
+
+		all.Wait()
+		last, allowed := waits[len(waits)-1], guestsPerSecond*int(1+longestHeld.Seconds())
+		if waits[guestsPerSecond-1] != 0 || last < longestHeld-time.Second || last > longestHeld || len(waits) > allowed {
+			t.Errorf("%d admitted, the last one after %v", len(waits), last)
+		}
+
+		time.Sleep(5 * time.Second)
+		if n, wait := timedAwait(t, g, bad); n == nil || wait > 0 {
+			t.Errorf("after five quiet seconds a client still waits %v", wait)
+		}
+	})
+}
+
+// Failures count only when they have happened, so guesses that are under way together have to be paid for afterward.
+func TestGuessesAtTheSameTimeGetNoHigherRate(t *testing.T) {
+	inBubble(t, func(t *testing.T, g *gate) {
+		const seconds = 60
+		end := time.Now().Add(seconds * time.Second)
+
+		var guesses atomic.Int64
+		var all sync.WaitGroup
+		for range 1000 {
+			all.Go(func() {
+				for time.Now().Before(end) {
+					if n, _ := timedAwait(t, g, netip.MustParseAddr("10.0.0.1")); n != nil && time.Now().Before(end) {
+						guesses.Add(1)
+						time.Sleep(time.Millisecond)
+						g.leave(n, false)
+					}
+				}
+			})
+		}
+		all.Wait()
+
+		if n := guesses.Load(); n > (seconds+1)*guestsPerSecond+mostGuestsPerIP {
+			t.Errorf("%d guesses in %d seconds", n, seconds)
+		}
+	})
+}
+
+// All clients behind a proxy or a NAT connect at once when a broker has restarted.
+func TestThousandsOfClientsOfOneAddressLogInAtOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T, g *gate) {
+		var inside, refused atomic.Int64
+		var all sync.WaitGroup
+		for range 3000 {
+			all.Go(func() {
+				n, _ := timedAwait(t, g, netip.MustParseAddr("10.0.0.1"))
+				if n == nil {
+					refused.Add(1)
+					return
+				}
+
+				if inside.Add(1) > mostGuestsPerIP {
+					t.Error("too many log in at a time")
+				}
+				time.Sleep(200 * time.Millisecond)
+				inside.Add(-1)
+				g.leave(n, true)
+			})
+		}
+		all.Wait()
+
+		if refused.Load() > 0 || g.waiting > 0 || len(g.guests) > 0 {
+			t.Errorf("%d were refused; %d still wait, and %d are inside", refused.Load(), g.waiting, len(g.guests))
+		}
+	})
+}
+
+func TestTheLongestQueueMakesRoomForOtherAddresses(t *testing.T) {
+	inBubble(t, func(t *testing.T, g *gate) {
+		ctx, stop := context.WithCancel(t.Context())
+		flood, proxy := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
+		refused := map[netip.Addr]*atomic.Int64{flood: {}, proxy: {}}
+
+		var all sync.WaitGroup
+		connect := func(ip netip.Addr, count int) {
+			for range count {
+				all.Go(func() {
+					if g.await(ctx, ip, func() {}) == nil {
+						refused[ip].Add(1)
+					}
+				})
+			}
+			synctest.Wait()
+		}
+
+		connect(flood, mostGuestsPerIP)
+		connect(proxy, mostGuestsPerIP)
+		connect(flood, mostWaiting+10)
+		connect(proxy, 500)
+		if refused[flood].Load() != 510 || refused[proxy].Load() != 0 || g.waiting != mostWaiting {
+			t.Errorf("refused %d of the flood and %d of the proxy; %d wait", refused[flood].Load(), refused[proxy].Load(), g.waiting)
+		}
+
+		stop()
+		all.Wait()
+		if g.waiting != 0 {
+			t.Errorf("%d wait after the server has stopped", g.waiting)
+		}
+	})
 }
 
 // Who has logged in and then guesses the password of another user gets no further than others do.
 func TestFailuresAfterALoginCountToo(t *testing.T) {
-	g, now, ip := newGate(), time.Unix(1000, 0), netip.MustParseAddr("10.0.0.1")
-	for i := range 2 * guestsPerSecond {
-		n, wait := g.enter(ip, now, nil)
-		if n == nil || wait > 0 != (i >= guestsPerSecond) {
-			t.Fatalf("login %d waits %v", i, wait)
+	inBubble(t, func(t *testing.T, g *gate) {
+		ip := netip.MustParseAddr("10.0.0.1")
+		for i := range 2 * guestsPerSecond {
+			n, wait := timedAwait(t, g, ip)
+			if n == nil || wait > 0 != (i >= guestsPerSecond) {
+				t.Fatalf("login %d waits %v", i, wait)
+			}
+			g.leave(n, true)
+			g.failed(ip)
 		}
-		g.leave(n, true)
-		g.failed(ip, now)
-	}
+	})
 }
 
 func TestLargeLoginsMakeRoomForOthers(t *testing.T) {
-	g, now := newGate(), time.Unix(1000, 0)
+	g := newGate()
 	const large = mostGuestBytes / 4
 	closed := []int{}
 	var all []*guest
 	for i := range 10 {
-		n, _ := g.enter(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), now, func() { closed = append(closed, i) })
+		n := g.await(t.Context(), netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), func() { closed = append(closed, i) })
 		all = append(all, n)
 		if i%2 == 0 { // the others are small
 			g.hold(n, large/2)
@@ -79,32 +199,33 @@ func TestLargeLoginsMakeRoomForOthers(t *testing.T) {
 }
 
 func TestConnectionsThatDoNotLogInMakeRoomForOthers(t *testing.T) {
-	g, now := newGate(), time.Unix(1000, 0)
-	closed := []int{}
-	ip := netip.MustParseAddr("2001:db8::1")
-	for i := range mostGuests + 3 {
-		if i%100 == 0 {
-			ip = netip.AddrFrom16([16]byte{0x20, 1, 13, 0xb8, byte(i / 100)})
-			now = now.Add(time.Minute)
+	inBubble(t, func(t *testing.T, g *gate) {
+		var closed []int
+		var ip netip.Addr
+		for i := range mostGuests + 3 {
+			if i%100 == 0 {
+				ip = netip.AddrFrom16([16]byte{0x20, 1, 13, 0xb8, byte(i / 100)})
+			}
+			ip = ip.Next() // the same network
+			if g.await(t.Context(), ip, func() { closed = append(closed, i) }) == nil {
+				t.Fatalf("connection %d was refused", i)
+			}
 		}
-		ip = ip.Next() // the same network
-		if n, _ := g.enter(ip, now, func() { closed = append(closed, i) }); n == nil {
-			t.Fatalf("connection %d was refused", i)
+		if !slices.Equal(closed, []int{0, 1, 2}) {
+			t.Errorf("closed %v, want the three oldest", closed)
 		}
-	}
-	if len(closed) != 3 || closed[0] != 0 || closed[2] != 2 {
-		t.Errorf("closed %v, want the three oldest", closed)
-	}
-	refused := 0
-	for i := range 2 * mostGuestsPerIP {
-		if n, _ := g.enter(ip, now.Add(time.Duration(i)*time.Minute), func() {}); n == nil {
-			refused++
+
+		refused := 0
+		for range 2 * mostGuestsPerIP {
+			if n, _ := timedAwait(t, g, ip); n == nil {
+				refused++
+			}
 		}
-	}
-	if refused < mostGuestsPerIP {
-		t.Errorf("%d refused of one network", refused)
-	}
-	if len(g.guests) != mostGuests {
-		t.Errorf("%d connections are counted, want %d", len(g.guests), mostGuests)
-	}
+		if refused < mostGuestsPerIP {
+			t.Errorf("%d refused of one network", refused)
+		}
+		if len(g.guests) != mostGuests {
+			t.Errorf("%d connections are counted, want %d", len(g.guests), mostGuests)
+		}
+	})
 }

@@ -99,24 +99,15 @@ func (h *hurried) SetWriteDeadline(t time.Time) error {
 // need not wait for it.
 func (l *listener) greet(nc net.Conn, raw syscall.RawConn, from candidate) {
 	s := l.s
-	ctx, cancel := context.WithTimeout(s.greeting, handshakeTimeout)
-	defer cancel()
-	g, wait := l.gate.enter(from.ip, time.Now(), func() { nc.Close() })
+	g := l.gate.await(s.greeting, from.ip, func() { nc.Close() })
 	if g == nil {
-		s.metrics.refused.perIP.Inc()
-		if s.warnings.allow(time.Now()) {
-			s.log.Warn("a connection was refused, because too many from its address have not authenticated", "event", "connection_refused", "listener", l.Name, "remote", nc.RemoteAddr().String())
-		}
-		nc.Close()
+		l.turnAway(nc)
 		s.admission.leave(from)
 		return
 	}
-	if wait > 0 {
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-		}
-	}
+
+	ctx, cancel := context.WithTimeout(s.greeting, handshakeTimeout)
+	defer cancel()
 	c := l.welcome(ctx, nc, raw, from, g)
 	l.gate.leave(g, c != nil)
 	if c == nil {
@@ -124,6 +115,23 @@ func (l *listener) greet(nc net.Conn, raw syscall.RawConn, from candidate) {
 		return
 	}
 	s.enter(c)
+}
+
+// turnAway closes a connection that has waited at the gate in vain.
+func (l *listener) turnAway(nc net.Conn) {
+	defer nc.Close()
+
+	s := l.s
+	if s.greeting.Err() != nil {
+		reset(nc)
+		return
+	}
+
+	s.metrics.refused.perIP.Inc()
+	if s.warnings.allow(time.Now()) {
+		s.log.Warn("a connection was refused, because too many from its address have not authenticated",
+			"event", "connection_refused", "listener", l.Name, "remote", nc.RemoteAddr().String())
+	}
 }
 
 // welcome does the work of greet. It returns nil if it has closed the connection.
