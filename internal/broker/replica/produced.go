@@ -2,6 +2,7 @@ package replica
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
@@ -109,11 +110,14 @@ func (p *Partition) prepareBatches(e *Produced, opts *commitlog.Options, o *Appe
 			e.RecordErrors = refused
 			return err
 		}
-		if &out[0] != &b[0] || rewritten != nil {
-			if rewritten == nil {
-				rewritten = append(rewritten, e.Records[:len(e.Records)-len(rest)]...)
-			}
+		switch before := e.Records[:len(e.Records)-len(rest)]; {
+		case rewritten != nil:
 			rewritten = append(rewritten, out...)
+		case &out[0] == &b[0]:
+		case len(before) == 0:
+			rewritten = out
+		default:
+			rewritten = slices.Concat(before, out)
 		}
 		rest = after
 	}

@@ -518,3 +518,46 @@ func BenchmarkBuild(b *testing.B) {
 		})
 	}
 }
+
+// Check and Next share checkHeaders, so it is compared with the iterator that readers use.
+func TestHeadersAreAcceptedOnlyIfTheyCanBeWalked(t *testing.T) {
+	r := seeded(t, 12)
+	text := func() []byte { return bytes.Repeat([]byte{byte(r.IntN(4))}, []int{0, 1, 5, 63, 64, 200}[r.IntN(6)]) }
+
+	var good, bad int
+	for range 20_000 {
+		headers := make([]Header, 1+r.IntN(3))
+		for i := range headers {
+			headers[i].Key = text()
+			if r.IntN(5) > 0 {
+				headers[i].Value = text()
+			}
+		}
+
+		encoded := AppendHeaders(nil, headers...)
+		switch at := 1 + r.IntN(len(encoded)-1); r.IntN(3) {
+		case 0:
+			encoded[at] ^= 1 << r.IntN(8)
+		case 1:
+			encoded = encoded[:at]
+		}
+
+		it := encoded.Iter()
+		for _, ok := it.Next(); ok; _, ok = it.Next() {
+		}
+
+		want := it.left == 0 && len(it.b) == 0
+		if got := checkHeaders(encoded); got != want {
+			t.Fatalf("accepted is %v for %x", got, encoded)
+		}
+		if want {
+			good++
+		} else {
+			bad++
+		}
+	}
+
+	if good < 1000 || bad < 1000 {
+		t.Errorf("only %d good and %d bad lists were tried", good, bad)
+	}
+}

@@ -333,6 +333,11 @@ func checkHeaders(b []byte) bool {
 	}
 	b = b[w:]
 	for ; n > 0; n-- {
+		if size := shortHeader(b); size > 0 {
+			b = b[size:]
+			continue
+		}
+
 		k, rest, ok := lengthBytes(b)
 		if !ok || k == nil {
 			return false
@@ -342,4 +347,25 @@ func checkHeaders(b []byte) bool {
 		}
 	}
 	return len(b) == 0
+}
+
+// shortHeader returns the size of the header that b begins with, if its key and its value have at most 63 bytes each.
+// Otherwise, and for a malformed one, it returns 0.
+func shortHeader(b []byte) int {
+	const longOrNegative = 0x81 // bits in the first byte of a varint
+
+	if len(b) == 0 || b[0]&longOrNegative != 0 {
+		return 0
+	}
+
+	value := 1 + int(b[0]>>1)
+	if value >= len(b) || b[value]&longOrNegative != 0 {
+		return 0
+	}
+
+	size := value + 1 + int(b[value]>>1)
+	if size > len(b) {
+		return 0
+	}
+	return size
 }

@@ -1,6 +1,7 @@
 package record
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 
@@ -105,19 +106,10 @@ func (r *Rules) walk(b Batch, c *Codecs, recompress, late bool) (Batch, []Record
 		return nil, v.errors, err
 	}
 	if recompress {
-		out := make([]byte, HeaderSize, HeaderSize+len(plain)/2+64)
-		copy(out, b[:HeaderSize])
-		out, err := c.Compress(out, plain, r.Codec, r.Level, 2)
-		if err != nil {
+		var err error
+		if b, err = r.recompress(b, plain, c); err != nil {
 			return nil, nil, err
 		}
-		if err := r.checkSize(b, len(out)); err != nil {
-			return nil, nil, err
-		}
-		out[offAttributes+1] = out[offAttributes+1]&^attrCodec | byte(r.Codec)
-		binary.BigEndian.PutUint32(out[offLength:], uint32(len(out)-LogOverhead))
-		b = out
-		b.Seal()
 	}
 	if r.TimestampType == LogAppendTime {
 		b.SetLogAppendTime(r.Now)
@@ -125,6 +117,28 @@ func (r *Rules) walk(b Batch, c *Codecs, recompress, late bool) (Batch, []Record
 		b.SetMaxTimestamp(CreateTime, v.max)
 	}
 	return b, nil, nil
+}
+
+// recompress returns a new batch with the header of b, and its records compressed with the topic's codec.
+func (r *Rules) recompress(b Batch, plain []byte, c *Codecs) (Batch, error) {
+	// Compressors ask for room for their worst case, so they get pooled memory, and the result is copied.
+	w := c.builder()
+	defer c.builders.Put(w)
+
+	var err error
+	w.out, err = c.Compress(append(w.out[:0], b[:HeaderSize]...), plain, r.Codec, r.Level, 2)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.checkSize(b, len(w.out)); err != nil {
+		return nil, err
+	}
+
+	out := Batch(bytes.Clone(w.out))
+	out[offAttributes+1] = out[offAttributes+1]&^attrCodec | byte(r.Codec)
+	binary.BigEndian.PutUint32(out[offLength:], uint32(len(out)-LogOverhead))
+	out.Seal()
+	return out, nil
 }
 
 // iter returns an iterator with the limits of the rules.

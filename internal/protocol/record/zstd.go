@@ -14,6 +14,7 @@ const (
 	zstdWindow    = 128 << 20  // greatest window that Kafka accepts
 	zstdFactor    = 16         // memory for the first try, as a multiple of the input
 	zstdFirst     = 16 << 20   // memory for the first try that any input may ask for
+	zstdSlack     = 64         // memory beyond the output, with which the decoder may copy whole words
 )
 
 var errZstdFrame = errors.New("a frame is incomplete or has a wrong header")
@@ -34,7 +35,7 @@ func (c *Codecs) unzstd(o *output, src []byte) error {
 		}
 	}
 	defer c.zstdReaders.Put(r)
-	want := min(bound, o.limit, max(zstdFactor*len(src), zstdFirst))
+	want := min(bound+zstdSlack, o.limit, max(zstdFactor*len(src), zstdFirst))
 	for {
 		if err := o.grow(want); err != nil {
 			return err
