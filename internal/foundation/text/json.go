@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -43,8 +44,16 @@ func ExplainJSON(err error) error {
 	case reflect.Float32, reflect.Float64:
 		want = "a number"
 	}
-	if mismatch.Field == "" {
+	field := JSONField(mismatch)
+	if field == "" {
 		return fmt.Errorf("expected %s, found JSON %s", want, mismatch.Value)
 	}
-	return fmt.Errorf("%s: expected %s, found JSON %s", mismatch.Field, want, mismatch.Value)
+	return fmt.Errorf("%s: expected %s, found JSON %s", field, want, mismatch.Value)
+}
+
+// JSONField returns the path of the field that has the wrong type, with dots between its names. It leaves out the indexes of
+// arrays, which encoding/json includes since Go 1.27.
+func JSONField(mismatch *json.UnmarshalTypeError) string {
+	isIndex := func(name string) bool { return strings.Trim(name, "0123456789") == "" }
+	return strings.Join(slices.DeleteFunc(strings.Split(mismatch.Field, "."), isIndex), ".")
 }

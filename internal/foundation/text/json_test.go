@@ -1,6 +1,7 @@
 package text
 
 import (
+	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
@@ -21,6 +22,14 @@ func TestAnErrorInJSONNamesTheLineAndTheField(t *testing.T) {
 	} {
 		if err := UnmarshalJSON([]byte(in), new(plan)); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", in, err, want)
+		}
+	}
+}
+
+func TestAFieldHasTheSamePathWithEveryGoRelease(t *testing.T) {
+	for field, want := range map[string]string{"": "", "0": "", "replicas": "replicas", "references.12.v2": "references.v2"} {
+		if got := JSONField(&json.UnmarshalTypeError{Field: field}); got != want {
+			t.Errorf("%q gives %q, want %q", field, got, want)
 		}
 	}
 }

@@ -190,7 +190,8 @@ func (c *call) decode(body any, code catalog.Code) error {
 		err = json.Unmarshal([]byte(content), body)
 	}
 	if wrongType, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrongType.Field != "" {
-		field := wrongType.Field[strings.LastIndexByte(wrongType.Field, '.')+1:]
+		path := text.JSONField(wrongType)
+		field := path[strings.LastIndexByte(path, '.')+1:]
 		if field == "schema" {
 			return catalog.Errorf(code, `The field "schema" must be a string. Put the schema in quotes, and escape the quotes in it.`)
 		}

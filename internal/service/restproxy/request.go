@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
@@ -96,7 +97,7 @@ func unmarshal(data []byte, v any) error {
 
 	err := decoder.Decode(v)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return invalid("the request is invalid: %q cannot be this JSON %.40s", wrong.Field, wrong.Value)
+		return invalid("the request is invalid: %q cannot be this JSON %.40s", text.JSONField(wrong), wrong.Value)
 	}
 	if err != nil {
 		return invalid("the request is invalid: %.200s", strings.TrimPrefix(err.Error(), "json: "))
