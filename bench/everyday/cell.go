@@ -176,7 +176,9 @@ func (c *cell) check() error {
 	switch {
 	case c.client != franzGo && c.workload != "produce":
 		return fmt.Errorf("%s: only franz-go runs the workload %s; leave out %s", c.name, c.workload, c.client)
-	case c.keys && !workloads[c.workload].writes:
+	case c.keys && strings.HasPrefix(c.workload, "group"):
+		return fmt.Errorf("%s: the members' fetches would count as compaction; leave out compacted", c.name)
+	case c.keys && c.workload == "cold", c.keys && !workloads[c.workload].writes:
 		return fmt.Errorf("%s: compaction would remove the backlog of %s; leave out compacted", c.name, c.workload)
 	case c.recordBytes > workloads[c.workload].largestRecord:
 		return fmt.Errorf("%s: the records of %s would fill the disk; choose smaller ones", c.name, c.workload)

@@ -226,7 +226,15 @@ func (c *cluster) cpuTime() (sum time.Duration) {
 	return sum
 }
 
-// awaitQuiet waits until the nodes have done the work that they had put off, such as compaction, but no longer than limit.
+// compilerTime returns the part of cpuTime that JVMs have spent on compiling.
+func (c *cluster) compilerTime() (sum time.Duration) {
+	for _, node := range c.nodes {
+		sum += usage.CompilerTime(node.Process.Pid)
+	}
+	return sum
+}
+
+// awaitQuiet waits until the nodes use less than a fifth of a core, but no longer than limit.
 func (c *cluster) awaitQuiet(ctx context.Context, limit time.Duration) error {
 	const window = 200 * time.Millisecond
 

@@ -146,7 +146,7 @@ func (l *load) storedRecords(ctx context.Context) (sum int64, err error) {
 	return sum, err
 }
 
-// warmUp runs the workload until its CPU time for a unit has not fallen in two passes, as a JVM needs.
+// warmUp runs the workload until its CPU time for a unit has not fallen in two passes, in which a JVM has hardly compiled.
 func (l *load) warmUp(ctx context.Context) error {
 	const pass, gain = 2 * time.Second, 0.97
 
@@ -158,12 +158,14 @@ func (l *load) warmUp(ctx context.Context) error {
 	best := math.Inf(1)
 	end := time.Now().Add(*maxWarmUp)
 	for flat := 0; flat < 2 && time.Now().Before(end); flat++ {
+		compiled := l.cluster.compilerTime()
 		r, err := l.takeTurn(ctx, pass)
 		if err != nil {
 			return err
 		}
 
-		if r.cpuPerUnit() < gain*best {
+		compiling := l.cluster.compilerTime() - compiled
+		if r.cpuPerUnit() < gain*best || compiling > r.cpu/10 {
 			flat = -1
 		}
 		best = min(best, r.cpuPerUnit())
@@ -171,17 +173,17 @@ func (l *load) warmUp(ctx context.Context) error {
 	return nil
 }
 
-// takeTurn runs the workload. Its CPU time includes the work that the broker does only afterward.
+// takeTurn runs the workload, and leaves a quiet machine to the next turn.
 func (l *load) takeTurn(ctx context.Context, d time.Duration) (result, error) {
 	before := l.cluster.cpuTime()
 	r, err := l.repeatSteps(ctx, d)
+	if err == nil && l.keys {
+		err = l.cluster.awaitQuiet(ctx, time.Minute) // compaction counts also if it falls behind
+	}
 	if err != nil {
 		return r, err
 	}
 
-	if err := l.cluster.awaitQuiet(ctx, 10*time.Second); err != nil {
-		return r, err
-	}
 	r.cpu = l.cluster.cpuTime() - before
 	r.setUp = l.setUp
 
@@ -190,7 +192,9 @@ func (l *load) takeTurn(ctx context.Context, d time.Duration) (result, error) {
 	if workloads[l.workload].writes {
 		err = l.cluster.evict(l.topic)
 	}
-	return r, err
+
+	// A broker with hundreds of waiting consumers never becomes quiet.
+	return r, errors.Join(err, l.cluster.awaitQuiet(ctx, time.Second))
 }
 
 // repeatSteps runs all workers side by side.

@@ -30,9 +30,8 @@ const (
 
 const (
 	// user is the clients' name in their certificate and for SCRAM. It is also their password.
-	user      = "app"
-	aclCount  = 10_000
-	quotaUser = "quota-user-%d"
+	user     = "app"
+	aclCount = 10_000
 )
 
 // principals are the clients' names with each kind of security.
@@ -160,7 +159,7 @@ func quotas() []kadm.AlterClientQuotaEntry {
 
 	entries := []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "user"}}, Ops: limits}}
 	for i := range 1000 {
-		name := fmt.Sprintf(quotaUser, i)
+		name := fmt.Sprint("user-", i)
 		entries = append(entries, kadm.AlterClientQuotaEntry{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: &name}}, Ops: limits})
 	}
 	return entries

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -64,7 +63,7 @@ func (w *Worker) Run(ctx context.Context, query, id string, input []string, wait
 	if err != nil {
 		return c, err
 	}
-	began, compiledBefore := time.Now(), compilerTime(pid)
+	began, compiledBefore := time.Now(), usage.CompilerTime(pid)
 	fmt.Fprintln(w.In, query, id, strings.Join(input, " "))
 	if err := wait(); err != nil {
 		return c, fmt.Errorf("%s: %w", id, err)
@@ -73,23 +72,8 @@ func (w *Worker) Run(ctx context.Context, query, id string, input []string, wait
 	if c.CPU, err = usage.CPUTime(pid); err != nil {
 		return c, err
 	}
-	c.Compiling = compilerTime(pid) - compiledBefore
+	c.Compiling = usage.CompilerTime(pid) - compiledBefore
 	c.CPU -= before + c.Compiling
 	c.Memory, err = usage.PeakMemory(pid)
 	return c, err
-}
-
-// compilerTime returns the CPU time of a JVM's compiler threads, and 0 for another process.
-func compilerTime(pid int) (total time.Duration) {
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid)) // the pattern is valid
-	for _, thread := range threads {
-		// Other threads may end meanwhile.
-		if name, _ := os.ReadFile(thread + "/comm"); strings.Contains(string(name), " CompilerThre") {
-			stat, _ := os.ReadFile(thread + "/schedstat")
-			var used time.Duration
-			_, _ = fmt.Sscan(string(stat), &used)
-			total += used
-		}
-	}
-	return total
 }

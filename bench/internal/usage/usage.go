@@ -5,6 +5,8 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strings"
 	"time"
 )
 
@@ -21,6 +23,21 @@ func CPUTime(pid int) (time.Duration, error) {
 	var user, system time.Duration
 	_, err = fmt.Sscan(string(fields[11])+" "+string(fields[12]), &user, &system)
 	return (user + system) * clockTick, err
+}
+
+// CompilerTime returns the CPU time of a JVM's compiler threads, and 0 for another process. It leaves out threads that have ended.
+func CompilerTime(pid int) (total time.Duration) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid)) // the pattern is valid
+	for _, thread := range threads {
+		// Other threads may end meanwhile.
+		if name, _ := os.ReadFile(thread + "/comm"); strings.Contains(string(name), " CompilerThre") {
+			stat, _ := os.ReadFile(thread + "/schedstat")
+			var used time.Duration
+			_, _ = fmt.Sscan(string(stat), &used)
+			total += used
+		}
+	}
+	return total
 }
 
 // PeakMemory returns the highest resident memory of a process in bytes, and starts that measurement anew.
