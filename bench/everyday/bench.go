@@ -47,11 +47,15 @@ func (b *bench) close(keepFiles bool) {
 
 // compare measures the cells, and prints a row for each. A cell that fails does not end the run.
 func (b *bench) compare(ctx context.Context, cells []cell) error {
-	fmt.Printf("%d nodes; each figure is for %s, and then their ratio\n\n", *nodes, strings.ReplaceAll(*launchers, ",", " and "))
+	fmt.Printf("nodes: %d, rounds: %d\n\n", *nodes, *rounds)
 	printHeader("units/s", "CPU-µs/unit", "p99 of a step, ms", "CPU-s to set up")
 
 	var failed, costlier []string
 	for _, c := range cells {
+		if err := b.startClusters(ctx, c.brokerProperties); err != nil {
+			return err
+		}
+
 		results, err := b.measure(ctx, c)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -80,10 +84,6 @@ func (b *bench) compare(ctx context.Context, cells []cell) error {
 
 // measure returns the results of each cluster's turns. The clusters alternate, so that noise affects them alike.
 func (b *bench) measure(ctx context.Context, c cell) (results [][]result, err error) {
-	if err := b.startClusters(ctx, c.brokerProperties); err != nil {
-		return nil, err
-	}
-
 	var loads []*load
 	defer func() {
 		for _, l := range loads {
@@ -136,7 +136,6 @@ func (b *bench) startClusters(ctx context.Context, properties []string) error {
 		b.clusters = append(b.clusters, c)
 
 		if err := c.start(ctx, properties); err != nil {
-			b.stopClusters()
 			return fmt.Errorf("start %s: %w", launcher, err)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
 	"github.com/klamm/klamm/bench/internal/usage"
@@ -180,7 +181,7 @@ func (c *cluster) listenerProperties(node int) []string {
 }
 
 func (c *cluster) checkFormed(ctx context.Context) error {
-	metadata, err := c.admin.BrokerMetadata(ctx)
+	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.client) // kadm would answer from its cache
 	if err == nil && len(metadata.Brokers) < *nodes {
 		return fmt.Errorf("only %d brokers are ready", len(metadata.Brokers))
 	}

@@ -19,7 +19,7 @@ const steadyLinger = 5 * time.Millisecond
 
 // compareSteady prints end-to-end latencies at a fixed rate, for one cluster after the other.
 func (b *bench) compareSteady(ctx context.Context, cells []cell) error {
-	fmt.Printf("%d nodes, %d records a second for %v\n\n", *nodes, *rate, *steady)
+	fmt.Printf("nodes: %d; %d records a second for %v\n\n", *nodes, *rate, *steady)
 	printHeader("median, ms", "p99", "p99.9", "maximum", "CPU-µs/record")
 
 	for _, c := range cells {
