@@ -22,6 +22,10 @@ const (
 	stepTimeout = 5 * time.Minute
 	// startTogether is how many nodes start at a time. They share the processors, and a hundred starts would starve the voters.
 	startTogether = 5
+	// restingCPU is the most CPU time that a node at rest takes in a second. Ten times as much is allowed for the controller.
+	restingCPU = 5 * time.Millisecond
+	// aftermath is how long a cluster is left alone after the burst. It is more than the failure detector needs for a silent node.
+	aftermath = 3 * time.Second
 )
 
 // cluster is nodes of one binary with default settings, each in a process of its own. Their ids begin at 1.
@@ -59,13 +63,33 @@ func (c *cluster) prepare(ctx context.Context) error {
 	if *replicas == 0 {
 		return nil
 	}
-	if err := c.step(ctx, "create the topics", c.createTopics); err != nil {
+	if err := c.step(ctx, "create the topics", create(c, topicPartitions)); err != nil {
 		return err
 	}
-	if err := c.step(ctx, "write to every partition", produce(c, "before")); err != nil || *pointCount == 0 {
+	if err := c.step(ctx, "write to every partition", produce(c, c.topics(), "before")); err != nil || *pointCount == 0 {
 		return err
 	}
 	return c.step(ctx, "take restore points", c.takePoints)
+}
+
+// burst overloads the machine: it doubles the replicas with a few large topics, and sends all their partitions a first record at
+// once. Every node then connects to its leaders and creates its files at the same time.
+func (c *cluster) burst(ctx context.Context) error {
+	if *replicas == 0 {
+		return nil
+	}
+
+	older := len(c.partitions)
+	partitions := max(c.partitionCount()/burstTopics, 1)
+	if err := c.step(ctx, "create large topics", create(c, partitions)); err != nil {
+		return err
+	}
+	if err := c.step(ctx, "write to all their partitions at once", produceAtOnce(c, c.topics()[older:], "before")); err != nil {
+		return err
+	}
+
+	// An election may follow the overload by a few seconds.
+	return sleep(ctx, aftermath)
 }
 
 // verify checks that there has been no election. It then kills the controller, and checks that the others have all records.
@@ -78,7 +102,7 @@ func (c *cluster) verify(ctx context.Context) error {
 	}
 
 	c.kill(c.formed.leader)
-	if err := c.step(ctx, "write to every partition after a kill of the controller", produce(c, "after")); err != nil {
+	if err := c.step(ctx, "write to every partition after a kill of the controller", produceAtOnce(c, c.topics(), "after")); err != nil {
 		return err
 	}
 	return c.step(ctx, "read all records", consume(c, "before", "after"))
@@ -106,8 +130,27 @@ func (c *cluster) step(ctx context.Context, what string, do func(context.Context
 	if err := do(ctx, client); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	fmt.Printf("%s: %s: %.2f s, %.2f CPU-s\n", c, what, time.Since(began).Seconds(), (c.cpuTime() - used).Seconds())
+	took := time.Since(began)
+
+	// The nodes may still be at work when the client has its last response.
+	if err := c.awaitRest(ctx); err != nil {
+		return fmt.Errorf("%s: wait until the nodes rest: %w", what, err)
+	}
+	fmt.Printf("%s: %s: %.2f s, %.2f CPU-s\n", c, what, took.Seconds(), (c.cpuTime() - used).Seconds())
 	return nil
+}
+
+// awaitRest waits for a second in which the nodes use little more CPU time than idle ones.
+func (c *cluster) awaitRest(ctx context.Context) error {
+	for {
+		before := c.cpuTime()
+		if err := sleep(ctx, time.Second); err != nil {
+			return err
+		}
+		if c.cpuTime()-before < time.Duration(c.size+10)*restingCPU {
+			return nil
+		}
+	}
 }
 
 // cpuTime returns the CPU time of all nodes that run.

@@ -1,6 +1,6 @@
 // Command nodes measures what an idle node costs in clusters of real processes, and checks that these clusters work: they take
-// records on every partition without an election, and lose none when their controller is killed. It needs Linux, and uses only
-// 127.0.0.1.
+// records on every partition without an election, also in a burst that overloads the machine, and lose none when their controller
+// is killed. It needs Linux, and uses only 127.0.0.1.
 //
 //	go run ./bench/nodes -klamm ./klamm
 //	go run ./bench/nodes -klamm ./klamm -against ./klamm-0.4 -sizes 1,10 -replicas 0
@@ -93,10 +93,20 @@ func runClusters(ctx context.Context, binaries []string, size int) (rows []row, 
 		return nil, err
 	}
 
-	for _, c := range clusters {
+	// Only the first cluster gets the burst, and the other one stops before it, because an earlier release may not survive it.
+	for _, c := range clusters[1:] {
 		if err := c.verify(ctx); err != nil {
 			return rows, fmt.Errorf("%s: %w", c, err)
 		}
+		c.stop()
+	}
+
+	c := clusters[0]
+	if err = c.burst(ctx); err == nil {
+		err = c.verify(ctx)
+	}
+	if err != nil {
+		return rows, fmt.Errorf("%s: %w", c, err)
 	}
 	return rows, nil
 }

@@ -9,38 +9,63 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// topicPartitions is the number of partitions in a topic.
-const topicPartitions = 30
+const (
+	// topicPartitions is the number of partitions in a topic, except in the burst.
+	topicPartitions = 30
+	// burstTopics is the number of topics in the burst.
+	burstTopics = 10
+)
 
-// createTopics creates topics, one after another, until the nodes have their replicas.
-func (c *cluster) createTopics(ctx context.Context, client *kgo.Client) error {
-	factor := min(c.size, 3)
-	for missing := c.size * *replicas / factor; missing > 0; missing -= topicPartitions {
-		topic := fmt.Sprint("topic-", len(c.partitions))
-		c.partitions[topic] = int32(min(missing, topicPartitions))
+// partitionCount returns how many partitions give each node its replicas.
+func (c *cluster) partitionCount() int { return c.size * *replicas / min(c.size, 3) }
 
-		if _, err := kadm.NewClient(client).CreateTopic(ctx, c.partitions[topic], int16(factor), nil, topic); err != nil {
-			return err
+// create returns a step that gives the nodes their replicas, in topics of that many partitions. It creates one right after another.
+func create(c *cluster, partitions int) func(context.Context, *kgo.Client) error {
+	return func(ctx context.Context, client *kgo.Client) error {
+		factor := int16(min(c.size, 3))
+		for missing := c.partitionCount(); missing > 0; missing -= partitions {
+			topic := fmt.Sprint("topic-", len(c.partitions))
+			c.partitions[topic] = int32(min(missing, partitions))
+
+			if _, err := kadm.NewClient(client).CreateTopic(ctx, c.partitions[topic], factor, nil, topic); err != nil {
+				return err
+			}
 		}
+		return nil
 	}
-	return nil
 }
 
-// produce returns a step that writes a value to every partition, with acks=all. It takes one topic at a time: all replicas share
-// one disk and a few processors here, and if they all created their files at once, nodes would not be scheduled for seconds.
-func produce(c *cluster, value string) func(context.Context, *kgo.Client) error {
+// produce returns a step that writes a value to every partition of some topics, with acks=all, one topic at a time.
+func produce(c *cluster, topics []string, value string) func(context.Context, *kgo.Client) error {
 	return func(ctx context.Context, client *kgo.Client) error {
-		for topic, count := range c.partitions {
-			var records []*kgo.Record
-			for partition := range count {
-				records = append(records, &kgo.Record{Topic: topic, Partition: partition, Value: []byte(value)})
-			}
-			if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		for _, topic := range topics {
+			if err := produceAtOnce(c, []string{topic}, value)(ctx, client); err != nil {
 				return fmt.Errorf("%s: %w", topic, err)
 			}
 		}
 		return nil
 	}
+}
+
+// produceAtOnce is like produce, but sends all records before it waits for any.
+func produceAtOnce(c *cluster, topics []string, value string) func(context.Context, *kgo.Client) error {
+	return func(ctx context.Context, client *kgo.Client) error {
+		var records []*kgo.Record
+		for _, topic := range topics {
+			for partition := range c.partitions[topic] {
+				records = append(records, &kgo.Record{Topic: topic, Partition: partition, Value: []byte(value)})
+			}
+		}
+		return client.ProduceSync(ctx, records...).FirstErr()
+	}
+}
+
+// topics returns the names of all topics, in the order of their creation.
+func (c *cluster) topics() (names []string) {
+	for i := range len(c.partitions) {
+		names = append(names, fmt.Sprint("topic-", i))
+	}
+	return names
 }
 
 // consume returns a step that checks that every partition begins with these values.
