@@ -150,7 +150,7 @@ func (b *broker) start() {
 		Epoch:   func() int64 { return b.epoch },
 		InTouch: func(time.Time) bool { return true },
 	})
-	replica.Connect(b.set, b.dial, b.call)
+	replica.Connect(b.set, b.dial)
 	table := api.New(api.Deps{Nodes: auth.Nodes{Listeners: []string{""}}, Endpoint: func(o *metadata.Broker, _ *rpc.Conn) (string, int32, bool) {
 		return fmt.Sprint("broker", o.ID), 9092, true
 	}, NodeID: b.id, ClusterID: "cluster", Replicas: b.set, Codecs: c.codecs, Keys: c.keys, Static: c.static, Feed: c,
@@ -433,12 +433,11 @@ func (b *broker) dial(_ context.Context, addr string) (replica.Link, error) {
 	return l, nil
 }
 
-func (b *broker) call(ctx context.Context, addr string, q wire.Message) (wire.Message, error) {
-	l, err := b.dial(ctx, addr)
-	if err == nil {
-		_, _, err = l.Call(ctx, q)
-	}
-	return nil, err
+// Nudge implements replica.Link. It needs buffers of its own, because a Call is under way.
+func (l *direct) Nudge(ctx context.Context, q wire.Message) error {
+	beside := &direct{from: l.from, to: l.to, table: l.table, life: l.life, woken: make(chan struct{}, 1), conn: new(rpc.Conn)}
+	_, _, err := beside.Call(ctx, q)
+	return err
 }
 
 func (l *direct) down() bool {

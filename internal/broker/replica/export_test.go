@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 
-	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
@@ -13,9 +12,9 @@ type Link = link
 // SlowDisk is a disk whose fsyncs wait while Stall is locked.
 type SlowDisk = slowDisk
 
-// Connect has s reach other brokers by dial and call instead of the network.
-func Connect(s *Set, dial func(ctx context.Context, addr string) (Link, error), call func(ctx context.Context, addr string, q wire.Message) (wire.Message, error)) {
-	s.replicator.dial, s.replicator.call = dial, call
+// Connect has s reach other brokers by dial instead of the network.
+func Connect(s *Set, dial func(ctx context.Context, addr string) (Link, error)) {
+	s.replicator.dial = dial
 }
 
 // Dirs returns the log directories of s.

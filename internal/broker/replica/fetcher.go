@@ -52,6 +52,7 @@ type fetcher struct {
 	asking  bool               // waits for the leader
 	since   time.Time          // when that began
 	hang    context.CancelFunc // ends the connection
+	asked   link               // the connection of the request under way
 	session int32
 	epoch   int32 // of the request under way
 
@@ -163,7 +164,8 @@ func (f *fetcher) rest(ctx context.Context, d time.Duration) {
 }
 
 // assist ends the fetcher's waits. If it waits for the leader, the leader has to be asked to
-// answer, with a request of the same session: it fails, and ends the wait of the one before.
+// answer, with a request of the same session: it fails, and ends the wait of the one before. It
+// uses the same connection, because opening another one would cost more than the fetch itself.
 func (f *fetcher) assist(ctx context.Context) {
 	limit := max(f.r.opt.Timeout, f.r.opt.MaxWait+time.Second)
 	every := cadence.Round(limit / 3)
@@ -186,6 +188,7 @@ func (f *fetcher) assist(ctx context.Context) {
 		f.mu.Lock()
 		asking := f.asking && f.due
 		since := f.since
+		conn := f.asked
 		session := f.session
 		epoch := f.epoch
 		f.mu.Unlock()
@@ -196,16 +199,10 @@ func (f *fetcher) assist(ctx context.Context) {
 			}
 			continue
 		}
-		if session == 0 {
-			continue // it is being opened, and answered at once
+		if epoch == 0 {
+			continue // the session is being opened, and answered at once
 		}
-		if epoch--; epoch <= 0 {
-			epoch = math.MaxInt32
-		}
-		q := wire.NewFetchRequest()
-		q.ReplicaState = wire.FetchRequestReplicaState{ReplicaId: f.r.self, ReplicaEpoch: f.r.epoch()}
-		q.SessionId, q.SessionEpoch = session, epoch
-		if f.r.hurry(ctx, f.leader, q) {
+		if f.nudge(ctx, conn, session, epoch) == nil {
 			continue
 		}
 
@@ -216,6 +213,23 @@ func (f *fetcher) assist(ctx context.Context) {
 		}
 		f.mu.Unlock()
 	}
+}
+
+// nudgeTimeout is how long it may take to write a nudge.
+const nudgeTimeout = time.Second
+
+// nudge asks the leader to answer the request with that epoch, by one with the epoch before.
+func (f *fetcher) nudge(ctx context.Context, conn link, session, epoch int32) error {
+	q := wire.NewFetchRequest()
+	q.ReplicaState = wire.FetchRequestReplicaState{ReplicaId: f.r.self, ReplicaEpoch: f.r.epoch()}
+	q.SessionId, q.SessionEpoch = session, epoch-1
+	if q.SessionEpoch <= 0 {
+		q.SessionEpoch = math.MaxInt32
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, nudgeTimeout)
+	defer cancel()
+	return conn.Nudge(ctx, q)
 }
 
 // obey applies the orders that have arrived, and names partitions whose delay is over.
@@ -323,7 +337,9 @@ func (f *fetcher) round(ctx context.Context) error {
 		f.unsent()
 		return nil
 	}
-	f.asking, f.since, f.session, f.epoch = true, time.Now(), q.SessionId, q.SessionEpoch
+	f.asking, f.since = true, time.Now()
+	f.asked = f.conn
+	f.session, f.epoch = q.SessionId, q.SessionEpoch
 	f.mu.Unlock()
 	version, body, err := f.conn.Call(f.life, q)
 	f.mu.Lock()

@@ -64,9 +64,12 @@ func (o *FetchOptions) defaults() {
 	}
 }
 
-// link is a connection to another broker, for one goroutine. body is valid until the next Call.
+// link is a connection to another broker, for one goroutine. It is a *peer.Conn.
 type link interface {
+	// Call sends a request and waits for the response. body is valid until the next Call.
 	Call(ctx context.Context, q wire.Message) (version int16, body []byte, err error)
+	// Nudge sends a request behind that of a Call, from another goroutine. Its response is discarded.
+	Nudge(ctx context.Context, q wire.Message) error
 	Close() error
 }
 
@@ -84,7 +87,6 @@ type replicator struct {
 	// fetchersEach is num.replica.fetchers.
 	fetchersEach atomic.Int32
 	dial         func(ctx context.Context, addr string) (link, error)
-	call         func(ctx context.Context, addr string, q wire.Message) (wire.Message, error)
 
 	mu       sync.Mutex // guards the fields below, and Partition.fetcher and fetched
 	fetchers map[source]*fetcher
@@ -97,7 +99,6 @@ func newReplicator(s *Set) *replicator {
 	r.opt.defaults()
 	r.longestHold = cadence.Round(max(min(s.cfg.MaxLag, r.opt.Timeout)/3, time.Millisecond))
 	if c := s.cfg.Peers; c != nil {
-		r.call = c.Call
 		r.dial = func(ctx context.Context, addr string) (link, error) { return c.Connect(ctx, addr) }
 	}
 	return r
@@ -195,22 +196,6 @@ func (r *replicator) connect(ctx context.Context, leader int32) (link, error) {
 	}
 	return r.dial(ctx, addr)
 }
-
-// hurry sends a leader a request whose response does not matter, and reports whether that has arrived.
-func (r *replicator) hurry(ctx context.Context, leader int32, q wire.Message) bool {
-	addr, err := r.address(leader)
-	if err != nil {
-		return false
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, max(r.opt.MaxWait, hurryTimeout))
-	defer cancel()
-	_, err = r.call(ctx, addr, q)
-	return err == nil
-}
-
-// hurryTimeout is the least time that a leader gets to answer hurry.
-const hurryTimeout = time.Second
 
 // address returns where a broker is reached.
 func (s *Set) address(id int32) (string, error) {

@@ -1,7 +1,9 @@
 package peer
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -13,7 +15,7 @@ import (
 // mostKept is the size of the largest buffer that a Conn keeps while responses are much smaller, in bytes.
 const mostKept = 1 << 20
 
-// Conn is a connection of one goroutine, such as a fetcher's. Its methods must not be called concurrently, except Close.
+// Conn is a connection of one goroutine, such as a fetcher's. Its methods must not be called concurrently, except Close and Nudge.
 type Conn struct {
 	c        *Client
 	addr     string
@@ -21,6 +23,7 @@ type Conn struct {
 	versions versions // nil before the first request of Kafka's protocol
 	last     int32    // correlation id
 	out, in  []byte
+	nudges   nudges
 	err      error // why the connection can no longer be used
 }
 
@@ -108,20 +111,53 @@ func (c *Conn) transfer(q wire.Message, version int16) (body []byte, written boo
 	if cap(c.in) == 0 {
 		c.in = make([]byte, 0, 4<<10)
 	}
-	n, err := io.ReadAtLeast(c.nc, c.in[:cap(c.in)], 4)
-	if err != nil {
-		if err == io.EOF {
-			err = errClosed
+	if early := c.nudges.begin(q.Key(), version); early != nil {
+		if err := c.writeNudge(early, version); err != nil {
+			return nil, true, err
 		}
-		return nil, true, err
 	}
-	frame, err := readFrame(c.nc, c.in[:n])
+
+	frame, err := c.receive(q.Key(), version)
 	if err != nil {
 		return nil, true, err
 	}
 	c.in = frame
 	body, err = readResponse(frame, q.Key(), version, c.last)
 	return body, true, err
+}
+
+// receive returns the frame of the response, and discards that of a nudge.
+func (c *Conn) receive(key, version int16) ([]byte, error) {
+	n, err := io.ReadAtLeast(c.nc, c.in[:cap(c.in)], 4)
+	nudged := c.nudges.end()
+	if err == io.EOF {
+		err = errClosed
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !nudged {
+		return readFrame(c.nc, c.in[:n])
+	}
+
+	// The read may have brought some of the second response too.
+	end := int(min(int64(n), 4+int64(binary.BigEndian.Uint32(c.in[:4]))))
+	rest := io.MultiReader(bytes.NewReader(c.in[end:n]), c.nc)
+	frame, err := readFrame(c.nc, c.in[:end])
+	if err != nil {
+		return nil, err
+	}
+
+	size := make([]byte, 4, 64)
+	if _, err := io.ReadFull(rest, size); err != nil {
+		return nil, err
+	}
+	second, err := readFrame(rest, size)
+	if err != nil {
+		return nil, err
+	}
+	_, err = readResponse(second, key, version, nudgeID)
+	return frame, err
 }
 
 // Wait waits until the other node closes the connection, and returns the reason. If ctx ends first, it returns the error of
