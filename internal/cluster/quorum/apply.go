@@ -26,9 +26,13 @@ func (st *store) apply(commit uint64, entries []*raftpb.Entry, d *decider) error
 			if err := st.replay(entries[:n]); err != nil {
 				return err
 			}
+			st.urgent = st.applied
 		} else { // the image was made when this leader decided
 			n = min(n, int(own.last+1-entries[0].GetIndex()))
 			st.advanced(entries[:n])
+			if !onlyCreatesTopics(own.delta) {
+				st.urgent = st.applied
+			}
 			if st.applied == own.last {
 				st.image = own.image
 				st.opt.Feed.Publish(own.delta, own.image)

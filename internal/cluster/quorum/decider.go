@@ -24,6 +24,7 @@ type decider struct {
 	image   *metadata.Image // after everything that was decided; nil unless this is the active controller
 	pending []*decision     // in the order of the log
 	parked  []*question     // until there is an image
+	askers  []int32         // brokers that got an answer since the loop last looked
 	tended  *metadata.Image // the last image that needed no upkeep
 	tend    time.Time       // when upkeep is due if the image has changed since
 	due     time.Time       // when upkeep is due in any case; zero for never
@@ -221,6 +222,7 @@ func (d *decider) committed(index uint64) {
 				"client_id", p.q.by.ClientID, "address", p.q.by.Address, "broker", p.q.by.Broker)
 		}
 		p.answer.at = int64(p.last)
+		d.askers = append(d.askers, p.q.by.Broker)
 		p.q.done <- p.answer
 	}
 	if d.pending = d.pending[n:]; len(d.pending) == 0 {

@@ -54,6 +54,13 @@ func (o *observers) list(voters []Voter, after time.Time) (list []progress) {
 	return list
 }
 
+// count returns how many observers have fetched lately.
+func (o *observers) count() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.set)
+}
+
 // caughtUp reports whether an observer had everything lately.
 func (o *observers) caughtUp(id uint64, since time.Time) bool {
 	o.mu.Lock()

@@ -228,7 +228,7 @@ func (q *Quorum) Watch(w Waker) { q.server.watch(w) }
 func (q *Quorum) Unwatch(w Waker) { q.server.unwatch(w) }
 
 // Fetch answers a Fetch of __cluster_metadata-0 with committed records (KIP-595). It returns nil if there is
-// nothing new yet, except when last is set. Every voter answers that is in touch with the leader; others, and
+// nothing new yet, or only what may wait (see pacer), except when last is set. Every voter answers that is in touch with the leader; others, and
 // nodes without a vote, answer NOT_LEADER_OR_FOLLOWER. A follower that knows an older high watermark or leader
 // is answered at once (KIP-1166).
 func (q *Quorum) Fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {

@@ -3,11 +3,13 @@ package quorum
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -166,12 +168,31 @@ func (v *voter) setStatus() {
 // publish tells the observer and the server where this node is.
 func (v *voter) publish() {
 	st, s := v.store, v.leader.status.Load()
+	v.pace()
 	v.server.publish(served{
 		start: int64(st.raft.first), startEpoch: int32(st.raft.firstTerm), high: int64(st.applied) + 1, snap: st.snaps.newest(),
 		leader: s.leader, epoch: s.epoch, leading: v.leading, settled: st.appliedTerm == st.term,
 		votes: v.membership.votes(), voters: v.membership.members.voters,
+		released: v.pacer.released, askers: v.pacer.askers,
 	})
 	v.observer.update(s, v.leading)
+}
+
+// pace tells the pacer what has been applied, and which observers wait for it.
+func (v *voter) pace() {
+	high, urgent := int64(v.store.applied)+1, int64(v.store.urgent)+1
+	if v.opt.ElectionTimeout > longestPacedTimeout {
+		urgent = high
+	}
+	v.pacer.advance(high, urgent, v.server.observers.count(), time.Now())
+
+	for _, id := range v.decider.askers {
+		votes := slices.ContainsFunc(v.membership.members.voters, func(o Voter) bool { return o.ID == id })
+		if id != controller.AnyReceiver && !votes {
+			v.pacer.answered(id)
+		}
+	}
+	v.decider.askers = v.decider.askers[:0]
 }
 
 // adopt applies what was fetched. Everything in it is committed, so raft can take it as if the leader had sent it.

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"path"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,10 +31,16 @@ type server struct {
 	observers observers
 }
 
-// publish replaces what is served, and wakes the watchers if it has changed.
+// publish replaces what is served, and wakes the watchers unless all that is new may be deferred.
 func (srv *server) publish(s served) {
-	if old := srv.served.Load(); old == nil || !s.equal(old) {
-		srv.served.Store(&s)
+	old := srv.served.Load()
+	news := old == nil || !s.equalExceptHigh(old) || s.high != old.high && len(s.askers) > 0
+	if !news && s.high == old.high {
+		return
+	}
+
+	srv.served.Store(&s)
+	if news {
 		srv.watchers.wake()
 	}
 }
@@ -49,11 +56,21 @@ type served struct {
 	settled       bool // something of the leader's epoch is committed, and so everything before it
 	votes         bool
 	voters        []Voter
+	released      int64   // see pacer
+	askers        []int32 // likewise
 }
 
-func (s *served) equal(o *served) bool {
-	return s.start == o.start && s.high == o.high && s.snap == o.snap && s.leader == o.leader && s.epoch == o.epoch && s.leading == o.leading &&
-		s.settled == o.settled && s.votes == o.votes && (len(s.voters) == 0) == (len(o.voters) == 0) && (len(s.voters) == 0 || &s.voters[0] == &o.voters[0])
+func (s *served) equalExceptHigh(o *served) bool {
+	sameVoters := len(s.voters) == len(o.voters) && (len(s.voters) == 0 || &s.voters[0] == &o.voters[0])
+	return s.start == o.start && s.snap == o.snap && s.leader == o.leader && s.epoch == o.epoch && s.leading == o.leading &&
+		s.settled == o.settled && s.votes == o.votes && sameVoters && s.released == o.released && slices.Equal(s.askers, o.askers)
+}
+
+// defers reports whether a fetch that lacks records has to wait for its timeout nevertheless.
+func (s *served) defers(r *wire.FetchRequest) bool {
+	asked := &r.Topics[0].Partitions[0]
+	replica := max(r.ReplicaState.ReplicaId, r.ReplicaId)
+	return asked.FetchOffset >= s.released && asked.CurrentLeaderEpoch >= 0 && !slices.Contains(s.askers, replica)
 }
 
 // watchers are woken when what this node serves has changed.
@@ -140,6 +157,8 @@ func (srv *server) fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
 		}
 	case asked.FetchOffset > s.high, asked.LastFetchedEpoch >= 0 && asked.LastFetchedEpoch != before: // as after a recovery from a voter that was behind
 		p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = before, min(asked.FetchOffset, s.high)
+	case asked.FetchOffset < s.high && !last && s.defers(r):
+		return nil
 	case asked.FetchOffset < s.high:
 		size := int(min(asked.PartitionMaxBytes, r.MaxBytes, maxFetch))
 		b, err := srv.opt.Log.Read(nil, asked.FetchOffset, s.high, size)

@@ -36,6 +36,7 @@ type store struct {
 	appliedTerm uint64            // its term
 	image       *metadata.Image   // after the entry at applied, without the held records
 	held        []metadata.Record // of a transaction that has not ended yet; no snapshot is taken while there are any
+	urgent      uint64            // the last index applied that observers must get at once; see pacer
 	live        bool              // the replay is over, and the feed is told about changes
 }
 
@@ -154,6 +155,7 @@ func (st *store) install(s *raftpb.Snapshot) error {
 	st.raft.voters, st.raft.changed = m.confState(), snap.index
 	delta := metadata.Diff(st.image, image)
 	st.image, st.applied, st.appliedTerm, st.held, st.snaps.grown = image, snap.index, snap.term, nil, 0
+	st.urgent = snap.index
 	st.commit = max(st.commit, snap.index)
 	if st.live {
 		st.opt.Feed.Publish(delta, image)

@@ -56,6 +56,7 @@ type voter struct {
 	decider decider // has an image only on the active controller; ready and pulse are shared
 	encode  encoder
 	changes changes
+	pacer   pacer
 }
 
 // init starts raft on the open store, and publishes the first state.
