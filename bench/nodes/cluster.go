@@ -24,8 +24,9 @@ const (
 	startTogether = 5
 	// restingCPU is the most CPU time that a node at rest takes in a second. Ten times as much is allowed for the controller.
 	restingCPU = 5 * time.Millisecond
-	// aftermath is how long a cluster is left alone after the burst. It is more than the failure detector needs for a silent node.
-	aftermath = 3 * time.Second
+	// restingSeconds is how long the nodes have to rest after a step. It is more than followers wait after a burst of new topics,
+	// and than the failure detector needs for a silent node.
+	restingSeconds = 3
 )
 
 // cluster is nodes of one binary with default settings, each in a process of its own. Their ids begin at 1.
@@ -84,12 +85,7 @@ func (c *cluster) burst(ctx context.Context) error {
 	if err := c.step(ctx, "create large topics", create(c, partitions)); err != nil {
 		return err
 	}
-	if err := c.step(ctx, "write to all their partitions at once", produceAtOnce(c, c.topics()[older:], "before")); err != nil {
-		return err
-	}
-
-	// An election may follow the overload by a few seconds.
-	return sleep(ctx, aftermath)
+	return c.step(ctx, "write to all their partitions at once", produceAtOnce(c, c.topics()[older:], "before"))
 }
 
 // verify checks that there has been no election. It then kills the controller, and checks that the others have all records.
@@ -133,24 +129,30 @@ func (c *cluster) step(ctx context.Context, what string, do func(context.Context
 	took := time.Since(began)
 
 	// The nodes may still be at work when the client has its last response.
-	if err := c.awaitRest(ctx); err != nil {
+	total, err := c.awaitRest(ctx)
+	if err != nil {
 		return fmt.Errorf("%s: wait until the nodes rest: %w", what, err)
 	}
-	fmt.Printf("%s: %s: %.2f s, %.2f CPU-s\n", c, what, took.Seconds(), (c.cpuTime() - used).Seconds())
+	fmt.Printf("%s: %s: %.2f s, %.2f CPU-s\n", c, what, took.Seconds(), (total - used).Seconds())
 	return nil
 }
 
-// awaitRest waits for a second in which the nodes use little more CPU time than idle ones.
-func (c *cluster) awaitRest(ctx context.Context) error {
-	for {
-		before := c.cpuTime()
+// awaitRest waits until the nodes use little more CPU time than idle ones. It returns their CPU time at the beginning of that rest.
+func (c *cluster) awaitRest(ctx context.Context) (total time.Duration, err error) {
+	total = c.cpuTime()
+	for quiet, last := 0, total; quiet < restingSeconds; {
 		if err := sleep(ctx, time.Second); err != nil {
-			return err
+			return 0, err
 		}
-		if c.cpuTime()-before < time.Duration(c.size+10)*restingCPU {
-			return nil
+
+		now := c.cpuTime()
+		quiet++
+		if now-last >= time.Duration(c.size+10)*restingCPU {
+			quiet, total = 0, now
 		}
+		last = now
 	}
+	return total, nil
 }
 
 // cpuTime returns the CPU time of all nodes that run.
