@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -64,6 +65,8 @@ type broker struct {
 	table rpc.Table
 	epoch int64
 	log   replica.LockedBuffer
+	// calls counts the requests that other brokers send to this one.
+	calls atomic.Int32
 	// previous proves to the controller that the broker still has everything: its machine kept running.
 	previous int64
 	life     context.Context // of the process, as others see it
@@ -452,6 +455,7 @@ func (l *direct) Close() error { return nil }
 // Call implements replica.Link, as a server would.
 func (l *direct) Call(ctx context.Context, q wire.Message) (int16, []byte, error) {
 	_, version := q.Versions()
+	l.to.calls.Add(1)
 	if l.down() {
 		return 0, nil, errCut
 	}

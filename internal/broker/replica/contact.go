@@ -41,6 +41,17 @@ func (c *contact) lost(now time.Time) bool {
 	return controller != 0 && c.timeout > 0 && now.UnixNano()-max(controller, c.follower.Load()) > int64(c.timeout)
 }
 
+// controlled reports whether this broker would know of an election, and is far from being cut off.
+func (c *contact) controlled(now time.Time) bool {
+	return c.inTouch(now) && now.UnixNano()-c.controller.Load() < int64(c.timeout/2)
+}
+
+// lonely reports whether nobody, not even a leader, was heard for half the timeout.
+func (c *contact) lonely(now time.Time) bool {
+	last := max(c.controller.Load(), c.follower.Load(), c.leader.Load())
+	return c.controller.Load() != 0 && c.timeout > 0 && now.UnixNano()-last >= int64(c.timeout/2)
+}
+
 // lookInterval returns how often to look whether the broker is cut off. That matters little before it has met another broker.
 func (c *contact) lookInterval() time.Duration {
 	if c.follower.Load() == 0 && c.leader.Load() == 0 {

@@ -301,6 +301,10 @@ func (f *fetcher) postpone(c *copied, err error) {
 	}
 	c.failures++
 	d := f.r.delay(c.failures)
+	if errors.Is(err, code.UnknownTopicId) {
+		// The delay grows twice as fast, because a busy leader may learn of a new topic seconds later.
+		d = f.r.delay(2*c.failures - 1)
+	}
 	if c.failures == 10 {
 		f.log.Warn("cannot replicate a partition, and keeps trying", "event", "replica_partition_failed", "topic", c.partition.topic, "partition", c.partition.index, "error", err)
 	}
@@ -443,6 +447,9 @@ func (f *fetcher) ask() *wire.FetchRequest {
 		c.listed = true
 	}
 	f.named = f.named[:0]
+	if len(q.Topics) == 0 && !f.lists() {
+		return nil // what has to be forgotten can wait for a request that fetches something
+	}
 	for _, key := range f.forget {
 		if c := f.parts[key]; c != nil && c.listed { // it is back, and a request cannot do both
 			continue
@@ -450,9 +457,6 @@ func (f *fetcher) ask() *wire.FetchRequest {
 		q.ForgottenTopicsData = append(q.ForgottenTopicsData, wire.FetchRequestForgottenTopic{TopicId: key.topic, Partitions: []int32{key.index}})
 	}
 	f.forget = f.forget[:0]
-	if len(q.Topics) == 0 && len(q.ForgottenTopicsData) == 0 && !f.lists() {
-		return nil
-	}
 	return q
 }
 

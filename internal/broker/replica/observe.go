@@ -44,9 +44,7 @@ func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 	if first {
 		s.findRestored()
 	}
-	for _, t := range delta.Created {
-		s.assign(t, nil, image)
-	}
+	s.create(delta, image)
 	for _, c := range delta.Changed {
 		s.assign(c.After, c.Partitions, image)
 	}
@@ -133,10 +131,34 @@ func (s *Set) review(image *metadata.Image) {
 	}
 }
 
-// assign gives this broker its part in a topic: it opens the partitions that are
-// new here, sets their roles, and removes those that moved to other brokers. changed
-// lists the partitions to look at, nil for all.
+// create opens the partitions of new topics. Their fetchers get them all at once, so that each needs only one request.
+func (s *Set) create(delta *metadata.Delta, image *metadata.Image) {
+	var here []*Partition
+	for _, t := range delta.Created {
+		opened, _ := s.setRoles(t, nil, image)
+		here = append(here, opened...)
+	}
+
+	switch {
+	case delta.Compared: // after a start or a snapshot, the topics are new only to this broker
+		s.replicator.assign(here...)
+	case len(delta.Created) > 0:
+		s.newTopics.add(here, len(delta.Created), image.NumActive(), time.Now())
+	}
+}
+
+// assign gives this broker its part in some partitions of a topic, and removes those that moved to other brokers.
 func (s *Set) assign(m *metadata.Topic, changed []int32, image *metadata.Image) {
+	here, removed := s.setRoles(m, changed, image)
+	s.replicator.assign(here...)
+	for _, p := range removed {
+		s.remove(p)
+	}
+}
+
+// setRoles opens the partitions of a topic that are new here, and makes each a leader or a follower. changed lists the partitions to
+// look at, nil for all. It returns those that this broker has, and those that the caller has to remove.
+func (s *Set) setRoles(m *metadata.Topic, changed []int32, image *metadata.Image) (here, removed []*Partition) {
 	if changed == nil {
 		changed = make([]int32, len(m.Partitions))
 		for i := range changed {
@@ -151,7 +173,7 @@ func (s *Set) assign(m *metadata.Topic, changed []int32, image *metadata.Image) 
 	}
 	now := time.Now()
 	homes := s.homes(t, m, changed)
-	removed := make([]*Partition, len(changed))
+	removed = make([]*Partition, len(changed))
 	inParallel(len(changed), func(k int) {
 		i := changed[k]
 		d := &m.Partitions[i]
@@ -191,18 +213,12 @@ func (s *Set) assign(m *metadata.Topic, changed []int32, image *metadata.Image) 
 	s.mu.Lock()
 	s.byID[t.id], s.byName[t.name] = t, t
 	s.mu.Unlock()
-	here := make([]*Partition, 0, len(changed))
 	for _, i := range changed {
 		if p := t.partitions[i]; p != nil {
 			here = append(here, p)
 		}
 	}
-	s.replicator.assign(here...)
-	for _, p := range removed {
-		if p != nil {
-			s.remove(p)
-		}
-	}
+	return here, slices.DeleteFunc(removed, func(p *Partition) bool { return p == nil })
 }
 
 // registered reports whether the metadata has this process's registration. Before that, it may name the broker the

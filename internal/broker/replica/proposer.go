@@ -82,8 +82,9 @@ func (r *proposer) run(ctx context.Context) {
 			continue
 		case now := <-contact.C:
 			contact.Reset(cadence.Until(r.s.contact.lookInterval()))
-			if !r.s.MayHold(now) {
-				r.s.contact.holds.wake()
+			r.s.reviewHolds(now)
+			if r.s.contact.lonely(now) {
+				r.s.replicator.nudgeAll() // its leaders may hold its fetches until it would count as stranded
 			}
 
 			before := lost

@@ -175,6 +175,15 @@ func (r *replicator) assignOne(p *Partition, told map[*fetcher]bool) {
 	}
 }
 
+// nudgeAll asks all leaders to answer the fetches that are waiting.
+func (r *replicator) nudgeAll() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, f := range r.fetchers {
+		f.retry()
+	}
+}
+
 // retire ends a fetcher without partitions, and reports false if it just got some.
 func (r *replicator) retire(f *fetcher) bool {
 	r.mu.Lock()

@@ -91,6 +91,7 @@ type Set struct {
 
 	loads      *loadReporter
 	replicator *replicator
+	newTopics  newTopics
 	proposer   *proposer
 	mover      *mover
 
@@ -120,6 +121,7 @@ func New(cfg Config) *Set {
 	s.contact.timeout = cfg.SessionTimeout
 	s.contact.inTouch = cfg.InTouch
 	s.replicator, s.proposer, s.mover = newReplicator(s), newProposer(s), newMover(s)
+	s.newTopics.assign, s.newTopics.inTouch = s.replicator.assign, cfg.InTouch
 	s.loads = &loadReporter{s: s, wake: make(chan struct{}, 1)}
 	s.balancedOut.rate.Store(balancing.DefaultThrottle)
 	s.balancedIn.rate.Store(balancing.DefaultThrottle)
