@@ -49,13 +49,14 @@ func openControlPlane(
 		transport: membership.NewTransport(net.peers, clusterID, self, listeners, e.loggers.Logger("quorum")),
 	}
 	p.transport.Find = net.discovery.FindVoter
+	p.transport.Starvation = e.cluster.Starvation()
 	o := quorum.Options{
 		NodeID: self.ID, Directory: self.Directory, ClusterID: clusterID,
 		FS: e.host.Disk, Path: path.Join(dir.Path(), controller.ClusterMetadataTopic+"-0"), Log: quorum.OverCommitLog(log),
 		Voters: e.identity.InitialVoters, AutoJoin: cfg.AutoJoin && cfg.Controller, Partition: dirs.anyPartition,
 		Transport: p.transport, Call: net.peers.Call, Clash: net.discovery.CheckDuplicate,
 		Keys: cfg.Keys, Static: cfg.Static, Defaults: controller.DefaultsFrom(cfg.Value), FirstUsers: append(users, cfg.FirstUsers...),
-		Feed: p.feed, Logger: e.loggers.Logger("quorum"), Registerer: e.reg,
+		Starvation: e.cluster.Starvation(), Feed: p.feed, Logger: e.loggers.Logger("quorum"), Registerer: e.reg,
 	}
 	o.Endpoints, o.Servers = addresses.Quorum(ctx)
 	o.Configure(cfg.Value)

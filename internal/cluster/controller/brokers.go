@@ -322,7 +322,7 @@ func othersAlive(img *metadata.Image, broker int32) bool {
 func Expire(img *metadata.Image, env *Env) (recs []metadata.Record, fenced []int32) {
 	var gone []*metadata.Broker
 	for _, b := range img.Brokers() {
-		if env.Sessions.valid(b.ID, b.Epoch, env.Now, env.Defaults.SessionTimeout) {
+		if env.Sessions.valid(b.ID, b.Epoch, env.Now, env.Defaults.SessionTimeout+env.SessionGrace) {
 			continue
 		}
 		env.Sessions.end(b.ID)

@@ -34,6 +34,8 @@ type Env struct {
 	NextOffset int64
 	// Sessions are the sessions of the brokers. Heartbeats renew them.
 	Sessions *Sessions
+	// SessionGrace is how much longer than the session timeout Expire waits, because the host may be slow to read heartbeats.
+	SessionGrace time.Duration
 	// Mutations is what clients have used of their quotas.
 	Mutations Mutations
 	// Moves collects why decisions change leaders. The host logs and clears it.

@@ -7,7 +7,8 @@
 // only hear, is of no use. The probe is the private request Meet, which is answered from memory and waits for no disk.
 //
 // The silence is measured in the time during which the detector itself was able to listen. If its process was paused
-// or starved, that time does not count against the others.
+// or starved, that time does not count against the others, and for some seconds afterwards silence counts less (see package
+// starvation). A refused connection always counts at once.
 //
 // A node makes a Detector with [New] once it has a cluster, and runs it next to the quorum until its broker has stopped:
 //
@@ -28,6 +29,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/cluster/starvation"
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -54,7 +56,7 @@ const (
 	repeatAfter = time.Second
 )
 
-// Options configure a Detector. All fields but Logger must be set.
+// Options configure a Detector. All fields except Starvation and Logger must be set.
 type Options struct {
 	// NodeID is the node that watches the others.
 	NodeID int32
@@ -70,6 +72,8 @@ type Options struct {
 	Address func(id int32) (addr string, ok bool)
 	// Self describes this node to the others.
 	Self func() *wire.MeetRequest
+	// Starvation is told how late the detector's timers are, and slows its clock.
+	Starvation *starvation.Meter
 	// Logger is slog.Default if nil.
 	Logger *slog.Logger
 }
@@ -139,7 +143,7 @@ func (d *Detector) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer d.work.Wait()
 	defer cancel()
-	t := time.NewTimer(0)
+	t := d.opt.Starvation.NewTimer(0)
 	defer t.Stop()
 	ticking := false
 	d.last = time.Now()
@@ -149,7 +153,7 @@ func (d *Detector) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-t.C:
-			d.listened(time.Now())
+			d.listened(t.Fired())
 			d.look(ctx)
 			ticking = false
 			t.Reset(cadence.Until(cadence.Idle))
@@ -157,7 +161,7 @@ func (d *Detector) Run(ctx context.Context) error {
 			d.look(ctx)
 		case <-d.changed:
 			// The metadata can change thousands of times in a second, so it waits for the next tick.
-			busy = true
+			busy = len(d.watches) > 0 || d.watchedVoters() != nil
 			if d.currentReign() != d.reign {
 				d.look(ctx)
 			}
@@ -177,7 +181,7 @@ func (d *Detector) waits() bool {
 			return true
 		}
 	}
-	return d.pending
+	return d.pending || len(d.watches) > 0 && d.opt.Starvation.Starved(time.Now()) // the ticks show whether that goes on
 }
 
 func (d *Detector) currentReign() reign {
@@ -192,6 +196,8 @@ func (d *Detector) listened(now time.Time) {
 	passed := min(now.Sub(d.last), 2*tick)
 	d.last = now
 	d.clock += passed
+
+	passed = d.opt.Starvation.Discount(passed, now)
 	for _, w := range d.watches {
 		w.listened(now, passed)
 	}
@@ -346,7 +352,7 @@ func (d *Detector) run(ctx context.Context, w *watch) {
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	answers := make(chan bool, 1)
-	next := time.NewTimer(0)
+	next := d.opt.Starvation.NewTimer(0)
 	defer next.Stop()
 	var lost <-chan struct{}
 	registration := w.registration()
@@ -374,7 +380,9 @@ func (d *Detector) run(ctx context.Context, w *watch) {
 			continue
 		case <-next.C:
 			// If more time has passed than was planned, this process was paused.
-			if asking && w.miss(min(time.Since(heard), probeAfter+overdueAfter)) {
+			now := next.Fired()
+			silence := min(now.Sub(heard), probeAfter+overdueAfter)
+			if asking && w.miss(d.opt.Starvation.Discount(silence, now)) {
 				cadence.Wake(d.news)
 			}
 		}
@@ -392,7 +400,7 @@ func (d *Detector) run(ctx context.Context, w *watch) {
 		case w.health(wire.UUID{}).dead():
 			next.Reset(cadence.Until(probeAfter))
 		case asking:
-			next.Reset(retryAfter)
+			next.Reset(d.opt.Starvation.Stretch(retryAfter, time.Now()))
 		default:
 			next.Reset(overdueAfter)
 		}
@@ -402,7 +410,7 @@ func (d *Detector) run(ctx context.Context, w *watch) {
 
 // probe asks a node who it is, and reports whether it answered.
 func (d *Detector) probe(ctx context.Context, w *watch) bool {
-	limit, cancel := context.WithTimeout(ctx, giveUpAfter)
+	limit, cancel := context.WithTimeout(ctx, d.opt.Starvation.Stretch(giveUpAfter, time.Now()))
 	defer cancel()
 	registration := w.registration()
 	response, err := d.opt.Peers.Call(limit, w.addr, d.opt.Self())
@@ -411,6 +419,9 @@ func (d *Detector) probe(ctx context.Context, w *watch) bool {
 	switch {
 	case err == nil && ok && r.NodeId == w.id:
 		changed = w.answered(registration, r.IncarnationId)
+		if leader, _, known := d.opt.Quorum.Leader(); known && leader == w.id {
+			d.opt.Starvation.Adopt(r.Tags, time.Now())
+		}
 	case err == nil, errors.Is(err, syscall.ECONNREFUSED):
 		changed = w.refuse(registration)
 	default:

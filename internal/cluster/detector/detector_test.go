@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/cluster/starvation"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -23,7 +24,8 @@ import (
 type world struct {
 	t     *testing.T
 	begin time.Time
-	wake  func() // tells the detector of a change
+	wake  func()           // tells the detector of a change
+	meter starvation.Meter // of node 1
 
 	mu     sync.Mutex
 	nodes  map[int32]*process
@@ -42,6 +44,7 @@ type process struct {
 	street      int           // where it really is
 	resumed     chan struct{} // closed unless the process is paused or cut off
 	died        chan struct{}
+	meter       starvation.Meter
 }
 
 func newWorld(t *testing.T, brokers ...int32) *world {
@@ -172,7 +175,7 @@ func (w *world) Call(ctx context.Context, addr string, q wire.Message) (wire.Mes
 	}
 	select {
 	case <-resumed:
-		return &wire.MeetResponse{NodeId: int32(id), IncarnationId: wire.UUID{p.incarnation}}, nil
+		return &wire.MeetResponse{NodeId: int32(id), IncarnationId: wire.UUID{p.incarnation}, Tags: p.meter.Tags(time.Now())}, nil
 	case <-died:
 		return nil, syscall.ECONNRESET
 	case <-ctx.Done():
@@ -228,7 +231,7 @@ func watched(t *testing.T, test func(t *testing.T, w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 2, 3, 4)
 		d := New(Options{
-			NodeID: 1, Peers: w, Quorum: w, Logger: slog.New(slog.DiscardHandler),
+			NodeID: 1, Peers: w, Quorum: w, Starvation: &w.meter, Logger: slog.New(slog.DiscardHandler),
 			Voters: func() []int32 { w.mu.Lock(); defer w.mu.Unlock(); return w.voters },
 			Image:  func() *metadata.Image { w.mu.Lock(); defer w.mu.Unlock(); return w.image },
 			Address: func(id int32) (string, bool) {
@@ -444,4 +447,63 @@ func TestTheDetectorsOwnPauseDoesNotCount(t *testing.T) {
 	if h := w.health(wire.UUID{}); h != silent {
 		t.Errorf("the node is not given up: %v", h)
 	}
+}
+
+// starve lets some time pass in which the timers of a process are late.
+func starve(m *starvation.Meter, d time.Duration) {
+	for range d / tick {
+		m.Woke(time.Now().Add(-time.Second), time.Now())
+		time.Sleep(tick)
+	}
+}
+
+func TestAStarvedControllerWaitsLongerForASilentBroker(t *testing.T) {
+	watched(t, func(t *testing.T, w *world) {
+		w.pause(4)
+		starve(&w.meter, 15*time.Second)
+		w.expect()
+
+		starve(&w.meter, 7*time.Second)
+		synctest.Wait()
+		if len(w.log) != 1 || !strings.HasSuffix(w.log[0], "fence 4") {
+			t.Errorf("after eight times the usual time, the detector said %q", w.log)
+		}
+	})
+}
+
+func TestAStarvedControllerFencesAKilledBrokerAtOnce(t *testing.T) {
+	watched(t, func(t *testing.T, w *world) {
+		starve(&w.meter, 5*time.Second)
+		w.expect()
+		w.kill(4)
+		w.expect("0.0s fence 4")
+	})
+}
+
+func TestAVoterWaitsLongerForALeaderThatSaysItIsStarved(t *testing.T) {
+	watched(t, func(t *testing.T, w *world) {
+		w.lead(2)
+		for range 5 {
+			starve(&w.nodes[2].meter, 2*time.Second)
+			w.pause(2)
+			time.Sleep(5 * time.Second)
+			w.resume(2)
+		}
+		time.Sleep(10 * time.Second)
+		w.expect()
+
+		w.pause(2)
+		time.Sleep(10 * time.Second)
+		w.expectSoon("forget 2")
+	})
+}
+
+func TestOneStarvedBrokerDoesNotDelayTheFencingOfAnother(t *testing.T) {
+	watched(t, func(t *testing.T, w *world) {
+		starve(&w.nodes[3].meter, 5*time.Second)
+		w.expect()
+		w.pause(4)
+		starve(&w.nodes[3].meter, 5*time.Second)
+		w.expectSoon("fence 4")
+	})
 }

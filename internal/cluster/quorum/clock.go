@@ -1,8 +1,11 @@
 package quorum
 
 import (
+	"fmt"
+	"math"
 	"time"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
@@ -19,6 +22,7 @@ type clock struct {
 	at    time.Time // when the timer fires
 	fired bool
 	from  time.Time // the time up to which raft has got its ticks
+	spare float64   // the fraction of a tick that raft has not got, because the process is starved
 
 	index     uint64    // the sum of the log's indexes when the loop last looked
 	busyUntil time.Time // every tick is on time until then
@@ -72,6 +76,15 @@ func (v *voter) schedule(now time.Time) {
 	}
 }
 
+// noteLateness reports how late the loop wakes. Before it was idle, it may have waited for the disk, which does not count.
+func (v *voter) noteLateness(idle, now time.Time) {
+	due := v.clock.at
+	if due.Before(idle) {
+		due = idle
+	}
+	v.opt.Starvation.Woke(due, now)
+}
+
 // nextTick returns when the loop has to wake if nothing happens.
 func (v *voter) nextTick() time.Time {
 	c, tick := &v.clock, v.tick()
@@ -123,6 +136,11 @@ func (v *voter) tickRaft(now time.Time) error {
 		return nil
 	}
 
+	v.checkLease(now)
+	if ticks = v.slowTicks(ticks, now); ticks == 0 {
+		return v.beat()
+	}
+
 	// A leader sends a heartbeat for each tick, and needs only the last.
 	for range ticks - 1 {
 		v.rn.Tick()
@@ -133,4 +151,30 @@ func (v *voter) tickRaft(now time.Time) error {
 
 	v.rn.Tick()
 	return err
+}
+
+// slowTicks returns how many of the ticks raft gets. While the process is starved, a follower waits longer for its leader, and a
+// leader for its majority.
+func (v *voter) slowTicks(ticks int, now time.Time) int {
+	factor := v.opt.Starvation.Factor(now)
+	if factor == 1 {
+		return ticks
+	}
+
+	whole, fraction := math.Modf(v.clock.spare + float64(ticks)/factor)
+	v.clock.spare = fraction
+	return int(whole)
+}
+
+// beat has a leader send its heartbeats without a tick. Its followers may not be starved, and expect them at the usual pace.
+func (v *voter) beat() error {
+	if !v.leading {
+		return nil
+	}
+
+	// RawNode accepts raft's local messages only in the name of one of its own threads.
+	if err := v.rn.Step(&raftpb.Message{Type: raftpb.MsgBeat.Enum(), From: new(raft.LocalAppendThread)}); err != nil {
+		return fmt.Errorf("quorum: send heartbeats: %w", err)
+	}
+	return nil
 }

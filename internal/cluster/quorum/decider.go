@@ -131,7 +131,7 @@ func (d *decider) upkeep(last, term uint64) []metadata.Record {
 // expire decides to fence the brokers whose sessions have ended, and returns the records to write as decide does.
 func (d *decider) expire(last, term uint64) []metadata.Record {
 	d.pulse.renew(d.env.Sessions)
-	if at, ok := d.env.Sessions.NextExpiry(d.env.Defaults.SessionTimeout); !ok || time.Now().Before(at) {
+	if at, ok := d.env.Sessions.NextExpiry(d.env.Defaults.SessionTimeout + d.env.SessionGrace); !ok || time.Now().Before(at) {
 		return d.upkeep(last, term)
 	}
 	d.at(last)

@@ -80,7 +80,7 @@ func (v *voter) campaign(now time.Time) error {
 	wait := 4*e.vote - now.Sub(e.gave) // the one that has this vote may still be collecting others
 	if v.rn.BasicStatus().RaftState == raft.StateCandidate {
 		// The others may be busy making their votes durable.
-		wait = max(5*e.step, 4*e.vote) - now.Sub(e.stood)
+		wait = max(v.opt.Starvation.Stretch(5*e.step, now), 4*e.vote) - now.Sub(e.stood)
 		if wait > 0 {
 			wait += e.again() // or two candidates that have tied would stand at the same instant again
 		}

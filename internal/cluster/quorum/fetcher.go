@@ -30,6 +30,7 @@ type fetcher struct {
 	turned   <-chan struct{}
 
 	failures int       // since the last answer; chooses another node
+	timeouts int       // since the last answer; each gives the next node more time
 	since    time.Time // when this node turned to another one than the leader
 	reset    int32     // the epoch of a leader that does not have what this node has; 0 if there is none
 	asked    time.Time // when it last asked for a vote
@@ -62,10 +63,12 @@ func (f *fetcher) run(ctx context.Context) {
 	}
 }
 
-// servers returns where to ask, the best first.
+// servers returns where to ask, the best first. Nodes try the other voters in different orders, so that they do not all turn from
+// a busy leader to the same one.
 func (f *fetcher) servers(p *position) (list []string) {
 	for _, leader := range []bool{true, false} {
-		for _, v := range p.voters {
+		for i := range p.voters {
+			v := p.voters[(i+int(f.opt.NodeID))%len(p.voters)]
 			if (v.ID == p.leader) == leader && v.ID != f.opt.NodeID && len(v.Endpoints) > 0 {
 				list = append(list, address(v))
 			}
@@ -111,8 +114,12 @@ func (f *fetcher) follow(ctx context.Context, p *position) {
 	if err != nil {
 		f.log.Debug("could not follow the metadata log", "event", "metadata_fetch_failed", "address", addr, "err", err)
 		f.failures++
+		if errors.Is(err, context.DeadlineExceeded) {
+			f.timeouts++
+		}
 		return
 	}
+	f.timeouts = 0
 	if f.failures%len(list) == 0 || p.leader < 0 { // the leader is known from now on, and comes first
 		f.failures = 0
 	}
@@ -161,7 +168,9 @@ func (f *fetcher) fetch(ctx context.Context, addr string, p *position) (*fetched
 		part.CurrentLeaderEpoch = -1
 	}
 	r.Topics = []wire.FetchRequestFetchTopic{{Topic: controller.ClusterMetadataTopic, TopicId: MetadataTopicID, Partitions: []wire.FetchRequestFetchPartition{part}}}
-	m, err := f.call(ctx, addr, r, wait+o.ElectionTimeout)
+
+	// A busy voter would never catch up if its responses were always given up, and asked for again.
+	m, err := f.call(ctx, addr, r, wait+o.ElectionTimeout*time.Duration(min(1+f.timeouts, longestFetchTimeout)))
 	if err != nil {
 		return nil, err
 	}
@@ -203,6 +212,9 @@ func (f *fetcher) fetch(ctx context.Context, addr string, p *position) (*fetched
 	answer.entries, err = entriesOf(slices.Clone(got.Records), part.FetchOffset)
 	return answer, err
 }
+
+// longestFetchTimeout is how many election timeouts a voter gets at most to answer a fetch.
+const longestFetchTimeout = 3
 
 // maxFetch is how many bytes of records or of a snapshot one request asks for.
 const maxFetch = 4 << 20

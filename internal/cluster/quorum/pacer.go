@@ -5,43 +5,48 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/cluster/feed"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 )
 
-const (
-	// responseCost is how long the leader takes to earn one response that only announces new topics: it sends 100 in a second.
-	responseCost = 10 * time.Millisecond
-	// mostDebt is how far it may spend ahead, which is 300 responses.
-	mostDebt = 3 * time.Second
-	// longestPacedTimeout is the longest election timeout with which anything is deferred. Fetches wait for half of it.
-	longestPacedTimeout = time.Second
-)
-
-// pacer decides which committed changes end the observers' fetches at once. Each such change wakes every node, and costs it a write
-// and an fsync, so a script that creates topics one after another would cost topics times nodes. Once the leader has spent its
-// budget, new topics travel together with the responses that idle fetches get anyway, twice a second. No other change is
-// deferred. The zero value has a full budget. It belongs to the loop.
+// pacer decides when the observers get what is committed. Each change wakes every node, and costs it a write and an fsync, so a
+// script that creates topics one after another would cost topics times nodes. During a burst (see feed.Burst), the leader
+// collects new topics until they stop coming, or for two seconds at most. Any other change takes them along at once.
+//
+// The zero value is ready for use. It belongs to the loop.
 type pacer struct {
-	released int64     // fetches from before this offset are answered at once
-	high     int64     // the high watermark at the last call of advance
-	paid     time.Time // when the responses so far are earned
-	askers   []int32   // brokers that wait for more than is released; replaced and never changed
+	released int64   // observers get the records before this offset
+	askers   []int32 // brokers that get the later ones too; replaced and never changed
+
+	high  int64 // the high watermark at the last call of advance
+	burst feed.Burst
+	since time.Time // when the oldest deferred change was committed
+	due   time.Time // when advance releases what is deferred; zero if nothing is
 }
 
-// advance notes the high watermark. urgent is the offset after the last change that must not be deferred.
+// advance notes the high watermark, and releases what is due. urgent is the offset after the last change that must not be deferred.
 func (p *pacer) advance(high, urgent int64, observers int, now time.Time) {
-	if high == p.high {
-		return
+	switch {
+	case urgent > p.released || high < p.high:
+		p.due = now
+	case high > p.high:
+		p.postpone(p.burst.Created(1, observers, now), now)
 	}
 	p.high = high
 
-	if urgent <= p.released && p.released <= high {
-		if p.paid.Sub(now) > mostDebt {
-			return
-		}
-		p.paid = later(p.paid, now).Add(time.Duration(observers) * responseCost)
+	if !now.Before(p.due) {
+		p.released = high
+		p.askers = nil
+		p.due = time.Time{}
 	}
-	p.released, p.askers = high, nil
+}
+
+// postpone sets when new topics are released. cost is 0 unless there is a burst.
+func (p *pacer) postpone(cost time.Duration, now time.Time) {
+	if p.due.IsZero() {
+		p.since = now
+	}
+	p.due = now.Add(min(cost/2, 2*cost-now.Sub(p.since)))
 }
 
 // answered notes that a broker has got a response of the controller. It holds that back until it has the metadata behind it, so its
@@ -65,11 +70,4 @@ func onlyCreatesTopics(d *metadata.Delta) bool {
 	rest := *d
 	rest.Created, rest.Configs = nil, nil
 	return len(d.Created) > 0 && rest.Empty()
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -10,6 +11,28 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
+
+// considerSome is consider for about one tick. It puts the other questions back, so that raft's messages and heartbeats do not wait
+// behind a long queue.
+func (v *voter) considerSome(questions []*question) error {
+	began := time.Now()
+	for i := range questions {
+		if time.Since(began) >= v.tick() {
+			v.putBack(questions[i:])
+			return nil
+		}
+		if err := v.consider(questions[i : i+1]); err != nil {
+			v.putBack(questions[i+1:]) // for stop to answer
+			return err
+		}
+	}
+	return nil
+}
+
+// putBack returns questions to the front of the inbox, which is open as long as the loop runs.
+func (v *voter) putBack(questions []*question) {
+	v.inbox.put(func(i *inbox) { i.questions = slices.Concat(questions, i.questions) })
+}
 
 // consider decides on questions, or parks them until this voter leads. The error is the storage's; what
 // is left then is parked, for stop to answer.
@@ -53,6 +76,9 @@ func (v *voter) expire(now time.Time) error {
 		// No heartbeat was heard because nobody listened: this process was stopped, or its disk hung.
 		v.decider.env.Sessions.Reset(v.decider.image, now)
 	}
+
+	timeout := v.opt.Defaults.SessionTimeout
+	v.decider.env.SessionGrace = v.opt.Starvation.Stretch(timeout, now) - timeout
 	return v.propose(v.decider.expire(v.store.raft.written, v.store.term))
 }
 

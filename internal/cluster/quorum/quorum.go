@@ -133,7 +133,11 @@ func (q *Quorum) AwaitsVote() bool { return q.membership.awaitsVote() }
 // was committed, and it may still take effect, as after an error of the context; or the decision's own.
 func (q *Quorum) Ask(ctx context.Context, by controller.Asker, m wire.Message) (response wire.Message, at int64, err error) {
 	if beat, ok := m.(*wire.BrokerHeartbeatRequest); ok {
-		if a := q.voter.decider.pulse.answer(beat, time.Now()); a != nil {
+		a := q.voter.decider.pulse.answer(beat, time.Now())
+		if err := q.awaitConfirmation(ctx); err != nil {
+			return nil, 0, err
+		}
+		if a != nil {
 			return a, 0, nil
 		}
 	}
@@ -228,9 +232,9 @@ func (q *Quorum) Watch(w Waker) { q.server.watch(w) }
 func (q *Quorum) Unwatch(w Waker) { q.server.unwatch(w) }
 
 // Fetch answers a Fetch of __cluster_metadata-0 with committed records (KIP-595). It returns nil if there is
-// nothing new yet, or only what may wait (see pacer), except when last is set. Every voter answers that is in touch with the leader; others, and
+// nothing new yet, except when last is set. New topics may count as new a little later (see pacer). Every voter answers that is in touch with the leader; others, and
 // nodes without a vote, answer NOT_LEADER_OR_FOLLOWER. A follower that knows an older high watermark or leader
-// is answered at once (KIP-1166).
+// is answered at once (KIP-1166). The caller must not change the records.
 func (q *Quorum) Fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
 	return q.server.fetch(r, last)
 }

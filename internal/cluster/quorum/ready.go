@@ -34,7 +34,7 @@ func (v *voter) advance() error {
 					size := time.Duration(len(m.GetSnapshot().GetData()))
 					v.sending[m.GetTo()] = time.Now().Add(3*v.opt.ElectionTimeout + size*time.Second/snapshotRate)
 				}
-				if to, ok := v.membership.peers[m.GetTo()]; ok && !v.muted {
+				if to, ok := v.membership.peers[m.GetTo()]; ok && !v.muted && !v.withholds(m.GetTo()) {
 					v.opt.Transport.Send(to, m)
 				}
 			}
@@ -109,6 +109,9 @@ func (v *voter) role(s *raft.SoftState) {
 		v.changes.resign(errNotLeader)
 	}
 	v.leading = leading
+	if leading {
+		v.activity.unconfirmed.Store(false) // a majority has just elected it
+	}
 	_, known := v.membership.peers[v.lead]
 	if known {
 		v.activity.heardAt.Store(v.activity.now())
@@ -180,11 +183,11 @@ func (v *voter) publish() {
 
 // pace tells the pacer what has been applied, and which observers wait for it.
 func (v *voter) pace() {
-	high, urgent := int64(v.store.applied)+1, int64(v.store.urgent)+1
-	if v.opt.ElectionTimeout > longestPacedTimeout {
-		urgent = high
+	now := time.Now()
+	v.pacer.advance(int64(v.store.applied)+1, int64(v.store.urgent)+1, v.server.observers.count(), now)
+	if due := v.pacer.due; !due.IsZero() {
+		v.release.Reset(due.Sub(now))
 	}
-	v.pacer.advance(high, urgent, v.server.observers.count(), time.Now())
 
 	for _, id := range v.decider.askers {
 		votes := slices.ContainsFunc(v.membership.members.voters, func(o Voter) bool { return o.ID == id })

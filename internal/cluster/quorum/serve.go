@@ -29,6 +29,7 @@ type server struct {
 	served    atomic.Pointer[served] // written by the loop; never nil once New has returned
 	watchers  watchers
 	observers observers
+	lastRead  sharedRead
 }
 
 // publish replaces what is served, and wakes the watchers unless all that is new may be deferred.
@@ -66,11 +67,12 @@ func (s *served) equalExceptHigh(o *served) bool {
 		s.settled == o.settled && s.votes == o.votes && sameVoters && s.released == o.released && slices.Equal(s.askers, o.askers)
 }
 
-// defers reports whether a fetch that lacks records has to wait for its timeout nevertheless.
-func (s *served) defers(r *wire.FetchRequest) bool {
-	asked := &r.Topics[0].Partitions[0]
-	replica := max(r.ReplicaState.ReplicaId, r.ReplicaId)
-	return asked.FetchOffset >= s.released && asked.CurrentLeaderEpoch >= 0 && !slices.Contains(s.askers, replica)
+// highFor returns the high watermark that a node is told, which asks for the records from an offset on.
+func (s *served) highFor(node int32, offset int64) int64 {
+	if slices.Contains(s.askers, node) {
+		return s.high
+	}
+	return min(max(s.released, offset), s.high)
 }
 
 // watchers are woken when what this node serves has changed.
@@ -98,6 +100,9 @@ func (srv *server) connected(s *served, now time.Time) bool {
 	}
 	last := srv.activity.heardAt.Load()
 	if s.leading {
+		if srv.activity.unconfirmed.Load() {
+			return false
+		}
 		if last = srv.activity.storingAt.Load(); last == 0 {
 			return true
 		}
@@ -134,15 +139,23 @@ func (srv *server) fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
 		return a
 	}
 	s, now, asked := srv.served.Load(), time.Now(), &r.Topics[0].Partitions[0]
+	replica := max(r.ReplicaState.ReplicaId, r.ReplicaId)
+	high := s.highFor(replica, asked.FetchOffset)
+	if asked.CurrentLeaderEpoch < 0 || asked.FetchOffset < s.start { // it may be starting, and needs all that is committed
+		high = s.high
+	}
+
 	p := wire.FetchResponsePartitionData{}
 	p.Default()
-	p.HighWatermark, p.LastStableOffset, p.LogStartOffset, p.Records, p.AbortedTransactions = s.high, -1, s.start, []byte{}, nil
+	p.HighWatermark, p.LastStableOffset, p.LogStartOffset, p.Records, p.AbortedTransactions = high, -1, s.start, []byte{}, nil
 	p.CurrentLeader.LeaderId, p.CurrentLeader.LeaderEpoch = s.leader, s.epoch
 	before := s.startEpoch // the epoch of the record before the one that is asked for
 	if asked.FetchOffset > s.start && asked.FetchOffset <= s.high {
 		before = srv.opt.Log.EpochAt(asked.FetchOffset - 1)
 	}
 	switch {
+	case s.leading && srv.activity.unconfirmed.Load() && !last:
+		return nil // a majority may answer in time
 	case !srv.connected(s, now):
 		p.ErrorCode = int16(code.NotLeaderOrFollower)
 	case asked.CurrentLeaderEpoch > s.epoch:
@@ -157,14 +170,9 @@ func (srv *server) fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
 		}
 	case asked.FetchOffset > s.high, asked.LastFetchedEpoch >= 0 && asked.LastFetchedEpoch != before: // as after a recovery from a voter that was behind
 		p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = before, min(asked.FetchOffset, s.high)
-	case asked.FetchOffset < s.high && !last && s.defers(r):
-		return nil
-	case asked.FetchOffset < s.high:
+	case asked.FetchOffset < high:
 		size := int(min(asked.PartitionMaxBytes, r.MaxBytes, maxFetch))
-		b, err := srv.opt.Log.Read(nil, asked.FetchOffset, s.high, size)
-		if err == nil {
-			b, err = intact(srv.opt.Log, b, asked.FetchOffset)
-		}
+		b, err := srv.lastRead.read(srv.opt.Log, span{from: asked.FetchOffset, to: high, size: size, epoch: s.epoch})
 		if err != nil { // also when the log was replaced by a snapshot just now
 			srv.reportDamage(damage{index: uint64(asked.FetchOffset), err: err})
 			srv.log.Warn("could not read the metadata log for another node", "event", "metadata_fetch_unreadable", "offset", asked.FetchOffset, "err", err)
@@ -172,11 +180,11 @@ func (srv *server) fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
 			break
 		}
 		p.Records = b
-	case !last && asked.HighWatermark >= s.high && asked.CurrentLeaderEpoch >= 0:
+	case !last && asked.HighWatermark >= high && asked.CurrentLeaderEpoch >= 0:
 		return nil
 	}
-	if replica := max(r.ReplicaState.ReplicaId, r.ReplicaId); p.ErrorCode == 0 && s.leading && replica >= 0 && asked.ReplicaDirectoryId != (wire.UUID{}) {
-		srv.observers.note(progress{id: replica, directory: asked.ReplicaDirectoryId, end: asked.FetchOffset, at: now}, s.high)
+	if p.ErrorCode == 0 && s.leading && replica >= 0 && asked.ReplicaDirectoryId != (wire.UUID{}) {
+		srv.observers.note(progress{id: replica, directory: asked.ReplicaDirectoryId, end: asked.FetchOffset, at: now}, high)
 	}
 	a.Responses = []wire.FetchResponseFetchableTopicResponse{{Topic: r.Topics[0].Topic, TopicId: r.Topics[0].TopicId, Partitions: []wire.FetchResponsePartitionData{p}}}
 	for _, v := range s.voters {

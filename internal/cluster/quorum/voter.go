@@ -57,6 +57,7 @@ type voter struct {
 	encode  encoder
 	changes changes
 	pacer   pacer
+	release *time.Timer // wakes the loop when the pacer is due
 }
 
 // init starts raft on the open store, and publishes the first state.
@@ -78,6 +79,8 @@ func (v *voter) init() error {
 		seed = binary.BigEndian.Uint64(b[:])
 	}
 	v.clock = newClock()
+	v.release = time.NewTimer(time.Hour)
+	v.release.Stop()
 	v.election = newElection(v.opt.ElectionTimeout, seed^v.membership.self)
 	v.decider = decider{log: v.log, env: controller.Env{
 		Rand: rand.New(rand.NewPCG(seed, 0)), Sessions: new(controller.Sessions),
@@ -128,6 +131,7 @@ func (v *voter) loop(ctx context.Context, work *sync.WaitGroup) (err error) {
 	}
 	v.clock.from = v.lastTick
 	defer v.clock.timer.Stop()
+	defer v.release.Stop()
 	defer v.election.settled()
 	stopping := ctx.Done()
 	var left leftovers
@@ -139,7 +143,8 @@ func (v *voter) loop(ctx context.Context, work *sync.WaitGroup) (err error) {
 		if !v.leaving.IsZero() && !v.leading && v.lead != 0 {
 			return nil // the successor leads
 		}
-		v.schedule(time.Now())
+		idle := time.Now()
+		v.schedule(idle)
 		var ticked, stand bool
 		select {
 		case <-stopping:
@@ -156,9 +161,11 @@ func (v *voter) loop(ctx context.Context, work *sync.WaitGroup) (err error) {
 			if err := v.store.snapshotWritten(r); err != nil {
 				return err
 			}
+		case <-v.release.C:
 		case <-v.inbox.wake:
 		}
 		now := time.Now()
+		v.noteLateness(idle, now)
 		if left = v.inbox.take(); left.clash != nil {
 			return left.clash
 		}
@@ -208,7 +215,7 @@ func (v *voter) loop(ctx context.Context, work *sync.WaitGroup) (err error) {
 		}
 		questions := left.questions
 		left.questions = nil
-		if err := v.consider(questions); err != nil {
+		if err := v.considerSome(questions); err != nil {
 			return err
 		}
 	}
@@ -298,7 +305,7 @@ func (v *voter) step(m *raftpb.Message, now time.Time) error {
 		v.activity.heardAt.Store(int64(now.Sub(v.activity.born)))
 	}
 	if v.leading {
-		v.activity.followedAt.Store(int64(v.membership.majoritySeen(now).Sub(v.activity.born)))
+		v.followed(now)
 	}
 	v.noteMessage(m, now)
 	v.election.heard(m, now)
@@ -313,6 +320,7 @@ func (v *voter) step(m *raftpb.Message, now time.Time) error {
 // stop gives up the leadership, and answers everybody who still waits.
 func (v *voter) stop() {
 	v.leading = false
+	defer v.server.watchers.wake() // heartbeats may wait for a confirmation
 	if s := v.leader.status.Load(); s.leading {
 		v.leader.status.Store(&status{leader: -1, epoch: s.epoch})
 	}

@@ -20,6 +20,9 @@ type activity struct {
 	ledAt      atomic.Int64 // when another voter last acted as the leader; also while the loop waits
 	storingAt  atomic.Int64 // when the current write began; 0 without one
 	followedAt atomic.Int64 // on a leader, when it last had heard a majority
+	// unconfirmed says that this node still leads only because starvation has slowed raft's clock. Another one may lead by now, so
+	// it must not tell observers and brokers that they are in touch with the controller.
+	unconfirmed atomic.Bool
 
 	stored chan struct{} // holds a token when a write has begun
 }
@@ -58,7 +61,7 @@ func (a *activity) watchdog(ctx context.Context, o *Options, hung chan<- error) 
 		}
 		now, begin := time.Since(a.born), a.storingAt.Load()
 		took := now - time.Duration(begin)
-		if begin == 0 || took < o.WriteTimeout {
+		if begin == 0 || took < o.Starvation.Stretch(o.WriteTimeout, time.Now()) {
 			continue
 		}
 		led := a.ledAt.Load()

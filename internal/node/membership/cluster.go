@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/cluster/feed"
 	"github.com/klamm/klamm/internal/cluster/peer"
 	"github.com/klamm/klamm/internal/cluster/quorum"
+	"github.com/klamm/klamm/internal/cluster/starvation"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -31,6 +32,8 @@ type Cluster struct {
 	link      api.Controller
 	multiNode chan struct{}                     // closed once the cluster has other nodes
 	detector  atomic.Pointer[detector.Detector] // nil until it runs
+
+	starvation starvation.Meter
 }
 
 // NewCluster returns a Cluster that is not attached yet.
@@ -46,6 +49,9 @@ func (c *Cluster) Attach(f *feed.Feed, q *quorum.Quorum, link api.Controller) {
 
 // Image returns the current metadata.
 func (c *Cluster) Image() *metadata.Image { return c.feed.Image() }
+
+// Starvation returns the meter that all parts of this node share.
+func (c *Cluster) Starvation() *starvation.Meter { return &c.starvation }
 
 // Observe implements feed.Observer. It notices when the cluster first has other nodes, and tells the detector of changes.
 func (c *Cluster) Observe(_ *metadata.Delta, image *metadata.Image) {
@@ -71,7 +77,7 @@ func (c *Cluster) DetectFailures(ctx context.Context, probes *peer.Client, self 
 	}
 	d := detector.New(detector.Options{
 		NodeID: c.cfg.NodeID, Peers: probes, Quorum: c.quorum, Image: c.feed.Image,
-		Voters: c.voterIDs, Address: c.nodeAddress, Self: self, Logger: log,
+		Voters: c.voterIDs, Address: c.nodeAddress, Self: self, Starvation: &c.starvation, Logger: log,
 	})
 
 	c.detector.Store(d)

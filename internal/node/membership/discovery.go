@@ -121,7 +121,10 @@ func (d *Discovery) Meet(q *wire.MeetRequest) *wire.MeetResponse {
 		default:
 		}
 	}
-	return d.whoami()
+
+	a := d.whoami()
+	a.Tags = d.cluster.starvation.Tags(time.Now())
+	return a
 }
 
 // visitors remember which nodes have asked who this one is, so that it only asks back if something is new.

@@ -35,10 +35,11 @@ func (b *Broker) SendHeartbeats(ctx context.Context) error {
 	probes := make([]diskProbe, len(b.Dirs))
 	for i, d := range b.Dirs {
 		probes[i].fs, probes[i].dir = b.Disk, d
+		probes[i].starvation = b.Cluster.Starvation()
 	}
 	interval := b.Config.Duration("broker.heartbeat.interval.ms")
 	last := time.Now()
-	t := time.NewTimer(interval)
+	t := b.Cluster.Starvation().NewTimer(interval)
 	defer t.Stop()
 	multiNode := b.Cluster.multiNode
 	var before, now dirState
@@ -58,6 +59,7 @@ func (b *Broker) SendHeartbeats(ctx context.Context) error {
 		case <-b.news:
 			last = time.Time{}
 		case <-t.C:
+			t.Fired()
 		}
 		if now = b.dirState(probes); time.Since(last) < interval*9/10 && now.equal(&before) && !now.impaired() {
 			continue

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/klamm/klamm/internal/cluster/starvation"
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -31,8 +32,9 @@ const (
 
 // diskProbe finds out whether the disk of a log directory answers.
 type diskProbe struct {
-	fs  disk.FS
-	dir *commitlog.Dir
+	fs         disk.FS
+	dir        *commitlog.Dir
+	starvation *starvation.Meter // may be nil
 
 	busy     atomic.Bool               // somebody waited for the directory during the last probeInterval
 	began    atomic.Pointer[time.Time] // of the write that is under way, or nil
@@ -42,7 +44,7 @@ type diskProbe struct {
 // run writes to the directory from time to time until ctx ends. produced counts the node's produce requests. A write
 // that hangs does not keep the node from stopping.
 func (p *diskProbe) run(ctx context.Context, produced func() int64) {
-	t := time.NewTimer(0)
+	t := p.starvation.NewTimer(0)
 	defer t.Stop()
 	done := make(chan error, 1)
 	before := int64(0)
@@ -50,6 +52,7 @@ func (p *diskProbe) run(ctx context.Context, produced func() int64) {
 		t.Reset(cadence.Until(probeInterval))
 		select {
 		case <-t.C:
+			t.Fired()
 		case <-ctx.Done():
 			return
 		}
@@ -88,12 +91,16 @@ func (p *diskProbe) finish(err error) {
 	}
 }
 
-// pending returns how long a write has been under way, or 0.
+// pending returns how long a write has been under way, or 0. In a starved process the time counts less, because the write also
+// waits for the processor.
 func (p *diskProbe) pending() time.Duration {
-	if began := p.began.Load(); began != nil {
-		return time.Since(*began)
+	began := p.began.Load()
+	if began == nil {
+		return 0
 	}
-	return 0
+
+	now := time.Now()
+	return p.starvation.Discount(now.Sub(*began), now)
 }
 
 // stalled returns how long a write has been under way without the disk completing any other large one.

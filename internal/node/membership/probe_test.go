@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/klamm/klamm/internal/cluster/starvation"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -38,7 +39,7 @@ func startProbe(t *testing.T, open func() error) *diskProbe {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &diskProbe{fs: probedFS{m, open}, dir: d}
+	p := &diskProbe{fs: probedFS{m, open}, dir: d, starvation: new(starvation.Meter)}
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	requests := int64(0)
@@ -87,4 +88,20 @@ func TestProbeStopsADirectoryThatIsReadOnlyButNotOneThatIsFull(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAStarvedNodeWaitsLongerForItsDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startProbe(t, func() error { <-t.Context().Done(); return nil })
+		time.Sleep(10 * time.Second)
+
+		p.starvation.Woke(time.Now().Add(-time.Second), time.Now())
+		if p.stalled() >= hung {
+			t.Error("the disk of a starved node counts as hung after nine seconds")
+		}
+		time.Sleep(7 * time.Second)
+		if p.stalled() < hung {
+			t.Error("it does not count as hung when the node has recovered")
+		}
+	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cluster/peer"
 	"github.com/klamm/klamm/internal/cluster/quorum"
+	"github.com/klamm/klamm/internal/cluster/starvation"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -45,6 +46,8 @@ type Transport struct {
 	listeners []string // names of the controllers' listeners, the preferred one first
 	// Find returns where a voter is that is not at its address; ok is false if that is not known. May be nil.
 	Find func(ctx context.Context, directory wire.UUID) (addr string, ok bool)
+	// Starvation stretches the time that a voter has to answer. May be nil.
+	Starvation *starvation.Meter
 
 	ctx    context.Context // ends with Run
 	cancel context.CancelFunc
@@ -184,7 +187,8 @@ func (c *courier) deliver(to *quorum.Voter, messages []wire.RaftRequestMessage, 
 	for _, m := range messages {
 		size += len(m.Data)
 	}
-	ctx, cancel := context.WithTimeout(c.t.ctx, raftTimeout+time.Duration(size)*time.Second/slowestNetwork)
+	timeout := c.t.Starvation.Stretch(raftTimeout, time.Now())
+	ctx, cancel := context.WithTimeout(c.t.ctx, timeout+time.Duration(size)*time.Second/slowestNetwork)
 	defer cancel()
 	return send(ctx, addr, &wire.RaftRequest{ClusterId: c.t.clusterID, SenderId: c.t.self.ID, SenderDirectoryId: c.t.self.Directory, ReceiverDirectoryId: to.Directory, Messages: messages})
 }
