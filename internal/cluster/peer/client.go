@@ -66,6 +66,8 @@ type Client struct {
 	o  Options
 	wg sync.WaitGroup // the goroutines of shared connections
 
+	guess fetchGuess
+
 	base context.Context // of all shared connections, also those that new calls no longer use
 	end  context.CancelCauseFunc
 

@@ -48,24 +48,35 @@ func (c *Client) Connect(ctx context.Context, addr string) (*Conn, error) {
 // the body without the header, which is valid until the next Call. After an error that does not come from the request
 // itself, the connection is closed and all further calls fail.
 func (c *Conn) Call(ctx context.Context, q wire.Message) (version int16, body []byte, err error) {
-	if q.Key() < wire.FirstPrivate {
-		if c.versions == nil {
-			body, err := c.exchange(ctx, askVersions(), versionOfAPIVersions)
-			if err == nil {
-				c.versions, err = readVersions(body)
-			}
-			if err != nil {
-				return 0, nil, failed(q, c.addr, unsent(err))
-			}
-		}
-		if version, err = c.versions.of(q.Key()); err != nil {
-			return 0, nil, failed(q, c.addr, err)
-		}
+	if version, err = c.version(ctx, q); err != nil {
+		return 0, nil, failed(q, c.addr, err)
 	}
 	if body, err = c.exchange(ctx, q, version); err != nil {
 		return 0, nil, failed(q, c.addr, err)
 	}
 	return version, body, nil
+}
+
+// version returns the version in which to send a request. It asks the other node for its versions first, unless it can guess.
+func (c *Conn) version(ctx context.Context, q wire.Message) (int16, error) {
+	if q.Key() >= wire.FirstPrivate {
+		return 0, nil
+	}
+	if c.versions != nil {
+		return c.versions.of(q.Key())
+	}
+	if version, ok := c.c.guess.of(q); ok {
+		return version, nil
+	}
+
+	body, err := c.exchange(ctx, askVersions(), versionOfAPIVersions)
+	if err == nil {
+		err = c.setVersions(body)
+	}
+	if err != nil {
+		return 0, unsent(err)
+	}
+	return c.versions.of(q.Key())
 }
 
 // exchange sends one request and reads its response.
@@ -97,8 +108,15 @@ func (c *Conn) exchange(ctx context.Context, q wire.Message, version int16) ([]b
 
 // transfer does the input and output of exchange. written is false if the request certainly has not arrived as a whole.
 func (c *Conn) transfer(q wire.Message, version int16) (body []byte, written bool, err error) {
+	c.out = c.out[:0]
+	guessed := c.versions == nil && q.Key() == fetchKey
+	if guessed {
+		c.last++
+		c.out = appendRequest(c.out, askVersions(), versionOfAPIVersions, c.last, c.c.o.ClientID)
+	}
+
 	c.last++
-	c.out = appendRequest(c.out[:0], q, version, c.last, c.c.o.ClientID)
+	c.out = appendRequest(c.out, q, version, c.last, c.c.o.ClientID)
 	if _, err := c.nc.Write(c.out); err != nil {
 		return nil, false, err
 	}
@@ -110,6 +128,13 @@ func (c *Conn) transfer(q wire.Message, version int16) (body []byte, written boo
 	}
 	if cap(c.in) == 0 {
 		c.in = make([]byte, 0, 4<<10)
+	}
+
+	if guessed {
+		if err := c.receiveVersions(c.last - 1); err != nil {
+			c.c.guess.forget() // the node may have refused the version before it answered
+			return nil, true, err
+		}
 	}
 	if early := c.nudges.begin(q.Key(), version); early != nil {
 		if err := c.writeNudge(early, version); err != nil {

@@ -35,7 +35,7 @@ func readVersions(body []byte) (versions, error) {
 	if a.ErrorCode != 0 {
 		return nil, fmt.Errorf("ApiVersions: %w", code.Error(a.ErrorCode))
 	}
-	v := versions{}
+	v := make(versions, len(a.ApiKeys))
 	for _, api := range a.ApiKeys {
 		v[api.ApiKey] = api.MaxVersion
 	}

@@ -321,6 +321,7 @@ func (s *shared) read(nc net.Conn) error {
 		body, err := readResponse(frame, c.key, c.version, c.id)
 		if err == nil && c.internal {
 			if s.versions, err = readVersions(body); err == nil {
+				s.c.guess.learn(s.versions)
 				close(s.known)
 			}
 		}
