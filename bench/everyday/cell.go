@@ -101,8 +101,10 @@ func variations() []variation {
 }
 
 func authorize(c *cell) {
+	const authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
 	c.acls = true
-	c.brokerProperties = append(c.brokerProperties, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	c.brokerProperties = append(c.brokerProperties, "authorizer.class.name="+authorizer)
 }
 
 // compact makes the cleaners work during their own broker's turn.
@@ -113,7 +115,7 @@ func compact(c *cell) {
 	c.brokerProperties = append(c.brokerProperties, "log.cleaner.backoff.ms=100")
 }
 
-// parseCells returns the cells with these names, and those of the sets "everyday", "sweep" and "pairs".
+// parseCells returns the cells with these names. "everyday", "sweep" and "pairs" name sets of cells.
 func parseCells(names []string) ([]cell, error) {
 	var expanded []string
 	for _, name := range names {

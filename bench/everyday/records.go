@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// orderBytes is the size of a usual record, and stepBytes that of the records which a producer sends in a step.
+	// orderBytes is the size of a usual record, and stepBytes is how much a producer sends in a step.
 	orderBytes = 250
 	stepBytes  = 1_000_000
 

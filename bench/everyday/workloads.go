@@ -50,7 +50,7 @@ func workers(count int, prepare func(worker int) (step, error)) ([]step, error) 
 	return steps, nil
 }
 
-// produce has idempotent producers, each of which sends 1 MB and waits for it. The unit is a record.
+// produce has idempotent producers. Each sends 1 MB and waits for it. The unit is a record.
 func produce(ctx context.Context, l *load) ([]step, error) {
 	if l.client != franzGo {
 		return workers(1, func(int) (step, error) { return l.startProgram(ctx) })
@@ -94,7 +94,7 @@ func (l *load) readAll(want int, options ...kgo.Opt) step {
 	}
 }
 
-// roundTrip has up to eight clients, each of which writes a record and waits until it has read it. That is the unit.
+// roundTrip has up to eight clients. Each writes a record and waits until it has read it. The unit is a round trip.
 func roundTrip(ctx context.Context, l *load) ([]step, error) {
 	return workers(min(8, l.partitions), func(worker int) (step, error) {
 		own := map[string]map[int32]kgo.Offset{l.topic: {int32(worker): kgo.NewOffset().At(1)}}
@@ -111,7 +111,7 @@ func roundTrip(ctx context.Context, l *load) ([]step, error) {
 	})
 }
 
-// transactions has 16 producers, each of which commits four records in four partitions. The unit is a transaction.
+// transactions has 16 producers. Each commits four records in four partitions. The unit is a transaction.
 func transactions(_ context.Context, l *load) ([]step, error) {
 	return workers(16, func(worker int) (step, error) {
 		producer, err := l.newProducer(kgo.TransactionalID(fmt.Sprint(l.topic, "-", worker)))
@@ -153,7 +153,7 @@ func aborts(ctx context.Context, l *load) ([]step, error) {
 	return []step{l.readAll(committed, kgo.FetchIsolationLevel(kgo.ReadCommitted()))}, all.Wait()
 }
 
-// commits has 16 clients, each of which stores one offset after another for its group. That is the unit.
+// commits has 16 clients. Each stores one offset after another for its group. The unit is a commit.
 func commits(_ context.Context, l *load) ([]step, error) {
 	return workers(16, func(worker int) (step, error) {
 		client, err := l.newClient()
@@ -167,13 +167,13 @@ func commits(_ context.Context, l *load) ([]step, error) {
 	})
 }
 
-// jobs has 16 workers of a share group, each of which takes and acknowledges ten jobs at a time. The unit is a job.
+// jobs has 16 workers of a share group. Each takes and acknowledges ten jobs at a time. The unit is a job.
 func jobs(ctx context.Context, l *load) ([]step, error) {
-	// The backlog has to last for all turns, at this many jobs a second.
+	// The backlog has to last for all turns at this many jobs a second, and for Kafka's warm-up at a tenth of that.
 	const fastest = 100_000
 
-	seconds := time.Duration(*rounds)**turn + 10*time.Second
-	if err := l.fill(ctx, fastest*int(seconds.Seconds())*l.records.size, kgo.ProducerBatchMaxBytes(16<<10)); err != nil {
+	lasts := *turn*time.Duration(*rounds) + *maxWarmUp/10 + 2*time.Second
+	if err := l.fill(ctx, fastest*int(lasts.Seconds())*l.records.size, kgo.ProducerBatchMaxBytes(16<<10)); err != nil {
 		return nil, err
 	}
 	if err := l.shareFromStart(ctx); err != nil {
@@ -181,7 +181,12 @@ func jobs(ctx context.Context, l *load) ([]step, error) {
 	}
 
 	return workers(16, func(int) (step, error) {
-		worker, err := l.newClient(kgo.ShareGroup(l.topic), kgo.ConsumeTopics(l.topic), kgo.ShareMaxRecords(10), kgo.ShareMaxRecordsStrict())
+		worker, err := l.newClient(
+			kgo.ShareGroup(l.topic),
+			kgo.ConsumeTopics(l.topic),
+			kgo.ShareMaxRecords(10),
+			kgo.ShareMaxRecordsStrict(),
+		)
 		return func(ctx context.Context) (int, error) { return poll(ctx, worker, 0) }, err
 	})
 }
