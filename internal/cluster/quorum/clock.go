@@ -35,6 +35,17 @@ func newClock() clock {
 	return c
 }
 
+// poll reports whether the timer has fired, without waiting for it.
+func (c *clock) poll() bool {
+	select {
+	case <-c.timer.C:
+		c.fired = true
+		return true
+	default:
+		return false
+	}
+}
+
 // stir makes the loop take every tick for a while, because something has happened that may have consequences.
 func (v *voter) stir(now time.Time) { v.clock.busyUntil = now.Add(2 * v.opt.ElectionTimeout) }
 

@@ -200,7 +200,7 @@ func TestHeartbeatsDoNotWaitBehindAQueueOfDecisions(t *testing.T) {
 		}
 
 		var asking sync.WaitGroup
-		for range 200 {
+		for range 3000 {
 			asking.Go(func() { _ = leader.q.Decide(t.Context(), slow) }) // an error means an election
 		}
 		asking.Wait()

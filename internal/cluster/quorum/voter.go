@@ -164,6 +164,7 @@ func (v *voter) loop(ctx context.Context, work *sync.WaitGroup) (err error) {
 		case <-v.release.C:
 		case <-v.inbox.wake:
 		}
+		ticked = ticked || v.clock.poll() // select chooses at random, so a busy inbox could put the heartbeats off
 		now := time.Now()
 		v.noteLateness(idle, now)
 		if left = v.inbox.take(); left.clash != nil {
