@@ -89,9 +89,13 @@ func (p *program) writeData(ending os.Signal) {
 func (p *program) pack(archive string) {
 	t := p.t
 	// The ballast only reserves space, and a node creates it again.
-	if err := os.Remove(filepath.Join(p.dir, "data", "klamm.ballast")); !errors.Is(err, os.ErrNotExist) {
-		must(t, err)
-	}
+	must(t, filepath.WalkDir(p.dir, func(path string, _ os.DirEntry, err error) error {
+		if filepath.Base(path) == "klamm.ballast" {
+			return os.Remove(path)
+		}
+		return err
+	}))
+
 	must(t, os.MkdirAll(filepath.Dir(archive), 0o755))
 	f, err := os.Create(archive)
 	must(t, err)

@@ -6,7 +6,8 @@
 //	go test ./internal/testing/released -record VERSION -klamm BINARY -source CHECKOUT
 //
 // A new kind of stored data gets a file of tests with a recording of its own. Recorded data has to open for years, so
-// nothing in it may expire or fall due, and it has no absolute paths.
+// nothing in it may expire or fall due, and it has no absolute paths. Until its first release is recorded, such a test
+// opens what the present version writes.
 //
 // The way back needs the last release's binary:
 //

@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -153,8 +154,15 @@ func (p *program) addFields(to entries) {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	p.start(services)
+
+	source, _ := p.startSource()
+	source.do("topic create copied")
+
+	must(p.t, os.Mkdir(filepath.Join(p.dir, storeDir), 0o755))
+	p.start(services, mirrors, points, "klamm.services=registry,connect,sql,mirror\n")
 	p.writeServiceFiles()
+	p.write("cluster.yaml", "version: 1\ntopics:\n  applied:\n    partitions: 1\n")
+
 	for line := range strings.Lines(string(text)) {
 		args := strings.Fields(strings.ReplaceAll(line, "$BROKER", p.broker))
 		if len(args) == 0 || args[0] == "#" {

@@ -40,6 +40,7 @@ type program struct {
 	dir    string   // working and home directory
 	broker string   // address of the node that start has started
 	urls   []string // environment variables with the URLs of its services
+	env    []string // further environment variables
 }
 
 func newProgram(t *testing.T) *program { return &program{t: t, path: *binary, dir: t.TempDir()} }
@@ -56,6 +57,7 @@ func (p *program) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd.Dir = p.dir
 	cmd.Env = []string{asKlamm + "=1", "KLAMM_BROKERS=" + p.broker, "SYSTEMROOT=" + os.Getenv("SYSTEMROOT")}
 	cmd.Env = append(cmd.Env, p.urls...)
+	cmd.Env = append(cmd.Env, p.env...)
 	for _, name := range []string{"HOME", "XDG_RUNTIME_DIR", "AppData", "LocalAppData", "TMPDIR"} {
 		cmd.Env = append(cmd.Env, name+"="+p.dir)
 	}

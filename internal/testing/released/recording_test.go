@@ -1,18 +1,12 @@
 package released
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
 // Recorded data must neither expire nor fall due, so all its times are fixed or distant.
@@ -37,6 +31,13 @@ type recording struct {
 
 // each calls check with what each release has left after each ending. With -record, it writes the archives instead.
 func (r recording) each(t *testing.T, check func(*program)) {
+	// Until a kind is released, this version stands in, so that the test is known to work before anything is recorded.
+	if releases[r.since] == "" && *record == "" {
+		archive := filepath.Join(t.TempDir(), "unreleased.zip")
+		r.save(t, os.Kill, archive)
+		check(unpack(t, archive))
+	}
+
 	for release := range releases {
 		if slices.Compare(numbersOf(t, release), numbersOf(t, r.since)) < 0 {
 			continue
@@ -53,13 +54,18 @@ func (r recording) each(t *testing.T, check func(*program)) {
 				case "":
 					check(unpack(t, archive))
 				case release:
-					p := newProgram(t)
-					r.write(p, signal)
-					p.pack(archive)
+					r.save(t, signal, archive)
 				}
 			})
 		}
 	}
+}
+
+// save writes the data to a new directory, and packs that.
+func (r recording) save(t *testing.T, ending os.Signal, archive string) {
+	p := newProgram(t)
+	r.write(p, ending)
+	p.pack(archive)
 }
 
 // archive returns the path of what a release has left after an ending.
@@ -97,52 +103,6 @@ func (p *program) read(name string) string {
 	must(p.t, err)
 
 	return string(text)
-}
-
-// produce writes records, each in a batch of its own.
-func (p *program) produce(records ...*kgo.Record) {
-	p.t.Helper()
-	cl := p.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
-	defer cl.Close()
-
-	for _, r := range records {
-		must(p.t, cl.ProduceSync(p.t.Context(), r).FirstErr())
-	}
-}
-
-// values returns the values of a topic's committed records, without their padding.
-func (p *program) values(topic string) (values []string) {
-	cl := p.client()
-	defer cl.Close()
-
-	for _, r := range p.records(kadm.NewClient(cl), topic) {
-		values = append(values, strings.TrimSpace(string(r.Value)))
-	}
-
-	return values
-}
-
-// awaitValue waits for a committed record whose value contains a text.
-func (p *program) awaitValue(topic, text string) {
-	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), testcluster.Patience)
-	defer cancel()
-
-	cl := p.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	defer cl.Close()
-
-	for {
-		fetches := cl.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			p.t.Fatalf("%s has no record with %s: %v", topic, text, err)
-		}
-
-		for r := range fetches.RecordsAll() {
-			if strings.Contains(string(r.Value), text) {
-				return
-			}
-		}
-	}
 }
 
 // expect reports a difference between two lists.

@@ -12,7 +12,7 @@ import (
 var (
 	route = regexp.MustCompile(`^(GET|POST|PUT|PATCH|DELETE) /\S*$`)
 	// The pages of metrics and events only cover a node. Services and libraries have more.
-	serviceMetric = regexp.MustCompile(`^klamm_(connect|registry|rest|scheduler|service|sql)_[a-z_]*[a-z]$`)
+	serviceMetric = regexp.MustCompile(`^klamm_(connect|mirror|registry|rest|scheduler|service|sql)_[a-z_]*[a-z]$`)
 	libraryEvent  = regexp.MustCompile(`^(streams|flow)_[a-z_]+$`)
 )
 

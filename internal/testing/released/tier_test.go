@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/kafka/kgotxn"
 	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
@@ -62,8 +61,7 @@ func TestTheStoreOfEachReleaseRestoresACluster(t *testing.T) {
 
 	t.Parallel()
 	tierRecording.each(t, func(lost *program) {
-		t := lost.t
-		p := newProgram(t)
+		p := newProgram(lost.t)
 		p.copyStore(lost)
 		p.start(tiers)
 		p.do("cluster restore --from-store " + lost.read(contentsFile))
@@ -72,12 +70,7 @@ func TestTheStoreOfEachReleaseRestoresACluster(t *testing.T) {
 		p.checkEvents("restored")
 		p.checkNextEvent("events")
 		p.expect("quotas", strings.Fields(p.output("quota", "list", "-o", "template={{.user}}")), []string{"alice"})
-
-		offsets, err := kadm.NewClient(p.client()).FetchOffsets(t.Context(), "audit")
-		must(t, err)
-		if got, _ := offsets.Lookup("events", 0); got.At != auditOffset {
-			t.Errorf("the group has offset %d, want %d", got.At, auditOffset)
-		}
+		p.expectOffset("audit", "events", auditOffset)
 	})
 }
 
@@ -99,10 +92,7 @@ func (p *program) writeTiers(ending os.Signal) {
 	p.awaitEviction("restored", eventsEnd)
 	cluster := p.writeEvents()
 	p.write(contentsFile, cluster)
-
-	var offsets kadm.Offsets
-	offsets.AddOffset("events", 0, auditOffset, -1)
-	must(t, kadm.NewClient(p.client()).CommitAllOffsets(t.Context(), "audit", offsets))
+	p.commit("audit", "events", auditOffset)
 
 	p.awaitStored(cluster+"/snapshots/offsets/*/*/*.snapshot", `"audit"`)
 	p.awaitStored(cluster+"/manifests/*/*/*.manifest", `"restored"`)
@@ -110,18 +100,9 @@ func (p *program) writeTiers(ending os.Signal) {
 
 // writeEvents creates the topic "events", waits until only the store has its records, and returns the cluster's id.
 func (p *program) writeEvents() (cluster string) {
-	t := p.t
 	p.do("topic create events -p 1 -c remote.storage.enable=true -c local.retention.ms=1 -c retention.ms=-1")
 
-	cl := p.client(kgo.TransactionalID("writer"))
-	for _, value := range []string{"aborted", "committed"} {
-		r := &kgo.Record{Topic: "events", Value: []byte(value), Timestamp: time.UnixMilli(recordedAt)}
-		must(t, cl.BeginTransaction())
-		must(t, cl.ProduceSync(t.Context(), r).FirstErr())
-		must(t, kgotxn.End(t.Context(), cl, value == "committed"))
-	}
-
-	// The last marker has to come before the plain records.
+	p.abortAndCommit("events")
 	p.awaitEviction("events", firstPlainOffset)
 	for offset := firstPlainOffset; offset < eventsEnd; offset++ {
 		p.produce(event("events", offset))
