@@ -110,6 +110,8 @@ type Buffer struct {
 	codecs *Codecs
 	big    *[]byte // from bigMemory, while the Buffer has a place for a big output
 	small  []byte  // its own memory meanwhile
+	// unportable says that the input uses a part of its format that Java's or librdkafka's consumers cannot read.
+	unportable bool
 }
 
 // Bytes returns the output. It is valid until Release.
@@ -144,6 +146,7 @@ func (c *Codecs) buffer() *Buffer {
 		b = &Buffer{codecs: c}
 	}
 	b.b = b.b[:0]
+	b.unportable = false
 	return b
 }
 
@@ -276,9 +279,22 @@ func (c *Codecs) gunzip(o *output, src []byte) error {
 		r.in.Reset(nil)
 		c.gzipReaders.Put(r)
 	}()
+
+	for {
+		if err := r.readMember(o); err != nil || r.in.Len() == 0 {
+			return err
+		}
+		o.unportable = true // librdkafka silently drops the records of further members
+	}
+}
+
+// readMember appends the content of the input's next member to o.
+func (r *gzipReader) readMember(o *output) error {
 	if err := r.Reset(&r.in); err != nil {
 		return err
 	}
+	r.Multistream(false)
+
 	for {
 		if len(o.b) == min(cap(o.b), o.limit) {
 			switch err := o.grow(1); {

@@ -44,6 +44,9 @@ func unlz4(o *output, src []byte, magic int8) error {
 		if src, err = unlz4Frame(o, src, magic); err != nil {
 			return err
 		}
+		if len(src) > 0 {
+			o.unportable = true // clients read only one frame
+		}
 	}
 	return nil
 }
@@ -71,10 +74,12 @@ func unlz4Frame(o *output, src []byte, magic int8) (rest []byte, err error) {
 	}
 	maxBlock := 1 << (8 + 2*int(size>>4)) // 4 to 7: 64 KiB, 256 KiB, 1 MiB, 4 MiB
 	src = src[6:]
+	var contentSize uint64 // 0 if it is unknown
 	if flags&lz4ContentSize != 0 {
 		if len(src) < 8 {
 			return nil, errLZ4Short
 		}
+		contentSize = le.Uint64(src)
 		src = src[8:]
 	}
 	if len(src) < 1 {
@@ -126,6 +131,11 @@ func unlz4Frame(o *output, src []byte, magic int8) (rest []byte, err error) {
 			return nil, errLZ4Sum
 		}
 		src = src[4:]
+	}
+
+	// Java refuses linked blocks, and librdkafka a wrong size.
+	if flags&lz4Independent == 0 || contentSize != 0 && contentSize != uint64(len(o.b)-start) {
+		o.unportable = true
 	}
 	return src, nil
 }

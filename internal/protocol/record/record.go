@@ -155,6 +155,9 @@ func (it *Iter) Decompressed() []byte {
 	return it.buf.Bytes()
 }
 
+// unportable reports whether some clients cannot decompress the batch. It is valid until Close.
+func (it *Iter) unportable() bool { return it.buf != nil && it.buf.unportable }
+
 // Detached returns an iterator over a copy of the remaining records. They stay valid, and it needs no Close.
 func (it *Iter) Detached() Iter {
 	detached := *it

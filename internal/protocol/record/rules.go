@@ -54,8 +54,9 @@ type RecordError struct {
 // changed header, or a new batch if it was compressed again. b has passed Check and
 // Validate(FromClient).
 //
-// It refuses batches whose records cannot be read, because consumers could not get past them. It
-// allocates only if it compresses, refuses, or needs more memory to decompress than the pool has.
+// It refuses batches whose records cannot be read, because consumers could not get past them. If only
+// some clients could read them, it compresses them again, with the same codec. It allocates only if it
+// compresses, refuses, or needs more memory to decompress than the pool has.
 //
 // Errors: MESSAGE_TOO_LARGE; INVALID_TIMESTAMP and INVALID_RECORD, with a list if single records
 // are wrong; and the errors that Iter returns. A refused batch is unchanged.
@@ -68,15 +69,20 @@ func Apply(b Batch, r *Rules, c *Codecs) (Batch, []RecordError, error) {
 		b.SetMaxTimestamp(CreateTime, b.MaxTimestamp()) // the topic decides on the type, and not the producer, as in Kafka
 	}
 	late := created && r.Latest != 0 && b.MaxTimestamp() > r.Latest
-	recompress := r.Recompress && b.Codec() != r.Codec
-	if late || recompress || r.NeedKeys || created && r.Earliest != 0 {
-		return r.walk(b, c, recompress, late)
+	if late || r.changesCodec(b) || r.NeedKeys || created && r.Earliest != 0 {
+		return r.walk(b, c, late)
 	}
 	if b.Codec() == None || !r.TrustCompressed {
 		it := r.iter(b, c)
-		defer it.Close()
-		if err := it.Check(); err != nil {
+		err := it.Check()
+		unportable := it.unportable()
+		it.Close() // before walk, which must not wait for memory while this holds some
+
+		if err != nil {
 			return nil, nil, err
+		}
+		if unportable {
+			return r.walk(b, c, late)
 		}
 	}
 	if !created {
@@ -87,7 +93,7 @@ func Apply(b Batch, r *Rules, c *Codecs) (Batch, []RecordError, error) {
 
 // walk is Apply for rules that need the records. late means that the header has a timestamp after
 // Latest.
-func (r *Rules) walk(b Batch, c *Codecs, recompress, late bool) (Batch, []RecordError, error) {
+func (r *Rules) walk(b Batch, c *Codecs, late bool) (Batch, []RecordError, error) {
 	it := r.iter(b, c)
 	defer it.Close()
 	plain := it.b
@@ -105,7 +111,7 @@ func (r *Rules) walk(b Batch, c *Codecs, recompress, late bool) (Batch, []Record
 	if err := v.err(); err != nil {
 		return nil, v.errors, err
 	}
-	if recompress {
+	if r.changesCodec(b) || it.unportable() {
 		var err error
 		if b, err = r.recompress(b, plain, c); err != nil {
 			return nil, nil, err
@@ -119,14 +125,21 @@ func (r *Rules) walk(b Batch, c *Codecs, recompress, late bool) (Batch, []Record
 	return b, nil, nil
 }
 
-// recompress returns a new batch with the header of b, and its records compressed with the topic's codec.
+func (r *Rules) changesCodec(b Batch) bool { return r.Recompress && b.Codec() != r.Codec }
+
+// recompress returns a new batch with the header of b, and its records compressed with the topic's codec, or else its own.
 func (r *Rules) recompress(b Batch, plain []byte, c *Codecs) (Batch, error) {
+	codec, level := b.Codec(), DefaultLevel
+	if r.Recompress {
+		codec, level = r.Codec, r.Level
+	}
+
 	// Compressors ask for room for their worst case, so they get pooled memory, and the result is copied.
 	w := c.builder()
 	defer c.builders.Put(w)
 
 	var err error
-	w.out, err = c.Compress(append(w.out[:0], b[:HeaderSize]...), plain, r.Codec, r.Level, 2)
+	w.out, err = c.Compress(append(w.out[:0], b[:HeaderSize]...), plain, codec, level, 2)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +148,7 @@ func (r *Rules) recompress(b Batch, plain []byte, c *Codecs) (Batch, error) {
 	}
 
 	out := Batch(bytes.Clone(w.out))
-	out[offAttributes+1] = out[offAttributes+1]&^attrCodec | byte(r.Codec)
+	out[offAttributes+1] = out[offAttributes+1]&^attrCodec | byte(codec)
 	binary.BigEndian.PutUint32(out[offLength:], uint32(len(out)-LogOverhead))
 	out.Seal()
 	return out, nil

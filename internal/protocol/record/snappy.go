@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 
+	strictsnappy "github.com/golang/snappy"
 	"github.com/klauspost/compress/s2"
 )
 
@@ -24,10 +25,13 @@ func unsnappy(o *output, src []byte) error {
 	if !bytes.HasPrefix(src, xerialMagic) {
 		return unsnappyBlock(o, src)
 	}
-	for len(src) > 0 {
+	for total := len(src); len(src) > 0; {
 		if bytes.HasPrefix(src, xerialMagic) {
 			if len(src) < xerialHeader {
 				return errSnappy
+			}
+			if len(src) < total {
+				o.unportable = true // librdkafka reads only one stream
 			}
 			src = src[xerialHeader:]
 			continue
@@ -60,14 +64,17 @@ func unsnappyBlock(o *output, src []byte) error {
 	if err := o.grow(n); err != nil {
 		return err
 	}
-	if n == 0 {
-		return nil
+
+	room := o.b[len(o.b) : len(o.b)+n]
+	if _, err := strictsnappy.Decode(room, src); err != nil {
+		// Logs may hold S2, an extension of snappy that Go's clients read, and empty blocks with stray bytes.
+		if _, err := s2.Decode(room, src); err != nil && n > 0 {
+			return err
+		}
+		o.unportable = true
 	}
-	out, err := s2.Decode(o.b[len(o.b):len(o.b)+n], src)
-	if err != nil {
-		return err
-	}
-	o.b = o.b[:len(o.b)+len(out)]
+
+	o.b = o.b[:len(o.b)+n]
 	return nil
 }
 
