@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/klamm/klamm/bench/internal/usage"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
 const (
@@ -128,7 +129,8 @@ func (c *cluster) startNode(ctx context.Context, node int, properties []string) 
 		return err
 	}
 
-	launch := exec.CommandContext(ctx, "bench/brokers/"+c.launcher, dir, fmt.Sprint(c.firstPort), fmt.Sprint(node+1), fmt.Sprint(*nodes))
+	launch := exec.CommandContext(ctx, "bench/brokers/"+c.launcher,
+		dir, fmt.Sprint(c.firstPort), fmt.Sprint(node+1), fmt.Sprint(*nodes))
 	launch.Env = append(os.Environ(), "KLAMM="+*klamm, "CLASS=durable", "PROPS="+dir+".properties")
 	text, err := output(launch)
 	if err != nil {
@@ -241,8 +243,8 @@ func (c *cluster) awaitQuiet(ctx context.Context, limit time.Duration) error {
 
 	for end := time.Now().Add(limit); time.Now().Before(end); {
 		before := c.cpuTime()
-		if err := sleep(ctx, window); err != nil {
-			return err
+		if !backoff.Sleep(ctx, window) {
+			return ctx.Err()
 		}
 		if c.cpuTime()-before <= window/5 {
 			break
@@ -270,7 +272,7 @@ func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
 func await(ctx context.Context, check func(context.Context) error) error {
 	for {
 		err := check(ctx)
-		if err == nil || sleep(ctx, 100*time.Millisecond) != nil {
+		if err == nil || !backoff.Sleep(ctx, 100*time.Millisecond) {
 			return err
 		}
 	}

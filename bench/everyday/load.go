@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
 const (
@@ -252,7 +254,8 @@ func (l *load) close(ctx context.Context) error {
 	_, deleteErr := l.cluster.admin.DeleteTopic(ctx, l.topic)
 
 	// The files go half a second later, which must not happen in the next cell.
-	return errors.Join(err, deleteErr, sleep(ctx, 700*time.Millisecond), l.cluster.awaitQuiet(ctx, time.Minute))
+	backoff.Sleep(ctx, 700*time.Millisecond)
+	return errors.Join(err, deleteErr, l.cluster.awaitQuiet(ctx, time.Minute))
 }
 
 // onClose registers a function that ends a client.

@@ -25,7 +25,7 @@ import (
 
 var (
 	klamm     = flag.String("klamm", "./klamm", "the klamm binary")
-	launchers = flag.String("brokers", "klamm,kafka", "one or two launchers of bench/brokers; ratios divide the first by the second")
+	launchers = flag.String("brokers", "klamm,kafka", "one or two launchers of bench/brokers; ratios are first/second")
 	nodes     = flag.Int("nodes", 1, "the nodes of each cluster; partitions have up to three replicas")
 	rounds    = flag.Int("rounds", 3, "how many turns of each broker are measured")
 	turn      = flag.Duration("turn", 3*time.Second, "how long a turn lasts")
@@ -88,14 +88,4 @@ func chosenCells() ([]cell, error) {
 	cells, err := parseCells(names)
 	slices.SortStableFunc(cells, func(a, b cell) int { return slices.Compare(a.brokerProperties, b.brokerProperties) })
 	return cells, err
-}
-
-// sleep waits for d, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

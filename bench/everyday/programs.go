@@ -53,7 +53,8 @@ func (p *programs) build(ctx context.Context, client string) ([]string, error) {
 	}
 
 	binary := filepath.Join(p.dir, client)
-	if _, err := output(exec.CommandContext(ctx, "go", "build", "-C", "bench/everyday/clients/"+client, "-o", binary, ".")); err != nil {
+	build := exec.CommandContext(ctx, "go", "build", "-C", "bench/everyday/clients/"+client, "-o", binary, ".")
+	if _, err := output(build); err != nil {
 		return nil, err
 	}
 	return []string{binary}, nil

@@ -57,9 +57,12 @@ func appendOrder(b []byte, random *rand.Rand) []byte {
 	statuses := []string{"new", "paid", "shipped"}
 
 	b = fmt.Appendf(b, `{"id":%d,"customer":"c-%d","session":"%016x",`, random.IntN(1e6), random.IntN(1e5), random.Uint64())
-	b = fmt.Appendf(b, `"at":"2026-03-01T10:%02d:%02dZ","status":"%s",`, random.IntN(60), random.IntN(60), statuses[random.IntN(3)])
-	b = fmt.Appendf(b, `"items":[{"sku":"sku-%d","quantity":%d,"price":%.2f}],`, random.IntN(5000), 1+random.IntN(5), random.Float64()*200)
-	return fmt.Appendf(b, `"currency":"EUR","page":"/shop/checkout/confirm","address":{"zip":"%05d","country":"DE"}}`, random.IntN(1e5))
+	b = fmt.Appendf(b, `"at":"2026-03-01T10:%02d:%02dZ","status":"%s",`,
+		random.IntN(60), random.IntN(60), statuses[random.IntN(3)])
+	b = fmt.Appendf(b, `"items":[{"sku":"sku-%d","quantity":%d,"price":%.2f}],`,
+		random.IntN(5000), 1+random.IntN(5), random.Float64()*200)
+	return fmt.Appendf(b, `"currency":"EUR","page":"/shop/checkout/confirm","address":{"zip":"%05d","country":"DE"}}`,
+		random.IntN(1e5))
 }
 
 // countIn returns how many records make up this many bytes, and at least one.

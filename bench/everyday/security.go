@@ -149,7 +149,8 @@ func addACLs(ctx context.Context, admin *kadm.Client) error {
 	return nil
 }
 
-// quotas returns rates for the default user and 1,000 others. They are too high to throttle, so only their accounting is measured.
+// quotas returns rates for the default user and 1,000 others. They are too high to throttle, so only their accounting is
+// measured.
 func quotas() []kadm.AlterClientQuotaEntry {
 	limits := []kadm.AlterClientQuotaOp{
 		{Key: "producer_byte_rate", Value: 1e11},
@@ -160,7 +161,8 @@ func quotas() []kadm.AlterClientQuotaEntry {
 	entries := []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "user"}}, Ops: limits}}
 	for i := range 1000 {
 		name := fmt.Sprint("user-", i)
-		entries = append(entries, kadm.AlterClientQuotaEntry{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: &name}}, Ops: limits})
+		user := kadm.ClientQuotaEntity{{Type: "user", Name: &name}}
+		entries = append(entries, kadm.AlterClientQuotaEntry{Entity: user, Ops: limits})
 	}
 	return entries
 }

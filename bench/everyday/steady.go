@@ -60,7 +60,8 @@ func (l *load) measureSteady(ctx context.Context) (r result, err error) {
 	if err != nil {
 		return r, err
 	}
-	consumer, err := l.newClient(kgo.ConsumerGroup(l.topic), kgo.ConsumeTopics(l.topic), kgo.ConsumeResetOffset(kgo.NewOffset().At(1)))
+	consumer, err := l.newClient(kgo.ConsumerGroup(l.topic), kgo.ConsumeTopics(l.topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().At(1)))
 	if err != nil {
 		return r, err
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
 // workload is what the clients of a cell do.
@@ -196,7 +198,9 @@ func (l *load) shareFromStart(ctx context.Context) error {
 	request.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig,
 		ResourceName: l.topic,
-		Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "share.auto.offset.reset", Value: new("earliest")},
+		},
 	}}
 
 	response, err := request.RequestWith(ctx, l.cluster.client)
@@ -208,7 +212,8 @@ func (l *load) shareFromStart(ctx context.Context) error {
 	}
 
 	// Kafka answers before its brokers have the change.
-	return sleep(ctx, 500*time.Millisecond)
+	backoff.Sleep(ctx, 500*time.Millisecond)
+	return ctx.Err()
 }
 
 // cold is produce with a consumer that stays 1 GB behind, and so reads from the disk. The unit is a record written and one read.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/bench/internal/usage"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
 const (
@@ -98,7 +99,8 @@ func (c *cluster) verify(ctx context.Context) error {
 	}
 
 	c.kill(c.formed.leader)
-	if err := c.step(ctx, "write to every partition after a kill of the controller", produceAtOnce(c, c.topics(), "after")); err != nil {
+	write := produceAtOnce(c, c.topics(), "after")
+	if err := c.step(ctx, "write to every partition after a kill of the controller", write); err != nil {
 		return err
 	}
 	return c.step(ctx, "read all records", consume(c, "before", "after"))
@@ -137,12 +139,13 @@ func (c *cluster) step(ctx context.Context, what string, do func(context.Context
 	return nil
 }
 
-// awaitRest waits until the nodes use little more CPU time than idle ones. It returns their CPU time at the beginning of that rest.
+// awaitRest waits until the nodes use little more CPU time than idle ones. It returns their CPU time at the beginning of
+// that rest.
 func (c *cluster) awaitRest(ctx context.Context) (total time.Duration, err error) {
 	total = c.cpuTime()
 	for quiet, last := 0, total; quiet < restingSeconds; {
-		if err := sleep(ctx, time.Second); err != nil {
-			return 0, err
+		if !backoff.Sleep(ctx, time.Second) {
+			return 0, ctx.Err()
 		}
 
 		now := c.cpuTime()
@@ -193,7 +196,7 @@ func (c *cluster) start(ctx context.Context, client *kgo.Client) error {
 func (c *cluster) awaitFormed(ctx context.Context, client *kgo.Client) error {
 	for {
 		err := c.checkFormed(ctx, client)
-		if err == nil || sleep(ctx, 50*time.Millisecond) != nil {
+		if err == nil || !backoff.Sleep(ctx, 50*time.Millisecond) {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/bench/internal/usage"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
 // The roles of nodes. The last one includes the others.
@@ -42,8 +43,8 @@ type sample struct {
 
 // measureIdle leaves the clusters alone, and returns what their nodes cost meanwhile.
 func measureIdle(ctx context.Context, clusters []*cluster) (rows []row, err error) {
-	if err := sleep(ctx, *settle); err != nil {
-		return nil, err
+	if !backoff.Sleep(ctx, *settle) {
+		return nil, ctx.Err()
 	}
 
 	before := map[int]sample{}
@@ -54,8 +55,8 @@ func measureIdle(ctx context.Context, clusters []*cluster) (rows []row, err erro
 			}
 		}
 	}
-	if err := sleep(ctx, *idle); err != nil {
-		return nil, err
+	if !backoff.Sleep(ctx, *idle) {
+		return nil, ctx.Err()
 	}
 
 	for _, c := range clusters {

@@ -110,13 +110,3 @@ func runClusters(ctx context.Context, binaries []string, size int) (rows []row, 
 	}
 	return rows, nil
 }
-
-// sleep waits for d, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}

@@ -19,7 +19,8 @@ const (
 // partitionCount returns how many partitions give each node its replicas.
 func (c *cluster) partitionCount() int { return c.size * *replicas / min(c.size, 3) }
 
-// create returns a step that gives the nodes their replicas, in topics of that many partitions. It creates one right after another.
+// create returns a step that gives the nodes their replicas, in topics of that many partitions. It creates one right after
+// another.
 func create(c *cluster, partitions int) func(context.Context, *kgo.Client) error {
 	return func(ctx context.Context, client *kgo.Client) error {
 		factor := int16(min(c.size, 3))

@@ -25,7 +25,8 @@ func CPUTime(pid int) (time.Duration, error) {
 	return (user + system) * clockTick, err
 }
 
-// CompilerTime returns the CPU time of a JVM's compiler threads, and 0 for another process. It leaves out threads that have ended.
+// CompilerTime returns the CPU time of a JVM's compiler threads, and 0 for another process. It leaves out threads that have
+// ended.
 func CompilerTime(pid int) (total time.Duration) {
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid)) // the pattern is valid
 	for _, thread := range threads {

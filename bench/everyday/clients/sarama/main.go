@@ -31,7 +31,8 @@ func main() {
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		messages := make([]*sarama.ProducerMessage, number(input.Text()))
 		for i := range messages {
-			messages[i] = &sarama.ProducerMessage{Topic: topic, Value: sarama.ByteEncoder(values[sent%len(values)]), Headers: headers}
+			value := sarama.ByteEncoder(values[sent%len(values)])
+			messages[i] = &sarama.ProducerMessage{Topic: topic, Value: value, Headers: headers}
 			if keys > 0 {
 				messages[i].Key = sarama.StringEncoder(fmt.Sprint("key-", sent%keys))
 			}
