@@ -508,7 +508,8 @@ func (p *parkedProduce) settle(w *produceWait, r *rpc.Reply, now time.Time) bool
 
 	var err code.Error
 	switch {
-	case !leading, w.partition.Cuts() != w.cuts, w.partition.CutOff(now): // checked first, because the log of a deleted topic fails too
+	// This comes first, because the log of a deleted topic fails too.
+	case !leading, w.partition.Cuts() != w.cuts, w.partition.CutOff(now):
 		err = code.NotLeaderOrFollower
 	case w.partition.Log().Failed() != nil:
 		err = code.Error(olderStorageError(int16(code.KafkaStorageError), p.version, 4))

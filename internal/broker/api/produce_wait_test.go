@@ -24,7 +24,8 @@ func (h *holder) produceToAll(partitions int32) *rpc.Reply {
 		h.apply(&wire.PartitionRecord{
 			PartitionId: index, TopicId: id, Replicas: replicas, Isr: replicas, Leader: 1, Directories: make([]wire.UUID, 2),
 		})
-		topic.PartitionData = append(topic.PartitionData, wire.ProduceRequestPartitionProduceData{Index: index, Records: h.batch()})
+		topic.PartitionData = append(topic.PartitionData,
+			wire.ProduceRequestPartitionProduceData{Index: index, Records: h.batch()})
 	}
 
 	q := wire.NewProduceRequest()

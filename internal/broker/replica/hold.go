@@ -61,8 +61,8 @@ func (s *Set) Release(w *Waiter) {
 }
 
 // MayHold reports whether this broker can do without its idle followers' fetches. Without a controller, only they show it that it
-// still leads. One of them, the witness, is enough for that. In a large cluster, all of them would send thousands of requests in a
-// second, and keep a controller that is merely busy from catching up.
+// still leads. One of them, the witness, is enough for that. In a large cluster, all of them would send thousands of
+// requests in a second, and keep a controller that is merely busy from catching up.
 func (s *Set) MayHold(now time.Time) bool {
 	c := &s.contact
 	if c.inTouch == nil || c.timeout == 0 || c.controller.Load() == 0 {

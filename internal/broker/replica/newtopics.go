@@ -7,9 +7,10 @@ import (
 	"github.com/klamm/klamm/internal/cluster/feed"
 )
 
-// newTopics hands the partitions of new topics to their fetchers. During a burst (see feed.Burst), it collects them until the topics
-// stop coming, or for eight seconds at most. Brokers then learn of a topic at different times, and a leader refuses each fetch until
-// it has. The repeated requests would slow down a large cluster, and with it the spread of the metadata.
+// newTopics hands the partitions of new topics to their fetchers. During a burst (see feed.Burst), it collects them until
+// the topics stop coming, or for eight seconds at most. Brokers then learn of a topic at different times, and a leader
+// refuses each fetch until it has. The repeated requests would slow down a large cluster, and with it the spread of the
+// metadata.
 type newTopics struct {
 	assign  func(...*Partition)
 	inTouch func(now time.Time) bool // see Config.InTouch; may be nil
@@ -72,7 +73,8 @@ func (n *newTopics) expire() {
 	}
 }
 
-// flush assigns the partitions that wait. What has happened to them meanwhile does not matter, because assign looks at their roles.
+// flush assigns the partitions that wait. What has happened to them meanwhile does not matter, because assign looks at
+// their roles.
 func (n *newTopics) flush() {
 	n.mu.Lock()
 	waiting := n.waiting

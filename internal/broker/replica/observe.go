@@ -156,8 +156,8 @@ func (s *Set) assign(m *metadata.Topic, changed []int32, image *metadata.Image) 
 	}
 }
 
-// setRoles opens the partitions of a topic that are new here, and makes each a leader or a follower. changed lists the partitions to
-// look at, nil for all. It returns those that this broker has, and those that the caller has to remove.
+// setRoles opens the partitions of a topic that are new here, and makes each a leader or a follower. changed lists the
+// partitions to look at, nil for all. It returns those that this broker has, and those that the caller has to remove.
 func (s *Set) setRoles(m *metadata.Topic, changed []int32, image *metadata.Image) (here, removed []*Partition) {
 	if changed == nil {
 		changed = make([]int32, len(m.Partitions))

@@ -68,7 +68,7 @@ func (o *FetchOptions) defaults() {
 type link interface {
 	// Call sends a request and waits for the response. body is valid until the next Call.
 	Call(ctx context.Context, q wire.Message) (version int16, body []byte, err error)
-	// Nudge sends a request behind that of a Call, from another goroutine. Its response is discarded.
+	// Nudge sends a request after a Call's, from another goroutine. Its response is discarded.
 	Nudge(ctx context.Context, q wire.Message) error
 	Close() error
 }

@@ -14,7 +14,8 @@ import (
 const (
 	// mostGuests is how many there may be. At the limit, the oldest one makes room for a new one.
 	mostGuests = 1024
-	// mostGuestsPerIP is how many one address may have. Further ones wait, because a proxy may have thousands of clients behind it.
+	// mostGuestsPerIP is how many one address may have. Further ones wait, because a proxy may have thousands of clients
+	// behind it.
 	mostGuestsPerIP = 256
 	// mostWaiting is how many may wait. Beyond that, the address with the longest queue loses its newest one.
 	mostWaiting = 4096

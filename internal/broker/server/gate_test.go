@@ -144,7 +144,8 @@ func TestTheLongestQueueMakesRoomForOtherAddresses(t *testing.T) {
 		connect(flood, mostWaiting+10)
 		connect(proxy, 500)
 		if refused[flood].Load() != 510 || refused[proxy].Load() != 0 || g.waiting != mostWaiting {
-			t.Errorf("refused %d of the flood and %d of the proxy; %d wait", refused[flood].Load(), refused[proxy].Load(), g.waiting)
+			t.Errorf("refused %d of the flood and %d of the proxy; %d wait",
+				refused[flood].Load(), refused[proxy].Load(), g.waiting)
 		}
 
 		stop()

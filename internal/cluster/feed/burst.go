@@ -12,7 +12,8 @@ const (
 )
 
 // Burst notices when topics are created so fast that the nodes should handle them in batches. Each topic wakes every node, so the
-// rate falls with the size of the cluster. 10 nodes take 21 topics at once, and then 10 in a second. 100 nodes take 3, and then 1.
+// rate falls with the size of the cluster. 10 nodes take 21 topics at once, and then 10 in a second. 100 nodes take 3, and
+// then 1.
 //
 // The zero value has a full budget. Only one goroutine at a time may use it.
 type Burst struct {

@@ -15,7 +15,8 @@ import (
 // mostKept is the size of the largest buffer that a Conn keeps while responses are much smaller, in bytes.
 const mostKept = 1 << 20
 
-// Conn is a connection of one goroutine, such as a fetcher's. Its methods must not be called concurrently, except Close and Nudge.
+// Conn is a connection of one goroutine, such as a fetcher's. Its methods must not be called concurrently, except Close and
+// Nudge.
 type Conn struct {
 	c        *Client
 	addr     string
@@ -151,7 +152,7 @@ func (c *Conn) transfer(q wire.Message, version int16) (body []byte, written boo
 	return body, true, err
 }
 
-// receive returns the frame of the response, and discards that of a nudge.
+// receive returns the frame of the response, and discards the response to a nudge.
 func (c *Conn) receive(key, version int16) ([]byte, error) {
 	n, err := io.ReadAtLeast(c.nc, c.in[:cap(c.in)], 4)
 	nudged := c.nudges.end()

@@ -7,8 +7,9 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// Nudge sends a request behind that of the Call that is waiting, to make the other node answer. It must be of the same API, and
-// be answered at once. The Call discards its response. Each Call takes at most one nudge. If none is waiting, the next one takes it.
+// Nudge sends a request after the waiting Call's, to make the other node answer. It must be of the same API, and
+// be answered at once. The Call discards its response. Each Call takes at most one nudge. If none is waiting, the next one
+// takes it.
 //
 // Unlike the other methods, Nudge may be called while a Call is under way. If it fails, or ctx ends before the request is
 // written, the connection is closed.
@@ -75,7 +76,7 @@ func (n *nudges) begin(key, version int16) (early wire.Message) {
 	return early
 }
 
-// end notes that the response has begun to arrive, and reports whether that of a nudge follows it.
+// end notes that the response has begun to arrive, and reports whether a nudge's response follows it.
 func (n *nudges) end() (taken bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

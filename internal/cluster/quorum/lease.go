@@ -11,8 +11,8 @@ import (
 // election timeouts, unless starvation has slowed the ticks. A resting leader looks at its lease twice in an election timeout.
 func (v *voter) lease() time.Duration { return heartbeatsPerElection * v.tick() * 3 / 2 }
 
-// checkLease ends the lease of a leader that keeps its role only because it was starved. The other voters may not be, and can elect
-// another one in the usual time.
+// checkLease ends the lease of a leader that keeps its role only because it was starved. The other voters may not be, and
+// can elect another one in the usual time.
 func (v *voter) checkLease(now time.Time) {
 	if !v.leading {
 		return

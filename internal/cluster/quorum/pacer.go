@@ -24,7 +24,8 @@ type pacer struct {
 	due   time.Time // when advance releases what is deferred; zero if nothing is
 }
 
-// advance notes the high watermark, and releases what is due. urgent is the offset after the last change that must not be deferred.
+// advance notes the high watermark, and releases what is due. urgent is the offset after the last change that must not be
+// deferred.
 func (p *pacer) advance(high, urgent int64, observers int, now time.Time) {
 	switch {
 	case urgent > p.released || high < p.high:
@@ -49,8 +50,8 @@ func (p *pacer) postpone(cost time.Duration, now time.Time) {
 	p.due = now.Add(min(cost/2, 2*cost-now.Sub(p.since)))
 }
 
-// answered notes that a broker has got a response of the controller. It holds that back until it has the metadata behind it, so its
-// fetches are not deferred. Call it after advance.
+// answered notes that a broker has got a response of the controller. It holds that back until it has the metadata behind
+// it, so its fetches are not deferred. Call it after advance.
 func (p *pacer) answered(broker int32) {
 	if p.released < p.high && !slices.Contains(p.askers, broker) {
 		p.askers = append(slices.Clip(p.askers), broker)

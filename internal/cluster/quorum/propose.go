@@ -12,8 +12,8 @@ import (
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
-// considerSome is consider for about one tick. It puts the other questions back, so that raft's messages and heartbeats do not wait
-// behind a long queue.
+// considerSome is consider for about one tick. It puts the other questions back, so that raft's messages and heartbeats do
+// not wait behind a long queue.
 func (v *voter) considerSome(questions []*question) error {
 	began := time.Now()
 	for i := range questions {

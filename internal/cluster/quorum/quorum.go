@@ -232,9 +232,9 @@ func (q *Quorum) Watch(w Waker) { q.server.watch(w) }
 func (q *Quorum) Unwatch(w Waker) { q.server.unwatch(w) }
 
 // Fetch answers a Fetch of __cluster_metadata-0 with committed records (KIP-595). It returns nil if there is
-// nothing new yet, except when last is set. New topics may count as new a little later (see pacer). Every voter answers that is in touch with the leader; others, and
-// nodes without a vote, answer NOT_LEADER_OR_FOLLOWER. A follower that knows an older high watermark or leader
-// is answered at once (KIP-1166). The caller must not change the records.
+// nothing new yet, except when last is set. New topics may count as new a little later (see pacer). Every voter answers
+// that is in touch with the leader; others, and nodes without a vote, answer NOT_LEADER_OR_FOLLOWER. A follower that knows
+// an older high watermark or leader is answered at once (KIP-1166). The caller must not change the records.
 func (q *Quorum) Fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
 	return q.server.fetch(r, last)
 }

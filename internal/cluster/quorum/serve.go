@@ -147,7 +147,11 @@ func (srv *server) fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
 
 	p := wire.FetchResponsePartitionData{}
 	p.Default()
-	p.HighWatermark, p.LastStableOffset, p.LogStartOffset, p.Records, p.AbortedTransactions = high, -1, s.start, []byte{}, nil
+	p.HighWatermark = high
+	p.LastStableOffset = -1
+	p.LogStartOffset = s.start
+	p.Records = []byte{}
+	p.AbortedTransactions = nil
 	p.CurrentLeader.LeaderId, p.CurrentLeader.LeaderEpoch = s.leader, s.epoch
 	before := s.startEpoch // the epoch of the record before the one that is asked for
 	if asked.FetchOffset > s.start && asked.FetchOffset <= s.high {

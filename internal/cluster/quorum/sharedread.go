@@ -13,7 +13,7 @@ type sharedRead struct {
 	batches weak.Pointer[[]byte] // weak, so that an idle node does not keep megabytes
 }
 
-// span is a range of committed records, of which about size bytes are read, in an epoch of the leader.
+// span is a range of committed records in one leader epoch. About size bytes of it are read.
 type span struct {
 	from, to int64
 	size     int

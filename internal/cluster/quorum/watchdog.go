@@ -20,8 +20,8 @@ type activity struct {
 	ledAt      atomic.Int64 // when another voter last acted as the leader; also while the loop waits
 	storingAt  atomic.Int64 // when the current write began; 0 without one
 	followedAt atomic.Int64 // on a leader, when it last had heard a majority
-	// unconfirmed says that this node still leads only because starvation has slowed raft's clock. Another one may lead by now, so
-	// it must not tell observers and brokers that they are in touch with the controller.
+	// unconfirmed says that this node still leads only because starvation has slowed raft's clock. Another one may lead by
+	// now, so it must not tell observers and brokers that they are in touch with the controller.
 	unconfirmed atomic.Bool
 
 	stored chan struct{} // holds a token when a write has begun

@@ -20,7 +20,7 @@ func (m *Meter) Tags(now time.Time) *wire.Tags {
 	return wire.OneTag(remainingTag, binary.BigEndian.AppendUint32(nil, uint32(remaining.Milliseconds())))
 }
 
-// Adopt raises the factor to that of the node that has sent the tags, which may be nil. Voters do that with their leader. It has
+// Adopt raises the factor to the one in another node's tags, which may be nil. Voters do that with their leader. It has
 // far more to do than they, and on a shared machine it is late ten times as much. Nobody else may adopt a factor, or two nodes
 // would keep each other's up.
 func (m *Meter) Adopt(tags *wire.Tags, now time.Time) {

@@ -1,9 +1,10 @@
-// Package starvation measures how badly this process lacks the processor, so that it does not take other nodes for dead when it is
-// slow itself. It is the local health of Lifeguard (Dadgar, Phillips and Currey, 2018).
+// Package starvation measures how badly this process lacks the processor, so that it does not take other nodes for dead
+// when it is slow itself. It is the local health of Lifeguard (Dadgar, Phillips and Currey, 2018).
 //
-// A timer that fires late shows that the process was waiting for the processor. So were the goroutines that send its requests and read
-// the responses, several times for each round trip, and so were the other nodes on the same machine. The timeouts after which
-// this node gives up on something therefore grow by a factor of up to eight. A process whose timers are on time has the factor 1.
+// A timer that fires late shows that the process was waiting for the processor. So were the goroutines that send its
+// requests and read the responses, several times for each round trip, and so were the other nodes on the same machine. The
+// timeouts after which this node gives up on something therefore grow by a factor of up to eight. A process whose timers
+// are on time has the factor 1.
 //
 // Stretch only timeouts that declare a failure. A lease, which lets a node act because it has heard another one lately, must end
 // on time.

@@ -31,7 +31,7 @@ type recording struct {
 
 // each calls check with what each release has left after each ending. With -record, it writes the archives instead.
 func (r recording) each(t *testing.T, check func(*program)) {
-	// Until a kind is released, this version stands in, so that the test is known to work before anything is recorded.
+	// Until a kind is released, this version writes it. That proves the test before anything is recorded.
 	if releases[r.since] == "" && *record == "" {
 		archive := filepath.Join(t.TempDir(), "unreleased.zip")
 		r.save(t, os.Kill, archive)

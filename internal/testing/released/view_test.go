@@ -60,9 +60,11 @@ func TestTheViewsOfEachReleaseContinue(t *testing.T) {
 
 func (p *program) writeViews(ending os.Signal) {
 	stop := p.start(services)
-	p.do("topic create sales -p 1", fmt.Sprint("topic create shops -p 1 -c cleanup.policy=compact -c delete.retention.ms=", decades))
+	p.do("topic create sales -p 1",
+		fmt.Sprint("topic create shops -p 1 -c cleanup.policy=compact -c delete.retention.ms=", decades))
 	p.produce(shop("north", "Oslo", 5), shop("south", "Oslo", 4), shop("east", "Bergen", 2), shop("west", "Oslo", 9))
-	p.produce(sale("sales", "north", 1, 0), sale("sales", "north", 7, 0), sale("sales", "south", 3, 0), sale("sales", "west", 8, 0))
+	p.produce(sale("sales", "north", 1, 0), sale("sales", "north", 7, 0))
+	p.produce(sale("sales", "south", 3, 0), sale("sales", "west", 8, 0))
 
 	p.output("sql", viewSources)
 	for _, view := range storedViews {
