@@ -117,4 +117,4 @@ schedules:
 # Seeded materialized views against their pull queries, at every commit and under crashes: `make views CASES=1 SEED=7`.
 .PHONY: views
 views:
-	$(GO) test -vet=off ./internal/sql -run ViewEquals -count=1 -timeout 0 -views.seed $(SEED) -views $(CASES)
+	$(GO) test -vet=off ./internal/sql -run ViewEquals -v -count=1 -timeout 0 -views.seed $(SEED) -views $(CASES)
