@@ -49,7 +49,7 @@ func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) 
 		kgo.MetadataMinAge(50 * time.Millisecond),
 		kgo.UnknownTopicRetries(5),
 		kgo.DisableClientMetrics(),
-	}, c.opts)
+	}, c.Options())
 	cl, err := kgo.NewClient(slices.Concat(common, opts, wrappingDialer(common, opts))...)
 	if err != nil {
 		return nil, failure.Invalid("%s", err)
@@ -70,6 +70,13 @@ func (c *Config) ConnectPlain(ctx context.Context, opts ...kgo.Opt) (*kgo.Client
 		return nil, err
 	}
 	return cl.Client, nil
+}
+
+// Opts returns the options for one more client like this one. They have their own list of codecs, because the library
+// writes to it.
+func (c *Client) Opts() []kgo.Opt {
+	codecs, _ := c.OptValue(kgo.ProducerBatchCompression).([]kgo.CompressionCodec)
+	return append(slices.Clip(c.Client.Opts()), kgo.ProducerBatchCompression(slices.Clone(codecs)...))
 }
 
 // WrapConns returns an option for Connect that passes every connection through wrap, above TLS.

@@ -29,6 +29,7 @@ type Config struct {
 	authorization func() string // the header for HTTP servers, if As has set one
 
 	opts    []kgo.Opt
+	codec   *kgo.CompressionCodec        // nil for the library's default
 	network dialFunc                     // nil unless UseDialer has replaced the network
 	values  map[string]string            // of the properties that secure evaluates together, by their first name
 	resolve func(string) (string, error) // may be nil
@@ -112,8 +113,14 @@ func (c *Config) combine(properties map[string]string) {
 	}
 }
 
-// Options returns what the properties mean to franz-go, for a caller that creates its own client.
-func (c *Config) Options() []kgo.Opt { return c.opts }
+// Options returns what the properties mean to franz-go, for a caller that creates its own client. Call it for each
+// client: the library writes to the list of codecs in the options.
+func (c *Config) Options() []kgo.Opt {
+	if c.codec == nil {
+		return slices.Clip(c.opts)
+	}
+	return append(slices.Clip(c.opts), kgo.ProducerBatchCompression(*c.codec))
+}
 
 // secret resolves a password or a token.
 func (c *Config) secret(v string) (string, error) {
@@ -164,11 +171,7 @@ func knownProperties() map[string]property {
 	add("acks request.required.acks", choice(map[string][]kgo.Opt{"all": {all}, "-1": {all}, "1": {kgo.RequiredAcks(kgo.LeaderAck()), sloppy}, "0": {kgo.RequiredAcks(kgo.NoAck()), sloppy}}))
 	add("compression.type compression.codec", func(c *Config, v string) error {
 		k, err := Codec(v)
-		codecs := []kgo.CompressionCodec{k}
-		if k == kgo.NoCompression() { // each new client writes to the list, so only an empty one is safe to share
-			codecs = nil
-		}
-		c.opts = append(c.opts, kgo.ProducerBatchCompression(codecs...))
+		c.codec = &k
 		return err
 	})
 	add("linger.ms queue.buffering.max.ms", millisWithin(0, time.Minute, func(d time.Duration) kgo.Opt { return kgo.ProducerLinger(d) }))

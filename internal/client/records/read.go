@@ -152,7 +152,7 @@ func read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, b
 	r.memory = newFetchMemory(ctx, refuse)
 
 	// A topic can hold a batch that is larger than the library's default for a response.
-	opts := append(slices.Insert(slices.Clone(cl.Opts()), 0, kgo.BrokerMaxReadBytes(maxBatchBytes)),
+	opts := append(slices.Insert(cl.Opts(), 0, kgo.BrokerMaxReadBytes(maxBatchBytes)),
 		kgo.ConsumePartitions(from), kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(),
 		kgo.FetchMaxWait(FetchWait), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxPartitionBytes(cmp.Or(o.PartitionBytes, partitionBytes)),
 	)

@@ -268,7 +268,7 @@ func (r remote) Produce(ctx context.Context, rs ...*kgo.Record) error {
 
 // ProduceToPartitions implements Cluster. It needs a producer of its own, because the client's always chooses the partition.
 func (r remote) ProduceToPartitions(ctx context.Context, rs ...*kgo.Record) error {
-	producer, err := kgo.NewClient(append(slices.Clone(r.client.Opts()), records.FixedPartitioner())...)
+	producer, err := kgo.NewClient(append(r.client.Opts(), records.FixedPartitioner())...)
 	if err != nil {
 		return err
 	}
