@@ -4,8 +4,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
@@ -89,21 +87,4 @@ func (c *cluster) klamm(ctx context.Context, binary string, args ...string) ([]b
 		return nil, fmt.Errorf("klamm %s: %w: %s", strings.Join(args, " "), err, &messages)
 	}
 	return out, nil
-}
-
-// checkBalancerOff returns an error unless the balancer is off because of its feature level.
-func (c *cluster) checkBalancerOff(ctx context.Context, binary string) error {
-	out, err := c.klamm(ctx, binary, "cluster", "balancer", "-o", "json")
-	if err != nil {
-		return err
-	}
-
-	var status balancing.Status
-	if err := json.Unmarshal(out, &status); err != nil {
-		return err
-	}
-	if status.State != balancing.Off || status.Paused {
-		return errors.New("the balancer should be off: " + string(out))
-	}
-	return nil
 }

@@ -4,9 +4,11 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -20,9 +22,9 @@ import (
 // skewed is a topic that the old release creates with all its partitions on node 1.
 const skewed = "skewed"
 
-// releases are an upgrade from a release without a balancer, node by node, the raising of the feature levels, and the way back.
+// releases are an upgrade from release 0.4 or later, node by node, the raising of the feature levels, and the way back.
 func releases(from, to string) []fault {
-	r := release{old: from, next: to}
+	r := &release{old: from, next: to}
 	return []fault{
 		{name: "upgrade", begin: r.upgrade, end: revive, alone: true},
 		{name: "raise-levels", begin: r.raiseLevels, end: revive, alone: true},
@@ -30,11 +32,51 @@ func releases(from, to string) []fault {
 	}
 }
 
-// release has the paths of two binaries.
-type release struct{ old, next string }
+// release is an upgrade between two binaries.
+type release struct {
+	old, next string // their paths
 
-// upgrade installs the next release. Nothing may move, although the cluster is uneven.
-func (r release) upgrade(ctx context.Context, c *cluster, _ *node) error {
+	// These describe the old release, once the upgrade has begun.
+	version string // such as 0.5
+	levels  map[string]int16
+}
+
+// hadBalancer reports whether the old release has a balancer. The nemesis pauses that whenever nothing may move.
+func (r *release) hadBalancer() bool { return r.levels[balancing.Feature] > 0 }
+
+// examineOld notes the old release's version and feature levels.
+func (r *release) examineOld(ctx context.Context, c *cluster) error {
+	out, err := c.klamm(ctx, r.old, "version", "-o", "template={{.version}}")
+	if err != nil {
+		return err
+	}
+	r.version = majorAndMinor.FindString(string(out))
+
+	r.levels, err = c.levels(ctx)
+	return err
+}
+
+var majorAndMinor = regexp.MustCompile(`^\d+\.\d+`)
+
+// steerBalancer pauses or resumes the balancer, if the old release has one.
+func (r *release) steerBalancer(ctx context.Context, c *cluster, verb string) error {
+	if !r.hadBalancer() {
+		return nil
+	}
+
+	_, err := c.klamm(ctx, r.old, "cluster", "balancer", verb)
+	return err
+}
+
+// upgrade installs the next release. No level may rise and nothing may move, although the cluster is uneven.
+func (r *release) upgrade(ctx context.Context, c *cluster, _ *node) error {
+	if err := r.examineOld(ctx, c); err != nil {
+		return err
+	}
+	if err := r.steerBalancer(ctx, c, "pause"); err != nil {
+		return err
+	}
+
 	if err := c.createSkewed(ctx); err != nil {
 		return err
 	}
@@ -61,16 +103,23 @@ func (r release) upgrade(ctx context.Context, c *cluster, _ *node) error {
 	if err := pause(ctx, 10*balancerInterval); err != nil {
 		return err
 	}
-	return errors.Join(c.checkBalancerOff(ctx, r.next), c.checkUnmoved(ctx, before))
+	return errors.Join(r.checkBalancerOff(ctx, c), r.checkOldLevels(ctx, c), c.checkUnmoved(ctx, before))
 }
 
-// raiseLevels turns the balancer on, and waits until it has given each node a part of the skewed topic.
-func (r release) raiseLevels(ctx context.Context, c *cluster, _ *node) error {
+// raiseLevels also turns the balancer on, and waits until it has given each node a part of the skewed topic.
+func (r *release) raiseLevels(ctx context.Context, c *cluster, _ *node) error {
 	if _, err := c.klamm(ctx, r.next, "cluster", "upgrade"); err != nil {
+		return err
+	}
+	if err := r.steerBalancer(ctx, c, "resume"); err != nil {
 		return err
 	}
 
 	return retry(ctx, 2*time.Minute, func(ctx context.Context) error {
+		if levels, err := c.levels(ctx); err != nil || maps.Equal(levels, r.levels) {
+			return errors.Join(errors.New("no feature level has risen"), err)
+		}
+
 		metadata, err := c.nodes[0].metadata(ctx, skewed)
 		if err != nil {
 			return err
@@ -88,8 +137,15 @@ func (r release) raiseLevels(ctx context.Context, c *cluster, _ *node) error {
 }
 
 // rollBack lowers the levels and installs the old release, which must accept the balancer's keys and what it has moved.
-func (r release) rollBack(ctx context.Context, c *cluster, _ *node) error {
-	if _, err := c.klamm(ctx, r.next, "cluster", "downgrade"); err != nil {
+func (r *release) rollBack(ctx context.Context, c *cluster, _ *node) error {
+	if r.version == "" {
+		return errors.New("a rollback needs an upgrade before it; add upgrade to -faults")
+	}
+
+	if err := r.steerBalancer(ctx, c, "pause"); err != nil {
+		return err
+	}
+	if _, err := c.klamm(ctx, r.next, "cluster", "downgrade", "--to", r.version); err != nil {
 		return err
 	}
 	if err := c.awaitInSync(ctx, time.Minute); err != nil {
@@ -105,7 +161,50 @@ func (r release) rollBack(ctx context.Context, c *cluster, _ *node) error {
 			return err
 		}
 	}
-	return c.checkUnmoved(ctx, before)
+	return errors.Join(r.checkOldLevels(ctx, c), c.checkUnmoved(ctx, before))
+}
+
+// checkBalancerOff returns an error unless the balancer is still paused, or off because of its feature level.
+func (r *release) checkBalancerOff(ctx context.Context, c *cluster) error {
+	out, err := c.klamm(ctx, r.next, "cluster", "balancer", "-o", "json")
+	if err != nil {
+		return err
+	}
+
+	var status balancing.Status
+	if err := json.Unmarshal(out, &status); err != nil {
+		return err
+	}
+	if status.State != balancing.Off || status.Paused != r.hadBalancer() {
+		return errors.New("the balancer should be off: " + string(out))
+	}
+	return nil
+}
+
+func (r *release) checkOldLevels(ctx context.Context, c *cluster) error {
+	levels, err := c.levels(ctx)
+	if err == nil && !maps.Equal(levels, r.levels) {
+		return fmt.Errorf("the feature levels are %v, and release %s had %v", levels, r.version, r.levels)
+	}
+	return err
+}
+
+// levels returns the levels of the features that are on.
+func (c *cluster) levels(ctx context.Context) (map[string]int16, error) {
+	request := kmsg.NewPtrApiVersionsRequest()
+	request.ClientSoftwareName, request.ClientSoftwareVersion = "nemesis", "1"
+	response, err := request.RequestWith(ctx, c.client)
+	if err != nil {
+		return nil, err
+	}
+
+	levels := map[string]int16{}
+	for _, feature := range response.FinalizedFeatures {
+		if feature.MaxVersionLevel > 0 {
+			levels[feature.Name] = feature.MaxVersionLevel
+		}
+	}
+	return levels, kerr.ErrorForCode(response.ErrorCode)
 }
 
 // install restarts a node with another binary, and waits until its replicas are in sync.
