@@ -173,6 +173,8 @@ func TestBadRequestsAreRefused(t *testing.T) {
 	for line, want := range map[string]string{
 		`POST /connectors {"name": "s"`:                                                  "400",
 		`POST /connectors {"name": "s", "config": {"topics": ["a"]}}`:                    "must be a string",
+		`POST /connectors {"name": "s"}}, "initial_state": "STOPPED"}`:                   "ends at byte 13",
+		`POST /connectors {"name": "s", "initial_state": "asleep"}}`:                     "initial_state",
 		`POST /connectors {"name": "s", "initial_state": "asleep"}`:                      "initial_state",
 		`POST /connectors {"name": "` + strings.Repeat("s", 512<<10) + `"}`:              "413",
 		`POST /connectors {"name": "a\nb", "config": {"connector.class": "Sink"}}`:       "control characters",

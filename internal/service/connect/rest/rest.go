@@ -209,8 +209,11 @@ func readBody(r *http.Request, into any) error {
 	if err == nil {
 		d := json.NewDecoder(bytes.NewReader(data))
 		d.UseNumber()
-		if err = d.Decode(into); err == nil && d.More() {
-			err = errors.New("text follows the JSON value")
+		err = d.Decode(into)
+
+		// Java ignores stray closing brackets, so users' files have them. Anything after those would be lost.
+		if err == nil && len(bytes.Trim(data[d.InputOffset():], "]} \t\r\n")) > 0 {
+			err = fmt.Errorf("text follows the JSON value, which ends at byte %d; check its braces", d.InputOffset())
 		}
 	}
 	if err != nil {
