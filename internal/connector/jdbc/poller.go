@@ -46,6 +46,7 @@ type poller struct {
 	position position
 	due      time.Time
 	rounded  connect.Tally[string]
+	notUTF8  connect.Tally[string]
 	schema   *connect.Schema // of the last result, kept while it stays the same
 }
 

@@ -320,6 +320,20 @@ func TestSQLiteWarnsOfLateRowsAndRoundedDecimals(t *testing.T) {
 	})
 }
 
+func TestSQLiteWarnsOfTextThatIsNotUTF8(t *testing.T) {
+	t.Setenv("KLAMM_TEST_DATABASES", "")
+	eachDatabase(t, func(f *fixture) {
+		f.exec("CREATE TABLE $T (id INTEGER NOT NULL, name TEXT)", "INSERT INTO $T VALUES (1, 'Müller')")
+		s := f.source("mode=incrementing", "incrementing.column.name=id", "table.whitelist=$T")
+		status := s.watch()
+		f.equal(s.ids()+s.ids()+status.String(), "1")
+
+		f.exec("INSERT INTO $T VALUES (2, CAST(x'4dfc' AS TEXT))")
+		f.equal(s.ids(), "2")
+		f.shows(status, "not UTF-8")
+	})
+}
+
 func TestTableTypesHaveTheNamesOfJavasDriver(t *testing.T) {
 	eachServer(t, func(f *fixture) {
 		if f.db.Name != "PostgreSQL" {

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/database"
@@ -137,6 +138,8 @@ func (r *result) advance() (err error) {
 		if r.next.Values[i], err = r.value(i); err != nil {
 			return fmt.Errorf("column %s of the row at %v: %w", f.Name, r.nextPosition.offset(r.clock), err)
 		}
+		r.checkText(f, r.next.Values[i])
+
 		text, _ := r.raw[i].(string)
 		data, _ := r.raw[i].([]byte)
 		r.nextBytes += valueBytes + len(text) + len(data)
@@ -191,6 +194,18 @@ func (r *result) checkScale(field connect.Field, f float64) {
 	if count, warn := r.rounded.Add(field.Name); warn {
 		r.env.Warn("values have more digits than their column declares, and are rounded; convert the column in a query",
 			"event", "connect_decimal_rounded", "source", r.name, "column", field.Name, "count", count)
+	}
+}
+
+// checkText warns of text that is not UTF-8, which SQLite allows.
+func (r *result) checkText(field connect.Field, value any) {
+	if text, _ := value.(string); utf8.ValidString(text) {
+		return
+	}
+
+	if count, warn := r.notUTF8.Add(field.Name); warn {
+		r.env.Warn("text is not UTF-8, so a converter may replace some of its bytes; correct it, or select it as hex in a query",
+			"event", "connect_text_invalid", "source", r.name, "column", field.Name, "count", count)
 	}
 }
 
