@@ -110,7 +110,7 @@ func (w *Writer) checkFit(names []string, hasFields bool) error {
 		return nil
 	}
 	if !hasFields {
-		return errors.New("its value is not a JSON object; add %v to --columns to get whole values")
+		return errors.New("its value is not a JSON object in UTF-8; add %v to --columns to get whole values")
 	}
 	if w.chosen {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // UnmarshalJSON is json.Unmarshal for documents that people write. It returns ExplainJSON's errors, in a *LineError.
@@ -43,6 +44,10 @@ func ExplainJSON(err error) error {
 		want = "an object"
 	case reflect.Float32, reflect.Float64:
 		want = "a number"
+	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
+		if digits, ok := strings.CutPrefix(mismatch.Value, "number "); ok && !strings.ContainsAny(digits, ".eE") {
+			want += fmt.Sprintf(" that fits into %d bits", mismatch.Type.Bits())
+		}
 	}
 	field := JSONField(mismatch)
 	if field == "" {
@@ -55,5 +60,11 @@ func ExplainJSON(err error) error {
 // arrays, which encoding/json includes since Go 1.27.
 func JSONField(mismatch *json.UnmarshalTypeError) string {
 	isIndex := func(name string) bool { return strings.Trim(name, "0123456789") == "" }
-	return strings.Join(slices.DeleteFunc(strings.Split(mismatch.Field, "."), isIndex), ".")
+	names := slices.DeleteFunc(strings.Split(mismatch.Field, "."), isIndex)
+
+	// Go 1.26 begins with the embedded structs that lead to the field.
+	for len(names) > 1 && unicode.IsUpper(rune(names[0][0])) {
+		names = names[1:]
+	}
+	return strings.Join(names, ".")
 }

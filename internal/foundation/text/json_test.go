@@ -17,6 +17,7 @@ func TestAnErrorInJSONNamesTheLineAndTheField(t *testing.T) {
 	for in, want := range map[string]string{
 		"{\n\"replicas\": [\"1\"]}": "line 2: replicas: expected a whole number, found JSON string",
 		"{\n\"replicas\": [],\n}":   "line 3: invalid character '}'",
+		`{"replicas":[4294967296]}`: "line 1: replicas: expected a whole number that fits into 32 bits",
 		"[]":                        "line 1: expected an object, found JSON array",
 		"":                          "line 1: unexpected end",
 	} {
@@ -27,7 +28,9 @@ func TestAnErrorInJSONNamesTheLineAndTheField(t *testing.T) {
 }
 
 func TestAFieldHasTheSamePathWithEveryGoRelease(t *testing.T) {
-	for field, want := range map[string]string{"": "", "0": "", "replicas": "replicas", "references.12.v2": "references.v2"} {
+	for field, want := range map[string]string{
+		"": "", "0": "", "replicas": "replicas", "references.12.v2": "references.v2", "Request.schema": "schema",
+	} {
 		if got := JSONField(&json.UnmarshalTypeError{Field: field}); got != want {
 			t.Errorf("%q gives %q, want %q", field, got, want)
 		}

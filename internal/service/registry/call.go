@@ -190,15 +190,14 @@ func (c *call) decode(body any, code catalog.Code) error {
 		err = json.Unmarshal([]byte(content), body)
 	}
 	if wrongType, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrongType.Field != "" {
-		path := text.JSONField(wrongType)
-		field := path[strings.LastIndexByte(path, '.')+1:]
+		field := text.JSONField(wrongType)
 		if field == "schema" {
 			return catalog.Errorf(code, `The field "schema" must be a string. Put the schema in quotes, and escape the quotes in it.`)
 		}
 		return catalog.Errorf(code, "The field %q cannot be this JSON %s.", field, wrongType.Value)
 	}
 	if err != nil {
-		return catalog.Errorf(catalog.BadRequest, "The body of the request is not a JSON object: %s.", err)
+		return catalog.Errorf(catalog.BadRequest, "The body of the request is not a JSON object: %s.", text.ExplainJSON(err))
 	}
 	return nil
 }

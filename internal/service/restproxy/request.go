@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/foundation/text"
@@ -98,6 +99,9 @@ func unmarshal(data []byte, v any) error {
 	err := decoder.Decode(v)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return invalid("the request is invalid: %q cannot be this JSON %.40s", text.JSONField(wrong), wrong.Value)
+	}
+	if wrong, ok := errors.AsType[*time.ParseError](err); ok {
+		return invalid("the request is invalid: %.40q is not a timestamp such as 2030-01-31T15:04:05Z", wrong.Value)
 	}
 	if err != nil {
 		return invalid("the request is invalid: %.200s", strings.TrimPrefix(err.Error(), "json: "))

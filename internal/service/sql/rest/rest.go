@@ -169,7 +169,7 @@ func (c *call) read(into any) error {
 	}
 	_ = http.NewResponseController(c.w).SetReadDeadline(time.Time{})
 	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf(`the body is not the JSON object that %s takes: %w`, c.r.URL.Path, err)
+		return fmt.Errorf(`the body is not the JSON object that %s takes: %w`, c.r.URL.Path, text.ExplainJSON(err))
 	}
 	return nil
 }
