@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/foundation/text"
 )
 
@@ -196,7 +197,7 @@ type jsonInput struct {
 
 // jsonHeader is one header of a line.
 type jsonHeader struct {
-	Key         *string         `json:"key"`
+	Key         json.RawMessage `json:"key"`
 	KeyBase64   *string         `json:"key_base64"`
 	Value       json.RawMessage `json:"value"`
 	ValueBase64 *string         `json:"value_base64"`
@@ -286,18 +287,16 @@ func jsonBytes(raw json.RawMessage, b64, hx *string) ([]byte, error) {
 
 // unquote returns the bytes of a JSON string. It refuses half of a surrogate pair, which encoding/json would replace.
 func unquote(raw []byte) ([]byte, error) {
-	var s string
-	if err := json.Unmarshal(raw, &s); err != nil {
+	if !utf8.Valid(raw) {
+		return nil, errors.New("the string is not UTF-8; use base64 for bytes that are not text")
+	}
+	if err := jsonscan.CheckSurrogates(raw); err != nil {
 		return nil, err
 	}
-	const replacement = "\ufffd"
-	if decoded := strings.Count(s, replacement); decoded > 0 {
-		escapes := strings.ToLower(strings.ReplaceAll(string(raw), `\\`, "."))
-		if decoded > strings.Count(escapes, replacement)+strings.Count(escapes, `\ufffd`) {
-			return nil, errors.New("the string has half of a surrogate pair or is not UTF-8; use base64 for bytes that are not text")
-		}
-	}
-	return []byte(s), nil
+
+	var s string
+	err := json.Unmarshal(raw, &s)
+	return []byte(s), err
 }
 
 // whole returns b, or an empty slice instead of nil.
@@ -339,7 +338,11 @@ func jsonHeaders(raw json.RawMessage) ([]kgo.RecordHeader, error) {
 		d := json.NewDecoder(bytes.NewReader(raw))
 		_, _ = d.Token()
 		for d.More() {
+			start := d.InputOffset()
 			name, err := d.Token()
+			if err == nil {
+				err = jsonscan.CheckSurrogates(raw[start:d.InputOffset()])
+			}
 			if err != nil {
 				return nil, err
 			}
@@ -360,18 +363,16 @@ func jsonHeaders(raw json.RawMessage) ([]kgo.RecordHeader, error) {
 		return nil, err
 	}
 	for _, h := range list {
-		var name []byte
-		switch {
-		case h.Key != nil && h.KeyBase64 == nil:
-			name = []byte(*h.Key)
-		case h.KeyBase64 != nil && h.Key == nil:
-			b, err := base64.StdEncoding.DecodeString(*h.KeyBase64)
-			if err != nil {
-				return nil, err
-			}
-			name = b
-		default:
+		if isNull(h.Key) == (h.KeyBase64 == nil) {
 			return nil, errors.New("each header needs one key")
+		}
+		if !isNull(h.Key) && h.Key[0] != '"' {
+			return nil, errors.New("key: expected a string")
+		}
+
+		name, err := jsonBytes(h.Key, h.KeyBase64, nil)
+		if err != nil {
+			return nil, err
 		}
 		v, err := jsonBytes(h.Value, h.ValueBase64, nil)
 		if err != nil {

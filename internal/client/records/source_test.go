@@ -91,6 +91,8 @@ func TestInputThatWouldBeMisreadIsRefused(t *testing.T) {
 		{`%k\t%v\n`, "a\t1\rb\t2\r", "lines end in CR alone"},
 		{"json", `[{"value":"a"}]`, "not an array"},
 		{"json", `{"partition":"0"}`, "partition: expected a whole number"},
+		{"json", `{"headers":{"\ud83d":"a"}}`, "half of a surrogate pair"},
+		{"json", `{"headers":[{"key":"\ud83d"}]}`, "half of a surrogate pair"},
 		{"json", `{"value":"\ud83d"}`, "half of a surrogate pair"},
 		{"json", `{"timestamp":"01/02/2026"}`, "both ways"},
 	} {

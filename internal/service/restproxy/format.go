@@ -70,7 +70,7 @@ func (f format) bytes(value []byte) ([]byte, error) {
 	case f == formatBinary:
 		return nil, errors.New("the format binary needs a string in base64; for JSON, use the format json")
 	case isString && (f == formatText || f == formatAuto):
-		return unquote(value), nil
+		return unquote(value), jsonscan.CheckSurrogates(value)
 	case f == formatText:
 		return nil, errors.New("the format text needs a string; for JSON, use the format json")
 	}

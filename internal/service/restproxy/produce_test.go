@@ -105,6 +105,7 @@ func TestAnInvalidEnvelopeWritesNothing(t *testing.T) {
 		`{"records":[{"value":"a"},{"value":1}]}`: "needs a string",
 		`{"records":[{"value":"a"},{}]}`:          "neither",
 		`{"records":[{"value":"a"}]} x`:           "byte 28",
+		`{"records":[{"value":"\ud83d"}]}`:        "half of a surrogate pair",
 		`{"records":[{"value":"a"`:                "not valid JSON",
 		"{\"records\":[{\"value\":\"\xff\"}]}":    "UTF-8",
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/avro"
 
+	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/internal/walk"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
@@ -146,6 +147,10 @@ func (s *Schema) AppendStandardPayload(dst, json []byte) ([]byte, error) {
 
 func (s *Schema) encode(e encoder, json []byte) ([]byte, error) {
 	dst := e.out
+	if err := jsonscan.CheckSurrogates(json); err != nil {
+		return dst, err
+	}
+
 	v, err := jsontree.ParsePayload(json)
 	if err != nil {
 		return dst, err

@@ -135,6 +135,8 @@ func TestInvalidJSONIsRefusedByField(t *testing.T) {
 			`{"id":1,"lines":[{"sku":""},{"sku":""}]}`: "field lines: the items 0 and 1 are equal",
 		},
 	} {
+		cases[`{"id":1,"note":"\ud83d"}`] = "half of a surrogate pair"
+
 		s := order(t, format)
 		for json, want := range cases {
 			got, err := s.AppendPayload([]byte("head"), []byte(json), "")

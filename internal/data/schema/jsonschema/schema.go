@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/internal/walk"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
@@ -101,6 +102,10 @@ func (s *Schema) AppendPayload(dst, json []byte, message string) ([]byte, error)
 	if message != "" {
 		return dst, errors.New("only Protobuf schemas have messages; omit the message name")
 	}
+	if err := jsonscan.CheckSurrogates(json); err != nil {
+		return dst, err
+	}
+
 	value, _, err := s.validate(json)
 	if err != nil {
 		return dst, err

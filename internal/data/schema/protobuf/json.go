@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/internal/walk"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
@@ -47,6 +48,10 @@ func (s *Schema) AppendPayload(dst, json []byte, message string) (out []byte, er
 	if err != nil {
 		return dst, err
 	}
+	if err := jsonscan.CheckSurrogates(json); err != nil {
+		return dst, err
+	}
+
 	tree, err := jsontree.ParsePayload(json)
 	if err != nil {
 		return dst, err
