@@ -77,7 +77,7 @@ func (r *release) upgrade(ctx context.Context, c *cluster, _ *node) error {
 		return err
 	}
 
-	if err := c.createSkewed(ctx); err != nil {
+	if err := r.createSkewed(ctx, c); err != nil {
 		return err
 	}
 	before, err := c.assignments(ctx)
@@ -216,23 +216,62 @@ func (c *cluster) install(ctx context.Context, n *node, binary string) error {
 	return c.awaitInSync(ctx, time.Minute)
 }
 
-func (c *cluster) createSkewed(ctx context.Context) error {
+func (r *release) createSkewed(ctx context.Context, c *cluster) error {
+	const partitions = 120
+
+	// A balancer leaves partitions alone for a day if a client has placed them, so the controller has to choose node 1.
+	if r.hadBalancer() {
+		topic := kmsg.CreateTopicsRequestTopic{Topic: skewed, NumPartitions: partitions, ReplicationFactor: 1}
+		return errors.Join(
+			r.configureOthers(ctx, c, "--set", balancing.KeyDrain+"=true"),
+			c.createOnFirstNode(ctx, topic),
+			r.configureOthers(ctx, c, "--unset", balancing.KeyDrain))
+	}
+
 	topic := kmsg.CreateTopicsRequestTopic{Topic: skewed, NumPartitions: -1, ReplicationFactor: -1}
-	for p := range int32(120) {
+	for p := range int32(partitions) {
 		assignment := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{1}}
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
 	}
+	return c.createOnFirstNode(ctx, topic)
+}
 
+// configureOthers changes a setting of all nodes except the first.
+func (r *release) configureOthers(ctx context.Context, c *cluster, flag, setting string) error {
+	for _, n := range c.nodes[1:] {
+		if _, err := c.klamm(ctx, r.old, "cluster", "config", "--broker", fmt.Sprint(n.id), flag, setting); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// createOnFirstNode creates a topic, unless an earlier round has. It fails if another node gets a partition.
+func (c *cluster) createOnFirstNode(ctx context.Context, topic kmsg.CreateTopicsRequestTopic) error {
 	request := kmsg.NewPtrCreateTopicsRequest()
 	request.Topics = append(request.Topics, topic)
 	response, err := request.RequestWith(ctx, c.client)
 	if err != nil {
 		return err
 	}
-	if err := kerr.ErrorForCode(response.Topics[0].ErrorCode); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("create topic %s: %w", skewed, err)
+
+	switch err := kerr.ErrorForCode(response.Topics[0].ErrorCode); {
+	case errors.Is(err, kerr.TopicAlreadyExists):
+		return nil
+	case err != nil:
+		return fmt.Errorf("create topic %s: %w", topic.Topic, err)
 	}
-	return c.awaitInSync(ctx, time.Minute, skewed)
+	if err := c.awaitInSync(ctx, time.Minute, topic.Topic); err != nil {
+		return err
+	}
+
+	all, err := c.assignments(ctx)
+	for name, replicas := range all {
+		if strings.HasPrefix(name, topic.Topic+"-") && replicas[0] != 1 {
+			return fmt.Errorf("%s was created on node %d", name, replicas[0])
+		}
+	}
+	return err
 }
 
 // assignments returns the replicas of each partition, by its name.
