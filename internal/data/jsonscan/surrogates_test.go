@@ -11,7 +11,8 @@ import (
 
 func FuzzCheckSurrogatesFindsWhatUnquoteReplaces(f *testing.F) {
 	for _, seed := range []string{
-		`\ud83d\uDE00`, `\ud83d`, `\ude00\ud83d`, `\\ud83d`, `\\\ud83d`, `\ud83d\u00e4`, `\ud83d\ud83d\ude00`, `\n\u00e4\ud8`, `\`,
+		`\ud83d\uDE00`, `\ud83d`, `\ude00\ud83d`, `\\ud83d`, `\\\ud83d`, `\ud83d\u00e4`,
+		`\ud83d\ud83d\ude00`, `\n\u00e4\ud8`, `\`,
 	} {
 		mutate.Add(f, 20, seed)
 	}
