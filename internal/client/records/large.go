@@ -52,7 +52,7 @@ func batchSize(r *kgo.Record) int {
 func (w *Writer) produceAlone(r *kgo.Record) (written *kgo.Record, err error) {
 	const bestGzip, bestZstd = 9, 4
 	preferred, _ := w.cl.OptValue(kgo.ProducerBatchCompression).([]kgo.CompressionCodec)
-	attempts := [][]kgo.CompressionCodec{preferred}
+	attempts := [][]kgo.CompressionCodec{slices.Clone(preferred)} // a new client writes to its list
 	if len(preferred) > 1 {
 		attempts = append(attempts,
 			[]kgo.CompressionCodec{kgo.GzipCompression().WithLevel(bestGzip)},
