@@ -116,8 +116,12 @@ func (r *release) raiseLevels(ctx context.Context, c *cluster, _ *node) error {
 	}
 
 	return retry(ctx, 2*time.Minute, func(ctx context.Context) error {
-		if levels, err := c.levels(ctx); err != nil || maps.Equal(levels, r.levels) {
-			return errors.Join(errors.New("no feature level has risen"), err)
+		levels, err := c.levels(ctx)
+		if err != nil {
+			return err
+		}
+		if maps.Equal(levels, r.levels) {
+			return errors.New("no feature level has risen")
 		}
 
 		metadata, err := c.nodes[0].metadata(ctx, skewed)
