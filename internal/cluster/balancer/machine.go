@@ -114,6 +114,9 @@ func (m *Machine) Plan(now time.Time, s *controller.Survey) *Round {
 			m.warmAt = now.Add(m.settings.window())
 		}
 	}
+	if latest := now.Add(m.settings.window()); latest.Before(m.warmAt) { // the interval has been lowered
+		m.warmAt = latest
+	}
 
 	r := &Round{now: now, survey: s, view: m.look(now, s)}
 	if !m.settings.enabled {

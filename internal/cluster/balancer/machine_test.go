@@ -56,6 +56,17 @@ func TestARollingRestartAndANewControllerMoveNothing(t *testing.T) {
 	w.still(30)
 }
 
+func TestAShorterIntervalShortensTheWatchOfANewController(t *testing.T) {
+	w := balanced(t, 1)
+	w.newController()
+	w.still(1)
+	w.wantUnmet(balancing.Ready, "watches the traffic for another 5m0s")
+
+	w.set(balancing.KeyInterval, 1000)
+	w.still(1)
+	w.wantUnmet(balancing.Ready, "watches the traffic for another 30s")
+}
+
 func TestANewControllerCountsAnOutageFromItsOwnStart(t *testing.T) {
 	w := balanced(t, 2)
 	w.kill(1)
