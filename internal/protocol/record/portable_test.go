@@ -43,7 +43,8 @@ func unportableFramings(c *Codecs) map[string]framing {
 		"two frames":  {"Java, librdkafka", LZ4, inHalves(LZ4)},
 		"two members": {"librdkafka", Gzip, inHalves(Gzip)},
 		"two streams": {"librdkafka", Snappy, inHalves(Snappy)},
-		"S2":          {"Java, librdkafka", Snappy, func(plain []byte) []byte { return s2.Encode(nil, plain) }},
+		//lint:ignore SA1019 the test needs input in this format
+		"S2": {"Java, librdkafka", Snappy, func(plain []byte) []byte { return s2.Encode(nil, plain) }},
 	}
 }
 
