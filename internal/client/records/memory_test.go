@@ -33,15 +33,19 @@ func TestReadChargesForResponsesAndForWhatTheyExpandTo(t *testing.T) {
 		"headers": {kgo.ZstdCompression(), []byte("1"), 100_000, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cl := testclient.Connect(t, addr, kgo.ProducerBatchCompression(c.codec), kgo.MaxBufferedRecords(c.count))
+			// One flush makes full batches. Those of a slow producer can be small enough for the lower limit.
+			cl := testclient.Connect(t, addr, kgo.ProducerBatchCompression(c.codec), kgo.MaxBufferedRecords(c.count),
+				kgo.ManualFlushing())
 			if _, err := cl.Admin.CreateTopic(t.Context(), 1, 1, nil, name); err != nil {
 				t.Fatal(err)
 			}
-			written := make([]*kgo.Record, c.count)
-			for i := range written {
-				written[i] = &kgo.Record{Topic: name, Value: c.value, Headers: make([]kgo.RecordHeader, c.headers)}
+
+			written := kgo.AbortingFirstErrPromise(cl.Client)
+			for range c.count {
+				r := &kgo.Record{Topic: name, Value: c.value, Headers: make([]kgo.RecordHeader, c.headers)}
+				cl.Produce(t.Context(), r, written.Promise())
 			}
-			if err := cl.ProduceSync(t.Context(), written...).FirstErr(); err != nil {
+			if err := errors.Join(cl.Flush(t.Context()), written.Err()); err != nil {
 				t.Fatal(err)
 			}
 
