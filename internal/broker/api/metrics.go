@@ -34,6 +34,9 @@ func (m *metrics) appended(l *slot) {
 		if l.took() {
 			t.MessagesIn.Add(l.records())
 			t.BytesIn.Add(int64(len(l.produced.Records)))
+			if l.produced.Converted {
+				t.ProduceConversions.Add(l.records())
+			}
 		}
 		return
 	}

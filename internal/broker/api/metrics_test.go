@@ -78,3 +78,20 @@ func TestATopicCountsWhatClientsDoWithIt(t *testing.T) {
 		t.Errorf("counting allocates %v times", n)
 	}
 }
+
+func TestConvertedRecordsAreCountedOnce(t *testing.T) {
+	p := onePartition(t)
+	m := newMetrics(prometheus.NewRegistry())
+
+	for _, produced := range []replica.Produced{
+		{Entry: commitlog.Entry{BaseOffset: 0, LastOffset: 4}},
+		{Entry: commitlog.Entry{BaseOffset: 5, LastOffset: 7}, Converted: true},
+		{Entry: commitlog.Entry{BaseOffset: 5, LastOffset: 7, Duplicate: true}, Converted: true},
+	} {
+		m.appended(&slot{partition: p, produced: produced})
+	}
+
+	if got := p.Stats().Totals().ProduceConversions; got != 3 {
+		t.Errorf("%d records count as converted, want 3", got)
+	}
+}

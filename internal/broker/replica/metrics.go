@@ -19,6 +19,8 @@ type TopicStats struct {
 	MessagesIn, BytesIn atomic.Int64
 	// BytesRejected counts the bytes of batches that were too large.
 	BytesRejected atomic.Int64
+	// ProduceConversions counts the appended records that were compressed again or converted from an old format.
+	ProduceConversions atomic.Int64
 	// FetchRequests counts reads of partitions for Fetch requests, and
 	// FailedFetchRequests those that failed.
 	FetchRequests, FailedFetchRequests atomic.Int64
@@ -31,7 +33,7 @@ type TopicTotals struct {
 	ProduceRequests, FailedProduceRequests int64
 	MessagesIn, BytesIn, BytesRejected     int64
 	FetchRequests, FailedFetchRequests     int64
-	BytesOut                               int64
+	BytesOut, ProduceConversions           int64
 }
 
 // Totals returns the current values.
@@ -40,7 +42,7 @@ func (t *TopicStats) Totals() TopicTotals {
 		ProduceRequests: t.ProduceRequests.Load(), FailedProduceRequests: t.FailedProduceRequests.Load(),
 		MessagesIn: t.MessagesIn.Load(), BytesIn: t.BytesIn.Load(), BytesRejected: t.BytesRejected.Load(),
 		FetchRequests: t.FetchRequests.Load(), FailedFetchRequests: t.FailedFetchRequests.Load(),
-		BytesOut: t.BytesOut.Load(),
+		BytesOut: t.BytesOut.Load(), ProduceConversions: t.ProduceConversions.Load(),
 	}
 }
 
@@ -53,6 +55,7 @@ func (t *TopicTotals) add(o TopicTotals) {
 	t.FetchRequests += o.FetchRequests
 	t.FailedFetchRequests += o.FailedFetchRequests
 	t.BytesOut += o.BytesOut
+	t.ProduceConversions += o.ProduceConversions
 }
 
 // Topics calls visit with the totals of each topic that this broker has a partition
@@ -96,8 +99,6 @@ type collector struct {
 	s *Set
 
 	partitions, leaders, under, underMin, atMin, offline, shrinks, expands *prometheus.Desc
-	messagesIn, bytesIn, bytesOut, rejected                                *prometheus.Desc
-	produces, failedProduces, fetches, failedFetches                       *prometheus.Desc
 }
 
 // register registers the Set's metrics with r.
@@ -105,56 +106,53 @@ func (s *Set) register(r prometheus.Registerer) {
 	manager := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("kafka_server_replicamanager_"+name, help, nil, nil)
 	}
-	topic := func(name string) *prometheus.Desc {
-		return prometheus.NewDesc(TopicMetric(name), TopicHelp(name), nil, nil)
-	}
 	r.MustRegister(&collector{
-		s:              s,
-		partitions:     manager("partitioncount", "Partitions with a replica on this broker."),
-		leaders:        manager("leadercount", "Partitions that this broker leads."),
-		under:          manager("underreplicatedpartitions", "Partitions that this broker leads with replicas that are not in sync."),
-		underMin:       manager("underminisrpartitioncount", "Partitions that this broker leads with fewer than min.insync.replicas in-sync replicas."),
-		atMin:          manager("atminisrpartitioncount", "Partitions that this broker leads with exactly min.insync.replicas in-sync replicas."),
-		offline:        manager("offlinereplicacount", "Partitions whose log has failed or could not be opened."),
-		shrinks:        manager("isrshrinks_total", "Times that the ISR of a partition led by this broker shrank."),
-		expands:        manager("isrexpands_total", "Times that the ISR of a partition led by this broker grew."),
-		messagesIn:     topic("messagesin"),
-		bytesIn:        topic("bytesin"),
-		bytesOut:       topic("bytesout"),
-		rejected:       topic("bytesrejected"),
-		produces:       topic("totalproducerequests"),
-		failedProduces: topic("failedproducerequests"),
-		fetches:        topic("totalfetchrequests"),
-		failedFetches:  topic("failedfetchrequests"),
+		s:          s,
+		partitions: manager("partitioncount", "Partitions with a replica on this broker."),
+		leaders:    manager("leadercount", "Partitions that this broker leads."),
+		under:      manager("underreplicatedpartitions", "Partitions that this broker leads with replicas that are not in sync."),
+		underMin:   manager("underminisrpartitioncount", "Partitions that this broker leads with fewer than min.insync.replicas in-sync replicas."),
+		atMin:      manager("atminisrpartitioncount", "Partitions that this broker leads with exactly min.insync.replicas in-sync replicas."),
+		offline:    manager("offlinereplicacount", "Partitions whose log has failed or could not be opened."),
+		shrinks:    manager("isrshrinks_total", "Times that the ISR of a partition led by this broker shrank."),
+		expands:    manager("isrexpands_total", "Times that the ISR of a partition led by this broker grew."),
 	})
 }
 
-// TopicMetric returns the full name of one of Kafka's BrokerTopicMetrics: "messagesin", "bytesin",
-// "bytesout", "bytesrejected", "totalproducerequests", "failedproducerequests", "totalfetchrequests"
-// or "failedfetchrequests". The Set exposes their sums for the whole broker, internal/node those by topic.
-func TopicMetric(name string) string { return "kafka_server_brokertopicmetrics_" + name + "_total" }
+// TopicCounter is one of Kafka's BrokerTopicMetrics.
+type TopicCounter struct {
+	// Name and Help are the same with and without a topic, as Prometheus requires.
+	Name, Help string
+	// Of returns its value.
+	Of func(*TopicTotals) int64
+}
 
-// TopicHelp returns the help text of a TopicMetric. Prometheus wants the same one with and without a topic.
-func TopicHelp(name string) string {
-	switch name {
-	case "messagesin":
-		return "Records appended by producers."
-	case "bytesin":
-		return "Bytes of record batches appended by producers."
-	case "bytesout":
-		return "Bytes of record batches sent to consumers."
-	case "bytesrejected":
-		return "Bytes of record batches refused for their size."
-	case "totalproducerequests":
-		return "Partitions named in Produce requests."
-	case "failedproducerequests":
-		return "Partitions named in Produce requests that got an error."
-	case "totalfetchrequests":
-		return "Reads of partitions for Fetch requests."
-	case "failedfetchrequests":
-		return "Reads of partitions for Fetch requests that failed."
+// TopicCounters returns all of them. The Set exposes their sums for the whole broker, and internal/node those by topic.
+func TopicCounters() []TopicCounter {
+	counter := func(name, help string, of func(*TopicTotals) int64) TopicCounter {
+		return TopicCounter{Name: "kafka_server_brokertopicmetrics_" + name + "_total", Help: help, Of: of}
 	}
-	return ""
+
+	return []TopicCounter{
+		counter("messagesin", "Records appended by producers.",
+			func(t *TopicTotals) int64 { return t.MessagesIn }),
+		counter("bytesin", "Bytes of record batches appended by producers.",
+			func(t *TopicTotals) int64 { return t.BytesIn }),
+		counter("bytesout", "Bytes of record batches sent to consumers.",
+			func(t *TopicTotals) int64 { return t.BytesOut }),
+		counter("bytesrejected", "Bytes of record batches refused for their size.",
+			func(t *TopicTotals) int64 { return t.BytesRejected }),
+		counter("totalproducerequests", "Partitions named in Produce requests.",
+			func(t *TopicTotals) int64 { return t.ProduceRequests }),
+		counter("failedproducerequests", "Partitions named in Produce requests that got an error.",
+			func(t *TopicTotals) int64 { return t.FailedProduceRequests }),
+		counter("totalfetchrequests", "Reads of partitions for Fetch requests.",
+			func(t *TopicTotals) int64 { return t.FetchRequests }),
+		counter("failedfetchrequests", "Reads of partitions for Fetch requests that failed.",
+			func(t *TopicTotals) int64 { return t.FailedFetchRequests }),
+		counter("producemessageconversions", "Records that the broker compressed again or converted from an old format.",
+			func(t *TopicTotals) int64 { return t.ProduceConversions }),
+	}
 }
 
 // Describe implements prometheus.Collector.
@@ -194,15 +192,11 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	}
 	counter(c.shrinks, c.s.shrinks.Load())
 	counter(c.expands, c.s.expands.Load())
-	t := c.s.Totals()
-	counter(c.messagesIn, t.MessagesIn)
-	counter(c.bytesIn, t.BytesIn)
-	counter(c.bytesOut, t.BytesOut)
-	counter(c.rejected, t.BytesRejected)
-	counter(c.produces, t.ProduceRequests)
-	counter(c.failedProduces, t.FailedProduceRequests)
-	counter(c.fetches, t.FetchRequests)
-	counter(c.failedFetches, t.FailedFetchRequests)
+
+	totals := c.s.Totals()
+	for _, m := range TopicCounters() {
+		counter(prometheus.NewDesc(m.Name, m.Help, nil, nil), m.Of(&totals))
+	}
 }
 
 // Offline returns how many of this broker's partitions cannot be used.

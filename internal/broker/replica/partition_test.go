@@ -174,6 +174,18 @@ func TestAppendCompressesAnew(t *testing.T) {
 	}
 }
 
+func TestAppendSaysWhetherItConverted(t *testing.T) {
+	b := startBroker(t)
+	b.topic("t", 1, 1, sole, "compression.type=lz4")
+
+	var reused Produced
+	for _, codec := range []record.Codec{record.Gzip, record.LZ4, record.None} {
+		reused.Records = batch(record.BuilderOptions{Codec: codec}, "a")
+		must(t, b.get("t", 0).Append([]*Produced{&reused}, plain()))
+		equal(t, reused.Converted, codec != record.LZ4)
+	}
+}
+
 func TestDuplicatesGetTheirOldOffsets(t *testing.T) {
 	b := startBroker(t)
 	b.topic("t", 1, 1, sole)

@@ -24,6 +24,8 @@ type Produced struct {
 	RecordErrors []record.RecordError
 	// Cuts is what Partition.Cuts returned when the records were appended.
 	Cuts uint32
+	// Converted says that the log got a copy of the records, compressed again or in the current format.
+	Converted bool
 }
 
 // Transactional reports whether any of the records belong to a transaction.
@@ -56,6 +58,7 @@ func (e *Produced) good() bool { return e.Entry.Err == nil && len(e.Entry.Record
 func (p *Partition) prepare(e *Produced, opts *commitlog.Options, o *AppendOptions) {
 	e.Entry = commitlog.Entry{Records: e.Records, Client: !o.Internal, FromZero: e.Entry.FromZero, Guard: e.Entry.Guard, Marker: e.Entry.Marker, NewEpoch: e.Entry.NewEpoch, AppendTime: -1, BaseOffset: -1, LastOffset: -1}
 	e.RecordErrors = nil
+	e.Converted = false
 	if o.Internal {
 		return
 	}
@@ -123,6 +126,7 @@ func (p *Partition) prepareBatches(e *Produced, opts *commitlog.Options, o *Appe
 	}
 	if rewritten != nil {
 		e.Entry.Records = rewritten
+		e.Converted = true
 	}
 	return nil
 }
@@ -132,6 +136,7 @@ func (p *Partition) prepareOld(e *Produced, opts *commitlog.Options, o *AppendOp
 	rules := rulesOf(opts, o.Now)
 	converted, _, refused, err := record.ConvertUp(nil, e.Records, &rules, p.codecs)
 	e.RecordErrors, e.Entry.Records = refused, converted
+	e.Converted = true
 	return err
 }
 

@@ -318,24 +318,20 @@ var (
 		{gaugeFamily("kafka_topic_partition_under_replicated_partition", "1 if the partition has replicas that are not in sync. Only its leader has this."), func(r *partitionRow) float64 { return truth(len(r.told.ISR) < len(r.told.Replicas)) }},
 	}
 	topicPartitions = gaugeFamily("kafka_topic_partitions", "Partitions of the topic. Only the active controller has this.")
-	topicFamilies   = []struct {
-		*family
-		of func(t *replica.TopicTotals) int64
-	}{
-		{topicFamily("messagesin"), func(t *replica.TopicTotals) int64 { return t.MessagesIn }},
-		{topicFamily("bytesin"), func(t *replica.TopicTotals) int64 { return t.BytesIn }},
-		{topicFamily("bytesout"), func(t *replica.TopicTotals) int64 { return t.BytesOut }},
-		{topicFamily("bytesrejected"), func(t *replica.TopicTotals) int64 { return t.BytesRejected }},
-		{topicFamily("totalproducerequests"), func(t *replica.TopicTotals) int64 { return t.ProduceRequests }},
-		{topicFamily("failedproducerequests"), func(t *replica.TopicTotals) int64 { return t.FailedProduceRequests }},
-		{topicFamily("totalfetchrequests"), func(t *replica.TopicTotals) int64 { return t.FetchRequests }},
-		{topicFamily("failedfetchrequests"), func(t *replica.TopicTotals) int64 { return t.FailedFetchRequests }},
-	}
+	topicFamilies   = newTopicFamilies()
 )
 
 // topicFamily is one of Kafka's BrokerTopicMetrics, by topic.
-func topicFamily(name string) *family {
-	return counterFamily(replica.TopicMetric(name), replica.TopicHelp(name))
+type topicFamily struct {
+	*family
+	of func(*replica.TopicTotals) int64
+}
+
+func newTopicFamilies() (all []topicFamily) {
+	for _, c := range replica.TopicCounters() {
+		all = append(all, topicFamily{family: counterFamily(c.Name, c.Help), of: c.Of})
+	}
+	return all
 }
 
 // topicTotals are the counters of one topic.
