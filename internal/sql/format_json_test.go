@@ -30,6 +30,12 @@ func TestJSONIsReadTheSameAfterAnyRecord(t *testing.T) {
 		`{"N": 6, "S": "more than eight bytes"}`: {int64(6), "more than eight bytes"},
 		`{"N":7,"S":"eight by\ttes, é"}`:         {int64(7), "eight by\ttes, é"},
 		`{"N":"8","S":9}`:                        {int64(8), "9"},
+		`{"N":1,"N":2}`:                          {int64(2), nil},
+		`{"n":1,"n":2}`:                          {int64(2), nil},
+		`{"n":1,"n":null}`:                       {nil, nil},
+		`{"n":1,"N":2,"n":3}`:                    {int64(2), nil},
+		` {"N":1,"s":"a","n":2,"s":"b"}`:         {int64(1), "b"},
+		`{"n":1,"n":2,`:                          nil,
 		`{"N":1 "S":"a"}`:                        nil,
 		`{"N":1,"S":"a",}`:                       nil,
 		`{"N":1,"S":"a"]`:                        nil,
@@ -54,6 +60,21 @@ func TestJSONIsReadTheSameAfterAnyRecord(t *testing.T) {
 			if !reflect.DeepEqual(got, want) {
 				t.Errorf("%s after %s gave %v, want %v", record, before, got, want)
 			}
+		}
+	}
+}
+
+func TestRepeatedMembersCompeteOnlyWithinTheirObject(t *testing.T) {
+	n := types.Field{Name: "N", Type: types.Of(types.KindBigInt)}
+	columns := []types.Field{n, {Name: "A", Type: types.ArrayOf(types.StructOf(n))}}
+	codec := format.New(format.Options{Spec: format.Spec{Format: format.JSON}, Columns: columns})
+
+	const record = `{"n":1,"a":[{"N":2,"n":3}, {"n":4,"n":5},{"n":6,"n":7}],"n":8}`
+	want := types.Row{int64(8), []any{types.Struct{int64(2)}, types.Struct{int64(5)}, types.Struct{int64(7)}}}
+	for range 2 { // the second time with expected members
+		got := make(types.Row, len(columns))
+		if _, err := codec.Decode(t.Context(), nil, []byte(record), got); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("got %v, %v; want %v", got, err, want)
 		}
 	}
 }

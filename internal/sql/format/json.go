@@ -213,7 +213,7 @@ type jsonMember struct {
 	isLate bool
 }
 
-// isWanted reports whether the member's value belongs in a row.
+// isWanted reports whether the member's value belongs in a row, whatever other members its object has.
 func (m *jsonMember) isWanted(into types.Row) bool {
 	return m.target >= 0 && (m.exact || into[m.target] == nil)
 }
@@ -380,8 +380,15 @@ func (r *jsonReader) number(s *jsonScanner) (any, error) {
 }
 
 // members reads the members of an object into a row, from an index on. A member whose name is a field's in upper case
-// fills that field too, unless another member has exactly its name.
+// fills that field too, unless another member has exactly its name. Of repeated members, the last one counts.
+// An object that is continued after its first member must be all of the data.
 func (r *jsonReader) members(s *jsonScanner, first int, into types.Row) {
+	object := s.Data
+	if first == 0 {
+		object = s.Data[s.Pos:]
+	}
+
+	var namedExactly map[int]bool // found only when members compete for a field
 	wantsAll := s.guess != nil && (r.positions == nil || s.guess.AllMembers)
 	for i := first; ; i++ {
 		if before := i; s.Depth < schema.MaxPayloadDepth {
@@ -401,7 +408,12 @@ func (r *jsonReader) members(s *jsonScanner, first int, into types.Row) {
 		if s.guess != nil {
 			r.checkMember(s, i, m, wantsAll, into)
 		}
-		if !m.isWanted(into) {
+
+		competes := m.target >= 0 && !m.isWanted(into)
+		if competes && namedExactly == nil {
+			namedExactly = r.fieldsNamedIn(object, s.MaxDepth)
+		}
+		if m.target < 0 || competes && namedExactly[m.field] {
 			s.Skip()
 			continue
 		}
@@ -414,6 +426,21 @@ func (r *jsonReader) members(s *jsonScanner, first int, into types.Row) {
 			s.mismatch = inField(r.t.Fields[m.field].Name, s.mismatch)
 		}
 	}
+}
+
+// fieldsNamedIn returns the fields for which an object has a value under exactly their name. It leaves faults to the caller.
+func (r *jsonReader) fieldsNamedIn(object []byte, maxDepth int) map[int]bool {
+	s := jsonscan.Scanner{Data: object, MaxDepth: maxDepth, Lenient: true}
+	s.Peek()
+
+	named := map[int]bool{}
+	for i := 0; s.More(i, '}'); i++ {
+		if field, found := r.byName[string(s.Key())]; found {
+			named[field] = s.Peek() != 'n'
+		}
+		s.Skip()
+	}
+	return named
 }
 
 // checkMember notes a member that guessed columns have no place for. expectedMembers checks nothing, so it has to forget such

@@ -81,6 +81,8 @@ func (r *jsonReader) simpleMember(m *jsonMember, data []byte, into types.Row) in
 		return m.reader.fittingEnd(data, &into[m.target])
 	case m.isWanted(into):
 		return m.reader.simpleValue(data, &into[m.target])
+	case m.target >= 0:
+		return -1 // it competes with an earlier member
 	}
 	return simpleEnd(data)
 }

@@ -22,7 +22,7 @@ type Guess struct {
 
 var (
 	errNewMember  = errors.New("a member that the sample lacks is left out")
-	errSameMember = errors.New("two members differ only in case, and one is left out")
+	errSameMember = errors.New("two members have the same name or differ only in case, and one is left out")
 	errRounded    = errors.New("a number has more digits than DOUBLE holds, and is rounded")
 	errFraction   = errors.New("a time has digits below a millisecond, which only a STRING keeps")
 	errBinary     = errors.New("bytes that are not UTF-8 are replaced")
