@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -218,6 +219,10 @@ func parseAnyJSON(line []byte) (*JSONRecord, error) {
 	if bytes.HasPrefix(line, []byte("[")) {
 		return nil, errors.New("expected one object per line, not an array; jq -c '.[]' converts it")
 	}
+	if string(bytes.TrimSpace(line)) == "null" {
+		return nil, errors.New(`expected an object, found JSON null; for a record without a value, write {"value":null}`)
+	}
+
 	var in jsonInput
 	if err := strictly(line, &in); err != nil {
 		return nil, err
@@ -247,9 +252,14 @@ func parseAnyJSON(line []byte) (*JSONRecord, error) {
 func strictly(b []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
-	if err := d.Decode(into); err != nil {
+
+	switch err := d.Decode(into); {
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return fmt.Errorf("%w: a brace or a quote is still open; put each record on one line, as jq -c does", err)
+	case err != nil:
 		return text.ExplainJSON(err)
 	}
+
 	if _, err := d.Token(); err == nil {
 		return errors.New("the line has more than one value")
 	}

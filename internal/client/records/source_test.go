@@ -90,6 +90,8 @@ func TestInputThatWouldBeMisreadIsRefused(t *testing.T) {
 		{"json", "\n{\"value\":\"gr\xfc\"}", "record 1: line 2: byte 0xfc in column 13 is not UTF-8"},
 		{`%k\t%v\n`, "a\t1\rb\t2\r", "lines end in CR alone"},
 		{"json", `[{"value":"a"}]`, "not an array"},
+		{"json", "{}\nnull\n", "record 2: expected an object, found JSON null"},
+		{"json", "{}\n{\"value\":\n1}\n", "put each record on one line"},
 		{"json", `{"partition":"0"}`, "partition: expected a whole number"},
 		{"json", `{"headers":{"\ud83d":"a"}}`, "half of a surrogate pair"},
 		{"json", `{"headers":[{"key":"\ud83d"}]}`, "half of a surrogate pair"},

@@ -9,7 +9,7 @@ import (
 )
 
 // CheckSurrogates returns an error if JSON has an escape for half of a surrogate pair. UTF-8 has no such character, so
-// Unquote would replace it. Whatever stores the strings of users' JSON calls this first.
+// Unquote would replace it. It is for input that can still be refused, before it becomes a record.
 func CheckSurrogates(json []byte) error {
 	const escapeLength = len(`\u0000`)
 

@@ -151,7 +151,7 @@ func (p *envelopeParser) header() (h kgo.RecordHeader) {
 	for i := 0; p.next(i, '{', "a header"); i++ {
 		switch name := p.Key(); string(name) {
 		case "key":
-			key = p.text(name)
+			key = p.headerKey()
 		case "value":
 			h.Value = p.content([]byte("the value of a header"), formatBinary)
 		default:
@@ -164,6 +164,17 @@ func (p *envelopeParser) header() (h kgo.RecordHeader) {
 	}
 	h.Key = string(key)
 	return h
+}
+
+// headerKey reads a string that UTF-8 can hold unchanged, or null.
+func (p *envelopeParser) headerKey() []byte {
+	start := p.Pos
+	key := p.text([]byte("key"))
+
+	if err := jsonscan.CheckSurrogates(p.Data[start:p.Pos]); err != nil {
+		p.Fail(fmt.Errorf("the key of a header: %w", err))
+	}
+	return key
 }
 
 // next reports whether the object or the array that begins with opening has an item at an index.

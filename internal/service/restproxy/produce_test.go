@@ -111,6 +111,7 @@ func TestAnInvalidEnvelopeWritesNothing(t *testing.T) {
 
 		`{"records":[{"value":"a","partition":-1}]}`:                      "whole number",
 		`{"records":[{"value":"a","headers":[{"key":"h","value":"!"}]}]}`: "base64",
+		`{"records":[{"value":"a","headers":[{"key":"\ud83d"}]}]}`:        "half of a surrogate pair",
 		`{"value_schema_id":1,"records":[{"value":"a"}]}`:                 "has none",
 	} {
 		p.expect("POST /topics/orders", body, 422, want)
