@@ -366,3 +366,22 @@ func FuzzDecompress(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlySmallInputsAtTheUsualLevelGetAFasterZstdEncoder(t *testing.T) {
+	for _, c := range []struct {
+		level Level
+		size  int
+		want  zstd.EncoderLevel
+	}{
+		{DefaultLevel, 16 << 10, zstd.SpeedFastest},
+		{3, 64 << 10, zstd.SpeedFastest},
+		{3, 64<<10 + 1, zstd.SpeedDefault},
+		{4, 16 << 10, zstd.SpeedDefault},
+		{-5, 1 << 20, zstd.SpeedFastest},
+		{22, 16 << 10, zstd.SpeedBestCompression},
+	} {
+		if got := zstdEncoderFor(c.level, c.size); got != c.want {
+			t.Errorf("level %d with %d bytes gets %v, want %v", c.level, c.size, got, c.want)
+		}
+	}
+}

@@ -161,12 +161,25 @@ func zstdFrameHeader(b []byte) (content int64, rest []byte, sum, ok bool) {
 	return content, b[size:], sum, true
 }
 
-func (c *Codecs) zstd(dst, src []byte, level Level) []byte {
+// zstdEncoderFor returns the library's encoder for a level and the size of the input.
+func zstdEncoderFor(level Level, size int) zstd.EncoderLevel {
+	const usualLevel, smallInput = 3, 64 << 10
+
 	if level == DefaultLevel {
-		level = 3
+		level = usualLevel
 	}
+
+	// The usual encoder's tables take 1.25 MiB for any input. A small one gains little from them, and misses the CPU's caches.
+	if level <= usualLevel && size <= smallInput {
+		return zstd.SpeedFastest
+	}
+
 	// The library's ultra level is up to 40 times slower and takes 30 MB, which a topic's setting must not cost a broker.
-	l := min(zstd.EncoderLevelFromZstd(int(max(level, 1))), zstd.SpeedBestCompression)
+	return min(zstd.EncoderLevelFromZstd(int(max(level, 1))), zstd.SpeedBestCompression)
+}
+
+func (c *Codecs) zstd(dst, src []byte, level Level) []byte {
+	l := zstdEncoderFor(level, len(src))
 	w, _ := c.zstdWriters[l].Get().(*zstd.Encoder)
 	if w == nil {
 		// NewWriter accepts these constants.
