@@ -256,8 +256,14 @@ func TestARandomViewEqualsItsQueryAtEveryCommit(t *testing.T) {
 		count /= 10
 	}
 
-	for seed := *viewSeed; seed < *viewSeed+count && !t.Failed(); seed++ {
+	hasFailed := t.Failed
+	for seed := *viewSeed; seed < *viewSeed+count; seed++ {
 		t.Run(fmt.Sprint("views.seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			if hasFailed() {
+				t.Skip("another seed has failed")
+			}
+
 			random := rand.New(rand.NewPCG(seed, 0))
 			g := &sqltest.NestedQueries{Rand: random, Relations: relations}
 			newViewRun(t, random, g.Next()).exercise()
@@ -273,6 +279,8 @@ func TestEachKindOfViewEqualsItsQueryAtEveryCommit(t *testing.T) {
 
 	for i, query := range syntax.Split(string(text)) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			t.Parallel()
+
 			for n := range uint64(max(*viewCount/100, 1)) {
 				t.Logf("views.seed=%d", *viewSeed+n)
 				newViewRun(t, rand.New(rand.NewPCG(*viewSeed+n, uint64(i))), query.SQL).exercise()
