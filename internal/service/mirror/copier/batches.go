@@ -2,7 +2,9 @@ package copier
 
 import (
 	"errors"
+	"fmt"
 	"iter"
+	"math"
 
 	"github.com/klamm/klamm/internal/protocol/record"
 )
@@ -23,9 +25,34 @@ func batches(data []byte) iter.Seq[record.Batch] {
 	}
 }
 
+// offsetOrder checks that the offsets in a response grow. No checksum covers them.
+type offsetOrder struct {
+	from int64 // the first offset that is wanted
+	next int64 // after the last one that was taken, or 0
+}
+
+// take reports whether a batch or a message with the offsets from first to last is wanted.
+func (o *offsetOrder) take(first, last int64) (bool, error) {
+	const damaged = "so the original's log is damaged; make another replica its leader"
+
+	switch {
+	case first < 0 || last < first || last == math.MaxInt64:
+		return false, fmt.Errorf("a batch has the offsets %d to %d, %s", first, last, damaged)
+	case first < o.next:
+		return false, fmt.Errorf("offset %d follows %d, %s", first, o.next-1, damaged)
+	case last < o.from:
+		return false, nil
+	}
+
+	o.next = last + 1
+	return true, nil
+}
+
 // wholeBatches returns the complete batches of a response that reach an offset, in format 2. It copies only if some have an older
 // format.
 func wholeBatches(data []byte, from int64, codecs *record.Codecs) ([]byte, error) {
+	order := offsetOrder{from: from}
+
 	var converted []byte
 	start, at := 0, 0 // data[start:at] are batches of format 2 that are not in converted yet
 	for {
@@ -39,13 +66,15 @@ func wholeBatches(data []byte, from int64, codecs *record.Codecs) ([]byte, error
 
 		if record.Magic(data[at:]) < 2 {
 			size = oldRun(data[at:])
-			if converted, err = convert(append(converted, data[start:at]...), data[at:at+size], from, codecs); err != nil {
+			if converted, err = convert(append(converted, data[start:at]...), data[at:at+size], &order, codecs); err != nil {
 				return nil, err
 			}
 			start = at + size
 		} else if batch, _, err := record.Next(data[at:]); err != nil {
 			return nil, err
-		} else if batch.NextOffset() <= from {
+		} else if wanted, err := order.take(batch.BaseOffset(), batch.LastOffset()); err != nil {
+			return nil, err
+		} else if !wanted {
 			start = at + size
 		}
 		at += size
@@ -72,7 +101,7 @@ func oldRun(data []byte) (total int) {
 const convertedBytes = 512 << 10
 
 // convert appends messages of format 0 or 1 to dst as batches, with their offsets, timestamps and compression.
-func convert(dst, messages []byte, from int64, codecs *record.Codecs) ([]byte, error) {
+func convert(dst, messages []byte, order *offsetOrder, codecs *record.Codecs) ([]byte, error) {
 	it := record.Messages(messages, codecs, maxDecompressed)
 	defer it.Close()
 
@@ -88,7 +117,11 @@ func convert(dst, messages []byte, from int64, codecs *record.Codecs) ([]byte, e
 	}
 
 	for r := new(record.Record); it.Next(r); {
-		if r.Offset < from {
+		wanted, err := order.take(r.Offset, r.Offset)
+		if err != nil {
+			return nil, err
+		}
+		if !wanted {
 			continue
 		}
 

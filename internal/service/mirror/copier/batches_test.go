@@ -2,7 +2,9 @@ package copier
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -101,6 +103,29 @@ func TestABatchThatBeginsBeforeTheCopysEndIsTrimmed(t *testing.T) {
 	}
 }
 
+func TestOffsetsThatGoBackAreRefusedInEveryFormat(t *testing.T) {
+	for _, magics := range [][]int8{{0, 0, 0}, {1, 1, 1}, {2, 2, 2}, {0, 1, 2}, {2, 1, 2}, {1, 2, 2}} {
+		for _, wrong := range []int64{-1, 2, 7, 10, math.MaxInt64} {
+			t.Run(fmt.Sprint(magics, wrong), func(t *testing.T) {
+				var log []byte
+				for i, offset := range []int64{10, wrong, 12} {
+					batch := batchOf(t, record.BuilderOptions{}, 0)
+					if magics[i] < 2 {
+						batch = older(t, magics[i], batch)
+					}
+
+					binary.BigEndian.PutUint64(batch, uint64(offset))
+					log = append(log, batch...)
+				}
+
+				if data, err := wholeBatches(log, 5, codecs); err == nil {
+					t.Errorf("got %v, want an error", recordsOf(t, data))
+				}
+			})
+		}
+	}
+}
+
 func FuzzWholeBatches(f *testing.F) {
 	f.Add(mixedLog(f), int64(4))
 	f.Fuzz(func(t *testing.T, response []byte, from int64) {
@@ -109,8 +134,13 @@ func FuzzWholeBatches(f *testing.F) {
 			return
 		}
 
-		size := 0
+		size, next := 0, int64(0)
 		for batch := range batches(data) {
+			if batch.BaseOffset() < next || batch.NextOffset() <= from {
+				t.Errorf("from %d on, offsets %d to %d follow %d", from, batch.BaseOffset(), batch.LastOffset(), next-1)
+			}
+
+			next = batch.NextOffset()
 			size += len(batch)
 		}
 		if size != len(data) {
