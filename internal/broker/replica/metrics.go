@@ -110,12 +110,15 @@ func (s *Set) register(r prometheus.Registerer) {
 		s:          s,
 		partitions: manager("partitioncount", "Partitions with a replica on this broker."),
 		leaders:    manager("leadercount", "Partitions that this broker leads."),
-		under:      manager("underreplicatedpartitions", "Partitions that this broker leads with replicas that are not in sync."),
-		underMin:   manager("underminisrpartitioncount", "Partitions that this broker leads with fewer than min.insync.replicas in-sync replicas."),
-		atMin:      manager("atminisrpartitioncount", "Partitions that this broker leads with exactly min.insync.replicas in-sync replicas."),
-		offline:    manager("offlinereplicacount", "Partitions whose log has failed or could not be opened."),
-		shrinks:    manager("isrshrinks_total", "Times that the ISR of a partition led by this broker shrank."),
-		expands:    manager("isrexpands_total", "Times that the ISR of a partition led by this broker grew."),
+		under: manager("underreplicatedpartitions",
+			"Partitions that this broker leads with replicas that are not in sync."),
+		underMin: manager("underminisrpartitioncount",
+			"Partitions that this broker leads with fewer than min.insync.replicas in-sync replicas."),
+		atMin: manager("atminisrpartitioncount",
+			"Partitions that this broker leads with exactly min.insync.replicas in-sync replicas."),
+		offline: manager("offlinereplicacount", "Partitions whose log has failed or could not be opened."),
+		shrinks: manager("isrshrinks_total", "Times that the ISR of a partition led by this broker shrank."),
+		expands: manager("isrexpands_total", "Times that the ISR of a partition led by this broker grew."),
 	})
 }
 
