@@ -180,7 +180,7 @@ func loadJournal(b []byte) (loaded, error) {
 		if k := b[at+frameHead]; k < frameBegin || k > frameGroup {
 			continue
 		}
-		if _, n := nextFrame(b[at:]); n > 0 {
+		if _, n := nextFrame(b[at:]); n > 0 && !inZeroedSector(b, at) {
 			return loaded{units: map[string]unitRef{}}, nil
 		}
 		if n := int64(binary.BigEndian.Uint32(b[at:])); n <= int64(len(b)-at-frameHead) {
@@ -192,6 +192,14 @@ func loadJournal(b []byte) (loaded, error) {
 		l.clean = false
 	}
 	return l, nil
+}
+
+// inZeroedSector reports whether the sector with a position has only zeros, as a torn write can leave it. A frame that
+// begins in its last bytes still looks complete, because its length begins with zeros.
+func inZeroedSector(b []byte, pos int) bool {
+	start := pos - pos%disk.MinSectorSize
+	sector := b[start:min(start+disk.MinSectorSize, len(b))]
+	return !slices.ContainsFunc(sector, func(c byte) bool { return c != 0 })
 }
 
 // group reads the frames of a group, which begins at pos in the file. It returns false if one of them
