@@ -26,13 +26,13 @@ func TestTheShareGroupsOfEachReleaseResume(t *testing.T) {
 		// The wait begins again with each start, so it does not depend on when the data was recorded.
 		stop := p.start(quickShares)
 		p.produce(job("b3"))
-		p.expect("jobs during the delay", p.work("b3"), []string{"b3, delivery 1"})
+		p.expect("jobs during the delay", p.work("workers", "b3"), []string{"b3, delivery 1"})
 
 		p.kafkaTool("kafka-configs --alter --group workers --delete-config klamm.share.redelivery.delay.ms")
 		stop(os.Kill)
 
 		p.start(quickShares)
-		p.expect("jobs after the delay", p.work("a2"), []string{"a1, delivery 2", "a2, delivery 1"})
+		p.expect("jobs after the delay", p.work("workers", "a2"), []string{"a1, delivery 2", "a2, delivery 1"})
 	})
 }
 
@@ -46,7 +46,7 @@ func (p *program) writeShares(ending os.Signal) {
 	p.produce(job("a1"), job("b1"), job("a2"), job("c1"), job("b2"))
 
 	want := []string{"a1, delivery 1", "b1, delivery 1", "c1, delivery 1", "b2, delivery 1"}
-	p.expect("jobs", p.work("b2"), want)
+	p.expect("jobs", p.work("workers", "b2"), want)
 }
 
 // job returns a record whose key is the first letter of its name.
@@ -55,11 +55,11 @@ func job(name string) *kgo.Record {
 }
 
 // work returns the jobs that a member gets, up to the last one. It releases a1 once, rejects c1, and accepts the rest.
-func (p *program) work(last string) (jobs []string) {
+func (p *program) work(group, last string) (jobs []string) {
 	ctx, cancel := context.WithTimeout(p.t.Context(), testcluster.Patience)
 	defer cancel()
 
-	cl := p.client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(50*time.Millisecond))
+	cl := p.client(kgo.ShareGroup(group), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(50*time.Millisecond))
 	defer cl.Close()
 
 	for done := false; !done; {

@@ -1,0 +1,41 @@
+package released
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// TestTheQueuesOfEachReleaseKeepTheirJobs opens an ordered queue. The job a1 waits for its second attempt, a2 waits behind it,
+// c1 is dead, and c2 is done.
+func TestTheQueuesOfEachReleaseKeepTheirJobs(t *testing.T) {
+	t.Parallel()
+	recording{name: "queues", since: "0.6", write: (*program).writeQueue}.each(t, func(p *program) {
+		stop := p.start(quickShares)
+		p.expect("queues", strings.Fields(p.output("queue", "list", "-o", "name")), []string{"jobs"})
+		p.expect("dead jobs", p.values("dlq.jobs"), []string{"c1"})
+
+		p.produce(job("b1"))
+		p.expect("jobs during the delay", p.work("jobs", "b1"), []string{"b1, delivery 1"})
+
+		p.do("queue alter jobs --retry-delay 1ms")
+		stop(os.Kill)
+
+		p.start(quickShares)
+		p.expect("jobs after the delay", p.work("jobs", "a2"), []string{"a1, delivery 2", "a2, delivery 1"})
+
+		p.do("queue retry jobs")
+		p.expect("retried jobs", p.work("jobs", "c1"), []string{"c1, delivery 1"})
+	})
+}
+
+func (p *program) writeQueue(ending os.Signal) {
+	stop := p.start(quickShares)
+	defer stop(ending)
+
+	p.do("queue create jobs -p 1 --ordered --retry-delay 1h")
+	p.produce(job("a1"), job("a2"), job("c1"), job("c2"))
+
+	// c2 comes only once c1 is in the dead letter topic, so the ending cannot interrupt that move.
+	p.expect("jobs", p.work("jobs", "c2"), []string{"a1, delivery 1", "c1, delivery 1", "c2, delivery 1"})
+}
