@@ -23,7 +23,7 @@ type view struct {
 
 // checkAgreement reads every replica of every partition, the internal ones too, as a consumer of committed records does. All must
 // give the same state, with no transaction left open. No client writes any more, but coordinators do when members and transactions
-// time out, so a difference counts only if it lasts.
+// time out, so a difference counts only if it lasts. The replicas are listed once, so the balancer must have been stopped.
 func (r *run) checkAgreement() {
 	cl := r.load.client("comparer")
 	defer cl.Close()
@@ -124,13 +124,12 @@ func describeRecord(r *kgo.Record) string {
 
 // readReplica reads all committed records of one replica, whether it leads or not (KIP-392).
 func readReplica(ctx context.Context, cl *kgo.Client, t kadm.TopicDetail, partition, broker int32) (view, error) {
-	v := view{broker: broker}
-	starts, err := kadm.NewClient(cl).ListStartOffsets(ctx, t.Topic)
+	start, err := logStart(ctx, cl, t.Topic, partition)
 	if err != nil {
-		return v, err
+		return view{}, err
 	}
-	start, _ := starts.Lookup(t.Topic, partition)
-	v.start = start.Offset
+
+	v := view{broker: broker, start: start}
 	for at := v.start; ; {
 		asked := kmsg.NewFetchRequestTopicPartition()
 		asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = partition, at, 1<<20
@@ -159,4 +158,23 @@ func readReplica(ctx context.Context, cl *kgo.Client, t kadm.TopicDetail, partit
 		}
 		at = next
 	}
+}
+
+// logStart returns the first offset of a partition. Unlike kadm, it asks only that partition's leader.
+func logStart(ctx context.Context, cl *kgo.Client, topic string, partition int32) (int64, error) {
+	const earliest = -2
+
+	asked := kmsg.NewListOffsetsRequestTopicPartition()
+	asked.Partition, asked.Timestamp = partition, earliest
+
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
+
+	response, err := request.RequestWith(ctx, cl)
+	if err != nil {
+		return 0, err
+	}
+
+	listed := response.Topics[0].Partitions[0]
+	return listed.Offset, kerr.ErrorForCode(listed.ErrorCode)
 }

@@ -149,6 +149,9 @@ func (r *run) sufferEachFault() {
 	reading.Wait()
 
 	if len(r.problems) == 0 {
+		r.stopBalancer()
+	}
+	if len(r.problems) == 0 {
 		r.checkAgreement()
 	}
 	r.c.Close()
