@@ -151,9 +151,14 @@ test('the services get the login of the user, and decide by their rights', {
   await page.getByRole('link', { name: 'Schemas' }).click();
   await expect(page.getByRole('table').getByRole('link')).toHaveText(['open-key']);
   await page.getByRole('link', { name: 'open-key' }).click();
-  await page.getByRole('button', { name: 'Delete subject' }).click();
-  await page.getByRole('dialog').getByRole('button', { name: 'Delete', exact: true }).click();
-  await expect(page.getByRole('dialog').getByRole('alert')).toBeVisible();
+  await expect(page.getByRole('main')).toContainText('"string"');
+  await expect(page.getByRole('button', { name: 'Delete subject' })).toHaveCount(0);
+
+  const refusal = await page.request.post(`${klamm.url}/api/v1/subject/delete`, { data: { name: 'open-key' } });
+  expect(refusal.status()).toBe(403);
+  expect(await refusal.text()).toContain('open');
+  expect(klamm.run(['schema', 'list', '-o', 'name'])).toContain('open-key');
+
   await page.goto(`${klamm.url}/connectors`);
   await expect(page.getByRole('heading', { name: 'No permission' })).toBeVisible();
   await inspect(page, 'connectors-forbidden');
