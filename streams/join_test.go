@@ -67,6 +67,12 @@ func TestJoinsWithTables(t *testing.T) {
 		{"versioned tables ignore outdated updates", func(b *streams.Builder) {
 			streams.LeftJoinTables(table(b, "l", streams.Versioned(time.Hour)), table(b, "r"), left).ToStream().To("out")
 		}, []string{"l a=2@5 -> a=2_@5", "l a=1@4", "r a=x@1 -> a=2x@5"}},
+		{"a versioned row that is created and deleted at the same time stays deleted", func(b *streams.Builder) {
+			streams.JoinTables(table(b, "l"), table(b, "r", streams.Versioned(time.Hour)), inner).ToStream().To("out")
+		}, []string{
+			"l a=1@1", "r a=x@5 -> a=1x@5", "r a=null@5 -> a=null@5", "r a=old@4", "l a=2@6",
+			"r a=y@9 -> a=2y@9", "r a=null@9 -> a=null@9", "r a=old@8", "l a=3@10",
+		}},
 		{"foreign key", func(b *streams.Builder) {
 			streams.LeftJoinForeignKey(table(b, "l"), table(b, "r"), firstLetter, left).ToStream().To("out")
 		}, []string{

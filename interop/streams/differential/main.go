@@ -142,7 +142,12 @@ func plan(names []string) map[string][]round {
 			r.stores = "rocksdb"
 		}
 		for left := (*total*shares[name] + sum - 1) / sum; left > 0; left -= roundEvents {
-			r.events = generate(rng, define(name).inputs, min(left, roundEvents))
+			topology := define(name)
+			r.events = generate(rng, topology.inputs, min(left, roundEvents))
+			for _, topic := range topology.versioned {
+				postponeLostDeletions(r.events, topic)
+			}
+
 			// A null value moves the time of a join's store in memory, and leaves the time of Java's default store alone.
 			if r.stores == "memory" && strings.HasPrefix(name, "stream-stream") {
 				for i, e := range r.events {
