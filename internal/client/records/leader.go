@@ -3,6 +3,7 @@ package records
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,15 +16,24 @@ import (
 // leaderPause is the time between two attempts to reach a partition's leader.
 const leaderPause = 100 * time.Millisecond
 
+// errNoBatch is an empty response for an offset that precedes a record which the consumer has received.
+var errNoBatch = errors.New("the leader does not deliver the records")
+
 // batchAt fetches the batch at an offset. Like the consumer, it outlasts a lost connection or a change of leader, for
 // up to the client's timeout. The response's only error codes are CORRUPT_MESSAGE and OFFSET_OUT_OF_RANGE.
-func (r *reader) batchAt(ctx context.Context, topic string, partition int32,
-	offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+//
+// If the batch mustExist, it also retries after an empty response: a new leader's high watermark can lag, and records
+// from the store take time to load.
+func (r *reader) batchAt(ctx context.Context, topic string, partition int32, offset int64,
+	mustExist bool) (*kmsg.FetchResponseTopicPartition, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.idle.Timeout)
 	defer cancel()
 
 	for {
 		got, err := r.askLeader(ctx, topic, partition, offset)
+		if mustExist && err == nil && got.ErrorCode == 0 && len(got.RecordBatches) == 0 {
+			err = errNoBatch
+		}
 		if !errclass.IsTransient(err) || !client.Sleep(ctx, leaderPause) {
 			return got, err
 		}

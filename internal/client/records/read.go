@@ -468,11 +468,11 @@ func (r *reader) missed(ctx context.Context, c *cursor, to int64) error {
 	}
 	for c.spans[0].Start < to {
 		at := c.spans[0].Start
-		got, err := r.batchAt(ctx, c.topic, c.index, at)
+		got, err := r.batchAt(ctx, c.topic, c.index, at, true)
 		switch {
 		case err != nil:
 			return failure.Wrap(err, "could not read partition %d of %s from offset %d", c.index, c.topic, at)
-		case got.ErrorCode == kerr.OffsetOutOfRange.Code, len(got.RecordBatches) == 0: // deleted meanwhile
+		case got.ErrorCode == kerr.OffsetOutOfRange.Code: // deleted meanwhile
 			return nil
 		}
 		got.RecordBatches = firstBatch(got.RecordBatches)
@@ -517,7 +517,7 @@ func (r *reader) moveOn(c *cursor) {
 func (r *reader) readableAfter(ctx context.Context, topic string, partition int32, at int64) (int64, error) {
 	// fetch returns the batch at an offset, or that the broker knows it to be damaged.
 	fetch := func(offset int64) (batch []byte, damaged bool, err error) {
-		got, err := r.batchAt(ctx, topic, partition, offset)
+		got, err := r.batchAt(ctx, topic, partition, offset, false)
 		if err != nil {
 			return nil, false, err
 		}
@@ -665,6 +665,12 @@ func (r *reader) probe(ctx context.Context, c *cursor, leader int32, id kadm.Top
 	}
 	if r.waitsForStore(ctx, c, leader, got) {
 		return r.awaitStore(ctx, c, leader, kerr.ErrorForCode(got.ErrorCode), quiet)
+	}
+
+	// The end may come from a former leader. An empty response proves only that nothing precedes this leader's end.
+	end = min(end, got.HighWatermark)
+	if r.o.Committed {
+		end = min(end, got.LastStableOffset)
 	}
 
 	next, err := after(o, got, end, r.decompressor(false))

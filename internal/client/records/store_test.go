@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/kafka/kgotxn"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 	"github.com/klamm/klamm/internal/testing/testcluster"
@@ -56,6 +57,18 @@ func clientOf(t *testing.T, c *testcluster.Cluster, opts ...kgo.Opt) *client.Cli
 
 // withFaultyStore runs a test in a bubble, on a topic t whose only record is in the store.
 func withFaultyStore(t *testing.T, f fault, test func(*testing.T, *client.Client, *faultyStore)) {
+	oneRecord := func(t *testing.T, c *testcluster.Cluster) int64 {
+		if err := c.Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		return 1
+	}
+	withFilledStore(t, f, oneRecord, test)
+}
+
+// withFilledStore is withFaultyStore with the records that fill writes to t.
+func withFilledStore(t *testing.T, f fault, fill func(*testing.T, *testcluster.Cluster) (end int64),
+	test func(*testing.T, *client.Client, *faultyStore)) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &faultyStore{Store: objectstore.NewMemory()}
 		c := testcluster.New(t, 1, objectstore.KeyEnable+"=true", objectstore.KeyRoot+"=/unused",
@@ -65,12 +78,10 @@ func withFaultyStore(t *testing.T, f fault, test func(*testing.T, *client.Client
 		c.CreateTopic(t, "t", 1, 1, tiering.KeyEnable+"=true", "local.retention.ms=1")
 
 		cl := clientOf(t, c)
-		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
-			t.Fatal(err)
-		}
-		c.Until(t, "the record has left the disk", func(ctx context.Context) bool {
+		end := fill(t, c)
+		c.Until(t, "the records have left the disk", func(ctx context.Context) bool {
 			status, _ := tiers.Describe(ctx, cl, tiers.Options{})
-			return status.Topic("t") != nil && status.Topic("t").Partitions[0].LocalStart == 1
+			return status.Topic("t") != nil && status.Topic("t").Partitions[0].LocalStart == end
 		})
 
 		store.fault.Store(&f)
@@ -105,6 +116,33 @@ const storeIsDown = "in the store of tiered storage, which does not answer"
 func TestASlowStoreLosesNoRecords(t *testing.T) {
 	withFaultyStore(t, delayBy(5*time.Second), func(t *testing.T, cl *client.Client, _ *faultyStore) {
 		if n, err := count(t, cl, Query{Range: Whole()}); n != 1 || err != nil {
+			t.Errorf("got %d records, and %v", n, err)
+		}
+	})
+}
+
+// Each aborted transaction leaves a gap. A pause for each of them would exceed the client's timeout.
+func TestManyAbortsInTheStoreDoNotHoldUpARead(t *testing.T) {
+	const transactions = 1000
+
+	abortEveryOther := func(t *testing.T, c *testcluster.Cluster) int64 {
+		producer := c.Client(t, kgo.TransactionalID("x"), kgo.ProducerLinger(0))
+		for i := range transactions {
+			err := errors.Join(
+				producer.BeginTransaction(),
+				producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(),
+				kgotxn.End(t.Context(), producer, i%2 == 0),
+			)
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		return 2 * transactions // with their markers
+	}
+
+	withFilledStore(t, delayBy(20*time.Millisecond), abortEveryOther, func(t *testing.T, cl *client.Client, _ *faultyStore) {
+		n, err := count(t, cl, Query{Range: Whole(), ReadOptions: ReadOptions{Committed: true}})
+		if n != transactions/2 || err != nil {
 			t.Errorf("got %d records, and %v", n, err)
 		}
 	})
