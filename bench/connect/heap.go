@@ -18,6 +18,7 @@ const (
 var heapsMiB = []int{64, 96, 128, 256, 512, 768, 1024}
 
 // measureJava returns Java's CPU time with its default heap, and its memory with the smallest heap that keeps its rate.
+// If none does, it takes the smallest that has finished.
 func (b bench) measureJava(ctx context.Context, w workload) (map[string]cost, error) {
 	start := time.Now()
 	reference, err := b.measureHeap(ctx, w, defaultHeapMiB)
@@ -41,21 +42,29 @@ func (b bench) measureJava(ctx context.Context, w workload) (map[string]cost, er
 			return nil, err
 		}
 
-		if err != nil || totalCPU(costs)*keptRate > totalCPU(reference) {
-			candidates = candidates[middle+1:]
-			continue
+		finished := err == nil
+		keptUp := finished && totalCPU(costs)*keptRate <= totalCPU(reference)
+
+		// Until a heap keeps up, the search only ascends, so the first that finishes is the smallest.
+		if keptUp || (finished && smallestMiB == defaultHeapMiB) {
+			smallest = costs
+			smallestMiB = heapMiB
 		}
-		smallest = costs
-		smallestMiB = heapMiB
-		candidates = candidates[:middle]
+
+		if keptUp {
+			candidates = candidates[:middle]
+		} else {
+			candidates = candidates[middle+1:]
+		}
 	}
 
 	// Falling back to the default heap would flatter Klamm.
 	if smallestMiB == defaultHeapMiB {
-		return nil, errors.New("no smaller heap has kept Java's rate; measure again on a quiet machine")
+		return nil, errors.New("no smaller heap has let Java finish in time; measure again on a quiet machine")
 	}
 
-	fmt.Printf("java_%s keeps %.0f %% of its rate with -Xmx%dm\n", w.name, 100*keptRate, smallestMiB)
+	share := totalCPU(reference) / totalCPU(smallest)
+	fmt.Printf("java_%s keeps %.0f %% of its rate with -Xmx%dm\n", w.name, 100*share, smallestMiB)
 	for _, kind := range w.kinds {
 		smallest[kind] = cost{cpu: reference[kind].cpu, memory: smallest[kind].memory}
 	}
