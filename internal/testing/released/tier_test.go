@@ -61,17 +61,26 @@ func TestTheStoreOfEachReleaseRestoresACluster(t *testing.T) {
 
 	t.Parallel()
 	tierRecording.each(t, func(lost *program) {
-		p := newProgram(lost.t)
-		p.copyStore(lost)
-		p.start(tiers)
-		p.do("cluster restore --from-store " + lost.read(contentsFile))
-
-		p.checkEvents("events")
-		p.checkEvents("restored")
-		p.checkNextEvent("events")
-		p.expect("quotas", strings.Fields(p.output("quota", "list", "-o", "template={{.user}}")), []string{"alice"})
-		p.expectOffset("audit", "events", auditOffset)
+		// Since 0.6, a restore prefers a point, so only --latest reads the snapshots.
+		lost.checkClusterRestore("cluster restore")
+		lost.checkClusterRestore("cluster restore --latest")
 	})
+}
+
+// checkClusterRestore runs the command in a new cluster with a copy of this one's store.
+func (p *program) checkClusterRestore(command string) {
+	p.t.Log(command)
+
+	restored := newProgram(p.t)
+	restored.copyStore(p)
+	restored.start(tiers)
+	restored.do(command + " --from-store " + p.read(contentsFile))
+
+	restored.checkEvents("events")
+	restored.checkEvents("restored")
+	restored.checkNextEvent("events")
+	restored.expect("quotas", strings.Fields(restored.output("quota", "list", "-o", "template={{.user}}")), []string{"alice"})
+	restored.expectOffset("audit", "events", auditOffset)
 }
 
 // writeTiers leaves a cluster with snapshots and two tiered topics, and saves its id. It has written "events" itself,
@@ -96,6 +105,9 @@ func (p *program) writeTiers(ending os.Signal) {
 
 	p.awaitStored(cluster+"/snapshots/offsets/*/*/*.snapshot", `"audit"`)
 	p.awaitStored(cluster+"/manifests/*/*/*.manifest", `"restored"`)
+
+	// The newest point may be older than the snapshots.
+	p.do("backup create")
 }
 
 // writeEvents creates the topic "events", waits until only the store has its records, and returns the cluster's id.
