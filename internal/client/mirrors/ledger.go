@@ -3,6 +3,7 @@ package mirrors
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/klamm/klamm/internal/client/statelog"
 )
@@ -19,7 +20,21 @@ type Ledger struct {
 	Name, ID string
 }
 
-// View calls read with what this instance has read so far, unless the mirror is gone.
+// Read calls read with the current state, or returns ErrGone. Whatever changes a cluster must follow from it, or from Update.
+func (l Ledger) Read(ctx context.Context, read func(*Stored)) error {
+	if err := l.Log.Sync(ctx); err != nil {
+		return fmt.Errorf("read topic %s: %w", StateTopic, err)
+	}
+
+	err := ErrGone
+	l.View(func(m *Stored) {
+		read(m)
+		err = nil
+	})
+	return err
+}
+
+// View calls read with what this instance has read so far, unless the mirror is gone. So a record that is missing proves nothing.
 func (l Ledger) View(read func(*Stored)) {
 	l.Log.View(func() {
 		if m := l.find(); m != nil {

@@ -306,10 +306,15 @@ func (m *Stored) DropPartitions(topic string) (records []statelog.Record) {
 	return records
 }
 
-// drop returns the records that delete the mirror.
-func (m *Stored) drop() (records []statelog.Record) {
+// drop returns the records that delete the mirror. Its own comes first, because a reader may get them in several responses, and
+// would take a mirror without topics for a new one.
+func (m *Stored) drop() []statelog.Record {
+	own := m.PutMirror(nil)
+	records := []statelog.Record{own}
 	for key := range m.keys {
-		records = append(records, statelog.Record{Key: []byte(key)})
+		if key != string(own.Key) {
+			records = append(records, statelog.Record{Key: []byte(key)})
+		}
 	}
 	return records
 }

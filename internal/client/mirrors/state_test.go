@@ -46,6 +46,9 @@ func TestRecordsOfFormat1AreRead(t *testing.T) {
 
 	for _, r := range m.drop() {
 		_ = s.Apply(r.Key, r.Value)
+		if s.Mirror("move") != nil {
+			t.Fatalf("the mirror exists without its record %s", r.Key)
+		}
 	}
 	if len(s.mirrors) > 0 {
 		t.Errorf("after its deletion, there is %+v", s.mirrors["move"])

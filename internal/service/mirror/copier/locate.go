@@ -169,21 +169,14 @@ func (l *locator) readLedger(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
 	defer cancel()
 
-	if err := l.Ledger.Log.Sync(ctx); err != nil {
-		failAll(l.partitions, fmt.Errorf("read topic %s: %w", mirrors.StateTopic, err))
-		return
-	}
-
-	found := false
-	l.Ledger.View(func(m *mirrors.Stored) {
-		found = true
+	err := l.Ledger.Read(ctx, func(m *mirrors.Stored) {
 		status := m.Status()
 		for _, p := range l.pending() {
 			p.fail(p.load(m, status))
 		}
 	})
-	if !found {
-		failAll(l.partitions, mirrors.ErrGone)
+	if err != nil {
+		failAll(l.partitions, err)
 	}
 }
 

@@ -140,12 +140,8 @@ func (l listing) kind() string {
 
 // records returns the current records of the groups.
 func (m *Mover) records(ctx context.Context) (records map[string]*mirrors.Group, err error) {
-	if err := m.Ledger.Log.Sync(ctx); err != nil {
-		return nil, err
-	}
-
-	m.Ledger.View(func(stored *mirrors.Stored) { records = maps.Clone(stored.Groups) })
-	return records, nil
+	err = m.Ledger.Read(ctx, func(stored *mirrors.Stored) { records = maps.Clone(stored.Groups) })
+	return records, err
 }
 
 func (m *Mover) noteMoves(ctx context.Context, r *Reading, records map[string]*mirrors.Group) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,10 +20,9 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
-// mendKeys undoes a lock or an unlock that has arrived after a later step, as from an instance that was frozen. None can be wrong
-// in a topic's first round.
+// mendKeys undoes a lock or an unlock that has arrived after a later step, as from an instance that was frozen.
 func (s *Steward) mendKeys(ctx context.Context, v *survey) {
-	names := where(v.topics, func(t *mirrors.Topic) bool { return t.Round > 0 && (t.Flows() || t.Phase == mirrors.Promoted) })
+	names := where(v.topics, mayHaveWrongKeys)
 	names = slices.DeleteFunc(names, func(name string) bool {
 		original, copied := v.sides(name)
 		return !original.has(name) || !copied.has(name)
@@ -42,6 +42,18 @@ func (s *Steward) mendKeys(ctx context.Context, v *survey) {
 			}
 		}
 	}
+}
+
+// mayHaveWrongKeys reports whether a late request can have changed a topic. In its first round, that is only an adoption, which
+// takes no topic with records.
+func mayHaveWrongKeys(t *mirrors.Topic) bool {
+	switch {
+	case t.Round > 0:
+		return t.Flows() || t.Phase == mirrors.Promoted
+	case t.Phase != mirrors.Promoted, time.Since(t.Cut.At) < patience: // a broker may not know of the unlock yet
+		return false
+	}
+	return !slices.ContainsFunc(t.Cut.Copy, func(end int64) bool { return end > 0 })
 }
 
 func (s *Steward) mendKeysOf(ctx context.Context, v *survey, in *layout.Layout, topic kadm.ResourceConfig) {

@@ -45,6 +45,10 @@ func (s *Steward) resyncOne(ctx context.Context, v *survey, name string) error {
 	if err != nil {
 		return err
 	}
+
+	if err := s.confirm(ctx, v.topics, name); err != nil {
+		return err
+	}
 	if err := deleteCopy(ctx, copied, name, keeps); err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func (s *Steward) runSettings(ctx context.Context) {
 		}
 
 		round, cancel := context.WithTimeout(ctx, settingsTimeout)
-		if v, err := s.look(round); err == nil { // otherwise the survey reports it
+		if v, err := s.look(round); err == nil && !v.paused { // the survey reports a failure
 			notes := v.syncTopics(round, where(v.topics, (*mirrors.Topic).Flows))
 			s.settingsNotes.Store(new(append(notes, s.syncCluster(round, v)...)))
 			known, due = topics, time.Now().Add(settingsInterval)

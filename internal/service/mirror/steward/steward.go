@@ -10,7 +10,6 @@ package steward
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -131,7 +130,7 @@ func (s *Steward) runSurveys(ctx context.Context) {
 		switch {
 		case time.Since(surveyed) >= interval, !maps.Equal(topics, known):
 			known, surveyed = topics, time.Now()
-			s.failure = s.round(round, paused)
+			s.failure = s.round(round)
 			s.report(ctx)
 			looked = time.Now()
 		case len(s.pending) > 0 && !paused && time.Since(looked) >= hurriedInterval:
@@ -145,7 +144,7 @@ func (s *Steward) runSurveys(ctx context.Context) {
 }
 
 // round looks at both clusters, and does what follows from it.
-func (s *Steward) round(ctx context.Context, paused bool) error {
+func (s *Steward) round(ctx context.Context) error {
 	v, err := s.look(ctx)
 	if err != nil {
 		s.latest = nil
@@ -153,7 +152,7 @@ func (s *Steward) round(ctx context.Context, paused bool) error {
 	}
 
 	var groups *offsets.Reading
-	if !paused {
+	if !v.paused {
 		s.discover(ctx, v)
 		groups = s.readGroups(ctx, v)
 	}
@@ -162,7 +161,7 @@ func (s *Steward) round(ctx context.Context, paused bool) error {
 	v.readEnds(ctx)
 	v.readCopies(ctx)
 	s.latest = v
-	if paused {
+	if v.paused {
 		clear(s.pending)
 		s.groupsTopics = nil
 		return nil
@@ -227,18 +226,17 @@ func (s *Steward) replace(ctx context.Context, old, next map[string]*mirrors.Top
 	return true
 }
 
-// confirm fails unless the records of some topics are still those in old. Nothing makes a change of a topic's keys depend on its
-// record, so this comes just before each.
+// confirm fails unless the mirror exists, and the records of some topics are still those in old. Nothing makes a change of a
+// topic depend on its record, so this comes just before each.
 func (s *Steward) confirm(ctx context.Context, old map[string]*mirrors.Topic, names ...string) error {
-	if err := s.Ledger.Log.Sync(ctx); err != nil {
-		return fmt.Errorf("read topic %s: %w", mirrors.StateTopic, err)
-	}
-
-	now, _ := s.topics()
-	if slices.ContainsFunc(names, func(name string) bool { return now[name] != old[name] }) {
+	var changed bool
+	err := s.Ledger.Read(ctx, func(m *mirrors.Stored) {
+		changed = slices.ContainsFunc(names, func(name string) bool { return m.Topics[name] != old[name] })
+	})
+	if changed {
 		return errors.New("a command or another instance has just changed the topic")
 	}
-	return nil
+	return err
 }
 
 // endOfRound returns the records that go with the end of a topic's round.

@@ -22,6 +22,7 @@ var errHome = errors.New("cannot describe this cluster")
 type survey struct {
 	ledger       mirrors.Ledger
 	topics       map[string]*mirrors.Topic
+	paused       bool
 	source, home *layout.Layout
 
 	// ends are the high watermarks of the originals at a time.
@@ -34,7 +35,8 @@ type survey struct {
 	lacking map[string]string
 }
 
-// look describes the source's topics, and the home's that are mirrored.
+// look describes the source's topics, and the home's that are mirrored. It fails for a mirror that is gone, which would
+// otherwise find all of its topics anew.
 func (s *Steward) look(ctx context.Context) (v *survey, err error) {
 	source, err := s.Source(ctx)
 	if err != nil {
@@ -42,7 +44,10 @@ func (s *Steward) look(ctx context.Context) (v *survey, err error) {
 	}
 
 	v = &survey{ledger: s.Ledger}
-	v.topics, _ = s.topics()
+	err = s.Ledger.Read(ctx, func(m *mirrors.Stored) { v.topics, v.paused = maps.Clone(m.Topics), m.Mirror.Paused })
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errHome, err)
+	}
 	names := slices.Collect(maps.Keys(v.topics))
 
 	if v.source, err = layout.All(ctx, source); err != nil {

@@ -51,6 +51,11 @@ func (s *Steward) adopt(ctx context.Context, v *survey, names []string) bool {
 		return true
 	}
 
+	// A promoted topic without records looks like one that was created for the mirror.
+	if s.confirm(ctx, v.topics, names...) != nil {
+		return false
+	}
+
 	var created []string
 	for name, err := range v.link(false, true).CreateTopics(ctx, names) {
 		delete(s.refused, name)

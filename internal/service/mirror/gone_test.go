@@ -1,0 +1,170 @@
+package mirror
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/service/mirror/setup"
+	"github.com/klamm/klamm/internal/service/mirror/steward"
+)
+
+// loneSteward returns the ledger of a steward that no service would stop, and a function that runs it for a virtual minute.
+func (f *fixture) loneSteward() (ledger mirrors.Ledger, run func()) {
+	connection, err := client.NewConfig(f.new.properties(), nil)
+	f.check(err)
+	connection.UseDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := f.new.Dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return heldConn{conn, f.new}, nil
+	})
+
+	home, err := connection.Connect(f.ctx)
+	f.check(err)
+	f.t.Cleanup(home.Close)
+
+	ledger.Name = name
+	ledger.Log, ledger.State = mirrors.NewLog(connection, slog.New(&f.log))
+
+	var reading sync.WaitGroup
+	reading.Go(func() { ledger.Log.Run(f.ctx) })
+	f.t.Cleanup(reading.Wait)
+
+	f.check(ledger.Log.Sync(f.ctx))
+	ledger.Log.View(func() { ledger.ID = ledger.State.Mirror(name).Mirror.ID })
+
+	o := steward.Options{
+		Ledger:        ledger,
+		Definition:    f.definition(),
+		SourceCluster: f.describe().SourceCluster,
+		Home:          home,
+		Source:        func(context.Context) (*client.Client, error) { return f.old.cl, nil },
+		Registries:    func() (setup.Registries, error) { return setup.Registries{}, nil },
+		Instances:     1,
+		Scrub:         strings.Clone,
+		Codecs:        record.NewCodecs(0),
+		Logger:        slog.New(&f.log),
+	}
+
+	return ledger, func() {
+		ctx, cancel := context.WithTimeout(f.ctx, time.Minute)
+		defer cancel()
+
+		steward.New(o).Run(ctx)
+	}
+}
+
+func (c *cluster) has(topic string) bool {
+	c.f.t.Helper()
+	topics, err := c.cl.Admin.ListTopics(c.f.ctx)
+	c.f.check(err)
+	return topics.Has(topic)
+}
+
+func TestAMirrorThatIsGoneChangesNothing(t *testing.T) {
+	t.Parallel()
+	for how, end := range map[string]func(*fixture, mirrors.Ledger){
+		"deleted": func(f *fixture, _ mirrors.Ledger) {
+			_, err := f.store.Delete(f.ctx, name, false)
+			f.check(err)
+		},
+		"unreadable": func(f *fixture, ledger mirrors.Ledger) {
+			f.check(ledger.Update(f.ctx, func(*mirrors.Stored) []statelog.Record {
+				return []statelog.Record{{Key: []byte("future/" + name), Value: []byte("2")}}
+			}))
+		},
+	} {
+		t.Run(how, func(t *testing.T) {
+			inBubble(t, 1, func(t *testing.T, f *fixture) {
+				f.old.CreateTopic(t, "letters", 1, 1)
+				f.old.CreateTopic(t, "unwanted", 1, 1)
+				f.billed()
+				ledger, linger := f.loneSteward()
+				f.take(mirrors.Promote)
+
+				// The operator tidies up, and slows down the clients that are left in the old cluster.
+				_, err := f.new.cl.Admin.DeleteTopic(f.ctx, "unwanted")
+				f.check(err)
+				_, err = f.old.cl.Admin.AlterClientQuotas(f.ctx, []kadm.AlterClientQuotaEntry{{
+					Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("shop")}},
+					Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1}},
+				}})
+				f.check(err)
+
+				end(f, ledger)
+				f.check(ledger.Log.Sync(f.ctx))
+				linger()
+
+				if err := f.new.write("letters", 0, "first=1"); err != nil {
+					t.Errorf("a promoted topic without records: %v", err)
+				}
+				if f.new.has("unwanted") {
+					t.Error("a deleted topic is back")
+				}
+				if quotas, err := f.new.cl.Admin.DescribeClientQuotas(f.ctx, false, nil); err != nil || len(quotas) > 0 {
+					t.Errorf("the new cluster has the quotas %v: %v", quotas, err)
+				}
+			})
+		})
+	}
+}
+
+func TestASurveyFromBeforeTheDeletionCreatesAndDeletesNoTopic(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		s := f.billed()
+		f.caughtUp()
+		s.stop()
+
+		f.old.CreateTopic(t, "late", 1, 1)
+		_, err := f.store.Begin(f.ctx, name, mirrors.Resync, []string{"orders"})
+		f.check(err)
+
+		// The steward has read the ledger, and is describing the clusters.
+		reached, release := f.new.hold(kmsg.Metadata, []byte("orders"))
+		_, linger := f.loneSteward()
+
+		var running sync.WaitGroup
+		running.Go(linger)
+		<-reached
+
+		_, err = f.store.Delete(f.ctx, name, true)
+		f.check(err)
+		release()
+		running.Wait()
+
+		if f.new.has("late") {
+			t.Error("the deleted mirror has left a read-only topic")
+		}
+		f.same("orders", 1)
+	})
+}
+
+func TestAnAdoptionThatArrivesAfterThePromotionIsUndone(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "letters", 1, 1)
+		f.billed()
+		f.take(mirrors.Promote)
+
+		// This instance was frozen just after it had found the topic.
+		frozen := setup.Link{Name: name, From: f.old.cl, To: f.new.cl, Keeps: true}
+		f.check(frozen.CreateTopics(f.ctx, []string{"letters"})["letters"])
+
+		f.await("a correction", func(*mirrors.Description) bool {
+			return strings.Contains(f.log.String(), "mirror_key_corrected")
+		})
+		f.new.mustWrite("letters", 0, "first=1")
+	})
+}
