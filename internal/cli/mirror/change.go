@@ -68,6 +68,13 @@ topics needs --force, and leaves them read-only.`,
 				return err
 			}
 
+			// Nothing reports these afterwards, such as records that have reached an old topic after its promotion.
+			d, err := store.Describe(ctx, name)
+			if err != nil {
+				return err
+			}
+			printNotes(a.Err, d.Problems())
+
 			if len(readOnly) > 0 {
 				a.Say("%s stop copying %s", harm.Will(), nameTopics(readOnly))
 			}
