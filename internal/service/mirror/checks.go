@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/service/mirror/offsets"
 	"github.com/klamm/klamm/internal/service/mirror/setup"
 )
 
@@ -74,6 +75,14 @@ func (s *Service) check(ctx context.Context, home *client.Client, c *mirrors.Che
 	defer from.close()
 
 	plan := from.check(ctx, home)
+
+	var isNew bool
+	s.log.View(func() { isNew = s.state.Mirror(c.Name) == nil })
+	if isNew && plan.Refusal == nil {
+		mover := offsets.Mover{Definition: definition, Home: home}
+		plan.Notes = append(plan.Notes, mover.CheckNew(ctx, plan.Items)...)
+	}
+
 	if plan.Refusal != nil {
 		plan.Refusal.What = from.scrub(plan.Refusal.What)
 	}

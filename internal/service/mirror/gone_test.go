@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/service/mirror/setup"
 	"github.com/klamm/klamm/internal/service/mirror/steward"
@@ -158,13 +159,89 @@ func TestAnAdoptionThatArrivesAfterThePromotionIsUndone(t *testing.T) {
 		f.billed()
 		f.take(mirrors.Promote)
 
-		// This instance was frozen just after it had found the topic.
-		frozen := setup.Link{Name: name, From: f.old.cl, To: f.new.cl, Keeps: true}
-		f.check(frozen.CreateTopics(f.ctx, []string{"letters"})["letters"])
+		// This comes from an instance that was frozen when it was about to take the empty topic over.
+		lock := kadm.AlterConfig{Op: kadm.SetConfig, Name: mirroring.KeyName, Value: new(name)}
+		results, err := f.new.cl.Admin.AlterTopicConfigs(f.ctx, []kadm.AlterConfig{lock}, "letters")
+		f.check(err)
+		f.check(results[0].Err)
 
 		f.await("a correction", func(*mirrors.Description) bool {
 			return strings.Contains(f.log.String(), "mirror_key_corrected")
 		})
 		f.new.mustWrite("letters", 0, "first=1")
+	})
+}
+
+// createAgain deletes the mirror by force, and returns the notes of a new one with its name.
+func (f *fixture) createAgain() []mirrors.Note {
+	f.t.Helper()
+	_, err := f.store.Delete(f.ctx, name, true)
+	f.check(err)
+
+	plan, err := f.store.Create(f.ctx, f.definition())
+	f.check(err)
+	return plan.Notes
+}
+
+func TestANewMirrorLeavesAPromotedTopicWithoutRecordsAlone(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "letters", 1, 1)
+		f.billed()
+		f.take(mirrors.Promote)
+		f.createAgain()
+
+		f.awaitProblem("topic letters exists already")
+		f.new.mustWrite("letters", 0, "first=1")
+	})
+}
+
+func TestANewMirrorRefusesTheCopyOfAnotherOriginal(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.billed()
+		f.caughtUp()
+		_, err := f.old.cl.Admin.DeleteTopic(f.ctx, "orders")
+		f.check(err)
+		f.old.CreateTopic(t, "orders", 1, 1)
+
+		const cause = "it is a copy of another topic with that name"
+		if notes := f.createAgain(); len(notes) != 1 || !strings.Contains(notes[0].What, cause) {
+			t.Fatalf("%+v", notes)
+		}
+		if d := f.awaitProblem(cause); len(d.Topics) > 0 {
+			t.Errorf("%+v", d.Topics)
+		}
+	})
+}
+
+func TestANewMirrorNamesTheGroupsThatItWillNotCopy(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.billed()
+		_, err := f.old.cl.Admin.AlterShareGroupOffsets(f.ctx, "workers", at("orders", 3))
+		f.check(err)
+		f.awaitGroup("workers", mirrors.GroupReady)
+		f.new.commit("local", "orders", 1)
+
+		if plan, err := f.store.CheckChange(f.ctx, f.definition()); err != nil || len(plan.Notes) > 0 {
+			t.Fatalf("the mirror that has copied the offsets: %+v, %v", plan, err)
+		}
+
+		notes := f.createAgain()
+		if len(notes) != 2 {
+			t.Fatalf("%+v", notes)
+		}
+		for i, remedy := range []string{"group forget billing orders", "share forget workers orders"} {
+			if !notes[i].Problem || !strings.HasSuffix(notes[i].Try, remedy) {
+				t.Errorf("%+v", notes[i])
+			}
+		}
+
+		f.old.commit("billing", "orders", 7)
+		f.awaitGroup("billing", mirrors.GroupMoved)
+		_, err = f.new.cl.Admin.DeleteOffsets(f.ctx, "billing", at("orders", 0).TopicsSet())
+		f.check(err)
+
+		if f.awaitGroup("billing", mirrors.GroupReady); f.new.offset("billing", "orders") != 7 {
+			t.Error("the remedy has not helped")
+		}
 	})
 }

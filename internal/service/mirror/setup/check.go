@@ -108,7 +108,7 @@ func (c *check) topics(ctx context.Context) {
 		switch {
 		case fails[name] == nil:
 			c.addTopic(p, name, results[name])
-		case mirroring.Name(p.to.Topics[name].Configs) == "" && slices.Contains(sourceIDs(p.to.Topics[name]), idOf(p.from, name)):
+		case p.wasPromoted(name):
 			c.inform(reconcile.KindTopic, name, "", "it was promoted, and is no longer copied")
 		default:
 			c.fail(reconcile.KindTopic, name, fails[name])

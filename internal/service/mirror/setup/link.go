@@ -27,6 +27,9 @@ type Link struct {
 	From, To *client.Client
 	// Keeps says that To has mirror topics, which keep offsets.
 	Keeps bool
+	// Resyncs says that the former copies have just been deleted. An empty topic that looks promoted has then lost its key to a
+	// late request.
+	Resyncs bool
 }
 
 // notes collects what is not copied.

@@ -50,8 +50,8 @@ func (p pair) prune() *reconcile.Prune {
 }
 
 // CreateTopics creates topics in To like those in From, as mirror topics if Keeps. It takes over a topic that has never had a
-// record and has no more partitions than the source's, and accepts one that belongs to this mirror already. The result has nil
-// or a *failure.Error for each name.
+// record, was not promoted and has no more partitions than the source's. It accepts this mirror's copy of the same original. The
+// result has nil or a *failure.Error for each name.
 func (l Link) CreateTopics(ctx context.Context, names []string) map[string]error {
 	errs := make(map[string]error, len(names))
 	if len(names) == 0 {
@@ -73,9 +73,13 @@ func (p pair) create(ctx context.Context, names []string, dry bool) (done []reco
 	fails = p.unreadable(names)
 	var fresh, existing []string
 	for _, name := range names {
-		switch t, exists := p.to.Topics[name]; {
-		case fails[name] != nil || mirroring.Name(t.Configs) == p.Name:
-		case exists:
+		switch t, found := p.to.Topics[name]; {
+		case fails[name] != nil:
+		case mirroring.Name(t.Configs) == p.Name:
+			if p.isReplaced(name) {
+				fails[name] = exists(name, "it is a copy of another topic with that name")
+			}
+		case found:
 			existing = append(existing, name)
 		default:
 			fresh = append(fresh, name)
@@ -189,6 +193,8 @@ func (p pair) refuseUsed(ctx context.Context, names []string) map[string]*failur
 			fails[name].Try = "add it to " + mirrors.KeyTopicsExclude + "; to turn a mirror around, use klamm mirror reverse"
 		case used:
 			fails[name] = exists(name, "it has had records, so the source's cannot keep their offsets")
+		case p.wasPromoted(name) && !p.Resyncs:
+			fails[name] = exists(name, "it was promoted, so its producers may have moved")
 		case t.Partitions > partitions:
 			fails[name] = exists(name, fmt.Sprintf("it has %s instead of %d", humanize.Count(t.Partitions, "partition"),
 				partitions))
@@ -198,6 +204,12 @@ func (p pair) refuseUsed(ctx context.Context, names []string) map[string]*failur
 		}
 	}
 	return fails
+}
+
+// wasPromoted reports whether the destination's topic was a copy of the source's, and is writable now.
+func (p pair) wasPromoted(name string) bool {
+	t := p.to.Topics[name]
+	return mirroring.Name(t.Configs) == "" && slices.Contains(sourceIDs(t), idOf(p.from, name))
 }
 
 // isOriginal reports whether another mirror copies the destination's topic to the source. As a copy of its own copy, it would be

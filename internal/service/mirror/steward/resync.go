@@ -54,7 +54,9 @@ func (s *Steward) resyncOne(ctx context.Context, v *survey, name string) error {
 	}
 
 	// A topic that somebody else has created in the meantime is refused here, unless it is empty.
-	if err := v.link(next.Reversed, keeps).CreateTopics(ctx, []string{name})[name]; err != nil {
+	link := v.link(next.Reversed, keeps)
+	link.Resyncs = true
+	if err := link.CreateTopics(ctx, []string{name})[name]; err != nil {
 		return err
 	}
 	created, err := layout.Of(ctx, copied.Client, []string{name})

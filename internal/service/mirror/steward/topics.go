@@ -51,7 +51,6 @@ func (s *Steward) adopt(ctx context.Context, v *survey, names []string) bool {
 		return true
 	}
 
-	// A promoted topic without records looks like one that was created for the mirror.
 	if s.confirm(ctx, v.topics, names...) != nil {
 		return false
 	}
