@@ -37,9 +37,11 @@ SINCE ?= HEAD
 check:
 	.ci/check $(SINCE) $(STEPS)
 
+# The race detector of Go 1.26 can crash when two threads fire timers in one synctest bubble, so this uses the Go of releases.
 RACE ?= ./...
+TOOLCHAIN ?= $(shell cat release/toolchain)
 race: # the race detector needs cgo and a C compiler
-	CGO_ENABLED=1 $(GO) test -race -p $(PARALLEL) $(TESTFLAGS) $(RACE)
+	GOTOOLCHAIN=$(TOOLCHAIN) CGO_ENABLED=1 $(GO) test -race -p $(PARALLEL) $(TESTFLAGS) $(RACE)
 
 interop:
 	interop/install
