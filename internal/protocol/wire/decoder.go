@@ -46,6 +46,7 @@ type Decoder struct {
 	names   string   // paths of the fields of the message being read, one a line
 	field   uint16   // line of the field being read
 	flex    bool     // lengths are varints and tags follow structs (KIP-482)
+	stored  bool     // only the size of b limits what it may contain
 	present []string // memory for the next nullable strings
 	err     *DecodeError
 }
@@ -53,6 +54,13 @@ type Decoder struct {
 // NewDecoder returns a Decoder that reads b.
 func NewDecoder(b []byte) Decoder {
 	return Decoder{b: b, budget: budgetFactor*len(b) + budgetBase}
+}
+
+// NewStoredDecoder returns a Decoder for bytes that a node of this cluster has encoded and committed. Append has no
+// limits, and refusing such bytes would lose them, so this Decoder has none either. Each element still needs its bytes
+// in b, so the memory is in proportion to b.
+func NewStoredDecoder(b []byte) Decoder {
+	return Decoder{b: b, budget: math.MaxInt, stored: true}
 }
 
 // Reset makes d read b from the start, with no error and a fresh budget.
@@ -276,7 +284,7 @@ func (d *Decoder) str(flex, nullable bool) (s string, ok bool) {
 	case n == -1:
 		d.fail("it must not be null in this version")
 		return "", false
-	case n < 0 || n > MaxString:
+	case n < 0 || n > MaxString && !d.stored:
 		d.fail("its length %d is not one of 0 to %d", n, MaxString)
 		return "", false
 	}
@@ -336,7 +344,7 @@ func (d *Decoder) array(wire int, mem uintptr, nullable bool) int {
 	case n < 0:
 		d.fail("its count %d is negative", n)
 		return -1
-	case n > MaxArray:
+	case n > MaxArray && !d.stored:
 		d.fail("its count %d is more than %d", n, MaxArray)
 		return -1
 	case n*wire > len(d.b)-d.off:

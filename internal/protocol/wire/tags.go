@@ -117,7 +117,7 @@ func (d *Decoder) nextTag(t *tagCursor, field uint16) bool {
 // unknown reads a tagged field that the schema does not have.
 func (d *Decoder) unknown(t *tagCursor) []byte {
 	size := t.end - d.off
-	if d.tags += size; d.tags > MaxTagBytes {
+	if d.tags += size; d.tags > MaxTagBytes && !d.stored {
 		d.fail("the unknown tagged fields take more than %d bytes", MaxTagBytes)
 		return nil
 	}
