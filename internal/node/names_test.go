@@ -16,9 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/protocol/balancing"
-
 	"github.com/klamm/klamm/internal/cli/generate"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // documented is a row of docs/metrics.md.
@@ -128,7 +127,7 @@ func busy(t *testing.T) (all exposed, pages map[string]exposed) {
 		t.Fatal(err)
 	}
 	round := kmsg.NewPtrListPartitionReassignmentsRequest() // which has the balancer look at the node
-	round.UnknownTags.Set(balancing.StatusTag, nil)
+	round.UnknownTags.Set(tagged.Balancer, nil)
 	if _, err := round.RequestWith(context.Background(), w.cl); err != nil {
 		t.Fatal(err)
 	}

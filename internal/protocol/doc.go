@@ -5,6 +5,7 @@
 // Start reading each package at the files in parentheses:
 //
 //   - record: record batches in place, the two older formats, and the codecs (batch.go)
+//   - tagged: the table of the tagged fields that Klamm adds to Kafka's messages, with their limits
 //   - wire: Kafka's messages: codecs with budgets, generated from a schema (decoder.go, schema/)
 //   - taskmeta: what streams' tasks commit with their offsets: clocks and progress in event time (metadata.go)
 //   - metadata: the cluster as an immutable value, and changes to it (image.go)

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/storage/commitlog"
@@ -154,10 +155,6 @@ func (api *clusterAPIs) moveTo(topic string, index int32, path string) error {
 	return api.replicas.Move(p, path)
 }
 
-// dirtTag is a tagged field of our own in DescribeLogDirs. If a request has it, each compacted partition in the response says in the same
-// field how much of it is not compacted yet, as JSON. klamm topic describe shows it.
-const dirtTag = 0x6b71
-
 func dirtOf(l *commitlog.Log) *wire.Tags {
 	d := l.Dirt()
 	about := struct {
@@ -171,12 +168,8 @@ func dirtOf(l *commitlog.Log) *wire.Tags {
 	if d.Problem != nil {
 		about.Problem = d.Problem.Error()
 	}
-	return ownTag(dirtTag, about)
+	return ownTag(tagged.Dirt, about)
 }
-
-// deletedTag is a tagged field of our own in DescribeLogDirs. If a request has it, each log directory in the response has the deleted
-// topics that can be restored in the same field, as JSON. klamm topic list --deleted shows them.
-const deletedTag = 0x6b72
 
 // deletedIn returns the deleted topics with the bytes that they take in a log directory.
 func (api *clusterAPIs) deletedIn(dir *commitlog.Dir) *wire.Tags {
@@ -203,7 +196,7 @@ func (api *clusterAPIs) deletedIn(dir *commitlog.Dir) *wire.Tags {
 		}
 		list = append(list, t)
 	}
-	return ownTag(deletedTag, list)
+	return ownTag(tagged.DeletedTopics, list)
 }
 
 // ownTag returns a tagged field of our own with JSON.
@@ -227,11 +220,11 @@ func (api *clusterAPIs) describeLogDirs(c *rpc.Call, q *wire.DescribeLogDirsRequ
 			return t.Topic == p.Topic() && slices.Contains(t.Partitions, p.Index())
 		})
 	}
-	if _, asked := q.Tags.Field(servicesTag); asked && api.services != nil {
-		a.Tags = ownTag(servicesTag, api.services())
+	if _, asked := q.Tags.Field(tagged.Services); asked && api.services != nil {
+		a.Tags = ownTag(tagged.Services, api.services())
 	}
-	_, dirt := q.Tags.Field(dirtTag)
-	_, deleted := q.Tags.Field(deletedTag)
+	_, dirt := q.Tags.Field(tagged.Dirt)
+	_, deleted := q.Tags.Field(tagged.DeletedTopics)
 	all := api.replicas.All()
 	for _, dir := range api.dirs {
 		r := wire.DescribeLogDirsResponseDescribeLogDirsResult{LogDir: dir.Path(), TotalBytes: -1, UsableBytes: -1}

@@ -13,7 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/storage/commitlog"
@@ -683,7 +683,7 @@ func (f *fetch) write(r *rpc.Reply, p *fetchPart, endpoints []wire.FetchResponse
 	if f.follower {
 		f.api.replicas.Sent(p.partition, f.query.FollowerID, p.size)
 		if res.CompactedTo != commitlog.AnyGap {
-			d.Tags = wire.OneTag(mirroring.CompactedTag, binary.BigEndian.AppendUint64(nil, uint64(res.CompactedTo)))
+			d.Tags = wire.OneTag(tagged.CompactedTo, binary.BigEndian.AppendUint64(nil, uint64(res.CompactedTo)))
 		}
 	}
 	p.fetched(f.conn)

@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/sharestate"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -464,24 +465,15 @@ func (api *groupAPIs) describeGroups(ctx context.Context, c *rpc.Call, q *wire.D
 	return a
 }
 
-// Tagged fields of our own in DescribeGroups. If a request has one, each group in the response has it too, with JSON.
-const (
-	// historyTag is for the last rebalances of a group, which klamm group history shows.
-	historyTag = 0x6b70
-	// unfinishedTag is for the records that a share group has not finished. Each broker knows those of the partitions that it
-	// leads, whether it coordinates the group or not. klamm explain needs them.
-	unfinishedTag = 0x6b71
-)
-
 func (api *groupAPIs) ownFields(ctx context.Context, c *rpc.Call, id string, asked *wire.Tags) *wire.Tags {
 	answer := &wire.Tags{}
 	for _, tag := range asked.Fields {
 		var body any
 		var err error
 		switch tag.ID {
-		case historyTag:
+		case tagged.GroupHistory:
 			body, err = api.groups.Call(ctx, id, group.History(id))
-		case unfinishedTag:
+		case tagged.Unfinished:
 			body = api.delivery.Survey(ctx, id, func(topic string) bool { return api.sees(c, auth.Describe, auth.Topic, topic) })
 		}
 		if body == nil || err != nil {

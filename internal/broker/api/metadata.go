@@ -11,7 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -50,13 +50,13 @@ func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.Metad
 	a.Default()
 	a.ClusterId = &api.clusterID
 	if incarnation := image.Backup().Incarnation(); incarnation != nil {
-		a.Tags = ownTag(points.Tag, incarnation)
+		a.Tags = ownTag(tagged.Incarnation, incarnation)
 	}
-	if question, asked := q.Tags.Field(auth.IdentityTag); asked {
+	if question, asked := q.Tags.Field(tagged.Identity); asked {
 		who := identityOf(c.Conn, image)
 		who.Allowed = api.hasRights(c, question)
 
-		tags := ownTag(auth.IdentityTag, who)
+		tags := ownTag(tagged.Identity, who)
 		if a.Tags != nil {
 			tags.Fields = append(tags.Fields, a.Tags.Fields...) // in the order of their ids
 		}
@@ -97,7 +97,7 @@ func identityOf(conn *rpc.Conn, image *metadata.Image) auth.Identity {
 	return who
 }
 
-// hasRights answers the question in auth.IdentityTag, up to its first right that is not valid.
+// hasRights answers the question in tagged.Identity, up to its first right that is not valid.
 func (p permissions) hasRights(c *rpc.Call, question []byte) (allowed []bool) {
 	var rights [auth.MaxRights]auth.Right // an array drops what does not fit
 	if json.Unmarshal(question, &rights) != nil {

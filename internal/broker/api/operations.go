@@ -5,8 +5,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
-	"github.com/klamm/klamm/internal/protocol/points"
-	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -37,10 +36,10 @@ func (api *operationAPIs) alterPartitionReassignments(ctx context.Context, c *rp
 	if tooMany(r, len(q.Topics)) {
 		return nil
 	}
-	if query, asked := q.Tags.Field(tiering.Tag); asked {
+	if query, asked := q.Tags.Field(tagged.Store); asked {
 		return api.store.catalog(ctx, c, query, q.TimeoutMs)
 	}
-	if query, asked := q.Tags.Field(points.Tag); asked {
+	if query, asked := q.Tags.Field(tagged.Points); asked {
 		return api.store.alterPoints(ctx, c, query, q.TimeoutMs)
 	}
 	return api.decide(ctx, c, q, func(e int16, message *string) wire.Message {

@@ -8,6 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -65,7 +66,7 @@ func (api *storeAPI) answerPoints(ctx context.Context, text []byte, timeoutMs in
 	answer, err := api.points.Answer(ctx, &q)
 	switch {
 	case err == nil:
-		return ownTag(points.Tag, answer), nil
+		return ownTag(tagged.Points, answer), nil
 	case ctx.Err() != nil:
 		return nil, code.Errorf(code.RequestTimedOut, "%v", err)
 	case errors.Is(err, code.InvalidConfig) && code.Message(err) != nil: // which would say that there is no store

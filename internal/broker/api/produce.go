@@ -13,8 +13,8 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/delay"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/team"
@@ -155,7 +155,7 @@ func (api *produceAPI) readProduce(ctx context.Context, s *scratch, i int32, c *
 		s.slots = append(s.slots, slot{call: i, next: -1, index: index, first: s.reader.First(), count: s.reader.TopicPartitions(), topic: topic, id: id, err: all})
 		l := &s.slots[len(s.slots)-1]
 		l.produced.Records, l.produced.Multi = records, c.Header.Version < 3
-		if field, ok := s.reader.Tags().Field(mirroring.Tag); ok {
+		if field, ok := s.reader.Tags().Field(tagged.MirrorAppend); ok {
 			api.admitMirrored(s, c, field)
 			continue
 		}

@@ -10,10 +10,10 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/quota"
-	"github.com/klamm/klamm/internal/security/team"
 )
 
 // quotaAPIs serves the APIs that set and describe the quotas of clients (KIP-546).
@@ -89,7 +89,7 @@ const (
 // describeClientQuotas lists the quotas of the entities that match a filter, or describes teams.
 func (api *quotaAPIs) describeClientQuotas(ctx context.Context, c *rpc.Call, q *wire.DescribeClientQuotasRequest,
 	_ *rpc.Reply) wire.Message {
-	if name, ok := q.Tags.Field(team.StatusTag); ok {
+	if name, ok := q.Tags.Field(tagged.Teams); ok {
 		return api.teams.describe(ctx, c, string(name))
 	}
 

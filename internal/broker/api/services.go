@@ -1,9 +1,5 @@
 package api
 
-// servicesTag is a tagged field of our own in DescribeLogDirs. If a request has it, the response has the health of the services in
-// the broker's process in the same field, as JSON. klamm cluster health shows it.
-const servicesTag = 0x6b73
-
 // ServiceHealth is the health of a service in the broker's process.
 type ServiceHealth struct {
 	// Name is the service's name in klamm.services, and URL where this machine reaches it.

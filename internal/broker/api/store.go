@@ -8,17 +8,14 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
-const (
-	// maxStoreQueryBytes limits a query in tiering.Tag.
-	maxStoreQueryBytes = 1 << 20
-	// maxCatalogTime limits a query about the store's contents, whatever its request allows.
-	maxCatalogTime = 10 * time.Minute
-)
+// maxCatalogTime limits a query about the store's contents, whatever its request allows.
+const maxCatalogTime = 10 * time.Minute
 
 // Store answers questions about the store of tiered storage.
 type Store interface {
@@ -28,7 +25,7 @@ type Store interface {
 	Catalog(context.Context, tiering.CatalogQuery) (*tiering.Catalog, error)
 }
 
-// storeAPI serves the queries that travel in tiering.Tag and points.Tag.
+// storeAPI serves the queries that travel in tagged.Store and tagged.Points.
 type storeAPI struct {
 	permissions
 	failures
@@ -52,7 +49,7 @@ func (api *storeAPI) report(ctx context.Context, image *metadata.Image, text []b
 	}
 	report.Unserved = api.unserved(image, q.Topics)
 	if api.store != nil || len(report.Unserved) > 0 {
-		a.Tags = ownTag(tiering.Tag, report)
+		a.Tags = ownTag(tagged.Store, report)
 	}
 	return a
 }
@@ -71,7 +68,7 @@ func (api *storeAPI) catalog(ctx context.Context, c *rpc.Call, text []byte, time
 		a.ErrorCode, a.ErrorMessage = api.failure(err)
 		return a
 	}
-	a.Tags = ownTag(tiering.Tag, catalog)
+	a.Tags = ownTag(tagged.Store, catalog)
 	return a
 }
 
@@ -97,8 +94,8 @@ func (api *storeAPI) readCatalog(ctx context.Context, text []byte, timeout time.
 }
 
 func decodeStoreQuery(text []byte, q any) error {
-	if len(text) > maxStoreQueryBytes || json.Unmarshal(text, q) != nil {
-		return code.Errorf(code.InvalidRequest, "a query about the store must be JSON of at most 1 MiB")
+	if json.Unmarshal(text, q) != nil {
+		return code.Errorf(code.InvalidRequest, "a query about the store must be JSON")
 	}
 	return nil
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -254,7 +255,7 @@ func TestTheTableNamesEveryCheckThatHandlersMake(t *testing.T) {
 			call(&row, min(row.Max, 9), special[row.Key])
 		}
 		if row.Key == keyProduce {
-			tags := wire.OneTag(mirroring.Tag, mirroring.Append{Mirror: "m"}.Encode(nil))
+			tags := wire.OneTag(tagged.MirrorAppend, mirroring.Append{Mirror: "m"}.Encode(nil))
 			call(&row, 9, &wire.ProduceRequest{Acks: 1, TopicData: []wire.ProduceRequestTopicProduceData{
 				{Name: "t", PartitionData: []wire.ProduceRequestPartitionProduceData{{Tags: tags}}},
 			}})

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -64,7 +65,7 @@ func (api *teamAPI) describe(ctx context.Context, c *rpc.Call, name string) wire
 		a.ErrorCode, a.ErrorMessage = api.failure(err)
 		return a
 	}
-	a.Tags = wire.OneTag(team.StatusTag, data)
+	a.Tags = wire.OneTag(tagged.Teams, data)
 	return a
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -276,14 +276,14 @@ func (api *topicAPIs) listPartitionReassignments(
 		a.ErrorCode = int16(code.ClusterAuthorizationFailed)
 		return a
 	}
-	if query, asked := q.Tags.Field(tiering.Tag); asked {
+	if query, asked := q.Tags.Field(tagged.Store); asked {
 		return api.store.report(ctx, api.feed.Image(), query)
 	}
-	if query, asked := q.Tags.Field(points.Tag); asked {
+	if query, asked := q.Tags.Field(tagged.Points); asked {
 		return api.store.describePoints(ctx, query, q.TimeoutMs)
 	}
-	if _, asked := q.Tags.Field(balancing.StatusTag); asked && api.balancer != nil {
-		a.Tags = ownTag(balancing.StatusTag, api.balancer(ctx))
+	if _, asked := q.Tags.Field(tagged.Balancer); asked && api.balancer != nil {
+		a.Tags = ownTag(tagged.Balancer, api.balancer(ctx))
 	}
 	one := func(t *metadata.Topic, wanted func(int32) bool) {
 		var list []wire.ListPartitionReassignmentsResponseOngoingPartitionReassignment

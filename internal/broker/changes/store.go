@@ -7,18 +7,18 @@ import (
 
 	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/protocol/points"
-	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // ofStore returns the changes of a query about the store. Those travel in the tags of AlterPartitionReassignments.
 func ofStore(tags *wire.Tags, emit func(Change)) (isQuery bool) {
-	if _, asked := tags.Field(tiering.Tag); asked {
+	if _, asked := tags.Field(tagged.Store); asked {
 		return true
 	}
 
 	var q points.Query
-	text, asked := tags.Field(points.Tag)
+	text, asked := tags.Field(tagged.Points)
 	if !asked || json.Unmarshal(text, &q) != nil {
 		return asked
 	}
@@ -44,7 +44,7 @@ func ofStore(tags *wire.Tags, emit func(Change)) (isQuery bool) {
 // addStoreAnswer adds what the answer to such a query says beyond its error code.
 func addStoreAnswer(e *audit.Entry, tags *wire.Tags) {
 	var answer points.Answer
-	if text, ok := tags.Field(points.Tag); !ok || json.Unmarshal(text, &answer) != nil {
+	if text, ok := tags.Field(tagged.Points); !ok || json.Unmarshal(text, &answer) != nil {
 		return
 	}
 

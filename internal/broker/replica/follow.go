@@ -9,8 +9,8 @@ import (
 	"github.com/klamm/klamm/internal/broker/isr"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
@@ -126,7 +126,7 @@ func (p *Partition) receive(at position, d *wire.FetchResponsePartitionData) (ch
 
 // compactedTo returns what the leader says about the gaps in its records; see commitlog.Log.CompactedTo.
 func compactedTo(d *wire.FetchResponsePartitionData) int64 {
-	if value, _ := d.Tags.Field(mirroring.CompactedTag); len(value) == 8 {
+	if value, _ := d.Tags.Field(tagged.CompactedTo); len(value) == 8 {
 		return int64(binary.BigEndian.Uint64(value))
 	}
 	return commitlog.AnyGap

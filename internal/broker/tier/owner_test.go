@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
@@ -18,7 +19,7 @@ import (
 // report returns what a broker says about its store, or an empty report.
 func (w *world) report(broker int32) (report tiering.Report) {
 	q := kmsg.NewPtrListPartitionReassignmentsRequest()
-	q.UnknownTags.Set(tiering.Tag, []byte("{}"))
+	q.UnknownTags.Set(tagged.Store, []byte("{}"))
 	if a, err := q.RequestWith(w.ctx, w.client.Broker(int(broker))); err == nil {
 		a.UnknownTags.Each(func(_ uint32, text []byte) { w.must(json.Unmarshal(text, &report)) })
 	}

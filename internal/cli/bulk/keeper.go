@@ -23,6 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // keeper writes records to an empty topic at the offsets that they have. Meanwhile the topic is a mirror topic, whose mirror
@@ -337,7 +338,7 @@ func (k *keeper) attempt(ctx context.Context, due map[int32]*keptPartition, buil
 	ends := map[int32]int64{}
 	for index, p := range due {
 		part := kmsg.ProduceRequestTopicPartition{Partition: index}
-		part.UnknownTags.Set(mirroring.Tag, mirroring.Append{Mirror: k.name, End: p.end, Start: p.start}.Encode(nil))
+		part.UnknownTags.Set(tagged.MirrorAppend, mirroring.Append{Mirror: k.name, End: p.end, Start: p.start}.Encode(nil))
 		if part.Records, ends[index], err = build(p); err != nil {
 			return failure.Wrap(err, "could not compress the records")
 		}

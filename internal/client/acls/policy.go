@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -52,9 +53,13 @@ func Identify(ctx context.Context, cl *client.Client) (auth.Identity, error) {
 }
 
 func identify(ctx context.Context, cl *client.Client, question []byte) (who auth.Identity, err error) {
+	if err := tagged.CheckQuery(question); err != nil {
+		return who, err
+	}
+
 	q := kmsg.NewPtrMetadataRequest()
 	q.Topics = []kmsg.MetadataRequestTopic{} // not nil, which would ask for all
-	q.UnknownTags.Set(auth.IdentityTag, question)
+	q.UnknownTags.Set(tagged.Identity, question)
 
 	response, err := q.RequestWith(ctx, cl)
 	if err != nil {
@@ -62,7 +67,7 @@ func identify(ctx context.Context, cl *client.Client, question []byte) (who auth
 	}
 
 	response.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == auth.IdentityTag {
+		if tag == tagged.Identity {
 			err = json.Unmarshal(value, &who)
 		}
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // pollInterval is the pause between two queries about something that takes time.
@@ -46,7 +47,7 @@ func ask(ctx context.Context, cl *client.Client, q points.Query, what string) (*
 	answer := new(points.Answer)
 	found := false
 	r.tags.Each(func(tag uint32, text []byte) {
-		if tag == points.Tag {
+		if tag == tagged.Points {
 			found = true
 			err = json.Unmarshal(text, answer)
 		}
@@ -76,6 +77,9 @@ type reply struct {
 // send chooses the request that needs the fewest rights.
 func send(ctx context.Context, cl *client.Client, q points.Query) (reply, error) {
 	text, err := json.Marshal(q)
+	if err == nil {
+		err = tagged.CheckQuery(text)
+	}
 	if err != nil {
 		return reply{}, err
 	}
@@ -86,7 +90,7 @@ func send(ctx context.Context, cl *client.Client, q points.Query) (reply, error)
 		request := kmsg.NewPtrListPartitionReassignmentsRequest()
 		request.TimeoutMillis = timeoutMs
 		request.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{} // not nil, which would ask for all
-		request.UnknownTags.Set(points.Tag, text)
+		request.UnknownTags.Set(tagged.Points, text)
 
 		response, err := request.RequestWith(ctx, cl)
 		if err != nil {
@@ -97,7 +101,7 @@ func send(ctx context.Context, cl *client.Client, q points.Query) (reply, error)
 
 	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	request.TimeoutMillis = timeoutMs
-	request.UnknownTags.Set(points.Tag, text)
+	request.UnknownTags.Set(tagged.Points, text)
 
 	response, err := request.RequestWith(ctx, cl)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/balancing"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // Status is a [balancing.Status] with what clients derive from it. Its lists are never nil.
@@ -48,7 +49,7 @@ func Describe(ctx context.Context, cl *client.Client) (*Status, error) {
 func Report(ctx context.Context, cl kmsg.Requestor) (*balancing.Status, error) {
 	request := kmsg.NewPtrListPartitionReassignmentsRequest()
 	request.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{} // not nil, which would ask for all
-	request.UnknownTags.Set(balancing.StatusTag, nil)
+	request.UnknownTags.Set(tagged.Balancer, nil)
 	response, err := client.Checked(request.RequestWith(ctx, cl))
 	if err != nil {
 		return nil, failure.Wrap(err, "could not ask for the balancer's status")
@@ -56,7 +57,7 @@ func Report(ctx context.Context, cl kmsg.Requestor) (*balancing.Status, error) {
 
 	var encoded []byte
 	response.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == balancing.StatusTag {
+		if tag == tagged.Balancer {
 			encoded = value
 		}
 	})

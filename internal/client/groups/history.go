@@ -13,11 +13,8 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
-
-// historyTag is a tagged field of DescribeGroups that only Klamm knows: an empty one in the request asks for the history
-// of each group, which the response has as JSON.
-const historyTag = 0x6b70
 
 // Rebalance is one entry of a group's history.
 type Rebalance struct {
@@ -46,7 +43,7 @@ func History(ctx context.Context, cl *client.Client, name string) ([]Rebalance, 
 	}
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups = []string{name}
-	req.UnknownTags.Set(historyTag, nil)
+	req.UnknownTags.Set(tagged.GroupHistory, nil)
 	resp, err := cl.Broker(int(coordinators[name].NodeID)).RetriableRequest(ctx, req)
 	if err != nil {
 		return nil, err
@@ -57,7 +54,7 @@ func History(ctx context.Context, cl *client.Client, name string) ([]Rebalance, 
 	}
 	var text []byte
 	groups[0].UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == historyTag {
+		if tag == tagged.GroupHistory {
 			text = slices.Clone(value)
 		}
 	})

@@ -19,14 +19,11 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // Services is the name of the check for the registry, Connect, SQL and the other services.
 const Services = "services"
-
-// servicesTag is a tagged field of DescribeLogDirs that only Klamm knows: an empty one in the request asks for the health of the
-// services in the broker's process, and the response has it in the same field, as JSON.
-const servicesTag = 0x6b73
 
 // maxReasonBytes limits what is read of a service's /healthz.
 const maxReasonBytes = 2 << 10
@@ -125,14 +122,14 @@ func (s *Cluster) servicesBesideBrokers(ctx context.Context, cl *client.Client) 
 func servicesBeside(ctx context.Context, cl *client.Client, broker int32) (found []serviceHealth) {
 	request := kmsg.NewPtrDescribeLogDirsRequest()
 	request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // not nil, which would ask for all
-	request.UnknownTags.Set(servicesTag, nil)
+	request.UnknownTags.Set(tagged.Services, nil)
 	response, err := cl.Broker(int(broker)).RetriableRequest(ctx, request)
 	if err != nil {
 		return nil
 	}
 
 	response.(*kmsg.DescribeLogDirsResponse).UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == servicesTag && json.Unmarshal(value, &found) != nil {
+		if tag == tagged.Services && json.Unmarshal(value, &found) != nil {
 			found = nil
 		}
 	})

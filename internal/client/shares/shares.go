@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/protocol/queue"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // Description describes a share group.
@@ -133,10 +134,6 @@ func (p *Description) Busy(deed string) *failure.Error {
 	}
 }
 
-// unfinishedTag is a tagged field of DescribeGroups that only Klamm knows: an empty one in the request asks a broker what share
-// groups have not finished in the partitions that it leads, which the response has as JSON.
-const unfinishedTag = 0x6b71
-
 // Unfinished is neighbouring records of a partition that were delivered and are not done.
 type Unfinished struct {
 	Topic      string `json:"topic"`
@@ -188,14 +185,14 @@ func Ask(ctx context.Context, cl *client.Client, name string) (all Deliveries) {
 	for _, b := range brokers {
 		q := kmsg.NewPtrDescribeGroupsRequest()
 		q.Groups = []string{name}
-		q.UnknownTags.Set(unfinishedTag, nil)
+		q.UnknownTags.Set(tagged.Unfinished, nil)
 		r, err := q.RequestWith(ctx, cl.Broker(int(b.NodeID)))
 		if err != nil || len(r.Groups) != 1 {
 			continue
 		}
 		r.Groups[0].UnknownTags.Each(func(tag uint32, value []byte) {
 			var d Deliveries
-			if tag != unfinishedTag || json.Unmarshal(value, &d) != nil {
+			if tag != tagged.Unfinished || json.Unmarshal(value, &d) != nil {
 				return
 			}
 			d.Known, d.Records = true, append(all.Records, d.Records...)

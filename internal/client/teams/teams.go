@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/quotas"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/security/team"
 )
 
@@ -26,7 +27,7 @@ type Status struct{ team.Status }
 func Ask(ctx context.Context, cl *client.Client) (Status, error) {
 	q := kmsg.NewPtrDescribeClientQuotasRequest()
 	q.Strict = true // matches nothing where the tag is unknown
-	q.UnknownTags.Set(team.StatusTag, nil)
+	q.UnknownTags.Set(tagged.Teams, nil)
 	a, err := client.Checked(q.RequestWith(ctx, cl))
 	if err != nil {
 		return Status{}, failure.Wrap(err, "could not list the teams")
@@ -34,7 +35,7 @@ func Ask(ctx context.Context, cl *client.Client) (Status, error) {
 
 	var data []byte
 	a.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == team.StatusTag {
+		if tag == tagged.Teams {
 			data = value
 		}
 	})

@@ -24,7 +24,10 @@ func Catalog(ctx context.Context, cl *client.Client, q tiering.CatalogQuery) (*t
 	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	timeout := cl.Timeout / 10 * 9 // so that the broker can still say why
 	request.TimeoutMillis = int32(min(timeout.Milliseconds(), math.MaxInt32))
-	setQuery(&request.UnknownTags, q)
+	if err := setQuery(&request.UnknownTags, q); err != nil {
+		return nil, failure.Wrap(err, what)
+	}
+
 	response, err := request.RequestWith(ctx, cl)
 	if err != nil {
 		return nil, failure.Wrap(err, what)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
@@ -193,7 +194,10 @@ func askReport(ctx context.Context, broker kmsg.Requestor, q tiering.ReportQuery
 	request := kmsg.NewPtrListPartitionReassignmentsRequest()
 	request.TimeoutMillis = int32(timeout.Milliseconds())
 	request.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{} // not nil, which would ask for all
-	setQuery(&request.UnknownTags, q)
+	if err := setQuery(&request.UnknownTags, q); err != nil {
+		return nil, err
+	}
+
 	response, err := request.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err
@@ -204,14 +208,15 @@ func askReport(ctx context.Context, broker kmsg.Requestor, q tiering.ReportQuery
 	return report, cmp.Or(failure.OfCode(response.ErrorCode, response.ErrorMessage), err)
 }
 
-func setQuery(tags *kmsg.Tags, q any) {
+func setQuery(tags *kmsg.Tags, q any) error {
 	text, _ := json.Marshal(q) // it has only strings, numbers and booleans
-	tags.Set(tiering.Tag, text)
+	tags.Set(tagged.Store, text)
+	return tagged.CheckQuery(text)
 }
 
 func readAnswer(tags *kmsg.Tags, answer any) (found bool, err error) {
 	tags.Each(func(tag uint32, text []byte) {
-		if tag == tiering.Tag {
+		if tag == tagged.Store {
 			found = true
 			err = json.Unmarshal(text, answer)
 		}

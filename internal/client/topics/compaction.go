@@ -14,11 +14,8 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
-
-// dirtTag is a tagged field of DescribeLogDirs that only Klamm knows: an empty one in the request asks how much of each partition is not
-// compacted yet, which the response has as JSON.
-const dirtTag = 0x6b71
 
 // Compaction says how far the leaders have compacted a topic.
 type Compaction struct {
@@ -57,7 +54,7 @@ func compactionOf(ctx context.Context, cl *client.Client, t kadm.TopicDetail) *C
 func dirtOn(ctx context.Context, cl *client.Client, broker int32, topics []kmsg.DescribeLogDirsRequestTopic, each func(topic string, partition int32, of dirt)) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = topics
-	req.UnknownTags.Set(dirtTag, nil)
+	req.UnknownTags.Set(tagged.Dirt, nil)
 	resp, err := cl.Broker(int(broker)).RetriableRequest(ctx, req)
 	if err != nil {
 		return
@@ -67,7 +64,7 @@ func dirtOn(ctx context.Context, cl *client.Client, broker int32, topics []kmsg.
 			for _, p := range t.Partitions {
 				p.UnknownTags.Each(func(tag uint32, value []byte) {
 					var of dirt
-					if tag == dirtTag && json.Unmarshal(value, &of) == nil {
+					if tag == tagged.Dirt && json.Unmarshal(value, &of) == nil {
 						each(t.Topic, p.Partition, of)
 					}
 				})

@@ -10,11 +10,8 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
-
-// deletionTag in DeleteTopics asks until when the topics can be restored, or deletes them for good if it is "now". Each result
-// has the time in ms since 1970, or 0.
-const deletionTag = 0x6b73
 
 // Doomed says what Delete deletes.
 type Doomed struct {
@@ -41,7 +38,7 @@ func Delete(ctx context.Context, cl *client.Client, d Doomed) ([]Deletion, error
 	if d.Now {
 		how = []byte("now")
 	}
-	req.UnknownTags.Set(deletionTag, how)
+	req.UnknownTags.Set(tagged.Restorable, how)
 	for _, name := range d.Names {
 		req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &name})
 	}
@@ -65,7 +62,7 @@ func Delete(ctx context.Context, cl *client.Client, d Doomed) ([]Deletion, error
 			r.Failure = failure.Refusal(err, client.Deref(t.ErrorMessage), "could not delete topic %s", r.Name)
 		}
 		t.UnknownTags.Each(func(tag uint32, value []byte) {
-			if tag == deletionTag && len(value) == 8 {
+			if tag == tagged.Restorable && len(value) == 8 {
 				r.Until = int64(binary.BigEndian.Uint64(value))
 			}
 		})

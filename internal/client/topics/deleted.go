@@ -17,15 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-)
-
-// Tagged fields that only Klamm knows.
-const (
-	// deletedTag in DescribeLogDirs asks for the deleted topics that can be restored. Each log directory in the
-	// response has them as JSON.
-	deletedTag = 0x6b72
-	// restoreTag in a topic of CreateTopics names the deleted topic to restore, as name or name/id.
-	restoreTag = 0x6b72
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // Deleted is a deleted topic that can be restored.
@@ -57,7 +49,7 @@ func ListDeleted(ctx context.Context, cl *client.Client) ([]Deleted, error) {
 	}
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // no others
-	req.UnknownTags.Set(deletedTag, nil)
+	req.UnknownTags.Set(tagged.DeletedTopics, nil)
 	found := map[string]*Deleted{}
 	var failed error
 	for _, b := range brokers {
@@ -68,7 +60,7 @@ func ListDeleted(ctx context.Context, cl *client.Client) ([]Deleted, error) {
 		}
 		for _, dir := range resp.(*kmsg.DescribeLogDirsResponse).Dirs {
 			dir.UnknownTags.Each(func(tag uint32, value []byte) {
-				if tag == deletedTag {
+				if tag == tagged.DeletedTopics {
 					addDeleted(found, value)
 				}
 			})
@@ -125,7 +117,7 @@ func Restore(ctx context.Context, cl *client.Client, from string, o RestoreOptio
 	name := cmp.Or(o.As, nameOf(from))
 	req := Spec{}.Request(name) // without partitions, so that Apache Kafka refuses to create an empty topic
 	req.TimeoutMillis, req.ValidateOnly = int32(min(cl.Timeout.Milliseconds(), 15_000)), o.DryRun
-	req.Topics[0].UnknownTags.Set(restoreTag, []byte(from))
+	req.Topics[0].UnknownTags.Set(tagged.RestoreFrom, []byte(from))
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil || len(resp.Topics) != 1 {
 		return done, failure.Wrap(err, "could not restore topic %s", from)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -22,23 +23,15 @@ func checkEpoch(img *metadata.Image, id int32, epoch int64) error {
 	return nil
 }
 
-// Tagged fields of our own in the requests of brokers; Kafka's tags are small numbers.
-const (
-	servingTag    = 0x6b6c
-	unwritableTag = 0x6b6d
-	pageCacheTag  = 0x6b6e
-	slowTag       = 0x6b6f
-)
-
 // Serving marks the registration of a broker that is alone in its cluster, and whose logs are open and listeners accept. It
 // is not fenced until its first heartbeat, so it keeps leading its partitions without two elections for each.
 func Serving(q *wire.BrokerRegistrationRequest) {
-	mark(q, servingTag)
+	mark(q, tagged.Serving)
 }
 
 // PageCache marks the registration of a broker whose file turns log.flush.before.ack off, so that after a crash its
 // replicas may lack records that it had acknowledged.
-func PageCache(q *wire.BrokerRegistrationRequest) { mark(q, pageCacheTag) }
+func PageCache(q *wire.BrokerRegistrationRequest) { mark(q, tagged.PageCache) }
 
 func mark(q *wire.BrokerRegistrationRequest, tag uint32) {
 	if q.Tags == nil {
@@ -60,7 +53,7 @@ func marked(q *wire.BrokerRegistrationRequest, tag uint32) bool {
 // a log directory of the old: directories are locked, so the old one is dead. A broker that did not stop
 // cleanly leaves every ISR and ELR (KAFKA-15586), except in partitions of which it has the only replica.
 func registerBroker(req *wire.BrokerRegistrationRequest) Decision {
-	serving := marked(req, servingTag)
+	serving := marked(req, tagged.Serving)
 	return func(img *metadata.Image, env *Env) ([]metadata.Record, wire.Message, error) {
 		resp := &wire.BrokerRegistrationResponse{BrokerEpoch: -1}
 		if err := checkRegistration(img, env, req); err != nil {
@@ -93,7 +86,7 @@ func registerBroker(req *wire.BrokerRegistrationRequest) Decision {
 			env.Sessions.failed(old.ID, env.Now)
 		}
 		if old != nil {
-			recs = append(recs, restart(after, env, old, req.PreviousBrokerEpoch == old.Epoch, marked(req, pageCacheTag))...)
+			recs = append(recs, restart(after, env, old, req.PreviousBrokerEpoch == old.Epoch, marked(req, tagged.PageCache))...)
 		} else if serving {
 			recs = append(recs, withBroker(after, env, req.BrokerId)...)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -20,30 +21,21 @@ const KeyDeleteRetention = "klamm.delete.retention.ms"
 // mostDeleted is how many partitions the deleted topics may have together. Beyond that, the oldest topics go earlier.
 const mostDeleted = 10_000
 
-// Tagged fields of our own in the requests of clients, and in the responses to them.
-const (
-	// restoreTag in a topic of CreateTopics is the name of the deleted topic to restore, or name/id.
-	restoreTag = 0x6b72
-	// deletionTag in DeleteTopics asks how long the topics can be restored. Each result then has the time in ms since 1970, or 0.
-	// With the value "now", they cannot be restored, and a topic may be the id of one that was deleted earlier.
-	deletionTag = 0x6b73
-)
-
 // Restores returns the deleted topic that a client wants to have restored instead of a new one.
 func Restores(t *wire.CreateTopicsRequestCreatableTopic) (name string, ok bool) {
-	data, ok := t.Tags.Field(restoreTag)
+	data, ok := t.Tags.Field(tagged.RestoreFrom)
 	return string(data), ok
 }
 
 // ForGood reports whether topics are to be deleted in such a way that they cannot be restored.
 func ForGood(q *wire.DeleteTopicsRequest) bool {
-	how, _ := q.Tags.Field(deletionTag)
+	how, _ := q.Tags.Field(tagged.Restorable)
 	return string(how) == "now"
 }
 
 // Forget returns the request to delete topics for good that were deleted before.
 func Forget(ids []wire.UUID) *wire.DeleteTopicsRequest {
-	q := &wire.DeleteTopicsRequest{Tags: wire.OneTag(deletionTag, []byte("now"))}
+	q := &wire.DeleteTopicsRequest{Tags: wire.OneTag(tagged.Restorable, []byte("now"))}
 	for _, id := range ids {
 		q.Topics = append(q.Topics, wire.DeleteTopicsRequestDeleteTopicState{TopicId: id})
 	}
@@ -248,7 +240,7 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 	return r, nil
 }
 
-// untilTag is the answer to deletionTag.
+// untilTag is the answer to tagged.Restorable.
 func untilTag(until int64) *wire.Tags {
-	return wire.OneTag(deletionTag, binary.BigEndian.AppendUint64(nil, uint64(until)))
+	return wire.OneTag(tagged.Restorable, binary.BigEndian.AppendUint64(nil, uint64(until)))
 }

@@ -7,13 +7,14 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // restore asks for a deleted topic under some name.
 func (c *cluster) restore(name, from string) wire.CreateTopicsResponseCreatableTopicResult {
 	c.t.Helper()
-	q := &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestCreatableTopic{{Name: name, Tags: wire.OneTag(restoreTag, []byte(from))}}}
+	q := &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestCreatableTopic{{Name: name, Tags: wire.OneTag(tagged.RestoreFrom, []byte(from))}}}
 	return c.ask(q).(*wire.CreateTopicsResponse).Topics[0]
 }
 
@@ -63,12 +64,12 @@ func TestADeletedTopicComesBackWithItsConfiguration(t *testing.T) {
 	before := c.img.Topic("a")
 	remove := func(name, how string) (until bool) {
 		t.Helper()
-		q := &wire.DeleteTopicsRequest{Topics: []wire.DeleteTopicsRequestDeleteTopicState{{Name: &name}}, Tags: wire.OneTag(deletionTag, []byte(how))}
+		q := &wire.DeleteTopicsRequest{Topics: []wire.DeleteTopicsRequestDeleteTopicState{{Name: &name}}, Tags: wire.OneTag(tagged.Restorable, []byte(how))}
 		r := c.ask(q).(*wire.DeleteTopicsResponse).Responses[0]
 		if r.ErrorCode != 0 {
 			t.Fatal(code.Error(r.ErrorCode))
 		}
-		data, _ := r.Tags.Field(deletionTag)
+		data, _ := r.Tags.Field(tagged.Restorable)
 		return slices.Max(data) > 0
 	}
 	if !remove("a", "") || c.img.Topic("a") != nil {

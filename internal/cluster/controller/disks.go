@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -12,7 +13,7 @@ import (
 // do not answer. It still reads from them, and has to name them in every heartbeat until they can be written to again.
 // Directories that have failed for good belong into OfflineLogDirs.
 func Unwritable(q *wire.BrokerHeartbeatRequest, dirs []wire.UUID) {
-	q.Tags = wire.OneTag(unwritableTag, joinIDs(dirs))
+	q.Tags = wire.OneTag(tagged.UnwritableDirs, joinIDs(dirs))
 }
 
 // Slow says in a heartbeat which log directories take long to answer, including those that do not answer at all. Call it
@@ -21,7 +22,7 @@ func Slow(q *wire.BrokerHeartbeatRequest, dirs []wire.UUID) {
 	if q.Tags == nil {
 		q.Tags = new(wire.Tags)
 	}
-	q.Tags.Fields = append(q.Tags.Fields, wire.Tag{ID: slowTag, Data: joinIDs(dirs)})
+	q.Tags.Fields = append(q.Tags.Fields, wire.Tag{ID: tagged.SlowDirs, Data: joinIDs(dirs)})
 }
 
 func joinIDs(dirs []wire.UUID) []byte {
@@ -66,7 +67,7 @@ func (s *Sessions) DisksHealthy(id int32) { delete(s.disks, id) }
 
 // noteDisks notes what a heartbeat says about log directories.
 func (s *Sessions) noteDisks(q *wire.BrokerHeartbeatRequest, now time.Time) {
-	d := disks{unwritable: taggedIDs(q, unwritableTag), slow: taggedIDs(q, slowTag), since: now}
+	d := disks{unwritable: taggedIDs(q, tagged.UnwritableDirs), slow: taggedIDs(q, tagged.SlowDirs), since: now}
 	if len(d.unwritable)+len(d.slow) == 0 {
 		s.DisksHealthy(q.BrokerId)
 		return

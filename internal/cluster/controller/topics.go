@@ -7,6 +7,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -372,7 +373,7 @@ func deleteTopics(req *wire.DeleteTopicsRequest, by Asker) Decision {
 	return func(img *metadata.Image, env *Env) ([]metadata.Record, wire.Message, error) {
 		quota, version := env.mutation(img, by, 5), by.Version
 		forGood := ForGood(req)
-		_, tells := req.Tags.Field(deletionTag)
+		_, tells := req.Tags.Field(tagged.Restorable)
 		topics := req.Topics
 		if version < 6 {
 			topics = nil

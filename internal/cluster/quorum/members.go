@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -27,10 +28,6 @@ const (
 	endChange                     // from now on, they have not
 )
 
-// oldVotersTag is the number of our tagged field in Kafka's VotersRecord. It has another VotersRecord with the
-// old voters when a change begins, and one without any when it ends.
-const oldVotersTag = 10000
-
 func votersRecord(m members) *wire.VotersRecord {
 	r := wire.NewVotersRecord()
 	for _, v := range m.voters {
@@ -42,7 +39,7 @@ func votersRecord(m members) *wire.VotersRecord {
 		r.Voters = append(r.Voters, rv)
 	}
 	if m.old != nil {
-		r.Tags = wire.OneTag(oldVotersTag, votersRecord(members{voters: m.old}).Append(nil, 0))
+		r.Tags = wire.OneTag(tagged.OldVoters, votersRecord(members{voters: m.old}).Append(nil, 0))
 	}
 	return r
 }
@@ -54,7 +51,7 @@ func parseVoters(value []byte) (members, change, error) {
 		return members{}, 0, err
 	}
 	m := members{voters: votersOf(&r)}
-	data, ok := r.Tags.Field(oldVotersTag)
+	data, ok := r.Tags.Field(tagged.OldVoters)
 	if !ok {
 		return m, endpointsChange, nil
 	}

@@ -4,12 +4,9 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
-
-// remainingTag is the tagged field of a Meet response that says for how many more milliseconds the node counts as starved, as a
-// uint32. Releases that do not know it skip it.
-const remainingTag = 0x6b7b
 
 // Tags returns the tagged fields by which a node tells others that it is starved, or nil if it is not.
 func (m *Meter) Tags(now time.Time) *wire.Tags {
@@ -17,14 +14,14 @@ func (m *Meter) Tags(now time.Time) *wire.Tags {
 	if remaining == 0 {
 		return nil
 	}
-	return wire.OneTag(remainingTag, binary.BigEndian.AppendUint32(nil, uint32(remaining.Milliseconds())))
+	return wire.OneTag(tagged.Starved, binary.BigEndian.AppendUint32(nil, uint32(remaining.Milliseconds())))
 }
 
 // Adopt raises the factor to the one in another node's tags, which may be nil. Voters do that with their leader. It has
 // far more to do than they, and on a shared machine it is late ten times as much. Nobody else may adopt a factor, or two nodes
 // would keep each other's up.
 func (m *Meter) Adopt(tags *wire.Tags, now time.Time) {
-	data, _ := tags.Field(remainingTag)
+	data, _ := tags.Field(tagged.Starved)
 	if m == nil || len(data) != 4 {
 		return
 	}

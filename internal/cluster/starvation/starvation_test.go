@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -42,7 +43,7 @@ func TestTheFactorFallsByOneEachSecond(t *testing.T) {
 func TestANilMeterChangesNoTimeout(t *testing.T) {
 	var m *Meter
 	m.Woke(start.Add(-time.Hour), start)
-	m.Adopt(wire.OneTag(remainingTag, []byte{0, 0, 9, 0}), start)
+	m.Adopt(wire.OneTag(tagged.Starved, []byte{0, 0, 9, 0}), start)
 
 	if m.Stretch(time.Second, start) != time.Second || m.Discount(time.Second, start) != time.Second || m.Tags(start) != nil {
 		t.Error("a nil meter is starved")
@@ -60,8 +61,8 @@ func TestAVoterAdoptsItsLeadersFactor(t *testing.T) {
 		"starved":       {leader.Tags(start), 4},
 		"recovered":     {leader.Tags(start.Add(time.Minute)), 1},
 		"release 0.5":   {nil, 1},
-		"too short":     {wire.OneTag(remainingTag, []byte{255}), 1},
-		"far too large": {wire.OneTag(remainingTag, []byte{255, 255, 255, 255}), 8},
+		"too short":     {wire.OneTag(tagged.Starved, []byte{255}), 1},
+		"far too large": {wire.OneTag(tagged.Starved, []byte{255, 255, 255, 255}), 8},
 	} {
 		var voter Meter
 		voter.Adopt(c.tags, start)

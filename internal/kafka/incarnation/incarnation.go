@@ -11,10 +11,9 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// tag is points.Tag. This package does not import points, which would link the broker's codecs into every application.
-const tag = 0x6b7a
+	"github.com/klamm/klamm/internal/protocol/tagged"
+)
 
 var (
 	// ErrRestoring says that a client has to wait.
@@ -39,7 +38,7 @@ type Info struct {
 // Of returns the incarnation that a response names.
 func Of(resp *kmsg.MetadataResponse) (info Info, err error) {
 	resp.UnknownTags.Each(func(key uint32, value []byte) {
-		if key == tag {
+		if key == tagged.Incarnation {
 			err = json.Unmarshal(value, &info)
 		}
 	})

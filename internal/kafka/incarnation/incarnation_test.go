@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 func TestAClientReadsWhatABrokerSends(t *testing.T) {
@@ -21,13 +22,13 @@ func TestAClientReadsWhatABrokerSends(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	resp.UnknownTags.Set(points.Tag, text)
+	resp.UnknownTags.Set(tagged.Incarnation, text)
 	want := Info{ID: sent.ID.String(), Restoring: true, PointMs: 2, LeaderEpoch: 3}
 	if got, err := Of(resp); got != want || err != nil {
 		t.Errorf("got %+v, %v", got, err)
 	}
 
-	resp.UnknownTags.Set(points.Tag, []byte("{"))
+	resp.UnknownTags.Set(tagged.Incarnation, []byte("{"))
 	if _, err := Of(resp); err == nil {
 		t.Error("a damaged field counts as none")
 	}

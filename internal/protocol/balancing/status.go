@@ -3,10 +3,6 @@ package balancing
 
 import "time"
 
-// StatusTag is a tagged field of our own in ListPartitionReassignments. If a request has it, the response has the balancer's
-// [Status] in the same field, as JSON. Apache Kafka and release 0.4 ignore it.
-const StatusTag = 0x6b62
-
 // State says in one word what the balancer does.
 type State string
 

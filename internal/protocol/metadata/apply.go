@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -200,7 +201,7 @@ func (b *builder) apply(rec Record) error {
 	case *wire.ZkMigrationStateRecord:
 		n.zkMigration = CloneRecord(r).(*wire.ZkMigrationStateRecord)
 	case *wire.NoOpRecord:
-		ids, _ := r.Tags.Field(forgottenTag)
+		ids, _ := r.Tags.Field(tagged.Forgotten)
 		b.forget(ids)
 		return errors.Join(b.changeTier(r.Tags), b.changeBackup(r.Tags))
 	default:

@@ -5,13 +5,10 @@ import (
 	"fmt"
 
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
-
-// backupTag is a tagged field of our own in NoOpRecord, with a points.State as JSON. Release 0.5 would ignore it, so it
-// needs points.Feature.
-const backupTag = 0x6b7a
 
 // noBackup is the state before the first record.
 var noBackup points.State
@@ -30,7 +27,7 @@ func BackupRecord(s *points.State) Record {
 	if err != nil {
 		panic(fmt.Sprintf("metadata: the state of restore points cannot be encoded: %v", err))
 	}
-	return &wire.NoOpRecord{Tags: wire.OneTag(backupTag, text)}
+	return &wire.NoOpRecord{Tags: wire.OneTag(tagged.Backup, text)}
 }
 
 // Home returns where one of this cluster's topics has its tiered objects.
@@ -43,7 +40,7 @@ func (i *Image) PointsFolder() points.Folder { return points.FolderOf(i.clusterI
 
 // changeBackup applies the field of a NoOpRecord that concerns restore points.
 func (b *builder) changeBackup(tags *wire.Tags) error {
-	text, ok := tags.Field(backupTag)
+	text, ok := tags.Field(tagged.Backup)
 	if !ok {
 		return nil
 	}

@@ -8,19 +8,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // DeletedFeature is the name by which brokers say in their registration that they keep the logs of deleted topics. It is never
 // finalized.
 const DeletedFeature = "klamm.deleted.topics"
-
-// Tagged fields of our own in records. Kafka, and releases that cannot restore topics, ignore them: for those, the topic is gone.
-const (
-	deletionTag  = 0x6b72 // in RemoveTopicRecord: a Deletion
-	restoredTag  = 0x6b73 // in TopicRecord: an Origin
-	forgottenTag = 0x6b74 // in NoOpRecord: the ids of deleted topics that can no longer be restored
-)
 
 // DeletedTopic is a topic that was deleted and can be restored.
 type DeletedTopic struct {
@@ -89,7 +83,7 @@ func KeepDeleted(id wire.UUID, d Deletion) *wire.RemoveTopicRecord {
 	b := binary.BigEndian.AppendUint64(nil, uint64(d.At))
 	b = binary.BigEndian.AppendUint64(b, uint64(d.Until))
 	b = binary.BigEndian.AppendUint64(b, uint64(d.Offset))
-	return &wire.RemoveTopicRecord{TopicId: id, Tags: wire.OneTag(deletionTag, append(b, d.By...))}
+	return &wire.RemoveTopicRecord{TopicId: id, Tags: wire.OneTag(tagged.Deletion, append(b, d.By...))}
 }
 
 // RestoredTopic returns the record that creates a topic which has the logs of a deleted one.
@@ -102,7 +96,7 @@ func RestoredTopic(name string, id wire.UUID, from Origin) *wire.TopicRecord {
 		for _, id := range from.Earlier {
 			b = append(b, id[:]...)
 		}
-		r.Tags = wire.OneTag(restoredTag, b)
+		r.Tags = wire.OneTag(tagged.Origin, b)
 	}
 	return r
 }
@@ -113,11 +107,11 @@ func ForgetDeleted(ids ...wire.UUID) *wire.NoOpRecord {
 	for _, id := range ids {
 		b = append(b, id[:]...)
 	}
-	return &wire.NoOpRecord{Tags: wire.OneTag(forgottenTag, b)}
+	return &wire.NoOpRecord{Tags: wire.OneTag(tagged.Forgotten, b)}
 }
 
 func parseDeletion(t *wire.Tags) (d Deletion, ok bool) {
-	b, _ := t.Field(deletionTag)
+	b, _ := t.Field(tagged.Deletion)
 	if len(b) < 24 {
 		return d, false
 	}
@@ -126,7 +120,7 @@ func parseDeletion(t *wire.Tags) (d Deletion, ok bool) {
 }
 
 func parseOrigin(t *wire.Tags) (o Origin) {
-	if b, _ := t.Field(restoredTag); len(b) >= 36 {
+	if b, _ := t.Field(tagged.Origin); len(b) >= 36 {
 		o.ID, o.Epoch = wire.UUID(b[:16]), int32(binary.BigEndian.Uint32(b[16:]))
 		o.DeletedAt, o.Away = int64(binary.BigEndian.Uint64(b[20:])), int64(binary.BigEndian.Uint64(b[28:]))
 		for b = b[36:]; len(b) >= 16; b = b[16:] {

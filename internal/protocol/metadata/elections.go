@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -11,19 +12,13 @@ import (
 // keep Partition.UncleanEpoch. It is never finalized.
 const ReportsFeature = "klamm.replica.reports"
 
-// Tagged fields of our own, which release 0.3 ignores.
-const (
-	uncleanEpochTag = 0x6b75 // in PartitionRecord: Partition.UncleanEpoch
-	handoverTag     = 0x6b76 // in PartitionRecord and PartitionChangeRecord: Partition.Handover
-)
-
 // SetHandover makes a record set Partition.Handover. Other records keep it, unless they start a new leader epoch.
 func SetHandover(r *wire.PartitionChangeRecord, on bool) {
 	data := []byte{0}
 	if on {
 		data[0] = 1
 	}
-	r.Tags = wire.OneTag(handoverTag, data)
+	r.Tags = wire.OneTag(tagged.Handover, data)
 }
 
 // Reports reports whether the broker's release has ReportsFeature.
@@ -51,10 +46,10 @@ func (i *Image) TracksUncleanElections() bool {
 func (p *Partition) tags() *wire.Tags {
 	var fields []wire.Tag
 	if p.UncleanEpoch != 0 {
-		fields = append(fields, wire.Tag{ID: uncleanEpochTag, Data: binary.BigEndian.AppendUint32(nil, uint32(p.UncleanEpoch))})
+		fields = append(fields, wire.Tag{ID: tagged.UncleanEpoch, Data: binary.BigEndian.AppendUint32(nil, uint32(p.UncleanEpoch))})
 	}
 	if p.Handover {
-		fields = append(fields, wire.Tag{ID: handoverTag, Data: []byte{1}})
+		fields = append(fields, wire.Tag{ID: tagged.Handover, Data: []byte{1}})
 	}
 	if p.PlacedBy != PlacedByController {
 		fields = append(fields, placedField(p.PlacedBy, p.PlacedAt))
@@ -67,13 +62,13 @@ func (p *Partition) tags() *wire.Tags {
 
 // readTags is the reverse of tags.
 func (p *Partition) readTags(tags *wire.Tags) {
-	if data, _ := tags.Field(uncleanEpochTag); len(data) == 4 {
+	if data, _ := tags.Field(tagged.UncleanEpoch); len(data) == 4 {
 		p.UncleanEpoch = int32(binary.BigEndian.Uint32(data))
 	}
-	if data, _ := tags.Field(handoverTag); len(data) == 1 {
+	if data, _ := tags.Field(tagged.Handover); len(data) == 1 {
 		p.Handover = data[0] != 0
 	}
-	if data, _ := tags.Field(placedTag); len(data) == 5 {
+	if data, _ := tags.Field(tagged.Placed); len(data) == 5 {
 		p.PlacedAt, p.PlacedBy = binary.BigEndian.Uint32(data), Placer(data[4])
 	}
 }

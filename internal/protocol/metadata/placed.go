@@ -4,12 +4,9 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
-
-// placedTag is a tagged field of our own in PartitionRecord and PartitionChangeRecord, which release 0.4 ignores. It has
-// Partition.PlacedAt in four bytes, and Partition.PlacedBy in one.
-const placedTag = 0x6b77
 
 // Placer is who chose the replicas of a partition.
 type Placer int8
@@ -31,7 +28,7 @@ func WithPlacer(tags *wire.Tags, by Placer, at time.Time) *wire.Tags {
 }
 
 func placedField(by Placer, at uint32) wire.Tag {
-	return wire.Tag{ID: placedTag, Data: append(binary.BigEndian.AppendUint32(nil, at), byte(by))}
+	return wire.Tag{ID: tagged.Placed, Data: append(binary.BigEndian.AppendUint32(nil, at), byte(by))}
 }
 
 // Moving reports whether a reassignment of the partition is running.

@@ -8,14 +8,9 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
-)
-
-// Tagged fields of our own in NoOpRecord. Release 0.4 would ignore them, so they need tiering.Feature.
-const (
-	tierTag        = 0x6b78 // a Tier
-	removedTierTag = 0x6b79 // the topic id and the number of a partition whose objects are all deleted
 )
 
 // Tier is what the metadata knows about the uploaded records of one partition. It outlives its topic until the objects
@@ -74,12 +69,12 @@ func (t *Tier) Encode() []byte { return (*wire.TierEntry)(t).Append(nil, 0) }
 func (t *Tier) Partition() PartitionID { return PartitionID{t.TopicId, t.PartitionIndex} }
 
 // Record returns the record that creates or replaces the entry.
-func (t *Tier) Record() Record { return &wire.NoOpRecord{Tags: wire.OneTag(tierTag, t.Encode())} }
+func (t *Tier) Record() Record { return &wire.NoOpRecord{Tags: wire.OneTag(tagged.Tier, t.Encode())} }
 
 // Removal returns the record that removes the entry.
 func (t *Tier) Removal() Record {
 	id := binary.BigEndian.AppendUint32(slices.Clone(t.TopicId[:]), uint32(t.PartitionIndex))
-	return &wire.NoOpRecord{Tags: wire.OneTag(removedTierTag, id)}
+	return &wire.NoOpRecord{Tags: wire.OneTag(tagged.RemovedTier, id)}
 }
 
 // Tier returns the entry of a partition, or nil.
@@ -126,7 +121,7 @@ func (t tierItem) compare(id PartitionID) int { return t.Partition().compare(id)
 
 // changeTier applies the fields of a NoOpRecord that concern tiers.
 func (b *builder) changeTier(tags *wire.Tags) error {
-	if data, ok := tags.Field(tierTag); ok {
+	if data, ok := tags.Field(tagged.Tier); ok {
 		t, err := ParseTier(data)
 		if err != nil {
 			return err
@@ -135,7 +130,7 @@ func (b *builder) changeTier(tags *wire.Tags) error {
 		b.delta.Tiers = append(b.delta.Tiers, t.Partition())
 	}
 
-	if data, _ := tags.Field(removedTierTag); len(data) == 20 {
+	if data, _ := tags.Field(tagged.RemovedTier); len(data) == 20 {
 		id := PartitionID{wire.UUID(data[:16]), int32(binary.BigEndian.Uint32(data[16:]))}
 		removeItem(&b.next.tiers, b.edit, id)
 		b.delta.Tiers = append(b.delta.Tiers, id)

@@ -72,13 +72,6 @@ const ProducerBit = int64(1) << 62
 // IsMirrored reports whether a producer id comes from another cluster.
 func IsMirrored(producerID int64) bool { return producerID >= 0 && producerID&ProducerBit != 0 }
 
-// Tag is the tagged field of a partition in a Produce request that holds an Append.
-const Tag = 0x6b6d
-
-// CompactedTag is the tagged field of a partition in a Fetch response by which the leader of a mirror topic tells a follower
-// how far it has compacted its log, as an int64. Later gaps are those of the source.
-const CompactedTag = 0x6b63
-
 // Append asks a leader to store any number of batches at the offsets that they have.
 type Append struct {
 	// Mirror must be the topic's KeyName.

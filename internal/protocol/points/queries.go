@@ -6,13 +6,9 @@ import (
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
-// Tag is a tagged field of our own, with JSON. A [Query] in it gets an [Answer] from any broker with a store. It
-// travels in AlterPartitionReassignments, which needs alter on the cluster. A query for the status, or for the asked
-// cluster's own list, may also travel in ListPartitionReassignments, which needs describe. A broker without a store
-// answers INVALID_CONFIG. Older releases and Apache Kafka leave the field out of their responses.
-const Tag = 0x6b7a
-
-// Query has exactly one of its parts.
+// Query has exactly one of its parts, and gets an [Answer] from any broker with a store; others answer INVALID_CONFIG. It
+// travels in the field tagged.Points of AlterPartitionReassignments, which needs alter on the cluster. A query for the
+// status, or for the asked cluster's own list, may also travel in ListPartitionReassignments, which needs describe.
 type Query struct {
 	// Status asks for Answer.Status. It does not wait for the store.
 	Status bool `json:"status,omitempty"`

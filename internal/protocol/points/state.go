@@ -84,7 +84,7 @@ func (s *State) StoreID(topic wire.UUID) wire.UUID {
 }
 
 // Incarnation tells any client that a cluster comes from a restore point. Whatever the client has kept from another
-// incarnation may be ahead of the cluster. It is JSON in the field [Tag] of each Metadata response of such a cluster.
+// incarnation may be ahead of the cluster. Each Metadata response of such a cluster has it in tagged.Incarnation.
 type Incarnation struct {
 	ID UUID `json:"id"`
 	// Restoring says that the restored topics serve nobody yet.

@@ -2,11 +2,6 @@ package tiering
 
 import "time"
 
-// Tag is a tagged field of our own, with JSON. In ListPartitionReassignments, a [ReportQuery] in it asks for a
-// [Report]. In AlterPartitionReassignments, a [CatalogQuery] asks for a [Catalog]. These requests were chosen
-// because they need describe and alter on the cluster, may take long, and do nothing elsewhere if they name no topic.
-const Tag = 0x6b78
-
 // KeySnapshotInterval is the broker key for the time between two snapshots.
 const KeySnapshotInterval = "klamm.remote.snapshot.interval.ms"
 

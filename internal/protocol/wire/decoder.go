@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 	"unsafe"
+
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // Limits of a Decoder. It checks them before it allocates memory.
@@ -15,8 +17,8 @@ const (
 	MaxArray = 1_000_000
 	// MaxString is the maximum length of a string in bytes, as in Kafka.
 	MaxString = math.MaxInt16
-	// MaxTagBytes is the maximum total size of the tagged fields in a message that the schema does not have.
-	MaxTagBytes = 64 << 10
+	// MaxTagBytes is the maximum total size of the tagged fields in a message that neither the schema nor package tagged has.
+	MaxTagBytes = tagged.MaxPortableBytes
 
 	// Decoding allocates at most budgetFactor bytes for each byte of the body, plus budgetBase. With the
 	// frame itself and allocation overhead, a hostile frame costs at most 8 times its body plus 64 KiB.

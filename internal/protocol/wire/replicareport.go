@@ -1,9 +1,10 @@
 package wire
 
-import "encoding/binary"
+import (
+	"encoding/binary"
 
-// replicaReportsTag is the tagged field of an AlterPartition request that holds ReplicaReports.
-const replicaReportsTag = 0x6b75
+	"github.com/klamm/klamm/internal/protocol/tagged"
+)
 
 // ReplicaStatus says why a broker reports on a replica, and how far its log can be trusted.
 type ReplicaStatus int8
@@ -39,12 +40,12 @@ type ReplicaReport struct {
 // without partitions, which a controller of release 0.3 accepts and ignores.
 func NewReplicaReports(broker int32, epoch int64, reports []ReplicaReport) *AlterPartitionRequest {
 	data, _ := binary.Append(nil, binary.BigEndian, reports) // fails only for types without a fixed size
-	return &AlterPartitionRequest{BrokerId: broker, BrokerEpoch: epoch, Tags: OneTag(replicaReportsTag, data)}
+	return &AlterPartitionRequest{BrokerId: broker, BrokerEpoch: epoch, Tags: OneTag(tagged.ReplicaReports, data)}
 }
 
 // ReplicaReports returns the reports in a request; ok is false if NewReplicaReports did not make it.
 func (q *AlterPartitionRequest) ReplicaReports() (reports []ReplicaReport, ok bool) {
-	data, ok := q.Tags.Field(replicaReportsTag)
+	data, ok := q.Tags.Field(tagged.ReplicaReports)
 	if !ok {
 		return nil, false
 	}

@@ -2,7 +2,10 @@ package wire
 
 import (
 	"encoding/binary"
+	"strings"
 	"unsafe"
+
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // Tag is a tagged field (KIP-482) that the schema does not have.
@@ -114,10 +117,16 @@ func (d *Decoder) nextTag(t *tagCursor, field uint16) bool {
 	return true
 }
 
-// unknown reads a tagged field that the schema does not have.
+// unknown reads a tagged field that the schema does not have. Klamm's own fields have limits of their own, and count
+// towards MaxTagBytes only if they exceed those.
 func (d *Decoder) unknown(t *tagCursor) []byte {
 	size := t.end - d.off
-	if d.tags += size; d.tags > MaxTagBytes && !d.stored {
+	message, _, _ := strings.Cut(d.names, "\n")
+	if d.stored || tagged.Fits(message, t.id, size) {
+		return d.take(size)
+	}
+
+	if d.tags += size; d.tags > MaxTagBytes {
 		d.fail("the unknown tagged fields take more than %d bytes", MaxTagBytes)
 		return nil
 	}

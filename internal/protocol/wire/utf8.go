@@ -17,7 +17,7 @@ func (d *Decoder) replaced(p []byte) (s string, ok bool) {
 		r, size := decodeRune(p)
 		b, p = utf8.AppendRune(b, r), p[size:]
 	}
-	if len(b) > MaxString {
+	if len(b) > MaxString && !d.stored {
 		d.fail("it is not UTF-8, and longer than %d bytes with U+FFFD in place of invalid bytes", MaxString)
 		return "", false
 	}

@@ -2,10 +2,6 @@ package auth
 
 import "net/netip"
 
-// IdentityTag is a tagged field of Metadata. A request that has it gets the caller's Identity in it, as JSON. In the
-// request, it is empty or has a list of up to MaxRights values of Right, as JSON.
-const IdentityTag = 0x6b69
-
 // MaxRights is how many rights one request can ask about.
 const MaxRights = 32
 

@@ -1,9 +1,5 @@
 package team
 
-// StatusTag is a tagged field of our own in DescribeClientQuotas. If a request has it, the response has a Status as JSON in the
-// same field, instead of entries. In the request, it holds the name of one team, or nothing for all.
-const StatusTag = 0x6b74
-
 // Status is what a broker knows about teams. A team that may not describe the cluster gets only its own entry in Teams.
 type Status struct {
 	Teams []Description `json:"teams"`

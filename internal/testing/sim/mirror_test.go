@@ -16,8 +16,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -146,7 +146,7 @@ func keepProducerIDs(m *mirrorRun) {
 	m.home.c.Between = &mutant{key: produceKey, request: func(q wire.Message) wire.Message {
 		for _, topic := range q.(*wire.ProduceRequest).TopicData {
 			for _, p := range topic.PartitionData {
-				_, mirrored := p.Tags.Field(mirroring.Tag)
+				_, mirrored := p.Tags.Field(tagged.MirrorAppend)
 				for batch, rest, err := record.Next(p.Records); err == nil; batch, rest, err = record.Next(rest) {
 					id := identity{topic.TopicId, p.Index, batch.BaseSequence(), batch.ProducerID()}
 					if mirrored {
@@ -199,7 +199,7 @@ func mistakeGaps(m *mirrorRun) {
 	m.watchResyncs()
 	m.home.faults = []fault{m.lateFollower}
 
-	field := append(binary.AppendUvarint(nil, mirroring.CompactedTag), 8)
+	field := append(binary.AppendUvarint(nil, tagged.CompactedTo), 8)
 	m.home.c.Net.tamper = func(packet []byte) {
 		for i := bytes.Index(packet, field); i >= 0; i = bytes.Index(packet, field) {
 			packet[i]++ // to a tag that nobody knows

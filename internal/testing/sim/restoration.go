@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/testing/sim/history"
 )
@@ -20,8 +21,6 @@ import (
 const (
 	// revived is what a history calls the topic that is deleted and restored, whatever its name is.
 	revived = "revived"
-	// restoreTag in a topic of CreateTopics names the deleted topic to restore, as name/id.
-	restoreTag = 0x6b72
 )
 
 // restoration is a topic with one partition that is deleted and restored, again and again.
@@ -178,7 +177,7 @@ func (l *load) bringBack(ctx context.Context, process int, s *restoration, r *ra
 		once, cancel := context.WithTimeout(ctx, 5*time.Second)
 		q, t := kmsg.NewPtrCreateTopicsRequest(), kmsg.NewCreateTopicsRequestTopic()
 		t.Topic, q.TimeoutMillis = name, 4000
-		t.UnknownTags.Set(restoreTag, []byte(from))
+		t.UnknownTags.Set(tagged.RestoreFrom, []byte(from))
 		q.Topics = append(q.Topics, t)
 		a, err := q.RequestWith(once, cl)
 		if err == nil {

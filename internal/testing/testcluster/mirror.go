@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // Batch returns a batch as another cluster has it, with a record at each of the offsets. Keys and values are the offsets. With a
@@ -46,7 +47,7 @@ func Marker(producer, offset int64, kind record.ControlType) []byte {
 func (c *Cluster) AppendMirrored(tb testing.TB, cl *kgo.Client, topic string, a mirroring.Append, batches ...[]byte) (err error) {
 	tb.Helper()
 	var part kmsg.ProduceRequestTopicPartition
-	part.UnknownTags.Set(mirroring.Tag, a.Encode(nil))
+	part.UnknownTags.Set(tagged.MirrorAppend, a.Encode(nil))
 	for _, b := range batches {
 		part.Records = append(part.Records, b...)
 	}

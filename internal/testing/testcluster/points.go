@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // AskPoints sends a query about restore points to a broker, without the client library in between.
@@ -20,7 +21,7 @@ func AskPoints(ctx context.Context, broker kmsg.Requestor, q points.Query) (*poi
 	}
 
 	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	request.UnknownTags.Set(points.Tag, text)
+	request.UnknownTags.Set(tagged.Points, text)
 	response, err := request.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err
@@ -34,7 +35,7 @@ func AskPoints(ctx context.Context, broker kmsg.Requestor, q points.Query) (*poi
 
 	answer, err := new(points.Answer), errors.New("the broker does not know restore points")
 	response.UnknownTags.Each(func(tag uint32, text []byte) {
-		if tag == points.Tag {
+		if tag == tagged.Points {
 			err = json.Unmarshal(text, answer)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
@@ -91,7 +92,7 @@ func (l *lane) produceRequest(loads map[mirrors.PartitionID]*load, turn int) (*k
 		part := load.parts[turn]
 		data := kmsg.ProduceRequestTopicPartition{Partition: id.Index, Records: part.data}
 		if !load.partition.rewrites() {
-			data.UnknownTags.Set(mirroring.Tag,
+			data.UnknownTags.Set(tagged.MirrorAppend,
 				mirroring.Append{Mirror: l.Ledger.Name, End: part.end, Start: load.start}.Encode(nil))
 		}
 		request.Topics[place].Partitions = append(request.Topics[place].Partitions, data)

@@ -1,0 +1,167 @@
+// Package tagged declares the tagged fields (KIP-482) that Klamm adds to Kafka's messages and records. Apache Kafka
+// ignores them, and so do releases that are older than a field. An id is unique only within one message.
+//
+// The package imports nothing of Klamm, so applications can use it without linking the broker's codecs.
+package tagged
+
+import (
+	"fmt"
+	"math"
+	"slices"
+)
+
+// Fields in the records of the metadata log.
+const (
+	OldVoters    = 10000  // the old voters when a change begins, and none when it ends
+	Deletion     = 0x6b72 // when a topic was deleted, and until when it can be restored
+	Origin       = 0x6b73 // the deleted topic that a restored one was
+	Forgotten    = 0x6b74 // deleted topics that can no longer be restored
+	UncleanEpoch = 0x6b75 // the leader epoch of the latest unclean election
+	Handover     = 0x6b76 // whether the leader has to hand over
+	Placed       = 0x6b77 // who chose the replicas, and when
+	Tier         = 0x6b78 // the entry of a tiered partition
+	RemovedTier  = 0x6b79 // a partition whose objects are all deleted
+	Backup       = 0x6b7a // the whole state of restore points
+	BackupPart   = 0x6b7b // a part of a change to that state
+)
+
+// Fields in the messages between nodes.
+const (
+	Serving        = 0x6b6c // the broker is alone in its cluster, and need not be fenced
+	PageCache      = 0x6b6e // the broker's file turns log.flush.before.ack off
+	UnwritableDirs = 0x6b6d // log directories that are full or do not answer
+	SlowDirs       = 0x6b6f // log directories that answer slowly
+	ReplicaReports = 0x6b75 // where the logs of partitions without a leader end
+	AskingBroker   = 0x6b6e // the broker that forwards a request
+	AskingCluster  = 0x6b71 // that broker's cluster
+	MetadataOffset = 0x6b6f // the offset that the controller's response is based on
+	ErrorMessage   = 0x6b70 // the message of the controller's error
+	Starved        = 0x6b7b // for how many more milliseconds a node counts as starved
+	SnapshotPart   = 0x6b7c // a part of a message with a snapshot; the response confirms it
+	CompactedTo    = 0x6b63 // how far the leader of a mirror topic has compacted its log
+)
+
+// Fields in the requests of clients. The response has the answer under the same id.
+const (
+	Balancer      = 0x6b62 // the status of the balancer
+	Identity      = 0x6b69 // who the caller is, and whether it has some rights
+	MirrorAppend  = 0x6b6d // stores batches at the offsets that they have
+	GroupHistory  = 0x6b70 // the last rebalances of each group
+	Unfinished    = 0x6b71 // what share groups have not finished in the partitions that the broker leads
+	Dirt          = 0x6b71 // how much of each partition is not compacted yet
+	DeletedTopics = 0x6b72 // the deleted topics in each log directory
+	Services      = 0x6b73 // the health of the services in the broker's process
+	RestoreFrom   = 0x6b72 // the deleted topic to restore, instead of creating a new one
+	Restorable    = 0x6b73 // until when deleted topics can be restored; "now" deletes them for good
+	Teams         = 0x6b74 // the status of one team or of all, instead of quotas
+	Store         = 0x6b78 // a query about tiered storage
+	Points        = 0x6b7a // a query about restore points
+	Incarnation   = 0x6b7a // the restore point that the cluster comes from; no request has to ask for it
+)
+
+// Limits in bytes.
+const (
+	// MaxPortableBytes is how much every release accepts in all of these fields of one message or record together.
+	MaxPortableBytes = 64 << 10
+	// MaxQueryBytes limits a client's query, which the broker decodes as JSON.
+	MaxQueryBytes = 1 << 20
+	// MaxSnapshotPartBytes limits SnapshotPart.
+	MaxSnapshotPartBytes = 1 << 20
+	// Unlimited marks a field that grows with the cluster, so that only the size of its message limits it.
+	Unlimited = math.MaxInt32
+)
+
+// Field is a tagged field in a message, or in a struct within it.
+type Field struct {
+	Message string // as in Kafka's schema
+	ID      uint32
+	Type    string // numbers are big-endian
+	// MaxBytes limits one value. A message may have any number of them, such as one for each partition.
+	MaxBytes int
+}
+
+var fields = []Field{
+	// These two come first, because the decoder looks them up for each partition of a mirror.
+	{"ProduceRequest", MirrorAppend, "mirroring.Append", MaxPortableBytes},
+	{"FetchResponse", CompactedTo, "int64", 8},
+
+	{"VotersRecord", OldVoters, "VotersRecord", MaxPortableBytes},
+	{"RemoveTopicRecord", Deletion, "metadata.Deletion", MaxPortableBytes},
+	{"TopicRecord", Origin, "metadata.Origin", MaxPortableBytes},
+	{"PartitionRecord", UncleanEpoch, "int32", 4},
+	{"PartitionRecord", Handover, "bool", 1},
+	{"PartitionRecord", Placed, "uint32 seconds, metadata.Placer", 5},
+	{"PartitionChangeRecord", Handover, "bool", 1},
+	{"PartitionChangeRecord", Placed, "uint32 seconds, metadata.Placer", 5},
+	{"NoOpRecord", Forgotten, "topic ids", MaxPortableBytes},
+	{"NoOpRecord", Tier, "TierEntry", MaxPortableBytes},
+	{"NoOpRecord", RemovedTier, "topic id, int32 partition", 20},
+	{"NoOpRecord", Backup, "JSON of points.State", MaxPortableBytes},
+	{"NoOpRecord", BackupPart, "JSON of points.Part", MaxPortableBytes},
+
+	{"BrokerRegistrationRequest", Serving, "empty", 0},
+	{"BrokerRegistrationRequest", PageCache, "empty", 0},
+	{"BrokerHeartbeatRequest", UnwritableDirs, "directory ids", Unlimited},
+	{"BrokerHeartbeatRequest", SlowDirs, "directory ids", Unlimited},
+	{"AlterPartitionRequest", ReplicaReports, "list of wire.ReplicaReport", Unlimited},
+	{"EnvelopeRequest", AskingBroker, "int32", 4},
+	{"EnvelopeRequest", AskingCluster, "text", MaxPortableBytes},
+	{"EnvelopeResponse", MetadataOffset, "int64", 8},
+	{"EnvelopeResponse", ErrorMessage, "text", Unlimited},
+	{"MeetResponse", Starved, "uint32", 4},
+	{"RaftRequest", SnapshotPart, "uint64 transfer, position and total, then bytes", MaxSnapshotPartBytes},
+	{"RaftResponse", SnapshotPart, "empty", 0},
+
+	{"MetadataRequest", Identity, "empty, or JSON of []auth.Right", MaxQueryBytes},
+	{"MetadataResponse", Identity, "JSON of auth.Identity", Unlimited},
+	{"MetadataResponse", Incarnation, "JSON of points.Incarnation", MaxPortableBytes},
+	{"CreateTopicsRequest", RestoreFrom, "NAME or NAME/ID", MaxPortableBytes},
+	{"DeleteTopicsRequest", Restorable, `empty, or "now"`, 3},
+	{"DeleteTopicsResponse", Restorable, "int64 ms since 1970, or 0", 8},
+	{"DescribeGroupsRequest", GroupHistory, "empty", 0},
+	{"DescribeGroupsRequest", Unfinished, "empty", 0},
+	{"DescribeGroupsResponse", GroupHistory, "JSON", Unlimited},
+	{"DescribeGroupsResponse", Unfinished, "JSON", Unlimited},
+	{"DescribeLogDirsRequest", Dirt, "empty", 0},
+	{"DescribeLogDirsRequest", DeletedTopics, "empty", 0},
+	{"DescribeLogDirsRequest", Services, "empty", 0},
+	{"DescribeLogDirsResponse", Dirt, "JSON", Unlimited},
+	{"DescribeLogDirsResponse", DeletedTopics, "JSON", Unlimited},
+	{"DescribeLogDirsResponse", Services, "JSON", Unlimited},
+	{"DescribeClientQuotasRequest", Teams, "empty, or a team's name", MaxPortableBytes},
+	{"DescribeClientQuotasResponse", Teams, "JSON of team.Status", Unlimited},
+
+	// These two requests carry queries because they need describe and alter on the cluster, may take long, and do nothing
+	// in Apache Kafka if they name no topic.
+	{"ListPartitionReassignmentsRequest", Balancer, "empty", 0},
+	{"ListPartitionReassignmentsRequest", Store, "JSON of tiering.ReportQuery", MaxQueryBytes},
+	{"ListPartitionReassignmentsRequest", Points, "JSON of points.Query", MaxQueryBytes},
+	{"ListPartitionReassignmentsResponse", Balancer, "JSON of balancing.Status", Unlimited},
+	{"ListPartitionReassignmentsResponse", Store, "JSON of tiering.Report", Unlimited},
+	{"ListPartitionReassignmentsResponse", Points, "JSON of points.Answer", Unlimited},
+	{"AlterPartitionReassignmentsRequest", Store, "JSON of tiering.CatalogQuery", MaxQueryBytes},
+	{"AlterPartitionReassignmentsRequest", Points, "JSON of points.Query", MaxQueryBytes},
+	{"AlterPartitionReassignmentsResponse", Store, "JSON of tiering.Catalog", Unlimited},
+	{"AlterPartitionReassignmentsResponse", Points, "JSON of points.Answer", Unlimited},
+}
+
+// Fields returns all fields.
+func Fields() []Field { return slices.Clone(fields) }
+
+// Fits reports whether a message has the field, and a value of that size is within its limit.
+func Fits(message string, id uint32, size int) bool {
+	for i := range fields {
+		if f := &fields[i]; f.ID == id && f.Message == message {
+			return size <= f.MaxBytes
+		}
+	}
+	return false
+}
+
+// CheckQuery returns an error if brokers would close the connection of a client that sends this query.
+func CheckQuery(query []byte) error {
+	if len(query) > MaxQueryBytes {
+		return fmt.Errorf("the query has %d bytes, and brokers accept %d; ask for less at a time", len(query), MaxQueryBytes)
+	}
+	return nil
+}
