@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -165,7 +166,7 @@ func TestNobodyReadsADeletedTopicByRestoringItUnderAnotherName(t *testing.T) {
 	api, c := openTopics(t), &rpc.Call{Conn: &rpc.Conn{}}
 	api.permissions = (&Deps{Authorizer: deletesOnly{}}).permissions()
 	for name, want := range map[string]code.Error{"secret": code.None, "mine": code.TopicAuthorizationFailed} {
-		q := &wire.CreateTopicsRequestCreatableTopic{Name: name, Tags: &wire.Tags{Fields: []wire.Tag{{ID: 0x6b72, Data: []byte("secret/AAAAAAAAAAAAAAAAAAAAAQ")}}}}
+		q := &wire.CreateTopicsRequestCreatableTopic{Name: name, Tags: &wire.Tags{Fields: []wire.Tag{{ID: tagged.RestoreFrom, Data: []byte("secret/AAAAAAAAAAAAAAAAAAAAAQ")}}}}
 		if err := api.restorable(c, q); code.Of(err) != want {
 			t.Errorf("restored as %s: %v, want %v", name, err, want)
 		}

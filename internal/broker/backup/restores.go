@@ -54,7 +54,11 @@ func (r restores) add(ctx context.Context, source string, steps []string) error 
 		Witnesses: slices.Sorted(maps.Keys(r.witnesses())),
 		Steps:     steps,
 	}
-	return put(ctx, r.store, r.prefix(cluster, generation)+rand.Text(), tiering.Encode(record))
+	content, err := tiering.EncodeChecked(record)
+	if err != nil {
+		return fmt.Errorf("record the steps of a restore: %w", err)
+	}
+	return put(ctx, r.store, r.prefix(cluster, generation)+rand.Text(), content)
 }
 
 // read returns the recorded steps of the restore from a cluster.

@@ -64,12 +64,21 @@ func (s *series) list(ctx context.Context) error {
 
 // write uploads a snapshot unless the newest one has the same content, and deletes old ones. encode returns the
 // snapshot with a time.
-func (s *series) write(ctx context.Context, epoch int64, encode func(writtenAt int64) []byte) error {
-	digest := sha256.Sum256(encode(0))
+func (s *series) write(ctx context.Context, epoch int64, encode func(writtenAt int64) ([]byte, error)) error {
+	content, err := encode(0)
+	if err != nil {
+		return s.unwritable(err)
+	}
+
+	digest := sha256.Sum256(content)
 	if len(s.keys) == 0 || s.keys[len(s.keys)-1] != s.written || digest != s.digest {
+		if content, err = encode(time.Now().UnixMilli()); err != nil {
+			return s.unwritable(err)
+		}
+
 		key := s.prefix + fmt.Sprintf(nameFormat, s.next, epoch)
 		s.next++
-		if err := put(ctx, s.store, key, encode(time.Now().UnixMilli())); err != nil {
+		if err := put(ctx, s.store, key, content); err != nil {
 			s.listed = false
 			return err
 		}
@@ -91,11 +100,11 @@ func (s *series) write(ctx context.Context, epoch int64, encode func(writtenAt i
 	return nil
 }
 
+func (s *series) unwritable(reason error) error {
+	return fmt.Errorf("write a snapshot in %s: %w; delete what is no longer used", s.prefix, reason)
+}
+
 func put(ctx context.Context, store objectstore.Store, key string, content []byte) error {
-	if len(content) > tiering.MaxDocumentBytes {
-		return fmt.Errorf("%s would have %d bytes, and a snapshot may have %d; delete what is no longer used",
-			key, len(content), tiering.MaxDocumentBytes)
-	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	return store.Put(ctx, key, bytes.NewReader(content), int64(len(content)))

@@ -79,9 +79,9 @@ func (w *writer) writeCluster(ctx context.Context) error {
 	if err := w.cluster.list(ctx); err != nil {
 		return err
 	}
-	return w.cluster.write(ctx, image.Broker(w.NodeID).Epoch, func(writtenAt int64) []byte {
+	return w.cluster.write(ctx, image.Broker(w.NodeID).Epoch, func(writtenAt int64) ([]byte, error) {
 		snapshot.WrittenAt = writtenAt
-		return tiering.Encode(snapshot)
+		return tiering.EncodeChecked(snapshot)
 	})
 }
 
@@ -169,8 +169,8 @@ func writeShard(
 		return nil
 	}
 	snapshot := &tiering.OffsetsSnapshot{Version: tiering.Version, Positions: positions}
-	return s.write(ctx, int64(term.epoch), func(writtenAt int64) []byte {
+	return s.write(ctx, int64(term.epoch), func(writtenAt int64) ([]byte, error) {
 		snapshot.WrittenAt = writtenAt
-		return tiering.Encode(snapshot)
+		return tiering.EncodeChecked(snapshot)
 	})
 }

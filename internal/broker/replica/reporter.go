@@ -81,6 +81,10 @@ func (r *reporter) collect() (reports []wire.ReplicaReport) {
 			reports = append(reports, report)
 		}
 	}
+
+	if len(reports) > 0 && !r.s.latestImage().ReadsLargeFields() {
+		return wire.PortableReports(reports)
+	}
 	return reports
 }
 

@@ -180,7 +180,8 @@ func (c *collector) expire(ctx context.Context, s shelf, o options) ([]points.He
 
 // scrub overwrites the records of purged topics in the packs. The sweep has deleted their own objects.
 func (c *collector) scrub(ctx context.Context, s *sweep, purged []points.UUID, oldest points.ID) error {
-	fresh := slices.DeleteFunc(slices.Clone(purged), func(id points.UUID) bool { return c.scrubbed[id] })
+	fresh := points.SetOf(purged)
+	maps.DeleteFunc(fresh, func(id points.UUID, _ bool) bool { return c.scrubbed[id] })
 	if len(fresh) > 0 {
 		packs := slices.DeleteFunc(slices.Collect(maps.Keys(s.sizes)), func(o points.Object) bool { return !o.Shared() })
 		err := inParallel(ctx, packs, func(ctx context.Context, o points.Object) error { return s.scrubPack(ctx, o, fresh) })
@@ -189,10 +190,7 @@ func (c *collector) scrub(ctx context.Context, s *sweep, purged []points.UUID, o
 		}
 	}
 
-	c.scrubbed = map[points.UUID]bool{}
-	for _, id := range purged {
-		c.scrubbed[id] = true
-	}
+	c.scrubbed = points.SetOf(purged)
 	if len(purged) > 0 {
 		if _, err := c.keeper.engine.alter(ctx, points.Change{Scrubbed: purged}); err != nil {
 			return err
@@ -208,7 +206,7 @@ func (c *collector) scrub(ctx context.Context, s *sweep, purged []points.UUID, o
 	return err
 }
 
-func (s shelf) scrubPack(ctx context.Context, o points.Object, topics []points.UUID) error {
+func (s shelf) scrubPack(ctx context.Context, o points.Object, topics map[points.UUID]bool) error {
 	pack, err := s.store.Get(ctx, s.keyOf(o), points.MaxPieceBytes)
 	if errors.Is(err, objectstore.ErrNotFound) {
 		return nil

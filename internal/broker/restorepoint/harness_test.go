@@ -20,6 +20,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 	"github.com/klamm/klamm/internal/testing/testcluster"
@@ -292,18 +293,20 @@ func (w *world) undelete(topic string) {
 	w.t.Helper()
 	q := kmsg.NewPtrCreateTopicsRequest()
 	q.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: topic}}
-	q.Topics[0].UnknownTags.Set(0x6b72, []byte(topic))
+	q.Topics[0].UnknownTags.Set(tagged.RestoreFrom, []byte(topic))
 	r, err := q.RequestWith(w.ctx, w.client)
 	w.must(err)
 	w.must(kerr.ErrorForCode(r.Topics[0].ErrorCode))
 }
 
-// purge deletes a topic for good.
-func (w *world) purge(topic string) {
+// purge deletes topics for good.
+func (w *world) purge(topics ...string) {
 	w.t.Helper()
 	q := kmsg.NewPtrDeleteTopicsRequest()
-	q.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &topic}}
-	q.UnknownTags.Set(0x6b73, []byte("now"))
+	for _, topic := range topics {
+		q.Topics = append(q.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &topic})
+	}
+	q.UnknownTags.Set(tagged.Restorable, []byte("now"))
 	_, err := q.RequestWith(w.ctx, w.client)
 	w.must(err)
 }

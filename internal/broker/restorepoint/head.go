@@ -39,9 +39,12 @@ func (d *draft) writeIndex(ctx context.Context, s *stock) (*contents, error) {
 
 	var pieces []points.Piece
 	for _, document := range append([]points.Document{d.metadata}, blocksOf(c.parts)...) {
-		data := points.Encode(document)
-		sum := sha256.Sum256(data)
+		data, err := points.EncodeChecked(document)
+		if err != nil {
+			return nil, err
+		}
 
+		sum := sha256.Sum256(data)
 		piece, shared := s.pieces[sum]
 		if !shared {
 			if piece, err = documents.add(ctx, points.UUID{}, data); err != nil {
@@ -107,7 +110,12 @@ func (d *draft) spill(ctx context.Context, c *contents, documents *packer) error
 	for id, p := range c.parts {
 		for len(p.Ranges)-len(tailOf(p)) >= n {
 			list := &points.RangeList{Version: points.Version, Ranges: p.Ranges[:n]}
-			piece, err := documents.add(ctx, p.Topic, points.Encode(list))
+			data, err := points.EncodeChecked(list)
+			if err != nil {
+				return err
+			}
+
+			piece, err := documents.add(ctx, p.Topic, data)
 			if err != nil {
 				return err
 			}

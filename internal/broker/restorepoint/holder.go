@@ -121,11 +121,7 @@ func (h *holder) prepare(ctx context.Context, s *step) error {
 		}
 	}
 
-	included := map[points.UUID]bool{}
-	for _, id := range s.Topics {
-		included[id] = true
-	}
-
+	included := points.SetOf(s.Topics)
 	r := &round{point: s.Point, try: s.Try, heardAt: time.Now()}
 	for _, p := range e.cfg.Replicas.All() {
 		if _, leads := p.Leading(); leads && included[idOf(p).Topic] {

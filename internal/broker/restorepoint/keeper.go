@@ -294,6 +294,11 @@ func (k *keeper) write(ctx context.Context, d *draft) error {
 		return err
 	}
 
+	head, err := points.EncodeChecked(c.point)
+	if err != nil {
+		return err
+	}
+
 	// Other clusters find the folder by the snapshot.
 	if err := k.engine.cfg.Snapshots.Publish(ctx); err != nil {
 		return err
@@ -303,7 +308,7 @@ func (k *keeper) write(ctx context.Context, d *draft) error {
 	}
 
 	// After a failure the head may exist all the same, or appear later. The next point's base tells which one it shares.
-	if err := d.shelf.put(ctx, d.shelf.folder.Key(c.head), points.Encode(c.point)); err != nil {
+	if err := d.shelf.put(ctx, d.shelf.folder.Key(c.head), head); err != nil {
 		return err
 	}
 

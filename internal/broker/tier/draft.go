@@ -121,10 +121,10 @@ func (d *draft) put(ctx context.Context, key string, data []byte) error {
 }
 
 // putDocument is put, and refuses what no reader would accept.
-func (d *draft) putDocument(ctx context.Context, key string, data []byte) error {
-	if len(data) > tiering.MaxDocumentBytes {
-		return fmt.Errorf("%s would have %d bytes, and may have %d; lower %s", key, len(data), tiering.MaxDocumentBytes,
-			keyObjectBytes)
+func putDocument[D tiering.Document](ctx context.Context, d *draft, key string, document D) error {
+	data, err := tiering.EncodeChecked(document)
+	if err != nil {
+		return fmt.Errorf("write %s: %w; a lower %s makes it smaller", key, err, keyObjectBytes)
 	}
 	return d.put(ctx, key, data)
 }
@@ -203,8 +203,7 @@ func (d *draft) spill(ctx context.Context) error {
 func (d *draft) putPage(ctx context.Context, extents []tiering.Extent) (tiering.Extent, error) {
 	page := tiering.Summarize(extents)
 	page.Object = d.newKey(page.End) + tiering.PageExtension
-	data := tiering.Encode(&tiering.Page{Version: tiering.Version, Extents: extents})
-	return page, d.putDocument(ctx, page.Object, data)
+	return page, putDocument(ctx, d, page.Object, &tiering.Page{Version: tiering.Version, Extents: extents})
 }
 
 // commit writes the manifest, and has the controller accept it.
@@ -222,7 +221,7 @@ func (d *draft) commit(ctx context.Context, action controller.TierAction) error 
 		return errResigned
 	}
 	key := tiering.ManifestKey{Home: l.home, Partition: l.replica.Index(), Name: d.newName(d.End)}
-	if err := d.putDocument(ctx, key.String(), tiering.Encode(&d.Manifest)); err != nil {
+	if err := putDocument(ctx, d, key.String(), &d.Manifest); err != nil {
 		return err
 	}
 

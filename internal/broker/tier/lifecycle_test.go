@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/testing/testcluster"
 )
@@ -69,7 +70,7 @@ func TestADeletedTopicKeepsItsObjectsWhileItCanBeRestored(t *testing.T) {
 	w.must(err)
 	restored := kmsg.NewCreateTopicsRequestTopic()
 	restored.Topic = topic
-	restored.UnknownTags.Set(0x6b72, []byte(topic))
+	restored.UnknownTags.Set(tagged.RestoreFrom, []byte(topic))
 	q := kmsg.NewPtrCreateTopicsRequest()
 	q.Topics = append(q.Topics, restored)
 	_, err = q.RequestWith(w.ctx, w.client)

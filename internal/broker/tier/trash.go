@@ -48,8 +48,13 @@ func (e *Engine) discard(ctx context.Context, tier *metadata.Tier, keys []string
 
 	for part := range slices.Chunk(later, trashKeys) {
 		list := &points.Trash{Version: points.Version, Homes: e.homesOf(tier), Partition: tier.PartitionIndex, Keys: part}
+		data, err := points.EncodeChecked(list)
+		if err != nil {
+			return err
+		}
+
 		key := image.PointsFolder().Trash() + string(points.NewObject(state.Latest, points.TrashExtension))
-		if err := e.store.put(ctx, key, points.Encode(list)); err != nil {
+		if err := e.store.put(ctx, key, data); err != nil {
 			return err
 		}
 	}
@@ -58,15 +63,21 @@ func (e *Engine) discard(ctx context.Context, tier *metadata.Tier, keys []string
 
 // purges remembers which of the purged topics this broker has marked in the store.
 type purges struct {
-	turn   chan struct{} // has room for one token, which guards marked
+	turn   chan struct{} // has room for one token, which guards what follows
 	marked map[points.UUID]bool
+	done   *points.State // the last state whose topics were all marked
 }
 
 // MarkPurged tells every reader of the restore points which topics they no longer have.
 func (e *Engine) MarkPurged(ctx context.Context, image *metadata.Image) error {
 	state := image.Backup()
 	return withSlot(ctx, e.purges.turn, func(ctx context.Context) error {
-		maps.DeleteFunc(e.purges.marked, func(id points.UUID, _ bool) bool { return !slices.Contains(state.Purged, id) })
+		if e.purges.done == state { // each partition of each purged topic asks
+			return nil
+		}
+
+		listed := points.SetOf(state.Purged)
+		maps.DeleteFunc(e.purges.marked, func(id points.UUID, _ bool) bool { return !listed[id] })
 
 		for _, id := range state.Purged {
 			if e.purges.marked[id] {
@@ -77,6 +88,8 @@ func (e *Engine) MarkPurged(ctx context.Context, image *metadata.Image) error {
 			}
 			e.purges.marked[id] = true
 		}
+
+		e.purges.done = state
 		return nil
 	})
 }

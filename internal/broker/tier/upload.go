@@ -125,7 +125,7 @@ func (d *draft) putExtent(ctx context.Context, b *builder) error {
 	if err := d.put(ctx, extent.Object, b.data); err != nil {
 		return err
 	}
-	if err := d.putDocument(ctx, extent.Meta, tiering.Encode(meta)); err != nil {
+	if err := putDocument(ctx, d, extent.Meta, meta); err != nil {
 		return err
 	}
 

@@ -43,22 +43,26 @@ func upgrade(a *app.App) *cobra.Command {
 // downgrade returns klamm cluster downgrade.
 func downgrade(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "downgrade", Short: "Turn off Klamm's own feature levels, before a rollback to release 0.4 or 0.5",
+		Use: "downgrade", Short: "Turn off Klamm's own feature levels, before a rollback to an earlier release",
 		Args:    app.Exactly(),
 		Example: "  klamm cluster downgrade --dry-run\n  klamm cluster downgrade\n  klamm cluster downgrade --to 0.5",
 		Long: "Lower the feature levels that begin with klamm. to 0, so that nodes of release 0.4 can join the\n" +
 			"cluster again. What depends on them stops, such as the balancer. Partitions stay where they are,\n" +
 			"and running moves finish. klamm cluster upgrade raises the levels again.\n\n" +
 			"--to 0.5 lowers only the levels of restore points, mirrors and teams, which is enough for that release.\n" +
-			"The points have to be deleted first.",
+			"The points have to be deleted first. --to 0.6 keeps them, and turns nothing off.",
 	}
-	release := c.Flags().String("to", "0.4", "the `RELEASE` to roll back to: 0.4 or 0.5")
-	_ = c.RegisterFlagCompletionFunc("to", app.CompleteValues("0.4", "0.5"))
+	release := c.Flags().String("to", "0.4", "the `RELEASE` to roll back to: 0.4, 0.5 or 0.6")
+	_ = c.RegisterFlagCompletionFunc("to", app.CompleteValues("0.4", "0.5", "0.6"))
 
-	plans := map[string]func([]features.Feature) []features.Change{"0.4": features.Downgrade, "0.5": features.DowngradeTo05}
+	plans := map[string]func([]features.Feature) []features.Change{
+		"0.4": features.Downgrade,
+		"0.5": features.DowngradeTo05,
+		"0.6": features.DowngradeTo06,
+	}
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if plans[*release] == nil {
-			return app.Usage(c, "--to %s: write 0.4 or 0.5", *release)
+			return app.Usage(c, "--to %s: write 0.4, 0.5 or 0.6", *release)
 		}
 		return nil
 	}
@@ -67,8 +71,8 @@ func downgrade(a *app.App) *cobra.Command {
 	conclude := func(_ []features.Feature, changes []features.Change, dry bool) error {
 		levels := humanize.Count(len(changes), "feature level")
 		switch {
-		case len(changes) == 0 && *release == "0.5":
-			a.Say("nothing to lower: release 0.5 knows all features that are on")
+		case len(changes) == 0 && *release != "0.4":
+			a.Say("nothing to lower: release %s knows all features that are on", *release)
 		case len(changes) == 0:
 			a.Say("nothing to lower: none of Klamm's own features is on")
 		case dry:

@@ -118,7 +118,10 @@ func findWhole(ctx context.Context, cl *client.Client, damaged *Verdict, progres
 		candidates = candidates[:len(candidates)-1]
 
 		// Hundreds of points may share a damaged object. A plan rules them out without reading their records.
-		plan, err := Plan(ctx, cl, points.RestoreQuery{Choice: choice, Avoid: Objects(known)})
+		// The latest few objects are enough for that, and keep the query within its limit.
+		const maxAvoided = 200
+		avoid := Objects(known[max(0, len(known)-maxAvoided):])
+		plan, err := Plan(ctx, cl, points.RestoreQuery{Choice: choice, Avoid: avoid})
 		if err == nil && len(plan.Damage) > 0 {
 			newest := client.Deref(plan.Whole).ID
 			candidates = slices.DeleteFunc(candidates, func(p Point) bool { return p.ID > newest })

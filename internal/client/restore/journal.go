@@ -18,8 +18,8 @@ const (
 	stepComplete = "complete"
 )
 
-// stepsAtOnce is how many steps one request records.
-const stepsAtOnce = 20_000
+// stepsAtOnce is how many steps one request records. They fit into tagged.MaxPortableBytes, so every release reads them.
+const stepsAtOnce = 3000
 
 // changedSince is the detail of an item that is Skipped.
 const changedSince = "it was restored before, and has been changed or deleted since"

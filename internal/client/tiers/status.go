@@ -23,8 +23,8 @@ const (
 	patience = 5 * time.Second
 	// checkPatience is longer than a broker waits for its store in a check.
 	checkPatience = 15 * time.Second
-	// maxNamed is how many topics a query names. For more, it asks for all.
-	maxNamed = 1000
+	// maxNamed is how many topics a query names, so that it fits into tagged.MaxPortableBytes. For more, it asks for all.
+	maxNamed = 250
 )
 
 // Status is the tiered storage of a cluster. Its lists are never nil.

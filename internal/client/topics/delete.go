@@ -49,11 +49,13 @@ func Delete(ctx context.Context, cl *client.Client, d Doomed) ([]Deletion, error
 	if err != nil {
 		return nil, failure.Wrap(err, "could not delete the topics")
 	}
+
+	byName, byID := positions(d.Names), positions(d.IDs)
 	position := func(t kmsg.DeleteTopicsResponseTopic) int {
-		if i := slices.Index(d.IDs, t.TopicID); i >= 0 {
+		if i, ok := byID[t.TopicID]; ok {
 			return len(d.Names) + i
 		}
-		return slices.Index(d.Names, client.Deref(t.Topic))
+		return byName[client.Deref(t.Topic)]
 	}
 	slices.SortStableFunc(resp.Topics, func(x, y kmsg.DeleteTopicsResponseTopic) int { return position(x) - position(y) })
 	return client.Map(resp.Topics, func(t kmsg.DeleteTopicsResponseTopic) Deletion {
@@ -68,4 +70,13 @@ func Delete(ctx context.Context, cl *client.Client, d Doomed) ([]Deletion, error
 		})
 		return r
 	}), nil
+}
+
+// positions returns where each element of a list comes first.
+func positions[T comparable](list []T) map[T]int {
+	first := make(map[T]int, len(list))
+	for i, element := range slices.Backward(list) {
+		first[element] = i
+	}
+	return first
 }

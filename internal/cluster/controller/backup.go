@@ -32,7 +32,7 @@ func alterBackup(req *wire.AlterBackupRequest) Decision {
 			return nil, nil, err
 		}
 		if !b.same {
-			b.recs = append(b.recs, metadata.BackupRecord(&b.next))
+			b.recs = append(b.recs, img.ChangeBackup(&b.next)...)
 		}
 		return b.recs, &wire.AlterBackupResponse{Point: int64(b.next.Latest)}, nil
 	}
@@ -98,14 +98,14 @@ func (b *backupChange) forgetPurged(scrubbed []points.UUID) {
 		tiered[points.UUID(t.TopicId)] = true
 	}
 
-	before := len(b.next.Purged)
+	before, done := len(b.next.Purged), points.SetOf(scrubbed)
 	b.next.Purged = slices.DeleteFunc(slices.Clone(b.next.Purged), func(id points.UUID) bool {
-		return slices.Contains(scrubbed, id) && !tiered[id]
+		return done[id] && !tiered[id]
 	})
 	b.same = len(b.next.Purged) == before
 }
 
-// purgeFromPoints returns the record by which restore points lose topics, or none if there are no points.
+// purgeFromPoints returns the records by which restore points lose topics, or none if there are no points.
 func purgeFromPoints(img *metadata.Image, topics []*metadata.Topic) []metadata.Record {
 	next := *img.Backup()
 	if !next.Kept || len(topics) == 0 {
@@ -118,12 +118,15 @@ func purgeFromPoints(img *metadata.Image, topics []*metadata.Topic) []metadata.R
 			next.Purged = append(next.Purged, points.UUID(id))
 		}
 	}
-	return []metadata.Record{metadata.BackupRecord(&next)}
+	return img.ChangeBackup(&next)
 }
 
-// backupNeeded returns what keeps points.Feature from being lowered, or "".
-func backupNeeded(img *metadata.Image) string {
+// backupNeeded returns what keeps points.Feature from being lowered to a level, or "".
+func backupNeeded(img *metadata.Image, level int16) string {
 	switch state := img.Backup(); {
+	case !metadata.BackupFits(withAllLoaded(img, state)):
+		return "more topics are being restored or purged than older releases can track; wait until that has finished"
+	case level > 0:
 	case state.Restored != nil:
 		return "the cluster was restored from a point, and older releases would confuse its objects with the lost cluster's"
 	case state.Job != nil:

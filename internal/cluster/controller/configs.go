@@ -374,7 +374,13 @@ func (a *alteration) edit(img *metadata.Image, env *Env, scope config.Scope, o o
 			list = slices.DeleteFunc(list, func(x string) bool { return x == e })
 		}
 	}
-	return strings.Join(list, ","), nil
+
+	joined := strings.Join(list, ",")
+	if len(joined) > wire.MaxString {
+		return "", code.Errorf(code.InvalidConfig, "The value of %s would have %d bytes, and may have %d; remove entries first.",
+			o.key, len(joined), wire.MaxString)
+	}
+	return joined, nil
 }
 
 // validateTogether checks values that depend on each other.

@@ -80,8 +80,8 @@ func keepsDeleted(b *metadata.Broker) bool {
 	return rangeOf(b.Features, metadata.DeletedFeature).Max > 0
 }
 
-// unrestorable returns the record that forgets deleted topics whose time is over, or that are too many. next is when the time of another
-// one is over.
+// unrestorable returns the records that forget deleted topics whose time is over, or that are too many. next is when the time
+// of another one is over.
 func unrestorable(img *metadata.Image, env *Env) (recs []metadata.Record, next time.Time) {
 	var list []*metadata.DeletedTopic
 	for d := range img.DeletedTopics() {
@@ -97,8 +97,8 @@ func unrestorable(img *metadata.Image, env *Env) (recs []metadata.Record, next t
 			next = sooner(next, time.UnixMilli(d.Until))
 		}
 	}
-	if len(gone) > 0 {
-		recs = append(recs, metadata.ForgetDeleted(gone...))
+	for ids := range slices.Chunk(gone, metadata.MaxForgotten) {
+		recs = append(recs, metadata.ForgetDeleted(ids...))
 	}
 	return recs, next
 }

@@ -165,7 +165,7 @@ func needed(img *metadata.Image, name string, level int16) string {
 	case tiering.Feature:
 		return tiersNeeded(img)
 	case points.Feature:
-		return backupNeeded(img)
+		return backupNeeded(img, level)
 	case mirroring.Feature:
 		return mirrorsNeeded(img)
 	case metadata.VersionFeature:

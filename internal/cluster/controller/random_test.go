@@ -122,6 +122,10 @@ func (c *cluster) apply(recs []metadata.Record) {
 	if n > 1 {
 		n += 2
 	}
+	recs, err := c.img.Admit(recs)
+	if err != nil {
+		c.t.Fatal(err)
+	}
 	img, _, err := c.img.Apply(recs, offset+n, 1)
 	if err != nil {
 		c.t.Fatal(err)

@@ -71,7 +71,25 @@ func (b *backupChange) beginJob(asked *points.NewJob, broker int32, brokerEpoch 
 			&wire.ProducerIdsRecord{BrokerId: broker, BrokerEpoch: brokerEpoch, NextProducerId: producerID})
 	}
 	b.restoreACLs(asked.ACLs)
-	return nil
+
+	// The state grows while the job runs, and a refusal then would leave the topics unusable.
+	_, err := b.img.Admit(b.img.ChangeBackup(withAllLoaded(b.img, &b.next)))
+	return err
+}
+
+// withAllLoaded returns a state as large as it gets by the end of its job, if it has one.
+func withAllLoaded(img *metadata.Image, state *points.State) *points.State {
+	if state.Job == nil {
+		return state
+	}
+
+	largest := *state
+	largest.Job = new(*state.Job)
+	largest.Job.Loaded = map[int32]int64{}
+	for _, b := range img.Brokers() {
+		largest.Job.Loaded[b.ID] = b.Epoch
+	}
+	return &largest
 }
 
 func (b *backupChange) checkJob(asked *points.NewJob) error {

@@ -6,6 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -33,8 +34,12 @@ func (st *store) apply(commit uint64, entries []*raftpb.Entry, d *decider) error
 			if !onlyCreatesTopics(own.delta) {
 				st.urgent = st.applied
 			}
+
+			// A large decision is committed in several steps. If this voter stops leading between two of them, it forgets the
+			// decision and replays the remaining entries like any follower, which takes the beginning of the transaction.
+			st.held = slices.Clip(own.records[:st.applied+1-own.first])
 			if st.applied == own.last {
-				st.image = own.image
+				st.image, st.held = own.image, nil
 				st.opt.Feed.Publish(own.delta, own.image)
 			}
 		}
@@ -64,8 +69,14 @@ func (st *store) replay(entries []*raftpb.Entry) error {
 	if len(recs) > 0 {
 		open = 0
 	}
-	st.advanced(entries)
-	for _, e := range entries {
+	removed := map[wire.UUID]bool{}
+	for _, rec := range recs {
+		if r, ok := rec.(*wire.RemoveTopicRecord); ok {
+			removed[r.TopicId] = true
+		}
+	}
+
+	for n, e := range entries {
 		batch, err := batchOf(e)
 		if err != nil {
 			return err
@@ -83,7 +94,18 @@ func (st *store) replay(entries []*raftpb.Entry) error {
 		if err != nil {
 			return fmt.Errorf("quorum: the metadata log at offset %d: %w", e.GetIndex(), err)
 		}
-		switch rec.(type) {
+		switch r := rec.(type) {
+		case *wire.RemoveTopicRecord:
+			removed[r.TopicId] = true
+		case *wire.TopicRecord:
+			// A restore that replaces a cancelled one creates topics with the same ids again. One delta cannot say that, and
+			// brokers have to drop the old logs, so the removal gets an image of its own.
+			if removed[r.TopicId] && n > 0 && open != 0 {
+				if err := st.applyRecords(entries[:n], recs, open); err != nil {
+					return err
+				}
+				return st.replay(entries[n:])
+			}
 		case *wire.BeginTransactionRecord:
 			open = len(recs)
 		case *wire.EndTransactionRecord:
@@ -96,6 +118,12 @@ func (st *store) replay(entries []*raftpb.Entry) error {
 		}
 		recs = append(recs, rec)
 	}
+	return st.applyRecords(entries, recs, open)
+}
+
+// applyRecords applies the records of entries to the image. Unless open is negative, it holds back those from there on.
+func (st *store) applyRecords(entries []*raftpb.Entry, recs []metadata.Record, open int) error {
+	st.advanced(entries)
 	if open >= 0 {
 		st.held = slices.Clone(recs[open:])
 		recs = recs[:open]

@@ -48,8 +48,9 @@ type answer struct {
 
 // decision waits until the entry at last is committed.
 type decision struct {
-	first, last uint64          // first > last when there are no records
-	image       *metadata.Image // nil without records, as is delta
+	first, last uint64            // first > last when there are no records
+	records     []metadata.Record // one for each entry
+	image       *metadata.Image   // nil without records, as is delta
 	delta       *metadata.Delta
 	q           *question // nil when nobody asked
 	answer      answer
@@ -153,6 +154,12 @@ func (d *decider) at(last uint64) {
 // add lets a decision wait for its records, which it returns as one transaction (KIP-868). The loop
 // says by written what became of them.
 func (d *decider) add(p *decision, recs []metadata.Record, last, term uint64) []metadata.Record {
+	recs, err := d.image.Admit(recs)
+	if err != nil {
+		d.log.Warn("refused a change that not every node could read", "event", "metadata_change_refused", "err", err)
+		p.answer = answer{err: err}
+	}
+
 	d.logMoves(len(recs) > 0)
 	d.pending = append(d.pending, p)
 	p.first, p.last = last+1, last
@@ -171,7 +178,8 @@ func (d *decider) add(p *decision, recs []metadata.Record, last, term uint64) []
 		p.answer = answer{err: fmt.Errorf("quorum: the records of a decision do not fit the image: %w", err)}
 		return nil
 	}
-	p.last, p.image, p.delta = end, image, delta
+	p.last, p.records = end, recs
+	p.image, p.delta = image, delta
 	return recs
 }
 

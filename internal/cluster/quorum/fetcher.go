@@ -286,7 +286,7 @@ func (f *fetcher) fetchSnapshot(ctx context.Context, addr string, s snapshot, ep
 		if p.ErrorCode != 0 {
 			return nil, code.Error(p.ErrorCode)
 		}
-		if p.Position != int64(len(data)) || p.Size > maxSnapshotBytes || len(p.UnalignedRecords) == 0 || int64(len(data)+len(p.UnalignedRecords)) > p.Size {
+		if p.Position != int64(len(data)) || len(p.UnalignedRecords) == 0 || int64(len(data)+len(p.UnalignedRecords)) > p.Size {
 			return nil, fmt.Errorf("snapshot %s: got %d bytes at %d of %d, after %d", s.name(), len(p.UnalignedRecords), p.Position, p.Size, len(data))
 		}
 		if data = append(data, p.UnalignedRecords...); int64(len(data)) == p.Size {

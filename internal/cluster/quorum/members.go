@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -183,4 +184,16 @@ func batchOf(e *raftpb.Entry) (record.Batch, error) {
 		return conf.GetContext(), err
 	}
 	return e.GetData(), err
+}
+
+// checkPortable returns an error unless every release can read the voters. Their next change repeats them in a tagged field,
+// so they have to fit there.
+func (m members) checkPortable() error {
+	size := len(votersRecord(members{voters: m.voters}).Append(nil, 0))
+	if size > tagged.MaxPortableBytes {
+		return code.Errorf(code.InvalidRequest,
+			"The voters' endpoints would take %d bytes, and may take %d; use fewer listeners or shorter names.",
+			size, tagged.MaxPortableBytes)
+	}
+	return nil
 }

@@ -113,6 +113,10 @@ func (v *voter) write(recs []metadata.Record) (refused, err error) {
 
 // writeMembers appends a list of voters to the log, at index. The errors are those of write.
 func (v *voter) writeMembers(m members) (index uint64, refused, err error) {
+	if err := m.checkPortable(); err != nil {
+		return 0, err, nil
+	}
+
 	data := v.encode.members(nil, m, time.Now().UnixMilli())
 	e, err := newEntry(v.store.raft.written+1, v.store.term, data)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path"
 	"strings"
 	"testing"
@@ -20,7 +21,7 @@ type files struct {
 
 func (f files) read(name string) []byte {
 	f.t.Helper()
-	b, err := readFile(f.fs, name, maxSnapshotBytes)
+	b, err := readFile(f.fs, name, math.MaxInt)
 	if err != nil {
 		f.t.Fatal(err)
 	}

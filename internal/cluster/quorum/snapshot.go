@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -21,8 +22,6 @@ const (
 	checkpointSuffix = ".checkpoint"
 	// keepSnapshots is how many snapshots are kept: the older one is for the case that the newer is damaged.
 	keepSnapshots = 2
-	// maxSnapshotBytes is the size limit of a snapshot.
-	maxSnapshotBytes = 2 << 30
 	// snapshotBatch is the size from which a snapshot begins a new batch.
 	snapshotBatch = 1 << 20
 )
@@ -101,7 +100,7 @@ func (s *snapshots) newest() snapshot {
 }
 
 func (s *snapshots) bytes(snap snapshot) ([]byte, error) {
-	return readFile(s.fs, path.Join(s.dir, snap.name()), maxSnapshotBytes)
+	return readFile(s.fs, path.Join(s.dir, snap.name()), math.MaxInt) // the writer has no limit either
 }
 
 // load reads the image and the voters from a snapshot.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -47,6 +48,10 @@ func (i *Image) Apply(recs []Record, offset int64, epoch int32) (*Image, *Delta,
 			return nil, nil, err
 		}
 	}
+	if len(b.backupParts) > 0 {
+		return nil, nil, corrupt("a change of the restore points lacks its last part before offset %d", offset)
+	}
+
 	image, delta := b.finish(offset, epoch)
 	return image, delta, nil
 }
@@ -76,6 +81,8 @@ type builder struct {
 	brokers map[int32]bool
 	quotas  map[string]bool
 	delta   Delta
+
+	backupParts []points.Part // of a change whose last part is yet to come
 }
 
 // topicEdit is a topic that this change creates, changes or removes.

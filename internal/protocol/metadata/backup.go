@@ -21,13 +21,43 @@ func (i *Image) Backup() *points.State {
 	return i.backup
 }
 
-// BackupRecord returns the record that replaces the state of restore points.
+// BackupRecord returns the record that replaces the state of restore points, whatever its size. Release 0.5 would ignore
+// it, so it needs points.Feature.
 func BackupRecord(s *points.State) Record {
-	text, err := json.Marshal(s)
+	return &wire.NoOpRecord{Tags: wire.OneTag(tagged.Backup, encodeBackup(s))}
+}
+
+// BackupFits reports whether release 0.6 can read a state.
+func BackupFits(s *points.State) bool {
+	const purgedBytes = 25 // of each id in JSON
+	return len(s.Purged)*purgedBytes <= tagged.MaxPortableBytes && len(encodeBackup(s)) <= tagged.MaxPortableBytes
+}
+
+// ChangeBackup returns the records that replace the state of restore points. They belong into one transaction.
+func (i *Image) ChangeBackup(next *points.State) []Record { return i.backupRecords(i.Backup(), next) }
+
+// backupRecords uses one record whenever the state fits. The feature level can be lowered only then, so release 0.6, which
+// skips the parts in the log, always finds a whole state behind them.
+//
+// Below points.PartsLevel, a large state is one record too. Admit refuses that, unless release 0.6 has left such a state.
+// A node of that release stops at the record, whereas it would skip parts and go on with a wrong state.
+func (i *Image) backupRecords(before, next *points.State) (recs []Record) {
+	if i.Feature(points.Feature) < points.PartsLevel || BackupFits(next) {
+		return []Record{BackupRecord(next)}
+	}
+
+	for _, part := range before.PartsTo(next) {
+		recs = append(recs, &wire.NoOpRecord{Tags: wire.OneTag(tagged.BackupPart, encodeBackup(&part))})
+	}
+	return recs
+}
+
+func encodeBackup[T points.State | points.Part](value *T) []byte {
+	text, err := json.Marshal(value)
 	if err != nil {
 		panic(fmt.Sprintf("metadata: the state of restore points cannot be encoded: %v", err))
 	}
-	return &wire.NoOpRecord{Tags: wire.OneTag(tagged.Backup, text)}
+	return text
 }
 
 // Home returns where one of this cluster's topics has its tiered objects.
@@ -40,6 +70,10 @@ func (i *Image) PointsFolder() points.Folder { return points.FolderOf(i.clusterI
 
 // changeBackup applies the field of a NoOpRecord that concerns restore points.
 func (b *builder) changeBackup(tags *wire.Tags) error {
+	if text, ok := tags.Field(tagged.BackupPart); ok {
+		return b.addBackupPart(text)
+	}
+
 	text, ok := tags.Field(tagged.Backup)
 	if !ok {
 		return nil
@@ -52,6 +86,26 @@ func (b *builder) changeBackup(tags *wire.Tags) error {
 
 	b.next.backup = state
 	b.delta.Backup = true
+	return nil
+}
+
+// addBackupPart collects the parts of a change, and applies them with the last one. A transaction or a snapshot has all of
+// them, so they never span two calls of Apply.
+func (b *builder) addBackupPart(text []byte) error {
+	var part points.Part
+	if err := json.Unmarshal(text, &part); err != nil {
+		return corrupt("a part of the state of restore points cannot be read: %v", err)
+	}
+	if part.Version != points.PartVersion {
+		return corrupt("a part of the state of restore points has format %d; start the release that wrote it", part.Version)
+	}
+
+	b.backupParts = append(b.backupParts, part)
+	if part.Last != nil {
+		b.next.backup = b.next.Backup().After(b.backupParts)
+		b.backupParts = nil
+		b.delta.Backup = true
+	}
 	return nil
 }
 

@@ -101,6 +101,9 @@ func RestoredTopic(name string, id wire.UUID, from Origin) *wire.TopicRecord {
 	return r
 }
 
+// MaxForgotten is how many ids fit into the record of ForgetDeleted.
+const MaxForgotten = tagged.MaxPortableBytes / len(wire.UUID{})
+
 // ForgetDeleted returns the record after which deleted topics can no longer be restored.
 func ForgetDeleted(ids ...wire.UUID) *wire.NoOpRecord {
 	var b []byte

@@ -171,7 +171,7 @@ func (i *Image) Snapshot(emit func(Record)) {
 		emit(t.Record())
 	}
 	if i.backup != nil {
-		emit(BackupRecord(i.backup))
+		emitAll(i.backupRecords(&noBackup, i.backup), emit)
 	}
 	for q := range allItems(&i.quotas) {
 		for _, name := range slices.Sorted(maps.Keys(q.values)) {

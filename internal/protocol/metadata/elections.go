@@ -27,20 +27,7 @@ func (b *Broker) Reports() bool {
 }
 
 // TracksUncleanElections reports whether all nodes keep Partition.UncleanEpoch. Otherwise it may miss an election.
-func (i *Image) TracksUncleanElections() bool {
-	for b := range allItems(&i.brokers) {
-		if !b.Reports() {
-			return false
-		}
-	}
-	isReports := func(f wire.RegisterControllerRecordControllerFeature) bool { return f.Name == ReportsFeature }
-	for c := range allItems(&i.controllers) {
-		if !slices.ContainsFunc(c.Features, isReports) {
-			return false
-		}
-	}
-	return true
-}
+func (i *Image) TracksUncleanElections() bool { return i.allSupport(ReportsFeature, 0) }
 
 // tags returns the fields of a partition that Kafka's PartitionRecord lacks, or nil if they have their zero values.
 func (p *Partition) tags() *wire.Tags {

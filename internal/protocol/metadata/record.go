@@ -83,7 +83,7 @@ func SupportedFeatures() []FeatureRange {
 	}
 }
 
-// MaxRecordBytes is the size limit of an encoded record.
+// MaxRecordBytes is the size of the largest record that every release can read.
 const MaxRecordBytes = 8 << 20
 
 // frameVersion is the version of the frame around a record's type and version.
@@ -102,10 +102,11 @@ func AppendRecord(b []byte, rec Record) []byte {
 // ParseRecord reads a record that AppendRecord has written, in any known version. Strings and bytes of the
 // record alias b. The error is CORRUPT_MESSAGE for an unknown frame, type or version, and for extra bytes:
 // skipping a record would make images differ between nodes.
-func ParseRecord(b []byte) (Record, error) {
-	if len(b) > MaxRecordBytes {
-		return nil, code.Errorf(code.CorruptMessage, "metadata record of %d bytes; at most %d are allowed", len(b), MaxRecordBytes)
-	}
+//
+// It accepts any size, because releases 0.5 and 0.6 have committed records beyond their own limits.
+func ParseRecord(b []byte) (Record, error) { return parseRecord(b, wire.NewStoredDecoder) }
+
+func parseRecord(b []byte, newDecoder func([]byte) wire.Decoder) (Record, error) {
 	d := wire.NewDecoder(b)
 	frame, key, version := d.Uvarint(), d.Uvarint(), d.Uvarint()
 	if err := d.Err(); err != nil {
@@ -124,7 +125,7 @@ func ParseRecord(b []byte) (Record, error) {
 	if lo, hi := rec.Versions(); int64(version) < int64(lo) || int64(version) > int64(hi) {
 		return nil, corrupt("metadata record %T in version %d; this version of Klamm reads %d to %d", rec, version, lo, hi)
 	}
-	body := wire.NewDecoder(d.Rest())
+	body := newDecoder(d.Rest())
 	rec.Decode(&body, int16(version))
 	if err := body.Done(); err != nil {
 		return nil, corrupt("metadata record %T version %d: %v", rec, version, err)

@@ -53,7 +53,7 @@ func (a PartitionID) compare(b PartitionID) int {
 // ParseTier reads what Tier.Encode has returned. The result shares no memory with b.
 func ParseTier(b []byte) (*Tier, error) {
 	var entry wire.TierEntry
-	d := wire.NewDecoder(slices.Clone(b))
+	d := wire.NewStoredDecoder(slices.Clone(b))
 	entry.Decode(&d, 0)
 	if err := d.Done(); err != nil {
 		return nil, corrupt("the entry of a tiered partition cannot be read: %v", err)

@@ -154,6 +154,21 @@ type Document interface{ check() error }
 // Encode returns a document in the encoding of tiering.Encode.
 func Encode(d Document) []byte { return tiering.Seal(d) }
 
+// EncodeChecked is Encode for a document that goes into the store. It refuses what readers would refuse.
+func EncodeChecked(d Document) ([]byte, error) {
+	maxBytes := MaxPieceBytes - FrameBytes
+	switch d.(type) {
+	case *Point, *Trash: // objects of their own
+		maxBytes = tiering.MaxDocumentBytes
+	}
+
+	data, err := tiering.SealChecked(d, maxBytes, d.check)
+	if err != nil {
+		return nil, fmt.Errorf("write the index of a restore point: %w", err)
+	}
+	return data, nil
+}
+
 // Decode fills in a document. Unless a newer release wrote it, the error is tiering.ErrDamaged.
 func Decode(b []byte, d Document) error { return tiering.Unseal(b, Version, d, d.check) }
 

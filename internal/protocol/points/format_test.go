@@ -116,11 +116,11 @@ func TestScrubLeavesOtherTopicsInPlace(t *testing.T) {
 	pack, _ := AppendFrame(nil, UUID{1}, []byte("secret"))
 	pack, position := AppendFrame(pack, UUID{2}, []byte("public"))
 
-	found, err := Scrub(pack, []UUID{{1}})
+	found, err := Scrub(pack, SetOf([]UUID{{1}}))
 	if !found || err != nil || bytes.Contains(pack, []byte("secret")) || string(pack[position:]) != "public" {
 		t.Errorf("%q, %t, %v", pack, found, err)
 	}
-	if found, err := Scrub(pack, []UUID{{1}}); found || err != nil {
+	if found, err := Scrub(pack, SetOf([]UUID{{1}})); found || err != nil {
 		t.Errorf("the second time: %t, %v", found, err)
 	}
 	if _, err := Scrub(pack[:len(pack)-1], nil); !errors.Is(err, tiering.ErrDamaged) {
@@ -133,7 +133,7 @@ func FuzzDecode(f *testing.F) {
 		f.Add(line)
 	}
 	f.Fuzz(func(t *testing.T, line string) {
-		_, _ = Scrub([]byte(line), []UUID{{}})
+		_, _ = Scrub([]byte(line), SetOf([]UUID{{}}))
 		for _, empty := range documents {
 			d := empty()
 			if Decode(sealed(line), d) != nil {
@@ -144,4 +144,15 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestNoPointIsWrittenWithAPieceThatReadersRefuse(t *testing.T) {
+	for excess := range int64(2) {
+		p := &Point{Version: Version, Metadata: Piece{Object: NewObject(1, IndexExtension), Bytes: MaxPieceBytes + excess}}
+		_, refused := EncodeChecked(p)
+		unreadable := Decode(Encode(p), new(Point))
+		if (refused != nil) != (excess > 0) || (unreadable != nil) != (excess > 0) {
+			t.Errorf("%d bytes too many: the writer says %v, and the reader %v", excess, refused, unreadable)
+		}
+	}
 }

@@ -8,8 +8,13 @@ import "github.com/klamm/klamm/internal/protocol/wire"
 // Feature is the feature level that allows restore points. Release 0.5 refuses it.
 const Feature = "klamm.backup.version"
 
-// MaxFeature is the level of new clusters.
-const MaxFeature int16 = 1
+// The levels of Feature.
+const (
+	// PartsLevel allows a [State] that does not fit into one record. Release 0.6 would ignore its parts.
+	PartsLevel int16 = 2
+	// MaxFeature is the level of new clusters.
+	MaxFeature = PartsLevel
+)
 
 // Keys of the configuration.
 const (

@@ -3,7 +3,6 @@ package points
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
@@ -21,14 +20,14 @@ func AppendFrame(pack []byte, topic UUID, content []byte) (extended []byte, posi
 
 // Scrub overwrites the pieces of some topics with zeros, and reports whether it has found any. All others stay where
 // they are.
-func Scrub(pack []byte, topics []UUID) (found bool, err error) {
+func Scrub(pack []byte, topics map[UUID]bool) (found bool, err error) {
 	for rest := pack; len(rest) > 0; {
 		if len(rest) < FrameBytes || int64(binary.BigEndian.Uint32(rest[16:])) > int64(len(rest)-FrameBytes) {
 			return false, fmt.Errorf("%w: the frame at position %d is cut off", tiering.ErrDamaged, len(pack)-len(rest))
 		}
 
 		end := FrameBytes + int(binary.BigEndian.Uint32(rest[16:]))
-		if slices.Contains(topics, UUID(rest[:16])) {
+		if topics[UUID(rest[:16])] {
 			clear(rest[:16])
 			clear(rest[FrameBytes:end])
 			found = true

@@ -69,6 +69,15 @@ func (s *State) Restoring() bool { return s.Job != nil && s.Job.Whole }
 // IsPurged reports whether a deleted topic has yet to be removed from the points.
 func (s *State) IsPurged(topic wire.UUID) bool { return slices.Contains(s.Purged, UUID(topic)) }
 
+// SetOf returns a list of ids as a set.
+func SetOf(ids []UUID) map[UUID]bool {
+	set := make(map[UUID]bool, len(ids))
+	for _, id := range ids {
+		set[id] = true
+	}
+	return set
+}
+
 // StoreID returns the id that a topic has in the names of tiered objects and in snapshots. Restored topics keep their
 // ids, and the cluster may have its old one too, so the incarnation keeps their objects apart from the old ones.
 func (s *State) StoreID(topic wire.UUID) wire.UUID {

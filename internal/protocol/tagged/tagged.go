@@ -107,7 +107,7 @@ var fields = []Field{
 	{"EnvelopeRequest", AskingBroker, "int32", 4},
 	{"EnvelopeRequest", AskingCluster, "text", MaxPortableBytes},
 	{"EnvelopeResponse", MetadataOffset, "int64", 8},
-	{"EnvelopeResponse", ErrorMessage, "text", Unlimited},
+	{"EnvelopeResponse", ErrorMessage, "text", MaxPortableBytes},
 	{"MeetResponse", Starved, "uint32", 4},
 	{"RaftRequest", SnapshotPart, "uint64 transfer, position and total, then bytes", MaxSnapshotPartBytes},
 	{"RaftResponse", SnapshotPart, "empty", 0},

@@ -11,7 +11,7 @@ import (
 // Version is the format of the manifests, pages and indexes that this release writes.
 const Version = 1
 
-// MaxDocumentBytes limits a manifest, a page and an index.
+// MaxDocumentBytes limits a document that is an object of its own.
 const MaxDocumentBytes = 64 << 20
 
 // ErrDamaged is the error of an object that does not have the bytes that were written.
@@ -133,6 +133,24 @@ func Checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.
 
 // Encode returns a document as one line of JSON, followed by a line with its checksum.
 func Encode[D Document](document D) []byte { return Seal(document) }
+
+// EncodeChecked is Encode for a document that goes into the store. It refuses what readers would refuse.
+func EncodeChecked[D Document](document D) ([]byte, error) {
+	return SealChecked(document, MaxDocumentBytes, document.check)
+}
+
+// SealChecked is EncodeChecked for the documents of other packages.
+func SealChecked(document any, maxBytes int, check func() error) ([]byte, error) {
+	if err := check(); err != nil {
+		return nil, fmt.Errorf("it could not be read back: %w", err)
+	}
+
+	data := Seal(document)
+	if len(data) > maxBytes {
+		return nil, fmt.Errorf("it would have %d bytes, and may have %d", len(data), maxBytes)
+	}
+	return data, nil
+}
 
 // Seal is Encode for the documents of other packages.
 func Seal(document any) []byte {

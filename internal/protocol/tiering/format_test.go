@@ -95,3 +95,20 @@ func FuzzManifest(f *testing.F) {
 		}
 	})
 }
+
+func TestWritersRefuseExactlyWhatReadersRefuse(t *testing.T) {
+	for excess := range 2 {
+		snapshot := &ClusterSnapshot{Version: Version, Topics: []Topic{{Name: "t", Partitions: int32(maxPartitions + excess)}}}
+		_, refused := EncodeChecked(snapshot)
+		unreadable := Decode(Encode(snapshot), new(ClusterSnapshot))
+		if (refused != nil) != (excess > 0) || (unreadable != nil) != (excess > 0) {
+			t.Errorf("%d partitions too many: the writer says %v, and the reader %v", excess, refused, unreadable)
+		}
+
+		manifest := &Manifest{Version: Version}
+		manifest.Topic = strings.Repeat("t", MaxDocumentBytes-len(Encode(manifest))+excess)
+		if _, err := EncodeChecked(manifest); (err != nil) != (excess > 0) {
+			t.Errorf("%d bytes too many: %v", excess, err)
+		}
+	}
+}

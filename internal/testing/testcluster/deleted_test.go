@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/testing/testcluster"
 )
@@ -26,7 +27,7 @@ func restoreTopic(t *testing.T, c *testcluster.Cluster, from, name string) {
 	c.Until(t, from+" is restored", func(ctx context.Context) bool {
 		topic := kmsg.NewCreateTopicsRequestTopic()
 		topic.Topic = name
-		topic.UnknownTags.Set(0x6b72, []byte(from))
+		topic.UnknownTags.Set(tagged.RestoreFrom, []byte(from))
 		q := kmsg.NewPtrCreateTopicsRequest()
 		q.TimeoutMillis, q.Topics = 5000, append(q.Topics, topic)
 		a, err := q.RequestWith(ctx, client)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/team"
 	"github.com/klamm/klamm/internal/testing/testcluster"
@@ -451,7 +452,7 @@ func TestAnUndeletedTopicIsAMirrorOnlyUnderItsName(t *testing.T) {
 
 		q := kmsg.NewPtrCreateTopicsRequest()
 		q.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: as}}
-		q.Topics[0].UnknownTags.Set(0x6b72, []byte(m.name))
+		q.Topics[0].UnknownTags.Set(tagged.RestoreFrom, []byte(m.name))
 		a, err := q.RequestWith(m.ctx, m.client)
 		m.must(err)
 		m.must(kerr.ErrorForCode(a.Topics[0].ErrorCode))
