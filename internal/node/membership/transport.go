@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/cluster/starvation"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -55,6 +56,8 @@ type Transport struct {
 
 	mu       sync.Mutex // guards couriers
 	couriers map[wire.UUID]*courier
+
+	incoming snapshotAssembler
 }
 
 // courier brings messages to one voter.
@@ -202,24 +205,6 @@ func (c *courier) send(ctx context.Context, addr string, q *wire.RaftRequest) er
 	return refusal(a.(*wire.RaftResponse))
 }
 
-// sendSnapshot sends a request over a connection of its own.
-func (c *courier) sendSnapshot(ctx context.Context, addr string, q *wire.RaftRequest) error {
-	conn, err := c.t.peers.Connect(ctx, addr)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	version, body, err := conn.Call(ctx, q)
-	if err != nil {
-		return err
-	}
-	a, d := new(wire.RaftResponse), wire.NewDecoder(body)
-	if a.Decode(&d, version); d.Err() != nil {
-		return d.Err()
-	}
-	return refusal(a)
-}
-
 // refusal returns why a voter has refused messages, or nil.
 func refusal(a *wire.RaftResponse) error {
 	switch {
@@ -242,17 +227,27 @@ func (t *Transport) Receive(q *wire.RaftRequest, step func(*raftpb.Message)) *wi
 	case q.ReceiverDirectoryId != t.self.Directory:
 		return refuse(code.Errorf(code.InvalidVoterKey, "Node %d has the metadata directory %s, not %s. If it lost its disk, it joins as a new voter.", t.self.ID, t.self.Directory, q.ReceiverDirectoryId))
 	}
-	messages := make([]*raftpb.Message, len(q.Messages))
-	for i := range q.Messages {
+
+	a, encoded := new(wire.RaftResponse), q.Messages
+	if part, ok := q.Tags.Field(tagged.SnapshotPart); ok {
+		var err error
+		if encoded, err = t.incoming.add(part); err != nil {
+			return refuse(err)
+		}
+		a.Tags = wire.OneTag(tagged.SnapshotPart, nil)
+	}
+
+	messages := make([]*raftpb.Message, len(encoded))
+	for i := range encoded {
 		messages[i] = new(raftpb.Message)
-		if err := proto.Unmarshal(q.Messages[i].Data, messages[i]); err != nil {
+		if err := proto.Unmarshal(encoded[i].Data, messages[i]); err != nil {
 			return refuse(code.Errorf(code.InvalidRequest, "Node %d sent a message that cannot be read: %v.", q.SenderId, err))
 		}
 	}
 	for _, m := range messages {
 		step(m)
 	}
-	return &wire.RaftResponse{}
+	return a
 }
 
 // endpointOf returns the address (host:port) of the first of the listeners that is among the endpoints, or of the only

@@ -3,8 +3,10 @@ package membership
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/broker/server"
@@ -28,6 +31,9 @@ func voterAt(n byte) quorum.Voter {
 	return quorum.Voter{ID: int32(n), Directory: wire.UUID{15: n}, Endpoints: []metadata.Endpoint{{Listener: "CONTROLLER", Host: string('0' + n), Port: 1}}}
 }
 
+// toOlderRelease is the id of a sender whose tagged fields the receiver ignores, as release 0.6 does.
+const toOlderRelease = 6
+
 // receiver is a table that has only Raft.
 type receiver struct {
 	t    *Transport
@@ -42,6 +48,9 @@ func (r receiver) Lookup(_ string, key int16) *rpc.API {
 		q, d := new(wire.RaftRequest), wire.NewDecoder(c.Body)
 		if q.Decode(&d, 0); d.Err() != nil {
 			panic(d.Err())
+		}
+		if q.SenderId == toOlderRelease {
+			q.Tags = nil
 		}
 		a := r.t.Receive(q, r.step)
 		clear(c.Body) // as the server reuses it
@@ -63,7 +72,8 @@ func couple(t *testing.T, cluster string, step func(*raftpb.Message), test func(
 		from := NewTransport(peers, "cluster", voterAt(1), []string{"CONTROLLER"}, slog.New(slog.NewTextHandler(&said, nil)))
 		to := NewTransport(peers, cluster, voterAt(2), []string{"CONTROLLER"}, slog.New(slog.DiscardHandler))
 		s := server.New(server.Config{Listeners: []server.Listener{{Name: "CONTROLLER", Addrs: []string{"2:1"}, Internal: true}},
-			Listen: func(string, string) (net.Listener, error) { return l, nil }}, receiver{to, step}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+			SocketRequestMaxBytes: 4 << 20,
+			Listen:                func(string, string) (net.Listener, error) { return l, nil }}, receiver{to, step}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 		if err := s.Listen(); err != nil {
 			t.Fatal(err)
 		}
@@ -185,4 +195,46 @@ func TestAVoterOfAnotherClusterIsRefusedByName(t *testing.T) {
 			t.Errorf("the log says %q, want %q", said, want)
 		}
 	})
+}
+
+func TestASnapshotOfAnySizeArrivesOnceInEachRelease(t *testing.T) {
+	for _, sender := range []int32{1, toOlderRelease} {
+		for _, size := range []int{partBytes, partBytes + 1, 2 * partBytes} {
+			m := message(raftpb.MsgSnap, 0)
+			m.Snapshot = &raftpb.Snapshot{Data: bytes.Repeat([]byte("7 bytes"), size/7)}
+			for proto.Size(m) > size {
+				m.Snapshot.Data = m.Snapshot.Data[1:]
+			}
+
+			var got []*raftpb.Message
+			step := func(m *raftpb.Message) { got = append(got, m) }
+			couple(t, "cluster", step, func(t *testing.T, from *Transport, said *bytes.Buffer) {
+				from.self.ID = sender
+				from.Send(voterAt(2), m)
+				synctest.Wait()
+				if len(got) != 1 || !proto.Equal(got[0], m) {
+					t.Errorf("sender %d, %d bytes: %d messages arrived; the log says %q", sender, size, len(got), said)
+				}
+			})
+		}
+	}
+}
+
+func TestThePartsOfTwoSnapshotsAreNotMixed(t *testing.T) {
+	var s snapshotAssembler
+	add := func(transfer, position uint64, part string) string {
+		field, _ := binary.Append(nil, binary.BigEndian, partHeader{Transfer: transfer, Position: position, Total: 2})
+		switch complete, err := s.add(append(field, part...)); {
+		case err != nil:
+			return "refused"
+		case complete != nil:
+			return string(complete[0].Data)
+		}
+		return ""
+	}
+
+	got := []string{add(1, 0, "a"), add(2, 0, "x"), add(1, 1, "b"), add(2, 1, "y"), add(2, 1, "y")}
+	if want := []string{"", "", "refused", "xy", "refused"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }
