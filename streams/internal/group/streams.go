@@ -47,12 +47,20 @@ func (m *Member) runStreams(ctx context.Context) error {
 		}
 	}()
 	for changedAt := time.Now(); ctx.Err() == nil; {
+		sending := ctx
 		if !joined {
 			m.removeStreamsPredecessors(ctx)
+			if ctx.Err() != nil {
+				break
+			}
+
+			// The coordinator adds the member even if nobody waits for its response. A member that stopped here would not
+			// know that it has to leave, and would keep the group's tasks until its session expires.
+			sending = context.WithoutCancel(ctx)
 		}
 
 		q := m.heartbeat(endpointEpoch, warmups)
-		resp, err := m.sendHeartbeat(ctx, q)
+		resp, err := m.sendHeartbeat(sending, q)
 		switch {
 		case errclass.IsTransient(err):
 			m.coordinator.Forget()
