@@ -22,7 +22,12 @@ var (
 func scheduleSeed(ofCase, schedule uint64) uint64 { return ofCase<<32 | schedule }
 
 func TestEachScheduleGivesTheAnswerOfABatch(t *testing.T) {
-	for seed := *firstCase; seed < *firstCase+*cases; seed++ {
+	count := *cases
+	if testing.Short() {
+		count = min(count, 20)
+	}
+
+	for seed := *firstCase; seed < *firstCase+count; seed++ {
 		c := oracle.NewCase(seed)
 		for schedule := *firstSchedule; schedule < *firstSchedule+*schedules; schedule++ {
 			if err := newDriver(c, scheduleSeed(seed, schedule), mutant{}).run(); err != nil {
