@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -90,6 +91,10 @@ type creation struct {
 	folded   map[string]string
 	listed   bool        // folded holds the topics of the image
 	restored []wire.UUID // deleted topics
+
+	// lastValues and lastEffective are the argument and the result of the last call of effective.
+	lastValues    map[string]string
+	lastEffective []wire.CreateTopicsResponseCreatableTopicConfigs
 }
 
 func (c *creation) create(t *wire.CreateTopicsRequestCreatableTopic, result *wire.CreateTopicsResponseCreatableTopicResult) error {
@@ -351,8 +356,13 @@ func fold(name string) (string, bool) {
 	return strings.ReplaceAll(name, "_", "."), true
 }
 
-// effective returns all configs of a topic, with the sources of their values.
+// effective returns all configs of a topic, with the sources of their values. Consecutive topics with the same values share
+// the list, because it is most of the work for a large request, and the controller sends no heartbeats while it decides.
 func (c *creation) effective(values map[string]string) []wire.CreateTopicsResponseCreatableTopicConfigs {
+	if c.lastEffective != nil && maps.Equal(values, c.lastValues) {
+		return c.lastEffective
+	}
+
 	layers := c.env.layers(c.img, values)
 	keys := c.env.Keys.Keys(config.Topic)
 	list := make([]wire.CreateTopicsResponseCreatableTopicConfigs, 0, len(keys))
@@ -364,6 +374,8 @@ func (c *creation) effective(values map[string]string) []wire.CreateTopicsRespon
 		}
 		list = append(list, entry)
 	}
+
+	c.lastValues, c.lastEffective = values, list
 	return list
 }
 

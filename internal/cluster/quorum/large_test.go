@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -18,8 +19,11 @@ import (
 
 // propose has the controller decide on the given records.
 func (n *node) propose(recs ...metadata.Record) error {
-	q := &question{ctx: n.t.Context(), done: make(chan answer, 1)}
-	q.decide = func(*metadata.Image, *controller.Env) ([]metadata.Record, wire.Message, error) { return recs, nil, nil }
+	return n.decide(func(*metadata.Image, *controller.Env) ([]metadata.Record, wire.Message, error) { return recs, nil, nil })
+}
+
+func (n *node) decide(d controller.Decision) error {
+	q := &question{ctx: n.t.Context(), decide: d, done: make(chan answer, 1)}
 	n.q.inbox.put(func(i *inbox) { i.questions = append(i.questions, q) })
 	return (<-q.done).err
 }
@@ -135,4 +139,24 @@ func TestVotersMustFitIntoTheRecordOfTheirNextChange(t *testing.T) {
 			t.Errorf("hosts of %d bytes: the writer says %v, and the reader %v", size, refused, unreadable)
 		}
 	}
+}
+
+func TestALongDecisionIsCommittedWithoutAnElection(t *testing.T) {
+	starvable(t, 3, func(t *testing.T, c *cluster, _ func(...int32)) {
+		leader, before := c.leader(), c.epoch()
+		err := leader.decide(func(*metadata.Image, *controller.Env) ([]metadata.Record, wire.Message, error) {
+			probes := time.Tick(500 * time.Millisecond)
+			for range 10 {
+				now := <-probes
+				for _, n := range c.nodes {
+					n.q.opt.Starvation.Adopt(leader.q.opt.Starvation.Tags(now), now)
+				}
+			}
+			return []metadata.Record{setting("a", 1)}, nil, nil
+		})
+
+		if after := c.epoch(); err != nil || after != before {
+			t.Errorf("epoch %d after %d: %v", after, before, err)
+		}
+	})
 }

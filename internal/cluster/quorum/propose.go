@@ -53,7 +53,8 @@ func (v *voter) consider(questions []*question) error {
 				return err
 			}
 		default:
-			if err := v.propose(v.decider.decide(ask, v.store.raft.written, v.store.term)); err != nil {
+			decide := func(last, term uint64) []metadata.Record { return v.decider.decide(ask, last, term) }
+			if err := v.propose(decide); err != nil {
 				v.decider.parked = append(v.decider.parked, questions[i+1:]...)
 				return err
 			}
@@ -79,11 +80,17 @@ func (v *voter) expire(now time.Time) error {
 
 	timeout := v.opt.Defaults.SessionTimeout
 	v.decider.env.SessionGrace = v.opt.Starvation.Stretch(timeout, now) - timeout
-	return v.propose(v.decider.expire(v.store.raft.written, v.store.term))
+	return v.propose(v.decider.expire)
 }
 
-// propose writes the records of the decider's latest decision, if it has any. The error is the storage's.
-func (v *voter) propose(recs []metadata.Record) error {
+// propose has the decider make a decision, and writes its records, if it has any. The error is the storage's.
+func (v *voter) propose(decide func(last, term uint64) []metadata.Record) error {
+	// The loop sends no heartbeats while it decides, and a change of many thousand topics can outlast an election timeout.
+	// It would then cost every leader its role, and never be committed. So a long decision counts as starvation, which the
+	// other voters learn from their probes.
+	var recs []metadata.Record
+	v.opt.Starvation.Compute(time.Now().Add(2*v.tick()), func() { recs = decide(v.store.raft.written, v.store.term) })
+
 	if len(recs) > 0 {
 		refused, err := v.write(recs)
 		if err != nil {

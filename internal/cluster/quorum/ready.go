@@ -138,7 +138,7 @@ func (v *voter) settleRole() error {
 			return errors.Join(err, refused)
 		}
 	}
-	if err := v.propose(v.decider.begin(v.store.raft.written, v.store.term)); err != nil {
+	if err := v.propose(v.decider.begin); err != nil {
 		return err
 	}
 	parked := v.decider.parked

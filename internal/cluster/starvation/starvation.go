@@ -27,8 +27,9 @@ const (
 // Meter remembers how late the timers of a node have been. It is safe for concurrent use. The zero value has seen no delay, and a
 // nil Meter never does.
 type Meter struct {
-	mu        sync.Mutex // guards recovered
+	mu        sync.Mutex // guards what follows
 	recovered time.Time  // when the factor is back at 1
+	due       time.Time  // when the computation that is running becomes late; zero if there is none
 }
 
 // Woke notes that a goroutine that wanted to wake at due is running at now. It must have waited for nothing else since due.
@@ -38,6 +39,23 @@ func (m *Meter) Woke(due, now time.Time) {
 		return
 	}
 	m.raise((late-tolerated)*(decay/tolerated), now)
+}
+
+// Compute runs f, which uses only the processor, and counts its time after due as lateness. Unlike a late timer, that shows
+// while f still runs. Only one goroutine may call it.
+func (m *Meter) Compute(due time.Time, f func()) {
+	m.setDue(due)
+	f()
+	m.setDue(time.Time{})
+	m.Woke(due, time.Now())
+}
+
+func (m *Meter) setDue(due time.Time) {
+	if m != nil {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.due = due
+	}
 }
 
 // raise keeps the factor above 1 for some time at least.
@@ -55,6 +73,13 @@ func (m *Meter) raise(d time.Duration, now time.Time) {
 func (m *Meter) Factor(now time.Time) float64 {
 	if m == nil {
 		return 1
+	}
+
+	m.mu.Lock()
+	due := m.due
+	m.mu.Unlock()
+	if !due.IsZero() {
+		m.Woke(due, now)
 	}
 
 	m.mu.Lock()
