@@ -172,6 +172,10 @@ var suites = []suite{
 		long:  []string{"STORES=minio seaweedfs", "ROUNDS=4", "OUTAGE=8s", "OBJECTS=2100", "POINTS=5"},
 	},
 	{
+		name: "many-topics", folder: "broker/many-topics", seconds: 20, klammOnly: true, aloneWhenLong: true,
+		long: []string{"TOPICS=20000"},
+	},
+	{
 		name: "delays", folder: "broker/delays", seconds: 20, klammOnly: true, aloneWhenLong: true,
 		needs: []*need{newClients, brokerJars},
 		long:  []string{"RECORDS=1000000", "SPREAD=120s", "KILLS=3", "SCALE=true"},
