@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"net/url"
 	"strings"
@@ -75,20 +74,15 @@ func CheckUndefined(name, value string) (used bool, err error) {
 	return PassToDriver(driverPrefix)(name, value)
 }
 
-// Validate refuses a sink's parameters about security or data that cannot take effect, in the URL and in keys.
-func Validate(config connect.Config) error { return validate(config, writing) }
-
-// ValidateSource is Validate for a connector that reads.
-func ValidateSource(config connect.Config) error { return validate(config, reading) }
-
-func validate(config connect.Config, d direction) error {
+// Validate refuses the parameters about security that cannot take effect, in the URL and in keys.
+func Validate(config connect.Config) error {
 	dialect, u, err := parseURL(config.String(keyURL))
 	if err != nil {
 		return &connect.KeyError{Key: keyURL, Reason: err.Error()}
 	}
 
 	t := newTarget(connect.Env{Config: config}, u, keyUser)
-	return errors.Join(dialect.checkSecurity(t), t.parameters.check(u.Scheme, d))
+	return dialect.checkSecurity(t)
 }
 
 // DB is a connection to a database, which is opened again after it was lost.
@@ -100,6 +94,8 @@ type DB struct {
 	unquoted bool
 	logical  bool
 	session  *session
+	env      connect.Env
+	ignored  []*ignoredParameter
 	// zeroDates says what becomes of MySQL's zero date, and unit is that of SQLite's numeric times, or zero to guess it.
 	zeroDates string
 	unit      time.Duration
@@ -115,6 +111,8 @@ type Options struct {
 	Unquoted bool
 	// LogicalTypes gives new columns the types that Debezium's logical types mean, and not those that encode them.
 	LogicalTypes bool
+	// Direction chooses the parameters to warn of and to check. With zero, there are none.
+	Direction Direction
 	// ReadOnly keeps SQLite from creating or changing its file.
 	ReadOnly bool
 	// UserSQL says that the connection reads the user's queries or views, which may depend on the session's time zone.
@@ -166,13 +164,16 @@ func OpenWith(ctx context.Context, env connect.Env, o Options) (*DB, error) {
 	if err != nil {
 		return nil, &connect.KeyError{Key: keyURL, Reason: err.Error()}
 	}
-	db := &DB{Dialect: dialect, unquoted: o.Unquoted, logical: o.LogicalTypes}
+	db := &DB{Dialect: dialect, env: env, unquoted: o.Unquoted, logical: o.LogicalTypes}
 	if db.Zone, err = LoadZone(o.Zone); err != nil {
 		return nil, err
 	}
 
 	t := newTarget(env, u, o.UserKey)
 	t.options = o
+	db.ignored = t.parameters.removeIgnored(u.Scheme, o.Direction)
+	db.warnOfParameters()
+
 	if t.session, err = newSession(t.parameters, o); err != nil {
 		return nil, err
 	}

@@ -122,11 +122,15 @@ func (d *Dialect) UpsertsByAnyKey() bool { return d.keys.upsertsByAny }
 // GuardedOnConflict is OnConflict for a dialect that UpsertsByAnyKey. It fails the statement unless the existing row
 // meets a condition, which it tests while it assigns one column. MySQL has no function that raises an error, so a
 // subquery with two rows stands in for one. It must stay a number: MySQL would run it at once to convert it to the
-// column's character set.
+// column's character set. The column keeps its value unless it is among others.
 func GuardedOnConflict(condition, column string, others []string) string {
+	value := column
+	if slices.Contains(others, column) {
+		value = "VALUES(" + column + ")"
+	}
+
 	others = slices.DeleteFunc(slices.Clone(others), func(name string) bool { return name == column })
-	guard := fmt.Sprintf("%[1]s = IF(IF(%[2]s, 1, (SELECT 1 UNION ALL SELECT 1)), VALUES(%[1]s), %[1]s)",
-		column, condition)
+	guard := fmt.Sprintf("%[1]s = IF(IF(%[2]s, 1, (SELECT 1 UNION ALL SELECT 1)), %[3]s, %[1]s)", column, condition, value)
 	return strings.TrimSuffix(" ON DUPLICATE KEY UPDATE "+guard+", "+joinEach(others, "%[1]s = VALUES(%[1]s)"), ", ")
 }
 

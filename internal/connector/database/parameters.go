@@ -1,8 +1,6 @@
 package database
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"net/url"
 	"regexp"
@@ -12,12 +10,13 @@ import (
 	"github.com/klamm/klamm/connect"
 )
 
-// direction says whether a connector reads or writes rows.
-type direction int
+// Direction says whether a connector reads or writes rows.
+type Direction int
 
+// The directions.
 const (
-	reading direction = iota + 1
-	writing
+	Reading Direction = iota + 1
+	Writing
 )
 
 // rule describes parameters of Java's drivers that can change data. Those without a rule only tune the driver.
@@ -25,10 +24,12 @@ type rule struct {
 	// schemes and names are separated by spaces.
 	schemes, names string
 	// only is zero if the parameters matter in both directions.
-	only direction
+	only Direction
 	// accepted matches the values that take effect, or that ask for what happens anyway.
 	accepted string
 	remedy   string
+	// effect says what other values do to a column in Java. It is nil if they are not about columns.
+	effect columnEffect
 }
 
 // Patterns for rule.accepted.
@@ -54,51 +55,73 @@ func rules() []rule {
 		inQuery   = "remove it, and convert the column in a query or with a transform"
 		inAddress = "remove it, and write //HOST:PORT/DATABASE"
 		writes    = "a sink has to write, so remove it"
+		rounds    = "remove it, and see klamm.rounded.values"
+		converts  = "the server converts all text, so remove it"
 		asText    = "times are written as ISO 8601; remove it, and use the transform TimestampConverter"
 	)
 
 	return []rule{
-		{pg + " " + my, zoneParameters, 0, anyValue, ""},
+		{pg + " " + my, zoneParameters, 0, anyValue, "name a region such as Europe/Paris, or an offset such as GMT+8", nil},
 
-		{pg, "currentSchema options ApplicationName", 0, anyValue, ""},
-		{pg, "targetServerType", 0, `any|master|(prefer)?(primary|slave|secondary)`, "use any, primary or secondary"},
-		{pg, "PGHOST PGPORT PGDBNAME host port dbname", 0, "", inAddress},
-		{pg, "readOnly", writing, isOff, writes},
+		{pg, "currentSchema options ApplicationName", 0, anyValue, "", nil},
+		{pg, "targetServerType", 0, `any|master|(prefer)?(primary|slave|secondary)`, "use any, primary or secondary", nil},
+		{pg, "PGHOST PGPORT PGDBNAME host port dbname", 0, "", inAddress, nil},
+		{pg, "readOnly", Writing, isOff, writes, nil},
 
-		{my, "sessionVariables initSql", 0, anyValue, ""},
-		{my, "connectionCollation", 0, `\w*`, "name a collation"},
+		{my, "sessionVariables initSql", 0, anyValue, "", nil},
+		{my, "connectionCollation", 0, `\w*`, "name a collation", nil},
 		{
 			my, "transactionIsolation", 0, `(transaction_)?(read[-_ ](un)?committed|repeatable[-_ ]read|serializable)`,
-			"name a level such as READ-COMMITTED",
+			"name a level such as READ-COMMITTED", nil,
 		},
-		{my, "zeroDateTimeBehavior", reading, `convert_?to_?null|exception|round`, "use CONVERT_TO_NULL, EXCEPTION or ROUND"},
 		{
-			my, "transformedBitIsBoolean yearIsDateType blobsAreStrings functionsNeverReturnBlobs padCharsWithSpace",
-			reading, isOff, inQuery,
+			my, "zeroDateTimeBehavior", Reading, `convert_?to_?null|exception|round`,
+			"use CONVERT_TO_NULL, EXCEPTION or ROUND", nil,
 		},
+		{my, "yearIsDateType", Reading, isOff, inQuery, onTypes(`year.*`, changes)},
+		{my, "blobsAreStrings", Reading, isOff, inQuery, onTypes(`.*blob`, changes)},
+		{my, "functionsNeverReturnBlobs", Reading, isOff, inQuery, onTypes(`.*(blob|binary).*`, mayChange)},
+		{my, "padCharsWithSpace", Reading, isOff, inQuery, onTypes(`char.*`, changes)},
+		{my, "transformedBitIsBoolean", Reading, isOff, inQuery, onBooleans},
 		// Through MySQL's driver, Java's source has an int8 either way.
-		{"mariadb", "tinyInt1isBit", reading, isOff, inQuery},
-		{my, "maxRows", reading, `-1|0`, "remove it, and put a LIMIT into query.suffix"},
-		{my, "sendFractionalSeconds sendFractionalSecondsForTime", writing, isOn, "remove it, and see klamm.rounded.values"},
-		{my, "clobCharacterEncoding customCharsetMapping", 0, `|utf-?8`, "the server converts all text, so remove it"},
-		{my, "useOldUTF8Behavior useBlobToStoreUTF8OutsideBMP", 0, isOff, inQuery},
-		{my, "host port dbname database", 0, "", inAddress},
+		{"mariadb", "tinyInt1isBit", Reading, isOff, inQuery, onBooleans},
+		{my, "maxRows", Reading, `-1|0`, "remove it, and put a LIMIT into query.suffix", nil},
+		{my, "sendFractionalSeconds", Writing, isOn, rounds, onWrittenTimes(`.*time.*\([1-6]\)`)},
+		{my, "sendFractionalSecondsForTime", Writing, isOn, rounds, onWrittenTimes(`time\([1-6]\)`)},
+		{my, "clobCharacterEncoding", 0, `|utf-?8`, converts, onTypes(`.*text`, changes)},
+		{my, "customCharsetMapping", 0, `|utf-?8`, converts, onTypes(`.*(text|char).*`, mayChange)},
+		{my, "useOldUTF8Behavior", 0, isOff, inQuery, onTypes(`.*(text|char).*`, mayChange)},
+		{my, "useBlobToStoreUTF8OutsideBMP", 0, isOff, inQuery, onTypes(`.*blob`, changes)},
+		{my, "host port dbname database", 0, "", inAddress, nil},
 		{
 			my, "queryInterceptors statementInterceptors connectionLifecycleInterceptors propertiesTransform",
-			0, "", "it names Java's classes, so remove it",
+			0, "", "it names Java's classes, so remove it", nil,
 		},
 
-		{lite, sqlitePragmas, 0, isOn + "|" + isOff, "use true or false"},
-		{lite, "defer_foreign_keys", writing, isOff, "remove it, and declare the keys DEFERRABLE INITIALLY DEFERRED"},
-		{lite, "date_precision", 0, `(milli)?seconds`, "use SECONDS or MILLISECONDS"},
-		{lite, "date_class", writing, "text", asText},
-		{lite, "date_class", reading, "text|integer", inQuery},
-		{lite, "date_string_format", writing, `yyyy-MM-dd HH:mm:ss\.SSS`, asText},
-		{lite, "date_string_format", reading, `yyyy-MM-dd.*`, inQuery},
-		{lite, "mode", 0, `ro|rwc?`, "the database must be a file"},
-		{lite, "open_mode", writing, `\d*[02468]`, writes}, // the lowest bit means read-only
-		{lite, "immutable", writing, isOff, writes},
+		{lite, sqlitePragmas, 0, isOn + "|" + isOff, "use true or false", nil},
+		{lite, "defer_foreign_keys", Writing, isOff, "remove it, and declare the keys DEFERRABLE INITIALLY DEFERRED", nil},
+		{lite, "date_precision", 0, `(milli)?seconds`, "use SECONDS or MILLISECONDS", nil},
+		{lite, "date_class", Writing, "text", asText, onWrittenTimes(anyValue)},
+		{lite, "date_class", Reading, "text|integer", inQuery, onTypes(timeTypes, changes)},
+		{lite, "date_string_format", Writing, `yyyy-MM-dd HH:mm:ss\.SSS`, asText, onWrittenTimes(anyValue)},
+		{lite, "date_string_format", Reading, `yyyy-MM-dd.*`, inQuery, onTypes(timeTypes, changes)},
+		{lite, "mode", 0, `ro|rwc?`, "the database is always a file, so remove it", nil},
+		{lite, "open_mode", Writing, `\d*[02468]`, writes, nil}, // the lowest bit means read-only
+		{lite, "immutable", Writing, isOff, writes, nil},
 	}
+}
+
+// accepts reports whether a value takes effect, or asks for what happens anyway.
+func (r rule) accepts(value string) bool {
+	if r.names == zoneParameters {
+		_, isKnown := zoneNamed(value)
+		return isKnown
+	}
+	return matchesWhole(r.accepted, value)
+}
+
+func matchesWhole(pattern, text string) bool {
+	return regexp.MustCompile(`(?is)^(?:` + pattern + `)$`).MatchString(text)
 }
 
 // hasRule reports whether a key passes a parameter that can change data.
@@ -134,50 +157,56 @@ func readParameters(config connect.Config, u *url.URL) parameters {
 
 func (all parameters) get(name string) string { return all[fold(name)].value }
 
-// check refuses the parameters that would change data in Java's driver, and cannot take effect here.
-func (all parameters) check(scheme string, d direction) error {
-	_, err := all.zone()
-	problems := []error{err}
-
+// removeIgnored removes the parameters that cannot take effect, so that no invalid value reaches a statement. It returns
+// those that matter in a direction.
+func (all parameters) removeIgnored(scheme string, d Direction) (ignored []*ignoredParameter) {
+	given := maps.Clone(all)
 	for _, r := range rules() {
-		if !slices.Contains(strings.Fields(r.schemes), scheme) || r.only != 0 && r.only != d {
+		if !slices.Contains(strings.Fields(r.schemes), scheme) {
 			continue
 		}
 
 		for name := range strings.FieldsSeq(r.names) {
-			p, set := all[fold(name)]
-			if set && !regexp.MustCompile(`(?is)^(?:`+r.accepted+`)$`).MatchString(p.value) {
-				problems = append(problems, p.refusal("cannot take effect, and the data could differ without it; "+r.remedy))
+			p, set := given[fold(name)]
+			if !set || r.accepts(p.value) {
+				continue
+			}
+
+			delete(all, fold(name))
+			if d != 0 && (r.only == 0 || r.only == d) {
+				ignored = append(ignored, &ignoredParameter{parameter: p, rule: r})
 			}
 		}
 	}
-	return errors.Join(problems...)
+	return ignored
 }
 
 // zone returns the name of the sessions' time zone, serverZone, or "" if the parameters say nothing about it.
-func (all parameters) zone() (string, error) {
+func (all parameters) zone() string {
 	settings := all.get("options") + " " + all.get("sessionVariables") + " " + all.get("initSql")
 	if regexp.MustCompile(`(?i)(\b|-c)time_?zone\s*:?=`).MatchString(settings) {
-		return serverZone, nil
+		return serverZone
 	}
 
 	for name := range strings.FieldsSeq(zoneParameters) {
-		p := all[fold(name)]
-		value := strings.ReplaceAll(p.value, " ", "+") // a URL's plus reads as a space
-
-		switch strings.ToLower(value) {
-		case "":
-			continue
-		case "server", "disable", "disabled":
-			return serverZone, nil
-		case "local", "auto":
-			return localZone, nil
+		if zone, isKnown := zoneNamed(all.get(name)); isKnown && zone != "" {
+			return zone
 		}
-
-		if _, err := LoadZone(value); err != nil {
-			return "", p.refusal(fmt.Sprint("names no time zone; ", err))
-		}
-		return value, nil
 	}
-	return "", nil
+	return ""
+}
+
+// zoneNamed returns the time zone that the value of a parameter means.
+func zoneNamed(value string) (name string, isKnown bool) {
+	value = strings.ReplaceAll(value, " ", "+") // a URL's plus reads as a space
+
+	switch strings.ToLower(value) {
+	case "server", "disable", "disabled":
+		return serverZone, true
+	case "local", "auto":
+		return localZone, true
+	}
+
+	_, err := LoadZone(value)
+	return value, err == nil
 }

@@ -38,13 +38,8 @@ type session struct {
 	currentOffset func(context.Context) (int, error)
 }
 
-func newSession(all parameters, o Options) (*session, error) {
-	name, err := all.zone()
-	if err != nil {
-		return nil, err
-	}
-
-	name = cmp.Or(name, o.Zone)
+func newSession(all parameters, o Options) (_ *session, err error) {
+	name := cmp.Or(all.zone(), o.Zone)
 	s := &session{offset: time.UTC, unnamed: name == ""}
 	switch {
 	case s.unnamed && o.ReadOnly && !o.UserSQL: // nothing depends on the zone

@@ -154,10 +154,13 @@ var mysqlPatterns = sync.OnceValue(func() (p struct{ harmless, thread *regexp.Re
 })
 
 // mysqlStatements lists the running statements that may write. NOW() is the time at which one began, although it may
-// wait for a lock before InnoDB hears of it.
+// wait for a lock before InnoDB hears of it. The server's own threads do not count: some show a description in place of a
+// statement for as long as they live, and those that replicate take no times or numbers of their own.
 func mysqlStatements(ctx context.Context, db *DB, _ Scope) (open []Transaction, err error) {
 	const query = `SELECT id, time, LEFT(info, 1000) FROM information_schema.processlist
-		WHERE info IS NOT NULL AND id <> CONNECTION_ID() ORDER BY time DESC`
+		WHERE info IS NOT NULL AND id <> CONNECTION_ID()
+			AND user <> 'system user' AND command NOT REGEXP '^(Daemon|Binlog Dump)'
+		ORDER BY time DESC`
 
 	err = db.each(ctx, query, nil, func(rows *sql.Rows) error {
 		var id string
@@ -209,13 +212,29 @@ func parseInnoDBStatus(status string) (open []Transaction, err error) {
 }
 
 func mysqlBlindSpot(ctx context.Context, db *DB, _ Scope) (string, error) {
-	const query = `SELECT CONCAT(@@read_only) NOT IN ('0', 'OFF') OR @@innodb_read_only OR EXISTS (
-		SELECT 1 FROM information_schema.processlist
-		WHERE user = 'system user' AND CONCAT_WS(' ', command, state) REGEXP '[Ss]lave|[Rr]eplica|source|wsrep')`
+	const query = `SELECT CONCAT(@@read_only) NOT IN ('0', 'OFF') OR @@innodb_read_only,
+			COALESCE(MAX(info LIKE 'Group replication%'), 0),
+			COALESCE(MAX(CONCAT_WS(' ', command, state) REGEXP '[Ss]lave|[Rr]eplica|wsrep'), 0),
+			COALESCE(MAX(state REGEXP 'source|master'), 0)
+		FROM information_schema.processlist WHERE user = 'system user'`
 
-	var isReplica bool
-	if err := db.QueryRowContext(ctx, query).Scan(&isReplica); err != nil || !isReplica {
+	var isReadOnly, isInGroup, applies, hasSource bool
+	if err := db.QueryRowContext(ctx, query).Scan(&isReadOnly, &isInGroup, &applies, &hasSource); err != nil {
 		return "", err
 	}
-	return onReplica, nil
+
+	// With Group Replication, the primary has the applier threads of a replica too.
+	if isReadOnly || hasSource || applies && !isInGroup {
+		return onReplica, nil
+	}
+	if !isInGroup {
+		return "", nil
+	}
+
+	var isOnlyPrimary bool
+	err := db.QueryRowContext(ctx, "SELECT @@group_replication_single_primary_mode").Scan(&isOnlyPrimary)
+	if err != nil || isOnlyPrimary {
+		return "", err
+	}
+	return "a member of a group does not show the open transactions of other primaries; write the table only through this one", nil
 }

@@ -64,6 +64,10 @@ func (l *layout) nextChange(columns []database.Column) (string, error) {
 		j := l.db.FindColumn(columns, f.column.Name)
 		switch {
 		case j >= 0:
+			if err := l.db.CheckParameters(columns[j], f.schema); err != nil {
+				return "", fmt.Errorf("table %s: %w", l.table, err)
+			}
+
 			l.fields[i].column = columns[j]
 			l.fields[i].Traits = l.shape.Traits[columns[j].Name]
 			l.fields[i].precision = l.db.PrecisionOf(f.schema, columns[j])

@@ -139,7 +139,7 @@ func debeziumOptions(c connect.Config) *sinkOptions {
 		deletes:     c.Bool("delete.enabled"),
 		truncates:   c.Bool("truncate.enabled"),
 		readsEvents: true,
-		exactKeys:   c.String(keyMatching) == "exact",
+		matching:    c.String(keyMatching),
 		tableName: func(topic string, source *connect.Struct) (string, error) {
 			return collectionName(c.String(keyCollection), topic, source)
 		},

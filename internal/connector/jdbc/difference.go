@@ -23,6 +23,8 @@ const (
 	severalRows    differenceKind = "one record has changed several rows, because its key is not unique in the table"
 	similarRowKept differenceKind = "a delete has kept a row whose key is equal only by its collation; " +
 		keyMatching + "=table would delete it"
+	similarRowChanged differenceKind = "a record has changed a row whose key is equal only by its collation, as in " +
+		"another letter case; set " + keyMatching + "=table if that is intended, or =exact to keep such keys apart"
 	otherGeneratedValue differenceKind = "a generated column has another value than the record"
 	paddedKey           differenceKind = "a key's column ignores its trailing spaces, so keys may share a row; " +
 		"use varchar"
@@ -52,7 +54,7 @@ func (d *differences) adapt(l *layout, i int, arg any) any {
 		d.add(l.differenceIn(i, numberedZero))
 		return nil
 	}
-	if i >= l.keys || !l.options.exactKeys {
+	if i >= l.keys || !l.options.checksKeys() {
 		return arg
 	}
 

@@ -52,6 +52,10 @@ func (w *writer) keepMovedRow(ctx context.Context, tx *sql.Tx, r row) error {
 		return nil
 	}
 
+	if r.followsCollation() && r.fit.unique { // as the delete will find it
+		r = inAnySpelling(r)[0]
+	}
+
 	s := newStatement(r.layout)
 	s.WriteString("SELECT ")
 	for i, c := range r.shape.Columns {
@@ -87,7 +91,9 @@ func (w *writer) writeAroundGaps(ctx context.Context, tx *sql.Tx, r row) error {
 	if r.whole.operation == opUpdate {
 		return w.store(ctx, tx, []row{r})
 	}
-	if found, err := execute(ctx, tx, []row{r}); err != nil || found > 0 {
+
+	update := func(r row) (int64, error) { return execute(ctx, tx, []row{r}) }
+	if found, err := w.changeRow(r, update); err != nil || found > 0 {
 		return err
 	}
 

@@ -21,6 +21,8 @@ type layout struct {
 	// shape and fit are known once the table is prepared.
 	shape *database.Shape
 	fit   keyFit
+	// anySpelling is set in the copies that inAnySpelling makes.
+	anySpelling bool
 }
 
 // layoutKey is what decides the columns of a change.

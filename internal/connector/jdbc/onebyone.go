@@ -46,7 +46,7 @@ func mayReorder(rows []row) bool {
 		if r.refusal != nil {
 			return false
 		}
-		return r.operation == opTruncate || r.options.insertMode == opInsert || !r.options.exactKeys
+		return r.operation == opTruncate || r.options.insertMode == opInsert || !r.options.checksKeys()
 	})
 }
 
@@ -60,8 +60,11 @@ func (w *writer) passOverConflicts(ctx context.Context, tx *sql.Tx, rows []row) 
 		}
 
 		// A change may overtake only those that it replaces. A row that leaves its key passes their values on.
-		id := r.identity()
-		if slices.ContainsFunc(waiting[id], func(j int) bool { return r.leavesKey() || !rows[j].isReplacedBy(r) }) {
+		id := r.foldedIdentity()
+		holdsUp := func(j int) bool {
+			return r.leavesKey() || rows[j].identity() != r.identity() || !rows[j].isReplacedBy(r)
+		}
+		if slices.ContainsFunc(waiting[id], holdsUp) {
 			waiting[id] = append(waiting[id], i)
 			continue
 		}
@@ -80,7 +83,7 @@ func (w *writer) passOverConflicts(ctx context.Context, tx *sql.Tx, rows []row) 
 
 	var rest []row
 	for i, r := range rows {
-		if r.refusal == nil && slices.Contains(waiting[r.identity()], i) {
+		if r.refusal == nil && slices.Contains(waiting[r.foldedIdentity()], i) {
 			rest = append(rest, r)
 		}
 	}

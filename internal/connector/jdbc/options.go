@@ -36,8 +36,8 @@ type sinkOptions struct {
 	create, evolve      bool
 	deletes, truncates  bool
 	defaults            *connect.Defaults // nil if nulls stay
-	// exactKeys is set if a record may change only the row with exactly its key.
-	exactKeys bool
+	// matching says which row a record may change.
+	matching string
 	// readsEvents is set if a change event stands for its row, and if a delete that is not enabled is ignored.
 	readsEvents bool
 
@@ -78,7 +78,7 @@ func confluentOptions(c connect.Config) *sinkOptions {
 		evolve:     c.Bool("auto.evolve"),
 		deletes:    c.Bool("delete.enabled"),
 		defaults:   defaults,
-		exactKeys:  c.String(keyMatching) == "exact",
+		matching:   c.String(keyMatching),
 		tableName: func(topic string, _ *connect.Struct) (string, error) {
 			return strings.ReplaceAll(c.String("table.name.format"), "${topic}", topic), nil
 		},

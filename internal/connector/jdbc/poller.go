@@ -67,6 +67,9 @@ func newPoller(ctx context.Context, db *database.DB, env connect.SourceEnv, tabl
 	if err != nil {
 		return nil, err
 	}
+	if err := p.checkParameters(columns); err != nil {
+		return nil, err
+	}
 	if err := p.checkZone(ctx, columns); err != nil {
 		return nil, err
 	}
@@ -97,6 +100,16 @@ func (p *poller) columns(ctx context.Context) ([]database.Column, error) {
 		return p.db.Columns(ctx, p.table)
 	}
 	return columns, err
+}
+
+// checkParameters refuses the connection's parameters that would change one of the columns in Java.
+func (p *poller) checkParameters(columns []database.Column) error {
+	for _, c := range columns {
+		if err := p.db.CheckParameters(c, nil); err != nil {
+			return fmt.Errorf("%s: %w", p.name, err)
+		}
+	}
+	return nil
 }
 
 // describe returns the names and types of a list of expressions.
@@ -222,8 +235,11 @@ func (p *poller) read(ctx context.Context, last *position) (_ *result, err error
 	switch {
 	case p.table.Name != "":
 		columns, err = p.db.Columns(ctx, p.table)
-	case p.db.NeedsUTC():
+	case p.db.NeedsUTC(), p.db.IgnoresParameters():
 		columns, err = p.describe(ctx, "t.*")
+	}
+	if err == nil {
+		err = p.checkParameters(columns) // the table may have a new one
 	}
 	if err != nil {
 		return nil, err

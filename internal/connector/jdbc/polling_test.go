@@ -2,6 +2,7 @@ package jdbc_test
 
 import (
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -278,31 +279,107 @@ func TestParametersAboutDataTakeEffect(t *testing.T) {
 	})
 }
 
-func TestAParameterIsRefusedOnlyWhereItWouldChangeData(t *testing.T) {
-	for url, want := range map[string]string{
-		"mysql://h/d?yearIsDateType=true":         "source",
-		"mysql://h/d?maxRows=5":                   "source",
-		"mariadb://h/d?tinyInt1isBit=true":        "source",
-		"mysql://h/d?sendFractionalSeconds=false": "sink",
-		"mysql://h/d?serverTimezone=Mars":         "source sink",
-		"postgresql://h/d?readOnly=true":          "sink",
-		"postgresql://h/d?PGDBNAME=other":         "source sink",
-		"sqlite:a.db?date_class=INTEGER":          "sink",
-		"sqlite:a.db?date_string_format=dd.MM.yy": "source sink",
+// withParameter returns the setting for the database's URL with one more parameter.
+func (f *fixture) withParameter(parameter string) string {
+	return "connection.url=" + f.url + f.pick("?", "&", "&") + parameter
+}
 
-		"mysql://h/d?tinyInt1isBit=false&characterEncoding=UTF-8&zeroDateTimeBehavior=convertToNull": "",
-	} {
-		f := &fixture{T: t, url: "jdbc:" + url}
-		name := url[strings.Index(url, "?")+1 : strings.Index(url, "=")]
-		for kind, c := range map[string]connect.Connector{"source": jdbc.Source{}, "sink": jdbc.Sink{}} {
-			_, err := c.Definition().Parse(f.properties("mode=bulk"))
-			if strings.Contains(want, kind) {
-				f.fails(err, name)
-			} else if err != nil {
-				t.Errorf("the %s refuses %s: %v", kind, url, err)
+func TestASourceRefusesAParameterOnlyIfItAffectsAColumn(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		for _, c := range []struct{ schemes, parameter, unaffected, affected string }{
+			{"mysql mariadb", "yearIsDateType=true", "DATE", "YEAR"},
+			{"mysql mariadb", "transformedBitIsBoolean=true", "TINYINT", "BOOLEAN"},
+			{"mysql mariadb", "blobsAreStrings=true", "TEXT", "BLOB"},
+			{"mysql mariadb", "padCharsWithSpace=true", "VARCHAR(3)", "CHAR(3)"},
+			{"mariadb", "tinyInt1isBit=true", "TINYINT", "TINYINT(1)"},
+			{"sqlite", "date_class=REAL", "REAL", "DATE"},
+			{"sqlite", "date_string_format=dd.MM.yy", "TEXT", "TIMESTAMP"},
+		} {
+			if !strings.Contains(c.schemes, strings.Split(f.url, ":")[1]) {
+				continue
 			}
+
+			f.exec("DROP TABLE IF EXISTS $T", "CREATE TABLE $T (id INT, a "+c.unaffected+")", "INSERT INTO $T (id) VALUES (1)")
+			s := f.source("mode=bulk", "table.whitelist=$T", f.withParameter(c.parameter))
+			status := s.watch()
+			f.equal(s.ids()+status.String(), "1")
+
+			name, _, _ := strings.Cut(c.parameter, "=")
+			f.exec("ALTER TABLE $T ADD b " + c.affected)
+			_, err := s.Poll(f.Context())
+			f.fails(err, name, "column b")
+			f.fails(f.source(s.pairs...).open(), name, "column b")
+			f.equal(f.source("mode=bulk", "topic.prefix=q", "query=SELECT id, a FROM $T", f.withParameter(c.parameter)).ids(), "1")
 		}
-	}
+	})
+}
+
+func TestASinkRefusesAParameterOnlyIfItAffectsAColumn(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		if f.db.Name == "PostgreSQL" {
+			f.Skip("its driver has no such parameter")
+		}
+
+		f.exec("CREATE TABLE $T (id INT PRIMARY KEY, name TEXT, at DATETIME(3))")
+		s := f.watch(f.withParameter(f.pick("date_class=INTEGER", "", "sendFractionalSeconds=false")))
+		s.expect("1,a,<nil>", "", f.record(person, 1, "a"))
+
+		timed := structOf("id", int32s, "at", connect.TimestampSchema())
+		s.expect("1,a,<nil>", "column at would differ", f.record(timed, 1, time.UnixMilli(1)))
+	})
+}
+
+func TestOtherParametersWithoutEffectWarn(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		f.exec("CREATE TABLE $T (id INT PRIMARY KEY, name TEXT)")
+		parameters := f.pick("defer_foreign_keys=true immutable=1 foreign_keys=maybe",
+			"readOnly=true dbname=other timezone=Mars", "queryInterceptors=a.B serverTimezone=Mars transactionIsolation=none")
+
+		for parameter := range strings.FieldsSeq(parameters) {
+			name, _, _ := strings.Cut(parameter, "=")
+			s := f.watch(f.withParameter(parameter))
+			if len(s.said) != 1 || !strings.Contains(s.said[0], name) {
+				f.Errorf("with %s, the task says %q", parameter, s.said)
+			}
+			s.expect("1,"+name, "", f.record(person, 1, name))
+		}
+	})
+}
+
+func TestAPrimaryOfGroupReplicationIsPolled(t *testing.T) {
+	eachServer(t, func(f *fixture) {
+		if !strings.HasPrefix(f.url, "jdbc:mysql:") {
+			f.Skip("it needs MySQL")
+		}
+
+		free, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			f.Fatal(err)
+		}
+		_ = free.Close()
+
+		f.exec("CREATE TABLE $T (id INT PRIMARY KEY)", "INSTALL PLUGIN group_replication SONAME 'group_replication.so'")
+		defer f.exec("STOP GROUP_REPLICATION", "SET GLOBAL read_only = OFF", "UNINSTALL PLUGIN group_replication")
+		f.exec("SET GLOBAL group_replication_group_name = UUID()",
+			"SET GLOBAL group_replication_local_address = '"+free.Addr().String()+"'",
+			"SET GLOBAL group_replication_ip_allowlist = '127.0.0.1'",
+			"SET GLOBAL group_replication_bootstrap_group = ON",
+			"START GROUP_REPLICATION")
+		for isPrimary := false; !isPrimary; {
+			isPrimary = f.rows("SELECT @@read_only + 0") == "0"
+		}
+
+		s := f.source("mode=incrementing", "table.whitelist=$T")
+		f.equal(s.watch().String(), "")
+		commit := f.begin("INSERT INTO $T VALUES (1)")
+		f.exec("INSERT INTO $T VALUES (2)")
+		f.equal(s.ids(), "")
+		commit()
+		f.equal(s.ids(), "1 2")
+
+		f.exec("SELECT group_replication_switch_to_multi_primary_mode()")
+		f.shows(f.source(s.pairs...).watch(), "other primaries")
+	})
 }
 
 func TestSQLiteWarnsOfLateRowsAndRoundedDecimals(t *testing.T) {

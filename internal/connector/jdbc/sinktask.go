@@ -33,6 +33,7 @@ type sinkTask struct {
 }
 
 func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect.SinkTask, error) {
+	o.database.Direction = database.Writing
 	db, err := database.OpenWith(ctx, env.Env, o.database)
 	if err != nil {
 		return nil, err
@@ -154,6 +155,7 @@ func (t *sinkTask) count(reason ignored) {
 
 // checkSink tries the tables for the configured topics, and the rights on them.
 func checkSink(ctx context.Context, env connect.Env, o *sinkOptions) error {
+	o.database.Direction = database.Writing
 	o.database.ReadOnly = true
 	db, err := database.OpenWith(ctx, env, o.database)
 	if errors.Is(err, fs.ErrNotExist) && o.create {

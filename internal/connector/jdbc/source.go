@@ -81,7 +81,7 @@ func upgradeSource(properties map[string]string) []string {
 }
 
 func validateSource(c connect.Config) error {
-	problems := []error{database.ValidateSource(c), validateSuffix(c)}
+	problems := []error{database.Validate(c), validateSuffix(c)}
 	refuse := func(key, reason string) { problems = append(problems, &connect.KeyError{Key: key, Reason: reason}) }
 	for mapping, name := range map[string]string{
 		keyTimestampMapping: "timestamp.column.name", keyIncrementingMapping: "incrementing.column.name",

@@ -16,6 +16,7 @@ var errBlurred = errors.New("a TIMESTAMP column needs a new session")
 
 func sourceOptions(c connect.Config) database.Options {
 	o := database.ConfluentOptions(c)
+	o.Direction = database.Reading
 	o.ReadOnly = true
 	o.UserSQL = userSQL(c) != "" || strings.Contains(strings.ToUpper(c.String("table.types")), "VIEW")
 	return o

@@ -80,7 +80,7 @@ func countRows(ctx context.Context, tx *sql.Tx, rows []row, condition func(*stat
 
 func (s *statement) verb(name string) {
 	s.WriteString(name)
-	if s.shape.ResolvesConflicts && s.options.exactKeys && s.operation != opInsert {
+	if s.shape.ResolvesConflicts && s.options.checksKeys() && s.operation != opInsert {
 		s.WriteString(s.db.Abort())
 	}
 }
@@ -145,7 +145,7 @@ func (s *statement) sameKey() string {
 	var parts []string
 	for i, stored := range s.columns[:s.keys] {
 		given := "VALUES(" + stored + ")"
-		if s.fields[i].Loose {
+		if s.fields[i].Loose && !s.followsCollation() {
 			stored = s.db.Exact(stored)
 			given = s.db.Exact(given)
 		}
@@ -189,7 +189,7 @@ func (s *statement) ownRow(r row) {
 		text, isText := r.args[i].(string)
 
 		switch {
-		case i < s.keys && f.Loose && isText && s.options.exactKeys:
+		case i < s.keys && f.Loose && isText && s.options.checksKeys() && !s.anySpelling:
 			s.args = append(s.args, s.db.Unpadded(text, f.column))
 			fmt.Fprintf(s, " AND %s = %s", s.db.Exact(s.columns[i]), s.db.Exact(s.db.Placeholder(len(s.args))))
 		case i >= s.keys && f.Identity:

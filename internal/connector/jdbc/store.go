@@ -13,7 +13,7 @@ import (
 func (w *writer) store(ctx context.Context, tx *sql.Tx, rows []row) (err error) {
 	switch rows[0].operation {
 	case opUpsert:
-		err = upsert(ctx, tx, rows)
+		err = w.upsert(ctx, tx, rows)
 	case opUpdate:
 		err = w.update(ctx, tx, rows[0])
 	case opDelete:
@@ -28,10 +28,10 @@ func (w *writer) store(ctx context.Context, tx *sql.Tx, rows []row) (err error) 
 	return w.compareGenerated(ctx, tx, rows)
 }
 
-func upsert(ctx context.Context, tx *sql.Tx, rows []row) error {
+func (w *writer) upsert(ctx context.Context, tx *sql.Tx, rows []row) error {
 	l := rows[0].layout
 	if l.fit.deferrable {
-		return updateOrInsert(ctx, tx, rows)
+		return w.updateOrInsert(ctx, tx, rows)
 	}
 
 	switch _, err := execute(ctx, tx, rows); {
@@ -52,15 +52,34 @@ func upsert(ctx context.Context, tx *sql.Tx, rows []row) error {
 		return err
 	case found > int64(len(rows)):
 		return l.errKeys("a key would have several rows, which only " + keyMatching + "=table allows")
+	case found < int64(len(rows)) && l.followsCollation():
+		return w.noteOtherSpellings(ctx, tx, rows, int64(len(rows))-found)
 	case found < int64(len(rows)) && !l.guardsUpsert():
 		return l.errCollision()
 	}
 	return nil
 }
 
-func updateOrInsert(ctx context.Context, tx *sql.Tx, rows []row) error {
+// noteOtherSpellings counts the n upserts after which no row has exactly their key and their identity column.
+func (w *writer) noteOtherSpellings(ctx context.Context, tx *sql.Tx, rows []row, n int64) error {
+	l := rows[0].layout
+	if l.identityColumn() != "" {
+		found, err := countRows(ctx, tx, inAnySpelling(rows...), (*statement).ownRow)
+		if err != nil {
+			return err
+		}
+		if found < int64(len(rows)) {
+			return l.errCollision()
+		}
+	}
+
+	w.note(l, similarRowChanged, n)
+	return nil
+}
+
+func (w *writer) updateOrInsert(ctx context.Context, tx *sql.Tx, rows []row) error {
 	for _, r := range rows {
-		found, err := updateRow(ctx, tx, r.as(opUpdate)[0])
+		found, err := w.changeRow(r.as(opUpdate)[0], func(r row) (int64, error) { return updateRow(ctx, tx, r) })
 		if err == nil && found == 0 {
 			_, err = execute(ctx, tx, r.as(opInsert))
 		}
@@ -79,12 +98,12 @@ func (r row) as(operation string) []row {
 }
 
 func (w *writer) update(ctx context.Context, tx *sql.Tx, r row) error {
-	found, err := updateRow(ctx, tx, r)
+	found, err := w.changeRow(r, func(r row) (int64, error) { return updateRow(ctx, tx, r) })
 	switch {
 	case err != nil:
 	case found == 0:
 		w.note(r.layout, noRow, 1)
-	case found > 1 && r.options.exactKeys:
+	case found > 1 && r.options.checksKeys():
 		w.note(r.layout, severalRows, 1)
 	}
 	return err
@@ -125,14 +144,21 @@ func (s *statement) unchangedRow(r row) {
 func (w *writer) delete(ctx context.Context, tx *sql.Tx, rows []row) error {
 	l := rows[0].layout
 	found, err := execute(ctx, tx, rows)
-	if err != nil || !l.options.exactKeys {
+	if err != nil || !l.options.checksKeys() {
 		return err
 	}
 
 	if found > int64(len(rows)) && l.options.insertMode != opInsert {
 		w.note(l, severalRows, 1)
 	}
-	if found < int64(len(rows)) && l.fit.loose {
+
+	// Without a unique key, another spelling may be the row of another record, which a repeated delete must not remove.
+	switch {
+	case found >= int64(len(rows)):
+	case l.followsCollation() && l.fit.unique:
+		found, err = execute(ctx, tx, inAnySpelling(rows...))
+		w.note(l, similarRowChanged, found)
+	case l.fit.loose:
 		found, err = countRows(ctx, tx, rows, (*statement).similarRow)
 		w.note(l, similarRowKept, found)
 	}

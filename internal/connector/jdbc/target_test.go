@@ -2,6 +2,7 @@ package jdbc_test
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -17,12 +18,14 @@ type watchedSink struct {
 	*fixture
 	connect.SinkTask
 	said []string
+	log  strings.Builder
 }
 
 func (f *fixture) watch(pairs ...string) *watchedSink {
 	f.Helper()
 	s := &watchedSink{fixture: f}
 	env := connect.SinkEnv{Env: f.env(jdbc.Sink{}, slices.Concat(upserts, pairs)...)}
+	env.Logger = slog.New(slog.NewTextHandler(&s.log, nil))
 	env.ShowWarning = func(text string) { s.said = append(s.said, "warned: "+text) }
 	env.Reject = func(_ connect.Record, why error) error {
 		s.said = append(s.said, "rejected: "+why.Error())
@@ -82,18 +85,76 @@ func TestAnUpsertNeverChangesTheRowOfAnotherKey(t *testing.T) {
 	})
 }
 
-func TestACollationDoesNotMergeKeys(t *testing.T) {
+// caseless returns a type of text that ignores letter case.
+func (f *fixture) caseless() string {
+	f.exec(f.pick("SELECT 1", "CREATE COLLATION $T (provider=icu, locale='und-u-ks-level2', deterministic=false)", ""))
+	return "VARCHAR(9) COLLATE " + f.pick("NOCASE", "$T", "latin1_swedish_ci")
+}
+
+const byCollation = "warned: a record has changed a row whose key is equal only by its collation"
+
+func TestAMatchByTheKeysCollationWarnsAndContinues(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
-		f.exec(f.pick("SELECT 1",
-			"CREATE COLLATION $T (provider=icu, locale='und-u-ks-level2', deterministic=false)", ""))
-		collation := f.pick("NOCASE", "$T", "latin1_swedish_ci")
-		f.exec("CREATE TABLE $T (id VARCHAR(9) COLLATE " + collation + " PRIMARY KEY, name TEXT)")
+		id := "id " + f.caseless() + " PRIMARY KEY"
+		for _, columns := range []string{
+			id + ", name TEXT",
+			id + ", name DOUBLE PRECISION", // MySQL's guard has to assign the key
+			id + f.pick("", " DEFERRABLE", "") + ", name VARCHAR(9) UNIQUE",
+		} {
+			f.exec("DROP TABLE IF EXISTS $T", "CREATE TABLE $T ("+columns+")")
+			f.watch().expect("a,2", "", f.code("a", "1"), f.code("a", "2"), f.code("c", ""))
+			f.watch().expect("a,3", byCollation, f.code("A", "3"))
+			f.watch().expect("a,3 b,2", byCollation, f.code("b", "1"), f.code("B", "2"))
+			f.watch("insert.mode=update").expect("a,4 b,2", byCollation, f.code("A", "4"))
+			f.watch().expect("a,4 b,2", byCollation, f.code("A", "__debezium_unavailable_value"))
+			f.watch().expect("b,2", byCollation, f.code("A", ""), f.code("c", ""))
+		}
+
+		f.watch().expect("b,2", "rejected", f.code("c", "2"))
 
 		s := f.watch()
+		s.expect("b,3", byCollation, f.code("B", "1"), f.code("b", "2"), f.code("B", "3"))
+		f.shows(&s.log, "count=2")
+
+		// The first record waits until b gives up its name, and the second must not overtake it.
+		f.watch().expect("b,5 c,4", byCollation, f.code("c", "3"), f.code("C", "4"), f.code("b", "5"))
+	})
+}
+
+func TestARespelledKeyKeepsItsRowAcrossPartitions(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		f.exec("CREATE TABLE $T (id "+f.caseless()+" PRIMARY KEY, name TEXT)", "INSERT INTO $T VALUES ('a', '1')")
+
+		elsewhere := f.code("a", "")
+		elsewhere.Origin.Partition = 1
+		f.watch().expect("A,3 b,1", "", f.code("A", "2"), f.code("A", "3"), elsewhere, elsewhere, f.code("b", "1"))
+
+		// Within a partition, the order is the source's.
+		f.watch().expect("b,1", byCollation, f.code("a", "4"), f.code("A", ""))
+	})
+}
+
+func TestATableWithoutAUniqueKeyKeepsBothSpellings(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		f.exec("CREATE TABLE $T (name TEXT, id "+f.caseless()+")", "INSERT INTO $T VALUES ('1', 'a'), ('2', 'A')")
+
+		s := f.watch("insert.mode=update")
+		s.expect("1,a 3,A", "", f.code("A", "3"))
+		s.expect("1,a", "a delete has kept a row", f.code("A", ""), f.code("A", ""))
+		s.expect("4,a", byCollation, f.code("A", "4"))
+	})
+}
+
+func TestACollationDoesNotMergeExactKeys(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		const exact = "klamm.key.matching=exact"
+		f.exec("CREATE TABLE $T (id " + f.caseless() + " PRIMARY KEY, name TEXT)")
+
+		s := f.watch(exact)
 		s.expect("aé,2", "", f.code("aé", "1"), f.code("aé", "2"))
 		s.expect("aé,2 b,1", "collation", f.code("Aé", "3"), f.code("b", "1"), f.code("B", "2"))
 		s.expect("aé,2", "a delete has kept a row", f.code("Aé", ""), f.code("b", ""))
-		f.watch("insert.mode=update").expect("aé,2", "found no row", f.code("Aé", "4"))
+		f.watch(exact, "insert.mode=update").expect("aé,2", "found no row", f.code("Aé", "4"))
 		s.expect("Aé,5", "", f.code("Aé", "5"), f.code("aé", ""))
 
 		s = f.watch("klamm.key.matching=table")

@@ -56,6 +56,7 @@ var (
 // write writes rows in their order, many with each statement. If the database refuses one, it starts over: without the
 // changes that the tables have already, if that may help, and then one by one.
 func (w *writer) write(ctx context.Context, rows []row) error {
+	rows = withOldSpellingsFirst(rows)
 	noteLaterChanges(rows)
 
 	err := w.transact(ctx, rows, w.inBatches)
@@ -182,7 +183,7 @@ func (w *writer) batchLength(rows []row) int {
 	case opUpdate, opTruncate:
 		return 1
 	case opDelete:
-		if !l.fit.unique && l.options.exactKeys && l.options.insertMode != opInsert && l.isIndexed() {
+		if !l.fit.unique && l.options.checksKeys() && l.options.insertMode != opInsert && l.isIndexed() {
 			return 1 // to see whether it finds several rows
 		}
 		limit = min(limit, maxDeletes)

@@ -22,6 +22,8 @@ type target struct {
 	// wide adds shop to the records' key.
 	wide bool
 	mode string
+	// matching is klamm.key.matching, or "" for its default.
+	matching string
 	// cause matches what the task may say instead of keeping the table equal.
 	cause string
 }
@@ -59,6 +61,11 @@ func targetsFor(kind string) []target {
 		},
 		{
 			name: "collation", keys: primary, ids: similar, cause: "collation",
+			id:     by("citext", "VARCHAR(9)", "TEXT COLLATE NOCASE"),
+			before: by("SELECT pg_advisory_xact_lock(1); CREATE EXTENSION IF NOT EXISTS citext", "", ""),
+		},
+		{
+			name: "collation-exact", keys: primary, ids: similar, matching: "exact", cause: "collation",
 			id:     by("citext", "VARCHAR(9)", "TEXT COLLATE NOCASE"),
 			before: by("SELECT pg_advisory_xact_lock(1); CREATE EXTENSION IF NOT EXISTS citext", "", ""),
 		},

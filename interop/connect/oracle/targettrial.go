@@ -86,6 +86,9 @@ func (t *targetTrial) settings(url string) settings {
 	s["insert.mode"] = cmp.Or(t.target.mode, "upsert")
 	s["delete.enabled"] = "true"
 	s["consumer.override.max.poll.records"] = []string{"7", "2000"}[t.rng.IntN(2)]
+	if t.target.matching != "" {
+		s["klamm.key.matching"] = t.target.matching
+	}
 	if !strings.HasPrefix(url, "jdbc:sqlite:") {
 		s["connection.url"] += "?user=klamm&password=klamm-test"
 	}
