@@ -37,6 +37,29 @@ func TestATeamsQueryHasItsPrefixAndItsRights(t *testing.T) {
 	c.eventually("the query stops", s.as("bob").shows("SHOW QUERIES EXTENDED", "User:alice, who may not"))
 }
 
+func TestATeamsQueryRunsOnAServerWithoutRightsForTeams(t *testing.T) {
+	c := newSecureCluster(t)
+	c.makeTeam("alice", team.Limits{})
+	grant := func(acl *kadm.ACLBuilder) {
+		if _, err := c.cl.Admin.CreateACLs(t.Context(), acl.Allow("User:bob")); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	const own = "_klamm-sql-"
+	grant(kadm.NewACLs().Topics(own, "default_", "alice.pay", "alice.counts").Groups(own).TransactionalIDs(own).
+		ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpAll))
+	c.client["sasl.username"] = "bob"
+	c.client["sasl.password"] = "bob-secret"
+	alice := c.start().as("alice")
+
+	alice.run(createPay+createCounts+"INSERT INTO pay VALUES ('b', 7);", "lacks Describe on the cluster")
+	alice.want(alice.changes("SELECT n FROM counts WHERE amount = 7", 1), "[1]")
+
+	grant(kadm.NewACLs().Clusters().ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe))
+	alice.run("CREATE STREAM copied WITH (kafka_topic='alice.counts2') AS SELECT * FROM pay;", "lacks the rights on the groups")
+}
+
 func TestAQueryWhoseStateDoesNotFitNamesTheLimit(t *testing.T) {
 	c := newSecureCluster(t)
 	c.makeTeam("alice", team.Limits{Partitions: 2})

@@ -269,3 +269,13 @@ func conformed(from, to types.Type) types.Type {
 	}
 	return from
 }
+
+// RoundsToMillis reports whether the expression is a cast to a time with at most three digits after the second.
+func (e *Expr) RoundsToMillis() bool {
+	if e.Name != "ROUND_TIME" || len(e.Args) != 2 {
+		return false
+	}
+
+	digits, isConstant := e.Args[1].Value.V.(int32)
+	return isConstant && digits <= 3
+}

@@ -46,6 +46,8 @@ type Cluster interface {
 	Topic(ctx context.Context, name string) (Topic, error)
 	// TopicConfig returns the value of a topic's key, or "" if the user cannot read it. isOwn is false for a default.
 	TopicConfig(ctx context.Context, name, key string) (value string, isOwn bool)
+	// DefaultConfig returns the value that a key would have in a new topic, or "" if the user cannot find that out.
+	DefaultConfig(ctx context.Context, name, key string) string
 	// CreateTopic creates a topic, and waits until Topic finds it. One that exists is no error.
 	CreateTopic(ctx context.Context, name string, spec plan.TopicSpec) error
 	// DeleteTopic deletes a topic. One that does not exist is no error.
@@ -209,6 +211,15 @@ func (r remote) TopicConfig(ctx context.Context, name, key string) (value string
 		}
 	}
 	return "", false
+}
+
+// DefaultConfig implements Cluster. Unlike describing a broker, a dry run needs no right on the cluster.
+func (r remote) DefaultConfig(ctx context.Context, name, key string) string {
+	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
+	defer cancel()
+
+	created, _ := r.client.Admin.ValidateCreateTopics(ctx, 1, -1, nil, name)
+	return client.Deref(created[name].Configs[key].Value)
 }
 
 // Read implements Cluster.

@@ -63,6 +63,8 @@ type Options struct {
 	OnFault func(queryID string, f exec.Fault)
 	// StateOf says how a persistent query that is not paused is doing. It is nil unless this process runs them.
 	StateOf func(*catalog.Query) QueryState
+	// MissingRight names a right that the server lacks to run an application for a team, or returns "". It may be nil.
+	MissingRight func(ctx context.Context, application string) (string, error)
 	// CheckOwner returns why a new query could not run with the rights of its owner. It may be nil.
 	CheckOwner func(context.Context, *catalog.Query) error
 	// OwnClient returns a client with the server's login, and LookupsOf the index of a materialized view or nil. They are
@@ -112,6 +114,9 @@ type Session struct {
 	OnChange func(context.Context, audit.Entry)
 	// Caller is where the user connects from.
 	Caller audit.Caller
+
+	// insertedFraction is set once INSERT has warned of a fraction of a millisecond.
+	insertedFraction bool
 }
 
 // NewSession returns a session without overrides and variables.

@@ -122,6 +122,8 @@ func (x *execution) insert(s *syntax.Insert) (Result, error) {
 				return nil, e.Errorf("%s cannot be stored in the column %s: %v; nothing was written", e, column.Field, cmp.Or(failed, err))
 			}
 		}
+
+		x.warnAboutInsertedFractions(target, row)
 		record, err := inserter.Record(x.ctx, row)
 		if err != nil {
 			return nil, err

@@ -31,12 +31,10 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 		x.planner.Place = func(s *plan.Source) (plan.Placement, error) { return replaced.Plan.Placement(s.Topic), nil }
 	}
 
-	p, spec, err := x.planner.CreateAs(s)
+	p, spec, err := x.planCreateAs(s)
 	if err != nil {
 		return nil, err
 	}
-	p.Sink.Statement = x.sql
-	p.Sink.Topic = strings.Replace(p.Sink.Topic, p.Sink.Name, localName(p.Sink.Name), 1)
 	if err := x.growCatalog(planSize(p) + sourceSize(p.Sink)); err != nil {
 		return nil, err
 	}
@@ -82,6 +80,7 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 		x.warnAboutOldRows(p.Sink)
 		x.warnAboutSkippedRows(q)
 	}
+	x.warnAboutFractions(p.Sink.Topic, p.FractionalColumns())
 
 	records, err := x.putQuery(q)
 	if err != nil {
@@ -156,6 +155,8 @@ func (x *execution) insertInto(s *syntax.Insert, target *plan.Source) (Result, e
 	if err != nil {
 		return nil, err
 	}
+
+	x.warnAboutFractions(target.Topic, p.FractionalColumns())
 	status := catalog.Status{Message: "Created query with ID " + id, QueryID: id}
 	return x.commit("stream", target.Name, "create", status, records...)
 }
@@ -179,14 +180,28 @@ func (x *execution) applicationOf(q *catalog.Query) string {
 }
 
 // assignToTeam makes a team's query run with its rights, and keep its state under its prefix, where brokers count it.
+// If the operator has not given the server the rights for that, the query runs like any other user's, with a warning.
 func (x *execution) assignToTeam(q *catalog.Query) error {
 	user, err := x.member()
 	if len(user.Teams) == 0 {
 		return err
 	}
 
+	application := teamPrefix(user, q.Plan.Sink.Topic) + q.Application
+	if x.MissingRight != nil {
+		missing, err := x.MissingRight(x.ctx, application)
+		if err != nil {
+			return err
+		}
+		if missing != "" {
+			x.warn("the query runs with the server's rights, and its state does not count for the team, because the " +
+				"server's user lacks " + missing + "; ask an operator for that, and create the query again")
+			return nil
+		}
+	}
+
 	q.Owner, q.OwnerGroups = user.Principal, user.Groups
-	q.Application = teamPrefix(user, q.Plan.Sink.Topic) + q.Application
+	q.Application = application
 	if x.CheckOwner == nil {
 		return nil
 	}

@@ -1,6 +1,9 @@
 package engine
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -47,6 +50,21 @@ func (x *execution) inheritRetention(p *plan.Plan, spec plan.TopicSpec) {
 		spec.Configs[retentionKey] = "-1"
 	default:
 		spec.Configs[retentionKey] = strconv.FormatInt(longest, 10)
+		x.warnAboutShortRetention(p.Sink.Topic, longest)
+	}
+}
+
+// warnAboutShortRetention warns if a topic is new, and inherits a retention below the brokers' default.
+func (x *execution) warnAboutShortRetention(topic string, inheritedMs int64) {
+	if _, err := x.Cluster.Topic(x.ctx, topic); !errors.Is(err, ErrNoTopic) {
+		return
+	}
+
+	usual := cmp.Or(x.Cluster.DefaultConfig(x.ctx, topic, retentionKey), fmt.Sprint(defaultRetention.Milliseconds()))
+	if inheritedMs < retentionMillis(usual) {
+		x.warn(fmt.Sprintf("topic %[1]s inherits retention.ms=%[2]d from the query's sources, which is shorter than the "+
+			"brokers' default; to keep results for longer, put RETENTION_MS=%[3]s in WITH, or run "+
+			"klamm topic alter %[1]s --set retention.ms=%[3]s", topic, inheritedMs, usual))
 	}
 }
 

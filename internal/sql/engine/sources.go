@@ -178,7 +178,14 @@ func (x *execution) registerSchemas(s *plan.Source) error {
 		if len(o.Columns) == 0 {
 			continue
 		}
-		if o.Format.UsesRegistry() && !s.Derived && registry != nil {
+		if s.Derived {
+			if err := x.registerResult(s, o); err != nil {
+				return err
+			}
+			continue
+		}
+
+		if o.Format.UsesRegistry() && registry != nil {
 			if _, err := registry.Latest(x.ctx, o.Subject()); err == nil {
 				continue
 			}

@@ -20,19 +20,28 @@ const (
 	precisionParameter = "connect.decimal.precision"
 )
 
-// derive returns the schema that ksqlDB would register for the columns.
-func (o Options) derive() (t schema.Type, text string, err error) {
+// derive returns the schema that ksqlDB would register for the columns, with the units of a subject unless that is nil.
+func (o Options) derive(units *SubjectUnits) (t schema.Type, text string, err error) {
 	if o.Format.IsProtobuf() {
 		return schema.Protobuf, o.ProtoFile(), nil
 	}
-	t, name := schema.JSON, ""
-	if o.Format == Avro {
-		t, name = schema.Avro, cmp.Or(o.FullName, defaultAvroName)
+
+	t, s := o.rowSchema()
+	if units != nil {
+		s = units.schema
 	}
-	s := connectSchema(o.rowType(), name)
+
 	s.Optional = false
 	text, err = convert.Derive(t, s)
 	return t, text, err
+}
+
+// rowSchema returns the columns' own schema in Avro or JSON Schema.
+func (o Options) rowSchema() (schema.Type, *connect.Schema) {
+	if o.Format == Avro {
+		return schema.Avro, connectSchema(o.rowType(), cmp.Or(o.FullName, defaultAvroName))
+	}
+	return schema.JSON, connectSchema(o.rowType(), "")
 }
 
 // connectSchema returns an optional schema. Structs are named after their paths from name, unless that is empty.

@@ -82,6 +82,8 @@ func (c *schemaCodec) findWriter(ctx context.Context) (*schemaWriter, error) {
 	if c.SchemaID != 0 {
 		return c.registeredWriter(ctx, c.SchemaID)
 	}
+
+	var units *SubjectUnits
 	if c.PreferLatest && c.Format.UsesRegistry() {
 		id, err := c.Registry.Latest(ctx, c.Subject())
 		if err == nil {
@@ -93,8 +95,12 @@ func (c *schemaCodec) findWriter(ctx context.Context) (*schemaWriter, error) {
 		if IsOutage(err) {
 			return nil, err
 		}
+		if units, err = c.SubjectUnits(ctx); err != nil {
+			return nil, err
+		}
 	}
-	t, text, err := c.derive()
+
+	t, text, err := c.derive(units)
 	if err != nil {
 		return nil, err
 	}

@@ -73,6 +73,8 @@ type Spec struct {
 	FullName string `json:"fullName,omitempty"`
 	// SchemaID is the registered schema to write with, or 0.
 	SchemaID int `json:"schemaId,omitempty"`
+	// KeepsUnits says that no statement has named SchemaID: it is the columns' schema with the SubjectUnits.
+	KeepsUnits bool `json:"keepsUnits,omitempty"`
 	// ReaderID is the Avro schema whose defaults and aliases apply to records that lack a field. 0 means SchemaID, or else the
 	// latest schema of the subject.
 	ReaderID int `json:"readerId,omitempty"`
@@ -92,8 +94,18 @@ type Spec struct {
 
 // SameBytes reports whether two formats write the same rows alike.
 func (s Spec) SameBytes(other Spec) bool {
-	other.ReaderID = s.ReaderID
-	return s == other
+	return s.asDeclared() == other.asDeclared()
+}
+
+// asDeclared returns the format without what was taken from its subject.
+func (s Spec) asDeclared() Spec {
+	if s.KeepsUnits {
+		s.SchemaID = 0
+	}
+
+	s.KeepsUnits = false
+	s.ReaderID = 0
+	return s
 }
 
 // IsNull reports whether a row is written as a null key or value.

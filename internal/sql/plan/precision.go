@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -11,6 +12,38 @@ import (
 // has the types that it had in 0.5, so its topic keeps its encoding, and the same statement can replace it.
 func (s *Source) isPrecise() bool {
 	return slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Type.IsPrecise() })
+}
+
+// WithoutMicros returns a copy of the source that reads its times in milliseconds.
+func (s *Source) WithoutMicros() *Source {
+	out := *s
+	out.Columns = slices.Clone(s.Columns)
+	for i, c := range out.Columns {
+		out.Columns[i].Type = c.Type.WithoutMicros()
+	}
+	return &out
+}
+
+// WritesFractions reports whether a column's times can be written as milliseconds with a fraction, and no schema says so.
+func (s *Source) WritesFractions(c Column) bool {
+	spec := s.Value
+	if c.Role == KeyRole {
+		spec = s.Key
+	}
+	return c.Type.HasMicros() && (spec.Format == format.JSON || spec.Format == format.Delimited)
+}
+
+// FractionalColumns returns the names of the columns for which a persistent query WritesFractions, except for the values
+// that it casts to whole milliseconds.
+func (p *Plan) FractionalColumns() (names []string) {
+	project, _ := p.Root.Op.(*Project)
+	for i, c := range p.sinkColumns() {
+		isRounded := project != nil && c.Role != KeyRole && project.Exprs[i-len(p.keys)].RoundsToMillis()
+		if p.Sink.WritesFractions(c) && !isRounded {
+			names = append(names, c.Name)
+		}
+	}
+	return names
 }
 
 // HasExtendedTypes reports whether a server before 0.6 would misread a column.

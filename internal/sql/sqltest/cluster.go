@@ -74,6 +74,9 @@ func (c *Cluster) TopicConfig(_ context.Context, name, key string) (value string
 	return value, isOwn
 }
 
+// DefaultConfig implements engine.Cluster.
+func (*Cluster) DefaultConfig(context.Context, string, string) string { return "" }
+
 // CreateTopic implements engine.Cluster.
 func (c *Cluster) CreateTopic(_ context.Context, name string, spec plan.TopicSpec) error {
 	c.mu.Lock()

@@ -50,6 +50,14 @@ func (t Type) WithMicros() Type {
 	return t
 }
 
+// WithoutMicros returns the type with milliseconds in place of all microseconds inside it.
+func (t Type) WithoutMicros() Type {
+	return t.Rewrite(func(t Type) Type {
+		t.Micro = false
+		return t
+	})
+}
+
 // Micros returns a date, a time or a timestamp in microseconds. It fails for one that is too far from 1970.
 func Micros(v any) (MicroTimestamp, error) {
 	if t, ok := v.(MicroTimestamp); ok {

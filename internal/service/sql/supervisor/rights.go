@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/singleflight"
 
 	"github.com/klamm/klamm/internal/client/acls"
@@ -114,6 +115,28 @@ func (s *Supervisor) CheckOwner(ctx context.Context, q *catalog.Query) error {
 	}
 
 	return s.readRights(ctx).check(q)
+}
+
+// missingRight is engine.Options.MissingRight. Only a broker's refusal counts, so that no outage lets a query escape its
+// team's rights and limits.
+func (s *Supervisor) missingRight(ctx context.Context, application string) (string, error) {
+	if errors.Is(s.readRights(ctx).err, kerr.ClusterAuthorizationFailed) {
+		return "Describe on the cluster", nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, s.o.Client.Timeout)
+	defer cancel()
+
+	cl, err := s.OwnClient(ctx)
+	if err != nil {
+		return "", err
+	}
+
+	// Every query has a group, whereas not every one needs topics or a transactional id.
+	if errors.Is(cl.Admin.FindGroupCoordinators(ctx, application)[application].Err, kerr.GroupAuthorizationFailed) {
+		return "the rights on the groups, topics and transactional ids with the team's prefix", nil
+	}
+	return "", nil
 }
 
 // runAsOwner is runOnce for as long as the query's owner has the rights that it needs.

@@ -65,6 +65,7 @@ func New(o Options) *Supervisor {
 // Serve sets the options through which an engine asks about the queries.
 func (s *Supervisor) Serve(o *engine.Options) {
 	o.StateOf = s.StateOf
+	o.MissingRight = s.missingRight
 	o.CheckOwner = s.CheckOwner
 	o.OwnClient = s.OwnClient
 	o.LookupsOf = s.lookupsOf
