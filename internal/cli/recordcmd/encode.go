@@ -13,16 +13,18 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/avro"
 )
 
 // encodeFlags holds the flags that encode the keys or the values of records.
 type encodeFlags struct {
-	part    schema.Part
-	prefix  string // of the flags' names
-	on      bool
-	subject string
-	id      int32
-	message string
+	part     schema.Part
+	prefix   string // of the flags' names
+	on       bool
+	subject  string
+	id       int32
+	message  string
+	avroJSON bool
 }
 
 // newEncodeFlags adds the flag name and its options, whose names begin with prefix, to a command.
@@ -33,6 +35,7 @@ func newEncodeFlags(a *app.App, c *cobra.Command, part schema.Part, name, prefix
 	f.StringVar(&e.subject, prefix+"schema", "", fmt.Sprintf("encode %ss with this SUBJECT[:VERSION]", part))
 	f.Int32Var(&e.id, prefix+"schema-id", 0, fmt.Sprintf("encode %ss with the schema that has this id", part))
 	f.StringVar(&e.message, prefix+"message", "", fmt.Sprintf("encode %ss as this Protobuf message (default: the first)", part))
+	f.BoolVar(&e.avroJSON, prefix+"avro-json", false, fmt.Sprintf("encode %ss from Avro's own JSON, where decimals are bytes", part))
 	_ = c.RegisterFlagCompletionFunc(prefix+"schema", a.CompleteSubjects())
 	return e
 }
@@ -42,7 +45,7 @@ func newEncodeFlags(a *app.App, c *cobra.Command, part schema.Part, name, prefix
 func (e *encodeFlags) encoder(a *app.App, c *cobra.Command, topic, queue string) (*subjects.Encoder, error) {
 	bySubject, byID := c.Flags().Changed(e.prefix+"schema"), c.Flags().Changed(e.prefix+"schema-id")
 	switch {
-	case !e.on && !bySubject && !byID && e.message == "":
+	case !e.on && !e.avroJSON && !bySubject && !byID && e.message == "":
 		return nil, nil
 	case bySubject && byID:
 		return nil, app.Usage(c, "--%sschema and --%[1]sschema-id cannot be combined", e.prefix)
@@ -55,7 +58,7 @@ func (e *encodeFlags) encoder(a *app.App, c *cobra.Command, topic, queue string)
 	if err != nil {
 		return nil, err
 	}
-	choice := subjects.Choice{ID: int(e.id), Message: e.message}
+	choice := subjects.Choice{ID: int(e.id), Message: e.message, AvroJSON: e.avroJSON}
 	choice.Subject, choice.Version = subjects.SplitVersion(e.subject)
 	choice.TargetOf = func(ctx context.Context, topic string) string {
 		if queue != "" { // a sender may lack the right to ask the brokers
@@ -94,5 +97,8 @@ func encodeFailure(err error, where string) *failure.Error {
 	}
 	f := failure.Input(fmt.Errorf("%s: %w", where, err), "the input does not match schema id %d", mismatch.ID)
 	f.Try = fmt.Sprintf("klamm schema get --id %d; --dry-run checks the input and writes nothing", mismatch.ID)
+	if errors.Is(mismatch.Err, avro.ErrTextAsDecimal) {
+		f.Try += "; if a program wrote the decimals as bytes, add --avro-json or --key-avro-json"
+	}
 	return f
 }

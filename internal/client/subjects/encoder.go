@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/avro"
 )
 
 // Choice selects the schema to encode with. The zero value is the latest version of the topic's subject.
@@ -23,6 +24,8 @@ type Choice struct {
 	ID      int // if it is not 0, it replaces Subject and Version
 	// Message names a Protobuf message. The default is the first.
 	Message string
+	// AvroJSON says that the input has Avro's own JSON encoding, in which a decimal is a string of bytes.
+	AvroJSON bool
 	// TargetOf returns the target of a delay topic, and "" for other topics. It may be nil.
 	TargetOf func(ctx context.Context, topic string) string
 }
@@ -127,7 +130,7 @@ func (e *Encoder) Encode(ctx context.Context, r *records.JSONRecord) error {
 	to := e.byTopic[r.Topic]
 	var first error
 	for _, reading := range e.readings(*data, quoted) {
-		encoded, err := to.schema.AppendPayload(to.header.Append(nil), reading, e.choice.Message)
+		encoded, err := e.encode(to, reading)
 		if err == nil {
 			*data = encoded
 			// Consumers would prefer the id in a copied header to the new one.
@@ -139,6 +142,13 @@ func (e *Encoder) Encode(ctx context.Context, r *records.JSONRecord) error {
 		}
 	}
 	return &MismatchError{e.part, to.header.ID, first}
+}
+
+func (e *Encoder) encode(to encoding, json []byte) ([]byte, error) {
+	if s, isAvro := to.schema.(*avro.Schema); isAvro && e.choice.AvroJSON {
+		return s.AppendStandardPayload(to.header.Append(nil), json)
+	}
+	return to.schema.AppendPayload(to.header.Append(nil), json, e.choice.Message)
 }
 
 // readings returns the JSON texts that data can mean, the most likely first. A string in a JSON record can hold a whole

@@ -16,11 +16,12 @@ import (
 
 // encoder writes a JSON value in Avro's binary encoding.
 type encoder struct {
-	out       []byte
-	start     int // where the payload begins in out
-	budget    walk.Budget
-	inDefault bool // the value is a default in the schema: it has no wrapped unions, and may have unknown fields
-	standard  bool // the value's writer is known to use Avro's JSON encoding
+	out        []byte
+	start      int // where the payload begins in out
+	budget     walk.Budget
+	inDefault  bool // the value is a default in the schema: it has no wrapped unions, and may have unknown fields
+	standard   bool // the value's writer is known to use Avro's JSON encoding
+	prescribed bool // an API or the user says so, and not just the wrapper of a union
 }
 
 // bytesPerStep is the length of text that costs one step, so that large defaults cannot multiply without limit.
@@ -145,7 +146,7 @@ func (e *encoder) bytes(n *node, v *jsontree.Value) (err error) {
 		b, err = n.logical.decimalBytes(v, n.size)
 	case n.logical.name == "uuid" && len(v.Text) == 36:
 		b, err = parseUUID(v.Text)
-	case n.logical.name != "" && e.isText(v.Text):
+	case n.logical.name != "" && e.isText(v.Text) && !e.isDecimal(n, v.Text):
 		// As bytes, which is what a string means here, it would silently become another value.
 		err = textError(n.logical, v.Text)
 	default:
@@ -174,10 +175,24 @@ func (e *encoder) isText(s string) bool {
 	return mayBeText(s)
 }
 
+// isDecimal reports whether the specification makes a string the bytes of a decimal, whatever they spell.
+func (e *encoder) isDecimal(n *node, s string) bool {
+	b, err := latin1(s)
+	if !e.prescribed || n.logical.name != "decimal" || err != nil {
+		return false
+	}
+
+	_, fits := n.logical.appendBytes(nil, b)
+	return fits || n.logical.precision == 0 // an invalid decimal is plain bytes
+}
+
+// ErrTextAsDecimal is wrapped by the error for a string that looks like text, and not like the bytes of a decimal.
+var ErrTextAsDecimal = errors.New("write a decimal as a number such as 12.50, without quotes")
+
 func textError(l logical, s string) error {
 	switch {
 	case l.precision > 0:
-		return fmt.Errorf("write a decimal as a number such as 12.50, without quotes; found the text %q", walk.Clip(s))
+		return fmt.Errorf("%w; found the text %q", ErrTextAsDecimal, walk.Clip(s))
 	case l.name == "uuid":
 		return fmt.Errorf("expected a UUID, found %q", walk.Clip(s))
 	}
@@ -258,7 +273,7 @@ func (e *encoder) block(n *node, v *jsontree.Value, depth int) error {
 }
 
 // union writes the branch that an object with one member names, or else the first branch that can hold the value. A branch
-// that would round or respell the value comes last.
+// that would round or respell the value, or take text for a decimal, comes last.
 func (e *encoder) union(n *node, v *jsontree.Value, depth int) error {
 	start := len(e.out)
 	var failure error
@@ -287,7 +302,7 @@ func (e *encoder) union(n *node, v *jsontree.Value, depth int) error {
 	}
 	for _, last := range [...]bool{false, true} {
 		for i, b := range n.branches {
-			if accepts(b, v) && last == (!e.inDefault && (rounds(b, v) || respells(b, v))) && try(i, v) {
+			if accepts(b, v) && last == e.isLastResort(b, v) && try(i, v) {
 				return failure
 			}
 		}
@@ -296,6 +311,12 @@ func (e *encoder) union(n *node, v *jsontree.Value, depth int) error {
 		return mismatch(n, v)
 	}
 	return failure
+}
+
+// isLastResort reports whether a branch of a union may give a value another meaning than its writer's.
+func (e *encoder) isLastResort(n *node, v *jsontree.Value) bool {
+	takesText := n.logical.name == "decimal" && v.Kind == jsontree.String && e.isText(v.Text)
+	return !e.inDefault && (takesText || rounds(n, v) || respells(n, v))
 }
 
 // respells reports whether the string v is not in the layout of a date or time.

@@ -139,10 +139,10 @@ func (s *Schema) AppendPayload(dst, json []byte, message string) ([]byte, error)
 	return s.encode(encoder{out: dst}, json)
 }
 
-// AppendStandardPayload is AppendPayload for an API that prescribes Avro's JSON encoding. Where a short string can be a
-// decimal's bytes or a person's text, it takes it for the bytes.
+// AppendStandardPayload is AppendPayload for an API that prescribes Avro's JSON encoding. A string that fits the precision
+// of a decimal is its bytes, even if it looks like a person's text.
 func (s *Schema) AppendStandardPayload(dst, json []byte) ([]byte, error) {
-	return s.encode(encoder{out: dst, standard: true}, json)
+	return s.encode(encoder{out: dst, standard: true, prescribed: true}, json)
 }
 
 func (s *Schema) encode(e encoder, json []byte) ([]byte, error) {

@@ -41,7 +41,7 @@ func TestTextIsNeverTheBytesOfADecimal(t *testing.T) {
 		_, err := s.AppendPayload(nil, withV(text), "")
 		wantError(t, text, err, "field v: write a decimal as a number")
 
-		_, err = s.AppendStandardPayload(nil, withV(map[string]string{"bytes": text}))
+		_, err = s.AppendPayload(nil, withV(map[string]string{"bytes": text}), "")
 		wantError(t, text, err, "field v: write a decimal as a number")
 	}
 }
@@ -51,7 +51,7 @@ func TestAvrosOwnEncodingOfDecimalsIsRead(t *testing.T) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	s := avroField(t, avroMoney)
 
-	for size := 2; size <= 8; size++ {
+	for size := 1; size <= 8; size++ {
 		refused := 0
 		for range samples {
 			raw := schema.TwosComplement(big.NewInt(int64(random.Uint64())>>(64-8*size)), 0)
@@ -68,8 +68,30 @@ func TestAvrosOwnEncodingOfDecimalsIsRead(t *testing.T) {
 			}
 		}
 
-		if refused > samples/100 {
+		if refused > 0 {
 			t.Errorf("seed %d: %d of %d numbers of %d bytes are taken for text", seed, refused, samples, size)
+		}
+	}
+}
+
+func TestThePrecisionDecidesWhatAStandardDecimalIs(t *testing.T) {
+	const price = `{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}`
+
+	for _, c := range []struct{ fieldType, value, want string }{
+		{price, `"$7"`, `{"v":92.71}`},
+		{price, `"12"`, `{"v":125.94}`},
+		{price, `"12.50"`, "write a decimal as a number"},
+		{price, `""`, "write a decimal as a number"},
+		{`{"type":"fixed","name":"F","size":2,"logicalType":"decimal","precision":4}`, `"$7"`, `{"v":9271}`},
+		{`["null",` + price + `]`, `"$7"`, `{"v":92.71}`},
+		{`[` + price + `,"string"]`, `{"bytes":"$7"}`, `{"v":92.71}`},
+		{`[` + price + `,"string"]`, `"n/a"`, `{"v":"n/a"}`},
+	} {
+		s := avroField(t, c.fieldType)
+		payload, err := s.AppendStandardPayload(nil, []byte(`{"v":`+c.value+`}`))
+		stored, _ := s.AppendJSON(nil, payload)
+		if got := fmt.Sprint(string(stored), err); !strings.Contains(got, c.want) {
+			t.Errorf("%s as %s: got %s, want %s", c.value, c.fieldType, got, c.want)
 		}
 	}
 }
