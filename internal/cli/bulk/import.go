@@ -118,6 +118,8 @@ type importing struct {
 	surveyed    bool
 	description description
 	summary     summary
+	// onlyNotes says that the input is one of the files beside an export.
+	onlyNotes bool
 	// sameStart says that the input begins with the records of the completed import in begun.
 	sameStart bool
 	// registrations are the schemas in the input, if it goes to a registryTopic that exists.
@@ -194,7 +196,7 @@ func (i *importing) run(c *cobra.Command) error {
 	if !i.surveyed && !there {
 		buffered := bufio.NewReader(in)
 		in = buffered
-		i.surveyed = i.partitions == 0 || isBinary(buffered)
+		i.surveyed = i.partitions == 0 || isBinary(buffered) || beginsLikeNote(buffered)
 	}
 	if i.surveyed {
 		twice, remove, err := seekable(in)
@@ -207,6 +209,10 @@ func (i *importing) run(c *cobra.Command) error {
 			return err
 		}
 		in = twice
+	}
+	if i.onlyNotes {
+		a.Say("skipped %s, which describes an export or an import and has no records", where)
+		return nil
 	}
 
 	if over, err := i.isComplete(ctx); err != nil || over {
@@ -282,6 +288,7 @@ func (i *importing) survey(ctx context.Context, r io.ReadSeeker, where string, t
 		return failure.Input(err, "could not import %s; nothing was written", where)
 	}
 
+	i.onlyNotes = errors.Is(err, io.EOF) && in.records == 0 && in.notes.skipped > 0
 	if _, err := r.Seek(from, io.SeekStart); err != nil {
 		return failure.Input(err, "could not read %s again", where)
 	}

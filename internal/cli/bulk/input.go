@@ -18,6 +18,7 @@ type input struct {
 	summary
 	topic string // of the first one that names it
 
+	notes   noteFilter
 	lines   *records.Source
 	blocks  *binaryReader
 	waiting []*records.JSONRecord
@@ -33,8 +34,11 @@ func newInput(r io.Reader, note func(format string, args ...any)) (*input, error
 		}
 		return &input{blocks: blocks}, nil
 	}
-	lines, err := records.NewSource(b, records.SourceOptions{Layout: "json", Note: note})
-	return &input{lines: lines}, err
+
+	in := &input{notes: noteFilter{in: b}}
+	lines, err := records.NewSource(&in.notes, records.SourceOptions{Layout: "json", Note: note})
+	in.lines = lines
+	return in, err
 }
 
 // next returns the next record, or io.EOF. It fails at the end of an incomplete binary export.

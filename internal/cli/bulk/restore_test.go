@@ -71,6 +71,36 @@ func TestATopicIsRestoredWithItsOwnAndItsInheritedSettings(t *testing.T) {
 	})
 }
 
+func TestEveryFileOfAFolderOfExportsIsImported(t *testing.T) {
+	t.Parallel()
+	b, dir := newBroker(t), t.TempDir()
+	for _, topic := range []string{"a", "b"} {
+		b.topic(t, topic, 1, 3)
+		b.ok(t, "", "export", topic, "--file", filepath.Join(dir, topic))
+	}
+	must(t, writeNote(filepath.Join(dir, "a.klamm-offsets"), offsetmap.Map{{Source: "a"}}),
+		writeNote(filepath.Join(dir, "c.klamm-import"), began{Topic: "c"}))
+
+	files, err := filepath.Glob(filepath.Join(dir, "*"))
+	must(t, err)
+
+	var all string
+	for _, file := range files {
+		name, content := filepath.Base(file), string(readFile(t, file))
+		b.ok(t, "", "import", "file-"+name, "--file", file)
+		b.ok(t, content, "import", "piped-"+name, "-p", "1")
+		all += content
+	}
+	b.expect(t, app.ExitOK, ": 6 records", all, "topic import all")
+	b.expect(t, app.ExitFailed, "still open", "{\n  \"topic\": \"a\"\n", "topic import broken")
+
+	topics, err := b.adm.ListTopics(t.Context())
+	must(t, err)
+	if got := strings.Join(topics.Names(), " "); got != offsetmap.Topic+" a all b file-a file-b piped-a piped-b" {
+		t.Errorf("the topics are %s", got)
+	}
+}
+
 func TestSettingsDoNotKeepRecordsOut(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
@@ -147,7 +177,12 @@ func TestGroupOffsetsAreTranslatedOrRefused(t *testing.T) {
 	t.Run("the file has no ids", func(t *testing.T) {
 		topic, _ := from.trimmedTopic(t, "b")
 		to.ok(t, topic, "import", "renamed")
-		to.expect(t, app.ExitRefused, "--offsets original", "b,renamed,0,5", apply)
+		to.expect(t, app.ExitOK, "--offsets original", "b,renamed,0,5", apply)
+		to.expectOffset(t, "b", "renamed", 5)
+
+		const pastTheEnd, oldBackup = "b,renamed,0,9", `{"group":"b","topic":"renamed","partition":0,"offset":5}`
+		to.expect(t, app.ExitRefused, "--offsets original", pastTheEnd, apply)
+		to.expect(t, app.ExitRefused, "--offsets original", oldBackup, apply)
 		for numbering, want := range map[string]int64{"original": 3, "current": 5} {
 			to.expect(t, app.ExitOK, "", "b,renamed,0,5", apply+" --offsets "+numbering)
 			to.expectOffset(t, "b", "renamed", want)
@@ -158,6 +193,7 @@ func TestGroupOffsetsAreTranslatedOrRefused(t *testing.T) {
 		topic, offsets := from.trimmedTopic(t, "c")
 		to.ok(t, topic, "import", "c", "-p", "3", "--repartition")
 		to.expect(t, app.ExitRefused, "--repartition", offsets, apply)
+		to.expect(t, app.ExitOK, "group seek", "c,c,0,1", apply)
 	})
 
 	t.Run("a copy has other offsets", func(t *testing.T) {

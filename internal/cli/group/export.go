@@ -122,7 +122,7 @@ func load(a *app.App) *cobra.Command {
 		Long: "Move groups to the offsets in a file or on standard input, which klamm group export or\n" +
 			"kafka-consumer-groups --export wrote. Without --apply, the command only shows the plan.\n\n" +
 			"If klamm topic import has given a topic's records new offsets, the groups follow their records.\n" +
-			"A file without topic ids, such as CSV, then needs --offsets original or --offsets current.",
+			"CSV has no topic ids, so add --offsets original if it is from the exported topic.",
 		Example: "  klamm group import billing.jsonl             # shows the plan\n  klamm group import billing.jsonl --apply\n  klamm group export billing | klamm group import --group shadow --apply\n  klamm group import offsets.csv --group billing",
 	}
 	form := app.OutputFlag(c)

@@ -27,6 +27,9 @@ type Committed struct {
 	Checksum string `json:"checksum,omitempty"`
 	// Share says that Group is a share group, and Offset the first record that it has not finished.
 	Share bool `json:"share,omitempty"`
+
+	// isCSV says that the offset is from a format that has no place for TopicID.
+	isCSV bool
 }
 
 func (o Committed) key() Partition { return Partition{o.Topic, o.Partition} }
@@ -52,6 +55,7 @@ func ReadCommitted(r io.Reader, into, fallback string) ([]Committed, error) {
 	f.isShare = map[string]bool{}
 	rest, err := f.readJSON(content)
 	if err == nil {
+		f.inCSV = true
 		err = f.readCSV(rest)
 	}
 	if err != nil {
@@ -80,6 +84,7 @@ type offsetFile struct {
 	goals          map[string]map[Partition]int64
 	offsets        []Committed
 	isShare        map[string]bool
+	inCSV          bool
 }
 
 // add adds the offset of a line.
@@ -101,6 +106,7 @@ func (f *offsetFile) add(line int, c Committed) error {
 	f.goals[group][key] = c.Offset
 	f.isShare[group] = c.Share
 	c.Group = group
+	c.isCSV = f.inCSV
 	f.offsets = append(f.offsets, c)
 	return nil
 }

@@ -50,7 +50,8 @@ type Numbering string
 
 // The values of Numbering.
 const (
-	// Detect goes by the topic ids in the file, and refuses offsets that could mean either.
+	// Detect goes by the topic ids in the file, and refuses offsets that could mean either. It takes those of
+	// CSV for Current, with a warning.
 	Detect Numbering = "auto"
 	// Original means the topic from which the records were exported.
 	Original Numbering = "original"
@@ -167,6 +168,7 @@ func (t *translator) translateAll(ctx context.Context, all []Committed) (map[str
 
 	translations := map[string]map[Partition]translation{}
 	var unmapped []Committed
+	var unclear []unclearOffset
 	for _, o := range all {
 		m := t.mapOf(o)
 		if len(m) == 0 {
@@ -175,6 +177,10 @@ func (t *translator) translateAll(ctx context.Context, all []Committed) (map[str
 		}
 
 		to, err := t.translate(o, m)
+		if err != nil && o.isCSV && t.Numbering == Detect {
+			unclear = append(unclear, unclearOffset{Committed: o, by: m, reason: err})
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -182,6 +188,10 @@ func (t *translator) translateAll(ctx context.Context, all []Committed) (map[str
 			translations[o.Group] = map[Partition]translation{}
 		}
 		translations[o.Group][o.key()] = translation{from: o.Offset, to: to, by: m}
+	}
+
+	if err := t.keepUnclear(ctx, unclear); err != nil {
+		return nil, err
 	}
 
 	hasNoID := func(o Committed) bool { return o.TopicID == "" && o.Offset > 0 }
@@ -194,6 +204,44 @@ func (t *translator) translateAll(ctx context.Context, all []Committed) (map[str
 		return nil, err
 	}
 	return translations, t.verify(ctx, unmapped)
+}
+
+// unclearOffset is an offset in CSV that may count in an imported topic or in its original.
+type unclearOffset struct {
+	Committed
+	by     offsetmap.Map
+	reason error // to refuse it
+}
+
+// keepUnclear warns that offsets stay as they are, as kafka-consumer-groups keeps them. It refuses one that cannot be from
+// this topic because it is past the end, if the group would skip records.
+func (t *translator) keepUnclear(ctx context.Context, offsets []unclearOffset) error {
+	if len(offsets) == 0 {
+		return nil
+	}
+
+	partitions := client.Map(offsets, unclearOffset.key)
+	_, ends := t.bounds(ctx, partitions)
+
+	remedies := map[string]string{}
+	for _, o := range offsets {
+		end, hasEnd := ends[o.key()]
+		if hasEnd && o.Offset > end.offset && o.by.Translate(o.Partition, o.Offset) < end.offset {
+			return o.reason
+		}
+
+		remedies[o.Topic] = "run this with --offsets original"
+		if o.by.Repartitioned() {
+			remedies[o.Topic] = "move them by time with klamm group seek"
+		}
+	}
+
+	for _, topic := range topicsOf(partitions) {
+		t.Note("warning: klamm topic import gave the records of topic %s new offsets, and the file's are used as they are; "+
+			"if it is from the exported topic, groups skip or repeat records, so %s; otherwise --offsets current turns off "+
+			"this warning", topic, remedies[topic])
+	}
+	return nil
 }
 
 // verifySources checks the translations by exports without a topic id. Such an export may be from another topic with
