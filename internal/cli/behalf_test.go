@@ -320,3 +320,19 @@ func TestATeamRunsItsOwnQueue(t *testing.T) {
 	s.must("pay queue retry pay.q", "pay queue work pay.q -n 1 -- go version", "pay queue delete pay.q -y")
 	s.await("pay team describe pay", "0 topics")
 }
+
+func TestDeadLetterTopicsCountOnlyForATeamWithTheRightsOnThem(t *testing.T) {
+	t.Parallel()
+	const right = " old all topic:dlq.old.*"
+
+	// Without that ACL, the team is as 0.5 has created it.
+	s := startSite(t)
+	s.must("admin team create old --no-login --partitions 2 --storage 100B", "admin acl revoke"+right,
+		"admin topic create dlq.old.x -p 3", "admin topic create old.a -p 1")
+	s.await("admin produce old.a", "POLICY_VIOLATION")
+	s.must("admin produce dlq.old.x --file " + s.file("letter", "a\n"))
+
+	s.must("admin acl grant" + right)
+	s.await("admin produce dlq.old.x", "POLICY_VIOLATION")
+	s.await("admin topic create old.b -p 1", "has 4 of its limit")
+}

@@ -79,7 +79,8 @@ func (t *teams) Observe(delta *metadata.Delta, image *metadata.Image) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.image = image
-	if delta.Quotas {
+	redefined := delta.Quotas || len(delta.ACLs) > 0 && len(t.states) > 0
+	if redefined {
 		t.define(time.Now())
 	}
 
@@ -88,7 +89,7 @@ func (t *teams) Observe(delta *metadata.Delta, image *metadata.Image) {
 		s.unreported = s.unreported || s.Full > 0
 	}
 
-	if len(t.states) == 0 || !delta.Quotas && len(delta.Created)+len(delta.Deleted)+len(delta.Changed)+len(delta.Brokers) == 0 {
+	if len(t.states) == 0 || !redefined && len(delta.Created)+len(delta.Deleted)+len(delta.Changed)+len(delta.Brokers) == 0 {
 		return
 	}
 	for _, s := range t.states {
@@ -100,6 +101,7 @@ func (t *teams) Observe(delta *metadata.Delta, image *metadata.Image) {
 // define applies the teams and limits in the image. mu is held.
 func (t *teams) define(now time.Time) {
 	states, meters := map[string]*teamState{}, map[string]*team.Meter{}
+	letterOwners := team.LetterOwners(t.image)
 	for _, next := range team.All(t.image) {
 		s := t.states[next.Name]
 		if s == nil {
@@ -115,7 +117,9 @@ func (t *teams) define(now time.Time) {
 				s.meter.Buckets[d].SetShare(s.fallback[d], now)
 			}
 		}
-		if old != next {
+
+		hasOtherTopics := s.meter.SetOwnsLetters(letterOwners[next.Name])
+		if old != next || hasOtherTopics {
 			s.unreported = true // the report makes the controller compare the sizes with the limit again
 		}
 		t.enforceStorage(s)

@@ -121,24 +121,29 @@ func SetPassword(ctx context.Context, cl *client.Client, name string, l team.Lis
 
 // Rights returns the ACLs of a team. Subjects need none, because the registry applies the ACLs of topics.
 func Rights(name string) []acl.Entry {
-	allow := func(op auth.Operation, resource auth.ResourceType, prefix string) acl.Entry {
-		return acl.Entry{
-			ResourceType:   int8(resource),
-			ResourceName:   prefix,
-			PatternType:    acl.Prefixed,
-			Principal:      principal(name),
-			Host:           "*",
-			Operation:      int8(op),
-			PermissionType: acl.Allow,
-		}
-	}
-
 	return []acl.Entry{
-		allow(auth.All, auth.Topic, team.Prefix(name)),
-		allow(auth.All, auth.Group, team.Prefix(name)),
-		allow(auth.All, auth.TransactionalID, team.Prefix(name)),
-		allow(auth.All, auth.Topic, team.LetterPrefix(name)),
-		allow(auth.Describe, auth.Group, delay.Group(team.Prefix(name))), // to count its pending records
+		allow(name, auth.All, auth.Topic, team.Prefix(name)),
+		allow(name, auth.All, auth.Group, team.Prefix(name)),
+		allow(name, auth.All, auth.TransactionalID, team.Prefix(name)),
+		LetterRight(name),
+		allow(name, auth.Describe, auth.Group, delay.Group(team.Prefix(name))), // to count its pending records
+	}
+}
+
+// LetterRight returns the ACL that makes a team the owner of its dead letter topics.
+func LetterRight(name string) acl.Entry {
+	return allow(name, auth.All, auth.Topic, team.LetterPrefix(name))
+}
+
+func allow(name string, op auth.Operation, resource auth.ResourceType, prefix string) acl.Entry {
+	return acl.Entry{
+		ResourceType:   int8(resource),
+		ResourceName:   prefix,
+		PatternType:    acl.Prefixed,
+		Principal:      principal(name),
+		Host:           "*",
+		Operation:      int8(op),
+		PermissionType: acl.Allow,
 	}
 }
 

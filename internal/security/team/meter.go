@@ -76,10 +76,11 @@ func (ms *Meters) OfTopic(topic string) *Meter {
 		return nil
 	}
 
-	meter, _ := ownerOf(topic, func(name string) (*Meter, bool) {
+	find := func(name string) (*Meter, bool) {
 		m, ok := byName[name]
 		return m, ok
-	})
+	}
+	meter, _ := ownerOf(topic, find, func(m *Meter) bool { return m.ownsLetters.Load() })
 	return meter
 }
 
@@ -104,6 +105,8 @@ type Meter struct {
 	resting  atomic.Bool // the shares are not from a recent report
 	refusal  atomic.Pointer[error]
 	refused  atomic.Int64
+
+	ownsLetters atomic.Bool
 }
 
 // The values of Meter.activity.
@@ -122,6 +125,9 @@ func NewMeter(now time.Time, wake func()) *Meter {
 	}
 	return m
 }
+
+// SetOwnsLetters says whether the team is among the LetterOwners, and reports whether that has changed.
+func (m *Meter) SetOwnsLetters(owns bool) (changed bool) { return m.ownsLetters.Swap(owns) != owns }
 
 // Admit returns an error if the team's topics take no more records.
 func (m *Meter) Admit() error {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // The keys of the quotas that define a team. A limit that is not set does not apply.
@@ -167,7 +168,7 @@ const Letters = "dlq"
 func LetterPrefix(name string) string { return Prefix(Letters) + Prefix(name) }
 
 // ownerOf looks up the team that a topic belongs to. A team named like Letters keeps all of its prefix.
-func ownerOf[T any](topic string, find func(name string) (T, bool)) (owner T, ok bool) {
+func ownerOf[T any](topic string, find func(name string) (T, bool), ownsLetters func(T) bool) (owner T, ok bool) {
 	name, rest, dotted := strings.Cut(topic, ".")
 	if dotted {
 		owner, ok = find(name)
@@ -177,9 +178,27 @@ func ownerOf[T any](topic string, find func(name string) (T, bool)) (owner T, ok
 	}
 
 	if name, _, dotted := strings.Cut(rest, "."); dotted {
-		return find(name)
+		if named, ok := find(name); ok && ownsLetters(named) {
+			return named, true
+		}
 	}
 	return owner, false
+}
+
+// LetterOwners returns the names of the users who have the ACL for a team's dead letter topics. Without it, as in a team
+// of 0.5, those topics are an operator's: the team could not delete them, so they must not count for its limits.
+func LetterOwners(image *metadata.Image) map[string]bool {
+	owners := map[string]bool{}
+	for a := range image.ACLs() {
+		name, isUser := strings.CutPrefix(a.Principal, "User:")
+		allowsAll := a.PermissionType == metadata.Allow && a.Operation == int8(auth.All)
+		onTopics := a.ResourceType == int8(auth.Topic) && a.PatternType == metadata.PrefixedPattern
+
+		if isUser && allowsAll && onTopics && a.ResourceName == LetterPrefix(name) {
+			owners[name] = true
+		}
+	}
+	return owners
 }
 
 // Team is a team in the metadata.
@@ -210,16 +229,21 @@ func Find(image *metadata.Image, name string) (t Team, ok bool) {
 
 // Owner returns the team that a topic belongs to. The topic need not exist.
 func Owner(image *metadata.Image, topic string) (t Team, ok bool) {
-	return ownerOf(topic, func(name string) (Team, bool) { return Find(image, name) })
+	find := func(name string) (Team, bool) { return Find(image, name) }
+	return ownerOf(topic, find, func(t Team) bool { return LetterOwners(image)[t.Name] })
 }
 
-// OwnerAmong is like Owner for the teams that find returns by name.
-func OwnerAmong(topic string, find func(name string) (Team, bool)) (t Team, ok bool) {
-	return ownerOf(topic, find)
+// OwnerAmong is like Owner for the teams that find returns by name. ownsLetters stands in for LetterOwners.
+func OwnerAmong(topic string, find func(name string) (Team, bool), ownsLetters func(Team) bool) (t Team, ok bool) {
+	return ownerOf(topic, find, ownsLetters)
 }
 
 // Owns reports whether a topic belongs to the team. The topic need not exist.
 func (t Team) Owns(image *metadata.Image, topic string) bool {
+	if !strings.HasPrefix(topic, Prefix(t.Name)) && !strings.HasPrefix(topic, LetterPrefix(t.Name)) {
+		return false // without a look at the ACLs
+	}
+
 	owner, ok := Owner(image, topic)
 	return ok && owner.Name == t.Name
 }
@@ -238,7 +262,7 @@ func All(image *metadata.Image) (teams []Team) {
 func (t Team) Topics(image *metadata.Image) iter.Seq[*metadata.Topic] {
 	return func(yield func(*metadata.Topic) bool) {
 		prefixes := []string{Prefix(t.Name)}
-		if _, taken := Find(image, Letters); !taken {
+		if _, taken := Find(image, Letters); !taken && hasTopicIn(image, LetterPrefix(t.Name)) && LetterOwners(image)[t.Name] {
 			prefixes = append(prefixes, LetterPrefix(t.Name))
 		}
 
@@ -253,6 +277,13 @@ func (t Team) Topics(image *metadata.Image) iter.Seq[*metadata.Topic] {
 			}
 		}
 	}
+}
+
+func hasTopicIn(image *metadata.Image, prefix string) bool {
+	for first := range image.TopicsFrom(prefix) {
+		return strings.HasPrefix(first.Name, prefix)
+	}
+	return false
 }
 
 // CountPartitions returns how many partitions the team's topics have.

@@ -95,7 +95,11 @@ func (p *planner) existingTeam(name string) (team.Description, bool) {
 
 // teamOf returns the team that owns a topic, with the limits that it has after the plan.
 func (p *planner) teamOf(topic string) (team.Team, bool) {
-	return team.OwnerAmong(topic, p.teamNamed)
+	return team.OwnerAmong(topic, p.teamNamed, func(t team.Team) bool {
+		_, isDeclared := p.files.Teams[t.Name] // so the plan gives it all rights of a team
+		isUnknown := len(p.state.ACLs) == 0    // they were not read
+		return isDeclared || isUnknown || slices.Contains(p.state.ACLs, teams.LetterRight(t.Name))
+	})
 }
 
 func (p *planner) teamNamed(name string) (team.Team, bool) {
