@@ -133,7 +133,8 @@ func sayConsequences(a *app.App, changes []features.Change) {
 		a.Say("this lets the balancer move partitions, unless it is paused; klamm cluster balancer shows what it does")
 	}
 	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == points.Feature }) {
-		a.Say("a cluster with a store now takes restore points; " +
+		a.Say("a cluster with a store now takes restore points; they upload compacted topics, including connectors' secrets, " +
+			"unless you set klamm.backup.scope=none; " +
 			"to roll back to release 0.5, run klamm cluster downgrade --to 0.5 first")
 	}
 	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Own }) {
