@@ -35,7 +35,8 @@ func newEncodeFlags(a *app.App, c *cobra.Command, part schema.Part, name, prefix
 	f.StringVar(&e.subject, prefix+"schema", "", fmt.Sprintf("encode %ss with this SUBJECT[:VERSION]", part))
 	f.Int32Var(&e.id, prefix+"schema-id", 0, fmt.Sprintf("encode %ss with the schema that has this id", part))
 	f.StringVar(&e.message, prefix+"message", "", fmt.Sprintf("encode %ss as this Protobuf message (default: the first)", part))
-	f.BoolVar(&e.avroJSON, prefix+"avro-json", false, fmt.Sprintf("encode %ss from Avro's own JSON, where decimals are bytes", part))
+	f.BoolVar(&e.avroJSON, prefix+"avro-json", false,
+		fmt.Sprintf("encode %ss from Avro's own JSON, where decimals are bytes", part))
 	_ = c.RegisterFlagCompletionFunc(prefix+"schema", a.CompleteSubjects())
 	return e
 }

@@ -236,5 +236,6 @@ func mysqlBlindSpot(ctx context.Context, db *DB, _ Scope) (string, error) {
 	if err != nil || isOnlyPrimary {
 		return "", err
 	}
-	return "a member of a group does not show the open transactions of other primaries; write the table only through this one", nil
+	return "a member of a group does not show the open transactions of other primaries; " +
+		"write the table only through this one", nil
 }

@@ -309,7 +309,9 @@ func TestASourceRefusesAParameterOnlyIfItAffectsAColumn(t *testing.T) {
 			_, err := s.Poll(f.Context())
 			f.fails(err, name, "column b")
 			f.fails(f.source(s.pairs...).open(), name, "column b")
-			f.equal(f.source("mode=bulk", "topic.prefix=q", "query=SELECT id, a FROM $T", f.withParameter(c.parameter)).ids(), "1")
+
+			s = f.source("mode=bulk", "topic.prefix=q", "query=SELECT id, a FROM $T", f.withParameter(c.parameter))
+			f.equal(s.ids(), "1")
 		}
 	})
 }
