@@ -60,6 +60,10 @@ securityContext:
   fsGroup: 1000
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
+{{- /* With the chart of 0.5, pod.affinity replaced this. Such nodes may share machines, and would stay pending with it. */}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $mayShare := and $running (not (dig "spec" "template" "spec" "affinity" "podAntiAffinity" "" $running)) }}
+{{- if not (and $mayShare (.Values.pod | default dict).affinity (eq .Values.antiAffinity "required")) }}
 affinity:
   podAntiAffinity:
     {{- if eq .Values.antiAffinity "required" }}
@@ -75,6 +79,7 @@ affinity:
           labelSelector:
             matchLabels: {{- include "klamm.selector" . | nindent 14 }}
     {{- end }}
+{{- end }}
 {{- if or $asksForRack .Values.sasl.secret }}
 initContainers:
 {{- end }}
