@@ -21,6 +21,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/klamm/klamm/internal/foundation/cancellation"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/faults"
 	"github.com/klamm/klamm/internal/node/memnet"
@@ -76,7 +77,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 		err = clash // other errors follow from this one
 	}
 	if err != nil {
-		return nil, errors.Join(err, b.Close())
+		return nil, errors.Join(cancellation.Wrap(ctx, err), b.Close())
 	}
 	return b, nil
 }
@@ -122,7 +123,10 @@ func (b *Broker) ClusterID() string { return b.info.ClusterID }
 // Dialer returns a function that connects to this broker without a socket. Pass it to kgo.Dialer. It
 // ignores the address that it is given, so a client that uses it cannot reach any other broker.
 func (b *Broker) Dialer() func(ctx context.Context, network, host string) (net.Conn, error) {
-	return func(ctx context.Context, _, _ string) (net.Conn, error) { return b.memory.Dial(ctx) }
+	return func(ctx context.Context, _, _ string) (net.Conn, error) {
+		conn, err := b.memory.Dial(ctx)
+		return conn, cancellation.Wrap(ctx, err)
+	}
 }
 
 // Inject activates a fault and returns a function that removes it. The function may be called more than
@@ -152,7 +156,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 	case <-b.done:
 		return b.err
 	case <-ctx.Done():
-		return fmt.Errorf("klamm: the broker is still stopping: %w", context.Cause(ctx))
+		return cancellation.Wrap(ctx, fmt.Errorf("klamm: the broker is still stopping: %w", context.Cause(ctx)))
 	}
 }
 

@@ -3,6 +3,8 @@ package connect
 import (
 	"context"
 	"time"
+
+	"github.com/klamm/klamm/internal/foundation/cancellation"
 )
 
 // Sink is a connector that copies topics into another system, its target.
@@ -36,7 +38,8 @@ func (e SinkEnv) Restore(ctx context.Context, partition TopicPartition) (Restore
 		return Restore{}, nil
 	}
 
-	return e.FindRestore(ctx, partition)
+	restore, err := e.FindRestore(ctx, partition)
+	return restore, cancellation.Wrap(ctx, err)
 }
 
 // Restore describes a partition of a cluster that comes from a restore point. It is zero for any other cluster.

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/flow"
+	"github.com/klamm/klamm/internal/testing/interrupt"
 )
 
 var errBroken = errors.New("broken")
@@ -392,5 +393,13 @@ func TestOnlyFinishedElementsAreAcknowledged(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestRetryReportsACancellation(t *testing.T) {
+	failing := flow.Retry(flow.Backoff{Min: time.Hour}, func(context.Context, int) (int, error) { return 0, errBroken })
+
+	if _, err := failing(interrupt.Ended(), 0); !interrupt.Is(err) || !errors.Is(err, errBroken) {
+		t.Errorf("got %v", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/cancellation"
 )
 
 // Backoff says how [Retry] repeats a call. The zero value repeats after every error, until the run ends.
@@ -22,7 +23,7 @@ type Backoff struct {
 }
 
 // Retry returns a function for [MapAsync] that calls f again when it fails. When it gives up, its error wraps the last one of f.
-// It does not repeat a call that panics.
+// If the context has ended, the error wraps its cause too. It does not repeat a call that panics.
 func Retry[A, B any](b Backoff, f func(context.Context, A) (B, error)) func(context.Context, A) (B, error) {
 	return func(ctx context.Context, value A) (B, error) {
 		if b.Attempts < 0 || b.Min < 0 || b.Max < 0 {
@@ -39,7 +40,7 @@ func Retry[A, B any](b Backoff, f func(context.Context, A) (B, error)) func(cont
 
 			delay := delays.Next()
 			if attempt == b.Attempts || sleep(ctx, delay-rand.N(delay/5+1)) != nil {
-				return result, fmt.Errorf("gave up after attempt %d: %w", attempt, err)
+				return result, cancellation.Wrap(ctx, fmt.Errorf("gave up after attempt %d: %w", attempt, err))
 			}
 		}
 	}

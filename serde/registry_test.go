@@ -21,11 +21,13 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/klamm/klamm/internal/testing/guide"
+	"github.com/klamm/klamm/internal/testing/interrupt"
 	"github.com/klamm/klamm/internal/testing/shoppb"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/serde/avro"
 	"github.com/klamm/klamm/serde/jsonschema"
 	"github.com/klamm/klamm/serde/protobuf"
+	"github.com/klamm/klamm/serde/registrytest"
 )
 
 var ctx = context.Background()
@@ -259,4 +261,20 @@ func TestAFormatLinksNoOtherAndNoKafkaClient(t *testing.T) {
 
 func TestTheGuideQuotesTheExamples(t *testing.T) {
 	guide.Quotes(t, "../docs/serde.md", "example_test.go", "avro/example_test.go")
+}
+
+func TestACancellationIsReportedAsOne(t *testing.T) {
+	f := newFixture(t)
+	s, ended := users(f.Registry, serde.Registration{}), interrupt.Ended()
+	noBroker := registrytest.Options{Brokers: []string{strings.TrimPrefix(f.url, "http://")}}
+
+	for name, err := range map[string]error{
+		"Encode": errorOf(serde.Encode(ended, s, serde.Value("t"), User{})),
+		"Decode": errorOf(s.Decode(ended, serde.Value("t"), framed(1, ""))),
+		"Start":  errorOf(registrytest.Start(ended, noBroker)),
+	} {
+		if !interrupt.Is(err) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/cancellation"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -66,7 +67,7 @@ func (v viewRows) local() viewRows {
 
 func (v viewRows) encode(ctx context.Context, key ref) ([]byte, error) {
 	encoded, err := v.store.keys.encodeNew(ctx, serde.Key(v.state.Topology().Changelog(v.store.Store)), key)
-	return encoded, v.wrap(err)
+	return encoded, v.wrap(cancellation.Wrap(ctx, err))
 }
 
 // ofKey returns the rows of a key. It asks all partitions, because the key's depends on the producer's partitioner.
@@ -130,18 +131,18 @@ func (v viewRows) wait(ctx context.Context) error {
 
 		backoff.Sleep(ctx, viewPollInterval)
 		if ctx.Err() != nil {
-			return fmt.Errorf("%w: %w", err, ctx.Err())
+			return cancellation.Wrap(ctx, err)
 		}
 	}
 }
 
 func (v viewRows) read(ctx context.Context, q task.Query, limit int) (task.Answer, error) {
 	if err := ctx.Err(); err != nil {
-		return task.Answer{}, v.wrap(err)
+		return task.Answer{}, v.wrap(cancellation.Wrap(ctx, err))
 	}
 
 	answer, err := v.state.Query(ctx, v.store.Store, q, limit)
-	return answer, v.wrap(err)
+	return answer, v.wrap(cancellation.Wrap(ctx, err))
 }
 
 func (v viewRows) checkComplete(answer task.Answer) error {

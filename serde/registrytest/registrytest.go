@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/klamm/klamm/internal/foundation/cancellation"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/registry"
 )
@@ -53,7 +54,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	s.running.Go(func() { r.Run(runCtx) })
 	if err := r.Load(ctx); err != nil {
 		s.Close()
-		return nil, fmt.Errorf("start the schema registry: %w", err)
+		return nil, fmt.Errorf("start the schema registry: %w", cancellation.Wrap(ctx, err))
 	}
 	return s, nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/foundation/cancellation"
 )
 
 // maxBufferBytes keeps requests far below the size that brokers accept.
@@ -112,7 +113,7 @@ func Open(ctx context.Context, o Options) (*Writer, error) {
 		window:   newWindow(min(cmp.Or(o.BufferBytes, maxBufferBytes), maxBufferBytes)),
 	}
 	if err := w.connect(ctx); err != nil {
-		return nil, err
+		return nil, cancellation.Wrap(ctx, err)
 	}
 
 	var stop context.CancelFunc
@@ -127,11 +128,17 @@ func Open(ctx context.Context, o Options) (*Writer, error) {
 	})
 
 	// Some of the library's requests end only with their client.
-	defer context.AfterFunc(ctx, w.Close)()
+	keepOpen := context.AfterFunc(ctx, w.Close)
+	err := cmp.Or(w.readClientOptions(), w.initProducerID(ctx))
+	keepOpen()
 
-	if err := cmp.Or(w.readClientOptions(), w.initProducerID(ctx), ctx.Err()); err != nil {
+	// This check comes after keepOpen, so that a writer which the end of ctx has closed is never returned.
+	if ctx.Err() != nil && (err == nil || errors.Is(err, kgo.ErrClientClosed)) {
+		err = ctx.Err()
+	}
+	if err != nil {
 		w.Close()
-		return nil, err
+		return nil, cancellation.Wrap(ctx, err)
 	}
 	return w, nil
 }

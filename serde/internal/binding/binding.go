@@ -136,13 +136,13 @@ func (b *Bound[C]) DecodeError(f serde.Field, err error) error {
 func (b *Binding[S, C]) newWriter(ctx context.Context, subject string) (*Bound[C], error) {
 	id, err := b.findID(ctx, subject)
 	if err != nil {
-		return nil, classify(err)
+		return nil, classify(ctx, err)
 	}
 	w := &Bound[C]{header: schema.Header{ID: int32(id)}, subject: subject}
 	// The registry's text may differ from the serde's own, and readers go by the registry's.
 	parsed, err := b.resolver.Resolve(ctx, w.header, "")
 	if err != nil {
-		return nil, classify(err)
+		return nil, classify(ctx, err)
 	}
 	if w.Codec, err = b.format.ForWriting(parsed); err != nil {
 		return nil, fmt.Errorf("schema %s: %w", w.header, err)
@@ -163,7 +163,7 @@ func (b *Binding[S, C]) reader(ctx context.Context, h schema.Header) (*Bound[C],
 	}
 	parsed, err := b.resolver.Resolve(ctx, h, "")
 	if err != nil {
-		return nil, classify(err)
+		return nil, classify(ctx, err)
 	}
 	r = &Bound[C]{header: h}
 	r.Codec, r.err = b.format.ForReading(parsed)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/foundation/cancellation"
 	"github.com/klamm/klamm/serde"
 )
 
@@ -112,9 +113,9 @@ func (r *registrar) reference(ctx context.Context, reference serde.Reference) (s
 }
 
 // classify marks an error from the client with serde.ErrUnavailable, unless it is a verdict on the schema.
-func classify(err error) error {
+func classify(ctx context.Context, err error) error {
 	if errors.Is(err, errNoSchema) || registryclient.IsVerdict(err) {
 		return err
 	}
-	return fmt.Errorf("%w: %w", serde.ErrUnavailable, registryclient.Brief(err))
+	return fmt.Errorf("%w: %w", serde.ErrUnavailable, cancellation.Wrap(ctx, registryclient.Brief(err)))
 }

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/cancellation"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/kafka/incarnation"
@@ -225,7 +226,8 @@ func (in *Instance) runOnState(ctx context.Context) (err error) {
 	})
 
 	err = in.runInIncarnation(runCtx)
-	interrupted := ctx.Err() != nil && (errors.Is(err, context.Canceled) || errors.Is(err, ctx.Err()))
+	interrupted := ctx.Err() != nil &&
+		(errors.Is(err, context.Canceled) || errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx)))
 	if err != nil && !interrupted {
 		return err
 	}
@@ -235,7 +237,8 @@ func (in *Instance) runOnState(ctx context.Context) (err error) {
 // stopped returns the result of a run that has met no error.
 func (in *Instance) stopped(ctx context.Context) error {
 	if in.o.Bounded && !in.ended.Load() {
-		return fmt.Errorf("stopped before the end of the bounded input: %w; the next run continues from the last commit", ctx.Err())
+		return fmt.Errorf("stopped before the end of the bounded input: %w; the next run continues from the last commit",
+			cancellation.Wrap(ctx, ctx.Err()))
 	}
 	return nil
 }
