@@ -49,7 +49,7 @@ type conn struct {
 	raw      syscall.RawConn // nil if the connection is not a socket, or uses TLS
 	under    *hurried        // the socket below TLS; nil if there is none
 	from     candidate       // as it was admitted
-	guest    *guest          // nil unless it is logging in
+	guest    *guestConn      // nil unless it is logging in
 	since    time.Time       // when it was accepted
 
 	// The reader's own.

@@ -1,67 +1,94 @@
 package server
 
 import (
+	"container/list"
 	"context"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
 // Limits of the connections that have not authenticated yet, on each listener where clients have to.
 const (
-	// mostGuests is how many there may be. At the limit, the oldest one makes room for a new one.
+	// mostGuests is how many may authenticate at a time. Further ones wait.
 	mostGuests = 1024
-	// mostGuestsPerIP is how many one address may have. Further ones wait, because a proxy may have thousands of clients
-	// behind it.
-	mostGuestsPerIP = 256
-	// mostWaiting is how many may wait. Beyond that, the address with the longest queue loses its newest one.
-	mostWaiting = 4096
-	// guestsPerSecond is how many failed connections an address may have a second before further ones wait.
-	guestsPerSecond = 50
-	// mostGuestBytes is how much memory their requests may take together, if these are larger than logins usually are. Beyond that, the oldest
-	// of these connections is closed.
+	// mostGuestsPerIP is how many of them one address may have. A proxy may have thousands of clients behind it.
+	mostGuestsPerIP = 768
+	// mostGuestBytes is how much memory their requests may take together, if these are larger than logins usually are.
+	// Beyond that, the oldest of these connections is closed.
 	mostGuestBytes = 32 << 20
-	// longestHeld is how long a connection waits before it is refused. It is shorter than the timeouts of clients, so that
-	// connections which they have given up do not enter, and count as failures.
-	longestHeld = 5 * time.Second
+
+	// mostWaiting is how many may be silent or queued. Each has a goroutine, and no buffer.
+	mostWaiting = 20_000
+	// longestHeld is how long a connection is queued before it is refused. Few clients wait longer.
+	longestHeld = 30 * time.Second
+
+	// A guest that sends nothing for longestSilence makes room for a queued one. The more have done so, the closer the
+	// limit gets to shortestSilence, so that a queue full of such connections still moves.
+	longestSilence  = 3 * time.Second
+	shortestSilence = 500 * time.Millisecond
 )
 
-// guest is a connection that has not authenticated yet.
-type guest struct {
-	from  netip.Addr
-	since uint64
-	close func()
-	bytes int // of memory for its request; see hold
+// Limits of failed logins.
+//
+// Nothing tells a good client from one that guesses before its password is checked, so whatever holds back the logins of an
+// address holds back its good clients too. Therefore the answers to failures are delayed first. Clients with an old password
+// wait for them, and so slow down to the rate. Only an address that goes on failing regardless has its logins held back.
+const (
+	// failuresPerSecond is the rate at which the failures of an address are forgotten.
+	failuresPerSecond = 50
+	// mostFailures is how many an address may have before its connections stay queued.
+	mostFailures = 30 * failuresPerSecond
+	// mostExcessFailures is how far the logins that are under way can take an address beyond that.
+	mostExcessFailures = 256
+	// longestFailureDelay is shorter than the request timeout of Java's clients, so that they still learn the reason.
+	longestFailureDelay = 25 * time.Second
+	// mostDelayed is how many answers may be delayed at a time, and mostDelayedBytes how large each request may be.
+	mostDelayed      = 2048
+	mostDelayedBytes = 16 << 10
+)
 
-	refused bool          // it has lost its place in the queue
-	moved   chan struct{} // has a value when it may be able to enter, or was refused
+// guest is a connection that has not authenticated yet. The gate's mu guards in, element and bytes.
+type guest struct {
+	from     netip.Addr
+	close    func()
+	dequeued chan struct{} // closed when it leaves its queue
+
+	in      *list.List // gate.silent, a visitor's queue, gate.guests, or nil
+	element *list.Element
+	bytes   int // of memory for its request; see hold
 }
 
 // visitor is what a gate knows of an address.
 type visitor struct {
-	guests int
-	queue  []*guest // that wait to enter, oldest first
-	rate   float64  // failures that it may still have; nobody enters below 1
-	at     time.Time
+	guests    int
+	queue     list.List // of *guest, oldest first
+	scheduled bool      // it is in gate.turns, or a timer will schedule it again
+	failures  float64   // that were not forgotten yet at the time at
+	at        time.Time
 }
 
-// gate bounds the connections that have not authenticated yet, so that they cannot keep others from it. Those that do
-// authenticate do not count against the rate of their address.
+// gate bounds the connections that have not authenticated yet, so that they cannot keep others from it.
+//
+// A connection is silent until its first byte arrives, and is in nobody's way. Then it joins the queue of its address. The
+// addresses take turns to enter. A guest that has entered keeps its place as long as it makes progress.
 type gate struct {
 	mu       sync.Mutex // guards what follows
-	last     uint64
-	bytes    int // of all guests
-	waiting  int // in all queues
-	guests   map[*guest]struct{}
+	silent   list.List  // of *guest, oldest first
+	guests   list.List  // of *guest that have entered, oldest first
+	turns    list.List  // of *visitor that wait for a place among the guests
+	queued   int        // in all queues
+	delayed  int        // answers to failed logins
+	bytes    int        // of all guests
+	stalls   int        // guests that have stalled, less those that have authenticated, since the queues were last empty
 	visitors map[netip.Addr]*visitor
-	prune    int // number of visitors at which those are forgotten that do nothing
+	prune    int // number of visitors at which the idle ones are forgotten
 }
 
 func newGate() *gate {
-	return &gate{guests: map[*guest]struct{}{}, visitors: map[netip.Addr]*visitor{}, prune: mostGuests}
+	return &gate{visitors: map[netip.Addr]*visitor{}, prune: mostGuests}
 }
 
 // network returns the address that a client's limits are counted for. Whoever has one IPv6 address has a whole network of them.
@@ -73,148 +100,137 @@ func network(ip netip.Addr) netip.Addr {
 	return ip
 }
 
-// await returns once a connection may authenticate, which it then has to report to leave. It returns nil if the connection is
-// refused, or ctx has ended. close is called if the connection has to make room later.
-func (g *gate) await(ctx context.Context, ip netip.Addr, close func()) *guest {
-	ctx, cancel := context.WithTimeout(ctx, longestHeld)
-	defer cancel()
-
-	n := g.arrive(ip, close)
-	for {
-		entered, wait := g.enter(n)
-		switch {
-		case entered:
-			return n
-		case wait == 0:
-			return nil
-		}
-
-		select {
-		case <-n.moved:
-		case <-time.After(wait):
-		case <-ctx.Done():
-			g.giveUp(n)
-			return nil
-		}
-	}
-}
-
-// arrive puts a connection at the end of its address's queue.
+// arrive adds a silent connection, which has to be reported to leave. close is called if it has to make room.
 func (g *gate) arrive(ip netip.Addr, close func()) *guest {
-	n := &guest{from: network(ip), close: close, moved: make(chan struct{}, 1)}
-	if !n.from.IsValid() {
-		return n
-	}
+	n := &guest{from: network(ip), close: close, dequeued: make(chan struct{})}
 
 	g.mu.Lock()
-	defer g.mu.Unlock()
+	n.join(&g.silent)
+	g.mu.Unlock()
 
-	longest := g.visitor(n.from)
-	longest.queue = append(longest.queue, n)
-	g.waiting++
-	if g.waiting <= mostWaiting {
-		return n
-	}
-
-	for _, v := range g.visitors {
-		if len(v.queue) > len(longest.queue) {
-			longest = v
-		}
-	}
-
-	newest := longest.queue[len(longest.queue)-1]
-	g.dequeue(newest)
-	newest.refused = true
-	cadence.Wake(newest.moved)
+	g.shed(mostWaiting)
 	return n
 }
 
-// enter makes a connection a guest if it is its turn. Otherwise it returns how long to wait, unless the connection's moved
-// gets a value earlier. That is 0 if it is refused.
-func (g *gate) enter(n *guest) (entered bool, wait time.Duration) {
+// shed closes a silent or queued connection if there are more than limit, and reports whether it has.
+func (g *gate) shed(limit int) bool {
 	g.mu.Lock()
-	if n.refused {
+	if g.silent.Len()+g.queued <= limit {
 		g.mu.Unlock()
-		return false, 0
+		return false
 	}
 
-	if n.from.IsValid() {
-		v := g.visitor(n.from)
-		if wait := v.delay(n); wait > 0 {
-			g.mu.Unlock()
-			return false, wait
-		}
-
-		v.guests++
-		g.dequeue(n)
+	// Every client is silent at first, so full queues must leave the newest connections time for their first byte.
+	victim := g.silent.Front()
+	if g.silent.Len() <= limit/8 {
+		victim = g.longestQueue().Back()
 	}
-
-	var oldest *guest
-	if len(g.guests) >= mostGuests {
-		oldest = g.removeOldest(func(*guest) bool { return true })
-	}
-	g.last++
-	n.since = g.last
-	g.guests[n] = struct{}{}
+	n := victim.Value.(*guest)
+	g.remove(n)
 	g.mu.Unlock()
 
-	if oldest != nil {
-		oldest.close()
-	}
-	return true, 0
+	n.close()
+	return true
 }
 
-// giveUp takes a connection out of its queue, unless it was refused.
-func (g *gate) giveUp(n *guest) {
+// await queues a connection that has sent something, and returns true once it may authenticate. It returns false if the
+// connection is refused, or ctx has ended.
+func (g *gate) await(ctx context.Context, n *guest) bool {
+	g.mu.Lock()
+	if n.in == nil {
+		g.mu.Unlock()
+		return false
+	}
+
+	g.remove(n)
+	v := g.visitor(n.from)
+	n.join(&v.queue)
+	g.queued++
+	g.advance(v)
+	g.mu.Unlock()
+
+	select {
+	case <-n.dequeued:
+	case <-time.After(longestHeld):
+	case <-ctx.Done():
+	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	if !n.refused {
-		g.dequeue(n)
+	if n.in != &g.guests {
+		g.remove(n)
 	}
+	return n.in != nil
 }
 
-func (g *gate) dequeue(n *guest) {
-	v := g.visitors[n.from]
-	i := slices.Index(v.queue, n)
-	v.queue = slices.Delete(v.queue, i, i+1)
-	g.waiting--
-	v.wakeFirst()
+// evictStalled removes a guest that has stalled while another connection needs its place, and reports whether it has.
+// silence is how long the server has waited for its next byte, and total how long for all its bytes.
+func (g *gate) evictStalled(n *guest, silence, total time.Duration) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	limit := longestSilence - (longestSilence-shortestSilence)*time.Duration(g.stalls)/mostGuests
+	if n.in == nil || silence < limit && total < 3*limit {
+		return false
+	}
+	if g.turns.Len() == 0 && g.visitors[n.from].queue.Len() == 0 {
+		return false
+	}
+
+	g.stalls = min(g.stalls+1, mostGuests)
+	g.remove(n)
+	return true
 }
 
 // hold notes how much memory the request of a connection takes. Others may have to make room for it.
 func (g *gate) hold(n *guest, bytes int) {
-	var closing []*guest
 	g.mu.Lock()
-	if _, ok := g.guests[n]; ok {
-		g.bytes += bytes - n.bytes
-		for n.bytes = bytes; g.bytes > mostGuestBytes; {
-			oldest := g.removeOldest(func(o *guest) bool { return o != n && o.bytes > 0 })
-			if oldest == nil {
-				break
-			}
-			closing = append(closing, oldest)
+	if n.in == nil {
+		g.mu.Unlock()
+		return
+	}
+
+	g.bytes += bytes - n.bytes
+	n.bytes = bytes
+
+	var closing []*guest
+	for e := g.guests.Front(); e != nil && g.bytes > mostGuestBytes; {
+		other := e.Value.(*guest)
+		e = e.Next()
+		if other != n && other.bytes > 0 {
+			g.remove(other)
+			closing = append(closing, other)
 		}
 	}
 	g.mu.Unlock()
-	for _, o := range closing {
-		o.close()
+
+	for _, other := range closing {
+		other.close()
 	}
 }
 
-// removeOldest forgets the oldest guest of a kind, and returns it, or nil if there is none.
-func (g *gate) removeOldest(kind func(*guest) bool) (oldest *guest) {
-	for o := range g.guests {
-		if kind(o) && (oldest == nil || o.since < oldest.since) {
-			oldest = o
-		}
+// reject removes a guest whose credentials are wrong, and returns when it may be told so.
+func (g *gate) reject(ctx context.Context, n *guest) {
+	g.mu.Lock()
+	ahead := g.countFailure(n.from) - failuresPerSecond
+	g.remove(n)
+	if ahead <= 0 || g.delayed >= mostDelayed || n.bytes > mostDelayedBytes {
+		g.mu.Unlock()
+		return
 	}
-	g.remove(oldest)
-	return oldest
+	g.delayed++
+	g.mu.Unlock()
+
+	backoff.Sleep(ctx, min(time.Duration(ahead)*time.Second/failuresPerSecond, longestFailureDelay))
+
+	g.mu.Lock()
+	g.delayed--
+	g.mu.Unlock()
 }
 
-// failed counts a client that had authenticated and could not do so again like one that never has. Otherwise a user could guess the passwords
-// of others as fast as the network is.
+// failed counts a client that had authenticated and could not do so again like one that never has. Otherwise a user could
+// guess the passwords of others as fast as the network is.
 func (g *gate) failed(ip netip.Addr) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -222,34 +238,112 @@ func (g *gate) failed(ip netip.Addr) {
 	g.countFailure(network(ip))
 }
 
-func (g *gate) countFailure(ip netip.Addr) {
-	if ip.IsValid() {
-		g.visitor(ip).rate--
-	}
-}
+// loginOutcome is how a connection leaves the gate.
+type loginOutcome int8
 
-// leave takes a connection off the counts, which has authenticated or ended.
-func (g *gate) leave(n *guest, authenticated bool) {
+const (
+	loginSucceeded loginOutcome = iota
+	loginBroken                 // counts as a failure of its address
+	loginAbandoned              // the client has given up because of the queue
+)
+
+// leave takes a connection off the counts. Its outcome only matters if it still has its place among the guests.
+func (g *gate) leave(n *guest, outcome loginOutcome) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	if !authenticated {
+	switch {
+	case n.in != &g.guests:
+	case outcome == loginSucceeded:
+		g.stalls = max(g.stalls-1, 0)
+	case outcome == loginBroken:
 		g.countFailure(n.from)
 	}
 	g.remove(n)
 }
 
-// remove forgets a guest unless that has happened already.
+// countFailure returns the failures of an address with the new one. mu is held, as in all methods that follow.
+func (g *gate) countFailure(ip netip.Addr) float64 {
+	if !ip.IsValid() {
+		return 0
+	}
+
+	v := g.visitor(ip)
+	v.failures++
+	return v.failures
+}
+
+// remove takes a connection out of its list, if it is in one.
 func (g *gate) remove(n *guest) {
-	if _, ok := g.guests[n]; !ok {
+	from := n.in
+	if from == nil {
 		return
 	}
-	delete(g.guests, n)
-	g.bytes -= n.bytes
-	if v := g.visitors[n.from]; v != nil {
+	from.Remove(n.element)
+	n.in = nil
+
+	switch from {
+	case &g.silent:
+	case &g.guests:
+		v := g.visitors[n.from]
 		v.guests--
-		v.wakeFirst()
+		g.bytes -= n.bytes
+		g.advance(v)
+	default:
+		close(n.dequeued)
+		g.queued--
+		if g.queued == 0 {
+			g.stalls = 0
+		}
 	}
+}
+
+// advance lets queued connections enter while there is room, after an address has changed.
+func (g *gate) advance(changed *visitor) {
+	g.schedule(changed)
+
+	for g.turns.Len() > 0 && g.guests.Len() < mostGuests {
+		v := g.turns.Remove(g.turns.Front()).(*visitor)
+		v.scheduled = false
+
+		if v.queue.Len() > 0 && !v.throttled() {
+			n := v.queue.Front().Value.(*guest)
+			g.remove(n)
+			n.join(&g.guests)
+			v.guests++
+		}
+		g.schedule(v)
+	}
+}
+
+// schedule gives an address a turn if it needs one. One with too many guests is scheduled when the next of them leaves.
+func (g *gate) schedule(v *visitor) {
+	if v.scheduled || v.queue.Len() == 0 || v.guests >= mostGuestsPerIP {
+		return
+	}
+
+	v.scheduled = true
+	if !v.throttled() {
+		g.turns.PushBack(v)
+		return
+	}
+
+	time.AfterFunc(time.Second/failuresPerSecond, func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+
+		v.scheduled = false
+		g.advance(v)
+	})
+}
+
+func (g *gate) longestQueue() (longest *list.List) {
+	for _, v := range g.visitors {
+		if longest == nil || v.queue.Len() > longest.Len() {
+			longest = &v.queue
+		}
+	}
+	return longest
 }
 
 // visitor returns what is known of an address.
@@ -257,41 +351,35 @@ func (g *gate) visitor(ip netip.Addr) *visitor {
 	now := time.Now()
 	if len(g.visitors) >= g.prune {
 		for ip, v := range g.visitors {
-			if v.refill(now); v.guests == 0 && len(v.queue) == 0 && v.rate == guestsPerSecond {
+			v.forgetFailures(now)
+			if v.guests == 0 && v.queue.Len() == 0 && v.failures == 0 {
 				delete(g.visitors, ip)
 			}
 		}
 		g.prune = max(mostGuests, 2*len(g.visitors))
 	}
+
 	v := g.visitors[ip]
 	if v == nil {
-		v = &visitor{rate: guestsPerSecond, at: now}
+		v = &visitor{at: now}
 		g.visitors[ip] = v
 	}
-	v.refill(now)
+	v.forgetFailures(now)
 	return v
 }
 
-// delay returns how long a connection in the queue has to wait, unless it is woken.
-func (v *visitor) delay(n *guest) time.Duration {
-	switch {
-	case v.queue[0] != n, v.guests >= mostGuestsPerIP:
-		return longestHeld
-	case v.rate < 1:
-		return time.Duration((1-v.rate)/guestsPerSecond*float64(time.Second)) + 1
-	}
-	return 0
+// throttled reports whether the address has failed too often for another login. Each of its guests may still fail too.
+func (v *visitor) throttled() bool {
+	v.forgetFailures(time.Now())
+	return v.failures+1 > mostFailures || v.failures+float64(v.guests)+1 > mostFailures+mostExcessFailures
 }
 
-func (v *visitor) wakeFirst() {
-	if len(v.queue) > 0 {
-		cadence.Wake(v.queue[0].moved)
-	}
-}
-
-func (v *visitor) refill(now time.Time) {
-	if d := now.Sub(v.at); d > 0 {
-		v.rate = min(v.rate+d.Seconds()*guestsPerSecond, guestsPerSecond)
-	}
+func (v *visitor) forgetFailures(now time.Time) {
+	v.failures = max(v.failures-now.Sub(v.at).Seconds()*failuresPerSecond, 0)
 	v.at = now
+}
+
+func (n *guest) join(l *list.List) {
+	n.in = l
+	n.element = l.PushBack(n)
 }

@@ -16,10 +16,18 @@ func inBubble(t *testing.T, test func(*testing.T, *gate)) {
 	synctest.Test(t, func(t *testing.T) { test(t, newGate()) })
 }
 
+// enterGate returns the guest of a connection that speaks at once, or nil if it is refused.
+func enterGate(ctx context.Context, g *gate, ip netip.Addr, close func()) *guest {
+	if n := g.arrive(ip, close); g.await(ctx, n) {
+		return n
+	}
+	return nil
+}
+
 // timedAwait also returns how long the connection has waited.
 func timedAwait(t *testing.T, g *gate, ip netip.Addr) (*guest, time.Duration) {
 	began := time.Now()
-	n := g.await(t.Context(), ip, func() {})
+	n := enterGate(t.Context(), g, ip, func() {})
 	return n, time.Since(began)
 }
 
@@ -32,10 +40,10 @@ func TestFailedLoginsAreLimitedByAddress(t *testing.T) {
 		var mu sync.Mutex
 		var waits []time.Duration
 		var all sync.WaitGroup
-		for range 1000 {
+		for range 3 * mostFailures {
 			all.Go(func() {
 				if n, wait := timedAwait(t, g, bad); n != nil {
-					g.leave(n, false)
+					g.leave(n, loginBroken)
 					mu.Lock()
 					defer mu.Unlock()
 					waits = append(waits, wait)
@@ -49,18 +57,19 @@ func TestFailedLoginsAreLimitedByAddress(t *testing.T) {
 			if n == nil || wait > 0 {
 				t.Fatalf("a client that logs in waits %v", wait)
 			}
-			g.leave(n, true)
+			g.leave(n, loginSucceeded)
 		}
 
 		all.Wait()
-		last, allowed := waits[len(waits)-1], guestsPerSecond*int(1+longestHeld.Seconds())
-		if waits[guestsPerSecond-1] != 0 || last < longestHeld-time.Second || last > longestHeld || len(waits) > allowed {
+		const overshoot = (mostExcessFailures + 1) * time.Second / failuresPerSecond
+		last, allowed := waits[len(waits)-1], mostFailures+mostExcessFailures+failuresPerSecond*int(longestHeld.Seconds())
+		if waits[mostFailures-1] != 0 || last < longestHeld-overshoot || last > longestHeld || len(waits) > allowed {
 			t.Errorf("%d admitted, the last one after %v", len(waits), last)
 		}
 
-		time.Sleep(5 * time.Second)
+		time.Sleep(overshoot)
 		if n, wait := timedAwait(t, g, bad); n == nil || wait > 0 {
-			t.Errorf("after five quiet seconds a client still waits %v", wait)
+			t.Errorf("after a quiet time a client still waits %v", wait)
 		}
 	})
 }
@@ -79,14 +88,14 @@ func TestGuessesAtTheSameTimeGetNoHigherRate(t *testing.T) {
 					if n, _ := timedAwait(t, g, netip.MustParseAddr("10.0.0.1")); n != nil && time.Now().Before(end) {
 						guesses.Add(1)
 						time.Sleep(time.Millisecond)
-						g.leave(n, false)
+						g.leave(n, loginBroken)
 					}
 				}
 			})
 		}
 		all.Wait()
 
-		if n := guesses.Load(); n > (seconds+1)*guestsPerSecond+mostGuestsPerIP {
+		if n := guesses.Load(); n > seconds*failuresPerSecond+mostFailures+mostExcessFailures {
 			t.Errorf("%d guesses in %d seconds", n, seconds)
 		}
 	})
@@ -110,13 +119,13 @@ func TestThousandsOfClientsOfOneAddressLogInAtOnce(t *testing.T) {
 				}
 				time.Sleep(200 * time.Millisecond)
 				inside.Add(-1)
-				g.leave(n, true)
+				g.leave(n, loginSucceeded)
 			})
 		}
 		all.Wait()
 
-		if refused.Load() > 0 || g.waiting > 0 || len(g.guests) > 0 {
-			t.Errorf("%d were refused; %d still wait, and %d are inside", refused.Load(), g.waiting, len(g.guests))
+		if refused.Load() > 0 || g.queued > 0 || g.guests.Len() > 0 {
+			t.Errorf("%d were refused; %d still wait, and %d are inside", refused.Load(), g.queued, g.guests.Len())
 		}
 	})
 }
@@ -131,7 +140,7 @@ func TestTheLongestQueueMakesRoomForOtherAddresses(t *testing.T) {
 		connect := func(ip netip.Addr, count int) {
 			for range count {
 				all.Go(func() {
-					if g.await(ctx, ip, func() {}) == nil {
+					if enterGate(ctx, g, ip, func() {}) == nil {
 						refused[ip].Add(1)
 					}
 				})
@@ -140,18 +149,19 @@ func TestTheLongestQueueMakesRoomForOtherAddresses(t *testing.T) {
 		}
 
 		connect(flood, mostGuestsPerIP)
-		connect(proxy, mostGuestsPerIP)
-		connect(flood, mostWaiting+10)
+		connect(proxy, mostGuests-mostGuestsPerIP)
+		connect(flood, mostWaiting)
+		connect(flood, 10)
 		connect(proxy, 500)
-		if refused[flood].Load() != 510 || refused[proxy].Load() != 0 || g.waiting != mostWaiting {
+		if refused[flood].Load() != 510 || refused[proxy].Load() != 0 || g.queued != mostWaiting {
 			t.Errorf("refused %d of the flood and %d of the proxy; %d wait",
-				refused[flood].Load(), refused[proxy].Load(), g.waiting)
+				refused[flood].Load(), refused[proxy].Load(), g.queued)
 		}
 
 		stop()
 		all.Wait()
-		if g.waiting != 0 {
-			t.Errorf("%d wait after the server has stopped", g.waiting)
+		if g.queued != 0 {
+			t.Errorf("%d wait after the server has stopped", g.queued)
 		}
 	})
 }
@@ -160,12 +170,12 @@ func TestTheLongestQueueMakesRoomForOtherAddresses(t *testing.T) {
 func TestFailuresAfterALoginCountToo(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *gate) {
 		ip := netip.MustParseAddr("10.0.0.1")
-		for i := range 2 * guestsPerSecond {
+		for i := range mostFailures + 50 {
 			n, wait := timedAwait(t, g, ip)
-			if n == nil || wait > 0 != (i >= guestsPerSecond) {
+			if n == nil || wait > 0 != (i >= mostFailures) {
 				t.Fatalf("login %d waits %v", i, wait)
 			}
-			g.leave(n, true)
+			g.leave(n, loginSucceeded)
 			g.failed(ip)
 		}
 	})
@@ -177,7 +187,7 @@ func TestLargeLoginsMakeRoomForOthers(t *testing.T) {
 	closed := []int{}
 	var all []*guest
 	for i := range 10 {
-		n := g.await(t.Context(), netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), func() { closed = append(closed, i) })
+		n := enterGate(t.Context(), g, netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), func() { closed = append(closed, i) })
 		all = append(all, n)
 		if i%2 == 0 { // the others are small
 			g.hold(n, large/2)
@@ -192,41 +202,37 @@ func TestLargeLoginsMakeRoomForOthers(t *testing.T) {
 		t.Errorf("closed %v, and %d bytes are left", closed, g.bytes)
 	}
 	for _, n := range all {
-		g.leave(n, true)
+		g.leave(n, loginSucceeded)
 	}
 	if g.bytes != 0 {
 		t.Errorf("%d bytes are left after all have gone", g.bytes)
 	}
 }
 
-func TestConnectionsThatDoNotLogInMakeRoomForOthers(t *testing.T) {
+func TestSilentConnectionsMakeRoomForOthers(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *gate) {
 		var closed []int
-		var ip netip.Addr
-		for i := range mostGuests + 3 {
-			if i%100 == 0 {
-				ip = netip.AddrFrom16([16]byte{0x20, 1, 13, 0xb8, byte(i / 100)})
-			}
-			ip = ip.Next() // the same network
-			if g.await(t.Context(), ip, func() { closed = append(closed, i) }) == nil {
-				t.Fatalf("connection %d was refused", i)
-			}
+		for i := range mostWaiting + 2 {
+			g.arrive(host(0), func() { closed = append(closed, i) })
+		}
+
+		if n, wait := timedAwait(t, g, host(0)); n == nil || wait > 0 {
+			t.Errorf("a client waits %v", wait)
 		}
 		if !slices.Equal(closed, []int{0, 1, 2}) {
 			t.Errorf("closed %v, want the three oldest", closed)
 		}
+	})
+}
 
-		refused := 0
-		for range 2 * mostGuestsPerIP {
-			if n, _ := timedAwait(t, g, ip); n == nil {
-				refused++
+func TestAnIPv6NetworkCountsAsOneAddress(t *testing.T) {
+	inBubble(t, func(t *testing.T, g *gate) {
+		ip := netip.MustParseAddr("2001:db8::")
+		for i := range mostGuestsPerIP + 1 {
+			ip = ip.Next()
+			if n, _ := timedAwait(t, g, ip); (n != nil) != (i < mostGuestsPerIP) {
+				t.Fatalf("connection %d got %v", i, n)
 			}
-		}
-		if refused < mostGuestsPerIP {
-			t.Errorf("%d refused of one network", refused)
-		}
-		if len(g.guests) != mostGuests {
-			t.Errorf("%d connections are counted, want %d", len(g.guests), mostGuests)
 		}
 	})
 }

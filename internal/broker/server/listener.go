@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -179,6 +180,10 @@ func (l *listener) admit(nc net.Conn) {
 	c := candidate{ip: addrOf(nc.RemoteAddr()), internal: l.Internal, socket: raw != nil}
 	for !s.stopping.Load() {
 		wait, verdict := s.admission.enter(c, time.Now())
+		if (verdict == crowded || verdict == noDescriptor) && s.shedGuest() {
+			continue
+		}
+
 		switch verdict {
 		case admitted:
 			if l.tls != nil || l.Login != nil {
@@ -268,6 +273,17 @@ func (s *Server) pause(d time.Duration) {
 	case <-t.C:
 	case <-s.stopped:
 	}
+}
+
+// shedGuest closes one of the connections that wait to authenticate, if a listener has many. Otherwise they could take all
+// descriptors, or all of max.connections, from the clients that do authenticate.
+func (s *Server) shedGuest() bool {
+	if !slices.ContainsFunc(s.listeners, func(l *listener) bool { return l.gate.shed(mostGuests) }) {
+		return false
+	}
+
+	s.awaitLeave()
+	return true
 }
 
 // evict closes the client connection that has been silent for longest, to make room for one of l. It returns false

@@ -17,11 +17,13 @@ const (
 	saslAuthenticate = 36
 	// mostBefore is the size of the largest request before the client has named its mechanism, in bytes.
 	mostBefore = 4 << 10
+	// rejectionTimeout limits the write of the response to a failed login.
+	rejectionTimeout = time.Second
 )
 
 // login answers a client until it has authenticated with SASL. It handles one request at a time, and reads nothing that comes
 // after the login.
-func (c *conn) login(ctx context.Context, g *guest) error {
+func (c *conn) login(ctx context.Context, g *guestConn) error {
 	c.Login, c.guest = c.l.Login.Begin(), g
 	defer func() { c.guest = nil }()
 	stop := context.AfterFunc(ctx, func() { c.nc.SetDeadline(time.Unix(1, 0)) })
@@ -29,10 +31,30 @@ func (c *conn) login(ctx context.Context, g *guest) error {
 	if !stop() && err == nil {
 		err = ctx.Err() // the deadline stays
 	}
+	if rejected, ok := errors.AsType[*rejection](err); ok {
+		c.reject(rejected.response)
+		return rejected.error
+	}
 	if err == nil {
 		c.Principal = c.Login.Identity().Principal
 	}
 	return err
+}
+
+// rejection is the error of a login whose credentials or mechanism were refused. The client does not know yet.
+type rejection struct {
+	error
+	response []byte // nil if the connection is only closed
+}
+
+// reject counts a failed login, and sends its response after a delay, which may outlast the login's timeout.
+func (c *conn) reject(response []byte) {
+	c.l.gate.reject(c.s.greeting, c.guest.guest)
+
+	if response != nil {
+		c.nc.SetWriteDeadline(time.Now().Add(rejectionTimeout))
+		_ = c.reply(response) // the connection ends anyway
+	}
 }
 
 // converse does the work of login.
@@ -51,7 +73,7 @@ func (c *conn) converse(ctx context.Context) error {
 			reply, _, err := c.Login.Token(frame, c.s.cfg.Now())
 			if err != nil {
 				c.Login.HoldBack(ctx)
-				return err
+				return &rejection{error: err}
 			}
 			if err := c.reply(append(make([]byte, 4, 4+len(reply)), reply...)); err != nil {
 				return err
@@ -102,14 +124,14 @@ func (c *conn) converse(ctx context.Context) error {
 		if a, ok := a.(*wire.SaslAuthenticateResponse); ok && a == nil {
 			return failed
 		}
+
+		response := a.Append(wire.AppendResponseHeader(make([]byte, 4, 256), h.Key, h.Version, h.CorrelationID), h.Version)
 		if failed != nil {
 			c.Login.HoldBack(ctx)
+			return &rejection{failed, response}
 		}
-		if err := c.reply(a.Append(wire.AppendResponseHeader(make([]byte, 4, 256), h.Key, h.Version, h.CorrelationID), h.Version)); err != nil {
+		if err := c.reply(response); err != nil {
 			return err
-		}
-		if failed != nil {
-			return failed
 		}
 	}
 	return nil
@@ -117,8 +139,13 @@ func (c *conn) converse(ctx context.Context) error {
 
 // frame reads the next request of a client that has not logged in.
 func (c *conn) frame(most int) ([]byte, error) {
+	var in io.Reader = c.guest
+	if c.l.tls != nil {
+		in = c.nc // which reads from the guest
+	}
+
 	var head [4]byte
-	if _, err := io.ReadFull(c.nc, head[:]); err != nil {
+	if _, err := io.ReadFull(in, head[:]); err != nil {
 		return nil, err
 	}
 	size := int(int32(binary.BigEndian.Uint32(head[:])))
@@ -129,12 +156,12 @@ func (c *conn) frame(most int) ([]byte, error) {
 	b := make([]byte, 0, min(size, mostBefore))
 	for len(b) < size {
 		if len(b) == cap(b) {
-			c.l.gate.hold(c.guest, min(size, 2*len(b)))
+			c.l.gate.hold(c.guest.guest, min(size, 2*len(b)))
 			grown := make([]byte, len(b), min(size, 2*len(b)))
 			copy(grown, b)
 			b = grown
 		}
-		n, err := c.nc.Read(b[len(b):cap(b)])
+		n, err := in.Read(b[len(b):cap(b)])
 		b = b[:len(b)+n]
 		if err != nil && len(b) < size {
 			return nil, err

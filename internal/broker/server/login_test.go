@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -79,6 +80,26 @@ func TestAFailedLoginIsAnsweredLateAndEndsTheConnection(t *testing.T) {
 			t.Errorf("it is answered after %s", waited)
 		}
 		c.closed()
+	})
+}
+
+func TestSilentConnectionsDoNotUseUpMaxConnections(t *testing.T) {
+	const limit = mostGuests + 10
+	configure := func(c *Config) {
+		withLogin(t)(c)
+		c.Limits.MaxConnections = limit
+	}
+
+	bubble(t, configure, func(r *rig) {
+		began := time.Now()
+		for range limit + 10 {
+			r.dial()
+			synctest.Wait()
+		}
+
+		if a := r.dial().login("\x00alice\x00secret"); a.ErrorCode != 0 || time.Since(began) > 0 {
+			t.Errorf("got %+v after %s", a, time.Since(began))
+		}
 	})
 }
 

@@ -46,6 +46,7 @@ func (c *secureConn) Close() error {
 type hurried struct {
 	net.Conn
 	closing atomic.Bool
+	reader  io.Reader // for Read until serve: the guest, and Conn after the login
 
 	raw      syscall.RawConn // nil until serve
 	tryFn    func(fd uintptr) bool
@@ -70,7 +71,7 @@ func (h *hurried) serve(raw syscall.RawConn) { h.raw, h.tryFn, h.readyFn = raw, 
 // Read reads what has arrived.
 func (h *hurried) Read(p []byte) (int, error) {
 	if h.raw == nil {
-		return h.Conn.Read(p)
+		return h.reader.Read(p)
 	}
 	h.p = p
 	err := h.raw.Read(h.tryFn)
@@ -99,21 +100,21 @@ func (h *hurried) SetWriteDeadline(t time.Time) error {
 // need not wait for it.
 func (l *listener) greet(nc net.Conn, raw syscall.RawConn, from candidate) {
 	s := l.s
-	g := l.gate.await(s.greeting, from.ip, func() { nc.Close() })
-	if g == nil {
+	g := newGuestConn(l.gate, nc, from.ip)
+	if !g.enter(s.greeting) {
 		l.turnAway(nc)
 		s.admission.leave(from)
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(s.greeting, handshakeTimeout)
-	defer cancel()
-	c := l.welcome(ctx, nc, raw, from, g)
-	l.gate.leave(g, c != nil)
+	c := l.welcome(g.ctx, nc, raw, from, g)
 	if c == nil {
+		g.leave(loginBroken)
 		s.admission.leave(from)
 		return
 	}
+
+	g.leave(loginSucceeded)
 	s.enter(c)
 }
 
@@ -129,13 +130,13 @@ func (l *listener) turnAway(nc net.Conn) {
 
 	s.metrics.refused.perIP.Inc()
 	if s.warnings.allow(time.Now()) {
-		s.log.Warn("a connection was refused, because too many from its address have not authenticated",
+		s.log.Warn("a connection was refused, because too many wait to authenticate, or its address has failed too often",
 			"event", "connection_refused", "listener", l.Name, "remote", nc.RemoteAddr().String())
 	}
 }
 
 // welcome does the work of greet. It returns nil if it has closed the connection.
-func (l *listener) welcome(ctx context.Context, nc net.Conn, raw syscall.RawConn, from candidate, g *guest) (ready *conn) {
+func (l *listener) welcome(ctx context.Context, nc net.Conn, raw syscall.RawConn, from candidate, g *guestConn) (ready *conn) {
 	s := l.s
 	defer func() {
 		if p := recover(); p != nil { // or a stranger could end the process
@@ -149,7 +150,10 @@ func (l *listener) welcome(ctx context.Context, nc net.Conn, raw syscall.RawConn
 	var under *hurried
 	socket := raw
 	if l.tls != nil {
-		under = &hurried{Conn: nc}
+		g.detectHangUp()
+		under = &hurried{Conn: nc, reader: g}
+		defer func() { under.reader = under.Conn }()
+
 		secure := &secureConn{tls.Server(under, l.tls), under}
 		err := secure.HandshakeContext(ctx)
 		if err == nil && l.Login == nil {

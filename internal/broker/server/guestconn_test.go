@@ -1,0 +1,160 @@
+package server
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/klamm/klamm/internal/foundation/backoff"
+)
+
+func host(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}) }
+
+// pacedConn is a client that sends a byte at once, and another one a pause after each was read.
+type pacedConn struct {
+	net.Conn
+	pause, left time.Duration
+	deadline    atomic.Int64
+}
+
+func (c *pacedConn) Close() error { return nil }
+
+func (c *pacedConn) SetReadDeadline(t time.Time) error {
+	c.deadline.Store(t.UnixNano())
+	return nil
+}
+
+func (c *pacedConn) Read([]byte) (int, error) {
+	wait := min(c.left, max(time.Until(time.Unix(0, c.deadline.Load())), 0))
+	time.Sleep(wait)
+
+	c.left -= wait
+	if c.left > 0 {
+		return 0, os.ErrDeadlineExceeded
+	}
+	c.left = c.pause
+	return 1, nil
+}
+
+// pacedLogin is a login of some steps, with a pause between them.
+type pacedLogin struct {
+	steps int
+	pause time.Duration
+	wrong bool // its password
+}
+
+var goodLogin = pacedLogin{steps: 4, pause: 100 * time.Millisecond}
+
+func (l pacedLogin) succeeds(ctx context.Context, g *gate, ip netip.Addr) bool {
+	c := newGuestConn(g, &pacedConn{pause: l.pause}, ip)
+	if !c.enter(ctx) {
+		return false
+	}
+
+	_, err := io.ReadFull(c, make([]byte, l.steps))
+	if err == nil && l.wrong {
+		g.reject(ctx, c.guest)
+	}
+	if err != nil || l.wrong {
+		c.leave(loginBroken)
+		return false
+	}
+
+	c.leave(loginSucceeded)
+	return true
+}
+
+func TestGoodClientsGetInAtTheirFirstAttempt(t *testing.T) {
+	oldPassword := pacedLogin{steps: 4, pause: 100 * time.Millisecond, wrong: true}
+	stalling := pacedLogin{steps: 2, pause: time.Hour}
+	trickling := pacedLogin{steps: 100, pause: 400 * time.Millisecond}
+
+	for name, c := range map[string]struct {
+		good, bad, hosts int
+		badLogin         pacedLogin
+		within           time.Duration
+	}{
+		"of many addresses":          {good: 15_000, hosts: 500, within: 5 * time.Second},
+		"of one, with old passwords": {good: 15_000, bad: 1000, hosts: 1, badLogin: oldPassword, within: 7 * time.Second},
+		"a few, with old passwords":  {good: 10, bad: 1000, hosts: 1, badLogin: oldPassword, within: 300 * time.Millisecond},
+		"their address stalls":       {good: 10, bad: 2000, hosts: 1, badLogin: stalling, within: 4 * time.Second},
+		"many addresses stall":       {good: 10, bad: 3000, hosts: 3000, badLogin: stalling, within: 4 * time.Second},
+		"many addresses send slowly": {good: 10, bad: 2000, hosts: 100, badLogin: trickling, within: 8 * time.Second},
+	} {
+		inBubble(t, func(t *testing.T, g *gate) {
+			ctx, stop := context.WithCancel(t.Context())
+			var bad, good sync.WaitGroup
+			defer bad.Wait()
+			defer stop()
+
+			for i := range c.bad {
+				bad.Go(func() {
+					for backoff.Sleep(ctx, 50*time.Millisecond) {
+						c.badLogin.succeeds(ctx, g, host(i%c.hosts))
+					}
+				})
+			}
+			time.Sleep(5 * time.Second)
+
+			began := time.Now()
+			var failed atomic.Int64
+			for i := range c.good {
+				good.Go(func() {
+					if !goodLogin.succeeds(ctx, g, host(i%c.hosts)) {
+						failed.Add(1)
+					}
+				})
+			}
+			good.Wait()
+
+			if took := time.Since(began); failed.Load() > 0 || took > c.within {
+				t.Errorf("%s: %d failed, and the last took %s", name, failed.Load(), took)
+			}
+		})
+	}
+}
+
+func TestASlowClientKeepsItsPlaceIfNobodyNeedsIt(t *testing.T) {
+	inBubble(t, func(t *testing.T, g *gate) {
+		if slow := (pacedLogin{steps: 2, pause: handshakeTimeout - time.Second}); !slow.succeeds(t.Context(), g, host(0)) {
+			t.Error("its login failed")
+		}
+	})
+}
+
+func TestAClientThatLeftTheQueueGetsNoHandshakeAndIsNoFailure(t *testing.T) {
+	inBubble(t, func(t *testing.T, g *gate) {
+		var last *guest
+		for range mostGuestsPerIP {
+			last, _ = timedAwait(t, g, host(0))
+		}
+
+		client, server := net.Pipe()
+		go func() {
+			_, _ = client.Write([]byte{22})
+			time.Sleep(shortestClientTimeout)
+			client.Close()
+			g.leave(last, loginSucceeded)
+		}()
+
+		c := newGuestConn(g, server, host(0))
+		if !c.enter(t.Context()) {
+			t.Fatal("it was refused")
+		}
+		c.detectHangUp()
+		_, err := c.Read(make([]byte, 1))
+		c.leave(loginBroken)
+
+		synctest.Wait()
+		if failures := g.visitors[host(0)].failures; err != io.EOF || failures > 0 {
+			t.Errorf("got %v, and %v failures", err, failures)
+		}
+	})
+}
