@@ -682,7 +682,7 @@ func (c *crasher) damage(m *disk.Mem) error {
 
 // recoveryPoint returns what the journal says about a partition.
 func recoveryPoint(m *disk.Mem, dir string) int64 {
-	b, _ := readSmall(m, "data/"+journalFile, maxJournal)
+	b, _ := readSmall(m, "data/"+journalFile, anySize)
 	j, err := loadJournal(b)
 	if r, ok := j.units[dir]; ok && err == nil {
 		p, _ := nextFrame(b[r.pos:])

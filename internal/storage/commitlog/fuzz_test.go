@@ -24,7 +24,7 @@ func FuzzJournal(f *testing.F) {
 		l, err := loadJournal(b)
 		if err == nil {
 			for name, r := range l.units {
-				p, n := nextFrame(b[r.pos : r.pos+int64(r.n)])
+				p, n := nextFrame(b[r.pos : r.pos+r.n])
 				if n == 0 || p[0] != frameUnit {
 					t.Fatalf("the unit of %s is no unit", name)
 				}

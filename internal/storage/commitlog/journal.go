@@ -1,11 +1,15 @@
 package commitlog
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -18,9 +22,17 @@ import (
 const (
 	journalFile  = "klamm.journal"
 	frameHead    = 8
-	maxUnit      = 256 << 20 // longer frames are damaged
-	maxJournal   = 4 << 30
 	journalLevel = 1 // format of the journal
+
+	// maxGroup limits the bytes of the units in a group, unless it has only one.
+	maxGroup = 16 << 20
+	// maxUnit is what the length of a group's frame can express.
+	maxUnit = math.MaxUint32 - 1
+
+	// Releases up to 0.6 take a longer frame for damage, and do not start with a longer file. The journal stays within both
+	// limits as long as its newest units allow that, so that a node can roll back. The reader has neither limit.
+	oldMaxFrame   = 256 << 20
+	oldMaxJournal = 4 << 30
 )
 
 // The kinds of frames.
@@ -49,12 +61,14 @@ type journal struct {
 	end   int64
 	live  int64              // size of the newest units
 	units map[string]unitRef // by the name of the partition's directory
+	// oversized means that the file had a frame above oldMaxFrame when it was opened.
+	oversized bool
 }
 
 // unitRef is the place of a partition's newest unit.
 type unitRef struct {
 	pos int64
-	n   int32
+	n   int64
 }
 
 // unit is what the journal says about one partition, at one moment.
@@ -109,13 +123,28 @@ func appendFrame(b []byte, kind byte, fill func([]byte) []byte) []byte {
 	return b
 }
 
+// appendGroup appends a group of frames, unless there are none.
+func appendGroup(b, frames []byte) ([]byte, error) {
+	switch {
+	case len(frames) == 0:
+		return b, nil
+	case int64(len(frames)) > maxUnit:
+		return nil, fmt.Errorf("the state of a partition has %d bytes, and the limit is 4 GiB; "+
+			"lower producer.id.expiration.ms", len(frames))
+	}
+	return appendFrame(b, frameGroup, func(b []byte) []byte { return append(b, frames...) }), nil
+}
+
+// fitsGroup reports whether a unit of n bytes may join a group that has so many already.
+func fitsGroup(has int, n int64) bool { return has == 0 || int64(has)+n <= maxGroup }
+
 // nextFrame returns the payload and the size of the first frame of b, or 0 if it is not complete.
 func nextFrame(b []byte) (payload []byte, size int) {
 	if len(b) < frameHead+1 {
 		return nil, 0
 	}
 	n := int64(binary.BigEndian.Uint32(b))
-	if n < 1 || n > maxUnit || n > int64(len(b)-frameHead) {
+	if n < 1 || n > int64(len(b)-frameHead) {
 		return nil, 0
 	}
 	p := b[frameHead : frameHead+n]
@@ -139,110 +168,14 @@ func (j *journal) appendOpen(b []byte) []byte {
 	return appendFrame(b, frameOpen, func(b []byte) []byte { return append(b, j.boot...) })
 }
 
-// loaded is the content of a journal.
-type loaded struct {
-	end   int64 // position after the last complete frame
-	units map[string]unitRef
-	live  int64
-	boot  string // from the last frameOpen
-	clean bool   // the last frame is frameClean
-	whole bool   // nothing is missing or damaged, except for what a crash may tear off
-}
-
-// loadJournal reads the content of a journal. A crash can tear off its end, which was not durable. If
-// a complete frame follows a damaged one, something else damaged the file, and nothing in it counts.
-func loadJournal(b []byte) (loaded, error) {
-	l := loaded{units: map[string]unitRef{}}
-	p, n := nextFrame(b)
-	if n == 0 || p[0] != frameBegin || len(p) < 2 {
-		return l, nil
-	}
-	if p[1] > journalLevel {
-		return l, fmt.Errorf("%w: the journal has format %d and this version reads up to %d; start the newer version of klamm", ErrForeign, p[1], journalLevel)
-	}
-	pos := n
-	for {
-		p, n := nextFrame(b[pos:])
-		if n == 0 || p[0] >= frameUnit {
-			break
-		}
-		if l.clean = p[0] == frameClean; p[0] == frameOpen {
-			l.boot = string(p[1:])
-		}
-		if p[0] == frameGroup && !l.group(p[1:], int64(pos+frameHead+1)) {
-			return loaded{units: map[string]unitRef{}}, nil
-		}
-		pos += n
-	}
-	// The search gives up after so many bytes.
-	budget := int64(64 << 20)
-	for at := pos + 1; at+frameHead < len(b) && budget > 0; at++ {
-		if k := b[at+frameHead]; k < frameBegin || k > frameGroup {
-			continue
-		}
-		if _, n := nextFrame(b[at:]); n > 0 && !inZeroedSector(b, at) {
-			return loaded{units: map[string]unitRef{}}, nil
-		}
-		if n := int64(binary.BigEndian.Uint32(b[at:])); n <= int64(len(b)-at-frameHead) {
-			budget -= n
-		}
-	}
-	l.end, l.whole = int64(pos), true
-	if pos < len(b) {
-		l.clean = false
-	}
-	return l, nil
-}
-
-// inZeroedSector reports whether the sector with a position has only zeros, as a torn write can leave it. A frame that
-// begins in its last bytes still looks complete, because its length begins with zeros.
-func inZeroedSector(b []byte, pos int) bool {
-	start := pos - pos%disk.MinSectorSize
-	sector := b[start:min(start+disk.MinSectorSize, len(b))]
-	return !slices.ContainsFunc(sector, func(c byte) bool { return c != 0 })
-}
-
-// group reads the frames of a group, which begins at pos in the file. It returns false if one of them
-// is malformed.
-func (l *loaded) group(b []byte, pos int64) bool {
-	for len(b) > 0 {
-		p, n := nextFrame(b)
-		if n == 0 {
-			return false
-		}
-		switch p[0] {
-		case frameUnit:
-			id, _, ok := parseUnitID(p[1:])
-			if !ok {
-				return false
-			}
-			name := id.dir()
-			l.live += int64(n) - int64(l.units[name].n)
-			l.units[name] = unitRef{pos, int32(n)}
-		case frameGone:
-			name := string(p[1:])
-			l.live -= int64(l.units[name].n)
-			delete(l.units, name)
-		default:
-			return false
-		}
-		b, pos = b[n:], pos+int64(n)
-	}
-	return true
-}
-
 // openJournal opens the directory's journal, or creates one. clean reports that the last stop was
 // clean, and the journal is complete. Otherwise the logs have to be recovered, followed by a call of
 // recovered.
 func openJournal(f disk.FS, dir string) (j *journal, clean bool, err error) {
 	j = &journal{fs: f, name: path.Join(dir, journalFile), sector: f.SectorSize(dir), units: map[string]unitRef{}}
-	b, missing := readSmall(f, j.name, maxJournal)
+	l, missing := loadJournalFile(f, j.name)
 	if missing != nil && !errors.Is(missing, fs.ErrNotExist) {
 		return nil, false, missing
-	}
-	l, err := loadJournal(b)
-	if err != nil {
-		return nil, false, err
 	}
 	// If the machine went down, the start after a crash during recovery has to know it too.
 	if j.boot = l.boot; l.clean {
@@ -268,6 +201,7 @@ func openJournal(f disk.FS, dir string) (j *journal, clean bool, err error) {
 		return nil, false, err
 	}
 	j.end, j.units, j.live = l.end, l.units, l.live
+	j.oversized = l.oversized
 	// From now on the directory is not clean, before anything is read (KAFKA-10471).
 	if err = j.f.Truncate(j.end); err == nil && !l.clean {
 		err = j.f.Sync() // a process that was killed may not have done so, and nothing complete may follow a gap
@@ -307,12 +241,17 @@ func (j *journal) recovered() error {
 // note writes frames as one group and syncs it. units are the places of the units in frames, by
 // partition; a zero unitRef removes the partition. mu is held.
 func (j *journal) note(frames []byte, units map[string]unitRef) error {
+	group, err := appendGroup(nil, frames)
+	if err != nil {
+		return err
+	}
+
 	at := j.end + frameHead + 1
-	if err := j.append(appendFrame(nil, frameGroup, func(b []byte) []byte { return append(b, frames...) })); err != nil {
+	if err := j.append(group); err != nil {
 		return err
 	}
 	for name, r := range units {
-		j.live += int64(r.n) - int64(j.units[name].n)
+		j.live += r.n - j.units[name].n
 		if r.n == 0 {
 			delete(j.units, name)
 			continue
@@ -356,40 +295,40 @@ type syncError struct{ err error }
 func (e *syncError) Error() string { return "fsync: " + e.err.Error() }
 func (e *syncError) Unwrap() error { return e.err }
 
-// bloated reports whether most of the file is old.
-func (j *journal) bloated() bool { return j.end > 1<<20 && j.end > 4*j.live }
+// bloated reports whether the file should be compacted: most of it is old, or release 0.6 could soon not read it.
+func (j *journal) bloated() bool {
+	mostlyOld := j.end > 1<<20 && j.end > 4*j.live
+	// A compaction has to gain something, or a journal whose newest units are that large would be rewritten after each group.
+	nearLimit := j.end > oldMaxJournal-2*oldMaxFrame && j.end-j.live > j.live/8
+
+	return mostlyOld || nearLimit || j.oversized
+}
 
 // compact replaces the file by one with only the newest units.
-func (j *journal) compact() error {
-	b := make([]byte, 0, j.live)
-	units := make(map[string]unitRef, len(j.units))
-	for name, r := range j.units {
-		at := len(b)
-		b = append(b, make([]byte, r.n)...)
-		if n, err := j.f.ReadAt(b[at:], r.pos); n < int(r.n) {
-			return fmt.Errorf("read %s: %w", j.name, err)
-		}
-		units[name] = unitRef{int64(at), r.n}
-	}
-	return j.replace(b, units)
-}
+func (j *journal) compact() error { return j.rewrite(j.f, j.units) }
 
 // replace replaces the file by one with only these units, which are like those of note. mu is held.
 func (j *journal) replace(frames []byte, units map[string]unitRef) error {
-	b := j.appendHead(make([]byte, 0, len(frames)+128))
-	at := int64(len(b)) + frameHead + 1
-	if len(frames) > 0 {
-		b = appendFrame(b, frameGroup, func(b []byte) []byte { return append(b, frames...) })
-	}
-	var err error
-	if j.volatile {
-		err = putFile(j.fs, j.name, b, func(disk.File) error { return nil })
-	} else {
-		err = replaceFile(j.fs, j.name, b)
+	return j.rewrite(bytes.NewReader(frames), units)
+}
+
+// rewrite replaces the file by one with the units at these places of from. mu is held.
+func (j *journal) rewrite(from io.ReaderAt, units map[string]unitRef) error {
+	head := j.appendHead(nil)
+	written := loaded{end: int64(len(head)), units: make(map[string]unitRef, len(units))}
+	err := putFile(j.fs, j.name, head, func(to disk.File) error {
+		if err := written.copyUnits(to, from, units); err != nil || j.volatile {
+			return err
+		}
+		return to.Sync()
+	})
+	if err == nil && !j.volatile {
+		err = j.fs.SyncDir(path.Dir(j.name))
 	}
 	if err != nil {
 		return err
 	}
+
 	f, err := j.fs.Open(j.name)
 	if err != nil {
 		return fmt.Errorf("open %s, which was just replaced: %v", j.name, err) // not to be tried again, whatever it is
@@ -397,9 +336,37 @@ func (j *journal) replace(frames []byte, units map[string]unitRef) error {
 	if j.f != nil {
 		j.f.Close()
 	}
-	j.f, j.end, j.live, j.units = f, int64(len(b)), int64(len(frames)), make(map[string]unitRef, len(units))
-	for name, r := range units {
-		j.units[name] = unitRef{at + r.pos, r.n}
+
+	j.f = f
+	j.end, j.units, j.live = written.end, written.units, written.live
+	j.oversized = false
+	return nil
+}
+
+// copyUnits appends units to the file that l describes, with one group in memory at a time.
+func (l *loaded) copyUnits(to io.WriterAt, from io.ReaderAt, units map[string]unitRef) (err error) {
+	names := slices.SortedFunc(maps.Keys(units), func(a, b string) int { return cmp.Compare(units[a].pos, units[b].pos) })
+
+	var frames, group []byte
+	for len(names) > 0 {
+		frames = frames[:0]
+		for ; len(names) > 0 && fitsGroup(len(frames), units[names[0]].n); names = names[1:] {
+			r, at := units[names[0]], len(frames)
+			frames = append(frames, make([]byte, r.n)...)
+			if n, err := from.ReadAt(frames[at:], r.pos); int64(n) < r.n {
+				return fmt.Errorf("read the unit of %s: %w", names[0], err)
+			}
+			l.units[names[0]] = unitRef{l.end + frameHead + 1 + int64(at), r.n}
+		}
+
+		if group, err = appendGroup(group[:0], frames); err != nil {
+			return err
+		}
+		if _, err := to.WriteAt(group, l.end); err != nil {
+			return err
+		}
+		l.end += int64(len(group))
+		l.live += int64(len(frames))
 	}
 	return nil
 }

@@ -123,9 +123,6 @@ func (d *Dir) poke() {
 	}
 }
 
-// maxGroup limits how many bytes of units are written together.
-const maxGroup = 16 << 20
-
 // captured is a unit that is not in the journal yet.
 type captured struct {
 	l *Log
@@ -202,32 +199,40 @@ func (d *Dir) write(units []captured) error {
 	j := d.journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	all := units
-	for len(units) > 0 {
-		var b []byte
-		refs := map[string]unitRef{}
-		for len(units) > 0 && len(b) < maxGroup {
-			c := units[0]
-			units = units[1:]
-			if c.l.deleted() {
-				continue
+
+	var frames, frame []byte
+	refs := map[string]unitRef{}
+	flush := func() error {
+		if len(frames) > 0 {
+			if err := d.noteJournal(frames, refs); err != nil {
+				for _, c := range units {
+					c.l.store.markStale()
+				}
+				return err
 			}
-			at := len(b)
-			b = appendFrame(b, frameUnit, func(b []byte) []byte { return appendUnit(b, c.u) })
-			refs[c.u.id.dir()] = unitRef{int64(at), int32(len(b) - at)}
 		}
-		if len(b) == 0 {
+
+		d.metrics.checkpoints.Add(float64(len(refs)))
+		frames = frames[:0]
+		clear(refs)
+		return d.compactJournal() // after each group, because one checkpoint can double the file
+	}
+
+	for _, c := range units {
+		if c.l.deleted() {
 			continue
 		}
-		if err := d.noteJournal(b, refs); err != nil {
-			for _, c := range all {
-				c.l.store.markStale()
+
+		frame = appendFrame(frame[:0], frameUnit, func(b []byte) []byte { return appendUnit(b, c.u) })
+		if !fitsGroup(len(frames), int64(len(frame))) {
+			if err := flush(); err != nil {
+				return err
 			}
-			return err
 		}
-		d.metrics.checkpoints.Add(float64(len(refs)))
+		refs[c.u.id.dir()] = unitRef{int64(len(frames)), int64(len(frame))}
+		frames = append(frames, frame...)
 	}
-	return d.compactJournal()
+	return flush()
 }
 
 // noteGone makes it durable that the journal's unit of a log, if it has one, no longer counts.

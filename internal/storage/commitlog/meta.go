@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"path"
 	"strconv"
 	"strings"
@@ -99,7 +100,12 @@ func writeMeta(f disk.FS, dir string, m Meta) error {
 	if strings.ContainsAny(m.ClusterID, "\r\n") {
 		return fmt.Errorf("format %s: the cluster id %q is not one line of text", dir, m.ClusterID)
 	}
-	return replaceFile(f, path.Join(dir, metaFile), m.text())
+
+	text := m.text()
+	if len(text) > maxMeta {
+		return fmt.Errorf("format %s: the cluster id has %d bytes; use a shorter one", dir, len(m.ClusterID))
+	}
+	return replaceFile(f, path.Join(dir, metaFile), text)
 }
 
 // text returns the content of meta.properties.
@@ -242,6 +248,9 @@ func parseDir(name string) (ID, bool) {
 	id := ID{Topic: name[:i], Partition: int32(n)}
 	return id, id.dir() == name
 }
+
+// anySize is the limit of readSmall for a file whose writer has none. Its content was in memory when it was written.
+const anySize = math.MaxInt
 
 // readSmall reads a file of at most limit bytes.
 func readSmall(f disk.FS, name string, limit int64) ([]byte, error) {

@@ -19,11 +19,10 @@ const recentFile = "klamm.recent"
 func (d *Dir) openRecent() {
 	j := &journal{fs: d.fs, name: path.Join(d.path, recentFile), boot: d.fs.CacheID(d.path), volatile: true, units: map[string]unitRef{}}
 	d.recent = j
-	b, err := readSmall(j.fs, j.name, maxJournal)
-	if err != nil || j.boot == "" {
+	if j.boot == "" {
 		return
 	}
-	l, err := loadJournal(b)
+	l, err := loadJournalFile(j.fs, j.name)
 	if err != nil || l.boot != j.boot && !d.hooks.oldRecent {
 		return
 	}
@@ -44,7 +43,7 @@ func (d *Dir) renewRecent() error {
 		if l.failure() == nil && l.sinceUnit >= l.recentStep()/recentPart {
 			at := len(b)
 			b = appendFrame(b, frameUnit, func(b []byte) []byte { return appendUnit(b, l.unit()) })
-			units[name] = unitRef{int64(at), int32(len(b) - at)}
+			units[name] = unitRef{int64(at), int64(len(b) - at)}
 		}
 	}
 	j := d.recent
@@ -111,7 +110,7 @@ func (l *Log) noteRecent(part int64) {
 	l.sinceRecent = 0
 	l.mu.Unlock()
 	b := appendFrame(nil, frameUnit, func(b []byte) []byte { return appendUnit(b, u) })
-	units := map[string]unitRef{l.name(): {0, int32(len(b))}}
+	units := map[string]unitRef{l.name(): {0, int64(len(b))}}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {

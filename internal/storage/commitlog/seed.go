@@ -22,7 +22,6 @@ type Seed []byte
 const (
 	seedVersion   = 1
 	seedExtension = ".producers"
-	maxSeedBytes  = 1 << 30
 )
 
 var errSeed = errors.New("the producers' state is damaged, or a newer release wrote it")
@@ -115,7 +114,7 @@ func (l *Log) dropSeeds(offset int64, seed Seed) {
 
 // loadSeed returns the producers of the seed for offset. A damaged seed must not take the partition offline.
 func (p partitionDir) loadSeed(offset int64) ([]producer, error) {
-	b, err := readSmall(p.d.fs, p.path(seedName(offset)), maxSeedBytes)
+	b, err := readSmall(p.d.fs, p.path(seedName(offset)), anySize)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

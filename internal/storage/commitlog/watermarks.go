@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -52,7 +53,7 @@ func (d *Dir) storeWatermarks() {
 		if u := l.watermarkUnit(rewrite); u != nil {
 			at := len(frames)
 			frames = appendFrame(frames, frameUnit, func(b []byte) []byte { return appendUnit(b, u) })
-			refs[u.id.dir()] = unitRef{int64(at), int32(len(frames) - at)}
+			refs[u.id.dir()] = unitRef{int64(at), int64(len(frames) - at)}
 		}
 	}
 	if len(frames) == 0 {
@@ -104,11 +105,11 @@ func (l *Log) watermarkUnit(unmoved bool) *unit {
 // A log may have been truncated or replaced since. Two logs of a partition that have the same leader epoch at an offset
 // agree up to there, so a value counts only if the epoch matches.
 func (d *Dir) restoreWatermarks() {
-	b, err := readSmall(d.fs, path.Join(d.path, watermarksFile), maxJournal)
+	b, err := readSmall(d.fs, path.Join(d.path, watermarksFile), anySize)
 	if err != nil {
 		return
 	}
-	stored, err := loadJournal(b)
+	stored, err := readJournal(bytes.NewReader(b), int64(len(b)))
 	if err != nil {
 		return
 	}
