@@ -52,7 +52,8 @@ var boundaries = []struct {
 
 // embedding lists the packages under internal that the module's root package may import.
 var embedding = []string{
-	"foundation/code", "foundation/config", "storage/disk", "node", "node/faults", "node/memnet", "node/nodeconfig",
+	"foundation/cancellation", "foundation/code", "foundation/config", "storage/disk",
+	"node", "node/faults", "node/memnet", "node/nodeconfig",
 }
 
 // listed is a package as `go list` describes it. Deps are its imports and theirs.
