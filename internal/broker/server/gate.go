@@ -25,10 +25,9 @@ const (
 	// longestHeld is how long a connection is queued before it is refused. Few clients wait longer.
 	longestHeld = 30 * time.Second
 
-	// A guest that sends nothing for longestSilence makes room for a queued one. The more have done so, the closer the
-	// limit gets to shortestSilence, so that a queue full of such connections still moves.
-	longestSilence  = 3 * time.Second
-	shortestSilence = 500 * time.Millisecond
+	// mostStalled is how many more guests there may be that have passed their place on. They may still finish, because a
+	// client on a busy host can pause for seconds. Closing it would only make it come again.
+	mostStalled = 3072
 )
 
 // Limits of failed logins.
@@ -50,7 +49,7 @@ const (
 	mostDelayedBytes = 16 << 10
 )
 
-// guest is a connection that has not authenticated yet. The gate's mu guards in, element and bytes.
+// guest is a connection that has not authenticated yet. The gate's mu guards the fields from in on.
 type guest struct {
 	from     netip.Addr
 	close    func()
@@ -58,12 +57,13 @@ type guest struct {
 
 	in      *list.List // gate.silent, a visitor's queue, gate.guests, or nil
 	element *list.Element
-	bytes   int // of memory for its request; see hold
+	bytes   int  // of memory for its request; see hold
+	stalled bool // it is in gate.guests, and has passed its place on
 }
 
 // visitor is what a gate knows of an address.
 type visitor struct {
-	guests    int
+	guests    int       // that have not stalled
 	queue     list.List // of *guest, oldest first
 	scheduled bool      // it is in gate.turns, or a timer will schedule it again
 	failures  float64   // that were not forgotten yet at the time at
@@ -82,7 +82,7 @@ type gate struct {
 	queued   int        // in all queues
 	delayed  int        // answers to failed logins
 	bytes    int        // of all guests
-	stalls   int        // guests that have stalled, less those that have authenticated, since the queues were last empty
+	stalled  int        // of the guests
 	visitors map[netip.Addr]*visitor
 	prune    int // number of visitors at which the idle ones are forgotten
 }
@@ -164,22 +164,24 @@ func (g *gate) await(ctx context.Context, n *guest) bool {
 	return n.in != nil
 }
 
-// evictStalled removes a guest that has stalled while another connection needs its place, and reports whether it has.
-// silence is how long the server has waited for its next byte, and total how long for all its bytes.
-func (g *gate) evictStalled(n *guest, silence, total time.Duration) bool {
+// stall passes the place of a slow guest on, if another connection needs it. It returns false if the place is needed, and
+// too many guests have stalled already.
+func (g *gate) stall(n *guest) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	limit := longestSilence - (longestSilence-shortestSilence)*time.Duration(g.stalls)/mostGuests
-	if n.in == nil || silence < limit && total < 3*limit {
-		return false
+	v := g.visitors[n.from]
+	if n.in == nil || n.stalled || g.turns.Len() == 0 && v.queue.Len() == 0 {
+		return true
 	}
-	if g.turns.Len() == 0 && g.visitors[n.from].queue.Len() == 0 {
+	if g.stalled >= mostStalled {
 		return false
 	}
 
-	g.stalls = min(g.stalls+1, mostGuests)
-	g.remove(n)
+	n.stalled = true
+	g.stalled++
+	v.guests--
+	g.advance(v)
 	return true
 }
 
@@ -244,7 +246,7 @@ type loginOutcome int8
 const (
 	loginSucceeded loginOutcome = iota
 	loginBroken                 // counts as a failure of its address
-	loginAbandoned              // the client has given up because of the queue
+	loginAbandoned              // the client or the server has given up because of the queue
 )
 
 // leave takes a connection off the counts. Its outcome only matters if it still has its place among the guests.
@@ -252,11 +254,7 @@ func (g *gate) leave(n *guest, outcome loginOutcome) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	switch {
-	case n.in != &g.guests:
-	case outcome == loginSucceeded:
-		g.stalls = max(g.stalls-1, 0)
-	case outcome == loginBroken:
+	if outcome == loginBroken && n.in == &g.guests && !n.stalled {
 		g.countFailure(n.from)
 	}
 	g.remove(n)
@@ -281,20 +279,19 @@ func (g *gate) remove(n *guest) {
 	}
 	from.Remove(n.element)
 	n.in = nil
+	g.bytes -= n.bytes
 
-	switch from {
-	case &g.silent:
-	case &g.guests:
+	switch {
+	case from == &g.silent:
+	case n.stalled:
+		g.stalled--
+	case from == &g.guests:
 		v := g.visitors[n.from]
 		v.guests--
-		g.bytes -= n.bytes
 		g.advance(v)
 	default:
 		close(n.dequeued)
 		g.queued--
-		if g.queued == 0 {
-			g.stalls = 0
-		}
 	}
 }
 
@@ -302,7 +299,7 @@ func (g *gate) remove(n *guest) {
 func (g *gate) advance(changed *visitor) {
 	g.schedule(changed)
 
-	for g.turns.Len() > 0 && g.guests.Len() < mostGuests {
+	for g.turns.Len() > 0 && g.guests.Len()-g.stalled < mostGuests {
 		v := g.turns.Remove(g.turns.Front()).(*visitor)
 		v.scheduled = false
 

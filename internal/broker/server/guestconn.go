@@ -13,22 +13,26 @@ import (
 const (
 	// stallCheckInterval is how often the server asks whether a guest that it waits for has to make room.
 	stallCheckInterval = 250 * time.Millisecond
+	// A guest has stalled once the server has waited longestSilence for its next byte, or longestTotalSilence for all.
+	longestSilence      = time.Second
+	longestTotalSilence = 3 * time.Second
 	// shortestClientTimeout is how long a connection has to be queued before its client may have given up.
 	shortestClientTimeout = 4 * time.Second
 )
 
-var errStalled = errors.New("the client did not continue its login while other connections waited for theirs")
+var errStalled = errors.New("the client did not complete its first message while other connections waited")
 
-// guestConn takes a connection through the gate, and reads from it until it has authenticated.
+// guestConn takes a connection through the gate, and reads and writes for it until it has authenticated.
 type guestConn struct {
 	*guest
 	gate *gate
 	nc   net.Conn
 
-	ahead  []byte        // what was read before it entered
-	err    error         // of reading that
-	waited time.Duration // for the client's bytes
-	queued time.Duration
+	ahead    []byte        // what was read before it entered
+	err      error         // of reading that
+	waited   time.Duration // for the client's bytes
+	queued   time.Duration
+	answered bool // the server has written something
 
 	ctx    context.Context // of the login; set by enter
 	cancel context.CancelFunc
@@ -78,7 +82,14 @@ func (c *guestConn) Read(p []byte) (int, error) {
 	}
 
 	defer c.nc.SetReadDeadline(time.Time{})
-	for silence := time.Duration(0); !c.gate.evictStalled(c.guest, silence, c.waited); silence += stallCheckInterval {
+	for silence := time.Duration(0); ; silence += stallCheckInterval {
+		// Even a slow client sends its first message in one piece, so nothing is lost by closing one that does not.
+		slow := silence >= longestSilence || c.waited >= longestTotalSilence
+		if slow && !c.gate.stall(c.guest) && !c.answered {
+			c.gate.leave(c.guest, loginAbandoned)
+			return 0, errStalled
+		}
+
 		// The end of ctx interrupts reads with a deadline, which this one may replace. So ctx is checked afterward.
 		began := time.Now()
 		c.nc.SetReadDeadline(began.Add(stallCheckInterval))
@@ -93,7 +104,12 @@ func (c *guestConn) Read(p []byte) (int, error) {
 			return n, err
 		}
 	}
-	return 0, errStalled
+}
+
+// Write writes to the connection.
+func (c *guestConn) Write(p []byte) (int, error) {
+	c.answered = true
+	return c.nc.Write(p)
 }
 
 func (c *guestConn) awaitFirstByte(ctx context.Context) {

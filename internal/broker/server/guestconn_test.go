@@ -45,9 +45,10 @@ func (c *pacedConn) Read([]byte) (int, error) {
 
 // pacedLogin is a login of some steps, with a pause between them.
 type pacedLogin struct {
-	steps int
-	pause time.Duration
-	wrong bool // its password
+	steps   int
+	pause   time.Duration
+	wrong   bool // its password
+	partial bool // its first message is incomplete
 }
 
 var goodLogin = pacedLogin{steps: 4, pause: 100 * time.Millisecond}
@@ -58,6 +59,7 @@ func (l pacedLogin) succeeds(ctx context.Context, g *gate, ip netip.Addr) bool {
 		return false
 	}
 
+	c.answered = !l.partial
 	_, err := io.ReadFull(c, make([]byte, l.steps))
 	if err == nil && l.wrong {
 		g.reject(ctx, c.guest)
@@ -74,6 +76,7 @@ func (l pacedLogin) succeeds(ctx context.Context, g *gate, ip netip.Addr) bool {
 func TestGoodClientsGetInAtTheirFirstAttempt(t *testing.T) {
 	oldPassword := pacedLogin{steps: 4, pause: 100 * time.Millisecond, wrong: true}
 	stalling := pacedLogin{steps: 2, pause: time.Hour}
+	partial := pacedLogin{steps: 2, pause: time.Hour, partial: true}
 	trickling := pacedLogin{steps: 100, pause: 400 * time.Millisecond}
 
 	for name, c := range map[string]struct {
@@ -85,7 +88,8 @@ func TestGoodClientsGetInAtTheirFirstAttempt(t *testing.T) {
 		"of one, with old passwords": {good: 15_000, bad: 1000, hosts: 1, badLogin: oldPassword, within: 7 * time.Second},
 		"a few, with old passwords":  {good: 10, bad: 1000, hosts: 1, badLogin: oldPassword, within: 300 * time.Millisecond},
 		"their address stalls":       {good: 10, bad: 2000, hosts: 1, badLogin: stalling, within: 4 * time.Second},
-		"many addresses stall":       {good: 10, bad: 3000, hosts: 3000, badLogin: stalling, within: 4 * time.Second},
+		"their address sends a byte": {good: 10, bad: 5000, hosts: 1, badLogin: partial, within: 3 * time.Second},
+		"many addresses stall":       {good: 10, bad: 5000, hosts: 5000, badLogin: stalling, within: 7 * time.Second},
 		"many addresses send slowly": {good: 10, bad: 2000, hosts: 100, badLogin: trickling, within: 8 * time.Second},
 	} {
 		inBubble(t, func(t *testing.T, g *gate) {
@@ -121,10 +125,28 @@ func TestGoodClientsGetInAtTheirFirstAttempt(t *testing.T) {
 	}
 }
 
-func TestASlowClientKeepsItsPlaceIfNobodyNeedsIt(t *testing.T) {
+func TestSlowClientsDoNotCloseEachOther(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *gate) {
-		if slow := (pacedLogin{steps: 2, pause: handshakeTimeout - time.Second}); !slow.succeeds(t.Context(), g, host(0)) {
-			t.Error("its login failed")
+		slow := pacedLogin{steps: 2, pause: 5 * time.Second}
+
+		var failed atomic.Int64
+		var all sync.WaitGroup
+		for i := range mostGuests + mostStalled + 100 {
+			all.Go(func() {
+				if !slow.succeeds(t.Context(), g, host(i%10)) {
+					failed.Add(1)
+				}
+			})
+		}
+
+		time.Sleep(slow.pause - time.Millisecond)
+		g.mu.Lock()
+		inside := g.guests.Len()
+		g.mu.Unlock()
+
+		all.Wait()
+		if failed.Load() > 0 || inside != mostGuests+mostStalled || g.stalled != 0 {
+			t.Errorf("%d failed; %d were inside at a time, and %d still count as stalled", failed.Load(), inside, g.stalled)
 		}
 	})
 }

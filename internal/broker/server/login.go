@@ -137,13 +137,17 @@ func (c *conn) converse(ctx context.Context) error {
 	return nil
 }
 
+// loginStream returns what a login reads and writes.
+func (c *conn) loginStream() io.ReadWriter {
+	if c.l.tls != nil {
+		return c.nc // the guest is below it
+	}
+	return c.guest
+}
+
 // frame reads the next request of a client that has not logged in.
 func (c *conn) frame(most int) ([]byte, error) {
-	var in io.Reader = c.guest
-	if c.l.tls != nil {
-		in = c.nc // which reads from the guest
-	}
-
+	in := c.loginStream()
 	var head [4]byte
 	if _, err := io.ReadFull(in, head[:]); err != nil {
 		return nil, err
@@ -174,7 +178,7 @@ func (c *conn) frame(most int) ([]byte, error) {
 // reply sends a frame whose first four bytes are for its size.
 func (c *conn) reply(frame []byte) error {
 	putSize(frame, len(frame)-4)
-	n, err := c.nc.Write(frame)
+	n, err := c.loginStream().Write(frame)
 	c.Did.Sent(int64(n))
 	return err
 }

@@ -46,7 +46,7 @@ func (c *secureConn) Close() error {
 type hurried struct {
 	net.Conn
 	closing atomic.Bool
-	reader  io.Reader // for Read until serve: the guest, and Conn after the login
+	stream  io.ReadWriter // the guest during the login, and then Conn
 
 	raw      syscall.RawConn // nil until serve
 	tryFn    func(fd uintptr) bool
@@ -71,7 +71,7 @@ func (h *hurried) serve(raw syscall.RawConn) { h.raw, h.tryFn, h.readyFn = raw, 
 // Read reads what has arrived.
 func (h *hurried) Read(p []byte) (int, error) {
 	if h.raw == nil {
-		return h.reader.Read(p)
+		return h.stream.Read(p)
 	}
 	h.p = p
 	err := h.raw.Read(h.tryFn)
@@ -81,6 +81,9 @@ func (h *hurried) Read(p []byte) (int, error) {
 	}
 	return h.n, h.err
 }
+
+// Write writes to the connection.
+func (h *hurried) Write(p []byte) (int, error) { return h.stream.Write(p) }
 
 // await waits until there is something to read.
 func (h *hurried) await() error {
@@ -151,8 +154,8 @@ func (l *listener) welcome(ctx context.Context, nc net.Conn, raw syscall.RawConn
 	socket := raw
 	if l.tls != nil {
 		g.detectHangUp()
-		under = &hurried{Conn: nc, reader: g}
-		defer func() { under.reader = under.Conn }()
+		under = &hurried{Conn: nc, stream: g}
+		defer func() { under.stream = under.Conn }()
 
 		secure := &secureConn{tls.Server(under, l.tls), under}
 		err := secure.HandshakeContext(ctx)
