@@ -360,7 +360,7 @@ func modernValue(v wire.Message) []byte {
 	if v == nil {
 		return nil
 	}
-	return v.Append(make([]byte, versionPrefixLength, 64), 0)
+	return machine.Value(v, 0)
 }
 
 // parseModern decodes the value of such a record into v, which does not alias b. A

@@ -38,7 +38,7 @@ func (e *entry) value() []byte {
 		last := &v.TransactionPartitions[len(v.TransactionPartitions)-1]
 		last.PartitionIds = append(last.PartitionIds, p.Index)
 	}
-	return v.Append(binary.BigEndian.AppendUint16(nil, valueVersion), valueVersion)
+	return machine.Value(v, valueVersion)
 }
 
 func parse(b []byte) (e entry, err error) {
