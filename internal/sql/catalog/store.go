@@ -91,6 +91,14 @@ func (s *Store) Mirror() error { return s.log.Mirror() }
 
 // Commit writes records that were decided on a catalog, all or none. It returns ErrStale if that is no longer the latest.
 func (s *Store) Commit(ctx context.Context, base *Catalog, records []statelog.Record) error {
+	// JSON can be written deeper than it can be read, for example, and one unreadable record would block all later changes.
+	trial := New()
+	for _, r := range records {
+		if err := trial.Apply(r.Key, r.Value); err != nil {
+			return fmt.Errorf("the record %s could not be read again: %w; simplify the statement", r.Key, err)
+		}
+	}
+
 	head := Head{Sequence: base.Head.Sequence + 1, Token: rand.Text()}
 	return s.log.Update(ctx, func() ([]statelog.Record, error) {
 		switch c, _ := s.share(); {

@@ -32,8 +32,9 @@ const (
 	tagMicroTimestamp  = 18 // a varint
 )
 
-// maxEncodedDepth is above the nesting of any type that a statement or a schema can declare.
-const maxEncodedDepth = 2000
+// maxEncodedDepth is above the nesting of any type that a schema can declare or an expression can have. Queries that read
+// each other can nest a type until it has syntax.MaxTypeNodes parts.
+const maxEncodedDepth = 10_100
 
 var errBadEncoding = errors.New("the bytes are not a row in SQL's internal format")
 
