@@ -448,23 +448,39 @@ func checksumMatches(head, content []byte) bool {
 }
 
 // hasEndBlock reports whether an intact end block begins at any byte of an input.
-func hasEndBlock(in io.Reader) (bool, error) {
-	r := bufio.NewReaderSize(in, blockHeader+blockBytes)
-	for {
-		head, err := r.Peek(blockHeader)
-		if errors.Is(err, io.EOF) {
-			return false, nil
-		}
-		if err != nil {
+func hasEndBlock(in *io.SectionReader) (bool, error) {
+	r := bufio.NewReader(in)
+	for pos := int64(0); pos+blockHeader <= in.Size(); pos++ {
+		start, err := r.Peek(blockHeader + len(zstdMagic))
+		if len(start) < blockHeader {
 			return false, err
 		}
 
-		if size := binary.BigEndian.Uint32(head); head[8] == kindEnd && head[9] <= codecZstd && size <= blockBytes {
-			block, err := r.Peek(blockHeader + int(size))
-			if err == nil && checksumMatches(block[:blockHeader], block[blockHeader:]) {
+		if size := int64(binary.BigEndian.Uint32(start)); looksLikeEnd(start) && size <= min(maxBlock, in.Size()-pos-blockHeader) {
+			block := make([]byte, blockHeader+size)
+			if n, err := in.ReadAt(block, pos); n < len(block) {
+				return false, err
+			}
+			if checksumMatches(block[:blockHeader], block[blockHeader:]) {
 				return true, nil
 			}
 		}
 		_, _ = r.Discard(1) // it is in the buffer
 	}
+	return false, nil
+}
+
+// zstdMagic begins each frame of zstd.
+const zstdMagic = "\x28\xb5\x2f\xfd"
+
+// looksLikeEnd reports whether a header and the bytes after it fit an end block. Hardly any other bytes do, which saves
+// computing their checksums.
+func looksLikeEnd(start []byte) bool {
+	switch {
+	case start[8] != kindEnd:
+		return false
+	case start[9] == codecNone:
+		return bytes.Equal(start[:4], start[10:blockHeader])
+	}
+	return start[9] == codecZstd && string(start[blockHeader:]) == zstdMagic
 }

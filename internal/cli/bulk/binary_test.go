@@ -140,3 +140,21 @@ func FuzzBlocksOfRecordsAreReadWhateverTheyHold(f *testing.F) {
 		}
 	})
 }
+
+func TestAnEndBlockOfAnySizeIsFoundAfterDamage(t *testing.T) {
+	noise := make([]byte, 2*blockBytes)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise[:blockBytes+1])
+
+	for _, size := range []int{0, blockBytes, blockBytes + 1, len(noise)} {
+		file := bytes.NewBufferString("damage")
+		w, err := newBinaryWriter(file, source{}, true)
+		must(t, err, w.block(kindEnd, noise[:size]))
+
+		for torn := range 2 {
+			found, err := hasEndBlock(io.NewSectionReader(bytes.NewReader(file.Bytes()), 0, int64(file.Len()-torn)))
+			if err != nil || found != (torn == 0) {
+				t.Errorf("%d bytes, of which %d are torn off: got %v, %v", size, torn, found, err)
+			}
+		}
+	}
+}

@@ -14,12 +14,9 @@ import (
 
 // readNote reads the saved state of an earlier run. It returns false if there is none.
 func readNote(name string, into any) (bool, error) {
-	b, err := text.ReadFile(name, text.MaxDocument)
+	err := text.ReadSavedJSON(name, into)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
-	}
-	if err == nil {
-		err = json.Unmarshal([]byte(b), into)
 	}
 	if err != nil {
 		return false, failure.Input(err, "%s is not the saved state of an earlier run", name)

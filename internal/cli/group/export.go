@@ -3,7 +3,6 @@ package group
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -208,11 +207,6 @@ func load(a *app.App) *cobra.Command {
 }
 
 func readOffsetMap(name string) (m offsetmap.Map, err error) {
-	content, err := text.ReadFile(name, text.MaxDocument)
-	if err != nil {
-		return nil, err
-	}
-
-	err = json.Unmarshal([]byte(content), &m)
+	err = text.ReadSavedJSON(name, &m)
 	return m, err
 }

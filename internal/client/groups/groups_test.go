@@ -2,6 +2,8 @@ package groups
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -120,6 +122,32 @@ func TestTheLagSaysThatAMemberHasNeverCommitted(t *testing.T) {
 
 		if got := (TopicLag{Partitions: []Offset{o}}).Note(); got != want {
 			t.Errorf("end %d: %q", end, got)
+		}
+	}
+}
+
+func TestOnlyAnExportInAFileMayExceedTheLimitOfLines(t *testing.T) {
+	const line = `{"group":"g","topic":"t","partition":0,"offset":1}`
+
+	for first, isExport := range map[string]bool{line: true, "t,0,1": true, "prose": false} {
+		path := filepath.Join(t.TempDir(), "offsets")
+		if err := os.WriteFile(path, []byte(first+strings.Repeat("\n", mostOffsets+1)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		file, err := os.Open(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer file.Close()
+
+		if _, err := readOffsetText(file); (err == nil) != isExport {
+			t.Errorf("%s: %v", first, err)
+		}
+	}
+
+	for _, lines := range []int{mostOffsets, mostOffsets + 1} {
+		if _, err := readOffsetText(strings.NewReader(line + strings.Repeat("\n", lines))); (err != nil) != (lines > mostOffsets) {
+			t.Errorf("a pipe of %d lines: %v", lines, err)
 		}
 	}
 }

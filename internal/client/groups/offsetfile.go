@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
@@ -44,13 +45,48 @@ func ReadOffsets(r io.Reader, into, fallback string) (goals map[string]map[Parti
 
 // ReadCommitted is like ReadOffsets, and returns the lines of the file.
 func ReadCommitted(r io.Reader, into, fallback string) ([]Committed, error) {
-	content, err := text.ReadAll(r, text.MaxDocument)
+	content, err := readOffsetText(r)
 	if err != nil {
 		return nil, err
 	}
-	if strings.Count(content, "\n") > mostOffsets {
-		return nil, fmt.Errorf("more than the limit of %d lines", mostOffsets)
+	return parseCommitted(content, into, fallback)
+}
+
+// readOffsetText limits an input that may be endless, or the wrong file. An export has no limit, because its writer has none.
+func readOffsetText(r io.Reader) (string, error) {
+	if size, ok := exportSize(r); ok {
+		return text.ReadAll(r, max(size, text.MaxDocument))
 	}
+
+	const remedy = "a larger export has to be in a file"
+	content, err := text.ReadAll(r, text.MaxDocument)
+	if _, tooLarge := errors.AsType[*text.LimitError](err); tooLarge {
+		return "", fmt.Errorf("%w; %s", err, remedy)
+	}
+	if strings.Count(content, "\n") > mostOffsets {
+		return "", fmt.Errorf("more than the limit of %d lines; %s", mostOffsets, remedy)
+	}
+	return content, err
+}
+
+// exportSize returns the size of r if it is a regular file whose first line is an offset.
+func exportSize(r io.Reader) (size int64, ok bool) {
+	file, ok := r.(*os.File)
+	if !ok {
+		return 0, false
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return 0, false
+	}
+
+	const longestLine = 1 << 20
+	line, _ := text.NewLines(io.NewSectionReader(file, 0, info.Size()), longestLine).Next()
+	offsets, _ := parseCommitted(string(line), "any", "") // the caller meets both errors again
+	return info.Size(), len(offsets) == 1
+}
+
+func parseCommitted(content, into, fallback string) ([]Committed, error) {
 	f := offsetFile{into: into, fallback: fallback, goals: map[string]map[Partition]int64{}}
 	f.isShare = map[string]bool{}
 	rest, err := f.readJSON(content)

@@ -104,7 +104,7 @@ func parseShift(by string) (Target, error) {
 	return Target{Shift: &d}, nil
 }
 
-// mostOffsets is the greatest number of offsets on a command line or in a file.
+// mostOffsets is the greatest number of offsets on a command line or in a pipe.
 const mostOffsets = 1_000_000
 
 // parseOffsets parses orders:0=5,orders:1-3=9,payments:0=none.

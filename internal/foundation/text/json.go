@@ -5,11 +5,39 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
 	"unicode"
 )
+
+// ReadSavedJSON reads a file of JSON that Klamm has written. Its writer has no limit, so a regular file may exceed
+// MaxDocument. It is then parsed as it is read, and a large file of another kind fails at its first bytes.
+func ReadSavedJSON(path string, into any) error {
+	if info, err := os.Stat(path); err != nil || info.Size() <= MaxDocument {
+		content, err := ReadFile(path, MaxDocument)
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal([]byte(content), into)
+	}
+
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+
+	d := json.NewDecoder(f)
+	if err := d.Decode(into); err != nil {
+		return err
+	}
+	if d.More() {
+		return fmt.Errorf("the JSON ends at byte %d, and more follows", d.InputOffset())
+	}
+	return nil
+}
 
 // UnmarshalJSON is json.Unmarshal for documents that people write. It returns ExplainJSON's errors, in a *LineError.
 func UnmarshalJSON(b []byte, into any) error {

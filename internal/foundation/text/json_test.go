@@ -1,8 +1,11 @@
 package text
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -45,4 +48,22 @@ func FuzzUnmarshalJSON(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func TestSavedJSONIsReadAtAnySize(t *testing.T) {
+	if testing.Short() {
+		t.Skip("writes 256 MiB")
+	}
+
+	path := filepath.Join(t.TempDir(), "saved")
+	for _, size := range []int{MaxDocument, MaxDocument + 1} {
+		if err := os.WriteFile(path, append(bytes.Repeat([]byte{' '}, size-3), "[7]"...), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		var got [1]int
+		if err := ReadSavedJSON(path, &got); err != nil || got[0] != 7 {
+			t.Errorf("%d bytes: got %v, %v", size, got, err)
+		}
+	}
 }
