@@ -83,6 +83,7 @@ type gate struct {
 	delayed  int        // answers to failed logins
 	bytes    int        // of all guests
 	stalled  int        // of the guests
+	busyAt   time.Time  // when a connection last had to queue
 	visitors map[netip.Addr]*visitor
 	prune    int // number of visitors at which the idle ones are forgotten
 }
@@ -147,6 +148,9 @@ func (g *gate) await(ctx context.Context, n *guest) bool {
 	n.join(&v.queue)
 	g.queued++
 	g.advance(v)
+	if n.in != &g.guests {
+		g.busyAt = time.Now()
+	}
 	g.mu.Unlock()
 
 	select {
@@ -164,18 +168,28 @@ func (g *gate) await(ctx context.Context, n *guest) bool {
 	return n.in != nil
 }
 
-// stall passes the place of a slow guest on, if another connection needs it. It returns false if the place is needed, and
+// busy reports whether a connection that had to queue may still be logging in.
+func (g *gate) busy() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	return time.Since(g.busyAt) < longestHeld+busyTimeout
+}
+
+// stall passes the place of a slow guest on, if another connection needs it. It returns false if a place is needed, and
 // too many guests have stalled already.
 func (g *gate) stall(n *guest) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	v := g.visitors[n.from]
-	if n.in == nil || n.stalled || g.turns.Len() == 0 && v.queue.Len() == 0 {
+	v := g.visitor(n.from)
+	switch {
+	case n.in == nil, g.turns.Len() == 0 && v.queue.Len() == 0:
 		return true
-	}
-	if g.stalled >= mostStalled {
+	case g.stalled >= mostStalled:
 		return false
+	case n.stalled:
+		return true
 	}
 
 	n.stalled = true

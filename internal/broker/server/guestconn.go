@@ -11,6 +11,12 @@ import (
 )
 
 const (
+	// busyTimeout replaces handshakeTimeout while the gate is busy. Then the server or the clients' hosts are short of CPU
+	// time, and a login that is cut off only has to be done again.
+	busyTimeout = 30 * time.Second
+	// mostGuestWrites is more than any login needs. Without it, a client could keep its place at a busy gate by asking for
+	// the API versions again and again, or by not reading them.
+	mostGuestWrites = 32
 	// stallCheckInterval is how often the server asks whether a guest that it waits for has to make room.
 	stallCheckInterval = 250 * time.Millisecond
 	// A guest has stalled once the server has waited longestSilence for its next byte, or longestTotalSilence for all.
@@ -20,7 +26,7 @@ const (
 	shortestClientTimeout = 4 * time.Second
 )
 
-var errStalled = errors.New("the client did not complete its first message while other connections waited")
+var errStalled = errors.New("the client did not continue its login while other connections waited")
 
 // guestConn takes a connection through the gate, and reads and writes for it until it has authenticated.
 type guestConn struct {
@@ -28,14 +34,15 @@ type guestConn struct {
 	gate *gate
 	nc   net.Conn
 
-	ahead    []byte        // what was read before it entered
-	err      error         // of reading that
-	waited   time.Duration // for the client's bytes
-	queued   time.Duration
-	answered bool // the server has written something
+	ahead  []byte        // what was read before it entered
+	err    error         // of reading that
+	waited time.Duration // for the client's bytes
+	queued time.Duration
+	writes int
 
-	ctx    context.Context // of the login; set by enter
-	cancel context.CancelFunc
+	ctx      context.Context // of the login; set by enter
+	cancel   context.CancelFunc
+	deadline time.Time // of the login, unless the gate is busy
 }
 
 // newGuestConn adds a connection to a gate. The caller must call enter, and leave if that returns true.
@@ -55,7 +62,8 @@ func (c *guestConn) enter(ctx context.Context) bool {
 	}
 
 	c.queued = time.Since(spoke)
-	c.ctx, c.cancel = context.WithTimeout(ctx, handshakeTimeout-spoke.Sub(arrived))
+	c.deadline = arrived.Add(c.queued + handshakeTimeout)
+	c.ctx, c.cancel = context.WithTimeout(ctx, busyTimeout)
 	return true
 }
 
@@ -85,9 +93,14 @@ func (c *guestConn) Read(p []byte) (int, error) {
 	for silence := time.Duration(0); ; silence += stallCheckInterval {
 		// Even a slow client sends its first message in one piece, so nothing is lost by closing one that does not.
 		slow := silence >= longestSilence || c.waited >= longestTotalSilence
-		if slow && !c.gate.stall(c.guest) && !c.answered {
+		expendable := c.writes == 0 || c.waited >= handshakeTimeout
+		if slow && !c.gate.stall(c.guest) && expendable {
 			c.gate.leave(c.guest, loginAbandoned)
 			return 0, errStalled
+		}
+
+		if !time.Now().Before(c.deadline) && !c.gate.busy() {
+			return 0, context.DeadlineExceeded
 		}
 
 		// The end of ctx interrupts reads with a deadline, which this one may replace. So ctx is checked afterward.
@@ -108,20 +121,34 @@ func (c *guestConn) Read(p []byte) (int, error) {
 
 // Write writes to the connection.
 func (c *guestConn) Write(p []byte) (int, error) {
-	c.answered = true
+	c.writes++
+	if c.writes > mostGuestWrites && c.gate.busy() {
+		return 0, errStalled
+	}
+
 	return c.nc.Write(p)
 }
 
 func (c *guestConn) awaitFirstByte(ctx context.Context) {
-	c.nc.SetReadDeadline(time.Now().Add(handshakeTimeout))
 	defer c.nc.SetReadDeadline(time.Time{})
 	defer context.AfterFunc(ctx, func() { c.nc.SetReadDeadline(time.Unix(1, 0)) })()
 
 	c.ahead = make([]byte, 1)
-	_, c.err = io.ReadFull(c.nc, c.ahead)
-	if errors.Is(c.err, os.ErrDeadlineExceeded) {
-		c.err = context.DeadlineExceeded
+	for range busyTimeout / handshakeTimeout {
+		c.nc.SetReadDeadline(time.Now().Add(handshakeTimeout))
+		if ctx.Err() != nil { // see Read
+			break
+		}
+
+		_, c.err = io.ReadFull(c.nc, c.ahead)
+		if !errors.Is(c.err, os.ErrDeadlineExceeded) {
+			return
+		}
+		if !c.gate.busy() {
+			break
+		}
 	}
+	c.err = context.DeadlineExceeded
 }
 
 // detectHangUp sets err if the connection ends after its first message. Otherwise a server with a long queue could spend

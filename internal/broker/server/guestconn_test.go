@@ -59,7 +59,9 @@ func (l pacedLogin) succeeds(ctx context.Context, g *gate, ip netip.Addr) bool {
 		return false
 	}
 
-	c.answered = !l.partial
+	if !l.partial {
+		c.writes++
+	}
 	_, err := io.ReadFull(c, make([]byte, l.steps))
 	if err == nil && l.wrong {
 		g.reject(ctx, c.guest)
@@ -149,6 +151,29 @@ func TestSlowClientsDoNotCloseEachOther(t *testing.T) {
 			t.Errorf("%d failed; %d were inside at a time, and %d still count as stalled", failed.Load(), inside, g.stalled)
 		}
 	})
+}
+
+func TestALoginMayTakeLongerOnlyWhileTheGateIsBusy(t *testing.T) {
+	slow := pacedLogin{steps: 2, pause: handshakeTimeout + time.Second}
+
+	for clients, want := range map[int]int64{1: 0, mostGuestsPerIP + 1: mostGuestsPerIP + 1} {
+		inBubble(t, func(t *testing.T, g *gate) {
+			var in atomic.Int64
+			var all sync.WaitGroup
+			for range clients {
+				all.Go(func() {
+					if slow.succeeds(t.Context(), g, host(0)) {
+						in.Add(1)
+					}
+				})
+			}
+			all.Wait()
+
+			if in.Load() != want {
+				t.Errorf("%d of %d clients got in", in.Load(), clients)
+			}
+		})
+	}
 }
 
 func TestAClientThatLeftTheQueueGetsNoHandshakeAndIsNoFailure(t *testing.T) {
