@@ -3,10 +3,9 @@ package backup
 import (
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -35,7 +34,7 @@ func Snapshot(image *metadata.Image, keys *config.Set, layers config.Layers) *ti
 			ID:                storeID(image, t.ID),
 			Partitions:        int32(len(t.Partitions)),
 			ReplicationFactor: int16(team.Copies(t.Partitions[0])),
-			Configs:           portable(image.Config(metadata.TopicResource, t.Name)),
+			Configs:           copying.Backup.Apply(image.Config(metadata.TopicResource, t.Name)),
 		})
 	}
 	for a := range image.ACLs() {
@@ -47,16 +46,6 @@ func Snapshot(image *metadata.Image, keys *config.Set, layers config.Layers) *ti
 // storeID returns the id that a topic has in the store.
 func storeID(image *metadata.Image, topic wire.UUID) string {
 	return image.Backup().StoreID(topic).String()
-}
-
-// portable returns a topic's configuration without the keys that have a meaning only in its own cluster.
-func portable(configs map[string]string) map[string]string {
-	configs = maps.Clone(configs)
-	maps.DeleteFunc(configs, func(key, _ string) bool {
-		ofRestore := key == tiering.KeyRestoreFrom || key == tiering.KeyTakeOver
-		return ofRestore || key == controller.KeyDurableSince || strings.HasSuffix(key, ".replication.throttled.replicas")
-	})
-	return configs
 }
 
 func deletedIDs(image *metadata.Image) (ids []string) {
@@ -85,10 +74,18 @@ func drillOf(image *metadata.Image) []string {
 }
 
 func retentionOf(keys *config.Set, layers config.Layers) tiering.Retention {
-	return tiering.Retention{
-		Ms:    keys.Int64(config.Topic, "retention.ms", layers),
-		Bytes: keys.Int64(config.Topic, "retention.bytes", layers),
+	r := tiering.Retention{
+		Ms:      keys.Int64(config.Topic, "retention.ms", layers),
+		Bytes:   keys.Int64(config.Topic, "retention.bytes", layers),
+		Configs: map[string]string{},
 	}
+
+	for _, key := range copying.RetainingKeys() {
+		if value, null, _ := keys.Value(config.Topic, key, layers); !null {
+			r.Configs[key] = value
+		}
+	}
+	return r
 }
 
 func settingsOf(image *metadata.Image, keys *config.Set) (all []tiering.Settings) {
@@ -105,7 +102,7 @@ func settingsOf(image *metadata.Image, keys *config.Set) (all []tiering.Settings
 		}
 
 		s := tiering.Settings{Type: resource.Type, Name: resource.Name, Values: map[string]string{}}
-		for _, name := range slices.Sorted(maps.Keys(portable(values))) {
+		for _, name := range slices.Sorted(maps.Keys(copying.Backup.Apply(values))) {
 			key, known := keys.Lookup(scope, name)
 			if scope == config.Broker {
 				key, known = keys.LookupListener(name)
@@ -127,7 +124,7 @@ func quotasOf(image *metadata.Image) (all []tiering.Quota) {
 		for _, part := range entity {
 			q.Entity[part.EntityType] = part.EntityName
 		}
-		delete(q.Values, team.KeyFull) // the controller sets it
+		maps.DeleteFunc(q.Values, func(key string, _ float64) bool { return copying.Backup.Drops(key) })
 		all = append(all, q)
 	}
 	return all

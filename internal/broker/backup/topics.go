@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
@@ -114,7 +115,7 @@ func topicOf(id string, m *tiering.Manifest) tiering.Topic {
 		ID:                id,
 		Partitions:        m.Partitions,
 		ReplicationFactor: m.ReplicationFactor,
-		Configs:           portable(m.Configs),
+		Configs:           copying.Backup.Apply(m.Configs),
 	}
 }
 
@@ -148,7 +149,7 @@ func merge(snapshot *tiering.ClusterSnapshot, homes map[string]*home) []tiering.
 		partitions := max(h.Partitions, t.Partitions)
 		if h.writtenAt <= snapshot.WrittenAt {
 			h.Topic = t
-			h.Configs = portable(t.Configs) // release 0.5 has left a note of its controller in them
+			h.Configs = copying.Backup.Apply(t.Configs) // release 0.5 has left a note of its controller in them
 			h.writtenAt = snapshot.WrittenAt
 		}
 		h.Partitions = partitions

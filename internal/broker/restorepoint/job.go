@@ -4,15 +4,13 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/klamm/klamm/internal/broker/backup"
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
-	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
@@ -44,7 +42,7 @@ func (p *planner) newJob(image *metadata.Image, c *contents, topics []points.Top
 		p.plan.Contents.Settings = p.withFileSettings(image, c.metadata)
 	}
 
-	defaults := p.lostDefaults(c.metadata, here.Retention)
+	defaults := p.defaults(c.metadata, here.Retention)
 	for _, t := range topics {
 		planned := points.PlannedTopic{Topic: t.Topic, LeftOut: t.LeftOut, Stored: storedPartitions(c, &t)}
 		planned.Replicas = int16(max(1, min(int(t.ReplicationFactor), len(image.Brokers()))))
@@ -106,48 +104,31 @@ func storedPartitions(c *contents, t *points.Topic) (all []tiering.StoredPartiti
 	return all
 }
 
-// lostDefaults returns the retention that the old brokers gave to topics, and that these will not. Without it, a
-// forgotten line in server.properties would delete records.
-func (p *planner) lostDefaults(old *points.Metadata, here tiering.Retention) map[string]string {
-	var restored map[string]string // the client sets these
-	for _, s := range old.Settings {
-		if p.whole() && isForAllBrokers(s) {
-			restored = s.Values
-		}
+// defaults returns what topics inherited from the old brokers, and what they will inherit from these.
+func (p *planner) defaults(old *points.Metadata, here tiering.Retention) copying.Defaults {
+	d := copying.Defaults{Old: old.Retention.Values(), Here: here.Values()}
+	if i := slices.IndexFunc(old.Settings, isForAllBrokers); i >= 0 && p.whole() {
+		d.Restored = old.Settings[i].Values // the client sets these
 	}
-
-	lost := map[string]string{}
-	if old.Retention.Ms != here.Ms && restored["log.retention.ms"] == "" {
-		lost["retention.ms"] = strconv.FormatInt(old.Retention.Ms, 10)
-	}
-	if old.Retention.Bytes != here.Bytes && restored["log.retention.bytes"] == "" {
-		lost["retention.bytes"] = strconv.FormatInt(old.Retention.Bytes, 10)
-	}
-	return lost
+	return d
 }
 
 // configsOf returns the configuration of a restored topic.
-func (p *planner) configsOf(image *metadata.Image, t *points.Topic, defaults map[string]string) (map[string]string, error) {
+func (p *planner) configsOf(image *metadata.Image, t *points.Topic, defaults copying.Defaults) (map[string]string, error) {
 	const keyPolicy = "cleanup.policy"
-	configs := map[string]string{}
-	if slices.Contains(config.SplitList(t.Policy), "delete") {
-		maps.Copy(configs, defaults)
-	}
+	configs := defaults.Lost(t.Configs)
 	if t.Policy != p.engine.cfg.Keys.String(config.Topic, keyPolicy, p.engine.cfg.Layers(image)) {
 		configs[keyPolicy] = t.Policy
 	}
 	maps.Copy(configs, t.Configs)
 
 	if p.As != "" && p.As != t.Name { // a mirror knows its topics by their names
-		configs = mirroring.WithoutKeys(configs)
+		configs = copying.Renamed.Apply(configs)
+	}
+	if !p.whole() {
+		configs = copying.PointTopic.Apply(configs)
 	}
 
-	// Without the scheduler's checkpoint, a delay topic would deliver its records a second time.
-	if !p.whole() {
-		delete(configs, delay.KeyTarget)
-		delete(configs, delay.KeyMaxDelay)
-		delete(configs, delay.KeyOwner)
-	}
 	if !p.whole() || !t.LeftOut && !isCompacted(t) && !isInternal(t.Name) {
 		maps.Copy(configs, p.Configs)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -96,9 +97,7 @@ func (l *leader) describeTopic(m *tiering.Manifest) {
 	placement := topic.Partitions[m.Partition]
 	m.ReplicationFactor = int16(len(placement.Replicas) - len(placement.Removing))
 
-	m.Configs = maps.Clone(image.Config(metadata.TopicResource, topic.Name))
-	delete(m.Configs, tiering.KeyRestoreFrom)
-	delete(m.Configs, tiering.KeyTakeOver)
+	m.Configs = copying.Backup.Apply(image.Config(metadata.TopicResource, topic.Name))
 }
 
 // newName returns a name that no object has had.

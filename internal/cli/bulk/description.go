@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/protocol/copying"
 )
 
 // descriptionSuffix follows the name of a JSON export in the name of its description. Programs expect nothing except
@@ -24,7 +25,7 @@ type description struct {
 	TopicID    string `json:"topic_id,omitempty"`
 	Partitions int32  `json:"partitions"`
 	Replicas   int16  `json:"replicas"`
-	// Configs are the topic's own settings, and Inherited the other retainingKeys. Both are empty if they are unknown.
+	// Configs are the topic's own settings, and Inherited the other retaining keys. Both are empty if they are unknown.
 	Configs   configs `json:"configs,omitempty"`
 	Inherited configs `json:"inherited,omitempty"`
 	// Records is the number of records in the export.
@@ -54,16 +55,6 @@ const (
 	keyMaxBehind       = "message.timestamp.before.max.ms"
 	keyMaxAhead        = "message.timestamp.after.max.ms"
 )
-
-// retainingKeys returns the keys that decide which records a topic accepts and keeps. A restored topic needs their
-// values even if they were the defaults of the original's brokers.
-func retainingKeys() []string {
-	return []string{
-		keyPolicy, keyRetentionMs, keyRetentionBytes, keyMaxMessageBytes, keyTimestampType, keyMaxBehind, keyMaxAhead,
-		"delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms", "max.decompressed.message.bytes",
-		"compression.type",
-	}
-}
 
 // describeConfigs returns the settings that a topic sets itself, and all that apply to it.
 func describeConfigs(ctx context.Context, cl *client.Client, topic string) (own, all configs, err error) {
@@ -95,10 +86,10 @@ func (c configs) with(other configs) configs {
 	return merged
 }
 
-// differing returns the retainingKeys that other lacks or sets to another value.
+// differing returns the retaining keys that other lacks or sets to another value.
 func (c configs) differing(other configs) configs {
 	found := configs{}
-	for _, key := range retainingKeys() {
+	for _, key := range copying.RetainingKeys() {
 		value, ok := c[key]
 		if theirs, set := other[key]; ok && (!set || value != theirs) {
 			found[key] = value

@@ -15,8 +15,8 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/delay"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
 // topicPlan is how a topic will be created.
@@ -99,10 +99,11 @@ func (i *importing) dropLocalConfigs(c configs) {
 			i.topic, target, delay.KeyTarget)
 	}
 
-	maps.DeleteFunc(c, func(key, _ string) bool {
-		return key == delay.KeyTarget || strings.HasPrefix(key, "klamm.remote.restore.") ||
-			strings.HasSuffix(key, ".throttled.replicas") || mirroring.IsKey(key)
-	})
+	filter := copying.Records
+	if i.configs[delay.KeyTarget] != "" { // the user asks for a delay topic, which keeps its owner
+		filter = copying.Cluster
+	}
+	maps.DeleteFunc(c, func(key, _ string) bool { return filter.Drops(key) })
 }
 
 // planReplicas raises the replication factor to the original's if the cluster is large enough.

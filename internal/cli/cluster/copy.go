@@ -30,7 +30,7 @@ func copyCluster(a *app.App) *cobra.Command {
   klamm cluster copy --profile old --to-profile new`,
 		Long: `Copy topics without their records, settings made at run time, ACLs and quotas to another cluster. The
 command adds what the other cluster lacks, changes what differs, and removes nothing, so you can run it
-again until clients switch over.
+again until clients switch over. It copies the settings of groups too, but not their offsets.
 
 Brokers never reveal the passwords of users. The command names the users that the other cluster lacks;
 klamm config users copies them.`,
@@ -51,6 +51,9 @@ klamm config users copies them.`,
 
 			if p.same > 0 {
 				a.Say("already the same in both clusters: %s", humanize.Count(p.same, "item"))
+			}
+			for _, f := range p.refusedGroups {
+				a.Say("warning: %v", f)
 			}
 			if names := p.appendTimes(); len(names) > 0 {
 				a.Say(appendTimeWarning, humanize.List(names))
@@ -107,7 +110,7 @@ func both(here, there runner, c *cobra.Command, f func(ctx context.Context, from
 
 // copied is a difference between two clusters, and what became of it.
 type copied struct {
-	Kind   string `json:"kind"` // topic, setting, acl, quota or user
+	Kind   string `json:"kind"` // topic, setting, group, acl, quota or user
 	Name   string `json:"name"`
 	Result string `json:"result"` // created, changed or missing; with a dry run, what it would be
 	Detail string `json:"detail"`
@@ -119,22 +122,25 @@ type copying struct {
 	same     int // what both clusters have already
 	rows     []copied
 	fails    []*failure.Error
+	// refusedGroups say why the settings of groups were left out.
+	refusedGroups []*failure.Error
 }
 
 // run copies everything. What cannot be copied does not hold up the rest.
 func (p *copying) run(ctx context.Context, from, to *client.Client, dry bool) error {
 	all := func(string) bool { return true }
-	p.from = reconcile.Read(ctx, from, reconcile.Scope{Topics: all, Brokers: true, ACLs: true, Quotas: true, Users: true})
+	p.from = reconcile.Read(ctx, from, reconcile.Everything())
 	if u := p.from.Failed(reconcile.KindTopic); u != nil {
 		return u.Failure("")
 	}
 
 	p.to = reconcile.Read(ctx, to, reconcile.Scope{
-		Topics:  reconcile.Named(slices.Collect(maps.Keys(p.from.Topics))),
-		Brokers: true,
-		ACLs:    len(p.from.ACLs) > 0,
-		Quotas:  len(p.from.Quotas) > 0,
-		Users:   len(p.from.Users) > 0,
+		Topics:     reconcile.Named(slices.Collect(maps.Keys(p.from.Topics))),
+		GroupNames: slices.Collect(maps.Keys(p.from.Groups)),
+		Brokers:    true,
+		ACLs:       len(p.from.ACLs) > 0,
+		Quotas:     len(p.from.Quotas) > 0,
+		Users:      len(p.from.Users) > 0,
 	})
 	if u := p.to.Failed(reconcile.KindTopic); u != nil {
 		return u.Failure(otherCluster)
@@ -142,7 +148,7 @@ func (p *copying) run(ctx context.Context, from, to *client.Client, dry bool) er
 
 	want := p.from.For(p.to)
 	changes := reconcile.Compare(want, p.to, nil)
-	p.same = 1 + len(want.Topics) + len(want.ACLs) + len(want.Quotas) + len(want.Users) - len(changes)
+	p.same = 1 + len(want.Topics) + len(want.Groups) + len(want.ACLs) + len(want.Quotas) + len(want.Users) - len(changes)
 	p.failForUnread()
 
 	var refusedACLs []error
@@ -153,7 +159,7 @@ func (p *copying) run(ctx context.Context, from, to *client.Client, dry bool) er
 		case r.Kind == reconcile.KindACL:
 			refusedACLs = append(refusedACLs, r.Err)
 		default:
-			p.fails = append(p.fails, r.Failure(otherCluster))
+			p.fail(r.Kind, r.Err, r.Failure(otherCluster))
 		}
 	}
 	if len(refusedACLs) > 0 {
@@ -162,11 +168,23 @@ func (p *copying) run(ctx context.Context, from, to *client.Client, dry bool) er
 	return nil
 }
 
+// fail adds a failure. If a cluster refuses a group's settings, that is only a warning: a script that copies the rest may
+// run without rights on groups, or against a cluster whose groups have no such settings.
+func (p *copying) fail(kind reconcile.Kind, err error, f *failure.Error) {
+	refusal, ok := errors.AsType[*kerr.Error](err)
+	if kind == reconcile.KindGroup && ok && !refusal.Retriable {
+		p.refusedGroups = append(p.refusedGroups, f)
+		return
+	}
+
+	p.fails = append(p.fails, f)
+}
+
 // failForUnread adds the failures for what could not be read, which does not count as the same.
 func (p *copying) failForUnread() {
 	for _, u := range p.from.Unread {
 		if !u.Absent() {
-			p.fails = append(p.fails, u.Failure(""))
+			p.fail(u.Kind, u.Err, u.Failure(""))
 		}
 	}
 
@@ -175,6 +193,7 @@ func (p *copying) failForUnread() {
 	}
 	items := map[reconcile.Kind]int{
 		reconcile.KindTopic: 1,
+		reconcile.KindGroup: 1,
 		reconcile.KindACL:   len(p.from.ACLs),
 		reconcile.KindQuota: len(p.from.Quotas),
 		reconcile.KindUser:  len(p.from.Users),
@@ -185,7 +204,7 @@ func (p *copying) failForUnread() {
 		if u.Kind == reconcile.KindACL {
 			p.failForACLs(u.Err, len(p.from.ACLs))
 		} else {
-			p.fails = append(p.fails, u.Failure(otherCluster))
+			p.fail(u.Kind, u.Err, u.Failure(otherCluster))
 		}
 	}
 }

@@ -13,8 +13,12 @@ import (
 	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/cli/topic"
 	"github.com/klamm/klamm/internal/cli/user"
+	"github.com/klamm/klamm/internal/client/reassign"
+	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
 func TestCopyBringsEverythingButRecordsToAnotherCluster(t *testing.T) {
@@ -113,6 +117,57 @@ func TestCompareFindsWhatAMirrorHasNotCopied(t *testing.T) {
 	run(0, "4\n", old, "produce", "orders", "-p", "1", "--timestamp", "2026-01-31T11:00:00Z")
 	if r = run(app.ExitUnhealthy, "", old, "cluster", "compare", "orders", "--to-brokers", now, "-o", "name"); r.Out != "orders/1\n" {
 		t.Errorf("%+v", r)
+	}
+}
+
+func TestCopyBringsTheSettingsOfGroupsOrWarns(t *testing.T) {
+	const key = "share.record.lock.duration.ms"
+	old, now := apptest.Broker(t), apptest.Broker(t)
+	closed := apptest.Broker(t, "authorizer.class.name="+acl.StandardAuthorizer, "allow.everyone.if.no.acl.found=true")
+
+	all := func(a *app.App) []*cobra.Command { return append(nouns(a), acls.Noun(a)) }
+	apptest.Run(t, all, closed, "", "acl", "grant", "alice", "read", "group:workers")
+
+	set := reconcile.Change{Kind: reconcile.KindGroup, Name: "workers", Set: reconcile.Values{key: "20000"}}
+	if r := reconcile.Apply(t.Context(), testclient.Connect(t, old), []reconcile.Change{set}, reconcile.Options{}); r[0].Err != nil {
+		t.Fatal(r[0].Err)
+	}
+
+	r := apptest.Run(t, all, old, "", "cluster", "copy", "--to-brokers", now)
+	got := reconcile.Read(t.Context(), testclient.Connect(t, now), reconcile.Everything()).Groups
+	if r.Exit != 0 || got["workers"][key] != "20000" {
+		t.Errorf("the groups have %v after %+v", got, r)
+	}
+
+	r = apptest.Run(t, all, old, "", "cluster", "copy", "--to-brokers", closed)
+	if r.Exit != 0 || !strings.Contains(r.Err, "warning: could not read the configuration of group workers") {
+		t.Errorf("without the right: %+v", r)
+	}
+}
+
+func TestNoCopyOfARestoredTopicReadsItsStore(t *testing.T) {
+	all := func(a *app.App) []*cobra.Command { return append(nouns(a), topic.Noun(a)) }
+	store := []string{"remote.log.storage.system.enable=true", "rsm.config.storage.root=" + t.TempDir()}
+	old, now := apptest.Broker(t, store...), apptest.Broker(t, store...)
+
+	_, err := testclient.Connect(t, old).Admin.CreateTopic(t.Context(), 1, 1, map[string]*string{
+		tiering.KeyEnable:       new("true"),
+		tiering.KeyRestoreFrom:  new("lost/AAAAAAAAAAAAAAAAAAAABA"),
+		reassign.LeaderReplicas: new("*"),
+	}, "orders")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, c := range []struct{ command, broker, topic string }{
+		{"cluster copy --to-brokers " + now, now, "orders"},
+		{"topic clone orders clone", old, "clone"},
+	} {
+		r := apptest.Run(t, all, old, "", strings.Fields(c.command)...)
+		got := reconcile.Read(t.Context(), testclient.Connect(t, c.broker), reconcile.Everything()).Topics[c.topic].Configs
+		if r.Exit != 0 || got.String() != tiering.KeyEnable+"=true" {
+			t.Errorf("%s gives %s: %+v", c.command, got, r)
+		}
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/delay"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
 // clone returns klamm topic clone.
@@ -52,8 +52,7 @@ func clone(a *app.App) *cobra.Command {
 			for _, r := range of.Rows {
 				// Copy only the topic's own settings. The others come from the brokers, for the new topic too.
 				_, other := others[r.Key]
-				if !other && r.From() == kmsg.ConfigSourceDynamicTopicConfig && !mirroring.IsKey(r.Key) &&
-					r.Key != delay.KeyOwner {
+				if !other && r.From() == kmsg.ConfigSourceDynamicTopicConfig && !copying.Clone.Drops(r.Key) {
 					spec.Configs[r.Key] = r.Value
 				}
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/foundation/text"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
@@ -93,18 +94,13 @@ func (l *loader) config(section Section, name string, n node) reconcile.Values {
 			value, err = brokerValue(entry.key, value)
 			entry.check(err)
 		}
-		if section != Connectors && IsState(entry.key) {
+		if section != Connectors && copying.Cluster.Drops(entry.key) {
 			entry.warn("%s is skipped, because mirrors, moves or restores set it", entry.key)
 			continue
 		}
 		values[entry.key] = value
 	}
 	return values
-}
-
-// IsState reports whether a key records what happens to a topic in one cluster. Files neither set nor remove it.
-func IsState(key string) bool {
-	return reconcile.IsLocal(key) || strings.HasPrefix(key, "klamm.remote.restore.")
 }
 
 func (l *loader) topic(n node) {

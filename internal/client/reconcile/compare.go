@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/client/acls"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/security/acl"
 )
@@ -128,7 +129,7 @@ func (c *comparison) values(change Change, want, have Values) {
 	for _, key := range have.Keys() {
 		_, replaced := change.Set[key]
 		_, wanted := want[key]
-		wanted = wanted || key == delay.KeyOwner // brokers add it, and keep it
+		wanted = wanted || copying.ClassOf(key) == copying.Owner // brokers add it, and keep it
 		unset := !wanted && c.prune.Key != nil && c.prune.Key(change.Kind, change.Name, key)
 		if unset {
 			change.Unset = append(change.Unset, key)

@@ -17,9 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/security/acl"
-	"github.com/klamm/klamm/internal/security/team"
 )
 
 // AtOnce is how many resources one request carries. The description of a topic has about 4 KB.
@@ -108,15 +107,6 @@ func (v Values) Without(drop func(key string) bool) Values {
 	return kept
 }
 
-// IsLocal reports whether a key describes the state of its own cluster, and would be wrong in any other.
-func IsLocal(key string) bool {
-	switch key {
-	case mirroring.KeyName, mirroring.KeyPromoting, mirroring.KeySourceIDs, team.KeyFull:
-		return true
-	}
-	return strings.HasSuffix(key, ".replication.throttled.replicas")
-}
-
 // minISRKey is how many replicas confirm a record.
 const minISRKey = "min.insync.replicas"
 
@@ -125,8 +115,8 @@ const minISRKey = "min.insync.replicas"
 func (s *State) For(other *State) Settings {
 	suited := Settings{
 		Topics:  map[string]Topic{},
-		Brokers: s.Brokers.Without(IsLocal),
-		Groups:  maps.Clone(s.Groups),
+		Brokers: copying.Cluster.Apply(s.Brokers),
+		Groups:  map[string]Values{},
 		ACLs:    slices.Clone(s.ACLs),
 		Users:   slices.Clone(s.Users),
 	}
@@ -137,7 +127,7 @@ func (s *State) For(other *State) Settings {
 	}
 
 	for name, t := range s.Topics {
-		t.Configs = t.Configs.Without(IsLocal)
+		t.Configs = copying.Cluster.Apply(t.Configs)
 		t.Replicas = int16(min(int(t.Replicas), other.BrokerCount))
 		if s.BrokerCount == 1 {
 			t.Replicas = -1 // there was no choice, so the other cluster has one
@@ -145,9 +135,13 @@ func (s *State) For(other *State) Settings {
 		suited.Topics[name] = t
 	}
 
+	for name, values := range s.Groups {
+		suited.Groups[name] = copying.Cluster.Apply(values)
+	}
+
 	for _, q := range s.Quotas {
 		q.Limits = maps.Clone(q.Limits)
-		maps.DeleteFunc(q.Limits, func(key string, _ float64) bool { return IsLocal(key) })
+		maps.DeleteFunc(q.Limits, func(key string, _ float64) bool { return copying.Cluster.Drops(key) })
 		suited.Quotas = append(suited.Quotas, q)
 	}
 	return suited

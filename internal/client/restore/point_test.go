@@ -71,6 +71,31 @@ func expectText(t *testing.T, got any, texts ...string) {
 	}
 }
 
+func TestRestoredTopicsKeepWhatTheyInheritedFromTheOldBrokers(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	id := lose(t, store, withPoints, "log.cleaner.min.compaction.lag.ms=5000", "log.message.timestamp.type=LogAppendTime")
+
+	for _, o := range []Options{{From: id}, {From: id, Latest: true}} {
+		c := start(t, store, withPoints)
+		c.restore(o)
+		_, err := Topic(t.Context(), c.Client, "orders", "alone", o)
+		c.must(err)
+
+		for key, want := range map[string]string{
+			"retention.ms":           "315360000000",
+			"min.compaction.lag.ms":  "5000",
+			"message.timestamp.type": "LogAppendTime",
+		} {
+			for _, topic := range []string{"orders", "plain", "alone"} {
+				if got := c.value(kmsg.ConfigResourceTypeTopic, topic, key); got != want {
+					t.Errorf("with Latest=%t, %s has %s=%s", o.Latest, topic, key, got)
+				}
+			}
+		}
+	}
+}
+
 func TestAClusterComesBackFromItsNewestPoint(t *testing.T) {
 	t.Parallel()
 	store := t.TempDir()

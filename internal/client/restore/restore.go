@@ -18,7 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/tiers"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
@@ -211,7 +211,7 @@ func Topic(ctx context.Context, cl *client.Client, from, as string, o Options) (
 
 	topic.Name = cmp.Or(as, name)
 	if topic.Name != name { // a mirror knows its topics by their names
-		topic.Configs = mirroring.WithoutKeys(topic.Configs)
+		topic.Configs = copying.Renamed.Apply(topic.Configs)
 	}
 	r.contents.Settings = nil
 	r.restoreTopics(ctx, []tiering.StoredTopic{topic})

@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
@@ -164,10 +165,7 @@ func (r *restoration) homeOf(t tiering.StoredTopic) string { return r.Cluster.ID
 
 // configsOf returns the configuration of a new topic, and the retention that it will have.
 func (r *restoration) configsOf(t tiering.StoredTopic) (map[string]string, time.Duration) {
-	configs := map[string]string{}
-	if tiering.Enabled(t.Configs) {
-		maps.Copy(configs, r.lostDefaults())
-	}
+	configs := r.lostDefaults(t)
 	maps.Copy(configs, t.Configs)
 	if tiering.Enabled(t.Configs) {
 		maps.Copy(configs, r.Configs)
@@ -193,23 +191,13 @@ func (r *restoration) retentionOf(configs map[string]string) time.Duration {
 // maxRetention fits into a time.Duration.
 const maxRetention = 200 * 365 * 24 * time.Hour
 
-// lostDefaults returns the retention that the old brokers gave to topics and that the new ones will not. Without it, a
-// forgotten line in server.properties would delete years of records.
-func (r *restoration) lostDefaults() map[string]string {
-	old, here := r.contents.Retention, r.contents.RetentionHere
-	if old == nil {
-		return nil
+// lostDefaults returns the settings that a topic inherited from the old brokers, and now needs as its own.
+func (r *restoration) lostDefaults(t tiering.StoredTopic) map[string]string {
+	d := copying.Defaults{Here: r.contents.RetentionHere.Values(), Restored: r.brokerDefaults()}
+	if old := r.contents.Retention; old != nil {
+		d.Old = old.Values()
 	}
-
-	lost := map[string]string{}
-	restored := r.brokerDefaults()
-	if old.Ms != here.Ms && restored["log.retention.ms"] == "" {
-		lost["retention.ms"] = strconv.FormatInt(old.Ms, 10)
-	}
-	if old.Bytes != here.Bytes && restored["log.retention.bytes"] == "" {
-		lost["retention.bytes"] = strconv.FormatInt(old.Bytes, 10)
-	}
-	return lost
+	return d.Lost(t.Configs)
 }
 
 // keepsRetention reports whether the topics may be created: not if the brokers' old retention could not be set.
@@ -230,7 +218,7 @@ func (r *restoration) describeTopic(
 ) {
 	shape := shapeOf(t.Topic, spec.Replicas)
 	if !tiering.Enabled(t.Configs) {
-		r.add("topic", t.Name, Empty, shape, "it was not tiered")
+		r.add("topic", t.Name, Empty, append([]string{shape, "it was not tiered"}, r.describeDefaults(t, spec)...)...)
 		return
 	}
 	if len(t.Stored) == 0 {
@@ -254,16 +242,23 @@ func (r *restoration) describeTopic(
 	if expiry := r.expiry(extent, retention); expiry != "" {
 		details = append(details, expiry+keepRecords)
 	}
-	for _, key := range slices.Sorted(maps.Keys(r.lostDefaults())) {
-		if t.Configs[key] == "" && r.Configs[key] == "" {
-			details = append(details, fmt.Sprintf("%s=%s, the old brokers' default", key, *spec.Configs[key]))
-		}
-	}
+	details = append(details, r.describeDefaults(t, spec)...)
 
 	item := r.add("topic", t.Name, result, details...)
 	item.Losses = losses
 	item.Partitions = t.Stored
 	item.UpTo = extent.UpTo()
+}
+
+// describeDefaults names the old brokers' defaults that a new topic has as its own settings.
+func (r *restoration) describeDefaults(t tiering.StoredTopic, spec topics.Spec) (details []string) {
+	lost := r.lostDefaults(t)
+	for _, key := range slices.Sorted(maps.Keys(lost)) {
+		if *spec.Configs[key] == lost[key] {
+			details = append(details, fmt.Sprintf("%s=%s, the old brokers' default", key, lost[key]))
+		}
+	}
+	return details
 }
 
 // shapeOf describes a topic's partitions, and its replicas if it gets fewer than it had.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
@@ -40,7 +41,7 @@ func restoredConfigs(old *metadata.DeletedTopic, name string) map[string]string 
 	if name == old.Name {
 		return old.Configs
 	}
-	return mirroring.WithoutKeys(old.Configs)
+	return copying.Renamed.Apply(old.Configs)
 }
 
 // mirrorsNeeded returns what keeps mirroring.Feature from being lowered, or "".

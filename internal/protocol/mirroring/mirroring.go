@@ -5,7 +5,6 @@ package mirroring
 import (
 	"encoding/binary"
 	"errors"
-	"maps"
 	"strings"
 
 	"github.com/klamm/klamm/internal/foundation/config"
@@ -38,13 +37,6 @@ func IsImport(name string) bool { return strings.HasPrefix(name, ImportPrefix) }
 
 // IsKey reports whether a key is one of a mirror topic.
 func IsKey(key string) bool { return key == KeyName || key == KeyPromoting || key == KeySourceIDs }
-
-// WithoutKeys returns a copy of a topic's configs for another topic, which is no mirror.
-func WithoutKeys(configs map[string]string) map[string]string {
-	configs = maps.Clone(configs)
-	maps.DeleteFunc(configs, func(key, _ string) bool { return IsKey(key) })
-	return configs
-}
 
 // ConfigKeys returns the keys of mirror topics.
 func ConfigKeys() []config.Key {

@@ -3,7 +3,9 @@ package tiering
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 )
 
 // maxPartitions is far above what a topic can have. It keeps a foreign object from choosing the size of a list.
@@ -40,10 +42,23 @@ type Topic struct {
 	Configs           map[string]string `json:"configs,omitempty"` // its own, without the keys of a restore
 }
 
-// Retention has the values of retention.ms and retention.bytes.
+// Retention has the defaults that decide which records a topic accepts and keeps.
 type Retention struct {
+	// Ms and Bytes are the values of retention.ms and retention.bytes.
 	Ms    int64 `json:"ms"`
 	Bytes int64 `json:"bytes"`
+	// Configs has all of these defaults, by the keys of topics. Releases up to 0.6 leave it out.
+	Configs map[string]string `json:"configs,omitempty"`
+}
+
+// Values returns the known defaults in a new map, by the keys of topics.
+func (r Retention) Values() map[string]string {
+	values := map[string]string{
+		"retention.ms":    strconv.FormatInt(r.Ms, 10),
+		"retention.bytes": strconv.FormatInt(r.Bytes, 10),
+	}
+	maps.Copy(values, r.Configs)
+	return values
 }
 
 // Settings are the keys that were set at run time on brokers, a group or a subscription to clients' metrics.

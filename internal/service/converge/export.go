@@ -23,6 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/client/teams"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/client/users"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -269,7 +270,7 @@ func (e *exporter) topicsAndGroups(ctx context.Context) error {
 
 	for name, t := range e.settings.Topics {
 		if e.isExported(name) && (e.prefixes.match(name) || takesLetters[name]) {
-			t.Configs = without(t.Configs, implied(t.Configs, e.settings.Topics)).Without(manifest.IsState)
+			t.Configs = without(t.Configs, implied(t.Configs, e.settings.Topics)).Without(copying.Cluster.Drops)
 			e.out.Topics[name] = t
 		}
 	}

@@ -15,12 +15,10 @@ import (
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/security/team"
 )
-
-// keyLetterOwner is to a share group what delay.KeyOwner is to a delay topic.
-const keyLetterOwner = "klamm.share.deadletter.owner"
 
 // planSettings plans all that package reconcile can compare.
 func (p *planner) planSettings(ctx context.Context) error {
@@ -56,7 +54,7 @@ func (p *planner) planSettings(ctx context.Context) error {
 
 // isRemovable reports whether a declared object loses a key that the files do not give it.
 func isRemovable(kind reconcile.Kind, _, key string) bool {
-	return kind != reconcile.KindBrokers && key != keyLetterOwner && !manifest.IsState(key) && !team.IsKey(key)
+	return kind != reconcile.KindBrokers && !copying.Cluster.Drops(key) && !team.IsKey(key)
 }
 
 func (p *planner) addSettings(changes []reconcile.Change, describe func(reconcile.Change) *Change) {

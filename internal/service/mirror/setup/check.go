@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
@@ -125,7 +126,7 @@ func (c *check) addTopic(p pair, name string, r reconcile.Result) {
 	case "":
 		details = append(details, "it belongs to this mirror already")
 	}
-	c.add(reconcile.KindTopic, name, append(details, r.Set.Without(reconcile.IsLocal).String())...)
+	c.add(reconcile.KindTopic, name, append(details, r.Set.Without(copying.Mirror.Drops).String())...)
 	c.unsupported(reconcile.KindTopic, name, p.chosen(r))
 
 	if tiering.Enabled(p.from.Topics[name].Configs) && !tiering.Enabled(p.to.Topics[name].Configs) {

@@ -2,13 +2,12 @@ package setup
 
 import (
 	"math"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
@@ -20,41 +19,24 @@ const (
 	keyMaxDifference = "message.timestamp.difference.max.ms"
 )
 
-// decidingKeys decide what a topic keeps and accepts. They must have the source's values even if those are its brokers' defaults,
-// or the destination would delete records that the source keeps, and refuse records that it accepts.
-var decidingKeys = []string{
-	"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
-	"max.message.bytes", "compression.type", keyTimestampType, keyMaxBefore, keyMaxAfter,
-}
-
-// Each cluster decides about its own replicas and storage.
-var (
-	ownKeys = []string{
-		"min.insync.replicas", "unclean.leader.election.enable", "confluent.placement.constraints",
-		"preallocate", "file.delete.delay.ms", "index.interval.bytes", "segment.index.bytes",
-	}
-	ownPrefixes = []string{"flush.", "remote.", "local.retention.", "klamm.remote.", "klamm.backup.", "confluent.tier."}
-)
-
-// staysHome reports whether a key of topics is neither copied nor removed.
-func staysHome(key string) bool {
-	hasPrefix := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
-	return reconcile.IsLocal(key) || slices.Contains(ownKeys, key) || slices.ContainsFunc(ownPrefixes, hasPrefix)
-}
-
-// isOptional reports whether a topic may do without a key that the destination refuses. One that lacks the limits of
-// timestamps is an old Kafka, which accepts all by default.
+// isOptional reports whether a topic may do without a key that the destination refuses.
 func isOptional(key string) bool {
-	return key == keyMaxBefore || key == keyMaxAfter || !slices.Contains(decidingKeys, key) && !reconcile.IsLocal(key)
+	switch key {
+	case keyMaxBefore, keyMaxAfter, "max.decompressed.message.bytes": // a Kafka that lacks these limits accepts everything
+		return true
+	}
+
+	class := copying.ClassOf(key)
+	return class != copying.Retaining && class != copying.Mirroring
 }
 
 // wantedConfigs returns the keys that the copy of a topic should set. inherited has the values that it gets otherwise, as far
 // as they are known.
 func wantedConfigs(from *reconcile.State, topic string, inherited reconcile.Values) reconcile.Values {
 	own := from.Topics[topic].Configs
-	wanted := own.Without(func(key string) bool { return staysHome(key) || key == keyMaxDifference })
+	wanted := own.Without(func(key string) bool { return copying.Mirror.Drops(key) || key == keyMaxDifference })
 
-	for _, key := range decidingKeys {
+	for _, key := range copying.RetainingKeys() {
 		value, known := effective(from, topic, key)
 		_, isOwn := own[key]
 		if other, ok := inherited[key]; known && (isOwn || !ok || other != value) {

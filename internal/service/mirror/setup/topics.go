@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
@@ -45,7 +46,7 @@ func (p pair) want(name string, inherited reconcile.Values) reconcile.Topic {
 func (p pair) prune() *reconcile.Prune {
 	return &reconcile.Prune{Key: func(_ reconcile.Kind, name, key string) bool {
 		_, known := p.from.Effective(name, key)
-		return known && !staysHome(key) && key != keyMaxDifference
+		return known && !copying.Mirror.Drops(key) && key != keyMaxDifference
 	}}
 }
 
