@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 
 	"github.com/klamm/klamm/interop/internal/launcher"
@@ -98,19 +97,10 @@ func (s *site) configureNode(id int) error {
 		"admin.listener=",
 		"remote.log.storage.system.enable=true",
 		"rsm.config.storage.root=" + s.store,
-	}
-	if s.hasPoints() {
-		lines = append(lines, scopeKey+"=all")
+		scopeKey + "=all",
 	}
 
 	return s.writeLines(nodeConfig(id), slices.Concat(lines, quickNodes, s.serviceSettings(id))...)
-}
-
-// hasPoints reports whether the nodes' release has restore points.
-func (s *site) hasPoints() bool {
-	explain := exec.Command(s.release, "config", "explain", scopeKey)
-	explain.Env = s.environment("operator")
-	return explain.Run() == nil
 }
 
 // replaceDisk gives a node that does not run an empty log directory.

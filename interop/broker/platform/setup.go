@@ -67,13 +67,8 @@ func (r *run) startPlatform(ctx context.Context) error {
 		return err
 	}
 
-	jobs := "cluster/jobs.yaml"
-	if r.earlier != "" {
-		jobs = "cluster/jobs-0.5.yaml"
-	}
-
 	s.teamPassword = rand.Text()
-	apply := from("apply.md", "apply", "-f", "cluster/access.yaml", "-f", "cluster/topics.yaml", "-f", jobs)
+	apply := from("apply.md", "apply", "-f", "cluster/access.yaml", "-f", "cluster/topics.yaml", "-f", "cluster/jobs.yaml")
 	apply.env = []string{"PASSWORD=" + s.teamPassword}
 	if err := errors.Join(os.CopyFS(s.dir, clusterFiles), s.do(ctx, apply)); err != nil {
 		return err
@@ -131,12 +126,8 @@ func (r *run) deploy(ctx context.Context) error {
 	return s.do(ctx, s.withServices(from("sql.md", "sql", "-f", "totals.sql")))
 }
 
-// createView does nothing before the upgrade. It is no part of deploy, so that a restore has to bring the view back.
+// createView is no part of deploy, so that a restore has to bring the view back.
 func (r *run) createView(ctx context.Context) error {
-	if r.site.release != r.klamm {
-		return nil
-	}
-
 	return r.site.do(ctx, r.site.withServices(from("sql.md", "sql", viewStatement)))
 }
 

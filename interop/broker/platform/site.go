@@ -86,12 +86,6 @@ func (s *site) startCluster(ctx context.Context) error {
 
 // awaitNodes waits until the next node may stop.
 func (s *site) awaitNodes(ctx context.Context) error {
-	if s.release != s.klamm { // until it is ready, a node of release 0.5 may refuse a right password
-		if err := procs.Retry(ctx, s.checkReady); err != nil {
-			return err
-		}
-	}
-
 	return s.do(ctx, from("clusters.md", "cluster health", "--wait", "--timeout", "3m"))
 }
 

@@ -78,13 +78,7 @@ func (r *run) upgrade(ctx context.Context) error {
 		return err
 	}
 
-	err := s.do(ctx, from("upgrade.md", "cluster upgrade", "--dry-run"), from("upgrade.md", "cluster upgrade"),
-		from("indirect-writes.md", "topic alter", "shop.jobs.later", "--set", "klamm.delay.owner=User:admin"))
-	if err != nil {
-		return err
-	}
-
-	return r.createView(ctx)
+	return s.do(ctx, from("upgrade.md", "cluster upgrade", "--dry-run"), from("upgrade.md", "cluster upgrade"))
 }
 
 // forgetServices restarts the hosts without the services that run stored work. Health must name all that work.

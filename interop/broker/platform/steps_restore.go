@@ -11,9 +11,6 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
-// uploadTime is several times the nodes' upload interval.
-const uploadTime = 6 * time.Second
-
 // drill restores a point at a second site while the first goes on, and runs the shop's programs there. The drill's answers must
 // be the model's at that point. The checks after the step show whether it has touched the first site or the database.
 func (r *run) drill(ctx context.Context) error {
@@ -88,13 +85,8 @@ func (r *run) disaster(ctx context.Context) error {
 	)
 }
 
-// backUp returns when the store has what was confirmed before. A release without restore points only has its uploads.
+// backUp returns when the store has what was confirmed before.
 func (r *run) backUp(ctx context.Context) error {
-	if !r.site.hasPoints() {
-		backoff.Sleep(ctx, uploadTime)
-		return nil
-	}
-
 	return r.site.do(ctx, from("backup.md", "backup create"), from("backup.md", "backup verify"))
 }
 
