@@ -52,6 +52,14 @@ var (
 	linux      = &need{name: "Linux", probe: `[ "$(uname)" = Linux ]`}
 	ksqlCases  = &need{name: "the folder of ksqlDB's cases (KSQL_CASES)", probe: `[ -f "$KSQL_CASES/index.tsv" ]`}
 
+	// A clone that has release 0.5 has the later ones too.
+	history    = &need{name: "the git history of earlier releases", probe: "git cat-file -e '5f6459a2^{commit}'"}
+	namespaces = &need{
+		name:     "the right to create Linux namespaces",
+		requires: []*need{linux, program("ip", "iproute2")},
+		probe:    "unshare --map-root-user --net --pid --kill-child --mount-proc ip link set lo up",
+	}
+
 	strimziOpenAPI = &need{name: "the OpenAPI file of Strimzi's bridge (STRIMZI_OPENAPI)", probe: `[ -f "$STRIMZI_OPENAPI" ]`}
 
 	venv = &need{name: "Python's venv", probe: "python3 -c 'import ensurepip, venv'", packages: []string{"python3-venv"}}

@@ -187,7 +187,12 @@ var suites = []suite{
 	{
 		name: "platform", folder: "broker/platform", seconds: 120, klammOnly: true, aloneWhenLong: true,
 		needs: []*need{postgres},
-		long:  []string{"DURATION=30m", "LAST=5f6459a2"},
+		long:  []string{"DURATION=30m", "LAST=a393710e"},
+	},
+	{
+		name: "compat", folder: "compat", seconds: 60, klammOnly: true,
+		needs: []*need{history, namespaces, kcat, program("curl", "curl")},
+		short: []string{"CASES=SHORT"},
 	},
 	{
 		name: "rules", folder: "broker/rules", seconds: 35,
