@@ -29,7 +29,7 @@ func (t *trial) runConnectors(ctx context.Context, text string) error {
 
 		// A refusal is compared too: a missing server or file must stay the only complaint.
 		out, _ := shell(ctx, "klamm connect create connector.properties --dry-run 2>&1")
-		t.got[fmt.Sprint("line ", b.Line+1)] = transcript.Normal(relative(out))
+		t.got[fmt.Sprint("line ", b.Line+1)] = transcript.Normal(neutral(out))
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -28,7 +29,7 @@ func (t *trial) runGuide(ctx context.Context, text string) error {
 		return err
 	}
 
-	blocks := transcript.Blocks(text)
+	blocks := transcript.Blocks(neutral(text))
 	for i, b := range blocks {
 		words := strings.Fields(b.Info)
 		if len(words) < 2 || words[1] != "tour" {
@@ -88,7 +89,7 @@ func (t *trial) runShellBlock(ctx context.Context, b transcript.Block, want stri
 	t.noteBeforeDeletion(ctx, place, b.Text)
 
 	out, err := shell(ctx, b.Text)
-	if err != nil || !transcript.Match(want, relative(out)) {
+	if err != nil || !transcript.Match(want, neutral(out)) {
 		t.got[place] = departure(b.Text, out, err)
 	}
 }
@@ -148,7 +149,7 @@ func (t *trial) runCommand(ctx context.Context, c transcript.Command) (string, e
 	defer file.Close()
 	output := func() string {
 		text, _ := os.ReadFile(file.Name())
-		return relative(string(text))
+		return neutral(string(text))
 	}
 
 	before, _, interrupted := strings.Cut("\n"+c.Want, "\n^C\n")
@@ -178,11 +179,14 @@ func departure(command, out string, err error) string {
 	if err != nil {
 		out += err.Error()
 	}
-	return "$ " + command + "\n" + transcript.Normal(relative(out))
+	return "$ " + command + "\n" + transcript.Normal(neutral(out))
 }
 
-// relative removes the case's directory from the paths in a text.
-func relative(text string) string {
+var version = regexp.MustCompile(`klamm \d+\.\d+\.\d+\S*`)
+
+// neutral removes the case's directory and the binary's version from a text.
+func neutral(text string) string {
+	text = version.ReplaceAllString(text, "klamm VERSION")
 	home := os.Getenv("HOME")
 	return strings.NewReplacer(home+"/", "", home, ".").Replace(text)
 }

@@ -11,6 +11,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -26,6 +28,18 @@ type job struct {
 	// Recorded are the release's own results, or nil while they are being recorded. Listed names those that differ.
 	Recorded results
 	Listed   []string
+}
+
+// expect sets the release's results. It moves the names that are listed as varying into them.
+func (j *job) expect(recorded results) {
+	j.Recorded = recorded
+	j.Listed = slices.DeleteFunc(j.Listed, func(entry string) bool {
+		name, byChance := strings.CutSuffix(entry, " "+varies)
+		if byChance && recorded != nil {
+			recorded[name] = varies
+		}
+		return byChance
+	})
 }
 
 // run runs the job in namespaces of its own. So a guide can use the default ports as printed, a connector cannot reach

@@ -94,7 +94,7 @@ func (o *options) runRelease(ctx context.Context, r release, jobs []*job) error 
 		j.Klamm = o.klamm
 		j.Dir = filepath.Join(o.dir, j.ID)
 		if o.record == "" {
-			j.Recorded = recorded[j.ID]
+			j.expect(recorded[j.ID])
 		}
 	}
 

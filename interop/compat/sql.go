@@ -112,7 +112,9 @@ func (s *sqlSession) runAll(ctx context.Context, linesBefore int, text string) {
 		}
 
 		s.noteBeforeDeletion(ctx, place, statement.SQL)
-		s.run(ctx, place, statement)
+		if s.Recorded[place] != refused { // if it works now, it may take a name that a later statement needs
+			s.run(ctx, place, statement)
+		}
 	}
 }
 

@@ -26,8 +26,8 @@ var (
 	deletion = regexp.MustCompile(`klamm (topic|queue) delete|(?i)DELETE TOPIC`)
 	// indirect matches a deletion that may not spell out the names of its topics.
 	indirect = regexp.MustCompile(`[*$|]|--regex|queue delete|(?i)DELETE TOPIC`)
-	// serviceTopic matches the topics whose formats are private. internal/testing/released tests those.
-	serviceTopic = regexp.MustCompile(`^(_|(klamm-)?connect-)`)
+	// serviceTopic matches the state and the logs of services. internal/testing/released tests that their state opens.
+	serviceTopic = regexp.MustCompile(`^(_|(klamm-)?connect-)|ksql_processing_log$`)
 	moment       = regexp.MustCompile(`\b\d{13}\b|\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?`)
 )
 

@@ -1266,8 +1266,6 @@
   line 87: ok
   line 88: (refused)
 0.5/sql/functions:
-  'end: records of default_ksql_processing_log': (varies)
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   line 2: |-
     ok
     X DECIMAL(3, 2)
@@ -1626,8 +1624,6 @@
   line 57: (refused)
   line 58: (refused)
 0.5/sql/operators:
-  'end: records of default_ksql_processing_log': (varies)
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   line 3: |-
     ok
     X INTEGER
@@ -1801,7 +1797,6 @@
     X INTEGER
     [1]
 0.5/sql/postgresforms:
-  'end: records of default_ksql_processing_log': (varies)
   'end: records of events': |-
     null `{"a": 1, "b": "x", "at": "2026-01-02T03:04:05.678Z", "s": {"f": 1, "g": 2}}` at 1000
     null `{"a": 1, "b": "x", "at": "2026-01-02T03:04:06Z"}` at 2000
@@ -1815,7 +1810,6 @@
     null `{"at": "2026-01-02T03:04:05.0001Z", "coupon": 1}` at 3
     null `{"at": "2026-01-02T03:04:05Z"}` at 4
     null `{"at": "2026-01-02T03:04:05Z"}` at 5
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   'end: settings of events': partitions=1
   'end: settings of fine': partitions=1
   'end: settings of rare': partitions=1
@@ -1923,7 +1917,6 @@
     null `{"user": "ann", "page": "b"}` at 1600
     null `{"user": "ann", "page": "a"}` at 2500
     null `{"user": "eve", "page": "a"}` at 9000
-  'end: records of default_ksql_processing_log': (varies)
   'end: records of purchases': |-
     null `{"buyer": "ann", "n": 1}` at 2
     null `{"buyer": "ann", "n": 2}` at 3
@@ -1941,7 +1934,6 @@
     null `{"user": "zed", "page": "a"}` at 8000
   'end: settings of buyers': partitions=1
   'end: settings of clicks': partitions=1
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   'end: settings of purchases': partitions=1
   'end: settings of users': partitions=1
   'end: settings of views': partitions=1
@@ -2348,7 +2340,6 @@
     null `{"n":1,"d":0.1,"s":"a","b":true,"o":{"x":1}}` at 2
     null `{"n":7,"d":null,"s":null,"b":null,"o":null}` at 3
     null `{"n":null,"d":9.00719925... 14 lines, f55124de84848d5c
-  'end: records of default_ksql_processing_log': (varies)
   'end: records of ev': |-
     `k` `{"n": 1}` at 11
     null `{"n": 1, "d": 0.5, "s": "a", "b": true, "o": {"x": 1}}` at 1
@@ -2365,7 +2356,6 @@
     null `{"n": 1, "d": 0.30000000000000004}` at 13
     null `{"n": 1}` at 14
   'end: settings of CP': partitions=1 cleanup.policy=delete
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   'end: settings of ev': partitions=1
   line 20: ok
   line 21: ok
@@ -2460,7 +2450,6 @@
   'end: records of A': |-
     `x` `{"mean":null}` at 4
     `y` `{"mean":5.00}` at 3
-  'end: records of default_ksql_processing_log': (varies)
   'end: records of spelled': |-
     null `{"id": 1, "at": "2026-03-01T09:10:00Z", "day": "2026-03-01"}` at 1000
     null `{"id": 2, "at": "2026-03-01T10:00:00+02:00", "day": "2026-03-01"}` at 2000
@@ -2476,7 +2465,6 @@
     null `{"page": "home", "n": 0, "at": "2026-03-01T23:40:00Z", "user": {"tags": []}, "raw": "{}"}` at 2000
     null `{"n": 4, "at": "2026-03-02T08:05:00Z", "customerId": 7}` at 3000
   'end: settings of A': partitions=1 cleanup.policy=compact
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   'end: settings of spelled': partitions=1
   'end: settings of stock': partitions=1
   'end: settings of visits': partitions=1
@@ -2624,7 +2612,6 @@
   line 169: (refused)
   line 170: (refused)
 0.5/sql/topics:
-  'end: records of default_ksql_processing_log': (varies)
   'end: records of late': |-
     null `{"n": 1}` at 1
     null `{"n": 1}` at 2
@@ -2639,7 +2626,6 @@
     `d` `not json` at 4000
     `e` null at 5000
     `f` `{"amount": 1}` at 6000
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   'end: settings of empty': partitions=1
   'end: settings of late': partitions=1
   'end: settings of lines': partitions=1

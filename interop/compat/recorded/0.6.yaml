@@ -1522,8 +1522,6 @@
   line 73: (refused)
   line 74: (refused)
 0.6/sql/functions:
-  'end: records of default_ksql_processing_log': 'null `{"level":"ERROR","logger":"processing.query_KQZE7SZCK2TR","message":{"recordProcessingError":{"errorMessage":"LPAD gave NULL: the result would have more than 16 MiB","offset":0,"partition":0,"to... 5 lines, da2cb39ffd25f38b'
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   line 2: |-
     ok
     X DECIMAL(3, 2)
@@ -1882,8 +1880,6 @@
   line 57: (refused)
   line 58: (refused)
 0.6/sql/operators:
-  'end: records of default_ksql_processing_log': 'null `{"level":"ERROR","logger":"processing.query_XTO7CWCBGL3U","message":{"recordProcessingError":{"errorMessage":"the operator / gave NULL: division by zero","offset":0,"partition":0,"topic":""},"ty... 4 lines, b1511c8aa1772a8b'
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   line 3: |-
     ok
     X INTEGER
@@ -2057,7 +2053,6 @@
     X INTEGER
     [1]
 0.6/sql/postgresforms:
-  'end: records of default_ksql_processing_log': 'null `{"level":"WARN","logger":"processing.query_Z5WROGABUEGQ","message":{"recordProcessingError":{"errorMessage":"the value differs from the sampled ones: field at: a time has digits below a microsecond, which only a STRING keeps; declare the columns with CREATE STREAM","offset":2,"partition":0,"topic":"rare"},"type":1},"time":NOW}`'
   'end: records of events': |-
     null `{"a": 1, "b": "x", "at": "2026-01-02T03:04:05.678Z", "s": {"f": 1, "g": 2}}` at 1000
     null `{"a": 1, "b": "x", "at": "2026-01-02T03:04:06Z"}` at 2000
@@ -2071,7 +2066,6 @@
     null `{"at": "2026-01-02T03:04:05.000100234Z", "coupon": 1}` at 3
     null `{"at": "2026-01-02T03:04:05Z"}` at 4
     null `{"at": "2026-01-02T03:04:05Z"}` at 5
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   'end: settings of events': partitions=1
   'end: settings of fine': partitions=1
   'end: settings of rare': partitions=1
@@ -2170,7 +2164,6 @@
     [1 null 1]
     [1 "x" 2]
 0.6/sql/precision:
-  'end: records of default_ksql_processing_log': 'null `{"level":"ERROR","logger":"processing.transient_BN6YN66FS7W6","message":{"recordProcessingError":{"errorMessage":"CAST to UUID gave NULL: the text is not a UUID such as a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11","offset":1,"partition":0,"topic":"refs"},"type":1},"time":NOW}`'
   'end: records of events': |-
     `00000000-0000-0000-0000-000000000001` `{"at": "2026-03-29T00:10:00.1239+01:00", "ref": "none"}` at 1001
     `00000000-0000-0000-0000-000000000002` `{"at": 1774739400124}` at 1002
@@ -2179,7 +2172,6 @@
   'end: records of refs': |-
     null `{"ref": "A0EEBC999C0B4EF8BB6D6BB9BD380A11"}` at 2000
     null `{"ref": "none"}` at 2001
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   'end: settings of events': partitions=1
   'end: settings of refs': partitions=1
   line 14: ok
@@ -2697,7 +2689,6 @@
     null `{"n":1,"d":0.1,"s":"a","b":true,"o":{"x":1}}` at 2
     null `{"n":7,"d":null,"s":null,"b":null,"o":null}` at 3
     null `{"n":null,"d":9.00719925... 14 lines, f55124de84848d5c
-  'end: records of default_ksql_processing_log': 'null `{"level":"WARN","logger":"processing.query_TQVLBTJHHDAW","message":{"recordProcessingError":{"errorMessage":"the value differs from the sampled ones: field n: a string is converted to BIGINT; de... 27 lines, 54e7c23717609a6b'
   'end: records of ev': |-
     `k` `{"n": 1}` at 11
     null `{"n": 1, "d": 0.5, "s": "a", "b": true, "o": {"x": 1}}` at 1
@@ -2714,7 +2705,6 @@
     null `{"n": 1, "d": 0.30000000000000004}` at 13
     null `{"n": 1}` at 14
   'end: settings of CP': partitions=1 cleanup.policy=delete
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   'end: settings of ev': partitions=1
   line 20: ok
   line 21: ok
@@ -2809,7 +2799,6 @@
   'end: records of A': |-
     `x` null at 4
     `y` `{"mean":5.00}` at 3
-  'end: records of default_ksql_processing_log': 'null `{"level":"ERROR","logger":"processing.query_ROCKKJXUVQ4M","message":{"recordProcessingError":{"errorMessage":"the operator / gave NULL: the quotient of the decimals would need rounding; cast one... 4 lines, 792dd43d820b8d1d'
   'end: records of spelled': |-
     null `{"id": 1, "at": "2026-03-01T09:10:00Z", "day": "2026-03-01"}` at 1000
     null `{"id": 2, "at": "2026-03-01T10:00:00+02:00", "day": "2026-03-01"}` at 2000
@@ -2825,7 +2814,6 @@
     null `{"page": "home", "n": 0, "at": "2026-03-01T23:40:00Z", "user": {"tags": []}, "raw": "{}"}` at 2000
     null `{"n": 4, "at": "2026-03-02T08:05:00Z", "customerId": 7}` at 3000
   'end: settings of A': partitions=1 cleanup.policy=compact
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   'end: settings of spelled': partitions=1
   'end: settings of stock': partitions=1
   'end: settings of visits': partitions=1
@@ -2972,7 +2960,6 @@
   line 162: (refused)
   line 163: (refused)
 0.6/sql/topics:
-  'end: records of default_ksql_processing_log': 'null `{"level":"ERROR","logger":"processing.query_5G5EHGN3UU67","message":{"deserializationError":{"errorMessage":"the value is not readable as JSON: it is not valid JSON at byte 0","offset":3,"partit... 4 lines, 4404336860a49e93'
   'end: records of late': |-
     null `{"n": 1}` at 1
     null `{"n": 1}` at 2
@@ -2987,7 +2974,6 @@
     `d` `not json` at 4000
     `e` null at 5000
     `f` `{"amount": 1}` at 6000
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   'end: settings of empty': partitions=1
   'end: settings of late': partitions=1
   'end: settings of lines': partitions=1
@@ -3064,7 +3050,6 @@
     KSQL_COL_0 BIGINT
     [0]
 0.6/sql/unfit:
-  'end: records of default_ksql_processing_log': 'null `{"level":"ERROR","logger":"processing.query_4B5PL5LB6TVK","message":{"deserializationError":{"errorMessage":"the value is not readable as JSON: it is not valid JSON at byte 0","offset":2,"partit... 12 lines, c720bd30ac9cc44c'
   'end: records of sales': |-
     null `{"amount":1,"item":{"grams":[1]},"code":1}` at 1
     null `{"amount":1,"item":{"grams":[1]},"code":1}` at 2
@@ -3079,7 +3064,6 @@
     `a` `{"n":2,"at":1}` at 3
     `a` `{"n":"few"}` at 4
     null `{"n":1}` at 5
-  'end: settings of default_ksql_processing_log': partitions=1 retention.bytes=67108864 segment.bytes=16777216
   'end: settings of sales': partitions=1
   'end: settings of stock': partitions=1
   line 13: ok

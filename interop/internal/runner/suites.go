@@ -192,7 +192,11 @@ var suites = []suite{
 	{
 		name: "compat", folder: "compat", seconds: 60, klammOnly: true,
 		needs: []*need{history, namespaces, kcat, program("curl", "curl")},
-		short: []string{"CASES=SHORT"},
+		short: []string{
+			"CASES=/(pipeline|sql-standard|sql-test)/|/sql/(functions|operators|postgresforms|precision|zones)$" +
+				"|/connector/connect-(jdbc|postgres)$|/guide/(schemas|sql|use-http)$" +
+				"|0.5/script/(group_seek|produce_consume|records_csv|topic_export_import)$",
+		},
 	},
 	{
 		name: "rules", folder: "broker/rules", seconds: 35,
