@@ -566,6 +566,10 @@
   step JSON has whole milliseconds, or the statement names the type for them: (refused)
   step existing subject: ok
   step input: ok
+0.6/pipeline/teams:
+  step new team: (refused)
+  step secure node: ok
+  step team with the rights of 0.5: (refused)
 0.6/script/acl: {}
 0.6/script/apply: {}
 0.6/script/backup: {}
@@ -1025,10 +1029,7 @@
   'line 7: settings of tw-a': partitions=3
   'line 7: settings of tw-b': partitions=2
 0.6/script/txn:
-  'line 56: records of t-txn': |-
-    null `ZBUEP`
-    null `SKRXW`
-    null `OOQCN`
+  'line 56: records of t-txn': (varies)
   'line 56: settings of t-txn': partitions=1
 0.6/script/user: {}
 0.6/sql-standard/examples:
