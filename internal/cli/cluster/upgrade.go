@@ -132,10 +132,13 @@ func sayConsequences(a *app.App, changes []features.Change) {
 	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == balancing.Feature }) {
 		a.Say("this lets the balancer move partitions, unless it is paused; klamm cluster balancer shows what it does")
 	}
-	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == points.Feature }) {
+	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == points.Feature && c.From == 0 }) {
 		a.Say("a cluster with a store now takes restore points; they upload compacted topics, including connectors' secrets, " +
 			"unless you set klamm.backup.scope=none; " +
 			"to roll back to release 0.5, run klamm cluster downgrade --to 0.5 first")
+	}
+	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == points.Feature && c.From > 0 }) {
+		a.Say("to roll back to release 0.6, run klamm cluster downgrade --to 0.6 first")
 	}
 	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Own }) {
 		a.Say("to roll back to release 0.4, run klamm cluster downgrade first")
