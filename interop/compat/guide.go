@@ -67,7 +67,10 @@ func (t *trial) startGuide(ctx context.Context) error {
 		_, err := t.startDev(ctx, defaultBroker, "--secure")
 		return err
 	case "acls.md":
-		args = []string{"--override", "authorizer.class.name=" + acl.StandardAuthorizer, "--override", "super.users=User:ANONYMOUS"}
+		args = []string{
+			"--override", "authorizer.class.name=" + acl.StandardAuthorizer,
+			"--override", "super.users=User:ANONYMOUS",
+		}
 	case tieredPage, "backup.md":
 		args = []string{"--tier", "klamm-tier", "--override", "admin.listener=", "--override", "klamm.services="}
 		if _, err := t.startDev(ctx, "localhost:19092", slices.Concat(args, []string{"--data-dir", "drill"})...); err != nil {

@@ -129,7 +129,8 @@ func TestCopyBringsTheSettingsOfGroupsOrWarns(t *testing.T) {
 	apptest.Run(t, all, closed, "", "acl", "grant", "alice", "read", "group:workers")
 
 	set := reconcile.Change{Kind: reconcile.KindGroup, Name: "workers", Set: reconcile.Values{key: "20000"}}
-	if r := reconcile.Apply(t.Context(), testclient.Connect(t, old), []reconcile.Change{set}, reconcile.Options{}); r[0].Err != nil {
+	cl := testclient.Connect(t, old)
+	if r := reconcile.Apply(t.Context(), cl, []reconcile.Change{set}, reconcile.Options{}); r[0].Err != nil {
 		t.Fatal(r[0].Err)
 	}
 

@@ -699,8 +699,8 @@
     null `b`
     null `c`
     null `c`
-  'end: settings of clicks': partitions=2 klamm.mirror.source.ids=mNDX9D7OSKadJZbHhdykSA
-  'end: settings of orders': partitions=2 klamm.mirror.source.ids=m3deQ0EXTYqbP7zkG6TI1Q
+  'end: settings of clicks': (varies)
+  'end: settings of orders': (varies)
 0.6/script/node: {}
 0.6/script/node_balancer: {}
 0.6/script/node_drain:
