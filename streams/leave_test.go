@@ -45,7 +45,8 @@ func (c *slowJoin) Read(b []byte) (int, error) {
 func TestAnApplicationThatStopsWhileItJoinsLeavesNoMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := (&bubble{T: t}).must
-		broker, err := klamm.Start(t.Context(), klamm.Options{DialerOnly: true, Topics: []klamm.Topic{{Name: "in"}, {Name: "out"}}})
+		topics := []klamm.Topic{{Name: "in"}, {Name: "out"}}
+		broker, err := klamm.Start(t.Context(), klamm.Options{DialerOnly: true, Topics: topics})
 		must(err)
 		defer broker.Close()
 
