@@ -51,7 +51,7 @@ func postgresKeys() keyRules {
 			FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid
 			WHERE attrelid = ` + table + ` AND attnum > 0 AND NOT attisdropped`,
 		// Unlike indkey, indoption leaves out the columns of INCLUDE.
-		keysQuery: `SELECT indexrelid::text, coalesce(attname, ''), false, indpred IS NOT NULL, NOT indimmediate
+		keysQuery: `SELECT indexrelid::text, coalesce(attname, ''), false, indpred IS NOT NULL, NOT indimmediate, ''
 			FROM pg_index CROSS JOIN generate_subscripts(indoption, 1) n
 				LEFT JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[n]
 			WHERE indrelid = ` + table + ` AND indisunique ORDER BY 1, n`,
@@ -73,7 +73,7 @@ func mysqlKeys() keyRules {
 				COALESCE(column_name IN (SELECT column_name FROM information_schema.key_column_usage
 					WHERE ` + table + ` AND referenced_table_name IS NOT NULL), FALSE)
 			FROM information_schema.columns WHERE ` + table,
-		keysQuery: `SELECT index_name, COALESCE(column_name, ''), sub_part IS NOT NULL, FALSE, FALSE
+		keysQuery: `SELECT index_name, COALESCE(column_name, ''), sub_part IS NOT NULL, FALSE, FALSE, ''
 			FROM information_schema.statistics WHERE ` + table + ` AND non_unique = 0 ORDER BY 1, seq_in_index`,
 	}
 }
@@ -91,9 +91,11 @@ func sqliteKeys() keyRules {
 				type NOT LIKE '%INT%' AND EXISTS (` + definitions + ` AND sql LIKE '%COLLATE%'), 0
 			FROM pragma_table_xinfo(?2)`,
 		// An INTEGER PRIMARY KEY has no index.
-		keysQuery: `SELECT '', name, 0, 0, 0 FROM pragma_table_info(?2) WHERE ?1 = '' AND pk > 0
-			UNION ALL SELECT i.name, coalesce(c.name, ''), 0, i.partial, 0
-			FROM pragma_index_list(?2) i, pragma_index_info(i.name) c WHERE i."unique" AND i.origin <> 'pk'`,
+		keysQuery: `SELECT '', name, 0, 0, 0, '' FROM pragma_table_info(?2)
+			WHERE ?1 = '' AND pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?2) WHERE origin = 'pk')
+			UNION ALL SELECT i.name, coalesce(c.name, ''), 0, i.partial, 0, iif(upper(c.coll) IN ('NOCASE', 'RTRIM'), c.coll, '')
+			FROM (SELECT * FROM pragma_index_list(?2) ORDER BY origin <> 'pk' LIMIT -1) i, pragma_index_xinfo(i.name) c
+			WHERE i."unique" AND c."key"`,
 	}
 }
 

@@ -48,6 +48,9 @@ type UniqueKey struct {
 	Partial bool
 	// Deferrable is set if the key may be checked at the end of a statement or a transaction.
 	Deferrable bool
+	// Collations has SQLite's NOCASE or RTRIM for the columns that the key compares in that way, by their names. A column
+	// itself may have another collation.
+	Collations map[string]string
 }
 
 // String describes the key for an error.
@@ -137,9 +140,9 @@ func (db *DB) traitsOf(ctx context.Context, q Querier, t Table) (map[string]Trai
 func (db *DB) keysOf(ctx context.Context, q Querier, t Table) (keys []UniqueKey, err error) {
 	var previous string
 	err = eachRow(ctx, q, db.keys.keysQuery, []any{t.Schema, t.Name}, func(rows *sql.Rows) error {
-		var index, column string
-		var part UniqueKey
-		err := rows.Scan(&index, &column, &part.Prefix, &part.Partial, &part.Deferrable)
+		var index, column, collation string
+		part := UniqueKey{Collations: map[string]string{}}
+		err := rows.Scan(&index, &column, &part.Prefix, &part.Partial, &part.Deferrable, &collation)
 
 		if len(keys) == 0 || index != previous {
 			keys = append(keys, part)
@@ -149,6 +152,9 @@ func (db *DB) keysOf(ctx context.Context, q Querier, t Table) (keys []UniqueKey,
 		key := &keys[len(keys)-1]
 		key.Columns = append(key.Columns, column)
 		key.Prefix = key.Prefix || part.Prefix
+		if collation != "" {
+			key.Collations[column] = collation
+		}
 		return err
 	})
 	return keys, err

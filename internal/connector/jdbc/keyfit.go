@@ -17,6 +17,8 @@ type keyFit struct {
 	narrower   bool // a key has only some of the records' columns
 	collides   bool // records with different keys may claim the same row
 	loose      bool // a column of the records' key takes different texts for equal
+
+	collations map[string]string // of a key with just the records' columns
 }
 
 func (l *layout) compareKeys() (fit keyFit) {
@@ -31,6 +33,9 @@ func (l *layout) compareKeys() (fit keyFit) {
 		fit.unique = fit.unique || within && !key.Partial
 		fit.narrower = fit.narrower || within && len(key.Columns) < len(own)
 		fit.collides = fit.collides || !covers
+		if same && len(key.Collations) > 0 {
+			fit.collations = key.Collations
+		}
 	}
 
 	fit.loose = slices.ContainsFunc(l.fields[:l.keys], func(f field) bool { return f.Loose })

@@ -63,7 +63,7 @@ func countRows(ctx context.Context, tx *sql.Tx, rows []row, condition func(*stat
 	for chunk := range slices.Chunk(rows, maxCounted) {
 		// The list lets the database pass over most rows quickly, even without an index.
 		s := newStatement(chunk[0].layout)
-		s.WriteString("SELECT COUNT(*) FROM " + s.db.QuoteTable(s.table) + " WHERE " + s.columns[0] + " IN (")
+		s.WriteString("SELECT COUNT(*) FROM " + s.db.QuoteTable(s.table) + " WHERE " + s.columns[0] + s.collate(0) + " IN (")
 		s.each(chunk, ", ", func(s *statement, r row) { s.bind(r.args[0]) })
 		s.WriteString(") AND (")
 		s.each(chunk, " OR ", condition)
@@ -205,7 +205,9 @@ func (s *statement) allEqual(r row, n int) {
 		if i > 0 {
 			s.WriteString(" AND ")
 		}
+
 		s.equal(r, i)
+		s.WriteString(s.collate(i))
 	}
 }
 
@@ -217,4 +219,12 @@ func (s *statement) equal(r row, i int) {
 func (s *statement) bind(arg any) {
 	s.args = append(s.args, arg)
 	s.WriteString(s.db.Placeholder(len(s.args)))
+}
+
+// collate returns the clause, if any, that makes a comparison find the same row as an upsert does by the table's key.
+func (s *statement) collate(i int) string {
+	if collation := s.fit.collations[s.fields[i].column.Name]; collation != "" {
+		return " COLLATE " + collation
+	}
+	return ""
 }

@@ -98,6 +98,8 @@ func TestAMatchByTheKeysCollationWarnsAndContinues(t *testing.T) {
 		id := "id " + f.caseless() + " PRIMARY KEY"
 		for _, columns := range []string{
 			id + ", name TEXT",
+			f.pick("id TEXT, name TEXT, PRIMARY KEY (id COLLATE NOCASE)", id+", name TEXT", id+", name TEXT"),
+			f.pick("id TEXT, name TEXT, UNIQUE (id COLLATE NOCASE)", id+", name TEXT", id+", name TEXT"),
 			id + ", name DOUBLE PRECISION", // MySQL's guard has to assign the key
 			id + f.pick("", " DEFERRABLE", "") + ", name VARCHAR(9) UNIQUE",
 		} {
