@@ -175,10 +175,10 @@ func (e *encoder) isText(s string) bool {
 	return mayBeText(s)
 }
 
-// isDecimal reports whether the specification makes a string the bytes of a decimal, whatever they spell.
+// isDecimal reports whether the specification makes a string the bytes of a decimal, although they look like text.
 func (e *encoder) isDecimal(n *node, s string) bool {
 	b, err := latin1(s)
-	if !e.prescribed || n.logical.name != "decimal" || err != nil {
+	if !e.prescribed || n.logical.name != "decimal" || err != nil || isQuotedAmount(s) {
 		return false
 	}
 

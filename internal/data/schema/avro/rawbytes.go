@@ -74,3 +74,11 @@ func isPaddedBase64(s string) bool {
 	_, err := base64.StdEncoding.Strict().DecodeString(s)
 	return err == nil && strings.HasSuffix(s, "=")
 }
+
+// isQuotedAmount reports whether a string has four or more characters, and is a number with a decimal point. As bytes,
+// "9.99" would silently become 9593306.17. Fewer than one in a million decimals of that size have such bytes.
+func isQuotedAmount(s string) bool {
+	isDigits := func(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
+	whole, fraction, _ := strings.Cut(strings.TrimPrefix(s, "-"), ".")
+	return len(s) >= 4 && isDigits(whole) && isDigits(fraction)
+}

@@ -140,7 +140,7 @@ func (s *Schema) AppendPayload(dst, json []byte, message string) ([]byte, error)
 }
 
 // AppendStandardPayload is AppendPayload for an API that prescribes Avro's JSON encoding. A string that fits the precision
-// of a decimal is its bytes, even if it looks like a person's text.
+// of a decimal is its bytes, even if it looks like a person's text. Only an amount such as "9.99" is refused.
 func (s *Schema) AppendStandardPayload(dst, json []byte) ([]byte, error) {
 	return s.encode(encoder{out: dst, standard: true, prescribed: true}, json)
 }

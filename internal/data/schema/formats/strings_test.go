@@ -81,6 +81,8 @@ func TestThePrecisionDecidesWhatAStandardDecimalIs(t *testing.T) {
 		{price, `"$7"`, `{"v":92.71}`},
 		{price, `"12"`, `{"v":125.94}`},
 		{price, `"12.50"`, "write a decimal as a number"},
+		{price, `"9.99"`, "write a decimal as a number"},
+		{price, `"1.5"`, `{"v":32230.93}`},
 		{price, `""`, "write a decimal as a number"},
 		{`{"type":"fixed","name":"F","size":2,"logicalType":"decimal","precision":4}`, `"$7"`, `{"v":9271}`},
 		{`["null",` + price + `]`, `"$7"`, `{"v":92.71}`},
