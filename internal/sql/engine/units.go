@@ -64,6 +64,7 @@ func (x *execution) registerResult(s *plan.Source, o format.Options) error {
 			o.Subject(), columnList(units.Rescaled)))
 	}
 	if units == nil || !units.Differ {
+		x.warnAboutProtobufKeys(o)
 		return format.Prepare(x.ctx, o)
 	}
 	if len(units.Truncated) > 0 {
@@ -76,6 +77,20 @@ func (x *execution) registerResult(s *plan.Source, o format.Options) error {
 		s.Value, err = o.RegisterWith(x.ctx, units)
 	}
 	return err
+}
+
+// warnAboutProtobufKeys warns of microseconds in the keys of a subject that exists. Protobuf has one type for times of any
+// precision, so the subject cannot say whether the earlier keys had only milliseconds.
+func (x *execution) warnAboutProtobufKeys(o format.Options) {
+	hasMicros := slices.ContainsFunc(o.Columns, func(c types.Field) bool { return c.Type.HasMicros() })
+	if !o.IsKey || !hasMicros || !o.Format.IsProtobuf() || o.Registry == nil {
+		return
+	}
+
+	if _, err := o.Registry.Latest(x.ctx, o.Subject()); err == nil {
+		x.warn(fmt.Sprintf("the keys of subject %s get microseconds; if its earlier keys have milliseconds, as release 0.5 "+
+			"wrote them, declare the source's column as timestamptz(3), timestamp(3) or time(3)", o.Subject()))
+	}
 }
 
 func (x *execution) warnAboutMillis(o format.Options, units *format.SubjectUnits, consequence string) {
