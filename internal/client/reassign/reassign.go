@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -223,12 +224,34 @@ func Throttle(ctx context.Context, cl *client.Client, moves []placement.Move, ra
 	}
 	for _, topic := range slices.Sorted(maps.Keys(to)) {
 		leaders, followers := strings.Join(from[topic], ","), strings.Join(to[topic], ",")
-		changes := []settings.Change{{Key: LeaderReplicas, Op: kmsg.IncrementalAlterConfigOpAppend, Value: &leaders}, {Key: FollowerReplicas, Op: kmsg.IncrementalAlterConfigOpAppend, Value: &followers}}
-		for _, o := range settings.Alter(ctx, cl, kmsg.ConfigResourceTypeTopic, []string{topic}, changes, false) {
-			if o.Err != nil {
-				return o.Failure("could not limit the replication of topic %s", o.Name)
-			}
+		if err := throttleReplicas(ctx, cl, topic, leaders, followers); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// throttleReplicas adds to a topic's lists of throttled replicas. A list has room for a few thousand, so beyond that, the
+// limit applies to all replicas of the topic that are catching up.
+func throttleReplicas(ctx context.Context, cl *client.Client, topic, leaders, followers string) error {
+	alter := func(op kmsg.IncrementalAlterConfigOp, leaders, followers string) settings.Outcome {
+		changes := []settings.Change{
+			{Key: LeaderReplicas, Op: op, Value: &leaders},
+			{Key: FollowerReplicas, Op: op, Value: &followers},
+		}
+		return settings.Alter(ctx, cl, kmsg.ConfigResourceTypeTopic, []string{topic}, changes, false)[0]
+	}
+
+	o := settings.Outcome{Err: kerr.InvalidConfig}
+	if max(len(leaders), len(followers)) <= math.MaxInt16 {
+		o = alter(kmsg.IncrementalAlterConfigOpAppend, leaders, followers)
+	}
+	if errors.Is(o.Err, kerr.InvalidConfig) {
+		o = alter(kmsg.IncrementalAlterConfigOpSet, "*", "*")
+	}
+
+	if o.Err != nil {
+		return o.Failure("could not limit the replication of topic %s", topic)
 	}
 	return nil
 }
