@@ -143,3 +143,15 @@ func (p *planner) configsOf(image *metadata.Image, t *points.Topic, defaults cop
 	}
 	return configs, nil
 }
+
+// checkSize returns the controller's refusal of a job that is too large for the feature level, so that a dry run shows it.
+func checkSize(image *metadata.Image, job *points.NewJob) error {
+	next := *image.Backup()
+	next.Job = &points.Job{Source: job.Source, Topics: map[points.UUID]points.UUID{}}
+	for _, t := range job.Topics {
+		next.Job.Topics[t.KafkaID] = t.KafkaID
+	}
+
+	_, err := image.Admit(image.ChangeBackup(&next))
+	return err
+}

@@ -3,7 +3,12 @@ package restorepoint_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/protocol/points"
 )
 
 func TestMoreTopicsThanOneRecordCanNameAreRestoredAndPurged(t *testing.T) {
@@ -17,7 +22,19 @@ func TestMoreTopicsThanOneRecordCanNameAreRestoredAndPurged(t *testing.T) {
 	w.write("t2699", 0, "kept")
 	want := w.read("t2699", 0)
 
-	next := w.restored(w.point().ID, 3)
+	point := w.point().ID
+	unraised := w.second(1)
+	lower := kmsg.NewPtrUpdateFeaturesRequest()
+	lower.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: points.Feature, MaxVersionLevel: 1, UpgradeType: 2}}
+	_, err = lower.RequestWith(w.ctx, unraised.client)
+	w.must(err)
+
+	_, err = unraised.try(points.Query{Restore: &points.RestoreQuery{Choice: points.Choice{Cluster: w.id()}}})
+	if err == nil || !strings.Contains(err.Error(), "klamm cluster upgrade") {
+		t.Errorf("a dry run below the feature level: %v", err)
+	}
+
+	next := w.restored(point, 3)
 	next.Stop(1, 2, 3)
 	next.Start()
 	next.expect("t2699", 0, want)

@@ -125,6 +125,9 @@ func (p *planner) planPoint(ctx context.Context, c *contents) error {
 		if job.Unused, p.plan.InUse, err = p.findUnused(ctx); err != nil || p.plan.InUse != "" {
 			return err
 		}
+		if err := checkSize(image, job); err != nil {
+			return err
+		}
 	}
 
 	p.plan.Damage = damage

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -92,8 +93,9 @@ Of several deleted topics with the same name, this is the one that was deleted l
 			return err
 		}
 		done := 0
-		for _, r := range results {
+		for i, r := range results {
 			if r.Failure != nil {
+				r.Failure.What = "could not delete topic " + cmp.Or(r.Name, names[i]) // a refusal may have only the id
 				fails = append(fails, r.Failure)
 				continue
 			}
