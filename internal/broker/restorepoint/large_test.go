@@ -9,9 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 func TestMoreTopicsThanOneRecordCanNameAreRestoredAndPurged(t *testing.T) {
+	if race.Enabled {
+		t.Skip("too slow under the race detector")
+	}
+
 	w := start(t, 1)
 	names := make([]string, 2700)
 	for i := range names {
