@@ -107,6 +107,10 @@ func attempt(ctx context.Context, klamm string, lines []string) ([]step, error) 
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w; it said: %s", lines[0], err, step{out: first}.text())
 	}
+
+	// Commands prefer a broker on the default port, which may be the user's own.
+	t.env = append(t.env, "KLAMM_BROKERS=localhost:"+client)
+
 	steps := []step{{lines[0], first}}
 	for _, line := range lines[1:] {
 		s := step{line: line}
