@@ -9,6 +9,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"math/big"
@@ -16,6 +17,7 @@ import (
 	"runtime"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -188,6 +190,9 @@ func TestCrowdsThatNeverLogInCostNobodyElse(t *testing.T) {
 	var gone atomic.Int32
 	for i := range crowd {
 		c, err := g.dial()
+		if errors.Is(err, syscall.EMFILE) {
+			t.Skipf("it needs more than %d descriptors; raise ulimit -n", 2*crowd)
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
