@@ -13,7 +13,7 @@ import (
 	"github.com/klamm/klamm"
 )
 
-// The functions from here to the test are the programs of docs/transactions.md.
+// The functions from here to the test are the programs of docs/concepts/transactions.md.
 
 // atMostOnce commits the offsets before it handles the records.
 func atMostOnce(ctx context.Context, client *kgo.Client, handle func(*kgo.Record)) error {
@@ -146,7 +146,7 @@ func TestThePagesHaveTheProgramsThatRun(t *testing.T) {
 	for name, of := range map[string]struct {
 		source string
 		n      int
-	}{"docs/transactions.md": {"delivery_test.go", 3}, "docs/share-groups.md": {"sharegroup_test.go", 1}} {
+	}{"docs/concepts/transactions.md": {"delivery_test.go", 3}, "docs/build/share-groups.md": {"sharegroup_test.go", 1}} {
 		page, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 	"github.com/klamm/klamm"
 )
 
-// work is the program of docs/share-groups.md.
+// work is the program of docs/build/share-groups.md.
 
 // work handles records until ctx ends. Other workers can run the same code.
 func work(ctx context.Context, client *kgo.Client, handle func(*kgo.Record) error) {

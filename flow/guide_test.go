@@ -7,5 +7,5 @@ import (
 )
 
 func TestTheGuideQuotesTestedCode(t *testing.T) {
-	guide.Quotes(t, "../docs/flow.md", "example_test.go", "kafka/example_test.go", "websocket/example_test.go")
+	guide.Quotes(t, "../docs/build/flow.md", "example_test.go", "kafka/example_test.go", "websocket/example_test.go")
 }

@@ -260,7 +260,7 @@ func TestAFormatLinksNoOtherAndNoKafkaClient(t *testing.T) {
 }
 
 func TestTheGuideQuotesTheExamples(t *testing.T) {
-	guide.Quotes(t, "../docs/serde.md", "example_test.go", "avro/example_test.go")
+	guide.Quotes(t, "../docs/build/serde.md", "example_test.go", "avro/example_test.go")
 }
 
 func TestACancellationIsReportedAsOne(t *testing.T) {

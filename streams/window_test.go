@@ -240,5 +240,5 @@ func TestMistakesInWindowsAndJoinsAreNamed(t *testing.T) {
 }
 
 func TestTheReferenceQuotesTheExamples(t *testing.T) {
-	guide.Quotes(t, "../docs/streams-operators.md", "example_operators_test.go")
+	guide.Quotes(t, "../docs/reference/streams-operators.md", "example_operators_test.go")
 }

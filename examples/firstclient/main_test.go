@@ -58,7 +58,7 @@ func TestEachFirstClientReadsItsGreeting(t *testing.T) {
 }
 
 func TestThePageShowsTheClientsWhole(t *testing.T) {
-	page, err := os.ReadFile("../../docs/first-client.md")
+	page, err := os.ReadFile("../../docs/start/first-client.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestThePageShowsTheClientsWhole(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !strings.Contains(string(page), "\n"+string(source)+"```\n") {
-			t.Errorf("docs/first-client.md differs from %s", c.file)
+			t.Errorf("docs/start/first-client.md differs from %s", c.file)
 		}
 	}
 }

@@ -147,7 +147,7 @@ func (s site) await(line, pattern string) {
 // arrives is the outcome in which the record is written.
 const arrives = ""
 
-// indirectWriter is a row of the table in docs/indirect-writes.md.
+// indirectWriter is a row of the table in docs/reference/indirect-writes.md.
 type indirectWriter struct {
 	name string
 	// steps send a record to $TO, which they create with $SETTING. $ID is a free name.

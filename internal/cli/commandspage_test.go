@@ -22,7 +22,7 @@ const commandsPageHead = "# All commands\n\n" +
 	"`klamm man` writes manual pages. [Errors](errors.md) has the exit codes.\n"
 
 func TestTheCommandsPageIsCurrent(t *testing.T) {
-	const path = "docs/commands.md"
+	const path = "docs/reference/commands.md"
 	want := commandsPage(Root(app.New(strings.NewReader(""), io.Discard, io.Discard)))
 	if *updatePages {
 		if err := os.WriteFile(filepath.Join(moduleRoot, path), []byte(want), 0o644); err != nil {

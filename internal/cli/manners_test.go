@@ -161,9 +161,9 @@ func TestHelpTextsKeepTheirShape(t *testing.T) {
 	})
 }
 
-// TestErrorCodesAreOnTheirPage compares docs/errors.md with the codes in the program.
+// TestErrorCodesAreOnTheirPage compares docs/reference/errors.md with the codes in the program.
 func TestErrorCodesAreOnTheirPage(t *testing.T) {
-	page, err := os.ReadFile("../../docs/errors.md")
+	page, err := os.ReadFile("../../docs/reference/errors.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,11 +172,11 @@ func TestErrorCodesAreOnTheirPage(t *testing.T) {
 		listed = append(listed, m[1])
 	}
 	if !slices.Equal(listed, failure.Codes()) {
-		t.Errorf("docs/errors.md lists %v, and the codes are %v", listed, failure.Codes())
+		t.Errorf("docs/reference/errors.md lists %v, and the codes are %v", listed, failure.Codes())
 	}
 	for exit := range 8 {
 		if !strings.Contains(string(page), "\n| "+string(rune('0'+exit))+" | ") {
-			t.Errorf("docs/errors.md does not say what exit code %d is", exit)
+			t.Errorf("docs/reference/errors.md does not say what exit code %d is", exit)
 		}
 	}
 	// All codes are defined in failure.go.

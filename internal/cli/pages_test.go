@@ -30,23 +30,23 @@ var updatePages = flag.Bool("update.pages", false, "write what the commands of t
 // firstGuides are the pages that a newcomer follows one after another, with one klamm dev and in one directory.
 var firstGuides = []string{
 	"README.md",
-	"docs/getting-started.md",
-	"docs/connect-to-a-cluster.md",
-	"docs/produce-and-consume.md",
-	"docs/topics.md",
-	"docs/groups.md",
-	"docs/script-with-klamm.md",
-	"docs/share-groups.md",
-	"docs/job-queue.md",
-	"docs/use-http.md",
-	"docs/schemas.md",
-	"docs/sql.md",
+	"docs/start/getting-started.md",
+	"docs/start/connect-to-a-cluster.md",
+	"docs/build/produce-and-consume.md",
+	"docs/build/topics.md",
+	"docs/build/groups.md",
+	"docs/build/script-with-klamm.md",
+	"docs/build/share-groups.md",
+	"docs/build/job-queue.md",
+	"docs/build/use-http.md",
+	"docs/build/schemas.md",
+	"docs/build/sql.md",
 }
 
 // The pages whose broker has a store.
 const (
-	tieredPage = "docs/tiered-storage.md"
-	backupPage = "docs/backup.md"
+	tieredPage = "docs/operate/tiered-storage.md"
+	backupPage = "docs/operate/backup.md"
 )
 
 // moduleRoot is the folder that the paths of pages start from.
@@ -68,7 +68,7 @@ type page struct {
 	local bool     // it runs now, and the commands use it
 }
 
-// TestPagesAreTrue runs the blocks in README.md and docs/*.md that are marked with "tour", in order:
+// TestPagesAreTrue runs the blocks in README.md and docs/*/*.md that are marked with "tour", in order:
 //
 //	sh tour         a script. The next block, "text tour", is its standard output. A third word names a program;
 //	                without that program, the script is skipped.
@@ -104,7 +104,7 @@ func TestPagesAreTrue(t *testing.T) {
 		}
 	})
 
-	paths, err := fs.Glob(os.DirFS(moduleRoot), "docs/*.md")
+	paths, err := fs.Glob(os.DirFS(moduleRoot), "docs/*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,11 +159,11 @@ func startPage(t *testing.T, path string) *page {
 		args = append(args,
 			"--override", "klamm.rest.listeners=http://"+p.rest,
 			"--override", "klamm.registry.listeners=http://127.0.0.1:"+free[5])
-	case "docs/acls.md":
+	case "docs/operate/acls.md":
 		args = append(args,
 			"--override", "authorizer.class.name="+acl.StandardAuthorizer,
 			"--override", "super.users=User:ANONYMOUS")
-	case "docs/secure.md":
+	case "docs/operate/secure.md":
 		args = append(args, "--secure="+filepath.Join(p.dir, "klamm-secure"))
 	case tieredPage, backupPage:
 		args = []string{

@@ -15,7 +15,7 @@ import (
 // TestPagesAreTrue runs the blocks.
 func TestCommandsNamedInTheDocsExist(t *testing.T) {
 	named := regexp.MustCompile("`klamm ([^`]+)`")
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}

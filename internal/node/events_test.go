@@ -57,9 +57,9 @@ func eventsIn(list []ast.Expr) (names []string) {
 	return names
 }
 
-// TestEveryEventIsInTheBook compares the names that the code has with those of docs/events.md.
+// TestEveryEventIsInTheBook compares the names that the code has with those of docs/reference/events.md.
 func TestEveryEventIsInTheBook(t *testing.T) {
-	book, err := os.ReadFile("../../docs/events.md")
+	book, err := os.ReadFile("../../docs/reference/events.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func TestEveryEventIsInTheBook(t *testing.T) {
 					t.Errorf("%s: %q is no name of an event", set.Position(n.Pos()), s)
 				}
 				if !listed[s] {
-					t.Errorf("%s: event %s is not in docs/events.md", set.Position(n.Pos()), s)
+					t.Errorf("%s: event %s is not in docs/reference/events.md", set.Position(n.Pos()), s)
 				}
 			}
 			return true
@@ -101,7 +101,7 @@ func TestEveryEventIsInTheBook(t *testing.T) {
 	for s := range listed {
 		// The ring writes its own line.
 		if !used[s] && s != "log_line_left_out" {
-			t.Errorf("docs/events.md has %s, which nothing logs", s)
+			t.Errorf("docs/reference/events.md has %s, which nothing logs", s)
 		}
 	}
 	if len(used) < 40 {

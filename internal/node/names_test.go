@@ -20,16 +20,16 @@ import (
 	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
-// documented is a row of docs/metrics.md.
+// documented is a row of docs/reference/metrics.md.
 type documented struct {
 	kind   string
 	labels []string
 }
 
-// documentedMetrics reads the tables of docs/metrics.md: name, type and labels are the first three columns.
+// documentedMetrics reads the tables of docs/reference/metrics.md: name, type and labels are the first three columns.
 func documentedMetrics(t *testing.T) map[string]documented {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/metrics.md")
+	text, err := os.ReadFile("../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,19 +45,19 @@ func documentedMetrics(t *testing.T) map[string]documented {
 			continue
 		}
 		if _, twice := rows[name[1]]; twice {
-			t.Errorf("docs/metrics.md names %s twice", name[1])
+			t.Errorf("docs/reference/metrics.md names %s twice", name[1])
 		}
 		d := documented{kind: strings.TrimSpace(cells[2])}
 		for _, l := range names.FindAllStringSubmatch(cells[3], -1) {
 			d.labels = append(d.labels, l[1])
 		}
 		if strings.TrimSpace(cells[4]) == "" {
-			t.Errorf("docs/metrics.md does not say what %s means", name[1])
+			t.Errorf("docs/reference/metrics.md does not say what %s means", name[1])
 		}
 		rows[name[1]] = d
 	}
 	if len(rows) < 100 {
-		t.Fatalf("docs/metrics.md has %d rows", len(rows))
+		t.Fatalf("docs/reference/metrics.md has %d rows", len(rows))
 	}
 	return rows
 }
@@ -163,11 +163,11 @@ func TestEachMetricIsDocumentedAndEachDocumentedOneExists(t *testing.T) {
 	for family, kind := range all.types {
 		d, ok := find(rows, family)
 		if !ok {
-			t.Errorf("%s (%s) is not in docs/metrics.md", family, kind)
+			t.Errorf("%s (%s) is not in docs/reference/metrics.md", family, kind)
 			continue
 		}
 		if d.kind != kind && d.labels != nil {
-			t.Errorf("docs/metrics.md calls %s a %s, and it is a %s", family, d.kind, kind)
+			t.Errorf("docs/reference/metrics.md calls %s a %s, and it is a %s", family, d.kind, kind)
 		}
 	}
 	for name, d := range rows {
@@ -184,9 +184,9 @@ func TestEachMetricIsDocumentedAndEachDocumentedOneExists(t *testing.T) {
 		labels, ok := names[one]
 		switch {
 		case !ok && exceptions[name] == "":
-			t.Errorf("docs/metrics.md has %s, and a node that has worked does not", name)
+			t.Errorf("docs/reference/metrics.md has %s, and a node that has worked does not", name)
 		case ok && !slices.Equal(slices.Sorted(maps.Keys(labels)), slices.Sorted(slices.Values(d.labels))):
-			t.Errorf("docs/metrics.md gives %s the labels %v, and it has %v", name, d.labels, slices.Sorted(maps.Keys(labels)))
+			t.Errorf("docs/reference/metrics.md gives %s the labels %v, and it has %v", name, d.labels, slices.Sorted(maps.Keys(labels)))
 		}
 	}
 }

@@ -1,6 +1,6 @@
 // Package backup keeps in the store what a lost cluster needs besides its records: snapshots of the metadata and of the
 // groups' offsets. It also checks that the store works, and tells clients what a cluster has there, so that they can
-// restore it. docs/format/snapshots.md describes the objects.
+// restore it. docs/reference/format/snapshots.md describes the objects.
 package backup
 
 import (

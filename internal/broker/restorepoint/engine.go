@@ -1,6 +1,6 @@
 // Package restorepoint takes restore points, and restores from them. A point is the committed state of the whole
 // cluster at one instant. One broker, the keeper, has all leaders hold their high watermarks at the same time, lets them
-// upload what the store lacks, and writes the point. DESIGN.md has the rules, and docs/format/restore-points.md the
+// upload what the store lacks, and writes the point. DESIGN.md has the rules, and docs/reference/format/restore-points.md the
 // objects.
 package restorepoint
 

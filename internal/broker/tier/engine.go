@@ -1,6 +1,6 @@
 // Package tier keeps the older records of tiered partitions in an object store. Leaders upload ranges of their logs and
 // commit manifests through the controller, every replica deletes the segments that are uploaded, and consumers read
-// through a cache. DESIGN.md has the rules, and docs/format/tiers.md the objects.
+// through a cache. DESIGN.md has the rules, and docs/reference/format/tiers.md the objects.
 package tier
 
 import (

@@ -19,7 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client/offsetmap"
 )
 
-// The binary format of exports. docs/format/export.md describes it.
+// The binary format of exports. docs/reference/format/export.md describes it.
 const (
 	magic   = "KLAMMEX\x01" // the last byte is the version
 	maxName = 249           // of a topic

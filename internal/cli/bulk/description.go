@@ -19,7 +19,7 @@ import (
 // records in the export itself.
 const descriptionSuffix = ".klamm-topic"
 
-// description is what a complete export knows besides its records. docs/format/export.md describes its JSON.
+// description is what a complete export knows besides its records. docs/reference/format/export.md describes its JSON.
 type description struct {
 	Topic      string `json:"topic"`
 	TopicID    string `json:"topic_id,omitempty"`

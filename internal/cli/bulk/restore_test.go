@@ -33,7 +33,7 @@ func (b *broker) expectConfigs(t *testing.T, topic string, want configs) {
 }
 
 func TestTheBackupOfTheManualIsRestored(t *testing.T) {
-	_, section, _ := strings.Cut(string(readFile(t, "../../../docs/backup.md")), "## Export topics and groups")
+	_, section, _ := strings.Cut(string(readFile(t, "../../../docs/operate/backup.md")), "## Export topics and groups")
 	blocks := transcript.Blocks(section)
 	t.Chdir(t.TempDir())
 

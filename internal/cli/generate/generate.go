@@ -1,5 +1,5 @@
 // Package generate is klamm generate, which prints files for monitoring: Grafana boards, a Prometheus configuration that
-// scrapes both pages of metrics, and alert rules. docs/metrics.md documents the metrics that they use.
+// scrapes both pages of metrics, and alert rules. docs/reference/metrics.md documents the metrics that they use.
 package generate
 
 import (

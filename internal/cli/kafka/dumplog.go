@@ -380,7 +380,7 @@ func lastOffset(b []byte) int64 {
 	return record.Batch(b).LastOffset()
 }
 
-// indexEntries returns the entries of an index, and whether it is klamm's (docs/format/segments.md).
+// indexEntries returns the entries of an index, and whether it is klamm's (docs/reference/format/segments.md).
 func indexEntries(b []byte, start int64) (entries []indexEntry, klamm bool) {
 	size := 8
 	if klamm = len(b) >= 28 && string(b[:4]) == "KLIX"; klamm {

@@ -40,7 +40,7 @@ func sections() []section {
 			{"admin.listener", "", ""}, {"max.connections", "", ""}, {"max.connections.per.ip", "", ""},
 		}},
 		{"Cluster", []entry{
-			{"controller.quorum.bootstrap.servers", "", "Name the first three nodes in the file of each node. On several machines, nodes need listeners of their own; docs/run-in-production.md shows them."},
+			{"controller.quorum.bootstrap.servers", "", "Name the first three nodes in the file of each node. On several machines, nodes need listeners of their own; docs/operate/run-in-production.md shows them."},
 			{"broker.rack", "", ""},
 		}},
 		{"Data", []entry{{"log.dirs", "/var/lib/klamm", "Separate several directories with commas."}, {"log.flush.before.ack", "", ""}}},

@@ -189,7 +189,7 @@ func explain(a *app.App) *cobra.Command {
 			if len(found) == 0 {
 				f := failure.NotFound("key", key, "klamm config init --all, which lists the keys of a node")
 				if service := nodeconfig.ServiceOf(key); service != "" {
-					f.Try = "docs/keys.md, which lists the keys of " + services.Named(service).Title
+					f.Try = "docs/reference/keys.md, which lists the keys of " + services.Named(service).Title
 				}
 				if near := failure.Nearest(key, explainable(set)); near != "" {
 					f.Try = "did you mean klamm config explain " + near + "?"

@@ -235,7 +235,7 @@ func (p *facts) tryBrokers(away []int32) string {
 		return fmt.Sprintf("%s; if it never comes back: klamm node drain %d", p.start(down[0]), down[0])
 	}
 	return "klamm partition list --problems --watch; if a replica does not catch up, look for replica_truncation_refused in its broker's log, " +
-		`and see "When a follower refuses to truncate" in docs/clusters.md`
+		`and see "When a follower refuses to truncate" in docs/operate/clusters.md`
 }
 
 // held says which transaction readers of committed records wait for.

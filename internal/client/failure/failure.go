@@ -28,7 +28,7 @@ type Error struct {
 	Try   string // a command or a sentence, or empty
 }
 
-// The stable codes of failures. docs/errors.md explains each of them.
+// The stable codes of failures. docs/reference/errors.md explains each of them.
 const (
 	CodeUsage       = "K1001" // the command line is invalid
 	CodeUnreachable = "K1002" // no broker answers

@@ -2,7 +2,7 @@
 //
 // A mirror copies topics from another cluster, its source, to the cluster that holds its definition, its home. The command line,
 // the console and the service's instances never talk to each other: they read and write StateTopic. A command stores what it
-// wants, and the service stores what it has done. docs/format/mirrors.md describes the records.
+// wants, and the service stores what it has done. docs/reference/format/mirrors.md describes the records.
 //
 // Start reading at definition.go, records.go and operations.go.
 package mirrors

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// Piece maps some records of one partition. It is stored as JSON, as docs/format/export.md describes.
+// Piece maps some records of one partition. It is stored as JSON, as docs/reference/format/export.md describes.
 type Piece struct {
 	// TopicID identifies the topic that received the records.
 	TopicID string `json:"topic_id"`

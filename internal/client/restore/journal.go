@@ -39,7 +39,7 @@ func newJournal(steps []string) journal {
 	return j
 }
 
-// stepOf returns the name of a step. docs/format/snapshots.md lists the parts of each kind, which must not change.
+// stepOf returns the name of a step. docs/reference/format/snapshots.md lists the parts of each kind, which must not change.
 func stepOf(parts ...any) string {
 	digest := sha256.New()
 	for _, part := range parts {

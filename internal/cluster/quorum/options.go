@@ -1,7 +1,7 @@
 // Package quorum keeps the metadata log: etcd's raft over a partition log whose entries are Kafka's
 // metadata records, with snapshots. A Quorum is a loop around raft, and hosts the controller: while this
 // node leads, its decider answers what Ask brings. What is committed goes to the broker's metadata feed.
-// DESIGN.md describes the parts, and docs/format/metadata-log.md the files.
+// DESIGN.md describes the parts, and docs/reference/format/metadata-log.md the files.
 package quorum
 
 import (

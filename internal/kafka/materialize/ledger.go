@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// version is the version of the keys and values below. docs/format/views.md describes them.
+// version is the version of the keys and values below. docs/reference/format/views.md describes them.
 const version = 1
 
 // The first byte of a key in the store.

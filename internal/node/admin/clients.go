@@ -26,7 +26,7 @@ type Clients struct {
 	Clients   []Client  `json:"clients"`
 }
 
-// Client is a connection in the response to GET /clients, which docs/admin.md describes. Its lists are sorted and
+// Client is a connection in the response to GET /clients, which docs/reference/admin.md describes. Its lists are sorted and
 // never null.
 type Client struct {
 	Connection         uint64     `json:"connection"`

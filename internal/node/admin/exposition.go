@@ -30,7 +30,7 @@ import (
 // Packages with metrics get a prometheus.Registerer from the node. Series for each client go into the detail
 // registry instead. Costly values are computed by a Collector when a page
 // is requested, not while clients wait. Label values that clients choose must go through label, because one that is
-// not UTF-8 breaks the whole page. docs/metrics.md lists all names, and a test compares it with a running node.
+// not UTF-8 breaks the whole page. docs/reference/metrics.md lists all names, and a test compares it with a running node.
 //
 // A table produces the series of partitions and groups, family by family. For /metrics, a collector passes them to
 // the client library. On /metrics/detail there can be hundreds of thousands, so they are written directly: the

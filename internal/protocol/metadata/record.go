@@ -3,7 +3,7 @@
 // difference between two images. The records have the formats of Apache Kafka 4.4. Snapshots
 // also keep records that this release does not use.
 //
-// The package has no goroutine, clock or I/O. docs/format/metadata-log.md describes the records on disk.
+// The package has no goroutine, clock or I/O. docs/reference/format/metadata-log.md describes the records on disk.
 package metadata
 
 import (

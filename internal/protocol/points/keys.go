@@ -1,6 +1,6 @@
 // Package points has what brokers, the controller and clients share about restore points: their keys, the names and
 // formats of their objects, their state in the metadata, and clients' queries. A restore point is the committed state
-// of a whole cluster at one instant. docs/format/restore-points.md describes the objects.
+// of a whole cluster at one instant. docs/reference/format/restore-points.md describes the objects.
 package points
 
 import "github.com/klamm/klamm/internal/protocol/wire"

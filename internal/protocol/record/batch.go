@@ -1,6 +1,6 @@
 // Package record reads, checks, builds and converts Kafka's record batches. A [Batch] is a slice
 // of a request or of a segment, and its methods read the fields without copying them.
-// docs/format/record-batch.md has the formats.
+// docs/reference/format/record-batch.md has the formats.
 //
 // The package has no goroutines and no global state. A [Codecs] value holds the compressors and
 // their memory.

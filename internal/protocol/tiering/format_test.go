@@ -32,7 +32,7 @@ func TestKeysSayWhatTheyWereMadeOf(t *testing.T) {
 
 // documented returns the example that follows a heading in the description of the format, as it is in the store.
 func documented(t testing.TB, heading string) []byte {
-	page, err := os.ReadFile("../../../docs/format/tiers.md")
+	page, err := os.ReadFile("../../../docs/reference/format/tiers.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
 // Package tiering has what brokers, the controller and clients share about tiered storage: its keys, the names and formats
-// of the objects in the store, and the status that a broker reports. docs/format/tiers.md describes the objects.
+// of the objects in the store, and the status that a broker reports. docs/reference/format/tiers.md describes the objects.
 package tiering
 
 import "strings"

@@ -14,7 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/sql-functions.md")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/sql-functions.md")
 
 const referenceIntroduction = `# SQL functions
 
@@ -77,7 +77,7 @@ func TestTheReferenceIsCurrent(t *testing.T) {
 	ksql, standard := functionsOf(l)
 	page := referenceIntroduction + tablesOf(l, ksql, "##") + standardIntroduction + tablesOf(l, standard, "###")
 
-	const path = "../../../docs/sql-functions.md"
+	const path = "../../../docs/reference/sql-functions.md"
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(page), 0o644); err != nil {
 			t.Fatal(err)

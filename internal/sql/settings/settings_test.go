@@ -17,7 +17,7 @@ func TestTheManualHasEverySettingAndEveryDefaultIsValid(t *testing.T) {
 			t.Errorf("%s: %s %v", k.Name, warning, err)
 		}
 	}
-	if page, err := os.ReadFile("../../../docs/sql-reference.md"); err != nil || !strings.Contains(string(page), table) {
+	if page, err := os.ReadFile("../../../docs/reference/sql-reference.md"); err != nil || !strings.Contains(string(page), table) {
 		t.Errorf("the manual lacks this table (%v):\n%s", err, table)
 	}
 }

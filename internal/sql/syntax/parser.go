@@ -1,4 +1,4 @@
-// Package syntax parses the statements of ksqlDB's dialect, and the additions that docs/sql-reference.md lists. It knows nothing about the
+// Package syntax parses the statements of ksqlDB's dialect, and the additions that docs/reference/sql-reference.md lists. It knows nothing about the
 // sources and functions that they name.
 package syntax
 

@@ -8,5 +8,5 @@
 // Storage errors are KAFKA_STORAGE_ERROR. A full disk refuses appends until there is space.
 // A failed fsync stops the directory, and [Dir.Run] returns it.
 //
-// DESIGN.md says how the package works, and docs/format/ has the formats.
+// DESIGN.md says how the package works, and docs/reference/format/ has the formats.
 package commitlog

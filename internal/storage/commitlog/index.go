@@ -11,7 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
-// The index file of a sealed segment. docs/format/segments.md has its format. It is a cache, and if it
+// The index file of a sealed segment. docs/reference/format/segments.md has its format. It is a cache, and if it
 // is missing or wrong, the index is built from the segment.
 const (
 	indexMagic     = "KLIX\x01\x00\x00\x00"

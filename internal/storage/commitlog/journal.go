@@ -18,7 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
-// The journal consists of frames. docs/format/journal.md has the format.
+// The journal consists of frames. docs/reference/format/journal.md has the format.
 const (
 	journalFile  = "klamm.journal"
 	frameHead    = 8

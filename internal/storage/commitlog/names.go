@@ -10,7 +10,7 @@ import (
 )
 
 // The names of the files in a partition's directory say which of them make up the log, so that a
-// lost journal costs time but no records. docs/format/segments.md has the rules.
+// lost journal costs time but no records. docs/reference/format/segments.md has the rules.
 
 // segmentID names a segment's file, which replaces everything that older generations have from
 // offset base on, up to until.

@@ -18,7 +18,7 @@ import (
 // All durable logs of a directory share a write-ahead log. A small append goes to its segment,
 // in the page cache, and also to the shared log, where one fsync makes it durable together with
 // those of other partitions. Before the shared log runs out of space, the segments are synced.
-// docs/format/write-ahead-log.md describes the entries.
+// docs/reference/format/write-ahead-log.md describes the entries.
 
 // maxSmall is the size up to which appends go to the write-ahead log. With 16 writers, 60 KB go
 // there 1.4 times as fast as with an fsync of each segment, and 125 KB half as fast.

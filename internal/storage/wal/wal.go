@@ -4,7 +4,7 @@
 //
 // The log lives as long as the process that writes it. The next process reads what is
 // left after a crash, brings the files up to date, and removes the log.
-// docs/format/write-ahead-log.md has the format.
+// docs/reference/format/write-ahead-log.md has the format.
 package wal
 
 import (

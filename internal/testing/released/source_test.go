@@ -125,7 +125,12 @@ var (
 // addDocumented adds metrics and log events from their pages, which tests of the node compare with the code.
 func addDocumented(t *testing.T, to entries) {
 	read := func(page string) string {
-		text, err := os.ReadFile(filepath.Join(*source, "docs", page))
+		path := filepath.Join(*source, "docs", page) // until 0.6, the manual had no folders
+		if paths, _ := filepath.Glob(filepath.Join(*source, "docs", "*", page)); len(paths) > 0 {
+			path = paths[0]
+		}
+
+		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,6 @@
 //go:build unix
 
-// Migrate runs docs/migrate.md as printed, against Apache Kafka. README.md describes it.
+// Migrate runs docs/operate/migrate.md as printed, against Apache Kafka. README.md describes it.
 package main
 
 import (

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-const pagePath = "docs/migrate.md"
+const pagePath = "docs/operate/migrate.md"
 
 // page hands out the commands and files of the page in their order. So a block that is added, removed or moved fails the suite.
 type page struct {

@@ -15,7 +15,7 @@ var everywhere = regexp.MustCompile(`^(-o|-X|--timeout|--command-config)$`)
 
 // command is a command line from the manual.
 type command struct {
-	page  string   // the file in docs that prints it
+	page  string   // the file name of the page that prints it
 	name  string   // its words before the first argument, such as "topic delete"
 	args  []string // arguments and flags
 	env   []string // more variables
@@ -35,7 +35,12 @@ func (c command) String() string {
 // checkPrinted returns an error unless the page has the command and each of its flags. So the operator knows only the manual, and
 // a page that loses a command fails the suite.
 func (c command) checkPrinted() error {
-	path := filepath.Join("docs", c.page)
+	paths, _ := filepath.Glob(filepath.Join("docs", "*", c.page))
+	if len(paths) != 1 {
+		return fmt.Errorf("the manual has %d pages named %s", len(paths), c.page)
+	}
+
+	path := paths[0]
 	page, err := os.ReadFile(path)
 	if err != nil {
 		return err

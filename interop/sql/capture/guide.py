@@ -1,4 +1,4 @@
-"""Runs docs/database-to-view.md as it is printed, apart from its ports.
+"""Runs docs/build/database-to-view.md as it is printed, apart from its ports.
 
 A block "sh guide" is a script, and a "text guide" after it is its output. A script that is marked "soon" is repeated
 until it gives that output.
@@ -15,7 +15,7 @@ BLOCKS = re.compile(r"```sh guide( soon)?\n(.*?)```\n(?:\n```text guide\n(.*?)``
 def follow_guide(work: Path) -> None:
     """Raises a Failure at the first script that fails or prints something else."""
     ports = {"5432": POSTGRES, "5433": WIRE}
-    page = re.sub("|".join(ports), lambda port: str(ports[port[0]]), Path("docs/database-to-view.md").read_text())
+    page = re.sub("|".join(ports), lambda port: str(ports[port[0]]), Path("docs/build/database-to-view.md").read_text())
     exports = "".join(re.findall(r"^export .*\n", page, re.MULTILINE))
 
     blocks = BLOCKS.findall(page)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// pair is the same SQL for Klamm and for DuckDB. The two differ only where docs/sql-reference.md lists a difference.
+// pair is the same SQL for Klamm and for DuckDB. The two differ only where docs/reference/sql-reference.md lists a difference.
 type pair struct{ klamm, duckdb string }
 
 func same(format string, args ...any) pair {

@@ -7,7 +7,7 @@
 // For the same reason, damaged files are not repaired. The first error fails the whole database, and its owner starts
 // over with an empty one.
 //
-// docs/format/streams-state.md describes the keys and the files.
+// docs/reference/format/streams-state.md describes the keys and the files.
 package state
 
 import (

@@ -73,7 +73,7 @@ func TestEachChangeGetsItsRuleAndVerdict(t *testing.T) {
 
 func TestTheDocsListEveryBreakingRule(t *testing.T) {
 	var listed []string
-	page := string(read(t, "../../../../docs/schema-formats.md"))
+	page := string(read(t, "../../../../docs/reference/schema-formats.md"))
 	for _, name := range regexp.MustCompile("`([A-Z_*]*_[A-Z_*]*)`").FindAllStringSubmatch(page, -1) {
 		listed = append(listed, strings.ReplaceAll(name[1], "*", ".*"))
 	}
@@ -81,7 +81,7 @@ func TestTheDocsListEveryBreakingRule(t *testing.T) {
 	for _, c := range ruleCases(t) {
 		for _, rule := range c.rules {
 			if strings.ContainsAny(rule, "!~") && !documented.MatchString(rule) {
-				t.Errorf("docs/schema-formats.md lacks %s", rule)
+				t.Errorf("docs/reference/schema-formats.md lacks %s", rule)
 			}
 		}
 	}

@@ -12,7 +12,7 @@ export interface List<T> {
   notes?: string[];
 }
 
-/** A failure as the server describes it. docs/errors.md has the codes. */
+/** A failure as the server describes it. docs/reference/errors.md has the codes. */
 export interface Problem {
   code: string;
   what: string;
