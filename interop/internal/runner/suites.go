@@ -115,8 +115,8 @@ var suites = []suite{
 		// These scripts are only for Klamm.
 		maySkip: []string{
 			"acl", "backup", "cluster", "cluster_recover", "cluster_restore", "connect", "connect_server", "group_history", "grow",
-			"local", "login", "mirror", "node", "node_balancer", "queue", "records_csv_schema", "schema", "secure",
-			"topic_pending", "topic_restore",
+			"local", "login", "mirror", "node", "node_balancer", "queue", "records_avro_json", "records_csv_schema",
+			"schema", "secure", "topic_pending", "topic_restore",
 		},
 	},
 	{
