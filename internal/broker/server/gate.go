@@ -186,10 +186,12 @@ func (g *gate) stall(n *guest) bool {
 	switch {
 	case n.in == nil, g.turns.Len() == 0 && v.queue.Len() == 0:
 		return true
+	case n.stalled:
+		// There must be room for all guests that may stall next. Guests ask at different times, so with room for only one,
+		// just one place could become free in each stallCheckInterval.
+		return g.stalled <= mostStalled-mostGuests
 	case g.stalled >= mostStalled:
 		return false
-	case n.stalled:
-		return true
 	}
 
 	n.stalled = true

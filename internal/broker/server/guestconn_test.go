@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
 func host(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}) }
@@ -49,16 +50,32 @@ type pacedLogin struct {
 	pause   time.Duration
 	wrong   bool // its password
 	partial bool // its first message is incomplete
+	client  int
+}
+
+// by returns the login of a numbered client.
+func (l pacedLogin) by(client int) pacedLogin {
+	l.client = client
+	return l
+}
+
+// awaitOwnInstant waits for an instant at which no other client acts. Goroutines that wake at the same instant run in any order,
+// which would give each run other queues. All pauses are multiples of the period, so they keep the clients apart.
+func (l pacedLogin) awaitOwnInstant() {
+	const period = 50 * time.Microsecond
+	time.Sleep(cadence.Until(period) + time.Duration(l.client))
 }
 
 var goodLogin = pacedLogin{steps: 4, pause: 100 * time.Millisecond}
 
 func (l pacedLogin) succeeds(ctx context.Context, g *gate, ip netip.Addr) bool {
+	l.awaitOwnInstant()
 	c := newGuestConn(g, &pacedConn{pause: l.pause}, ip)
 	if !c.enter(ctx) {
 		return false
 	}
 
+	l.awaitOwnInstant()
 	if !l.partial {
 		c.writes++
 	}
@@ -103,7 +120,7 @@ func TestGoodClientsGetInAtTheirFirstAttempt(t *testing.T) {
 			for i := range c.bad {
 				bad.Go(func() {
 					for backoff.Sleep(ctx, 50*time.Millisecond) {
-						c.badLogin.succeeds(ctx, g, host(i%c.hosts))
+						c.badLogin.by(i).succeeds(ctx, g, host(i%c.hosts))
 					}
 				})
 			}
@@ -113,18 +130,47 @@ func TestGoodClientsGetInAtTheirFirstAttempt(t *testing.T) {
 			var failed atomic.Int64
 			for i := range c.good {
 				good.Go(func() {
-					if !goodLogin.succeeds(ctx, g, host(i%c.hosts)) {
+					if !goodLogin.by(c.bad+i).succeeds(ctx, g, host(i%c.hosts)) {
 						failed.Add(1)
 					}
 				})
 			}
 			good.Wait()
 
-			if took := time.Since(began); failed.Load() > 0 || took > c.within {
+			if took := time.Since(began).Truncate(time.Millisecond); failed.Load() > 0 || took > c.within {
 				t.Errorf("%s: %d failed, and the last took %s", name, failed.Load(), took)
 			}
 		})
 	}
+}
+
+// Guests ask in any order. In the worst one, all that have stalled ask before any of the others.
+func TestStalledGuestsMakeRoomForAllThatStallNext(t *testing.T) {
+	inBubble(t, func(t *testing.T, g *gate) {
+		entered := make(chan *guest, 2*mostGuests+mostStalled)
+		for i := range cap(entered) {
+			go func() { entered <- enterGate(t.Context(), g, host(i), func() {}) }()
+		}
+		synctest.Wait()
+
+		stalled := make([]*guest, mostStalled)
+		for i := range stalled {
+			stalled[i] = <-entered
+			g.stall(stalled[i])
+		}
+
+		for _, n := range stalled {
+			if !g.stall(n) {
+				g.leave(n, loginAbandoned)
+			}
+		}
+
+		for i := range mostGuests {
+			if !g.stall(<-entered) {
+				t.Fatalf("only %d guests could pass their place on", i)
+			}
+		}
+	})
 }
 
 func TestSlowClientsDoNotCloseEachOther(t *testing.T) {
