@@ -171,7 +171,7 @@ func TestStrangersCostNobodyElse(t *testing.T) {
 	}
 }
 
-// Far more clients than there is room for connect and never log in: they say nothing, send half a request, or announce a large token and
+// More clients than there is room for connect and never log in: they say nothing, send half a request, or announce a large token and
 // send little of it. They have to make room for each other, hold little memory, and keep nobody from logging in.
 func TestCrowdsThatNeverLogInCostNobodyElse(t *testing.T) {
 	g := guard(t, "SASL_PLAINTEXT")
@@ -183,11 +183,11 @@ func TestCrowdsThatNeverLogInCostNobodyElse(t *testing.T) {
 	handshake := frame(&wire.SaslHandshakeRequest{Mechanism: "PLAIN"}, 1, 1)
 	large := frame(&wire.SaslAuthenticateRequest{AuthBytes: make([]byte, 500_000)}, 1, 2)
 	sent := [][]byte{nil, handshake[:10], append(bytes.Clone(handshake), large[:1000]...)}
-	const crowd, room = 1300, 1024 // room is how many may be there that have not logged in
+	const crowd = 1800 // two thirds of them speak, and 1,024 may log in at a time
 	var was, is runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&was)
-	var gone atomic.Int32
+	var answered atomic.Int32
 	for i := range crowd {
 		c, err := g.dial()
 		if errors.Is(err, syscall.EMFILE) {
@@ -199,11 +199,12 @@ func TestCrowdsThatNeverLogInCostNobodyElse(t *testing.T) {
 		defer c.Close()
 		go func() {
 			_, _ = c.Write(sent[i%len(sent)]) // it may have to make room already
-			_, _ = io.Copy(io.Discard, c)
-			gone.Add(1)
+			if n, _ := c.Read(make([]byte, 1)); n > 0 {
+				answered.Add(1)
+			}
 		}()
 	}
-	until(t, "those without room are gone", func() bool { return gone.Load() >= crowd-room })
+	until(t, "each handshake is answered", func() bool { return answered.Load() == crowd/3 })
 	runtime.GC()
 	runtime.ReadMemStats(&is)
 	// The race detector's memory counts too.
