@@ -204,13 +204,12 @@ func (h *history) at(key ref, time int64) timestamped {
 	case isCurrent:
 	case isEarly && isLater:
 		h.reportLaterRow(earlyRecord, time, e.Timestamp)
+		h.checkVersions(time) // compaction may be why the table begins so late
 	case time < *h.replaced.expired && (isLater || !exists):
 		h.reportLaterRow(expiredRow, time, *h.replaced.expired)
 	default:
 		exists = exists && !isLater
-		if lacks := h.first.Lacks(); time < lacks {
-			h.reportMissingVersions(time, lacks)
-		}
+		h.checkVersions(time)
 	}
 
 	h.lookups.note(encoded, time, isEarly && !exists)

@@ -46,10 +46,16 @@ func (h *history) reportDisorder(time, replaced int64) {
 	})
 }
 
-func (h *history) reportMissingVersions(time, lacks int64) {
+// checkVersions reports a record from a time for which the table may lack rows.
+func (h *history) checkVersions(time int64) {
 	const message = "records may have met outdated rows of a table, because it lacks some of its earlier rows: " +
 		"they were compacted, merged, or computed from input that was out of time order; " +
 		"join the table's own sources instead, or write it again with every update and a min.compaction.lag.ms"
+
+	lacks := h.first.Lacks()
+	if time >= lacks {
+		return
+	}
 
 	h.task.Doubt("streams_versions_missing", message, func(record string) string {
 		return fmt.Sprintf("%s is from %s, and the table has all updates only from %s on",

@@ -79,9 +79,15 @@ func TestAJoinNamesTheWriterOfItsTableThatDoesNotGetOn(t *testing.T) {
 }
 
 func TestAJoinWithACompactedTableIsReported(t *testing.T) {
+	t.Run("within the table's time", func(t *testing.T) { joinCompactedTable(t, 1) })
+	t.Run("before its first row", func(t *testing.T) { joinCompactedTable(t, 0) })
+}
+
+// joinCompactedTable joins an order whose price is gone. Some rows of another key are older than the order.
+func joinCompactedTable(t *testing.T, earlyRows int) {
 	inBubble(t, func(b *bubble) {
 		b.createOrdersAndPrices("cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0.01")
-		b.writeEvents("prices", 0, 0, 1, page)
+		b.writeEvents("prices", 0, 0, earlyRows, page)
 		for s := 1; s < 10; s += 3 {
 			b.writePrices(s, s+3)
 		}
@@ -92,7 +98,7 @@ func TestAJoinWithACompactedTableIsReported(t *testing.T) {
 			defer cl.Close()
 
 			records := cl.PollFetches(ctx).Records()
-			return len(records) > 1 && records[1].Offset > 6
+			return len(records) > earlyRows && records[earlyRows].Offset > 6
 		})
 
 		b.writeEvents("orders", 0, 2, 3, allKey)
