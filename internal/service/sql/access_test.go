@@ -31,7 +31,7 @@ func newSecureCluster(t *testing.T, overrides ...string) *cluster {
 	config := []string{"listeners=SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol=SASL_PLAINTEXT",
 		"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", "connection.failed.authentication.delay.ms=0",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"super.users=User:app;User:ANONYMOUS", noRebalanceDelay + "=0",
+		"super.users=User:app;User:ANONYMOUS", noRebalanceDelay + "=0", compaction + "=false",
 		`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required ` +
 			`username="app" password="right" user_app="right" user_alice="alice-secret" user_bob="bob-secret";`}
 	addr := apptest.Broker(t, append(config, overrides...)...)

@@ -32,6 +32,10 @@ const patience = 2 * time.Minute
 // noRebalanceDelay, set to 0, lets a query start at once.
 const noRebalanceDelay = "group.streams.initial.rebalance.delay.ms"
 
+// compaction, set to false, keeps the earlier rows of tables. Tests give rows times from 1970, so each commit ends a segment, and
+// the cleaner could remove them before a join has read them.
+const compaction = "log.cleaner.enable"
+
 // cluster is a broker, and how its servers connect.
 type cluster struct {
 	t      *testing.T
@@ -41,7 +45,8 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Parallel()
-	b, err := klamm.Start(context.Background(), klamm.Options{Config: map[string]string{noRebalanceDelay: "0"}})
+	config := map[string]string{noRebalanceDelay: "0", compaction: "false"}
+	b, err := klamm.Start(context.Background(), klamm.Options{Config: config})
 	if err != nil {
 		t.Fatal(err)
 	}
