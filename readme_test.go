@@ -10,7 +10,7 @@ import (
 	"github.com/klamm/klamm"
 )
 
-func TestTheExampleOfTheReadmeWorks(t *testing.T) {
+func TestTheFirstExampleOfTheGuideWorks(t *testing.T) {
 	ctx := t.Context()
 	// begin
 	broker, err := klamm.Start(ctx, klamm.Options{Topics: []klamm.Topic{{Name: "orders"}}})
@@ -28,7 +28,7 @@ func TestTheExampleOfTheReadmeWorks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	readme, err := os.ReadFile("README.md")
+	readme, err := os.ReadFile("docs/build/embed-in-go.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,6 +41,6 @@ func TestTheExampleOfTheReadmeWorks(t *testing.T) {
 	_, runs, _ := strings.Cut(string(self), "// begin\n")
 	runs, _, _ = strings.Cut(runs, "\t// end")
 	if runs = strings.TrimPrefix(strings.ReplaceAll(runs, "\n\t", "\n"), "\t"); runs != shown {
-		t.Errorf("README.md shows\n%s\nand what runs here is\n%s", shown, runs)
+		t.Errorf("docs/build/embed-in-go.md shows\n%s\nand what runs here is\n%s", shown, runs)
 	}
 }
