@@ -21,6 +21,10 @@ contents:
   - {expand: true, src: "${STAGE}/man", dst: /usr/share/man/man1, type: tree}
   - {src: LICENSE, dst: /usr/share/doc/klamm/copyright, packager: deb, file_info: {mode: 0644}}
   - {src: LICENSE, dst: /usr/share/licenses/klamm/LICENSE, type: license, packager: rpm, file_info: {mode: 0644}}
+  - expand: true
+    src: "${STAGE}/licenses-linux-${ARCH}"
+    dst: /usr/share/licenses/klamm/THIRD-PARTY-LICENSES # not in /usr/share/doc, which slim systems leave out
+    file_info: {mode: 0644}
 scripts:
   postinstall: release/scripts/installed
   preremove: release/scripts/removing
