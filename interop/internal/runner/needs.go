@@ -103,6 +103,7 @@ var checkNeeds = map[string][]*need{
 		program("shellcheck", "shellcheck"),
 		{name: "ruff and mypy", requires: []*need{venv}, download: "interop/internal/linters python"},
 		{name: "oxlint", requires: []*need{npm}, download: "interop/internal/linters javascript"},
+		{name: "actionlint", download: "interop/internal/linters workflows"},
 	},
 }
 
