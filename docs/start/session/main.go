@@ -1,4 +1,4 @@
-// Command session records the terminal session in the README. It runs the command lines in session.txt, and writes an
+// Command session records the terminal session in the first guide. It runs the command lines in session.txt, and writes an
 // asciinema recording and a picture. docs/start/session/record calls it.
 package main
 

@@ -2,7 +2,7 @@
 // report their loads to it, package placement plans the moves, and package controller carries them out.
 //
 // All its state is soft: a new controller collects reports, and plans again. [Machine] decides, and [Engine] hosts it.
-// docs/operate/balancing.md has the goals and the keys.
+// docs/reference/cluster-reference.md has the goals.
 package balancer
 
 import (

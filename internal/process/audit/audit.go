@@ -1,4 +1,4 @@
-// Package audit writes the audit log, in one form for brokers and services. docs/operate/audit.md describes its entries.
+// Package audit writes the audit log, in one form for brokers and services. docs/operate/audit.md introduces it.
 package audit
 
 import (

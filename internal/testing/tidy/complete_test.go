@@ -208,7 +208,7 @@ func TestDocumentationIsWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	pages := []string{
-		"README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md",
+		"README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md",
 		"internal/testing/sim/README.md", "internal/testing/sim/oracle/README.md",
 	}
 	err = filepath.WalkDir(filepath.Join(root, "docs"), func(path string, d os.DirEntry, err error) error {

@@ -16,7 +16,7 @@ type page struct {
 	blocks []string
 }
 
-// readPage takes the blocks before the section on MirrorMaker. Those marked tour have a test of their own.
+// readPage takes the page's blocks. Those marked tour have a test of their own.
 func readPage(places *strings.Replacer) (*page, error) {
 	text, err := os.ReadFile(pagePath)
 	if err != nil {
@@ -24,8 +24,7 @@ func readPage(places *strings.Replacer) (*page, error) {
 	}
 
 	p := &page{}
-	procedure, _, _ := strings.Cut(string(text), "\n## With MirrorMaker 2\n")
-	for _, block := range regexp.MustCompile("(?ms)^```([^\n]*)\n(.*?)\n```$").FindAllStringSubmatch(procedure, -1) {
+	for _, block := range regexp.MustCompile("(?ms)^```([^\n]*)\n(.*?)\n```$").FindAllStringSubmatch(string(text), -1) {
 		if !strings.Contains(block[1], "tour") {
 			p.blocks = append(p.blocks, places.Replace(block[2]))
 		}
