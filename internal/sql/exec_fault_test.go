@@ -32,6 +32,17 @@ func TestASumThatOverflowsIsNullUntilItFitsAgain(t *testing.T) {
 	r.wantFault(exec.FailedExpression, "SUM gave NULL: the number is too large for DECIMAL(4, 2)")
 }
 
+func TestAPersistentQueryReportsAWrongInteger(t *testing.T) {
+	t.Parallel()
+	for second, fault := range map[string]string{"1": "SUM has overflowed", "0.5": "drops the fraction"} {
+		r := run(t, streamS+"CREATE TABLE r AS SELECT k, SUM(n) AS n FROM s GROUP BY k", exec.TopicLimits{}, nil)
+		r.send(1, "a", `{"n": 2147483647}`)
+		r.send(1, "a", `{"n": `+second+`}`)
+
+		r.wantFault(exec.Warning, fault)
+	}
+}
+
 func TestOneRowDoesNotStopAPersistentQuery(t *testing.T) {
 	t.Parallel()
 	large := fmt.Sprintf(`{"n": 20000, "text": %q}`, strings.Repeat("x", 20_000))

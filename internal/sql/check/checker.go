@@ -30,6 +30,8 @@ type Checker struct {
 	Meter *meter.Meter
 	// Standard chooses the standard dialect.
 	Standard bool
+	// DefaultDialect says that nobody has chosen a dialect.
+	DefaultDialect bool
 	// Bounded says that the statement ends by itself, so that NOW has one value in it.
 	Bounded bool
 	// KeepsNow leaves every use of the current time as one call of the type types.Instant, for the caller to replace.
@@ -201,6 +203,8 @@ func (c *Checker) explicitCast(e *syntax.Cast) (*Expr, error) {
 		advice := "the reference of functions has other conversions, such as FROM_UNIXTIME and FROM_BYTES"
 		return nil, e.Pos.Failf(sqlstate.CannotCoerce, "%s cannot be cast to %s; %s", value.Type, e.Type, advice)
 	}
+
+	c.warnAboutCast(value, e.Type)
 	return new(*c.cast(value, e.Type)), nil
 }
 
@@ -299,8 +303,10 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 		return nil, e.Pos.Failf(sqlstate.WrongObjectType,
 			"DISTINCT needs an aggregate function with an argument; remove it")
 	}
-	if f.Warning != "" && !slices.Contains(c.Warnings, f.Warning) {
-		c.Warnings = append(c.Warnings, f.Warning)
+
+	c.warnAboutCall(e)
+	if f.Warning != "" {
+		c.Warnf("%s", f.Warning)
 	}
 	out := &Expr{Name: f.Name, Distinct: e.Distinct, Args: make([]*Expr, len(e.Args)), Source: e.Node}
 	out.Op = map[function.Kind]syntax.Operator{function.KindScalar: OpCall, function.KindAggregate: OpAggregate, function.KindTable: OpExplode}[f.Kind]

@@ -146,6 +146,8 @@ type Statement struct {
 	// SQL is its text with a semicolon. Params is the highest number of a parameter in it.
 	SQL    string
 	Params int
+	// DefaultDialect says that it has ksqlDB's dialect, although neither the session nor the server has asked for it.
+	DefaultDialect bool
 
 	dialect   string // in which it was parsed, which a later SET does not change
 	extension Extension
@@ -182,7 +184,13 @@ func (s *Session) Parse(ctx context.Context, text syntax.Text) (*Statement, erro
 		dialect = settings.Standard
 	}
 
-	return &Statement{Statement: parsed, SQL: text.SQL + ";", Params: params, dialect: dialect}, nil
+	return &Statement{
+		Statement:      parsed,
+		SQL:            text.SQL + ";",
+		Params:         params,
+		DefaultDialect: current[settings.Dialect] == "" && !definesView(parsed),
+		dialect:        dialect,
+	}, nil
 }
 
 // Run parses and executes a statement without parameters.
@@ -241,6 +249,7 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 			x.planner.Settings[settings.Dialect] = parsedIn
 		}
 		x.planner.Standard = x.planner.Settings.IsStandard()
+		x.planner.DefaultDialect = statement.DefaultDialect
 		if x.planner.Zone, err = x.planner.Settings.Zone(); err != nil {
 			return nil, err
 		}

@@ -102,6 +102,8 @@ func (x *execution) insert(s *syntax.Insert) (Result, error) {
 	scope := target.Scope("")
 	var failed error
 	compiler := &eval.Compiler{Functions: x.Functions, OnError: func(err error) { failed = cmp.Or(failed, err) }, Meter: x.meter}
+	compiler.OnWarning = func(err error) { x.planner.Warnf("%v", err) }
+
 	emptyRowBytes := 0 // as a record, which names the columns that the statement leaves out too
 	for _, column := range scope {
 		emptyRowBytes += len(column.Name) + types.Size(nil)

@@ -2,6 +2,7 @@ package eval
 
 import (
 	"errors"
+	"fmt"
 	"math"
 
 	"github.com/klamm/klamm/internal/sql/check"
@@ -17,11 +18,13 @@ var (
 
 func (c *Compiler) arithmetic(e *check.Expr, args []Func) Func {
 	fail := func(err error) any { return c.Fail("the operator "+string(e.Op), err) }
+	overflowed := c.overflowReporter("the operator " + string(e.Op))
+
 	switch e.Type.Kind {
 	case types.KindInt:
-		return strictPair(args, integers[int32](e.Op, fail))
+		return strictPair(args, integers[int32](e.Op, fail, overflowed))
 	case types.KindBigInt:
-		return strictPair(args, integers[int64](e.Op, fail))
+		return strictPair(args, integers[int64](e.Op, fail, overflowed))
 	case types.KindDouble:
 		if e.Op == syntax.Remainder {
 			return strictPair(args, func(a, b any) any { return math.Mod(a.(float64), b.(float64)) })
@@ -55,19 +58,42 @@ func numbers[T int32 | int64 | float64](op syntax.Operator) func(a, b any) any {
 	return func(a, b any) any { return a.(T) / b.(T) }
 }
 
-func integers[T int32 | int64](op syntax.Operator, fail func(error) any) func(a, b any) any {
-	if op != syntax.Divide && op != syntax.Remainder {
-		return numbers[T](op)
-	}
-	isQuotient := op == syntax.Divide
+// integers returns an operator that wraps around where the standard dialect fails.
+func integers[T int32 | int64](op syntax.Operator, fail func(error) any, overflowed func()) func(a, b any) any {
+	exact, wrapping := exactIntegers[T](op, types.ErrOverflowed), numbers[T](op)
+
 	return func(a, b any) any {
+		v, err := exact(a, b)
 		switch {
-		case b.(T) == 0:
-			return fail(types.ErrDivisionByZero)
-		case isQuotient:
-			return a.(T) / b.(T)
+		case err == nil:
+			return v
+		case errors.Is(err, types.ErrOverflowed):
+			overflowed()
+			return wrapping(a, b)
 		}
-		return a.(T) % b.(T)
+		return fail(err)
+	}
+}
+
+// negated watches an operand whose sign an operation reverses.
+func (c *Compiler) negated(what string, operand Func) Func {
+	overflowed := c.overflowReporter(what)
+
+	return func(row types.Row) any {
+		v := operand(row)
+		if types.IsLowestInteger(v) {
+			overflowed()
+		}
+		return v
+	}
+}
+
+// overflowReporter returns the function that tells OnWarning about an overflow in an operation.
+func (c *Compiler) overflowReporter(what string) func() {
+	return func() {
+		if c.OnWarning != nil {
+			c.OnWarning(fmt.Errorf("%s %w", what, types.ErrOverflowed))
+		}
 	}
 }
 

@@ -24,6 +24,8 @@ type Compiler struct {
 	Functions *function.Library
 	// OnError is told why an expression has failed. The expression is NULL then.
 	OnError func(error)
+	// OnWarning, which may be nil, is told about each integer that overflows in ksqlDB's dialect.
+	OnWarning func(error)
 	// Meter is charged for the expressions. It can abort them, so their caller has to recover a *meter.Abort.
 	Meter *meter.Meter
 	// Strict makes an expression that fails abort the query with a *Failure, instead of calling OnError.
@@ -138,7 +140,7 @@ func (c *Compiler) operator(e *check.Expr) Func {
 	case syntax.Index:
 		return strictPair(args, element)
 	case syntax.Negate:
-		return strict(args[0], function.Negate)
+		return strict(c.negated("the operator -", args[0]), function.Negate)
 	case syntax.Add, syntax.Subtract, syntax.Multiply, syntax.Divide, syntax.Remainder:
 		f := c.arithmetic(e, args)
 		if e.Find(check.OpVariable) == nil {
@@ -280,6 +282,10 @@ func (c *Compiler) call(e *check.Expr, args []Func) Func {
 	if call == nil {
 		return nil
 	}
+	if e.Name == "ABS" && !e.Standard {
+		args[0] = c.negated(e.Name, args[0])
+	}
+
 	body, values := call.Body(c.Meter), make([]any, len(args))
 	return func(row types.Row) any {
 		outer := c.nullOperand

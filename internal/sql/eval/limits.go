@@ -236,7 +236,14 @@ func (c *Compiler) cast(e *check.Expr, operand Func) Func {
 	}
 	what := "CAST to " + syntax.Shorten(to.String())
 
+	mayOverflow := !e.Standard && to.IsInteger() && from.IsNumber() && from.Kind != types.KindInt
+	overflowed := c.overflowReporter(what)
+
 	return strict(operand, func(v any) any {
+		if mayOverflow && types.Overflows(v, to) {
+			overflowed()
+		}
+
 		if from.IsNested() {
 			size := types.CastSize(v, &from, &to)
 			if size > function.MaxValueBytes {

@@ -75,7 +75,7 @@ func (q *query) aggregatorOf(e *check.Expr) *function.Aggregator {
 		call.Limit = q.plan.Settings.Int(settings.CollectSetLimit)
 	}
 
-	call.OnDrop = q.warn
+	call.OnWarning = q.warn
 	f, _ := call.Aggregator() // Resolve has tried it
 	if f.InPlace != nil && q.plan.Mode == plan.Pull {
 		f = f.InPlace

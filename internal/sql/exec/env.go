@@ -68,6 +68,7 @@ func newQuery(p *plan.Plan, env Env) (*query, error) {
 	q.Compiler = &eval.Compiler{
 		Functions: env.Functions,
 		OnError:   func(err error) { env.OnFault(Fault{q.position, FailedExpression, err}) },
+		OnWarning: q.warn,
 		Meter:     q.meter,
 		Strict:    p.Mode == plan.Pull && p.IsStrict(),
 	}

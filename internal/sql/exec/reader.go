@@ -43,7 +43,7 @@ type reader struct {
 	usesMetadata  bool
 	timeOf        func(types.Row) (int64, error) // nil without a column for the time
 
-	// mismatch says how the last record differs from columns that were guessed, or is nil.
+	// mismatch says how the last record differs from its columns, or is nil.
 	mismatch error
 	// change is what the last record means, if it is a change event.
 	change format.Change
@@ -86,6 +86,7 @@ func (q *query) newReader(s *plan.Read, skimmed ...int) *reader {
 	r.memory = q.meter.NewReservation()
 	r.usesMetadata = r.used[plan.RowTime] || r.used[plan.RowPartition] || r.used[plan.RowOffset] || len(r.headerIndexes) > 0
 	o.Bulk, o.Skimmed = q.bulk, skimmed
+	o.OnTruncation = func(err error) { r.mismatch = err }
 	if r.Inferred {
 		o.Guess = r.watchGuess(s, q.plan.Mode, registry)
 	}

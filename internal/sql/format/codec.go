@@ -44,6 +44,8 @@ type Options struct {
 	PreferLatest bool
 	// Guess is nil unless the columns come from a sample.
 	Guess *Guess
+	// OnTruncation, which may be nil, is told when a declared integer drops the fraction of a JSON number.
+	OnTruncation func(error)
 	// Bulk spends up to BulkBytes on decoding many records faster.
 	Bulk bool
 }

@@ -104,8 +104,12 @@ func (c *jsonCodec) Decode(_ context.Context, _, data []byte, into types.Row) (b
 		present = false
 	}
 	err := s.End()
-	if err == nil {
+	switch {
+	case err != nil, s.mismatch == nil:
+	case c.Guess != nil:
 		c.Guess.report(s.mismatch)
+	case c.OnTruncation != nil:
+		c.OnTruncation(s.mismatch)
 	}
 	return present, err
 }
@@ -126,7 +130,7 @@ type jsonScanner struct {
 	fields int  // in the structs that were read
 
 	guess    *Guess
-	mismatch error // the first one, if the columns were guessed
+	mismatch error // the first one; with declared columns, it can only be errTruncated
 }
 
 // note remembers that a value differs from what a sample has suggested.
@@ -372,8 +376,14 @@ func (r *jsonReader) number(s *jsonScanner) (any, error) {
 		if err != nil || math.Abs(d.Float()) >= math.MaxInt64 {
 			return nil, fmt.Errorf("the number does not fit %s", r.t)
 		}
-		if n = d.Int(); s.strict && types.Compare(d, n) != 0 {
+
+		n = d.Int()
+		switch {
+		case types.Compare(d, n) == 0:
+		case s.strict:
 			return nil, errors.New("the number has a fraction, but the sampled ones had none; declare the columns with CREATE STREAM")
+		case r.t.IsInteger():
+			s.note(errTruncated)
 		}
 	}
 	return fromInteger(n, r.t)

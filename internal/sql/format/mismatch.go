@@ -25,6 +25,7 @@ var (
 	errSameMember = errors.New("two members have the same name or differ only in case, and one is left out")
 	errRounded    = errors.New("a number has more digits than DOUBLE holds, and is rounded")
 	errFraction   = errors.New("a time has digits below a millisecond, which only a STRING keeps")
+	errTruncated  = errors.New("an integer drops the fraction of a number; declare it as DOUBLE or DECIMAL")
 	errBinary     = errors.New("bytes that are not UTF-8 are replaced")
 )
 

@@ -1,6 +1,7 @@
 package function
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
@@ -107,9 +108,9 @@ func sum(c *Call) (*Aggregator, error) {
 	add := func(a, b any) (any, error) {
 		switch a := a.(type) {
 		case int32:
-			return a + b.(int32), nil
+			return addIntegers(c, a, b.(int32)), nil
 		case int64:
-			return a + b.(int64), nil
+			return addIntegers(c, a, b.(int64)), nil
 		case float64:
 			return a + b.(float64), nil
 		}
@@ -130,7 +131,7 @@ func sum(c *Call) (*Aggregator, error) {
 	}
 
 	a := &Aggregator{Add: step(func(v any) any { return v }), Remove: step(Negate), Merge: add, Result: total}
-	a.InPlace = sumInPlace(c.Args[0])
+	a.InPlace = sumInPlace(c)
 	if c.Result.Kind == types.KindDouble {
 		a.Exact = exactTotal(c.Args[0])
 	}
@@ -142,6 +143,16 @@ func sum(c *Call) (*Aggregator, error) {
 		}
 	}
 	return a, err
+}
+
+// addIntegers returns a sum that wraps around, and warns if it does.
+func addIntegers[T int32 | int64](c *Call, a, b T) T {
+	sum := a + b
+	if sum > a != (b > 0) && c.OnWarning != nil {
+		c.OnWarning(fmt.Errorf("%s %w", c.Name, types.ErrOverflowed))
+	}
+
+	return sum
 }
 
 // extreme's state is the result.

@@ -32,8 +32,9 @@ type Call struct {
 	Result types.Type
 	// Limit is the most values that an aggregate collects. The caller may set it; 0 means DefaultCollectLimit.
 	Limit int
-	// OnDrop is told about each row after which a limit keeps a value out of an aggregate's result. The caller may set it.
-	OnDrop func(error)
+	// OnWarning is told about each row after which a limit keeps a value out of an aggregate's result, or a sum wraps around.
+	// The caller may set it.
+	OnWarning func(error)
 
 	variant *Variant
 	given   []Arg

@@ -211,7 +211,7 @@ func TestACollectionIsCompleteOrReportsIt(t *testing.T) {
 
 			var state any
 			var hasReported bool
-			call.OnDrop = func(error) { hasReported = true }
+			call.OnWarning = func(error) { hasReported = true }
 			a := forTables(call)
 			change := func(step func(any, []any) (any, error), row, present int) {
 				hasReported = false

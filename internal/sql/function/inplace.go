@@ -40,20 +40,23 @@ func countInPlace() *Aggregator {
 }
 
 // sumInPlace returns nil for the types that have no such form.
-func sumInPlace(arg types.Type) *Aggregator {
-	switch arg.Kind {
+func sumInPlace(c *Call) *Aggregator {
+	switch c.Args[0].Kind {
 	case types.KindInt:
-		return sumOf[int32]()
+		return integerSum[int32](c)
 	case types.KindBigInt:
-		return sumOf[int64]()
+		return integerSum[int64](c)
 	case types.KindDouble:
-		return sumOf[float64]()
+		return inPlace(func(sum *float64, args []any) { *sum += args[0].(float64) }, addInPlace, valueAt)
 	}
 	return nil
 }
 
-func sumOf[T int32 | int64 | float64]() *Aggregator {
-	return inPlace(func(sum *T, args []any) { *sum += args[0].(T) }, addInPlace, valueAt)
+func integerSum[T int32 | int64](c *Call) *Aggregator {
+	add := func(sum *T, args []any) { *sum = addIntegers(c, *sum, args[0].(T)) }
+	merge := func(a, b *T) { *a = addIntegers(c, *a, *b) }
+
+	return inPlace(add, merge, valueAt)
 }
 
 func momentsInPlace(result func(*sums) any) *Aggregator {

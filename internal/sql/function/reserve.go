@@ -136,12 +136,12 @@ func changeCount(counts types.Map, v any, by int64, hasRoom bool) (types.Map, bo
 	return counts, true
 }
 
-// dropReporter returns the function that tells OnDrop about a result that lacks a value.
+// dropReporter returns the function that tells OnWarning about a result that lacks a value.
 func (c *Call) dropReporter(limit int, remedy string) func() {
 	err := fmt.Errorf("%s leaves out values, because a group has had more than its limit of %d; %s", c.Name, limit, remedy)
 	return func() {
-		if c.OnDrop != nil {
-			c.OnDrop(err)
+		if c.OnWarning != nil {
+			c.OnWarning(err)
 		}
 	}
 }

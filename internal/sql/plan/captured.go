@@ -56,7 +56,7 @@ func (p *Planner) Capture(s *Source) error {
 	case len(table.Columns) > maxColumns:
 		return fmt.Errorf("topic %s has more than %d columns; list the ones that you need", s.Topic, maxColumns)
 	case table.IsGuessed:
-		p.warnf("the events in topic %s have no schema, so decimals look like text, and dates and times like numbers; "+
+		p.Warnf("the events in topic %s have no schema, so decimals look like text, and dates and times like numbers; "+
 			"for the database's types, list the columns, or set the converter's schemas.enable=true", s.Topic)
 	}
 
@@ -81,7 +81,7 @@ func (p *Planner) matchCaptured(s *Source, table format.Captured) error {
 		case c.Role == KeyRole:
 			hasOtherKey = true
 		case name == "":
-			p.warnf("the latest events in topic %s have no field for the column %s", s.Topic, syntax.Spell(c.Name))
+			p.Warnf("the latest events in topic %s have no field for the column %s", s.Topic, syntax.Spell(c.Name))
 		default:
 			c.Required = slices.Contains(table.Required, name)
 		}

@@ -40,7 +40,7 @@ func (p *Planner) warnAboutDifferences(plan *Plan) {
 	})
 
 	if differences != nil {
-		p.warnf("the table can differ from its SELECT: %s; %s", strings.Join(differences, "; "), ViewAdvice)
+		p.Warnf("the table can differ from its SELECT: %s; %s", strings.Join(differences, "; "), ViewAdvice)
 	}
 }
 

@@ -211,25 +211,19 @@ func (p *Planner) runningResults(r relation, s *syntax.Select, l *selection) (_ 
 	return p.top(r, s, l)
 }
 
-func (p *Planner) warnf(format string, args ...any) {
-	if warning := fmt.Sprintf(format, args...); !slices.Contains(p.Warnings, warning) {
-		p.Warnings = append(p.Warnings, warning)
-	}
-}
-
 // warnAbout warns about what can make the results of a plan wrong later.
 func (p *Planner) warnAbout(plan *Plan) {
 	p.WarnAboutTimes(plan)
 
 	plan.Root.Walk(func(s *Step) {
 		if read, ok := s.Op.(*Read); ok && read.Source.Inferred && plan.Mode == Persistent {
-			p.warnf("the columns of %s come from a sample, and the query keeps them; it reports later records that do "+
+			p.Warnf("the columns of %s come from a sample, and the query keeps them; it reports later records that do "+
 				"not fit in its status and in the processing log; to choose the columns, declare them with "+
 				"CREATE STREAM", read.Source.Noun())
 		}
 		takesRowsBack := (Is[*Filter](s) || Is[*Aggregate](s)) && s.Inputs[0].Table
 		if takesRowsBack && slices.ContainsFunc(s.Exprs(), dependsOnMoment) {
-			p.warnf("a function such as RANDOM or UNIX_TIMESTAMP gives another value when a row of the table changes, " +
+			p.Warnf("a function such as RANDOM or UNIX_TIMESTAMP gives another value when a row of the table changes, " +
 				"so the old row cannot be taken back; compute the value in a table of its own first")
 		}
 	})
@@ -245,7 +239,7 @@ func (p *Planner) WarnAboutTimes(plan *Plan) {
 				unit = "microsecond"
 			}
 
-			p.warnf("%s has times with digits below a %s, which TIMESTAMP drops; to keep them, declare the "+
+			p.Warnf("%s has times with digits below a %s, which TIMESTAMP drops; to keep them, declare the "+
 				"column as STRING with CREATE STREAM", read.Source.Noun(), unit)
 		}
 	})

@@ -93,7 +93,7 @@ func (p *Planner) top(r relation, s *syntax.Select, l *selection) (_ relation, e
 		op.follow(groups)
 	}
 	if s.Emit == syntax.EmitFinal && op.Window == nil && !op.OfClosed && op.OrderBy != nil {
-		p.warnf("EMIT FINAL makes the groups final, but their ranking changes as they arrive; the last row of each " +
+		p.Warnf("EMIT FINAL makes the groups final, but their ranking changes as they arrive; the last row of each " +
 			"key counts; for a final ranking, add the WINDOWSTART of tumbling or hopping windows to PARTITION BY")
 	}
 

@@ -196,6 +196,21 @@ func (c *conn) resetDialect() error {
 	return nil
 }
 
+// nameDialect tells a client once that it has ksqlDB's dialect without having asked for it. The SELECT 1 with which a pool
+// checks a connection does not count.
+func (c *conn) nameDialect(s *engine.Statement) {
+	if !s.DefaultDialect || c.namedDialect || strings.EqualFold(s.SQL, "SELECT 1;") {
+		return
+	}
+
+	switch s.Statement.(type) {
+	case *syntax.Select, *syntax.CreateSource, *syntax.Insert:
+		c.namedDialect = true
+		c.notice("NOTICE", "this session has ksqlDB's dialect, whose rules for NULL and for numbers differ from Postgres; "+
+			"for the standard dialect, connect to the database standard")
+	}
+}
+
 // startupOption matches "-c name=value" and "--name=value". A backslash escapes a space.
 var startupOption = lazyRegexp(`(?:^|\s)(?:-c\s*|--)([\w.-]+)=((?:\\.|\S)*)`)
 

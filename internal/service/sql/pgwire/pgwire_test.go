@@ -181,6 +181,7 @@ func TestNamesWorkAsTheyAreShown(t *testing.T) {
 
 func TestErrorsHaveTheirPlaceAndLeaveTheConnectionUsable(t *testing.T) {
 	f, c := start(t)
+	ask(c, "SET klamm.dialect = ksql")
 	f.want(ask(c, "SELECT 'ü' AS x,\r\n idd FROM public.orders"), "42703 at 20: ")
 	f.want(ask(c, "COPY (SELECT idd FROM orders) TO STDOUT"), "42703 at 14: ")
 	f.want(ask(c, "SELECT $1 AS x", pgx.QueryExecModeExec), "08P01")
@@ -208,6 +209,7 @@ func TestPreparedStatementRefusesOtherColumns(t *testing.T) {
 
 func TestCursorsEndWithTheirTransaction(t *testing.T) {
 	f, c := start(t)
+	ask(c, "SET klamm.dialect = ksql")
 	ask(c, "BEGIN")
 	f.want(ask(c, `DECLARE "k" NO SCROLL CURSOR FOR SELECT id FROM orders WHERE id > $1`, 0), "DECLARE CURSOR")
 	ask(c, "DECLARE held CURSOR WITH HOLD FOR SELECT id FROM orders")
@@ -223,6 +225,7 @@ func TestCursorsEndWithTheirTransaction(t *testing.T) {
 
 func TestPortalGivesItsRowsInParts(t *testing.T) {
 	f, c := start(t)
+	ask(c, "SET klamm.dialect = ksql")
 	front := c.PgConn().Frontend()
 	for _, m := range []pgproto3.FrontendMessage{
 		&pgproto3.Parse{Query: "SELECT id FROM orders"}, &pgproto3.Bind{DestinationPortal: "p"}, &pgproto3.Execute{Portal: "p", MaxRows: 2},
@@ -251,6 +254,22 @@ func TestCopyEscapesItsValues(t *testing.T) {
 		var out strings.Builder
 		tag, err := c.PgConn().CopyTo(t.Context(), &out, sql)
 		f.want(fmt.Sprint(out.String(), tag, err), want+"COPY 3 <nil>")
+	}
+}
+
+func TestAClientThatHasChosenNoDialectIsToldOnce(t *testing.T) {
+	for first, want := range map[string]int{"SELECT 1": 1, "SET klamm.dialect = ksql": 0, "SET klamm.dialect = standard": 0} {
+		t.Run(first, func(t *testing.T) {
+			f, c := start(t)
+			ask(c, first)
+			early := len(f.notices)
+
+			ask(c, "SELECT 2")
+			ask(c, "SELECT 3")
+			if early > 0 || strings.Count(fmt.Sprint(f.notices), "ksqlDB's dialect") != want {
+				t.Errorf("got the notices %q, %d of them for the first statement", f.notices, early)
+			}
+		})
 	}
 }
 

@@ -195,6 +195,8 @@ func (c *conn) prepareForEngine(ctx context.Context, text syntax.Text) (*stateme
 		return nil, err
 	}
 	c.foldNames(parsed)
+	c.nameDialect(parsed)
+
 	s := &statement{params: parsed.Params}
 	switch tree := parsed.Statement.(type) {
 	case *syntax.Select, *syntax.Print, *syntax.Show, *syntax.Describe, *syntax.Explain:
