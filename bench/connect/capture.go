@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -17,6 +16,8 @@ import (
 	_ "github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // source is a database server whose changes are captured.
@@ -61,7 +62,8 @@ func (b bench) compareCapture(ctx context.Context, server string) (err error) {
 	s.config["key.converter"] = "org.apache.kafka.connect.json.JsonConverter"
 	s.config["value.converter"] = "org.apache.kafka.connect.json.JsonConverter"
 	s.config["key.converter.schemas.enable"], s.config["value.converter.schemas.enable"] = "false", "false"
-	return whileRunning(exec.Command("interop/internal/databases", "run", server, filepath.Join(b.dir, server), dbPort), func() error {
+	args := []string{"interop/internal/databases", "run", server, filepath.Join(b.dir, server), dbPort}
+	return whileRunning(&launcher.Process{Args: args}, func() error {
 		if err := await(ctx, func() bool { return s.db.PingContext(ctx) == nil }); err != nil {
 			return err
 		}

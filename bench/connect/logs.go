@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // connectorConfig has the log as its argument.
@@ -67,10 +69,10 @@ func (b bench) follow(ctx context.Context, topic, config string, args ...string)
 		return c, err
 	}
 
-	program := exec.Command(args[0], append(args[1:], file)...)
+	program := &launcher.Process{Args: append(args, file)}
 	err = whileRunning(program, func() error {
 		for pass := range int64(2) {
-			if c, err = costOf(program.Process.Pid, func() error { return b.logAndConsume(ctx, topic, pass) }); err != nil {
+			if c, err = costOf(program.Pid(), func() error { return b.logAndConsume(ctx, topic, pass) }); err != nil {
 				return err
 			}
 		}

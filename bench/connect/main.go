@@ -18,10 +18,8 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"regexp"
@@ -31,6 +29,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/bench/internal/usage"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -87,20 +86,16 @@ func run() (err error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Minute)
 	defer cancel()
 	b := bench{broker: fmt.Sprint("127.0.0.1:", *port), url: fmt.Sprint("http://127.0.0.1:", *port+1)}
-	for _, address := range []string{b.broker, strings.TrimPrefix(b.url, "http://"), fmt.Sprint("127.0.0.1:", *port+2)} {
-		l, err := net.Listen("tcp", address)
-		if err != nil {
-			return fmt.Errorf("choose another -port: %w", err)
-		}
-		_ = l.Close()
+	if err := launcher.CheckFree(b.broker, strings.TrimPrefix(b.url, "http://"), fmt.Sprint("127.0.0.1:", *port+2)); err != nil {
+		return err
 	}
 	if b.dir, err = os.MkdirTemp("", "klamm-bench-connect"); err != nil {
 		return err
 	}
 	defer os.RemoveAll(b.dir)
-	broker := exec.Command(*klamm, "dev", "--listen", b.broker, "--data-dir", filepath.Join(b.dir, "data"),
-		"--override", "admin.listener=", "--override", "klamm.services=")
-	broker.Env = append(os.Environ(), "XDG_RUNTIME_DIR="+b.dir) // so that no other command finds it
+	dev := launcher.DevCommand(*klamm, b.broker, "admin.listener=", "klamm.services=")
+	broker := &launcher.Process{Args: append(dev, "--data-dir", filepath.Join(b.dir, "data"))}
+	broker.Env = []string{"XDG_RUNTIME_DIR=" + b.dir} // so that no other command finds it
 	return whileRunning(broker, func() error {
 		if *rsyslog != "" {
 			return b.compareLogs(ctx)
@@ -174,12 +169,12 @@ func (b bench) measure(ctx context.Context, w workload, name string, args ...str
 	if err := os.WriteFile(file, []byte(strings.Join(properties, "\n")), 0o600); err != nil {
 		return nil, err
 	}
-	costs, worker := map[string]cost{}, exec.Command(args[0], append(args[1:], file)...)
+	costs, worker := map[string]cost{}, &launcher.Process{Args: append(args, file)}
 	err := whileRunning(worker, func() (err error) {
 		if err := await(ctx, func() bool { return strings.Contains(b.call(ctx, "GET", "/health", ""), `"healthy"`) }); err != nil {
 			return err
 		}
-		costs, err = w.passes(ctx, worker.Process.Pid, name)
+		costs, err = w.passes(ctx, worker.Pid(), name)
 		return err
 	})
 	for _, kind := range w.kinds {
@@ -250,17 +245,16 @@ func await(ctx context.Context, holds func() bool) error {
 }
 
 // whileRunning calls f while a process runs, and adds the end of its output to an error.
-func whileRunning(cmd *exec.Cmd, f func() error) error {
+func whileRunning(p *launcher.Process, f func() error) error {
 	var output bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &output, &output
-	if err := cmd.Start(); err != nil {
+	p.Output = &output
+	if err := p.Start(); err != nil {
 		return err
 	}
 	err := f()
-	_ = cmd.Process.Kill()
-	_ = cmd.Wait()
+	p.Kill()
 	if err != nil {
-		return fmt.Errorf("%w; the end of the output of %s:\n%s", err, cmd.Args[0], output.Bytes()[max(0, output.Len()-2000):])
+		return fmt.Errorf("%w; the end of the output of %s:\n%s", err, p.Args[0], output.Bytes()[max(0, output.Len()-2000):])
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/klamm/klamm/bench/internal/usage"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -41,7 +41,7 @@ type cluster struct {
 	firstPort int
 	keys      *keys
 
-	nodes  []*exec.Cmd
+	nodes  []*launcher.Process
 	relays []*relay
 	client *kgo.Client // of the super user
 	admin  *kadm.Client
@@ -71,7 +71,7 @@ func (c *cluster) start(ctx context.Context, properties []string) (err error) {
 
 	for node := range *nodes {
 		if err := c.openPorts(node); err != nil {
-			return fmt.Errorf("choose another -port: %w", err)
+			return err
 		}
 		if err := c.startNode(ctx, node, properties); err != nil {
 			return err
@@ -107,19 +107,12 @@ func (c *cluster) openPorts(node int) error {
 
 		r, err := startRelay(c.address(l, node), loopback(c.port(l, node)))
 		if err != nil {
-			return err
+			return fmt.Errorf("choose another -port: %w", err)
 		}
 		c.relays = append(c.relays, r)
 	}
 
-	for _, address := range own {
-		l, err := net.Listen("tcp", address)
-		if err != nil {
-			return err
-		}
-		_ = l.Close()
-	}
-	return nil
+	return launcher.CheckFree(own...)
 }
 
 func (c *cluster) startNode(ctx context.Context, node int, properties []string) error {
@@ -129,24 +122,13 @@ func (c *cluster) startNode(ctx context.Context, node int, properties []string) 
 		return err
 	}
 
-	launch := exec.CommandContext(ctx, "bench/brokers/"+c.launcher,
-		dir, fmt.Sprint(c.firstPort), fmt.Sprint(node+1), fmt.Sprint(*nodes))
-	launch.Env = append(os.Environ(), "KLAMM="+*klamm, "CLASS=durable", "PROPS="+dir+".properties")
-	text, err := output(launch)
+	env := []string{"KLAMM=" + *klamm, "CLASS=durable", "PROPS=" + dir + ".properties"}
+	args, err := launcher.BenchCommand(ctx, c.launcher, env, dir, fmt.Sprint(c.firstPort), fmt.Sprint(node+1), fmt.Sprint(*nodes))
 	if err != nil {
 		return err
 	}
 
-	log, err := os.Create(dir + ".log")
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-
-	args := strings.Split(text, "\n")
-	process := exec.Command(args[0], args[1:]...)
-	process.Stdout = log
-	process.Stderr = log
+	process := &launcher.Process{Args: args, Log: dir + ".log"}
 	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := process.Start(); err != nil {
 		return err
@@ -196,8 +178,7 @@ func (c *cluster) stop() {
 	}
 
 	for _, node := range c.nodes {
-		_ = node.Process.Kill()
-		_ = node.Wait()
+		node.Kill()
 	}
 
 	for _, r := range c.relays {
@@ -223,7 +204,7 @@ func (c *cluster) nodeDir(node int) string { return filepath.Join(c.dir, fmt.Spr
 // cpuTime returns the user and system time of all nodes.
 func (c *cluster) cpuTime() (sum time.Duration) {
 	for _, node := range c.nodes {
-		used, _ := usage.CPUTime(node.Process.Pid) // its clients notice a node that has ended
+		used, _ := usage.CPUTime(node.Pid()) // its clients notice a node that has ended
 		sum += used
 	}
 	return sum
@@ -232,7 +213,7 @@ func (c *cluster) cpuTime() (sum time.Duration) {
 // compilerTime returns the part of cpuTime that JVMs have spent on compiling.
 func (c *cluster) compilerTime() (sum time.Duration) {
 	for _, node := range c.nodes {
-		sum += usage.CompilerTime(node.Process.Pid)
+		sum += usage.CompilerTime(node.Pid())
 	}
 	return sum
 }

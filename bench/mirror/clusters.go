@@ -7,46 +7,29 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // patience is how long a broker may take to start, and a copier to catch up.
 const patience = 10 * time.Minute
 
-// process is a running program.
-type process struct {
-	*exec.Cmd
-	log string
-}
-
-func (p *process) pid() int { return p.Process.Pid }
-
-func (p *process) stop() {
-	_ = p.Process.Kill() // it may have ended
-	_ = p.Wait()
-}
-
-// output returns the end of what it has printed.
-func (p *process) output() string {
-	text, _ := os.ReadFile(p.log) // only for an error message
-	return string(text[max(len(text)-2000, 0):])
-}
+// logLines is how much of a log an error shows.
+const logLines = 20
 
 // clusters are Apache Kafka as the source, and Klamm.
 type clusters struct {
 	dir          string
 	from, to     string
 	source, home *kadm.Client
-	brokers      []*process
+	brokers      []*launcher.Process
 }
 
 func startClusters(ctx context.Context) (c *clusters, err error) {
@@ -66,14 +49,12 @@ func startClusters(ctx context.Context) (c *clusters, err error) {
 }
 
 func (c *clusters) startBroker(ctx context.Context, name string, port int) (*kadm.Client, error) {
-	launcher := exec.CommandContext(ctx, "bench/brokers/"+name, filepath.Join(c.dir, name), strconv.Itoa(port))
-	launcher.Env, launcher.Stderr = append(os.Environ(), "KLAMM="+*klamm), os.Stderr
-	lines, err := launcher.Output()
+	args, err := launcher.BenchCommand(ctx, name, []string{"KLAMM=" + *klamm}, filepath.Join(c.dir, name), strconv.Itoa(port))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", launcher.Path, err)
+		return nil, err
 	}
 
-	broker, err := c.start(ctx, name, strings.Split(strings.TrimSpace(string(lines)), "\n")...)
+	broker, err := c.start(name, args...)
 	if err != nil {
 		return nil, err
 	}
@@ -90,21 +71,14 @@ func (c *clusters) startBroker(ctx context.Context, name string, port int) (*kad
 	})
 }
 
-func (c *clusters) start(ctx context.Context, name string, args ...string) (*process, error) {
-	p := &process{exec.CommandContext(ctx, args[0], args[1:]...), filepath.Join(c.dir, name+".log")}
-	log, err := os.Create(p.log)
-	if err != nil {
-		return nil, err
-	}
-	defer log.Close()
-
-	p.Stdout, p.Stderr = log, log
+func (c *clusters) start(name string, args ...string) (*launcher.Process, error) {
+	p := &launcher.Process{Args: args, Log: filepath.Join(c.dir, name+".log")}
 	return p, p.Start()
 }
 
 func (c *clusters) close() {
 	for _, broker := range c.brokers {
-		broker.stop()
+		broker.Kill()
 	}
 	_ = os.RemoveAll(c.dir) // it is a temporary directory
 }

@@ -9,17 +9,19 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // startService starts an instance of the service, and replaces the previous mirror with one for a topic.
-func (c *clusters) startService(ctx context.Context, _ row, topic string) (*process, error) {
+func (c *clusters) startService(ctx context.Context, _ row, topic string) (*launcher.Process, error) {
 	config := filepath.Join(c.dir, "source.properties")
 	if err := os.WriteFile(config, fmt.Appendf(nil, "bootstrap.servers=%s\ntopics.include=%s\n", c.from, topic),
 		0o644); err != nil {
 		return nil, err
 	}
 
-	service, err := c.start(ctx, "service", *klamm, "mirror", "serve", "-b", c.to)
+	service, err := c.start("service", *klamm, "mirror", "serve", "-b", c.to)
 	if err != nil {
 		return nil, err
 	}
@@ -28,16 +30,16 @@ func (c *clusters) startService(ctx context.Context, _ row, topic string) (*proc
 		c.to).Run() // the first row has none
 	create := exec.CommandContext(ctx, *klamm, "mirror", "create", "bench", "--config", config, "-b", c.to)
 	if out, err := create.CombinedOutput(); err != nil {
-		service.stop()
-		return nil, fmt.Errorf("%w\n%s%s", err, out, service.output())
+		service.Kill()
+		return nil, fmt.Errorf("%w\n%s%s", err, out, launcher.Tail(service.Log, logLines))
 	}
 	return service, nil
 }
 
 // startMirrorMaker starts MirrorMaker 2 for a topic, with Kafka's flags for the JVM. Its batches are as large as its buffer
 // allows, which makes it cheaper than with its defaults.
-func (c *clusters) startMirrorMaker(ctx context.Context, r row, topic string) (*process, error) {
-	jars, err := exec.CommandContext(ctx, "interop/internal/kafka/kafka", "cp", "mirror").Output()
+func (c *clusters) startMirrorMaker(ctx context.Context, r row, topic string) (*launcher.Process, error) {
+	jars, err := launcher.KafkaClassPath(ctx, "mirror")
 	if err != nil {
 		return nil, fmt.Errorf("the jars of MirrorMaker: %w", err)
 	}
@@ -68,7 +70,7 @@ func (c *clusters) startMirrorMaker(ctx context.Context, r row, topic string) (*
 		return nil, err
 	}
 
-	return c.start(ctx, "maker", "java", "-server", "-Xms256M", "-Xmx2G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
-		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", strings.TrimSpace(string(jars)),
+	return c.start("maker", "java", "-server", "-Xms256M", "-Xmx2G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", jars,
 		"org.apache.kafka.connect.mirror.MirrorMaker", config)
 }

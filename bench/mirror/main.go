@@ -18,6 +18,7 @@ import (
 
 	"github.com/klamm/klamm/bench/internal/usage"
 	"github.com/klamm/klamm/bench/internal/webserver"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 var (
@@ -108,7 +109,7 @@ func (c *clusters) compare(ctx context.Context, r row) error {
 }
 
 // starter starts a process that copies a topic.
-type starter func(ctx context.Context, r row, topic string) (*process, error)
+type starter func(ctx context.Context, r row, topic string) (*launcher.Process, error)
 
 // measure returns what a new copier uses for a pass, after some that do not count.
 func (c *clusters) measure(ctx context.Context, r row, topic string, start starter, warmUp int) (cost, error) {
@@ -121,7 +122,7 @@ func (c *clusters) measure(ctx context.Context, r row, topic string, start start
 	if err != nil {
 		return cost{}, err
 	}
-	defer copier.stop()
+	defer copier.Kill()
 
 	// The first records show that it has found every partition.
 	if _, err := c.pass(ctx, copier, r, topic, int(r.partitions)*recordsPerBatch); err != nil {
@@ -135,13 +136,13 @@ func (c *clusters) measure(ctx context.Context, r row, topic string, start start
 		}
 	}
 
-	used.memory, err = usage.PeakMemory(copier.pid())
+	used.memory, err = usage.PeakMemory(copier.Pid())
 	return used, err
 }
 
 // pass writes records while a copier runs, and returns the CPU time that it has used once it has copied them.
-func (c *clusters) pass(ctx context.Context, copier *process, r row, topic string, records int) (time.Duration, error) {
-	before, err := usage.CPUTime(copier.pid())
+func (c *clusters) pass(ctx context.Context, copier *launcher.Process, r row, topic string, records int) (time.Duration, error) {
+	before, err := usage.CPUTime(copier.Pid())
 	if err != nil {
 		return 0, err
 	}
@@ -150,9 +151,9 @@ func (c *clusters) pass(ctx context.Context, copier *process, r row, topic strin
 		return 0, err
 	}
 	if err := c.awaitCopy(ctx, topic); err != nil {
-		return 0, fmt.Errorf("%w\n%s", err, copier.output())
+		return 0, fmt.Errorf("%w\n%s", err, launcher.Tail(copier.Log, logLines))
 	}
 
-	after, err := usage.CPUTime(copier.pid())
+	after, err := usage.CPUTime(copier.Pid())
 	return after - before, err
 }

@@ -3,11 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/bench/internal/usage"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -37,9 +35,9 @@ type cluster struct {
 	firstPort int
 	size      int
 
-	nodes      map[int32]*exec.Cmd // those that run
-	partitions map[string]int32    // the number of each topic's partitions
-	formed     quorum              // before the topics were created
+	nodes      map[int32]*launcher.Process // those that run
+	partitions map[string]int32            // the number of each topic's partitions
+	formed     quorum                      // before the topics were created
 }
 
 // quorum is who votes and who leads.
@@ -51,7 +49,7 @@ type quorum struct {
 func newCluster(binary, dir string, firstPort, size int) *cluster {
 	return &cluster{
 		binary: binary, dir: dir, firstPort: firstPort, size: size,
-		nodes: map[int32]*exec.Cmd{}, partitions: map[string]int32{},
+		nodes: map[int32]*launcher.Process{}, partitions: map[string]int32{},
 	}
 }
 
@@ -161,7 +159,7 @@ func (c *cluster) awaitRest(ctx context.Context) (total time.Duration, err error
 // cpuTime returns the CPU time of all nodes that run.
 func (c *cluster) cpuTime() (sum time.Duration) {
 	for _, node := range c.nodes {
-		used, _ := usage.CPUTime(node.Process.Pid) // the next step notices a node that has ended
+		used, _ := usage.CPUTime(node.Pid()) // the next step notices a node that has ended
 		sum += used
 	}
 	return sum
@@ -170,17 +168,13 @@ func (c *cluster) cpuTime() (sum time.Duration) {
 // start starts all nodes, and waits until they are brokers and as many vote as will.
 func (c *cluster) start(ctx context.Context, client *kgo.Client) error {
 	for id := range int32(c.size) {
-		for _, address := range []string{c.clientAddress(id + 1), c.controllerAddress(id + 1)} {
-			l, err := net.Listen("tcp", address)
-			if err != nil {
-				return fmt.Errorf("choose another -port: %w", err)
-			}
-			_ = l.Close()
+		if err := launcher.CheckFree(c.clientAddress(id+1), c.controllerAddress(id+1)); err != nil {
+			return err
 		}
 	}
 
 	for id := int32(1); int(id) <= c.size; id++ {
-		if err := c.startNode(id); err != nil {
+		if err := c.startNode(ctx, id); err != nil {
 			return err
 		}
 		if id%startTogether != 0 && int(id) < c.size {
@@ -202,42 +196,21 @@ func (c *cluster) awaitFormed(ctx context.Context, client *kgo.Client) error {
 	}
 }
 
-func (c *cluster) startNode(id int32) error {
-	dir := filepath.Join(c.dir, fmt.Sprint(id))
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-
-	var voters []string
-	for voter := range int32(min(c.size, 3)) {
-		voters = append(voters, c.controllerAddress(voter+1))
-	}
+func (c *cluster) startNode(ctx context.Context, id int32) error {
 	store, err := c.storeProperties()
 	if err != nil {
 		return err
 	}
-	properties := strings.Join(append(store,
-		fmt.Sprint("node.id=", id),
-		"process.roles=broker,controller",
-		"listeners=PLAINTEXT://"+c.clientAddress(id)+",CONTROLLER://"+c.controllerAddress(id),
-		"controller.listener.names=CONTROLLER",
-		"controller.quorum.bootstrap.servers="+strings.Join(voters, ","),
-		"log.dirs="+filepath.Join(dir, "data"),
-		"admin.listener=",
-	), "\n")
-	config := filepath.Join(dir, "server.properties")
-	if err := os.WriteFile(config, []byte(properties), 0o644); err != nil {
-		return err
+
+	voters := launcher.Cluster{Broker: launcher.Klamm, Binary: c.binary, Dir: c.dir, DynamicVoters: true, Properties: store}
+	for voter := range int32(min(c.size, 3)) {
+		voters.Nodes = append(voters.Nodes, c.node(voter+1))
 	}
 
-	log, err := os.Create(filepath.Join(dir, "log"))
+	node, err := voters.Prepare(ctx, c.node(id))
 	if err != nil {
 		return err
 	}
-	defer log.Close()
-
-	node := exec.Command(c.binary, "server", "--config", config)
-	node.Stdout, node.Stderr = log, log
 	if err := node.Start(); err != nil {
 		return err
 	}
@@ -292,19 +265,23 @@ func (c *cluster) checkNoElection(ctx context.Context, client *kgo.Client) error
 
 // kill ends a node as kill -9 does.
 func (c *cluster) kill(id int32) {
-	_ = c.nodes[id].Process.Kill()
-	_ = c.nodes[id].Wait()
+	c.nodes[id].Kill()
 	delete(c.nodes, id)
 }
 
 // stop kills all nodes, at once so that the last ones do not take over for the others.
 func (c *cluster) stop() {
 	for _, node := range c.nodes {
-		_ = node.Process.Kill()
+		_ = node.Signal(os.Kill)
 	}
 	for id := range c.nodes {
 		c.kill(id)
 	}
+}
+
+func (c *cluster) node(id int32) launcher.Node {
+	data := filepath.Join(c.dir, fmt.Sprint(id), "data")
+	return launcher.Node{ID: int(id), Address: c.clientAddress(id), Controller: c.controllerAddress(id), Data: data}
 }
 
 func (c *cluster) clientAddress(id int32) string {

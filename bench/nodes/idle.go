@@ -50,7 +50,7 @@ func measureIdle(ctx context.Context, clusters []*cluster) (rows []row, err erro
 	before := map[int]sample{}
 	for _, c := range clusters {
 		for _, node := range c.nodes {
-			if before[node.Process.Pid], err = takeSample(node.Process.Pid); err != nil {
+			if before[node.Pid()], err = takeSample(node.Pid()); err != nil {
 				return nil, err
 			}
 		}
@@ -62,7 +62,7 @@ func measureIdle(ctx context.Context, clusters []*cluster) (rows []row, err erro
 	for _, c := range clusters {
 		costs := map[string][]cost{}
 		for id, node := range c.nodes {
-			used, err := costSince(node.Process.Pid, before[node.Process.Pid])
+			used, err := costSince(node.Pid(), before[node.Pid()])
 			if err != nil {
 				return nil, fmt.Errorf("%s: node %d: %w", c, id, err)
 			}

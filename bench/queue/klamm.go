@@ -11,11 +11,12 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/kafka/sharemember"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 func (b *bench) startKlamm(ctx context.Context) (s side, err error) {
-	s.pid, err = b.start(ctx, address(0), *klamm, "dev", "--listen", address(0), "--data-dir", filepath.Join(b.dir, "klamm"),
-		"--override", "admin.listener=", "--override", "klamm.services=scheduler")
+	dev := launcher.DevCommand(*klamm, address(0), "admin.listener=", "klamm.services=scheduler")
+	s.pid, err = b.start(ctx, address(0), append(dev, "--data-dir", filepath.Join(b.dir, "klamm"))...)
 	if err != nil {
 		return s, err
 	}

@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"log"
 	"os"
-	"os/exec"
 	"os/signal"
 	"slices"
 	"syscall"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/klamm/klamm/bench/internal/usage"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -53,7 +53,7 @@ type cost struct{ server, clients, wall time.Duration }
 // bench has the servers of a run.
 type bench struct {
 	dir     string
-	servers []*exec.Cmd
+	servers []*launcher.Process
 }
 
 func main() {
@@ -143,12 +143,11 @@ func (s side) spent() (c cost, err error) {
 
 // start starts a server, and waits until it listens on an address.
 func (b *bench) start(ctx context.Context, address string, args ...string) (pid int, err error) {
-	if client.Listens(address, time.Second) {
-		return 0, fmt.Errorf("%s is in use; choose another -port", address)
+	if err := launcher.CheckFree(address); err != nil {
+		return 0, err
 	}
 
-	server := exec.Command(args[0], args[1:]...)
-	server.Env = append(os.Environ(), "XDG_RUNTIME_DIR="+b.dir) // so that no other command finds it
+	server := &launcher.Process{Args: args, Env: []string{"XDG_RUNTIME_DIR=" + b.dir}} // so that no other command finds it
 	if err := server.Start(); err != nil {
 		return 0, err
 	}
@@ -162,13 +161,12 @@ func (b *bench) start(ctx context.Context, address string, args ...string) (pid 
 		}
 	}
 
-	return server.Process.Pid, nil
+	return server.Pid(), nil
 }
 
 func (b *bench) close() {
 	for _, server := range b.servers {
-		_ = server.Process.Kill()
-		_ = server.Wait()
+		server.Kill()
 	}
 	_ = os.RemoveAll(b.dir)
 }

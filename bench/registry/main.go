@@ -15,7 +15,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/klamm/klamm/bench/internal/webserver"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -62,18 +62,16 @@ func run() error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	config := filepath.Join(dir, "server.properties")
-	properties := strings.Join([]string{
-		"process.roles=broker,controller", "node.id=1", "controller.quorum.voters=1@" + address[1],
-		"controller.listener.names=CONTROLLER", "listeners=PLAINTEXT://" + address[0] + ",CONTROLLER://" + address[1],
-		"log.dirs=" + filepath.Join(dir, "data"), "admin.listener=", "klamm.services=registry",
+	c := launcher.Cluster{Broker: launcher.Klamm, Binary: *klamm, Dir: dir, Nodes: launcher.Loopback(dir, *port, 1)}
+	c.Properties = []string{
+		"klamm.services=registry", "klamm.registry.listeners=http://" + address[2],
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
-		"klamm.registry.listeners=http://" + address[2],
-	}, "\n")
-	if err := os.WriteFile(config, []byte(properties), 0o644); err != nil {
+	}
+	node, err := c.Prepare(ctx, c.Nodes[0])
+	if err != nil {
 		return err
 	}
-	ours, err := measure(ctx, "klamm", "http://"+address[2], *warmUp/10, *klamm, "server", "--config", config)
+	ours, err := measure(ctx, "klamm", "http://"+address[2], *warmUp/10, node.Args...)
 	if err != nil {
 		return err
 	}

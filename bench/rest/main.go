@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/klamm/klamm/bench/internal/webserver"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -119,16 +120,13 @@ func output(ctx context.Context, args ...string) (string, error) {
 }
 
 func startBroker(ctx context.Context, dir, addr, adminAddr string) (*webserver.Server, error) {
-	config := filepath.Join(dir, "server.properties")
-	properties := strings.Join([]string{
-		"process.roles=broker,controller", "node.id=1", "listeners=PLAINTEXT://" + addr, "admin.listener=" + adminAddr,
-		"log.dirs=" + filepath.Join(dir, "data"),
-	}, "\n")
-	if err := os.WriteFile(config, []byte(properties), 0o644); err != nil {
+	c := launcher.Cluster{Broker: launcher.Klamm, Binary: *klamm, Dir: dir, Properties: []string{"admin.listener=" + adminAddr}}
+	node, err := c.Prepare(ctx, launcher.Node{ID: 1, Address: addr, Data: filepath.Join(dir, "data")})
+	if err != nil {
 		return nil, err
 	}
 
-	broker, err := webserver.Start(ctx, "http://"+adminAddr+"/readyz", *klamm, "server", "--config", config)
+	broker, err := webserver.Start(ctx, "http://"+adminAddr+"/readyz", node.Args...)
 	if err != nil {
 		return nil, err
 	}

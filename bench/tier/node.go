@@ -7,20 +7,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // node is a process of klamm. Node 1 is the only controller.
@@ -31,7 +28,7 @@ type node struct {
 	properties []string
 
 	// These are set while it runs.
-	cmd     *exec.Cmd
+	process *launcher.Process
 	ended   chan struct{} // closed at the end of its log
 	client  *client.Client
 	readyIn time.Duration
@@ -44,44 +41,43 @@ func (b *bench) newNode(id int, binary string, properties ...string) *node {
 
 func clientAddress(id int) string { return fmt.Sprint("127.0.0.1:", *port+2*id-1) }
 
-func (n *node) pid() int { return n.cmd.Process.Pid }
+func controllerAddress(id int) string { return fmt.Sprint("127.0.0.1:", *port+2*id) }
 
-func (n *node) writeConfig() (string, error) {
-	lines := []string{
-		fmt.Sprint("node.id=", n.id),
-		"controller.listener.names=CONTROLLER",
-		fmt.Sprint("controller.quorum.bootstrap.servers=127.0.0.1:", *port+2),
-		"log.dirs=" + filepath.Join(n.dir, "data"),
-		"admin.listener=",
-		"process.roles=broker,controller",
-		fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://127.0.0.1:%d", clientAddress(n.id), *port+2*n.id),
-	}
-	if err := os.MkdirAll(n.dir, 0o700); err != nil {
-		return "", err
-	}
-	file := filepath.Join(n.dir, "server.properties")
-	return file, os.WriteFile(file, []byte(strings.Join(slices.Concat(lines, n.properties), "\n")), 0o600)
+func (n *node) pid() int { return n.process.Pid() }
+
+func (n *node) prepare(ctx context.Context) (*launcher.Process, error) {
+	c := launcher.Cluster{Broker: launcher.Klamm, Binary: n.binary, Dir: n.dir, DynamicVoters: true, Properties: n.properties}
+	c.Nodes = []launcher.Node{{ID: 1, Controller: controllerAddress(1)}}
+
+	data := filepath.Join(n.dir, "data")
+	return c.Prepare(ctx, launcher.Node{ID: n.id, Address: clientAddress(n.id), Controller: controllerAddress(n.id), Data: data})
 }
 
 // start returns once the node is ready, and connects to it.
 func (n *node) start(ctx context.Context) error {
-	file, err := n.writeConfig()
-	if err := errors.Join(err, checkFree(*port+2*n.id-1), checkFree(*port+2*n.id)); err != nil {
-		return err
-	}
-	cmd := exec.Command(n.binary, "server", "--config", file)
-	log, err := cmd.StderrPipe()
-	if err != nil {
+	process, err := n.prepare(ctx)
+	if err := errors.Join(err, launcher.CheckFree(clientAddress(n.id), controllerAddress(n.id))); err != nil {
 		return err
 	}
 
-	began := time.Now()
-	if err := cmd.Start(); err != nil {
+	// Polling a log file would be too coarse to time the start.
+	log, output, err := os.Pipe()
+	if err != nil {
 		return err
 	}
-	n.cmd, n.ended = cmd, make(chan struct{})
+	process.Log = ""
+	process.Output = output
+
+	began := time.Now()
+	err = process.Start()
+	_ = output.Close() // so that the log ends with the process
+	if err != nil {
+		return errors.Join(err, log.Close())
+	}
+
+	n.process, n.ended = process, make(chan struct{})
 	ready := make(chan time.Time, 1)
-	go watchLog(bufio.NewScanner(log), ready, n.ended)
+	go watchLog(log, ready, n.ended)
 
 	select {
 	case at := <-ready:
@@ -96,11 +92,13 @@ func (n *node) start(ctx context.Context) error {
 }
 
 // watchLog notes when a node is ready, and passes on its errors.
-func watchLog(lines *bufio.Scanner, ready chan<- time.Time, ended chan<- struct{}) {
+func watchLog(log *os.File, ready chan<- time.Time, ended chan<- struct{}) {
 	defer close(ended)
-	for lines.Scan() {
+	defer log.Close()
+
+	for lines := bufio.NewScanner(log); lines.Scan(); {
 		switch line := lines.Text(); {
-		case strings.Contains(line, `"event":"ready"`):
+		case strings.Contains(line, launcher.ReadyEvent):
 			ready <- time.Now()
 		case strings.Contains(line, `"level":"ERROR"`), !strings.HasPrefix(line, "{"):
 			fmt.Fprintln(os.Stderr, line)
@@ -123,11 +121,10 @@ func (n *node) stop() {
 		n.client.Close()
 		n.client = nil
 	}
-	if n.cmd != nil {
-		_ = n.cmd.Process.Signal(syscall.SIGTERM)
+	if n.process != nil {
+		n.process.Stop()
 		<-n.ended
-		_ = n.cmd.Wait()
-		n.cmd = nil
+		n.process = nil
 	}
 }
 
@@ -162,13 +159,4 @@ func (n *node) awaitTier(
 		return nil
 	})
 	return p, err
-}
-
-// checkFree keeps the run from putting load on a server that it has not started.
-func checkFree(port int) error {
-	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-	if err != nil {
-		return fmt.Errorf("choose another -port: %w", err)
-	}
-	return l.Close()
 }

@@ -9,31 +9,28 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 
 	"github.com/klamm/klamm/internal/storage/objectstore"
 	"github.com/klamm/klamm/internal/storage/s3"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
-
-// storesScript installs and runs MinIO.
-const storesScript = "interop/internal/stores"
 
 // store is MinIO on this machine, or a directory.
 type store struct {
 	objectstore.Store
 	// properties are the lines with which a node uses it.
 	properties []string
-	server     *exec.Cmd // nil for a directory
+	server     *launcher.Process // nil for a directory
 }
 
 // startStore returns a store that works, which the caller must stop.
 func startStore(ctx context.Context, dir string) (s *store, err error) {
-	s = &store{properties: []string{objectstore.KeyEnable + "=true"}}
+	s = new(store)
 	root := filepath.Join(dir, "store")
 	switch *storeKind {
 	case "directory":
 		s.Store = objectstore.NewDirectory(root, "")
-		s.properties = append(s.properties, objectstore.KeyRoot+"="+root)
+		s.properties = []string{objectstore.KeyEnable + "=true", objectstore.KeyRoot + "=" + root}
 		return s, os.Mkdir(root, 0o700)
 	case "minio":
 		return s, s.startMinIO(ctx, root)
@@ -43,29 +40,24 @@ func startStore(ctx context.Context, dir string) (s *store, err error) {
 
 func (s *store) startMinIO(ctx context.Context, root string) (err error) {
 	o := objectstore.Options{
-		Bucket:      "klamm",
-		Region:      "us-east-1",
+		Bucket:      launcher.Bucket,
+		Region:      launcher.Region,
 		Endpoint:    fmt.Sprint("http://127.0.0.1:", *port),
 		PathStyle:   true,
-		Credentials: s3.Credentials{AccessKeyID: "klamm", SecretAccessKey: "klamm-test"},
+		Credentials: s3.Credentials{AccessKeyID: launcher.AccessKey, SecretAccessKey: launcher.SecretKey},
 	}
-	s.properties = append(s.properties,
-		"rsm.config.storage.s3.bucket.name="+o.Bucket,
-		"rsm.config.storage.s3.region="+o.Region,
-		"rsm.config.storage.s3.endpoint.url="+o.Endpoint,
-		"rsm.config.storage.aws.access.key.id="+o.Credentials.AccessKeyID,
-		"rsm.config.storage.aws.secret.access.key="+o.Credentials.SecretAccessKey)
+	s.properties = launcher.StoreProperties(o.Endpoint)
 	if s.Store, err = objectstore.Open(o); err != nil {
 		return err
 	}
 
-	if err := checkFree(*port); err != nil {
+	if err := launcher.CheckFree(fmt.Sprint("127.0.0.1:", *port)); err != nil {
 		return err
 	}
-	if out, err := exec.CommandContext(ctx, storesScript, "install", "minio").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, launcher.StoresScript, "install", "minio").CombinedOutput(); err != nil {
 		return fmt.Errorf("install MinIO: %w: %s; -store directory needs none", err, out)
 	}
-	s.server = exec.Command(storesScript, "run", "minio", root, strconv.Itoa(*port))
+	s.server = &launcher.Process{Args: launcher.StoreCommand("minio", root, *port)}
 	if err := s.server.Start(); err != nil {
 		return err
 	}
@@ -83,13 +75,12 @@ func (s *store) yield() error {
 	if s.server == nil {
 		return nil
 	}
-	return yield(s.server.Process.Pid)
+	return yield(s.server.Pid())
 }
 
 func (s *store) stop() {
 	if s.server != nil {
-		_ = s.server.Process.Kill()
-		_ = s.server.Wait()
+		s.server.Kill()
 	}
 }
 

@@ -10,6 +10,7 @@
 //   - issuer: signs OAuth tokens that the brokers of a test accept (issuer.go)
 //   - sim: whole clusters under faults in virtual time; machines tests the machines alone, history checks what
 //     clients see, and oracle compares streams and SQL with a batch (sim_test.go)
+//   - launcher: starts nodes, stores and other servers as processes, for suites and benchmarks (process.go, cluster.go)
 //   - sqlserver: a SQL server without listeners, for suites and benchmarks (sqlserver.go)
 //   - capturetest: plays the worker's part for one task of change data capture (worker.go)
 //   - shoppb: generated Protobuf messages for the tests of the serdes (shop/order.proto)

@@ -3,12 +3,10 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -17,7 +15,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/foundation/backoff"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -38,7 +36,7 @@ type trial struct {
 	job
 	got results
 
-	node *procs.Process
+	node *launcher.Process
 	// cl reads what the case stores. It is nil without a node, and if the node needs a login.
 	cl *client.Client
 	// failing is set once a result has differed for failureTime. The later ones need not wait for as long.
@@ -61,20 +59,16 @@ func (t *trial) startNode(ctx context.Context, addr string, args ...string) (err
 }
 
 // startDev starts klamm dev, and waits until it is ready.
-func (t *trial) startDev(ctx context.Context, addr string, args ...string) (*procs.Process, error) {
-	p := &procs.Process{
-		Args: append([]string{t.Klamm, "dev", "--listen", addr}, args...),
+func (t *trial) startDev(ctx context.Context, addr string, args ...string) (*launcher.Process, error) {
+	p := &launcher.Process{
+		Args: append(launcher.DevCommand(t.Klamm, addr), args...),
 		Log:  filepath.Join(t.Dir, addr+".log"),
 	}
-	if err := errors.Join(os.RemoveAll(p.Log), p.Start()); err != nil { // the log of an earlier start says ready
+	if err := p.Start(); err != nil {
 		return nil, err
 	}
 
-	isReady := func() bool {
-		log, _ := os.ReadFile(p.Log)
-		return bytes.Contains(log, []byte(`"event":"ready"`))
-	}
-	if !until(ctx, isReady) {
+	if !until(ctx, p.Ready) {
 		return nil, errors.New("klamm dev has not started; see " + p.Log)
 	}
 	return p, nil

@@ -6,12 +6,11 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"os/exec"
 	"time"
 
 	"github.com/klamm/klamm/bench/internal/usage"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -28,28 +27,21 @@ func Addresses(port, n int) ([]string, error) {
 	addresses := make([]string, n)
 	for i := range addresses {
 		addresses[i] = fmt.Sprint("127.0.0.1:", port+i)
-
-		l, err := net.Listen("tcp", addresses[i])
-		if err != nil {
-			return nil, fmt.Errorf("choose another -port: %w", err)
-		}
-		_ = l.Close()
 	}
-	return addresses, nil
+	return addresses, launcher.CheckFree(addresses...)
 }
 
 // Server is a process that runs until it is stopped.
 type Server struct {
-	cmd    *exec.Cmd
-	output bytes.Buffer
+	process launcher.Process
+	output  bytes.Buffer
 }
 
 // Start runs a command, and returns once it answers at a URL.
 func Start(ctx context.Context, readyURL string, args ...string) (*Server, error) {
-	s := &Server{cmd: exec.Command(args[0], args[1:]...)}
-	s.cmd.Stdout = &s.output
-	s.cmd.Stderr = &s.output
-	if err := s.cmd.Start(); err != nil {
+	s := new(Server)
+	s.process = launcher.Process{Args: args, Output: &s.output}
+	if err := s.process.Start(); err != nil {
 		return nil, err
 	}
 
@@ -65,17 +57,14 @@ func Start(ctx context.Context, readyURL string, args ...string) (*Server, error
 }
 
 // Stop kills the server. It may be called twice.
-func (s *Server) Stop() {
-	_ = s.cmd.Process.Kill()
-	_ = s.cmd.Wait()
-}
+func (s *Server) Stop() { s.process.Kill() }
 
 // Failure stops the server, and returns an error with the end of its output.
 func (s *Server) Failure(err error) error {
 	s.Stop()
 
 	output := s.output.Bytes()
-	return fmt.Errorf("%s: %w; the end of its output:\n%s", s.cmd.Args[0], err, output[max(0, len(output)-outputBytes):])
+	return fmt.Errorf("%s: %w; the end of its output:\n%s", s.process.Args[0], err, output[max(0, len(output)-outputBytes):])
 }
 
 // Load sends requests for some time, and returns how many were answered.
@@ -87,7 +76,7 @@ func (s *Server) CPUPerRequest(load Load, warmUp, duration time.Duration) (time.
 		return 0, s.Failure(err)
 	}
 
-	before, err := usage.CPUTime(s.cmd.Process.Pid)
+	before, err := usage.CPUTime(s.process.Pid())
 	if err != nil {
 		return 0, err
 	}
@@ -95,7 +84,7 @@ func (s *Server) CPUPerRequest(load Load, warmUp, duration time.Duration) (time.
 	if err != nil {
 		return 0, s.Failure(err)
 	}
-	after, err := usage.CPUTime(s.cmd.Process.Pid)
+	after, err := usage.CPUTime(s.process.Pid())
 	if err != nil {
 		return 0, err
 	}

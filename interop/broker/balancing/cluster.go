@@ -16,8 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/protocol/balancing"
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -95,7 +94,7 @@ func (c *cluster) fill(ctx context.Context, topic string, count, bytes int) erro
 // awaitSettled waits until the balancer rests, and exactly the given nodes hold replicas, each about as many as the others.
 // It returns their numbers.
 func (c *cluster) awaitSettled(ctx context.Context, holders ...int32) (counts []int, err error) {
-	err = procs.Retry(ctx, func() error {
+	err = launcher.Retry(ctx, func() error {
 		// Metadata is cheaper to poll than a command.
 		if counts, err = c.countReplicas(ctx, holders); err != nil {
 			return errors.Join(err, pause(ctx, pollInterval))

@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -119,7 +119,7 @@ func (l *load) p99(from, to int) time.Duration {
 
 // awaitWarm waits until the consumer has read a few seconds' records, so that the start of a client is not measured.
 func (l *load) awaitWarm(ctx context.Context) error {
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if len(l.read) < 4*recordsPerSecond {
@@ -135,7 +135,7 @@ func (l *load) finish(ctx context.Context) error {
 		return err
 	}
 
-	err := procs.Retry(ctx, func() error {
+	err := launcher.Retry(ctx, func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		switch {

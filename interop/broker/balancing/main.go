@@ -19,8 +19,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/balancing"
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -55,7 +54,7 @@ func main() {
 	flag.Float64Var(&o.slowdown, "slowdown", 0, "the most by which the producers' p99 may be multiplied; 0 only reports it")
 	flag.Parse()
 
-	procs.Main("balancing", func(ctx context.Context, dir string) error { return run(ctx, dir, o) })
+	launcher.Main("balancing", func(ctx context.Context, dir string) error { return run(ctx, dir, o) })
 }
 
 func run(ctx context.Context, dir string, o options) (err error) {

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -80,7 +80,7 @@ func (c *cluster) schedule(ctx context.Context, target string, count int, shorte
 // kill kills the scheduler and the brokers in turn, within the first half of the delays.
 func (c *cluster) kill(ctx context.Context) error {
 	for round := range c.kills {
-		for _, victim := range []*procs.Process{c.scheduler, c.brokers[round%len(c.brokers)]} {
+		for _, victim := range []*launcher.Process{c.scheduler, c.brokers[round%len(c.brokers)]} {
 			select {
 			case <-time.After(c.spread / time.Duration(4*c.kills)):
 			case <-ctx.Done():

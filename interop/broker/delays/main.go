@@ -14,8 +14,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 type options struct {
@@ -33,8 +32,8 @@ type options struct {
 type cluster struct {
 	options
 	bootstrap    string
-	brokers      []*procs.Process
-	scheduler    *procs.Process
+	brokers      []*launcher.Process
+	scheduler    *launcher.Process
 	schedulerURL string
 }
 
@@ -50,7 +49,7 @@ func main() {
 	flag.IntVar(&o.slowdown, "slowdown", 0, "by how much ten times the records may multiply the restart time, or 0")
 	flag.Parse()
 
-	procs.Main("delays", func(ctx context.Context, dir string) error { return run(ctx, o, dir) })
+	launcher.Main("delays", func(ctx context.Context, dir string) error { return run(ctx, o, dir) })
 }
 
 func run(ctx context.Context, o options, dir string) (err error) {
@@ -64,7 +63,7 @@ func run(ctx context.Context, o options, dir string) (err error) {
 		return err
 	}
 
-	c.scheduler = &procs.Process{
+	c.scheduler = &launcher.Process{
 		Log:  filepath.Join(dir, "scheduler.log"),
 		Args: []string{o.klamm, "scheduler", "serve", "-b", c.bootstrap, "--listen", c.schedulerURL, "--timeout", "5m"},
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // maxBytesPerMillion is the memory that a million waiting records may add to a scheduler.
@@ -77,7 +77,7 @@ func (c *cluster) measure(ctx context.Context, count int) (cost, error) {
 // awaitPending waits until the scheduler reports so many pending records for a target.
 func (c *cluster) awaitPending(ctx context.Context, target string, count int) error {
 	want := fmt.Sprintf("klamm_scheduler_pending_records{topic=\"%s.later\"} %g\n", target, float64(count))
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		response, err := http.Get(c.schedulerURL + "/metrics")
 		if err != nil {
 			return err

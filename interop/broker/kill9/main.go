@@ -100,8 +100,8 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	defer b.close()
-	if err := b.start(); err != nil {
+	defer b.Kill()
+	if err := b.Start(); err != nil {
 		return err
 	}
 	dial := func() []kgo.Opt {
@@ -161,12 +161,12 @@ func run(ctx context.Context, o options) error {
 				return err
 			}
 		}
-		if err := b.kill(); err != nil {
+		if err := b.crash(); err != nil {
 			return fmt.Errorf("round %d: %w", round, err)
 		}
 		start := time.Now()
 		floor, ends := c.acknowledged(), l.acknowledgedEnds()
-		if err := b.start(); err != nil {
+		if err := b.Start(); err != nil {
 			return err
 		}
 		if round%5 == 3 && round+1 < o.rounds {
@@ -252,9 +252,8 @@ func retry(ctx context.Context, b *broker, do func(context.Context) error) error
 			return nil
 		}
 		select {
-		case end := <-b.done:
-			b.done <- end
-			return fmt.Errorf("the broker ended on its own: %w: %s", errors.Join(end, err), b.tail())
+		case <-b.Done():
+			return fmt.Errorf("the broker ended on its own: %w: %s", errors.Join(b.Exited(), err), b.tail())
 		default:
 		}
 		if perr := pause(ctx, 20*time.Millisecond); perr != nil {
@@ -268,9 +267,8 @@ func (l *load) progress(ctx context.Context, b *broker) error {
 	before := l.acked.Load()
 	for l.acked.Load() == before {
 		select {
-		case end := <-b.done:
-			b.done <- end
-			return fmt.Errorf("the broker ended on its own: %v: %s", end, b.tail())
+		case <-b.Done():
+			return fmt.Errorf("the broker ended on its own: %w: %s", b.Exited(), b.tail())
 		default:
 		}
 		if err := pause(ctx, 2*time.Millisecond); err != nil {

@@ -19,8 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -38,7 +37,7 @@ type site struct {
 	topics []string
 	filled []string
 
-	nodes     []*procs.Process
+	nodes     []*launcher.Process
 	bootstrap string
 }
 
@@ -54,7 +53,7 @@ func main() {
 			s.filled = append(s.filled, s.topics[i])
 		}
 	}
-	procs.Main("many-topics", s.run)
+	launcher.Main("many-topics", s.run)
 }
 
 func (s *site) run(ctx context.Context, dir string) error {
@@ -206,7 +205,7 @@ func (s *site) awaitTopics(ctx context.Context) error {
 	}
 	defer client.Close()
 
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		all, err := kadm.NewClient(client).ListTopics(ctx)
 		if err != nil {
 			return err
@@ -239,7 +238,7 @@ func (s *site) delete(ctx context.Context) error {
 	}
 	s.topics = nil
 
-	err := procs.Retry(ctx, func() error {
+	err := launcher.Retry(ctx, func() error {
 		kept, err := s.command(ctx, "topic list --deleted -o name")
 		if kept != "" {
 			return errors.New("deleted topics are still kept")

@@ -24,8 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // shopPassword is only ever set in the old cluster.
@@ -213,7 +212,7 @@ func (s *site) copyKafkaProperties(old, next *cluster) error {
 }
 
 // startOldRegistry starts Klamm's registry on Apache Kafka. It stands in for Confluent's, whose records it writes.
-func (s *site) startOldRegistry(ctx context.Context, c *cluster) (*procs.Process, error) {
+func (s *site) startOldRegistry(ctx context.Context, c *cluster) (*launcher.Process, error) {
 	err := s.write("old-registry.properties", strings.Join([]string{
 		"listeners=https://" + c.registry,
 		"ssl.keystore.location=" + s.path("etc/klamm/node.pem"),

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // action is something that the operator does.
@@ -26,7 +26,7 @@ type move struct {
 	shop      *shop
 	old, next *cluster
 
-	oldRegistry, newRegistry *procs.Process
+	oldRegistry, newRegistry *launcher.Process
 	kills                    atomic.Int32
 }
 
@@ -121,7 +121,7 @@ func (m *move) saves(words string) action {
 }
 
 // serves runs the page's next block, which has a command that keeps running, and at most one before it.
-func (m *move) serves(ctx context.Context, name, words string) (*procs.Process, error) {
+func (m *move) serves(ctx context.Context, name, words string) (*launcher.Process, error) {
 	block, err := m.page.next(words)
 	if err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // patience is how long anything may take on a busy machine.
@@ -98,15 +98,15 @@ func (s *site) note(format string, args ...any) {
 }
 
 // start starts a process whose output goes to NAME.log.
-func (s *site) start(name string, args ...string) (*procs.Process, error) {
-	p := &procs.Process{Args: args, Log: s.path(name + ".log")}
+func (s *site) start(name string, args ...string) (*launcher.Process, error) {
+	p := &launcher.Process{Args: args, Log: s.path(name + ".log")}
 	s.cleanups = append(s.cleanups, p.Kill)
 	s.note("start %s", name)
 	return p, p.Start()
 }
 
 // serve starts a command line as a process.
-func (s *site) serve(name, command string) (*procs.Process, error) {
+func (s *site) serve(name, command string) (*launcher.Process, error) {
 	return s.start(name, s.shellArgs("exec "+command)...)
 }
 

@@ -6,14 +6,13 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // sources mirrors clusters of Apache Kafka that have an unusual past. They need no logins.
@@ -115,11 +114,11 @@ func (s *sources) electUncleanly(ctx context.Context) error {
 		return err
 	}
 
-	command, err := s.kafka.Prepare(ctx, s.kafka.Nodes[2])
+	node, err := s.kafka.Prepare(ctx, s.kafka.Nodes[2])
 	if err != nil {
 		return err
 	}
-	if _, err := s.start("kafka-3", command...); err != nil {
+	if _, err := s.start("kafka-3", node.Args...); err != nil {
 		return err
 	}
 
@@ -185,11 +184,11 @@ func (s *sources) writeOldFormats(ctx context.Context) error {
 }
 
 func (s *sources) startWithZooKeeper(ctx context.Context) error {
-	classes, err := exec.CommandContext(ctx, "interop/internal/kafka/kafka", "cp", "broker").Output()
+	classes, err := launcher.KafkaClassPath(ctx, "broker")
 	if err != nil {
 		return fmt.Errorf("download Apache Kafka: %w", err)
 	}
-	java := slices.Concat([]string{"java", "-cp", strings.TrimSpace(string(classes))}, launcher.QuickJava("256m"))
+	java := slices.Concat([]string{"java", "-cp", classes}, launcher.QuickJava("256m"))
 
 	err = s.write("zookeeper.cfg", fmt.Sprintf("dataDir=%s\nclientPortAddress=127.0.0.1\nclientPort=%d\nadmin.enableServer=false\n",
 		s.path("zookeeper"), s.port+1))

@@ -58,7 +58,7 @@ func undrain(ctx context.Context, c *cluster, n *node) error {
 
 // lose kills a node, and waits until all its replicas have been rebuilt elsewhere.
 func lose(ctx context.Context, c *cluster, n *node) error {
-	n.kill()
+	n.Kill()
 	return retry(ctx, 3*time.Minute, func(ctx context.Context) error {
 		metadata, err := c.nodes[n.id%len(c.nodes)].metadata(ctx)
 		if err != nil {

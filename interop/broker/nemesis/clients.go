@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // client is a library that can run a pipeline until ctx ends.
@@ -35,12 +37,12 @@ type job struct {
 const pipelinesDir = "interop/broker/nemesis/pipelines/"
 
 func runJava(ctx context.Context, j job) error {
-	classes, err := exec.CommandContext(ctx, "interop/internal/kafka/kafka", "cp", "broker").Output()
+	classes, err := launcher.KafkaClassPath(ctx, "broker")
 	if err != nil {
 		return fmt.Errorf("find the Java client: %w", err)
 	}
 	return j.runProgram(ctx, "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-		"-cp", strings.TrimSpace(string(classes)), pipelinesDir+"Pipeline.java")
+		"-cp", classes, pipelinesDir+"Pipeline.java")
 }
 
 func runLibrdkafka(ctx context.Context, j job) error {

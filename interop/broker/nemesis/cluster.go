@@ -60,7 +60,8 @@ func newCluster(ctx context.Context, o options, r rights) (*cluster, error) {
 			return c, err
 		}
 		c.nodes = append(c.nodes, n)
-		if n.log, err = os.Create(filepath.Join(o.dir, fmt.Sprintf("%d.log", id))); err != nil {
+		n.Log = filepath.Join(o.dir, fmt.Sprintf("%d.log", id))
+		if err := os.WriteFile(n.Log, nil, 0o644); err != nil {
 			return c, err
 		}
 		if n.client, err = kgo.NewClient(dial(n.addr)...); err != nil {
@@ -94,11 +95,10 @@ func (c *cluster) close() error {
 		if n.disk.image != "" {
 			n.disk.thaw() // a process that waits for a frozen disk cannot even be killed
 		}
-		n.kill()
+		n.Kill()
 		if n.client != nil {
 			n.client.Close()
 		}
-		n.log.Close()
 		if n.disk.image != "" {
 			errs = append(errs, n.disk.unmount(), os.Remove(n.disk.image))
 		}
@@ -173,7 +173,7 @@ func (n *node) metadata(ctx context.Context, topics ...string) (*kmsg.MetadataRe
 // supervise starts nodes that have ended on their own, if a fault allows them to, as a supervisor of the system would.
 func (c *cluster) supervise() error {
 	for _, n := range c.nodes {
-		if !n.ended() {
+		if n.Exited() == nil {
 			continue
 		}
 		if !c.mayEnd {

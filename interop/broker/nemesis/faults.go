@@ -53,7 +53,7 @@ func faults() []fault {
 		if err := n.signal(syscall.SIGKILL); err != nil {
 			return err
 		}
-		n.kill()
+		n.Kill()
 		return nil
 	}
 	stop := func(_ context.Context, _ *cluster, n *node) error { return n.signal(syscall.SIGSTOP) }
@@ -99,7 +99,7 @@ func faults() []fault {
 			begin: func(_ context.Context, c *cluster, n *node) error { return c.net.slow(n.id) }},
 		traced("slow-fsync", "fsync,fdatasync:delay_enter=400000", revive),
 		traced("fsync-error", "fsync,fdatasync:error=EIO", func(_ context.Context, _ *cluster, n *node) error {
-			n.kill() // a failed fsync is never forgotten while the process lives
+			n.Kill() // a failed fsync is never forgotten while the process lives
 			return n.start()
 		}),
 		{name: "full-disk", ends: true, needs: needsDisk, hold: 4 * time.Second,
@@ -151,7 +151,7 @@ func traced(name, inject string, end func(context.Context, *cluster, *node) erro
 	var t *tracer
 	return fault{name: name, ends: true, needs: needsTrace, hold: 4 * time.Second,
 		begin: func(ctx context.Context, c *cluster, n *node) (err error) {
-			t, err = trace(ctx, n.cmd.Process.Pid, inject, filepath.Join(c.o.dir, name+".strace"))
+			t, err = trace(ctx, n.Pid(), inject, filepath.Join(c.o.dir, name+".strace"))
 			return err
 		},
 		end: func(ctx context.Context, c *cluster, n *node) error {
@@ -164,7 +164,7 @@ func traced(name, inject string, end func(context.Context, *cluster, *node) erro
 
 // takeDescriptors lets the process open no more files and connections than it has now.
 func takeDescriptors(ctx context.Context, c *cluster, n *node) error {
-	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.cmd.Process.Pid))
+	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.Pid()))
 	if err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func takeDescriptors(ctx context.Context, c *cluster, n *node) error {
 }
 
 func giveDescriptors(_ context.Context, _ *cluster, n *node) error {
-	if n.ended() {
+	if n.Exited() != nil {
 		return n.revive()
 	}
 	return setDescriptors(n, 0)
@@ -181,7 +181,7 @@ func giveDescriptors(_ context.Context, _ *cluster, n *node) error {
 // setDescriptors changes the soft limit; 0 stands for the hard one.
 func setDescriptors(n *node, limit uint64) error {
 	var now unix.Rlimit
-	pid := n.cmd.Process.Pid
+	pid := n.Pid()
 	if err := unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &now); err != nil {
 		return err
 	}
@@ -202,7 +202,7 @@ func cutPower(c *cluster, nodes ...*node) error {
 		errs = append(errs, n.disk.cutPower())
 	}
 	for _, n := range nodes {
-		n.kill()
+		n.Kill()
 	}
 	return errors.Join(errs...)
 }

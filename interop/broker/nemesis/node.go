@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -18,11 +17,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // node is one broker, which is also a controller: a process with an address, a network and a disk of its own.
 type node struct {
+	launcher.Process
+
 	id     int
 	addr   string // host:port for clients
 	voter  string // host:port for controllers
@@ -30,57 +31,26 @@ type node struct {
 	secure string // host:port for clients that log in
 	net    *network
 	disk   *disk
-	args   []string // its command
-	log    *os.File
+	args   []string    // its command, which start runs in its namespaces
 	client *kgo.Client // asks this node and no other
-
-	cmd  *exec.Cmd     // nil while it is down
-	done chan struct{} // closed at the end of the process
 }
 
 // start runs the process and does not wait until it serves.
 func (n *node) start() error {
-	args := slices.Concat(n.disk.boots(), n.net.enter(n.id), n.args)
-	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Stdout, cmd.Stderr = n.log, n.log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that ^C reaches only us
-	if err := cmd.Start(); err != nil {
+	n.Args = slices.Concat(n.disk.boots(), n.net.enter(n.id), n.args)
+	n.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that ^C reaches only us
+	if err := n.Start(); err != nil {
 		return fmt.Errorf("start node %d: %w", n.id, err)
 	}
-	done := make(chan struct{})
-	n.cmd, n.done = cmd, done
-	go func() { cmd.Wait(); close(done) }()
 	return nil
-}
-
-// ended reports whether the process has ended although nobody stopped it.
-func (n *node) ended() bool {
-	if n.cmd == nil {
-		return false
-	}
-	select {
-	case <-n.done:
-		return true
-	default:
-		return false
-	}
 }
 
 // signal sends s if the process runs.
 func (n *node) signal(s os.Signal) error {
-	if n.cmd == nil || n.ended() {
+	if !n.Running() {
 		return fmt.Errorf("node %d does not run; the end of its log:\n%s", n.id, n.tail())
 	}
-	return n.cmd.Process.Signal(s)
-}
-
-// kill ends the process at once. It may be down already.
-func (n *node) kill() {
-	if n.cmd != nil {
-		n.cmd.Process.Kill()
-		<-n.done
-		n.cmd = nil
-	}
+	return n.Signal(s)
 }
 
 // stop ends the process as an operator does.
@@ -89,8 +59,8 @@ func (n *node) stop(ctx context.Context) error {
 		return err
 	}
 	select {
-	case <-n.done:
-		n.cmd = nil
+	case <-n.Done():
+		n.Kill() // only marks it as down, so that its end counts as expected
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("node %d did not stop: %w", n.id, context.Cause(ctx))
@@ -99,16 +69,16 @@ func (n *node) stop(ctx context.Context) error {
 
 // revive starts the process unless it runs.
 func (n *node) revive() error {
-	if n.cmd != nil && !n.ended() {
+	if n.Running() {
 		return nil
 	}
-	n.kill()
+	n.Kill()
 	return n.start()
 }
 
 // memory is the resident memory in bytes.
 func (n *node) memory() int64 {
-	statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.cmd.Process.Pid))
+	statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.Pid()))
 	if err != nil {
 		return 0
 	}
@@ -117,7 +87,7 @@ func (n *node) memory() int64 {
 }
 
 // tail is the end of the log.
-func (n *node) tail() string { return launcher.Tail(n.log.Name(), 6) }
+func (n *node) tail() string { return launcher.Tail(n.Log, 6) }
 
 // configure writes the configuration of each node, and sets the command that runs it.
 func configure(ctx context.Context, o options, nodes []*node) error {
@@ -146,10 +116,12 @@ func configure(ctx context.Context, o options, nodes []*node) error {
 	}
 
 	for i, n := range nodes {
-		n.args, err = c.Prepare(ctx, c.Nodes[i])
+		prepared, err := c.Prepare(ctx, c.Nodes[i])
 		if err != nil {
 			return err
 		}
+
+		n.args = prepared.Args
 		if o.broker == launcher.Klamm && n.net.bridge != "" {
 			n.args = append(n.args, "--insecure-listen")
 		}

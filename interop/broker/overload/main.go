@@ -19,7 +19,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 var (
@@ -42,7 +42,7 @@ var namesLimit = regexp.MustCompile(`(?i)\blimit\b|(more than|larger than|at mos
 
 func main() {
 	flag.Parse()
-	procs.Main("overload", run)
+	launcher.Main("overload", run)
 }
 
 func run(ctx context.Context, dir string) error {

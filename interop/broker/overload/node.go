@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -41,8 +41,7 @@ const (
 
 // node is klamm dev with all services.
 type node struct {
-	process *procs.Process
-	pidFile string
+	process *launcher.Process
 }
 
 func address(offset int) string { return fmt.Sprintf("127.0.0.1:%d", *port+offset) }
@@ -53,18 +52,21 @@ func (*node) brokers() string { return address(brokerPort) }
 func startNode(ctx context.Context, dir string) (*node, error) {
 	binary, err := filepath.Abs(*klamm)
 
-	n := &node{pidFile: filepath.Join(dir, "pid")}
-	script := fmt.Sprintf(`cd "$1" && shift && echo $$ >pid && ulimit -d %d && `, addressBytes>>10) +
+	script := fmt.Sprintf(`cd "$1" && shift && ulimit -d %d && `, addressBytes>>10) +
 		fmt.Sprintf(`GOMEMLIMIT=%d HOME=$PWD XDG_RUNTIME_DIR=$PWD exec "$@"`, capBytes-capBytes/4)
-	n.process = &procs.Process{Log: filepath.Join(dir, "klamm.log"), Args: []string{
-		"sh", "-c", script, "sh", dir, binary, "dev", "--listen", address(brokerPort),
-		"--override", "admin.listener=" + address(adminPort),
-		"--override", "klamm.registry.listeners=http://" + address(registryPort),
-		"--override", "klamm.connect.listeners=http://" + address(connectPort),
-		"--override", "klamm.sql.listeners=http://" + address(sqlPort),
-		"--override", "klamm.sql.klamm.postgres.listener=" + address(postgresPort),
-		"--override", "klamm.console.listeners=http://" + address(consolePort),
-		"--override", "klamm.rest.listeners=http://" + address(restPort),
+	dev := launcher.DevCommand(binary, address(brokerPort),
+		"admin.listener="+address(adminPort),
+		"klamm.registry.listeners=http://"+address(registryPort),
+		"klamm.connect.listeners=http://"+address(connectPort),
+		"klamm.sql.listeners=http://"+address(sqlPort),
+		"klamm.sql.klamm.postgres.listener="+address(postgresPort),
+		"klamm.console.listeners=http://"+address(consolePort),
+		"klamm.rest.listeners=http://"+address(restPort),
+	)
+
+	n := &node{process: &launcher.Process{
+		Args: append([]string{"sh", "-c", script, "sh", dir}, dev...),
+		Log:  filepath.Join(dir, "klamm.log"),
 	}}
 	if err == nil {
 		err = n.process.Start()
@@ -81,7 +83,7 @@ func startNode(ctx context.Context, dir string) (*node, error) {
 		request(http.MethodDelete, connectPort, "/connectors/first", nil),
 		get(connectPort, "/health"),
 	)
-	return n, procs.Retry(ctx, func() error { return succeeded(ready(ctx, n)) })
+	return n, launcher.Retry(ctx, func() error { return succeeded(ready(ctx, n)) })
 }
 
 func succeeded(refusal string, err error) error {
@@ -101,8 +103,7 @@ func (m memory) String() string {
 }
 
 func (n *node) memory() memory {
-	pid, _ := os.ReadFile(n.pidFile) // without these files, the figures are zero
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%s/status", bytes.TrimSpace(pid)))
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.process.Pid())) // without this file, the figures are zero
 
 	figure := func(name string) int {
 		_, rest, _ := strings.Cut(string(status), name+":")
@@ -133,7 +134,7 @@ func (n *node) checkBudget(ctx context.Context) error {
 
 	used := regexp.MustCompile(`(?m)^klamm_service_memory_used_bytes (.*)$`)
 	var last error
-	_ = procs.Retry(ctx, func() error { // last says more than its error
+	_ = launcher.Retry(ctx, func() error { // last says more than its error
 		_, page, err := exchange(context.WithoutCancel(ctx), http.MethodGet, adminPort, "/metrics", nil)
 		last = err
 		if match := used.FindStringSubmatch(page); err == nil && (match == nil || match[1] != "0") {

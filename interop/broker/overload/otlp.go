@@ -17,7 +17,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // startOTLP creates the source, and waits until it stores a span.
@@ -28,7 +28,7 @@ func startOTLP(ctx context.Context, n *node) error {
 	}
 
 	first := export(1, nil)
-	return procs.Retry(ctx, func() error { return succeeded(first(ctx, n)) })
+	return launcher.Retry(ctx, func() error { return succeeded(first(ctx, n)) })
 }
 
 func otlpKinds() []kind {

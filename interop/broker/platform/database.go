@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/klamm/klamm/internal/testing/launcher"
 	"github.com/klamm/klamm/interop/broker/platform/business"
-	"github.com/klamm/klamm/interop/internal/procs"
 )
 
 // The login that interop/internal/databases creates. The database has the user's name.
@@ -22,7 +22,7 @@ const (
 
 // database is the shop's PostgreSQL server. It has the table orders, and gets the table totals. It outlives every cluster.
 type database struct {
-	procs.Process
+	launcher.Process
 	dir  string
 	port int
 }
@@ -44,7 +44,7 @@ func startDatabase(ctx context.Context, logs string, port int) (*database, error
 
 	const orders = `CREATE TABLE IF NOT EXISTS orders (
 		id bigint PRIMARY KEY, customer text NOT NULL, delay_ms bigint NOT NULL, cents bigint NOT NULL)`
-	return d, procs.Retry(ctx, func() error { return d.exec(ctx, orders) })
+	return d, launcher.Retry(ctx, func() error { return d.exec(ctx, orders) })
 }
 
 // close needs all connections to have ended.

@@ -3,14 +3,12 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
 	"slices"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // scopeKey makes restore points cover all topics.
@@ -45,38 +43,24 @@ var quickNodes = []string{
 	"klamm.balancer.interval.ms=500",
 }
 
-// node is the process of a member of the cluster.
-type node struct {
-	procs.Process
-	logStart int64 // where this process began to write
-}
-
 // startNode starts a node with the site's current release and services, and does not wait for it.
 func (s *site) startNode(id int) error {
 	if err := s.configureNode(id); err != nil {
 		return err
 	}
 
-	server := []string{s.release, "server", "--config", s.path(nodeConfig(id))}
-	n := &node{}
-	n.Args = slices.Concat([]string{"env", "-i"}, s.environment(nodeDir(id)), server)
-	n.Log = s.path(nodeDir(id) + ".log")
-	if earlier, err := os.Stat(n.Log); err == nil {
-		n.logStart = earlier.Size()
+	server := launcher.ServerCommand(s.release, s.path(nodeConfig(id)))
+	s.nodes[id] = &launcher.Process{
+		Args: slices.Concat([]string{"env", "-i"}, s.environment(nodeDir(id)), server),
+		Log:  s.path(nodeDir(id) + ".log"),
 	}
-
-	s.nodes[id] = n
-	return n.Start()
+	return s.nodes[id].Start()
 }
 
 // checkReady returns an error unless each node has logged that it is ready.
 func (s *site) checkReady() error {
 	for id, n := range s.nodes {
-		log, err := os.ReadFile(n.Log)
-		if err != nil {
-			return err
-		}
-		if !bytes.Contains(log[n.logStart:], []byte(`"event":"ready"`)) {
+		if !n.Ready() {
 			return fmt.Errorf("node %d is not ready; its log ends with %s", id, launcher.Tail(n.Log, 1))
 		}
 	}

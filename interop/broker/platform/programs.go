@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/klamm/klamm/internal/testing/launcher"
 	"github.com/klamm/klamm/interop/broker/platform/business"
-	"github.com/klamm/klamm/interop/internal/procs"
 )
 
 // The shop's programs. Each runs in a process of its own, so that it can be killed.
@@ -38,7 +38,7 @@ func (s *site) startPrograms() error {
 	}
 
 	for _, name := range []string{application, worker} {
-		p := &procs.Process{Args: []string{self, "-program", name, s.dir}, Log: s.path(name + ".log")}
+		p := &launcher.Process{Args: []string{self, "-program", name, s.dir}, Log: s.path(name + ".log")}
 		s.programs = append(s.programs, p)
 		err = errors.Join(err, p.Start())
 	}

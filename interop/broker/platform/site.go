@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/testing/launcher"
 	"github.com/klamm/klamm/interop/broker/platform/business"
-	"github.com/klamm/klamm/interop/internal/procs"
 )
 
 const (
@@ -42,12 +42,12 @@ type site struct {
 	// teamPassword is the shop's.
 	teamPassword string
 
-	nodes    map[int]*node // the members of the cluster, whether they run or not
-	programs []*procs.Process
+	nodes    map[int]*launcher.Process // the members of the cluster, whether they run or not
+	programs []*launcher.Process
 }
 
 func newSite(dir string, port int, klamm, store string) *site {
-	return &site{dir: dir, port: port, klamm: klamm, store: store, release: klamm, nodes: map[int]*node{}}
+	return &site{dir: dir, port: port, klamm: klamm, store: store, release: klamm, nodes: map[int]*launcher.Process{}}
 }
 
 func (s *site) path(names ...string) string {

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/testing/launcher"
 	"github.com/klamm/klamm/interop/broker/platform/business"
-	"github.com/klamm/klamm/interop/internal/procs"
 )
 
 const (
@@ -139,7 +139,7 @@ func (s *site) stopWork(ctx context.Context) error {
 }
 
 // checkRuns waits until all nodes are ready. Health would fail, because the stored work has no services.
-func (s *site) checkRuns(ctx context.Context) error { return procs.Retry(ctx, s.checkReady) }
+func (s *site) checkRuns(ctx context.Context) error { return launcher.Retry(ctx, s.checkReady) }
 
 // promote makes all topics writable while a node is killed, after it has proved that they are equal.
 func (r *run) promote(ctx context.Context, old *site) error {

@@ -18,8 +18,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client/queues"
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -40,7 +39,7 @@ var (
 // cluster is three nodes and three workers.
 type cluster struct {
 	bootstrap, receipts string
-	nodes, workers      []*procs.Process
+	nodes, workers      []*launcher.Process
 	sent                int
 }
 
@@ -50,7 +49,7 @@ func main() {
 		log.Fatal(workInProcess(flag.Arg(0), flag.Arg(1)))
 	}
 
-	procs.Main("queues", run)
+	launcher.Main("queues", run)
 }
 
 func run(ctx context.Context, dir string) (err error) {
@@ -95,7 +94,7 @@ func (c *cluster) startWorkers(dir string) (err error) {
 	}
 
 	for i, args := range [][]string{command, own, own} {
-		p := &procs.Process{Args: args, Log: filepath.Join(dir, fmt.Sprintf("worker-%d.log", i))}
+		p := &launcher.Process{Args: args, Log: filepath.Join(dir, fmt.Sprintf("worker-%d.log", i))}
 		c.workers = append(c.workers, p)
 		err = errors.Join(err, p.Start())
 	}
@@ -104,7 +103,7 @@ func (c *cluster) startWorkers(dir string) (err error) {
 }
 
 // crash sends jobs up to a number, and kills a worker and a node while they are being done.
-func (c *cluster) crash(ctx context.Context, upTo int, worker, node *procs.Process) error {
+func (c *cluster) crash(ctx context.Context, upTo int, worker, node *launcher.Process) error {
 	before := len(c.done())
 	part := (upTo - c.sent) / 10
 
@@ -120,7 +119,7 @@ func (c *cluster) crash(ctx context.Context, upTo int, worker, node *procs.Proce
 	}
 
 	// The next kill needs a majority without its victim.
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		time.Sleep(time.Second)
 
 		described, err := c.command(ctx, "topic describe "+name, "")
@@ -148,7 +147,7 @@ func (c *cluster) done() []string {
 }
 
 func (c *cluster) awaitDone(ctx context.Context, count int) error {
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		if done := len(c.done()); done < count {
 			time.Sleep(100 * time.Millisecond)
 			return fmt.Errorf("only %d of %d jobs are done", done, count)
@@ -169,7 +168,7 @@ func (c *cluster) drain(ctx context.Context) error {
 
 // awaitEmpty waits until the queue reports no unfinished job, and its topic has no record left.
 func (c *cluster) awaitEmpty(ctx context.Context) error {
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		time.Sleep(time.Second)
 
 		var d queues.Description

@@ -14,8 +14,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 type options struct {
@@ -34,11 +33,11 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 2, "how often each fault happens")
 	flag.Uint64Var(&o.seed, "seed", 1, "seed for the choice of victims")
 	flag.Parse()
-	procs.Main("registry", func(ctx context.Context, dir string) error { return run(ctx, o, dir) })
+	launcher.Main("registry", func(ctx context.Context, dir string) error { return run(ctx, o, dir) })
 }
 
 func run(ctx context.Context, o options, dir string) error {
-	var brokers, instances []*procs.Process
+	var brokers, instances []*launcher.Process
 	defer func() {
 		for _, p := range append(instances, brokers...) {
 			p.Kill()
@@ -53,7 +52,7 @@ func run(ctx context.Context, o options, dir string) error {
 	var urls []string
 	for i := range 3 {
 		url := fmt.Sprintf("http://127.0.0.1:%d", o.port+6+i)
-		p := &procs.Process{
+		p := &launcher.Process{
 			Log:  filepath.Join(dir, fmt.Sprintf("instance-%d.log", i)),
 			Args: []string{o.klamm, "registry", "serve", "-b", o.bootstrap, "--listen", url, "--timeout", "5m"},
 		}
@@ -69,7 +68,7 @@ func run(ctx context.Context, o options, dir string) error {
 	for range o.rounds {
 		// The others have to go on without the victim, and all three once it is back.
 		during, after := func() error { return w.await(ctx, 2) }, func() error { return w.await(ctx, 3) }
-		if err := procs.Attack(rng, during, after, instances, brokers); err != nil {
+		if err := launcher.Attack(rng, during, after, instances, brokers); err != nil {
 			return err
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // progress is how many more schemas an instance has to accept to count as working.
@@ -47,7 +47,7 @@ func startWriters(ctx context.Context, urls []string) *writers {
 					subject: fmt.Sprintf("writer-%d-%d", writer, n),
 					text:    fmt.Sprintf(`{"name":"F%d_%d","type":"fixed","size":1}`, writer/2, n),
 				}
-				_ = procs.Retry(ctx, func() error { // await reports a stall
+				_ = launcher.Retry(ctx, func() error { // await reports a stall
 					id, err := cl.RegisterSchema(ctx, r.subject, sr.Schema{Schema: r.text}, -1, -1)
 					if err != nil {
 						w.failures.Add(1)
@@ -81,7 +81,7 @@ func (w *writers) await(ctx context.Context, instances int) error {
 	for i := range before {
 		before[i] = w.accepted[i].Load()
 	}
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		working := 0
 		for i := range before {
 			if w.accepted[i].Load() >= before[i]+progress {
@@ -105,7 +105,7 @@ func (w *writers) stop() (map[int]registration, error) {
 // verify checks that an instance has every registration.
 func verify(ctx context.Context, url string, acknowledged map[int]registration) error {
 	var all []sr.SubjectSchema
-	if err := procs.Retry(ctx, func() (err error) {
+	if err := launcher.Retry(ctx, func() (err error) {
 		all, err = newClient(url).AllSchemas(ctx)
 		return err
 	}); err != nil {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,8 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/protocol/points"
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // librdkafka writes the tiered topic input, and Totals.java turns that into output, which is not tiered.
@@ -30,7 +28,7 @@ type backupTrial struct {
 	*trial
 	classes string // of Kafka Streams
 	writer  *library
-	streams *procs.Process
+	streams *launcher.Process
 	taken   []takenPoint
 }
 
@@ -76,7 +74,7 @@ func (t *backupTrial) start(ctx context.Context) (err error) {
 	if err := t.startClients(ctx); err != nil {
 		return err
 	}
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		results, err := t.results(ctx)
 		if err == nil && len(results) < recordsInTransaction {
 			return fmt.Errorf("the application has results for only %d keys", len(results))
@@ -86,11 +84,11 @@ func (t *backupTrial) start(ctx context.Context) (err error) {
 }
 
 func (t *backupTrial) startClients(ctx context.Context) error {
-	classes, err := exec.CommandContext(ctx, "interop/internal/kafka/kafka", "cp", "streams").Output()
+	classes, err := launcher.KafkaClassPath(ctx, "streams")
 	if err != nil {
 		return fmt.Errorf("find Kafka Streams: %w", err)
 	}
-	t.classes = strings.TrimSpace(string(classes))
+	t.classes = classes
 
 	commands, err := launcher.ClientCommands(ctx, "", "interop/broker/tiers/transactions.py")
 	if err != nil {
@@ -107,7 +105,7 @@ func (t *backupTrial) startClients(ctx context.Context) error {
 
 // startStreams starts the application without local state.
 func (t *backupTrial) startStreams(name string) error {
-	t.streams = &procs.Process{
+	t.streams = &launcher.Process{
 		Args: []string{
 			"java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
 			"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
@@ -190,7 +188,7 @@ func (t *backupTrial) restorePoint(ctx context.Context, point takenPoint) (err e
 	}
 
 	want := totalsOf(slices.Concat(restored, added))
-	return procs.Retry(ctx, func() error { return t.checkResults(ctx, want) })
+	return launcher.Retry(ctx, func() error { return t.checkResults(ctx, want) })
 }
 
 // checkInput expects the first committed transactions, each of them whole, and returns their numbers.

@@ -19,8 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/protocol/tiering"
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const partitions = 3 // of each topic
@@ -29,7 +28,7 @@ const partitions = 3 // of each topic
 type cluster struct {
 	id        string
 	bootstrap string
-	nodes     []*procs.Process
+	nodes     []*launcher.Process
 	client    *client.Client
 }
 
@@ -100,7 +99,7 @@ func (c *cluster) createTopic(ctx context.Context, name string) error {
 func (c *cluster) awaitTiers(
 	ctx context.Context, topics []string, what string, holds func(tiers.Partition) bool,
 ) error {
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		status, err := tiers.Describe(ctx, c.client, tiers.Options{})
 		if err != nil {
 			return err
@@ -133,7 +132,7 @@ func (c *cluster) offsets(ctx context.Context, groups []string) (map[string]int6
 
 // awaitSnapshots waits until the store has these offsets.
 func (c *cluster) awaitSnapshots(ctx context.Context, want map[string]int64) error {
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		catalog, err := tiers.Catalog(ctx, c.client, tiering.CatalogQuery{Cluster: c.id})
 		if err != nil {
 			return err

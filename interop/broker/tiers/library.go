@@ -17,7 +17,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // recordsInTransaction are spread over all partitions. Each has about 6 kB.
@@ -118,7 +118,7 @@ func (l *library) askForSum(topic string) {
 // await waits until done, which runs under the lock, reports true, or until the client fails.
 func (l *library) await(ctx context.Context, what string, done func() bool) error {
 	var failure error
-	err := procs.Retry(ctx, func() error {
+	err := launcher.Retry(ctx, func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if l.failures != nil {

@@ -22,8 +22,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client/tiers"
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // trial is one run on one store.
@@ -59,7 +58,7 @@ func main() {
 	flag.DurationVar(&t.outage, "outage", time.Second, "how long each fault lasts")
 	flag.Parse()
 
-	procs.Main("tiers-"+t.name, t.run)
+	launcher.Main("tiers-"+t.name, t.run)
 }
 
 func (t *trial) run(ctx context.Context, dir string) (err error) {
@@ -187,11 +186,11 @@ func (t *trial) attack(ctx context.Context) error {
 
 	for range t.rounds {
 		afterNode := func() error { return t.awaitCommits(ctx) }
-		if err := procs.Attack(rng, duringAny, afterNode, t.cluster.nodes); err != nil {
+		if err := launcher.Attack(rng, duringAny, afterNode, t.cluster.nodes); err != nil {
 			return err
 		}
 		afterStore := func() error { return t.store.awaitBucket(ctx) }
-		if err := procs.Attack(rng, duringStore, afterStore, []*procs.Process{t.store.process}); err != nil {
+		if err := launcher.Attack(rng, duringStore, afterStore, []*launcher.Process{t.store.process}); err != nil {
 			return err
 		}
 	}
@@ -209,7 +208,7 @@ func (t *trial) finishWriting(ctx context.Context) error {
 	}
 
 	for _, l := range t.libraries {
-		err := procs.Retry(ctx, func() (err error) { // the last markers may be on their way
+		err := launcher.Retry(ctx, func() (err error) { // the last markers may be on their way
 			if contents[l.name], err = t.cluster.read(ctx, l.name); err != nil {
 				return err
 			}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -17,21 +16,13 @@ import (
 
 	"github.com/klamm/klamm/internal/storage/objectstore"
 	"github.com/klamm/klamm/internal/storage/s3"
-	"github.com/klamm/klamm/interop/internal/procs"
-)
-
-// What interop/internal/stores sets up.
-const (
-	bucket    = "klamm"
-	region    = "us-east-1"
-	accessKey = "klamm"
-	secretKey = "klamm-test"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // store is MinIO or SeaweedFS on this machine.
 type store struct {
 	objectstore.Store
-	process *procs.Process
+	process *launcher.Process
 	address string
 	options objectstore.Options
 }
@@ -39,17 +30,17 @@ type store struct {
 // newStore returns a store that is not running yet.
 func newStore(name, dir string, port int) (s *store, err error) {
 	s = &store{address: fmt.Sprint("127.0.0.1:", port)}
-	s.process = &procs.Process{
-		Args: []string{"interop/internal/stores", "run", name, filepath.Join(dir, name), strconv.Itoa(port)},
+	s.process = &launcher.Process{
+		Args: launcher.StoreCommand(name, filepath.Join(dir, name), port),
 		Log:  filepath.Join(dir, name+".log"),
 	}
 	s.options = objectstore.Options{
 		Prefix:      "tiers/",
-		Bucket:      bucket,
-		Region:      region,
+		Bucket:      launcher.Bucket,
+		Region:      launcher.Region,
 		Endpoint:    "http://" + s.address,
 		PathStyle:   true,
-		Credentials: s3.Credentials{AccessKeyID: accessKey, SecretAccessKey: secretKey},
+		Credentials: s3.Credentials{AccessKeyID: launcher.AccessKey, SecretAccessKey: launcher.SecretKey},
 	}
 	s.Store, err = objectstore.Open(s.options)
 	return s, err
@@ -57,22 +48,14 @@ func newStore(name, dir string, port int) (s *store, err error) {
 
 // properties returns the lines with which brokers use the store.
 func (s *store) properties() []string {
-	return []string{
-		"remote.log.storage.system.enable=true",
-		"rsm.config.key.prefix=" + s.options.Prefix,
-		"rsm.config.storage.s3.bucket.name=" + bucket,
-		"rsm.config.storage.s3.region=" + region,
-		"rsm.config.storage.s3.endpoint.url=" + s.options.Endpoint,
-		"rsm.config.storage.aws.access.key.id=" + accessKey,
-		"rsm.config.storage.aws.secret.access.key=" + secretKey,
-	}
+	return append(launcher.StoreProperties(s.options.Endpoint), "rsm.config.key.prefix="+s.options.Prefix)
 }
 
 // awaitBucket creates the bucket if necessary, and waits until it works.
 func (s *store) awaitBucket(ctx context.Context) error {
 	admin, err := minio.New(s.address, &minio.Options{
-		Creds:        credentials.NewStaticV4(accessKey, secretKey, ""),
-		Region:       region,
+		Creds:        credentials.NewStaticV4(launcher.AccessKey, launcher.SecretKey, ""),
+		Region:       launcher.Region,
 		BucketLookup: minio.BucketLookupPath,
 		MaxRetries:   1,
 	})
@@ -80,8 +63,8 @@ func (s *store) awaitBucket(ctx context.Context) error {
 		return err
 	}
 
-	return procs.Retry(ctx, func() error {
-		_ = admin.MakeBucket(ctx, bucket, minio.MakeBucketOptions{Region: region}) // it may exist
+	return launcher.Retry(ctx, func() error {
+		_ = admin.MakeBucket(ctx, launcher.Bucket, minio.MakeBucketOptions{Region: launcher.Region}) // it may exist
 		return errors.Join(objectstore.Check(ctx, s, "checks/suite")...)
 	})
 }

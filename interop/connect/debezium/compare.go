@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // inputs has the files tables.sql, changes.sql and variants.txt of each family of servers. Each line of the last has the name of a
@@ -36,7 +36,7 @@ func (s *server) input(name string) string {
 
 // worker is a distributed worker, Java's or ours.
 type worker struct {
-	procs.Process
+	launcher.Process
 	url string
 }
 
@@ -64,7 +64,7 @@ func (r *rig) startWorker(group string, java bool, port int) (*worker, error) {
 // call repeats a request until it succeeds with an answer that contains want.
 func (w *worker) call(ctx context.Context, method, path string, body any, want string) error {
 	text, _ := json.Marshal(body)
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		request, _ := http.NewRequestWithContext(ctx, method, w.url+path, bytes.NewReader(text))
 		request.Header.Set("Content-Type", "application/json")
 		response, err := http.DefaultClient.Do(request)
@@ -329,7 +329,7 @@ func (r *rig) takeOver(ctx context.Context, s *server, java *worker) error {
 		}
 	}
 	java.Kill()
-	if err := procs.Retry(ctx, func() error { return r.isEmpty(ctx, group) }); err != nil {
+	if err := launcher.Retry(ctx, func() error { return r.isEmpty(ctx, group) }); err != nil {
 		return err
 	}
 	ours, err := r.startWorker(group, false, r.port+8)

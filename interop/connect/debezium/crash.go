@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // crashRun captures rows with the snapshot and as many from one COPY or transaction, and then updates and deletes some. In each of
@@ -23,7 +23,7 @@ import (
 type crashRun struct {
 	*rig
 	source *server
-	worker *procs.Process
+	worker *launcher.Process
 	// rows is the size of a phase.
 	rows int
 	// seen counts the changes in the topic, and inPhase the faults that began before their victim had finished its phase.
@@ -76,7 +76,7 @@ func (c *crashRun) last() int { return 2*c.rows + 1 }
 
 func (c *crashRun) drive(ctx context.Context, to *target) error {
 	captured := func(least int) (n int, err error) {
-		err = procs.Retry(ctx, func() error {
+		err = launcher.Retry(ctx, func() error {
 			if n = int(c.seen.Load()); n < least {
 				return fmt.Errorf("the topic has %d changes, want %d", n, least)
 			}
@@ -87,17 +87,17 @@ func (c *crashRun) drive(ctx context.Context, to *target) error {
 	for _, end := range []int{c.rows, 2 * c.rows} {
 		var sides errgroup.Group
 		sides.Go(func() error {
-			return c.attack(end, captured, []*procs.Process{c.worker}, []*procs.Process{&c.source.Process}, c.brokers)
+			return c.attack(end, captured, []*launcher.Process{c.worker}, []*launcher.Process{&c.source.Process}, c.brokers)
 		})
 		if to != nil {
 			written := func(least int) (int, error) { return to.await(ctx, "SELECT max(id) FROM items", least) }
 			sides.Go(func() error {
-				return c.attack(end, written, []*procs.Process{&to.Process}, []*procs.Process{to.worker})
+				return c.attack(end, written, []*launcher.Process{&to.Process}, []*launcher.Process{to.worker})
 			})
 		}
 		err := sides.Wait()
 		if err == nil && end == c.rows {
-			err = procs.Retry(ctx, func() error { return c.source.load(ctx, "klamm", "items", c.rows+1, 2*c.rows) })
+			err = launcher.Retry(ctx, func() error { return c.source.load(ctx, "klamm", "items", c.rows+1, 2*c.rows) })
 		}
 		if err != nil {
 			return err
@@ -108,7 +108,7 @@ func (c *crashRun) drive(ctx context.Context, to *target) error {
 }
 
 // attack runs the faults of the phase that ends with the row end. reach waits until a number of rows has come through.
-func (c *crashRun) attack(end int, reach func(least int) (int, error), groups ...[]*procs.Process) error {
+func (c *crashRun) attack(end int, reach func(least int) (int, error), groups ...[]*launcher.Process) error {
 	last, err := reach(end - c.rows + 1)
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func (c *crashRun) attack(end int, reach func(least int) (int, error), groups ..
 		}
 		return err
 	}
-	if err := procs.Attack(rand.New(rand.NewPCG(c.seed, uint64(end))), during, after, groups...); err != nil {
+	if err := launcher.Attack(rand.New(rand.NewPCG(c.seed, uint64(end))), during, after, groups...); err != nil {
 		return err
 	}
 	for last < end && err == nil {

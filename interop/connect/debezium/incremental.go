@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // incrementalRun copies a table into MariaDB with an incremental snapshot, while rows change and the worker is killed.
@@ -158,7 +158,7 @@ func (c *incrementalRun) progress(ctx context.Context) (running bool, done int, 
 	var answer struct {
 		Offsets []struct{ Offset map[string]any }
 	}
-	err = procs.Retry(ctx, func() error { return getJSON(ctx, c.worker.url+"/connectors/"+c.name+"/offsets", &answer) })
+	err = launcher.Retry(ctx, func() error { return getJSON(ctx, c.worker.url+"/connectors/"+c.name+"/offsets", &answer) })
 
 	for _, o := range answer.Offsets {
 		text, ok := o.Offset["klamm.incremental_snapshot"].(string)

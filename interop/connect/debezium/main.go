@@ -17,8 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // rig is the brokers, and the settings of a run.
@@ -26,7 +25,7 @@ type rig struct {
 	klamm, jars, dir, bootstrap string
 	port, changes, rows         int
 	seed                        uint64
-	brokers                     []*procs.Process
+	brokers                     []*launcher.Process
 	// variants matches the lines of variants.txt to compare, as in postgres_plain.
 	variants *regexp.Regexp
 	// short leaves out the repetitions in the connectors' own tests.
@@ -53,7 +52,7 @@ func main() {
 	variants := flag.String("variants", "", "a pattern for the variants to compare with Debezium, which are named SERVER_VARIANT")
 	flag.BoolVar(&r.short, "short", false, "run the connectors' own tests with -short")
 	flag.Parse()
-	procs.Main("debezium", func(ctx context.Context, dir string) (err error) {
+	launcher.Main("debezium", func(ctx context.Context, dir string) (err error) {
 		r.dir = dir
 		chosen, err := regexp.Compile("^(?:" + *only + ")")
 		if err != nil {
@@ -109,9 +108,9 @@ func (r *rig) runPart(ctx context.Context, p part, name string) error {
 }
 
 // run starts a standalone worker with one connector. The caller must kill it, also after an error.
-func (r *rig) run(name string, properties []string) (*procs.Process, error) {
+func (r *rig) run(name string, properties []string) (*launcher.Process, error) {
 	path, err := r.writeProperties(name, properties)
-	worker := &procs.Process{Log: path + ".log"}
+	worker := &launcher.Process{Log: path + ".log"}
 	worker.Args = []string{r.klamm, "connect", "run", path, "-b", r.bootstrap, "--listen", "", "--timeout", "3m"}
 	return worker, errors.Join(err, worker.Start())
 }

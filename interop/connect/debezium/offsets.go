@@ -9,13 +9,13 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // compareOffsets waits until both workers have stored the same position for a variant. Only with a heartbeat does Debezium store one
 // after a commit.
 func compareOffsets(ctx context.Context, variant string, java, ours *worker) error {
-	err := procs.Retry(ctx, func() error {
+	err := launcher.Retry(ctx, func() error {
 		want, javaErr := java.offset(ctx, "java_"+variant)
 		got, oursErr := ours.offset(ctx, "ours_"+variant)
 		if err := errors.Join(javaErr, oursErr); err != nil {

@@ -19,12 +19,12 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	_ "github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // server is one of the database servers of interop/internal/databases.
 type server struct {
-	procs.Process
+	launcher.Process
 	name, bootstrap string
 	port            int
 }
@@ -44,7 +44,7 @@ func (s *server) start(ctx context.Context, dir string, environment ...string) e
 	if err := s.Start(); err != nil {
 		return err
 	}
-	return procs.Retry(ctx, func() error { return s.exec(ctx, "klamm") })
+	return launcher.Retry(ctx, func() error { return s.exec(ctx, "klamm") })
 }
 
 func (s *server) isPostgres() bool { return strings.HasPrefix(s.name, "postgres") }
@@ -93,7 +93,7 @@ func (s *server) exec(ctx context.Context, database string, statements ...string
 
 // await repeats a query until its number is at least least, and returns that number.
 func (s *server) await(ctx context.Context, query string, least int) (n int, err error) {
-	err = procs.Retry(ctx, func() error {
+	err = launcher.Retry(ctx, func() error {
 		err := s.with(ctx, "klamm", func(conn *sql.Conn) error { return conn.QueryRowContext(ctx, query).Scan(&n) })
 		if err == nil && n < least {
 			err = fmt.Errorf("%s gives %d, want %d", query, n, least)

@@ -9,18 +9,18 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // target is a MariaDB server, and the JDBC sink that fills its table items.
 type target struct {
 	*server
-	worker *procs.Process
+	worker *launcher.Process
 }
 
 // startTarget returns a target that the caller must stop, also after an error.
 func (r *rig) startTarget(ctx context.Context, topic string) (t *target, err error) {
-	t = &target{worker: &procs.Process{}}
+	t = &target{worker: &launcher.Process{}}
 	if t.server, err = r.startServer(ctx, "mariadb", "target"); err != nil {
 		return t, err
 	}

@@ -17,12 +17,12 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/database"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // server is a database server, and a connection to it.
 type server struct {
-	procs.Process
+	launcher.Process
 	url string
 	db  *database.DB
 }
@@ -35,7 +35,7 @@ func main() {
 	flag.Uint64Var(&p.seed, "seed", 1, "seed for the choice of victims")
 	installed := flag.String("servers", "", "the servers that interop/internal/databases has installed")
 	flag.Parse()
-	procs.Main("jdbc", func(ctx context.Context, dir string) error {
+	launcher.Main("jdbc", func(ctx context.Context, dir string) error {
 		// PostgreSQL runs as another user.
 		if err := os.Chmod(dir, 0o711); err != nil {
 			return err
@@ -81,7 +81,7 @@ func (s *server) start(ctx context.Context, name, dir string, port int) error {
 	if err := cmp.Or(err, s.Start()); err != nil {
 		return err
 	}
-	return procs.Retry(ctx, func() (err error) {
+	return launcher.Retry(ctx, func() (err error) {
 		s.db, err = database.Open(ctx, connect.Env{Config: config}, false)
 		return err
 	})

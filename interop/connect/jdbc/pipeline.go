@@ -15,8 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // steps is in how many parts the rows are inserted: one before the ten faults, and one after each.
@@ -68,17 +67,17 @@ func (p *pipeline) run(ctx context.Context) error {
 	if err := after(); err != nil {
 		return err
 	}
-	groups := [][]*procs.Process{{source}, {sink}, brokers, {&p.from.Process}, {&p.to.Process}}
-	if err := procs.Attack(rand.New(rand.NewPCG(p.seed, 1)), during, after, groups...); err != nil {
+	groups := [][]*launcher.Process{{source}, {sink}, brokers, {&p.from.Process}, {&p.to.Process}}
+	if err := launcher.Attack(rand.New(rand.NewPCG(p.seed, 1)), during, after, groups...); err != nil {
 		return err
 	}
 	return errors.Join(p.compareTables(ctx), p.checkTopic(ctx))
 }
 
 // startWorker starts a standalone worker with one connector.
-func (p *pipeline) startWorker(name string, properties ...string) (*procs.Process, error) {
+func (p *pipeline) startWorker(name string, properties ...string) (*launcher.Process, error) {
 	path := filepath.Join(p.dir, name)
-	worker := &procs.Process{
+	worker := &launcher.Process{
 		Args: []string{p.klamm, "connect", "run", path + ".properties", "-b", p.bootstrap, "--listen", "", "--timeout", "3m"},
 		Log:  path + ".log",
 	}
@@ -92,7 +91,7 @@ func (p *pipeline) startWorker(name string, properties ...string) (*procs.Proces
 func (p *pipeline) insert(ctx context.Context) error {
 	first := p.inserted + 1
 	p.inserted = min(p.inserted+(p.rows+steps-1)/steps, p.rows)
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		_, err := p.from.db.ExecContext(ctx,
 			"INSERT INTO items SELECT n, md5(n::text) FROM generate_series($1::bigint, $2::bigint) n ON CONFLICT DO NOTHING", first, p.inserted)
 		return err
@@ -100,7 +99,7 @@ func (p *pipeline) insert(ctx context.Context) error {
 }
 
 func (p *pipeline) awaitRow(ctx context.Context, id int) error {
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		if err := p.to.db.QueryRowContext(ctx, "SELECT id FROM items WHERE id = ?", id).Scan(&id); err != nil {
 			return fmt.Errorf("row %d of the target: %w", id, err)
 		}

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // The ports, relative to the first.
@@ -59,7 +59,7 @@ func main() {
 	only := flag.String("only", "", "a pattern for the rounds to run, which are named SERVER/SCENARIO")
 	flag.Parse()
 
-	procs.Main("oracle", func(ctx context.Context, dir string) (err error) {
+	launcher.Main("oracle", func(ctx context.Context, dir string) (err error) {
 		r.dir = dir
 		if r.only, err = regexp.Compile("^(?:" + *only + ")"); err != nil {
 			return err

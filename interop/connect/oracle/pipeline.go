@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // settings are the keys of a connector.
@@ -29,7 +29,7 @@ type pipeline struct {
 
 // worker is a process that knows whether it runs.
 type worker struct {
-	procs.Process
+	launcher.Process
 	running bool
 }
 

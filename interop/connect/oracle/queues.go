@@ -13,7 +13,7 @@ import (
 	paho "github.com/eclipse/paho.mqtt.golang"
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // The limits in bytes of a trial's topic and of both message brokers, and the most messages that Mosquitto queues.
@@ -50,7 +50,7 @@ func (r *rig) runQueues(ctx context.Context, kind string) error {
 
 	for _, name := range names {
 		dir := filepath.Join(r.dir, name)
-		server := procs.Process{Log: dir + ".log", Args: []string{
+		server := launcher.Process{Log: dir + ".log", Args: []string{
 			"env", fmt.Sprint("MAX_QUEUED=", mosquittoQueue),
 			"interop/connect/systems/servers", "run", name, dir, fmt.Sprint(r.port),
 		}}
@@ -70,7 +70,7 @@ func (r *rig) runQueues(ctx context.Context, kind string) error {
 }
 
 func awaitPort(ctx context.Context, port int) error {
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		conn, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
 		if err != nil {
 			return err

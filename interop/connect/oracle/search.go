@@ -13,7 +13,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // document is the source of a document.
@@ -42,13 +42,13 @@ func (r *rig) startSearch(ctx context.Context, name string) (stop func(), err er
 
 	port := fmt.Sprint(r.port + portSearch)
 	dir := filepath.Join(r.dir, name)
-	server := &procs.Process{Args: []string{"interop/connect/systems/servers", "run", name, dir, port}, Log: dir + ".log"}
+	server := &launcher.Process{Args: []string{"interop/connect/systems/servers", "run", name, dir, port}, Log: dir + ".log"}
 	if err := server.Start(); err != nil {
 		return server.Kill, err
 	}
 
 	r.searchURL = "http://127.0.0.1:" + port
-	return server.Kill, procs.Retry(ctx, func() error { return getJSON(ctx, r.searchURL+"/_cluster/health", new(any)) })
+	return server.Kill, launcher.Retry(ctx, func() error { return getJSON(ctx, r.searchURL+"/_cluster/health", new(any)) })
 }
 
 // documents returns all documents of an index by their ids.

@@ -16,12 +16,12 @@ import (
 	_ "github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // server is one of the database servers of interop/internal/databases.
 type server struct {
-	procs.Process
+	launcher.Process
 	kind, dir string
 	port, id  int
 }
@@ -39,7 +39,7 @@ func (s *server) start(ctx context.Context) error {
 	if err := s.Start(); err != nil {
 		return err
 	}
-	return procs.Retry(ctx, func() error { return s.exec(ctx, "SELECT 1") })
+	return launcher.Retry(ctx, func() error { return s.exec(ctx, "SELECT 1") })
 }
 
 func (s *server) open(database string) *sql.DB {

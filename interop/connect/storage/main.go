@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // store is MinIO or HDFS.
@@ -22,7 +22,7 @@ type store struct {
 	name, class, url string
 	port             int
 	roles            []string // of its processes, as the script stores names them
-	processes        []*procs.Process
+	processes        []*launcher.Process
 }
 
 func main() {
@@ -37,7 +37,7 @@ func main() {
 	short := flag.Bool("short", false, "let the sinks' tests break only a sample of their requests")
 	installed := flag.String("stores", "", "the stores to test, which must be installed")
 	flag.Parse()
-	procs.Main("storage", func(ctx context.Context, dir string) error {
+	launcher.Main("storage", func(ctx context.Context, dir string) error {
 		p.dir = dir
 		for _, s := range []*store{
 			{name: "minio", class: "S3Sink", url: "http", port: p.port + 6, roles: []string{"minio"}},
@@ -71,8 +71,8 @@ func report(name string, err error) {
 
 func (s *store) start(ctx context.Context, p *pipeline) error {
 	for _, role := range s.roles {
-		process := &procs.Process{
-			Args: []string{"interop/internal/stores", "run", role, filepath.Join(p.dir, s.name), strconv.Itoa(s.port)},
+		process := &launcher.Process{
+			Args: launcher.StoreCommand(role, filepath.Join(p.dir, s.name), s.port),
 			Log:  filepath.Join(p.dir, role+".log"),
 		}
 		if err := process.Start(); err != nil {

@@ -17,8 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
@@ -92,9 +91,9 @@ func (p *pipeline) run(ctx context.Context) error {
 		return err
 	}
 	// Standalone workers with the same sinks share their partitions, through the sinks' groups.
-	var workers []*procs.Process
+	var workers []*launcher.Process
 	for i := range 2 {
-		worker := &procs.Process{
+		worker := &launcher.Process{
 			Args: append([]string{p.klamm, "connect", "run", "-b", bootstrap, "--listen", "", "--timeout", "3m"}, files...),
 			Log:  filepath.Join(p.dir, fmt.Sprintf("worker-%d.log", i)),
 		}
@@ -144,11 +143,11 @@ func (p *pipeline) writeConnectors() (files []string, err error) {
 }
 
 // attack produces the records in parts. Each fault begins while the sinks write the last part.
-func (p *pipeline) attack(ctx context.Context, workers, brokers []*procs.Process) error {
-	groups := [][]*procs.Process{brokers}
+func (p *pipeline) attack(ctx context.Context, workers, brokers []*launcher.Process) error {
+	groups := [][]*launcher.Process{brokers}
 	for _, s := range p.stores {
 		for _, process := range s.processes {
-			groups = append(groups, []*procs.Process{process})
+			groups = append(groups, []*launcher.Process{process})
 		}
 	}
 	part := p.records/(2*(p.rounds+len(groups))+1) + 1
@@ -172,11 +171,11 @@ func (p *pipeline) attack(ctx context.Context, workers, brokers []*procs.Process
 	}
 
 	for range p.rounds {
-		if err := procs.Attack(rng, lasting(workerOutage), after, workers); err != nil {
+		if err := launcher.Attack(rng, lasting(workerOutage), after, workers); err != nil {
 			return err
 		}
 	}
-	if err := procs.Attack(rng, lasting(p.outage), after, groups...); err != nil {
+	if err := launcher.Attack(rng, lasting(p.outage), after, groups...); err != nil {
 		return err
 	}
 
@@ -194,7 +193,7 @@ func (p *pipeline) produce(ctx context.Context, count int) error {
 // awaitOffsets waits until each sink has committed all records so far.
 func (p *pipeline) awaitOffsets(ctx context.Context) error {
 	for _, name := range p.connectors {
-		err := procs.Retry(ctx, func() error {
+		err := launcher.Retry(ctx, func() error {
 			offsets, err := kadm.NewClient(p.client).FetchOffsets(ctx, "connect-"+name)
 			committed := 0
 			offsets.Each(func(o kadm.OffsetResponse) { committed += int(max(o.At, 0)) })

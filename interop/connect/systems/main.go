@@ -16,8 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // suite is what the tests of all servers share.
@@ -34,7 +33,7 @@ func main() {
 	flag.IntVar(&s.records, "records", 1000, "the records to produce before and during each fault")
 	first := flag.Int("port", 21920, "the first of ten ports")
 	flag.Parse()
-	procs.Main("connect-systems", func(ctx context.Context, dir string) error {
+	launcher.Main("connect-systems", func(ctx context.Context, dir string) error {
 		// The search servers run as another user.
 		if err := os.Chmod(dir, 0o711); err != nil {
 			return err
@@ -64,9 +63,10 @@ func main() {
 }
 
 // server returns a server that is not started yet.
-func (s *suite) server(name string) *procs.Process {
+func (s *suite) server(name string) *launcher.Process {
 	dir := filepath.Join(s.dir, name)
-	return &procs.Process{Args: []string{"interop/connect/systems/servers", "run", name, dir, strconv.Itoa(s.port)}, Log: dir + ".log"}
+	args := []string{"interop/connect/systems/servers", "run", name, dir, strconv.Itoa(s.port)}
+	return &launcher.Process{Args: args, Log: dir + ".log"}
 }
 
 // goTest runs the tests of a connector's package that need a real server.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // pipeline sends numbered records from the topic NAME through a sink into a server, and perhaps through a source into NAME-out.
@@ -24,7 +24,7 @@ type pipeline struct {
 	name         string
 	sink, source []string // the connectors' properties; source may be nil
 	bad          string   // a value that the sink must make a dead letter
-	server       *procs.Process
+	server       *launcher.Process
 	stopServer   func()
 	// count returns how many different numbers have arrived. Without it, NAME-out is read.
 	count func(context.Context) (int, error)
@@ -77,7 +77,7 @@ func (p *pipeline) run(ctx context.Context) error {
 }
 
 // startWorkers starts a standalone worker for each connector.
-func (p *pipeline) startWorkers() (workers []*procs.Process, _ error) {
+func (p *pipeline) startWorkers() (workers []*launcher.Process, _ error) {
 	connectors := [][]string{append([]string{
 		"name=" + p.name + "-sink", "topics=" + p.name, "errors.tolerance=all", "errors.deadletterqueue.topic.name=" + p.name + "-dead",
 		"consumer.override.session.timeout.ms=6000",
@@ -94,7 +94,7 @@ func (p *pipeline) startWorkers() (workers []*procs.Process, _ error) {
 		if out, err := exec.Command(p.klamm, "connect", "check", path+".properties", "-n", "0", "-b", p.bootstrap).CombinedOutput(); err != nil {
 			return workers, fmt.Errorf("check %s: %w: %s", properties[0], err, out)
 		}
-		w := &procs.Process{
+		w := &launcher.Process{
 			Args: []string{p.klamm, "connect", "run", path + ".properties", "-b", p.bootstrap, "--listen", "", "--timeout", "3m"},
 			Log:  path + ".log",
 		}
@@ -108,7 +108,7 @@ func (p *pipeline) startWorkers() (workers []*procs.Process, _ error) {
 
 // awaitSubscription sends probes until one arrives, because an MQTT broker keeps nothing for a client that it does not know yet.
 func (p *pipeline) awaitSubscription(ctx context.Context, out *reader) error {
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		if err := p.producer.ProduceSync(ctx, &kgo.Record{Topic: p.name, Value: []byte("probe")}).FirstErr(); err != nil {
 			return err
 		}
@@ -120,7 +120,7 @@ func (p *pipeline) awaitSubscription(ctx context.Context, out *reader) error {
 }
 
 // survive stops a process while records are on their way, and waits for all of them after its restart.
-func (p *pipeline) survive(ctx context.Context, stop func(), process *procs.Process) error {
+func (p *pipeline) survive(ctx context.Context, stop func(), process *launcher.Process) error {
 	before := p.produced
 	if err := errors.Join(p.produce(ctx), p.await(ctx, before+1)); err != nil {
 		return err
@@ -146,7 +146,7 @@ func (p *pipeline) produce(ctx context.Context) error {
 }
 
 func (p *pipeline) await(ctx context.Context, least int) error {
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		count, err := p.count(ctx)
 		if err == nil && (count < least || count > p.produced) {
 			err = fmt.Errorf("%d of %d records have arrived", count, p.produced)
@@ -161,7 +161,7 @@ func (p *pipeline) checkDeadLetters(ctx context.Context) error {
 		return err
 	}
 	defer dead.Close()
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		if dead.poll(ctx); len(dead.values) != 1 || !dead.values[p.bad] {
 			return fmt.Errorf("there are %d different dead letters, and not only the bad record", len(dead.values))
 		}

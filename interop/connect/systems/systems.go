@@ -13,13 +13,13 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 func (s *suite) address() string { return fmt.Sprint("127.0.0.1:", s.port) }
 
 func awaitPort(ctx context.Context, port int) error {
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		conn, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
 		if err != nil {
 			return err
@@ -60,7 +60,7 @@ func (s *suite) testRabbitMQ(ctx context.Context, name string) error {
 		return err
 	}
 	url := "amqp://klamm:klamm-test@" + s.address()
-	if err := procs.Retry(ctx, func() error { return declareQueue(url, name) }); err != nil {
+	if err := launcher.Retry(ctx, func() error { return declareQueue(url, name) }); err != nil {
 		return err
 	}
 	if err := goTest(ctx, name, "rabbitmq", "KLAMM_TEST_RABBITMQ="+url); err != nil {
@@ -102,7 +102,7 @@ func (s *suite) testSearch(ctx context.Context, name string) error {
 	if err := server.Start(); err != nil {
 		return err
 	}
-	err := procs.Retry(ctx, func() error { return get(ctx, url+"/_cluster/health?wait_for_status=yellow", new(any)) })
+	err := launcher.Retry(ctx, func() error { return get(ctx, url+"/_cluster/health?wait_for_status=yellow", new(any)) })
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // javaTransform are the keys that send a connector to Java.
@@ -268,7 +268,7 @@ func (w *worker) jvms() (running []jvm) {
 }
 
 func (w *worker) awaitJVMs(ctx context.Context, count int) (running []jvm, err error) {
-	err = procs.Retry(ctx, func() error {
+	err = launcher.Retry(ctx, func() error {
 		if running = w.jvms(); len(running) != count {
 			time.Sleep(200 * time.Millisecond)
 			return fmt.Errorf("%s has the JVMs %v, want %d", w.Log, running, count)

@@ -17,8 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // suite is one run. Its topics and groups begin with prefix, because the brokers may have seen earlier runs.
@@ -29,7 +28,7 @@ type suite struct {
 	seed                   uint64
 	only                   *regexp.Regexp
 	dir, prefix            string
-	brokers                []*procs.Process
+	brokers                []*launcher.Process
 }
 
 type test struct {
@@ -53,7 +52,7 @@ func main() {
 	flag.Parse()
 
 	s.only = regexp.MustCompile(*only)
-	procs.Main("connect", s.run)
+	launcher.Main("connect", s.run)
 }
 
 func (s *suite) run(ctx context.Context, dir string) (err error) {
@@ -93,7 +92,7 @@ func (s *suite) run(ctx context.Context, dir string) (err error) {
 	return failed
 }
 
-func kill(processes ...*procs.Process) {
+func kill(processes ...*launcher.Process) {
 	for _, p := range processes {
 		p.Kill()
 	}
@@ -101,7 +100,7 @@ func kill(processes ...*procs.Process) {
 
 // worker is a Connect worker that has not been started yet.
 type worker struct {
-	*procs.Process
+	*launcher.Process
 	url string
 }
 
@@ -114,7 +113,7 @@ const (
 // newWorker writes one worker file for both kinds. number selects the port.
 func (s *suite) newWorker(kind, cluster string, number int, more ...string) (*worker, error) {
 	name := filepath.Join(s.dir, fmt.Sprintf("%s-%s-%d", cluster, kind, number))
-	w := &worker{&procs.Process{Log: name + ".log"}, fmt.Sprintf("http://127.0.0.1:%d", s.port+6+number)}
+	w := &worker{&launcher.Process{Log: name + ".log"}, fmt.Sprintf("http://127.0.0.1:%d", s.port+6+number)}
 	properties := []string{
 		"bootstrap.servers=" + s.bootstrap,
 		"group.id=" + cluster,
@@ -185,7 +184,7 @@ func (w *worker) call(ctx context.Context, request string) (string, error) {
 
 // await repeats a request until its answer contains want, or each of its parts between " && ".
 func (w *worker) await(ctx context.Context, request, want string) (answer string, err error) {
-	err = procs.Retry(ctx, func() error {
+	err = launcher.Retry(ctx, func() error {
 		answer, err = w.call(ctx, request)
 		if err == nil && slices.ContainsFunc(strings.Split(want, " && "), func(part string) bool { return !strings.Contains(answer, part) }) {
 			time.Sleep(100 * time.Millisecond)

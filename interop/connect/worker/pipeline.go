@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // pipeline copies a file of numbered lines into a topic, and the topic into another file.
@@ -75,7 +75,7 @@ func (p *pipeline) grow(lines int) error {
 
 // copied waits until the sink's file has every line, and returns how many it has more than once.
 func (p *pipeline) copied(ctx context.Context) (repeated int, err error) {
-	err = procs.Retry(ctx, func() error {
+	err = launcher.Retry(ctx, func() error {
 		data, err := os.ReadFile(p.out)
 		lines, seen := strings.Fields(string(data)), map[string]bool{}
 		for _, line := range lines {
@@ -199,7 +199,7 @@ func (s *suite) awaitEmptyGroup(ctx context.Context, group string) error {
 		return err
 	}
 	defer cl.Close()
-	return procs.Retry(ctx, func() error {
+	return launcher.Retry(ctx, func() error {
 		described, err := kadm.NewClient(cl).DescribeGroups(ctx, group)
 		if err == nil && len(described[group].Members) > 0 {
 			err = fmt.Errorf("group %s still has members", group)
@@ -265,8 +265,8 @@ func (s *suite) crash(ctx context.Context) error {
 	}
 	rng := rand.New(rand.NewPCG(s.seed, 0))
 	for range s.rounds {
-		first, second := []*procs.Process{workers[0].Process}, []*procs.Process{workers[1].Process}
-		if err := procs.Attack(rng, step, recovered, first, second, s.brokers); err != nil {
+		first, second := []*launcher.Process{workers[0].Process}, []*launcher.Process{workers[1].Process}
+		if err := launcher.Attack(rng, step, recovered, first, second, s.brokers); err != nil {
 			return err
 		}
 	}

@@ -15,8 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // The ports of the other systems, after the suite's first.
@@ -63,13 +62,13 @@ func (s *suite) realPlugins(ctx context.Context, nodes int) error {
 
 func (s *suite) startSystems(ctx context.Context, name string) (other *systems, stop func(), err error) {
 	dir := filepath.Join(s.dir, name)
-	mongo := &procs.Process{
+	mongo := &launcher.Process{
 		Args: []string{"interop/internal/databases", "run", "mongodb", dir, strconv.Itoa(s.port + mongoPort)},
 		Log:  dir + "-mongodb.log",
 	}
 
 	port := strconv.Itoa(s.port + systemsPort)
-	other = &systems{worker: worker{&procs.Process{Log: dir + "-systems.log"}, "http://127.0.0.1:" + port}}
+	other = &systems{worker: worker{&launcher.Process{Log: dir + "-systems.log"}, "http://127.0.0.1:" + port}}
 	other.Args = slices.Concat([]string{"java"}, launcher.QuickJava("384m"),
 		[]string{"-cp", s.systems, "interop/connect/java/Systems.java", port})
 

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // Digits is the number of groups.
@@ -127,7 +127,7 @@ func (l *Ledger) read() {
 // Await waits until everything that was written so far has been added, and some more numbers.
 func (l *Ledger) Await(ctx context.Context, more int64) error {
 	goal := l.written.Load() + more
-	err := procs.Retry(ctx, func() error {
+	err := launcher.Retry(ctx, func() error {
 		if added := l.added.Load(); added < goal && l.failure.Load() == nil {
 			return fmt.Errorf("%s: number %d of %d was not added", l.ID, added+1, l.written.Load())
 		}

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // runSuite runs a suite with ports of its own, if it has what it needs.

@@ -16,7 +16,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const usage = `Usage:

@@ -17,7 +17,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // errFailed says that the run has not passed, and that its output says why.

@@ -21,9 +21,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
+	"github.com/klamm/klamm/internal/testing/launcher"
 	"github.com/klamm/klamm/interop/internal/ledger"
-	"github.com/klamm/klamm/interop/internal/procs"
 )
 
 var (
@@ -51,13 +50,13 @@ const sums = `SELECT digit, SUM(n) AS total
 
 func main() {
 	flag.Parse()
-	procs.Main("sql-crashes", run)
+	launcher.Main("sql-crashes", run)
 }
 
 func serverURL(i int) string { return fmt.Sprintf("http://127.0.0.1:%d", *port+6+i) }
 
 func run(ctx context.Context, dir string) error {
-	var servers []*procs.Process
+	var servers []*launcher.Process
 	brokers, bootstrap, err := launcher.StartThree(ctx, *klamm, dir, *port, launcher.QuickStreamsGroups...)
 	defer func() {
 		for _, p := range slices.Concat(servers, brokers) {
@@ -75,7 +74,7 @@ func run(ctx context.Context, dir string) error {
 	defer closeLedger()
 	for i := range 2 {
 		name := filepath.Join(dir, fmt.Sprint("server-", i+1))
-		servers = append(servers, &procs.Process{Log: name + ".log", Args: []string{
+		servers = append(servers, &launcher.Process{Log: name + ".log", Args: []string{
 			*klamm, "sql", "serve", "-b", bootstrap, "--listen", serverURL(i), "--override", "ksql.streams.state.dir=" + name,
 		}})
 		if err := servers[i].Start(); err != nil {
@@ -83,7 +82,7 @@ func run(ctx context.Context, dir string) error {
 		}
 	}
 	for i, statement := range statements {
-		if err := procs.Retry(ctx, func() error { return execute(ctx, serverURL(i%2), statement) }); err != nil {
+		if err := launcher.Retry(ctx, func() error { return execute(ctx, serverURL(i%2), statement) }); err != nil {
 			return err
 		}
 	}
@@ -95,13 +94,13 @@ func run(ctx context.Context, dir string) error {
 	}
 	rng := rand.New(rand.NewPCG(*seed, 0))
 	for range *rounds {
-		if err := procs.Attack(rng, await, await, servers[:1], servers[1:], brokers); err != nil {
+		if err := launcher.Attack(rng, await, await, servers[:1], servers[1:], brokers); err != nil {
 			return err
 		}
 	}
 	fmt.Printf("ok exact-join-and-sums %d numbers\n", l.Added())
 	closeLedger()
-	if err := procs.Retry(ctx, func() error { return checkMerged(ctx, bootstrap) }); err != nil {
+	if err := launcher.Retry(ctx, func() error { return checkMerged(ctx, bootstrap) }); err != nil {
 		return err
 	}
 	fmt.Println("ok exact-merged-sums")

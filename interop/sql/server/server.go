@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -9,8 +8,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os/exec"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync"
+
+	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // server is a running klamm dev.
@@ -19,36 +22,34 @@ type server struct{ broker, registry, sql string }
 // startServer returns a server that is ready. The caller must call stop.
 func startServer(ctx context.Context, klamm string, port int) (s server, stop func(), err error) {
 	s = server{fmt.Sprint("127.0.0.1:", port), fmt.Sprint("http://127.0.0.1:", port+1), fmt.Sprint("http://127.0.0.1:", port+2)}
-	args := []string{"dev", "--ephemeral", "--listen", s.broker}
-	for _, setting := range []string{
-		"admin.listener=", "klamm.services=registry,sql", "klamm.registry.listeners=" + s.registry, "klamm.sql.listeners=" + s.sql,
+	args := launcher.DevCommand(klamm, s.broker,
+		"admin.listener=", "klamm.services=registry,sql", "klamm.registry.listeners="+s.registry, "klamm.sql.listeners="+s.sql,
 		"group.streams.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
 		"klamm.sql.auto.offset.reset=earliest", "klamm.sql.commit.interval.ms=10",
 		"klamm.sql.cache.max.bytes.buffering=0", // the cases expect every update
-	} {
-		args = append(args, "--override", setting)
-	}
-	cmd := exec.CommandContext(ctx, klamm, args...)
-	logs, err := cmd.StderrPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
+	)
+
+	dir, err := os.MkdirTemp("", "klamm-sql-")
 	if err != nil {
 		return s, nil, err
 	}
-	stop = func() {
-		_ = cmd.Process.Kill() // it has nothing to keep
-		_ = cmd.Wait()
+
+	node := &launcher.Process{Args: append(args, "--ephemeral"), Log: filepath.Join(dir, "klamm.log")}
+	stop = sync.OnceFunc(func() {
+		node.Kill() // it has nothing to keep
+		_ = os.RemoveAll(dir)
+	})
+
+	if err = node.Start(); err == nil {
+		err = node.Await(ctx, node.Ready)
 	}
-	var seen string
-	for lines := bufio.NewScanner(logs); lines.Scan(); seen += lines.Text() {
-		if strings.Contains(lines.Text(), `"event":"ready"`) {
-			go io.Copy(io.Discard, logs)
-			return s, stop, nil
-		}
+	if err != nil {
+		stop()
+		return s, nil, fmt.Errorf("klamm dev has not started: %w", err)
 	}
-	stop()
-	return s, nil, fmt.Errorf("klamm dev has not started: %s", seen)
+
+	context.AfterFunc(ctx, stop)
+	return s, stop, nil
 }
 
 // refusal is an error that the SQL server has answered with.

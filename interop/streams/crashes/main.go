@@ -20,9 +20,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/interop/internal/launcher"
+	"github.com/klamm/klamm/internal/testing/launcher"
 	"github.com/klamm/klamm/interop/internal/ledger"
-	"github.com/klamm/klamm/interop/internal/procs"
 	"github.com/klamm/klamm/streams"
 )
 
@@ -53,7 +52,7 @@ func main() {
 		fmt.Println(runInstance(context.Background(), config(o.bootstrap, *instance, flag.Arg(0))))
 		os.Exit(1)
 	}
-	procs.Main("streams", func(ctx context.Context, dir string) error { return run(ctx, o, dir) })
+	launcher.Main("streams", func(ctx context.Context, dir string) error { return run(ctx, o, dir) })
 }
 
 // runInstance sums the numbers by their last digit. Takeover.java has the same topology.
@@ -81,7 +80,7 @@ func config(bootstrap, id, dir string) streams.Config {
 }
 
 func run(ctx context.Context, o options, dir string) (err error) {
-	var brokers []*procs.Process
+	var brokers []*launcher.Process
 	defer func() { kill(brokers) }()
 	if o.bootstrap == "" {
 		brokers, o.bootstrap, err = launcher.StartThree(ctx, o.klamm, dir, o.port, launcher.QuickStreamsGroups...)
@@ -102,13 +101,13 @@ func run(ctx context.Context, o options, dir string) (err error) {
 }
 
 // survive runs an application for each protocol. They share the faults, which saves the time that each costs.
-func survive(ctx context.Context, o options, dir string, brokers []*procs.Process) error {
+func survive(ctx context.Context, o options, dir string, brokers []*launcher.Process) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
 	var ledgers []*ledger.Ledger
-	var applications [][]*procs.Process
+	var applications [][]*launcher.Process
 	defer func() { kill(slices.Concat(applications...)) }()
 	for protocol := range strings.SplitSeq(o.protocols, ",") {
 		l, err := ledger.New(ctx, o.bootstrap, fmt.Sprintf("%s-%d", protocol, os.Getpid()))
@@ -119,7 +118,7 @@ func survive(ctx context.Context, o options, dir string, brokers []*procs.Proces
 		ledgers, applications = append(ledgers, l), append(applications, nil)
 		for i := range 3 {
 			name := filepath.Join(dir, fmt.Sprint(protocol, i))
-			p := &procs.Process{Log: name + ".log", Args: []string{self, "-bootstrap", o.bootstrap, "-instance", l.ID, name}}
+			p := &launcher.Process{Log: name + ".log", Args: []string{self, "-bootstrap", o.bootstrap, "-instance", l.ID, name}}
 			applications[len(ledgers)-1] = append(applications[len(ledgers)-1], p)
 			if err := p.Start(); err != nil {
 				return err
@@ -138,7 +137,7 @@ func survive(ctx context.Context, o options, dir string, brokers []*procs.Proces
 	}
 	rng := rand.New(rand.NewPCG(o.seed, 0))
 	for range o.rounds {
-		if err := procs.Attack(rng, await, await, append(slices.Clone(applications), brokers)...); err != nil {
+		if err := launcher.Attack(rng, await, await, append(slices.Clone(applications), brokers)...); err != nil {
 			return err
 		}
 	}
@@ -204,7 +203,7 @@ func startJava(ctx context.Context, o options, id, dir, topology string) (stop f
 	return func() error { return errors.Join(stdin.Close(), java.Wait()) }, java.Start()
 }
 
-func kill(all []*procs.Process) {
+func kill(all []*launcher.Process) {
 	for _, p := range all {
 		p.Kill()
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/testing/launcher"
 	"github.com/klamm/klamm/interop/internal/ledger"
-	"github.com/klamm/klamm/interop/internal/procs"
 	"github.com/klamm/klamm/streams"
 )
 
@@ -164,7 +164,7 @@ func handOver(ctx context.Context, o options, c streams.Config, name string, sta
 	if err != nil {
 		return err
 	}
-	err = procs.Retry(ctx, func() error {
+	err = launcher.Retry(ctx, func() error {
 		offsets, err := admin.FetchOffsets(ctx, id)
 		var committed int64
 		offsets.Each(func(o kadm.OffsetResponse) {

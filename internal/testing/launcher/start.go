@@ -3,13 +3,11 @@
 package launcher
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -17,13 +15,6 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/kafka/ready"
-	"github.com/klamm/klamm/interop/internal/procs"
-)
-
-const (
-	// timeout guards against a node that hangs while it starts or stops.
-	timeout      = 3 * time.Minute
-	pollInterval = 20 * time.Millisecond
 )
 
 // Start starts the nodes that are not running, and waits until they serve and know each other. They outlive the
@@ -34,28 +25,28 @@ func (c Cluster) Start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	logSizes := map[int]int64{}
+	started := map[int]*Process{}
 	for _, n := range c.Nodes {
 		if c.Running(n) {
 			continue
 		}
 
-		args, err := c.Prepare(ctx, n)
+		p, err := c.Prepare(ctx, n)
 		if err != nil {
 			return err
 		}
 
-		logSizes[n.ID], err = c.spawn(n, args)
-		if err != nil {
+		started[n.ID] = p
+		if err := c.spawn(n, p); err != nil {
 			return fmt.Errorf("start node %d: %w", n.ID, err)
 		}
 	}
 
 	// No node of a cluster is ready before a majority runs.
 	for _, n := range c.Nodes {
-		if size, started := logSizes[n.ID]; started {
-			if err := c.await(ctx, n, size); err != nil {
-				return fmt.Errorf("node %d did not start: %w; its log %s ends with:\n%s", n.ID, err, c.Log(n), Tail(c.Log(n), 5))
+		if p := started[n.ID]; p != nil {
+			if err := p.Await(ctx, func() bool { return c.serves(n, p) }); err != nil {
+				return fmt.Errorf("node %d did not start: %w", n.ID, err)
 			}
 		}
 	}
@@ -66,63 +57,30 @@ func (c Cluster) Start(ctx context.Context) error {
 // Running reports whether the process that Start has started for a node still runs.
 func (c Cluster) Running(n Node) bool { return locked(nodeFile(c.Dir, n.ID, "pid")) }
 
-// spawn starts a node's process, and returns the size that its log had before.
-func (c Cluster) spawn(n Node, args []string) (int64, error) {
-	log, err := os.OpenFile(c.Log(n), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return 0, err
-	}
-	defer log.Close()
-
-	info, err := log.Stat()
-	if err != nil {
-		return 0, err
-	}
-
+// spawn starts a node's process, which inherits the lock.
+func (c Cluster) spawn(n Node, p *Process) error {
 	pidFile, err := os.Create(nodeFile(c.Dir, n.ID, "pid"))
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer pidFile.Close()
 
 	if err := syscall.Flock(int(pidFile.Fd()), syscall.LOCK_EX); err != nil {
-		return 0, err
+		return err
 	}
 
-	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Stdout = log
-	cmd.Stderr = log
-	cmd.ExtraFiles = []*os.File{pidFile}
-	if err := cmd.Start(); err != nil {
-		return 0, err
+	p.extraFiles = []*os.File{pidFile}
+	if err := p.Start(); err != nil {
+		return err
 	}
 
-	_, err = fmt.Fprint(pidFile, cmd.Process.Pid)
-	go cmd.Wait() // ends with the node, and only reaps it
-
-	return info.Size(), err
+	_, err = fmt.Fprint(pidFile, p.Pid())
+	return err
 }
 
-func (c Cluster) await(ctx context.Context, n Node, logStart int64) error {
-	for !c.serves(n, logStart) {
-		if !c.Running(n) {
-			return errors.New("its process has ended")
-		}
-
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(pollInterval):
-		}
-	}
-
-	return nil
-}
-
-func (c Cluster) serves(n Node, logStart int64) bool {
+func (c Cluster) serves(n Node, p *Process) bool {
 	if c.Broker == Klamm {
-		log, _ := os.ReadFile(c.Log(n)) // without a log, it is not ready
-		return int64(len(log)) > logStart && bytes.Contains(log[logStart:], []byte(`"event":"ready"`))
+		return p.Ready()
 	}
 
 	// Kafka opens this port last.
@@ -217,14 +175,6 @@ func locked(path string) bool {
 	return errors.Is(syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }
 
-// Tail returns the last lines of a file, or nothing if it cannot be read.
-func Tail(path string, count int) string {
-	text, _ := os.ReadFile(path)
-	lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
-
-	return string(bytes.Join(lines[max(len(lines)-count, 0):], []byte("\n")))
-}
-
 // QuickStreamsGroups are properties for StartThree, with which topics have three replicas and streams groups soon
 // notice a failure.
 var QuickStreamsGroups = []string{
@@ -235,7 +185,7 @@ var QuickStreamsGroups = []string{
 
 // StartThree starts three Klamm nodes on six ports, for a suite that kills and pauses them. It returns their processes and
 // addresses once all have joined. The caller must kill them, also after an error.
-func StartThree(ctx context.Context, klamm, dir string, port int, properties ...string) ([]*procs.Process, string, error) {
+func StartThree(ctx context.Context, klamm, dir string, port int, properties ...string) ([]*Process, string, error) {
 	dir = filepath.Join(dir, "brokers")
 	c := Cluster{
 		Broker:        Klamm,
@@ -246,14 +196,13 @@ func StartThree(ctx context.Context, klamm, dir string, port int, properties ...
 		Nodes:         Loopback(dir, port, 3),
 	}
 
-	var processes []*procs.Process
+	var processes []*Process
 	for _, n := range c.Nodes {
-		args, err := c.Prepare(ctx, n)
+		p, err := c.Prepare(ctx, n)
 		if err != nil {
 			return processes, "", err
 		}
 
-		p := &procs.Process{Args: args, Log: c.Log(n)}
 		if err := p.Start(); err != nil {
 			return processes, "", err
 		}

@@ -1,7 +1,6 @@
-//go:build unix
-
-// Package launcher configures and starts the brokers of the suites, Klamm's and Apache Kafka's. Scripts use it through
-// interop/launch.
+// Package launcher configures, starts and ends the processes of the suites in interop and the benchmarks in bench: nodes of Klamm
+// and Apache Kafka, object stores and other servers. Scripts use it through interop/launch. Whatever involves Kafka, a store or
+// bench/brokers needs the repository's root as the working directory.
 package launcher
 
 import (
@@ -9,6 +8,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,7 +24,7 @@ const (
 
 // Cluster describes nodes that are both brokers and controllers.
 type Cluster struct {
-	// Broker is Klamm or Kafka. For Kafka, the working directory must be the repository's root.
+	// Broker is Klamm or Kafka.
 	Broker string
 	// Binary is the path of klamm.
 	Binary string
@@ -44,7 +44,7 @@ type Cluster struct {
 // Node is a member of a cluster.
 type Node struct {
 	ID int
-	// Address and Controller are the host and port of its two listeners.
+	// Address and Controller are the host and port of its two listeners. A single Klamm node needs no Controller.
 	Address, Controller string
 	// Data is its log directory.
 	Data string
@@ -68,6 +68,19 @@ func Loopback(dir string, port, count int) []Node {
 	return nodes
 }
 
+// CheckFree fails if an address is in use, so that a run puts no load on a server that it has not started.
+func CheckFree(addresses ...string) error {
+	for _, address := range addresses {
+		l, err := net.Listen("tcp", address)
+		if err != nil {
+			return fmt.Errorf("choose another -port: %w", err)
+		}
+		_ = l.Close()
+	}
+
+	return nil
+}
+
 // ReadProperties returns the lines of a properties file, or none if the path is empty.
 func ReadProperties(path string) ([]string, error) {
 	if path == "" {
@@ -86,8 +99,9 @@ func (c Cluster) Bootstrap() string {
 // Log returns the path of the file for a node's output.
 func (c Cluster) Log(n Node) string { return nodeFile(c.Dir, n.ID, "log") }
 
-// Prepare writes the configuration of a node, and returns the command that runs it. Data from an earlier start is kept.
-func (c Cluster) Prepare(ctx context.Context, n Node) ([]string, error) {
+// Prepare writes the configuration of a node, and returns its process without starting it. Data from an earlier start is kept.
+// A node that is not among Nodes joins them.
+func (c Cluster) Prepare(ctx context.Context, n Node) (*Process, error) {
 	if c.Broker != Klamm && c.Broker != Kafka {
 		return nil, fmt.Errorf("unknown broker %q: want %s or %s", c.Broker, Klamm, Kafka)
 	}
@@ -104,7 +118,7 @@ func (c Cluster) Prepare(ctx context.Context, n Node) ([]string, error) {
 		return c.prepareKafka(ctx, n, config)
 	}
 
-	return []string{c.Binary, "server", "--config", config}, nil
+	return &Process{Args: ServerCommand(c.Binary, config), Log: c.Log(n)}, nil
 }
 
 // properties returns the lines of a node's configuration. If a key is repeated, the last value wins.
@@ -118,13 +132,12 @@ func (c Cluster) defaults(n Node) []string {
 		quorum = "controller.quorum.bootstrap.servers=" + c.join(func(n Node) string { return n.Controller })
 	}
 
-	lines := []string{
-		fmt.Sprint("node.id=", n.ID),
-		"process.roles=broker,controller",
-		"listeners=PLAINTEXT://" + n.Address + ",CONTROLLER://" + n.Controller,
-		"controller.listener.names=CONTROLLER",
-		"log.dirs=" + n.Data,
-		quorum,
+	lines := []string{fmt.Sprint("node.id=", n.ID), "process.roles=broker,controller", "log.dirs=" + n.Data}
+	listeners := "listeners=PLAINTEXT://" + n.Address
+	if n.Controller == "" {
+		lines = append(lines, listeners)
+	} else {
+		lines = append(lines, listeners+",CONTROLLER://"+n.Controller, "controller.listener.names=CONTROLLER", quorum)
 	}
 	if c.Broker == Klamm {
 		return append(lines, "admin.listener=")
@@ -151,20 +164,17 @@ func (c Cluster) defaults(n Node) []string {
 }
 
 // prepareKafka downloads the release that the variable KAFKA names, and formats the node's directory.
-func (c Cluster) prepareKafka(ctx context.Context, n Node, config string) ([]string, error) {
-	download := exec.CommandContext(ctx, "interop/internal/kafka/kafka", "cp", "broker")
-	download.Stderr = os.Stderr
-	out, err := download.Output()
+func (c Cluster) prepareKafka(ctx context.Context, n Node, config string) (*Process, error) {
+	classes, err := KafkaClassPath(ctx, "broker")
 	if err != nil {
-		return nil, fmt.Errorf("download Apache Kafka: %w", err)
+		return nil, err
 	}
 
 	options := c.JavaOptions
 	if options == nil {
 		options = QuickJava("512m")
 	}
-	java := slices.Concat(
-		[]string{"java", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", strings.TrimSpace(string(out))}, options)
+	java := slices.Concat([]string{"java", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", classes}, options)
 
 	if _, err := os.Stat(filepath.Join(n.Data, "meta.properties")); err != nil {
 		if err := c.format(ctx, java, config); err != nil {
@@ -172,7 +182,7 @@ func (c Cluster) prepareKafka(ctx context.Context, n Node, config string) ([]str
 		}
 	}
 
-	return append(java, "kafka.Kafka", config), nil
+	return &Process{Args: append(java, "kafka.Kafka", config), Log: c.Log(n)}, nil
 }
 
 // QuickJava returns options for a virtual machine that runs only briefly, with a heap such as "512m".
