@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"math"
+	"net"
 	"strconv"
 	"strings"
 	"sync"
@@ -35,13 +36,8 @@ const (
 	past = 1500
 	// pace is the default of --load, in events per second.
 	pace = 40
-	// groupBilling keeps up; groupAnalytics lags on purpose.
-	groupBilling   = "billing"
-	groupAnalytics = "analytics"
-	// groupReports has no members, so that there is a group to move.
-	groupReports = "reports"
-	// settled is how long the demo waits for its groups before it shows the prompt.
-	settled = 10 * time.Second
+	// segmentBytes is small, because a log frees its memory one segment at a time.
+	segmentBytes = "4194304"
 )
 
 // Command returns klamm demo. run runs a klamm command that is typed at the prompt.
@@ -50,8 +46,9 @@ func Command(a *app.App, run func(ctx context.Context, a *app.App, args []string
 		Use: "demo [shop]", Short: "Run a broker in memory with live traffic, for trying commands",
 		Example: "  klamm demo shop\n  klamm demo shop --load 500 --seed 7\n  klamm demo shop --listen localhost:19092",
 		Long: "Run a broker in memory with the data of a made-up shop: topics with live traffic, a consumer group that\n" +
-			"lags on purpose, dead letters, and a pipeline from SQLite through Avro to a SQL query. It prints the\n" +
-			"address of its console and shows a prompt for klamm commands, and any Kafka client can connect.\nNothing is saved.",
+			"lags on purpose, a job queue, a materialized view, and a pipeline from SQLite through Avro to a SQL\n" +
+			"query. It prints the address of its console and shows a prompt for klamm commands, and any Kafka\n" +
+			"client can connect. Nothing is saved.",
 		ValidArgs: []string{"shop"},
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 1 && args[0] != "shop" {
@@ -96,7 +93,15 @@ func (d *demo) main(ctx context.Context) error {
 		defer database.close()
 		files = database.dir
 	}
-	stop, err := d.start(ctx, files)
+
+	// Clients find the admin listener in the node's configuration, so its free port must be known before the node starts.
+	admin, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return failure.Wrap(err, "could not open the admin listener of the demo")
+	}
+	defer admin.Close()
+
+	stop, err := d.start(ctx, files, admin)
 	if err != nil {
 		return err
 	}
@@ -104,21 +109,28 @@ func (d *demo) main(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s := newShop(d.seed, d.app.Time().Add(-past*50*time.Millisecond))
-	if err = d.history(ctx, s); err == nil && noDatabase == nil {
-		err = d.startPipeline(ctx, database)
-	}
-	if err != nil {
+	if err := d.history(ctx, s); err != nil {
 		return errors.Join(failure.Wrap(err, "could not start the demo"), stop())
 	}
+
 	var wg sync.WaitGroup
-	wg.Go(func() { d.trade(ctx, s) })
-	wg.Go(func() { d.consume(ctx, groupBilling, time.Millisecond, topicOrders, topicPayments) })
-	wg.Go(func() { d.consume(ctx, groupAnalytics, 150*time.Millisecond, topicClicks, topicOrders) })
+	wg.Go(func() { d.bill(ctx) })
+	wg.Go(func() { d.analyze(ctx) })
 	wg.Go(func() { d.ship(ctx) })
+	wg.Go(func() { d.workOnEmails(ctx) })
+	if err := d.prepare(ctx, database); err != nil {
+		cancel()
+		wg.Wait()
+		return errors.Join(failure.Wrap(err, "could not start the demo"), stop())
+	}
+
+	// The traffic begins last, so that a high load does not delay the prompt.
+	wg.Go(func() { d.trade(ctx, s) })
+	wg.Go(func() { d.sendEmails(ctx) })
 	if noDatabase == nil {
 		wg.Go(func() { d.review(ctx, database) })
 	}
-	d.waitForGroups(ctx)
+
 	d.block(time.Since(began), noDatabase)
 	d.prompt(ctx)
 	cancel()
@@ -150,8 +162,8 @@ func createTopics(ctx context.Context, adm *kadm.Client) error {
 
 // start runs a node and its services in memory. They outlast ctx, so that the shop's clients can leave their groups, and end with
 // stop. Connectors may use the directory files.
-func (d *demo) start(ctx context.Context, files string) (stop func() error, err error) {
-	cfg, err := nodeconfig.Dev("/memory", d.listen, d.settings(files))
+func (d *demo) start(ctx context.Context, files string, admin net.Listener) (stop func() error, err error) {
+	cfg, err := nodeconfig.Dev("/memory", d.listen, append(d.settings(files), "admin.listener="+admin.Addr().String()))
 	if err != nil {
 		return nil, &failure.Error{
 			Code: failure.CodeConfig, Class: failure.CodeUsage,
@@ -160,7 +172,8 @@ func (d *demo) start(ctx context.Context, files string) (stop func() error, err 
 	}
 	ready, ended := make(chan run.Addresses, 1), make(chan error, 1)
 	node := run.Memory{
-		Config: cfg, Logger: slog.New(slog.NewTextHandler(d.app.Err, &slog.HandlerOptions{Level: slog.LevelError})),
+		Config: cfg, Admin: admin,
+		Logger:    slog.New(slog.NewTextHandler(d.app.Err, &slog.HandlerOptions{Level: slog.LevelError})),
 		OtherPort: "klamm demo shop --listen " + app.OtherPort(d.listen), Otherwise: "klamm demo shop --help",
 		Ready: func(at run.Addresses) { ready <- at },
 	}
@@ -184,7 +197,13 @@ func (d *demo) start(ctx context.Context, files string) (stop func() error, err 
 // settings returns the node's configuration. Retention by size bounds the memory, because a demo can run for days.
 func (d *demo) settings(files string) []string {
 	settings := []string{
-		"admin.listener=", "log.retention.bytes=16777216", "log.segment.bytes=4194304",
+		"log.retention.bytes=16777216",
+		"log.retention.check.interval.ms=10000",
+		"log.segment.delete.delay.ms=1000",
+		"log.segment.bytes=" + segmentBytes,
+		"offsets.topic.segment.bytes=" + segmentBytes,
+		"transaction.state.log.segment.bytes=" + segmentBytes,
+		"share.coordinator.state.topic.segment.bytes=" + segmentBytes,
 		nodeconfig.KeyServices + "=" + strings.Join(services.Names(), ","),
 		nodeconfig.ServicePrefix(services.Connect) + "allowed.paths=" + files,
 		nodeconfig.ServicePrefix(services.Console) + "cluster.name=demo",
@@ -202,18 +221,26 @@ func (d *demo) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(d.at.Broker), kgo.DisableClientMetrics(), kgo.ClientID("shop")}, opts...)...)
 }
 
-// history creates the shop's topics, and writes its past events and the offsets that the groups have committed.
+// connect is like client, for the packages that need a client.Client.
+func (d *demo) connect(ctx context.Context, opts ...kgo.Opt) (*client.Client, error) {
+	cfg, err := client.NewConfig(map[string]string{"bootstrap.servers": d.at.Broker, "client.id": "shop"}, nil)
+	if err != nil {
+		return nil, err
+	}
+	return cfg.Connect(ctx, opts...)
+}
+
+// history creates the shop's topics and its queue, and writes its past events and the offsets that the groups have committed.
 func (d *demo) history(ctx context.Context, s *shop) error {
-	cl, err := d.client()
+	cl, err := d.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	adm := kadm.NewClient(cl)
-	if err := createTopics(ctx, adm); err != nil {
+	if err := createTopics(ctx, cl.Admin); err != nil {
 		return err
 	}
-	if err := configureShipping(ctx, cl); err != nil {
+	if err := configureShipping(ctx, cl.Client); err != nil {
 		return err
 	}
 	records := s.furnish()
@@ -223,21 +250,10 @@ func (d *demo) history(ctx context.Context, s *shop) error {
 	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		return err
 	}
-	// billing has read everything. analytics begins at the start, and never catches up.
-	ends, err := adm.ListEndOffsets(ctx, topicOrders, topicPayments)
-	if err != nil {
+	if err := commitPastOffsets(ctx, cl.Admin); err != nil {
 		return err
 	}
-	if err := adm.CommitAllOffsets(ctx, groupBilling, ends.Offsets()); err != nil {
-		return err
-	}
-	// A group without committed offsets has no lag to show.
-	starts, err := adm.ListStartOffsets(ctx, topicClicks, topicOrders)
-	if err != nil {
-		return err
-	}
-	clicks := kadm.Offsets{topicClicks: starts.Offsets()[topicClicks]}
-	return errors.Join(adm.CommitAllOffsets(ctx, groupAnalytics, starts.Offsets()), adm.CommitAllOffsets(ctx, groupReports, clicks))
+	return createEmails(ctx, cl)
 }
 
 // trade produces events at the rate of load.
@@ -264,46 +280,6 @@ func (d *demo) trade(ctx context.Context, s *shop) {
 	}
 }
 
-// consume runs one member of a group, which spends the time each on every record.
-func (d *demo) consume(ctx context.Context, group string, each time.Duration, topics ...string) {
-	cl, err := d.client(kgo.ClientID(group), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topics...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.AutoCommitMarks(), kgo.AutoCommitInterval(500*time.Millisecond))
-	if err != nil {
-		return
-	}
-	defer cl.Close()
-	for ctx.Err() == nil {
-		fetches := cl.PollRecords(ctx, 10)
-		if fetches.IsClientClosed() {
-			return
-		}
-		records := fetches.Records()
-		cl.MarkCommitRecords(records...)
-		if len(records) > 0 {
-			client.Sleep(ctx, each*time.Duration(len(records)))
-		}
-	}
-}
-
-// waitForGroups waits until both groups are stable, so that the first command finds them.
-func (d *demo) waitForGroups(ctx context.Context) {
-	cl, err := d.client()
-	if err != nil {
-		return
-	}
-	defer cl.Close()
-	adm := kadm.NewClient(cl)
-	ctx, cancel := context.WithTimeout(ctx, settled)
-	defer cancel()
-	for ctx.Err() == nil {
-		groups, err := adm.DescribeGroups(ctx, groupBilling, groupAnalytics)
-		if err == nil && groups[groupBilling].State == "Stable" && groups[groupAnalytics].State == "Stable" {
-			return
-		}
-		client.Sleep(ctx, 20*time.Millisecond)
-	}
-}
-
 // block prints what the demo has, and what to try. noDatabase is why it has no reviews, or nil.
 func (d *demo) block(took time.Duration, noDatabase error) {
 	a := d.app
@@ -313,14 +289,17 @@ func (d *demo) block(took time.Duration, noDatabase error) {
 	a.Say("  Kafka     %s  any client, no authentication, this machine only", bold(fmt.Sprintf("%-16s", d.at.Broker)))
 	a.Say("  Schemas   %s\n  Connect   %s\n  SQL       %s\n", d.at.Registry, d.at.Connect, d.at.SQL)
 	a.Say("  Dataset   shop: 5 topics, 3 consumer groups (analytics is slow, reports has stopped), %d events/s of live traffic", d.load.Load())
-	a.Say("  Queue     the share group %s works through the orders, and leaves a few in %s", groupShipping, topicDeadLetters)
+	a.Say("  Queue     %s has a worker, reminders that are due later, and %d dead jobs", queueEmails, deadEmails)
+	a.Say("  View      sales sums up the payments by method, and stays up to date")
+	a.Say("  Shipping  the share group %s works through the orders, and leaves a few in %s", groupShipping, topicDeadLetters)
 	if noDatabase == nil {
 		a.Say("  Pipeline  SQLite → connector shop-reviews → topic reviews in Avro → SQL query → table ratings")
 	} else {
 		a.Say("  Pipeline  none, because its SQLite database could not be created: %v", noDatabase)
 	}
-	a.Say("\n  Try:  topic list · topic describe orders · tail orders -n 3 · group lag · topic grep payments refused")
-	a.Say("        connect list · schema list · sql 'SELECT * FROM ratings' · share redrive shipping")
+	a.Say("\n  Try:  queue list · queue retry emails · sql --standard 'SELECT * FROM sales'")
+	a.Say("        topic list · topic describe orders · tail orders -n 3 · group lag · topic grep payments refused")
+	a.Say("        connect list · schema list · sql --standard 'SELECT * FROM ratings' · share redrive shipping · client list")
 	a.Say("        or any other klamm command · load 500 · load 0 · help · quit\n")
 }
 
@@ -361,7 +340,7 @@ func (d *demo) command(ctx context.Context, line string) bool {
 	case "quit", "exit", "q":
 		return false
 	case "help", "?":
-		d.app.Say("Type a klamm command (topic, group, produce, consume, tail, schema, connect, sql, cluster, node, ...), or:\n" +
+		d.app.Say("Type a klamm command (topic, group, queue, produce, consume, tail, schema, connect, sql, cluster, ...), or:\n" +
 			"load N   produce N events per second\nquit     end the demo; nothing is saved")
 		return true
 	case "load":

@@ -154,3 +154,22 @@ func TestTheShopOpensWithoutADirectoryForItsDatabase(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func TestTheSlowGroupAdvancesInEveryPartitionAndLimitsItsLag(t *testing.T) {
+	b := &backlog{records: map[partition][]*kgo.Record{}}
+	b.add(&kgo.Record{Topic: topicOrders, Offset: 7})
+	for offset := range int64(3 * maxBacklog) {
+		b.add(&kgo.Record{Topic: topicClicks, Offset: offset})
+	}
+
+	finished := client.Map(b.takeOldest(), func(r *kgo.Record) int64 { return r.Offset })
+	slices.Sort(finished)
+	if !slices.Equal(finished, []int64{7, 2 * maxBacklog}) {
+		t.Errorf("finished the offsets %v", finished)
+	}
+
+	b.forget(t.Context(), nil, map[string][]int32{topicClicks: {0}})
+	if left := b.takeOldest(); len(left) > 0 {
+		t.Errorf("would commit another member's record: %+v", left[0])
+	}
+}

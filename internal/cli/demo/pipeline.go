@@ -29,7 +29,8 @@ CREATE TABLE ratings WITH (KAFKA_TOPIC='ratings') AS
 
 // startPipeline has a connector copy the reviews from SQLite to a topic as Avro, and a persistent query turn them into ratings.
 func (d *demo) startPipeline(ctx context.Context, r *reviews) error {
-	if err := post(ctx, d.at.Registry+"/subjects/"+topicReviews+"-value/versions", map[string]any{"schema": firstReviewSchema}); err != nil {
+	versions := d.at.Registry + "/subjects/" + topicReviews + "-value/versions"
+	if err := post(ctx, versions, map[string]any{"schema": firstReviewSchema}, nil); err != nil {
 		return err
 	}
 	err := post(ctx, d.at.Connect+"/connectors", map[string]any{"name": "shop-reviews", "config": map[string]string{
@@ -41,11 +42,32 @@ func (d *demo) startPipeline(ctx context.Context, r *reviews) error {
 		"key.converter":                       "StringConverter",
 		"value.converter":                     "AvroConverter",
 		"value.converter.schema.registry.url": d.at.Registry,
-	}})
+	}}, nil)
 	if err != nil {
 		return err
 	}
-	return post(ctx, d.at.SQL+"/ksql", map[string]any{"ksql": statements})
+	return d.execute(ctx, statements)
+}
+
+// hasRatings reports whether the table counts all past reviews.
+func (d *demo) hasRatings(ctx context.Context) (bool, error) {
+	var answer []struct{ Row struct{ Columns []int } }
+	if err := post(ctx, d.at.SQL+"/query", map[string]any{"ksql": "SELECT reviews FROM ratings;"}, &answer); err != nil {
+		return false, err
+	}
+
+	counted := 0
+	for _, item := range answer {
+		if len(item.Row.Columns) > 0 { // the header has none
+			counted += item.Row.Columns[0]
+		}
+	}
+	return counted >= pastReviews, nil
+}
+
+// execute runs statements on the demo's SQL server.
+func (d *demo) execute(ctx context.Context, script string) error {
+	return post(ctx, d.at.SQL+"/ksql", map[string]any{"ksql": script}, nil)
 }
 
 // review writes reviews in proportion to the load.
@@ -64,8 +86,8 @@ func (d *demo) review(ctx context.Context, r *reviews) {
 	}
 }
 
-// post sends JSON to one of the demo's services.
-func post(ctx context.Context, url string, body map[string]any) error {
+// post sends JSON to one of the demo's services, and decodes the response into answer unless that is nil.
+func post(ctx context.Context, url string, body map[string]any, answer any) error {
 	data, err := json.Marshal(body)
 	if err != nil {
 		return err
@@ -85,5 +107,8 @@ func post(ctx context.Context, url string, body map[string]any) error {
 	if a.StatusCode >= http.StatusBadRequest {
 		return fmt.Errorf("%s answered %s: %s", url, a.Status, bytes.TrimSpace(said))
 	}
-	return err
+	if err != nil || answer == nil {
+		return err
+	}
+	return json.Unmarshal(said, answer)
 }

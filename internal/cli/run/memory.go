@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"log/slog"
+	"net"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/node"
@@ -14,6 +15,8 @@ import (
 type Memory struct {
 	Config nodeconfig.Config
 	Logger *slog.Logger
+	// Admin is the open socket at the address of Config.AdminListener.
+	Admin net.Listener
 	// OtherPort is the advice if the node's port is in use, and Otherwise the advice after other failures to start.
 	OtherPort, Otherwise string
 	// Ready is called once the node and its services run. It must not block.
@@ -31,6 +34,12 @@ type Addresses struct {
 func (m Memory) Run(ctx context.Context, a *app.App) error {
 	s := &beside{app: a, dev: true, ephemeral: true}
 	p := process{cfg: m.Config, host: node.MemHost(), log: m.Logger, services: s, otherPort: m.OtherPort, otherwise: m.Otherwise}
+	p.host.Listen = func(network, addr string) (net.Listener, error) {
+		if addr == m.Config.AdminListener {
+			return m.Admin, nil
+		}
+		return net.Listen(network, addr)
+	}
 	p.ready = func(i node.Info) {
 		urls := s.urls()
 		m.Ready(Addresses{
