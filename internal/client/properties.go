@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/security/jaas"
 )
 
@@ -388,6 +389,20 @@ func KnownProperty(name string) bool {
 	_, ok := knownProperties()[name]
 	_, forRegistry := RegistryProperty(name)
 	return ok || forRegistry || declaresProvider(name)
+}
+
+// PropertyNames returns the names of the client properties, including those for a schema registry, sorted.
+func PropertyNames() []string {
+	names := slices.AppendSeq(registryLoginKeys(), maps.Keys(knownProperties()))
+	for _, name := range names {
+		if strings.HasPrefix(name, "ssl.") || slices.Contains(registryLoginKeys(), name) {
+			names = append(names, registryPrefix+name)
+		}
+	}
+
+	names = append(names, registryclient.KeyURL)
+	slices.Sort(names)
+	return names
 }
 
 // WithoutLogin returns the properties of a listener with SASL as they are before a login: with its encryption, and without SASL.

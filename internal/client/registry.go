@@ -21,14 +21,19 @@ const registryPrefix = "schema.registry."
 // Confluent's clients allow.
 func RegistryProperty(name string) (short string, ok bool) {
 	short, prefixed := strings.CutPrefix(name, registryPrefix)
-	switch short {
-	case registryclient.KeyLogin, registryclient.KeyToken, "basic.auth.credentials.source", "bearer.auth.credentials.source":
+	if slices.Contains(registryLoginKeys(), short) {
 		return short, true
 	}
 	if name == registryclient.KeyURL {
 		return name, true
 	}
 	return short, prefixed && strings.HasPrefix(short, "ssl.") && KnownProperty(short)
+}
+
+func registryLoginKeys() []string {
+	return []string{
+		registryclient.KeyLogin, registryclient.KeyToken, "basic.auth.credentials.source", "bearer.auth.credentials.source",
+	}
 }
 
 // HasRegistryLogin reports whether properties with the names of RegistryProperty hold a password or a token.

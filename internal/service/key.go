@@ -31,6 +31,13 @@ type Key struct {
 	Since string
 	// Includes reports whether a family has a key, given the part that "*" stands for. Nil includes all.
 	Includes func(rest string) bool
+	// Members returns usual names that "*" stands for, to suggest for a misspelled one. Includes still applies to them. It
+	// may be nil.
+	Members func() []string
+	// Nested says that "*" stands for an id, a dot and another key of the service.
+	Nested bool
+	// IsAlias reports whether the service also takes the key under a name that no key declares. It may be nil.
+	IsAlias func(name string) bool
 	// ChecksNames says that Set also gets the names that Includes rejects, to say what is wrong with them.
 	ChecksNames bool
 	// Set checks a value and stores it in the service's options. If it is nil, any value is accepted.

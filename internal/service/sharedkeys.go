@@ -6,6 +6,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // NewHTTPOptions returns options without listeners, for the keys below to fill.
@@ -42,13 +43,23 @@ func (o *HTTPOptions) OptionalListenerKeys() Keys {
 
 // SSLKeys returns the family that sets SSL.
 func (o *HTTPOptions) SSLKeys(doc string) Key {
-	return Key{Name: "listeners.https.*", Doc: doc, Set: SetEntry(o.SSL, "listeners.https.")}
+	return Key{Name: "listeners.https.*", Members: SSLNames, Doc: doc, Set: SetEntry(o.SSL, "listeners.https.")}
+}
+
+// SSLNames returns the names of the ssl settings of a listener.
+func SSLNames() (names []string) {
+	for _, key := range auth.ConfigKeys() {
+		if strings.HasPrefix(key.Name, "ssl.") {
+			names = append(names, key.Name)
+		}
+	}
+	return names
 }
 
 // LoginKeys returns the family that sets Login.
 func (o *HTTPOptions) LoginKeys() Key {
 	return Key{
-		Name: "login.*", Includes: client.KnownProperty, ChecksNames: true,
+		Name: "login.*", Includes: client.KnownProperty, Members: client.PropertyNames, ChecksNames: true,
 		Doc: "A client property that replaces the service's own when it authenticates its users, " +
 			"such as bootstrap.servers.",
 		Set: func(name, value string) error {
@@ -69,7 +80,7 @@ func ClientKeys(prefix string, includes func(string) bool, set Setter) Keys {
 			Set: set,
 		},
 		{
-			Name: prefix + "*", Includes: includes,
+			Name: prefix + "*", Includes: includes, Members: client.PropertyNames,
 			Doc: "A client property of the service's own connection, such as security.protocol, sasl.* or ssl.*.",
 			Set: set,
 		},
@@ -101,7 +112,7 @@ func RegistryAndClientKeys(title string, registry, cluster map[string]string) Ke
 			Set: set,
 		},
 		{
-			Name: "schema.registry.*", Includes: IsRegistryKey,
+			Name: "schema.registry.*", Includes: IsRegistryKey, Members: client.PropertyNames,
 			Doc: "An ssl setting or credentials for the schema registry.",
 			Set: set,
 		},

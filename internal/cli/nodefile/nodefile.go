@@ -3,7 +3,6 @@ package nodefile
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"slices"
 	"strings"
@@ -30,17 +29,22 @@ func ReadConfig(c *cobra.Command, s nodeconfig.Source) (nodeconfig.Config, error
 	if s.Data, err = ReadFile(s.File, "klamm config init > "+s.File); err != nil {
 		return nodeconfig.Config{}, err
 	}
+	s.IntendedServiceKey = intendedServiceKey
 	cfg, err := nodeconfig.Read(s)
 	if err == nil {
 		err = CheckServices(cfg, s.Environment)
 	}
 	if err != nil {
-		return nodeconfig.Config{}, &failure.Error{
-			Code: failure.CodeConfig, What: fmt.Sprintf("%s is not a valid configuration", s.File), Why: strings.TrimSpace(err.Error()),
-			Try: "klamm config explain KEY",
-		}
+		return nodeconfig.Config{}, invalid(s.File, err)
 	}
 	return cfg, nil
+}
+
+func invalid(file string, why error) error {
+	return &failure.Error{
+		Code: failure.CodeConfig, What: file + " is not a valid configuration", Why: strings.TrimSpace(why.Error()),
+		Try: "klamm config explain KEY",
+	}
 }
 
 // RefuseSecrets returns an error that advises to try something else if an override sets a key whose value must stay secret.
@@ -94,7 +98,8 @@ func EnabledServices(cfg nodeconfig.Config) []services.Kind {
 func CheckServices(cfg nodeconfig.Config, environ []string) error {
 	for _, kind := range EnabledServices(cfg) {
 		if _, err := kind.Parse(cfg.Services[kind.Name], services.Process{Environ: environ, Node: &services.Node{}}); err != nil {
-			return err
+			unknown := UnknownServiceKeys(cfg)
+			return unknown.addTo(err)
 		}
 	}
 	return nil

@@ -12,9 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/nodefile"
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/service/services"
@@ -42,56 +40,6 @@ func keys() *config.Set {
 func source(c *cobra.Command) (overrides *[]string, insecure *bool) {
 	return c.Flags().StringArray("override", nil, "property that overrides the file, as key=value (repeatable)"),
 		c.Flags().Bool("insecure-listen", false, "allow listeners that other machines can reach, like klamm server --insecure-listen")
-}
-
-// check returns klamm config check.
-func check(a *app.App) *cobra.Command {
-	c := &cobra.Command{
-		Use: "check FILE", Short: "Check whether a node can start with a server.properties", Args: app.Exactly("FILE"),
-		Example: "  klamm config check server.properties\n  KAFKA_NUM_PARTITIONS=6 klamm config check server.properties",
-	}
-	form := app.OutputFlag(c)
-	overrides, insecure := source(c)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		cfg, err := nodefile.ReadConfig(c, nodeconfig.Source{
-			File: args[0], Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure, Strict: true,
-		})
-		if err != nil {
-			return err
-		}
-		rows := client.Map(cfg.Warnings, func(w string) finding { return finding{"warning", "", w} })
-		for _, text := range cfg.Advice() {
-			rows = append(rows, finding{"advice", "", text})
-		}
-		for _, k := range cfg.NoEffect {
-			why := "not supported for a single listener"
-			if key, ok := cfg.Keys.LookupListener(k); ok && key.NoEffect != "" {
-				why = key.NoEffect
-			}
-			rows = append(rows, finding{"no effect", k, why})
-		}
-		if form.Human() {
-			a.Say("%s is valid: %s set, %d without effect, %s", args[0], humanize.Count(len(cfg.Origins), "key"), len(cfg.NoEffect), humanize.Count(len(cfg.Warnings), "warning"))
-			if len(rows) == 0 {
-				return nil
-			}
-		}
-		return app.PrintList(a, form, app.List[finding]{
-			Items: rows,
-			ID:    func(f finding) string { return f.Key },
-			Columns: []app.Column[finding]{
-				{Name: "kind"}, {Name: "key"}, {Name: "text"},
-			},
-		})
-	}
-	return c
-}
-
-// finding is a note of config check about a valid file.
-type finding struct {
-	Kind string `json:"kind"` // warning, advice (about a node of a cluster), or no effect
-	Key  string `json:"key"`
-	Text string `json:"text"`
 }
 
 // setting is one key with its effective value.

@@ -3,13 +3,11 @@ package run
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -20,7 +18,6 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/foundation/properties"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/services"
 )
@@ -99,7 +96,7 @@ func (s *serveCommand) read(a *app.App, c *cobra.Command) (*services.Config, err
 		overrides = append(overrides, "listeners="+s.listen)
 	}
 
-	values, err := readServiceProperties(s.kind, s.file, a.Environ, variables, overrides, s.override)
+	values, err := nodefile.ReadServiceProperties(s.kind, s.file, a.Environ, variables, overrides, s.override)
 	if err == nil && s.complete != nil {
 		err = s.complete(c, values)
 	}
@@ -109,36 +106,6 @@ func (s *serveCommand) read(a *app.App, c *cobra.Command) (*services.Config, err
 
 	private := append(configFiles(s.file, nil, overrides), userFiles(a)...)
 	return s.kind.Parse(values, services.Process{Environ: a.Environ, Insecure: s.insecure, PrivatePaths: private})
-}
-
-// readServiceProperties reads the file of a service, if there is one, and then variables and overrides. Keys may have the prefix
-// that they need in a node's file. example is an override for an error to show.
-func readServiceProperties(kind services.Kind, file string, environ []string, variables map[string]string, overrides []string,
-	example string) (values map[string]string, err error) {
-	values = map[string]string{}
-	if file != "" {
-		if values, err = properties.Load(file, environ); err != nil {
-			return nil, err
-		}
-	}
-	maps.Copy(values, variables)
-	for _, override := range overrides {
-		key, value, ok := strings.Cut(override, "=")
-		if !ok {
-			return nil, fmt.Errorf("--override %s: write key=value, such as --override %s", override, example)
-		}
-		values[strings.TrimSpace(key)] = value
-	}
-
-	// Most services need the providers only for their own file.
-	_, hasProviders := kind.Key(properties.KeyProviders + "*")
-	unprefixed := map[string]string{}
-	for key, value := range values {
-		if hasProviders || !strings.HasPrefix(key, properties.KeyProviders) {
-			unprefixed[strings.TrimPrefix(key, kind.Prefix())] = value
-		}
-	}
-	return unprefixed, nil
 }
 
 // serviceEnv returns the environment of a service that runs alone. configured holds the client properties from its file.

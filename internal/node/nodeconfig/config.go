@@ -80,6 +80,8 @@ type Config struct {
 	DrainTimeout time.Duration
 	// Services holds the properties of each service that runs beside the node, without their prefix.
 	Services map[string]map[string]string
+	// ServiceKeys are the keys that are set for services, including services that do not run.
+	ServiceKeys []PlacedKey
 	// Static holds the values of broker keys from the file, the environment and flags.
 	Static config.Static
 	// Origins says where each key in Static was set: "FILE:LINE", "environment NAME" or "flag --override".

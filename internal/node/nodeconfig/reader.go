@@ -38,6 +38,9 @@ type Source struct {
 	Strict bool
 	// Keys are the configuration keys; nil means Keys().
 	Keys *config.Set
+	// IntendedServiceKey returns the key of a service that was probably meant by an unknown key, or "". It may be nil. The
+	// caller provides it, because a node must not link the services.
+	IntendedServiceKey func(key string) string
 }
 
 // Read returns the Config for a file in Kafka's format. The error lists all invalid values, each with its place,
@@ -54,11 +57,17 @@ func Read(s Source) (Config, error) {
 		return Config{}, err
 	}
 	r.resolve()
-	services := r.services()
+	services, serviceKeys := r.services()
 	r.aliases()
 	r.check()
 	r.groups()
-	cfg := Config{Keys: r.keys, Services: services, Static: config.Static{}, AdminOptional: !r.isSet("admin.listener")}
+	cfg := Config{
+		Keys:          r.keys,
+		Services:      services,
+		ServiceKeys:   serviceKeys,
+		Static:        config.Static{},
+		AdminOptional: !r.isSet("admin.listener"),
+	}
 	r.identity(&cfg)
 	r.listeners(&cfg)
 	r.admin(&cfg)
@@ -178,7 +187,11 @@ func (r *reader) environment() {
 		}
 		if !IsKey(r.keys, key) {
 			// Many other variables begin like this, such as KAFKA_OPTS, so only what looks like a typing error is worth a warning.
-			if near := r.keys.Nearest(config.Broker, key); near != "" && config.Distance(key, near, 3) < 3 && len(key) > 8 {
+			near := r.keys.Nearest(config.Broker, key)
+			if config.Distance(key, near, 3) >= 3 || len(key) <= 8 {
+				near = r.intendedServiceKey(key)
+			}
+			if near != "" {
 				r.warn("%s in the environment has no effect; did you mean %s?", name, VariableOfKey(near))
 			} else if isSecurityKey(key) {
 				r.warn("%s in the environment is ignored, because %s is no key; write __ for an underscore and ___ for a dash", name, key)
@@ -293,7 +306,7 @@ func (r *reader) unknown(p property) {
 		r.warn("%s%s is ignored, because it is a topic's key and not a broker's; %s", r.place(p), p.key, hint)
 		return
 	}
-	if near := r.keys.Nearest(config.Broker, p.key); near != "" {
+	if near := cmp.Or(r.intendedServiceKey(p.key), r.keys.Nearest(config.Broker, p.key)); near != "" {
 		r.warn("%s%s is unknown and ignored; did you mean %s?", r.place(p), p.key, near)
 		return
 	}

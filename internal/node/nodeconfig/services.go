@@ -36,8 +36,23 @@ func ServiceOf(key string) string {
 	return ""
 }
 
-// services removes the keys of services from the values, and returns them for Config.Services.
-func (r *reader) services() (services map[string]map[string]string) {
+// PlacedKey is a key with the place where it is set.
+type PlacedKey struct {
+	Name string
+	// Place is the beginning of a message, such as "server.properties:7: ".
+	Place string
+}
+
+// intendedServiceKey returns the key of a service that was probably meant by an unknown key, or "".
+func (r *reader) intendedServiceKey(key string) string {
+	if r.source.IntendedServiceKey == nil {
+		return ""
+	}
+	return r.source.IntendedServiceKey(key)
+}
+
+// services removes the keys of services from the values, and returns them for Config.Services and Config.ServiceKeys.
+func (r *reader) services() (services map[string]map[string]string, keys []PlacedKey) {
 	for _, service := range config.SplitList(r.value(KeyServices)) {
 		if services == nil {
 			services = map[string]map[string]string{}
@@ -54,7 +69,8 @@ func (r *reader) services() (services map[string]map[string]string) {
 		} else {
 			r.warn("%s%s has no effect without %s=%s", r.place(p), p.key, KeyServices, service)
 		}
+		keys = append(keys, PlacedKey{Name: p.key, Place: r.place(p)})
 		delete(r.values, p.key)
 	}
-	return services
+	return services, keys
 }

@@ -36,7 +36,7 @@ func (o *Options) keys() service.Keys {
 			Set: service.SetParsed(&o.PathPrefix, parsePathPrefix),
 		},
 		{
-			Name: keyClusters + "*",
+			Name: keyClusters + "*", Nested: true,
 			Doc: "The id of a further cluster, a dot, and any setting except listeners and path.prefix. " +
 				"Each needs bootstrap.servers.",
 			Set: refuseUndeclared(), // splitClusters has taken all except those nested in a further cluster

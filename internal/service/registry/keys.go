@@ -124,7 +124,7 @@ func (o *Options) securityKeys() service.Keys {
 			Set: o.setClientAuth,
 		},
 		{
-			Name: "ssl.*", Includes: isSSLKey,
+			Name: "ssl.*", Includes: isSSLKey, Members: service.NamesAfter("ssl.", service.SSLNames),
 			Doc: "One of Kafka's ssl settings, for the certificate of the https listeners.",
 			Set: service.SetEntry(o.HTTP.SSL, ""),
 		},

@@ -66,7 +66,7 @@ func (o *Options) serverKeys() service.Keys {
 			Set: o.setRegistryProperty,
 		},
 		{
-			Name: "ksql.schema.registry.*", Includes: service.IsRegistryKey,
+			Name: "ksql.schema.registry.*", Includes: service.IsRegistryKey, Members: client.PropertyNames,
 			Doc: "An ssl setting or credentials for the schema registry.",
 			Set: o.setRegistryProperty,
 		},
@@ -146,6 +146,7 @@ func (o *Options) compatibilityKeys() service.Keys {
 		{
 			Name:     streamsPrefix + "*",
 			Includes: func(rest string) bool { return isSetting(rest) || isConnectionProperty(rest) },
+			Members:  func() []string { return append(settingNames(), client.PropertyNames()...) },
 			Doc:      "A setting or a client property, with the prefix that ksqlDB allows.",
 			Set: func(name, value string) error {
 				property := strings.TrimPrefix(name, streamsPrefix)
@@ -220,6 +221,7 @@ func (o *Options) settingKey(s settings.Key) service.Key {
 		ImplicitDefault: true,
 		Allowed:         strings.Join(s.Values, ", "),
 		Since:           s.Since,
+		IsAlias:         func(name string) bool { return settings.Canonical(name) == s.Name },
 		Doc:             s.Doc + " SET overrides it.",
 		Set:             o.setSetting,
 	}
@@ -294,8 +296,11 @@ func parseConnectURL(text string) (string, error) {
 }
 
 func isSetting(name string) bool {
-	name = settings.Canonical(name)
-	return slices.ContainsFunc(settings.Keys(), func(k settings.Key) bool { return k.Name == name })
+	return slices.Contains(settingNames(), settings.Canonical(name))
+}
+
+func settingNames() []string {
+	return client.Map(settings.Keys(), func(k settings.Key) string { return k.Name })
 }
 
 // isConnectionProperty reports whether the server takes a client property for its own connection.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/data/convert"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/service"
 )
@@ -29,7 +30,7 @@ func workerKeys(connection map[string]string) (keys service.Keys) {
 
 	for _, kind := range clientKinds {
 		keys = append(keys, service.Key{
-			Name: kind + ".*", Includes: client.KnownProperty,
+			Name: kind + ".*", Includes: client.KnownProperty, Members: client.PropertyNames,
 			Doc: "A client property for the " + kind + " clients of all connectors.",
 			Set: checkClientProperty,
 		})
@@ -64,7 +65,29 @@ func declare(k connect.Key, since string) service.Key {
 	if k.Unsupported != "" {
 		key.Allowed = "nothing"
 	}
+
+	switch {
+	case k.Name == "listeners.https.*":
+		key.Members = service.SSLNames
+		key.IsAlias = func(name string) bool { return slices.Contains(service.SSLNames(), name) }
+	case k.Name == "login.*":
+		key.Members = client.PropertyNames
+	case strings.HasSuffix(k.Name, ".converter.*"):
+		key.Members = converterKeyNames
+	}
 	return key
+}
+
+// converterKeyNames returns the keys of all built-in converters.
+func converterKeyNames() (names []string) {
+	for _, plugin := range convert.Plugins() {
+		for _, k := range plugin.Keys {
+			if !strings.HasSuffix(k.Name, "*") {
+				names = append(names, k.Name)
+			}
+		}
+	}
+	return names
 }
 
 // checkClientProperty checks a property such as producer.linger.ms, which connectors read from Worker.Config.

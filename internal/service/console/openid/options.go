@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/service"
 )
@@ -77,7 +78,7 @@ func (o *Options) Keys() service.Keys {
 			Set: o.setParameter,
 		},
 		{
-			Name: "oidc.ssl.*", Since: "0.6",
+			Name: "oidc.ssl.*", Members: service.NamesAfter("ssl.", client.PropertyNames), Since: "0.6",
 			Doc: "An ssl setting for requests to the provider, such as oidc.ssl.truststore.location.",
 			Set: service.SetEntry(o.SSL, "oidc."),
 		},
