@@ -266,10 +266,11 @@ func (d *demo) trade(ctx context.Context, s *shop) {
 	due := 0.0
 	const tick = 25 * time.Millisecond
 	for client.Sleep(ctx, tick) {
-		s.clock = d.app.Time()
+		now := d.app.Time()
 		for due += float64(d.load.Load()) * tick.Seconds(); due >= 1; due-- {
+			s.clock = now // each event advances it, which at a high load would lead minutes into the future
 			r := s.next()
-			r.Timestamp = s.clock
+			r.Timestamp = now
 			cl.Produce(ctx, r, func(_ *kgo.Record, err error) {
 				if err == nil {
 					d.happened.Add(1)
