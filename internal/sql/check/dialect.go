@@ -28,7 +28,7 @@ func (c *Checker) warnAboutOperator(e *Expr) {
 	case e.Op == syntax.Not && isFalseForNull(e.Args[0]):
 		c.warnAboutRule("a negated comparison is true for NULL")
 	case e.Op == syntax.Divide && e.Args[0].Type.IsInteger() && e.Args[1].Type.IsInteger():
-		c.warnAboutRule("dividing integers drops the fraction, unless you cast one to DOUBLE")
+		c.warnAboutRule("dividing integers drops the fraction (as in Postgres; cast one to DOUBLE to keep it)")
 	}
 }
 

@@ -144,6 +144,10 @@ func store(v any, from, to types.Type) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if v != nil && from.IsNumber() && to.IsInteger() && types.Overflows(v, to) {
+		return nil, sqlstate.NumericValueOutOfRange.Errorf("it is out of range; give the column a wider type")
+	}
+
 	common, _ := types.Common(from, to)
 	a, _ := types.Cast(from, common).Apply(v)
 	b, _ := types.Cast(to, common).Apply(stored)

@@ -20,6 +20,8 @@ type Listing interface {
 	json.Marshaler
 	// Table returns it for people to read. The columns are STRING, INTEGER, BIGINT or BOOLEAN.
 	Table() ([]types.Field, []types.Row)
+	// Warnings returns what the user should know besides the table.
+	Warnings() []string
 }
 
 // object is a JSON object.
@@ -27,9 +29,10 @@ type object = map[string]any
 
 // listing implements Listing.
 type listing struct {
-	entity  object
-	columns []types.Field
-	rows    []types.Row
+	entity   object
+	columns  []types.Field
+	rows     []types.Row
+	warnings []string
 }
 
 // newListing returns a listing without rows. Its columns are STRING, unless add finds another type.
@@ -39,6 +42,7 @@ func (x *execution) newListing(entityType string, columns ...string) *listing {
 		warnings = append(warnings, object{"message": w})
 	}
 	l := &listing{entity: object{"@type": entityType, "statementText": x.sql, "warnings": warnings}}
+	l.warnings = x.planner.Warnings
 	for _, name := range columns {
 		l.columns = append(l.columns, types.Field{Name: name, Type: types.Of(types.KindString)})
 	}
@@ -50,6 +54,9 @@ func (*listing) IsResult() {}
 
 // Table implements Listing.
 func (l *listing) Table() ([]types.Field, []types.Row) { return l.columns, l.rows }
+
+// Warnings implements Listing.
+func (l *listing) Warnings() []string { return l.warnings }
 
 // MarshalJSON implements Listing.
 func (l *listing) MarshalJSON() ([]byte, error) { return json.Marshal(l.entity) }

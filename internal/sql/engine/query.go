@@ -204,8 +204,10 @@ func (q *Query) ownFaults() string {
 			continue
 		}
 		counts = append(counts, fmt.Sprintf(wording.format, n, plural(n, wording.noun)))
-		if wording.kind != first.Kind {
-			examples += "; also: " + q.faults.First(wording.kind).Error()
+		for _, example := range q.faults.Examples(wording.kind) {
+			if example != first.Error() {
+				examples += "; also: " + example
+			}
 		}
 	}
 	return strings.Join(counts, ", and ") + "; " + examples

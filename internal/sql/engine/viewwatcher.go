@@ -98,7 +98,7 @@ func differingNote(q *catalog.Query, f materialize.Faults) string {
 	}
 
 	return fmt.Sprintf("%s may lack values from %d %s, because it keeps the columns that it has guessed from earlier "+
-		"ones, or an integer column drops a fraction; declare its topics with CREATE STREAM, and create it again",
+		"ones, or an integer column drops a fraction; declare its topics with CREATE STREAM and types that fit, and create it again",
 		q.Plan.Sink.Noun(), f.Differing, plural(f.Differing, "record"))
 }
 

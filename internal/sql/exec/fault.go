@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/klamm/klamm/internal/sql/types"
 	"github.com/klamm/klamm/streams"
 )
 
@@ -51,12 +52,19 @@ func (f Fault) Unwrap() error { return f.Err }
 type Faults struct {
 	counts [faultKinds]atomic.Int64
 	first  [faultKinds]atomic.Pointer[Fault]
+	// overflow is kept apart from the other warnings, so that a harmless one cannot hide a wrong number.
+	overflow atomic.Pointer[Fault]
 }
 
 // Add counts a fault.
 func (f *Faults) Add(fault Fault) {
-	if f.first[fault.Kind].Load() == nil {
-		f.first[fault.Kind].CompareAndSwap(nil, new(fault))
+	first := &f.first[fault.Kind]
+	if fault.Kind == Warning && errors.Is(fault.Err, types.ErrOverflowed) {
+		first = &f.overflow
+	}
+
+	if first.Load() == nil {
+		first.CompareAndSwap(nil, new(fault))
 	}
 	f.counts[fault.Kind].Add(1)
 }
@@ -71,8 +79,17 @@ func (f *Faults) Reset() {
 // Count returns how many faults of a kind there were.
 func (f *Faults) Count(kind FaultKind) int64 { return f.counts[kind].Load() }
 
-// First returns the first fault of a kind, or nil.
-func (f *Faults) First(kind FaultKind) *Fault { return f.first[kind].Load() }
+// Examples returns the texts of the first faults of a kind.
+func (f *Faults) Examples(kind FaultKind) (texts []string) {
+	if first := f.first[kind].Load(); first != nil {
+		texts = append(texts, first.Error())
+	}
+	if overflow := f.overflow.Load(); overflow != nil && kind == Warning {
+		texts = append(texts, overflow.Error())
+	}
+
+	return texts
+}
 
 // LateFault returns the fault for a late record of a topology.
 func LateFault(r streams.LateRecord) Fault {

@@ -7,7 +7,7 @@ import (
 
 // ErrOverflowed is the warning for an integer that ksqlDB's dialect lets overflow. The name of the operation comes before it.
 var ErrOverflowed = errors.New("has overflowed, and ksqlDB's dialect continues with a wrong integer; " +
-	"use a wider type, such as BIGINT or DECIMAL")
+	"use a wider type: BIGINT for INTEGER, or DECIMAL for BIGINT")
 
 // IsInteger reports whether the type is INTEGER or BIGINT.
 func (t Type) IsInteger() bool { return t.Kind == KindInt || t.Kind == KindBigInt }

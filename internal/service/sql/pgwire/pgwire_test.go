@@ -273,6 +273,15 @@ func TestAClientThatHasChosenNoDialectIsToldOnce(t *testing.T) {
 	}
 }
 
+func TestAListingKeepsItsWarnings(t *testing.T) {
+	f, c := start(t)
+	ask(c, "EXPLAIN SELECT 7 / 2")
+
+	if !strings.Contains(fmt.Sprint(f.notices), "drops the fraction") {
+		t.Errorf("got the notices %q", f.notices)
+	}
+}
+
 func TestAPushQueryWarnsIfDeletionsWouldLookLikeRows(t *testing.T) {
 	f, c := start(t)
 	ask(c, "CREATE TABLE t (id INT PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=1)")

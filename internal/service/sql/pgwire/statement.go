@@ -238,7 +238,10 @@ func (c *conn) open(ctx context.Context, parsed *engine.Statement, params []chec
 		for i, column := range columns {
 			names[i] = column.Name
 		}
-		return textResult(names, rows), nil
+
+		r := textResult(names, rows)
+		r.warnings = outcome.Warnings()
+		return r, nil
 	}
 	return nil, fmt.Errorf("%w: the result is a %T", engine.ErrBug, outcome)
 }

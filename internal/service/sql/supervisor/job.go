@@ -101,9 +101,7 @@ func (j *job) state() engine.QueryState {
 		s.Warnings = append(s.Warnings, warning)
 	}
 	for _, kind := range []exec.FaultKind{exec.Late, exec.Dropped, exec.Warning} {
-		if first := j.faults.First(kind); first != nil {
-			s.Warnings = append(s.Warnings, first.Error())
-		}
+		s.Warnings = append(s.Warnings, j.faults.Examples(kind)...)
 	}
 
 	a := j.attempt.Load()
