@@ -20,7 +20,7 @@ func Noun(a *app.App) *cobra.Command {
   klamm backup verify
   klamm cluster restore --from-store 4L6g3nShT-eMCtK--X86sw   # in a new cluster`
 
-	return app.Noun("backup", "backups", "Take, list and verify restore points of the whole cluster", examples,
+	return app.Noun("backup", "backups", "Take, list and verify the cluster's restore points", examples,
 		list(a), create(a), verify(a), remove(a))
 }
 
