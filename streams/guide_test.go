@@ -19,7 +19,9 @@ import (
 	"github.com/klamm/klamm/streams/streamstest"
 )
 
-func TestTheGuideQuotesThisFile(t *testing.T) { guide.Quotes(t, "../docs/build/streams.md", "guide_test.go") }
+func TestTheGuideQuotesThisFile(t *testing.T) {
+	guide.Quotes(t, "../docs/build/streams.md", "guide_test.go")
+}
 
 func countWords() *streams.Builder {
 	b := streams.NewBuilder()
