@@ -23,6 +23,7 @@ import (
 type server struct {
 	*site
 	instance *services.Instance
+	first    services.Service // which a restore replaces
 	stop     func()
 }
 
@@ -57,7 +58,7 @@ func (s *site) run(config *services.Config) server {
 	s.t.Cleanup(stop)
 
 	s.must(instance.Prepare(s.ctx, func(ctx context.Context, opened services.Service) error { return opened.Load(ctx) }))
-	return server{site: s, instance: instance, stop: stop}
+	return server{site: s, instance: instance, first: instance.Service(), stop: stop}
 }
 
 // do sends "METHOD PATH BODY", and returns "STATUS BODY" or the error.
@@ -94,6 +95,13 @@ func (s server) await(line, part string) {
 
 func (s server) awaitRestoring() { s.await("GET /healthz", string(service.Restoring)) }
 
+// awaitSuccessor waits until the service has started again, and reports the restore. Its predecessor reports it too, but is
+// about to close its connections.
+func (s server) awaitSuccessor() {
+	s.until("the service has started again", func() bool { return s.instance.Service() != s.first })
+	s.awaitRestoring()
+}
+
 // register registers a schema that only this subject has, and returns its id.
 func (s server) register(subject string) int {
 	s.t.Helper()
@@ -115,7 +123,7 @@ func TestARegistryForgetsLostSchemasAndNeverReusesTheirIDs(t *testing.T) {
 	s.lose()
 	s.connect()
 	s.restore(func() {
-		survivor.awaitRestoring()
+		survivor.awaitSuccessor()
 		survivor.want("GET /subjects", "is being restored")
 	})
 
@@ -163,7 +171,7 @@ func TestASQLServerCountsFromThePoint(t *testing.T) {
 
 	s.lose()
 	s.connect()
-	s.restore(survivor.awaitRestoring)
+	s.restore(survivor.awaitSuccessor)
 
 	survivor.want(statements("CREATE TYPE lost AS INTEGER;"), "200 ")
 	s.produce("in", "a", "end")
