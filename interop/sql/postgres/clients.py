@@ -39,9 +39,13 @@ def psql(*args: str) -> str:
 
 @check
 def psql_query() -> None:
-    same(psql("-c", "SELECT region, count(*) FROM pgorders GROUP BY region"), "eu|1000\n")
-    same(psql("-v", "FETCH_COUNT=7", "-c", "SELECT id FROM pgorders"), "".join(f"{i}\n" for i in range(1, 1001)))
-    same(psql("-c", r"\copy (SELECT * FROM pgorders LIMIT 1) to stdout with csv header"), "id,region\n1,eu\n")
+    notice = (  # on standard error, once in each session
+        "NOTICE:  this session has ksqlDB's dialect, whose rules for NULL and for numbers differ from Postgres; "
+        "for the standard dialect, connect to the database standard\n"
+    )
+    same(psql("-c", "SELECT region, count(*) FROM pgorders GROUP BY region"), "eu|1000\n" + notice)
+    same(psql("-v", "FETCH_COUNT=7", "-c", "SELECT id FROM pgorders"), "".join(f"{i}\n" for i in range(1, 1001)) + notice)
+    same(psql("-c", r"\copy (SELECT * FROM pgorders LIMIT 1) to stdout with csv header"), "id,region\n1,eu\n" + notice)
 
 
 @check
