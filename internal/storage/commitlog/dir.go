@@ -100,6 +100,7 @@ type Dir struct {
 	rebooted bool
 
 	watermarks watermarks
+	load       loadCounters
 
 	flushes   flushQueue
 	writeback writeback

@@ -189,6 +189,7 @@ func (lf *logFlusher) syncSegments() (int64, error) {
 			}
 			lf.d.metrics.flushed(time.Since(began))
 			lf.d.noteProgress(size - synced)
+			lf.d.load.committed(size-synced, time.Since(began))
 		}
 		lf.store.st.Lock()
 		s.synced, s.dirSynced = max(s.synced, size), true

@@ -38,6 +38,8 @@ func (d *Dir) newWAL() *wal.Log {
 		},
 		Written: func(n int, took time.Duration) {
 			d.metrics.shared.Add(float64(n))
+			d.load.shared.Add(int64(n))
+			d.load.committed(int64(n), took)
 			d.metrics.flushed(took)
 		},
 		Fail: func(err error) { d.fail(err) },
