@@ -26,8 +26,9 @@ type logDirs struct {
 func (l *logDirs) open(e environment) error {
 	cache := commitlog.NewTailCache(tailCacheBytes)
 	for _, dir := range e.cfg.Dirs() {
+		walDir, sharers := e.cfg.WALDir(dir)
 		d, err := commitlog.OpenDir(e.host.Disk, dir, commitlog.DirOptions{
-			ClusterID: e.identity.ClusterID, NodeID: e.cfg.NodeID, TailCache: cache,
+			ClusterID: e.identity.ClusterID, NodeID: e.cfg.NodeID, TailCache: cache, WALDir: walDir, WALSharers: sharers,
 			RetentionCheckInterval: e.cfg.Duration("log.retention.check.interval.ms"),
 			Now:                    e.host.Now, Logger: e.loggers.Logger("commitlog"), Registerer: e.reg,
 		})

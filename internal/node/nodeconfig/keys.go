@@ -99,6 +99,9 @@ func ConfigKeys() []config.Key {
 			Doc: "The old name of log.dirs."},
 		{Name: "log.dirs", Scope: config.Broker, Kind: config.List, Null: true,
 			Doc: "The directories that hold the data."},
+		{Name: "klamm.wal.dirs", Scope: config.Broker, Kind: config.List, Null: true,
+			Doc: "Directories on other volumes for the write-ahead log: one for all of log.dirs, or one for each. " +
+				"If not set, each log directory holds its own."},
 		{Name: "node.id", Scope: config.Broker, Kind: config.Int, Null: true, Check: config.NotNegative(),
 			Doc: "The id of this node, unique in the cluster."},
 		{Name: "process.roles", Scope: config.Broker, Kind: config.List, Null: true, Check: config.ListOf("broker", "controller"),

@@ -30,6 +30,10 @@ type DirOptions struct {
 	// may.
 	ClusterID string
 	NodeID    int32
+	// WALDir is a directory on another volume for the write-ahead log; empty means the log directory.
+	WALDir string
+	// WALSharers is how many log directories have the same WALDir; 0 means 1.
+	WALSharers int
 	// Flushers is how many fsyncs may run at a time; 0 means 4.
 	Flushers int
 	// SyncAllMin is the number of dirty logs from which one syncfs replaces an fdatasync for
