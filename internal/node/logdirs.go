@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/storage/commitlog"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // tailCacheBytes is how much memory the newest records may take that several consumers read. With ten consumers, this
@@ -25,10 +26,11 @@ type logDirs struct {
 // open opens all directories. After an error, close closes those that were opened.
 func (l *logDirs) open(e environment) error {
 	cache := commitlog.NewTailCache(tailCacheBytes)
+	devices := new(iosched.Devices)
 	for _, dir := range e.cfg.Dirs() {
 		walDir, sharers := e.cfg.WALDir(dir)
 		d, err := commitlog.OpenDir(e.host.Disk, dir, commitlog.DirOptions{
-			ClusterID: e.identity.ClusterID, NodeID: e.cfg.NodeID, TailCache: cache, WALDir: walDir, WALSharers: sharers,
+			ClusterID: e.identity.ClusterID, NodeID: e.cfg.NodeID, TailCache: cache, Devices: devices, WALDir: walDir, WALSharers: sharers,
 			RetentionCheckInterval: e.cfg.Duration("log.retention.check.interval.ms"),
 			Now:                    e.host.Now, Logger: e.loggers.Logger("commitlog"), Registerer: e.reg,
 		})

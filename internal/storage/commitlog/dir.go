@@ -17,6 +17,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/iosched"
 	"github.com/klamm/klamm/internal/storage/wal"
 )
 
@@ -44,6 +45,8 @@ type DirOptions struct {
 	SyncAllMin int
 	// TailCache keeps the newest records of logs for their readers; nil means one of 16 MiB.
 	TailCache *TailCache
+	// Devices has the schedulers, which directories on one device have to share; nil means that there is no other directory.
+	Devices *iosched.Devices
 	// CheckpointBytes is how much is appended to a log before the journal is updated, and so
 	// about how much is read after a crash; 0 means 64 MiB. For logs of the page-cache class
 	// it is four times as much.
@@ -105,6 +108,11 @@ type Dir struct {
 
 	watermarks watermarks
 	load       loadCounters
+
+	device         *iosched.Device
+	separateDevice func() *iosched.Device // of DirOptions.WALDir, once that exists
+	noWriteOut     atomic.Bool
+	checkpointDue  chan struct{}
 
 	flushes   flushQueue
 	writeback writeback
@@ -182,7 +190,9 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 	d := &Dir{began: time.Now(), fs: f, path: dir, opt: o, meta: meta, lock: lock, cache: o.TailCache, hooks: o.hooks,
 		logs: map[string]*Log{}, options: map[Options]*Options{}, found: map[string]*Log{}, former: map[string]former{},
 		wake: make(chan struct{}, 1), failed: make(chan struct{}), logFailed: make(chan struct{}, 1), codecs: record.NewCodecs(1)}
-	d.metrics = newMetrics(dir)
+	d.findDevices()
+	d.checkpointDue = make(chan struct{}, 1)
+	d.metrics = newMetrics(dir, deviceMetrics(d)...)
 	d.writeback.init()
 	d.flushes.cond.L = &d.flushes.mu
 	d.scratch.New = func() any { return &scratch{} }
@@ -722,6 +732,7 @@ func (d *Dir) Run(ctx context.Context) error {
 	}
 	inner, cancel := context.WithCancel(ctx)
 	others.Go(func() { d.maintain(inner) })
+	others.Go(func() { d.checkpoints(inner) })
 	others.Go(func() { d.readUnread(inner) })
 	others.Go(func() { d.wal.Run(inner) })
 	for range writebackWorkers {

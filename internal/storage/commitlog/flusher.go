@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/iosched"
 	"github.com/klamm/klamm/internal/storage/wal"
 )
 
@@ -121,7 +122,7 @@ func (lf *logFlusher) lastCommit() uint64 {
 // settle makes everything durable in the log's segments that is appended now.
 func (lf *logFlusher) settle() error {
 	lf.fmu.Lock()
-	moved, err := lf.syncSegments()
+	moved, err := lf.syncSegments(iosched.Foreground)
 	lf.fmu.Unlock()
 	lf.tell(moved)
 	return err
@@ -135,8 +136,8 @@ func (lf *logFlusher) tell(moved int64) {
 }
 
 // syncSegments fsyncs what is not durable in the segments. It returns the flushed end, or -1 if
-// that has not moved. fmu is held.
-func (lf *logFlusher) syncSegments() (int64, error) {
+// that has not moved. class is that of the caller's grant. fmu is held.
+func (lf *logFlusher) syncSegments(class iosched.Class) (int64, error) {
 	if err := lf.Failed(); err != nil {
 		return -1, err
 	}
@@ -149,6 +150,7 @@ func (lf *logFlusher) syncSegments() (int64, error) {
 	for i, s := range segs {
 		lf.store.st.Lock()
 		size, synced, named := s.size, s.synced, s.dirSynced
+		dirty := size - s.clean()
 		lf.store.st.Unlock()
 		if synced >= size && named {
 			continue
@@ -170,12 +172,7 @@ func (lf *logFlusher) syncSegments() (int64, error) {
 				return -1, lf.fail(err) // its records may not be durable
 			}
 			began := time.Now()
-			if size-synced > writebackFlush {
-				err = lf.d.writeBack(h.f, synced, size)
-			}
-			if err == nil {
-				err = h.f.Sync()
-			}
+			err = h.f.Sync()
 			h.release()
 			if err != nil && lf.d.hooks.retrySync {
 				if h, err = lf.store.acquire(segs[i]); err == nil {
@@ -189,7 +186,9 @@ func (lf *logFlusher) syncSegments() (int64, error) {
 			}
 			lf.d.metrics.flushed(time.Since(began))
 			lf.d.noteProgress(size - synced)
-			lf.d.load.committed(size-synced, time.Since(began))
+			if class == iosched.Foreground && dirty > 0 {
+				lf.d.committed(lf.d.device, dirty, time.Since(began))
+			}
 		}
 		lf.store.st.Lock()
 		s.synced, s.dirSynced = max(s.synced, size), true

@@ -1,9 +1,12 @@
 package commitlog
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
+	"time"
 
+	"github.com/klamm/klamm/internal/storage/iosched"
 	"github.com/klamm/klamm/internal/storage/wal"
 )
 
@@ -16,11 +19,36 @@ import (
 // there 1.4 times as fast as with an fsync of each segment, and 125 KB half as fast.
 const maxSmall = 64 << 10
 
+// maxSharedAppend returns the size up to which appends go to the write-ahead log. On a volume of its own, their second write
+// takes no bandwidth from the segments, so it pays until an append dwarfs the commit of the file system's journal.
+func (d *Dir) maxSharedAppend() int {
+	if d.walDevice() != d.device {
+		return 8 * d.opt.small
+	}
+	return d.opt.small
+}
+
+// walDevice returns the scheduler of the device that has the write-ahead log now.
+func (d *Dir) walDevice() *iosched.Device {
+	if d.separateWAL() {
+		return d.separateDevice()
+	}
+	return d.device
+}
+
+// walCommitted implements wal.Options.Written.
+func (d *Dir) walCommitted(n int, took time.Duration) {
+	d.metrics.shared.Add(float64(n))
+	d.metrics.flushed(took)
+	d.load.shared.Add(int64(n))
+	d.committed(d.walDevice(), int64(n), took)
+}
+
 // sharing reports whether an append of n bytes to s goes to the write-ahead log. That requires
 // that everything before it is durable or goes there too, and that the segment is found again
 // after a crash. mu and st are held.
 func (lf *logFlusher) sharing(s *segment, n int, o *Options) bool {
-	return o.FlushBeforeAck && n <= lf.d.opt.small && lf.direct <= lf.flushed && s.dirSynced && !lf.d.hooks.ackBeforeSync
+	return o.FlushBeforeAck && n <= lf.d.maxSharedAppend() && lf.direct <= lf.flushed && s.dirSynced && !lf.d.hooks.ackBeforeSync
 }
 
 // share adds an append of n bytes that ends at offset end to the write-ahead log. head is from appendSharedHead. mu is held.
@@ -50,8 +78,23 @@ func (lf *logFlusher) Committed(k wal.Mark) {
 }
 
 // Settle implements wal.Owner.
-func (lf *logFlusher) Settle() error {
-	err := lf.settle()
+func (lf *logFlusher) Settle() error { return lf.unlessOffline(lf.settle()) }
+
+// settleAll implements wal.Options.SettleAll.
+func (d *Dir) settleAll(owners []wal.Owner, overdue bool) (first error) {
+	logs := make([]*logFlusher, len(owners))
+	for i, o := range owners {
+		logs[i] = o.(*logFlusher)
+	}
+
+	d.syncTogether(syncClass(overdue), logs, func(lf *logFlusher, err error) {
+		first = cmp.Or(first, lf.unlessOffline(err))
+	})
+	return first
+}
+
+// unlessOffline returns the error of a sync, if the write-ahead log has to keep the log's entries because of it.
+func (lf *logFlusher) unlessOffline(err error) error {
 	if err != nil && lf.d.Err() == nil && lf.Failed() != nil {
 		return nil // the log was deleted or is offline, and the others go on
 	}

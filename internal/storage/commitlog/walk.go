@@ -59,6 +59,8 @@ type walker struct {
 	end  int64 // where to stop
 	step int   // bytes to read at a time
 
+	cold coldReads
+
 	// here are the bytes at pos, and after those behind the current batch, if they are in memory.
 	here, after []byte
 
@@ -99,6 +101,7 @@ func (w *walker) window(n int) ([]byte, error) {
 		w.pool.put(w.buf)
 		w.buf = w.pool.get(want)
 	}
+	w.cold.load(w.f, w.pos, w.pos+int64(want), w.end)
 	m, err := w.f.ReadAt(w.buf.b[:want], w.pos)
 	w.at, w.n = w.pos, m
 	if m >= n {

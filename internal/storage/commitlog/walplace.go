@@ -3,7 +3,6 @@ package commitlog
 import (
 	"encoding/hex"
 	"path"
-	"time"
 
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/wal"
@@ -24,12 +23,7 @@ func (d *Dir) newWAL() *wal.Log {
 			_, free, err := d.space()
 			return err == nil && !d.full.Load() && free-n > d.opt.MinFree+2*d.opt.BallastBytes
 		},
-		Written: func(n int, took time.Duration) {
-			d.metrics.shared.Add(float64(n))
-			d.load.shared.Add(int64(n))
-			d.load.committed(int64(n), took)
-			d.metrics.flushed(took)
-		},
+		Written: d.walCommitted, SettleAll: d.settleAll, Device: d.walDevice, MaxLag: d.writeback.limit,
 		Fail: func(err error) { d.fail(err) },
 	}
 	if _, ok := d.fs.(*disk.RAM); ok {

@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +9,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/iosched"
+	"github.com/klamm/klamm/internal/storage/offheap"
 )
 
 // The log's files are in a directory of their own, whose name decides whether they count.
@@ -23,8 +24,11 @@ const (
 // the disk is full. Owners make their entries durable themselves then.
 const retryAfter = time.Second
 
-// zeros is what a new file is filled with.
-var zeros [256 << 10]byte
+// zeros is what a new file is filled with. It begins at a page, so that the disk takes it in one piece.
+var (
+	zeroPages [1<<20 + disk.MaxSectorSize]byte
+	zeros     = offheap.Align(zeroPages[:], disk.MaxSectorSize)[:1<<20]
+)
 
 func (w *Log) poke() {
 	select {
@@ -52,6 +56,7 @@ func (w *Log) keep() bool {
 	wanted := w.next() < 0
 	create := wanted && w.bytes+size <= w.opt.MaxBytes && !time.Now().Before(w.later)
 	forget := wanted && len(w.free) > 0
+	w.offerRoom()
 	w.mu.Unlock()
 	if drop != nil {
 		_ = drop.Close()
@@ -70,6 +75,7 @@ func (w *Log) keep() bool {
 	if w.stuck = wanted; w.due() {
 		w.aged.Signal()
 	}
+	w.offerRoom()
 	return false
 }
 
@@ -107,7 +113,7 @@ func (w *Log) create(size int64) (err error) {
 		f.File, err = w.fs.Create(name)
 	}
 	if err == nil {
-		err = f.fill()
+		err = w.prepare(f)
 		if err == nil {
 			err = errors.Join(w.fs.SyncDir(at), w.fs.SyncDir(w.dir))
 		}
@@ -129,18 +135,35 @@ func (w *Log) create(size int64) (err error) {
 	return nil
 }
 
-// fill writes every byte of a new file. It does so in steps, for the sake of the commits that
-// want the disk meanwhile.
-func (f *file) fill() error {
-	for pos := int64(0); pos < f.size; pos += int64(len(zeros)) {
-		if _, err := f.WriteAt(zeros[:min(int64(len(zeros)), f.size-pos)], pos); err != nil {
-			return err
-		}
-		if err := f.Sync(); err != nil {
-			return err
-		}
+// largeRound is the size of commits beside which a commit of the file system's journal hardly counts.
+const largeRound = 256 << 10
+
+// prepare gives a new file its space, and fills it with zeros as far as that pays. A commit that overwrites zeros changes no
+// metadata, and so takes one request instead of three. But they cost as much bandwidth as the commits, so a disk that is short
+// of it gets none: there, commits are large, or the file is needed before it is filled.
+func (w *Log) prepare(f *file) error {
+	err := f.Allocate(0, f.size, false)
+	allocated := err == nil
+	if !allocated && !errors.Is(err, errors.ErrUnsupported) {
+		return err
 	}
-	return nil
+
+	for pos := int64(0); pos < f.size && (!allocated || w.worthFilling()); {
+		grant := w.opt.Device().Acquire(iosched.Sync, min(int64(len(zeros)), f.size-pos))
+		err := f.write(zeros[:grant.Bytes], pos)
+		grant.Done()
+		if err != nil {
+			return err
+		}
+		pos += grant.Bytes
+	}
+	return f.Sync()
+}
+
+func (w *Log) worthFilling() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.roundSize < largeRound && !w.closed && (w.files == 1 || !w.ending())
 }
 
 // write writes whole sectors, past the page cache if possible. The cache would cost a commit more time than the copy does, and
@@ -151,101 +174,6 @@ func (f *file) write(sectors []byte, pos int64) error {
 	}
 	_, err := f.WriteAt(sectors, pos)
 	return err
-}
-
-// oldest returns the first round with entries that some owner has not settled, or next if there is
-// none. mu is held.
-func (w *Log) oldest(next uint64) uint64 {
-	if len(w.dirty) > 0 {
-		next = min(next, w.dirty[0].since)
-	}
-	for _, since := range w.settling {
-		next = min(next, since)
-	}
-	return next
-}
-
-const (
-	// settlers is how many owners settle at a time. On ext4, four are as fast as more.
-	settlers = 4
-	// settleCommits is the number of commits from one owner's turn to the next, within minSettleStep and maxSettleStep bytes.
-	// Each turn flushes the disk: frequent turns cost throughput, and rare ones hold up the next commit for longer.
-	settleCommits = 32
-	minSettleStep = 128 << 10
-	maxSettleStep = 1 << 20
-)
-
-// settleStep returns how much is written between two turns while so many owners wait for one. mu is held.
-func (w *Log) settleStep(owners int) int64 {
-	return min(w.opt.MaxBytes/2/int64(owners), max(settleCommits*w.roundSize, minSettleStep), maxSettleStep)
-}
-
-// due reports whether it is an owner's turn to settle. Turns are spread evenly over what is
-// written, so that each owner has one before half of the space is used: if they all come at once,
-// commits wait for the disk for 100 ms and more. mu is held.
-func (w *Log) due() bool {
-	if len(w.dirty) == 0 || !w.again.IsZero() && time.Now().Before(w.again) {
-		return false
-	}
-	if slices.ContainsFunc(w.full, func(f *file) bool { return f.bad }) {
-		return true // entries may be lost with their file
-	}
-	if len(w.full) > 0 && len(w.free) == 0 && (w.stuck || w.bytes+w.largest > w.opt.MaxBytes) {
-		return true // there is no space left
-	}
-	return w.written-w.settled >= w.settleStep(len(w.dirty))
-}
-
-// settles lets owners settle when it is their turn.
-func (w *Log) settles() {
-	for {
-		w.mu.Lock()
-		for !w.due() && !w.closed {
-			w.aged.Wait()
-		}
-		closed := w.closed
-		w.mu.Unlock()
-		if closed {
-			return
-		}
-		w.settle()
-	}
-}
-
-// settle lets the oldest owner settle, if it is its turn.
-func (w *Log) settle() bool {
-	w.mu.Lock()
-	if !w.due() {
-		w.mu.Unlock()
-		return false
-	}
-	u := w.dirty[0]
-	w.dirty = w.dirty[1:]
-	u.place.since = 0 // entries that are added from now on need another turn
-	w.settling = append(w.settling, u.since)
-	step := w.settleStep(len(w.dirty) + 1)
-	w.settled = max(w.settled+step, w.written-settlers*step)
-	if w.due() {
-		w.aged.Signal()
-	}
-	w.mu.Unlock()
-	var err error
-	if !w.opt.ReuseEarly {
-		err = u.owner.Settle()
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	i := slices.Index(w.settling, u.since)
-	w.settling = slices.Delete(w.settling, i, i+1)
-	if err != nil {
-		i, _ := slices.BinarySearchFunc(w.dirty, u.since, func(v unsettled, since uint64) int { return cmp.Compare(v.since, since) })
-		w.dirty = slices.Insert(w.dirty, i, u)
-		w.again = time.Now().Add(retryAfter)
-	}
-	if len(w.full) > 0 && w.full[0].last < w.oldest(w.open.number) {
-		w.poke()
-	}
-	return err == nil
 }
 
 // forget writes an empty round, if there is no other, to make it durable that the free files no

@@ -1,0 +1,201 @@
+package iosched
+
+import "time"
+
+// Sizes, in bytes.
+const (
+	// MinStep is the least that is granted of a larger request. Parts of requests are multiples of it.
+	MinStep = 64 << 10
+	// OperationBytes is the least that an operation counts for. Volumes limit operations too, typically to one for each 32 to 64 KiB
+	// of their bandwidth.
+	OperationBytes = 32 << 10
+
+	// fullStep is the largest write that volumes count as one operation.
+	fullStep  = 256 << 10
+	maxStep   = 2 << 20
+	maxWindow = 64 << 20
+)
+
+const (
+	// period is how often the windows adapt.
+	period = 100 * time.Millisecond
+	// quietAfter is how long after the last commit the background gets the whole device.
+	quietAfter = time.Second
+
+	// slowdown is how many times its usual latency the background may cost a commit. To keep a device busy, it takes about two.
+	slowdown = 3
+	// minCommitDelay is what the background may cost a commit on any device. Less is lost in the noise of the processor.
+	minCommitDelay = time.Millisecond
+	// minQueueDelay is how long a queue the background may build when it has the device to itself. It is bounded, so that the
+	// classes keep their shares, and the first commit after a pause is quick.
+	minQueueDelay = 20 * time.Millisecond
+
+	// A commit shows that the device is saturated if it takes saturatedSlowdown times as long as the fastest, and has the size
+	// and the latency of one that has queued up.
+	saturatedSlowdown = 5
+	saturatedLatency  = 4 * time.Millisecond
+	saturatedBytes    = 128 << 10
+)
+
+// machine schedules one device. Times count from any moment before the first call.
+type machine struct {
+	waiting  queues
+	inFlight int64 // bytes
+	overdue  int   // requests of that class, waiting or in flight
+
+	shared window // while there are commits; follows their latency
+	whole  window // otherwise; follows the background's own latency
+
+	commitLatency minimum       // of commits that the background has hardly delayed
+	stepLatency   minimum       // of background work that had the device to itself
+	fastestCommit time.Duration // ever
+	commitBytes   int64         // moving average
+	sharedUntil   time.Duration
+
+	now      time.Duration
+	lastBusy time.Duration // when the background last had something in flight
+	lastLoad int64         // and how much
+
+	periodBegan time.Duration
+	periodBusy  time.Duration // with something in flight
+	limited     bool          // a request has waited, or got less than it wanted
+
+	saturated      time.Duration
+	saturatedUntil time.Duration
+}
+
+func newMachine() machine {
+	return machine{shared: window{bytes: fullStep}, whole: window{bytes: 4 * fullStep}}
+}
+
+// ask adds a request. Call grant afterwards.
+func (m *machine) ask(now time.Duration, r *request) {
+	m.advance(now)
+
+	if r.class == Overdue {
+		m.overdue++
+	}
+	m.waiting.push(r)
+}
+
+// grant returns the next request that may go to the device, or nil. If nothing is in flight, one always may. So a request only
+// ever waits for a completion, and the host needs no timer.
+func (m *machine) grant() *request {
+	r := m.waiting.peek()
+	if r == nil {
+		return nil
+	}
+
+	limit := m.limit()
+	step := stepFor(limit)
+	room := min(limit-m.inFlight, step)
+
+	r.granted = r.want
+	if cost(r.want) > room {
+		m.limited = true
+		r.granted = room - room%MinStep
+		if r.granted < max(step/2, MinStep) { // many small parts would use up the device's operations
+			return nil
+		}
+	}
+
+	m.waiting.pop(r, cost(r.granted))
+	m.inFlight += cost(r.granted)
+	return r
+}
+
+// done notes that the device has completed what was granted. Call grant afterwards.
+func (m *machine) done(now time.Duration, class Class, bytes int64, took time.Duration) {
+	m.advance(now)
+
+	if m.inFlight <= fullStep {
+		m.stepLatency.sample(now, took)
+	}
+	m.whole.sample(took, max(slowdown*m.stepLatency.value(), minQueueDelay))
+
+	m.inFlight -= cost(bytes)
+	if class == Overdue {
+		m.overdue--
+	}
+}
+
+// committed notes a commit that has just ended.
+func (m *machine) committed(now time.Duration, bytes int64, took time.Duration) {
+	m.advance(now)
+	m.sharedUntil = now + quietAfter
+	m.commitBytes += (bytes - m.commitBytes) / 8
+
+	ahead := int64(0)
+	if m.lastBusy > now-took {
+		ahead = m.lastLoad
+	}
+
+	// The smallest window counts as no load. Otherwise a device that has become slower would keep it for good.
+	if ahead <= MinStep || m.fastestCommit == 0 {
+		m.commitLatency.sample(now, took)
+	}
+	usual := m.commitLatency.value()
+	if m.fastestCommit == 0 || usual < m.fastestCommit {
+		m.fastestCommit = usual
+	}
+
+	// A large commit is slow by itself, so the background answers only for its part of the bytes.
+	if ahead > 0 && ahead <= m.shared.bytes {
+		delay := time.Duration(float64(took) * float64(ahead) / float64(ahead+bytes))
+		m.shared.sample(delay, max(slowdown*usual, minCommitDelay))
+	}
+
+	if bytes >= saturatedBytes && took >= max(saturatedSlowdown*m.fastestCommit, saturatedLatency) {
+		m.saturate(now-took, now)
+	}
+}
+
+// limit returns how many bytes may be in flight. The background keeps a part of a device that commits would fill.
+func (m *machine) limit() int64 {
+	if !m.yields() {
+		return max(m.whole.bytes, m.shared.bytes)
+	}
+	return max(m.shared.bytes, m.commitBytes/4)
+}
+
+// yields reports whether the background has to keep commits quick.
+func (m *machine) yields() bool { return m.now < m.sharedUntil && m.overdue == 0 }
+
+// advance accounts for the time since the last call.
+func (m *machine) advance(now time.Duration) {
+	if m.inFlight > 0 {
+		m.periodBusy += now - m.now
+		m.lastBusy, m.lastLoad = now, m.inFlight
+	}
+	if m.overdue > 0 {
+		m.saturate(m.now, now)
+	}
+	m.now = now
+
+	length := now - m.periodBegan
+	if length < period {
+		return
+	}
+
+	exhausted := m.limited && m.periodBusy >= length*3/4
+	m.shared.adapt(exhausted && m.yields())
+	m.whole.adapt(exhausted && !m.yields())
+	m.periodBegan, m.periodBusy, m.limited = now, 0, false
+}
+
+// saturate counts a time in which the device has held producers up, except for what was counted already.
+func (m *machine) saturate(from, to time.Duration) {
+	m.saturated += to - max(from, m.saturatedUntil)
+	m.saturatedUntil = to
+}
+
+// stepFor returns the most that one request gets of a window. A large window holds several, so that the device has work while
+// the next one is prepared.
+func stepFor(window int64) int64 {
+	if window < fullStep {
+		return window - window%MinStep
+	}
+	return min(max(window/2-window/2%fullStep, fullStep), maxStep)
+}
+
+func cost(bytes int64) int64 { return max(bytes, OperationBytes) }
