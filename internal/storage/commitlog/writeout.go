@@ -3,24 +3,16 @@ package commitlog
 import (
 	"errors"
 	"fmt"
-	"math"
 
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
-// An fsync hands all dirty pages of its file to the device at once, and then commits the file system's journal. So the pages are
-// written out before: in the steps that the scheduler grants, and those of several files together. The first fsync then commits
-// the journal for all of them, and the others have next to nothing to do.
+// An fsync hands all dirty pages of its file to the device at once. So they are written out before, in the steps that the
+// scheduler grants.
 
-const (
-	// deviceFlush is after how many bytes the disk's own cache is flushed. The next commit would have to wait for them.
-	deviceFlush = 16 << 20
-	// journalBytes is about what the file system's journal writes for each file that has grown.
-	journalBytes = 8 << 10
-	// syncGroup is the most logs that share a commit of that journal in the background.
-	syncGroup = 8
-)
+// deviceFlush is after how many bytes the disk's own cache is flushed. The next commit would have to wait for them.
+const deviceFlush = 16 << 20
 
 // dirtyRange is a part of a file that the device does not have yet.
 type dirtyRange struct {
@@ -179,38 +171,4 @@ func (l *Log) WriteOut(class iosched.Class) {
 	rs := dirtyRanges(nil).collect([]*logFlusher{&l.flusher})
 	_ = l.d.writeOut(class, rs)
 	rs.release()
-}
-
-// syncTogether makes everything durable in the segments of a few logs. It calls failed for each log where that fails.
-func (d *Dir) syncTogether(class iosched.Class, logs []*logFlusher, failed func(*logFlusher, error)) {
-	// Appends go on meanwhile, so this repeats while it gains on them.
-	rs := dirtyRanges(nil).collect(logs)
-	for before := int64(math.MaxInt64); rs.cost() > iosched.MinStep && rs.cost() < before-before/4; {
-		before = rs.cost()
-		_ = d.writeOut(class, rs) // the fsyncs report that the directory has stopped
-		rs = rs.release().collect(logs)
-	}
-
-	// No fsync lock is held while a grant is awaited, so a commit of one of these logs never waits for the scheduler.
-	grant := d.device.Acquire(class, rs.cost()+int64(len(logs))*journalBytes)
-	if rs = rs.release().collect(logs); len(logs) > 1 {
-		_ = d.writeOut(iosched.Foreground, rs)
-	}
-	rs.release()
-
-	moved := make([]int64, len(logs))
-	for i, lf := range logs {
-		var err error
-		lf.fmu.Lock()
-		if moved[i], err = lf.syncSegments(class); err != nil {
-			failed(lf, err)
-		}
-		lf.fmu.Unlock()
-	}
-	grant.Done()
-
-	// The callbacks take the partitions' locks, which the holder of a grant must not wait for.
-	for i, lf := range logs {
-		lf.tell(moved[i])
-	}
 }

@@ -93,6 +93,12 @@ type WriteBacker interface {
 	StartWriteBack(off, n int64)
 }
 
+// PrefixSyncer is a File that can be synced in part.
+type PrefixSyncer interface {
+	// SyncPrefix is Sync for the first n bytes, of which there are at least one and less than 2 GiB. It need not write what follows.
+	SyncPrefix(n int64) error
+}
+
 // Loader is a File that knows what the page cache has of it.
 type Loader interface {
 	// Cached reports whether n bytes from off on can be read without the disk. It is true if the system cannot tell.

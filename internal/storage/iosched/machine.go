@@ -10,6 +10,8 @@ const (
 	// of their bandwidth.
 	OperationBytes = 32 << 10
 
+	// smallCommit is the size up to which the latency of a commit hardly depends on its bytes.
+	smallCommit = 128 << 10
 	// fullStep is the largest write that volumes count as one operation.
 	fullStep  = 256 << 10
 	maxStep   = 2 << 20
@@ -30,11 +32,10 @@ const (
 	// classes keep their shares, and the first commit after a pause is quick.
 	minQueueDelay = 20 * time.Millisecond
 
-	// A commit shows that the device is saturated if it takes saturatedSlowdown times as long as the fastest, and has the size
-	// and the latency of one that has queued up.
-	saturatedSlowdown = 5
+	// A commit shows that the device is saturated if it takes saturatedSlowdown times as long as usual and at least
+	// saturatedLatency, and is not small, because records have queued up for it.
+	saturatedSlowdown = 6
 	saturatedLatency  = 4 * time.Millisecond
-	saturatedBytes    = 128 << 10
 )
 
 // machine schedules one device. Times count from any moment before the first call.
@@ -46,10 +47,9 @@ type machine struct {
 	shared window // while there are commits; follows their latency
 	whole  window // otherwise; follows the background's own latency
 
-	commitLatency minimum       // of commits that the background has hardly delayed
-	stepLatency   minimum       // of background work that had the device to itself
-	fastestCommit time.Duration // ever
-	commitBytes   int64         // moving average
+	commitLatency minimum // of commits that the background has hardly delayed
+	stepLatency   minimum // of background work that had the device to itself
+	commitBytes   int64   // moving average
 	sharedUntil   time.Duration
 
 	now      time.Duration
@@ -59,6 +59,9 @@ type machine struct {
 	periodBegan time.Duration
 	periodBusy  time.Duration // with something in flight
 	limited     bool          // a request has waited, or got less than it wanted
+
+	probing bool          // this period has the smallest window
+	probed  time.Duration // when the last such period began
 
 	saturated      time.Duration
 	saturatedUntil time.Duration
@@ -108,7 +111,7 @@ func (m *machine) grant() *request {
 func (m *machine) done(now time.Duration, class Class, bytes int64, took time.Duration) {
 	m.advance(now)
 
-	if m.inFlight <= fullStep {
+	if bytes >= MinStep && m.inFlight <= fullStep {
 		m.stepLatency.sample(now, took)
 	}
 	m.whole.sample(took, max(slowdown*m.stepLatency.value(), minQueueDelay))
@@ -130,30 +133,49 @@ func (m *machine) committed(now time.Duration, bytes int64, took time.Duration) 
 		ahead = m.lastLoad
 	}
 
-	// The smallest window counts as no load. Otherwise a device that has become slower would keep it for good.
-	if ahead <= MinStep || m.fastestCommit == 0 {
-		m.commitLatency.sample(now, took)
-	}
+	m.learnLatency(bytes, took, ahead)
 	usual := m.commitLatency.value()
-	if m.fastestCommit == 0 || usual < m.fastestCommit {
-		m.fastestCommit = usual
-	}
 
 	// A large commit is slow by itself, so the background answers only for its part of the bytes.
-	if ahead > 0 && ahead <= m.shared.bytes {
+	if ahead > 0 && ahead <= max(m.shared.bytes, m.commitBytes/4) {
 		delay := time.Duration(float64(took) * float64(ahead) / float64(ahead+bytes))
 		m.shared.sample(delay, max(slowdown*usual, minCommitDelay))
 	}
 
-	if bytes >= saturatedBytes && took >= max(saturatedSlowdown*m.fastestCommit, saturatedLatency) {
+	if bytes > smallCommit && took >= max(saturatedSlowdown*usual, saturatedLatency) {
 		m.saturate(now-took, now)
+	}
+}
+
+// learnLatency estimates how long a commit takes by itself. The estimate must not grow with the load: it would allow more
+// load then, and so on. So it leaves out commits that were large, or had more than the smallest window ahead of them, and errs on
+// the low side with the others.
+func (m *machine) learnLatency(bytes int64, took time.Duration, ahead int64) {
+	if ahead > MinStep || bytes > fullStep && m.commitLatency.value() > 0 {
+		return
+	}
+
+	operations := max(1, float64(bytes)/smallCommit)
+	if ahead > 0 {
+		operations = max(operations, 1.5) // it has waited for half of another one, on average
+	}
+	latency := time.Duration(float64(took) / operations)
+
+	// A disturbed commit only raises the estimate if no window is small enough for it. Then the device has become slower.
+	if usual := m.commitLatency.value(); ahead == 0 || latency < usual || usual == 0 || m.shared.bytes == MinStep {
+		m.commitLatency.sample(m.now, latency)
 	}
 }
 
 // limit returns how many bytes may be in flight. The background keeps a part of a device that commits would fill.
 func (m *machine) limit() int64 {
-	if !m.yields() {
+	switch {
+	case m.overdue > 0:
+		return max(m.whole.bytes, m.shared.bytes, 2*m.commitBytes)
+	case !m.yields():
 		return max(m.whole.bytes, m.shared.bytes)
+	case m.probing:
+		return MinStep
 	}
 	return max(m.shared.bytes, m.commitBytes/4)
 }
@@ -178,9 +200,14 @@ func (m *machine) advance(now time.Duration) {
 	}
 
 	exhausted := m.limited && m.periodBusy >= length*3/4
-	m.shared.adapt(exhausted && m.yields())
+	m.shared.adapt(exhausted && m.yields() && !m.probing)
 	m.whole.adapt(exhausted && !m.yields())
 	m.periodBegan, m.periodBusy, m.limited = now, 0, false
+
+	// Lasting work leaves no commit undisturbed, so it pauses now and then to show their usual latency.
+	if m.probing = exhausted && now-m.probed >= minimumLife/2; m.probing {
+		m.probed = now
+	}
 }
 
 // saturate counts a time in which the device has held producers up, except for what was counted already.

@@ -22,7 +22,7 @@ func (w *Log) crammed() bool {
 	switch {
 	case !w.runs || w.closed || w.cur == nil || w.paused():
 		return false
-	case len(w.open.buf) > maxRound/2, w.lag() > w.maxLag():
+	case len(w.open.buf) > maxRound/2, w.lag()+w.underWay > w.maxLag():
 		return true
 	case !w.ending():
 		return false

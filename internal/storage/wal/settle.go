@@ -20,8 +20,8 @@ const (
 	maxSettleStep = 1 << 20
 	// maxCycle limits the cycle of a large log, because recovery reads that much, and half as much is in dirty pages.
 	maxCycle = 128 << 20
-	// maxTurn is the most owners that share a turn.
-	maxTurn = 8
+	// maxGroupStep limits the step of a turn that several owners share, because their steps would be small.
+	maxGroupStep = 16 << 20
 )
 
 // unsettled is an owner whose entries the log still needs.
@@ -74,13 +74,17 @@ func (w *Log) lag() int64 {
 // turn returns how many owners have the next turn, and how much is written from one turn to the next. Some owner is dirty, and
 // mu is held.
 func (w *Log) turn() (owners int, step int64) {
-	step = min(max(settleCommits*w.roundSize, minSettleStep), maxSettleStep)
+	step = max(settleCommits*w.roundSize, minSettleStep)
 	each := max(min(w.opt.MaxBytes/2, maxCycle)/int64(len(w.dirty)), 1)
-	if each >= step || w.opt.SettleAll == nil {
-		return 1, min(each, step)
+	if each >= maxSettleStep || w.opt.SettleAll == nil {
+		return 1, min(each, step, maxSettleStep)
+	}
+	if each >= step {
+		return 1, step
 	}
 
-	owners = min(int(step/each), maxTurn, len(w.dirty))
+	step = min(step, maxGroupStep, w.maxLag()/4)
+	owners = min(max(int(step/each), 1), len(w.dirty))
 	return owners, int64(owners) * each
 }
 
@@ -129,20 +133,22 @@ func (w *Log) settle() bool {
 		return false
 	}
 
-	overdue := w.pressed() || w.lag() > w.maxLag()/2
-	group := w.beginTurn()
+	overdue := w.pressed() || w.lag()+w.underWay > w.maxLag()/2
+	owners, step := w.turn()
+	group := w.beginTurn(owners, step)
 
 	w.mu.Unlock()
 	err := w.settleGroup(group, overdue)
 	w.mu.Lock()
 
+	w.underWay -= step
 	w.endTurn(group, err)
 	return err == nil
 }
 
-// beginTurn returns the owners whose turn it is. mu is held.
-func (w *Log) beginTurn() []unsettled {
-	n, step := w.turn()
+// beginTurn returns the n owners whose turn it is. mu is held.
+func (w *Log) beginTurn(n int, step int64) []unsettled {
+	w.underWay += step
 	w.settled = min(w.written-w.lag()+step, w.written)
 
 	group := slices.Clone(w.dirty[:n])
@@ -155,7 +161,6 @@ func (w *Log) beginTurn() []unsettled {
 	if w.due() {
 		w.aged.Signal()
 	}
-	w.offerRoom()
 	return group
 }
 

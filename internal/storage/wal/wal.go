@@ -123,6 +123,7 @@ type Log struct {
 	written   int64       // bytes, in all commits
 	roundSize int64       // moving average of the bytes in a commit
 	settled   int64       // the value of written up to which owners had their turn
+	underWay  int64       // the steps of the turns that have not ended
 	stuck     bool        // a file is wanted and cannot be created, so others have to become free
 	again     time.Time   // nobody settles before, because somebody could not
 
