@@ -21,7 +21,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/transcript"
 	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/testing/race"
+	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
 // updatePages makes TestPagesAreTrue write the output of the commands into the pages instead of comparing it.
@@ -178,7 +180,17 @@ func startPage(t *testing.T, path string) *page {
 	}
 
 	p.addr = dev("klamm-data", args...)
+	if path == "docs/operate/watch-it.md" {
+		p.awaitServices()
+	}
 	return p
+}
+
+// awaitServices waits for the first health check of each service, whatever its result. A node is ready before those end.
+func (p *page) awaitServices() {
+	testcluster.Until(p.t, "the services have started", func(context.Context) bool {
+		return !strings.Contains(shell(p.t, p.dir, p.addr, "klamm cluster health -o json || true"), string(service.Starting))
+	})
 }
 
 // checkCleanedUp fails if the page has left a topic or a group, except those of Klamm's services. So no later guide
@@ -333,7 +345,7 @@ func (p *page) console(line int, c transcript.Command, fails bool) string {
 	case strings.HasPrefix(script, "klamm local up -n 3"):
 		script += " --timeout 2m --port " + p.ports[0]
 		p.local = true
-	case script == "klamm local up", script == "klamm cluster health --wait":
+	case script == "klamm local up", script == "klamm cluster health --wait", strings.HasPrefix(script, "klamm local kill"):
 		script += " --timeout 2m"
 	case strings.HasPrefix(script, "klamm local down"):
 		p.local = false

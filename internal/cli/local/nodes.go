@@ -84,6 +84,12 @@ func (d deed) command(a *app.App, dir *string, c *cobra.Command) *cobra.Command 
 		if err != nil {
 			return err
 		}
+
+		awaitFailover := func() {}
+		if d.otherwise == stateDown && !*dry {
+			awaitFailover = c.expectFailover(cmd.Context(), a, nodes)
+		}
+
 		var fails []*failure.Error
 		for _, n := range nodes {
 			switch state := n.state(); {
@@ -109,6 +115,9 @@ func (d deed) command(a *app.App, dir *string, c *cobra.Command) *cobra.Command 
 				return err
 			}
 		}
+		if len(fails) == 0 {
+			awaitFailover()
+		}
 		return app.Partly(a, len(nodes)-len(fails), fails)
 	}
 	return c
@@ -118,6 +127,8 @@ func (d deed) command(a *app.App, dir *string, c *cobra.Command) *cobra.Command 
 func kill(a *app.App, dir *string) *cobra.Command {
 	return deed{signal: syscall.SIGKILL, otherwise: stateDown, done: "killed", will: "kill", then: "klamm local up starts it again"}.command(a, dir, &cobra.Command{
 		Use: "kill NODE...", Short: "End nodes at once, like a crash (kill -9)", Example: "  klamm local kill 1\n  klamm local kill 1 2 3   # all of them at once",
+		Long: "End nodes at once, like a crash (kill -9). If most voters remain, the command then waits until the\n" +
+			"other nodes have taken over, at most for --timeout.",
 	})
 }
 

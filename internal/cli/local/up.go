@@ -239,25 +239,12 @@ func (c *cluster) start(a *app.App, n *member, extra []string) error {
 // wait waits until all nodes that run belong to one cluster and serve clients, at most for --timeout. It returns the
 // cluster's id.
 func (c *cluster) wait(ctx context.Context, a *app.App) (id string, err error) {
-	var login []kgo.Opt
-	if c.Secure {
-		properties, err := client.LoadProperties(secure.ClientFile(c.secrets()), nil)
-		var config *client.Config
-		if err == nil {
-			config, err = client.NewConfig(properties, app.Secret)
-		}
-		if err != nil {
-			return "", failure.Input(err, "could not log in")
-		}
-		login = config.Options()
+	clients, err := c.connect(c.Nodes)
+	if err != nil {
+		return "", err
 	}
-	clients := make([]*kgo.Client, len(c.Nodes))
-	for i, n := range c.Nodes {
-		if clients[i], err = kgo.NewClient(append(login[:len(login):len(login)], kgo.SeedBrokers(n.Addr), kgo.ClientID("klamm-cli"), kgo.DisableClientMetrics(), kgo.DialTimeout(time.Second))...); err != nil {
-			return "", failure.Input(err, "could not connect to node %d", n.ID)
-		}
-		defer clients[i].Close()
-	}
+	defer closeAll(clients)
+
 	missing := ""
 	err = a.Wait(ctx, "the nodes have not formed a cluster", func(ctx context.Context) (bool, error) {
 		ids := map[string]bool{}
@@ -265,8 +252,9 @@ func (c *cluster) wait(ctx context.Context, a *app.App) (id string, err error) {
 			if n.state() == stateDown {
 				return false, c.ended(n)
 			}
-			var seen int
-			if id, seen = members(ctx, clients[i]); seen < len(c.Nodes) {
+			var brokers []kmsg.MetadataResponseBroker
+			id, brokers = members(ctx, clients[i])
+			if seen := len(brokers); seen < len(c.Nodes) {
 				missing = fmt.Sprintf("node %d sees %d of %s", n.ID, seen, humanize.Count(len(c.Nodes), "node"))
 				if seen == 0 {
 					missing = fmt.Sprintf("node %d does not answer yet", n.ID)
@@ -288,20 +276,53 @@ func (c *cluster) wait(ctx context.Context, a *app.App) (id string, err error) {
 	return "", f
 }
 
-// members asks a node for its cluster's id, and for the number of brokers that serve clients. While there is no active
-// controller, the number is 0.
-func members(ctx context.Context, cl *kgo.Client) (id string, count int) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+// connect returns a client for each of the nodes. The caller closes them.
+func (c *cluster) connect(nodes []member) (clients []*kgo.Client, _ error) {
+	var login []kgo.Opt
+	if c.Secure {
+		properties, err := client.LoadProperties(secure.ClientFile(c.secrets()), nil)
+		var config *client.Config
+		if err == nil {
+			config, err = client.NewConfig(properties, app.Secret)
+		}
+		if err != nil {
+			return nil, failure.Input(err, "could not log in")
+		}
+		login = config.Options()
+	}
+
+	for _, n := range nodes {
+		cl, err := kgo.NewClient(append(slices.Clip(login),
+			kgo.SeedBrokers(n.Addr), kgo.ClientID("klamm-cli"), kgo.DisableClientMetrics(), kgo.DialTimeout(time.Second))...)
+		if err != nil {
+			closeAll(clients)
+			return nil, failure.Input(err, "could not connect to node %d", n.ID)
+		}
+		clients = append(clients, cl)
+	}
+	return clients, nil
+}
+
+func closeAll(clients []*kgo.Client) {
+	for _, cl := range clients {
+		cl.Close()
+	}
+}
+
+// members asks a node for its cluster's id, and for the brokers that serve clients. While there is no active controller, it
+// returns none.
+func members(ctx context.Context, cl *kgo.Client) (id string, brokers []kmsg.MetadataResponseBroker) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	resp, err := cl.SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest())
 	if err != nil {
-		return "", 0
+		return "", nil
 	}
 	m := resp.(*kmsg.MetadataResponse)
 	if m.ClusterID == nil || m.ControllerID < 0 {
-		return "", 0
+		return "", nil
 	}
-	return *m.ClusterID, len(m.Brokers)
+	return *m.ClusterID, m.Brokers
 }
 
 // ended returns the failure for a node that has ended by itself, with the end of its log.
