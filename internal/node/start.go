@@ -130,6 +130,7 @@ func (n *instance) registerBroker(ctx context.Context) error {
 	n.stages.Start("log cleaner", n.data.cleaner.Run)
 	n.stages.Start("heartbeat", n.broker.SendHeartbeats)
 	n.stages.Start("teams", func(ctx context.Context) error { return n.data.teams.run(ctx, n.control.link) })
+	n.stages.Start("saturation of disks", n.data.saturation.run)
 	n.stages.Start("watchdog of transactions", n.data.watchdog.Run)
 	n.stages.Start("space of deleted topics", spaceReclaimer{dirs: n.dirs.data, cluster: n.cluster, log: n.log}.run)
 	if err := await(ctx, n.broker.Unfenced()); err != nil {

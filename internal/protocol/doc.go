@@ -19,5 +19,6 @@
 //     objects, and the status (format.go, names.go)
 //   - points: what they share about restore points: keys, objects, the state in the metadata, and clients' queries
 //     (format.go, queries.go)
+//   - saturation: what brokers tell clients about disks that limit producers
 //   - copying: which settings a clone, an import, a mirror or a restore gets (class.go, filter.go)
 package protocol

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/saturation"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -32,7 +33,8 @@ type clusterAPIs struct {
 	controller          *controllerClient
 	replicas            *replica.Set
 	dirs                []*commitlog.Dir
-	services            func() []ServiceHealth // may be nil
+	services            func() []ServiceHealth  // may be nil
+	saturated           func() []saturation.Dir // may be nil
 	nodeID              int32
 	clusterID           string
 	controllerListeners []string
@@ -222,6 +224,9 @@ func (api *clusterAPIs) describeLogDirs(c *rpc.Call, q *wire.DescribeLogDirsRequ
 	}
 	if _, asked := q.Tags.Field(tagged.Services); asked && api.services != nil {
 		a.Tags = ownTag(tagged.Services, api.services())
+	}
+	if _, asked := q.Tags.Field(tagged.Saturation); asked && api.saturated != nil {
+		a.Tags = ownTag(tagged.Saturation, api.saturated())
 	}
 	_, dirt := q.Tags.Field(tagged.Dirt)
 	_, deleted := q.Tags.Field(tagged.DeletedTopics)

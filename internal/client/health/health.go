@@ -29,7 +29,7 @@ const (
 
 // Result is the result of one check.
 type Result struct {
-	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions,
+	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions, disk_load,
 	// single_copies, leaders, topics, log_dirs, disk_space, balancer, feature_levels, compaction, certificates, delay_topics,
 	// tiered_storage, backups, mirrors, services, connectors, queries or stuck_groups.
 	// Clusters of one broker have no quorum, single_copies and leaders.
@@ -71,8 +71,9 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	backups, restoring := checkBackups(ctx, cl)
 
 	// A service that hangs must not add its timeouts to the brokers'.
-	var services, delays, mirrors []Result
+	var services, delays, mirrors, disks []Result
 	var asking sync.WaitGroup
+	asking.Go(func() { disks = CheckDiskLoad(ctx, cl, s.Answering()) })
 	if !restoring {
 		asking.Go(func() { services = s.checkServices(ctx, cl, o.Services) })
 		delays = s.checkDelayTopics(ctx, cl)
@@ -92,7 +93,7 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	)
 
 	asking.Wait()
-	return s.findings(slices.Concat(report, mirrors, services), versions, minISRs), nil
+	return s.findings(slices.Concat(report, disks, mirrors, services), versions, minISRs), nil
 }
 
 // Err returns a failure if a check is bad.

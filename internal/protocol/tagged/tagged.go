@@ -51,6 +51,7 @@ const (
 	Dirt          = 0x6b71 // how much of each partition is not compacted yet
 	DeletedTopics = 0x6b72 // the deleted topics in each log directory
 	Services      = 0x6b73 // the health of the services in the broker's process
+	Saturation    = 0x6b7e // the log directories whose disks limit producers
 	RestoreFrom   = 0x6b72 // the deleted topic to restore, instead of creating a new one
 	Restorable    = 0x6b73 // until when deleted topics can be restored; "now" deletes them for good
 	Teams         = 0x6b74 // the status of one team or of all, instead of quotas
@@ -125,6 +126,8 @@ var fields = []Field{
 	{"DescribeLogDirsRequest", Dirt, "empty", 0},
 	{"DescribeLogDirsRequest", DeletedTopics, "empty", 0},
 	{"DescribeLogDirsRequest", Services, "empty", 0},
+	{"DescribeLogDirsRequest", Saturation, "empty", 0},
+	{"DescribeLogDirsResponse", Saturation, "JSON of []saturation.Dir", Unlimited},
 	{"DescribeLogDirsResponse", Dirt, "JSON", Unlimited},
 	{"DescribeLogDirsResponse", DeletedTopics, "JSON", Unlimited},
 	{"DescribeLogDirsResponse", Services, "JSON", Unlimited},
