@@ -151,20 +151,21 @@ func (m *machine) committed(now time.Duration, bytes int64, took time.Duration) 
 // load then, and so on. So it leaves out commits that were large, or had more than the smallest window ahead of them, and errs on
 // the low side with the others.
 func (m *machine) learnLatency(bytes int64, took time.Duration, ahead int64) {
-	if ahead > MinStep || bytes > fullStep && m.commitLatency.value() > 0 {
+	usual := m.commitLatency.value()
+	if ahead > MinStep || bytes > fullStep && usual > 0 {
 		return
 	}
 
-	operations := max(1, float64(bytes)/smallCommit)
+	latency := took * smallCommit / time.Duration(max(bytes, smallCommit))
 	if ahead > 0 {
-		operations = max(operations, 1.5) // it has waited for half of another one, on average
-	}
-	latency := time.Duration(float64(took) / operations)
+		latency = min(latency, took*2/3) // it has waited for half of another operation, on average
 
-	// A disturbed commit only raises the estimate if no window is small enough for it. Then the device has become slower.
-	if usual := m.commitLatency.value(); ahead == 0 || latency < usual || usual == 0 || m.shared.bytes == MinStep {
-		m.commitLatency.sample(m.now, latency)
+		// That only raises the estimate if no window is small enough. Then the device has become slower.
+		if usual > 0 && latency > usual && m.shared.bytes > MinStep {
+			return
+		}
 	}
+	m.commitLatency.sample(m.now, latency)
 }
 
 // limit returns how many bytes may be in flight. The background keeps a part of a device that commits would fill.

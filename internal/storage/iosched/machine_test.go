@@ -25,7 +25,9 @@ func TestCommitsStayQuickBesideAReplayThatGetsTheRest(t *testing.T) {
 	for name, v := range volumes {
 		for _, replayFirst := range []bool{false, true} {
 			w := newWorld(v)
+			writes := time.Duration(8)
 			if replayFirst {
+				writes = 12 // the machine never sees a commit by itself. A producer waits for two, and is promised 25
 				w.work(Consume, 8)
 				w.run(5 * time.Second)
 				w.produce(.3)
@@ -40,7 +42,7 @@ func TestCommitsStayQuickBesideAReplayThatGetsTheRest(t *testing.T) {
 				w.run(measured)
 
 				write := max(v.latency, seconds(1/v.operations))
-				if p99, replay := w.p99(), w.share(Consume, measured); p99 > 8*write || replay < .8*.7 {
+				if p99, replay := w.p99(), w.share(Consume, measured); p99 > writes*write || replay < .8*.7 {
 					t.Fatalf("%s, replay first %t, after %v: p99 is %v, and the replay gets %.2f", name, replayFirst, w.clock, p99, replay)
 				}
 			}
