@@ -44,6 +44,7 @@ func (d *Dir) maintain(ctx context.Context) {
 			d.flushOverdue(ctx, now)
 			d.noteRecents()
 			d.storeWatermarks()
+			_ = d.recordCommit() // it stops the directory, or tries again
 			if !now.Before(remind) {
 				remind = now.Add(checkpointEvery)
 				d.checkpointFlushed()
@@ -231,6 +232,10 @@ func (l *Log) unit() *unit {
 // write writes units to the journal, except for logs that were deleted, and compacts the journal
 // if most of it is old.
 func (d *Dir) write(units []captured) error {
+	if err := d.recordCommit(); err != nil && d.Err() != nil {
+		return err
+	}
+
 	j := d.journal
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -12,7 +12,9 @@ type metrics struct {
 	latency                                                                   prometheus.Histogram
 	full, damaged                                                             prometheus.Gauge
 
-	device     []prometheus.Collector
+	abandoned prometheus.Gauge
+	device    []prometheus.Collector
+
 	registerer prometheus.Registerer
 	registered []prometheus.Collector
 }
@@ -40,6 +42,8 @@ func newMetrics(dir string, device ...prometheus.Collector) *metrics {
 			Buckets: []float64{.0001, .0002, .0005, .001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5}}),
 		full:    gauge("directory_full", "1 while appends are refused because the file system is full."),
 		damaged: gauge("damaged_places", "Places in logs that are known to be damaged."),
+
+		abandoned: gauge("wal_abandoned", "1 while the write-ahead log is not in klamm.wal.dirs because that volume has failed."),
 	}
 }
 
@@ -48,7 +52,10 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	if r == nil {
 		return nil
 	}
-	all := []prometheus.Collector{m.appends, m.bytes, m.fsyncs, m.checkpoints, m.recovered, m.repaired, m.shared, m.deleted, m.latency, m.full, m.damaged}
+	all := []prometheus.Collector{
+		m.appends, m.bytes, m.fsyncs, m.checkpoints, m.recovered, m.repaired, m.shared, m.deleted, m.latency, m.full, m.damaged,
+		m.abandoned,
+	}
 	for _, c := range append(all, m.device...) {
 		if err := r.Register(c); err != nil {
 			m.unregister()

@@ -30,16 +30,7 @@ type sharedEntry struct {
 // readShared reads the write-ahead log that a crash has left, and sorts its entries by the
 // directory of their partition.
 func (d *Dir) readShared() (*wal.Old, map[string][]sharedEntry, error) {
-	old, err := wal.OpenOld(d.fs, d.walPath(), func(b []byte) bool {
-		s, _, ok := parseShared(b)
-		for b = b[s.head:]; ok && len(b) > 0; {
-			var batch record.Batch
-			var err error
-			batch, b, err = record.Next(b)
-			ok = err == nil && batch.Check() == nil
-		}
-		return ok
-	})
+	old, err := d.previousWAL()
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the write-ahead log: %w", err)
 	}
@@ -63,6 +54,18 @@ func (d *Dir) readShared() (*wal.Old, map[string][]sharedEntry, error) {
 		return nil, nil, fmt.Errorf("read the write-ahead log: %w", err)
 	}
 	return old, logs, nil
+}
+
+// wholeShared reports whether b is an entry with intact batches.
+func wholeShared(b []byte) bool {
+	s, _, ok := parseShared(b)
+	for b = b[s.head:]; ok && len(b) > 0; {
+		var batch record.Batch
+		var err error
+		batch, b, err = record.Next(b)
+		ok = err == nil && batch.Check() == nil
+	}
+	return ok
 }
 
 // parseShared returns an entry, except for batches, and the directory of its partition.

@@ -45,6 +45,7 @@ func (w *Log) Keep() bool {
 }
 
 func (w *Log) keep() bool {
+	w.leaveFailedVolume()
 	w.mu.Lock()
 	if w.closed {
 		w.mu.Unlock()
@@ -67,7 +68,7 @@ func (w *Log) keep() bool {
 		w.forget()
 		return true
 	}
-	if create && w.opt.Space(size) && w.create(size) == nil {
+	if create && w.opt.Space(size) && w.createChecked(size) == nil {
 		return true
 	}
 	w.mu.Lock()

@@ -97,6 +97,8 @@ type Log struct {
 	id uint64
 	// sector is the disk's physical sector size. Rounds begin at multiples of it, so that no write touches an older one.
 	sector int64
+	// volume is nil unless UseVolume was called.
+	volume *volume
 
 	mu      sync.Mutex
 	wanted  sync.Cond // a commit was requested, or the log is closed
@@ -263,7 +265,7 @@ func (w *Log) commit() {
 	r := w.take()
 	w.writing = true
 	w.mu.Unlock()
-	err := w.write(r)
+	err := w.writeOrMove(r)
 	w.mu.Lock()
 	w.writing = false
 	w.vacant.Broadcast()
@@ -365,6 +367,7 @@ func (w *Log) Look() {
 	defer w.mu.Unlock()
 	for _, f := range append(w.full[:len(w.full):len(w.full)], w.cur) {
 		if f != nil && !f.bad && f.Gone() {
+			w.volumeFailed(errGone(f))
 			w.abandon(f)
 		}
 	}
