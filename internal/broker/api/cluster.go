@@ -242,6 +242,13 @@ func (api *clusterAPIs) describeLogDirs(c *rpc.Call, q *wire.DescribeLogDirsRequ
 		if deleted {
 			r.Tags = api.deletedIn(dir)
 		}
+		if _, asked := q.Tags.Field(tagged.AbandonedWAL); asked && dir.AbandonedWAL() != nil {
+			reason := ownTag(tagged.AbandonedWAL, dir.AbandonedWAL().Error())
+			if r.Tags != nil {
+				reason.Fields = append(r.Tags.Fields, reason.Fields...)
+			}
+			r.Tags = reason
+		}
 		for _, p := range all {
 			future, lag, size, moving := api.replicas.Moving(p)
 			moving = moving && future == dir

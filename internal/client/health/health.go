@@ -31,7 +31,7 @@ const (
 type Result struct {
 	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions, disk_load,
 	// single_copies, leaders, topics, log_dirs, disk_space, balancer, feature_levels, compaction, certificates, delay_topics,
-	// tiered_storage, backups, mirrors, services, connectors, queries or stuck_groups.
+	// wal_dirs, tiered_storage, backups, mirrors, services, connectors, queries or stuck_groups.
 	// Clusters of one broker have no quorum, single_copies and leaders.
 	Check  string `json:"check"`
 	Status string `json:"status"` // ok, bad, warning or unknown
@@ -89,7 +89,7 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	report = slices.Concat(
 		report, s.checkBalancer(cl.Now()), checkFeatures(ctx, cl),
 		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), delays,
-		checkTiers(ctx, cl), backups,
+		s.checkWALs(ctx, cl), checkTiers(ctx, cl), backups,
 	)
 
 	asking.Wait()

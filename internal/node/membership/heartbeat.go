@@ -121,7 +121,7 @@ func (b *Broker) dirState(probes []diskProbe) (s dirState) {
 			s.failed = append(s.failed, id)
 			continue
 		}
-		if d.Full() || probes[i].stalled() >= hung {
+		if d.Full() || probes[i].stalled() >= hung || b.walHangs(d) {
 			s.unwritable = append(s.unwritable, id)
 		}
 		if probes[i].slow() {
