@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"strings"
 	"sync"
 	"time"
 
@@ -44,7 +43,7 @@ type loadSample struct {
 }
 
 func newSaturationMonitor[Dir loadSource](cfg *nodeconfig.Config, dirs []Dir) *saturationMonitor {
-	m := &saturationMonitor{separateWAL: strings.TrimSpace(cfg.Static["klamm.wal.dirs"]) != ""}
+	m := &saturationMonitor{separateWAL: len(cfg.WALDirs) > 0}
 	for _, dir := range dirs {
 		h := loadHistory{dir: dir}
 		first := h.current()

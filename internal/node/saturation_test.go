@@ -42,7 +42,7 @@ func SaturateDisk(running Node) {
 
 func TestOnlyLastingSaturationIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := &nodeconfig.Config{Static: map[string]string{"klamm.wal.dirs": "/wal"}}
+		cfg := &nodeconfig.Config{WALDirs: []string{"/wal"}}
 		m := newSaturationMonitor(cfg, []loadFunc{saturatedFor(25 * time.Second), saturatedFor(5 * time.Minute)})
 		go func() { _ = m.run(t.Context()) }()
 

@@ -34,11 +34,3 @@ func (d *Dir) newWAL() *wal.Log {
 
 // separateWAL reports whether the write-ahead log is in DirOptions.WALDir now.
 func (d *Dir) separateWAL() bool { return d.wal != nil && d.wal.OnVolume() }
-
-// walPath returns the directory that holds the write-ahead log now.
-func (d *Dir) walPath() string {
-	if !d.separateWAL() {
-		return d.path
-	}
-	return d.separate.home
-}

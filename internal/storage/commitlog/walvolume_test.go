@@ -129,7 +129,7 @@ func TestALostLogIsRefusedUntilItIsBack(t *testing.T) {
 		v.m.Crash()
 		intact := v.m.Clone(0)
 
-		v.must(lose(v, old, path.Join(v.d.walPath(), "klamm.wal")))
+		v.must(lose(v, old, path.Join(v.d.separate.home, "klamm.wal")))
 		changes := v.m.Ops()
 		err := v.open("data", DirOptions{})
 		if _, ok := errors.AsType[*LostWALError](err); !ok || !strings.Contains(err.Error(), want) || v.m.Ops() != changes {
