@@ -46,6 +46,9 @@ type machine struct {
 
 	shared window // while there are commits; follows their latency
 	whole  window // otherwise; follows the background's own latency
+	// pressed is the window while there are commits and something is overdue. It grows for as long as that lasts, so that commits
+	// are slowed down no more than it takes to catch up.
+	pressed int64
 
 	commitLatency minimum // of commits that the background has hardly delayed
 	stepLatency   minimum // of background work that had the device to itself
@@ -171,10 +174,10 @@ func (m *machine) learnLatency(bytes int64, took time.Duration, ahead int64) {
 // limit returns how many bytes may be in flight. The background keeps a part of a device that commits would fill.
 func (m *machine) limit() int64 {
 	switch {
-	case m.overdue > 0:
-		return max(m.whole.bytes, m.shared.bytes, 2*m.commitBytes)
-	case !m.yields():
+	case m.now >= m.sharedUntil:
 		return max(m.whole.bytes, m.shared.bytes)
+	case m.overdue > 0:
+		return max(m.pressed, m.shared.bytes, 2*m.commitBytes)
 	case m.probing:
 		return MinStep
 	}
@@ -202,7 +205,15 @@ func (m *machine) advance(now time.Duration) {
 
 	exhausted := m.limited && m.periodBusy >= length*3/4
 	m.shared.adapt(exhausted && m.yields() && !m.probing)
-	m.whole.adapt(exhausted && !m.yields())
+	m.whole.adapt(exhausted && !m.yields() && m.limit() >= m.whole.bytes)
+
+	if m.overdue > 0 {
+		m.pressed += m.pressed / 8
+	} else {
+		m.pressed -= m.pressed / 8
+	}
+	m.pressed = min(max(m.pressed, 2*m.shared.bytes), m.whole.bytes)
+
 	m.periodBegan, m.periodBusy, m.limited = now, 0, false
 
 	// Lasting work leaves no commit undisturbed, so it pauses now and then to show their usual latency.
