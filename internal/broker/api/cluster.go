@@ -222,6 +222,9 @@ func (api *clusterAPIs) describeLogDirs(c *rpc.Call, q *wire.DescribeLogDirsRequ
 			return t.Topic == p.Topic() && slices.Contains(t.Partitions, p.Index())
 		})
 	}
+	if _, asked := q.Tags.Field(tagged.SlowDisks); asked {
+		a.Tags = ownTag(tagged.SlowDisks, api.replicas.SlowDisks())
+	}
 	if _, asked := q.Tags.Field(tagged.Services); asked && api.services != nil {
 		a.Tags = ownTag(tagged.Services, api.services())
 	}

@@ -47,6 +47,7 @@ func differences() map[string]string {
 		"broker klamm.admin.open.pages":                "ours alone",
 		"broker klamm.first.users":                     "Kafka's users are created by kafka-storage",
 		"broker klamm.unclean.recovery.timeout.ms":     "ours alone",
+		"broker klamm.slow.disk.set.aside.enable":      "ours alone",
 		"broker klamm.delete.retention.ms":             "ours alone",
 		"broker klamm.slow.request.ms":                 "ours alone",
 		"group klamm.streams.warmup.replicas":          "ours alone",

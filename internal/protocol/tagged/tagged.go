@@ -39,6 +39,7 @@ const (
 	Starved        = 0x6b7b // for how many more milliseconds a node counts as starved
 	SnapshotPart   = 0x6b7c // a part of a message with a snapshot; the response confirms it
 	CompactedTo    = 0x6b63 // how far the leader of a mirror topic has compacted its log
+	SlowDisks      = 0x6b7f // the latencies of a broker's disks, and the disks that are set aside; clients ask for these too
 )
 
 // Fields in the requests of clients. The response has the answer under the same id.
@@ -105,6 +106,8 @@ var fields = []Field{
 	{"BrokerRegistrationRequest", PageCache, "empty", 0},
 	{"BrokerHeartbeatRequest", UnwritableDirs, "directory ids", Unlimited},
 	{"BrokerHeartbeatRequest", SlowDirs, "directory ids", Unlimited},
+	{"BrokerHeartbeatRequest", SlowDisks, "JSON of slowdisk.Report", Unlimited},
+	{"BrokerHeartbeatResponse", SlowDisks, "JSON of slowdisk.List", Unlimited},
 	{"AlterPartitionRequest", ReplicaReports, "list of wire.ReplicaReport", Unlimited},
 	{"EnvelopeRequest", AskingBroker, "int32", 4},
 	{"EnvelopeRequest", AskingCluster, "text", MaxPortableBytes},
@@ -124,6 +127,8 @@ var fields = []Field{
 	{"DescribeGroupsRequest", Unfinished, "empty", 0},
 	{"DescribeGroupsResponse", GroupHistory, "JSON", Unlimited},
 	{"DescribeGroupsResponse", Unfinished, "JSON", Unlimited},
+	{"DescribeLogDirsRequest", SlowDisks, "empty", 0},
+	{"DescribeLogDirsResponse", SlowDisks, "JSON of slowdisk.List", Unlimited},
 	{"DescribeLogDirsRequest", Dirt, "empty", 0},
 	{"DescribeLogDirsRequest", DeletedTopics, "empty", 0},
 	{"DescribeLogDirsRequest", Services, "empty", 0},
