@@ -2,14 +2,12 @@ package health
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
@@ -30,20 +28,8 @@ func (s *Cluster) askSlowDisks(ctx context.Context, cl *client.Client, versions 
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 
-	request := kmsg.NewPtrDescribeLogDirsRequest()
-	request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // not nil, which would ask for all
-	request.UnknownTags.Set(tagged.SlowDisks, nil)
-	response, err := cl.Broker(int(brokers[0])).RetriableRequest(ctx, request)
-	if err != nil {
-		return // other checks report the broker, and the replicas that are out of sync
-	}
-
-	response.(*kmsg.DescribeLogDirsResponse).UnknownTags.Each(func(tag uint32, value []byte) {
-		var list slowdisk.List
-		if tag == tagged.SlowDisks && json.Unmarshal(value, &list) == nil {
-			s.slowDisks = list.Aside()
-		}
-	})
+	// Without an answer, other checks report the broker, and the replicas that are out of sync.
+	s.slowDisks = slowdisk.List(askLogDirs[slowdisk.Disk](ctx, cl, brokers[0], tagged.SlowDisks)).Aside()
 }
 
 // checkSlowDisks reports the disks that are set aside, and returns nothing if there are none. It fails only if partitions have

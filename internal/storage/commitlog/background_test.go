@@ -130,6 +130,7 @@ func TestACommitDoesNotWaitBehindACheckpointOfItsLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, d, l := coldLog(t, 1, 10)
 		whole := d.device.Acquire(iosched.Bulk, d.device.Stats().Window)
+		rest := d.device.Acquire(iosched.Bulk, iosched.OperationBytes)
 
 		done := make(chan error, 1)
 		go func() { done <- d.checkpointNow([]*Log{l}) }()
@@ -142,6 +143,7 @@ func TestACommitDoesNotWaitBehindACheckpointOfItsLog(t *testing.T) {
 		}
 
 		whole.Done()
+		rest.Done()
 		must(t, <-done)
 	})
 }

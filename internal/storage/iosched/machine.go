@@ -53,6 +53,7 @@ type machine struct {
 	commitLatency minimum // of commits that the background has hardly delayed
 	stepLatency   minimum // of background work that had the device to itself
 	commitBytes   int64   // moving average
+	rate          float64 // moving average of all bytes that the device completes in a second
 	sharedUntil   time.Duration
 
 	now      time.Duration
@@ -61,6 +62,7 @@ type machine struct {
 
 	periodBegan time.Duration
 	periodBusy  time.Duration // with something in flight
+	periodBytes int64         // completed
 	limited     bool          // a request has waited, or got less than it wanted
 
 	probing bool          // this period has the smallest window
@@ -92,17 +94,14 @@ func (m *machine) grant() *request {
 		return nil
 	}
 
+	// A request waits for room instead of taking what is left, because small parts would use up the device's operations.
 	limit := m.limit()
-	step := stepFor(limit)
-	room := min(limit-m.inFlight, step)
+	r.granted = min(r.want, stepFor(limit))
+	fits := m.inFlight+cost(r.granted) <= limit+OperationBytes
 
-	r.granted = r.want
-	if cost(r.want) > room {
-		m.limited = true
-		r.granted = room - room%MinStep
-		if r.granted < max(step/2, MinStep) { // many small parts would use up the device's operations
-			return nil
-		}
+	m.limited = m.limited || !fits || r.granted < r.want
+	if !fits {
+		return nil
 	}
 
 	m.waiting.pop(r, cost(r.granted))
@@ -119,6 +118,7 @@ func (m *machine) done(now time.Duration, class Class, bytes int64, took time.Du
 	}
 	m.whole.sample(took, max(slowdown*m.stepLatency.value(), minQueueDelay))
 
+	m.periodBytes += bytes
 	m.inFlight -= cost(bytes)
 	if class == Overdue {
 		m.overdue--
@@ -129,6 +129,7 @@ func (m *machine) done(now time.Duration, class Class, bytes int64, took time.Du
 func (m *machine) committed(now time.Duration, bytes int64, took time.Duration) {
 	m.advance(now)
 	m.sharedUntil = now + quietAfter
+	m.periodBytes += bytes
 	m.commitBytes += (bytes - m.commitBytes) / 8
 
 	ahead := int64(0)
@@ -140,9 +141,9 @@ func (m *machine) committed(now time.Duration, bytes int64, took time.Duration) 
 	usual := m.commitLatency.value()
 
 	// A large commit is slow by itself, so the background answers only for its part of the bytes.
-	if ahead > 0 && ahead <= max(m.shared.bytes, m.commitBytes/4) {
+	if ahead > 0 && ahead <= m.sharedLimit()+OperationBytes {
 		delay := time.Duration(float64(took) * float64(ahead) / float64(ahead+bytes))
-		m.shared.sample(delay, max(slowdown*usual, minCommitDelay))
+		m.shared.sample(delay, m.allowedDelay())
 	}
 
 	if bytes > smallCommit && took >= max(saturatedSlowdown*usual, saturatedLatency) {
@@ -171,17 +172,30 @@ func (m *machine) learnLatency(bytes int64, took time.Duration, ahead int64) {
 	m.commitLatency.sample(m.now, latency)
 }
 
-// limit returns how many bytes may be in flight. The background keeps a part of a device that commits would fill.
+// limit returns how many bytes may be in flight.
 func (m *machine) limit() int64 {
 	switch {
 	case m.now >= m.sharedUntil:
 		return max(m.whole.bytes, m.shared.bytes)
 	case m.overdue > 0:
-		return max(m.pressed, m.shared.bytes, 2*m.commitBytes)
+		return max(m.pressed, m.sharedLimit(), 2*m.commitBytes)
 	case m.probing:
 		return MinStep
 	}
-	return max(m.shared.bytes, m.commitBytes/4)
+	return m.sharedLimit()
+}
+
+// sharedLimit returns the limit beside commits, which has two floors. The background keeps a part of a device that commits
+// would fill. And it keeps what the device is known to complete in the allowed delay: if commits are slow even so, they lack
+// operations or the processor, and smaller steps would only make that worse.
+func (m *machine) sharedLimit() int64 {
+	proven := int64(m.rate * m.allowedDelay().Seconds())
+	return max(m.shared.bytes, m.commitBytes/4, proven)
+}
+
+// allowedDelay returns what the background may cost a commit.
+func (m *machine) allowedDelay() time.Duration {
+	return max(slowdown*m.commitLatency.value(), minCommitDelay)
 }
 
 // yields reports whether the background has to keep commits quick.
@@ -198,11 +212,14 @@ func (m *machine) advance(now time.Duration) {
 	}
 	m.now = now
 
-	length := now - m.periodBegan
-	if length < period {
-		return
+	if now-m.periodBegan >= period {
+		m.endPeriod(now)
 	}
+}
 
+// endPeriod adapts the windows, and begins the next period.
+func (m *machine) endPeriod(now time.Duration) {
+	length := now - m.periodBegan
 	exhausted := m.limited && m.periodBusy >= length*3/4
 	m.shared.adapt(exhausted && m.yields() && !m.probing)
 	m.whole.adapt(exhausted && !m.yields() && m.limit() >= m.whole.bytes)
@@ -212,9 +229,10 @@ func (m *machine) advance(now time.Duration) {
 	} else {
 		m.pressed -= m.pressed / 8
 	}
-	m.pressed = min(max(m.pressed, 2*m.shared.bytes), m.whole.bytes)
+	m.pressed = min(max(m.pressed, 2*m.sharedLimit()), m.whole.bytes)
 
-	m.periodBegan, m.periodBusy, m.limited = now, 0, false
+	m.rate += (float64(m.periodBytes)/length.Seconds() - m.rate) / 3
+	m.periodBegan, m.periodBusy, m.periodBytes, m.limited = now, 0, 0, false
 
 	// Lasting work leaves no commit undisturbed, so it pauses now and then to show their usual latency.
 	if m.probing = exhausted && now-m.probed >= minimumLife/2; m.probing {

@@ -142,7 +142,7 @@ func TestNoRequestWaitsWhileNothingIsInFlight(t *testing.T) {
 			for r := m.grant(); r != nil; r = m.grant() {
 				flying = append(flying, r)
 				part := r.granted > 0 && r.granted < r.want && r.granted%MinStep == 0
-				if r.granted != r.want && !part || m.inFlight > m.limit() {
+				if r.granted != r.want && !part || m.inFlight > m.limit()+OperationBytes {
 					t.Fatalf("seed %d: granted %d of %d; %d of %d are in flight", seed, r.granted, r.want, m.inFlight, m.limit())
 				}
 			}
