@@ -97,6 +97,35 @@ func TestAllNodesCrashAndSomeLoseTheirWALs(t *testing.T) {
 	}
 }
 
+func TestASoleReplicaWithoutItsWALDoesNotContinueUnasked(t *testing.T) {
+	withWALs(t, func(t *testing.T, r *run, cl *kgo.Client) {
+		_, err := kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, nil, "sole")
+		if err == nil {
+			err = cl.ProduceSync(t.Context(), &kgo.Record{Topic: "sole"}).FirstErr()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		time.Sleep(time.Second) // until all nodes know the topic
+		m := r.c.Machines[r.topics()["sole"].Partitions[0].Leader-1]
+		m.PowerOff()
+		r.unmountWAL(m)
+
+		m.keys = []string{nodeconfig.KeyWALAcceptLoss + "=0123456789abcdef"} // of an earlier loss
+		for range 2 {
+			m.revive()
+			time.Sleep(20 * time.Second)
+			if m.Up() || !strings.Contains(fmt.Sprint(m.end.err), "the only replica of sole-0") {
+				t.Fatalf("the node has said:\n%s", m.Said())
+			}
+		}
+
+		m.acceptLoss(m.end.err.Error())
+		r.recover()
+	})
+}
+
 func TestLeadersLeaveANodeWhoseWALVolumeHangs(t *testing.T) {
 	withWALs(t, func(t *testing.T, r *run, cl *kgo.Client) {
 		r.c.Machines[0].device.hangBelow(walDir + "/")
