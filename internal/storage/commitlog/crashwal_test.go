@@ -121,7 +121,6 @@ func (c *crasher) checkWithoutVolume(m *disk.Mem, opt DirOptions) error {
 
 		// With the operator's consent, the log may lack its end, but must have nothing wrong.
 		opt.WithoutWAL = func(id string) bool { return id == lost.ID }
-		model.acked = 0
 		m.PowerOffAfter(1 + c.rng.Int64N(30))
 		if d, err := OpenDir(m, "data", opt); err == nil {
 			_ = d.Close()
@@ -134,12 +133,12 @@ func (c *crasher) checkWithoutVolume(m *disk.Mem, opt DirOptions) error {
 	}
 	defer l.d.Close()
 
-	if !refused {
+	// The second power failure can undo a record that was not durable yet. Its log had no commits then, so nothing may be missing.
+	if !refused || l.d.LostWAL() != lost.ID {
 		return errors.Join(compare(l, &model), c.compareNear(l.d, false))
 	}
-	if l.d.LostWAL() != lost.ID {
-		return errors.New("the loss of the write-ahead log is forgotten")
-	}
+
+	model.acked = 0
 	return compare(l, &model)
 }
 

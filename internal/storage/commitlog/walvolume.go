@@ -279,6 +279,11 @@ func (d *Dir) removeOldHomes() {
 		if string(owner) != d.walOwner() && !errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
+
+		// The process that took the log out of meta.properties may have been killed before that was durable.
+		if d.fs.SyncDir(d.path) != nil {
+			return
+		}
 		if lock, err := d.fs.Lock(home); err == nil && lock.Unlock() == nil {
 			d.removeHome(home)
 		}
