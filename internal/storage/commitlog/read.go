@@ -311,6 +311,9 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 	defer w.close()
 	for w.off < offset {
 		b, err := w.header()
+		if err == io.EOF {
+			break
+		}
 		if err != nil {
 			return err
 		}
@@ -322,7 +325,7 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 	w.skipDamage()
 	pos := w.pos
 	if pos >= w.end {
-		return io.EOF
+		return w.ends()
 	}
 	w.cold.load(w.f, pos, pos+int64(max), w.end)
 	s.waited = w.cold.waited

@@ -195,9 +195,26 @@ func (w *walker) follows(b record.Batch, end int64) error {
 // begins is follows for the first batch of a read. Only the header of the batch before it was read. If
 // there seems to be a gap between them, the header may be damaged, and the requested record in that batch.
 func (w *walker) begins(b record.Batch, end int64) error {
-	if err := w.follows(b, end); err != nil || b.BaseOffset() == w.off || w.last < 0 {
+	if err := w.follows(b, end); err != nil || b.BaseOffset() == w.off {
 		return err
 	}
+	return w.checkSkipped()
+}
+
+// ends is begins for a read that has found no batch before the end of the segment. It returns io.EOF if that is a real gap.
+func (w *walker) ends() error {
+	if err := w.checkSkipped(); err != nil {
+		return err
+	}
+	return io.EOF
+}
+
+// checkSkipped checks the batch before the current position, of which only the header was read.
+func (w *walker) checkSkipped() error {
+	if w.last < 0 {
+		return nil
+	}
+
 	v := walker{f: w.f, pool: w.pool, pos: w.last, at: w.last, off: w.lastOff, end: w.end, step: record.HeaderSize}
 	defer v.close()
 	c, err := v.batch()
