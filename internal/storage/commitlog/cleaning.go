@@ -255,7 +255,7 @@ func (o *copyOf) begin() error {
 }
 
 func (o *copyOf) write() error {
-	n, err := o.f.WriteAt(o.buf, o.pos)
+	n, err := o.c.dir.d.writeInSteps(o.f, o.buf, o.pos)
 	o.pos += int64(n)
 	o.buf = o.buf[:0]
 	o.c.stats.Written += int64(n)

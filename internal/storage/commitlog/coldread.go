@@ -38,17 +38,19 @@ func (c *coldReads) load(f disk.File, from, to, size int64) {
 	from -= from % iosched.MinStep
 	to = min(nextMultiple(to-1, readAhead), size)
 
+	grant := c.device.Stream(c.class)
 	for from < to {
 		if next := min(nextMultiple(from, readAhead), to); file.Cached(from, next-from) {
 			from = next
 			continue
 		}
 
-		grant := c.device.Acquire(c.class, to-from)
+		grant = grant.Next(to - from)
 		file.Load(from, grant.Bytes)
-		grant.Done()
 		from += grant.Bytes
 	}
+	grant.Done()
+
 	c.waited += time.Since(began)
 }
 

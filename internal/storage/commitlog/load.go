@@ -85,7 +85,8 @@ func (d *Dir) findDevices() {
 
 // classNames are the values of the label "class".
 var classNames = [...]string{
-	iosched.Overdue: "overdue", iosched.Sync: "sync", iosched.CatchUp: "catch_up", iosched.Consume: "consume", iosched.Bulk: "bulk",
+	iosched.Overdue: "overdue", iosched.Prepare: "prepare", iosched.Sync: "sync",
+	iosched.CatchUp: "catch_up", iosched.Consume: "consume", iosched.Bulk: "bulk",
 }
 
 // deviceMetrics returns the metrics that come from the scheduler of the directory's device.

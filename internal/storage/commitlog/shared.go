@@ -41,7 +41,12 @@ func (d *Dir) walCommitted(n int, took time.Duration) {
 	d.metrics.shared.Add(float64(n))
 	d.metrics.flushed(took)
 	d.load.shared.Add(int64(n))
-	d.committed(d.walDevice(), int64(n), took)
+
+	device := d.walDevice()
+	d.committed(device, int64(n), took)
+	if device != d.device {
+		d.device.Appended(int64(n))
+	}
 }
 
 // sharing reports whether an append of n bytes to s goes to the write-ahead log. That requires

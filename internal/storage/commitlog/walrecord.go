@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"strconv"
+	"time"
 
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -146,6 +147,7 @@ func (d *Dir) recordCommit() error {
 		return nil
 	}
 
+	began := time.Now()
 	c.encode(s.record.id, commit)
 	_, err := c.file.WriteAt(c.slot, int64(c.next*len(c.slot)))
 	if errors.Is(err, disk.ErrFull) || errors.Is(err, disk.ErrNoDescriptor) {
@@ -157,6 +159,9 @@ func (d *Dir) recordCommit() error {
 	if err != nil {
 		return d.fail(fmt.Errorf("write %s: %w", c.file.Name(), err))
 	}
+
+	// The device of the segments has few other commits that would show the scheduler its latency.
+	d.device.Committed(int64(len(c.slot)), time.Since(began))
 
 	c.commit = commit
 	c.next = 1 - c.next

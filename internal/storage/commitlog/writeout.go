@@ -87,16 +87,17 @@ func (d *Dir) writeOut(class iosched.Class, rs dirtyRanges) error {
 		return nil
 	}
 
+	grant := d.device.Stream(class)
+	defer func() { grant.Done() }()
+
 	for len(rs) > 0 {
-		grant := d.device.Acquire(class, rs.cost())
+		grant = grant.Next(rs.cost())
 		n, end := rs.cut(grant.Bytes)
 
 		last := &rs[n-1]
 		to := last.to
 		last.to = end
 		err := d.writeStep(rs[:n])
-		grant.Done()
-
 		if err == nil && class != iosched.Foreground {
 			err = d.flushDevice(grant.Bytes)
 		}
@@ -168,7 +169,28 @@ func (d *Dir) flushDevice(written int64) error {
 // WriteOut hands what was appended to the device, when its scheduler allows it. Whoever copies records in the background calls
 // it between appends, without locks, so that the fsync at the end has little to do. Failed tells of an error.
 func (l *Log) WriteOut(class iosched.Class) {
+	l.writer.copying.Store(true)
+
 	rs := dirtyRanges(nil).collect([]*logFlusher{&l.flusher})
 	_ = l.d.writeOut(class, rs)
 	rs.release()
+}
+
+// writeInSteps is WriteAt for bytes that will be written out in the background. Linux sizes the page cache's units by the write that
+// creates them, and only writes whole units to the device. So one large write would make each step as large.
+func (d *Dir) writeInSteps(f disk.File, b []byte, pos int64) (done int, err error) {
+	if !d.canWriteOut(f) {
+		return f.WriteAt(b, pos)
+	}
+
+	step := d.device.Step()
+	for done < len(b) && err == nil {
+		at := pos + int64(done)
+		end := min(int(nextMultiple(at, step)-pos), len(b))
+
+		var n int
+		n, err = f.WriteAt(b[done:end], at)
+		done += n
+	}
+	return done, err
 }

@@ -32,7 +32,7 @@ func (f *osFile) Cached(off, n int64) bool {
 	}
 
 	// Logs are read forwards, so the last byte is the likeliest to be missing.
-	return f.readByte(off+n-1, unix.RWF_NOWAIT) != unix.EAGAIN
+	return f.tryRead(off+n-1) != unix.EAGAIN
 }
 
 // Load implements Loader. A plain read would start the kernel's readahead, which nobody could wait for or limit.
@@ -47,16 +47,16 @@ func (f *osFile) Load(off, n int64) {
 		_ = unix.Fadvise(int(f.fd), at, min(loadStep, end-at), unix.FADV_WILLNEED)
 	}
 	for at := off; at < end; at += loadStep {
-		_ = f.readByte(min(at+loadStep, end)-1, 0)
+		awaitRead(f.fd, min(at+loadStep, end)-1)
 	}
 }
 
-// readByte reads one byte with preadv2, and discards it. It asks the system itself, because the library's call allocates.
-func (f *osFile) readByte(off int64, flags uintptr) unix.Errno {
+// tryRead reads one byte if that needs no disk. It asks the system itself, because the library's call allocates.
+func (f *osFile) tryRead(off int64) unix.Errno {
 	var b byte
 	vector := unix.Iovec{Base: &b, Len: 1}
 
 	low, high := uintptr(off), uintptr(uint64(off)>>32) // a kernel of 64 bits ignores high
-	_, _, err := unix.Syscall6(unix.SYS_PREADV2, f.fd, uintptr(unsafe.Pointer(&vector)), 1, low, high, flags)
+	_, _, err := unix.Syscall6(unix.SYS_PREADV2, f.fd, uintptr(unsafe.Pointer(&vector)), 1, low, high, unix.RWF_NOWAIT)
 	return err
 }

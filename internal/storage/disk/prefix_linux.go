@@ -2,6 +2,7 @@ package disk
 
 import (
 	"os"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -29,7 +30,7 @@ func (f *osFile) SyncPrefix(n int64) error {
 		return mark(f.failed)
 	}
 
-	if err := unix.Msync(mapped, unix.MS_SYNC); err != nil {
+	if err := blockingCall(unix.SYS_MSYNC, uintptr(unsafe.Pointer(&mapped[0])), uintptr(n), unix.MS_SYNC, 0); err != 0 {
 		f.failed = &os.PathError{Op: "msync", Path: f.Name(), Err: err}
 		f.wrote.Store(neverDurable)
 	}

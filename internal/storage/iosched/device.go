@@ -57,6 +57,7 @@ type Grant struct {
 
 	device *Device
 	class  Class
+	held   bool
 	at     time.Duration
 }
 
@@ -65,13 +66,26 @@ type Grant struct {
 //
 // Until then it must not acquire again, nor wait for a lock whose holder may: that request could be waiting for this grant.
 func (d *Device) Acquire(class Class, want int64) Grant {
+	return d.Stream(class).Next(want)
+}
+
+// Stream returns an empty grant, for work that calls Next in a loop and Done at its end.
+func (d *Device) Stream(class Class) Grant { return Grant{device: d, class: class} }
+
+// Next is Done and Acquire at once. Between those two, the class would have no request waiting, and so would lose every other
+// turn whatever its weight.
+func (g Grant) Next(want int64) Grant {
+	d, class := g.device, g.class
 	if class == Foreground {
 		return Grant{Bytes: want}
 	}
 
 	d.mu.Lock()
-	r := d.newRequest(class, want)
 	asked := time.Since(d.began)
+	if g.held {
+		d.machine.done(asked, class, g.Bytes, asked-g.at)
+	}
+	r := d.newRequest(class, want)
 	d.machine.ask(asked, r)
 	d.dispatch()
 	d.mu.Unlock()
@@ -81,7 +95,7 @@ func (d *Device) Acquire(class Class, want int64) Grant {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	g := Grant{Bytes: r.granted, device: d, class: class, at: time.Since(d.began)}
+	g = Grant{Bytes: r.granted, held: true, device: d, class: class, at: time.Since(d.began)}
 	d.spare = append(d.spare, r)
 	d.stats.Bytes[class] += g.Bytes
 	d.stats.Waited[class] += g.at - asked
@@ -90,11 +104,11 @@ func (d *Device) Acquire(class Class, want int64) Grant {
 
 // Done ends a grant.
 func (g Grant) Done() {
-	d := g.device
-	if d == nil {
+	if !g.held {
 		return
 	}
 
+	d := g.device
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -108,6 +122,21 @@ func (d *Device) Committed(bytes int64, took time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.machine.committed(time.Since(d.began), bytes, took)
+}
+
+// Appended reports that producers have written bytes to the device's page cache, and committed them elsewhere. They still wait for
+// this device whenever the file system writes their files' metadata, so its queue has to stay short.
+func (d *Device) Appended(bytes int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.machine.used(time.Since(d.began), bytes)
+}
+
+// Step returns the most that one grant has at present.
+func (d *Device) Step() int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return stepFor(d.machine.limit())
 }
 
 // Stats returns what the scheduler has done so far.

@@ -125,12 +125,17 @@ func (m *machine) done(now time.Duration, class Class, bytes int64, took time.Du
 	}
 }
 
-// committed notes a commit that has just ended.
-func (m *machine) committed(now time.Duration, bytes int64, took time.Duration) {
+// used notes a commit of producers that depend on the device.
+func (m *machine) used(now time.Duration, bytes int64) {
 	m.advance(now)
 	m.sharedUntil = now + quietAfter
-	m.periodBytes += bytes
 	m.commitBytes += (bytes - m.commitBytes) / 8
+}
+
+// committed notes a commit that has just ended.
+func (m *machine) committed(now time.Duration, bytes int64, took time.Duration) {
+	m.used(now, bytes)
+	m.periodBytes += bytes
 
 	ahead := int64(0)
 	if m.lastBusy > now-took {

@@ -8,6 +8,8 @@ const (
 	Foreground Class = iota
 	// Overdue is Sync that has fallen so far behind that producers wait for it, or soon will. It may slow commits down.
 	Overdue
+	// Prepare fills a file that commits are about to need.
+	Prepare
 	// Sync writes appended records to their segments, which frees the write-ahead log and dirty pages.
 	Sync
 	// CatchUp is the reads and writes for a follower that is behind.
@@ -21,7 +23,7 @@ const (
 )
 
 // weights are the shares of the classes. None is 0, so none starves.
-var weights = [classes]float64{Overdue: 24, Sync: 24, CatchUp: 6, Consume: 3, Bulk: 2}
+var weights = [classes]float64{Overdue: 48, Prepare: 48, Sync: 24, CatchUp: 6, Consume: 3, Bulk: 2}
 
 // request asks to send up to want bytes to the device.
 type request struct {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/iosched"
-	"github.com/klamm/klamm/internal/storage/offheap"
 )
 
 // The log's files are in a directory of their own, whose name decides whether they count.
@@ -24,11 +23,8 @@ const (
 // the disk is full. Owners make their entries durable themselves then.
 const retryAfter = time.Second
 
-// zeros is what a new file is filled with. It begins at a page, so that the disk takes it in one piece.
-var (
-	zeroPages [1<<20 + disk.MaxSectorSize]byte
-	zeros     = offheap.Align(zeroPages[:], disk.MaxSectorSize)[:1<<20]
-)
+// zeros is what a new file is filled with.
+var zeros [1 << 20]byte
 
 func (w *Log) poke() {
 	select {
@@ -53,7 +49,7 @@ func (w *Log) keep() bool {
 	}
 	w.release()
 	drop := w.excess()
-	size := min(max(2*w.largest, w.opt.FirstFile), w.opt.LastFile)
+	size := w.nextSize()
 	wanted := w.next() < 0
 	create := wanted && w.bytes+size <= w.opt.MaxBytes && !time.Now().Before(w.later)
 	forget := wanted && len(w.free) > 0
@@ -80,6 +76,17 @@ func (w *Log) keep() bool {
 	return false
 }
 
+// nextSize returns the size of a new file. It has to be filled while the one before is used, so it is only a little larger,
+// unless it gets no zeros. mu is held.
+func (w *Log) nextSize() int64 {
+	unit := w.opt.FirstFile
+	growth := w.largest / 4
+	if w.roundSize >= largeRound {
+		growth = w.largest
+	}
+	return min(w.largest+max(growth/unit, 1)*unit, w.opt.LastFile)
+}
+
 // release frees the files that no owner needs any more. mu is held.
 func (w *Log) release() {
 	oldest := w.oldest(w.open.number)
@@ -93,7 +100,7 @@ func (w *Log) release() {
 // have replaced it, if another one is free. mu is held.
 func (w *Log) excess() *file {
 	for i, f := range w.free {
-		if f.last < w.first && (f.bad || f.size < w.largest && len(w.free) > 1 && w.bytes-f.size >= 2*w.largest) {
+		if f.last < w.first && (f.bad || 4*f.size <= w.largest && len(w.free) > 1 && w.bytes-f.size >= 2*w.largest) {
 			w.free = slices.Delete(w.free, i, i+1)
 			w.bytes -= f.size
 			return f
@@ -149,16 +156,29 @@ func (w *Log) prepare(f *file) error {
 		return err
 	}
 
-	for pos := int64(0); pos < f.size && (!allocated || w.worthFilling()); {
-		grant := w.opt.Device().Acquire(iosched.Sync, min(int64(len(zeros)), f.size-pos))
-		err := f.write(zeros[:grant.Bytes], pos)
-		grant.Done()
-		if err != nil {
-			return err
-		}
-		pos += grant.Bytes
+	err = nil
+	grant := w.opt.Device().Stream(iosched.Prepare)
+	for pos := int64(0); err == nil && pos < f.size && (!allocated || w.worthFilling()); pos += grant.Bytes {
+		grant = grant.Next(min(int64(len(zeros)), f.size-pos))
+		err = f.fill(pos, grant.Bytes)
+	}
+	grant.Done()
+
+	if err != nil {
+		return err
 	}
 	return f.Sync()
+}
+
+// fill writes n zeros at pos, and waits until the disk has them.
+func (f *file) fill(pos, n int64) error {
+	if _, err := f.WriteAt(zeros[:n], pos); err != nil {
+		return err
+	}
+	if file, ok := f.File.(disk.WriteBacker); ok {
+		_ = file.WriteBack(pos, n) // the fsync reports a failed write
+	}
+	return nil
 }
 
 func (w *Log) worthFilling() bool {

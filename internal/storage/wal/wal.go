@@ -53,7 +53,7 @@ type Options struct {
 	// MaxBytes limits the size of all files together. Without it, Add refuses everything.
 	MaxBytes int64
 	// FirstFile and LastFile are the sizes of the first and the largest file, multiples of the sector size;
-	// 0 means 1 MiB and 16 MiB. Each new file is twice as large as the one before.
+	// 0 means 1 MiB and 16 MiB. Each new file is larger than the one before.
 	FirstFile, LastFile int64
 	// MaxLag is by how many bytes settling may fall behind before writers wait; 0 or more than a quarter of MaxBytes means that.
 	MaxLag int64
