@@ -183,7 +183,7 @@ func (m *machine) limit() int64 {
 	case m.now >= m.sharedUntil:
 		return max(m.whole.bytes, m.shared.bytes)
 	case m.overdue > 0:
-		return max(m.pressed, m.sharedLimit(), 2*m.commitBytes)
+		return max(m.pressed, m.sharedLimit(), 4*m.commitBytes)
 	case m.probing:
 		return MinStep
 	}
@@ -230,7 +230,7 @@ func (m *machine) endPeriod(now time.Duration) {
 	m.whole.adapt(exhausted && !m.yields() && m.limit() >= m.whole.bytes)
 
 	if m.overdue > 0 {
-		m.pressed += m.pressed / 8
+		m.pressed += m.pressed / 4
 	} else {
 		m.pressed -= m.pressed / 8
 	}

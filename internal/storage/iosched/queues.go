@@ -23,7 +23,7 @@ const (
 )
 
 // weights are the shares of the classes. None is 0, so none starves.
-var weights = [classes]float64{Overdue: 48, Prepare: 48, Sync: 24, CatchUp: 6, Consume: 3, Bulk: 2}
+var weights = [classes]float64{Overdue: 48, Prepare: 96, Sync: 24, CatchUp: 6, Consume: 3, Bulk: 2}
 
 // request asks to send up to want bytes to the device.
 type request struct {

@@ -51,7 +51,7 @@ func (w *Log) keep() bool {
 	drop := w.excess()
 	size := w.nextSize()
 	wanted := w.next() < 0
-	create := wanted && w.bytes+size <= w.opt.MaxBytes && !time.Now().Before(w.later)
+	create := (wanted || w.short()) && w.bytes+size <= w.opt.MaxBytes && !time.Now().Before(w.later)
 	forget := wanted && len(w.free) > 0
 	w.offerRoom()
 	w.mu.Unlock()
@@ -74,6 +74,15 @@ func (w *Log) keep() bool {
 	}
 	w.offerRoom()
 	return false
+}
+
+// short reports whether the free files are so small that they would be used up before a new one is filled. mu is held.
+func (w *Log) short() bool {
+	free := int64(0)
+	for _, f := range w.free {
+		free += f.size
+	}
+	return free < w.largest*3/4
 }
 
 // nextSize returns the size of a new file. It has to be filled while the one before is used, so it is only a little larger,
@@ -184,7 +193,9 @@ func (f *file) fill(pos, n int64) error {
 func (w *Log) worthFilling() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.roundSize < largeRound && !w.closed && (w.files == 1 || !w.ending())
+
+	// Syncing the new file and its name takes about as long as ten commits.
+	return w.roundSize < largeRound && !w.closed && (w.files == 1 || !w.ending(w.margin(16)))
 }
 
 // write writes whole sectors, past the page cache if possible. The cache would cost a commit more time than the copy does, and

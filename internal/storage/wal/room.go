@@ -24,19 +24,23 @@ func (w *Log) crammed() bool {
 		return false
 	case len(w.open.buf) > maxRound/2, w.lag()+w.underWay > w.maxLag():
 		return true
-	case !w.ending():
+	case !w.ending(w.margin(4)):
 		return false
 	}
 	return !w.stuck || len(w.full) > 0 // a file is being created, or will become free
 }
 
-// ending reports whether the current file is nearly full, and no other one is ready. mu is held.
-func (w *Log) ending() bool {
+// ending reports whether the current file has less than margin bytes and less than a quarter left, and no other one is ready.
+// mu is held.
+func (w *Log) ending(margin int64) bool {
 	if w.open.next != nil || w.next() >= 0 {
 		return false
 	}
-	return w.cur == nil || w.cur.size-w.cur.at-int64(len(w.open.buf)) < min(w.cur.size/4, maxRound/2)
+	return w.cur == nil || w.cur.size-w.cur.at-int64(len(w.open.buf)) < min(w.cur.size/4, margin)
 }
+
+// margin returns about how much that many commits take, and at least enough for a few entries. mu is held.
+func (w *Log) margin(commits int64) int64 { return commits * max(w.roundSize, smallRound) }
 
 // AwaitRoom waits until the log will probably accept an entry, or until it is clear that waiting does not help. The caller holds no
 // lock that an Owner needs.

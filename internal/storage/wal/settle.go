@@ -19,7 +19,7 @@ const (
 	minSettleStep = 128 << 10
 	maxSettleStep = 1 << 20
 	// overdueLag is the lag at which settling is overdue, even in a large log.
-	overdueLag = 24 << 20
+	overdueLag = 16 << 20
 	// maxCycle limits the cycle of a large log, because recovery reads that much, and half as much is in dirty pages.
 	maxCycle = 128 << 20
 	// maxGroupStep limits the step of a turn that several owners share, because their steps would be small.
@@ -135,7 +135,7 @@ func (w *Log) settle() bool {
 		return false
 	}
 
-	overdue := w.pressed() || w.lag()+w.underWay > min(w.maxLag()/2, overdueLag)
+	overdue := w.pressed() || w.lag()+w.underWay >= min(w.maxLag()/2, overdueLag)
 	owners, step := w.turn()
 	group := w.beginTurn(owners, step)
 
