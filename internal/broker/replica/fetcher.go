@@ -594,8 +594,10 @@ func (f *fetcher) apply(c *copied, d *wire.FetchResponsePartitionData) {
 		}
 		f.log.Info("truncated to the leader's log", "event", "replica_truncated", "topic", c.partition.topic, "partition", c.partition.index, "from", before.End, "to", after.End, "high_watermark", before.HighWatermark)
 	default:
-		f.writeOut(c)
-		c.partition.Log().Throttle()
+		if len(d.Records) > 0 {
+			f.writeOut(c)
+			c.partition.Log().Throttle()
+		}
 		if changed, err = c.partition.receive(c.at, d); err == nil {
 			f.noteLag(c, d)
 		}

@@ -159,7 +159,7 @@ func (d *Dir) flusher() {
 // flushOne makes the only log of a group durable.
 func (d *Dir) flushOne(g *group) {
 	l := g.logs[0]
-	if g.dirty.cost() > maxCommit {
+	if g.dirty.size() > maxCommit {
 		_ = d.writeOut(iosched.Overdue, g.dirty)
 	}
 
@@ -173,21 +173,28 @@ func (d *Dir) flushOne(g *group) {
 // metadata log, get in between.
 const maxCommit = 16 << 20
 
+// newLogCost is how many bytes a volume can write in the time that it takes to sync a new log and its names one by one.
+const newLogCost = 8 * iosched.OperationBytes
+
 // flushGroup makes many logs durable, or prepares them for that. A syncfs suits small appends and new files. But it also writes
 // every inode, and all that the write-ahead log has left for later.
 func (d *Dir) flushGroup(g *group) {
-	bytes := g.dirty.cost()
-	small := bytes <= int64(len(g.logs))*maxSmall && d.wal.Backlog() <= maxCommit
-	if (small || len(g.dirty) > 0 && !d.canWriteOut(g.dirty[0].h.f)) && d.flushAll(g) {
+	bytes, logs := g.dirty.size(), int64(len(g.logs))
+	small := bytes <= logs*maxSmall && d.wal.Backlog() <= max(maxCommit, logs*newLogCost)
+	writesOut := len(g.dirty) > 0 && d.canWriteOut(g.dirty[0].h.f)
+
+	if (small || !writesOut) && d.flushAll(g) {
 		d.flushes.taken(len(g.logs))
 		return
 	}
 
-	class, began := iosched.Foreground, time.Now()
-	if bytes > maxCommit {
-		class = iosched.Overdue
-	}
-	if len(g.dirty) > 0 && d.writeOut(class, g.dirty) == nil && d.canWriteOut(g.dirty[0].h.f) {
+	began := time.Now()
+	switch {
+	case !writesOut:
+	case bytes > maxCommit:
+		_ = d.writeOut(iosched.Overdue, g.dirty) // the fsyncs report that the directory has stopped
+		d.load.committed(bytes, time.Since(began))
+	case d.writeOut(iosched.Foreground, g.dirty) == nil:
 		d.committed(d.device, bytes, time.Since(began))
 	}
 	d.flushes.giveBack(g.logs)

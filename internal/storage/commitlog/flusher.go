@@ -203,8 +203,8 @@ func (lf *logFlusher) syncSegments(until *syncPoint) (int64, error) {
 			}
 			lf.d.metrics.flushed(time.Since(began))
 			lf.d.noteProgress(size - synced)
-			if until == nil && dirty > 0 {
-				lf.d.committed(lf.d.device, dirty, time.Since(began))
+			if until == nil {
+				lf.d.synced(dirty, time.Since(began))
 			}
 		}
 		lf.store.st.Lock()

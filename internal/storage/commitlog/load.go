@@ -69,10 +69,23 @@ func (d *Dir) saturated() time.Duration {
 // committed notes an fsync on one of the directory's devices that an acknowledgement has waited for.
 func (d *Dir) committed(device *iosched.Device, bytes int64, took time.Duration) {
 	device.Committed(bytes, took)
+	d.load.committed(bytes, took)
+}
 
-	d.load.commits.Add(1)
-	d.load.commitBytes.Add(bytes)
-	d.load.commitTime.Add(int64(took))
+func (c *loadCounters) committed(bytes int64, took time.Duration) {
+	c.commits.Add(1)
+	c.commitBytes.Add(bytes)
+	c.commitTime.Add(int64(took))
+}
+
+// synced notes an fsync of a segment with so many dirty bytes that an acknowledgement has waited for. Without any, it ends the
+// commit that has written them out, beside the other flushers.
+func (d *Dir) synced(dirty int64, took time.Duration) {
+	if dirty > 0 {
+		d.committed(d.device, dirty, took)
+	} else {
+		d.load.commitTime.Add(int64(took) / int64(d.opt.Flushers))
+	}
 }
 
 // findDevices gives the directory its schedulers.

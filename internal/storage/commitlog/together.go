@@ -60,22 +60,23 @@ func (d *Dir) syncPoints(class iosched.Class, points []syncPoint, failed func(*l
 	ends.release()
 
 	// The grant comes before the fsync locks, so that no commit of these logs waits for the scheduler.
-	var moved [syncGroup]int64
 	grant := d.device.Acquire(class, iosched.OperationBytes)
-	for i, p := range points {
-		var err error
+	for _, p := range points {
 		p.lf.fmu.Lock()
-		if moved[i], err = p.lf.syncSegments(&p); err != nil {
+		moved, err := p.lf.syncSegments(&p)
+		p.lf.fmu.Unlock()
+		if err != nil {
 			failed(p.lf, err)
 		}
-		p.lf.fmu.Unlock()
+
+		// A producer may be waiting for this. The callback takes the partition's lock, which the holder of a grant must not wait for.
+		if moved >= 0 {
+			grant.Done()
+			p.lf.tell(moved)
+			grant = d.device.Acquire(class, iosched.OperationBytes)
+		}
 	}
 	grant.Done()
-
-	// The callbacks take the partitions' locks, which the holder of a grant must not wait for.
-	for i, p := range points {
-		p.lf.tell(moved[i])
-	}
 }
 
 // redirtied returns the last page before each point that a later append has changed. The syncs would write them one by one.

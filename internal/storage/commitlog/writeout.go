@@ -59,6 +59,14 @@ func (rs dirtyRanges) release() dirtyRanges {
 	return rs[:0]
 }
 
+// size returns the bytes in the ranges.
+func (rs dirtyRanges) size() (bytes int64) {
+	for _, r := range rs {
+		bytes += r.to - r.from
+	}
+	return bytes
+}
+
 // cost returns what the scheduler has to grant for the ranges.
 func (rs dirtyRanges) cost() (bytes int64) {
 	for _, r := range rs {

@@ -38,7 +38,7 @@ type Device struct {
 
 // Stats describe a device's scheduler.
 type Stats struct {
-	// Saturated is how long the device has held producers up: commits have queued, or syncs were Overdue.
+	// Saturated is how long the device has held producers up: commits have queued, or syncs have stayed Overdue.
 	Saturated time.Duration
 	// Bytes is what each class was granted, and Waited how long its requests have waited for that.
 	Bytes  [classes]int64

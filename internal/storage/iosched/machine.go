@@ -36,6 +36,8 @@ const (
 	// saturatedLatency, and is not small, because records have queued up for it.
 	saturatedSlowdown = 6
 	saturatedLatency  = 4 * time.Millisecond
+	// So does work that is overdue for saturatedOverdue without a break.
+	saturatedOverdue = time.Second
 )
 
 // machine schedules one device. Times count from any moment before the first call.
@@ -70,6 +72,7 @@ type machine struct {
 
 	saturated      time.Duration
 	saturatedUntil time.Duration
+	punctual       time.Duration // the last end of a period at which nothing was overdue
 }
 
 func newMachine() machine {
@@ -212,7 +215,7 @@ func (m *machine) advance(now time.Duration) {
 		m.periodBusy += now - m.now
 		m.lastBusy, m.lastLoad = now, m.inFlight
 	}
-	if m.overdue > 0 {
+	if m.overdue > 0 && m.now-m.punctual >= saturatedOverdue {
 		m.saturate(m.now, now)
 	}
 	m.now = now
@@ -233,6 +236,7 @@ func (m *machine) endPeriod(now time.Duration) {
 		m.pressed += m.pressed / 4
 	} else {
 		m.pressed -= m.pressed / 8
+		m.punctual = now
 	}
 	m.pressed = min(max(m.pressed, 2*m.sharedLimit()), m.whole.bytes)
 

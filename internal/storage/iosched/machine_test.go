@@ -100,6 +100,22 @@ func TestOverdueSyncsKeepUpWithCommits(t *testing.T) {
 	}
 }
 
+func TestOnlyWorkThatStaysOverdueSaturatesADevice(t *testing.T) {
+	m := newMachine()
+	for now := time.Duration(0); now < time.Minute; now += time.Second {
+		m.ask(now, &request{class: Overdue, want: MinStep})
+		m.grant()
+		m.done(now+700*time.Millisecond, Overdue, MinStep, 700*time.Millisecond)
+	}
+
+	w := newWorld(common)
+	w.work(Overdue, 4)
+	w.run(measured)
+	if m.saturated > 0 || w.saturated < measured*3/4 {
+		t.Errorf("saturated for %v with breaks, and for %v without", m.saturated, w.saturated)
+	}
+}
+
 func TestTheWindowFollowsADeviceThatChanges(t *testing.T) {
 	w := newWorld(volumes["large"])
 	w.produce(.02)

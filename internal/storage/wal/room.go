@@ -5,8 +5,9 @@ import "time"
 // An owner whose entry the log refuses has to sync its own file, which costs the disk several times the operations. That would
 // give more work to a disk that has fallen behind. So writers wait for room first.
 
-// maxWait is the longest wait for room, so that a disk that hangs blocks nobody for good.
-const maxWait = time.Second
+// maxWait is the longest wait for room, so that a disk that hangs blocks nobody for good. After such a wait, there is none
+// until a turn has ended, or a request would wait that long for each of its partitions.
+const maxWait = 3 * time.Second
 
 // maxLag returns the lag at which writers wait. With a cycle of half of the space, it leaves a quarter for the files that are
 // partly used. mu is held.
@@ -20,14 +21,14 @@ func (w *Log) maxLag() int64 {
 // crammed reports whether writers should wait, and Run will end that. mu is held.
 func (w *Log) crammed() bool {
 	switch {
-	case !w.runs || w.closed || w.cur == nil || w.paused():
+	case !w.runs || w.closed || w.cur == nil || w.paused() || w.gaveUp:
 		return false
 	case len(w.open.buf) > maxRound/2, w.lag()+w.underWay > w.maxLag():
 		return true
 	case !w.ending(w.margin(4)):
 		return false
 	}
-	return !w.stuck || len(w.full) > 0 // a file is being created, or will become free
+	return !w.stuck || len(w.full)+len(w.free) > 0 // a file is being created, or will become free
 }
 
 // ending reports whether the current file has less than margin bytes and less than a quarter left, and no other one is ready.
@@ -60,6 +61,11 @@ func (w *Log) AwaitRoom() {
 		w.roomy.Wait()
 	}
 	w.waiting--
+
+	if w.crammed() {
+		w.gaveUp = true
+		w.offerRoom()
+	}
 }
 
 // setAlarm makes sure that those who wait for room look at the time now and then. mu is held.

@@ -82,8 +82,10 @@ func TestWritersDoNotWaitForGoodWhenTheDiskHangs(t *testing.T) {
 			<-hung
 			return nil
 		})
-		if refused := flood(w); refused == 0 || w.First() != 1 {
-			t.Errorf("%d entries were refused, and commits count from %d on", refused, w.First())
+
+		began := time.Now()
+		if refused := flood(w); refused == 0 || time.Since(began) > 2*maxWait || w.First() != 1 {
+			t.Errorf("%d entries were refused in %v, and commits count from %d on", refused, time.Since(began), w.First())
 		}
 	})
 }

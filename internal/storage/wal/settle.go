@@ -144,6 +144,7 @@ func (w *Log) settle() bool {
 	w.mu.Lock()
 
 	w.underWay -= step
+	w.gaveUp = false
 	w.endTurn(group, err)
 	return err == nil
 }

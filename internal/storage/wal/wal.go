@@ -134,6 +134,7 @@ type Log struct {
 	roomy    sync.Cond   // they may go on, or should look at the time
 	alarm    *time.Timer // wakes them for that
 	alarmSet bool
+	gaveUp   bool // one has waited for maxWait, and no turn has ended since
 
 	// One commit writes at a time, while the one before may still be telling its owners.
 	writing bool
