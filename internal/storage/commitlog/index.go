@@ -9,7 +9,6 @@ import (
 	"io/fs"
 
 	"github.com/klamm/klamm/internal/protocol/record"
-	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // The index file of a sealed segment. docs/reference/format/segments.md has its format. It is a cache, and if it
@@ -65,7 +64,7 @@ func parseIndex(b []byte, base, size int64) ([]indexEntry, error) {
 }
 
 // loadIndex loads the index of a segment from its file, or builds it from the segment.
-func (ss *segmentStore) loadIndex(s *segment, h *handle, class iosched.Class) error {
+func (ss *segmentStore) loadIndex(s *segment, h *handle) error {
 	ss.st.Lock()
 	size := s.size
 	ss.st.Unlock()
@@ -92,7 +91,6 @@ func (ss *segmentStore) loadIndex(s *segment, h *handle, class iosched.Class) er
 	}
 	interval := ss.opts.Load().IndexIntervalBytes
 	w := ss.walk(s, h, from, off, size, minIndexInterval)
-	w.cold = ss.d.coldReads(class)
 	defer w.close()
 	for {
 		b, err := w.header()

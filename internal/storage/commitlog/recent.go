@@ -6,9 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"runtime"
-
-	"github.com/klamm/klamm/internal/storage/iosched"
+	"time"
 )
 
 // recentFile is a second journal, which says what logs contain even if it is not durable yet. A process
@@ -142,6 +140,9 @@ type unread struct {
 	off      int64 // offset at from
 }
 
+// readPause follows each MiB that is read in the background, so that clients do not notice.
+const readPause = 10 * time.Millisecond
+
 // readUnread looks for damage in what recovery has not read, in the background.
 func (d *Dir) readUnread(ctx context.Context) {
 	for _, l := range d.unread {
@@ -166,8 +167,7 @@ func (ss *segmentStore) check(ctx context.Context, u unread) {
 	defer h.release()
 	w := ss.walk(u.s, h, u.from, u.off, u.to, 1<<20)
 	defer w.close()
-	w.cold = ss.d.coldReads(iosched.Bulk)
-	for ctx.Err() == nil {
+	for paused := u.from; ctx.Err() == nil; {
 		b, err := w.batch()
 		if err == io.EOF {
 			return
@@ -180,7 +180,13 @@ func (ss *segmentStore) check(ctx context.Context, u unread) {
 		} else if ss.over(u.s, w, err) != nil {
 			return // truncated since
 		}
-		runtime.Gosched() // the page cache usually has it all, and clients need the processor
+		if w.pos-paused >= 1<<20 {
+			paused = w.pos
+			select {
+			case <-ctx.Done():
+			case <-time.After(readPause):
+			}
+		}
 	}
 }
 
