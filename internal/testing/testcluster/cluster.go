@@ -69,7 +69,7 @@ type Node struct {
 	node    node.Node         // of the current life; nil if it is not running
 	stop    context.CancelFunc
 	ended   chan struct{}
-	err     error // what Run returned
+	err     *error // what Run returned
 }
 
 // New returns a cluster whose nodes 1 to n are not running yet. config are lines for the properties files of all nodes. When the
@@ -185,9 +185,13 @@ func (n *Node) Start() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	run, machine, ended := n.node, n.machine, make(chan struct{})
 	n.stop, n.ended = cancel, ended
+
+	// Each run has its own result, because one that was killed may end after its successor.
+	result := new(error)
+	n.err = result
 	go func() {
 		defer close(ended)
-		n.err = run.Run(ctx)
+		*result = run.Run(ctx)
 		machine.die() // as the end of a process closes its connections
 	}()
 	return nil
@@ -199,7 +203,7 @@ func (n *Node) Await() {
 	select {
 	case <-n.node.Ready():
 	case <-n.ended:
-		n.c.tb.Fatalf("node %d ended with %v", n.ID, n.err)
+		n.c.tb.Fatalf("node %d ended with %v", n.ID, *n.err)
 	case <-time.After(Patience):
 		n.c.tb.Fatalf("node %d is not ready after %s", n.ID, Patience)
 	}
@@ -212,7 +216,7 @@ func (n *Node) Ended() error {
 	case <-n.ended:
 		n.machine.die()
 		n.node = nil
-		return n.err
+		return *n.err
 	case <-time.After(Patience):
 		n.c.tb.Fatalf("node %d has not ended after %s", n.ID, Patience)
 		return nil
@@ -231,8 +235,8 @@ func (c *Cluster) Stop(ids ...int32) {
 	for _, id := range ids {
 		n := c.Nodes[id]
 		n.end()
-		if n.err != nil {
-			c.tb.Fatalf("node %d ended with %v", id, n.err)
+		if n.err != nil && *n.err != nil {
+			c.tb.Fatalf("node %d ended with %v", id, *n.err)
 		}
 	}
 }
