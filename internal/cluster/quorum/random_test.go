@@ -228,7 +228,14 @@ func randomFaults(t *testing.T, seed uint64) {
 			t.Errorf("node %d is down", id)
 		}
 	}
-	created(t, c.ask(create("last", 1)), nil)
+
+	// ask repeats a request whose leader stepped down, and the first attempt may have created the topic.
+	last := c.ask(create("last", 1)).(*wire.CreateTopicsResponse)
+	if code.Error(last.Topics[0].ErrorCode) != code.TopicAlreadyExists {
+		created(t, last, nil)
+	}
+	done["last"] = 1
+
 	c.same(1, 2, 3, 4, 5, 6)
 	image := c.leader().feed.Image()
 	for name, parts := range done {
