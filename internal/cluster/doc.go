@@ -13,6 +13,7 @@
 //   - bootstrap: how nodes that have no cluster yet meet, and create one or join it (decide.go)
 //   - detector: finds out within moments which nodes have failed: the controller fences them, and the other voters
 //     replace a leader (detector.go)
+//   - outlier: a machine that finds disks far slower than their peers, which the controller sets aside (detector.go)
 //   - starvation: how late this process's timers are, and so how much longer it waits before it declares a failure
 //     (starvation.go)
 //   - peer: requests to other nodes, over a few connections that all callers share (client.go)

@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/storage/commitlog"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // tailCacheBytes is how much memory the newest records may take that several consumers read. With ten consumers, this
@@ -25,12 +28,25 @@ type logDirs struct {
 // open opens all directories. After an error, close closes those that were opened.
 func (l *logDirs) open(e environment) error {
 	cache := commitlog.NewTailCache(tailCacheBytes)
+	devices := new(iosched.Devices)
+
+	// A node that is alone has nobody to copy from, and keeps its files as they are for the log's return.
+	repair := e.cfg.RepairsWAL() && !e.identity.Alone
+	withoutWAL := func(id string) bool { return repair || e.cfg.AcceptsLoss(id) }
+
+	var lost []*commitlog.LostWALError
 	for _, dir := range e.cfg.Dirs() {
+		walDir, sharers := e.cfg.WALDir(dir)
 		d, err := commitlog.OpenDir(e.host.Disk, dir, commitlog.DirOptions{
-			ClusterID: e.identity.ClusterID, NodeID: e.cfg.NodeID, TailCache: cache,
+			ClusterID: e.identity.ClusterID, NodeID: e.cfg.NodeID, TailCache: cache, Devices: devices,
+			WALDir: walDir, WALSharers: sharers, WithoutWAL: withoutWAL,
 			RetentionCheckInterval: e.cfg.Duration("log.retention.check.interval.ms"),
 			Now:                    e.host.Now, Logger: e.loggers.Logger("commitlog"), Registerer: e.reg,
 		})
+		if wal, ok := errors.AsType[*commitlog.LostWALError](err); ok {
+			lost = append(lost, wal) // one error names all of them
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -41,7 +57,27 @@ func (l *logDirs) open(e environment) error {
 			l.data = append(l.data, d)
 		}
 	}
+
+	if len(lost) > 0 {
+		return lostWALs(lost, e.identity.Alone)
+	}
 	return nil
+}
+
+// lostWALs returns the error for a node that cannot start without these write-ahead logs, with its remedies from the safest on.
+func lostWALs(lost []*commitlog.LostWALError, alone bool) error {
+	var reasons, ids []string
+	for _, wal := range lost {
+		reasons = append(reasons, wal.Error())
+		ids = append(ids, wal.ID)
+	}
+
+	remedy := fmt.Sprintf("%s=%s to continue with the records that are left", nodeconfig.KeyWALAcceptLoss, strings.Join(ids, ","))
+	if !alone {
+		remedy = nodeconfig.KeyWALRepair + "=true to copy the records from other replicas, or else " + remedy
+	}
+	return fmt.Errorf("%s; mount that volume, or name its new place in %s, and start again; if it is gone for good, set %s",
+		strings.Join(reasons, "; "), nodeconfig.KeyWALDirs, remedy)
 }
 
 // all returns each open directory once.

@@ -21,6 +21,7 @@ func (n *instance) start(ctx context.Context) error {
 		n.joinCluster,
 		n.build,
 		n.startMetadata,
+		n.awaitOtherLeaders,
 		n.startCoordinators,
 		n.listenForClients,
 		n.registerBroker,
@@ -104,6 +105,12 @@ func (n *instance) startMetadata(ctx context.Context) error {
 	return await(ctx, control.feed.Ready())
 }
 
+// awaitOtherLeaders holds back a broker that has lost a write-ahead log. The node votes meanwhile: the metadata log is never in
+// a write-ahead log.
+func (n *instance) awaitOtherLeaders(ctx context.Context) error {
+	return orInterrupted(ctx, n.broker.AwaitOtherLeaders(ctx))
+}
+
 func (n *instance) startCoordinators(context.Context) error {
 	n.stages.Start("coordinator", n.data.groups.Run)
 	n.stages.Start("transactions", n.data.transactions.Run)
@@ -118,18 +125,24 @@ func (n *instance) listenForClients(context.Context) error { return n.network.se
 // registerBroker registers the broker, starts replication and heartbeats, and waits until the controller unfences it.
 func (n *instance) registerBroker(ctx context.Context) error {
 	if !n.cfg.Broker {
-		return nil
+		return n.broker.ForgetLostWALs() // it has no replicas
 	}
 	n.data.syncDurableLogs()
-	n.broker.RecordStart()
+	if err := n.broker.RecordStart(); err != nil {
+		return err
+	}
 	if err := n.broker.Register(ctx); err != nil {
 		return orInterrupted(ctx, err)
+	}
+	if err := n.broker.ForgetLostWALs(); err != nil {
+		return err
 	}
 	n.stages.Start("replication", n.data.replicas.Replicate)
 	n.stages.Start("tiered storage", n.data.tiers.Run)
 	n.stages.Start("log cleaner", n.data.cleaner.Run)
 	n.stages.Start("heartbeat", n.broker.SendHeartbeats)
 	n.stages.Start("teams", func(ctx context.Context) error { return n.data.teams.run(ctx, n.control.link) })
+	n.stages.Start("saturation of disks", n.data.saturation.run)
 	n.stages.Start("watchdog of transactions", n.data.watchdog.Run)
 	n.stages.Start("space of deleted topics", spaceReclaimer{dirs: n.dirs.data, cluster: n.cluster, log: n.log}.run)
 	if err := await(ctx, n.broker.Unfenced()); err != nil {

@@ -32,7 +32,13 @@ type Survivor struct {
 // OpenSurvivor reads the metadata of a node that does not run. Close it afterwards.
 func OpenSurvivor(cfg nodeconfig.Config, h Host) (*Survivor, error) {
 	log := slog.New(slog.DiscardHandler)
-	d, err := commitlog.OpenDir(h.Disk, cfg.MetadataDir, commitlog.DirOptions{Logger: log, NodeID: cfg.NodeID})
+	walDir, _ := cfg.WALDir(cfg.MetadataDir)
+	d, err := commitlog.OpenDir(h.Disk, cfg.MetadataDir, commitlog.DirOptions{
+		Logger: log, NodeID: cfg.NodeID, WALDir: walDir, WALReplayOnly: true, WithoutWAL: cfg.AcceptsLoss,
+	})
+	if wal, ok := errors.AsType[*commitlog.LostWALError](err); ok {
+		return nil, lostWALs([]*commitlog.LostWALError{wal}, true)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -22,6 +22,8 @@ type Policy struct {
 	MaxDiskLoad float64
 	// EmptyBrokersOnly evens out the load only to fill brokers without replicas.
 	EmptyBrokersOnly bool
+	// Lasting is how long a broker's bytes or traffic must be off its share before they are evened out.
+	Lasting time.Duration
 
 	MaxMoves          int // running in the cluster, with the changes of leaders that a round starts
 	MaxMovesPerBroker int // that one broker sends or receives
@@ -42,11 +44,15 @@ type Round struct {
 }
 
 // Balancer keeps a cluster balanced, a few moves at a time. It stores no plan, and remembers only which brokers and directories
-// it is working on. A new Balancer may therefore stop that work early, but it starts none that the old one would not.
+// it is working on or watching. A new Balancer may therefore stop that work early, but it
+// starts none that the old one would not.
 type Balancer struct {
 	rand *rand.Rand
 	work map[int32]work
 	full map[dirKey]bool
+
+	trends  map[int32]trend
+	planned time.Time // the last round
 }
 
 type dirKey struct {
@@ -76,9 +82,11 @@ func (b *Balancer) Plan(now time.Time, policy Policy, brokers []Broker, parts []
 	if why := p.unsettled(); why != "" {
 		p.unmet = append(p.unmet, Unmet{Goal: Bytes, Reason: "the load is not evened out while " + why, Paused: true})
 	} else if !p.deferred {
+		p.ignorePassing(now.Sub(b.planned))
 		p.even()
 	}
 
+	b.planned = now
 	b.remember(p)
 	return Round{Moves: p.Moves(), DirMoves: p.dirMoves, Cancellations: cancellations, Unmet: p.unmet}
 }
@@ -94,8 +102,10 @@ func (b *Balancer) Watch(brokers []Broker, parts []Partition) {
 func (b *Balancer) recall(p *Plan) {
 	for _, broker := range p.brokers {
 		broker.work = b.work[broker.ID]
+		broker.trend = b.trends[broker.ID]
 		if broker.Open() && broker.load[replicaCount] == 0 {
 			broker.work = working // now, because an earlier goal may give it a replica before its turn comes
+			broker.trend.filling = len(p.parts) > 0
 		}
 		for _, d := range broker.dirs {
 			d.full = b.full[dirKey{broker.ID, d.Path}]
@@ -106,8 +116,11 @@ func (b *Balancer) recall(p *Plan) {
 func (b *Balancer) remember(p *Plan) {
 	b.work = map[int32]work{}
 	b.full = map[dirKey]bool{}
+	b.trends = map[int32]trend{}
 	for _, broker := range p.brokers {
 		b.work[broker.ID] = broker.work
+		broker.trend.filling = broker.trend.filling && broker.work == working
+		b.trends[broker.ID] = broker.trend
 		for _, d := range broker.dirs {
 			b.full[dirKey{broker.ID, d.Path}] = d.full
 		}
@@ -120,6 +133,8 @@ func (p *Plan) unsettled() string {
 		switch {
 		case b.Fenced && b.load[replicaCount] > 0:
 			return fmt.Sprintf("node %d is down", b.ID)
+		case b.Slow && b.load[replicaCount] > 0:
+			return fmt.Sprintf("node %d has a slow disk", b.ID)
 		case b.Stale && !b.Fenced:
 			return fmt.Sprintf("node %d has not reported its load", b.ID)
 		}

@@ -174,9 +174,10 @@ func (b *broker) excess(l load) float64 {
 	return b.load[l]/b.fair[l] - 1
 }
 
-// deviation returns how far a load is from the broker's share. A count that is less than one away cannot get closer.
+// deviation returns how far a load is from the broker's share. A count that is less than one away cannot get closer, and
+// a difference that has not lasted does not count.
 func (b *broker) deviation(l load) float64 {
-	if l.isCount() && math.Abs(b.load[l]-b.fair[l]) < 0.999 {
+	if b.passing[l] || l.isCount() && math.Abs(b.load[l]-b.fair[l]) < 0.999 {
 		return 0
 	}
 	return math.Abs(b.excess(l))

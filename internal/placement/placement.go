@@ -21,6 +21,7 @@ type Broker struct {
 
 	Dirs  []Dir // its log directories that are online; empty if unknown
 	Stale bool  // it has not reported its directories and sizes recently
+	Slow  bool  // one of its disks is set aside
 }
 
 // Open reports whether the broker takes new replicas.
@@ -74,6 +75,8 @@ type Partition struct {
 	Bytes    int64 // of one replica
 	BytesIn  int64 // that each replica receives in a second
 	BytesOut int64 // that the leader sends in a second
+	// LatestIn and LatestOut are the same rates in the latest report, without smoothing. Only Policy.Lasting needs them.
+	LatestIn, LatestOut int64
 
 	PlacedAt time.Time // when it last moved; zero if never
 	ByClient bool      // the last move, or the running one, was not the balancer's

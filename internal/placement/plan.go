@@ -45,6 +45,9 @@ type broker struct {
 	copies int  // moves that it sends or receives
 	lost   bool // it has been fenced for so long that its replicas are rebuilt
 	work   work
+
+	trend   trend
+	passing [numLoads]bool // the load is off its share, but has not been for long
 }
 
 // rack is a group of brokers that fail together.

@@ -10,6 +10,7 @@
 //   - taskmeta: what streams' tasks commit with their offsets: clocks and progress in event time (metadata.go)
 //   - metadata: the cluster as an immutable value, and changes to it (image.go)
 //   - balancing: what the balancer shares with clients: its keys and its status (status.go)
+//   - slowdisk: what brokers, the controller and clients share about disks that are set aside (slowdisk.go)
 //   - queue: what brokers and clients share about job queues: keys, and the counts of jobs
 //   - delay: what brokers, the scheduler and clients share about delay topics: keys, headers and the checkpoint
 //     (checkpoint.go)
@@ -19,5 +20,6 @@
 //     objects, and the status (format.go, names.go)
 //   - points: what they share about restore points: keys, objects, the state in the metadata, and clients' queries
 //     (format.go, queries.go)
+//   - saturation: what brokers tell clients about disks that limit producers
 //   - copying: which settings a clone, an import, a mirror or a restore gets (class.go, filter.go)
 package protocol

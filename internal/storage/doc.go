@@ -6,6 +6,7 @@
 //
 //   - disk: file systems behind one interface: the real one, one in memory that crashes, tears and fills up, and a
 //     plain one in memory (disk.go)
+//   - iosched: when a device gets the I/O that no acknowledgement waits for (doc.go, machine.go)
 //   - wal: a write-ahead log that many files share, so that one fsync is enough for all (wal.go)
 //   - offheap: memory that the garbage collector does not count, for caches and direct writes (offheap.go)
 //   - commitlog: one partition's log on disk: append, read, flush, retention, compaction, recovery (DESIGN.md,

@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/saturation"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/team"
@@ -39,6 +40,8 @@ type Deps struct {
 	Dirs     []*commitlog.Dir
 	// Services returns the health of the services in this process, without waiting. It may be nil.
 	Services func() []ServiceHealth
+	// Saturated returns the directories whose disks limit producers, without waiting. It may be nil.
+	Saturated func() []saturation.Dir
 	// Store describes the store of tiered storage. It is nil if the broker has none.
 	Store Store
 	// Points is nil if Store is.
@@ -169,7 +172,8 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 			sessions: newShareSessions(d.Delivery, s.int("group.share.max.share.sessions"), d.Registerer)},
 		producers: &producerAPIs{permissions: p, failures: f, feed: d.Feed, controller: cc, nodeID: d.NodeID},
 		cluster: &clusterAPIs{permissions: p, failures: f, endpoints: e, controller: cc, replicas: d.Replicas, dirs: d.Dirs,
-			nodeID: d.NodeID, clusterID: d.ClusterID, controllerListeners: d.ControllerListeners, services: d.Services},
+			nodeID: d.NodeID, clusterID: d.ClusterID, controllerListeners: d.ControllerListeners, services: d.Services,
+			saturated: d.Saturated},
 		operations: &operationAPIs{permissions: p, failures: f, controller: cc},
 		acls:       &aclAPIs{permissions: p, failures: f, controller: cc},
 		quotas:     &quotaAPIs{permissions: p, failures: f, controller: cc},

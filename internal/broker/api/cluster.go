@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/saturation"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -32,7 +33,8 @@ type clusterAPIs struct {
 	controller          *controllerClient
 	replicas            *replica.Set
 	dirs                []*commitlog.Dir
-	services            func() []ServiceHealth // may be nil
+	services            func() []ServiceHealth  // may be nil
+	saturated           func() []saturation.Dir // may be nil
 	nodeID              int32
 	clusterID           string
 	controllerListeners []string
@@ -220,8 +222,14 @@ func (api *clusterAPIs) describeLogDirs(c *rpc.Call, q *wire.DescribeLogDirsRequ
 			return t.Topic == p.Topic() && slices.Contains(t.Partitions, p.Index())
 		})
 	}
+	if _, asked := q.Tags.Field(tagged.SlowDisks); asked {
+		a.Tags = ownTag(tagged.SlowDisks, api.replicas.SlowDisks())
+	}
 	if _, asked := q.Tags.Field(tagged.Services); asked && api.services != nil {
 		a.Tags = ownTag(tagged.Services, api.services())
+	}
+	if _, asked := q.Tags.Field(tagged.Saturation); asked && api.saturated != nil {
+		a.Tags = ownTag(tagged.Saturation, api.saturated())
 	}
 	_, dirt := q.Tags.Field(tagged.Dirt)
 	_, deleted := q.Tags.Field(tagged.DeletedTopics)
@@ -236,6 +244,13 @@ func (api *clusterAPIs) describeLogDirs(c *rpc.Call, q *wire.DescribeLogDirsRequ
 		r.TotalBytes, r.UsableBytes = dir.Usage()
 		if deleted {
 			r.Tags = api.deletedIn(dir)
+		}
+		if _, asked := q.Tags.Field(tagged.AbandonedWAL); asked && dir.AbandonedWAL() != nil {
+			reason := ownTag(tagged.AbandonedWAL, dir.AbandonedWAL().Error())
+			if r.Tags != nil {
+				reason.Fields = append(r.Tags.Fields, reason.Fields...)
+			}
+			r.Tags = reason
 		}
 		for _, p := range all {
 			future, lag, size, moving := api.replicas.Moving(p)

@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/storage/commitlog"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // fetch is a set of partitions and the current Fetch request for them. Without a
@@ -58,9 +59,10 @@ type fetch struct {
 	minBytes  int
 	maxBytes  int
 	total     int
-	room      int  // how many bytes the response may keep in memory
-	held      int  // how many bytes it keeps
-	failed    bool // there is something besides records that the client has to know at once
+	room      int           // how many bytes the response may keep in memory
+	held      int           // how many bytes it keeps
+	waited    time.Duration // for the disk, to read them
+	failed    bool          // there is something besides records that the client has to know at once
 	deadline  time.Time
 	judged    int64     // the authorizer's count of changes when denied was set
 	groups    []string  // of the client at that time
@@ -166,6 +168,10 @@ func (f *fetch) ask(c *rpc.Call, q *wire.FetchReader, room int) {
 	}
 	f.total, f.held, f.failed, f.flushing, f.given = 0, 0, false, false, f.given[:0]
 	f.query = replica.ReadQuery{Committed: f.committed, Follower: f.follower, FollowerID: q.ReplicaID, FollowerEpoch: q.ReplicaEpoch, FileRanges: f.version >= oldestBatchFetch}
+	if f.query.Class = iosched.Consume; f.follower {
+		f.query.Class = iosched.CatchUp
+	}
+	f.waited = 0
 	for {
 		p, ok := q.Next()
 		if !ok {
@@ -365,7 +371,7 @@ func (f *fetch) poll() {
 		slot := f.queue[n]
 		p := f.parts[slot]
 		f.drop(p)
-		if f.total > 0 && (f.total >= f.maxBytes || f.held >= f.room) {
+		if f.total > 0 && (f.total >= f.maxBytes || f.held >= f.room || f.waited >= maxDiskWait && f.total >= f.minBytes) {
 			break
 		}
 		f.read(slot, p)
@@ -383,6 +389,10 @@ func (f *fetch) poll() {
 	}
 	f.later = f.later[:0]
 }
+
+// maxDiskWait is how long a fetch waits for cold records before it answers with those that it has. On a busy disk, a full response
+// could take longer than the client waits.
+const maxDiskWait = 500 * time.Millisecond
 
 // heldMost is how many bytes of a response are read into memory before the rest is sent straight from the files.
 const heldMost = 1 << 20
@@ -463,6 +473,7 @@ func (f *fetch) read(slot int32, p *fetchPart) {
 	p.result, p.size = r, size
 	f.total += size
 	f.held += r.held()
+	f.waited += r.Data.Waited()
 	// Reading again at once would not mend the store. And no event would bring the records that follow those from there.
 	f.failed = f.failed || err != nil && !r.Loading || r.Diverging || r.Remote && size > 0
 	if f.follower && f.api.nearest && p.toldHigh >= 0 && r.HighWatermark > p.toldHigh {

@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // Records is what was read for a member. It can be reused after Release.
@@ -71,6 +72,7 @@ func (p *Partition) Read(now time.Time, max int, out *Records) error {
 		return nil
 	}
 	q := replica.ReadQuery{Offset: offset, MaxBytes: max, MinOne: true, Committed: settings.Committed, LeaderEpoch: p.epoch, FetchedEpoch: -1}
+	q.Class = iosched.Consume
 	if err := p.replica.Read(&q, &out.read); errors.Is(err, code.OffsetOutOfRange) {
 		return nil // deleted in the meantime, or the log has lost its end; both are noticed by the next read
 	} else if out.read.Loading {

@@ -69,6 +69,10 @@ type follower struct {
 	lastFetch time.Time
 	barred    bool // the controller would refuse it now, see Admit
 	recopying bool // it was told to empty its log, and has not done so yet; see Recopies
+
+	keepsUp bool // its last fetch had all that the leader had at the one before, a short time earlier
+	held    bool // the high watermark waits for it, since heldAt; see Hold
+	heldAt  time.Time
 }
 
 // State is the replication state of one partition on one broker.
@@ -181,6 +185,9 @@ func (s *State) Become(p Partition, end int64, now time.Time) (newLeadership boo
 		if i := slices.IndexFunc(old, func(o follower) bool { return o.id == id }); i >= 0 {
 			f = old[i]
 		}
+		if slices.Contains(p.ISR, id) {
+			f.held, f.heldAt = false, time.Time{}
+		}
 		s.followers = append(s.followers, f)
 	}
 	return epochMoved
@@ -215,6 +222,7 @@ func (s *State) Fetched(q Fetch, end int64, now time.Time) error {
 	case f.lastEnd >= 0 && q.Offset >= f.lastEnd && f.lastFetch.After(f.caughtUp):
 		f.caughtUp = f.lastFetch // it now has what the leader had then
 	}
+	f.keepsUp = f.lastEnd >= 0 && q.Offset >= f.lastEnd && now.Sub(f.lastFetch) < HoldTimeout
 	f.end, f.brokerEpoch = q.Offset, q.BrokerEpoch
 	f.lastEnd, f.lastFetch = end, now
 	return nil
@@ -261,7 +269,7 @@ func (s *State) Reach(own int64) int64 {
 		return s.watermark
 	}
 	for i := range s.followers {
-		if f := &s.followers[i]; s.counts(f) {
+		if f := &s.followers[i]; s.counts(f) || f.held {
 			own = min(own, f.end)
 		}
 	}

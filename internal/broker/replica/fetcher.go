@@ -19,13 +19,14 @@ import (
 
 // source is where a fetcher gets its partitions from. Partitions whose records count only
 // once they are on disk have a fetcher of their own, and so has each log directory, so that
-// a slow disk holds up nobody else. So have throttled partitions: they come by the megabyte,
-// and producers would wait for that in the others.
+// a slow disk holds up nobody else. So have throttled partitions and those that catch up: they come by the
+// megabyte, and producers would wait for that in the others.
 type source struct {
 	leader    int32
 	dir       *commitlog.Dir
 	durable   bool
 	throttled bool
+	behind    bool
 	number    int32 // of the fetcher, less than num.replica.fetchers
 }
 
@@ -90,6 +91,8 @@ type copied struct {
 	at        position // where the leader continues
 	failures  int      // in a row
 	retry     time.Time
+	lag       int64 // offsets behind the high watermark, after the last large response
+	losing    bool  // that has not shrunk
 }
 
 // retryFirst is the delay after the first failure of a partition. A follower often learns of a
@@ -497,6 +500,7 @@ func (f *fetcher) settle() {
 		}
 		l := c.partition.Log()
 		if b := l.Bounds(); b.Flushed < b.End {
+			f.writeOut(c)
 			f.logs = append(f.logs, l)
 		}
 		if m := c.partition.copying.Load(); m != nil {
@@ -590,8 +594,13 @@ func (f *fetcher) apply(c *copied, d *wire.FetchResponsePartitionData) {
 		}
 		f.log.Info("truncated to the leader's log", "event", "replica_truncated", "topic", c.partition.topic, "partition", c.partition.index, "from", before.End, "to", after.End, "high_watermark", before.HighWatermark)
 	default:
-		c.partition.Log().Throttle()
-		changed, err = c.partition.receive(c.at, d)
+		if len(d.Records) > 0 {
+			f.writeOut(c)
+			c.partition.Log().Throttle()
+		}
+		if changed, err = c.partition.receive(c.at, d); err == nil {
+			f.noteLag(c, d)
+		}
 	}
 	if err != nil {
 		f.postpone(c, err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/klamm/klamm/internal/storage/commitlog"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // While a topic is restored from a point, each replica fills its own log from the store. Meanwhile it neither leads nor
@@ -32,7 +33,7 @@ func (p *Partition) BeginFill(offset int64) error {
 
 // Fill appends batches with the offsets and epochs that they have. The caller has checked the bytes.
 func (p *Partition) Fill(batches []byte) error {
-	p.Log().Throttle()
+	p.Log().WriteOut(iosched.Bulk)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()

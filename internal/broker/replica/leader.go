@@ -322,6 +322,7 @@ func (p *Partition) UnderMinISR() bool {
 // have happened since.
 func (p *Partition) Followed(q *ReadQuery, now time.Time) error {
 	f := isr.Fetch{Replica: q.FollowerID, LeaderEpoch: q.LeaderEpoch, BrokerEpoch: q.FollowerEpoch, Offset: q.Offset}
+	slow := p.slowFollower(q.FollowerID)
 	p.mu.Lock()
 	b := p.Log().Bounds()
 	if p.flushDeferred && q.Offset > b.Flushed {
@@ -330,9 +331,10 @@ func (p *Partition) Followed(q *ReadQuery, now time.Time) error {
 	}
 	p.requireStart(b)
 	err := p.state.Fetched(f, b.End, now)
+	welcome := err == nil && p.welcome(slow, now)
 	moved := err == nil && p.advance()
 	moved = err == nil && p.state.Starts(q.FollowerID, q.FollowerStart) || moved
-	joins := err == nil && p.state.Joins(q.FollowerID, now) && now.Sub(p.refused) > patience
+	joins := welcome && p.state.Joins(q.FollowerID, now) && now.Sub(p.refused) > patience
 	p.checkDrained()
 	p.mu.Unlock()
 	if moved {

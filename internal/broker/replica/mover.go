@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // place is where a partition's log is.
@@ -382,8 +383,8 @@ func (m *mover) catchUp(ctx context.Context, p *Partition, from, c *place) error
 			}
 			continue
 		}
-		c.log.Throttle()
-		n, err := transfer(from.log, c.log)
+		c.log.WriteOut(iosched.Bulk)
+		n, err := transfer(from.log, c.log, iosched.Bulk)
 		if err != nil {
 			return err
 		}
@@ -410,14 +411,14 @@ var moveCopy = commitlog.Copy{ID: -1}
 const movePinTTL = 365 * 24 * time.Hour
 
 // transfer copies up to a chunk from the end of one log to another, and returns the number of bytes.
-func transfer(from, to *commitlog.Log) (int, error) {
+func transfer(from, to *commitlog.Log, class iosched.Class) (int, error) {
 	at, end := to.Bounds().End, from.Bounds().End
 	if at >= end {
 		return 0, nil
 	}
 	var s commitlog.Slice
 	defer s.Release()
-	if err := from.Read(&s, at, end, chunk, true, commitlog.ReadBytes); err != nil {
+	if err := from.Read(&s, at, end, chunk, true, commitlog.ReadBytes.As(class)); err != nil {
 		return 0, err
 	}
 	if !from.Pin(moveCopy, at, movePinTTL) {
@@ -441,7 +442,7 @@ func (p *Partition) reflect(from, c *place, cuts uint32) error {
 	}
 	for n := 1; n > 0; {
 		var err error
-		if n, err = transfer(from.log, c.log); err != nil {
+		if n, err = transfer(from.log, c.log, iosched.Foreground); err != nil {
 			return err
 		}
 	}

@@ -51,6 +51,7 @@ type Partition struct {
 	evicting  sync.Mutex  // held across the fsync of Evict; only the end of tiering waits for it
 	// current says that the replica has led or followed since it was opened, so it is no old copy with old metadata.
 	current atomic.Bool
+	behind  atomic.Bool // as a follower, it lacks more than one response holds; see catchup.go
 
 	traffic   traffic
 	throttled throttled

@@ -218,7 +218,11 @@ func (p *Partition) propose(s *Set, epoch int64, now time.Time) *isr.Change {
 	if c := p.state.Pending(); c != nil {
 		return c
 	}
+	m, known := p.in(image)
 	p.state.Admit(func(id int32, epoch int64) bool {
+		if known && m.Spares(s.SlowDisks(), id, p.state.EffectiveMinISR()) {
+			return false
+		}
 		b := image.Broker(id)
 		return b != nil && b.Active() && (epoch == -1 || epoch == b.Epoch)
 	})

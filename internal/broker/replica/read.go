@@ -7,6 +7,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/storage/commitlog"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // ReadQuery is what a Fetch asks of one partition.
@@ -23,6 +24,9 @@ type ReadQuery struct {
 	FollowerID    int32 // its broker id
 	FollowerEpoch int64 // its broker epoch (KIP-903)
 	FollowerStart int64 // where its log starts
+
+	// Class is how the read is scheduled if it needs the disk. With the zero value, it does not wait for a turn.
+	Class iosched.Class
 }
 
 // ReadResult is the result of one read. It can be reused after Data.Release.
@@ -146,7 +150,7 @@ func (p *Partition) readLog(l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, 
 		return nil
 	}
 
-	err := l.Read(&out.Data, q.Offset, limit, q.MaxBytes, q.MinOne, q.mode())
+	err := l.Read(&out.Data, q.Offset, limit, q.MaxBytes, q.MinOne, q.mode().As(q.Class))
 	switch {
 	case err == nil:
 	case p.Log() != l: // it has just moved to another log directory

@@ -149,11 +149,16 @@ func (r *replicator) assignOne(p *Partition, told map[*fetcher]bool) {
 	leader, epoch := p.Leader()
 	var f *fetcher
 	if leader >= 0 && leader != r.self {
+		if p.fetcher == nil && p.Log().Bounds().End == 0 && !p.inSync(p.self) { // a new replica of an old partition
+			p.behind.Store(true)
+		}
+
 		s := source{
 			leader:    leader,
 			dir:       p.dir(),
 			durable:   p.Log().Options().FlushBeforeAck,
 			throttled: r.throttle(p) != nil,
+			behind:    p.catchesUp(),
 			number:    p.index % r.fetchersEach.Load(),
 		}
 		if f = r.fetchers[s]; f == nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/slowdisk"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
@@ -66,6 +67,8 @@ type Set struct {
 	cfg    Config
 	log    *slog.Logger
 	remote Remote // nil in tests without tiered topics
+
+	slowDisks atomic.Pointer[slowdisk.List] // see NoteSlowDisks
 
 	// observing is held by Observe, and while logs are opened again. It guards the next three fields.
 	observing sync.Mutex

@@ -35,7 +35,8 @@ func Doctor(a *app.App) *cobra.Command {
 addresses, clock, and the time to produce and consume a record). The exit code is 6 if a check
 fails. The checks write up to 16 MiB to the data directory and create a topic named
 klamm-doctor-..., and delete both at the end. With tiered storage, each broker writes, reads, lists
-and deletes an object in its store; with --config, this machine does so too.`,
+and deletes an object in its store; with --config, this machine does so too. It also warns of
+brokers whose disks have limited producers for most of the last minute.`,
 		Example: `  klamm doctor
   klamm doctor -b broker.example:9092          # can clients on this machine use the cluster?
   klamm doctor --data-dir /var/lib/klamm
@@ -169,6 +170,7 @@ func (d *doctor) examine(c *cobra.Command, trip bool) error {
 			return nil
 		}
 	}
+	d.say(way.diskLoad(ctx)...) // first, because a saturated disk can make the round trip use up the timeout
 	if trip {
 		d.say(roundTrip(ctx, d.a, c)...)
 	}

@@ -64,6 +64,14 @@ func (w *way) ask(ctx context.Context) (check, bool) {
 	return k, false
 }
 
+// diskLoad warns of brokers whose disks limit producers. It returns nothing if there are none.
+func (w *way) diskLoad(ctx context.Context) []check {
+	brokers := client.Map(w.md.Brokers, func(b kmsg.MetadataResponseBroker) int32 { return b.NodeID })
+	return client.Map(health.CheckDiskLoad(ctx, w.cl, brokers), func(r health.Result) check {
+		return check{r.Check, warn, r.Detail, strings.ReplaceAll(r.Try, "; ", "\n")}
+	})
+}
+
 // needed are the APIs that klamm's commands and most clients depend on.
 var needed = [...]kmsg.Key{
 	kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.Metadata, kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.FindCoordinator, kmsg.JoinGroup, kmsg.Heartbeat,

@@ -200,6 +200,10 @@ func nodes() board {
 				graph(8, "Maintenance", "Deleted segments and journal writes.", "ops",
 					query{rate("klamm_log_deleted_segments_total", ""), "segments deleted {{directory}}"}, query{rate("klamm_log_checkpoints_total", ""), "journal {{directory}}"}),
 				graph(8, "Recovered after a crash", "Bytes read to recover logs.", "bytes", query{on("klamm_log_recovered_bytes_total", ""), "{{instance}} {{directory}}"}),
+				graph(12, "Saturation", "Share of time in which the disk held producers up. klamm cluster health names the remedies.",
+					"percentunit", query{rate("klamm_log_disk_saturated_seconds_total", ""), "{{instance}} {{directory}}"}),
+				graph(12, "Write-ahead log", "Bytes that are written twice. klamm.wal.dirs moves them to another volume.",
+					"Bps", query{rate("klamm_log_wal_bytes_total", ""), "{{instance}} {{directory}}"}),
 			}},
 			{"Compaction", 8, []panel{
 				graph(8, "Not compacted yet", "Dirty part of the dirtiest log, in percent. It is compacted once min.cleanable.dirty.ratio is reached.", "percent",

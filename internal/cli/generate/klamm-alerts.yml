@@ -128,6 +128,16 @@ groups:
           summary: "{{ $labels.directory }} of {{ $labels.instance }} will be full within a day at the rate of the last six hours."
           description: "When the disk is full, producers are refused."
           runbook: "`klamm topic list -o wide` shows the size of topics; shorten their retention with `klamm topic alter TOPIC --set retention.ms=...`."
+      - alert: KlammDiskSaturated
+        expr: >-
+          rate(klamm_log_disk_saturated_seconds_total[5m]) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of {{ $labels.directory }} on {{ $labels.instance }} is saturated {{ $value | humanizePercentage }} of the time."
+          description: "The disk limits producers. Their latency rises, and they may time out."
+          runbook: "`klamm cluster health` names the remedies that apply, such as a second volume, larger batches or more nodes."
       - alert: KlammPartitionNotCompacted
         expr: >-
           kafka_log_logcleanermanager_uncleanable_partitions_count > 0

@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/protocol/slowdisk"
 )
 
 // Patience limits requests to every broker, so that one that does not answer does not delay the others.
@@ -56,6 +57,7 @@ type Cluster struct {
 	// Only Check sets these.
 	balancer    *balancer.Status  // nil if there is none
 	laterTopics kadm.TopicDetails // as of after the balancer's status; usually nil
+	slowDisks   slowdisk.List     // those that are set aside
 }
 
 // Describe asks the cluster for its brokers, and with topics for its topics too.

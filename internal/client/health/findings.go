@@ -49,6 +49,8 @@ func (s *Cluster) findings(report Report, versions map[int32]Version, minISR map
 			return Finding{Result: r, Cause: "controller"}
 		case explained[r.Check]:
 			return Finding{Result: r, Cause: "brokers"}
+		case s.followsFromSlowDisks(r.Check, thin):
+			return Finding{Result: r, Cause: SlowDisks}
 		}
 		return Finding{Result: r}
 	})

@@ -29,9 +29,9 @@ const (
 
 // Result is the result of one check.
 type Result struct {
-	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions,
+	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions, disk_load,
 	// single_copies, leaders, topics, log_dirs, disk_space, balancer, feature_levels, compaction, certificates, delay_topics,
-	// tiered_storage, backups, mirrors, services, connectors, queries or stuck_groups.
+	// wal_dirs, tiered_storage, backups, mirrors, services, connectors, queries, slow_disks or stuck_groups.
 	// Clusters of one broker have no quorum, single_copies and leaders.
 	Check  string `json:"check"`
 	Status string `json:"status"` // ok, bad, warning or unknown
@@ -71,8 +71,9 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	backups, restoring := checkBackups(ctx, cl)
 
 	// A service that hangs must not add its timeouts to the brokers'.
-	var services, delays, mirrors []Result
+	var services, delays, mirrors, disks []Result
 	var asking sync.WaitGroup
+	asking.Go(func() { disks = CheckDiskLoad(ctx, cl, s.Answering()) })
 	if !restoring {
 		asking.Go(func() { services = s.checkServices(ctx, cl, o.Services) })
 		delays = s.checkDelayTopics(ctx, cl)
@@ -84,15 +85,16 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	}
 
 	versions := Versions(ctx, cl, s.Answering())
+	s.askSlowDisks(ctx, cl, versions)
 	report := s.checks(versions, minISRs, LogDirs(ctx, cl), o.MinFree)
 	report = slices.Concat(
 		report, s.checkBalancer(cl.Now()), checkFeatures(ctx, cl),
 		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), delays,
-		checkTiers(ctx, cl), backups,
+		s.checkWALs(ctx, cl), checkTiers(ctx, cl), backups,
 	)
 
 	asking.Wait()
-	return s.findings(slices.Concat(report, mirrors, services), versions, minISRs), nil
+	return s.findings(slices.Concat(report, disks, mirrors, services), versions, minISRs), nil
 }
 
 // Err returns a failure if a check is bad.
@@ -104,8 +106,9 @@ func (checks Report) Err() error {
 	if i := slices.IndexFunc(failed, func(k Result) bool { return k.Check == "controller" }); i > 0 {
 		failed[0] = failed[i] // without it, nothing else can get better
 	}
-	if i := slices.IndexFunc(failed, func(k Result) bool { return k.Check == "log_dirs" || k.Check == "disk_space" }); i > 0 && strings.HasPrefix(failed[0].Check, "under_") {
-		failed[0] = failed[i] // replicas on a full or failed disk fall out of sync
+	ofDisks := func(k Result) bool { return k.Check == "log_dirs" || k.Check == "disk_space" || k.Check == SlowDisks }
+	if i := slices.IndexFunc(failed, ofDisks); i > 0 && strings.HasPrefix(failed[0].Check, "under_") {
+		failed[0] = failed[i] // replicas on a full, failed or slow disk fall out of sync
 	}
 	return &failure.Error{
 		Code: failure.CodeUnhealthy, What: fmt.Sprintf("the cluster is unhealthy: %d of %s failed", len(failed), humanize.Count(len(checks), "check")),
@@ -174,6 +177,7 @@ func (s *Cluster) checks(versions map[int32]Version, minISR map[string]int, dirs
 	list = append(list, s.checkPartitions(minISR)...)
 	if several {
 		list = append(list, s.checkCopies(), s.checkLeaders())
+		list = append(list, s.checkSlowDisks()...)
 	}
 	return append(list, s.checkDirs(dirs, free)...)
 }

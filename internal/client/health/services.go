@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,8 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/registryclient"
@@ -119,20 +116,8 @@ func (s *Cluster) servicesBesideBrokers(ctx context.Context, cl *client.Client) 
 	return slices.Concat(found...)
 }
 
-func servicesBeside(ctx context.Context, cl *client.Client, broker int32) (found []serviceHealth) {
-	request := kmsg.NewPtrDescribeLogDirsRequest()
-	request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // not nil, which would ask for all
-	request.UnknownTags.Set(tagged.Services, nil)
-	response, err := cl.Broker(int(broker)).RetriableRequest(ctx, request)
-	if err != nil {
-		return nil
-	}
-
-	response.(*kmsg.DescribeLogDirsResponse).UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == tagged.Services && json.Unmarshal(value, &found) != nil {
-			found = nil
-		}
-	})
+func servicesBeside(ctx context.Context, cl *client.Client, broker int32) []serviceHealth {
+	found := askLogDirs[serviceHealth](ctx, cl, broker, tagged.Services)
 	for i := range found {
 		found[i].place = fmt.Sprintf("on node %d", broker)
 	}

@@ -110,5 +110,8 @@ func (s *Settings) staleAfter() time.Duration { return 3 * s.interval }
 // window is the time over which rates are smoothed.
 func (s *Settings) window() time.Duration { return min(30*s.interval, 5*time.Minute) }
 
+// lasting is how long a difference in bytes or traffic must last before it is evened out.
+func (s *Settings) lasting() time.Duration { return min(12*s.interval, 2*time.Minute) }
+
 // stuckAfter is how long a move may copy nothing before it counts as a stall.
 func (s *Settings) stuckAfter() time.Duration { return max(6*s.interval, time.Minute) }

@@ -39,9 +39,10 @@ type partitionLoad struct {
 	replicas []replicaLoad
 	bytes    int64 // of the largest replica when one was last reported
 
-	in, out  float64 // smoothed bytes in a second
-	weight   float64 // of the samples in them, from 0 to 1
-	latestIn int64
+	in, out float64 // smoothed bytes in a second
+	weight  float64 // of the samples in them, from 0 to 1
+
+	latestIn, latestOut int64
 }
 
 type replicaLoad struct {
@@ -159,7 +160,7 @@ func (p *partitionLoad) replica(broker int32) *replicaLoad {
 }
 
 func (p *partitionLoad) sample(in, out int64, weight float64) {
-	p.latestIn = in
+	p.latestIn, p.latestOut = in, out
 	if weight <= 0 {
 		return
 	}

@@ -144,6 +144,7 @@ func (m *Machine) Plan(now time.Time, s *controller.Survey) *Round {
 func (m *Machine) policy(now time.Time, s *controller.Survey) placement.Policy {
 	policy := m.settings.policy
 	policy.EmptyBrokersOnly = policy.EmptyBrokersOnly || now.Before(m.warmAt)
+	policy.Lasting = m.settings.lasting()
 	if s.SlowDisk() {
 		policy.MaxMoves = max(1, policy.MaxMoves/2)
 		policy.MaxMovesPerBroker = max(1, policy.MaxMovesPerBroker/2)

@@ -102,6 +102,7 @@ func (m *Machine) describeBroker(now time.Time, s *controller.Survey, b *metadat
 	total int64) placement.Broker {
 	out := placement.Broker{ID: b.ID, Cordoned: s.Cordoned(b), Draining: s.Draining(b.ID), Fenced: !seen.up, Stale: true}
 	out.NoStore = !b.HasStore()
+	out.Slow = s.SetAside(b.ID)
 	if b.Rack != nil {
 		out.Rack = *b.Rack
 	}
@@ -138,6 +139,8 @@ func describePartition(p *metadata.Partition, load *partitionLoad) placement.Par
 		out.PlacedAt = time.Unix(int64(p.PlacedAt), 0)
 	}
 	out.BytesOut = int64(load.out) + out.BytesIn*int64(len(out.Replicas)-1)
+	out.LatestIn = load.latestIn
+	out.LatestOut = load.latestOut + load.latestIn*int64(len(out.Replicas)-1)
 
 	for _, id := range p.Replicas {
 		if p.Leader == metadata.NoLeader || !slices.Contains(p.ISR, id) {

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/placement"
 	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/slowdisk"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -37,6 +38,8 @@ type world struct {
 	data    map[wire.UUID][]modelPartition
 	copies  map[replicaID]float64 // bytes that new replicas have so far
 	noise   float64               // by what part the traffic varies from report to report
+
+	slowDisks slowdisk.List // that leaders know of
 
 	moves  int
 	copied int64
@@ -296,7 +299,7 @@ func (w *world) replicate() {
 			return
 		}
 		for _, id := range p.Replicas {
-			if !slices.Contains(p.ISR, id) && !w.brokers[id].down && !w.brokers[id].failed {
+			if !slices.Contains(p.ISR, id) && !w.brokers[id].down && !w.brokers[id].failed && !p.Spares(w.slowDisks, id, 2) {
 				behind = append(behind, replicaID{t.ID, index, id})
 				if slices.Contains(p.Adding, id) {
 					sending[p.Leader]++
@@ -471,7 +474,7 @@ func (w *world) settle() {
 	quiet := 0
 	for range 5000 {
 		quiet++
-		if r := w.step(); len(r.Orders)+len(w.status.Moves) > 0 || w.env.Now.Before(w.machine.warmAt) {
+		if r := w.step(); len(r.Orders)+len(w.status.Moves) > 0 || w.env.Now.Before(w.machine.warmAt) || w.watches() {
 			quiet = 0
 		}
 		if quiet == 2 {
@@ -479,6 +482,12 @@ func (w *world) settle() {
 		}
 	}
 	w.t.Fatalf("the cluster does not settle: %+v", w.status)
+}
+
+// watches reports whether the balancer waits to see if a difference lasts.
+func (w *world) watches() bool {
+	passing := func(u balancing.Unmet) bool { return strings.Contains(u.Reason, "has not had that") }
+	return slices.ContainsFunc(w.status.Unmet, passing)
 }
 
 // rest settles, and does so again until a day's rest of the partitions frees no further move.

@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/slowdisk"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -20,6 +21,7 @@ type Survey struct {
 
 	env   Env // only the keys and the file
 	disks map[int32]disks
+	aside slowdisk.List
 }
 
 // Take is a Decision that fills in the survey, and changes nothing.
@@ -29,6 +31,7 @@ func (s *Survey) Take(img *metadata.Image, env *Env) ([]metadata.Record, wire.Me
 		AutoRebalance: env.Defaults.AutoRebalance,
 		env:           Env{Keys: env.Keys, Static: env.Static},
 		disks:         map[int32]disks{},
+		aside:         env.Sessions.aside,
 	}
 	for id, d := range env.Sessions.disks {
 		s.disks[id] = d
@@ -65,8 +68,11 @@ func (s *Survey) SlowDisk() bool {
 			return true
 		}
 	}
-	return false
+	return len(s.aside) > 0
 }
+
+// SetAside reports whether a broker has a disk that is set aside.
+func (s *Survey) SetAside(broker int32) bool { return s.aside.Names(broker) }
 
 // Order is one change that the balancer has planned.
 type Order struct {

@@ -287,7 +287,9 @@ func withoutDirectories(img *metadata.Image, env *Env, broker int32) []metadata.
 // Idle reports whether a heartbeat in the broker's current epoch only renews its session, so that there is nothing
 // to decide.
 func Idle(b *metadata.Broker, q *wire.BrokerHeartbeatRequest) bool {
-	return b.Active() && !q.WantFence && !q.WantShutDown && len(q.OfflineLogDirs) == 0 && q.Tags == nil && !recordons(b, q)
+	_, unwritable := q.Tags.Field(tagged.UnwritableDirs)
+	_, slow := q.Tags.Field(tagged.SlowDirs)
+	return b.Active() && !q.WantFence && !q.WantShutDown && len(q.OfflineLogDirs) == 0 && !unwritable && !slow && !recordons(b, q)
 }
 
 // recordons reports whether a heartbeat changes which log directories take no new replicas (KIP-1066).

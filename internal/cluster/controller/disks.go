@@ -56,6 +56,8 @@ type diskHealth int8
 const (
 	diskHealthy diskHealth = iota
 	diskSlow
+	// diskAside answers, but has been far slower than its peers for some time.
+	diskAside
 	// diskStalled has only just stopped answering. Under the same load, a slow one may do so at any moment.
 	diskStalled
 	diskUnwritable
@@ -90,6 +92,8 @@ func (e *Env) diskHealth(b *metadata.Broker, p *metadata.Placement) diskHealth {
 		return diskStalled
 	case unwritable:
 		return diskUnwritable
+	case p.SetAside(e.Sessions.aside, b.ID):
+		return diskAside
 	case slow:
 		return diskSlow
 	}
@@ -117,7 +121,7 @@ func (e *Env) outdone(img *metadata.Image, b *metadata.Broker, p *metadata.Place
 			return false
 		}
 		other := e.diskHealth(img.Broker(id), p)
-		return other == diskHealthy || other == diskSlow && own == diskUnwritable
+		return other == diskHealthy || other < diskStalled && own == diskUnwritable
 	})
 }
 
@@ -128,4 +132,9 @@ func (c *change) outdone(id int32) bool {
 		p.ISR = slices.DeleteFunc(slices.Clone(p.ISR), c.lacksStore)
 	}
 	return c.env.outdone(c.img, c.img.Broker(id), &p)
+}
+
+// keptOut reports whether a replica's disk keeps it from joining the ISR.
+func (c *change) keptOut(id int32) bool {
+	return c.full(id) || c.Spares(c.env.Sessions.aside, id, c.minISR)
 }

@@ -26,10 +26,11 @@ func (c *change) mustDrain() bool {
 	return !c.drained && c.leader == id && slices.Contains(c.ISR, id) && c.alive(id) && c.img.Broker(id).Reports()
 }
 
-// preferredCanLead reports whether the first replica is in sync and can be written to.
+// preferredCanLead reports whether the first replica is in sync, can be written to, and need not leave it to a faster one.
 func (c *change) preferredCanLead() bool {
 	id := c.Replicas[0]
-	return c.fit(id) && !c.full(id) && !c.yields(id)
+	_, slow := c.fasterThan(id)
+	return c.fit(id) && !c.full(id) && !c.yields(id) && !slow
 }
 
 // finishHandover takes the second step. The leader stays if its successor has failed in the meantime.
@@ -39,6 +40,8 @@ func (c *change) finishHandover() {
 		c.leader = successor
 	} else if c.preferredCanLead() {
 		c.election = preferred
+	} else if successor, ok := c.fasterThan(c.leader); ok {
+		c.leader = successor
 	}
 }
 

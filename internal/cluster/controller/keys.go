@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/slowdisk"
 )
 
 // Names of topic configs that decisions depend on.
@@ -52,6 +53,10 @@ func ConfigKeys() []config.Key {
 				"That one may have been restored from a snapshot, which only a comparison of the logs shows."},
 		{Name: "auto.leader.rebalance.enable", Scope: config.Broker, Kind: config.Boolean, Default: "true",
 			Doc: "Whether leadership returns to the preferred replicas by itself, a few seconds after they are in sync again."},
+		{Name: slowdisk.KeyEnable, Scope: config.Broker, Kind: config.Boolean, Default: "true", Update: config.ClusterWide,
+			Since: "0.7",
+			Doc: "Whether a disk that is far slower than its peers gives up its leaderships, and leaves the in-sync replicas " +
+				"of partitions that can spare it. Otherwise every write with acks=all waits for it."},
 		{Name: quotaSamples, Scope: config.Broker, Kind: config.Int, Default: "11", Check: config.Positive(),
 			Doc: "The number of samples that the quota controller_mutation_rate is based on. A client can create and delete at once as many partitions as its quota allows in all of them."},
 		{Name: quotaSampleSize, Scope: config.Broker, Kind: config.Int, Default: "1", Check: config.Positive(),

@@ -88,6 +88,11 @@ func electOne(img *metadata.Image, env *Env, name string, n int32, kind int8) (*
 	if kind == ElectPreferred && c.lacksStore(p.Replicas[0]) {
 		return r, errNoStore(code.PreferredLeaderNotAvailable, name, p.Replicas[0])
 	}
+	if _, slow := c.fasterThan(p.Replicas[0]); slow && kind == ElectPreferred {
+		return r, code.Errorf(code.PreferredLeaderNotAvailable,
+			"Broker %d, the preferred leader of %s-%d, has a slow disk that is set aside. See klamm cluster health.",
+			p.Replicas[0], name, n)
+	}
 	if kind == ElectPreferred && (c.leader != p.Replicas[0] && !(c.handover && c.preferredCanLead())) {
 		return r, code.Errorf(code.PreferredLeaderNotAvailable, "Broker %d, the preferred leader of %s-%d, is not alive or not in sync.", p.Replicas[0], name, n)
 	}
@@ -187,6 +192,8 @@ func alterOne(img *metadata.Image, env *Env, t *metadata.Topic, broker int32, rp
 		recovering && len(isr) > 1, recovering && p.RecoveryState == metadata.Recovered:
 		return nil, code.InvalidRequest
 	}
+	c := newChange(img, env, t.ID, rp.PartitionIndex, p, env.minISR(img, t.Name))
+	c.ISR, c.election = isr, stay
 	for i, id := range isr {
 		b := img.Broker(id)
 		// A member without an epoch only has to be alive, as in older versions, but one that joins must name its
@@ -196,15 +203,13 @@ func alterOne(img *metadata.Image, env *Env, t *metadata.Topic, broker int32, rp
 			epoch := rp.NewIsrWithEpochs[i].BrokerEpoch
 			stale = epoch != b.Epoch && (epoch != -1 || !slices.Contains(p.ISR, id))
 		}
-		if !alive(img, p.Placement, id) || stale || !slices.Contains(p.ISR, id) && env.diskHealth(b, p.Placement) >= diskStalled {
+		if !alive(img, p.Placement, id) || stale || !slices.Contains(p.ISR, id) && c.keptOut(id) {
 			if version > 1 {
 				return outdate(t.ID, rp.PartitionIndex, p), code.IneligibleReplica
 			}
 			return outdate(t.ID, rp.PartitionIndex, p), code.OperationNotAttempted
 		}
 	}
-	c := newChange(img, env, t.ID, rp.PartitionIndex, p, env.minISR(img, t.Name))
-	c.ISR, c.election = isr, stay
 	c.recover = rp.LeaderRecoveryState
 	return c.record(), nil
 }

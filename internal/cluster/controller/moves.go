@@ -53,6 +53,8 @@ func (c *change) reason() string {
 		return "the broker has no store"
 	case c.yields(b.ID):
 		return "tiering is being turned off, and the broker lacks older records"
+	case c.diskHealth(b.ID) == diskAside:
+		return "the disk is far slower than its peers"
 	case c.election == preferred:
 		return "preferred leader election"
 	case c.env.diskHealth(b, &c.Placement) == diskStalled:

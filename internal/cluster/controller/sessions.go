@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/slowdisk"
 )
 
 // Sessions remember when each broker last sent a heartbeat, which brokers the failure detector has given up, and which
@@ -15,6 +16,7 @@ type Sessions struct {
 	since map[int32]time.Time // when brokers became active
 	lost  map[int32]bool
 	disks map[int32]disks // of brokers with slow or unwritable log directories
+	aside slowdisk.List   // see SetAside
 	// unheard are the brokers that were not fenced when the cluster went down, and have sent no heartbeat since.
 	unheard   map[int32]bool
 	reports   reports

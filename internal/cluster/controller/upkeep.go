@@ -27,7 +27,8 @@ var growing = [...]struct{ topic, factor string }{
 
 // Upkeep returns what the controller changes by itself while nothing fails: leaderships return to the preferred replicas
 // (auto.leader.rebalance.enable), internal topics get up to three replicas, and expired tokens and old deleted topics are
-// removed. It has to be called again after each change of the image, and at the time next, unless that is zero.
+// removed. Partitions leave the disks that are set aside. It has to be called again after each change of the image, and
+// at the time next, unless that is zero.
 func Upkeep(img *metadata.Image, env *Env) (recs []metadata.Record, next time.Time) {
 	recs, next = expiredTokens(img, env.Now)
 	forgotten, over := unrestorable(img, env)
@@ -37,6 +38,12 @@ func Upkeep(img *metadata.Image, env *Env) (recs []metadata.Record, next time.Ti
 	recs, overdue := overdueHandovers(img, env)
 	if next = sooner(next, overdue); len(recs) > 0 {
 		return recs, env.Now
+	}
+	if recs = avoidSlowDisks(img, env); len(recs) > 0 {
+		return recs, env.Now
+	}
+	if len(env.Sessions.aside) > 0 { // a successor's disk recovers without a change of the image
+		next = sooner(next, env.Now.Add(UpkeepInterval))
 	}
 	brokers := img.Brokers()
 	if len(brokers) < 2 {

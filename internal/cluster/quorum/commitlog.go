@@ -13,6 +13,7 @@ func LogID() commitlog.ID { return commitlog.ID{Topic: controller.ClusterMetadat
 // LogOptions returns the options of the metadata log, which only the quorum fsyncs and shortens. segmentBytes
 // is metadata.log.segment.bytes; 0 means 1 GiB.
 func LogOptions(segmentBytes int64) commitlog.Options {
+	// Without FlushBeforeAck, the log stays out of the write-ahead log. A voter that loses that volume must not forget entries.
 	return commitlog.Options{SegmentBytes: segmentBytes, RetentionMs: -1, RetentionBytes: -1, Reserved: true}
 }
 

@@ -125,13 +125,14 @@ func (d *decider) upkeep(last, term uint64) []metadata.Record {
 		d.tended, d.due = d.image, next
 		return nil
 	}
-	d.log.Info("moving leaders to their preferred replicas, adding replicas to internal topics, or removing expired tokens and deleted topics", "event", "upkeep", "changes", len(recs))
+	d.log.Info("moving leaders to their preferred replicas, avoiding slow disks, adding replicas to internal topics, "+
+		"or removing expired tokens and deleted topics", "event", "upkeep", "changes", len(recs))
 	return d.add(new(decision), recs, last, term)
 }
 
 // expire decides to fence the brokers whose sessions have ended, and returns the records to write as decide does.
 func (d *decider) expire(last, term uint64) []metadata.Record {
-	d.pulse.renew(d.env.Sessions)
+	d.listen()
 	if at, ok := d.env.Sessions.NextExpiry(d.env.Defaults.SessionTimeout + d.env.SessionGrace); !ok || time.Now().Before(at) {
 		return d.upkeep(last, term)
 	}
@@ -148,7 +149,17 @@ func (d *decider) expire(last, term uint64) []metadata.Record {
 func (d *decider) at(last uint64) {
 	d.env.Now = time.Now()
 	d.env.NextOffset = int64(last) + 1
+	d.listen()
+}
+
+// listen takes in what the pulse has learned from heartbeats.
+func (d *decider) listen() {
 	d.pulse.renew(d.env.Sessions)
+
+	list, _ := d.pulse.slowDisks()
+	if d.env.Sessions.SetAside(list) {
+		d.tended = nil
+	}
 }
 
 // add lets a decision wait for its records, which it returns as one transaction (KIP-868). The loop

@@ -7,6 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+
+	"github.com/klamm/klamm/internal/cluster/controller"
 )
 
 // metrics are the quorum's own metrics.
@@ -59,6 +61,10 @@ func (m *metrics) register(q *Quorum, r prometheus.Registerer) error {
 		}
 		return n
 	})
+	gauge("klamm_controller_slow_disks", "Disks that are set aside because they are slow. 0 except on the active controller.",
+		func() int { return len(q.disksAside()) })
+	gauge("klamm_controller_slow_disk_partitions", "Partitions with fewer copies in sync because a slow disk is set aside.",
+		func() int { return controller.PartitionsAside(q.opt.Feed.Image(), q.disksAside()) })
 	for i, c := range all {
 		if err := r.Register(c); err != nil {
 			for _, done := range all[:i] {

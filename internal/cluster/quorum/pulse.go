@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/cluster/outlier"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -15,6 +16,8 @@ type pulse struct {
 	mu    sync.Mutex      // guards what follows
 	image *metadata.Image // what the active controller has decided; nil on other nodes
 	heard map[int32]heartbeat
+
+	outliers outlier.Detector
 }
 
 type heartbeat struct {
@@ -30,6 +33,7 @@ func (p *pulse) follow(image *metadata.Image) {
 	p.image = image
 	if image == nil {
 		p.heard = nil
+		p.outliers = outlier.Detector{}
 	}
 }
 

@@ -132,12 +132,15 @@ func (q *Quorum) AwaitsVote() bool { return q.membership.awaitsVote() }
 // node leads, and nothing was changed then; REQUEST_TIMED_OUT when this node ceased to lead before the change
 // was committed, and it may still take effect, as after an error of the context; or the decision's own.
 func (q *Quorum) Ask(ctx context.Context, by controller.Asker, m wire.Message) (response wire.Message, at int64, err error) {
+	var slowDisks *wire.Tags
 	if beat, ok := m.(*wire.BrokerHeartbeatRequest); ok {
+		slowDisks = q.compareDisks(beat)
 		a := q.voter.decider.pulse.answer(beat, time.Now())
 		if err := q.awaitConfirmation(ctx); err != nil {
 			return nil, 0, err
 		}
 		if a != nil {
+			a.Tags = slowDisks
 			return a, 0, nil
 		}
 	}
@@ -154,6 +157,9 @@ func (q *Quorum) Ask(ctx context.Context, by controller.Asker, m wire.Message) (
 	}
 
 	a := q.submit(ask)
+	if beat, ok := a.response.(*wire.BrokerHeartbeatResponse); ok {
+		beat.Tags = slowDisks
+	}
 	if isDescribe && a.err == nil {
 		a.response = describe(a.response.(*wire.DescribeQuorumResponse), about)
 	}

@@ -137,6 +137,8 @@ func (b *Broker) tryRegister(ctx context.Context) error {
 	}
 	req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.DeletedFeature, MaxSupportedVersion: 1})
 	req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
+	req.Features = append(req.Features,
+		wire.BrokerRegistrationRequestFeature{Name: metadata.SlowDisksFeature, MaxSupportedVersion: 1})
 	if b.HasStore {
 		req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{
 			Name:                tiering.StoreFeature,

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/cluster/outlier"
 	"github.com/klamm/klamm/internal/cluster/quorum"
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/slowdisk"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -42,6 +44,8 @@ func (b *Broker) SendHeartbeats(ctx context.Context) error {
 	t := b.Cluster.Starvation().NewTimer(interval)
 	defer t.Stop()
 	multiNode := b.Cluster.multiNode
+	samplers := make([]sampler, len(b.Dirs))
+	var handedOver time.Time
 	var before, now dirState
 	unsure := false // the controller may or may not know the state that the last heartbeat had
 	for {
@@ -70,7 +74,12 @@ func (b *Broker) SendHeartbeats(ctx context.Context) error {
 		if i := slices.Index(b.Dirs, b.MetadataDir); i >= 0 && probes[i].stalled() >= hung && !now.equal(&before) && b.Cluster.quorum.Leading() {
 			b.Cluster.quorum.HandOver() // it could not write down that others lead now
 		}
+		if b.slowsController() && time.Since(handedOver) >= handOverPause {
+			handedOver = time.Now()
+			b.Cluster.quorum.HandOver() // every election would wait for this disk
+		}
 		last = time.Now()
+		now.report = b.diskReport(samplers, last)
 		try, cancel := context.WithTimeout(ctx, beatTimeout)
 		_, err := b.beat(try, false, now, unsure || !now.equal(&before))
 		cancel()
@@ -103,7 +112,11 @@ func lookInterval(heartbeats time.Duration, probed bool, probes []diskProbe) tim
 
 // dirState says which log directories have failed, which cannot be written to at present, which are slow, and which take no
 // new replicas.
-type dirState struct{ failed, unwritable, slow, cordoned []wire.UUID }
+type dirState struct {
+	failed, unwritable, slow, cordoned []wire.UUID
+
+	report slowdisk.Report // differs each time, and is no news
+}
 
 // impaired reports whether there is something to repeat in every heartbeat, because a new controller does not know it.
 func (s *dirState) impaired() bool { return len(s.unwritable) > 0 || len(s.slow) > 0 }
@@ -121,7 +134,7 @@ func (b *Broker) dirState(probes []diskProbe) (s dirState) {
 			s.failed = append(s.failed, id)
 			continue
 		}
-		if d.Full() || probes[i].stalled() >= hung {
+		if d.Full() || probes[i].stalled() >= hung || b.walHangs(d) {
 			s.unwritable = append(s.unwritable, id)
 		}
 		if probes[i].slow() {
@@ -141,6 +154,9 @@ func (b *Broker) beat(ctx context.Context, stopping bool, dirs dirState, news bo
 		controller.Unwritable(q, dirs.unwritable)
 		controller.Slow(q, dirs.slow)
 	}
+	if len(dirs.report.Samples)+len(dirs.report.Known) > 0 {
+		q.Tags = outlier.Attach(q.Tags, dirs.report)
+	}
 	_, version := q.Versions()
 	response, at, err := b.Cluster.link.Ask(ctx, controller.Asker{Version: version, Broker: b.Config.NodeID}, q)
 	if err != nil {
@@ -151,6 +167,7 @@ func (b *Broker) beat(ctx context.Context, stopping bool, dirs dirState, news bo
 		return false, code.Error(r.ErrorCode)
 	}
 	b.Replicas.HeardController(time.Now())
+	b.Replicas.NoteSlowDisks(outlier.Read[slowdisk.List](r.Tags))
 	if stopping { // producers that wait for an answer get it once this broker knows that others lead
 		err = b.Cluster.feed.Reached(ctx, at)
 	}

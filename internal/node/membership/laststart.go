@@ -78,7 +78,7 @@ func replicaStatus(b *metadata.Broker, cleanEpoch int64, last *lastStart, inode 
 
 // RecordStart tells the replicas how far they can be trusted, and writes down this start. Call it before the broker
 // registers, when the metadata is up to date.
-func (b *Broker) RecordStart() {
+func (b *Broker) RecordStart() error {
 	d, dir, known := b.Disk, b.MetadataDir.Path(), b.Cluster.Image().Broker(b.Config.NodeID)
 	now := lastStart{incarnation: b.Identity.Incarnation.String(), previous: wire.UUID{}.String()}
 	if known != nil {
@@ -95,8 +95,20 @@ func (b *Broker) RecordStart() {
 				"event", "last_start_not_written", "directory", dir, "error", err)
 		}
 	}
-	save()
-	if now.status == wire.ReplicaRestored {
+
+	// Without their write-ahead log, the replicas are as good as an old copy. The next start must know that too.
+	lostWAL := len(b.dirsWithoutWAL()) > 0
+	if lostWAL {
+		now.status = wire.ReplicaRestored
+		b.PreviousEpoch = -1
+		if err := now.write(d, dir); err != nil {
+			return fmt.Errorf("record the loss of the write-ahead log: %w", err)
+		}
+	} else {
+		save()
+	}
+
+	if now.status == wire.ReplicaRestored && !lostWAL {
 		b.Logger.Warn("the log directories seem to be a copy, and may lack records; their replicas lead only after they "+
 			"were compared with the others", "event", "log_dirs_restored", "directory", dir)
 	}
@@ -106,4 +118,5 @@ func (b *Broker) RecordStart() {
 			save()
 		})
 	}
+	return nil
 }

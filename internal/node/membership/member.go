@@ -52,6 +52,8 @@ func (m Member) RegisterController(ctx context.Context) error {
 		req.Features = append(req.Features, wire.ControllerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
 	req.Features = append(req.Features, wire.ControllerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
+	req.Features = append(req.Features,
+		wire.ControllerRegistrationRequestFeature{Name: metadata.SlowDisksFeature, MaxSupportedVersion: 1})
 	for ctx.Err() == nil {
 		response, err := m.Cluster.Ask(ctx, req)
 		if err == nil {

@@ -64,6 +64,8 @@ type Config struct {
 	LogDirs []string
 	// MetadataDir is the directory of the metadata log, which may be one of LogDirs.
 	MetadataDir string
+	// WALDirs has the directory of the write-ahead log for each of LogDirs. It is empty if they hold their own.
+	WALDirs []string
 	// Store describes the store of tiered storage. It is nil if tiered storage is off, or no store is configured.
 	Store *objectstore.Options
 	// AdminListener is the address (host:port) of the admin listener, or empty for none.

@@ -99,6 +99,14 @@ func ConfigKeys() []config.Key {
 			Doc: "The old name of log.dirs."},
 		{Name: "log.dirs", Scope: config.Broker, Kind: config.List, Null: true,
 			Doc: "The directories that hold the data."},
+		{Name: KeyWALDirs, Scope: config.Broker, Kind: config.List, Null: true,
+			Doc: "Directories on other volumes for the write-ahead log: one for all of log.dirs, or one for each. " +
+				"If not set, each log directory holds its own."},
+		{Name: KeyWALRepair, Scope: config.Broker, Kind: config.Boolean, Default: "false",
+			Doc: "Whether a node that has lost its separate write-ahead log in a crash copies the missing records from other " +
+				"replicas. Otherwise it does not start until that log is back."},
+		{Name: KeyWALAcceptLoss, Scope: config.Broker, Kind: config.List, Null: true,
+			Doc: "The ids of lost write-ahead logs that the node starts without, even if no other replica has their records."},
 		{Name: "node.id", Scope: config.Broker, Kind: config.Int, Null: true, Check: config.NotNegative(),
 			Doc: "The id of this node, unique in the cluster."},
 		{Name: "process.roles", Scope: config.Broker, Kind: config.List, Null: true, Check: config.ListOf("broker", "controller"),

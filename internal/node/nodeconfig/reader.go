@@ -355,6 +355,7 @@ func (r *reader) directories(cfg *Config) {
 	if cfg.MetadataDir = cfg.LogDirs[0]; r.value("metadata.log.dir") != "" {
 		cfg.MetadataDir = filepath.Clean(r.value("metadata.log.dir"))
 	}
+	r.walDirs(cfg)
 }
 
 // authorizer checks the authorizer, and that nodes may work together under it.

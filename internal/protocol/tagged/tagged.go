@@ -39,6 +39,7 @@ const (
 	Starved        = 0x6b7b // for how many more milliseconds a node counts as starved
 	SnapshotPart   = 0x6b7c // a part of a message with a snapshot; the response confirms it
 	CompactedTo    = 0x6b63 // how far the leader of a mirror topic has compacted its log
+	SlowDisks      = 0x6b7f // the latencies of a broker's disks, and the disks that are set aside; clients ask for these too
 )
 
 // Fields in the requests of clients. The response has the answer under the same id.
@@ -51,9 +52,11 @@ const (
 	Dirt          = 0x6b71 // how much of each partition is not compacted yet
 	DeletedTopics = 0x6b72 // the deleted topics in each log directory
 	Services      = 0x6b73 // the health of the services in the broker's process
+	Saturation    = 0x6b7e // the log directories whose disks limit producers
 	RestoreFrom   = 0x6b72 // the deleted topic to restore, instead of creating a new one
 	Restorable    = 0x6b73 // until when deleted topics can be restored; "now" deletes them for good
 	Teams         = 0x6b74 // the status of one team or of all, instead of quotas
+	AbandonedWAL  = 0x6b77 // why a log directory does not use klamm.wal.dirs
 	Store         = 0x6b78 // a query about tiered storage
 	Points        = 0x6b7a // a query about restore points
 	Incarnation   = 0x6b7a // the restore point that the cluster comes from; no request has to ask for it
@@ -103,6 +106,8 @@ var fields = []Field{
 	{"BrokerRegistrationRequest", PageCache, "empty", 0},
 	{"BrokerHeartbeatRequest", UnwritableDirs, "directory ids", Unlimited},
 	{"BrokerHeartbeatRequest", SlowDirs, "directory ids", Unlimited},
+	{"BrokerHeartbeatRequest", SlowDisks, "JSON of slowdisk.Report", Unlimited},
+	{"BrokerHeartbeatResponse", SlowDisks, "JSON of slowdisk.List", Unlimited},
 	{"AlterPartitionRequest", ReplicaReports, "list of wire.ReplicaReport", Unlimited},
 	{"EnvelopeRequest", AskingBroker, "int32", 4},
 	{"EnvelopeRequest", AskingCluster, "text", MaxPortableBytes},
@@ -122,12 +127,18 @@ var fields = []Field{
 	{"DescribeGroupsRequest", Unfinished, "empty", 0},
 	{"DescribeGroupsResponse", GroupHistory, "JSON", Unlimited},
 	{"DescribeGroupsResponse", Unfinished, "JSON", Unlimited},
+	{"DescribeLogDirsRequest", SlowDisks, "empty", 0},
+	{"DescribeLogDirsResponse", SlowDisks, "JSON of slowdisk.List", Unlimited},
 	{"DescribeLogDirsRequest", Dirt, "empty", 0},
 	{"DescribeLogDirsRequest", DeletedTopics, "empty", 0},
 	{"DescribeLogDirsRequest", Services, "empty", 0},
+	{"DescribeLogDirsRequest", Saturation, "empty", 0},
+	{"DescribeLogDirsResponse", Saturation, "JSON of []saturation.Dir", Unlimited},
 	{"DescribeLogDirsResponse", Dirt, "JSON", Unlimited},
 	{"DescribeLogDirsResponse", DeletedTopics, "JSON", Unlimited},
 	{"DescribeLogDirsResponse", Services, "JSON", Unlimited},
+	{"DescribeLogDirsRequest", AbandonedWAL, "empty", 0},
+	{"DescribeLogDirsResponse", AbandonedWAL, "JSON string", Unlimited},
 	{"DescribeClientQuotasRequest", Teams, "empty, or a team's name", MaxPortableBytes},
 	{"DescribeClientQuotasResponse", Teams, "JSON of team.Status", Unlimited},
 

@@ -335,6 +335,7 @@ func (a *appending) finish() error {
 	}
 	l.d.metrics.appends.Inc()
 	l.d.metrics.bytes.Add(float64(a.wrote))
+	l.d.load.appended.Add(a.wrote)
 	var err error
 	if a.o.FlushBeforeAck {
 		if !a.o.FlushByCaller {

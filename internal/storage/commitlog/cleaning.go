@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // cleaning is one cleaning of a log. It belongs to one goroutine, and takes no lock itself.
@@ -188,7 +189,6 @@ type copyOf struct {
 	f        disk.File
 	buf      []byte
 	pos      int64 // of buf in the file
-	paced    int64 // bytes that were handed to the disk
 }
 
 func (o *copyOf) name() string { return o.c.dir.path(o.with.logName() + ".tmp") }
@@ -239,9 +239,11 @@ func (o *copyOf) begin() error {
 		return err
 	}
 	defer h.release()
+	cold := o.c.dir.d.coldReads(iosched.Bulk)
 	for o.pos < o.with.size {
 		n := min(int64(o.c.step), o.with.size-o.pos)
 		o.buf = slices.Grow(o.buf[:0], int(n))[:n]
+		cold.load(h.f, o.pos, o.pos+n, o.with.size)
 		if o.buf, err = pread(h.f, o.pos, o.buf); err != nil {
 			return err
 		}
@@ -253,13 +255,12 @@ func (o *copyOf) begin() error {
 }
 
 func (o *copyOf) write() error {
-	n, err := o.f.WriteAt(o.buf, o.pos)
+	n, err := o.c.dir.d.writeInSteps(o.f, o.buf, o.pos)
 	o.pos += int64(n)
 	o.buf = o.buf[:0]
 	o.c.stats.Written += int64(n)
-	if err == nil && o.pos-o.paced >= writebackStep {
-		err = o.c.dir.d.writeBack(o.f, o.paced, o.pos)
-		o.paced = o.pos
+	if err == nil {
+		err = o.c.dir.d.writeOut(iosched.Bulk, dirtyRanges{{h: &handle{f: o.f}, from: o.pos - int64(n), to: o.pos}})
 	}
 	if err != nil {
 		return err

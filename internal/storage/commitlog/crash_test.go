@@ -83,6 +83,7 @@ type crasher struct {
 	broken bool // the directory has failed, as injected
 	faults bool
 	near   neighbour
+	volume volumeModel
 }
 
 // neighbour is another partition, whose appends share the write-ahead log. It is deleted and
@@ -120,6 +121,10 @@ func newCrasher(seed uint64, h hooks) (*crasher, error) {
 	c.mem.SetSectors(sector, notSegment)
 	c.opt.wal *= int64(sector / disk.MinSectorSize)
 	c.faults = seed%2 == 1
+	if seed%11%3 == 0 {
+		c.opt.WALDir = walVolume
+		c.opt.Flushers = 1 // so that a seed always has the same order of syncs
+	}
 	if err := InitDir(c.mem, "data", Meta{ClusterID: "c", NodeID: 1}); err != nil {
 		return nil, err
 	}
@@ -131,6 +136,7 @@ func newCrasher(seed uint64, h hooks) (*crasher, error) {
 func notSegment(path string) bool { return !strings.HasSuffix(path, ".log") }
 
 func (c *crasher) open() (err error) {
+	c.volume = volumeModel{}
 	if c.d, err = OpenDir(c.mem, "data", c.opt); err == nil {
 		c.l, err = c.d.Open(crashID, c.o, nil)
 	}
@@ -256,6 +262,9 @@ func (c *crasher) run(steps, most int) error {
 }
 
 func (c *crasher) step() error {
+	if c.d.separateWAL() && c.rng.IntN(12) == 0 {
+		return c.volumeStep()
+	}
 	switch c.rng.IntN(8) {
 	case 0, 1:
 		return c.neighbour()
@@ -590,6 +599,13 @@ func (c *crasher) check(m *disk.Mem) error {
 	}
 	opt := c.opt
 	opt.hooks = hooks{noCRC: c.opt.hooks.noCRC, noGenerations: c.opt.hooks.noGenerations, noMark: c.opt.hooks.noMark, cutAll: c.opt.hooks.cutAll, keepGone: c.opt.hooks.keepGone, replayNewer: c.opt.hooks.replayNewer, oldRecent: c.opt.hooks.oldRecent}
+	opt.hooks.lostAsEmpty = c.opt.hooks.lostAsEmpty
+	if opt.WALDir != "" {
+		opt.WALDir = [...]string{walVolume, walVolume, "other", ""}[c.rng.IntN(4)]
+		if c.volume.unmounted || c.rng.IntN(3) == 0 {
+			return c.checkWithoutVolume(m, opt)
+		}
+	}
 	if c.rng.IntN(4) == 0 { // power goes again while it recovers
 		m.PowerOffAfter(1 + c.rng.Int64N(8))
 		if d, err := OpenDir(m, "data", opt); err == nil {
@@ -632,7 +648,7 @@ func (c *crasher) check(m *disk.Mem) error {
 
 // damage changes a bit of the write-ahead log, or of what it has in a segment. Either is repaired.
 func (c *crasher) damage(m *disk.Mem) error {
-	d := &Dir{fs: m, path: "data", opt: c.opt.normal()}
+	d := &Dir{fs: m, path: walHomeOn(m), opt: c.opt.normal()}
 	old, logs, err := d.readShared()
 	if err != nil {
 		return err
@@ -644,11 +660,11 @@ func (c *crasher) damage(m *disk.Mem) error {
 	var name string
 	var pos int64
 	if c.rng.IntN(2) == 0 {
-		files, err := m.List("data/klamm.wal")
+		files, err := m.List(d.path + "/klamm.wal")
 		if len(files) == 0 || err != nil {
 			return nil
 		}
-		name, pos = "data/klamm.wal/"+files[c.rng.IntN(len(files))].Name(), c.rng.Int64N(c.opt.wal)
+		name, pos = d.path+"/klamm.wal/"+files[c.rng.IntN(len(files))].Name(), c.rng.Int64N(c.opt.wal)
 	} else {
 		dir := crashID.dir()
 		if c.rng.IntN(2) == 0 {
@@ -864,6 +880,11 @@ func TestCrashSuiteCatchesMutants(t *testing.T) {
 		"newer segment overwritten":  {replayNewer: true},
 		"klamm.recent after a crash": {oldRecent: true},
 		"cleaned segment not synced": {noCleanSync: true},
+		"separate log not recorded":  {noWALRecord: true},
+		"its commits not recorded":   {noCommitRecord: true},
+		"lost log taken for empty":   {lostAsEmpty: true},
+		"abandoned without a sync":   {abandonUnsynced: true},
+		"abandoned without a record": {abandonUnrecorded: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			points := 0

@@ -539,3 +539,33 @@ func TestATornBatchIsNotTakenForOneChangedByte(t *testing.T) {
 		}
 	}
 }
+
+func TestADamagedLastOffsetAtTheEndOfASegmentIsNoGap(t *testing.T) {
+	const lastOffsetDelta = 26 // its lowest byte
+	for offset := int64(1); offset <= 2; offset++ {
+		m := disk.NewMem(1)
+		initDir(t, m, "data")
+		d := openTestDir(t, m, "data", DirOptions{})
+		defer d.Close()
+
+		l, err := d.Open(crashID, DefaultOptions(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		appendOne(t, l, batch(t, plain(), 1, 3, 100), true)
+
+		f, err := m.Open(l.Segments()[0].Path)
+		if err == nil {
+			_, err = f.WriteAt([]byte{0}, lastOffsetDelta)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var s Slice
+		if err := l.Read(&s, offset, 3, 1000, true, ReadBytes); !errors.As(err, new(*Damage)) {
+			t.Errorf("a read at %d continues at %d: %v", offset, s.NextOffset(), err)
+		}
+		s.Release()
+	}
+}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/iosched"
 	"github.com/klamm/klamm/internal/storage/wal"
 )
 
@@ -30,6 +31,15 @@ type DirOptions struct {
 	// may.
 	ClusterID string
 	NodeID    int32
+	// WALDir is a directory on another volume for the write-ahead log; empty means the log directory.
+	WALDir string
+	// WALSharers is how many log directories have the same WALDir; 0 means 1.
+	WALSharers int
+	// WALReplayOnly creates no new log in WALDir. It is for tools, which do not stop the directory cleanly.
+	WALReplayOnly bool
+	// WithoutWAL reports whether the directory may open although the separate write-ahead log with that id is lost; nil means
+	// no. See Dir.LostWAL.
+	WithoutWAL func(id string) bool
 	// Flushers is how many fsyncs may run at a time; 0 means 4.
 	Flushers int
 	// SyncAllMin is the number of dirty logs from which one syncfs replaces an fdatasync for
@@ -40,6 +50,8 @@ type DirOptions struct {
 	SyncAllMin int
 	// TailCache keeps the newest records of logs for their readers; nil means one of 16 MiB.
 	TailCache *TailCache
+	// Devices has the schedulers, which directories on one device have to share; nil means that there is no other directory.
+	Devices *iosched.Devices
 	// CheckpointBytes is how much is appended to a log before the journal is updated, and so
 	// about how much is read after a crash; 0 means 64 MiB. For logs of the page-cache class
 	// it is four times as much.
@@ -77,6 +89,9 @@ type DirOptions struct {
 // hooks are bugs that tests switch on, to check that the crash suite finds them.
 type hooks struct {
 	ackBeforeSync, noDirSync, noCRC, retrySync, keepHalf, noNameSync, noGenerations, noMark, cutAll, reuseEarly, keepGone, replayNewer, oldRecent, noCleanSync bool
+
+	// These concern a separate write-ahead log.
+	noWALRecord, noCommitRecord, lostAsEmpty, abandonUnsynced, abandonUnrecorded bool
 }
 
 func (h hooks) any() bool { return h != hooks{} }
@@ -96,10 +111,18 @@ type Dir struct {
 	codecs  *record.Codecs
 	hooks   hooks
 
+	separate separateLog
+
 	// rebooted reports that the page cache may have been lost after the logs were written.
 	rebooted bool
 
 	watermarks watermarks
+	load       loadCounters
+
+	device         *iosched.Device
+	separateDevice func() *iosched.Device // of DirOptions.WALDir, once that exists
+	noWriteOut     atomic.Bool
+	checkpointDue  chan struct{}
 
 	flushes   flushQueue
 	writeback writeback
@@ -171,17 +194,28 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Until it released the lock, the last process could change what the file says about its write-ahead log.
+	if meta, err = ReadMeta(f, dir); err != nil {
+		return nil, errors.Join(err, lock.Unlock())
+	}
 	if f, err = caseSensitive(f, dir); err != nil {
 		return nil, errors.Join(fmt.Errorf("open log directory %s: %w", dir, err), lock.Unlock())
 	}
 	d := &Dir{began: time.Now(), fs: f, path: dir, opt: o, meta: meta, lock: lock, cache: o.TailCache, hooks: o.hooks,
 		logs: map[string]*Log{}, options: map[Options]*Options{}, found: map[string]*Log{}, former: map[string]former{},
 		wake: make(chan struct{}, 1), failed: make(chan struct{}), logFailed: make(chan struct{}, 1), codecs: record.NewCodecs(1)}
-	d.metrics = newMetrics(dir)
+	d.findDevices()
+	d.checkpointDue = make(chan struct{}, 1)
+	d.metrics = newMetrics(dir, deviceMetrics(d)...)
 	d.writeback.init()
 	d.flushes.cond.L = &d.flushes.mu
 	d.scratch.New = func() any { return &scratch{} }
 	d.wal = d.newWAL()
+	d.separate.turn, d.separate.record = disk.NewTurn(), meta.wal
+	if err := d.findPreviousWAL(); err != nil {
+		d.Close()
+		return nil, err
+	}
 	d.makeRoomToStart()
 	if err = d.metrics.register(o.Registerer); err == nil {
 		if d.journal, d.clean, err = openJournal(f, dir); err == nil {
@@ -191,6 +225,9 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 	}
 	if err == nil && meta.format < metaFormat {
 		err = d.upgrade()
+	}
+	if err == nil {
+		err = d.startSeparateWAL()
 	}
 	if err != nil {
 		d.Close()
@@ -294,7 +331,7 @@ func (d *Dir) begin() error {
 		return err
 	}
 	d.openRecent()
-	if !d.clean {
+	if !d.clean || d.separate.record.id != "" {
 		list, err := d.fs.List(d.path)
 		if err != nil {
 			return err
@@ -404,16 +441,7 @@ func (d *Dir) recoverAll(ids []ID) error {
 	if err := d.journal.recovered(); err != nil {
 		return err
 	}
-	for name := range shared {
-		if l := d.found[name]; l != nil && l.failure() != nil {
-			kept, err := old.Keep()
-			if err == nil {
-				d.opt.Logger.Error("a partition could not be recovered, so the write-ahead log is kept: it may have records that the partition's files lack", "event", "wal_kept", "partition", name, "kept_as", kept)
-			}
-			return err
-		}
-	}
-	return old.Remove()
+	return d.retireWAL(old, shared)
 }
 
 // clock returns a time in ns that changes of the system's clock do not affect.
@@ -698,6 +726,8 @@ func (d *Dir) Close() error {
 		l.close()
 	}
 	d.wal.Close()
+	d.dropUnusedWAL()
+	d.closeSeparateWAL()
 	if d.journal != nil && d.journal.f != nil {
 		d.journal.f.Close()
 	}
@@ -717,6 +747,7 @@ func (d *Dir) Run(ctx context.Context) error {
 	}
 	inner, cancel := context.WithCancel(ctx)
 	others.Go(func() { d.maintain(inner) })
+	others.Go(func() { d.checkpoints(inner) })
 	others.Go(func() { d.readUnread(inner) })
 	others.Go(func() { d.wal.Run(inner) })
 	for range writebackWorkers {
@@ -780,7 +811,7 @@ func (d *Dir) stop() error {
 	if !whole {
 		return nil
 	}
-	if err := d.wal.Remove(); err != nil {
+	if err := d.removeWAL(); err != nil {
 		return fmt.Errorf("remove the write-ahead log of %s: %w", d.path, err)
 	}
 	d.journal.mu.Lock()

@@ -33,7 +33,7 @@ func TestForeignDirectoriesAreRefusedAndLeftAlone(t *testing.T) {
 			put(m, "data/meta.properties", "#\nversion=1\ncluster.id=x\nnode.id=1\ndirectory.id=AAAAAAAAAAAAAAAAAAAAAA\n")
 		}, DirOptions{}, "Apache Kafka"},
 		"Kafka's checkpoints": {func(m *disk.Mem) { put(m, "data/replication-offset-checkpoint", "0\n0\n") }, DirOptions{}, "Apache Kafka"},
-		"a newer format":      {func(m *disk.Mem) { put(m, "data/meta.properties", "klamm.format=3\ncluster.id=x\n") }, DirOptions{}, "format 3"},
+		"a newer format":      {func(m *disk.Mem) { put(m, "data/meta.properties", "klamm.format=4\ncluster.id=x\n") }, DirOptions{}, "format 4"},
 		"a partition's directory": {func(m *disk.Mem) {
 			if err := m.MkdirAll("data/t-0"); err != nil {
 				t.Fatal(err)

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // flushQueue holds the dirty logs, each once.
@@ -14,9 +17,11 @@ type flushQueue struct {
 	mu   sync.Mutex
 	cond sync.Cond
 	logs []*logFlusher
-	busy int  // running flushes
-	all  bool // a syncfs is running, and logs that become dirty wait for its end
-	done bool
+	// written is how many logs at the head were written out together, and are synced one by one now.
+	written int
+	busy    int  // running flushes
+	all     bool // a group is being written, and logs that become dirty wait for its end
+	done    bool
 }
 
 // gatherTime is how long a group commit of many logs waits for the next one at most.
@@ -83,7 +88,9 @@ func (q *flushQueue) take(into []*logFlusher, most int) []*logFlusher {
 		q.cond.Wait()
 	}
 	n := 1
-	if len(q.logs) >= most {
+	if q.written > 0 {
+		q.written--
+	} else if len(q.logs) >= most {
 		n = len(q.logs)
 		q.all = n > 1
 	}
@@ -114,6 +121,16 @@ func (q *flushQueue) taken(n int) {
 	q.cond.Broadcast()
 }
 
+// giveBack ends a take of logs that were written out, so that all flushers share their fsyncs.
+func (q *flushQueue) giveBack(logs []*logFlusher) {
+	q.mu.Lock()
+	q.logs = slices.Insert(q.logs, 0, logs...)
+	q.written = len(logs)
+	q.all = false
+	q.mu.Unlock()
+	q.cond.Broadcast()
+}
+
 // shut makes the flushers return when the queue is empty.
 func (q *flushQueue) shut() {
 	q.mu.Lock()
@@ -129,26 +146,64 @@ func (d *Dir) flusher() {
 		if g.logs = d.flushes.take(g.logs, d.opt.SyncAllMin); g.logs == nil {
 			return
 		}
+		g.dirty = g.dirty.collect(g.logs)
 		if len(g.logs) > 1 {
-			done := d.flushAll(&g)
-			d.flushes.taken(len(g.logs))
-			if done {
-				continue
-			}
+			d.flushGroup(&g)
+		} else {
+			d.flushOne(&g)
 		}
-		for _, l := range g.logs {
-			l.store.st.Lock()
-			l.queued = false
-			l.store.st.Unlock()
-			// Callers learn the error from the log.
-			_ = l.settle()
-		}
+		g.dirty = g.dirty.release()
 	}
 }
 
-// group is what one syncfs makes durable. Its flusher reuses the memory.
+// flushOne makes the only log of a group durable.
+func (d *Dir) flushOne(g *group) {
+	l := g.logs[0]
+	if g.dirty.size() > maxCommit {
+		_ = d.writeOut(iosched.Overdue, g.dirty)
+	}
+
+	l.store.st.Lock()
+	l.queued = false
+	l.store.st.Unlock()
+	_ = l.settle() // callers learn the error from the log
+}
+
+// maxCommit is the most that a flush hands to the device at once. More goes in steps, so that the commits of others, such as the
+// metadata log, get in between.
+const maxCommit = 16 << 20
+
+// newLogCost is how many bytes a volume can write in the time that it takes to sync a new log and its names one by one.
+const newLogCost = 8 * iosched.OperationBytes
+
+// flushGroup makes many logs durable, or prepares them for that. A syncfs suits small appends and new files. But it also writes
+// every inode, and all that the write-ahead log has left for later.
+func (d *Dir) flushGroup(g *group) {
+	bytes, logs := g.dirty.size(), int64(len(g.logs))
+	small := bytes <= logs*maxSmall && d.wal.Backlog() <= max(maxCommit, logs*newLogCost)
+	writesOut := len(g.dirty) > 0 && d.canWriteOut(g.dirty[0].h.f)
+
+	if (small || !writesOut) && d.flushAll(g) {
+		d.flushes.taken(len(g.logs))
+		return
+	}
+
+	began := time.Now()
+	switch {
+	case !writesOut:
+	case bytes > maxCommit:
+		_ = d.writeOut(iosched.Overdue, g.dirty) // the fsyncs report that the directory has stopped
+		d.load.committed(bytes, time.Since(began))
+	case d.writeOut(iosched.Foreground, g.dirty) == nil:
+		d.committed(d.device, bytes, time.Since(began))
+	}
+	d.flushes.giveBack(g.logs)
+}
+
+// group is what is made durable together. Its flusher reuses the memory.
 type group struct {
 	logs  []*logFlusher
+	dirty dirtyRanges
 	marks []groupMark
 	sizes []int64 // of the segments of all marks, in their order
 }
@@ -193,12 +248,9 @@ func (d *Dir) flushAll(g *group) bool {
 		l.fmu.Lock()
 		l.store.st.Lock()
 		l.queued = false
-		first := len(l.store.segs)
-		for first > 0 && (l.store.segs[first-1].synced < l.store.segs[first-1].size || !l.store.segs[first-1].dirSynced) {
-			first--
-		}
-		g.marks = append(g.marks, groupMark{l.store.end, l.store.segs[first:]})
-		for _, s := range l.store.segs[first:] {
+		unsynced := l.store.segs.unsynced()
+		g.marks = append(g.marks, groupMark{l.store.end, unsynced})
+		for _, s := range unsynced {
 			g.sizes = append(g.sizes, s.size)
 		}
 		l.store.st.Unlock()
@@ -214,8 +266,8 @@ func (d *Dir) flushAll(g *group) bool {
 			d.fail(fmt.Errorf("syncfs %s: %w; some of what was written is lost, so check the disk before you restart the broker", d.path, err))
 		}
 	}
+	took := time.Since(began)
 	if err == nil {
-		took := time.Since(began)
 		d.metrics.flushed(took)
 		if most := max(syncAllSlow, time.Duration(len(g.logs))*time.Millisecond); took > most {
 			// It had to write more than our logs: other programs use this disk.
@@ -241,7 +293,10 @@ func (d *Dir) flushAll(g *group) bool {
 		l.fmu.Unlock()
 		l.tell(moved)
 	}
-	d.noteProgress(written)
+	if written > 0 {
+		d.noteProgress(written)
+		d.committed(d.device, written, took)
+	}
 	return !unsupported
 }
 

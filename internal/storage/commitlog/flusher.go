@@ -121,7 +121,7 @@ func (lf *logFlusher) lastCommit() uint64 {
 // settle makes everything durable in the log's segments that is appended now.
 func (lf *logFlusher) settle() error {
 	lf.fmu.Lock()
-	moved, err := lf.syncSegments()
+	moved, err := lf.syncSegments(nil)
 	lf.fmu.Unlock()
 	lf.tell(moved)
 	return err
@@ -135,21 +135,36 @@ func (lf *logFlusher) tell(moved int64) {
 }
 
 // syncSegments fsyncs what is not durable in the segments. It returns the flushed end, or -1 if
-// that has not moved. fmu is held.
-func (lf *logFlusher) syncSegments() (int64, error) {
+// that has not moved. A sync in the background has a point, and need not go beyond it. fmu is held.
+func (lf *logFlusher) syncSegments(until *syncPoint) (int64, error) {
 	if err := lf.Failed(); err != nil {
 		return -1, err
 	}
 	lf.store.st.Lock()
 	end, segs := lf.store.end, lf.store.segs
+	// After a truncation, the offsets and positions of a point may belong to other records. There is none while fmu is held.
+	partly := until != nil && until.cuts == lf.store.cuts && until.last != nil
+	if partly {
+		end = until.end
+	}
 	lf.store.st.Unlock()
 	if lf.d.hooks.ackBeforeSync {
 		return lf.noteFlushed(end), nil
 	}
 	for i, s := range segs {
+		if partly && s.base > until.last.base {
+			break
+		}
+
 		lf.store.st.Lock()
 		size, synced, named := s.size, s.synced, s.dirSynced
+		dirty := size - s.clean()
 		lf.store.st.Unlock()
+
+		prefix := partly && s == until.last && until.size < size
+		if prefix {
+			size = until.size
+		}
 		if synced >= size && named {
 			continue
 		}
@@ -170,10 +185,9 @@ func (lf *logFlusher) syncSegments() (int64, error) {
 				return -1, lf.fail(err) // its records may not be durable
 			}
 			began := time.Now()
-			if size-synced > writebackFlush {
-				err = lf.d.writeBack(h.f, synced, size)
-			}
-			if err == nil {
+			if f, ok := h.f.(disk.PrefixSyncer); ok && prefix {
+				err = f.SyncPrefix(size)
+			} else {
 				err = h.f.Sync()
 			}
 			h.release()
@@ -189,6 +203,9 @@ func (lf *logFlusher) syncSegments() (int64, error) {
 			}
 			lf.d.metrics.flushed(time.Since(began))
 			lf.d.noteProgress(size - synced)
+			if until == nil {
+				lf.d.synced(dirty, time.Since(began))
+			}
 		}
 		lf.store.st.Lock()
 		s.synced, s.dirSynced = max(s.synced, size), true

@@ -68,6 +68,7 @@ func (d *Dir) lookForFiles(now time.Time) {
 		return
 	}
 	d.wal.Look()
+	d.wal.CheckVolume()
 	for l := range d.all() {
 		l.store.st.Lock()
 		n := len(l.store.segs)

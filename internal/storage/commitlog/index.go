@@ -9,6 +9,7 @@ import (
 	"io/fs"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // The index file of a sealed segment. docs/reference/format/segments.md has its format. It is a cache, and if it
@@ -64,7 +65,7 @@ func parseIndex(b []byte, base, size int64) ([]indexEntry, error) {
 }
 
 // loadIndex loads the index of a segment from its file, or builds it from the segment.
-func (ss *segmentStore) loadIndex(s *segment, h *handle) error {
+func (ss *segmentStore) loadIndex(s *segment, h *handle, class iosched.Class) error {
 	ss.st.Lock()
 	size := s.size
 	ss.st.Unlock()
@@ -91,6 +92,7 @@ func (ss *segmentStore) loadIndex(s *segment, h *handle) error {
 	}
 	interval := ss.opts.Load().IndexIntervalBytes
 	w := ss.walk(s, h, from, off, size, minIndexInterval)
+	w.cold = ss.d.coldReads(class)
 	defer w.close()
 	for {
 		b, err := w.header()

@@ -105,9 +105,14 @@ func (l *Log) MaxTimestamp(limit int64) (offset, timestamp int64, epoch int32, e
 	return l.reader.maxTimestamp(limit)
 }
 
-// Throttle waits a moment if the disk is far behind, and this log is one of the reasons. Call it without locks, before an
-// append.
-func (l *Log) Throttle() { l.writer.throttle() }
+// Throttle waits a moment if the disk is far behind: the write-ahead log has no room, or this log has too many dirty pages.
+// Call it without locks, before an append.
+func (l *Log) Throttle() {
+	if o := l.opts.Load(); o.FlushBeforeAck && !o.Reserved {
+		l.d.wal.AwaitRoom()
+	}
+	l.writer.throttle()
+}
 
 // SetOptions changes the log's options. They apply immediately.
 func (l *Log) SetOptions(o Options) {

@@ -1,17 +1,20 @@
 package commitlog
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // maintain does what is due every second, every few minutes, or when somebody asks, until ctx
@@ -41,6 +44,7 @@ func (d *Dir) maintain(ctx context.Context) {
 			d.flushOverdue(ctx, now)
 			d.noteRecents()
 			d.storeWatermarks()
+			_ = d.recordCommit() // it stops the directory, or tries again
 			if !now.Before(remind) {
 				remind = now.Add(checkpointEvery)
 				d.checkpointFlushed()
@@ -56,6 +60,19 @@ func (d *Dir) maintain(ctx context.Context) {
 			}
 			tick.Reset(cadence.Until(interval))
 		}
+	}
+}
+
+// checkpoints writes the checkpoints that are requested, until ctx ends. They wait for the device's scheduler, which the checks
+// of maintain must not.
+func (d *Dir) checkpoints(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-d.checkpointDue:
+		}
+
 		d.mu.Lock()
 		due := d.due
 		d.due = nil
@@ -113,7 +130,7 @@ func (d *Dir) checkpoint(l *Log) {
 	d.mu.Lock()
 	d.due = append(d.due, l)
 	d.mu.Unlock()
-	d.poke()
+	cadence.Wake(d.checkpointDue)
 }
 
 func (d *Dir) poke() {
@@ -133,33 +150,52 @@ type captured struct {
 func (d *Dir) checkpointNow(logs []*Log) error {
 	var units []captured
 	var failed error
-	for _, l := range logs {
-		l.mu.Lock()
-		u := l.capture()
-		l.sinceUnit = 0
-		l.mu.Unlock()
-		err := l.flusher.settle()
-		if err == nil {
-			err = l.flusher.nameAll()
+	for group := range slices.Chunk(logs, syncGroup) {
+		synced, err := d.captureAndSync(group)
+		if err != nil && d.Err() != nil {
+			return err
 		}
-		if err != nil {
-			if d.Err() != nil {
-				return err
-			}
-			if l.deleted() {
-				continue
-			}
-			failed = err
-			l.store.markStale()
-			continue
-		}
-		l.store.writeIndexes(false)
-		units = append(units, captured{l, u})
+		units = append(units, synced...)
+		failed = cmp.Or(failed, err)
 	}
 	if err := d.write(units); err != nil {
 		return err
 	}
 	return failed
+}
+
+// captureAndSync returns the units of those logs that it could make durable. They are captured before the sync, so that none
+// describes more than is durable.
+func (d *Dir) captureAndSync(logs []*Log) (synced []captured, failed error) {
+	var units []captured
+	var flushers []*logFlusher
+	for _, l := range logs {
+		l.mu.Lock()
+		units = append(units, captured{l, l.capture()})
+		l.sinceUnit = 0
+		l.mu.Unlock()
+		flushers = append(flushers, &l.flusher)
+	}
+
+	errs := map[*logFlusher]error{}
+	d.syncTogether(iosched.Sync, flushers, func(lf *logFlusher, err error) { errs[lf] = err })
+
+	for _, c := range units {
+		err := errs[&c.l.flusher]
+		if err == nil {
+			err = c.l.flusher.nameAll()
+		}
+
+		switch {
+		case err == nil:
+			c.l.store.writeIndexes(false)
+			synced = append(synced, c)
+		case !c.l.deleted() || d.Err() != nil:
+			c.l.store.markStale()
+			failed = err
+		}
+	}
+	return synced, failed
 }
 
 // capture returns a unit for the log as it is now, which will go into the journal. mu is held.
@@ -196,6 +232,10 @@ func (l *Log) unit() *unit {
 // write writes units to the journal, except for logs that were deleted, and compacts the journal
 // if most of it is old.
 func (d *Dir) write(units []captured) error {
+	if err := d.recordCommit(); err != nil && d.Err() != nil {
+		return err
+	}
+
 	j := d.journal
 	j.mu.Lock()
 	defer j.mu.Unlock()

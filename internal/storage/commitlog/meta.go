@@ -26,6 +26,7 @@ type Meta struct {
 	DirectoryID [16]byte
 
 	format int
+	wal    walRecord
 }
 
 const (
@@ -33,7 +34,9 @@ const (
 	// metaFormat is the format of everything in the directory. Klamm 0.2 has 1, and takes
 	// a gap between offsets for the end of a log.
 	metaFormat = 2
-	maxMeta    = 64 << 10
+	// walFormat replaces metaFormat while there is a walRecord. Releases up to 0.6 would ignore that, and refuse this format.
+	walFormat = 3
+	maxMeta   = 64 << 10
 )
 
 // kafkaFiles are what Apache Kafka leaves in its log directories.
@@ -110,11 +113,17 @@ func writeMeta(f disk.FS, dir string, m Meta) error {
 
 // text returns the content of meta.properties.
 func (m Meta) text() []byte {
-	b := fmt.Appendf(nil, "# Written by klamm. Do not edit.\nklamm.format=%d\n", metaFormat)
+	format := metaFormat
+	if m.wal != (walRecord{}) {
+		format = walFormat
+	}
+
+	b := fmt.Appendf(nil, "# Written by klamm. Do not edit.\nklamm.format=%d\n", format)
 	if m.ClusterID != "" {
 		b = fmt.Appendf(b, "cluster.id=%s\n", m.ClusterID)
 	}
-	return fmt.Appendf(b, "node.id=%d\ndirectory.id=%s\n", m.NodeID, base64.RawURLEncoding.EncodeToString(m.DirectoryID[:]))
+	b = fmt.Appendf(b, "node.id=%d\ndirectory.id=%s\n", m.NodeID, base64.RawURLEncoding.EncodeToString(m.DirectoryID[:]))
+	return m.wal.append(b)
 }
 
 // replaceFile writes a file beside its name, makes it durable, and renames it.
@@ -191,8 +200,8 @@ func parseMeta(b []byte, name, dir string) (Meta, error) {
 	if err != nil || format < 1 {
 		return Meta{}, fmt.Errorf("%s: klamm.format=%s is no number from 1 on; restore the file", name, p["klamm.format"])
 	}
-	if format > metaFormat {
-		return Meta{}, fmt.Errorf("%w: %s has format %d and this version reads up to %d; start the newer version of klamm", ErrForeign, name, format, metaFormat)
+	if format > walFormat {
+		return Meta{}, fmt.Errorf("%w: %s has format %d and this version reads up to %d; start the newer version of klamm", ErrForeign, name, format, walFormat)
 	}
 	m := Meta{ClusterID: p["cluster.id"], format: format}
 	id, err := strconv.ParseInt(p["node.id"], 10, 32)
@@ -205,6 +214,12 @@ func parseMeta(b []byte, name, dir string) (Meta, error) {
 		return Meta{}, fmt.Errorf("%s: directory.id=%s is no id; restore the file", name, p["directory.id"])
 	}
 	m.DirectoryID = [16]byte(d)
+	if format == walFormat {
+		var ok bool
+		if m.wal, ok = parseWALRecord(p); !ok {
+			return Meta{}, fmt.Errorf("%s: wal.dir or wal.id is missing or malformed; restore the file", name)
+		}
+	}
 	return m, nil
 }
 

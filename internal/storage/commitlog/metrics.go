@@ -12,11 +12,14 @@ type metrics struct {
 	latency                                                                   prometheus.Histogram
 	full, damaged                                                             prometheus.Gauge
 
+	abandoned prometheus.Gauge
+	device    []prometheus.Collector
+
 	registerer prometheus.Registerer
 	registered []prometheus.Collector
 }
 
-func newMetrics(dir string) *metrics {
+func newMetrics(dir string, device ...prometheus.Collector) *metrics {
 	labels := prometheus.Labels{"directory": dir}
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: "klamm", Subsystem: "log", Name: name, Help: help, ConstLabels: labels})
@@ -25,6 +28,7 @@ func newMetrics(dir string) *metrics {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "klamm", Subsystem: "log", Name: name, Help: help, ConstLabels: labels})
 	}
 	return &metrics{
+		device:      device,
 		appends:     counter("appends_total", "Appends that wrote data."),
 		bytes:       counter("append_bytes_total", "Bytes appended to logs."),
 		fsyncs:      counter("fsyncs_total", "Syncs of logs to disk."),
@@ -38,6 +42,8 @@ func newMetrics(dir string) *metrics {
 			Buckets: []float64{.0001, .0002, .0005, .001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5}}),
 		full:    gauge("directory_full", "1 while appends are refused because the file system is full."),
 		damaged: gauge("damaged_places", "Places in logs that are known to be damaged."),
+
+		abandoned: gauge("wal_abandoned", "1 while the write-ahead log is not in klamm.wal.dirs because that volume has failed."),
 	}
 }
 
@@ -46,7 +52,11 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	if r == nil {
 		return nil
 	}
-	for _, c := range []prometheus.Collector{m.appends, m.bytes, m.fsyncs, m.checkpoints, m.recovered, m.repaired, m.shared, m.deleted, m.latency, m.full, m.damaged} {
+	all := []prometheus.Collector{
+		m.appends, m.bytes, m.fsyncs, m.checkpoints, m.recovered, m.repaired, m.shared, m.deleted, m.latency, m.full, m.damaged,
+		m.abandoned,
+	}
+	for _, c := range append(all, m.device...) {
 		if err := r.Register(c); err != nil {
 			m.unregister()
 			return err

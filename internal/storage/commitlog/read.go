@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"io"
 	"sort"
+	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // ReadMode says in which form Read returns records.
@@ -23,7 +25,17 @@ const (
 	// ReadSmallRanges also allows a range if there are at least eagerMin bytes. It is for
 	// answers that already hold much memory, as those to a reader far behind in many logs do.
 	ReadSmallRanges
+
+	// formBits is how many bits of a ReadMode have the form. The class follows.
+	formBits = 2
 )
+
+// As returns the mode for a read that waits for its turn in that class, if it needs the disk. Other reads go there at once.
+func (m ReadMode) As(class iosched.Class) ReadMode { return m.form() | ReadMode(class)<<formBits }
+
+func (m ReadMode) form() ReadMode { return m & (1<<formBits - 1) }
+
+func (m ReadMode) class() iosched.Class { return iosched.Class(m >> formBits) }
 
 // SendfileMin is the number of contiguous bytes from which sendfile is cheaper than reading:
 // it costs 0.10 CPU-s/GiB instead of 0.29 at 1 MiB, but six times more at 1 KiB.
@@ -46,7 +58,11 @@ type Slice struct {
 	buf   *buffer
 
 	lender Lender
+	waited time.Duration
 }
+
+// Waited returns how long the read has waited for the disk.
+func (s *Slice) Waited() time.Duration { return s.waited }
 
 // Len returns the number of bytes.
 func (s *Slice) Len() int { return s.n }
@@ -182,6 +198,9 @@ func (lr *logReader) read(s *Slice, offset, limit int64, max int, minOne bool, m
 			t.unread = 0
 		}
 	}
+	if !p.last || p.pos < p.s.clean() || p.s.size-p.pos > tailNear { // otherwise it was only just written
+		p.w.cold = lr.d.coldReads(mode.class())
+	}
 	if p.h = p.s.h; p.h != nil {
 		p.h.refs.Add(1)
 	}
@@ -196,7 +215,7 @@ func (lr *logReader) read(s *Slice, offset, limit int64, max int, minOne bool, m
 		}
 	}
 	if !indexed {
-		err := lr.store.loadIndex(p.s, p.h)
+		err := lr.store.loadIndex(p.s, p.h, mode.class())
 		p.h.release()
 		if err != nil && err != errDropped {
 			return lr.readError(err)
@@ -292,6 +311,9 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 	defer w.close()
 	for w.off < offset {
 		b, err := w.header()
+		if err == io.EOF {
+			break
+		}
 		if err != nil {
 			return err
 		}
@@ -303,11 +325,13 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 	w.skipDamage()
 	pos := w.pos
 	if pos >= w.end {
-		return io.EOF
+		return w.ends()
 	}
-	if mode != ReadBytes {
+	w.cold.load(w.f, pos, pos+int64(max), w.end)
+	s.waited = w.cold.waited
+	if mode.form() != ReadBytes {
 		least := int64(SendfileMin)
-		if mode == ReadSmallRanges {
+		if mode.form() == ReadSmallRanges {
 			least = eagerMin
 		}
 		if n := min(int64(max), p.stop-pos); n >= least {
@@ -332,6 +356,7 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 			}
 			if int64(first) > n && minOne {
 				n = int64(first)
+				w.cold.load(w.f, pos, pos+n, w.end)
 			}
 			s.h, s.off, s.n, s.first = p.h, pos, int(n), base
 			return nil
@@ -355,6 +380,7 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 	case first > want && !minOne:
 		return nil
 	case first > want:
+		w.cold.load(w.f, pos, pos+int64(first), w.end)
 		if first > len(s.buf.b) {
 			lr.d.buffers.put(s.buf)
 			s.buf = lr.d.buffers.get(first)

@@ -6,7 +6,9 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"time"
+	"runtime"
+
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // recentFile is a second journal, which says what logs contain even if it is not durable yet. A process
@@ -140,9 +142,6 @@ type unread struct {
 	off      int64 // offset at from
 }
 
-// readPause follows each MiB that is read in the background, so that clients do not notice.
-const readPause = 10 * time.Millisecond
-
 // readUnread looks for damage in what recovery has not read, in the background.
 func (d *Dir) readUnread(ctx context.Context) {
 	for _, l := range d.unread {
@@ -167,7 +166,8 @@ func (ss *segmentStore) check(ctx context.Context, u unread) {
 	defer h.release()
 	w := ss.walk(u.s, h, u.from, u.off, u.to, 1<<20)
 	defer w.close()
-	for paused := u.from; ctx.Err() == nil; {
+	w.cold = ss.d.coldReads(iosched.Bulk)
+	for ctx.Err() == nil {
 		b, err := w.batch()
 		if err == io.EOF {
 			return
@@ -180,13 +180,7 @@ func (ss *segmentStore) check(ctx context.Context, u unread) {
 		} else if ss.over(u.s, w, err) != nil {
 			return // truncated since
 		}
-		if w.pos-paused >= 1<<20 {
-			paused = w.pos
-			select {
-			case <-ctx.Done():
-			case <-time.After(readPause):
-			}
-		}
+		runtime.Gosched() // the page cache usually has it all, and clients need the processor
 	}
 }
 

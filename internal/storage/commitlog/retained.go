@@ -1,6 +1,10 @@
 package commitlog
 
-import "io"
+import (
+	"io"
+
+	"github.com/klamm/klamm/internal/storage/iosched"
+)
 
 // Retained returns how many bytes the records from the log's start on take. Unlike Size, it leaves out deleted records whose
 // segment is still needed, unless that cannot be read. After the start has moved, it may read from the disk.
@@ -49,7 +53,7 @@ func (ss *segmentStore) bytesBefore(s *segment, offset int64) (int64, bool) {
 	ss.st.Lock()
 	indexed := s.indexedAt(offset)
 	ss.st.Unlock()
-	if !indexed && ss.loadIndex(s, h) != nil {
+	if !indexed && ss.loadIndex(s, h, iosched.Foreground) != nil {
 		return 0, false
 	}
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // offsetForTime implements Log.OffsetForTime.
@@ -52,7 +53,7 @@ func (lr *logReader) timeInSegment(s *segment, ts, start, limit int64) (int64, i
 	indexed := s.indexed
 	lr.store.st.Unlock()
 	if !indexed {
-		if err := lr.store.loadIndex(s, h); err != nil {
+		if err := lr.store.loadIndex(s, h, iosched.Consume); err != nil {
 			return -1, -1, -1, err
 		}
 	}
@@ -160,6 +161,7 @@ func (lr *logReader) greatestIn(s *segment, start, limit int64) (stamp, error) {
 	size := s.size
 	lr.store.st.Unlock()
 	w := lr.store.walk(s, h, 0, s.base, size, 64<<10)
+	w.cold = lr.d.coldReads(iosched.Consume)
 	defer w.close()
 	best := stamp{-1, -1}
 	for {

@@ -11,12 +11,13 @@ import (
 // alloc.
 type segment struct {
 	segmentID
-	size   int64 // of the batches, in bytes
-	last   int64 // position of the last batch
-	synced int64 // bytes that are durable
-	queued int64 // bytes that were queued for writeback
-	alloc  int64 // length of the file; guarded by the log's mu
-	filled int64 // end of the zeros that were written ahead of appends; guarded by the log's mu
+	size    int64 // of the batches, in bytes
+	last    int64 // position of the last batch
+	synced  int64 // bytes that are durable
+	queued  int64 // bytes that were queued for writeback
+	written int64 // bytes that were written out. Only scheduling relies on it, because that makes nothing durable
+	alloc   int64 // length of the file; guarded by the log's mu
+	filled  int64 // end of the zeros that were written ahead of appends; guarded by the log's mu
 
 	// greatest is the greatest timestamp, with the base offset of its batch. They are one
 	// value because they must never disagree (KAFKA-12981).
@@ -70,6 +71,9 @@ func (h *handle) release() {
 func newSegment(id segmentID) *segment {
 	return &segment{segmentID: id, full: id.until > 0, greatest: stamp{-1, -1}, firstTime: -1}
 }
+
+// clean returns the position before which no page is dirty.
+func (s *segment) clean() int64 { return max(s.synced, s.written) }
 
 // indexedAt reports whether the index is complete from offset on.
 func (s *segment) indexedAt(offset int64) bool {

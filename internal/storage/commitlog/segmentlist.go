@@ -84,3 +84,12 @@ func (sl segmentList) retainFrom(o *Options, start, hw, size, ms int64) int64 {
 	}
 	return to
 }
+
+// unsynced returns the segments at the end whose bytes or names are not durable yet. st is held.
+func (sl segmentList) unsynced() segmentList {
+	first := len(sl)
+	for first > 0 && (sl[first-1].synced < sl[first-1].size || !sl[first-1].dirSynced) {
+		first--
+	}
+	return sl[first:]
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // segmentStore owns the segments of a log: their list and their open files, the offsets and leader epochs in them, and what is
@@ -170,13 +171,16 @@ func (ss *segmentStore) unopened(s *segment, size int64, err error) error {
 	return d
 }
 
-// walkFrom returns a walker over s that begins at or before the batch with offset.
+// walkFrom returns a walker over s that begins at or before the batch with offset. It reads in the background.
 func (ss *segmentStore) walkFrom(s *segment, h *handle, offset int64, step int) *walker {
 	ss.st.Lock()
 	pos, off := s.locate(offset)
 	size := s.size
 	ss.st.Unlock()
-	return ss.walk(s, h, pos, off, size, step)
+
+	w := ss.walk(s, h, pos, off, size, step)
+	w.cold = ss.d.coldReads(iosched.Bulk)
+	return w
 }
 
 // boundary returns where the last batch of s before offset to ends, the first offset that is

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // View is the committed part of a log as it was at one moment. It stays readable whatever retention, DeleteRecords and
@@ -102,7 +103,7 @@ func (v *View) readSegment(s *segment, from, end int64, visit func(record.Batch)
 	indexed := from <= s.base || s.indexedAt(from)
 	ss.st.Unlock()
 	if !indexed {
-		_ = ss.loadIndex(s, h) // without it, the walk begins earlier
+		_ = ss.loadIndex(s, h, iosched.Bulk) // without it, the walk begins earlier
 	}
 
 	w := ss.walkFrom(s, h, from, viewStep)

@@ -59,6 +59,8 @@ type walker struct {
 	end  int64 // where to stop
 	step int   // bytes to read at a time
 
+	cold coldReads
+
 	// here are the bytes at pos, and after those behind the current batch, if they are in memory.
 	here, after []byte
 
@@ -99,6 +101,7 @@ func (w *walker) window(n int) ([]byte, error) {
 		w.pool.put(w.buf)
 		w.buf = w.pool.get(want)
 	}
+	w.cold.load(w.f, w.pos, w.pos+int64(want), w.end)
 	m, err := w.f.ReadAt(w.buf.b[:want], w.pos)
 	w.at, w.n = w.pos, m
 	if m >= n {
@@ -192,9 +195,26 @@ func (w *walker) follows(b record.Batch, end int64) error {
 // begins is follows for the first batch of a read. Only the header of the batch before it was read. If
 // there seems to be a gap between them, the header may be damaged, and the requested record in that batch.
 func (w *walker) begins(b record.Batch, end int64) error {
-	if err := w.follows(b, end); err != nil || b.BaseOffset() == w.off || w.last < 0 {
+	if err := w.follows(b, end); err != nil || b.BaseOffset() == w.off {
 		return err
 	}
+	return w.checkSkipped()
+}
+
+// ends is begins for a read that has found no batch before the end of the segment. It returns io.EOF if that is a real gap.
+func (w *walker) ends() error {
+	if err := w.checkSkipped(); err != nil {
+		return err
+	}
+	return io.EOF
+}
+
+// checkSkipped checks the batch before the current position, of which only the header was read.
+func (w *walker) checkSkipped() error {
+	if w.last < 0 {
+		return nil
+	}
+
 	v := walker{f: w.f, pool: w.pool, pos: w.last, at: w.last, off: w.lastOff, end: w.end, step: record.HeaderSize}
 	defer v.close()
 	c, err := v.batch()

@@ -21,12 +21,6 @@ func appendInEpoch(t *testing.T, l *Log, epoch int32, n int) {
 }
 
 func TestStoredHighWatermarkAfterACrash(t *testing.T) {
-	must := func(t *testing.T, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	for _, c := range []struct {
 		name string
 		then func(t *testing.T, m *disk.Mem, l *Log)

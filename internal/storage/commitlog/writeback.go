@@ -2,20 +2,17 @@ package commitlog
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 const (
-	// writebackStep is how much is handed to the disk at a time.
+	// writebackStep is how many dirty bytes of a log are queued at a time.
 	writebackStep = 2 << 20
-	// writebackFlush is after how many bytes the disk's own cache is flushed. The next fsync would have to wait for it.
-	writebackFlush = 16 << 20
 	// writebackWorkers keeps the disk busy between two steps.
 	writebackWorkers = 2
 	// maxBacklog limits the backlog. On small machines it is less, to stay below the point where the kernel steps in.
@@ -24,27 +21,27 @@ const (
 	maxThrottle = 250 * time.Millisecond
 )
 
-// writeback writes what logs have appended to the disk in small steps. Left to itself, the kernel collects gigabytes and
+// writeback has the appends that nobody syncs written out. Left to itself, the kernel collects gigabytes and
 // writes them all at once, and every fsync on that disk waits for seconds. It makes nothing durable.
 type writeback struct {
 	enabled   atomic.Bool
 	limit     int64 // of backlog, above which Throttle waits
-	queue     chan dirtyRange
+	queue     chan queuedRange
 	drained   chan struct{} // has a value after a range was written
 	backlog   atomic.Int64  // bytes in queue
 	unflushed atomic.Int64  // bytes written since the disk's cache was flushed
 	progress  atomic.Int64  // when a large write last reached the disk, by the directory's clock; 0 for never
 }
 
-// dirtyRange is a part of a segment that waits to be written.
-type dirtyRange struct {
+// queuedRange is a part of a segment that waits to be written.
+type queuedRange struct {
 	writer   *segmentWriter
 	s        *segment
 	from, to int64
 }
 
 func (w *writeback) init() {
-	w.queue, w.drained = make(chan dirtyRange, 2*maxBacklog/writebackStep), make(chan struct{}, 1)
+	w.queue, w.drained = make(chan queuedRange, 2*maxBacklog/writebackStep), make(chan struct{}, 1)
 	w.limit = maxBacklog
 	if total, _, err := disk.Memory(); err == nil {
 		w.limit = min(max(total/50, 8*writebackStep), maxBacklog)
@@ -84,12 +81,12 @@ func (w *writeback) signal() { cadence.Wake(w.drained) }
 // queueDirty queues a segment up to position to, if that has at least that many dirty bytes. st is held.
 func (sw *segmentWriter) queueDirty(s *segment, to, atLeast int64) {
 	w := &sw.d.writeback
-	from := max(s.queued, s.synced)
+	from := max(s.queued, s.clean())
 	if to-from < atLeast || !w.enabled.Load() {
 		return
 	}
 	select {
-	case w.queue <- dirtyRange{sw, s, from, to}:
+	case w.queue <- queuedRange{sw, s, from, to}:
 		sw.dirtyRanges.Add(1)
 		w.backlog.Add(to - from)
 		s.queued = to
@@ -100,7 +97,7 @@ func (sw *segmentWriter) queueDirty(s *segment, to, atLeast int64) {
 // dirtyLimit returns how many dirty bytes of a log are left to the kernel. A durable log is about to be synced anyway.
 func dirtyLimit(o *Options) int64 {
 	if o.FlushBeforeAck {
-		return writebackFlush
+		return maxCommit
 	}
 	return writebackStep
 }
@@ -108,21 +105,19 @@ func dirtyLimit(o *Options) int64 {
 // writeRanges writes what is queued until ctx ends.
 func (d *Dir) writeRanges(ctx context.Context) {
 	w := &d.writeback
+	var dirty dirtyRanges
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case r := <-w.queue:
 			r.writer.store.st.Lock()
-			h, from := r.s.h, max(r.from, r.s.synced)
-			if h != nil { // otherwise it was synced or deleted
-				h.refs.Add(1)
-			}
+			dirty = dirty.add(r.writer.store, r.s, r.from, r.to)
 			r.writer.store.st.Unlock()
-			if h != nil {
-				_ = d.writeBack(h.f, from, r.to) // an error stops the directory
-				h.release()
-			}
+
+			_ = d.writeOut(syncClass(w.backlog.Load() > w.limit/2), dirty) // an error stops the directory
+			dirty = dirty.release()
+
 			r.writer.dirtyRanges.Add(-1)
 			w.backlog.Add(r.from - r.to)
 			w.signal()
@@ -130,45 +125,17 @@ func (d *Dir) writeRanges(ctx context.Context) {
 	}
 }
 
-// writeBack writes a part of a file to the disk in steps, if writeback is paced. An error stops the directory, like that
-// of an fsync.
-func (d *Dir) writeBack(f disk.File, from, to int64) error {
-	w := &d.writeback
-	file, ok := f.(disk.WriteBacker)
-	for ok && from < to && w.enabled.Load() {
-		n := to - from
-		if n >= 2*writebackStep {
-			n = writebackStep
-		}
-		err := file.WriteBack(from, n)
-		if errors.Is(err, errors.ErrUnsupported) {
-			return nil
-		}
-		if from += n; err == nil && w.unflushed.Add(n) >= writebackFlush {
-			w.unflushed.Store(0)
-			err = d.flushDevice()
-		}
-		if err != nil {
-			return d.fail(fmt.Errorf("write %s to the disk: %w; some of what was written is lost, so check the disk before you restart the broker", f.Name(), err))
-		}
+// syncClass returns the class of writes that producers may have to wait for.
+func syncClass(overdue bool) iosched.Class {
+	if overdue {
+		return iosched.Overdue
 	}
-	return nil
+	return iosched.Sync
 }
 
-// flushDevice flushes the disk's own cache. An fsync does that, and one of the journal has nothing else to write.
-func (d *Dir) flushDevice() error {
-	d.journal.mu.Lock()
-	defer d.journal.mu.Unlock()
-	err := d.journal.f.Sync()
-	if err == nil {
-		d.noteProgress(writebackFlush)
-	}
-	return err
-}
-
-// noteProgress notes that an fsync has made n bytes durable.
+// noteProgress notes that an fsync has made n bytes durable, and has flushed what was written out before.
 func (d *Dir) noteProgress(n int64) {
-	if n >= writebackStep/2 {
+	if max(n, d.writeback.unflushed.Swap(0)) >= writebackStep/2 {
 		d.writeback.progress.Store(d.clock(time.Now()))
 	}
 }

@@ -27,6 +27,8 @@ func (f *pacedFS) Create(name string) (disk.File, error) {
 	return pacedFile{file, f}, err
 }
 
+func (f pacedFile) StartWriteBack(_, _ int64) {}
+
 func (f pacedFile) WriteBack(_, n int64) error {
 	if f.fs.broken.Load() {
 		return disk.ErrIO

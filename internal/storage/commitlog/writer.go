@@ -15,6 +15,7 @@ type segmentWriter struct {
 
 	appended    int64        // bytes since the log was opened, to tell busy logs from idle ones
 	dirtyRanges atomic.Int32 // in the queue of the directory's writeback
+	copying     atomic.Bool  // Log.WriteOut was called after the last append, and so will probably follow the next
 }
 
 // ensure returns the segment to append to, and creates it and the partition's directory if
@@ -49,6 +50,9 @@ func (sw *segmentWriter) put(s *segment, pieces [][]byte, n int, o *Options, buf
 	var done int
 	var err error
 	switch {
+	case len(pieces) == 1 && sw.copying.Load():
+		sw.copying.Store(false)
+		done, err = sw.d.writeInSteps(f, pieces[0], s.size)
 	case len(pieces) == 1:
 		done, err = f.WriteAt(pieces[0], s.size)
 	case n <= copyPieces:

@@ -88,6 +88,23 @@ type WriteBacker interface {
 	// WriteBack hands n bytes from off on to the disk, and waits until it has them (sync_file_range). They are not
 	// durable before Sync. After an error other than errors.ErrUnsupported, Sync fails too.
 	WriteBack(off, n int64) error
+	// StartWriteBack begins a WriteBack and does not wait, so that the disk can write several files at a time. The next WriteBack
+	// or Sync reports an error.
+	StartWriteBack(off, n int64)
+}
+
+// PrefixSyncer is a File that can be synced in part.
+type PrefixSyncer interface {
+	// SyncPrefix is Sync for the first n bytes, of which there are at least one and less than 2 GiB. It need not write what follows.
+	SyncPrefix(n int64) error
+}
+
+// Loader is a File that knows what the page cache has of it.
+type Loader interface {
+	// Cached reports whether n bytes from off on can be read without the disk. It is true if the system cannot tell.
+	Cached(off, n int64) bool
+	// Load reads n bytes from off on into the page cache, and no more. It returns when they are there, or cannot be read.
+	Load(off, n int64)
 }
 
 // Direct is a File that can be written past the page cache.

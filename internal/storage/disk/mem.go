@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"math/rand/v2"
 	"path"
 	"sort"
@@ -846,7 +847,10 @@ func (f *memFile) touch(from, to int64) {
 	}
 }
 
-func (f *memFile) Sync() error {
+func (f *memFile) Sync() error { return f.SyncPrefix(math.MaxInt64) }
+
+// SyncPrefix implements PrefixSyncer.
+func (f *memFile) SyncPrefix(n int64) error {
 	f.m.waitToSync(SyncOfFile)
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
@@ -860,8 +864,29 @@ func (f *memFile) Sync() error {
 		f.n.dirty = nil // the pages count as clean, but are not on the disk
 		return err
 	}
-	f.n.sync(f.m.sector)
+	f.n.syncPrefix(n, f.m.sector)
 	return nil
+}
+
+// syncPrefix makes the bytes before end durable, and no others.
+func (n *memNode) syncPrefix(end, sector int64) {
+	if end >= int64(len(n.data)) {
+		n.sync(sector)
+		return
+	}
+
+	if grow := end - int64(len(n.disk)); grow > 0 {
+		n.disk = append(n.disk, make([]byte, grow)...)
+	}
+	for s := range n.dirty {
+		from, to := s*sector, min((s+1)*sector, end)
+		if to > from {
+			copy(n.disk[from:to], n.data[from:to])
+		}
+		if to == from+sector {
+			delete(n.dirty, s)
+		}
+	}
 }
 
 func (n *memNode) sync(sector int64) {

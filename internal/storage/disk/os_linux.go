@@ -59,6 +59,18 @@ func (f *osFile) SendTo(socket uintptr, off int64, n int) (int, error) {
 
 // WriteBack implements WriteBacker.
 func (f *osFile) WriteBack(off, n int64) error {
+	return f.syncRange(off, n, awaitWritten)
+}
+
+// StartWriteBack implements WriteBacker.
+func (f *osFile) StartWriteBack(off, n int64) {
+	start := func(fd uintptr, off, n int64) error {
+		return unix.SyncFileRange(int(fd), off, n, unix.SYNC_FILE_RANGE_WRITE)
+	}
+	_ = f.syncRange(off, n, start) // the file remembers a failed write
+}
+
+func (f *osFile) syncRange(off, n int64, call func(fd uintptr, off, n int64) error) error {
 	if err := f.use(); err != nil {
 		return err
 	}
@@ -66,7 +78,7 @@ func (f *osFile) WriteBack(off, n int64) error {
 	f.syncing.Lock() // like an fsync, it may be the only call that learns of a lost write
 	defer f.syncing.Unlock()
 	for f.failed == nil {
-		switch err := unix.SyncFileRange(int(f.fd), off, n, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT); err {
+		switch err := call(f.fd, off, n); err {
 		case nil:
 			return nil
 		case unix.EINTR:

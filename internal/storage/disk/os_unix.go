@@ -4,8 +4,10 @@ package disk
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -83,4 +85,14 @@ func freeSpace(path string) (total, free int64, err error) {
 		return 0, 0, &os.PathError{Op: "statfs", Path: path, Err: err}
 	}
 	return int64(s.Blocks) * blockSize(&s), int64(s.Bavail) * blockSize(&s), nil
+}
+
+// DeviceOf returns a name that all paths on one device have in common. It is the path itself where that is unknown.
+func DeviceOf(f FS, path string) string {
+	if info, err := f.Stat(path); err == nil {
+		if s, ok := info.Sys().(*syscall.Stat_t); ok {
+			return fmt.Sprint("device ", s.Dev)
+		}
+	}
+	return path
 }

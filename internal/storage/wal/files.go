@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // The log's files are in a directory of their own, whose name decides whether they count.
@@ -24,7 +24,7 @@ const (
 const retryAfter = time.Second
 
 // zeros is what a new file is filled with.
-var zeros [256 << 10]byte
+var zeros [1 << 20]byte
 
 func (w *Log) poke() {
 	select {
@@ -41,6 +41,7 @@ func (w *Log) Keep() bool {
 }
 
 func (w *Log) keep() bool {
+	w.leaveFailedVolume()
 	w.mu.Lock()
 	if w.closed {
 		w.mu.Unlock()
@@ -48,10 +49,11 @@ func (w *Log) keep() bool {
 	}
 	w.release()
 	drop := w.excess()
-	size := min(max(2*w.largest, w.opt.FirstFile), w.opt.LastFile)
+	size := w.nextSize()
 	wanted := w.next() < 0
-	create := wanted && w.bytes+size <= w.opt.MaxBytes && !time.Now().Before(w.later)
+	create := (wanted || w.short()) && w.bytes+size <= w.opt.MaxBytes && !time.Now().Before(w.later)
 	forget := wanted && len(w.free) > 0
+	w.offerRoom()
 	w.mu.Unlock()
 	if drop != nil {
 		_ = drop.Close()
@@ -62,7 +64,7 @@ func (w *Log) keep() bool {
 		w.forget()
 		return true
 	}
-	if create && w.opt.Space(size) && w.create(size) == nil {
+	if create && w.opt.Space(size) && w.createChecked(size) == nil {
 		return true
 	}
 	w.mu.Lock()
@@ -70,7 +72,28 @@ func (w *Log) keep() bool {
 	if w.stuck = wanted; w.due() {
 		w.aged.Signal()
 	}
+	w.offerRoom()
 	return false
+}
+
+// short reports whether the free files are so small that they would be used up before a new one is filled. mu is held.
+func (w *Log) short() bool {
+	free := int64(0)
+	for _, f := range w.free {
+		free += f.size
+	}
+	return free < w.largest*3/4
+}
+
+// nextSize returns the size of a new file. It has to be filled while the one before is used, so it is only a little larger,
+// unless it gets no zeros. mu is held.
+func (w *Log) nextSize() int64 {
+	unit := w.opt.FirstFile
+	growth := w.largest / 4
+	if w.roundSize >= largeRound {
+		growth = w.largest
+	}
+	return min(w.largest+max(growth/unit, 1)*unit, w.opt.LastFile)
 }
 
 // release frees the files that no owner needs any more. mu is held.
@@ -86,7 +109,7 @@ func (w *Log) release() {
 // have replaced it, if another one is free. mu is held.
 func (w *Log) excess() *file {
 	for i, f := range w.free {
-		if f.last < w.first && (f.bad || f.size < w.largest && len(w.free) > 1 && w.bytes-f.size >= 2*w.largest) {
+		if f.last < w.first && (f.bad || 4*f.size <= w.largest && len(w.free) > 1 && w.bytes-f.size >= 2*w.largest) {
 			w.free = slices.Delete(w.free, i, i+1)
 			w.bytes -= f.size
 			return f
@@ -107,7 +130,7 @@ func (w *Log) create(size int64) (err error) {
 		f.File, err = w.fs.Create(name)
 	}
 	if err == nil {
-		err = f.fill()
+		err = w.prepare(f)
 		if err == nil {
 			err = errors.Join(w.fs.SyncDir(at), w.fs.SyncDir(w.dir))
 		}
@@ -129,18 +152,50 @@ func (w *Log) create(size int64) (err error) {
 	return nil
 }
 
-// fill writes every byte of a new file. It does so in steps, for the sake of the commits that
-// want the disk meanwhile.
-func (f *file) fill() error {
-	for pos := int64(0); pos < f.size; pos += int64(len(zeros)) {
-		if _, err := f.WriteAt(zeros[:min(int64(len(zeros)), f.size-pos)], pos); err != nil {
-			return err
-		}
-		if err := f.Sync(); err != nil {
-			return err
-		}
+// largeRound is the size of commits beside which a commit of the file system's journal hardly counts.
+const largeRound = 256 << 10
+
+// prepare gives a new file its space, and fills it with zeros as far as that pays. A commit that overwrites zeros changes no
+// metadata, and so takes one request instead of three. But they cost as much bandwidth as the commits, so a disk that is short
+// of it gets none: there, commits are large, or the file is needed before it is filled.
+func (w *Log) prepare(f *file) error {
+	err := f.Allocate(0, f.size, false)
+	allocated := err == nil
+	if !allocated && !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+
+	err = nil
+	grant := w.opt.Device().Stream(iosched.Prepare)
+	for pos := int64(0); err == nil && pos < f.size && (!allocated || w.worthFilling()); pos += grant.Bytes {
+		grant = grant.Next(min(int64(len(zeros)), f.size-pos))
+		err = f.fill(pos, grant.Bytes)
+	}
+	grant.Done()
+
+	if err != nil {
+		return err
+	}
+	return f.Sync()
+}
+
+// fill writes n zeros at pos, and waits until the disk has them.
+func (f *file) fill(pos, n int64) error {
+	if _, err := f.WriteAt(zeros[:n], pos); err != nil {
+		return err
+	}
+	if file, ok := f.File.(disk.WriteBacker); ok {
+		_ = file.WriteBack(pos, n) // the fsync reports a failed write
 	}
 	return nil
+}
+
+func (w *Log) worthFilling() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	// Syncing the new file and its name takes about as long as ten commits.
+	return w.roundSize < largeRound && !w.closed && (w.files == 1 || !w.ending(w.margin(16)))
 }
 
 // write writes whole sectors, past the page cache if possible. The cache would cost a commit more time than the copy does, and
@@ -151,101 +206,6 @@ func (f *file) write(sectors []byte, pos int64) error {
 	}
 	_, err := f.WriteAt(sectors, pos)
 	return err
-}
-
-// oldest returns the first round with entries that some owner has not settled, or next if there is
-// none. mu is held.
-func (w *Log) oldest(next uint64) uint64 {
-	if len(w.dirty) > 0 {
-		next = min(next, w.dirty[0].since)
-	}
-	for _, since := range w.settling {
-		next = min(next, since)
-	}
-	return next
-}
-
-const (
-	// settlers is how many owners settle at a time. On ext4, four are as fast as more.
-	settlers = 4
-	// settleCommits is the number of commits from one owner's turn to the next, within minSettleStep and maxSettleStep bytes.
-	// Each turn flushes the disk: frequent turns cost throughput, and rare ones hold up the next commit for longer.
-	settleCommits = 32
-	minSettleStep = 128 << 10
-	maxSettleStep = 1 << 20
-)
-
-// settleStep returns how much is written between two turns while so many owners wait for one. mu is held.
-func (w *Log) settleStep(owners int) int64 {
-	return min(w.opt.MaxBytes/2/int64(owners), max(settleCommits*w.roundSize, minSettleStep), maxSettleStep)
-}
-
-// due reports whether it is an owner's turn to settle. Turns are spread evenly over what is
-// written, so that each owner has one before half of the space is used: if they all come at once,
-// commits wait for the disk for 100 ms and more. mu is held.
-func (w *Log) due() bool {
-	if len(w.dirty) == 0 || !w.again.IsZero() && time.Now().Before(w.again) {
-		return false
-	}
-	if slices.ContainsFunc(w.full, func(f *file) bool { return f.bad }) {
-		return true // entries may be lost with their file
-	}
-	if len(w.full) > 0 && len(w.free) == 0 && (w.stuck || w.bytes+w.largest > w.opt.MaxBytes) {
-		return true // there is no space left
-	}
-	return w.written-w.settled >= w.settleStep(len(w.dirty))
-}
-
-// settles lets owners settle when it is their turn.
-func (w *Log) settles() {
-	for {
-		w.mu.Lock()
-		for !w.due() && !w.closed {
-			w.aged.Wait()
-		}
-		closed := w.closed
-		w.mu.Unlock()
-		if closed {
-			return
-		}
-		w.settle()
-	}
-}
-
-// settle lets the oldest owner settle, if it is its turn.
-func (w *Log) settle() bool {
-	w.mu.Lock()
-	if !w.due() {
-		w.mu.Unlock()
-		return false
-	}
-	u := w.dirty[0]
-	w.dirty = w.dirty[1:]
-	u.place.since = 0 // entries that are added from now on need another turn
-	w.settling = append(w.settling, u.since)
-	step := w.settleStep(len(w.dirty) + 1)
-	w.settled = max(w.settled+step, w.written-settlers*step)
-	if w.due() {
-		w.aged.Signal()
-	}
-	w.mu.Unlock()
-	var err error
-	if !w.opt.ReuseEarly {
-		err = u.owner.Settle()
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	i := slices.Index(w.settling, u.since)
-	w.settling = slices.Delete(w.settling, i, i+1)
-	if err != nil {
-		i, _ := slices.BinarySearchFunc(w.dirty, u.since, func(v unsettled, since uint64) int { return cmp.Compare(v.since, since) })
-		w.dirty = slices.Insert(w.dirty, i, u)
-		w.again = time.Now().Add(retryAfter)
-	}
-	if len(w.full) > 0 && w.full[0].last < w.oldest(w.open.number) {
-		w.poke()
-	}
-	return err == nil
 }
 
 // forget writes an empty round, if there is no other, to make it durable that the free files no

@@ -22,6 +22,10 @@ type Old struct {
 	// Damaged says which part of the log cannot be read, or is nil. What was only there is
 	// lost. An unfinished last commit is not damage.
 	Damaged error
+	// Exists is false if there is no log, not even an empty one.
+	Exists bool
+	// Last is the number of the last commit, or 0.
+	Last uint64
 
 	fs    disk.FS
 	dir   string
@@ -68,6 +72,7 @@ func OpenOld(f disk.FS, dir string, whole func(entry []byte) bool) (*Old, error)
 	if err != nil {
 		return nil, err
 	}
+	o.Exists = true
 	buf := []byte(nil)
 	for _, e := range list {
 		var number, id uint64
@@ -206,6 +211,7 @@ func (o *Old) order() {
 		f.rounds = slices.DeleteFunc(f.rounds, func(r oldRound) bool { return r.number < last.first })
 	}
 	slices.SortFunc(o.files, func(a, b *oldFile) int { return cmp.Compare(a.oldest(), b.oldest()) })
+	o.Last = last.number
 	next := last.first
 	for _, f := range o.files {
 		for _, r := range f.rounds {
@@ -222,6 +228,14 @@ func (f *oldFile) oldest() uint64 {
 		return 0
 	}
 	return f.rounds[0].number
+}
+
+// IDs returns the id of the log that each file belongs to.
+func (o *Old) IDs() (ids []uint64) {
+	for _, f := range o.files {
+		ids = append(ids, f.id)
+	}
+	return ids
 }
 
 // Each calls do for each entry, in the order in which they were added. b is the entry, and

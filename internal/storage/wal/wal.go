@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // Owner is who adds entries: the log of one partition.
@@ -52,8 +53,15 @@ type Options struct {
 	// MaxBytes limits the size of all files together. Without it, Add refuses everything.
 	MaxBytes int64
 	// FirstFile and LastFile are the sizes of the first and the largest file, multiples of the sector size;
-	// 0 means 1 MiB and 16 MiB. Each new file is twice as large as the one before.
+	// 0 means 1 MiB and 16 MiB. Each new file is larger than the one before.
 	FirstFile, LastFile int64
+	// MaxLag is by how many bytes settling may fall behind before writers wait; 0 or more than a quarter of MaxBytes means that.
+	MaxLag int64
+	// Device returns the scheduler of the device that the files are on; nil means that the log has it to itself.
+	Device func() *iosched.Device
+	// SettleAll settles owners whose turn has come, in the background. overdue says that writers wait for it, or soon will. After
+	// an error, all of them get another turn. If it is nil, each owner has a turn of its own, with Settle.
+	SettleAll func(owners []Owner, overdue bool) error
 	// Space reports whether the file system has space for a file of so many bytes.
 	Space func(bytes int64) bool
 	// Written is called after each commit, with the size of what was written and the time that
@@ -89,6 +97,8 @@ type Log struct {
 	id uint64
 	// sector is the disk's physical sector size. Rounds begin at multiples of it, so that no write touches an older one.
 	sector int64
+	// volume is nil unless UseVolume was called.
+	volume *volume
 
 	mu      sync.Mutex
 	wanted  sync.Cond // a commit was requested, or the log is closed
@@ -111,12 +121,20 @@ type Log struct {
 
 	aged      sync.Cond   // it is an owner's turn to settle, or the log is closed
 	dirty     []unsettled // oldest first
-	settling  []uint64    // since when the owners were dirty that are settling now
+	settling  []unsettled // the oldest owner of each group that is settling now
 	written   int64       // bytes, in all commits
 	roundSize int64       // moving average of the bytes in a commit
 	settled   int64       // the value of written up to which owners had their turn
+	underWay  int64       // the steps of the turns that have not ended
 	stuck     bool        // a file is wanted and cannot be created, so others have to become free
 	again     time.Time   // nobody settles before, because somebody could not
+
+	runs     bool        // Run has begun
+	waiting  int         // callers of AwaitRoom
+	roomy    sync.Cond   // they may go on, or should look at the time
+	alarm    *time.Timer // wakes them for that
+	alarmSet bool
+	gaveUp   bool // one has waited for maxWait, and no turn has ended since
 
 	// One commit writes at a time, while the one before may still be telling its owners.
 	writing bool
@@ -128,15 +146,8 @@ type Log struct {
 	pairs pairing
 }
 
-// unsettled is an owner whose entries the log still needs.
-type unsettled struct {
-	owner Owner
-	place *Place
-	since uint64 // first round with such an entry
-}
-
-// file is one file of the log. Its size never changes, and every byte has been written, so
-// that an fsync after a write changes no metadata.
+// file is one file of the log. Its size never changes. Once every byte has been written,
+// an fsync after a write changes no metadata.
 type file struct {
 	disk.File
 	number   uint64
@@ -151,11 +162,15 @@ func New(fs disk.FS, dir string, o Options) *Log {
 	if o.FirstFile == 0 {
 		o.FirstFile, o.LastFile = 1<<20, maxFile
 	}
+	if o.Device == nil {
+		o.Device = sync.OnceValue(iosched.NewDevice)
+	}
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // never fails
 	w := &Log{fs: fs, dir: dir, opt: o, id: binary.BigEndian.Uint64(id[:]), work: make(chan struct{}, 1), first: 1}
 	w.sector = int64(fs.SectorSize(dir))
 	w.wanted.L, w.aged.L, w.vacant.L, w.ended.L = &w.mu, &w.mu, &w.mu, &w.mu
+	w.roomy.L = &w.mu
 	w.open = newRound()
 	w.open.number = 1
 	return w
@@ -251,7 +266,7 @@ func (w *Log) commit() {
 	r := w.take()
 	w.writing = true
 	w.mu.Unlock()
-	err := w.write(r)
+	err := w.writeOrMove(r)
 	w.mu.Lock()
 	w.writing = false
 	w.vacant.Broadcast()
@@ -273,6 +288,7 @@ func (w *Log) take() *round {
 		w.cur.at = 0
 		w.poke()
 	}
+	before := w.written
 	if f := w.cur; f != nil {
 		size := w.padded(len(r.buf))
 		r.file, r.pos = f, f.at
@@ -284,7 +300,7 @@ func (w *Log) take() *round {
 	for i := range r.parts {
 		if p := &r.parts[i]; p.place.since == 0 {
 			p.place.since = r.number
-			w.dirty = append(w.dirty, unsettled{p.owner, p.place, r.number})
+			w.dirty = append(w.dirty, unsettled{p.owner, p.place, r.number, before})
 		}
 	}
 	r.first = w.oldest(r.number)
@@ -297,6 +313,7 @@ func (w *Log) take() *round {
 		w.open = newRound()
 	}
 	w.open.number = r.number + 1
+	w.offerRoom()
 	return r
 }
 
@@ -351,6 +368,7 @@ func (w *Log) Look() {
 	defer w.mu.Unlock()
 	for _, f := range append(w.full[:len(w.full):len(w.full)], w.cur) {
 		if f != nil && !f.bad && f.Gone() {
+			w.volumeFailed(errGone(f))
 			w.abandon(f)
 		}
 	}
@@ -399,6 +417,7 @@ func (w *Log) tell(r *round, err error) {
 	}
 	w.told = r.number
 	w.ended.Broadcast()
+	w.offerRoom() // a file may have stopped counting
 	w.running--
 	r.reset()
 	w.spare = append(w.spare, r)
@@ -407,6 +426,10 @@ func (w *Log) tell(r *round, err error) {
 // Run commits what is requested, and looks after the files, until ctx ends. What was added
 // until then is committed.
 func (w *Log) Run(ctx context.Context) {
+	w.mu.Lock()
+	w.runs = true
+	w.mu.Unlock()
+
 	var all sync.WaitGroup
 	all.Go(w.commits)
 	for range settlers {
@@ -429,6 +452,7 @@ func (w *Log) Run(ctx context.Context) {
 	w.mu.Unlock()
 	w.wanted.Broadcast()
 	w.aged.Broadcast()
+	w.roomy.Broadcast()
 	all.Wait()
 	w.Commit()
 }

@@ -425,7 +425,7 @@ func TestEntriesAreKeptUntilTheirOwnersHaveSettled(t *testing.T) {
 func TestTheNextFileIsNotRemovedAsTooSmall(t *testing.T) {
 	w := newLog(t, disk.NewMem(1), "d")
 	for range 2 {
-		if err := w.create(32 << 10); err != nil {
+		if err := w.create(64 << 10); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -19,6 +19,7 @@ type device struct {
 	mu      sync.Mutex    // guards the fields below
 	delay   time.Duration // of each sync
 	release chan struct{} // not nil while the disk hangs
+	below   string        // only paths with this prefix hang
 	trap    *trap         // may be nil
 }
 
@@ -30,9 +31,13 @@ func (d *device) slow(delay time.Duration) {
 }
 
 // hang lets all syncs wait until resume.
-func (d *device) hang() {
+func (d *device) hang() { d.hangBelow("") }
+
+// hangBelow is hang for the paths with a prefix.
+func (d *device) hangBelow(prefix string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.below = prefix
 	if d.release == nil {
 		d.release = make(chan struct{})
 	}
@@ -100,6 +105,9 @@ func (d *device) wait(path string) {
 	}
 	d.mu.Lock()
 	delay, release := d.delay, d.release
+	if !strings.HasPrefix(path, d.below) {
+		release = nil
+	}
 	d.mu.Unlock()
 	if delay > 0 {
 		time.Sleep(delay)

@@ -36,6 +36,7 @@ type Machine struct {
 	backup   *disk.Mem // an earlier copy of disk; may be nil
 	backedUp int       // how many starts there had been when backup was made
 	device   *device   // the running node's way to disk
+	keys     []string  // for this machine only, as key=value
 	seeds    uint64
 	node     node.Node
 	stop     context.CancelFunc
@@ -232,7 +233,7 @@ func (c *Cluster) config(m *Machine) []string {
 		fmt.Sprintf("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INTERNAL:%s,CONTROLLER:%[1]s,CLIENTS:SASL_PLAINTEXT", nodes),
 		"inter.broker.listener.name=INTERNAL", "controller.listener.names=CONTROLLER",
 		"controller.quorum.bootstrap.servers=" + strings.Join(voters, ","),
-	}, more, c.keys)
+	}, more, c.keys, m.keys)
 }
 
 // Running returns the machines on which a node was started.

@@ -27,6 +27,7 @@ var (
 	balanced  = flag.Bool("balanced", false, "hasten the balancer and drain nodes in all runs")
 	queued    = flag.Bool("queues", false, "run delayed records and share groups with retries in all runs")
 	tiered    = flag.Bool("tiered", false, "keep the topics in a store that fails, in all runs")
+	wals      = flag.Bool("wal", false, "give the write-ahead logs a volume of their own in all runs, with no faults but its own")
 	keep      = flag.Bool("keep", false, "save histories and logs also when nothing fails")
 )
 
@@ -69,6 +70,12 @@ func simulate(t *testing.T, seed uint64) {
 	if *tiered || *only == "" && seed%13%3 == 2 {
 		r.tier()
 	}
+	if *wals {
+		r.faults = nil
+	}
+	if *wals || *only == "" && seed%17%3 == 2 {
+		r.separateWALs()
+	}
 	r.limits = *limits || seed%7%3 == 1
 	if *queued || !*plain && seed%5 == 2 {
 		r.queues = newQueues(r.load)
@@ -85,8 +92,8 @@ func simulate(t *testing.T, seed uint64) {
 	}
 	if len(problems) > 0 {
 		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -limits=%t -balanced=%t "+
-			"-queues=%t -tiered=%t -faults=%s'",
-			*eachTime, seed, *plain, *limits, *balanced, *queued, *tiered, *only)
+			"-queues=%t -tiered=%t -wal=%t -faults=%s'",
+			*eachTime, seed, *plain, *limits, *balanced, *queued, *tiered, *wals, *only)
 	}
 	if len(problems) > 0 || *keep {
 		dir, err := r.save()

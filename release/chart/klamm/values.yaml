@@ -30,6 +30,10 @@ upgradeCheck: true
 storage:
   size: 20Gi
   className: "" # the default class of the cluster
+  # A second, small volume for the write-ahead log. It nearly doubles what a network volume takes in small batches.
+  wal:
+    size: "" # such as 8Gi; empty means no such volume
+    className: "" # storage.className
 
 resources:
   requests: {cpu: 500m, memory: 1Gi}

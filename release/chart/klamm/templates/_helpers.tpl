@@ -59,6 +59,9 @@ app.kubernetes.io/instance: {{ .Release.Name }}
   "controller.quorum.bootstrap.servers" (join "," $controllers)
   "admin.listener" "0.0.0.0:9644"
   "log.dirs" "/var/lib/klamm/data" }}
+{{- if include "klamm.walSize" . }}
+{{- $_ := set $c "klamm.wal.dirs" "/var/lib/klamm-wal" }}
+{{- end }}
 {{- $super := .Values.superUsers }}
 {{- if .Values.sasl.secret }}
 {{- $super = prepend $super (printf "User:%s" .Values.sasl.user) }}
@@ -109,5 +112,22 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $value = $value | replace `\` `\\` | replace "\n" `\n` | replace "\r" `\r` }}
 {{- end }}
 {{ $key }}={{ $value }}
+{{- end }}
+{{- end }}
+
+{{- /* The size of the volume for the write-ahead log, or nothing. The values of older releases have no storage.wal. */}}
+{{- define "klamm.walSize" -}}
+{{ (.Values.storage.wal | default dict).size | default "" }}
+{{- end }}
+
+{{- /* Kubernetes would refuse other claims only after Helm has changed the nodes' configuration. */}}
+{{- define "klamm.checkClaims" -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $has := false }}
+{{- range .spec.volumeClaimTemplates }}{{ $has = or $has (eq .metadata.name "wal") }}{{ end }}
+{{- if ne $has (ne (include "klamm.walSize" $) "") }}
+{{- $command := printf "kubectl delete statefulset %s --namespace %s --cascade=orphan" $.Release.Name $.Release.Namespace }}
+{{- fail (printf "storage.wal changes the volumes of a StatefulSet; first run `%s`, which keeps the nodes running" $command) }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -1,5 +1,6 @@
 {{- $template := include "klamm.nodeTemplate" . }}
 {{- include "klamm.checkUpgrade" (dict "root" . "checksum" (sha256sum $template)) }}
+{{- include "klamm.checkClaims" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -25,6 +26,17 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ .Values.storage.size }}}
+    {{- if include "klamm.walSize" . }}
+    - metadata:
+        name: wal
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.wal.className | default .Values.storage.className }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ include "klamm.walSize" . }}}
+    {{- end }}
 
 {{- define "klamm.nodeTemplate" -}}
 {{- $external := include "klamm.external.enabled" . -}}
@@ -201,6 +213,9 @@ capabilities: {drop: [ALL]}
 
 {{- define "klamm.mounts" -}}
 - {name: data, mountPath: /var/lib/klamm}
+{{- if include "klamm.walSize" . }}
+- {name: wal, mountPath: /var/lib/klamm-wal}
+{{- end }}
 - {name: config, mountPath: /etc/klamm/config, readOnly: true}
 {{- if .Values.tls.secret }}
 - {name: tls, mountPath: /etc/klamm/tls, readOnly: true}
