@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,7 +25,7 @@ const otherBroker = "KLAMM_TEST_BROKER"
 // TestScripts runs testdata/script, which checks the output and the exit code of every command. The
 // condition [klamm] or [kafka] in a script is the kind of broker that it runs against. Each such line is a
 // difference between the two and has a comment that explains it. With Klamm, each script has its own broker.
-// Otherwise all scripts share one (use -parallel 1), so each script deletes what it creates.
+// Otherwise all scripts share one, and run in a fixed order.
 func TestScripts(t *testing.T) {
 	if race.Enabled {
 		t.Skip("a process for each command, which the race detector slows tenfold; each noun's own tests run in this one")
@@ -33,7 +34,12 @@ func TestScripts(t *testing.T) {
 	if !other {
 		kind = "klamm"
 	}
-	testscript.Run(t, testscript.Params{
+
+	run := testscript.Run
+	if other {
+		run = runInOrder
+	}
+	run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
@@ -60,6 +66,29 @@ func TestScripts(t *testing.T) {
 			"retry": retry,
 		},
 	})
+}
+
+// runInOrder runs the scripts one by one, from the last name to the first. Some leave groups and topics that others must not
+// see: sql_serve must come after streams, for example. Parallel tests would run in any order, even with -parallel 1.
+func runInOrder(t *testing.T, p testscript.Params) {
+	files, err := filepath.Glob(filepath.Join(p.Dir, "*.txtar"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	slices.Reverse(files)
+
+	p.Dir, p.Files = "", files
+	testscript.RunT(serial{t}, p)
+}
+
+// serial is a testscript.T whose subtests do not run in parallel.
+type serial struct{ *testing.T }
+
+func (serial) Parallel()     {}
+func (serial) Verbose() bool { return testing.Verbose() }
+
+func (s serial) Run(name string, test func(testscript.T)) {
+	s.T.Run(name, func(t *testing.T) { test(serial{t}) })
 }
 
 // exists reports whether there is a file or directory.
