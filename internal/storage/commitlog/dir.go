@@ -219,7 +219,7 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 	d.makeRoomToStart()
 	if err = d.metrics.register(o.Registerer); err == nil {
 		if d.journal, d.clean, err = openJournal(f, dir); err == nil {
-			d.rebooted = d.journal.rebooted()
+			d.rebooted = d.journal.rebooted() || d.withoutWAL()
 			err = d.begin()
 		}
 	}

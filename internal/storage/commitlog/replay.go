@@ -35,7 +35,8 @@ func (d *Dir) readShared() (*wal.Old, map[string][]sharedEntry, error) {
 		return nil, nil, fmt.Errorf("read the write-ahead log: %w", err)
 	}
 	if old.Damaged != nil {
-		d.opt.Logger.Error("the write-ahead log is damaged; records that were acknowledged shortly before the crash may be missing", "event", "wal_damaged", "directory", d.path, "err", old.Damaged)
+		d.opt.Logger.Error("the write-ahead log is damaged; records that were acknowledged shortly before the crash may be missing",
+			"event", "wal_damaged", "directory", d.path, "err", old.Damaged)
 	}
 	logs := map[string][]sharedEntry{}
 	err = old.Each(func(b []byte, e wal.Entry, last bool) error {
@@ -43,9 +44,17 @@ func (d *Dir) readShared() (*wal.Old, map[string][]sharedEntry, error) {
 		if !ok {
 			return errShared
 		}
-		if s.batches = e; !last {
+
+		s.batches = e
+		switch {
+		case e.AfterGap && d.withoutWAL():
+			// The entry must not vouch for the records before it. Then recovery ends the log at its first hole, so a follower
+			// fetches the rest again. A log that continued after the hole would pass for complete.
+			s.durable = 0
+		case !last:
 			s.durable = s.end
 		}
+
 		logs[name] = append(logs[name], s)
 		return nil
 	})
@@ -75,7 +84,10 @@ func parseShared(b []byte) (s sharedEntry, dir string, ok bool) {
 		return s, "", false
 	}
 	r := unitReader{b: rest}
-	s = sharedEntry{segmentID: segmentID{base: r.uint(), gen: uint32(r.uint31())}, topic: id.TopicID, pos: r.uint(), durable: r.uint(), end: r.uint()}
+	s = sharedEntry{
+		segmentID: segmentID{base: r.uint(), gen: uint32(r.uint31())},
+		topic:     id.TopicID, pos: r.uint(), durable: r.uint(), end: r.uint(),
+	}
 	s.head = int64(len(b) - len(r.b))
 	return s, id.dir(), !r.bad
 }
@@ -101,7 +113,8 @@ func (p partitionDir) replay(entries []sharedEntry, files []segmentFile, topic [
 	var buf, have []byte
 	for _, e := range entries {
 		i, ok := slices.BinarySearchFunc(files, e.base, func(f segmentFile, base int64) int { return cmp.Compare(f.base, base) })
-		if !ok || files[i].segmentID != e.segmentID && !p.d.hooks.replayNewer || e.topic != topic && e.topic != ([16]byte{}) && topic != ([16]byte{}) && !p.d.hooks.keepGone {
+		otherTopic := e.topic != topic && e.topic != ([16]byte{}) && topic != ([16]byte{})
+		if !ok || files[i].segmentID != e.segmentID && !p.d.hooks.replayNewer || otherTopic && !p.d.hooks.keepGone {
 			continue // deleted or replaced since
 		}
 		least := e.durable

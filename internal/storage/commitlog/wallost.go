@@ -27,8 +27,8 @@ func (e *LostWALError) Error() string {
 		"write-ahead log: %v", e.Dir, e.Reason)
 }
 
-// findPreviousWAL opens the separate log that meta.properties names, if any. It comes before all changes to the directory, because
-// recovery cuts off what only that log could complete.
+// findPreviousWAL opens the separate log that meta.properties names, if any. It comes before all changes to the directory,
+// because recovery cuts off what only that log could complete.
 func (d *Dir) findPreviousWAL() error {
 	record := d.separate.record
 	if record.id == "" {
@@ -90,6 +90,12 @@ func (d *Dir) openPreviousWAL(record walRecord) (err error) {
 		return fmt.Errorf("%s is an old copy or incomplete: it ends with commit %d, and had at least %d", home, old.Last, commit)
 	}
 	return old.Damaged
+}
+
+// withoutWAL reports whether this start does without a separate log, or a part of it. Only recovery calls it.
+func (d *Dir) withoutWAL() bool {
+	record := d.separate.record
+	return record.id != "" && record.lost == record.id
 }
 
 // previousWAL returns the write-ahead log that a crash has left, wherever it is.

@@ -159,6 +159,27 @@ func TestTheLossOfALogOutlastsACleanStop(t *testing.T) {
 	v.wantFormat(metaFormat)
 }
 
+func TestALogHasNoHoleAfterItsDamagedWriteAheadLogWasGivenUp(t *testing.T) {
+	for seed := range uint64(30) {
+		v := newVolumeTest(t, disk.NewMem(seed), "data")
+		v.write()
+		v.m.Crash()
+
+		files := path.Join(v.d.separate.home, "klamm.wal")
+		list, err := v.m.List(files)
+		v.must(err)
+		file, err := v.m.Open(path.Join(files, list[0].Name()))
+		v.must(err)
+		_, err = file.WriteAt(make([]byte, 64), int64(seed%2)*int64(v.m.SectorSize(files)))
+		v.must(errors.Join(err, file.Close()))
+
+		v.must(v.open("data", DirOptions{WithoutWAL: func(string) bool { return true }}))
+		if v.d.LostWAL() == "" || len(v.l.store.damage) > 0 {
+			t.Fatalf("seed %d: lost log %q, damage %v", seed, v.d.LostWAL(), v.l.store.damage)
+		}
+	}
+}
+
 // volumeFaults returns the ways in which a volume breaks.
 func volumeFaults() map[string]func(m *disk.Mem) {
 	return map[string]func(m *disk.Mem){

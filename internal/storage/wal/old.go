@@ -30,6 +30,7 @@ type Old struct {
 	fs    disk.FS
 	dir   string
 	files []*oldFile
+	gap   uint64 // the first commit that is missing, if Damaged is set
 }
 
 // oldFile is one file. Its rounds have increasing numbers.
@@ -47,6 +48,9 @@ type oldRound struct {
 
 // Entry is the place of an entry in an old log.
 type Entry struct {
+	// AfterGap says that an earlier commit is missing.
+	AfterGap bool
+
 	f   disk.File
 	pos int64
 	n   int
@@ -216,6 +220,7 @@ func (o *Old) order() {
 	for _, f := range o.files {
 		for _, r := range f.rounds {
 			if r.number != next && o.Damaged == nil {
+				o.gap = next
 				o.Damaged = fmt.Errorf("commits %d to %d are missing before byte %d of %s", next, r.number-1, r.pos, f.f.Name())
 			}
 			next = r.number + 1
@@ -253,7 +258,8 @@ func (o *Old) Each(do func(b []byte, e Entry, last bool) error) error {
 			var err error
 			ok := eachEntry(buf, func(b []byte) bool {
 				at += entryHead
-				err = do(b, Entry{f.f, at, len(b)}, i+1 == len(o.files) && k+1 == len(f.rounds))
+				entry := Entry{AfterGap: o.Damaged != nil && r.number > o.gap, f: f.f, pos: at, n: len(b)}
+				err = do(b, entry, i+1 == len(o.files) && k+1 == len(f.rounds))
 				at += int64(len(b))
 				return err == nil
 			})
