@@ -91,7 +91,7 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 		MaxBytes: int(cfg.Int("telemetry.max.bytes")), Always: cfg.Value(telemetry.KeyOffer) == telemetry.OfferAlways,
 		Logger: e.loggers.Logger("telemetry"), Registerer: e.reg,
 	})
-	p.saturation = newSaturationMonitor(cfg, dirs)
+	p.saturation = newSaturationMonitor(dirs)
 	p.backup = newBackup(e, p)
 	p.points = newRestorePoints(e, p, epoch)
 	p.teams = newTeams(cfg.NodeID, p.replicas, e.log)

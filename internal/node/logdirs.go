@@ -76,7 +76,7 @@ func lostWALs(lost []*commitlog.LostWALError, alone bool) error {
 	if !alone {
 		remedy = nodeconfig.KeyWALRepair + "=true to copy the records from other replicas, or else " + remedy
 	}
-	return fmt.Errorf("%s; mount that volume, or name its new place in %s, and start again; if it is gone for good, set %s",
+	return fmt.Errorf("%s; if the intact log still exists, mount its volume or name its place in %s; otherwise set %s",
 		strings.Join(reasons, "; "), nodeconfig.KeyWALDirs, remedy)
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
-	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/saturation"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
@@ -20,13 +19,12 @@ const (
 // loadSource is what saturationMonitor needs of a log directory.
 type loadSource interface {
 	Path() string
+	WALVolume() string
 	Load() commitlog.Load
 }
 
 // saturationMonitor remembers the recent load of the log directories, to tell a lasting state from a burst.
 type saturationMonitor struct {
-	separateWAL bool
-
 	mu   sync.Mutex // guards dirs
 	dirs []loadHistory
 }
@@ -42,8 +40,8 @@ type loadSample struct {
 	at time.Time
 }
 
-func newSaturationMonitor[Dir loadSource](cfg *nodeconfig.Config, dirs []Dir) *saturationMonitor {
-	m := &saturationMonitor{separateWAL: len(cfg.WALDirs) > 0}
+func newSaturationMonitor[Dir loadSource](dirs []Dir) *saturationMonitor {
+	m := &saturationMonitor{}
 	for _, dir := range dirs {
 		h := loadHistory{dir: dir}
 		first := h.current()
@@ -98,14 +96,19 @@ func (m *saturationMonitor) saturated() (found []saturation.Dir) {
 			continue
 		}
 
+		path, volume := h.dir.Path(), h.dir.WALVolume()
+		if volume != "" && now.WALSaturated-then.WALSaturated > held/2 {
+			path = volume
+		}
+
 		appended := now.Appended - then.Appended
 		found = append(found, saturation.Dir{
-			Path:           h.dir.Path(),
+			Path:           path,
 			Saturated:      fraction(held, elapsed),
 			BytesPerSecond: int64(float64(appended) / elapsed.Seconds()),
 			WrittenTwice:   fraction(now.Shared-then.Shared, appended),
 			Synced:         fraction(now.CommitBytes-then.CommitBytes, appended),
-			SeparateWAL:    m.separateWAL,
+			SeparateWAL:    volume != "",
 		})
 	}
 	return found

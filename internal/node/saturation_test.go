@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/saturation"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
@@ -15,6 +14,7 @@ import (
 type loadFunc func() commitlog.Load
 
 func (f loadFunc) Path() string         { return "/data" }
+func (f loadFunc) WALVolume() string    { return "/wal" }
 func (f loadFunc) Load() commitlog.Load { return f() }
 
 // saturatedFor returns a directory that is saturated by 1 MB/s for a while, and idle afterwards.
@@ -42,8 +42,7 @@ func SaturateDisk(running Node) {
 
 func TestOnlyLastingSaturationIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := &nodeconfig.Config{WALDirs: []string{"/wal"}}
-		m := newSaturationMonitor(cfg, []loadFunc{saturatedFor(25 * time.Second), saturatedFor(5 * time.Minute)})
+		m := newSaturationMonitor([]loadFunc{saturatedFor(25 * time.Second), saturatedFor(5 * time.Minute)})
 		go func() { _ = m.run(t.Context()) }()
 
 		after := func(d time.Duration, want int) []saturation.Dir {
@@ -70,4 +69,14 @@ func TestOnlyLastingSaturationIsReported(t *testing.T) {
 		after(20*time.Second, 1)
 		after(15*time.Second, 0)
 	})
+}
+
+func TestASaturatedVolumeOfTheWriteAheadLogIsNamed(t *testing.T) {
+	var load commitlog.Load
+	m := newSaturationMonitor([]loadFunc{func() commitlog.Load { return load }})
+
+	load = commitlog.Load{Saturated: time.Hour, WALSaturated: time.Hour}
+	if got := m.saturated(); len(got) != 1 || got[0].Path != "/wal" {
+		t.Errorf("got %+v", got)
+	}
 }

@@ -231,6 +231,9 @@ func (api *clusterAPIs) describeLogDirs(c *rpc.Call, q *wire.DescribeLogDirsRequ
 	if _, asked := q.Tags.Field(tagged.Saturation); asked && api.saturated != nil {
 		a.Tags = ownTag(tagged.Saturation, api.saturated())
 	}
+	if _, asked := q.Tags.Field(tagged.WALProblems); asked {
+		a.Tags = ownTag(tagged.WALProblems, api.walProblems())
+	}
 	_, dirt := q.Tags.Field(tagged.Dirt)
 	_, deleted := q.Tags.Field(tagged.DeletedTopics)
 	all := api.replicas.All()
@@ -244,13 +247,6 @@ func (api *clusterAPIs) describeLogDirs(c *rpc.Call, q *wire.DescribeLogDirsRequ
 		r.TotalBytes, r.UsableBytes = dir.Usage()
 		if deleted {
 			r.Tags = api.deletedIn(dir)
-		}
-		if _, asked := q.Tags.Field(tagged.AbandonedWAL); asked && dir.AbandonedWAL() != nil {
-			reason := ownTag(tagged.AbandonedWAL, dir.AbandonedWAL().Error())
-			if r.Tags != nil {
-				reason.Fields = append(r.Tags.Fields, reason.Fields...)
-			}
-			r.Tags = reason
 		}
 		for _, p := range all {
 			future, lag, size, moving := api.replicas.Moving(p)
@@ -275,4 +271,14 @@ func (api *clusterAPIs) describeLogDirs(c *rpc.Call, q *wire.DescribeLogDirsRequ
 		a.Results = append(a.Results, r)
 	}
 	return a
+}
+
+// walProblems describes what is wrong with the volumes in klamm.wal.dirs.
+func (api *clusterAPIs) walProblems() (problems []string) {
+	for _, dir := range api.dirs {
+		if problem := dir.WALProblem(); problem != "" {
+			problems = append(problems, problem)
+		}
+	}
+	return problems
 }

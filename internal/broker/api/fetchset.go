@@ -168,7 +168,8 @@ func (f *fetch) ask(c *rpc.Call, q *wire.FetchReader, room int) {
 	}
 	f.total, f.held, f.failed, f.flushing, f.given = 0, 0, false, false, f.given[:0]
 	f.query = replica.ReadQuery{Committed: f.committed, Follower: f.follower, FollowerID: q.ReplicaID, FollowerEpoch: q.ReplicaEpoch, FileRanges: f.version >= oldestBatchFetch}
-	if f.query.Class = iosched.Consume; f.follower {
+	f.query.Class = iosched.Consume
+	if f.follower {
 		f.query.Class = iosched.CatchUp
 	}
 	f.waited = 0
@@ -390,8 +391,8 @@ func (f *fetch) poll() {
 	f.later = f.later[:0]
 }
 
-// maxDiskWait is how long a fetch waits for cold records before it answers with those that it has. On a busy disk, a full response
-// could take longer than the client waits.
+// maxDiskWait is how long a fetch waits for cold records before it answers with those that it has. On a busy disk, a full
+// response could take longer than the client waits.
 const maxDiskWait = 500 * time.Millisecond
 
 // heldMost is how many bytes of a response are read into memory before the rest is sent straight from the files.

@@ -89,7 +89,8 @@ func (l *leader) fill(b *builder, from, limit int64) error {
 	log := l.replica.Log()
 	for next := from; next < limit; next = s.NextOffset() {
 		room := int(l.objectBytes()) - len(b.data)
-		if err := log.Read(&s, next, limit, min(max(room, 0), readBytes), next == from, commitlog.ReadBytes.As(iosched.Bulk)); err != nil {
+		maxBytes := min(max(room, 0), readBytes)
+		if err := log.Read(&s, next, limit, maxBytes, next == from, commitlog.ReadBytes.As(iosched.Bulk)); err != nil {
 			return fmt.Errorf("read offset %d for an upload: %w", next, err)
 		}
 		if s.Len() == 0 {

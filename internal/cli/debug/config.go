@@ -34,6 +34,7 @@ func (d *doctor) checkConfig(c *cobra.Command, file string) error {
 	} else {
 		d.say(check{"config", ok, file + " is valid", ""})
 	}
+	d.say(checkWALDirs(&cfg)...)
 	if cfg.Store != nil {
 		d.say(checkConfiguredStore(c.Context(), *cfg.Store, file))
 	}
@@ -72,7 +73,7 @@ func (d *doctor) checkConfig(c *cobra.Command, file string) error {
 // adopt makes the other checks use the directories and ports of a configuration, and its broker unless the user names one.
 func (d *doctor) adopt(c *cobra.Command, cfg *nodeconfig.Config, file string) {
 	if !c.Flags().Changed("data-dir") {
-		d.dirs = append(slices.Clone(cfg.LogDirs), cfg.MetadataDir)
+		d.dirs = slices.Concat(cfg.LogDirs, []string{cfg.MetadataDir}, cfg.WALDirs)
 	}
 	d.file, d.ports = file, nil
 	broker := ""

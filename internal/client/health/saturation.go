@@ -101,10 +101,7 @@ func (d saturatedDir) describe() string {
 	line := fmt.Sprintf("%s on broker %d was saturated for %.0f%% of the last minute, at %s/s of records",
 		d.Path, d.broker, 100*d.Saturated, humanize.Bytes(d.BytesPerSecond))
 
-	switch {
-	case d.SeparateWAL:
-		line += "; the limit is its own volume or the one in klamm.wal.dirs"
-	case d.writesTwice():
+	if d.writesTwice() {
 		line += fmt.Sprintf("; %.0f%% of the bytes were written twice", 100*d.WrittenTwice)
 	}
 	return line

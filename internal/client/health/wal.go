@@ -2,19 +2,16 @@ package health
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
-// checkWALs looks for brokers that have abandoned the volume of a write-ahead log. It returns nothing if there are none.
+// checkWALs looks for volumes of write-ahead logs that hang or were abandoned. It returns nothing if there are none.
 func (s *Cluster) checkWALs(ctx context.Context, cl *client.Client) []Result {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
@@ -23,7 +20,7 @@ func (s *Cluster) checkWALs(ctx context.Context, cl *client.Client) []Result {
 	found := make([][]string, len(brokers))
 	var requests sync.WaitGroup
 	for i, id := range brokers {
-		requests.Go(func() { found[i] = abandonedWALs(ctx, cl, id) })
+		requests.Go(func() { found[i] = walProblems(ctx, cl, id) })
 	}
 	requests.Wait()
 
@@ -33,27 +30,12 @@ func (s *Cluster) checkWALs(ctx context.Context, cl *client.Client) []Result {
 	}
 
 	// Only a restart ends it, so this must not keep a rolling restart waiting.
-	return []Result{{"wal_dirs", StatusWarning, strings.Join(problems, "; "), "repair that volume, then restart the node"}}
+	const remedy = "give klamm.wal.dirs a working disk with free space, then restart the node"
+	return []Result{{"wal_dirs", StatusWarning, strings.Join(problems, "; "), remedy}}
 }
 
-// abandonedWALs describes each log directory of a broker that cannot use klamm.wal.dirs.
-func abandonedWALs(ctx context.Context, cl *client.Client, broker int32) (problems []string) {
-	request := kmsg.NewPtrDescribeLogDirsRequest()
-	request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // not nil, which would ask for all
-	request.UnknownTags.Set(tagged.AbandonedWAL, nil)
-	response, err := cl.Broker(int(broker)).RetriableRequest(ctx, request)
-	if err != nil {
-		return nil // the check of the brokers reports it
-	}
-
-	for _, dir := range response.(*kmsg.DescribeLogDirsResponse).Dirs {
-		dir.UnknownTags.Each(func(tag uint32, value []byte) {
-			var reason string
-			if tag == tagged.AbandonedWAL && json.Unmarshal(value, &reason) == nil {
-				problems = append(problems,
-					fmt.Sprintf("broker %d keeps its write-ahead log in %s, because %s", broker, dir.Dir, reason))
-			}
-		})
-	}
-	return problems
+func walProblems(ctx context.Context, cl *client.Client, broker int32) []string {
+	return client.Map(askLogDirs[string](ctx, cl, broker, tagged.WALProblems), func(problem string) string {
+		return fmt.Sprintf("on broker %d, %s", broker, problem)
+	})
 }

@@ -17,12 +17,13 @@ import (
 // repairReminder is how often a broker logs that it still waits for other replicas.
 const repairReminder = 15 * time.Second
 
-// AwaitOtherLeaders returns when a broker that has lost a write-ahead log can register without a loss of records, or at once if the
-// operator accepts that loss. It fails if the broker has the only replica of a partition.
+// AwaitOtherLeaders returns when a broker that has lost a write-ahead log can register without a loss of records, or at once
+// if the operator accepts that loss. It fails if the broker has the only replica of a partition.
 //
 // It waits until the controller has fenced the broker's last process, and each partition has another leader. The metadata may be
 // out of date, and that leader may have lost its log in the same power failure. But then it waits here too, and the last member
-// of the ISR finds no other leader. Those that have registered meanwhile report wire.ReplicaRestored, and are not elected without it.
+// of the ISR finds no other leader. Those that have registered meanwhile report wire.ReplicaRestored, and are not elected
+// without it.
 func (b *Broker) AwaitOtherLeaders(ctx context.Context) error {
 	dirs := slices.DeleteFunc(b.dirsWithoutWAL(), func(d *commitlog.Dir) bool { return b.Config.AcceptsLoss(d.LostWAL()) })
 	if len(dirs) == 0 {

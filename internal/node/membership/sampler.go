@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -21,9 +22,13 @@ type sampler struct {
 	since  time.Time
 }
 
-// next returns the sample up to now. ok is false if there is none yet.
-func (s *sampler) next(load commitlog.Load, now time.Time) (sample slowdisk.Sample, ok bool) {
+// next returns the directory's sample up to now. It names the volume that commits have waited for most. ok is false if there is
+// no sample yet.
+func (s *sampler) next(d *commitlog.Dir, now time.Time) (sample slowdisk.Sample, ok bool) {
+	load := d.Load()
 	sample = slowdisk.Sample{
+		Dir:       d.Meta().DirectoryID,
+		Path:      d.Path(),
 		Span:      now.Sub(s.since),
 		Bytes:     load.Appended - s.before.Appended,
 		Commits:   load.Commits - s.before.Commits,
@@ -39,12 +44,17 @@ func (s *sampler) next(load commitlog.Load, now time.Time) (sample slowdisk.Samp
 		return sample, false
 	}
 
-	sample.Latency = (load.CommitTime - s.before.CommitTime) / time.Duration(sample.Commits)
+	waited := load.CommitTime - s.before.CommitTime
+	sample.Latency = waited / time.Duration(sample.Commits)
+	if load.WALCommitTime-s.before.WALCommitTime > waited/2 {
+		sample.Path = cmp.Or(d.WALVolume(), sample.Path)
+	}
+
 	s.before, s.since = load, now
 	return sample, true
 }
 
-// diskReport returns what the next heartbeat says for the comparison of disks. samplers are those of the log directories.
+// diskReport returns what the next heartbeat says for the comparison of disks. Each log directory has a sampler.
 func (b *Broker) diskReport(samplers []sampler, now time.Time) slowdisk.Report {
 	report := slowdisk.Report{Known: b.Replicas.SlowDisks()}
 	if image := b.Cluster.Image(); image.NumActive() < 2 || !image.ComparesDisks() {
@@ -53,8 +63,7 @@ func (b *Broker) diskReport(samplers []sampler, now time.Time) slowdisk.Report {
 	}
 
 	for i, d := range b.Dirs {
-		if sample, ok := samplers[i].next(d.Load(), now); ok {
-			sample.Dir, sample.Path = d.Meta().DirectoryID, d.Path()
+		if sample, ok := samplers[i].next(d, now); ok {
 			sample.Starvation = b.Cluster.Starvation().Factor(now)
 			report.Samples = append(report.Samples, sample)
 		}

@@ -3,6 +3,7 @@ package saturation
 
 // Dir is a log directory whose disk has held producers up for most of the last minute. The figures are of that minute.
 type Dir struct {
+	// Path is the log directory, or its entry in klamm.wal.dirs if that volume is the limit.
 	Path string `json:"path"`
 	// Saturated is the part of the time in which producers were held up, from 0 to 1.
 	Saturated float64 `json:"saturated"`
@@ -12,6 +13,6 @@ type Dir struct {
 	WrittenTwice float64 `json:"written_twice"`
 	// Synced is the part of those bytes whose fsync an acknowledgement waited for, from 0 to 1.
 	Synced float64 `json:"synced"`
-	// SeparateWAL says that the broker has klamm.wal.dirs.
+	// SeparateWAL says that the write-ahead log is on another volume.
 	SeparateWAL bool `json:"separate_wal"`
 }

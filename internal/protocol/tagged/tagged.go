@@ -56,7 +56,7 @@ const (
 	RestoreFrom   = 0x6b72 // the deleted topic to restore, instead of creating a new one
 	Restorable    = 0x6b73 // until when deleted topics can be restored; "now" deletes them for good
 	Teams         = 0x6b74 // the status of one team or of all, instead of quotas
-	AbandonedWAL  = 0x6b77 // why a log directory does not use klamm.wal.dirs
+	WALProblems   = 0x6b77 // what is wrong with the volumes in klamm.wal.dirs
 	Store         = 0x6b78 // a query about tiered storage
 	Points        = 0x6b7a // a query about restore points
 	Incarnation   = 0x6b7a // the restore point that the cluster comes from; no request has to ask for it
@@ -137,8 +137,8 @@ var fields = []Field{
 	{"DescribeLogDirsResponse", Dirt, "JSON", Unlimited},
 	{"DescribeLogDirsResponse", DeletedTopics, "JSON", Unlimited},
 	{"DescribeLogDirsResponse", Services, "JSON", Unlimited},
-	{"DescribeLogDirsRequest", AbandonedWAL, "empty", 0},
-	{"DescribeLogDirsResponse", AbandonedWAL, "JSON string", Unlimited},
+	{"DescribeLogDirsRequest", WALProblems, "empty", 0},
+	{"DescribeLogDirsResponse", WALProblems, "JSON", Unlimited},
 	{"DescribeClientQuotasRequest", Teams, "empty, or a team's name", MaxPortableBytes},
 	{"DescribeClientQuotasResponse", Teams, "JSON of team.Status", Unlimited},
 

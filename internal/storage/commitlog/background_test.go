@@ -106,7 +106,8 @@ func TestColdReadsWaitForTheSchedulerAndWarmOnesDoNot(t *testing.T) {
 				s.Release()
 
 				if granted := d.device.Stats().Bytes[iosched.Consume]; granted != l.Size() || f.unscheduled > 0 {
-					t.Errorf("mode %d, %+v: %d of %d bytes were granted; %d reads did not ask", mode, c, granted, l.Size(), f.unscheduled)
+					t.Errorf("mode %d, %+v: %d of %d bytes were granted; %d reads did not ask",
+						mode, c, granted, l.Size(), f.unscheduled)
 				}
 			}
 		}

@@ -30,7 +30,8 @@ func (c *coldReads) load(f disk.File, from, to, size int64) {
 		return
 	}
 	file, ok := f.(disk.Loader)
-	if to = min(to, size); !ok || file.Cached(from, to-from) {
+	to = min(to, size)
+	if !ok || file.Cached(from, to-from) {
 		return
 	}
 

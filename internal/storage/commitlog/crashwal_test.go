@@ -133,7 +133,8 @@ func (c *crasher) checkWithoutVolume(m *disk.Mem, opt DirOptions) error {
 	}
 	defer l.d.Close()
 
-	// The second power failure can undo a record that was not durable yet. Its log had no commits then, so nothing may be missing.
+	// The second power failure can undo a record that was not durable yet. Its log had no commits then, so nothing may be
+	// missing.
 	if !refused || l.d.LostWAL() != lost.ID {
 		return errors.Join(compare(l, &model), c.compareNear(l.d, false))
 	}

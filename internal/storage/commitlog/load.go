@@ -20,16 +20,20 @@ type Load struct {
 	Commits, CommitBytes int64
 	CommitTime           time.Duration
 
-	// Appended is the bytes of all appends, and Shared those of the write-ahead log, which are written a second time.
+	// Appended is the bytes of all appends, and Shared the bytes that the write-ahead log writes a second time.
 	Appended, Shared int64
 
 	// Saturated is how long a disk has held producers up: commits waited in its queue, or appends waited for room.
 	Saturated time.Duration
+
+	// WALCommitTime and WALSaturated are the parts of CommitTime and Saturated that are due to Dir.WALVolume.
+	WALCommitTime, WALSaturated time.Duration
 }
 
 // loadCounters are the sources of Load.
 type loadCounters struct {
 	commits, commitBytes, commitTime, appended, shared atomic.Int64
+	walCommitTime, walSaturated                        atomic.Int64
 
 	mu            sync.Mutex
 	saturated     time.Duration
@@ -46,21 +50,27 @@ func (d *Dir) Load() Load {
 		Appended:    c.appended.Load(),
 		Shared:      c.shared.Load(),
 		Saturated:   d.saturated(),
+
+		WALCommitTime: time.Duration(c.walCommitTime.Load()),
+		WALSaturated:  time.Duration(c.walSaturated.Load()),
 	}
 }
 
-// saturated returns Load.Saturated. Two devices are often saturated at the same time, so of each time between two calls, it counts
-// the worse one.
+// saturated returns Load.Saturated. Two devices are often saturated at the same time, so of each time between two calls, it
+// counts the worse one.
 func (d *Dir) saturated() time.Duration {
 	c := &d.load
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	own, separate := d.device.Stats().Saturated, c.separate
-	if d.separateWAL() {
+	if d.WALVolume() != "" {
 		separate = d.separateDevice().Stats().Saturated
 	}
 
+	if separate-c.separate > own-c.own {
+		c.walSaturated.Add(int64(separate - c.separate))
+	}
 	c.saturated += max(own-c.own, separate-c.separate)
 	c.own, c.separate = own, separate
 	return c.saturated
@@ -70,6 +80,9 @@ func (d *Dir) saturated() time.Duration {
 func (d *Dir) committed(device *iosched.Device, bytes int64, took time.Duration) {
 	device.Committed(bytes, took)
 	d.load.committed(bytes, took)
+	if device != d.device {
+		d.load.walCommitTime.Add(int64(took))
+	}
 }
 
 func (c *loadCounters) committed(bytes int64, took time.Duration) {
@@ -111,11 +124,14 @@ func deviceMetrics(d *Dir) []prometheus.Collector {
 		}
 		return prometheus.Opts{Namespace: "klamm", Subsystem: "log", Name: name, Help: help, ConstLabels: labels}
 	}
+	counter := func(o prometheus.Opts, value func() float64) prometheus.Collector {
+		return prometheus.NewCounterFunc(prometheus.CounterOpts(o), value)
+	}
 
 	saturated := opts("disk_saturated_seconds_total", "Time in which the disk has held producers up.", iosched.Foreground)
 	window := opts("background_window_bytes", "Bytes of background I/O that the disk may have in flight.", iosched.Foreground)
 	all := []prometheus.Collector{
-		prometheus.NewCounterFunc(prometheus.CounterOpts(saturated), func() float64 { return d.saturated().Seconds() }),
+		counter(saturated, func() float64 { return d.saturated().Seconds() }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts(window), func() float64 { return float64(d.device.Stats().Window) }),
 	}
 
@@ -123,8 +139,8 @@ func deviceMetrics(d *Dir) []prometheus.Collector {
 		bytes := opts("background_bytes_total", "Bytes of background I/O that the disk was given.", class)
 		waited := opts("background_wait_seconds_total", "Time that background I/O has waited for its turn.", class)
 		all = append(all,
-			prometheus.NewCounterFunc(prometheus.CounterOpts(bytes), func() float64 { return float64(d.device.Stats().Bytes[class]) }),
-			prometheus.NewCounterFunc(prometheus.CounterOpts(waited), func() float64 { return d.device.Stats().Waited[class].Seconds() }))
+			counter(bytes, func() float64 { return float64(d.device.Stats().Bytes[class]) }),
+			counter(waited, func() float64 { return d.device.Stats().Waited[class].Seconds() }))
 	}
 	return all
 }

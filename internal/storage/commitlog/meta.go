@@ -201,7 +201,8 @@ func parseMeta(b []byte, name, dir string) (Meta, error) {
 		return Meta{}, fmt.Errorf("%s: klamm.format=%s is no number from 1 on; restore the file", name, p["klamm.format"])
 	}
 	if format > walFormat {
-		return Meta{}, fmt.Errorf("%w: %s has format %d and this version reads up to %d; start the newer version of klamm", ErrForeign, name, format, walFormat)
+		return Meta{}, fmt.Errorf("%w: %s has format %d and this version reads up to %d; start the newer version of klamm",
+			ErrForeign, name, format, walFormat)
 	}
 	m := Meta{ClusterID: p["cluster.id"], format: format}
 	id, err := strconv.ParseInt(p["node.id"], 10, 32)

@@ -6,10 +6,10 @@ import (
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
-// Each commit of the file system's journal writes the inode of every file that was appended to since the last one. With a thousand
-// busy logs, frequent commits add a quarter to the bytes. So logs are synced together in the background: all are written out,
-// the first sync commits the journal, and the others find nothing left to do. That only works if they leave out what was
-// appended meanwhile.
+// Each commit of the file system's journal writes the inode of every file that was appended to since the last one. With a
+// thousand busy logs, frequent commits add a quarter to the bytes. So logs are synced together in the background: all are
+// written out, the first sync commits the journal, and the others find nothing left to do. That only works if they leave out
+// what was appended meanwhile.
 
 // syncGroup is how many logs are synced with one grant.
 const syncGroup = 16
@@ -69,7 +69,8 @@ func (d *Dir) syncPoints(class iosched.Class, points []syncPoint, failed func(*l
 			failed(p.lf, err)
 		}
 
-		// A producer may be waiting for this. The callback takes the partition's lock, which the holder of a grant must not wait for.
+		// A producer may be waiting for this. The callback takes the partition's lock, which the holder of a grant must not
+		// wait for.
 		if moved >= 0 {
 			grant.Done()
 			p.lf.tell(moved)

@@ -79,6 +79,11 @@ func (d *Dir) startSeparateWAL() error {
 		return nil
 	}
 
+	if d.separateDevice() == d.device {
+		d.opt.Logger.Warn("the write-ahead log is on the volume of its log directory, which gains nothing; check the mounts",
+			"event", "wal_same_volume", "directory", d.path, "wal_directory", d.opt.WALDir)
+	}
+
 	d.wal.UseVolume(wal.Volume{Dir: s.home, MaxBytes: size, Check: d.checkHome, Leave: d.abandonWAL})
 	return nil
 }
@@ -88,6 +93,9 @@ func (d *Dir) createHome() (size int64, err error) {
 	s := &d.separate
 	if err := mkdirDurably(d.fs, s.home); err != nil {
 		return 0, err
+	}
+	if disk.Volatile(d.fs, s.home) && !disk.Volatile(d.fs, d.path) {
+		return 0, errors.New("it is in memory, where a power failure would lose acknowledged records")
 	}
 	if s.lock, err = d.fs.Lock(s.home); err != nil {
 		return 0, err
@@ -187,7 +195,7 @@ func (d *Dir) noteAbandoned(cause error) {
 	d.separate.abandoned.Store(&err)
 	d.metrics.abandoned.Set(1)
 	d.opt.Logger.Error("the volume of the write-ahead log cannot be used, so the log directory holds that log; "+
-		"no records are lost, but writes may be slower; repair the volume and restart the node",
+		"no records are lost, but writes may be slower; give it a working disk with free space, and restart the node",
 		"event", "wal_abandoned", "directory", d.path, "wal_directory", d.opt.WALDir, "err", cause)
 }
 
@@ -201,6 +209,27 @@ func (d *Dir) AbandonedWAL() error {
 
 // WALWait returns how long a commit has been waiting for the volume of a separate write-ahead log, or 0 if none is.
 func (d *Dir) WALWait() time.Duration { return d.wal.VolumeWait() }
+
+// WALProblem returns what an operator has to know about the volume in DirOptions.WALDir, or "".
+func (d *Dir) WALProblem() string {
+	const hung = 5 * time.Second
+
+	if err := d.AbandonedWAL(); err != nil {
+		return fmt.Sprintf("the write-ahead log is in %s, because %v", d.path, err)
+	}
+	if wait := d.WALWait(); wait >= hung {
+		return fmt.Sprintf("a write to the write-ahead log in %s has not ended for %s", d.opt.WALDir, wait.Round(time.Second))
+	}
+	return ""
+}
+
+// WALVolume returns DirOptions.WALDir if the write-ahead log is there now and that is another volume, and otherwise "".
+func (d *Dir) WALVolume() string {
+	if d.walDevice() == d.device {
+		return ""
+	}
+	return d.opt.WALDir
+}
 
 // releaseWAL records that the next start needs no separate log. All its entries are durable in the segments.
 func (d *Dir) releaseWAL() error {

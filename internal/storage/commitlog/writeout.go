@@ -184,8 +184,8 @@ func (l *Log) WriteOut(class iosched.Class) {
 	rs.release()
 }
 
-// writeInSteps is WriteAt for bytes that will be written out in the background. Linux sizes the page cache's units by the write that
-// creates them, and only writes whole units to the device. So one large write would make each step as large.
+// writeInSteps is WriteAt for bytes that will be written out in the background. Linux sizes the page cache's units by the
+// write that creates them, and only writes whole units to the device. So one large write would make each step as large.
 func (d *Dir) writeInSteps(f disk.File, b []byte, pos int64) (done int, err error) {
 	if !d.canWriteOut(f) {
 		return f.WriteAt(b, pos)

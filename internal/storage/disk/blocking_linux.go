@@ -7,7 +7,8 @@ import (
 
 // A goroutine keeps its processor during a system call, until the runtime finds it in the same call twice. An idle runtime looks
 // only every 10 ms, so it never notices a series of calls that each wait a millisecond for a volume. With two processors, commits
-// and background work then leave none for the network. The runtime keeps these two functions for that purpose (go.dev/issue/67401).
+// and background work then leave none for the network. The runtime keeps these two functions for that purpose
+// (go.dev/issue/67401).
 
 //go:linkname entersyscallblock runtime.entersyscallblock
 func entersyscallblock()

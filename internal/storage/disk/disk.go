@@ -95,7 +95,7 @@ type WriteBacker interface {
 
 // PrefixSyncer is a File that can be synced in part.
 type PrefixSyncer interface {
-	// SyncPrefix is Sync for the first n bytes, of which there are at least one and less than 2 GiB. It need not write what follows.
+	// SyncPrefix is Sync for the first n bytes, where n is positive and below 2 GiB. It need not write what follows.
 	SyncPrefix(n int64) error
 }
 

@@ -51,5 +51,6 @@ func freeSpace(path string) (total, free int64, err error) {
 	return int64(all), int64(avail), nil
 }
 
-// DeviceOf returns a name that all paths on one device have in common. It is the path itself where that is unknown, as on Windows.
+// DeviceOf returns a name that all paths on one device have in common. It is the path itself where that is unknown, as on
+// Windows.
 func DeviceOf(_ FS, path string) string { return path }

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SyncPrefix implements PrefixSyncer. Linux offers an fdatasync of a range only as msync, so the range is mapped, and never touched.
-// The mapping has to be shared and writable, or msync does nothing.
+// SyncPrefix implements PrefixSyncer. Linux offers an fdatasync of a range only as msync, so the range is mapped, and never
+// touched. The mapping has to be shared and writable, or msync does nothing.
 func (f *osFile) SyncPrefix(n int64) error {
 	if err := f.use(); err != nil {
 		return err

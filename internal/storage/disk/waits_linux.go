@@ -10,7 +10,8 @@ import (
 
 // awaitWritten is sync_file_range that writes and waits.
 func awaitWritten(fd uintptr, off, n int64) error {
-	if errno := blockingCall(unix.SYS_SYNC_FILE_RANGE, fd, uintptr(off), uintptr(n), unix.SYNC_FILE_RANGE_WRITE_AND_WAIT); errno != 0 {
+	errno := blockingCall(unix.SYS_SYNC_FILE_RANGE, fd, uintptr(off), uintptr(n), unix.SYNC_FILE_RANGE_WRITE_AND_WAIT)
+	if errno != 0 {
 		return errno
 	}
 	return nil

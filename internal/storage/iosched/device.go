@@ -124,8 +124,8 @@ func (d *Device) Committed(bytes int64, took time.Duration) {
 	d.machine.committed(time.Since(d.began), bytes, took)
 }
 
-// Appended reports that producers have written bytes to the device's page cache, and committed them elsewhere. They still wait for
-// this device whenever the file system writes their files' metadata, so its queue has to stay short.
+// Appended reports that producers have written bytes to the device's page cache, and committed them elsewhere. They still
+// wait for this device whenever the file system writes their files' metadata, so its queue has to stay short.
 func (d *Device) Appended(bytes int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

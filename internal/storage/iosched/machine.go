@@ -6,8 +6,8 @@ import "time"
 const (
 	// MinStep is the least that is granted of a larger request. Parts of requests are multiples of it.
 	MinStep = 64 << 10
-	// OperationBytes is the least that an operation counts for. Volumes limit operations too, typically to one for each 32 to 64 KiB
-	// of their bandwidth.
+	// OperationBytes is the least that an operation counts for. Volumes limit operations too, typically to one for each 32 to
+	// 64 KiB of their bandwidth.
 	OperationBytes = 32 << 10
 
 	// smallCommit is the size up to which the latency of a commit hardly depends on its bytes.
@@ -241,10 +241,13 @@ func (m *machine) endPeriod(now time.Duration) {
 	m.pressed = min(max(m.pressed, 2*m.sharedLimit()), m.whole.bytes)
 
 	m.rate += (float64(m.periodBytes)/length.Seconds() - m.rate) / 3
-	m.periodBegan, m.periodBusy, m.periodBytes, m.limited = now, 0, 0, false
+	m.periodBegan = now
+	m.periodBusy, m.periodBytes = 0, 0
+	m.limited = false
 
 	// Lasting work leaves no commit undisturbed, so it pauses now and then to show their usual latency.
-	if m.probing = exhausted && now-m.probed >= minimumLife/2; m.probing {
+	m.probing = exhausted && now-m.probed >= minimumLife/2
+	if m.probing {
 		m.probed = now
 	}
 }

@@ -43,7 +43,8 @@ func TestCommitsStayQuickBesideAReplayThatGetsTheRest(t *testing.T) {
 
 				write := max(v.latency, seconds(1/v.operations))
 				if p99, replay := w.p99(), w.share(Consume, measured); p99 > writes*write || replay < .8*.7 {
-					t.Fatalf("%s, replay first %t, after %v: p99 is %v, and the replay gets %.2f", name, replayFirst, w.clock, p99, replay)
+					t.Fatalf("%s, replay first %t, after %v: p99 is %v, and the replay gets %.2f",
+						name, replayFirst, w.clock, p99, replay)
 				}
 			}
 			if w.saturated > time.Second {

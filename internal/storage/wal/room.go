@@ -43,8 +43,8 @@ func (w *Log) ending(margin int64) bool {
 // margin returns about how much that many commits take, and at least enough for a few entries. mu is held.
 func (w *Log) margin(commits int64) int64 { return commits * max(w.roundSize, smallRound) }
 
-// AwaitRoom waits until the log will probably accept an entry, or until it is clear that waiting does not help. The caller holds no
-// lock that an Owner needs.
+// AwaitRoom waits until the log will probably accept an entry, or until it is clear that waiting does not help. The caller
+// holds no lock that an Owner needs.
 func (w *Log) AwaitRoom() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

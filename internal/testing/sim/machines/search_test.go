@@ -118,7 +118,11 @@ func digest(h *maphash.Hash, v reflect.Value) {
 			n-- // without the location
 		}
 		for i := range n {
-			digest(h, v.Field(i))
+			// Only isr.State.Hold reads keepsUp, and the search does not call it. States that differ in it alone have the
+			// same future.
+			if field := v.Field(i); field.Kind() != reflect.Bool || v.Type().Field(i).Name != "keepsUp" {
+				digest(h, field)
+			}
 		}
 	case reflect.Pointer, reflect.Interface:
 		if v.IsNil() {
