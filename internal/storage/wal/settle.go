@@ -22,6 +22,9 @@ const (
 	overdueLag = 16 << 20
 	// maxCycle limits the cycle of a large log, because recovery reads that much, and half as much is in dirty pages.
 	maxCycle = 128 << 20
+	// volumeCycle replaces it on a volume of its own. The owners' disk then has only their turns to write, and idles for up to a
+	// cycle when the load moves to other owners.
+	volumeCycle = 96 << 20
 	// maxGroupStep limits the step of a turn that several owners share, because their steps would be small.
 	maxGroupStep = 16 << 20
 )
@@ -73,11 +76,19 @@ func (w *Log) lag() int64 {
 	return w.written - max(w.settled, w.dirty[0].at)
 }
 
+// cycle returns the most that is written until each owner has had a turn. mu is held.
+func (w *Log) cycle() int64 {
+	if w.OnVolume() {
+		return min(w.opt.MaxBytes/2, volumeCycle)
+	}
+	return min(w.opt.MaxBytes/2, maxCycle)
+}
+
 // turn returns how many owners have the next turn, and how much is written from one turn to the next. Some owner is dirty, and
 // mu is held.
 func (w *Log) turn() (owners int, step int64) {
 	step = max(settleCommits*w.roundSize, minSettleStep)
-	each := max(min(w.opt.MaxBytes/2, maxCycle)/int64(len(w.dirty)), 1)
+	each := max(w.cycle()/int64(len(w.dirty)), 1)
 	if each >= maxSettleStep || w.opt.SettleAll == nil {
 		return 1, min(each, step, maxSettleStep)
 	}
