@@ -249,7 +249,11 @@ func (c *crasher) run(steps, most int) error {
 	})
 	defer c.mem.OnChange(nil)
 	for i := 0; i < steps && c.err == nil && c.points < c.most && !c.broken; i++ {
+		separate := c.d.separateWAL()
 		err := c.step()
+		if separate && errors.Is(c.d.Err(), disk.ErrFull) && strings.Contains(c.d.Err().Error(), metaFile) {
+			break // both volumes are full, and a directory that cannot record that it abandons its log has to stop
+		}
 		if err == nil && !c.broken && i%4 == 0 {
 			err = compare(c.l, &c.m) // the log as it runs, against the model
 		}
