@@ -274,10 +274,10 @@ func (api *clusterAPIs) describeLogDirs(c *rpc.Call, q *wire.DescribeLogDirsRequ
 }
 
 // walProblems describes what is wrong with the volumes in klamm.wal.dirs.
-func (api *clusterAPIs) walProblems() (problems []string) {
+func (api *clusterAPIs) walProblems() (problems []saturation.WALProblem) {
 	for _, dir := range api.dirs {
 		if problem := dir.WALProblem(); problem != "" {
-			problems = append(problems, problem)
+			problems = append(problems, saturation.WALProblem{Text: problem, Hung: dir.AbandonedWAL() == nil})
 		}
 	}
 	return problems

@@ -3,11 +3,11 @@ package health
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/protocol/saturation"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
@@ -17,25 +17,33 @@ func (s *Cluster) checkWALs(ctx context.Context, cl *client.Client) []Result {
 	defer cancel()
 
 	brokers := s.Answering()
-	found := make([][]string, len(brokers))
+	found := make([][]saturation.WALProblem, len(brokers))
 	var requests sync.WaitGroup
 	for i, id := range brokers {
-		requests.Go(func() { found[i] = walProblems(ctx, cl, id) })
+		requests.Go(func() { found[i] = askLogDirs[saturation.WALProblem](ctx, cl, id, tagged.WALProblems) })
 	}
 	requests.Wait()
 
-	problems := slices.Concat(found...)
-	if len(problems) == 0 {
+	return judgeWALs(brokers, found)
+}
+
+// judgeWALs fails the check if a volume hangs. An abandoned one only warns: it takes a restart to use it again, so it must not
+// keep a rolling restart waiting.
+func judgeWALs(brokers []int32, found [][]saturation.WALProblem) []Result {
+	status := StatusWarning
+	var details []string
+	for i, problems := range found {
+		for _, p := range problems {
+			details = append(details, fmt.Sprintf("on broker %d, %s", brokers[i], p.Text))
+			if p.Hung {
+				status = statusBad
+			}
+		}
+	}
+	if len(details) == 0 {
 		return nil
 	}
 
-	// Only a restart ends it, so this must not keep a rolling restart waiting.
 	const remedy = "give klamm.wal.dirs a working disk with free space, then restart the node"
-	return []Result{{"wal_dirs", StatusWarning, strings.Join(problems, "; "), remedy}}
-}
-
-func walProblems(ctx context.Context, cl *client.Client, broker int32) []string {
-	return client.Map(askLogDirs[string](ctx, cl, broker, tagged.WALProblems), func(problem string) string {
-		return fmt.Sprintf("on broker %d, %s", broker, problem)
-	})
+	return []Result{{"wal_dirs", status, strings.Join(details, "; "), remedy}}
 }

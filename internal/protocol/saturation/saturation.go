@@ -16,3 +16,10 @@ type Dir struct {
 	// SeparateWAL says that the write-ahead log is on another volume.
 	SeparateWAL bool `json:"separate_wal"`
 }
+
+// WALProblem is a volume in klamm.wal.dirs that hangs or was abandoned.
+type WALProblem struct {
+	Text string `json:"text"`
+	// Hung says that producers are waiting for the volume.
+	Hung bool `json:"hung"`
+}
