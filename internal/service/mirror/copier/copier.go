@@ -191,7 +191,7 @@ func (c *Copier) storeStops(ctx context.Context, partitions []*partition) {
 	var changes []change
 	for _, p := range partitions {
 		if stop, ok := errors.AsType[stopError](p.err); ok && !p.dropped.Load() {
-			changes = append(changes, change{p, func(r *mirrors.Partition) { r.Stop = stop.cause }, nil})
+			changes = append(changes, change{p, stopEdit(stop.cause, p.record.Epochs), nil})
 		}
 	}
 	if len(changes) == 0 || c.store(ctx, changes) != nil {
@@ -199,9 +199,20 @@ func (c *Copier) storeStops(ctx context.Context, partitions []*partition) {
 	}
 
 	for _, ch := range changes {
-		if p := ch.partition; p.record.Stop != "" { // otherwise a step has come first
+		if p := ch.partition; p.record.Stop != "" { // otherwise a step or another instance has come first
 			c.Logger.Error("a partition of a mirror has stopped", "event", "mirror_stopped",
 				"topic", p.id.Topic, "partition", p.id.Index, "error", p.err)
+		}
+	}
+}
+
+// stopEdit returns the edit that stores a stop, which was decided on the basis of some epochs. A replaced leader can answer a read
+// of the ledger with an old state, and only a write is checked against the current one. If that has other epochs, the edit
+// changes nothing, so the partition is located again.
+func stopEdit(cause string, basis []mirrors.Epoch) func(*mirrors.Partition) {
+	return func(r *mirrors.Partition) {
+		if slices.Equal(r.Epochs, basis) {
+			r.Stop = cause
 		}
 	}
 }

@@ -39,3 +39,18 @@ func TestOnlyALaterLeaderReplacesAStoredEpoch(t *testing.T) {
 		t.Errorf("%v becomes %v or %v", stored, replaced, kept)
 	}
 }
+
+func TestAStopThatWasDecidedOnAnOldLedgerIsNotStored(t *testing.T) {
+	epochs := []mirrors.Epoch{{Epoch: 1, Offset: 36}, {Epoch: 2, Offset: 42}}
+	stored := mirrors.Partition{Epochs: epochs}
+
+	stopEdit("lost", epochs[:1])(&stored)
+	if stored.Stop != "" {
+		t.Fatal("the partition has stopped because of an epoch that it did not know")
+	}
+
+	stopEdit("lost", epochs)(&stored)
+	if stored.Stop != "lost" {
+		t.Fatal("a stop that knows all epochs was not stored")
+	}
+}
