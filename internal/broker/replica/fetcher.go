@@ -546,6 +546,7 @@ func (f *fetcher) answered(version int16, body []byte) error {
 		return e
 	}
 	q := &f.request
+	full := q.SessionEpoch == 0
 	if q.SessionId = r.SessionID; r.SessionID == 0 {
 		q.SessionEpoch = 0
 	} else if q.SessionEpoch++; q.SessionEpoch <= 0 { // after the greatest epoch comes 1
@@ -556,7 +557,11 @@ func (f *fetcher) answered(version int16, body []byte) error {
 		if d == nil {
 			break
 		}
-		if c := f.parts[partKey{id, d.PartitionIndex}]; c != nil && c.listed {
+		switch c := f.parts[partKey{id, d.PartitionIndex}]; {
+		case c == nil || !c.listed:
+		case full && commitsUnchecked(c.at, d):
+			f.name(c) // the leader then tells the high watermark again
+		default:
 			f.apply(c, d)
 		}
 	}
@@ -564,6 +569,15 @@ func (f *fetcher) answered(version int16, body []byte) error {
 		f.begin(0)
 	}
 	return r.Err()
+}
+
+// commitsUnchecked reports whether an entry of a session's first response would raise the high watermark without proof that the
+// logs agree. That response lists all partitions, also those that the leader has not read, and so not checked for divergence,
+// because the response was full. The follower would take records that it has to truncate for committed, show them to
+// consumers, and refuse the truncation. Later responses list only partitions that the leader has read.
+func commitsUnchecked(at position, d *wire.FetchResponsePartitionData) bool {
+	empty := d.ErrorCode == 0 && len(d.Records) == 0 && d.DivergingEpoch.EndOffset < 0
+	return empty && min(d.HighWatermark, at.end) > at.watermark
 }
 
 // apply applies what the leader says about one partition.
