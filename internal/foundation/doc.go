@@ -12,4 +12,5 @@
 //   - cancellation: makes the error of interrupted work match the end of its context (cancellation.go)
 //   - cadence: puts periodic work and the waits of idle clients on the same instants, so that an idle process wakes
 //     rarely (cadence.go, phase.go)
+//   - wall: a node's wall clock, and when to read it instead of time.Now (wall.go)
 package foundation

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/txn"
@@ -76,7 +75,7 @@ func (w *Watchdog) endAsDecided(ctx context.Context, t replica.OpenTransaction, 
 	defer cancel()
 
 	// This comes first, because a coordinator notes a missed marker before it forgets the transaction.
-	found := time.Now()
+	found := w.Clock.Now()
 	known, err := w.ask(ctx, []replica.OpenTransaction{t})
 	if err != nil {
 		return false, err

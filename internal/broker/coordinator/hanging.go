@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/txn"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -43,6 +44,8 @@ type WatchdogConfig struct {
 	After time.Duration
 	// MaxTimeout is the longest timeout that a transaction can have.
 	MaxTimeout time.Duration
+	// Clock is the machine's wall clock. It may be nil.
+	Clock      wall.Clock
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
@@ -78,7 +81,7 @@ func NewWatchdog(cfg WatchdogConfig) *Watchdog {
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "klamm_transactions_hanging", Help: "Open transactions in partitions that this broker leads which no coordinator knows."},
 			func() float64 { return float64(w.hanging.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "kafka_server_replicamanager_partitionswithlatetransactionscount",
-			Help: "Partitions that this broker leads with a transaction that is open five minutes after the longest timeout."}, func() float64 { return float64(w.late(time.Now())) }))
+			Help: "Partitions that this broker leads with a transaction that is open five minutes after the longest timeout."}, func() float64 { return float64(w.late(w.Clock.Now())) }))
 	return w
 }
 
@@ -139,7 +142,7 @@ func (w *Watchdog) late(now time.Time) int {
 
 // look returns what is known about the transactions that are open now.
 func (w *Watchdog) look(ctx context.Context, before map[openKey]*sighting) map[openKey]*sighting {
-	found := time.Now()
+	found := w.Clock.Now()
 	seen := map[openKey]*sighting{}
 	if w.Image().Backup().Restoring() { // no coordinator has loaded its transactions yet
 		return seen

@@ -77,7 +77,7 @@ func (s *shard[M]) notLoaded(ctx context.Context, err error) {
 		s.logger().Error("a shard cannot be loaded, because the disk does not read its log; trying again", "event", "coordinator_load_failed", "error", err)
 	}
 	if disk || errors.Is(err, code.NotLeaderOrFollower) || errors.Is(err, code.OffsetOutOfRange) {
-		s.retryAt = s.backOff(time.Now())
+		s.retryAt = s.backOff(s.c.cfg.Now())
 		return
 	}
 	s.phase = broken

@@ -383,11 +383,11 @@ func (s *shard[M]) rest() (next time.Time, done bool) {
 
 // plan returns when to continue, or zero to wait until woken. idle means that there is nothing to wait for.
 func (s *shard[M]) plan() (next time.Time, idle bool) {
-	if s.phase == loading && time.Now().Before(s.retryAt) {
+	if s.phase == loading && s.c.cfg.Now().Before(s.retryAt) {
 		return s.retryAt, false
 	}
 	waiting := len(s.news)+len(s.records) > 0
-	if s.phase != active || len(s.queue) > 0 || waiting && !time.Now().Before(s.writable) {
+	if s.phase != active || len(s.queue) > 0 || waiting && !s.c.cfg.Now().Before(s.writable) {
 		return s.c.cfg.Now(), false
 	}
 	if s.hasMachine() {
@@ -612,7 +612,7 @@ func (s *shard[M]) fail(err error, tasks []task[M]) {
 	queue := s.queue
 	s.queue = nil
 	s.mu.Unlock()
-	now := time.Now()
+	now := s.c.cfg.Now()
 	var bug *panicked
 	switch {
 	case errors.Is(err, code.NotLeaderOrFollower), errors.Is(err, code.FencedLeaderEpoch):

@@ -156,7 +156,7 @@ type AppendOptions struct {
 //	code.NotEnoughReplicas                            acks=all, and the ISR is smaller than min.insync.replicas
 //	code.KafkaStorageError                            the log directory has failed or is full
 func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
-	if !p.leads() || p.CutOff(o.Now) { // write checks again under the lock; this saves checking batches in vain
+	if !p.leads() || p.CutOff(time.Now()) { // write checks again under the lock; this saves checking batches in vain
 		return code.NotLeaderOrFollower
 	}
 	opts := p.Log().Options()
@@ -259,7 +259,7 @@ func (p *Partition) write(entries []*Produced, o *AppendOptions) (wrote bool, er
 			wrote = true
 			p.traffic.in.Add(int64(len(e.Records)))
 		}
-		if errors.Is(e.Err, code.OutOfOrderSequenceNumber) && p.doubtful(o.Now) {
+		if errors.Is(e.Err, code.OutOfOrderSequenceNumber) && p.doubtful(time.Now()) {
 			e.Err = code.NotLeaderOrFollower // the next leader may have what is missing
 		}
 	}
