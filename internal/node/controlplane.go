@@ -38,7 +38,7 @@ func openControlPlane(
 	}
 	self, listeners := quorum.Voter{ID: cfg.NodeID, Directory: dir.Meta().DirectoryID}, []string{cfg.NodeListener()}
 	engine, err := balancer.New(balancer.Options{
-		Keys: cfg.Keys, Static: cfg.Static, Logger: e.loggers.Logger("balancer"), Registerer: e.reg,
+		Keys: cfg.Keys, Static: cfg.Static, Clock: e.host.Now, Logger: e.loggers.Logger("balancer"), Registerer: e.reg,
 	})
 	if err != nil {
 		return nil, err
@@ -56,7 +56,7 @@ func openControlPlane(
 		Voters: e.identity.InitialVoters, AutoJoin: cfg.AutoJoin && cfg.Controller, Partition: dirs.anyPartition,
 		Transport: p.transport, Call: net.peers.Call, Clash: net.discovery.CheckDuplicate,
 		Keys: cfg.Keys, Static: cfg.Static, Defaults: controller.DefaultsFrom(cfg.Value), FirstUsers: append(users, cfg.FirstUsers...),
-		Starvation: e.cluster.Starvation(), Feed: p.feed, Logger: e.loggers.Logger("quorum"), Registerer: e.reg,
+		Starvation: e.cluster.Starvation(), Clock: e.host.Now, Feed: p.feed, Logger: e.loggers.Logger("quorum"), Registerer: e.reg,
 	}
 	o.Endpoints, o.Servers = addresses.Quorum(ctx)
 	o.Configure(cfg.Value)

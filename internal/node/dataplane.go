@@ -75,7 +75,7 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 		NodeID: cfg.NodeID, Epoch: epoch, Store: e.store, CacheBytes: cacheBytes, Replicas: p.replicas, Dirs: dirs,
 		Codecs: p.codecs, Keys: cfg.Keys, Layers: p.dynamic.Layers, Ask: e.cluster.Ask,
 		Incarnation: e.identity.Incarnation, MarkInterval: cfg.Duration(tiering.KeySnapshotInterval),
-		Point: p.restoredPartition, Logger: e.loggers.Logger("tier"), Registerer: e.reg,
+		Point: p.restoredPartition, Clock: e.host.Now, Logger: e.loggers.Logger("tier"), Registerer: e.reg,
 	})
 	if p.cleaner, err = commitlog.NewCleaner(dirs, commitlog.CleanerOptionsFrom(cfg.Value), e.reg); err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 		return nil, err
 	}
 	p.delivery = delivery.New(delivery.Config{
-		NodeID: cfg.NodeID, Replicas: p.replicas, Codecs: p.codecs, Keys: cfg.Keys, Static: p.dynamic.Static(),
+		NodeID: cfg.NodeID, Replicas: p.replicas, Codecs: p.codecs, Keys: cfg.Keys, Static: p.dynamic.Static(), Clock: e.host.Now,
 		Send: p.brokers.send, Ask: e.cluster.Ask, Persist: p.router.ShareState, Logger: e.loggers.Logger("delivery"), Registerer: e.reg,
 	})
 	p.telemetry = telemetry.NewManager(telemetry.Options{
@@ -133,8 +133,8 @@ func (p *dataPlane) addCoordinators(e environment) error {
 	p.router.Connect(p.groups, p.transactions, p.shares)
 	p.watchdog = coordinator.NewWatchdog(coordinator.WatchdogConfig{
 		Open: p.replicas.OpenTransactions, Image: e.cluster.Image, Send: p.router.Send, Abort: p.router.AbortHanging,
-		Commit: p.router.CommitMissed,
-		After:  cfg.Duration(txn.KeyAbortHanging), MaxTimeout: cfg.Duration("transaction.max.timeout.ms"), Logger: log, Registerer: e.reg,
+		Commit: p.router.CommitMissed, Clock: e.host.Now,
+		After: cfg.Duration(txn.KeyAbortHanging), MaxTimeout: cfg.Duration("transaction.max.timeout.ms"), Logger: log, Registerer: e.reg,
 	})
 	p.router.SetWatchdog(p.watchdog)
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/api"
 	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/objectstore"
@@ -31,7 +32,7 @@ type Host struct {
 	// Store replaces the store that the configuration describes, if tiered storage is enabled. It may be nil.
 	Store objectstore.Store
 	// Now is the machine's clock; nil means time.Now. Tests of several nodes in one process set it to let their clocks differ.
-	Now func() time.Time
+	Now wall.Clock
 	// Interceptor is called for each request before it is handled. It may be nil, which costs nothing.
 	Interceptor Interceptor
 	// SchemaValidator checks records against a schema registry. If it is nil, topics that ask for that accept no records.

@@ -125,7 +125,7 @@ func (n *network) serverConfig(e environment) (server.Config, error) {
 		return c, err
 	}
 	c.Growing = true
-	c.Listen, c.Descriptors, c.DrainTimeout, c.Now = e.host.Listen, e.host.Descriptors, e.cfg.DrainTimeout, e.host.Now
+	c.Listen, c.Descriptors, c.DrainTimeout, c.Clock = e.host.Listen, e.host.Descriptors, e.cfg.DrainTimeout, e.host.Now
 	users, seen := n.credentials, new(sasl.Seen)
 	for _, l := range e.cfg.Listeners {
 		s := server.Listener{Name: l.Name, Internal: !e.cfg.ForClients(l)}

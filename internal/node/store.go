@@ -49,6 +49,7 @@ func newBackup(e environment, data *dataPlane) *backup.Engine {
 		Status:       data.tiers.Status,
 		Markers:      data.tiers.Markers,
 		Activity:     data.tiers.Activity,
+		Clock:        e.host.Now,
 		Logger:       e.log,
 	})
 }
@@ -80,6 +81,7 @@ func newRestorePoints(e environment, data *dataPlane, epoch func() int64) *resto
 		Layers:     data.dynamic.Layers,
 		Ask:        e.cluster.Ask,
 		Send:       data.brokers.send,
+		Clock:      e.host.Now,
 		Logger:     e.loggers.Logger("tier"),
 		Registerer: e.reg,
 	})

@@ -17,6 +17,7 @@
 //   - guide: checks that the Go code in the manual is code that tests run (guide.go)
 //   - mutate: the seeds of fuzz targets, varied in the same way in every test run (mutate.go)
 //   - seeds: the seed of a random test, which only `make long` changes (seeds.go)
+//   - skew: wall clocks that are wrong and jump, while monotonic time goes on (skew.go)
 //   - interrupt: ends a context at each request in turn (interrupt.go)
 //   - race: tells tests whether the race detector runs
 //   - released: tests that the interfaces and the data of each release keep working (doc.go)

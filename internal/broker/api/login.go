@@ -18,7 +18,7 @@ func saslHandshake(c *rpc.Call, q *wire.SaslHandshakeRequest, r *rpc.Reply) wire
 		a.ErrorCode = int16(code.IllegalSaslState)
 		return a
 	}
-	a := c.Conn.Login.Handshake(q, c.Arrived)
+	a := c.Conn.Login.Handshake(q, c.Wall())
 	endFailed(c, r)
 	return a
 }
@@ -31,7 +31,7 @@ func saslAuthenticate(ctx context.Context, c *rpc.Call, q *wire.SaslAuthenticate
 		a.ErrorCode, a.ErrorMessage = int16(code.IllegalSaslState), &text
 		return a
 	}
-	a := c.Conn.Login.Authenticate(q, c.Arrived)
+	a := c.Conn.Login.Authenticate(q, c.Wall())
 	if endFailed(c, r); r.Close { // or a user could guess the passwords of others in no time
 		c.Conn.Login.HoldBack(ctx)
 	}

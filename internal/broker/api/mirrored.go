@@ -70,7 +70,7 @@ func (api *produceAPI) appendMirroredSlot(ctx context.Context, s *scratch, m mir
 	l.err = l.partition.AppendMirrored(ctx, &l.produced, m.Append, replica.AppendOptions{
 		Acks:  head.acks,
 		Epoch: -1,
-		Now:   arrived,
+		Now:   calls[l.call].Wall(),
 	})
 	api.metrics.appended(l)
 }

@@ -246,7 +246,7 @@ type segmentStart struct{ offset, lastWritten int64 }
 
 // segmentOffsets returns the result of ListOffsets v0 for a partition.
 func segmentOffsets(p *replica.Partition, timestamp, limit int64, most int) []int64 {
-	start, now := p.Start(), time.Now().UnixMilli()
+	start, now := p.Start(), p.Log().Now().UnixMilli()
 	var segments []segmentStart
 	if tier := p.Tier(); tier != nil && start < p.Log().Bounds().Start { // the store counts as one segment
 		segments = append(segments, segmentStart{start, tier.MaxTimestamp})

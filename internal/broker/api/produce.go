@@ -188,7 +188,7 @@ func (api *produceAPI) checkRecords(ctx context.Context, c *rpc.Call, l *slot, t
 			return nil
 		}
 
-		if err := t.checkBatch(l.partition, &l.produced, api.delays.codecs, c.Arrived.UnixMilli()); err != nil {
+		if err := t.checkBatch(l.partition, &l.produced, api.delays.codecs, c.Wall().UnixMilli()); err != nil {
 			return err
 		}
 		validations = slices.Concat(validations, api.schemas.Validations(t.Target))
@@ -311,7 +311,7 @@ func (api *produceAPI) appendGroup(s *scratch, head int32, c *rpc.Call, alone bo
 		for ; i >= 0 && s.heads[s.slots[i].call].acks == acks; i = s.slots[i].next {
 			s.pieces = append(s.pieces, &s.slots[i].produced)
 		}
-		err := s.slots[from].partition.Append(s.pieces, replica.AppendOptions{Acks: acks, Epoch: -1, Now: c.Arrived, FlushAlone: alone && i < 0, Woken: &c.Conn.Woken})
+		err := s.slots[from].partition.Append(s.pieces, replica.AppendOptions{Acks: acks, Epoch: -1, Now: c.Wall(), FlushAlone: alone && i < 0, Woken: &c.Conn.Woken})
 		for k := from; k != i; k = s.slots[k].next {
 			l := &s.slots[k]
 			if l.err = err; err == nil {

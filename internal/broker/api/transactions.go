@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/klamm/klamm/internal/broker/group"
 	"github.com/klamm/klamm/internal/broker/machine"
@@ -223,7 +222,7 @@ func (api *transactionAPIs) txnOffsetCommit(ctx context.Context, c *rpc.Call, q 
 	case q.GroupId == "":
 		all = code.InvalidGroupId
 	case len(ask.Topics) > 0:
-		since := time.Now()
+		since := c.Conn.Clock.Now()
 		newer := c.Header.Version >= newerTxnOffsetCommit
 		all = api.router.Enlist(ctx, txn.Producer{TransactionalID: q.TransactionalId, ID: q.ProducerId, Epoch: q.ProducerEpoch}, newer, []txn.Partition{api.partitionOfGroup(q.GroupId)})[0]
 		switch {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
@@ -57,7 +58,9 @@ type Config struct {
 	// Markers looks at this cluster's marks, and Activity at another cluster's.
 	Markers  func(context.Context) ([]string, error)
 	Activity func(ctx context.Context, cluster string, q tiering.WatchQuery) (*tiering.Activity, error)
-	Logger   *slog.Logger
+	// Clock is the machine's wall clock.
+	Clock  wall.Clock
+	Logger *slog.Logger
 }
 
 // Engine runs on each broker that has a store.

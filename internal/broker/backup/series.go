@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
@@ -35,6 +36,7 @@ func shardsOf(cluster string) string { return tiering.SnapshotsOf(cluster) + "of
 // series writes the snapshots of one thing, each under a higher number than all before it.
 type series struct {
 	store  objectstore.Store
+	clock  wall.Clock
 	prefix string
 
 	listed bool     // keys is known
@@ -72,7 +74,7 @@ func (s *series) write(ctx context.Context, epoch int64, encode func(writtenAt i
 
 	digest := sha256.Sum256(content)
 	if len(s.keys) == 0 || s.keys[len(s.keys)-1] != s.written || digest != s.digest {
-		if content, err = encode(time.Now().UnixMilli()); err != nil {
+		if content, err = encode(s.clock.Now().UnixMilli()); err != nil {
 			return s.unwritable(err)
 		}
 

@@ -72,7 +72,7 @@ func (w *writer) writeCluster(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		w.cluster = &series{store: w.Store, prefix: generationsOf(w.ClusterID) + generation + "/"}
+		w.cluster = &series{store: w.Store, clock: w.Clock, prefix: generationsOf(w.ClusterID) + generation + "/"}
 	}
 
 	// Another broker may have written since the last round.
@@ -105,7 +105,7 @@ func (w *writer) claimGeneration(ctx context.Context, own *tiering.ClusterSnapsh
 		}
 	}
 
-	for at := time.Now().UTC(); generation == ""; at = at.Add(time.Second) {
+	for at := w.Clock.Now().UTC(); generation == ""; at = at.Add(time.Second) {
 		if name := at.Format(generationLayout); folders[name] == nil {
 			generation = name
 		}
@@ -130,7 +130,7 @@ func (w *writer) writeShards(ctx context.Context, image *metadata.Image) (failur
 			term := shardTerm{fmt.Sprintf("%s%s/%d/", shardsOf(w.ClusterID), id, index), p.LeaderEpoch}
 			s := w.shards[term]
 			if s == nil {
-				s = &series{store: w.Store, prefix: term.prefix}
+				s = &series{store: w.Store, clock: w.Clock, prefix: term.prefix}
 			}
 			led[term] = s
 

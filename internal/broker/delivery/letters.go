@@ -283,8 +283,8 @@ func (p *Partition) letter(b *record.Builder, l share.Letter, offset int64, r *r
 		headers = append(headers, record.Header{Key: []byte(headerPrefix + h[0]), Value: []byte(h[1])})
 	}
 	if r == nil {
-		b.Append(time.Now().UnixMilli(), nil, nil, headers...)
+		b.Append(p.set.cfg.Clock.Now().UnixMilli(), nil, nil, headers...)
 		return
 	}
-	b.Append(time.Now().UnixMilli(), r.Key, r.Value, headers...)
+	b.Append(p.set.cfg.Clock.Now().UnixMilli(), r.Key, r.Value, headers...)
 }

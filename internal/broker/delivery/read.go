@@ -198,7 +198,7 @@ func (p *Partition) reset(ctx context.Context) (int64, error) {
 	if s.Reset == Latest {
 		return end, nil
 	}
-	found, err := p.replica.OffsetForTime(life, time.Now().Add(-s.Back).UnixMilli(), end)
+	found, err := p.replica.OffsetForTime(life, p.set.cfg.Clock.Now().Add(-s.Back).UnixMilli(), end)
 	if err != nil || found == replica.NotFound {
 		return end, err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -37,9 +38,11 @@ type Config struct {
 	Send func(ctx context.Context, node int32, request wire.Message) (wire.Message, error)
 	Ask  func(ctx context.Context, request wire.Message) (wire.Message, error)
 	// Keys are all configuration keys, and Static the values from the configuration file.
-	Keys       *config.Set
-	Static     map[string]string
-	Codecs     *record.Codecs
+	Keys   *config.Set
+	Static map[string]string
+	Codecs *record.Codecs
+	// Clock is the machine's wall clock.
+	Clock      wall.Clock
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }

@@ -87,7 +87,7 @@ func (s *Set) Survey(ctx context.Context, group string, sees func(topic string) 
 		for _, u := range list {
 			r := Unfinished{Topic: p.replica.Topic(), Partition: p.key.Index, First: u.First, Last: u.Last, Deliveries: u.Deliveries, Member: u.Member, GivenUp: u.State == share.Archiving}
 			if !u.Until.IsZero() {
-				r.Until = u.Until.UnixMilli()
+				r.Until = p.set.cfg.Clock.At(u.Until).UnixMilli()
 			}
 			a.Records = append(a.Records, r)
 		}

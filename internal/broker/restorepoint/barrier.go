@@ -77,7 +77,7 @@ func (b *barrier) try(
 	if err != nil {
 		return nil, true, err
 	}
-	c = &cut{point: point, try: try, takenAt: time.Now().UTC().Truncate(time.Millisecond).Add(time.Millisecond)}
+	c = &cut{point: point, try: try, takenAt: e.cfg.Clock.Now().UTC().Truncate(time.Millisecond).Add(time.Millisecond)}
 
 	// This image has every election before the instant. A leader whose epoch is still the same was the only one then.
 	if _, err := e.alter(ctx, points.Change{Confirm: point}); err != nil {

@@ -163,7 +163,7 @@ func (c *collector) expire(ctx context.Context, s shelf, o options) ([]points.He
 	}
 
 	expired := slices.DeleteFunc(slices.Clone(heads), func(h points.Head) bool {
-		return keep[h.ID] || time.Since(time.UnixMilli(int64(h.ID))) < o.retention
+		return keep[h.ID] || k.engine.cfg.Clock.Now().Sub(time.UnixMilli(int64(h.ID))) < o.retention
 	})
 	if len(expired) == 0 {
 		return heads, nil
@@ -246,7 +246,8 @@ func (c *collector) inspect(ctx context.Context, s *sweep) error {
 	}
 
 	// A pack of the last while is mostly tails, which uploads are going to merge anyway.
-	young := points.ID(c.ranAt.Add(-k.engine.options(k.engine.image()).housekeeping()).UnixMilli())
+	ranAt := k.engine.cfg.Clock.At(c.ranAt)
+	young := points.ID(ranAt.Add(-k.engine.options(k.engine.image()).housekeeping()).UnixMilli())
 	k.stock.sparse = map[points.Object]bool{}
 	for _, p := range k.stock.base.parts {
 		for _, r := range p.Ranges {

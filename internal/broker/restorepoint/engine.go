@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/tier"
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/record"
@@ -49,6 +50,8 @@ type Config struct {
 	Ask  func(ctx context.Context, q wire.Message) (wire.Message, error)
 	Send func(ctx context.Context, broker int32, q wire.Message) (wire.Message, error)
 
+	// Clock is the machine's wall clock.
+	Clock      wall.Clock
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }

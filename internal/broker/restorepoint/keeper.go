@@ -210,7 +210,7 @@ func (k *keeper) attempt(ctx context.Context, o options) error {
 	describe := func(image *metadata.Image) *points.Metadata { return e.describe(image, o.scope, queues) }
 
 	m, now := describe(image), newCensus(image, survey, func(r *result) []part { return r.Parts })
-	wanted := wish.point || k.stock.lacks(m, now, o)
+	wanted := wish.point || k.stock.lacks(m, now, o, e.cfg.Clock.Now())
 	lenient := k.failures > 0 && began.Sub(k.failingSince) >= patience
 
 	switch gaps := now.gaps(m); {

@@ -79,7 +79,7 @@ func (s *stock) queues(survey answers) map[points.UUID]bool {
 }
 
 // lacks reports whether a new point would differ from the base, as far as the leaders have answered.
-func (s *stock) lacks(m *points.Metadata, now *census, o options) bool {
+func (s *stock) lacks(m *points.Metadata, now *census, o options, at time.Time) bool {
 	if s.base == nil || s.ahead || s.outdated || len(s.sparse) > 0 {
 		return true
 	}
@@ -97,7 +97,7 @@ func (s *stock) lacks(m *points.Metadata, now *census, o options) bool {
 		if old.Tier != nil {
 			manifest = old.Tier.Manifest
 		}
-		return old.Span != p.Span || manifest != p.Manifest || isStale(old, p, o, time.Now())
+		return old.Span != p.Span || manifest != p.Manifest || isStale(old, p, o, at)
 	}
 	return slices.ContainsFunc(m.Topics, func(t points.Topic) bool {
 		return !t.LeftOut && slices.ContainsFunc(partitionsOf(&t), changed)

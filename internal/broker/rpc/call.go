@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/sasl"
@@ -22,6 +23,8 @@ type Conn struct {
 	Local     net.Addr
 	Remote    net.Addr
 	Principal auth.Principal
+	// Clock is the machine's wall clock.
+	Clock wall.Clock
 	// Login is how the client has logged in with SASL; nil if it has not.
 	Login *sasl.Exchange
 	// Client is the library's name and version, once ApiVersions v3 or later has sent them.
@@ -78,6 +81,9 @@ type Call struct {
 	Body    []byte
 	Arrived time.Time
 }
+
+// Wall returns Arrived by the machine's wall clock, for timestamps and the expiry of credentials.
+func (c *Call) Wall() time.Time { return c.Conn.Clock.At(c.Arrived) }
 
 // Handler handles calls of one API. It appends the response body to r.Buf or parks
 // the reply. It may only wait if its API is marked Blocks.

@@ -183,7 +183,7 @@ func (c *conn) fill() error {
 				return err
 			}
 			c.state.Store(stateBusy)
-			c.now = c.s.cfg.Now()
+			c.now = time.Now()
 			c.arrived = int64(c.now.Sub(c.s.began))
 			c.active.Store(c.arrived)
 			c.clock = c.arrived

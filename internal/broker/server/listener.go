@@ -308,6 +308,7 @@ func (s *Server) evict(l *listener, least time.Duration, why string) bool {
 // connection returns a connection that was admitted as from. raw is nil if it cannot be used as a socket.
 func (l *listener) connection(nc net.Conn, raw syscall.RawConn, from candidate, who auth.Principal) *conn {
 	c := &conn{s: l.s, l: l, nc: nc, from: from, raw: raw, since: time.Now(), fresh: true}
+	c.Clock = l.s.cfg.Clock
 	c.ID = l.s.connections.Add(1)
 	c.Listener = l.Name
 	c.Local, c.Remote = nc.LocalAddr(), nc.RemoteAddr()

@@ -70,7 +70,7 @@ func (c *conn) converse(ctx context.Context) error {
 			return err
 		}
 		if bare {
-			reply, _, err := c.Login.Token(frame, c.s.cfg.Now())
+			reply, _, err := c.Login.Token(frame, c.Clock.Now())
 			if err != nil {
 				c.Login.HoldBack(ctx)
 				return &rejection{error: err}
@@ -108,13 +108,13 @@ func (c *conn) converse(ctx context.Context) error {
 		if h.Key == saslHandshake {
 			q := wire.NewSaslHandshakeRequest()
 			if q.Decode(&d, h.Version); d.Err() == nil {
-				a = c.Login.Handshake(q, c.s.cfg.Now())
+				a = c.Login.Handshake(q, c.Clock.Now())
 				bare = h.Version == 0
 			}
 		} else {
 			q := wire.NewSaslAuthenticateRequest()
 			if q.Decode(&d, h.Version); d.Err() == nil {
-				a = c.Login.Authenticate(q, c.s.cfg.Now())
+				a = c.Login.Authenticate(q, c.Clock.Now())
 			}
 		}
 		if d.Err() != nil {
@@ -197,7 +197,7 @@ func (c *conn) tellVersions(ctx context.Context, h wire.Header, body []byte) err
 			return ctx.Err()
 		}
 	}
-	now := c.s.cfg.Now()
+	now := time.Now()
 	r := &rpc.Reply{Buf: wire.AppendResponseHeader(make([]byte, 4, 2048), h.Key, h.Version, h.CorrelationID)}
 	apis.of(apiVersions).Handle(ctx, &rpc.Call{Conn: &c.Conn, Header: h, Body: body, Arrived: now}, r)
 	c.Did.Called(h.Key, h.Version, 1, now)
@@ -226,5 +226,5 @@ func (l *listener) loginFailed(c *conn, err error) {
 
 // ended reports whether the client should have authenticated again before it called an API. Other nodes may stay.
 func (c *conn) ended(api *servedAPI) bool {
-	return c.Login != nil && c.Login.Ended(c.now) && api.Key != saslHandshake && api.Key != saslAuthenticate && !c.Node.Load()
+	return c.Login != nil && c.Login.Ended(c.Clock.At(c.now)) && api.Key != saslHandshake && api.Key != saslAuthenticate && !c.Node.Load()
 }

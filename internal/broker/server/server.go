@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/security/quota"
 	"github.com/klamm/klamm/internal/security/sasl"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -59,8 +60,8 @@ type Config struct {
 	// that stops arriving, or for a reply that the client does not read. The default is 10 s.
 	// Waiting connections are closed after three times as long.
 	BudgetPatience time.Duration
-	// Now is the clock that tells when requests arrived; nil means time.Now.
-	Now func() time.Time
+	// Clock is the machine's wall clock.
+	Clock wall.Clock
 }
 
 // Listener is a name with its addresses.
@@ -164,9 +165,6 @@ func New(cfg Config, table rpc.Table, log *slog.Logger, reg prometheus.Registere
 	}
 	if cfg.BudgetPatience <= 0 {
 		cfg.BudgetPatience = defaultPatience
-	}
-	if cfg.Now == nil {
-		cfg.Now = time.Now
 	}
 	if cfg.Listen == nil {
 		lc := net.ListenConfig{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 5 * time.Minute, Interval: time.Minute, Count: 3}}

@@ -190,7 +190,7 @@ func (d *draft) dropBeforeStart(extents []tiering.Extent) []tiering.Extent {
 // spill moves the oldest extents into a page once there are enough. The tail stays, because it may be replaced.
 func (d *draft) spill(ctx context.Context) error {
 	n := d.leader.engine.options().pageExtents()
-	if len(d.Extents) < n+max(1, len(d.tail(time.Now().UnixMilli()))) {
+	if len(d.Extents) < n+max(1, len(d.tail(d.leader.engine.cfg.Clock.Now().UnixMilli()))) {
 		return nil
 	}
 
@@ -213,7 +213,7 @@ func (d *draft) commit(ctx context.Context, action controller.TierAction) error 
 	}
 
 	l.describeTopic(&d.Manifest)
-	d.WrittenAt = time.Now().UnixMilli()
+	d.WrittenAt = d.leader.engine.cfg.Clock.Now().UnixMilli()
 
 	// Only while the epoch lasts is it certain that nothing was truncated under the upload.
 	if !l.leads() {

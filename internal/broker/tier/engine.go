@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/record"
@@ -46,7 +47,9 @@ type Config struct {
 	// Point returns a partition of the restore that is under way, and its manifest in the point, which may be nil.
 	Point func(ctx context.Context, id points.PartitionID) (points.Span, *tiering.Manifest, error)
 	// Epoch returns the epoch of the broker's registration.
-	Epoch      func() int64
+	Epoch func() int64
+	// Clock is the machine's wall clock.
+	Clock      wall.Clock
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }

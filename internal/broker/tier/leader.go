@@ -73,7 +73,7 @@ func newLeader(p *partition, epoch int32, now time.Time) *leader {
 // poll starts the goroutine if something is due.
 func (l *leader) poll(now time.Time) {
 	if tier := l.replica.Tier(); tier == nil || l.replica.HighWatermark() > tier.End {
-		l.pendingSince.CompareAndSwap(0, now.UnixMilli())
+		l.pendingSince.CompareAndSwap(0, l.engine.cfg.Clock.At(now).UnixMilli())
 	} else {
 		l.pendingSince.Store(0)
 	}

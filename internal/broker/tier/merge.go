@@ -3,7 +3,6 @@ package tier
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
@@ -11,7 +10,7 @@ import (
 // beginExtent returns a builder for the next extent. It may begin with small extents, which it removes from the draft,
 // so that a slow partition does not end up with many small objects.
 func (l *leader) beginExtent(ctx context.Context, d *draft, buffer []byte, stable int64) (*builder, error) {
-	log, now := l.replica.Log(), time.Now().UnixMilli()
+	log, now := l.replica.Log(), l.engine.cfg.Clock.Now().UnixMilli()
 	for stable > d.End {
 		parts := l.tailLimits().toMerge(d.tail(now), log.SizeFrom(d.End)-log.SizeFrom(stable), now)
 		if len(parts) == 0 {

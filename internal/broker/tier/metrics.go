@@ -80,7 +80,7 @@ func (c *collector) totals() map[string]topicTotals {
 		t.remote += p.RemoteBytes
 		t.pending += p.PendingBytes
 		if !p.PendingSince.IsZero() {
-			t.lag = max(t.lag, time.Since(p.PendingSince))
+			t.lag = max(t.lag, c.engine.cfg.Clock.Now().Sub(p.PendingSince))
 		}
 		if p.Upload != nil || p.Read != nil {
 			t.failing++

@@ -96,7 +96,7 @@ func (l *leader) status() tiering.PartitionStatus {
 
 	if s.End > s.TieredEnd && !s.Disabling {
 		s.PendingBytes = log.SizeFrom(s.TieredEnd)
-		s.PendingSince = time.UnixMilli(cmp.Or(l.pendingSince.Load(), time.Now().UnixMilli()))
+		s.PendingSince = time.UnixMilli(cmp.Or(l.pendingSince.Load(), l.engine.cfg.Clock.Now().UnixMilli()))
 	}
 	return s
 }

@@ -31,7 +31,7 @@ func (l *leader) uploadDue(now time.Time, tier *metadata.Tier) bool {
 		return false
 	}
 
-	waited := now.Sub(time.UnixMilli(tier.UploadedAt))
+	waited := l.engine.cfg.Clock.At(now).Sub(time.UnixMilli(tier.UploadedAt))
 	if waited >= o.uploadInterval || l.overdue.Load() && waited >= l.engine.options().taskInterval {
 		return true
 	}
@@ -53,7 +53,7 @@ func (l *leader) upload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	began, stable := time.Now(), l.replica.LastStable()
+	began, stable := l.engine.cfg.Clock.Now(), l.replica.LastStable()
 
 	b, err := l.beginExtent(ctx, d, buffer.bytes()[:0], stable)
 	if err != nil {
@@ -123,7 +123,7 @@ func (d *draft) putExtent(ctx context.Context, b *builder) error {
 		return err
 	}
 
-	extent, meta := b.finish(d.newKey(b.extent.End), time.Now())
+	extent, meta := b.finish(d.newKey(b.extent.End), d.leader.engine.cfg.Clock.Now())
 	if err := d.put(ctx, extent.Object, b.data); err != nil {
 		return err
 	}

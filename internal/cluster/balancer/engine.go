@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -46,6 +47,8 @@ type Options struct {
 	Keys   *config.Set
 	Static map[string]string
 
+	// Clock is the machine's wall clock.
+	Clock  wall.Clock
 	Logger *slog.Logger
 	// Registerer gets the metrics, if it is not nil.
 	Registerer prometheus.Registerer
@@ -129,7 +132,7 @@ func (e *Engine) report(q *wire.ReportLoadRequest) (wire.Message, error) {
 		e.planSoon()
 	}
 	m.Configure(e.opt.Keys, e.layers(image))
-	return m.Report(time.Now(), image, q), nil
+	return m.Report(e.opt.Clock.Now(), image, q), nil
 }
 
 func (e *Engine) layers(image *metadata.Image) config.Layers {
@@ -144,7 +147,7 @@ func (e *Engine) current(image *metadata.Image) *Machine {
 		e.machine = nil
 	case e.machine == nil || e.epoch != epoch:
 		random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-		e.machine, e.epoch = NewMachine(time.Now(), e.opt.Keys, e.layers(image), random), epoch
+		e.machine, e.epoch = NewMachine(e.opt.Clock.Now(), e.opt.Keys, e.layers(image), random), epoch
 	}
 	return e.machine
 }
@@ -243,7 +246,7 @@ func (e *Engine) round(ctx context.Context) (status *balancing.Status, interval,
 		return nil, 0, 0
 	}
 	began := time.Now()
-	r := m.Plan(began, survey)
+	r := m.Plan(e.opt.Clock.At(began), survey)
 	took = time.Since(began)
 	e.mu.Unlock()
 

@@ -114,7 +114,7 @@ func (v *voter) nextTick() time.Time {
 	switch due := v.decider.due; {
 	case v.leading && !v.membership.alone():
 		period = min(period, v.opt.ElectionTimeout/restingHeartbeats)
-	case v.leading && !due.IsZero() && due.Before(c.from.Add(period)), !v.leading && v.membership.votes():
+	case v.leading && !due.IsZero() && due.Before(v.opt.Clock.At(c.from.Add(period))), !v.leading && v.membership.votes():
 		return next
 	}
 	if period <= tick {

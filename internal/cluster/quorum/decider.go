@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -17,6 +18,7 @@ import (
 // based on. It does no I/O: the raft loop, to which it belongs, writes the records.
 type decider struct {
 	log   *slog.Logger
+	clock wall.Clock // all times in env, and tend and due, are by this clock
 	env   controller.Env
 	pulse pulse
 	ready <-chan struct{} // see StartingUntil; nil for a node that is ready
@@ -59,7 +61,7 @@ type decision struct {
 // activate makes this the active controller, with the image of everything that was committed before.
 func (d *decider) activate(image *metadata.Image, now time.Time) {
 	d.image = image
-	d.env.Sessions.Reset(image, now)
+	d.env.Sessions.Reset(image, d.clock.At(now))
 	d.env.Sessions.TakeOver(image, d.starting())
 	d.pulse.follow(image)
 }
@@ -114,7 +116,7 @@ func (d *decider) begin(last, term uint64) []metadata.Record {
 
 // upkeep decides on what the controller changes by itself, and returns the records to write as decide does.
 func (d *decider) upkeep(last, term uint64) []metadata.Record {
-	now := time.Now()
+	now := d.clock.Now()
 	if now.Before(d.tend) || d.tended == d.image && (d.due.IsZero() || now.Before(d.due)) {
 		return nil
 	}
@@ -133,7 +135,7 @@ func (d *decider) upkeep(last, term uint64) []metadata.Record {
 // expire decides to fence the brokers whose sessions have ended, and returns the records to write as decide does.
 func (d *decider) expire(last, term uint64) []metadata.Record {
 	d.listen()
-	if at, ok := d.env.Sessions.NextExpiry(d.env.Defaults.SessionTimeout + d.env.SessionGrace); !ok || time.Now().Before(at) {
+	if at, ok := d.env.Sessions.NextExpiry(d.env.Defaults.SessionTimeout + d.env.SessionGrace); !ok || d.clock.Now().Before(at) {
 		return d.upkeep(last, term)
 	}
 	d.at(last)
@@ -147,7 +149,7 @@ func (d *decider) expire(last, term uint64) []metadata.Record {
 
 // at sets the time and the place in the log of the next decision.
 func (d *decider) at(last uint64) {
-	d.env.Now = time.Now()
+	d.env.Now = d.clock.Now()
 	d.env.NextOffset = int64(last) + 1
 	d.listen()
 }

@@ -14,7 +14,8 @@ func (v *voter) state() *wire.DescribeQuorumResponse {
 	s := v.leader.status.Load()
 	p := wire.DescribeQuorumResponsePartitionData{LeaderId: s.leader, LeaderEpoch: s.epoch, HighWatermark: int64(v.store.commit) + 1}
 	progress := v.rn.Status().Progress
-	now := time.Now().UnixMilli()
+	millis := func(t time.Time) int64 { return v.opt.Clock.At(t).UnixMilli() }
+	now := millis(time.Now())
 	var nodes []wire.DescribeQuorumResponseNode
 	voters := v.membership.members.voters
 	if v.membership.members.old != nil {
@@ -27,7 +28,7 @@ func (v *voter) state() *wire.DescribeQuorumResponse {
 		if p, ok := progress[peer.raftID()]; ok && v.leading {
 			r.LogEndOffset = int64(p.Match) + 1
 			if at, ok := v.membership.seen[peer.raftID()]; ok {
-				r.LastFetchTimestamp = at.UnixMilli()
+				r.LastFetchTimestamp = millis(at)
 			}
 			if p.Match >= v.store.raft.last {
 				r.LastCaughtUpTimestamp = r.LastFetchTimestamp
@@ -45,9 +46,9 @@ func (v *voter) state() *wire.DescribeQuorumResponse {
 	}
 	if v.leading {
 		for _, o := range v.server.observers.list(voters, time.Now().Add(-forgetObservers*v.opt.ElectionTimeout)) {
-			r := wire.DescribeQuorumResponseReplicaState{ReplicaId: o.id, ReplicaDirectoryId: o.directory, LogEndOffset: o.end, LastFetchTimestamp: o.at.UnixMilli(), LastCaughtUpTimestamp: -1}
+			r := wire.DescribeQuorumResponseReplicaState{ReplicaId: o.id, ReplicaDirectoryId: o.directory, LogEndOffset: o.end, LastFetchTimestamp: millis(o.at), LastCaughtUpTimestamp: -1}
 			if !o.caughtUpAt.IsZero() {
-				r.LastCaughtUpTimestamp = o.caughtUpAt.UnixMilli()
+				r.LastCaughtUpTimestamp = millis(o.caughtUpAt)
 			}
 			p.Observers = append(p.Observers, r)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/cluster/feed"
 	"github.com/klamm/klamm/internal/cluster/starvation"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
@@ -78,6 +79,9 @@ type Options struct {
 	// WriteTimeout is how long one write to the log may take. After that, Run returns ErrHung if another voter
 	// leads; otherwise nobody could do better, and the quorum waits and reports it. 0 means 5 s.
 	WriteTimeout time.Duration
+
+	// Clock is the machine's wall clock, by which the controller decides.
+	Clock wall.Clock
 
 	// Starvation is told how late the loop's timer is. It stretches the election timeout, WriteTimeout and the brokers' sessions.
 	// May be nil.

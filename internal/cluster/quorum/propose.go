@@ -75,7 +75,7 @@ func (v *voter) expire(now time.Time) error {
 	}
 	if paused {
 		// No heartbeat was heard because nobody listened: this process was stopped, or its disk hung.
-		v.decider.env.Sessions.Reset(v.decider.image, now)
+		v.decider.env.Sessions.Reset(v.decider.image, v.opt.Clock.At(now))
 	}
 
 	timeout := v.opt.Defaults.SessionTimeout
@@ -106,7 +106,7 @@ func (v *voter) propose(decide func(last, term uint64) []metadata.Record) error 
 // as it was; err means that the storage has failed.
 func (v *voter) write(recs []metadata.Record) (refused, err error) {
 	entries := make([]*raftpb.Entry, len(recs))
-	now := time.Now().UnixMilli()
+	now := v.opt.Clock.Now().UnixMilli()
 	arena := make([]byte, 0, len(recs)*192)
 	for i, r := range recs {
 		from := len(arena)
@@ -124,7 +124,7 @@ func (v *voter) writeMembers(m members) (index uint64, refused, err error) {
 		return 0, err, nil
 	}
 
-	data := v.encode.members(nil, m, time.Now().UnixMilli())
+	data := v.encode.members(nil, m, v.opt.Clock.Now().UnixMilli())
 	e, err := newEntry(v.store.raft.written+1, v.store.term, data)
 	if err != nil {
 		return 0, nil, err

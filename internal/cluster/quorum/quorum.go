@@ -135,7 +135,7 @@ func (q *Quorum) Ask(ctx context.Context, by controller.Asker, m wire.Message) (
 	var slowDisks *wire.Tags
 	if beat, ok := m.(*wire.BrokerHeartbeatRequest); ok {
 		slowDisks = q.compareDisks(beat)
-		a := q.voter.decider.pulse.answer(beat, time.Now())
+		a := q.voter.decider.pulse.answer(beat, q.opt.Clock.Now())
 		if err := q.awaitConfirmation(ctx); err != nil {
 			return nil, 0, err
 		}

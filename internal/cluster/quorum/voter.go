@@ -82,7 +82,7 @@ func (v *voter) init() error {
 	v.release = time.NewTimer(time.Hour)
 	v.release.Stop()
 	v.election = newElection(v.opt.ElectionTimeout, seed^v.membership.self)
-	v.decider = decider{log: v.log, env: controller.Env{
+	v.decider = decider{log: v.log, clock: v.opt.Clock, env: controller.Env{
 		Rand: rand.New(rand.NewPCG(seed, 0)), Sessions: new(controller.Sessions),
 		Keys: v.opt.Keys, Static: v.opt.Static, Defaults: v.opt.Defaults, FirstUsers: v.opt.FirstUsers,
 	}}

@@ -28,6 +28,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/objectstore"
+	"github.com/klamm/klamm/internal/testing/skew"
 )
 
 // Patience is how long tests wait for what must happen. Only a test that fails takes that long.
@@ -64,7 +65,7 @@ type Node struct {
 
 	c       *Cluster
 	machine *machine
-	clock   clock
+	clock   skew.Clock
 	config  nodeconfig.Config // of the current life
 	node    node.Node         // of the current life; nil if it is not running
 	stop    context.CancelFunc
@@ -172,7 +173,7 @@ func (n *Node) Start() error {
 	}
 	n.config = cfg
 	n.machine, n.Metrics = n.c.net.machine(), prometheus.NewRegistry()
-	host := node.Host{Listen: n.machine.listen, Dial: n.machine.dial, Disk: n.Disk, Now: n.clock.now, Store: n.c.Store}
+	host := node.Host{Listen: n.machine.listen, Dial: n.machine.dial, Disk: n.Disk, Now: n.clock.Now, Store: n.c.Store}
 	if dial, machine := n.Dial, n.machine; dial != nil {
 		host.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return dial(ctx, addr, func() (net.Conn, error) { return machine.dial(ctx, network, addr) })
