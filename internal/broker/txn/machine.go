@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/machine"
+	"github.com/klamm/klamm/internal/foundation/wall"
 )
 
 // Decision is one call on a shard. Constructors such as Init and End copy what they need of a request before they return.
@@ -91,6 +92,8 @@ type Machine struct {
 	txns      map[string]*transaction
 	deadlines machine.Deadlines[timer]
 	stats     Stats
+	// storedAt is the time of the last decision that has returned a record. It is zero while the log is replayed.
+	storedAt time.Time
 }
 
 var _ machine.Machine = (*Machine)(nil)
@@ -144,6 +147,14 @@ const (
 // exhausted reports whether the producer id has no epochs left for its client.
 func (e *entry) exhausted() bool { return e.epoch >= lastEpoch-1 }
 
+// countsFrom returns the time from which the timeout or the expiration counts, by the clock of the entry's writer.
+func (e *entry) countsFrom() time.Time {
+	if e.state == Ongoing {
+		return time.UnixMilli(e.started)
+	}
+	return time.UnixMilli(e.updated)
+}
+
 // bump moves to the next epoch, if there is one.
 func (e *entry) bump() { e.epoch = min(e.epoch, lastEpoch-1) + 1 }
 
@@ -152,7 +163,10 @@ func (e *entry) bump() { e.epoch = min(e.epoch, lastEpoch-1) + 1 }
 func (m *Machine) Loaded(env machine.Env) (machine.Output, error) {
 	r := run{m: m, env: env}
 	for _, id := range slices.Sorted(maps.Keys(m.txns)) {
-		switch t := m.txns[id]; {
+		t := m.txns[id]
+		m.schedule(t, wall.Past(env.Now, t.countsFrom()))
+
+		switch {
 		case t.state.preparing():
 			r.mark(t, &t.entry)
 		case t.state == Ongoing && r.predatesRestore(t.producer):
@@ -160,6 +174,20 @@ func (m *Machine) Loaded(env machine.Env) (machine.Output, error) {
 		}
 	}
 	return r.out, nil
+}
+
+// schedule sets when a transaction times out, or when an unused id expires. from needs a monotonic reading: with the
+// times in the entry, a clock that jumps forward would abort a healthy transaction, and one that jumps back would keep a
+// dead one open, which blocks all readers of committed records.
+func (m *Machine) schedule(t *transaction, from time.Time) {
+	switch {
+	case t.state == Ongoing:
+		m.deadlines.Set(&t.due, from.Add(time.Duration(t.timeout)*time.Millisecond))
+	case t.state.preparing():
+		m.deadlines.Stop(&t.due)
+	default:
+		m.deadlines.Set(&t.due, from.Add(m.o.Expiration))
+	}
 }
 
 // NextExpiry implements machine.Machine. It may be too early, but never too late.
@@ -218,6 +246,7 @@ func (r *run) nowMs() int64 { return r.env.Now.UnixMilli() }
 
 // store makes e the state of a transactional id.
 func (r *run) store(t *transaction, e *entry) {
+	r.m.storedAt = r.env.Now
 	e.updated = r.nowMs()
 	r.out.Records = append(r.out.Records, machine.Record{Key: key(t.id), Value: e.value()})
 }

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/klamm/klamm/internal/broker/machine"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -113,13 +112,11 @@ func (m *Machine) Apply(r machine.Record) error {
 	}
 	m.stats.Transactions[t.state]--
 	m.stats.Transactions[e.state]++
-	switch t.entry = e; e.state {
-	case Ongoing:
-		m.deadlines.Set(&t.due, time.UnixMilli(e.started).Add(time.Duration(e.timeout)*time.Millisecond))
-	case PrepareCommit, PrepareAbort:
-		m.deadlines.Stop(&t.due)
-	default:
-		m.deadlines.Set(&t.due, time.UnixMilli(e.updated).Add(m.o.Expiration))
+
+	continues := t.state == Ongoing && e.state == Ongoing
+	t.entry = e
+	if !m.storedAt.IsZero() && !continues { // Loaded schedules what is replayed
+		m.schedule(t, m.storedAt)
 	}
 	return nil
 }

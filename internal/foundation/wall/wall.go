@@ -28,3 +28,7 @@ func (c Clock) At(t time.Time) time.Time {
 	}
 	return c().Add(-time.Since(t))
 }
+
+// Past returns the instant of a stored time with the monotonic reading of now, so that a timeout that counts from it is not
+// affected by later changes of the clock. A stored time in the future comes from a clock that was ahead, and counts as now.
+func Past(now, stored time.Time) time.Time { return now.Add(-max(0, now.Sub(stored))) }
