@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -47,7 +48,7 @@ func (g *consumerGroup) plan(r *run) {
 	if g.epoch <= g.targetEpoch {
 		r.m.deadlines.Stop(&g.reassign)
 	} else if !g.reassign.IsSet() {
-		due := time.UnixMilli(g.assignedAt).Add(r.timeouts(g).assignment)
+		due := wall.Past(r.env.Now, time.UnixMilli(g.assignedAt)).Add(r.timeouts(g).assignment)
 		if due.Before(r.env.Now) {
 			due = r.env.Now
 		}
@@ -135,7 +136,7 @@ func (g *consumerGroup) resolve(r *run, regex string, visible func(string) bool)
 	due := []string{regex}
 	if known := g.regexes[regex]; known != nil {
 		switch age := r.env.Now.Sub(time.UnixMilli(known.Timestamp)); {
-		case age > regexRefresh, age > regexPause && known.Version < r.env.Image.TopicsOffset():
+		case age < 0, age > regexRefresh, age > regexPause && known.Version < r.env.Image.TopicsOffset():
 			due = sortedKeys(g.regexes)
 		default:
 			return false

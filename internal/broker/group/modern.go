@@ -166,9 +166,11 @@ func (g *modern[M, A]) checkEpoch(mem *modernMember[M, A], epoch int32, keeps bo
 }
 
 // assignmentDue reports whether it is time for another target assignment: the group has
-// changed, and the last assignment is at least interval old (KIP-1263).
+// changed, and the last assignment is at least interval old (KIP-1263). One that is dated in the future
+// comes from a clock that was ahead, and would hold up the group until that time.
 func (g *modern[M, A]) assignmentDue(r *run, interval time.Duration) bool {
-	return g.epoch > g.targetEpoch && (g.assignedAt == 0 || interval == 0 || r.nowMs() >= g.assignedAt+interval.Milliseconds())
+	age := r.nowMs() - g.assignedAt
+	return g.epoch > g.targetEpoch && (g.assignedAt == 0 || age < 0 || age >= interval.Milliseconds())
 }
 
 // bump starts the next epoch of the group, for which a new target assignment is made.
