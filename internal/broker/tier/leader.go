@@ -23,7 +23,7 @@ type leader struct {
 	cancel context.CancelFunc
 
 	committed    atomic.Pointer[committed] // the last manifest that was loaded or written
-	pendingSince atomic.Int64              // ms since 1970; 0 while everything is uploaded
+	pendingSince atomic.Pointer[time.Time] // from time.Now; nil while everything is uploaded
 	failure      failure
 	refused      failure // why the partition does not take over
 	stalled      failure // why its tiering cannot be turned off
@@ -38,6 +38,7 @@ type leader struct {
 	takeOverAt time.Time
 	disableAt  time.Time
 	garbage    garbage
+	lastUpload lastUpload
 
 	mergeFrom int64 // the end of the last extent that was found to be sealed or lost
 }
@@ -61,8 +62,13 @@ func newLeader(p *partition, epoch int32, now time.Time) *leader {
 	l.ctx, l.cancel = context.WithCancel(p.engine.tasks.ctx)
 	l.garbage.sweepSoon(now, v.options)
 
-	if tier := p.replica.Tier(); tier != nil && p.replica.HighWatermark() > tier.End {
-		l.pendingSince.Store(tier.UploadedAt)
+	if tier := p.replica.Tier(); tier != nil {
+		// This is the only use of the controller's clock, which may be ahead of this broker's.
+		age := max(0, p.engine.cfg.Clock.At(now).Sub(time.UnixMilli(tier.UploadedAt)))
+		l.lastUpload = lastUpload{end: tier.End, at: now.Add(-age)}
+		if p.replica.HighWatermark() > tier.End {
+			l.pendingSince.Store(new(l.lastUpload.at))
+		}
 	}
 	if p.replica.Tier().Disabling() { // retention needs the store, and the end is usually near
 		l.expireAt = now.Add(v.options.taskInterval)
@@ -73,9 +79,9 @@ func newLeader(p *partition, epoch int32, now time.Time) *leader {
 // poll starts the goroutine if something is due.
 func (l *leader) poll(now time.Time) {
 	if tier := l.replica.Tier(); tier == nil || l.replica.HighWatermark() > tier.End {
-		l.pendingSince.CompareAndSwap(0, l.engine.cfg.Clock.At(now).UnixMilli())
+		l.pendingSince.CompareAndSwap(nil, new(now))
 	} else {
-		l.pendingSince.Store(0)
+		l.pendingSince.Store(nil)
 	}
 
 	if l.busy.Load() {

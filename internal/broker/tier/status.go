@@ -96,7 +96,12 @@ func (l *leader) status() tiering.PartitionStatus {
 
 	if s.End > s.TieredEnd && !s.Disabling {
 		s.PendingBytes = log.SizeFrom(s.TieredEnd)
-		s.PendingSince = time.UnixMilli(cmp.Or(l.pendingSince.Load(), l.engine.cfg.Clock.Now().UnixMilli()))
+
+		pending := time.Duration(0)
+		if since := l.pendingSince.Load(); since != nil {
+			pending = time.Since(*since)
+		}
+		s.PendingSince = l.engine.cfg.Clock.Now().Add(-pending).Truncate(time.Millisecond)
 	}
 	return s
 }

@@ -24,14 +24,29 @@ func (l *leader) objectBytes() int64 {
 	return min(l.engine.options().objectBytes, l.replica.Log().Options().SegmentBytes)
 }
 
+// lastUpload is when a leader saw the end of the uploaded records move. The metadata has that time too, but by the
+// controller's clock: a leader whose clock is behind would upload nothing, and one whose clock is ahead at every tick.
+type lastUpload struct {
+	end int64
+	at  time.Time // from time.Now; zero before the partition has an entry
+}
+
+// age returns the time since the last upload.
+func (u *lastUpload) age(now time.Time, tier *metadata.Tier) time.Duration {
+	if u.at.IsZero() || tier.End != u.end {
+		*u = lastUpload{end: tier.End, at: now}
+	}
+	return now.Sub(u.at)
+}
+
 // uploadDue reports whether stable records have piled up or waited long enough.
 func (l *leader) uploadDue(now time.Time, tier *metadata.Tier) bool {
+	waited := l.lastUpload.age(now, tier)
 	o, stable := l.topicOptions(), l.replica.LastStable()
 	if stable <= tier.End || o.paused {
 		return false
 	}
 
-	waited := l.engine.cfg.Clock.At(now).Sub(time.UnixMilli(tier.UploadedAt))
 	if waited >= o.uploadInterval || l.overdue.Load() && waited >= l.engine.options().taskInterval {
 		return true
 	}
@@ -53,7 +68,7 @@ func (l *leader) upload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	began, stable := l.engine.cfg.Clock.Now(), l.replica.LastStable()
+	began, stable := time.Now(), l.replica.LastStable()
 
 	b, err := l.beginExtent(ctx, d, buffer.bytes()[:0], stable)
 	if err != nil {
@@ -72,7 +87,7 @@ func (l *leader) upload(ctx context.Context) error {
 	}
 
 	if d.End >= stable {
-		l.pendingSince.Store(began.UnixMilli())
+		l.pendingSince.Store(&began)
 	}
 	l.recovered()
 	return nil
