@@ -21,7 +21,8 @@ type board struct {
 type boardState struct {
 	since  time.Time // when this broker began to take points; zero unless it does
 	newest *points.Summary
-	// currentAt is the last time at which newest is known to have had everything.
+	// currentAt is the last time at which newest is known to have had everything. It comes from time.Now, because a clock
+	// that is set back must not hide that the next point is late.
 	currentAt time.Time
 	taking    *points.Progress
 	failure   error
@@ -63,8 +64,8 @@ func (b *board) begin(takes bool) {
 
 func (b *board) resign() { b.change(func() { b.boardState = boardState{} }) }
 
-// found notes the newest complete point in the store, which may be nil.
-func (b *board) found(newest *points.Summary) {
+// found notes the newest complete point in the store, which may be nil. age is the time since it was taken.
+func (b *board) found(newest *points.Summary, age time.Duration) {
 	b.change(func() {
 		if newest == nil || b.newest == nil || newest.ID != b.newest.ID {
 			b.currentAt = time.Time{}
@@ -74,7 +75,7 @@ func (b *board) found(newest *points.Summary) {
 		}
 		b.newest = newest
 		if newest != nil && b.currentAt.IsZero() {
-			b.currentAt = newest.TakenAt
+			b.currentAt = time.Now().Add(-age)
 		}
 	})
 }
@@ -91,11 +92,11 @@ func (b *board) succeeded() (warned bool) {
 	return warned
 }
 
-func (b *board) stored(point *points.Summary, emptiedAt points.ID) {
+func (b *board) stored(point *points.Summary, age time.Duration, emptiedAt points.ID) {
 	b.change(func() {
 		b.last, b.emptiedAt = point, emptiedAt
 		if point.Complete() {
-			b.newest, b.currentAt = point, point.TakenAt
+			b.newest, b.currentAt = point, time.Now().Add(-age)
 		}
 		if b.grants(b.wanted) {
 			b.wanted = wish{}

@@ -184,13 +184,18 @@ func (k *keeper) list(ctx context.Context) ([]points.Head, error) {
 			return nil, err
 		}
 		if err == nil && summary.Complete() {
-			k.board.found(summary)
+			k.board.found(summary, k.ageOf(summary))
 			return heads, nil
 		}
 	}
 
-	k.board.found(nil)
+	k.board.found(nil, 0)
 	return heads, nil
+}
+
+// ageOf returns the time since a point was taken, or 0 if a clock that was ahead has dated it in the future.
+func (k *keeper) ageOf(point *points.Summary) time.Duration {
+	return max(0, k.engine.cfg.Clock.Now().Sub(point.TakenAt))
 }
 
 // attempt takes a point if anything has changed, or somebody wants one. An incomplete point is an error too.
@@ -315,7 +320,7 @@ func (k *keeper) write(ctx context.Context, d *draft) error {
 	emptiedAt := k.stock.emptiedAt
 	k.stock = stockOf(c)
 	k.stock.emptiedAt = emptiedAt
-	k.board.stored(&c.point.Summary, emptiedAt)
+	k.board.stored(&c.point.Summary, k.ageOf(&c.point.Summary), emptiedAt)
 
 	k.engine.log.Debug("stored a restore point", "event", "backup_stored", "point", d.point.String(),
 		"uploaded_bytes", c.point.Uploaded, "lacking", c.point.Lacking, "hold_us", c.point.HoldMicros)
