@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
@@ -33,6 +34,9 @@ type Host struct {
 	Store objectstore.Store
 	// Now is the machine's clock; nil means time.Now. Tests of several nodes in one process set it to let their clocks differ.
 	Now wall.Clock
+	// TuneDir can change the options of each log directory before it is opened, so that tests reach limits that have no
+	// key. It may be nil.
+	TuneDir func(*commitlog.DirOptions)
 	// Interceptor is called for each request before it is handled. It may be nil, which costs nothing.
 	Interceptor Interceptor
 	// SchemaValidator checks records against a schema registry. If it is nil, topics that ask for that accept no records.

@@ -37,12 +37,17 @@ func (l *logDirs) open(e environment) error {
 	var lost []*commitlog.LostWALError
 	for _, dir := range e.cfg.Dirs() {
 		walDir, sharers := e.cfg.WALDir(dir)
-		d, err := commitlog.OpenDir(e.host.Disk, dir, commitlog.DirOptions{
+		o := commitlog.DirOptions{
 			ClusterID: e.identity.ClusterID, NodeID: e.cfg.NodeID, TailCache: cache, Devices: devices,
 			WALDir: walDir, WALSharers: sharers, WithoutWAL: withoutWAL,
 			RetentionCheckInterval: e.cfg.Duration("log.retention.check.interval.ms"),
 			Now:                    e.host.Now, Logger: e.loggers.Logger("commitlog"), Registerer: e.reg,
-		})
+		}
+		if e.host.TuneDir != nil {
+			e.host.TuneDir(&o)
+		}
+
+		d, err := commitlog.OpenDir(e.host.Disk, dir, o)
 		if wal, ok := errors.AsType[*commitlog.LostWALError](err); ok {
 			lost = append(lost, wal) // one error names all of them
 			continue
