@@ -203,7 +203,7 @@ type sharer struct {
 func TestConcurrentWritersLoseNothingInACrash(t *testing.T) {
 	m := disk.NewMem(1)
 	initDir(t, m, "data")
-	opt := DirOptions{BallastBytes: -1, MinFree: -1, ReserveBytes: -1, wal: 16 << 10, small: 600, hot: 1000, recent: 4000}
+	opt := DirOptions{BallastBytes: -1, MinFree: -1, ReserveBytes: -1, WALFileBytes: 16 << 10, small: 600, hot: 1000, recent: 4000}
 	opt.prefill = prefillPolicy{block: 1 << 10, after: 2000, largest: 500}
 	d := openTestDir(t, m, "data", opt)
 	stop := run(t, d)

@@ -103,7 +103,7 @@ var crashID = ID{Topic: "t", TopicID: [16]byte{7}}
 func newCrasher(seed uint64, h hooks) (*crasher, error) {
 	c := &crasher{rng: rand.New(rand.NewPCG(seed, 1)), mem: disk.NewMem(seed), seq: map[int64]int32{}, draws: 6}
 	c.m.cut, c.m.reset, c.m.from, c.near.cut = -1, -1, -1, -1
-	c.opt = DirOptions{Logger: quiet, BallastBytes: -1, MinFree: -1, ReserveBytes: -1, hooks: h, hot: 700, wal: 12 << 10, small: 800, recent: 400}
+	c.opt = DirOptions{Logger: quiet, BallastBytes: -1, MinFree: -1, ReserveBytes: -1, hooks: h, hot: 700, WALFileBytes: 12 << 10, small: 800, recent: 400}
 	if seed%5 < 2 {
 		c.opt.prefill = prefillPolicy{block: 512, largest: 512}
 	}
@@ -115,11 +115,11 @@ func newCrasher(seed uint64, h hooks) (*crasher, error) {
 		c.o.FileDeleteDelayMs = 1000
 	}
 	if seed%5 < 3 {
-		c.opt.wal = 4 << 10 // a run hardly fills the larger files, so it rarely sees a log settle or a file used again
+		c.opt.WALFileBytes = 4 << 10 // a run hardly fills the larger files, so it rarely sees a log settle or a file used again
 	}
 	sector := [...]int{512, 4096, 512, 512, 4096, 512, 512}[seed%7]
 	c.mem.SetSectors(sector, notSegment)
-	c.opt.wal *= int64(sector / disk.MinSectorSize)
+	c.opt.WALFileBytes *= int64(sector / disk.MinSectorSize)
 	c.faults = seed%2 == 1
 	if seed%11%3 == 0 {
 		c.opt.WALDir = walVolume
@@ -668,7 +668,7 @@ func (c *crasher) damage(m *disk.Mem) error {
 		if len(files) == 0 || err != nil {
 			return nil
 		}
-		name, pos = d.path+"/klamm.wal/"+files[c.rng.IntN(len(files))].Name(), c.rng.Int64N(c.opt.wal)
+		name, pos = d.path+"/klamm.wal/"+files[c.rng.IntN(len(files))].Name(), c.rng.Int64N(c.opt.WALFileBytes)
 	} else {
 		dir := crashID.dir()
 		if c.rng.IntN(2) == 0 {

@@ -35,6 +35,8 @@ type DirOptions struct {
 	WALDir string
 	// WALSharers is how many log directories have the same WALDir; 0 means 1.
 	WALSharers int
+	// WALFileBytes is the size of the write-ahead log's files, of which it then has three; 0 means that they grow with the load.
+	WALFileBytes int64
 	// WALReplayOnly creates no new log in WALDir. It is for tools, which do not stop the directory cleanly.
 	WALReplayOnly bool
 	// WithoutWAL reports whether the directory may open although the separate write-ahead log with that id is lost; nil means
@@ -77,7 +79,6 @@ type DirOptions struct {
 
 	hooks hooks
 	hot   int64 // bytes appended that make a log busy; 0 means 16 KiB
-	wal   int64 // size of the files of the write-ahead log; 0 means wal's
 	small int   // size up to which appends go there; 0 means maxSmall
 	// recent is how many bytes are appended to a log between two of its units in klamm.recent; 0
 	// means 1 MiB.

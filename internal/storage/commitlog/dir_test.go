@@ -334,3 +334,32 @@ func TestNoDirectoryIDLooksLikeAFlag(t *testing.T) {
 		}
 	}
 }
+
+func TestSealedSegmentsAreClosedOnceTheyAreSynced(t *testing.T) {
+	m := disk.NewMem(1)
+	initDir(t, m, "data")
+	d := openTestDir(t, m, "data", DirOptions{MaxOpenSealed: 2})
+	defer d.Close()
+	l, err := d.Open(ID{Topic: "t"}, Options{SegmentBytes: 200}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for range 10 {
+		appendOne(t, l, batch(t, plain(), 1, 1, 100), true)
+	}
+	if err := l.Sync(); err != nil {
+		t.Fatal(err)
+	}
+	d.closeExcess()
+
+	open := 0
+	for _, s := range l.store.segs {
+		if s.h != nil {
+			open++
+		}
+	}
+	if len(l.store.segs) != 10 || open != 3 {
+		t.Errorf("%d of %d segments are open, want the active one and 2 more", open, len(l.store.segs))
+	}
+}

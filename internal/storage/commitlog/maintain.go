@@ -35,22 +35,23 @@ func (d *Dir) maintain(ctx context.Context) {
 				tick.Reset(0)
 			}
 		case <-tick.C:
-			now := d.opt.Now()
+			now, tickTime := d.opt.Now(), time.Now() // intervals do not follow the machine's clock
 			d.lookForFiles(now)
 			d.lookAtSpace()
 			d.leaveAgain()
-			d.takeOut(now)
+			d.closeExcess()
+			d.takeOut(tickTime)
 			d.removeStrays(now)
 			d.flushOverdue(ctx, now)
 			d.noteRecents()
 			d.storeWatermarks()
 			_ = d.recordCommit() // it stops the directory, or tries again
-			if !now.Before(remind) {
-				remind = now.Add(checkpointEvery)
+			if !tickTime.Before(remind) {
+				remind = tickTime.Add(checkpointEvery)
 				d.checkpointFlushed()
 			}
-			if !now.Before(retention) {
-				retention = now.Add(d.opt.RetentionCheckInterval)
+			if !tickTime.Before(retention) {
+				retention = tickTime.Add(d.opt.RetentionCheckInterval)
 				d.Retain(ctx, now)
 			}
 
@@ -346,7 +347,7 @@ func (d *Dir) moveAside(l *Log, why string) error {
 	if err != nil || !made {
 		return err
 	}
-	since := time.Now()
+	since := d.opt.Now()
 	tag, suffix := strayTag(l.id, since), unknown
 	if why == deleted {
 		tag, suffix = make([]byte, 8), deleted
@@ -368,7 +369,7 @@ func (d *Dir) moveAside(l *Log, why string) error {
 	}
 	if why == deleted {
 		delay := min(l.opts.Load().FileDeleteDelayMs, maxDelay)
-		d.discard(aside, since.Add(time.Duration(delay)*time.Millisecond))
+		d.discard(aside, time.Now().Add(time.Duration(delay)*time.Millisecond))
 		return nil
 	}
 	d.keepStray(stray{name: path.Base(aside), id: l.id, since: since, kept: why == kept})
@@ -496,20 +497,41 @@ func (d *Dir) Short() int64 {
 	return max(0, roomForDeleted*d.opt.MinFree-free)
 }
 
-// opened notes that a sealed segment's file is open. If there are too many, it closes the one
-// that has been open longest.
+// opened notes that a sealed segment's file is open.
 func (d *Dir) opened(store *segmentStore, s *segment) {
 	d.mu.Lock()
 	d.sealed = append(d.sealed, sealed{store, s})
-	var old sealed
-	if len(d.sealed) > d.opt.MaxOpenSealed {
-		old = d.sealed[0]
-		d.sealed = d.sealed[1:]
-	}
 	d.mu.Unlock()
-	if old.store != nil && !old.store.closeSealed(old.s) {
+
+	d.closeOldest()
+}
+
+// closeExcess closes the sealed segments that had to stay open beyond the limit, because they were not synced yet.
+func (d *Dir) closeExcess() {
+	d.mu.Lock()
+	n := len(d.sealed)
+	d.mu.Unlock()
+
+	for n > 0 && d.closeOldest() {
+		n--
+	}
+}
+
+// closeOldest reports whether too many sealed segments are open, and if so tries to close the one that has been open longest.
+func (d *Dir) closeOldest() bool {
+	d.mu.Lock()
+	if len(d.sealed) <= d.opt.MaxOpenSealed {
+		d.mu.Unlock()
+		return false
+	}
+	old := d.sealed[0]
+	d.sealed = d.sealed[1:]
+	d.mu.Unlock()
+
+	if !old.store.closeSealed(old.s) {
 		d.mu.Lock()
 		d.sealed = append(d.sealed, old)
 		d.mu.Unlock()
 	}
+	return true
 }

@@ -11,7 +11,7 @@ import (
 func sharedDir(t *testing.T, m *disk.Mem, names ...string) (*Dir, []*Log) {
 	t.Helper()
 	initDir(t, m, "data")
-	d := openTestDir(t, m, "data", DirOptions{wal: 16 << 10})
+	d := openTestDir(t, m, "data", DirOptions{WALFileBytes: 16 << 10})
 	for d.wal.Keep() {
 	}
 	var logs []*Log

@@ -81,7 +81,7 @@ func (d *Dir) findStrays() error {
 			continue
 		}
 		if s.since.IsZero() {
-			s.since = time.Now()
+			s.since = d.opt.Now()
 			s.name = s.id.asideName(strayTag(s.id, s.since), "stray")
 			if err := d.fs.Rename(path.Join(d.path, e.Name()), path.Join(d.path, s.name)); err != nil {
 				return err

@@ -113,7 +113,7 @@ func TestADeletedLogComesBackWholeAfterACrashAtAnyWrite(t *testing.T) {
 	}
 	m := disk.NewMem(1)
 	initDir(t, m, "data")
-	o := DirOptions{wal: 16 << 10, BallastBytes: -1, MinFree: -1, ReserveBytes: -1}
+	o := DirOptions{WALFileBytes: 16 << 10, BallastBytes: -1, MinFree: -1, ReserveBytes: -1}
 	d := openTestDir(t, m, "data", o)
 	for d.wal.Keep() {
 	}

@@ -12,7 +12,7 @@ const maxShared = 256 << 20
 // newWAL returns the directory's write-ahead log. After recovery, startSeparateWAL may put it on another volume.
 func (d *Dir) newWAL() *wal.Log {
 	o := wal.Options{
-		FirstFile: d.opt.wal, LastFile: d.opt.wal, ReuseEarly: d.hooks.reuseEarly,
+		FirstFile: d.opt.WALFileBytes, LastFile: d.opt.WALFileBytes, ReuseEarly: d.hooks.reuseEarly,
 		Space: func(n int64) bool {
 			_, free, err := d.space()
 			return err == nil && !d.full.Load() && free-n > d.opt.MinFree+2*d.opt.BallastBytes
@@ -26,8 +26,8 @@ func (d *Dir) newWAL() *wal.Log {
 	if total, _, err := d.space(); err == nil {
 		o.MaxBytes = min(maxShared, total/16)
 	}
-	if d.opt.wal > 0 {
-		o.MaxBytes = 3 * d.opt.wal
+	if d.opt.WALFileBytes > 0 {
+		o.MaxBytes = 3 * d.opt.WALFileBytes
 	}
 	return wal.New(d.fs, d.path, o)
 }

@@ -107,8 +107,8 @@ func (d *Dir) createHome() (size int64, err error) {
 		return 0, err
 	}
 
-	if d.opt.wal > 0 {
-		return 3 * d.opt.wal, nil
+	if d.opt.WALFileBytes > 0 {
+		return 3 * d.opt.WALFileBytes, nil
 	}
 	total, _, err := d.fs.Free(s.home)
 	if err != nil || total == 0 {

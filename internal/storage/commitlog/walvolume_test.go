@@ -37,7 +37,7 @@ func (v *volumeTest) must(err error) {
 // open opens a directory, which must have all acknowledged records unless it says otherwise.
 func (v *volumeTest) open(dir string, o DirOptions) error {
 	v.Helper()
-	o.Logger, o.wal, o.BallastBytes = quiet, 16<<10, -1
+	o.Logger, o.WALFileBytes, o.BallastBytes = quiet, 16<<10, -1
 	d, err := OpenDir(v.m, dir, o)
 	if err != nil {
 		return err
