@@ -23,7 +23,7 @@ func hotPartition(t testing.TB, o commitlog.Options) *Partition {
 	s := &Set{cfg: Config{NodeID: self, Codecs: record.NewCodecs(1), Dirs: []*commitlog.Dir{d}}}
 	p, err := s.open(topicOf("t"), 0, d, o, new(TopicStats))
 	must(t, err)
-	must(t, p.lead(isr.Partition{Replicas: sole, ISR: sole, Leader: self}, now))
+	must(t, p.decide(isr.Partition{Replicas: sole, ISR: sole, Leader: self}, now))
 	return p
 }
 

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 
+	"github.com/klamm/klamm/internal/broker/replica/lifecycle"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/storage/commitlog"
@@ -25,7 +26,7 @@ func (p *Partition) Freeze() (*Cut, error) {
 	defer p.mu.Unlock()
 
 	switch {
-	case !p.state.Leading() || p.shortening:
+	case !p.life.State().Accepts():
 		return nil, code.Errorf(code.NotLeaderOrFollower, "its leader is changing")
 	case p.state.Watermark() < p.state.EpochStart(): // the last leader may have acknowledged more
 		return nil, errBehindEpoch
@@ -34,20 +35,22 @@ func (p *Partition) Freeze() (*Cut, error) {
 		return nil, err
 	}
 
-	p.frozen = true
+	p.life.Apply(lifecycle.Freeze)
 	cut := &Cut{View: p.Log().View(), LeaderEpoch: p.state.LeaderEpoch()}
-	cut.Tier = p.tier.Load() // after the view, so that it covers what the log has deleted
+	cut.Tier = p.Tier() // after the view, so that it covers what the log has deleted
 	return cut, nil
 }
 
-// Thaw lets the high watermark move again.
-func (p *Partition) Thaw() {
+// Thaw lets the high watermark move again. It reports whether that has stood still since Freeze, which it may not have
+// if this broker has stopped leading in between.
+func (p *Partition) Thaw() (lasted bool) {
 	p.mu.Lock()
-	p.frozen = false
+	lasted = p.life.Try(lifecycle.Thaw)
 	moved := p.advance()
 	p.mu.Unlock()
 
 	if moved {
 		p.wake(OnWatermark, nil)
 	}
+	return lasted
 }

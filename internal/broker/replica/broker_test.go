@@ -299,7 +299,7 @@ func values(t testing.TB, p *Partition, q ReadQuery) []string {
 		for rest := r.Data.Bytes(); len(rest) > 0; {
 			b, after, err := record.Next(rest)
 			must(t, err)
-			must(t, b.Each(p.codecs, 1<<20, func(rec record.Record) error {
+			must(t, b.Each(p.validator.codecs, 1<<20, func(rec record.Record) error {
 				if rec.Offset >= q.Offset {
 					out = append(out, string(rec.Value))
 				}

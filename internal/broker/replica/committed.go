@@ -3,6 +3,8 @@ package replica
 import (
 	"errors"
 	"fmt"
+
+	"github.com/klamm/klamm/internal/broker/replica/lifecycle"
 )
 
 // errCommitted is why a follower does not truncate its log.
@@ -28,14 +30,14 @@ func (p *Partition) checkTruncation(at position, to int64) error {
 		return nil
 	}
 	p.mu.Lock()
-	stands, first := p.stands(at), !p.keepsCommitted
-	p.keepsCommitted = p.keepsCommitted || stands
+	stands := p.stands(at)
+	first := stands && p.life.Try(lifecycle.Refuse)
 	p.mu.Unlock()
 	if !stands {
 		return errMoved
 	}
 	if first {
-		p.reportSoon()
+		p.proposer.reportSoon()
 		remedy := fmt.Sprintf("to continue with this replica's records and lose what the leader has written since, run: "+
 			"klamm partition elect %s:%d --unclean; to continue with the leader's, remove this replica with: "+
 			"klamm partition move %s:%d --to BROKERS --wait, where BROKERS are the replicas without %d, and then move it back",

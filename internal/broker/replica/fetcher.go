@@ -503,8 +503,8 @@ func (f *fetcher) settle() {
 			f.writeOut(c)
 			f.logs = append(f.logs, l)
 		}
-		if m := c.partition.copying.Load(); m != nil {
-			_ = m.log.Sync() // it may be the mirror
+		if m := c.partition.log.destination.Load(); m != nil {
+			_ = m.log.Sync() // it may be attached already
 		}
 	}
 	if len(f.logs) > 0 {

@@ -2,67 +2,76 @@ package replica
 
 import (
 	"errors"
+	"sync"
 
+	"github.com/klamm/klamm/internal/broker/isr"
+	"github.com/klamm/klamm/internal/broker/replica/lifecycle"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
-// While a topic is restored from a point, each replica fills its own log from the store. Meanwhile it neither leads nor
-// follows, so no client and no coordinator sees a part of the point.
-
 // ErrNotFilling is the error of a replica whose restore is over.
 var ErrNotFilling = errors.New("the partition is no longer being restored")
 
-// Filling reports whether the partition belongs to the restore that is under way.
-func (p *Partition) Filling() bool { return p.filling.Load() }
+// Fill is one attempt to write a restore point into a replica's log. Every replica fills its own log from the store.
+// Meanwhile it neither leads nor follows, so no client and no coordinator sees a part of the point.
+//
+// Partition.BeginFill returns one. Its methods fail with ErrNotFilling once the restore is over, or a later attempt has
+// emptied the log.
+type Fill struct {
+	mu    *sync.Mutex // the partition's; guards life, state, and what log says
+	life  *lifecycle.Machine
+	state *isr.State
+	log   *replicaLog
+	tier  *tierState
 
-// BeginFill empties the log, which continues at offset.
-func (p *Partition) BeginFill(offset int64) error {
-	p.mu.Lock()
-	if !p.filling.Load() || p.shortening {
-		p.mu.Unlock()
-		return ErrNotFilling
-	}
-	if b := p.Log().Bounds(); b.Start == offset && b.End == offset {
-		p.mu.Unlock()
-		return nil
-	}
-
-	return p.shortenAndUnlock(func(l *commitlog.Log) error { return l.ResetTo(offset) })
+	// cuts is the log's count of truncations after it was emptied for this attempt.
+	cuts uint32
 }
 
-// Fill appends batches with the offsets and epochs that they have. The caller has checked the bytes.
-func (p *Partition) Fill(batches []byte) error {
-	p.Log().WriteOut(iosched.Bulk)
+// Append appends batches with the offsets and epochs that they have. The caller has checked the bytes.
+func (f *Fill) Append(batches []byte) error {
+	f.log.current().WriteOut(iosched.Bulk)
 
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.filling.Load() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if !f.active() {
 		return ErrNotFilling
 	}
-	if err := p.Log().AppendAsFollower(batches); err != nil {
+	if err := f.log.current().AppendAsFollower(batches); err != nil {
 		return err
 	}
 
-	p.mirrored(func(l *commitlog.Log) error { return l.AppendAsFollower(batches) })
+	f.log.repeat(func(l *commitlog.Log) error { return l.AppendAsFollower(batches) })
 	return nil
 }
 
-// EndFill makes the log durable and committed, and moves its start, which may be inside the first batch.
-func (p *Partition) EndFill(start int64) error {
-	if err := p.Log().Sync(); err != nil {
+// End makes the log durable and committed, and moves its start, which may be inside the first batch.
+func (f *Fill) End(start int64) error {
+	if err := f.log.current().Sync(); err != nil {
 		return err
 	}
+	if err := f.commit(); err != nil {
+		return err
+	}
+	return f.log.current().AdvanceStart(start)
+}
 
-	p.mu.Lock()
-	if !p.filling.Load() {
-		p.mu.Unlock()
+// commit moves the high watermark to the log's end.
+func (f *Fill) commit() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if !f.active() {
 		return ErrNotFilling
 	}
-	p.state.Raise(p.Log().Bounds().End)
-	p.setHighWatermark()
-	p.current.Store(true)
-	p.mu.Unlock()
 
-	return p.Log().AdvanceStart(start)
+	f.state.Raise(f.log.current().Bounds().End)
+	f.log.storeHighWatermark(f.state.Watermark())
+	f.tier.trustLog()
+	return nil
 }
+
+// active reports whether the log still belongs to this attempt. mu is held.
+func (f *Fill) active() bool { return f.life.State().Fills() && f.log.cuts.Load() == f.cuts }

@@ -4,36 +4,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"time"
 
-	"github.com/klamm/klamm/internal/broker/isr"
+	"github.com/klamm/klamm/internal/broker/replica/lifecycle"
 	"github.com/klamm/klamm/internal/foundation/code"
-	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
-
-// follow applies a decision of the controller that makes another broker the
-// leader, or nobody. From here on appends are refused. Consumers can still read
-// what this replica knows to be committed (KIP-392).
-func (p *Partition) follow(d isr.Partition, now time.Time) {
-	p.mu.Lock()
-	if p.shortening {
-		p.postponed = new(d) // with &d, every call would allocate
-		p.mu.Unlock()
-		return
-	}
-	p.become(d, now)
-	leader := p.state.Leader()
-	if p.filling.Load() {
-		leader = metadata.NoLeader
-	}
-	p.setLeader(leader, p.state.LeaderEpoch())
-	p.mu.Unlock()
-	p.wakeAll(false)
-}
 
 // errMoved ends what a fetcher does with a partition that has had another leader epoch, another
 // role or another fetcher since. It begins anew, if the partition is still its own.
@@ -43,8 +21,7 @@ var errMoved = errors.New("the partition has another leader epoch or another fet
 // log may be changed. mu is held. Whatever a fetcher does to a partition has to check this,
 // as the response may be older than the latest decision (KAFKA-13207).
 func (p *Partition) followsIn(epoch int32) bool {
-	leader := p.state.Leader()
-	return leader >= 0 && leader != p.self && p.state.LeaderEpoch() == epoch && !p.shortening
+	return p.life.State().Follows() && p.state.Leader() >= 0 && p.state.LeaderEpoch() == epoch
 }
 
 // stands reports whether a response to a fetch from at can still be applied. A partition gets another fetcher
@@ -63,7 +40,7 @@ type position struct {
 	epoch     int32 // the latest one in its log, or -1
 
 	leaderEpoch int32
-	cuts        uint32 // see Partition.cuts
+	cuts        uint32 // see replicaLog.cuts
 }
 
 // position returns where to continue to fetch in a leader epoch.
@@ -77,7 +54,7 @@ func (p *Partition) position(epoch int32) (position, error) {
 		return position{}, err
 	}
 	b := p.Log().Bounds()
-	return position{end: b.End, flushed: p.flushedEnd(b), start: b.Start, watermark: p.state.Watermark(), epoch: p.Log().LastEpoch(),
+	return position{end: b.End, flushed: p.log.flushedEnd(b), start: b.Start, watermark: p.state.Watermark(), epoch: p.Log().LastEpoch(),
 		leaderEpoch: epoch, cuts: p.Cuts()}, nil
 }
 
@@ -104,8 +81,8 @@ func (p *Partition) receive(at position, d *wire.FetchResponsePartitionData) (ch
 		p.mu.Unlock()
 		return false, err
 	}
-	p.current.Store(true)
-	p.mirrored(func(l *commitlog.Log) error { return l.AppendCopied(batches, compacted) })
+	p.tier.trustLog()
+	p.log.repeat(func(l *commitlog.Log) error { return l.AppendCopied(batches, compacted) })
 	moved := p.state.Follow(d.HighWatermark, p.Log().Bounds().End)
 	if moved {
 		p.setHighWatermark()
@@ -199,44 +176,12 @@ func (p *Partition) restart(at position, start int64) error {
 	return p.shorten(at, func(l *commitlog.Log) error { return l.ResetTo(start) })
 }
 
-// shorten lets f remove records from the log, which waits for the disk. Decisions of the
-// controller that arrive meanwhile are applied afterwards, so that a new leader's log is not
-// cut under its feet, and nobody waits for the disk with a lock.
+// shorten lets f remove records from a follower's log, unless the response to the fetch from at no longer applies.
 func (p *Partition) shorten(at position, f func(l *commitlog.Log) error) error {
 	p.mu.Lock()
 	if !p.stands(at) {
 		p.mu.Unlock()
 		return errMoved
 	}
-	return p.shortenAndUnlock(f)
-}
-
-// shortenAndUnlock implements shorten. mu is held, and released.
-func (p *Partition) shortenAndUnlock(f func(l *commitlog.Log) error) error {
-	p.shortening = true
-	mirror := p.mirror
-	p.mu.Unlock()
-	err := f(p.Log())
-	failed := mirror != nil && f(mirror.log) != nil
-	p.mu.Lock()
-	if failed && p.mirror == mirror {
-		p.mirror = nil // the move begins anew
-	}
-	b := p.Log().Bounds()
-	p.state.Cut(b.End)
-	p.state.Raise(b.Start)
-	p.setHighWatermark()
-	p.cuts.Add(1)
-	next := p.postponed
-	p.shortening, p.postponed, p.keepsCommitted = false, nil, false
-	p.mu.Unlock()
-	p.wakeAll(false) // whoever waits for the records that were removed
-	switch {
-	case next == nil:
-	case next.Leader == p.self:
-		err = errors.Join(err, p.lead(*next, time.Now()))
-	default:
-		p.follow(*next, time.Now())
-	}
-	return err
+	return p.shortenAndUnlock(lifecycle.Truncate, f)
 }

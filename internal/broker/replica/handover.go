@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/klamm/klamm/internal/broker/isr"
 )
 
 const (
@@ -30,36 +32,39 @@ type handover struct {
 // active reports whether a handover is under way, and has not been given up.
 func (h *handover) active() bool { return !h.began.IsZero() && time.Since(h.began) < handoverTimeout }
 
-// updateHandover starts or ends a handover after a decision of the controller. mu is held.
-func (p *Partition) updateHandover() {
-	stopping := p.proposer != nil && p.proposer.stopping.Load()
-	if !p.state.Leading() || !p.state.Handover() && !(stopping && len(p.state.ISR()) > 1) {
-		p.handover.began, p.handover.waiting = time.Time{}, false
+// update starts or ends a handover after a decision of the controller.
+func (h *handover) update(state *isr.State, r *proposer) {
+	stopping := r != nil && r.stopping.Load()
+	if !state.Leading() || !state.Handover() && !(stopping && len(state.ISR()) > 1) {
+		h.began, h.waiting = time.Time{}, false
 		return
 	}
-	if p.handover.began.IsZero() {
-		p.handover.began = time.Now()
+
+	if h.began.IsZero() {
+		h.began = time.Now()
 	}
-	if !p.state.Handover() {
+	if !state.Handover() {
 		return
 	}
-	if p.handover.waiting = !p.drained(); p.handover.waiting {
-		time.AfterFunc(drainTimeout-time.Since(p.handover.began), p.reportSoon)
+
+	h.waiting = !h.drained(state)
+	if h.waiting {
+		time.AfterFunc(drainTimeout-time.Since(h.began), r.reportSoon)
 	}
-	p.reportSoon()
+	r.reportSoon()
 }
 
-// checkDrained wakes the reporter if a fetch has ended the wait for the followers. mu is held.
-func (p *Partition) checkDrained() {
-	if p.handover.waiting && p.drained() {
-		p.handover.waiting = false
-		p.reportSoon()
+// noteFetch wakes the reporter if a fetch has ended the wait for the followers.
+func (h *handover) noteFetch(state *isr.State, r *proposer) {
+	if h.waiting && h.drained(state) {
+		h.waiting = false
+		r.reportSoon()
 	}
 }
 
-// drained reports whether a leader that hands over has nothing left to wait for. mu is held.
-func (p *Partition) drained() bool {
-	return p.state.Replicated(p.handover.acked) || time.Since(p.handover.began) >= drainTimeout
+// drained reports whether a leader that hands over has nothing left to wait for.
+func (h *handover) drained(state *isr.State) bool {
+	return state.Replicated(h.acked) || time.Since(h.began) >= drainTimeout
 }
 
 // Drain prepares a clean stop. The partitions that this broker leads refuse records with acks=1 from now on, unless
@@ -72,9 +77,9 @@ func (s *Set) Drain(ctx context.Context) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.handover.began.IsZero() {
-			p.updateHandover()
+			p.handover.update(p.state, p.proposer)
 		}
-		return p.handover.began.IsZero() || p.drained()
+		return p.handover.began.IsZero() || p.handover.drained(p.state)
 	}
 	for left := slices.DeleteFunc(s.unsorted(), done); len(left) > 0; left = slices.DeleteFunc(left, done) {
 		select {

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"time"
 
@@ -12,58 +11,17 @@ import (
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
-// lead applies a decision of the controller that makes this broker the leader or
-// keeps it. A partition whose log has failed is led all the same, and answers
-// with that failure; the error is for the broker's log.
-func (p *Partition) lead(d isr.Partition, now time.Time) (err error) {
-	p.mu.Lock()
-	if p.shortening {
-		p.postponed = new(d) // with &d, every call would allocate
-		p.mu.Unlock()
-		return nil
-	}
-	if p.mustSettle() {
-		p.unsettle(d)
-		p.mu.Unlock()
-		p.wakeAll(false)
-		return nil
-	}
-	p.current.Store(true)
-	if p.become(d, now) {
-		if err = p.Log().StartEpoch(d.LeaderEpoch); err != nil {
-			err = fmt.Errorf("note the start of leader epoch %d: %w", d.LeaderEpoch, err)
-		}
-		p.mirrored(func(l *commitlog.Log) error { return l.StartEpoch(d.LeaderEpoch) })
-	}
-	p.setLeader(p.state.Leader(), p.state.LeaderEpoch())
-	p.followed.Store(p.state.Replicas() > 1)
-	if tier := p.tier.Load(); tier != nil { // only committed records are uploaded
-		p.state.Raise(tier.End)
-		p.setHighWatermark()
-	}
-	p.writer.clean = false // as a follower, it may have got mirrored batches
-	_ = p.abortMirrored()  // the next append tries again, and reports the error
-	p.advance()
-	if p.Log().Options().FlushBeforeAck { // what this broker got as a follower may not be on disk yet
-		p.Log().RequestFlush()
-		p.mirrored(func(l *commitlog.Log) error { l.RequestFlush(); return nil })
-	}
-	p.mu.Unlock()
-	p.wakeAll(false)
-	return err
-}
-
 // advance moves the high watermark as far as the log and the in-sync replicas
 // allow, and reports whether it moved. mu is held.
 func (p *Partition) advance() bool {
-	if p.frozen {
+	if !p.life.State().Commits() {
 		return false
 	}
 
 	o, b := p.Log().Options(), p.Log().Bounds()
 	own := b.End
 	if o.FlushBeforeAck || p.flushEvery.Load() == 1 {
-		own = p.flushedEnd(b)
+		own = p.log.flushedEnd(b)
 	}
 	if !p.state.Advance(own) {
 		return false
@@ -109,14 +67,14 @@ func (p *Partition) CaughtUp() bool {
 
 // awaitWatermark waits until the high watermark has reached an offset. It gives up as AwaitFlush does.
 func (p *Partition) awaitWatermark(ctx context.Context, to int64) {
-	if p.hw.Load() >= to {
+	if p.log.hw.Load() >= to {
 		return
 	}
 	w := NewWaiter()
 	var h Watch
 	h.Start(p, w, 0, OnWatermark)
 	defer h.Stop()
-	for p.hw.Load() < to && p.leads() && p.Log().Failed() == nil {
+	for p.log.hw.Load() < to && p.leads() && p.Log().Failed() == nil {
 		select {
 		case <-w.Ready():
 			w.Moved(nil, func(int32) *Watch { return &h })
@@ -162,7 +120,7 @@ func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
 	opts := p.Log().Options()
 	good := 0
 	for _, e := range entries {
-		p.prepare(e, &opts, &o)
+		p.validator.prepare(e, &opts, &o)
 		if e.good() {
 			good++
 		}
@@ -221,7 +179,7 @@ func (p *Partition) deferFlush() bool {
 // accepts returns why this broker cannot append now, or nil. mu is held.
 func (p *Partition) accepts(o *AppendOptions) error {
 	switch {
-	case !p.state.Leading(), p.shortening:
+	case !p.life.State().Accepts():
 		return code.NotLeaderOrFollower
 	case o.Epoch >= 0 && o.Epoch != p.state.LeaderEpoch():
 		return code.FencedLeaderEpoch
@@ -246,10 +204,10 @@ func (p *Partition) write(entries []*Produced, o *AppendOptions) (wrote bool, er
 	epoch := p.state.LeaderEpoch()
 	var few [16]*commitlog.Entry // on the stack, large enough for most calls
 	list := few[:0]
-	cuts := p.cuts.Load()
+	cuts := p.log.cuts.Load()
 	for _, e := range entries {
 		e.Cuts = cuts
-		if e.good() && (p.writer.mirror == "" || p.admitToMirror(&e.Entry)) {
+		if e.good() && (p.writer.mirror == "" || p.writer.admit(&e.Entry, p.Log(), p.logID())) {
 			list = append(list, &e.Entry)
 		}
 	}
@@ -266,29 +224,11 @@ func (p *Partition) write(entries []*Produced, o *AppendOptions) (wrote bool, er
 	if wrote && o.Acks != -1 && !o.Internal {
 		p.handover.acked = p.Log().Bounds().End
 	}
-	if p.mirror != nil {
-		p.copyTo(list)
-	}
+	p.log.repeatAppend(list)
 	if err != nil && wrote && p.Log().Failed() == nil {
 		err = nil
 	}
 	return wrote, err
-}
-
-// copyTo appends to the mirror what was just appended to the log. mu is held.
-func (p *Partition) copyTo(list []*commitlog.Entry) {
-	p.mirrored(func(l *commitlog.Log) error {
-		for _, e := range list {
-			if e.Err != nil || e.Duplicate || e.LastOffset < 0 {
-				continue
-			}
-			if err := l.AppendAsFollower(e.Records); err != nil {
-				return err
-			}
-		}
-		l.RequestFlush()
-		return nil
-	})
 }
 
 // Committed reports whether a producer may get its response for records up to
@@ -297,7 +237,7 @@ func (p *Partition) copyTo(list []*commitlog.Entry) {
 // disk has them. If this broker no longer leads, acks=all stays unanswered, since
 // another leader may have written other records at these offsets.
 func (p *Partition) Committed(acks int16, last int64) bool {
-	if acks == -1 && (p.hw.Load() <= last || !p.leads()) {
+	if acks == -1 && (p.log.hw.Load() <= last || !p.leads()) {
 		return false
 	}
 	every := p.flushEvery.Load()
@@ -307,7 +247,7 @@ func (p *Partition) Committed(acks int16, last int64) bool {
 // Cuts returns how often records were removed from the log's end, which happens only
 // while another broker leads. Records that were appended when it had another value may
 // have been replaced by others, even if this broker leads again.
-func (p *Partition) Cuts() uint32 { return p.cuts.Load() }
+func (p *Partition) Cuts() uint32 { return p.log.cuts.Load() }
 
 // UnderMinISR reports whether this broker leads the partition and has fewer in-sync
 // replicas than acks=all requires.
@@ -329,13 +269,13 @@ func (p *Partition) Followed(q *ReadQuery, now time.Time) error {
 		p.flushDeferred = false
 		p.Log().RequestFlush()
 	}
-	p.requireStart(b)
+	p.tier.requireStart(p.state, b)
 	err := p.state.Fetched(f, b.End, now)
 	welcome := err == nil && p.welcome(slow, now)
 	moved := err == nil && p.advance()
 	moved = err == nil && p.state.Starts(q.FollowerID, q.FollowerStart) || moved
 	joins := welcome && p.state.Joins(q.FollowerID, now) && now.Sub(p.refused) > patience
-	p.checkDrained()
+	p.handover.noteFetch(p.state, p.proposer)
 	p.mu.Unlock()
 	if moved {
 		p.wake(OnWatermark, nil)
@@ -361,7 +301,7 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (start int6
 	if o := p.Log().Options(); o.Compact && !o.Delete {
 		return -1, code.Errorf(code.PolicyViolation, "cannot delete records of %s-%d by offset: its cleanup.policy is compact; add delete to it", p.topic, p.index)
 	}
-	hw := p.hw.Load()
+	hw := p.log.hw.Load()
 	if offset == -1 {
 		offset = hw
 	}
@@ -377,7 +317,7 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (start int6
 // advanceStart moves the leader's start to an offset that is at most the high watermark, and tells the followers.
 func (p *Partition) advanceStart(ctx context.Context, offset int64) error {
 	if p.Log().Options().Tiered && offset > p.Start() {
-		if err := p.remote().Trim(ctx, p, offset); err != nil {
+		if err := p.tier.store.trim(ctx, offset); err != nil {
 			return err
 		}
 	}
@@ -394,7 +334,7 @@ func (p *Partition) advanceStart(ctx context.Context, offset int64) error {
 //	code.KafkaStorageError    the log directory has failed
 //	code.RequestTimedOut      ctx has ended
 func (p *Partition) AwaitStart(ctx context.Context, offset int64) error {
-	if tier := p.tier.Load(); tier != nil && tier.Start >= offset { // any later leader finds that in the metadata
+	if tier := p.Tier(); tier != nil && tier.Start >= offset { // any later leader finds that in the metadata
 		return nil
 	}
 	return p.until(ctx, func() (bool, error) {

@@ -9,19 +9,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/klamm/klamm/internal/broker/replica/lifecycle"
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
-	"github.com/klamm/klamm/internal/storage/iosched"
 )
-
-// place is where a partition's log is.
-type place struct {
-	log *commitlog.Log
-	dir *commitlog.Dir
-}
 
 // mover moves partitions between this broker's log directories while they are used (KIP-113), and tells the
 // controller which directory has which partition (KIP-858).
@@ -37,7 +31,7 @@ type mover struct {
 	asking chan struct{} // a semaphore for one request at a time, so that an older directory cannot overwrite a newer one
 
 	mu        sync.Mutex // guards the fields below
-	wanted    map[*Partition]*commitlog.Dir
+	wanted    map[*Partition]*moveOrder
 	untold    map[commitlog.ID]wire.UUID      // directories of partitions for which the metadata names another one, or none
 	preferred map[commitlog.ID]*commitlog.Dir // for partitions that may come
 }
@@ -45,12 +39,9 @@ type mover struct {
 func newMover(s *Set) *mover {
 	return &mover{
 		s: s, wake: make(chan struct{}, 1), news: make(chan struct{}, 1), asking: make(chan struct{}, 1),
-		wanted: make(map[*Partition]*commitlog.Dir), untold: make(map[commitlog.ID]wire.UUID), preferred: make(map[commitlog.ID]*commitlog.Dir),
+		wanted: make(map[*Partition]*moveOrder), untold: make(map[commitlog.ID]wire.UUID), preferred: make(map[commitlog.ID]*commitlog.Dir),
 	}
 }
-
-// chunk is how much of a log is copied at a time.
-const chunk = 1 << 20
 
 // Move has a partition move to another log directory of this broker, or stay where it is if it was on its way. It
 // returns at once.
@@ -65,13 +56,27 @@ func (s *Set) move(p *Partition, path string, pace *throttle) error {
 	if err != nil {
 		return err
 	}
-	p.throttled.moving.Store(pace)
-	m := s.mover
-	m.mu.Lock()
-	m.wanted[p] = d
-	m.mu.Unlock()
-	cadence.Wake(m.wake)
+	s.mover.want(p, d, pace)
 	return nil
+}
+
+// want orders a move, and cancels one to another directory.
+func (m *mover) want(p *Partition, dir *commitlog.Dir, pace *throttle) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	order := m.wanted[p]
+	if order != nil && order.dir != dir {
+		order.canceled.Store(true)
+		order = nil
+	}
+	if order == nil {
+		order = &moveOrder{dir: dir}
+		m.wanted[p] = order
+	}
+
+	order.pace.Store(pace)
+	cadence.Wake(m.wake)
 }
 
 // Prefer chooses the log directory of a partition that this broker does not have yet. The errors are those of Move.
@@ -115,13 +120,15 @@ func (s *Set) directory(path string) (*commitlog.Dir, error) {
 // if it is not moving.
 func (s *Set) Moving(p *Partition) (dir *commitlog.Dir, lag, size int64, ok bool) {
 	s.mover.mu.Lock()
-	dir, ok = s.mover.wanted[p]
+	order := s.mover.wanted[p]
 	s.mover.mu.Unlock()
-	if !ok || dir == p.dir() {
+	if order == nil || order.dir == p.dir() {
 		return nil, 0, 0, false
 	}
+
+	dir = order.dir
 	lag = p.Log().Bounds().End - p.Log().Bounds().Start
-	if c := p.copying.Load(); c != nil && c.dir == dir {
+	if c := p.log.destination.Load(); c != nil && c.dir == dir {
 		lag, size = p.Log().Bounds().End-c.log.Bounds().End, c.log.Size()
 	}
 	return dir, max(lag, 0), size, true
@@ -254,75 +261,69 @@ func (m *mover) assign(ctx context.Context, dirs map[wire.UUID][]commitlog.ID) e
 func (m *mover) next(ctx context.Context) error {
 	m.mu.Lock()
 	var p *Partition
-	var to *commitlog.Dir
-	for p, to = range m.wanted {
+	var order *moveOrder
+	for p, order = range m.wanted {
 		break
 	}
 	m.mu.Unlock()
 	if p == nil {
 		return nil
 	}
-	err := m.move(ctx, p, to)
-	redirected := errors.Is(err, errRedirected)
-	if leader, epoch := p.Leader(); leader < 0 && epoch < 0 || errors.Is(err, errGone) || redirected {
-		err = nil // nothing is left to move
+
+	err := m.move(ctx, p, order)
+	if err != nil && !errors.Is(err, errGone) && !errors.Is(err, errRedirected) && !gone(p) {
+		return fmt.Errorf("move %s-%d to %s: %w", p.topic, p.index, order.dir.Path(), err)
 	}
+
 	m.mu.Lock()
-	if err == nil && m.wanted[p] == to && !redirected {
+	defer m.mu.Unlock()
+	if m.wanted[p] == order {
 		delete(m.wanted, p)
 	}
-	left := len(m.wanted)
-	m.mu.Unlock()
-	if err == nil && left > 0 {
+	if len(m.wanted) > 0 {
 		cadence.Wake(m.wake)
-	}
-	if err != nil {
-		return fmt.Errorf("move %s-%d to %s: %w", p.topic, p.index, to.Path(), err)
 	}
 	return nil
 }
 
-var errGone = errors.New("the partition is not on this broker any more")
+// gone reports whether there is nothing to move, because the partition has left this broker or has never had a role here.
+func gone(p *Partition) bool {
+	_, epoch := p.Leader()
+	return epoch < 0 || p.phase() == lifecycle.Closed
+}
 
-func (m *mover) move(ctx context.Context, p *Partition, to *commitlog.Dir) error {
-	from := p.at.Load()
-	if from.dir == to {
+// move makes one attempt to carry out an order.
+func (m *mover) move(ctx context.Context, p *Partition, order *moveOrder) error {
+	from, id := p.log.at.Load(), p.logID()
+	switch {
+	case from.dir == order.dir:
 		return nil
+	case gone(p):
+		return errGone
 	}
-	id := p.logID()
-	if err := to.Delete(id); err != nil { // what an earlier attempt has left
+
+	if err := order.dir.Delete(id); err != nil { // what an earlier attempt has left
 		return err
 	}
-	o := from.log.Options()
-	l, err := to.Open(id, o, p.flushed)
+	l, err := order.dir.Open(id, from.log.Options(), p.flushed)
 	if err != nil {
 		return err
 	}
-	c := &place{l, to}
-	p.copying.Store(c)
-	defer p.copying.Store(nil)
-	err = m.copy(ctx, p, from, c)
+
+	to := &place{log: l, dir: order.dir}
+	p.log.destination.Store(to)
+	defer p.log.destination.Store(nil)
+
+	attempt := &move{mu: &p.mu, life: &p.life, log: &p.log, tier: &p.tier, order: order, from: from, to: to}
+	err = attempt.copy(ctx)
 	if err == nil {
-		m.asking <- struct{}{}
-		m.mu.Lock()
-		delete(m.untold, id)
-		m.mu.Unlock()
-		err = m.assign(ctx, map[wire.UUID][]commitlog.ID{to.Meta().DirectoryID: {id}})
-		<-m.asking
+		err = m.announce(ctx, id, to.dir)
 	}
-	if err == nil && p.replace(c) {
-		m.s.replicator.assign(p)
-		if start := from.log.Bounds().Start; start > l.Bounds().Start {
-			if err := l.AdvanceStart(start); err != nil {
-				return err
-			}
-		}
-		m.s.log.Info("moved a partition to another log directory", "event", "partition_moved", "topic", p.topic, "partition", p.index, "from", from.dir.Path(), "to", to.Path())
-		return from.dir.Delete(id)
+	if err == nil && attempt.switchOver() {
+		return m.finish(p, from)
 	}
-	p.mu.Lock()
-	p.mirror = nil
-	p.mu.Unlock()
+
+	attempt.abandon()
 	if err == nil {
 		err = errors.New("the new log directory failed during the move")
 		m.mu.Lock()
@@ -330,169 +331,33 @@ func (m *mover) move(ctx context.Context, p *Partition, to *commitlog.Dir) error
 		m.mu.Unlock()
 		cadence.Wake(m.news)
 	}
-	return errors.Join(err, to.Delete(id))
+	return errors.Join(err, to.dir.Delete(id))
 }
 
-// copy copies a partition's log to c, and leaves c as the partition's mirror, with everything on disk.
-func (m *mover) copy(ctx context.Context, p *Partition, from, c *place) error {
-	start, cuts := from.log.Bounds().Start, p.Cuts()
-	if b := c.log.Bounds(); b.Start != start || b.End != start { // it may be what an interrupted move has left
-		if err := c.log.ResetWith(start, p.seedAt(from.log, start)); err != nil {
-			return err
-		}
-	}
-	from.log.PinEmpty(moveCopy, start, movePinTTL)
-	defer from.log.Unpin(moveCopy.ID)
-	if err := m.catchUp(ctx, p, from, c); err != nil {
-		return err
-	}
-	if err := c.log.Sync(); err != nil {
-		return err
-	}
-	// Appends wait for reflect, so it must not have to copy all that arrived during the fsync.
-	if err := m.catchUp(ctx, p, from, c); err != nil {
-		return err
-	}
-	if err := p.reflect(from, c, cuts); err != nil {
-		return err
-	}
-	if err := from.log.Sync(); err != nil {
-		return err
-	}
-	return c.log.Sync()
-}
+// announce has the controller note the new directory of a partition.
+func (m *mover) announce(ctx context.Context, id commitlog.ID, dir *commitlog.Dir) error {
+	m.asking <- struct{}{}
+	defer func() { <-m.asking }()
 
-// catchUp copies at the configured rate, until one chunk is enough to reach the end of the log.
-func (m *mover) catchUp(ctx context.Context, p *Partition, from, c *place) error {
-	for ctx.Err() == nil {
-		if _, epoch := p.Leader(); epoch < 0 || p.at.Load() != from {
-			return errGone
-		}
-		end := from.log.Bounds().End
-		if c.log.Bounds().End >= end {
-			return nil
-		}
-		pace := p.throttled.moving.Load()
-		if d := pace.wait(time.Now(), writeBurst); d > 0 {
-			if m.redirected(p, c.dir) {
-				return errRedirected
-			}
-			select {
-			case <-time.After(d):
-			case <-ctx.Done():
-			}
-			continue
-		}
-		c.log.WriteOut(iosched.Bulk)
-		n, err := transfer(from.log, c.log, iosched.Bulk)
-		if err != nil {
-			return err
-		}
-		pace.add(n, time.Now())
-		if n == 0 || c.log.Bounds().End >= end {
-			return nil
-		}
-	}
-	return ctx.Err()
-}
-
-var errRedirected = errors.New("the move was canceled, or has another destination")
-
-// redirected reports whether a partition that is being copied to a directory is wanted in another one now.
-func (m *mover) redirected(p *Partition, to *commitlog.Dir) bool {
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.wanted[p] != to
+	delete(m.untold, id)
+	m.mu.Unlock()
+
+	return m.assign(ctx, map[wire.UUID][]commitlog.ID{dir.Meta().DirectoryID: {id}})
 }
 
-// moveCopy is the copy that a move makes. It is unpinned when the move ends, so its pin need not expire.
-var moveCopy = commitlog.Copy{ID: -1}
-
-const movePinTTL = 365 * 24 * time.Hour
-
-// transfer copies up to a chunk from the end of one log to another, and returns the number of bytes.
-func transfer(from, to *commitlog.Log, class iosched.Class) (int, error) {
-	at, end := to.Bounds().End, from.Bounds().End
-	if at >= end {
-		return 0, nil
-	}
-	var s commitlog.Slice
-	defer s.Release()
-	if err := from.Read(&s, at, end, chunk, true, commitlog.ReadBytes.As(class)); err != nil {
-		return 0, err
-	}
-	if !from.Pin(moveCopy, at, movePinTTL) {
-		return 0, errors.New("the log was truncated during the move, or compacted as it began")
-	}
-	if first := s.FirstOffset(); first < at { // the log starts within a batch, and so will the copy
-		if err := to.ResetWith(first, to.SeedAt(first)); err != nil {
-			return 0, err
-		}
-	}
-	b := s.Bytes()
-	return len(b), to.AppendCopied(b, from.CompactedTo())
-}
-
-// reflect copies the last records, and has the partition write to both logs from now on.
-func (p *Partition) reflect(from, c *place, cuts uint32) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.at.Load() != from || p.shortening || p.Cuts() != cuts {
-		return errors.New("the log was truncated during the move")
-	}
-	for n := 1; n > 0; {
-		var err error
-		if n, err = transfer(from.log, c.log, iosched.Foreground); err != nil {
-			return err
-		}
-	}
-	if e := from.log.LastEpoch(); e > c.log.LastEpoch() {
-		if err := c.log.StartEpoch(e); err != nil {
-			return err
-		}
-	}
-	c.log.SetHighWatermark(p.state.Watermark())
-	p.mirror = c
-	return nil
-}
-
-// replace makes the mirror the partition's log. It reports false if the mirror has failed.
-func (p *Partition) replace(c *place) bool {
-	p.mu.Lock()
-	if p.mirror != c || p.shortening {
-		p.mu.Unlock()
-		return false
-	}
-	p.mirror = nil
-	c.log.SetHighWatermark(p.state.Watermark())
-	if p.rolled != nil {
-		c.log.OnRoll(p.rolled)
-	}
-	p.at.Store(c)
-	p.mu.Unlock()
+// finish sends a partition's readers and its fetcher to the new log, and deletes the old one.
+func (m *mover) finish(p *Partition, old *place) error {
 	p.wakeAll(false)
-	return true
-}
+	m.s.replicator.assign(p)
 
-// mirrored does to the mirror what was done to the log. If that fails, the move begins anew. mu is held.
-func (p *Partition) mirrored(f func(l *commitlog.Log) error) {
-	if p.mirror != nil && f(p.mirror.log) != nil {
-		p.mirror = nil
+	if start := old.log.Bounds().Start; start > p.Log().Bounds().Start {
+		if err := p.Log().AdvanceStart(start); err != nil {
+			return err
+		}
 	}
-}
 
-// flushedEnd returns the offset up to which the log and its mirror are on disk. mu is held.
-func (p *Partition) flushedEnd(b commitlog.Bounds) int64 {
-	if p.mirror != nil {
-		return min(b.Flushed, p.mirror.log.Bounds().Flushed)
-	}
-	return b.Flushed
-}
-
-// OnRoll sets a function that is called after the log has begun a new segment; see commitlog.Log.OnRoll.
-func (p *Partition) OnRoll(f func()) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.rolled = f
-	p.Log().OnRoll(f)
+	m.s.log.Info("moved a partition to another log directory", "event", "partition_moved",
+		"topic", p.topic, "partition", p.index, "from", old.dir.Path(), "to", p.dir().Path())
+	return old.dir.Delete(p.logID())
 }

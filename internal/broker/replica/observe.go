@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/isr"
+	"github.com/klamm/klamm/internal/broker/replica/lifecycle"
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
@@ -204,7 +205,7 @@ func (s *Set) setRoles(m *metadata.Topic, changed []int32, image *metadata.Image
 		decision := decisionOf(d)
 		switch {
 		case d.Leader != s.cfg.NodeID:
-			t.partitions[i].follow(decision, now)
+			_ = t.partitions[i].decide(decision, now) // only a leader writes to its log
 		case len(d.Replicas) == 1 || s.registered(image):
 			s.lead(t.partitions[i], decision, now)
 		}
@@ -268,10 +269,21 @@ func inParallel(n int, f func(i int)) {
 
 // open opens a partition's log. The partition has no role yet.
 func (s *Set) open(m *metadata.Topic, index int32, home *commitlog.Dir, opts commitlog.Options, stats *TopicStats) (*Partition, error) {
-	p := &Partition{topic: m.Name, id: m.ID, index: index, self: s.cfg.NodeID, codecs: s.cfg.Codecs, stats: stats, contact: &s.contact, proposer: s.proposer}
+	p := &Partition{
+		topic:     m.Name,
+		id:        m.ID,
+		index:     index,
+		self:      s.cfg.NodeID,
+		stats:     stats,
+		validator: validator{topic: m.Name, index: index, codecs: s.cfg.Codecs},
+		contact:   &s.contact,
+		proposer:  s.proposer,
+	}
+	p.tier.log = &p.log
+	p.tier.store = store{set: s, partition: p}
 	p.setLeader(-1, -1)
 	if image := s.latestImage(); image != nil { // the log's options depend on the entry
-		p.setTier(image)
+		p.tier.set(tierStatusOf(image, m.Name, metadata.PartitionID{Topic: m.ID, Index: index}))
 	}
 	for _, id := range m.Origin.IDs() {
 		if !home.HasAside(id, index) {
@@ -289,12 +301,13 @@ func (s *Set) open(m *metadata.Topic, index int32, home *commitlog.Dir, opts com
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	b := l.Bounds()
-	p.at.Store(&place{l, home})
+	p.log.at.Store(&place{l, home})
 	p.state = isr.New(s.cfg.NodeID, min(b.HighWatermark, b.End), s.cfg.MaxLag)
 	p.state.Raise(b.Start) // the journal that remembers the high watermark may be lost
 	p.state.SetMinISR(int(opts.MinInsyncReplicas))
-	p.setWriter(&opts)
+	p.writer = writerOf(&opts)
 	p.setHighWatermark()
+	p.life.Apply(lifecycle.Open)
 	return p, nil
 }
 
@@ -302,7 +315,7 @@ func (s *Set) open(m *metadata.Topic, index int32, home *commitlog.Dir, opts com
 // counts replicas that left or joined the ISR meanwhile.
 func (s *Set) lead(p *Partition, d isr.Partition, now time.Time) {
 	before, led := p.Replication()
-	if err := p.lead(d, now); err != nil {
+	if err := p.decide(d, now); err != nil {
 		s.log.Error("partition cannot be led from here", "event", "leadership_failed", "topic", p.topic, "partition", p.index, "error", err)
 	}
 	after, leads := p.Replication()

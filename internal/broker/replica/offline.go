@@ -56,8 +56,8 @@ func (s *Set) watchOffline(ctx context.Context) {
 
 // LogFailed reports whether the partition's log has failed although its log directory works.
 func (p *Partition) LogFailed() bool {
-	at := p.at.Load()
-	return at.log.Failed() != nil && at.dir.Err() == nil && p.at.Load() == at
+	at := p.log.at.Load()
+	return at.log.Failed() != nil && at.dir.Err() == nil && p.log.at.Load() == at
 }
 
 // reportFailed reports the partitions whose logs have failed.

@@ -11,27 +11,27 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/isr"
+	"github.com/klamm/klamm/internal/broker/replica/lifecycle"
 	"github.com/klamm/klamm/internal/foundation/code"
-	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
-// Partition is this broker's replica of a partition. leader.go has what it does
-// while it leads, follow.go what it does while another broker does. All methods
-// are safe for concurrent use.
+// Partition is this broker's replica of a partition. It decides the order of the changes that concern several of its parts,
+// which own the state. role.go has how its role changes, leader.go what it does while it leads, and follow.go what it does
+// while another broker does. All methods are safe for concurrent use.
 type Partition struct {
 	watchers
-	topic  string
-	id     wire.UUID
-	index  int32
-	self   int32 // this broker
-	codecs *record.Codecs
-	at     atomic.Pointer[place]
-	stats  *TopicStats
+	topic string
+	id    wire.UUID
+	index int32
+	self  int32 // this broker
+	stats *TopicStats
 
-	hw atomic.Int64
+	log       replicaLog
+	tier      tierState
+	validator validator
+
 	// flushEvery is flush.messages, math.MaxInt64 for never. The log does not get
 	// it, because it would then wait for the disk inside Append, under mu. Here
 	// only the responses wait.
@@ -40,41 +40,22 @@ type Partition struct {
 
 	followed atomic.Bool // has other replicas; set while this broker leads
 	verified atomic.Bool // has been in sync since the broker registered
-	// cuts counts how often records were removed from the log's end. Producers whose records
-	// were appended before the last time may have lost them.
-	cuts atomic.Uint32
-
-	tier      atomic.Pointer[metadata.Tier] // nil unless the partition is tiered
-	restoring atomic.Bool
-	filling   atomic.Bool // see fill.go
-	untiered  atomic.Bool // its tiering was turned off, even if that is not complete yet
-	evicting  sync.Mutex  // held across the fsync of Evict; only the end of tiering waits for it
-	// current says that the replica has led or followed since it was opened, so it is no old copy with old metadata.
-	current atomic.Bool
-	behind  atomic.Bool // as a follower, it lacks more than one response holds; see catchup.go
+	behind   atomic.Bool // as a follower, it lacks more than one response holds; see catchup.go
 
 	traffic   traffic
 	throttled throttled
-	contact   *contact              // of the Set; nil in some tests, like proposer
-	copying   atomic.Pointer[place] // the copy that a move is making
+	contact   *contact // of the Set; nil in some tests, like proposer
 	proposer  *proposer
 	proposed  atomic.Bool // the proposer is going to look at the partition
 
-	mu         sync.Mutex     // guards the fields below; locked before the log's own mutexes, never held across a wait
-	state      *isr.State     // nil until the log is open
-	shortening bool           // a fetcher is removing records, and only postponed may change
-	mirror     *place         // a copy in another log directory, which the partition is moving to; see mover
-	rolled     func()         // see OnRoll
-	postponed  *isr.Partition // the latest decision of the controller since then
-	unsettled  *isr.Partition // a decision that has to wait for Settle
-	refused    time.Time      // when the controller last refused a change of the ISR
-	// keepsCommitted says that checkTruncation has refused a truncation in this leader epoch.
-	keepsCommitted bool
+	mu      sync.Mutex // guards the fields below; locked before the log's own mutexes, never held across a wait
+	life    lifecycle.Machine
+	state   *isr.State // nil until the log is open; a Fill has the same pointer
+	refused time.Time  // when the controller last refused a change of the ISR
 	// flushDeferred says that the last append with acks=all has requested no flush; see deferFlush.
 	flushDeferred bool
-	frozen        bool // the high watermark stands still; see Freeze
 	handover      handover
-	writer        writer // who may append; see mirrored.go
+	writer        writer
 
 	fetcher *fetcher // copies the partition in the leader epoch fetched; both are guarded by the replicator's mu
 	fetched int32
@@ -93,9 +74,9 @@ func (p *Partition) Index() int32 { return p.index }
 func (p *Partition) Directory() wire.UUID { return p.dir().Meta().DirectoryID }
 
 // Log returns the partition's log. It is replaced when the partition moves to another log directory.
-func (p *Partition) Log() *commitlog.Log { return p.at.Load().log }
+func (p *Partition) Log() *commitlog.Log { return p.log.current() }
 
-func (p *Partition) dir() *commitlog.Dir { return p.at.Load().dir }
+func (p *Partition) dir() *commitlog.Dir { return p.log.at.Load().dir }
 
 // Stats returns the counters of the partition's topic, which all its partitions share.
 func (p *Partition) Stats() *TopicStats { return p.stats }
@@ -122,7 +103,7 @@ func (p *Partition) leads() bool {
 }
 
 // HighWatermark returns the offset up to which consumers can read.
-func (p *Partition) HighWatermark() int64 { return p.hw.Load() }
+func (p *Partition) HighWatermark() int64 { return p.log.hw.Load() }
 
 // LastStable returns the last stable offset: the start of the first open
 // transaction, or the high watermark if there is none below it.
@@ -140,29 +121,6 @@ func (p *Partition) ISR() []int32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.state.ISR()
-}
-
-// decisionOf returns what replication needs to know about a partition's metadata.
-func decisionOf(m *metadata.Partition) isr.Partition {
-	return isr.Partition{
-		Replicas: m.Replicas, ISR: m.ISR, Adding: m.Adding, Handover: m.Handover,
-		Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch,
-	}
-}
-
-// become applies a decision of the controller to the state, and reports whether a new leadership of this broker starts. mu is held.
-func (p *Partition) become(d isr.Partition, now time.Time) (newLeadership bool) {
-	if d.LeaderEpoch > p.state.LeaderEpoch() {
-		p.keepsCommitted, p.handover = false, handover{}
-	}
-	p.unsettled = nil
-	newLeadership = p.state.Become(d, p.Log().Bounds().End, now)
-	p.noteInSync()
-	p.updateHandover()
-	if d.Leader < 0 {
-		p.reportSoon()
-	}
-	return newLeadership
 }
 
 // inSync reports whether a broker's replica is in sync, as far as this broker knows.
@@ -188,17 +146,13 @@ func (p *Partition) CheckEpoch(client int32) error {
 // configure applies new options. They may change how far the high watermark can
 // go, and what producers wait for, so all waiters check again.
 func (p *Partition) configure(o commitlog.Options) {
-	set := p.options(o)
-	p.Log().SetOptions(set)
-	if c := p.copying.Load(); c != nil {
-		c.log.SetOptions(set)
-	}
+	p.log.setOptions(p.options(o))
 	if o.FlushBeforeAck || o.FlushMessages > 0 {
 		p.Log().RequestFlush()
 	}
 	p.mu.Lock()
 	p.state.SetMinISR(int(o.MinInsyncReplicas))
-	p.setWriter(&o)
+	p.writer = writerOf(&o)
 	_ = p.abortMirrored() // the next append tries again, and reports the error
 	p.advance()
 	p.mu.Unlock()
@@ -225,22 +179,26 @@ func (p *Partition) options(o commitlog.Options) commitlog.Options {
 	p.throttled.set(&o, p.index, p.self)
 
 	// Retention and compaction would work on a part of the partition.
-	if p.tier.Load().Disabling() {
+	if p.Tier().Disabling() {
 		o.Tiered, o.Compact = true, false
 	}
 	return o
 }
 
-// setHighWatermark publishes the state's high watermark. mu is held. The log
-// learns it first, because whoever waits for hw then reads up to the log's.
+// setHighWatermark publishes the state's high watermark. mu is held.
 func (p *Partition) setHighWatermark() {
-	hw := p.state.Watermark()
 	if p.followed.Load() || !p.leads() {
-		p.Log().StoreHighWatermark(hw) // checkTruncation needs it after a crash
+		p.log.storeHighWatermark(p.state.Watermark()) // checkTruncation needs it after a crash
 	} else {
-		p.Log().SetHighWatermark(hw)
+		p.log.setHighWatermark(p.state.Watermark())
 	}
-	p.hw.Store(hw)
+}
+
+// OnRoll sets a function that is called after the log has begun a new segment; see commitlog.Log.OnRoll.
+func (p *Partition) OnRoll(f func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.log.onRoll(f)
 }
 
 // flushed is the log's callback for when its flushed end has moved. That can
@@ -248,7 +206,7 @@ func (p *Partition) setHighWatermark() {
 // partition gets its role.
 func (p *Partition) flushed(int64) {
 	p.mu.Lock()
-	moved := p.state != nil && p.advance()
+	moved := p.advance()
 	p.mu.Unlock()
 	if moved {
 		p.wake(OnFlush|OnWatermark, nil)
@@ -265,15 +223,4 @@ func (p *Partition) unlessGone(err error) error {
 		return code.NotLeaderOrFollower
 	}
 	return err
-}
-
-// close ends the partition's life on this broker. Later appends fail, and
-// all waiters wake up.
-func (p *Partition) close() {
-	p.mu.Lock()
-	p.unsettled = nil
-	p.setLeader(-1, p.state.LeaderEpoch())
-	p.state = isr.New(-2, p.state.Watermark(), 0) // no broker has id -2, so this state never leads
-	p.mu.Unlock()
-	p.wakeAll(true)
 }

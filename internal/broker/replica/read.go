@@ -74,16 +74,18 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	}
 	l := p.Log()
 	b := l.Bounds()
-	tier := p.tier.Load() // after the bounds, so that it covers what the log has deleted
+	status := p.tier.status() // after the bounds, so that it covers what the log has deleted
+	tier := status.entry
 	switch {
-	case q.Follower && (q.Offset < b.Start || tier != nil && q.empty() && q.Offset < tier.End && p.skipsUploaded(q, tier)):
-		return p.orderRestart(l, q, b, tier, out)
+	case q.Follower && q.Offset < b.Start,
+		q.Follower && tier != nil && q.empty() && q.Offset < tier.End && p.tier.skipsUploaded(q.FollowerID, tier):
+		return p.tier.orderRestart(l, q, b, tier, out)
 	case q.Follower:
 	case q.Offset < startOf(b, tier):
 		return code.OffsetOutOfRange
 	case q.Offset < b.Start:
 		return p.readRemote(q, b, tier, out)
-	case p.restoring.Load() || tier != nil && b.End < tier.End: // a follower that has yet to catch up
+	case status.phase == tierRestoring || tier != nil && b.End < tier.End: // a follower that has yet to catch up
 		return code.NotLeaderOrFollower
 	}
 	if q.FetchedEpoch >= 0 {
@@ -98,7 +100,7 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 		// The store can vouch for a log that ends where this one begins. Starting anew would cost it all its records.
 		verifiable := false
 		if q.Follower && q.FollowerStart < b.Start && q.Offset == b.Start && q.FetchedEpoch < l.EpochAt(b.Start) {
-			if before := p.uploadedEpochAt(tier, b.Start-1); before >= 0 && before <= q.FetchedEpoch {
+			if before := p.tier.epochBefore(tier, b.Start); before >= 0 && before <= q.FetchedEpoch {
 				epoch, end = before, b.Start
 				verifiable = true
 			}
@@ -109,7 +111,7 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 		case !q.Follower || verifiable:
 		case b.Start > 0 && end <= b.Start && q.FetchedEpoch < l.EpochAt(b.Start) && !p.inSync(q.FollowerID):
 			// Its log may diverge before the start of this one. Truncating would leave the transactions there open.
-			return p.orderRestart(l, q, b, tier, out)
+			return p.tier.orderRestart(l, q, b, tier, out)
 		case diverging && end < l.Purged() && !p.inSync(q.FollowerID): // compaction may have removed whole epochs
 			return orderResync(l, out)
 		}
@@ -121,13 +123,13 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	}
 	if q.Offset > b.End {
 		if q.Follower {
-			return p.orderRestart(l, q, b, tier, out)
+			return p.tier.orderRestart(l, q, b, tier, out)
 		}
 		return p.beyondEnd(q)
 	}
 	if q.Follower {
 		// This comes after the checks for divergence, so the follower has no record that this log lacks.
-		if p.untiered.Load() && p.recopies(q) {
+		if status.phase == tierDisabled && p.recopies(q) {
 			return orderRecopy(q, b, out)
 		}
 		if q.empty() {
@@ -208,18 +210,6 @@ func (q *ReadQuery) mode() commitlog.ReadMode {
 		return commitlog.ReadSmallRanges
 	}
 	return commitlog.ReadRanges
-}
-
-// orderRestart tells a follower whose offset this log does not have where to start, which saves it a request.
-func (p *Partition) orderRestart(
-	l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, tier *metadata.Tier, out *ReadResult,
-) error {
-	if p.skipsUploaded(q, tier) && tier.End >= b.Start {
-		return orderReset(l, tier, out)
-	}
-
-	out.LogStart = b.Start
-	return code.OffsetOutOfRange
 }
 
 func (r *ReadResult) setOffsets(b commitlog.Bounds, tier *metadata.Tier) {

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"github.com/klamm/klamm/internal/foundation/code"
-	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
@@ -26,28 +25,11 @@ func (p *Partition) LogStarts() map[int32]int64 {
 // PromptRecopy lets the next follower begin, even if the partition is idle.
 func (p *Partition) PromptRecopy() {
 	p.mu.Lock()
-	p.requireStart(p.Log().Bounds())
+	p.tier.requireStart(p.state, p.Log().Bounds())
 	p.mu.Unlock()
 
 	p.proposer.look(p)
 	p.wakeAll(false)
-}
-
-// requireStart tells the state which records the followers must have. mu is held.
-func (p *Partition) requireStart(b commitlog.Bounds) {
-	p.state.RequireNothing()
-	if !p.untiered.Load() {
-		return
-	}
-
-	tier, o := p.tier.Load(), p.Log().Options()
-	switch {
-	case tier != nil && tier.Phase == metadata.TierCopying && b.Start <= tier.Start:
-		p.state.Require(tier.Start)
-	case tier == nil && (!o.Delete || o.RetentionMs < 0 && o.RetentionBytes < 0):
-		// No retention explains a later start. The log is an old copy, or release 0.5 has turned tiering off.
-		p.state.Require(b.Start)
-	}
 }
 
 // recopies reports whether the follower that reads has to empty its log.
@@ -55,7 +37,7 @@ func (p *Partition) recopies(q *ReadQuery) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	p.requireStart(p.Log().Bounds())
+	p.tier.requireStart(p.state, p.Log().Bounds())
 	return q.LeaderEpoch == p.state.LeaderEpoch() && p.state.Recopies(q.FollowerID, q.FollowerStart, q.Offset)
 }
 

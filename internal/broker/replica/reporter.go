@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/klamm/klamm/internal/broker/replica/lifecycle"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -39,12 +40,12 @@ func (s *Set) Distrust(status wire.ReplicaStatus, verified func()) {
 }
 
 // reportSoon makes the reporter look at all partitions.
-func (p *Partition) reportSoon() {
-	if p.proposer == nil {
+func (r *proposer) reportSoon() {
+	if r == nil {
 		return
 	}
 	select {
-	case p.proposer.reporter.wake <- struct{}{}:
+	case r.reporter.wake <- struct{}{}:
 	default:
 	}
 }
@@ -118,11 +119,11 @@ func (p *Partition) report(unverified wire.ReplicaStatus) (r wire.ReplicaReport,
 	defer p.mu.Unlock()
 	r = wire.ReplicaReport{Topic: p.id, Partition: p.index, LeaderEpoch: p.state.LeaderEpoch(), PartitionEpoch: p.state.PartitionEpoch()}
 	switch {
-	case p.shortening || r.LeaderEpoch < 0 || p.state.Replicas() < 2:
+	case p.life.State().Busy() || r.LeaderEpoch < 0 || p.state.Replicas() < 2:
 		return r, false
-	case p.state.Handover() && p.handover.active() && p.drained():
+	case p.state.Handover() && p.handover.active() && p.handover.drained(p.state):
 		r.Status = wire.ReplicaDrained
-	case p.keepsCommitted:
+	case p.life.State() == lifecycle.Diverged:
 		r.Status = wire.ReplicaDiverged
 	case p.state.Leader() != metadata.NoLeader:
 		return r, false

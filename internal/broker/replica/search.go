@@ -22,7 +22,7 @@ func (p *Partition) OffsetForTime(ctx context.Context, ms, limit int64) (Found, 
 	local := Found{Offset: offset, Timestamp: timestamp, Epoch: epoch}
 
 	logStart := p.Log().Bounds().Start
-	tier := p.tier.Load()
+	tier := p.Tier()
 	switch {
 	case tier == nil:
 		return local, nil
@@ -35,7 +35,7 @@ func (p *Partition) OffsetForTime(ctx context.Context, ms, limit int64) (Found, 
 		return local, nil
 	}
 
-	found, err := p.remote().OffsetForTime(ctx, p, tier, ms, min(limit, logStart))
+	found, err := p.tier.store.offsetForTime(ctx, tier, ms, min(limit, logStart))
 	if err != nil || found != NotFound {
 		return found, err
 	}
@@ -50,13 +50,13 @@ func (p *Partition) MaxTimestamp(ctx context.Context, limit int64) (Found, error
 	}
 
 	logStart := p.Log().Bounds().Start
-	tier := p.tier.Load()
+	tier := p.Tier()
 	if tier == nil {
 		return Found{Offset: offset, Timestamp: timestamp, Epoch: epoch}, nil
 	}
 
 	if logStart > tier.Start && tier.MaxTimestamp > timestamp {
-		uploaded, err := p.remote().MaxTimestamp(ctx, p, tier, timestamp+1, min(limit, logStart))
+		uploaded, err := p.tier.store.maxTimestamp(ctx, tier, timestamp+1, min(limit, logStart))
 		if err != nil {
 			return NotFound, err
 		}
@@ -70,23 +70,18 @@ func (p *Partition) MaxTimestamp(ctx context.Context, limit int64) (Found, error
 
 // EpochAt returns the leader epoch of the record at offset, or -1 if it is unknown.
 func (p *Partition) EpochAt(offset int64) int32 {
-	if epoch := p.Log().EpochAt(offset); epoch >= 0 || p.tier.Load() == nil {
+	if epoch := p.Log().EpochAt(offset); epoch >= 0 || p.Tier() == nil {
 		return epoch
 	}
-	if m := p.remote().Manifest(p); m != nil {
-		return m.EpochAt(offset)
-	}
-	return -1
+	return p.tier.epochAt(offset)
 }
 
 // EndOffsetFor is commitlog.Log.EndOffsetFor for the whole partition. Until the leader has loaded its manifest, an epoch
 // that ended in the store seems to end where the log begins. That makes no consumer truncate.
 func (p *Partition) EndOffsetFor(epoch int32) (found int32, end int64) {
-	if p.tier.Load() != nil && epoch >= 0 {
-		if m := p.remote().Manifest(p); m != nil {
-			if found, end, ok := m.EndOfEpoch(epoch); ok {
-				return found, end
-			}
+	if p.Tier() != nil && epoch >= 0 {
+		if found, end, ok := p.tier.endOfEpoch(epoch); ok {
+			return found, end
 		}
 	}
 	return p.Log().EndOffsetFor(epoch)

@@ -3,7 +3,7 @@ package replica
 import (
 	"time"
 
-	"github.com/klamm/klamm/internal/broker/isr"
+	"github.com/klamm/klamm/internal/broker/replica/lifecycle"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
@@ -17,15 +17,11 @@ import (
 func (p *Partition) Unsettled() (epoch int32, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-
-	if p.unsettled == nil {
-		return -1, false
-	}
-	return p.unsettled.LeaderEpoch, true
+	return p.life.ElectedIn()
 }
 
 // Restoring reports whether the partition is to be restored from the store, and nobody knows yet where it ends.
-func (p *Partition) Restoring() bool { return p.restoring.Load() }
+func (p *Partition) Restoring() bool { return p.tier.status().phase == tierRestoring }
 
 // Settle lets an unsettled leader lead. If its log does not continue the records up to the end of tier, it is emptied and
 // begins there, with the producers that seed returns.
@@ -37,39 +33,20 @@ func (p *Partition) Settle(tier *metadata.Tier, seed func() commitlog.Seed) erro
 	}
 
 	p.mu.Lock()
-	if p.unsettled == nil || p.shortening || p.tier.Load() != tier {
+	if p.life.State() != lifecycle.Unsettled || p.Tier() != tier {
 		p.mu.Unlock()
 		return nil
 	}
-	p.current.Store(true)
-	p.postponed, p.unsettled = p.unsettled, nil
+	p.tier.trustLog()
 
-	err := p.shortenAndUnlock(reset)
+	err := p.shortenAndUnlock(lifecycle.Settle, reset)
 	p.proposer.s.replicator.assign(p)
 	return err
 }
 
-func (p *Partition) mustSettle() bool {
-	return p.filling.Load() || p.behindTier() || p.tier.Load() != nil && !p.current.Load()
-}
-
-// behindTier reports whether the log does not continue the uploaded records.
-func (p *Partition) behindTier() bool {
-	tier := p.tier.Load()
-	return p.restoring.Load() || tier != nil && !p.Log().Continues(tier.End, tier.EndEpoch)
-}
-
-// unsettle puts off a decision that makes this broker the leader. mu is held.
-func (p *Partition) unsettle(d isr.Partition) {
-	p.unsettled = &d
-	p.state = isr.New(p.self, p.state.Watermark(), p.proposer.s.cfg.MaxLag)
-	p.state.SetMinISR(int(p.Log().Options().MinInsyncReplicas))
-	p.setLeader(-1, d.LeaderEpoch)
-}
-
 // leadIfUntiered ends the wait of an unsettled leader whose topic is no longer tiered.
 func (s *Set) leadIfUntiered(p *Partition, image *metadata.Image) {
-	if _, waits := p.Unsettled(); !waits || p.mustSettle() {
+	if p.phase() != lifecycle.Unsettled || !p.tier.settled() {
 		return
 	}
 	if m, ok := p.in(image); ok && m.Leader == p.self {

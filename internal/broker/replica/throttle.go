@@ -118,7 +118,6 @@ func (t *throttle) pay(now time.Time) {
 type throttled struct {
 	leader, follower atomic.Bool
 	balanced         atomic.Pointer[metadata.Placement] // set while the balancer adds replicas
-	moving           atomic.Pointer[throttle]           // of the latest move to another log directory
 }
 
 // place notes whether the balancer is adding replicas to the partition.

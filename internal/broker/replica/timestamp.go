@@ -19,8 +19,8 @@ var errFound = errors.New("found")
 // if the log has failed or the batch is damaged.
 func (p *Partition) TimestampAt(offset int64) (ms int64, err error) {
 	b := p.Log().Bounds()
-	if tier := p.tier.Load(); tier != nil && max(offset, tier.Start) < b.Start {
-		return p.estimateTimestamp(max(offset, tier.Start))
+	if tier := p.Tier(); tier != nil && max(offset, tier.Start) < b.Start {
+		return p.tier.estimateTimestamp(max(offset, tier.Start))
 	}
 	if offset = max(offset, b.Start); offset >= b.HighWatermark {
 		return -1, nil
@@ -40,7 +40,7 @@ func (p *Partition) TimestampAt(offset int64) (ms int64, err error) {
 		return last, nil
 	case batch.HasDeleteHorizon(), batch.BaseOffset() < offset && last-first > nearEnough:
 		ms = last // in case compaction has removed the records from offset on
-		err = batch.Each(p.codecs, record.OutputLimit(p.Log().Options().MaxMessageBytes), func(r record.Record) error {
+		err = batch.Each(p.validator.codecs, record.OutputLimit(p.Log().Options().MaxMessageBytes), func(r record.Record) error {
 			if r.Offset < offset {
 				return nil
 			}
@@ -53,15 +53,4 @@ func (p *Partition) TimestampAt(offset int64) (ms int64, err error) {
 		return ms, nil
 	}
 	return first, nil
-}
-
-var errNoManifest = errors.New("the manifest is not loaded yet")
-
-// estimateTimestamp returns about when an uploaded record was written, without asking the store.
-func (p *Partition) estimateTimestamp(offset int64) (ms int64, err error) {
-	m := p.remote().Manifest(p)
-	if m == nil {
-		return -1, errNoManifest
-	}
-	return m.TimestampAt(offset), nil
 }

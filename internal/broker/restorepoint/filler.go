@@ -41,7 +41,9 @@ type target struct {
 	replica *replica.Partition
 	part    *points.Partition
 
-	begun, done bool
+	// fill is nil until the log was emptied.
+	fill *replica.Fill
+	done bool
 	// next is the end of the last range that was written.
 	next   int64
 	failed atomic.Bool
@@ -192,7 +194,7 @@ func (f *filler) write(d *download) {
 // may have been written in part.
 func (t *target) append(batches []byte) error {
 	from := t.part.From
-	if t.begun {
+	if t.fill != nil {
 		from = max(from, t.replica.Log().Bounds().End)
 	}
 
@@ -213,16 +215,16 @@ func (t *target) appendFrom(start int64, batches []byte) error {
 	if err := t.begin(start); err != nil {
 		return err
 	}
-	return t.replica.Fill(batches)
+	return t.fill.Append(batches)
 }
 
 func (t *target) begin(start int64) error {
-	if t.begun {
+	if t.fill != nil {
 		return nil
 	}
 
-	err := t.replica.BeginFill(start)
-	t.begun = err == nil
+	var err error
+	t.fill, err = t.replica.BeginFill(start)
 	return err
 }
 
@@ -231,13 +233,13 @@ func (t *target) finish(outcomes *outcomes) error {
 		return err
 	}
 	if end := t.replica.Log().Bounds().End; end != t.part.End {
-		t.begun, t.next = false, t.part.From
+		t.fill, t.next = nil, t.part.From
 		return fmt.Errorf("its log ends at offset %d instead of %d", end, t.part.End)
 	}
 	if outcomes != nil {
-		if err := outcomes.end(t.replica); err != nil {
+		if err := outcomes.end(t.replica.Log(), t.fill); err != nil {
 			return err
 		}
 	}
-	return t.replica.EndFill(t.part.From)
+	return t.fill.End(t.part.From)
 }

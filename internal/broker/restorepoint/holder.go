@@ -174,14 +174,20 @@ func (r *round) thaw() (lasted bool) {
 
 	r.limit.Stop()
 	r.limit = nil
+	lasted = true
 	for _, m := range r.members {
-		if m.cut != nil {
-			m.replica.Thaw()
+		if m.cut == nil || m.replica.Thaw() {
+			continue
+		}
+
+		// The keeper notices a new leader epoch by itself, but not a leader that has stopped and resumed within one.
+		if epoch, leads := m.replica.Leading(); leads && epoch == m.cut.LeaderEpoch {
+			lasted = false
 		}
 	}
 
 	r.held = time.Since(r.heldAt)
-	return true
+	return lasted
 }
 
 func (h *holder) release(s *step) (*result, error) {

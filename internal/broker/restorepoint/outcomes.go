@@ -69,8 +69,7 @@ func (s shelf) replay(ctx context.Context, p *points.Partition, codecs *record.C
 }
 
 // end appends a marker for each open transaction of a replica that is being filled.
-func (o *outcomes) end(p *replica.Partition) error {
-	log := p.Log()
+func (o *outcomes) end(log *commitlog.Log, fill *replica.Fill) error {
 	open := log.OpenTransactions()
 	slices.SortFunc(open, func(a, b commitlog.OpenTransaction) int { return cmp.Compare(a.Producer, b.Producer) })
 
@@ -97,7 +96,7 @@ func (o *outcomes) end(p *replica.Partition) error {
 
 		marker, err := b.Finish()
 		if err == nil {
-			err = p.Fill(marker)
+			err = fill.Append(marker)
 		}
 		if err != nil {
 			return err

@@ -1,0 +1,71 @@
+package replica
+
+import (
+	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog"
+)
+
+// writer says who may append to a partition. A mirror topic has the offsets of a topic in another cluster, so only its
+// mirror may. It changes under the lock of appends, so that no mirrored batch follows a producer's first record.
+type writer struct {
+	mirror    string // empty if producers may
+	promoting bool
+	clean     bool // the log is known to have no open mirrored transaction
+}
+
+// writerOf returns the writer that a topic's options name.
+func writerOf(o *commitlog.Options) writer { return writer{mirror: o.Mirror, promoting: o.Promoting} }
+
+// refuseProducer returns why producers cannot append to the topic, or nil.
+func (w *writer) refuseProducer(topic string) error {
+	switch {
+	case w.mirror == "":
+		return nil
+	case w.promoting: // all clients retry after this code, and know that nothing was written
+		return code.Errorf(code.NotEnoughReplicas, "mirror %s is being promoted, and topic %s accepts records after that",
+			w.mirror, topic)
+	case mirroring.IsImport(w.mirror):
+		return code.Errorf(code.PolicyViolation, "topic %s is read-only until its import or replay with --keep-offsets is "+
+			"complete; if that was interrupted, run it again", topic)
+	default:
+		return code.Errorf(code.PolicyViolation, "topic %s is a read-only copy that mirror %s writes; "+
+			"produce to its source, or make it writable with: klamm mirror promote %[2]s", topic, w.mirror)
+	}
+}
+
+// admit reports whether an entry of this cluster is written to a mirror topic, and otherwise sets its result. Only the
+// marker of a transaction from before the topic became a mirror is.
+func (w *writer) admit(e *commitlog.Entry, log *commitlog.Log, id commitlog.ID) bool {
+	if !e.Marker {
+		e.Err = w.refuseProducer(id.Topic)
+		return false
+	}
+
+	producer := record.Batch(e.Records).ProducerID()
+	if mirroring.IsMirrored(producer) {
+		e.Err = code.Errorf(code.PolicyViolation, "the transaction of producer %d in %s-%d is a copy that mirror %s makes; "+
+			"end it in the source cluster", producer, id.Topic, id.Partition, w.mirror)
+		return false
+	}
+
+	_, open := log.OpenTransaction(producer)
+	if !open {
+		e.LastOffset = log.Bounds().End - 1 // it may repeat a marker that is not committed yet
+	}
+	return open
+}
+
+// checkMirror returns why a mirror cannot append to the topic, or nil.
+func (w *writer) checkMirror(mirror, topic string) error {
+	switch {
+	case w.mirror == "":
+		return code.Errorf(code.PolicyViolation, "mirror %q cannot write to topic %s, which has no %s; it may have been promoted",
+			mirror, topic, mirroring.KeyName)
+	case w.mirror != mirror:
+		return code.Errorf(code.PolicyViolation, "mirror %q cannot write to topic %s, which belongs to mirror %q",
+			mirror, topic, w.mirror)
+	}
+	return nil
+}
