@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"errors"
@@ -24,8 +25,11 @@ type cache struct {
 	order    list.List // of the loaded items, least recently used first
 	size     int64     // of all items, loaded or not
 	unread   int64     // of those that no reader has finished
-	starved  []replica.Waker
 	failures map[itemKey]loadFailure
+
+	// starved are the readers that wait for room. starvedSince is since when none has got any; zero if none waits.
+	starved      []replica.Waker
+	starvedSince time.Time
 }
 
 // itemKey is a document, or a chunk of an object.
@@ -45,6 +49,7 @@ type item struct {
 	element  *list.Element // nil while it is loading
 	waiters  []replica.Waker
 	refs     int
+	loaded   time.Time
 	used     time.Time
 	finished bool // a reader has reached its end, so it may go at any time
 	ahead    bool // it was loaded before anybody asked for it
@@ -121,8 +126,11 @@ func (c *cache) get(r request, w replica.Waker) (*item, error) {
 	failure, failed := c.failures[r.key]
 	it := c.items[r.key]
 	if it == nil && now.Sub(failure.at) >= loadRetry {
-		if it = c.begin(r, now); it == nil {
+		if it = c.begin(r, now); it != nil {
+			c.starvedSince = time.Time{}
+		} else {
 			c.starved = addWaker(c.starved, w)
+			c.starvedSince = cmp.Or(c.starvedSince, now)
 		}
 	}
 	if it != nil {
@@ -141,7 +149,7 @@ func (c *cache) prefetch(r request) {
 	defer c.mu.Unlock()
 
 	_, failed := c.failures[r.key]
-	if failed || c.items[r.key] != nil || len(c.starved) > 0 || c.unread+r.bytes > c.limit/2 {
+	if failed || c.items[r.key] != nil || !c.starvedSince.IsZero() || c.unread+r.bytes > c.limit/2 {
 		return
 	}
 	if it := c.begin(r, time.Now()); it != nil {
@@ -155,7 +163,7 @@ func (c *cache) begin(r request, now time.Time) *item {
 	for e := c.order.Front(); e != nil && c.size+r.bytes > c.limit; {
 		old := e.Value.(*item)
 		e = e.Next()
-		if old.refs > 0 || !old.finished && now.Sub(old.used) < protection {
+		if old.refs > 0 || c.protects(old, now) {
 			continue
 		}
 
@@ -177,6 +185,18 @@ func (c *cache) begin(r request, now time.Time) *item {
 	return it
 }
 
+// protects reports whether an item has to stay for its reader. mu is held.
+//
+// Each use renews the protection, so a reader that keeps coming back to one chunk could keep all others out for ever. Once
+// they have waited as long as a protection lasts, it counts from the load instead, and the readers take turns.
+func (c *cache) protects(it *item, now time.Time) bool {
+	since := it.used
+	if !c.starvedSince.IsZero() && now.Sub(c.starvedSince) >= protection {
+		since = it.loaded
+	}
+	return !it.finished && now.Sub(since) < protection
+}
+
 func (c *cache) load(ctx context.Context, it *item, r request) {
 	var size int64
 	err := withSlot(ctx, c.loads, func(ctx context.Context) (err error) {
@@ -196,7 +216,8 @@ func (c *cache) load(ctx context.Context, it *item, r request) {
 	waiters := it.waiters
 	it.waiters = nil
 	if err == nil {
-		it.used = time.Now()
+		it.loaded = time.Now()
+		it.used = it.loaded
 		it.size += size
 		it.element = c.order.PushBack(it)
 		c.size += size
@@ -244,6 +265,9 @@ func (c *cache) expire(now time.Time) bool {
 		}
 	}
 
+	if len(c.starved) == 0 { // those that were woken have got room, or have given up
+		c.starvedSince = time.Time{}
+	}
 	starved, left := c.starved, len(c.items)+len(c.failures) > 0
 	c.starved = nil
 	c.mu.Unlock()

@@ -65,6 +65,39 @@ func TestManyReadersOfASmallCacheLoadEachChunkOnce(t *testing.T) {
 	})
 }
 
+func TestASlowReaderCannotKeepTheOnlyChunkOfACache(t *testing.T) {
+	// If the store takes longer than the protection lasts, a chunk must still stay until its reader has had it.
+	for _, latency := range []time.Duration{50 * time.Millisecond, 2 * protection} {
+		synctest.Test(t, func(t *testing.T) {
+			running := newTasks()
+			defer running.stop()
+			c := newCache(1, running)
+
+			// Neither reader ever reaches the end of its chunk.
+			reads := map[string]int{}
+			for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
+				c.expire(time.Now())
+				for _, object := range []string{"first", "second"} {
+					r := request{key: itemKey{object: object}, bytes: 1000}
+					r.load = func(context.Context, []byte) (any, int64, error) {
+						time.Sleep(latency)
+						return nil, 0, nil
+					}
+
+					if it, err := c.get(r, replica.NewWaiter()); err == nil {
+						reads[object]++
+						it.Release()
+					}
+				}
+			}
+
+			if reads["first"] < 10 || reads["second"] < 10 {
+				t.Errorf("with a latency of %s, the readers were served %v times", latency, reads)
+			}
+		})
+	}
+}
+
 func TestThePacerKeepsToItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p pacer
