@@ -3,6 +3,7 @@ package fetch
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,12 +19,14 @@ type Probe struct {
 	MaxBytes int32
 	// Committed stops at the last stable offset.
 	Committed bool
+	// Wait is how long the leader may wait for a batch. Without it, the response is empty while uploaded records are loaded.
+	Wait time.Duration
 }
 
 // Send returns the partition's part of the leader's response as it is, with its error code.
 func (p Probe) Send(ctx context.Context, leader kmsg.Requestor) (*kmsg.FetchResponseTopicPartition, error) {
 	at := newPosition(p.Topic, p.Partition, p.Offset)
-	q := newRequest([]position{at}, limits{maxBytes: p.MaxBytes, partitionBytes: p.MaxBytes})
+	q := newRequest([]position{at}, limits{maxBytes: p.MaxBytes, partitionBytes: p.MaxBytes, wait: p.Wait})
 	if p.Committed {
 		q.IsolationLevel = readCommitted
 	}

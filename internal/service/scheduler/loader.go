@@ -23,6 +23,9 @@ const (
 	maxGap = 128 << 10
 	// concurrentLoads limits the responses that the loads of one topic hold.
 	concurrentLoads = 2
+	// loadWait is how long a fetch waits for records that are only in the store. A failed load starts again with its first
+	// record, so without the wait it would never end unless the broker's cache held all its records at once.
+	loadWait = requestTimeout - time.Second
 )
 
 // errGone says that a pending record is no longer in its place.
@@ -90,7 +93,13 @@ func (l *loader) readSome(ctx context.Context, leader *kgo.Broker, partition int
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
-	probe := fetch.Probe{Topic: l.topic, Partition: partition, Offset: entries[0].offset, MaxBytes: usefulBytes(entries)}
+	probe := fetch.Probe{
+		Topic:     l.topic,
+		Partition: partition,
+		Offset:    entries[0].offset,
+		MaxBytes:  usefulBytes(entries),
+		Wait:      loadWait,
+	}
 	data, err := probe.Send(ctx, leader)
 	if err == nil {
 		err = kerr.ErrorForCode(data.ErrorCode)
