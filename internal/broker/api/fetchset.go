@@ -622,7 +622,7 @@ func (f *fetch) collect() []int32 {
 	if f.full {
 		f.given = f.given[:0]
 		for slot, p := range f.parts {
-			if p.live {
+			if p.live && !f.uncompared(p) {
 				f.given = append(f.given, int32(slot))
 			}
 		}
@@ -646,6 +646,14 @@ func (f *fetch) collect() []int32 {
 	return f.given
 }
 
+// uncompared reports whether a follower's partition was not read, because others have filled the response. Only a read
+// compares the follower's log with this one. With a high watermark, it would take records that it has to truncate for
+// committed, so the response leaves the partition out. In a session it stays queued for the next request.
+func (f *fetch) uncompared(p *fetchPart) bool { return f.follower && p.result == nil && p.err == nil }
+
+// comparedTag marks the entries that a follower could not tell from the unread ones of a leader of release 0.6 or earlier.
+var comparedTag = wire.OneTag(tagged.Compared, nil)
+
 // copyLimit is the size up to which records are copied into the response. Beyond that it only refers to them, so that its buffer
 // stays small enough to be reused.
 const copyLimit = 8 << 10
@@ -665,7 +673,7 @@ func (f *fetch) write(r *rpc.Reply, p *fetchPart, endpoints []wire.FetchResponse
 		if res.Diverging {
 			d.DivergingEpoch.Epoch, d.DivergingEpoch.EndOffset = res.DivergingEpoch, res.DivergingEnd
 		}
-	} else if p.err == nil && p.partition != nil { // not read by this request
+	} else if p.err == nil && p.partition != nil { // not read by this request of a consumer
 		d.HighWatermark, d.LastStableOffset = p.partition.HighWatermark(), p.partition.LastStable()
 		d.LogStartOffset = p.partition.Start()
 	}
@@ -684,6 +692,9 @@ func (f *fetch) write(r *rpc.Reply, p *fetchPart, endpoints []wire.FetchResponse
 		endpoints = f.fail(d, p, endpoints)
 	}
 	if p.size == 0 {
+		if f.follower && f.full && p.err == nil && !res.Diverging {
+			d.Tags = comparedTag
+		}
 		f.writer.Partition(d)
 		if res != nil {
 			p.result = nil

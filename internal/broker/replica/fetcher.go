@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
@@ -571,13 +572,14 @@ func (f *fetcher) answered(version int16, body []byte) error {
 	return r.Err()
 }
 
-// commitsUnchecked reports whether an entry of a session's first response would raise the high watermark without proof that the
-// logs agree. That response lists all partitions, also those that the leader has not read, and so not checked for divergence,
-// because the response was full. The follower would take records that it has to truncate for committed, show them to
-// consumers, and refuse the truncation. Later responses list only partitions that the leader has read.
+// commitsUnchecked reports whether an entry of a full response would raise the high watermark without proof that the logs
+// agree. Up to release 0.6, a leader lists all partitions there, also those that it has not read, and so not checked for
+// divergence, because others have filled the response. The follower would take records that it has to truncate for
+// committed, show them to consumers, and refuse the truncation. Later leaders leave those out, and mark the others.
 func commitsUnchecked(at position, d *wire.FetchResponsePartitionData) bool {
+	_, compared := d.Tags.Field(tagged.Compared)
 	empty := d.ErrorCode == 0 && len(d.Records) == 0 && d.DivergingEpoch.EndOffset < 0
-	return empty && min(d.HighWatermark, at.end) > at.watermark
+	return !compared && empty && min(d.HighWatermark, at.end) > at.watermark
 }
 
 // apply applies what the leader says about one partition.

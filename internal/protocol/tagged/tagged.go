@@ -39,6 +39,7 @@ const (
 	Starved        = 0x6b7b // for how many more milliseconds a node counts as starved
 	SnapshotPart   = 0x6b7c // a part of a message with a snapshot; the response confirms it
 	CompactedTo    = 0x6b63 // how far the leader of a mirror topic has compacted its log
+	Compared       = 0x6b64 // the leader has found the follower's log to be a prefix of its own
 	SlowDisks      = 0x6b7f // the latencies of a broker's disks, and the disks that are set aside; clients ask for these too
 )
 
@@ -84,9 +85,10 @@ type Field struct {
 }
 
 var fields = []Field{
-	// These two come first, because the decoder looks them up for each partition of a mirror.
+	// These come first, because the decoder looks them up for each partition of a mirror or a follower.
 	{"ProduceRequest", MirrorAppend, "mirroring.Append", MaxPortableBytes},
 	{"FetchResponse", CompactedTo, "int64", 8},
+	{"FetchResponse", Compared, "empty", 0},
 
 	{"VotersRecord", OldVoters, "VotersRecord", MaxPortableBytes},
 	{"RemoveTopicRecord", Deletion, "metadata.Deletion", MaxPortableBytes},
