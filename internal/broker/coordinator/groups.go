@@ -22,12 +22,15 @@ func OffsetsTopicConfig(segmentBytes int) [][2]string {
 }
 
 // Groups coordinates consumer groups: it runs package group on OffsetsTopic.
-type Groups struct{ *Shards[*group.Machine] }
+type Groups struct {
+	*Shards[*group.Machine]
+	metrics *groupMetrics
+}
 
 // NewGroups returns a coordinator that does not lead any partition yet.
 func NewGroups(o group.Options, cfg Config) *Groups {
 	m := newGroupMetrics(cfg.Registerer)
-	return &Groups{newShards(kind[*group.Machine]{
+	return &Groups{metrics: m, Shards: newShards(kind[*group.Machine]{
 		topic:    OffsetsTopic,
 		create:   func() *group.Machine { return group.New(o) },
 		meter:    func() meter[*group.Machine] { return &groupMeter{m: m} },
@@ -48,6 +51,10 @@ func NewGroups(o group.Options, cfg Config) *Groups {
 		},
 	}, cfg)}
 }
+
+// ConsumerOffsets returns how many committed offsets this broker coordinates, without the checkpoints of schedulers. It
+// takes constant time, and does not wait. Shards that are being loaded do not count.
+func (g *Groups) ConsumerOffsets() int { return int(g.metrics.consumerOffsets.Load()) }
 
 // Summaries returns all groups that this broker coordinates, with their offsets, in
 // no particular order. Groups of shards that are being loaded, or that do not answer

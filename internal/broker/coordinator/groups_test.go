@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/group"
+	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
 // summaries are the groups with their offsets, in order.
@@ -39,6 +40,30 @@ func TestSummariesTellOfAllGroupsWithTheirOffsets(t *testing.T) {
 		}
 		if fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		}
+	})
+}
+
+func TestConsumerOffsetsCountsAllExceptThoseOfSchedulers(t *testing.T) {
+	bubble(t, 5, func(t *testing.T, c *cluster) {
+		scheduler := delay.Group("t")
+		c.call("a", commit("a", "t", 0, 5))
+		c.call("a", commit("a", "t", 0, 6))
+		c.call("a", commit("a", "u", 3, 7))
+		c.call("b", commit("b", "t", 1, 1))
+		c.call(scheduler, commit(scheduler, "t", 0, 1))
+
+		synctest.Wait()
+		if n := c.g.ConsumerOffsets(); n != 3 {
+			t.Errorf("%d offsets, want 3", n)
+		}
+
+		c.call("a", group.Delete("a"))
+		c.call(scheduler, group.Delete(scheduler))
+
+		synctest.Wait()
+		if n := c.g.ConsumerOffsets(); n != 1 {
+			t.Errorf("%d offsets after the deletions, want 1", n)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"strings"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -20,6 +21,7 @@ type groupMetrics struct {
 	rebalances      [group.Unknown]prometheus.Counter
 	unknown         prometheus.Counter
 	loads           prometheus.Histogram
+	consumerOffsets atomic.Int64 // see Groups.ConsumerOffsets
 }
 
 func newGroupMetrics(r prometheus.Registerer) *groupMetrics {
@@ -87,6 +89,7 @@ func (g *groupMeter) update(m *group.Machine) { g.set(m.Stats()) }
 func (g *groupMeter) clear() {
 	now := g.last
 	now.Groups, now.Offsets = group.Stats{}.Groups, 0
+	now.ConsumerOffsets = 0
 	g.set(&now)
 }
 
@@ -110,6 +113,10 @@ func (g *groupMeter) set(now *group.Stats) {
 	if now.Offsets != last.Offsets {
 		g.m.offsets.Add(float64(now.Offsets - last.Offsets))
 		last.Offsets = now.Offsets
+	}
+	if now.ConsumerOffsets != last.ConsumerOffsets {
+		g.m.consumerOffsets.Add(int64(now.ConsumerOffsets - last.ConsumerOffsets))
+		last.ConsumerOffsets = now.ConsumerOffsets
 	}
 	add := func(c prometheus.Counter, last *uint64, now uint64) {
 		if now != *last {

@@ -52,7 +52,12 @@ func (k keptOffsets) apply(t DeletedTopic, at place, o *offset) {
 
 // each calls f with all offsets, in the same order every time. f may remove them.
 func (k keptOffsets) each(f func(t DeletedTopic, at place, o offset)) {
-	ids := slices.SortedFunc(maps.Keys(k), func(a, b wire.UUID) int { return bytes.Compare(a[:], b[:]) })
+	k.eachOf(slices.Collect(maps.Keys(k)), f)
+}
+
+// eachOf is each for some of the topics. It sorts ids.
+func (k keptOffsets) eachOf(ids []wire.UUID, f func(t DeletedTopic, at place, o offset)) {
+	slices.SortFunc(ids, func(a, b wire.UUID) int { return bytes.Compare(a[:], b[:]) })
 	for _, id := range ids {
 		of := k[id]
 		places := slices.SortedStableFunc(maps.Keys(of), func(a, b place) int {
@@ -121,10 +126,15 @@ func (r *run) settleKept() {
 	if len(r.m.kept) == 0 || image == nil {
 		return
 	}
-	r.m.kept.each(func(t DeletedTopic, at place, o offset) {
-		if image.DeletedTopic(t.ID) != nil {
-			return
+
+	var due []wire.UUID // restored, or gone for good
+	for id := range r.m.kept {
+		if image.DeletedTopic(id) == nil {
+			due = append(due, id)
 		}
+	}
+
+	r.m.kept.eachOf(due, func(t DeletedTopic, at place, o offset) {
 		if now := r.restored()[t.ID]; now != nil {
 			if image.DeletedTopic(now.ID) != nil { // again, before this coordinator saw it
 				return

@@ -72,32 +72,41 @@ type DeletedTopic struct {
 // TopicsDeleted returns the decision to drop the offsets of deleted topics, and what share groups know of them. Offsets
 // that were committed for a newer topic of the same name stay. If a topic can be restored, its offsets are put by. There is no reply.
 func TopicsDeleted(topics []DeletedTopic) Decision {
+	byName := make(map[string][]DeletedTopic, len(topics))
+	for _, t := range topics {
+		byName[t.Name] = append(byName[t.Name], t)
+	}
+
 	return decide(func(r *run) {
-		for _, id := range sortedKeys(r.m.groups) {
-			if g := find[*shareGroup](r.m, id); g != nil {
-				g.topicsDeleted(r, topics)
-			}
+		for _, id := range sortedKeys(r.m.shares) {
+			r.m.shares[id].topicsDeleted(r, topics)
 		}
-		for _, id := range sortedKeys(r.m.offsets.groups) {
-			g := r.m.offsets.groups[id]
-			for _, at := range g.partitions() {
-				o, ok := g.get(at)
-				if !ok {
-					o = g.pending[at][0].offset
-				}
-				for _, t := range topics {
-					if t.Name == at.topic && (o.topicID.IsZero() || o.topicID == t.ID) {
-						if ok && (r.env.Image.DeletedTopic(t.ID) != nil || r.restored()[t.ID] != nil) {
-							r.keepOffset(t, place{id, at}, o)
-						}
-						r.dropOffset(place{id, at})
-						r.m.stats.OffsetDeletes++
-					}
-				}
-			}
+		for _, at := range r.m.offsets.inTopics(byName) {
+			r.dropDeleted(at, byName[at.topic])
 		}
 		r.settleKept()
 	})
+}
+
+// dropDeleted drops the offset at a place if it belongs to one of the deleted topics, which all have the place's name.
+func (r *run) dropDeleted(at place, topics []DeletedTopic) {
+	g := r.m.offsets.groups[at.group]
+	o, committed := g.get(at.partition)
+	if !committed {
+		o = g.pending[at.partition][0].offset
+	}
+
+	for _, t := range topics {
+		if !o.topicID.IsZero() && o.topicID != t.ID {
+			continue
+		}
+
+		if committed && (r.env.Image.DeletedTopic(t.ID) != nil || r.restored()[t.ID] != nil) {
+			r.keepOffset(t, at, o)
+		}
+		r.dropOffset(at)
+		r.m.stats.OffsetDeletes++
+	}
 }
 
 // cleanup removes expired offsets, and empty groups that have none left (KIP-211).

@@ -106,6 +106,9 @@ func (m *Machine) put(g anyGroup) {
 		m.drop(old)
 	}
 	m.groups[id] = g
+	if share, ok := g.(*shareGroup); ok {
+		m.shares[id] = share
+	}
 	g.common().counted = g.status()
 	m.stats.Groups[g.kind()][g.status()]++
 }
@@ -115,6 +118,7 @@ func (m *Machine) drop(g anyGroup) {
 	g.stop(m)
 	m.stats.Groups[g.kind()][g.common().counted]--
 	delete(m.groups, g.common().id)
+	delete(m.shares, g.common().id)
 	delete(m.changed, g)
 }
 

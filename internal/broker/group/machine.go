@@ -38,6 +38,8 @@ type Stats struct {
 	// Groups and Offsets are how many exist now. Groups are counted by Type and State.
 	Groups  [Unknown + 1][Stable + 1]int
 	Offsets int
+	// ConsumerOffsets are those of Offsets that are not the checkpoints of a scheduler.
+	ConsumerOffsets int
 	// Rebalances are counted by Type, as Kafka counts them: the generations of classic groups that got an assignment,
 	// and the epochs of other groups that began because a member joined, or subscriptions or topics changed.
 	Rebalances [Unknown]uint64
@@ -51,8 +53,9 @@ type Stats struct {
 // Machine is one shard. It is not safe for concurrent use.
 type Machine struct {
 	o             Options
-	groups        map[string]anyGroup   // every group with members or offsets has one
-	changed       map[anyGroup]struct{} // groups that may be in another state than the one that stats has
+	groups        map[string]anyGroup    // every group with members or offsets has one
+	shares        map[string]*shareGroup // those of groups that are share groups
+	changed       map[anyGroup]struct{}  // groups that may be in another state than the one that stats has
 	offsets       offsets
 	kept          keptOffsets
 	foreign       map[string][]byte   // records of other types, key to value
@@ -79,9 +82,10 @@ func New(o Options) *Machine {
 	return &Machine{
 		o:             o,
 		groups:        make(map[string]anyGroup),
+		shares:        make(map[string]*shareGroup),
 		changed:       make(map[anyGroup]struct{}),
 		journals:      make(map[string]*journal),
-		offsets:       offsets{groups: make(map[string]*groupOffsets), transactions: make(map[int64]map[place]struct{})},
+		offsets:       newOffsets(),
 		kept:          make(keptOffsets),
 		foreign:       make(map[string][]byte),
 		foreignGroups: make(map[string]int),
@@ -135,6 +139,7 @@ func (m *Machine) Idle() bool { return len(m.groups)+len(m.foreign)+len(m.kept) 
 // Stats returns the counts since New. They are valid until the next decision.
 func (m *Machine) Stats() *Stats {
 	m.stats.Offsets = m.offsets.count
+	m.stats.ConsumerOffsets = m.offsets.count - m.offsets.checkpoints
 	return &m.stats
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/broker/machine"
+	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -13,14 +14,26 @@ import (
 // protocol, and to groups that have none and only keep offsets.
 type offsets struct {
 	groups map[string]*groupOffsets
-	count  int // committed, of all groups
+	// byTopic has the groups with a committed offset in each topic.
+	byTopic     map[string]map[*groupOffsets]struct{}
+	count       int // committed, of all groups
+	checkpoints int // those of count that belong to schedulers
 	// transactions are the places where each producer's open transaction has offsets. A
 	// later record may have settled some of them since.
 	transactions map[int64]map[place]struct{}
 }
 
+func newOffsets() offsets {
+	return offsets{
+		groups:       make(map[string]*groupOffsets),
+		byTopic:      make(map[string]map[*groupOffsets]struct{}),
+		transactions: make(map[int64]map[place]struct{}),
+	}
+}
+
 // groupOffsets are the offsets of one group. A nil one has none.
 type groupOffsets struct {
+	id        string                      // of the group
 	committed map[string]map[int32]offset // by topic and partition
 	pending   map[partition][]pending     // of open transactions, in the order of the log
 }
@@ -62,7 +75,9 @@ func (s *offsets) set(at place, o offset) {
 		if g.committed == nil {
 			g.committed = make(map[string]map[int32]offset, 1)
 		}
-		g.committed[strings.Clone(at.topic)] = parts
+		topic := strings.Clone(at.topic)
+		g.committed[topic] = parts
+		s.index(topic, g)
 	}
 	before := len(parts)
 	if last := parts[at.index].metadata; last == o.metadata { // which is what most clients do
@@ -71,7 +86,9 @@ func (s *offsets) set(at place, o offset) {
 		o.metadata = strings.Clone(o.metadata)
 	}
 	parts[at.index] = o
-	s.count += len(parts) - before
+	if len(parts) > before {
+		s.tally(g, 1)
+	}
 	delete(g.pending, at.partition) // they are older
 }
 
@@ -79,8 +96,8 @@ func (s *offsets) set(at place, o offset) {
 func (s *offsets) of(group string) *groupOffsets {
 	g := s.groups[group]
 	if g == nil {
-		g = &groupOffsets{}
-		s.groups[strings.Clone(group)] = g
+		g = &groupOffsets{id: strings.Clone(group)}
+		s.groups[g.id] = g
 	}
 	return g
 }
@@ -94,12 +111,63 @@ func (s *offsets) remove(at place) {
 	delete(g.pending, at.partition)
 	parts := g.committed[at.topic]
 	if _, ok := parts[at.index]; ok {
-		s.count--
+		s.tally(g, -1)
 		if delete(parts, at.index); len(parts) == 0 {
 			delete(g.committed, at.topic)
+			s.unindex(at.topic, g)
 		}
 	}
 	s.tidy(at.group, g)
+}
+
+// tally counts n more committed offsets of a group.
+func (s *offsets) tally(g *groupOffsets, n int) {
+	s.count += n
+	if delay.IsGroup(g.id) {
+		s.checkpoints += n
+	}
+}
+
+// index notes that a group has its first committed offset in a topic.
+func (s *offsets) index(topic string, g *groupOffsets) {
+	if s.byTopic[topic] == nil {
+		s.byTopic[topic] = make(map[*groupOffsets]struct{})
+	}
+	s.byTopic[topic][g] = struct{}{}
+}
+
+// unindex notes that it has lost the last one.
+func (s *offsets) unindex(topic string, g *groupOffsets) {
+	delete(s.byTopic[topic], g)
+	if len(s.byTopic[topic]) == 0 {
+		delete(s.byTopic, topic)
+	}
+}
+
+// inTopics returns all places with an offset in these topics, committed or pending, in order. Of other topics it looks only
+// at the offsets of open transactions.
+func (s *offsets) inTopics(topics map[string][]DeletedTopic) []place {
+	var all []place
+	for topic := range topics {
+		for g := range s.byTopic[topic] {
+			for index := range g.committed[topic] {
+				all = append(all, place{g.id, partition{topic, index}})
+			}
+		}
+	}
+
+	for _, places := range s.transactions {
+		for at := range places {
+			if topics[at.topic] != nil && s.groups[at.group].unstable(at.partition) {
+				all = append(all, at)
+			}
+		}
+	}
+
+	slices.SortFunc(all, func(a, b place) int {
+		return cmp.Or(strings.Compare(a.group, b.group), strings.Compare(a.topic, b.topic), cmp.Compare(a.index, b.index))
+	})
+	return slices.Compact(all)
 }
 
 // tidy removes a group that has no offsets left.

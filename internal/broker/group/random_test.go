@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -251,7 +252,25 @@ func (d *driver) synced(c *consumer) {
 	}
 }
 
+// checkIndex compares the index by topic with the offsets.
+func (d *driver) checkIndex() {
+	want := map[string]map[*groupOffsets]struct{}{}
+	for _, g := range d.m.offsets.groups {
+		for topic := range g.committed {
+			if want[topic] == nil {
+				want[topic] = map[*groupOffsets]struct{}{}
+			}
+			want[topic][g] = struct{}{}
+		}
+	}
+
+	if !maps.EqualFunc(d.m.offsets.byTopic, want, maps.Equal) {
+		d.t.Fatalf("the index by topic is %v, want %v", d.m.offsets.byTopic, want)
+	}
+}
+
 func (d *driver) check() {
+	d.checkIndex()
 	parked := map[machine.Ticket]bool{}
 	var states [Unknown + 1][Stable + 1]int
 	offsets, pending := 0, 0

@@ -421,7 +421,7 @@ var (
 	groupSeconds    = gaugeFamily("klamm_consumergroup_lag_seconds", "Age of the oldest record of the partition that the group has not committed, or 0 if there is none.")
 )
 
-func (g *groupTable) few() bool { return g.lag.survey().offsets <= seriesOnMetrics }
+func (g *groupTable) few() bool { return g.lag.few() }
 
 func (g *groupTable) series(s sink) {
 	survey := g.lag.survey()

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/group"
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/protocol/delay"
@@ -25,11 +24,17 @@ const (
 	surveyTime  = 100 * time.Millisecond
 )
 
+// groupSource is what a survey needs of a *coordinator.Groups.
+type groupSource interface {
+	ConsumerOffsets() int
+	Summaries(ctx context.Context) []group.Summary
+}
+
 // groupLag determines how far consumer groups lag behind, in records and in time. A survey compares the committed
 // offsets of all groups with the partitions, and reads timestamps that it does not know yet. A timestamp stays
 // valid until the group commits another offset.
 type groupLag struct {
-	groups   *coordinator.Groups
+	groups   groupSource
 	replicas *replica.Set
 	// turn holds a token, which is needed for a survey and for the fields below.
 	turn  chan struct{}
@@ -53,9 +58,8 @@ type recordTime struct {
 
 // groupSurvey is the state of all groups at a moment. It does not change, as it is shared.
 type groupSurvey struct {
-	at      time.Time
-	offsets int // number of committed offsets of all groups
-	groups  []groupFigures
+	at     time.Time
+	groups []groupFigures
 }
 
 // groupFigures is the state of one group. Topics and partitions are sorted.
@@ -96,11 +100,14 @@ type groupOffsets struct {
 	oldest  int64 // timestamp in ms of the first record that is not committed
 }
 
-func newGroupLag(groups *coordinator.Groups, replicas *replica.Set) *groupLag {
+func newGroupLag(groups groupSource, replicas *replica.Set) *groupLag {
 	l := &groupLag{groups: groups, replicas: replicas, turn: make(chan struct{}, 1), times: make(map[groupPartition]recordTime)}
 	l.turn <- struct{}{}
 	return l
 }
+
+// few reports whether /metrics has room for the series of all offsets. It needs no survey, which would copy them all.
+func (l *groupLag) few() bool { return l.groups.ConsumerOffsets() <= seriesOnMetrics }
 
 // survey returns the state of all groups, at most surveyAge old. It is empty if another request takes too long for it.
 func (l *groupLag) survey() groupSurvey {
@@ -136,7 +143,6 @@ func (l *groupLag) compare(summaries []group.Summary, now time.Time) groupSurvey
 		if delay.IsGroup(sum.ID) { // the records after a scheduler's checkpoint wait for their time, which is no lag
 			sum.Offsets = nil
 		}
-		s.offsets += len(sum.Offsets)
 		slices.SortStableFunc(sum.Offsets, func(a, b group.CommittedOffset) int {
 			return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 		})

@@ -70,7 +70,7 @@ func (c *nodeCollector) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (c *nodeCollector) Collect(to chan<- prometheus.Metric) {
 	emit(to, seriesHere, truth(c.Replicas.Len() <= seriesOnMetrics))
-	emit(to, groupSeriesHere, truth(c.lag.survey().offsets <= seriesOnMetrics))
+	emit(to, groupSeriesHere, truth(c.lag.few()))
 	emit(to, buildInfo, 1, pair("goversion", runtime.Version()), pair("version", version.Current))
 	emit(to, exporterInfo, 1, pair("goversion", runtime.Version()), pair("version", version.Current))
 	emit(to, clusterID, 1, pair("cluster_id", c.ClusterID), pair("node_id", strconv.Itoa(int(c.cfg.NodeID))))
