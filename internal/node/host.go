@@ -32,7 +32,7 @@ type Host struct {
 	Descriptors *disk.Descriptors
 	// Store replaces the store that the configuration describes, if tiered storage is enabled. It may be nil.
 	Store objectstore.Store
-	// Now is the machine's clock; nil means time.Now. Tests of several nodes in one process set it to let their clocks differ.
+	// Now is the machine's wall clock; nil means time.Now. Tests of several nodes in one process let their clocks differ.
 	Now wall.Clock
 	// TuneDir can change the options of each log directory before it is opened, so that tests reach limits that have no
 	// key. It may be nil.

@@ -226,5 +226,6 @@ func (l *listener) loginFailed(c *conn, err error) {
 
 // ended reports whether the client should have authenticated again before it called an API. Other nodes may stay.
 func (c *conn) ended(api *servedAPI) bool {
-	return c.Login != nil && c.Login.Ended(c.Clock.At(c.now)) && api.Key != saslHandshake && api.Key != saslAuthenticate && !c.Node.Load()
+	return c.Login != nil && c.Login.Ended(c.Clock.At(c.now)) &&
+		api.Key != saslHandshake && api.Key != saslAuthenticate && !c.Node.Load()
 }

@@ -29,6 +29,7 @@ type load struct {
 	partitions int32
 	skipped    int64     // the sum of the partitions' start offsets
 	producer   []kgo.Opt // for producers only
+	padding    int       // the most random bytes after the value of a producer's record
 	began      time.Time
 	values     atomic.Int64
 	acked      atomic.Int64
@@ -111,7 +112,7 @@ func (l *load) produce(ctx, patience context.Context, process int) {
 		partition := r.Int32N(l.partitions)
 		clock := time.Now().Add(time.Duration(l.clocks[process].Load()) * time.Millisecond)
 		o := history.Op{Process: process, F: "send", Start: l.now()}
-		cl.Produce(patience, &kgo.Record{Topic: l.topic, Partition: partition, Timestamp: clock, Value: binary.AppendVarint(nil, value)}, func(rec *kgo.Record, err error) {
+		cl.Produce(patience, &kgo.Record{Topic: l.topic, Partition: partition, Timestamp: clock, Value: l.padded(value, r)}, func(rec *kgo.Record, err error) {
 			sent := history.Record{Key: l.key(partition), Offset: -1, Value: value, Time: clock.UnixMilli()}
 			if o.Type = history.Info; err == nil {
 				o.Type, sent.Offset = history.OK, rec.Offset
@@ -128,6 +129,20 @@ func (l *load) produce(ctx, patience context.Context, process int) {
 		time.Sleep(time.Duration(10+r.IntN(60)) * time.Millisecond)
 	}
 	_ = cl.Flush(patience)
+}
+
+// padded returns the bytes of a record that is no copy. Its padding cannot be compressed.
+func (l *load) padded(value int64, r *rand.Rand) []byte {
+	b := binary.AppendVarint(nil, value)
+	if l.padding == 0 {
+		return b
+	}
+
+	b = binary.AppendVarint(b, 0)
+	for range r.IntN(l.padding) {
+		b = append(b, byte(r.Uint32()))
+	}
+	return b
 }
 
 func (l *load) polled(f kgo.Fetches) (records []history.Record) {

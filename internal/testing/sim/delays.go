@@ -35,6 +35,7 @@ const (
 // one never arrives.
 type delayed struct {
 	load *load
+	said *journal // the log of all schedulers
 
 	mu       sync.Mutex // guards what follows
 	records  []*delayedRecord
@@ -43,7 +44,8 @@ type delayed struct {
 }
 
 type delayedRecord struct {
-	due                time.Time // at the earliest
+	sent               time.Time
+	due                time.Time // at the earliest, if the leader's clock is right
 	committed, aborted bool      // neither while the outcome is unknown
 	arrived            time.Time
 }
@@ -80,7 +82,7 @@ func (d *delayed) newScheduler(name string) *scheduler.Service {
 	options, _ := scheduler.ParseOptions(nil, "")
 	s, err := scheduler.New(options, service.Env{
 		Client:  map[string]string{"bootstrap.servers": strings.Join(d.load.c.Servers(), ",")},
-		Logger:  slog.New(slog.DiscardHandler),
+		Logger:  slog.New(d.said),
 		Metrics: prometheus.NewRegistry(),
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // a machine without power never answers
@@ -139,7 +141,7 @@ func (d *delayed) transact(ctx context.Context, p *produce.Writer, waits []time.
 
 	var sent []*delayedRecord
 	for _, wait := range waits {
-		record := &delayedRecord{due: time.Now().Add(wait), aborted: !commit}
+		record := &delayedRecord{sent: time.Now(), due: time.Now().Add(wait), aborted: !commit}
 		sent = append(sent, record)
 
 		d.mu.Lock()
@@ -189,14 +191,15 @@ func (d *delayed) receive(r *kgo.Record) {
 
 	number, _ := binary.Uvarint(r.Value)
 	record := d.records[number]
+	due := record.due.Add(d.load.c.leastAhead(record.sent)) // the delay counts from the time that the leader has given it
 	switch {
 	case record.aborted:
 		d.problems = append(d.problems, fmt.Sprintf("delayed-aborted: record %d was aborted, and has arrived", number))
 	case !record.arrived.IsZero():
 		d.problems = append(d.problems, fmt.Sprintf("delayed-twice: record %d has arrived again, at offset %d", number, r.Offset))
-	case r.Timestamp.Before(record.due):
+	case r.Timestamp.Before(due):
 		d.problems = append(d.problems,
-			fmt.Sprintf("delayed-early: record %d was sent %s early", number, record.due.Sub(r.Timestamp)))
+			fmt.Sprintf("delayed-early: record %d was sent %s early", number, due.Sub(r.Timestamp)))
 	}
 
 	record.arrived = time.Now()
@@ -208,6 +211,9 @@ func (d *delayed) finish(ctx context.Context) []string {
 		return []string{fmt.Sprintf("delayed-lost: %d committed records have not arrived %s after the last fault",
 			missing, patience)}
 	}
+
+	// A record can only be on time if its leader and the scheduler agree on the time.
+	d.load.c.setClocks(0)
 
 	// Leaders still move now and then, so one of a few records has to be on time.
 	best := patience

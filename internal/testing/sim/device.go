@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -15,6 +16,8 @@ import (
 type device struct {
 	disk.FS
 	lies string // see Machine.Lies
+
+	segmentsOpened atomic.Int64
 
 	mu      sync.Mutex    // guards the fields below
 	delay   time.Duration // of each sync
@@ -142,7 +145,12 @@ func (d *device) SyncDir(path string) error {
 }
 
 // Open implements disk.FS.
-func (d *device) Open(path string) (disk.File, error) { return d.file(d.FS.Open(path)) }
+func (d *device) Open(path string) (disk.File, error) {
+	if strings.HasSuffix(path, ".log") {
+		d.segmentsOpened.Add(1)
+	}
+	return d.file(d.FS.Open(path))
+}
 
 func (d *device) file(f disk.File, err error) (disk.File, error) {
 	if err != nil {

@@ -188,7 +188,6 @@ func hang(r *run) (string, func()) {
 }
 
 // clock sets a producer's clock forward or back by up to 50 minutes. The records get their times from it.
-// Nodes' clocks jump in package testcluster, which says why.
 func clock(r *run) (string, func()) {
 	i, ahead := r.rand.IntN(producers), r.rand.Int64N(100*60_000)-50*60_000
 	r.load.clocks[i].Store(ahead)

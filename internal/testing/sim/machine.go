@@ -14,7 +14,9 @@ import (
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/testing/skew"
 )
 
 // dataDir is where nodes keep their data, and secondDir is their other log directory if Cluster.LogDirs has two.
@@ -46,7 +48,10 @@ type Machine struct {
 	suspect  bool  // its disk is an old copy or was damaged, so that the node may refuse it
 	refused  error // why the node could not start
 	starts   []time.Time
+	clock    skew.Clock
 	said     *journal
+	metrics  *prometheus.Registry // of the latest node
+	tail     *commitlog.TailCache // of the latest node, if the run has replaced its own
 }
 
 // ending is how a node ends.
@@ -81,10 +86,17 @@ func (m *Machine) Start() error {
 		m.device.FS = m.c.Beneath(m.disk)
 	}
 	h := node.Host{Interceptor: m.c.Between, Listen: m.c.Net.listen(m.Name, life), Dial: m.c.Net.dialer(m.Name, life), Disk: m.device}
+	if m.c.now != nil {
+		h.Now = func() time.Time { return m.c.now(&m.clock) }
+	}
 	if m.c.Store != nil {
 		h.Store = storeClient{m.c.Store, m.Name}
 	}
-	n, err := node.New(cfg, h, slog.New(m.said), prometheus.NewRegistry())
+	if m.c.tuneDir != nil {
+		h.TuneDir = func(o *commitlog.DirOptions) { m.c.tuneDir(m, o) }
+	}
+	m.metrics, m.tail = prometheus.NewRegistry(), nil
+	n, err := node.New(cfg, h, slog.New(m.said), m.metrics)
 	if err != nil {
 		return err
 	}
@@ -191,6 +203,13 @@ type Cluster struct {
 	seed    uint64
 	keys    []string
 	running sync.WaitGroup
+	// now returns what a machine's clock shows. It is nil if all machines have the system's clock.
+	now func(*skew.Clock) time.Time
+	// tuneDir changes the options of a machine's log directory. It may be nil.
+	tuneDir func(*Machine, *commitlog.DirOptions)
+	// farthest is the most that any clock has been ahead.
+	farthest time.Duration
+	clockLog clockLog
 }
 
 // NewCluster returns n machines whose nodes form a cluster when they start. config has further keys, as key=value.

@@ -8,6 +8,7 @@ package sim
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"io"
 	"maps"
@@ -29,6 +30,8 @@ import (
 type Network struct {
 	// Instant delivers packets without a delay. Set it before the network is used.
 	Instant bool
+	// Addressed gives each host an IP address, which limits for one address need. Set it before the first connection.
+	Addressed bool
 	// tamper may change packets, for a mutant. It may be nil.
 	tamper func(packet []byte)
 
@@ -267,7 +270,7 @@ func (n *Network) dialer(name string, life int) func(ctx context.Context, networ
 		b, far := memnet.Pipe()
 		c := &connection{ends: [2]*memnet.Conn{a, b}}
 		select {
-		case l.queue <- far:
+		case l.queue <- named{far, tcpAddr(addr), n.peerAddr(name)}:
 		default:
 			return fail(syscall.ECONNREFUSED)
 		}
@@ -332,7 +335,7 @@ func (n *Network) listen(name string, life int) func(network, addr string) (net.
 		case n.listeners[addr] != nil:
 			return nil, &net.OpError{Op: "listen", Net: network, Addr: memnet.Addr(addr), Err: syscall.EADDRINUSE}
 		}
-		l := &listener{n: n, host: name, addr: addr, queue: make(chan *memnet.Conn, 128), done: make(chan struct{})}
+		l := &listener{n: n, host: name, addr: addr, queue: make(chan named, 128), done: make(chan struct{})}
 		n.listeners[addr] = l
 		return l, nil
 	}
@@ -343,7 +346,7 @@ type listener struct {
 	n     *Network
 	host  string
 	addr  string
-	queue chan *memnet.Conn
+	queue chan named
 	done  chan struct{}
 	once  sync.Once
 }
@@ -354,7 +357,7 @@ func (l *listener) shut() { l.once.Do(func() { close(l.done) }) }
 func (l *listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.queue:
-		return named{c, tcpAddr(l.addr), clientAddr("peer")}, nil
+		return c, nil
 	case <-l.done:
 		return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: l.Addr(), Err: net.ErrClosed}
 	}
@@ -385,6 +388,17 @@ func (c named) LocalAddr() net.Addr { return c.local }
 
 // RemoteAddr implements net.Conn.
 func (c named) RemoteAddr() net.Addr { return c.remote }
+
+// peerAddr returns the address from which a host's connections come.
+func (n *Network) peerAddr(name string) net.Addr {
+	if !n.Addressed {
+		return clientAddr("peer")
+	}
+
+	ip := sha256.Sum256([]byte(name))
+	ip[0] = 0xfd // a private IPv6 address
+	return &net.TCPAddr{IP: ip[:net.IPv6len]}
+}
 
 func tcpAddr(addr string) net.Addr { return memnet.Addr(addr) }
 

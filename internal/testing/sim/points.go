@@ -30,6 +30,8 @@ const (
 
 // relay is the chain of writes, and what the points have of it.
 type relay struct {
+	now func() time.Time // by the clock that is farthest ahead, which is the first to expire a point
+
 	mu     sync.Mutex
 	writes []*kgo.Record // the acknowledged ones, in order
 	// doubtful is the last write if it has failed, with the only offset that it can have.
@@ -136,7 +138,7 @@ func (y *relay) see(key string, get func(key string) []byte) {
 		return
 	}
 
-	seen := seenPoint{tardy: time.Since(time.UnixMilli(int64(head.ID))) >= pointRetention}
+	seen := seenPoint{tardy: y.now().Sub(time.UnixMilli(int64(head.ID))) >= pointRetention}
 	var point points.Point
 	if seen.err = points.Decode(get(key), &point); seen.err == nil {
 		if !point.Complete() {
@@ -216,8 +218,9 @@ func (r *run) checkCuts() {
 
 // checkPointsGoOn waits for a complete point with all writes, and until the others have expired with their objects.
 func (r *run) checkPointsGoOn() {
+	since := r.c.passStoredTimes()
 	for began := time.Now(); len(r.problems) == 0; time.Sleep(2 * time.Second) {
-		why := r.relay.unsettled(r.c.Store.snapshot(), began)
+		why := r.relay.unsettled(r.c.Store.snapshot(), since)
 		if why == "" {
 			return
 		}

@@ -16,7 +16,10 @@ type queues struct {
 }
 
 func newQueues(l *load) *queues {
-	return &queues{delayed: delayed{load: l}, jobs: jobs{load: l, accepted: map[int]bool{}}}
+	return &queues{
+		delayed: delayed{load: l, said: &journal{began: l.began}},
+		jobs:    jobs{load: l, accepted: map[int]bool{}},
+	}
 }
 
 // prepare creates the topics and configures the groups.

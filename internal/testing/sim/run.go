@@ -34,6 +34,8 @@ type run struct {
 	transactions bool
 	// limits says that offsets, sequence numbers and producer epochs start near their limits.
 	limits bool
+	// small are the limits that are set so low that the run reaches them.
+	small []smallLimit
 	// Not every run has every group, because they cost time, too.
 	members  int          // of a consumer group
 	sharers  int          // members of a share group
@@ -157,6 +159,11 @@ func (r *run) run(length time.Duration) []string {
 	if r.limits {
 		if err := r.prepareLimits(); err != nil {
 			return []string{"no limits: " + err.Error()}
+		}
+	}
+	if r.small != nil {
+		if err := r.reachLimits(); err != nil {
+			return []string{"limit-not-reached: " + err.Error()}
 		}
 	}
 	r.say("seed %d: %d machines, durable=%t", r.c.seed, len(r.c.Machines), r.durable)
@@ -300,7 +307,7 @@ func (r *run) run(length time.Duration) []string {
 		r.finishSwitched()
 	}
 	if len(r.problems) == 0 {
-		r.checkAgreement()
+		r.c.withAgreedTime(r.checkAgreement) // each replica applies the retention by its own clock
 	}
 	if r.switched != nil { // so that the checks of the store cover it
 		r.insist("turn tiering on", func() error { return r.configure(switchedTopic, nil, "remote.storage.enable=true") })
@@ -509,6 +516,9 @@ func (r *run) save() (dir string, err error) {
 	files := map[string]string{"faults": strings.Join(r.said, "\n") + "\n", "goroutines": r.goroutines.String()}
 	for _, m := range r.c.Machines {
 		files[m.Name+".log"] = m.Said()
+	}
+	if r.queues != nil {
+		files["schedulers.log"] = r.queues.delayed.said.String()
 	}
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {

@@ -28,6 +28,8 @@ var (
 	queued    = flag.Bool("queues", false, "run delayed records and share groups with retries in all runs")
 	tiered    = flag.Bool("tiered", false, "keep the topics in a store that fails, in all runs")
 	wals      = flag.Bool("wal", false, "give the write-ahead logs a volume of their own in all runs, with no faults but its own")
+	clocks    = flag.Bool("clocks", false, "give the nodes clocks that differ and jump, in all runs")
+	small     = flag.Bool("small", false, "set the nodes' limits so low that they are reached, in all runs")
 	keep      = flag.Bool("keep", false, "save histories and logs also when nothing fails")
 )
 
@@ -80,6 +82,12 @@ func simulate(t *testing.T, seed uint64) {
 	if *queued || !*plain && seed%5 == 2 {
 		r.queues = newQueues(r.load)
 	}
+	if *clocks || *only == "" && seed%19%3 == 2 {
+		r.skewClocks()
+	}
+	if *small || *only == "" && seed%23%4 == 1 {
+		r.shrinkLimits()
+	}
 	if *verbose {
 		r.tell = os.Stderr
 	}
@@ -92,8 +100,8 @@ func simulate(t *testing.T, seed uint64) {
 	}
 	if len(problems) > 0 {
 		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -limits=%t -balanced=%t "+
-			"-queues=%t -tiered=%t -wal=%t -faults=%s'",
-			*eachTime, seed, *plain, *limits, *balanced, *queued, *tiered, *wals, *only)
+			"-queues=%t -tiered=%t -wal=%t -clocks=%t -small=%t -faults=%s'",
+			*eachTime, seed, *plain, *limits, *balanced, *queued, *tiered, *wals, *clocks, *small, *only)
 	}
 	if len(problems) > 0 || *keep {
 		dir, err := r.save()

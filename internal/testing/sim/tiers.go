@@ -37,7 +37,7 @@ const sweepPatience = 15 * time.Minute
 func (r *run) tier() {
 	r.tiers, r.c.Store = new(tiers), NewStore(r.c.seed)
 	r.c.keys = append(r.c.keys, tierKeys(1024<<(2*r.rand.IntN(3)))...)
-	r.relay = &relay{seen: map[points.ID]seenPoint{}}
+	r.relay = &relay{now: r.c.latestTime, seen: map[points.ID]seenPoint{}}
 	r.c.keys = append(r.c.keys, pointKeys()...)
 	for range 1 + len(r.faults)/4 {
 		r.faults = append(r.faults, troubleStore)
