@@ -313,6 +313,18 @@ func TestEveningOutWaitsForReportsClientsAndRests(t *testing.T) {
 	}
 }
 
+func TestAMoveThatIsDatedInTheFutureDoesNotHoldAPartition(t *testing.T) {
+	m := evenModel(t, 3)
+	m.grow()
+	for i := range m.parts {
+		m.parts[i].PlacedAt, m.parts[i].ByClient = m.now.AddDate(1, 0, 0), true
+	}
+
+	if unmet := m.settle(); len(unmet) > 0 {
+		t.Errorf("%+v", unmet)
+	}
+}
+
 func TestOnlyOwnMovesAreCanceledWhenTheirTargetFails(t *testing.T) {
 	for reason, change := range map[string]func(*model){
 		"node 3 is down":          func(m *model) { m.fence(3) },

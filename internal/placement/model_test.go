@@ -170,7 +170,7 @@ func (m *model) checkMove(move Move, p *Partition) {
 		m.fail("%+v has no leader to copy from", move)
 	case len(move.Adding()) > 1 && move.Goal != Rebuild:
 		m.fail("%+v replaces several replicas", move)
-	case evens && (p.Excluded || m.now.Sub(p.PlacedAt) < rest && (p.ByClient || !m.lacksReplicas(move.Adding()))):
+	case evens && (p.Excluded || m.now.Sub(p.PlacedAt).Abs() < rest && (p.ByClient || !m.lacksReplicas(move.Adding()))):
 		m.fail("%+v disturbs %+v", move, *p)
 	case move.Goal != Rebuild && move.Goal != Drain && m.racks(move.To) < m.racks(move.From):
 		m.fail("%+v gives up a rack", move)

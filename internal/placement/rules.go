@@ -125,7 +125,9 @@ func (p *Plan) mayEven(part *partition) obstacle {
 	if part.ByClient {
 		rest = restAfterClient
 	}
-	if p.rules.round && !part.PlacedAt.IsZero() && !part.moving() && p.rules.now.Sub(part.PlacedAt) < rest {
+
+	// A time far in the future comes from a clock that was wrong, and would hold the partition until then.
+	if p.rules.round && !part.PlacedAt.IsZero() && !part.moving() && p.rules.now.Sub(part.PlacedAt).Abs() < rest {
 		return resting
 	}
 	return none
