@@ -78,7 +78,7 @@ func (a *audit) open(ctx context.Context) (err error) {
 		return err
 	}
 
-	a.cl, err = a.site.connect(ctx)
+	a.cl, err = a.site.Connect(ctx)
 	return err
 }
 

@@ -5,7 +5,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // lookInterval is the pause between two looks at the answers or at the cluster's health.
@@ -48,17 +48,17 @@ func (r *run) awaitAnswers(ctx context.Context, a audit, only ...string) (found 
 // The exceptions are warnings that are true of it, as regular expressions.
 func (r *run) awaitWell(ctx context.Context, s *site, exceptions ...string) error {
 	return r.until(ctx, func() error {
-		report, err := s.health(ctx)
+		report, err := s.Health(ctx)
 		if err != nil {
 			return err
 		}
 
 		others := slices.DeleteFunc(slices.Clone(report), func(k health.Result) bool { return isExcepted(k, exceptions) })
-		err = cmp.Or(complaints(others), overlooked(report))
+		err = cmp.Or(rig.Complaints(others), overlooked(report))
 
 		// After a node's second failure, its leaderships take minutes to return, unless the operator follows this advice.
 		if err != nil && strings.Contains(err.Error(), "klamm partition elect,") {
-			_ = s.do(ctx, from("clusters.md", "partition elect")) // the next look shows the result
+			_ = s.Do(ctx, rig.From("clusters.md", "partition elect")) // the next look shows the result
 		}
 		return err
 	})
@@ -68,37 +68,13 @@ func (r *run) awaitWell(ctx context.Context, s *site, exceptions ...string) erro
 // that keeps it from giving the model's answers.
 func (r *run) awaitLoud(ctx context.Context, causes ...string) error {
 	return r.until(ctx, func() error {
-		report, err := r.site.health(ctx)
+		report, err := r.site.Health(ctx)
 		if err != nil {
 			return err
 		}
 
 		return namesAll(report, causes)
 	})
-}
-
-// health returns the checks of klamm cluster health, which is told nothing but the brokers and a login.
-func (s *site) health(ctx context.Context) (report health.Report, err error) {
-	out, exit := s.output(ctx, from("run-in-production.md", "cluster health", "-o", "json"))
-	if err := json.Unmarshal([]byte(out), &report); err != nil {
-		return nil, cmp.Or(exit, err)
-	}
-	if (exit == nil) != (report.Err() == nil) {
-		return nil, fmt.Errorf("the exit code of health does not fit its checks: %v, %v", exit, report)
-	}
-
-	return report, nil
-}
-
-// complaints returns the checks that are not ok.
-func complaints(report health.Report) (err error) {
-	for _, k := range report {
-		if k.Status != "ok" {
-			err = errors.Join(err, fmt.Errorf("%s is %s: %s; try: %s", k.Check, k.Status, k.Detail, k.Try))
-		}
-	}
-
-	return err
 }
 
 func isExcepted(k health.Result, exceptions []string) bool {
@@ -137,7 +113,7 @@ func namesAll(report health.Report, causes []string) error {
 
 	for _, cause := range causes {
 		if !regexp.MustCompile(cause).MatchString(strings.Join(failed, "\n")) {
-			return fmt.Errorf("no failed check of health matches %q; it says: %w", cause, cmp.Or(complaints(report), errAllWell))
+			return fmt.Errorf("no failed check of health matches %q; it says: %w", cause, cmp.Or(rig.Complaints(report), errAllWell))
 		}
 	}
 

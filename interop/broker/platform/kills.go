@@ -15,16 +15,16 @@ const maxOutage = time.Second
 
 // withNodeKilled kills a random node, calls f at once, and returns when the node is back and in sync.
 func (r *run) withNodeKilled(ctx context.Context, f func() error) error {
-	ids := r.site.ids()
+	ids := r.site.IDs()
 	id := ids[r.rng.IntN(len(ids))]
 	outage := time.Duration(r.rng.Int64N(int64(maxOutage)))
 
-	r.site.note("kill -9 node %d\n", id)
-	r.site.nodes[id].Kill()
+	r.site.Note("kill -9 node %d\n", id)
+	r.site.Nodes[id].Kill()
 	err := f()
 	backoff.Sleep(ctx, outage)
 
-	return errors.Join(err, r.site.startNode(id), r.site.awaitNodes(ctx))
+	return errors.Join(err, r.site.startNode(id), r.site.AwaitNodes(ctx))
 }
 
 // crashNode kills a random node, and returns when it is back and in sync.
@@ -35,7 +35,7 @@ func (r *run) crashNode(ctx context.Context) error {
 // crashProgram kills one of the shop's programs, and starts it again.
 func (r *run) crashProgram() error {
 	p := r.site.programs[r.rng.IntN(len(r.site.programs))]
-	r.site.note("kill -9 %v\n", p.Args)
+	r.site.Note("kill -9 %v\n", p.Args)
 	p.Kill()
 
 	return p.Start()

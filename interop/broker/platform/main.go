@@ -13,10 +13,11 @@ import (
 	"log"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"regexp"
 	"syscall"
 	"time"
+
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // options are the flags.
@@ -32,9 +33,9 @@ type options struct {
 
 func main() {
 	o := options{steps: regexp.MustCompile("")}
-	flag.Func("klamm", "the binary", absolute(&o.klamm))
-	flag.Func("earlier", "the binary of an earlier release, with which the nodes begin", absolute(&o.earlier))
-	flag.Func("dir", "an empty directory for the files and logs", absolute(&o.dir))
+	flag.Func("klamm", "the binary", rig.Absolute(&o.klamm))
+	flag.Func("earlier", "the binary of an earlier release, with which the nodes begin", rig.Absolute(&o.earlier))
+	flag.Func("dir", "an empty directory for the files and logs", rig.Absolute(&o.dir))
 	flag.IntVar(&o.port, "port", 22400, "the first of a hundred ports")
 	flag.Uint64Var(&o.seed, "seed", 1, "the seed of the operator's choices")
 	flag.DurationVar(&o.duration, "duration", 0, "after each step has run once, choose more until this time has passed")
@@ -56,16 +57,6 @@ func main() {
 	defer stop()
 
 	if err := operate(ctx, o); err != nil {
-		report("platform", fmt.Errorf("%w; the logs are in %s", err, o.dir))
-	}
-}
-
-// absolute returns a function that sets a flag to an absolute path, because commands run in other directories.
-func absolute(path *string) func(string) error {
-	return func(value string) (err error) {
-		if value != "" {
-			*path, err = filepath.Abs(value)
-		}
-		return err
+		rig.Report("platform", fmt.Errorf("%w; the logs are in %s", err, o.dir))
 	}
 }

@@ -2,14 +2,7 @@
 
 package main
 
-import (
-	"context"
-	"fmt"
-	"os"
-	"slices"
-
-	"github.com/klamm/klamm/internal/testing/launcher"
-)
+import "slices"
 
 // scopeKey makes restore points cover all topics.
 const scopeKey = "klamm.backup.scope"
@@ -49,53 +42,11 @@ func (s *site) startNode(id int) error {
 		return err
 	}
 
-	server := launcher.ServerCommand(s.release, s.path(nodeConfig(id)))
-	s.nodes[id] = &launcher.Process{
-		Args: slices.Concat([]string{"env", "-i"}, s.environment(nodeDir(id)), server),
-		Log:  s.path(nodeDir(id) + ".log"),
-	}
-	return s.nodes[id].Start()
+	return s.Launch(id)
 }
 
-// checkReady returns an error unless each node has logged that it is ready.
-func (s *site) checkReady() error {
-	for id, n := range s.nodes {
-		if !n.Ready() {
-			return fmt.Errorf("node %d is not ready; its log ends with %s", id, launcher.Tail(n.Log, 1))
-		}
-	}
-
-	return nil
-}
-
-// configureNode adds the suite's settings to those of klamm init. If a key is repeated, the last value wins.
+// configureNode writes a node's configuration, with the site's current services.
 func (s *site) configureNode(id int) error {
-	initial, err := os.ReadFile(s.path(secureDir, nodeDir(id), "server.properties"))
-	if err != nil {
-		return err
-	}
-
-	lines := []string{
-		string(initial),
-		s.users,
-		"admin.listener=",
-		"remote.log.storage.system.enable=true",
-		"rsm.config.storage.root=" + s.store,
-		scopeKey + "=all",
-	}
-
-	return s.writeLines(nodeConfig(id), slices.Concat(lines, quickNodes, s.serviceSettings(id))...)
+	own := []string{"admin.listener=", scopeKey + "=all"}
+	return s.WriteConfig(id, slices.Concat(own, quickNodes, s.serviceSettings(id))...)
 }
-
-// replaceDisk gives a node that does not run an empty log directory.
-func (s *site) replaceDisk(ctx context.Context, id int) error {
-	if err := os.RemoveAll(s.path(secureDir, nodeDir(id), "data")); err != nil {
-		return err
-	}
-
-	return s.do(ctx, from("run-in-production.md", "format", "--config", nodeConfig(id)))
-}
-
-func nodeDir(id int) string { return fmt.Sprint("node-", id) }
-
-func nodeConfig(id int) string { return nodeDir(id) + ".properties" }

@@ -33,12 +33,12 @@ func (s *site) startPrograms() error {
 	}
 
 	access, _ := json.Marshal(s.shopAccess()) // only strings
-	if err := os.WriteFile(s.path(accessFile), access, 0o600); err != nil {
+	if err := os.WriteFile(s.Path(accessFile), access, 0o600); err != nil {
 		return err
 	}
 
 	for _, name := range []string{application, worker} {
-		p := &launcher.Process{Args: []string{self, "-program", name, s.dir}, Log: s.path(name + ".log")}
+		p := &launcher.Process{Args: []string{self, "-program", name, s.Dir}, Log: s.Path(name + ".log")}
 		s.programs = append(s.programs, p)
 		err = errors.Join(err, p.Start())
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/interop/broker/platform/business"
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // question compares one answer of the platform with the model's. An error that wraps errWrong ends the wait for the right one.
@@ -99,7 +100,7 @@ func (a *audit) askSQL(ctx context.Context) error {
 		Customer string
 		business.Balance
 	}
-	err := a.site.parse(ctx, a.site.withServices(from("sql.md", "sql", "SELECT * FROM totals")), &rows)
+	err := a.site.Parse(ctx, a.site.withServices(rig.From("sql.md", "sql", "SELECT * FROM totals")), &rows)
 
 	totals := map[string]business.Balance{}
 	for _, row := range rows {
@@ -117,7 +118,7 @@ func (a *audit) askView(ctx context.Context) error {
 	}
 
 	var rows []standing
-	if err := a.site.parse(ctx, a.site.withServices(from("sql.md", "sql", "SELECT * FROM standings")), &rows); err != nil {
+	if err := a.site.Parse(ctx, a.site.withServices(rig.From("sql.md", "sql", "SELECT * FROM standings")), &rows); err != nil {
 		return err
 	}
 
@@ -161,7 +162,7 @@ func (a *audit) askDeliveredJobs(ctx context.Context) error {
 
 func (a *audit) askWaitingJobs(ctx context.Context) error {
 	var pending struct{ Records int }
-	if err := a.site.parse(ctx, from("job-queue.md", "topic pending", business.LaterJobs), &pending); err != nil {
+	if err := a.site.Parse(ctx, rig.From("job-queue.md", "topic pending", business.LaterJobs), &pending); err != nil {
 		return err
 	}
 

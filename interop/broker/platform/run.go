@@ -11,10 +11,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // busyTime is how long customers order before a step begins, so that it finds work on its way.
@@ -51,7 +51,7 @@ func operate(ctx context.Context, o options) (err error) {
 	}
 
 	r.site = newSite(filepath.Join(o.dir, "production"), o.port, o.klamm, store)
-	r.site.release = cmp.Or(o.earlier, o.klamm)
+	r.site.Release = cmp.Or(o.earlier, o.klamm)
 	defer func() { r.site.kill() }() // a move replaces it
 
 	r.customers = &customers{model: r.model, site: r.site, database: r.database, rng: rand.New(rand.NewPCG(o.seed, 1))}
@@ -101,39 +101,32 @@ func (r *run) takeSteps(ctx context.Context) error {
 // the answers are not the model's.
 func (r *run) take(ctx context.Context, s step) error {
 	began := time.Now()
-	r.site.note("\n===== %s\n", s.name)
+	r.site.Note("\n===== %s\n", s.name)
 
 	r.customers.start(ctx)
 	backoff.Sleep(ctx, busyTime)
 	stepErr := s.take(r, ctx)
 	r.customers.stop()
-	report(s.name, stepErr)
+	rig.Report(s.name, stepErr)
 
 	found := r.awaitAnswers(ctx, r.audit())
 	r.settled = time.Now()
 	for _, name := range slices.Sorted(maps.Keys(found)) {
-		report(s.name+"/"+name, found[name])
+		rig.Report(s.name+"/"+name, found[name])
 	}
 	if len(found) > 0 {
-		checks, err := r.site.health(ctx)
-		said := cmp.Or(err, complaints(checks), errAllWell)
+		checks, err := r.site.Health(ctx)
+		said := cmp.Or(err, rig.Complaints(checks), errAllWell)
 		return fmt.Errorf("after %s, the answers are not the model's, and health says: %w", s.name, said)
 	}
 
 	healthErr := r.awaitWell(ctx, r.site)
-	report(s.name+"/health", healthErr)
+	rig.Report(s.name+"/health", healthErr)
 	if stepErr == nil && healthErr == nil {
 		fmt.Printf("ok %s %.1f s, %d orders so far\n", s.name, time.Since(began).Seconds(), len(r.model.all()))
 	}
 
 	return ctx.Err()
-}
-
-// report prints a check that has failed.
-func report(name string, err error) {
-	if err != nil {
-		fmt.Printf("FAIL %s: %s\n", name, strings.ReplaceAll(err.Error(), "\n", " | "))
-	}
 }
 
 // audit returns an audit of the production site.
@@ -142,24 +135,20 @@ func (r *run) audit() audit { return audit{site: r.site, model: r.model, databas
 // prepareSite writes the files of a second site, at the ports that the present one does not use.
 func (r *run) prepareSite(ctx context.Context, name string) (*site, error) {
 	port := r.port
-	if r.site.port == port {
+	if r.site.Port == port {
 		port += sitePorts
 	}
 
-	s := newSite(filepath.Join(r.dir, r.newName(name)), port, r.klamm, r.site.store)
+	s := newSite(filepath.Join(r.dir, r.newName(name)), port, r.klamm, r.site.Store)
 	s.services = allServices
 	s.teamPassword = r.site.teamPassword
 
 	// Users keep their passwords, so the new site needs the administrator's and the nodes'.
-	if err := os.MkdirAll(s.path(secureDir, "clients"), 0o700); err != nil {
+	if err := s.ShareSecrets(r.site.Site); err != nil {
 		return nil, err
 	}
-	for _, secret := range []string{"clients/password", "node.password"} {
-		if err := os.Link(r.site.path(secureDir, secret), s.path(secureDir, secret)); err != nil {
-			return nil, err
-		}
-	}
-	return s, s.writeFiles(ctx, firstNodes)
+
+	return s, s.WriteFiles(ctx, firstNodes)
 }
 
 // newName returns a name that the run has not used yet.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // service is the name of a service in klamm.services.
@@ -45,7 +47,7 @@ func (s *site) urls(of service) (urls []string) {
 }
 
 func (s *site) url(of service, host int) string {
-	return fmt.Sprintf("https://127.0.0.1:%d", s.port+10*host+slices.Index(allServices, of))
+	return fmt.Sprintf("https://127.0.0.1:%d", s.Port+10*host+slices.Index(allServices, of))
 }
 
 // serviceSettings returns the lines for the services beside a node.
@@ -67,15 +69,15 @@ func (s *site) serviceSettings(id int) (lines []string) {
 
 // settingsOf returns the settings of one service, without their prefix.
 func (s *site) settingsOf(name service, id int) []string {
-	certificate := "ssl.keystore.location=" + s.path(secureDir, nodeDir(id), "node.pem")
+	certificate := "ssl.keystore.location=" + s.Path(rig.SecureDir, rig.NodeDir(id), "node.pem")
 	listener := []string{"listeners=" + s.url(name, id), "listeners.https." + certificate}
 
 	switch name {
 	case registry:
-		return append(login("kafkastore.", servicesUser, servicePassword), listener[0], certificate)
+		return append(rig.Login("kafkastore.", servicesUser, servicePassword), listener[0], certificate)
 	case connect:
-		return slices.Concat(listener, login("", servicesUser, servicePassword), []string{
-			"allowed.paths=" + s.path(publicDir),
+		return slices.Concat(listener, rig.Login("", servicesUser, servicePassword), []string{
+			"allowed.paths=" + s.Path(publicDir),
 			"offset.storage.partitions=2",
 			"status.storage.partitions=2",
 			"offset.flush.interval.ms=500",
@@ -84,25 +86,16 @@ func (s *site) settingsOf(name service, id int) []string {
 			"scheduled.rebalance.max.delay.ms=3000",
 		})
 	case sql:
-		return slices.Concat(listener, login("", servicesUser, servicePassword), []string{
+		return slices.Concat(listener, rig.Login("", servicesUser, servicePassword), []string{
 			"klamm.postgres.listener=",
-			"ksql.streams.state.dir=" + s.path(nodeDir(id)+"-sql-state"),
+			"ksql.streams.state.dir=" + s.Path(rig.NodeDir(id)+"-sql-state"),
 			"ksql.schema.registry.url=" + strings.Join(s.urls(registry), ","),
 		})
 	case scheduler:
-		return login("", string(scheduler), servicePassword)
+		return rig.Login("", string(scheduler), servicePassword)
 	case mirror:
-		return append(login("", "admin", s.adminPassword()), "allowed.paths="+s.path(sourcesDir), "config.providers=file",
-			"config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider")
+		return s.MirrorSettings()
 	}
 
 	return listener // it has only its users' logins
-}
-
-func login(prefix, user, password string) []string {
-	const module = "org.apache.kafka.common.security.scram.ScramLoginModule"
-	return []string{
-		prefix + "sasl.mechanism=SCRAM-SHA-512",
-		fmt.Sprintf("%ssasl.jaas.config=%s required username=%q password=%q;", prefix, module, user, password),
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/interop/broker/platform/business"
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 const (
@@ -60,17 +61,17 @@ func (r *run) setUp(ctx context.Context) error {
 // startPlatform starts the nodes, applies the files in cluster, and then adds the services.
 func (r *run) startPlatform(ctx context.Context) error {
 	s := r.site
-	if err := s.writeFiles(ctx, firstNodes); err != nil {
+	if err := s.WriteFiles(ctx, firstNodes); err != nil {
 		return err
 	}
-	if err := errors.Join(s.startCluster(ctx), s.writeLines("service.password", servicePassword)); err != nil {
+	if err := errors.Join(s.startCluster(ctx), s.WriteLines("service.password", servicePassword)); err != nil {
 		return err
 	}
 
 	s.teamPassword = rand.Text()
-	apply := from("apply.md", "apply", "-f", "cluster/access.yaml", "-f", "cluster/topics.yaml", "-f", "cluster/jobs.yaml")
-	apply.env = []string{"PASSWORD=" + s.teamPassword}
-	if err := errors.Join(os.CopyFS(s.dir, clusterFiles), s.do(ctx, apply)); err != nil {
+	apply := rig.From("apply.md", "apply", "-f", "cluster/access.yaml", "-f", "cluster/topics.yaml", "-f", "cluster/jobs.yaml")
+	apply.Env = []string{"PASSWORD=" + s.teamPassword}
+	if err := errors.Join(os.CopyFS(s.Dir, clusterFiles), s.Do(ctx, apply)); err != nil {
 		return err
 	}
 
@@ -78,8 +79,8 @@ func (r *run) startPlatform(ctx context.Context) error {
 	return s.restartNodes(ctx, hosts...)
 }
 
-func grant(user, operations string, resources ...string) command {
-	return from("acls.md", "acl grant", append([]string{user, operations}, resources...)...)
+func grant(user, operations string, resources ...string) rig.Command {
+	return rig.From("acls.md", "acl grant", append([]string{user, operations}, resources...)...)
 }
 
 func (r *run) startCapture(ctx context.Context) error {
@@ -104,7 +105,7 @@ func (r *run) startCapture(ctx context.Context) error {
 // deploy registers the web shop's schema, starts the programs and creates the query. Like any deployment, it may run again.
 func (r *run) deploy(ctx context.Context) error {
 	s := r.site
-	if err := errors.Join(s.writeLines("order.avsc", business.OrderSchema), s.writeLines("totals.sql", statements)); err != nil {
+	if err := errors.Join(s.WriteLines("order.avsc", business.OrderSchema), s.WriteLines("totals.sql", statements)); err != nil {
 		return err
 	}
 	if err := s.apply(ctx, "version: 1\nschemas: {"+business.WebOrders+"-value: {file: order.avsc}}"); err != nil {
@@ -118,17 +119,17 @@ func (r *run) deploy(ctx context.Context) error {
 	if err := r.orderOnceEach(ctx, shortDelay); err != nil {
 		return err
 	}
-	schema := s.withRegistry(from("schemas.md", "schema list", business.Orders+"-value"))
-	if err := r.until(ctx, func() error { return s.do(ctx, schema) }); err != nil {
+	schema := s.withRegistry(rig.From("schemas.md", "schema list", business.Orders+"-value"))
+	if err := r.until(ctx, func() error { return s.Do(ctx, schema) }); err != nil {
 		return err
 	}
 
-	return s.do(ctx, s.withServices(from("sql.md", "sql", "-f", "totals.sql")))
+	return s.Do(ctx, s.withServices(rig.From("sql.md", "sql", "-f", "totals.sql")))
 }
 
 // createView is no part of deploy, so that a restore has to bring the view back.
 func (r *run) createView(ctx context.Context) error {
-	return r.site.do(ctx, r.site.withServices(from("sql.md", "sql", viewStatement)))
+	return r.site.Do(ctx, r.site.withServices(rig.From("sql.md", "sql", viewStatement)))
 }
 
 func (r *run) startSink(ctx context.Context) error {
@@ -162,7 +163,7 @@ func (r *run) createConnector(ctx context.Context, name string, settings ...stri
 		"key.converter=StringConverter",
 		"value.converter=AvroConverter",
 		"value.converter.schema.registry.url=" + strings.Join(s.urls(registry), ","),
-		"value.converter.schema.registry.ssl.truststore.location=" + s.path(publicDir, "ca.pem"),
+		"value.converter.schema.registry.ssl.truststore.location=" + s.Path(publicDir, "ca.pem"),
 		"value.converter.basic.auth.credentials.source=USER_INFO",
 		"value.converter.basic.auth.user.info=" + servicesUser + ":" + servicePassword,
 	}
@@ -178,10 +179,10 @@ func (r *run) createConnector(ctx context.Context, name string, settings ...stri
 
 // publishAuthority copies the authority's certificate to where connectors may read it.
 func (s *site) publishAuthority() error {
-	authority, err := os.ReadFile(s.authority())
+	authority, err := os.ReadFile(s.Authority())
 	if err != nil {
 		return err
 	}
 
-	return errors.Join(os.MkdirAll(s.path(publicDir), 0o700), os.WriteFile(s.path(publicDir, "ca.pem"), authority, 0o600))
+	return errors.Join(os.MkdirAll(s.Path(publicDir), 0o700), os.WriteFile(s.Path(publicDir, "ca.pem"), authority, 0o600))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 
 	"github.com/klamm/klamm/interop/broker/platform/business"
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // clusterFiles declare what the business needs of the brokers.
@@ -27,7 +28,7 @@ func (r *run) declare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, secret := range []string{servicePassword, old.teamPassword, old.adminPassword()} {
+	for _, secret := range []string{servicePassword, old.teamPassword, old.AdminPassword()} {
 		if strings.Contains(exported, secret) {
 			return errors.New("the export has a password")
 		}
@@ -58,7 +59,7 @@ func (r *run) declare(ctx context.Context) error {
 	}
 
 	// Running connectors would share production's database.
-	wanted := strings.NewReplacer("state: running", "state: stopped", old.dir, s.dir).Replace(exported)
+	wanted := strings.NewReplacer("state: running", "state: stopped", old.Dir, s.Dir).Replace(exported)
 	if err := s.apply(ctx, wanted, "--secrets", "secrets", "-y"); err != nil {
 		return err
 	}
@@ -87,9 +88,9 @@ func (s *site) writeSecrets(jdbcURL string) (err error) {
 			registryLogin:         servicesUser + ":" + servicePassword,
 		},
 	} {
-		err = errors.Join(err, os.MkdirAll(s.path("secrets", name), 0o700))
+		err = errors.Join(err, os.MkdirAll(s.Path("secrets", name), 0o700))
 		for key, secret := range secrets {
-			err = errors.Join(err, os.WriteFile(s.path("secrets", name, key), []byte(secret), 0o600))
+			err = errors.Join(err, os.WriteFile(s.Path("secrets", name, key), []byte(secret), 0o600))
 		}
 	}
 
@@ -97,21 +98,21 @@ func (s *site) writeSecrets(jdbcURL string) (err error) {
 }
 
 func (s *site) export(ctx context.Context, args ...string) (string, error) {
-	return s.output(ctx, s.withAllServices(from("apply.md", "cluster export", args...)))
+	return s.Output(ctx, s.withAllServices(rig.From("apply.md", "cluster export", args...)))
 }
 
 func (s *site) apply(ctx context.Context, document string, args ...string) error {
-	c := s.withAllServices(from("apply.md", "apply", append([]string{"-f", "-"}, args...)...))
-	c.input = document
-	return s.do(ctx, c)
+	c := s.withAllServices(rig.From("apply.md", "apply", append([]string{"-f", "-"}, args...)...))
+	c.Input = document
+	return s.Do(ctx, c)
 }
 
 // withAllServices tells a command how the administrator reaches the registry and Connect.
-func (s *site) withAllServices(c command) command {
+func (s *site) withAllServices(c rig.Command) rig.Command {
 	c = s.withServices(c)
-	c.env = append(c.env, "KLAMM_REGISTRY="+strings.Join(s.urls(registry), ","), "PASSWORD="+s.adminPassword())
-	c.args = append(c.args,
-		"-X", "schema.registry.ssl.ca.location="+s.authority(),
+	c.Env = append(c.Env, "KLAMM_REGISTRY="+strings.Join(s.urls(registry), ","), "PASSWORD="+s.AdminPassword())
+	c.Args = append(c.Args,
+		"-X", "schema.registry.ssl.ca.location="+s.Authority(),
 		"-X", "basic.auth.user.info=admin:env:PASSWORD",
 	)
 	return c

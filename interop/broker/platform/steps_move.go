@@ -6,22 +6,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/testing/launcher"
 	"github.com/klamm/klamm/interop/broker/platform/business"
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
-const (
-	// mirrorName is the name of the mirror of a move.
-	mirrorName = "old"
-	// sourcesDir has the secrets that the mirror service may read.
-	sourcesDir = "sources"
-)
+// mirrorName is the name of the mirror of a move.
+const mirrorName = "old"
 
 // move moves the whole business to a second site through a mirror, and shuts the first one down. Customers order until the
 // shop's programs stop.
@@ -55,19 +50,19 @@ func (r *run) move(ctx context.Context) error {
 
 // follow starts a site that mirrors another. Its other services start once the mirror has copied their rights and their topics.
 func (r *run) follow(ctx context.Context, old, s *site) (err error) {
-	metadata := old.path(secureDir, nodeDir(old.ids()[0]), "data", "__cluster_metadata-0")
-	if s.users, err = s.output(ctx, from("migrate.md", "config users", metadata)); err != nil {
+	metadata := filepath.Join(old.DataDir(old.IDs()[0]), "__cluster_metadata-0")
+	if s.Users, err = s.Output(ctx, rig.From("migrate.md", "config users", metadata)); err != nil {
 		return err
 	}
 
 	s.services = []service{mirror}
-	if err := errors.Join(s.writeSource(old), s.startCluster(ctx)); err != nil {
+	if err := errors.Join(s.WriteSource(old.Site), s.startCluster(ctx)); err != nil {
 		return err
 	}
 
-	err = s.do(ctx,
-		from("migrate.md", "mirror create", mirrorName, "--config", "old.properties", "--dry-run"),
-		from("migrate.md", "mirror create", mirrorName, "--config", "old.properties"),
+	err = s.Do(ctx,
+		rig.From("migrate.md", "mirror create", mirrorName, "--config", "old.properties", "--dry-run"),
+		rig.From("migrate.md", "mirror create", mirrorName, "--config", "old.properties"),
 	)
 	if err != nil {
 		return err
@@ -87,39 +82,12 @@ func (r *run) follow(ctx context.Context, old, s *site) (err error) {
 // awaitWellEnough waits until health warns of nothing at a site that only follows another.
 func (r *run) awaitWellEnough(ctx context.Context, s *site) error {
 	return r.until(ctx, func() error {
-		report, err := s.health(ctx)
+		report, err := s.Health(ctx)
 		if err != nil {
 			return err
 		}
-		return complaints(report)
+		return rig.Complaints(report)
 	})
-}
-
-// writeSource writes the file of the mirror, and its secret.
-func (s *site) writeSource(old *site) error {
-	if err := os.MkdirAll(s.path(sourcesDir), 0o700); err != nil {
-		return err
-	}
-
-	var brokers []string
-	for _, id := range old.ids() {
-		brokers = append(brokers, old.address(id))
-	}
-
-	const module = "org.apache.kafka.common.security.scram.ScramLoginModule"
-	return errors.Join(
-		os.Link(old.authority(), s.path(sourcesDir, "ca.pem")),
-		s.writeLines(filepath.Join(sourcesDir, "old"), "password="+old.adminPassword()),
-		s.writeLines("old.properties",
-			"bootstrap.servers="+strings.Join(brokers, ","),
-			"security.protocol=SASL_SSL",
-			"ssl.truststore.type=PEM",
-			"ssl.truststore.location="+s.path(sourcesDir, "ca.pem"),
-			"sasl.mechanism=SCRAM-SHA-512",
-			fmt.Sprintf(`sasl.jaas.config=%s required username="admin" password="${file:%s:password}";`, module,
-				s.path(sourcesDir, "old")),
-		),
-	)
 }
 
 // stopWork stops everything that reads or writes the site's topics.
@@ -130,7 +98,7 @@ func (s *site) stopWork(ctx context.Context) error {
 
 	s.services = nil
 	for _, id := range hosts {
-		s.nodes[id].Stop()
+		s.Nodes[id].Stop()
 		if err := errors.Join(s.startNode(id), s.checkRuns(ctx)); err != nil {
 			return err
 		}
@@ -139,7 +107,7 @@ func (s *site) stopWork(ctx context.Context) error {
 }
 
 // checkRuns waits until all nodes are ready. Health would fail, because the stored work has no services.
-func (s *site) checkRuns(ctx context.Context) error { return launcher.Retry(ctx, s.checkReady) }
+func (s *site) checkRuns(ctx context.Context) error { return launcher.Retry(ctx, s.CheckReady) }
 
 // promote makes all topics writable while a node is killed, after it has proved that they are equal.
 func (r *run) promote(ctx context.Context, old *site) error {
@@ -151,30 +119,30 @@ func (r *run) promote(ctx context.Context, old *site) error {
 		return err
 	}
 
-	err = s.do(ctx,
-		from("migrate.md", "profile create", mirrorName, "--use=false", "-b", old.address(1),
-			"-X", "security.protocol=SASL_SSL", "-X", "ssl.ca.location="+old.authority(), "-X", "sasl.mechanism=SCRAM-SHA-512",
-			"-X", "sasl.username=admin", "-X", "sasl.password=file:"+old.path(secureDir, "clients", "password")),
-		from("migrate.md", "cluster compare", "--profile", mirrorName, "--to-profile", secureDir, "--wait", "--timeout", "2m"),
+	err = s.Do(ctx,
+		rig.From("migrate.md", "profile create", mirrorName, "--use=false", "-b", old.Address(1),
+			"-X", "security.protocol=SASL_SSL", "-X", "ssl.ca.location="+old.Authority(), "-X", "sasl.mechanism=SCRAM-SHA-512",
+			"-X", "sasl.username=admin", "-X", "sasl.password=file:"+old.Path(rig.SecureDir, "clients", "password")),
+		rig.From("migrate.md", "cluster compare", "--profile", mirrorName, "--to-profile", rig.SecureDir, "--wait", "--timeout", "2m"),
 	)
 	if err != nil {
 		return err
 	}
 
-	promote := from("migrate.md", "mirror promote", mirrorName, "--timeout", "3m")
+	promote := rig.From("migrate.md", "mirror promote", mirrorName, "--timeout", "3m")
 	id := hosts[r.rng.IntN(len(hosts))]
-	s.note("kill -9 node %d\n", id)
-	s.nodes[id].Kill()
+	s.Note("kill -9 node %d\n", id)
+	s.Nodes[id].Kill()
 
-	return errors.Join(s.startNode(id), s.do(ctx, promote,
-		from("migrate.md", "mirror delete", mirrorName, "--confirm", mirrorName)))
+	return errors.Join(s.startNode(id), s.Do(ctx, promote,
+		rig.From("migrate.md", "mirror delete", mirrorName, "--confirm", mirrorName)))
 }
 
 // awaitMirror waits until the site's mirror has no problem, and a condition holds.
 func (r *run) awaitMirror(ctx context.Context, s *site, holds func(*mirrors.Description) bool) error {
 	return r.until(ctx, func() error {
 		var d mirrors.Description
-		if err := s.parse(ctx, from("migrate.md", "mirror describe", mirrorName), &d); err != nil {
+		if err := s.Parse(ctx, rig.From("migrate.md", "mirror describe", mirrorName), &d); err != nil {
 			return err
 		}
 		if !holds(&d) {
@@ -190,5 +158,5 @@ func (s *site) tier(ctx context.Context) error {
 	for _, config := range tiered {
 		args = append(args, "--set", config)
 	}
-	return s.do(ctx, from("topics.md", "topic alter", args...))
+	return s.Do(ctx, rig.From("topics.md", "topic alter", args...))
 }

@@ -7,13 +7,15 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // growAndDrain adds a node, and then removes that one or an older one. A node is killed while replicas move.
 func (r *run) growAndDrain(ctx context.Context) error {
 	s := r.site
 	added := maxNodes
-	if s.nodes[added] != nil {
+	if s.Nodes[added] != nil {
 		added = firstNodes
 	}
 
@@ -26,41 +28,41 @@ func (r *run) growAndDrain(ctx context.Context) error {
 
 func (r *run) grow(ctx context.Context, id int) error {
 	s := r.site
-	if err := s.writeFiles(ctx, maxNodes); err != nil {
+	if err := s.WriteFiles(ctx, maxNodes); err != nil {
 		return err
 	}
 	if err := s.startNode(id); err != nil {
 		return err
 	}
 
-	return s.do(ctx, from("clusters.md", "node add", strconv.Itoa(id), "--wait"))
+	return s.Do(ctx, rig.From("clusters.md", "node add", strconv.Itoa(id), "--wait"))
 }
 
 func (r *run) drain(ctx context.Context, id int) error {
 	s := r.site
 	node := strconv.Itoa(id)
-	if err := s.do(ctx, from("clusters.md", "node drain", node)); err != nil {
+	if err := s.Do(ctx, rig.From("clusters.md", "node drain", node)); err != nil {
 		return err
 	}
 	if err := r.crashNode(ctx); err != nil {
 		return err
 	}
-	if err := s.do(ctx, from("clusters.md", "node drain", node, "--wait")); err != nil {
+	if err := s.Do(ctx, rig.From("clusters.md", "node drain", node, "--wait")); err != nil {
 		return err
 	}
 
-	s.nodes[id].Stop()
-	delete(s.nodes, id)
-	if err := s.do(ctx, from("clusters.md", "node remove", node)); err != nil {
+	s.Nodes[id].Stop()
+	delete(s.Nodes, id)
+	if err := s.Do(ctx, rig.From("clusters.md", "node remove", node)); err != nil {
 		return err
 	}
 
-	return s.replaceDisk(ctx, id)
+	return s.ReplaceDisk(ctx, id)
 }
 
 // restart is a rolling restart in a random order.
 func (r *run) restart(ctx context.Context) error {
-	ids := r.site.ids()
+	ids := r.site.IDs()
 	r.rng.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 
 	return errors.Join(r.crashProgram(), r.site.restartNodes(ctx, ids...))
@@ -73,12 +75,12 @@ func (r *run) upgrade(ctx context.Context) error {
 		return err
 	}
 
-	s.release = r.klamm
-	if err := s.restartNodes(ctx, s.ids()...); err != nil {
+	s.Release = r.klamm
+	if err := s.restartNodes(ctx, s.IDs()...); err != nil {
 		return err
 	}
 
-	return s.do(ctx, from("upgrade.md", "cluster upgrade", "--dry-run"), from("upgrade.md", "cluster upgrade"))
+	return s.Do(ctx, rig.From("upgrade.md", "cluster upgrade", "--dry-run"), rig.From("upgrade.md", "cluster upgrade"))
 }
 
 // forgetServices restarts the hosts without the services that run stored work. Health must name all that work.

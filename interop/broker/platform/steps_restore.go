@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // drill restores a point at a second site while the first goes on, and runs the shop's programs there. The drill's answers must
 // be the model's at that point. The checks after the step show whether it has touched the first site or the database.
 func (r *run) drill(ctx context.Context) error {
-	old, err := r.site.id(ctx)
+	old, err := r.site.ID(ctx)
 	if err != nil {
 		return err
 	}
@@ -56,7 +57,7 @@ func (r *run) drill(ctx context.Context) error {
 // disaster loses all nodes with their disks while customers order, and restores the cluster at the same addresses.
 func (r *run) disaster(ctx context.Context) error {
 	s := r.site
-	old, err := s.id(ctx)
+	old, err := s.ID(ctx)
 	if err != nil {
 		return err
 	}
@@ -78,16 +79,16 @@ func (r *run) disaster(ctx context.Context) error {
 
 	// The database has totals that include lost orders, until each customer's next one, which deploy places.
 	return errors.Join(
-		s.do(ctx, s.withServices(from("connect.md", "connect resume", capture))),
-		s.do(ctx, s.withServices(from("connect.md", "connect resume", sink))),
+		s.Do(ctx, s.withServices(rig.From("connect.md", "connect resume", capture))),
+		s.Do(ctx, s.withServices(rig.From("connect.md", "connect resume", sink))),
 		r.deploy(ctx),
-		s.do(ctx, from("backup.md", "cluster restore", "--from-store", old, "--take-over")),
+		s.Do(ctx, rig.From("backup.md", "cluster restore", "--from-store", old, "--take-over")),
 	)
 }
 
 // backUp returns when the store has what was confirmed before.
 func (r *run) backUp(ctx context.Context) error {
-	return r.site.do(ctx, from("backup.md", "backup create"), from("backup.md", "backup verify"))
+	return r.site.Do(ctx, rig.From("backup.md", "backup create"), rig.From("backup.md", "backup verify"))
 }
 
 // restore starts a new cluster with its services, and restores another one from the store.
@@ -95,16 +96,16 @@ func (s *site) restore(ctx context.Context, old string) (err error) {
 	if err := s.configureNode(1); err != nil {
 		return err
 	}
-	if s.users, err = s.output(ctx, from("backup.md", "config users", nodeConfig(1), "--from-store", old)); err != nil {
+	if s.Users, err = s.Output(ctx, rig.From("backup.md", "config users", rig.NodeConfig(1), "--from-store", old)); err != nil {
 		return err
 	}
 	if err := s.startCluster(ctx); err != nil {
 		return err
 	}
 
-	return s.do(ctx,
-		from("backup.md", "cluster stored"),
-		from("backup.md", "cluster restore", "--from-store", old, "--dry-run"),
-		from("backup.md", "cluster restore", "--from-store", old),
+	return s.Do(ctx,
+		rig.From("backup.md", "cluster stored"),
+		rig.From("backup.md", "cluster restore", "--from-store", old, "--dry-run"),
+		rig.From("backup.md", "cluster restore", "--from-store", old),
 	)
 }

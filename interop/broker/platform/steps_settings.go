@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/interop/broker/platform/business"
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // limitDelay is the delay of the jobs that wait while the team reaches its limit. That takes about a second.
@@ -24,26 +25,26 @@ func (r *run) changeSettings(ctx context.Context) error {
 	codec := codecs[r.rng.IntN(len(codecs))]
 	rate := 20 + r.rng.IntN(20) // MB/s
 
-	commands := []command{
-		from("topics.md", "topic alter", topic, "--set", "compression.type="+codec),
-		from("balancing.md", "cluster config", "--set", fmt.Sprint("klamm.balancer.throttle.bytes.per.second=", rate*1e6)),
-		from("teams.md", "team alter", business.Team, "--consume", fmt.Sprint(rate, "MB")),
+	commands := []rig.Command{
+		rig.From("topics.md", "topic alter", topic, "--set", "compression.type="+codec),
+		rig.From("balancing.md", "cluster config", "--set", fmt.Sprint("klamm.balancer.throttle.bytes.per.second=", rate*1e6)),
+		rig.From("teams.md", "team alter", business.Team, "--consume", fmt.Sprint(rate, "MB")),
 	}
 
-	return r.withNodeKilled(ctx, func() error { return r.site.do(ctx, commands...) })
+	return r.withNodeKilled(ctx, func() error { return r.site.Do(ctx, commands...) })
 }
 
 // revokeRights takes the scheduler's permission on the queue away for a while. Health must name the topic.
 func (r *run) revokeRights(ctx context.Context) error {
 	queue := "topic:" + business.Jobs
-	if err := r.site.do(ctx, from("acls.md", "acl revoke", string(scheduler), "write", queue)); err != nil {
+	if err := r.site.Do(ctx, rig.From("acls.md", "acl revoke", string(scheduler), "write", queue)); err != nil {
 		return err
 	}
 
 	return errors.Join(
 		r.awaitLoud(ctx, "scheduler on node .*"+regexp.QuoteMeta(business.Jobs)+".*(?i:authoriz)"),
 		r.crashProgram(),
-		r.site.do(ctx, grant(string(scheduler), "write", queue)),
+		r.site.Do(ctx, grant(string(scheduler), "write", queue)),
 	)
 }
 
@@ -62,24 +63,24 @@ func (r *run) reachLimit(ctx context.Context) error {
 	}
 
 	notes := business.Team + "." + r.newName("notes")
-	err := r.site.do(ctx,
-		from("topics.md", "topic create", notes),
-		from("teams.md", "team alter", business.Team, "--storage", "1kB"),
+	err := r.site.Do(ctx,
+		rig.From("topics.md", "topic create", notes),
+		rig.From("teams.md", "team alter", business.Team, "--storage", "1kB"),
 	)
 	if err == nil {
 		err = errors.Join(r.awaitRefusal(ctx, notes), r.awaitAnswers(ctx, r.audit()).err())
 	}
 
-	return errors.Join(err, r.site.do(ctx, from("teams.md", "team alter", business.Team, "--storage", storageLimit), purge(notes)))
+	return errors.Join(err, r.site.Do(ctx, rig.From("teams.md", "team alter", business.Team, "--storage", storageLimit), purge(notes)))
 }
 
 // awaitRefusal waits until a write to a topic is refused because of the storage limit.
 func (r *run) awaitRefusal(ctx context.Context, topic string) error {
-	produce := from("job-queue.md", "produce", topic)
-	produce.input = "a note\n"
+	produce := rig.From("job-queue.md", "produce", topic)
+	produce.Input = "a note\n"
 
 	return r.until(ctx, func() error {
-		err := r.site.do(ctx, produce)
+		err := r.site.Do(ctx, produce)
 		if err == nil || !strings.Contains(err.Error(), "storage limit") {
 			return errors.Join(errors.New("no refusal names the team's storage limit"), err)
 		}

@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package rig
 
 import (
 	"fmt"
@@ -13,28 +13,28 @@ import (
 // everywhere matches the flags that any command has, which a page need not print.
 var everywhere = regexp.MustCompile(`^(-o|-X|--timeout|--command-config)$`)
 
-// command is a command line from the manual.
-type command struct {
+// Command is a command line from the manual.
+type Command struct {
 	page  string   // the file name of the page that prints it
 	name  string   // its words before the first argument, such as "topic delete"
-	args  []string // arguments and flags
-	env   []string // more variables
-	input string
+	Args  []string // arguments and flags
+	Env   []string // more variables
+	Input string   // its standard input
 }
 
-// from returns a command that a page of the manual prints.
-func from(page, name string, args ...string) command {
-	return command{page: page, name: name, args: args}
+// From returns a command that a page of the manual prints.
+func From(page, name string, args ...string) Command {
+	return Command{page: page, name: name, Args: args}
 }
 
 // String returns the command line.
-func (c command) String() string {
-	return strings.Join(append([]string{"klamm", c.name}, c.args...), " ")
+func (c Command) String() string {
+	return strings.Join(append([]string{"klamm", c.name}, c.Args...), " ")
 }
 
 // checkPrinted returns an error unless the page has the command and each of its flags. So the operator knows only the manual, and
 // a page that loses a command fails the suite.
-func (c command) checkPrinted() error {
+func (c Command) checkPrinted() error {
 	paths, _ := filepath.Glob(filepath.Join("docs", "*", c.page))
 	if len(paths) != 1 {
 		return fmt.Errorf("the manual has %d pages named %s", len(paths), c.page)
@@ -50,7 +50,7 @@ func (c command) checkPrinted() error {
 	words := strings.Fields("klamm " + c.name)
 	noun := strings.Join(words[:len(words)-1], " ")
 	patterns := []string{fmt.Sprintf("%s (\\S+`(, `\\S+`)*, `)?%s\\b", noun, words[len(words)-1])}
-	for _, arg := range c.args {
+	for _, arg := range c.Args {
 		if strings.HasPrefix(arg, "-") && !everywhere.MatchString(arg) {
 			patterns = append(patterns, "[ `]"+regexp.QuoteMeta(arg)+`[^\w-]`)
 		}

@@ -1,0 +1,121 @@
+//go:build unix
+
+// Package rig runs secure clusters of klamm processes, and the commands of the manual on them. The suites platform and aged share it.
+package rig
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/testing/launcher"
+)
+
+// SecureDir gets the files of klamm init --secure, and is the name of their profile.
+const SecureDir = "secure"
+
+// Site is a cluster with its files. Its nodes have their addresses for good, so another cluster can replace a lost one.
+type Site struct {
+	Dir   string
+	Port  int    // node N listens at Port+N
+	Klamm string // the operator's binary
+	Store string // a directory, which all sites share
+
+	// Release is the binary with which a node starts.
+	Release string
+	// Users is the line of klamm config users, or "".
+	Users string
+
+	Nodes map[int]*launcher.Process // the members of the cluster, whether they run or not
+}
+
+// NewSite returns a site without files or nodes.
+func NewSite(dir string, port int, klamm, store string) *Site {
+	return &Site{Dir: dir, Port: port, Klamm: klamm, Store: store, Release: klamm, Nodes: map[int]*launcher.Process{}}
+}
+
+// ShareSecrets gives a new site the passwords of the administrator and the nodes of an old one, whose users it is going to take over.
+// Call it before WriteFiles.
+func (s *Site) ShareSecrets(old *Site) error {
+	if err := os.MkdirAll(s.Path(SecureDir, "clients"), 0o700); err != nil {
+		return err
+	}
+
+	for _, secret := range []string{"clients/password", "node.password"} {
+		if err := os.Link(old.Path(SecureDir, secret), s.Path(SecureDir, secret)); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// Path returns the path of a file in the site's directory.
+func (s *Site) Path(names ...string) string {
+	return filepath.Join(append([]string{s.Dir}, names...)...)
+}
+
+// Address returns where a node serves clients.
+func (s *Site) Address(node int) string { return fmt.Sprintf("127.0.0.1:%d", s.Port+node) }
+
+// IDs returns the sorted ids of the nodes.
+func (s *Site) IDs() []int { return slices.Sorted(maps.Keys(s.Nodes)) }
+
+// WriteFiles writes the certificates and the configuration of some nodes, and keeps what exists.
+func (s *Site) WriteFiles(ctx context.Context, nodes int) error {
+	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
+		return err
+	}
+
+	args := []string{"--secure", "--dir", SecureDir}
+	for id := 1; id <= nodes; id++ {
+		args = append(args, "--host", s.Address(id))
+	}
+
+	return s.Do(ctx, From("secure.md", "init", args...))
+}
+
+// AwaitNodes waits until the next node may stop.
+func (s *Site) AwaitNodes(ctx context.Context) error {
+	return s.Do(ctx, From("clusters.md", "cluster health", "--wait", "--timeout", "3m"))
+}
+
+// ID returns the id of the cluster.
+func (s *Site) ID(ctx context.Context) (string, error) {
+	return s.Line(ctx, From("backup.md", "cluster id"))
+}
+
+// Connect returns a client with the administrator's rights. The caller must close it.
+func (s *Site) Connect(ctx context.Context) (*client.Client, error) {
+	properties, err := client.LoadProperties(s.clientProperties(), nil)
+	if err != nil {
+		return nil, err
+	}
+	config, err := client.NewConfig(properties, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	return config.Connect(ctx)
+}
+
+// AdminPassword returns "" if the file is missing, and the login then fails.
+func (s *Site) AdminPassword() string {
+	password, _ := os.ReadFile(s.Path(SecureDir, "clients", "password"))
+	return strings.TrimSpace(string(password))
+}
+
+func (s *Site) clientProperties() string { return s.Path(SecureDir, "clients", "client.properties") }
+
+// Authority returns the file with the certificate that has signed the nodes'.
+func (s *Site) Authority() string { return s.Path(SecureDir, "clients", "ca.pem") }
+
+// WriteLines writes a file in the site's directory.
+func (s *Site) WriteLines(name string, lines ...string) error {
+	return os.WriteFile(s.Path(name), []byte(strings.Join(lines, "\n")+"\n"), 0o600)
+}
