@@ -221,30 +221,42 @@ func PrintTable[T any](w io.Writer, wide bool, items []T, columns []Column[T]) e
 }
 
 func (l *anyList) printTable(w io.Writer, wide bool) error {
-	rows := make([][]string, 1+len(l.items))
-	raw := make([]map[string]json.RawMessage, len(l.items))
-	for i, it := range l.items {
-		var err error
-		if raw[i], err = fields(it); err != nil {
+	columns := slices.DeleteFunc(slices.Clone(l.columns), func(c anyColumn) bool { return c.Wide && !wide })
+
+	header := make([]string, len(columns))
+	shown := make([]bool, len(columns))
+	for j, col := range columns {
+		header[j] = strings.ToUpper(strings.ReplaceAll(col.Name, "_", " "))
+		shown[j] = !col.Sparse
+	}
+
+	// Only the cells are kept. An item's fields take many times their memory, and a table may have a million rows.
+	rows := append(make([][]string, 0, 1+len(l.items)), header)
+	for i, item := range l.items {
+		raw, err := fields(item)
+		if err != nil {
 			return err
 		}
+
+		row := make([]string, len(columns))
+		for j, col := range columns {
+			row[j] = col.cell(i, raw)
+			shown[j] = shown[j] || row[j] != "-"
+		}
+		rows = append(rows, row)
 	}
-	for _, col := range l.columns {
-		cells := []string{strings.ToUpper(strings.ReplaceAll(col.Name, "_", " "))}
-		for i := range l.items {
-			cells = append(cells, col.cell(i, raw[i]))
-		}
-		if col.Wide && !wide || col.Sparse && !slices.ContainsFunc(cells[1:], func(s string) bool { return s != "-" }) {
-			continue
-		}
-		for i, cell := range cells {
-			rows[i] = append(rows[i], cell)
-		}
-	}
+
 	t := NewTable(w)
 	for _, row := range rows {
-		t.Row(row...)
+		cells := row[:0]
+		for j, cell := range row {
+			if shown[j] {
+				cells = append(cells, cell)
+			}
+		}
+		t.Row(cells...)
 	}
+
 	return t.Flush()
 }
 

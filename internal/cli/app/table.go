@@ -1,6 +1,8 @@
 package app
 
 import (
+	"bufio"
+	"cmp"
 	"io"
 	"slices"
 	"strings"
@@ -38,7 +40,9 @@ func (t *Table) Row(cells ...string) {
 
 // Flush writes the table.
 func (t *Table) Flush() error {
-	w := tabwriter.NewWriter(t.w, 0, 8, columnGap, ' ', 0)
+	// A tabwriter writes each cell and each run of spaces separately.
+	out := bufio.NewWriter(t.w)
+	w := tabwriter.NewWriter(out, 0, 8, columnGap, ' ', 0)
 	limits := t.limits()
 	for _, row := range t.rows {
 		lines := make([][]string, len(row))
@@ -60,7 +64,7 @@ func (t *Table) Flush() error {
 		}
 	}
 	t.rows = nil
-	return w.Flush()
+	return cmp.Or(w.Flush(), out.Flush())
 }
 
 // limits returns the width of each column, the widest ones narrowed until the table fits the terminal or no column can

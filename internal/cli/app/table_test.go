@@ -44,3 +44,27 @@ func TestATableFitsItsTerminalWithoutBreakingWords(t *testing.T) {
 		t.Error("a tiny or a wide terminal changes more than line breaks")
 	}
 }
+
+// writeCounter counts calls of Write, each of which is a system call on standard output.
+type writeCounter struct{ writes, bytes int }
+
+func (c *writeCounter) Write(p []byte) (int, error) {
+	c.writes++
+	c.bytes += len(p)
+	return len(p), nil
+}
+
+func TestALongTableIsWrittenInLargePieces(t *testing.T) {
+	var out writeCounter
+	table := NewTable(&out)
+	for range 10_000 {
+		table.Row("billing", "orders", "17")
+	}
+	if err := table.Flush(); err != nil {
+		t.Fatal(err)
+	}
+
+	if out.bytes == 0 || out.writes > out.bytes/1000 {
+		t.Errorf("%d bytes took %d writes", out.bytes, out.writes)
+	}
+}
