@@ -120,12 +120,14 @@ func (c *cluster) survey(ctx context.Context, names []string, deep Depth) (pages
 		c.describe(ctx, part, byName, &fails)
 	}
 	var there, gone []string
+	seen := map[string]bool{}
 	for _, n := range names {
 		switch p, ok := byName[n]; {
 		case !ok:
 			gone = append(gone, n)
-		case p != nil && !slices.Contains(there, n):
+		case p != nil && !seen[n]:
 			there = append(there, n)
+			seen[n] = true
 		}
 	}
 	fails = append(fails, c.missing(ctx, gone)...)
@@ -246,51 +248,60 @@ func newMember(id string, instance *string, clientID, host string, as []Assignme
 
 // committed adds the committed offsets of groups, and partitions that members read without a committed offset.
 func (c *cluster) committed(ctx context.Context, names []string, by map[string]*Description, fails *[]*failure.Error) {
-	for part := range slices.Chunk(names, atOnce) {
-		got := c.cl.Admin.FetchManyOffsets(ctx, slices.Clone(part)...)
-		for _, n := range part {
-			res, ok := got[n]
-			err := res.Err
-			if !ok {
-				err = kerr.CoordinatorNotAvailable
-			}
-			if err != nil {
-				by[n] = nil
-				*fails = append(*fails, failure.Wrap(err, "could not read the offsets of group %s", n))
-				continue
-			}
-			by[n].addOffsets(res.Fetched)
+	for name, fetched := range c.cl.Committed(ctx, names) {
+		if fetched.Err != nil {
+			by[name] = nil
+			*fails = append(*fails, failure.Wrap(fetched.Err, "could not read the offsets of group %s", name))
+			continue
 		}
+		by[name].addOffsets(fetched.Commits)
 	}
 }
 
-// addOffsets combines committed offsets with the partitions of the members.
-func (p *Description) addOffsets(fetched kadm.OffsetResponses) {
-	rows := map[Partition]Offset{}
-	fetched.Each(func(o kadm.OffsetResponse) {
-		if o.Err != nil || o.At < 0 {
-			return
-		}
-		rows[Partition{o.Topic, o.Partition}] = Offset{
-			Topic: o.Topic, Partition: o.Partition, Committed: o.At, Start: -1, End: -1, Lag: -1, Metadata: o.Metadata, LeaderEpoch: o.LeaderEpoch,
-		}
-	})
+// addOffsets combines sorted commits with the partitions of the members.
+func (p *Description) addOffsets(commits []client.Commit) {
+	p.Offsets = make([]Offset, 0, len(commits))
+	for _, c := range commits {
+		o := unknownOffset(Partition{c.Topic, c.Partition})
+		o.Committed = c.Offset
+		o.Metadata = c.Metadata
+		o.LeaderEpoch = c.LeaderEpoch
+		p.Offsets = append(p.Offsets, o)
+	}
+
+	if len(p.Members) > 0 {
+		p.addOwners()
+	}
+}
+
+// addOwners notes which member reads each partition, and adds the partitions that have no committed offset.
+func (p *Description) addOwners() {
+	rows := make(map[Partition]int, len(p.Offsets))
+	for i, o := range p.Offsets {
+		rows[o.Key()] = i
+	}
+
 	for _, m := range p.Members {
 		for _, a := range m.Assigned {
-			for _, i := range a.Partitions {
-				key := Partition{a.Topic, i}
-				r, ok := rows[key]
-				if !ok {
-					r = Offset{Topic: a.Topic, Partition: i, Committed: -1, Start: -1, End: -1, Lag: -1, LeaderEpoch: -1}
+			for _, index := range a.Partitions {
+				key := Partition{a.Topic, index}
+				if _, ok := rows[key]; !ok {
+					rows[key] = len(p.Offsets)
+					p.Offsets = append(p.Offsets, unknownOffset(key))
 				}
-				r.MemberID, r.ClientID, r.Host = m.MemberID, m.ClientID, m.Host
-				rows[key] = r
+
+				o := &p.Offsets[rows[key]]
+				o.MemberID, o.ClientID, o.Host = m.MemberID, m.ClientID, m.Host
 			}
 		}
 	}
-	for _, key := range sortedKeys(rows) {
-		p.Offsets = append(p.Offsets, rows[key])
-	}
+
+	slices.SortFunc(p.Offsets, func(x, y Offset) int { return x.Key().compare(y.Key()) })
+}
+
+// unknownOffset returns the state of a partition about which nothing is known yet.
+func unknownOffset(p Partition) Offset {
+	return Offset{Topic: p.Topic, Partition: p.Index, Committed: -1, Start: -1, End: -1, Lag: -1, LeaderEpoch: -1}
 }
 
 // Measure adds the ranges of the logs and the lag to descriptions that have only committed offsets.
