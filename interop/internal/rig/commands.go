@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// commandTimeout guards against a command that hangs.
-const commandTimeout = 4 * time.Minute
+// maxShown is how many bytes of a command line or of its output go into the log or an error.
+const maxShown = 16 << 10
 
 // Do runs commands one after another, until one fails.
 func (s *Site) Do(ctx context.Context, commands ...Command) error {
@@ -34,7 +34,7 @@ func (s *Site) Output(ctx context.Context, c Command) (string, error) {
 		return "", err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.CommandTimeout)
 	defer cancel()
 
 	var stdout, stderr bytes.Buffer
@@ -51,9 +51,10 @@ func (s *Site) Output(ctx context.Context, c Command) (string, error) {
 	began := time.Now()
 	err := process.Run()
 	took := time.Since(began).Round(time.Millisecond)
-	s.Note("%s $ %s\n%s%s[%v after %s]\n", began.Format(time.TimeOnly), c, &stdout, &stderr, err, took)
+	messages := shorten(stderr.String())
+	s.Note("%s $ %s\n%s%s[%v after %s]\n", began.Format(time.TimeOnly), c, shorten(stdout.String()), messages, err, took)
 	if err != nil {
-		return stdout.String(), fmt.Errorf("%s: %w: %s", c, err, strings.TrimSpace(stderr.String()))
+		return stdout.String(), fmt.Errorf("%s: %w: %s", c, err, strings.TrimSpace(messages))
 	}
 
 	return stdout.String(), nil
@@ -89,4 +90,13 @@ func (s *Site) Note(format string, args ...any) {
 		_, _ = fmt.Fprintf(log, format, args...)
 		_ = log.Close()
 	}
+}
+
+// shorten leaves out the middle of a long text.
+func shorten(text string) string {
+	if len(text) <= maxShown {
+		return text
+	}
+
+	return text[:maxShown/2] + " [...] " + text[len(text)-maxShown/2:]
 }

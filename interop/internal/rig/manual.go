@@ -10,6 +10,9 @@ import (
 	"strings"
 )
 
+// CommandsPage lists all commands, without the name of the program.
+const CommandsPage = "commands.md"
+
 // everywhere matches the flags that any command has, which a page need not print.
 var everywhere = regexp.MustCompile(`^(-o|-X|--timeout|--command-config)$`)
 
@@ -29,7 +32,7 @@ func From(page, name string, args ...string) Command {
 
 // String returns the command line.
 func (c Command) String() string {
-	return strings.Join(append([]string{"klamm", c.name}, c.Args...), " ")
+	return shorten(strings.Join(append([]string{"klamm", c.name}, c.Args...), " "))
 }
 
 // checkPrinted returns an error unless the page has the command and each of its flags. So the operator knows only the manual, and
@@ -48,6 +51,9 @@ func (c Command) checkPrinted() error {
 
 	// A list of subcommands, as in `klamm connect pause`, `resume`, names the noun once.
 	words := strings.Fields("klamm " + c.name)
+	if c.page == CommandsPage {
+		words = words[1:]
+	}
 	noun := strings.Join(words[:len(words)-1], " ")
 	patterns := []string{fmt.Sprintf("%s (\\S+`(, `\\S+`)*, `)?%s\\b", noun, words[len(words)-1])}
 	for _, arg := range c.Args {

@@ -22,8 +22,8 @@ func (s *Site) MirrorSettings() []string {
 	)
 }
 
-// WriteSource writes old.properties, the file of a mirror of another site, and its secret.
-func (s *Site) WriteSource(old *Site) error {
+// WriteSource writes old.properties, the file of a mirror of another site with more settings, and its secret.
+func (s *Site) WriteSource(old *Site, settings ...string) error {
 	if err := os.MkdirAll(s.Path(sourcesDir), 0o700); err != nil {
 		return err
 	}
@@ -34,17 +34,18 @@ func (s *Site) WriteSource(old *Site) error {
 	}
 
 	const module = "org.apache.kafka.common.security.scram.ScramLoginModule"
+	connection := []string{
+		"bootstrap.servers=" + strings.Join(brokers, ","),
+		"security.protocol=SASL_SSL",
+		"ssl.truststore.type=PEM",
+		"ssl.truststore.location=" + s.Path(sourcesDir, "ca.pem"),
+		"sasl.mechanism=SCRAM-SHA-512",
+		fmt.Sprintf(`sasl.jaas.config=%s required username="admin" password="${file:%s:password}";`, module, s.Path(sourcesDir, "old")),
+	}
+
 	return errors.Join(
 		os.Link(old.Authority(), s.Path(sourcesDir, "ca.pem")),
 		s.WriteLines(filepath.Join(sourcesDir, "old"), "password="+old.AdminPassword()),
-		s.WriteLines("old.properties",
-			"bootstrap.servers="+strings.Join(brokers, ","),
-			"security.protocol=SASL_SSL",
-			"ssl.truststore.type=PEM",
-			"ssl.truststore.location="+s.Path(sourcesDir, "ca.pem"),
-			"sasl.mechanism=SCRAM-SHA-512",
-			fmt.Sprintf(`sasl.jaas.config=%s required username="admin" password="${file:%s:password}";`, module,
-				s.Path(sourcesDir, "old")),
-		),
+		s.WriteLines("old.properties", append(connection, settings...)...),
 	)
 }

@@ -1,6 +1,7 @@
 //go:build unix
 
-// Package rig runs secure clusters of klamm processes, and the commands of the manual on them. The suites platform and aged share it.
+// Package rig runs secure clusters of klamm processes, and the commands of the manual on them.
+// The suites platform and aged share it.
 package rig
 
 import (
@@ -11,6 +12,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/testing/launcher"
@@ -30,17 +34,27 @@ type Site struct {
 	Release string
 	// Users is the line of klamm config users, or "".
 	Users string
+	// CommandTimeout guards against a command that hangs.
+	CommandTimeout time.Duration
 
 	Nodes map[int]*launcher.Process // the members of the cluster, whether they run or not
 }
 
 // NewSite returns a site without files or nodes.
 func NewSite(dir string, port int, klamm, store string) *Site {
-	return &Site{Dir: dir, Port: port, Klamm: klamm, Store: store, Release: klamm, Nodes: map[int]*launcher.Process{}}
+	return &Site{
+		Dir:            dir,
+		Port:           port,
+		Klamm:          klamm,
+		Store:          store,
+		Release:        klamm,
+		CommandTimeout: 4 * time.Minute,
+		Nodes:          map[int]*launcher.Process{},
+	}
 }
 
-// ShareSecrets gives a new site the passwords of the administrator and the nodes of an old one, whose users it is going to take over.
-// Call it before WriteFiles.
+// ShareSecrets gives a new site the passwords of the administrator and the nodes of an old one, whose users it is going to
+// take over. Call it before WriteFiles.
 func (s *Site) ShareSecrets(old *Site) error {
 	if err := os.MkdirAll(s.Path(SecureDir, "clients"), 0o700); err != nil {
 		return err
@@ -82,7 +96,9 @@ func (s *Site) WriteFiles(ctx context.Context, nodes int) error {
 
 // AwaitNodes waits until the next node may stop.
 func (s *Site) AwaitNodes(ctx context.Context) error {
-	return s.Do(ctx, From("clusters.md", "cluster health", "--wait", "--timeout", "3m"))
+	// The command gives up before it is killed, so that it can say why.
+	timeout := s.CommandTimeout * 3 / 4
+	return s.Do(ctx, From("clusters.md", "cluster health", "--wait", "--timeout", timeout.String()))
 }
 
 // ID returns the id of the cluster.
@@ -91,7 +107,7 @@ func (s *Site) ID(ctx context.Context) (string, error) {
 }
 
 // Connect returns a client with the administrator's rights. The caller must close it.
-func (s *Site) Connect(ctx context.Context) (*client.Client, error) {
+func (s *Site) Connect(ctx context.Context, options ...kgo.Opt) (*client.Client, error) {
 	properties, err := client.LoadProperties(s.clientProperties(), nil)
 	if err != nil {
 		return nil, err
@@ -101,7 +117,7 @@ func (s *Site) Connect(ctx context.Context) (*client.Client, error) {
 		return nil, err
 	}
 
-	return config.Connect(ctx)
+	return config.Connect(ctx, options...)
 }
 
 // AdminPassword returns "" if the file is missing, and the login then fails.

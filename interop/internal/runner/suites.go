@@ -190,6 +190,11 @@ var suites = []suite{
 		long:  []string{"DURATION=30m", "LAST=a393710e"},
 	},
 	{
+		name: "aged", folder: "broker/aged", seconds: 110, klammOnly: true, alone: true,
+		needs: []*need{linux},
+		long:  []string{"PERCENT=100", "COMPARE=true", "LAST=a393710e"},
+	},
+	{
 		name: "compat", folder: "compat", seconds: 60, klammOnly: true,
 		needs: []*need{history, namespaces, kcat, program("curl", "curl")},
 		short: []string{
