@@ -54,8 +54,10 @@ func (p *Partition) position(epoch int32) (position, error) {
 		return position{}, err
 	}
 	b := p.Log().Bounds()
-	return position{end: b.End, flushed: p.log.flushedEnd(b), start: b.Start, watermark: p.state.Watermark(), epoch: p.Log().LastEpoch(),
-		leaderEpoch: epoch, cuts: p.Cuts()}, nil
+	return position{
+		end: b.End, flushed: p.log.flushedEnd(b), start: b.Start, watermark: p.state.Watermark(), epoch: p.Log().LastEpoch(),
+		leaderEpoch: epoch, cuts: p.Cuts(),
+	}, nil
 }
 
 // receive appends the records that a fetch from at has returned, exactly as the

@@ -39,7 +39,9 @@ type mover struct {
 func newMover(s *Set) *mover {
 	return &mover{
 		s: s, wake: make(chan struct{}, 1), news: make(chan struct{}, 1), asking: make(chan struct{}, 1),
-		wanted: make(map[*Partition]*moveOrder), untold: make(map[commitlog.ID]wire.UUID), preferred: make(map[commitlog.ID]*commitlog.Dir),
+		wanted:    make(map[*Partition]*moveOrder),
+		untold:    make(map[commitlog.ID]wire.UUID),
+		preferred: make(map[commitlog.ID]*commitlog.Dir),
 	}
 }
 

@@ -37,11 +37,15 @@ func (v *validator) prepare(e *Produced, opts *commitlog.Options, o *AppendOptio
 	case len(e.Records) == 0 && e.Multi:
 		// Old producers may send an empty set. There is nothing to append and nothing wrong.
 	case len(e.Records) == 0:
-		e.Entry.Err = code.Errorf(code.InvalidRecord, "no records for %s-%d; Produce v3 and later carries exactly one batch for each partition", v.topic, v.index)
+		e.Entry.Err = code.Errorf(code.InvalidRecord,
+			"no records for %s-%d; Produce v3 and later carries exactly one batch for each partition",
+			v.topic, v.index)
 	case magic == 2:
 		e.Entry.Err = v.prepareBatches(e, opts, o)
 	case (magic == 0 || magic == 1) && !e.Multi:
-		e.Entry.Err = code.Errorf(code.InvalidRecord, "the records for %s-%d have magic %d; Produce v3 and later carries magic 2", v.topic, v.index, magic)
+		e.Entry.Err = code.Errorf(code.InvalidRecord,
+			"the records for %s-%d have magic %d; Produce v3 and later carries magic 2",
+			v.topic, v.index, magic)
 	case magic == 0 || magic == 1:
 		e.Entry.Err = v.prepareOld(e, opts, o)
 	default:
@@ -64,13 +68,17 @@ func (v *validator) prepareBatches(e *Produced, opts *commitlog.Options, o *Appe
 			return code.Errorf(code.CorruptMessage, "batch for %s-%d: %v", v.topic, v.index, err)
 		}
 		if len(after) > 0 && !e.Multi {
-			return code.Errorf(code.InvalidRecord, "more than one batch for %s-%d; Produce v3 and later carries exactly one for each partition", v.topic, v.index)
+			return code.Errorf(code.InvalidRecord,
+				"more than one batch for %s-%d; Produce v3 and later carries exactly one for each partition",
+				v.topic, v.index)
 		}
 		if err := b.Check(); err != nil {
 			return err
 		}
 		if b.ProducerID() >= 0 && b.ProducerEpoch() < 0 {
-			return code.Errorf(code.InvalidProducerEpoch, "batch for %s-%d has producer id %d and epoch %d; epochs start at 0", v.topic, v.index, b.ProducerID(), b.ProducerEpoch())
+			return code.Errorf(code.InvalidProducerEpoch,
+				"batch for %s-%d has producer id %d and epoch %d; epochs start at 0",
+				v.topic, v.index, b.ProducerID(), b.ProducerEpoch())
 		}
 		if mirroring.IsMirrored(b.ProducerID()) {
 			return code.Errorf(code.InvalidRecord, "batch for %s-%d has producer id %d, which is reserved for mirrors; "+
