@@ -28,6 +28,7 @@ type logDirs struct {
 // open opens all directories. After an error, close closes those that were opened.
 func (l *logDirs) open(e environment) error {
 	cache := commitlog.NewTailCache(tailCacheBytes)
+	indexes := commitlog.NewIndexCache(commitlog.DefaultIndexBytes)
 	devices := new(iosched.Devices)
 
 	// A node that is alone has nobody to copy from, and keeps its files as they are for the log's return.
@@ -38,7 +39,7 @@ func (l *logDirs) open(e environment) error {
 	for _, dir := range e.cfg.Dirs() {
 		walDir, sharers := e.cfg.WALDir(dir)
 		o := commitlog.DirOptions{
-			ClusterID: e.identity.ClusterID, NodeID: e.cfg.NodeID, TailCache: cache, Devices: devices,
+			ClusterID: e.identity.ClusterID, NodeID: e.cfg.NodeID, TailCache: cache, Indexes: indexes, Devices: devices,
 			WALDir: walDir, WALSharers: sharers, WithoutWAL: withoutWAL,
 			RetentionCheckInterval: e.cfg.Duration("log.retention.check.interval.ms"),
 			Now:                    e.host.Now, Logger: e.loggers.Logger("commitlog"), Registerer: e.reg,

@@ -142,6 +142,8 @@ type appending struct {
 	flush  bool // Options.FlushMessages is reached
 	due    bool // the journal is too far behind
 	recent bool // klamm.recent is
+
+	unsaved *segment // whose index file is too far behind
 }
 
 func (a *appending) all(entries []*Entry) error {
@@ -295,6 +297,9 @@ func (a *appending) write() error {
 	l.store.eps = l.store.eps.note(a.epoch, a.from)
 	l.store.publish(s, a.sc.pieces, a.now, a.next)
 	l.txns.update(&l.prod)
+	if s.indexFile.known && s.size-int64(s.indexFile.last) >= unsavedAtAppend*minIndexInterval {
+		a.unsaved = s
+	}
 	// The next append must not touch pages that are being written.
 	l.writer.queueDirty(s, s.size-s.size%writebackStep, dirtyLimit(a.o))
 	l.store.st.Unlock()
@@ -351,6 +356,9 @@ func (a *appending) finish() error {
 	}
 	if a.recent {
 		l.noteRecent(1)
+	}
+	if a.unsaved != nil {
+		l.store.saveIndex(a.unsaved)
 	}
 	if a.rolled {
 		l.store.st.Lock()

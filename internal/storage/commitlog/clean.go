@@ -208,6 +208,7 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 		l.store.st.Lock()
 		defer l.store.st.Unlock()
 		l.store.segs = l.store.segs.replace(old, with)
+		l.d.indexes.grow(cap(with.index), indexEntrySize)
 		l.store.stale = true
 		l.reader.hints = nil
 		l.store.gen = max(l.store.gen, with.gen)

@@ -71,6 +71,9 @@ func (c *cleaning) each(s *segment, from, end int64, f func(b record.Batch, last
 		return err
 	}
 	defer h.release()
+	if from > s.base {
+		_ = c.store.needIndex(s, h, from, iosched.Bulk) // without it, the walk begins earlier
+	}
 	w := c.store.walkFrom(s, h, from, c.step)
 	pos, size := w.pos, w.end
 	defer w.close()
@@ -216,7 +219,7 @@ func (o *copyOf) add(b, left record.Batch) error {
 	if s.size+int64(len(left)) > maxSegmentBytes {
 		return fmt.Errorf("the cleaned segment would have more than %d bytes; lower segment.bytes", maxSegmentBytes)
 	}
-	s.note(s.size, left.BaseOffset(), left.MaxTimestamp(), minIndexInterval)
+	s.note(s.size, left.BaseOffset(), left.MaxTimestamp(), o.c.dir.d.indexInterval(o.c.o))
 	s.size += int64(len(left))
 	if o.original != nil {
 		return nil

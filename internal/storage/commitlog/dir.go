@@ -52,6 +52,8 @@ type DirOptions struct {
 	SyncAllMin int
 	// TailCache keeps the newest records of logs for their readers; nil means one of 16 MiB.
 	TailCache *TailCache
+	// Indexes is the memory budget for indexes and aborted transactions; nil means one of DefaultIndexBytes.
+	Indexes *IndexCache
 	// Devices has the schedulers, which directories on one device have to share; nil means that there is no other directory.
 	Devices *iosched.Devices
 	// CheckpointBytes is how much is appended to a log before the journal is updated, and so
@@ -84,6 +86,8 @@ type DirOptions struct {
 	// means 1 MiB.
 	recent int64
 
+	indexInterval int64 // replaces Options.IndexIntervalBytes, and may be smaller than minIndexInterval
+
 	prefill prefillPolicy // the zero value means defaultPrefill
 }
 
@@ -93,6 +97,9 @@ type hooks struct {
 
 	// These concern a separate write-ahead log.
 	noWALRecord, noCommitRecord, lostAsEmpty, abandonUnsynced, abandonUnrecorded bool
+
+	// These concern the cache files of segments.
+	staleIndex bool
 }
 
 func (h hooks) any() bool { return h != hooks{} }
@@ -109,6 +116,7 @@ type Dir struct {
 	recent  *journal // see recentFile
 	metrics *metrics
 	cache   *TailCache
+	indexes *IndexCache
 	codecs  *record.Codecs
 	hooks   hooks
 
@@ -205,6 +213,8 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 	d := &Dir{began: time.Now(), fs: f, path: dir, opt: o, meta: meta, lock: lock, cache: o.TailCache, hooks: o.hooks,
 		logs: map[string]*Log{}, options: map[Options]*Options{}, found: map[string]*Log{}, former: map[string]former{},
 		wake: make(chan struct{}, 1), failed: make(chan struct{}), logFailed: make(chan struct{}, 1), codecs: record.NewCodecs(1)}
+	d.indexes = o.Indexes
+	d.indexes.attach(d)
 	d.findDevices()
 	d.checkpointDue = make(chan struct{}, 1)
 	d.metrics = newMetrics(dir, deviceMetrics(d)...)
@@ -258,6 +268,9 @@ func (o DirOptions) normal() DirOptions {
 	}
 	if o.TailCache == nil {
 		o.TailCache = NewTailCache(16 << 20)
+	}
+	if o.Indexes == nil {
+		o.Indexes = NewIndexCache(DefaultIndexBytes)
 	}
 	def(&o.CheckpointBytes, 64<<20)
 	def(&o.BallastBytes, 4<<20)
@@ -726,6 +739,7 @@ func (d *Dir) Close() error {
 	for _, l := range logs {
 		l.close()
 	}
+	d.indexes.detach(d)
 	d.wal.Close()
 	d.dropUnusedWAL()
 	d.closeSeparateWAL()

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bytes"
+	"encoding/binary"
 	"testing"
 
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -50,14 +51,18 @@ func FuzzJournal(f *testing.F) {
 }
 
 func FuzzIndex(f *testing.F) {
-	mutate.Add(f, 100, appendIndex(nil, 5, 1<<20, []indexEntry{{1, 20000, 5}, {7, 50000, 9}}), int64(5), int64(1<<20))
+	first := appendIndexBlock(nil, 5, 0, 77, []indexEntry{{1, 20000, 5}, {7, 50000, 9}})
+	second := appendIndexBlock(first, 5, binary.BigEndian.Uint32(first[len(first)-4:]), 78, []indexEntry{{9, 70000, 9}})
+	mutate.Add(f, 100, second, int64(5), int64(1<<20))
 	f.Fuzz(func(t *testing.T, b []byte, base, size int64) {
-		if index, err := parseIndex(b, base, size); err == nil {
-			for i, e := range index {
-				if int64(e.pos) >= size || i > 0 && e.pos <= index[i-1].pos {
-					t.Fatalf("%+v", index)
-				}
+		index, blocks := parseIndex(b, base, size)
+		for i, e := range index {
+			if int64(e.pos) >= size || i > 0 && e.pos <= index[i-1].pos {
+				t.Fatalf("%+v", index)
 			}
+		}
+		if n := len(blocks); n > 0 && (blocks[n-1].entries != len(index) || blocks[n-1].file.size > int64(len(b))) {
+			t.Fatalf("%d entries in %+v", len(index), blocks)
 		}
 	})
 }

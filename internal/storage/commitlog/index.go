@@ -1,100 +1,101 @@
 package commitlog
 
 import (
-	"encoding/binary"
-	"errors"
-	"fmt"
-	"hash/crc32"
 	"io"
-	"io/fs"
+	"slices"
 
-	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
-// The index file of a sealed segment. docs/reference/format/segments.md has its format. It is a cache, and if it
-// is missing or wrong, the index is built from the segment.
+// How many entries an index may have beyond its file. An entry stands for at least 16 KiB of the segment, which the first read
+// after a crash has to walk.
 const (
-	indexMagic     = "KLIX\x01\x00\x00\x00"
-	indexHead      = 8 + 8 + 8 + 4 // magic, base, size of the segment, entries
-	indexEntrySize = 16
+	// unsavedAtCheckpoint is the number from which a checkpoint saves the index of an active segment.
+	unsavedAtCheckpoint = 16
+	// unsavedAtAppend is the number from which an append does.
+	unsavedAtAppend = 512
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// appendIndex appends the file's bytes to b.
-func appendIndex(b []byte, base, size int64, index []indexEntry) []byte {
-	from := len(b)
-	b = append(b, indexMagic...)
-	b = binary.BigEndian.AppendUint64(b, uint64(base))
-	b = binary.BigEndian.AppendUint64(b, uint64(size))
-	b = binary.BigEndian.AppendUint32(b, uint32(len(index)))
-	for _, e := range index {
-		b = binary.BigEndian.AppendUint32(b, e.rel)
-		b = binary.BigEndian.AppendUint32(b, e.pos)
-		b = binary.BigEndian.AppendUint64(b, uint64(e.time))
+// indexInterval returns the distance between two entries of an index.
+func (d *Dir) indexInterval(o *Options) int64 {
+	if d.opt.indexInterval > 0 {
+		return d.opt.indexInterval
 	}
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[from:], castagnoli))
+	return o.IndexIntervalBytes
 }
 
-var errIndex = errors.New("the index does not match its segment")
-
-// parseIndex returns the entries of an index file for the segment with this base and size. The
-// segment may have grown since the file was written.
-func parseIndex(b []byte, base, size int64) ([]indexEntry, error) {
-	if len(b) < indexHead+4 || string(b[:8]) != indexMagic {
-		return nil, errIndex
-	}
-	n := int64(binary.BigEndian.Uint32(b[24:]))
-	if int64(len(b)) != indexHead+n*indexEntrySize+4 ||
-		int64(binary.BigEndian.Uint64(b[8:])) != base || binary.BigEndian.Uint64(b[16:]) > uint64(size) ||
-		crc32.Checksum(b[:len(b)-4], castagnoli) != binary.BigEndian.Uint32(b[len(b)-4:]) {
-		return nil, errIndex
-	}
-	out := make([]indexEntry, n)
-	last := indexEntry{}
-	for i := range out {
-		e := b[indexHead+i*indexEntrySize:]
-		out[i] = indexEntry{binary.BigEndian.Uint32(e), binary.BigEndian.Uint32(e[4:]), int64(binary.BigEndian.Uint64(e[8:]))}
-		if out[i].pos <= last.pos || out[i].rel < last.rel || int64(out[i].pos) >= size {
-			return nil, errIndex
-		}
-		last = out[i]
-	}
-	return out, nil
-}
-
-// loadIndex loads the index of a segment from its file, or builds it from the segment.
-func (ss *segmentStore) loadIndex(s *segment, h *handle, class iosched.Class) error {
+// needIndex makes sure that the index of a segment is in memory from offset on. It may be evicted again at any time, which
+// only makes a walk begin earlier.
+func (ss *segmentStore) needIndex(s *segment, h *handle, offset int64, class iosched.Class) error {
 	ss.st.Lock()
-	size := s.size
+	indexed := s.indexedAt(offset)
+	s.used = ss.d.indexes.round.Load()
 	ss.st.Unlock()
-	probe := newSegment(s.segmentID)
-	probe.indexed = true
-	index, err := ss.dir().readIndex(s.segmentID, size)
-	fromFile := err == nil
-	if err != nil && !errors.Is(err, errIndex) && !errors.Is(err, fs.ErrNotExist) {
+
+	if indexed {
+		return nil
+	}
+	return ss.loadIndex(s, h, class)
+}
+
+// loadIndex completes the index of a segment. Memory has its end, the file its beginning, and the batches between them are read.
+func (ss *segmentStore) loadIndex(s *segment, h *handle, class iosched.Class) error {
+	ss.d.indexes.shrink()
+
+	ss.st.Lock()
+	size, inMemory, complete := s.size, s.index, s.indexed
+	before := s.indexFile
+	ss.st.Unlock()
+
+	index, file, err := ss.dir().readIndex(s.segmentID, h.f, size)
+	if err != nil {
 		return err
 	}
-	from, off := int64(0), s.base
-	if n := len(index); n > 0 {
-		// If the last entry is wrong, the file belongs to an earlier segment with this name.
-		last := index[n-1]
-		w := ss.walk(s, h, int64(last.pos), s.base, size, record.HeaderSize)
-		b, err := w.header()
-		if err == nil && b.BaseOffset() == s.base+int64(last.rel) {
-			probe.index, from, off = index, int64(last.pos), b.BaseOffset()
-			probe.greatest.time = last.time
-		} else {
-			fromFile = false
-		}
-		w.close()
+
+	until := size
+	if len(inMemory) > 0 {
+		until = int64(inMemory[0].pos)
 	}
-	interval := ss.opts.Load().IndexIntervalBytes
-	w := ss.walk(s, h, from, off, size, minIndexInterval)
+	if complete {
+		index = nil
+	} else if index, err = ss.walkIndex(s, h, index, until, size, class); err != nil {
+		return err
+	}
+
+	ss.st.Lock()
+	defer ss.st.Unlock()
+	if s.size < size { // it was truncated
+		return nil
+	}
+
+	// Appends and evictions may have changed both ends of s.index meanwhile.
+	index = continueIndex(continueIndex(index, inMemory), s.index)
+	ss.d.indexes.grow(cap(index)-cap(s.index), indexEntrySize)
+	s.index, s.indexed = index, true
+	s.used = ss.d.indexes.round.Load()
+	if s.indexFile == before {
+		s.indexFile = file
+	}
+	return nil
+}
+
+// walkIndex adds the entries for the batches between the last entry of index and the position until.
+func (ss *segmentStore) walkIndex(s *segment, h *handle, index []indexEntry, until, size int64, class iosched.Class) ([]indexEntry, error) {
+	probe := newSegment(s.segmentID)
+	probe.index, probe.indexed = index, true
+
+	from := indexEntry{time: -1}
+	if n := len(index); n > 0 {
+		from = index[n-1]
+	}
+	probe.greatest.time = from.time
+
+	interval := ss.d.indexInterval(ss.opts.Load())
+	w := ss.walk(s, h, int64(from.pos), s.base+int64(from.rel), size, minIndexInterval)
 	w.cold = ss.d.coldReads(class)
 	defer w.close()
-	for {
+
+	for w.pos < until {
 		b, err := w.header()
 		if err == io.EOF {
 			break
@@ -104,87 +105,144 @@ func (ss *segmentStore) loadIndex(s *segment, h *handle, class iosched.Class) er
 		}
 		if err != nil {
 			if err = ss.over(s, w, err); err != nil {
-				return err
+				return nil, err
 			}
 			continue
 		}
-		if w.pos > from || from == 0 {
-			probe.note(w.pos, b.BaseOffset(), b.MaxTimestamp(), interval)
-		} else {
-			probe.greatest.time = max(probe.greatest.time, b.MaxTimestamp())
-		}
+
+		probe.note(w.pos, b.BaseOffset(), b.MaxTimestamp(), interval)
 		w.next(b)
 	}
-	index = probe.index
+	return probe.index, nil
+}
+
+// continueIndex appends those of the later entries that follow the last entry of index.
+func continueIndex(index, later []indexEntry) []indexEntry {
+	if n := len(index); n > 0 {
+		later = entriesAfter(later, index[n-1].pos)
+	}
+	return append(index, later...)
+}
+
+// saveIndexes writes what the index files lack: all of it for sealed segments, and for the active one if it has that many
+// entries. It may wait for the device's scheduler. It ignores errors, because an index can always be built again.
+func (ss *segmentStore) saveIndexes(least int) {
+	ss.st.Lock()
+	var due, unknown segmentList
+	for i, s := range ss.segs {
+		if n := len(s.unsavedIndex()); n == 0 || n < least && i+1 == len(ss.segs) {
+			continue
+		}
+		due = append(due, s)
+		if !s.indexFile.known {
+			unknown = append(unknown, s)
+		}
+	}
+	ss.st.Unlock()
+
+	for _, s := range due {
+		h, err := ss.acquire(s)
+		if err != nil {
+			continue
+		}
+		if slices.Contains(unknown, s) {
+			_ = ss.loadIndex(s, h, iosched.Sync)
+		}
+		h.release()
+
+		ss.saveIndex(s)
+	}
+}
+
+// saveIndex appends a segment's unsaved entries to its index file, if it is known what the file has. It waits for nobody.
+func (ss *segmentStore) saveIndex(s *segment) {
+	if !ss.saving.TryLock() {
+		return
+	}
+	defer ss.saving.Unlock()
+
+	ss.st.Lock()
+	file, entries := s.indexFile, s.unsavedIndex()
+	wanted := file.known && len(entries) > 0 && !ss.deleted() && ss.segs.has(s)
+	ss.st.Unlock()
+	if !wanted {
+		return
+	}
+
+	h, err := ss.acquire(s)
+	if err != nil {
+		return
+	}
+	defer h.release()
+	extended, err := ss.dir().extendIndex(s.segmentID, h.f, file, entries)
+
 	ss.st.Lock()
 	defer ss.st.Unlock()
-	if s.indexed || s.size < size { // somebody was faster, or truncated the segment
-		return nil
+	if err == nil && s.indexFile == file { // otherwise a truncation or a load came between
+		s.indexFile = extended
 	}
-	// If the segment has grown, its last entries are missing. Then some searches take longer.
-	s.index, s.indexed = index, true
-	s.indexFile = s.indexFile && fromFile
-	return nil
 }
 
-func (p partitionDir) readIndex(id segmentID, size int64) ([]indexEntry, error) {
-	f, err := p.d.fs.Open(p.path(id.indexName()))
-	if err != nil {
-		return nil, err
+// greatestBefore returns the greatest timestamp of a segment's batches that begin before offset limit. It reads the batches
+// after at most two entries of the index.
+func (ss *segmentStore) greatestBefore(s *segment, h *handle, limit int64, class iosched.Class) (stamp, error) {
+	if err := ss.needIndex(s, h, s.base, class); err != nil {
+		return stamp{}, err
 	}
-	defer f.Close()
-	n, err := f.Size()
-	if err != nil {
-		return nil, err
+
+	ss.st.Lock()
+	index := s.index
+	if !s.indexed {
+		index = nil
 	}
-	if n > indexHead+4+indexEntrySize*(size/minIndexInterval+1) {
-		return nil, errIndex
+	ss.st.Unlock()
+
+	offsetOf := func(i int) int64 { return s.base + int64(index[i].rel) }
+	n := 0
+	for n < len(index) && offsetOf(n) < limit {
+		n++
 	}
-	b := make([]byte, n)
-	if m, err := f.ReadAt(b, 0); m < len(b) {
-		return nil, fmt.Errorf("%w: %w", errIndex, err)
+	if n == 0 {
+		return ss.greatestBetween(s, h, s.base, limit, class)
 	}
-	return parseIndex(b, id.base, size)
+
+	last, err := ss.greatestBetween(s, h, offsetOf(n-1), limit, class)
+	earlier := index[n-1].time
+	if err != nil || last.time > earlier || earlier < 0 {
+		return last, err
+	}
+
+	// The batch with that timestamp is just before the first entry that knows of it.
+	i := slices.IndexFunc(index, func(e indexEntry) bool { return e.time == earlier })
+	from := s.base
+	if i > 0 {
+		from = offsetOf(i - 1)
+	}
+	return ss.greatestBetween(s, h, from, offsetOf(i), class)
 }
 
-// writeIndexes writes the missing index files of sealed segments, and of the active one too if all is
-// set. It ignores errors, because an index can always be built again.
-func (ss *segmentStore) writeIndexes(all bool) {
+// greatestBetween returns the greatest timestamp of a segment's batches that have offsets from start up to limit.
+func (ss *segmentStore) greatestBetween(s *segment, h *handle, start, limit int64, class iosched.Class) (stamp, error) {
+	w := ss.walkFrom(s, h, start, 64<<10)
+	w.cold = ss.d.coldReads(class)
+	defer w.close()
+
+	best := stamp{-1, -1}
 	for {
-		ss.st.Lock()
-		if ss.deleted() {
-			ss.st.Unlock()
-			return
+		b, err := w.header()
+		if err == io.EOF || err == nil && b.BaseOffset() >= limit {
+			return best, nil
 		}
-		var s *segment
-		var b []byte
-		for i, c := range ss.segs {
-			if (all || i+1 < len(ss.segs)) && c.indexed && !c.indexFile && len(c.index) > 0 {
-				s = c
-				s.indexFile = true
-				b = appendIndex(nil, c.base, c.size, c.index)
-				break
+		if err != nil {
+			if err = ss.over(s, w, err); err != nil {
+				return best, err
 			}
+			continue
 		}
-		ss.st.Unlock()
-		if s == nil {
-			return
+
+		if b.LastOffset() >= start && b.MaxTimestamp() > best.time {
+			best = stamp{b.MaxTimestamp(), b.BaseOffset()}
 		}
-		name := ss.path(s.indexName())
-		f, err := ss.d.fs.Create(name)
-		if errors.Is(err, fs.ErrExist) {
-			f, err = ss.d.fs.Open(name)
-		}
-		if err != nil {
-			return
-		}
-		if err = f.Truncate(0); err == nil {
-			_, err = f.WriteAt(b, 0)
-		}
-		f.Close()
-		if err != nil {
-			_ = ss.d.fs.Remove(name)
-			return
-		}
+		w.next(b)
 	}
 }

@@ -307,14 +307,17 @@ func (l *Log) recover(u, recent *unit) error {
 func (l *Log) seal() {
 	l.mu.Lock()
 	l.sealed = true
-	failed := l.failure() != nil
+	failed, active := l.failure() != nil, l.store.segs.last()
 	if !failed {
 		l.writer.releaseSpace()
 	}
 	l.mu.Unlock()
 
 	if !failed {
-		l.store.writeIndexes(true)
+		l.store.saveIndexes(unsavedAtCheckpoint)
+		if active != nil {
+			l.store.saveIndex(active)
+		}
 	}
 }
 

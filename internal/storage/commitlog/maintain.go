@@ -44,6 +44,7 @@ func (d *Dir) maintain(ctx context.Context) {
 			d.removeStrays(now)
 			d.flushOverdue(ctx, now)
 			d.noteRecents()
+			d.indexes.shrink()
 			d.storeWatermarks()
 			_ = d.recordCommit() // it stops the directory, or tries again
 			if !tickTime.Before(remind) {
@@ -189,7 +190,7 @@ func (d *Dir) captureAndSync(logs []*Log) (synced []captured, failed error) {
 
 		switch {
 		case err == nil:
-			c.l.store.writeIndexes(false)
+			c.l.store.saveIndexes(unsavedAtCheckpoint)
 			synced = append(synced, c)
 		case !c.l.deleted() || d.Err() != nil:
 			c.l.store.markStale()

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // partitionDir is the directory of one partition: the operations on its files that need none of the log's state. It takes no lock.
@@ -92,8 +94,8 @@ func (p partitionDir) create(id segmentID, ext string, o *Options) (*segment, er
 	if err != nil {
 		return nil, err
 	}
-	s := newSegment(id)
-	s.indexed, s.h = true, newHandle(f)
+	s := newEmptySegment(id)
+	s.h = newHandle(f)
 	if o.SegmentJitterMs > 0 {
 		s.jitter = rand.Int64N(o.SegmentJitterMs + 1)
 	}
@@ -157,4 +159,26 @@ func (p partitionDir) sync(lost func(name string, err error) error) error {
 		return p.d.fail(fmt.Errorf("fsync directory %s: %w", name, err))
 	}
 	return nil
+}
+
+// readCache returns up to limit bytes of a cache file from a position on. A file that is missing or cannot be read has none,
+// because the segments can replace it. The only error is a lack of file descriptors, which says nothing about the file.
+func (p partitionDir) readCache(name string, pos, limit int64) ([]byte, error) {
+	f, err := p.d.fs.Open(p.path(name))
+	if errors.Is(err, disk.ErrNoDescriptor) {
+		return nil, storageError(err)
+	}
+	if err != nil {
+		return nil, nil
+	}
+	defer f.Close()
+
+	size, err := f.Size()
+	if err != nil || size <= pos {
+		return nil, nil
+	}
+
+	b := make([]byte, min(size-pos, limit))
+	n, _ := f.ReadAt(b, pos)
+	return b[:n], nil
 }

@@ -205,6 +205,12 @@ func (lr *logReader) read(s *Slice, offset, limit int64, max int, minOne bool, m
 		p.h.refs.Add(1)
 	}
 	indexed := p.s.indexedAt(offset)
+	p.s.used = lr.d.indexes.round.Load()
+	if !indexed && p.s.evicted && p.at == offset {
+		// More consumers may be behind than the cache has room for, and each would load a whole index for every fetch. One that
+		// continues where its last read ended can do without, if it gets bytes instead of a range.
+		indexed, p.stop = true, p.pos
+	}
 	lr.store.st.Unlock()
 	var err error
 	if p.h == nil {

@@ -130,7 +130,6 @@ func (r *recovery) run(u, recent *unit) error {
 		if s.synced, s.dirSynced = 0, i >= 0; i >= 0 {
 			s.synced = min(s.size, r.known[i].size)
 		}
-		s.indexFile = i >= 0 && i+1 < len(r.known)
 		if s.synced < s.size {
 			off := s.base
 			if i >= 0 {
@@ -240,13 +239,9 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 			}
 			r.missing(file.base, reason)
 		}
-		s = newSegment(file.segmentID)
+		s = newEmptySegment(file.segmentID)
 		s.appended = r.dir.d.opt.Now().UnixMilli()
 		r.state.segs = append(r.state.segs, s)
-	}
-	if s.indexed = s.size == 0; !s.indexed {
-		// Consumers that were at the end go on without waiting for the rest of the index.
-		s.index = []indexEntry{{uint32(r.state.end - s.base), uint32(s.size), s.greatest.time}}
 	}
 	if file.size == s.size {
 		return nil, nil
@@ -255,14 +250,9 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.dir.d.fs.Remove(r.dir.path(s.indexName())); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		f.Close()
-		return nil, err
-	}
 	s.h = newHandle(f)
 	s.alloc = file.size
 	s.dirSynced = false
-	s.indexFile = false
 	from := s.size
 	end := file.size
 	if f, ok := f.(disk.Sparse); ok { // prepared space need not be read
@@ -309,7 +299,7 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 			s.size, r.state.end = w.pos, w.off
 			continue
 		}
-		s.note(w.pos, b.BaseOffset(), b.MaxTimestamp(), minIndexInterval)
+		s.note(w.pos, b.BaseOffset(), b.MaxTimestamp(), r.dir.d.indexInterval(r.opts))
 		if e := b.LeaderEpoch(); e > epoch {
 			epoch = e
 			r.state.eps = r.state.eps.note(e, b.BaseOffset())

@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"sort"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
@@ -42,10 +41,11 @@ func (l *Log) truncate(to int64) error {
 	}
 	i := max(0, l.store.segs.search(to))
 	s := l.store.segs[i]
-	pos, at, first, greatest, firstTime, err := l.store.boundary(s, to)
+	cut, err := l.store.boundary(s, to)
 	if err != nil {
 		return err
 	}
+	pos, at, first := cut.pos, cut.at, cut.first
 	end := max(at, l.store.start)
 	if first < l.store.start { // the batch that contains the start is removed as a whole, and nothing is left
 		end = first
@@ -72,9 +72,7 @@ func (l *Log) truncate(to int64) error {
 		l.store.st.Lock()
 		defer l.store.st.Unlock()
 		if pos > 0 {
-			s.size, s.synced, s.greatest, s.firstTime = pos, min(s.synced, pos), greatest, firstTime
-			n := sort.Search(len(s.index), func(i int) bool { return int64(s.index[i].pos) >= pos })
-			s.index, s.indexFile = s.index[:n:n], false
+			s.truncate(cut)
 		}
 		l.store.segs = l.store.segs.replace(old, with)
 		l.store.gen++

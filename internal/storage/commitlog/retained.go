@@ -50,10 +50,7 @@ func (ss *segmentStore) bytesBefore(s *segment, offset int64) (int64, bool) {
 	}
 	defer h.release()
 
-	ss.st.Lock()
-	indexed := s.indexedAt(offset)
-	ss.st.Unlock()
-	if !indexed && ss.loadIndex(s, h, iosched.Foreground) != nil {
+	if ss.needIndex(s, h, offset, iosched.Foreground) != nil {
 		return 0, false
 	}
 

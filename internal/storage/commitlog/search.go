@@ -49,13 +49,8 @@ func (lr *logReader) timeInSegment(s *segment, ts, start, limit int64) (int64, i
 		return -1, -1, -1, err
 	}
 	defer h.release()
-	lr.store.st.Lock()
-	indexed := s.indexed
-	lr.store.st.Unlock()
-	if !indexed {
-		if err := lr.store.loadIndex(s, h, iosched.Consume); err != nil {
-			return -1, -1, -1, err
-		}
+	if err := lr.store.needIndex(s, h, s.base, iosched.Consume); err != nil {
+		return -1, -1, -1, err
 	}
 	lr.store.st.Lock()
 	size := s.size
@@ -157,27 +152,9 @@ func (lr *logReader) greatestIn(s *segment, start, limit int64) (stamp, error) {
 		return stamp{}, err
 	}
 	defer h.release()
-	lr.store.st.Lock()
-	size := s.size
-	lr.store.st.Unlock()
-	w := lr.store.walk(s, h, 0, s.base, size, 64<<10)
-	w.cold = lr.d.coldReads(iosched.Consume)
-	defer w.close()
-	best := stamp{-1, -1}
-	for {
-		b, err := w.header()
-		if err == io.EOF || err == nil && b.BaseOffset() >= limit {
-			return best, nil
-		}
-		if err != nil {
-			if err = lr.store.over(s, w, err); err != nil {
-				return best, err
-			}
-			continue
-		}
-		if b.LastOffset() >= start && b.MaxTimestamp() > best.time {
-			best = stamp{b.MaxTimestamp(), b.BaseOffset()}
-		}
-		w.next(b)
+
+	if start <= s.base {
+		return lr.store.greatestBefore(s, h, limit, iosched.Consume)
 	}
+	return lr.store.greatestBetween(s, h, start, limit, iosched.Consume)
 }

@@ -30,11 +30,15 @@ type segment struct {
 	// trimmed is how many bytes are before the offset trimmedTo, which SizeFrom was asked for last.
 	trimmed, trimmedTo int64
 
+	// index has no gaps, reaches to the end of the segment, and is only appended to or replaced.
 	index     []indexEntry
+	indexFile indexFile
+	used      int64 // the IndexCache's round when it was read last
+
 	h         *handle
 	jitter    int64 // ms to subtract from segment.ms
 	indexed   bool  // index is complete; otherwise it may begin later
-	indexFile bool  // the index file is written
+	evicted   bool  // the IndexCache had no room for it
 	full      bool  // not appended to, because a copy may replace it (damage), or by its name (cleaned)
 	dirSynced bool  // the file's name is durable
 }
@@ -72,6 +76,13 @@ func newSegment(id segmentID) *segment {
 	return &segment{segmentID: id, full: id.until > 0, greatest: stamp{-1, -1}, firstTime: -1}
 }
 
+// newEmptySegment returns a segment that is about to be written or read from its first byte.
+func newEmptySegment(id segmentID) *segment {
+	s := newSegment(id)
+	s.indexed, s.indexFile.known = true, true
+	return s
+}
+
 // clean returns the position before which no page is dirty.
 func (s *segment) clean() int64 { return max(s.synced, s.written) }
 
@@ -105,17 +116,52 @@ func (s *segment) floor(pos int64) (at, offset int64) {
 func (s *segment) note(pos, offset, maxTime, interval int64) {
 	if pos == 0 {
 		s.firstTime = maxTime
-	} else if s.indexed || len(s.index) > 0 {
+	} else {
 		last := int64(0)
 		if n := len(s.index); n > 0 {
 			last = int64(s.index[n-1].pos)
 		}
-		if pos-last >= interval {
+
+		// An index that is not loaded begins here, so that consumers at the end do not wait for the rest.
+		if pos-last >= interval || !s.indexed && len(s.index) == 0 {
 			s.index = append(s.index, indexEntry{uint32(offset - s.base), uint32(pos), s.greatest.time})
 		}
 	}
 	s.last = pos
 	if maxTime > s.greatest.time {
 		s.greatest = stamp{maxTime, offset}
+	}
+}
+
+// truncate ends the segment at a boundary after its first batch.
+func (s *segment) truncate(end boundary) {
+	s.size, s.greatest = end.pos, end.greatest
+	s.synced = min(s.synced, end.pos)
+
+	n := len(s.index) - len(entriesAfter(s.index, uint32(end.pos-1)))
+	s.index, s.indexFile = s.index[:n:n], indexFile{}
+}
+
+// entriesAfter returns the entries of an index whose batches begin after a position.
+func entriesAfter(index []indexEntry, pos uint32) []indexEntry {
+	return index[sort.Search(len(index), func(i int) bool { return index[i].pos > pos }):]
+}
+
+// unsavedIndex returns the entries that the index file is not known to have.
+func (s *segment) unsavedIndex() []indexEntry { return entriesAfter(s.index, s.indexFile.last) }
+
+// cachedBytes returns how much of the IndexCache the segment takes.
+func (s *segment) cachedBytes() int64 { return int64(cap(s.index)) * indexEntrySize }
+
+// evict drops what can be read from files again. An active segment keeps the end of its index, where most readers are.
+func (s *segment) evict(active bool) {
+	keep := len(s.unsavedIndex())
+	if active {
+		keep = max(keep, unsavedAtCheckpoint)
+	}
+
+	if keep < len(s.index) {
+		s.index = append([]indexEntry(nil), s.index[len(s.index)-keep:]...)
+		s.indexed, s.evicted = false, true
 	}
 }

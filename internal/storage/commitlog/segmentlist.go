@@ -22,6 +22,12 @@ func (sl segmentList) search(offset int64) int {
 	return sort.Search(len(sl), func(i int) bool { return sl[i].base > offset }) - 1
 }
 
+// has reports whether s is in the list.
+func (sl segmentList) has(s *segment) bool {
+	i := sl.search(s.base)
+	return i >= 0 && sl[i] == s
+}
+
 // endOf returns the offset after segment i. end is the offset after the last one.
 func (sl segmentList) endOf(i int, end int64) int64 {
 	if i+1 < len(sl) {

@@ -32,12 +32,14 @@ func (ls *logState) restore(u *unit, prod *producers, dir partitionDir) {
 	ls.hw = min(max(u.hw, u.start), u.point)
 	ls.eps = u.eps
 	ls.gen = u.gen
-	for i, us := range u.segs {
+	for _, us := range u.segs {
 		s := newSegment(us.segmentID)
+		if us.size == 0 {
+			s = newEmptySegment(us.segmentID)
+		}
 		s.last = u.last // of the last one
 		s.size, s.synced, s.greatest, s.firstTime, s.appended = us.size, us.size, us.greatest, us.firstTime, us.appended
 		s.dirSynced = true
-		s.indexFile = i+1 < len(u.segs)
 		ls.segs = append(ls.segs, s)
 	}
 	ls.made, ls.durable = len(u.segs) > 0, len(u.segs) > 0

@@ -19,6 +19,9 @@ type segmentStore struct {
 	*logBase
 	held atomic.Pointer[Damage] // why appends are refused, or nil
 
+	// saving allows one write to the index files at a time. Nobody waits for it.
+	saving sync.Mutex
+
 	// st guards what follows, and the fields of the segments. The log's other parts use it too for what readers have to see
 	// together with the offsets. It is never held across I/O.
 	st sync.Mutex
@@ -54,8 +57,7 @@ func (ss *segmentStore) close() {
 	}
 }
 
-// closeSealed closes the file of a sealed segment, and drops an index that can be read again. It reports false if the
-// segment still needs an fsync, and so stays open.
+// closeSealed closes the file of a sealed segment. It reports false if the segment still needs an fsync, and so stays open.
 func (ss *segmentStore) closeSealed(s *segment) bool {
 	ss.st.Lock()
 	h := s.h
@@ -65,9 +67,6 @@ func (ss *segmentStore) closeSealed(s *segment) bool {
 	}
 
 	s.h = nil
-	if s.indexFile {
-		s.index, s.indexed = nil, false
-	}
 	ss.st.Unlock()
 
 	h.release()
@@ -76,8 +75,8 @@ func (ss *segmentStore) closeSealed(s *segment) bool {
 
 // publish shows readers the written batches. mu and st are held.
 func (ss *segmentStore) publish(s *segment, pieces [][]byte, now, end int64) {
-	interval := ss.opts.Load().IndexIntervalBytes
-	pos := s.size
+	interval := ss.d.indexInterval(ss.opts.Load())
+	pos, room := s.size, cap(s.index)
 	for _, p := range pieces {
 		for len(p) > 0 {
 			b := record.Batch(p)
@@ -87,6 +86,7 @@ func (ss *segmentStore) publish(s *segment, pieces [][]byte, now, end int64) {
 			p = p[n:]
 		}
 	}
+	ss.d.indexes.grow(cap(s.index)-room, indexEntrySize)
 	s.size, s.appended = pos, now
 	ss.end = end
 	ss.stale = true
@@ -183,40 +183,58 @@ func (ss *segmentStore) walkFrom(s *segment, h *handle, offset int64, step int) 
 	return w
 }
 
-// boundary returns where the last batch of s before offset to ends, the first offset that is
-// removed, and the timestamps up to there.
-func (ss *segmentStore) boundary(s *segment, to int64) (pos, at, first int64, greatest stamp, firstTime int64, err error) {
+// boundary is where a truncation ends a segment.
+type boundary struct {
+	pos, at  int64 // where the last batch that stays ends, in the file and in the log
+	first    int64 // the first offset that is removed
+	greatest stamp // of the batches that stay
+}
+
+// boundary returns the boundary after the last batch of s that ends before offset to. The log's mu is held.
+func (ss *segmentStore) boundary(s *segment, to int64) (boundary, error) {
 	h, err := ss.acquire(s)
 	if err != nil {
-		return 0, 0, 0, stamp{}, 0, err
+		return boundary{}, err
 	}
 	defer h.release()
-	greatest, firstTime, at = stamp{-1, -1}, -1, s.base
-	w := ss.walk(s, h, 0, s.base, s.size, 64<<10)
+
+	// The walk has to see the last batch that stays, because a gap may follow it. That batch begins before the one with to.
+	if err := ss.needIndex(s, h, s.base, iosched.Foreground); err != nil {
+		return boundary{}, ss.readError(err)
+	}
+	ss.st.Lock()
+	pos, _ := s.locate(to)
+	pos, at := s.floor(pos - 1)
+	ss.st.Unlock()
+
+	w := ss.walk(s, h, pos, at, s.size, 64<<10)
 	defer w.close()
+
+	end := boundary{pos: pos, at: at, first: to}
 	for {
 		b, err := w.header()
 		if err == io.EOF {
-			return pos, at, to, greatest, firstTime, nil
-		}
-		if err == nil && b.LastOffset() >= to {
-			return pos, at, min(to, b.BaseOffset()), greatest, firstTime, nil
+			break
 		}
 		if err != nil {
 			if err = ss.over(s, w, err); err != nil {
-				return 0, 0, 0, greatest, firstTime, ss.readError(err)
+				return boundary{}, ss.readError(err)
 			}
 			continue
 		}
-		if w.pos == 0 {
-			firstTime = b.MaxTimestamp()
+		if b.LastOffset() >= to {
+			end.first = min(to, b.BaseOffset())
+			break
 		}
-		if b.MaxTimestamp() > greatest.time {
-			greatest = stamp{b.MaxTimestamp(), b.BaseOffset()}
-		}
+
 		w.next(b)
-		pos, at = w.pos, w.off
+		end.pos, end.at = w.pos, w.off
 	}
+
+	if end.greatest, err = ss.greatestBefore(s, h, end.at, iosched.Foreground); err != nil {
+		return boundary{}, ss.readError(err)
+	}
+	return end, nil
 }
 
 // replacement returns an empty segment, without a file, that can replace old, which end at offset until.
@@ -229,8 +247,8 @@ func (ss *segmentStore) replacement(old segmentList, until int64) *segment {
 		appended = max(appended, s.appended)
 	}
 	ss.st.Unlock()
-	s := newSegment(id)
-	s.indexed, s.appended = true, appended
+	s := newEmptySegment(id)
+	s.appended = appended
 	return s
 }
 

@@ -99,11 +99,8 @@ func (v *View) readSegment(s *segment, from, end int64, visit func(record.Batch)
 	defer h.release()
 
 	ss := v.store
-	ss.st.Lock()
-	indexed := from <= s.base || s.indexedAt(from)
-	ss.st.Unlock()
-	if !indexed {
-		_ = ss.loadIndex(s, h, iosched.Bulk) // without it, the walk begins earlier
+	if from > s.base {
+		_ = ss.needIndex(s, h, from, iosched.Bulk) // without it, the walk begins earlier
 	}
 
 	w := ss.walkFrom(s, h, from, viewStep)
@@ -184,10 +181,7 @@ func (v *View) ended() error {
 // keepForViews opens a replaced segment for the views that have it. It comes after the change is published, so that no
 // new view gets the segment, and before the file is deleted.
 func (ss *segmentStore) keepForViews(s *segment) {
-	needs := func(v *View) bool {
-		i := v.segs.search(s.base)
-		return v.cuts == ss.cuts && i >= 0 && v.segs[i] == s
-	}
+	needs := func(v *View) bool { return v.cuts == ss.cuts && v.segs.has(s) }
 
 	ss.st.Lock()
 	needed := slices.ContainsFunc(ss.views, needs)
