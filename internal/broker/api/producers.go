@@ -85,6 +85,7 @@ type producerAPIs struct {
 	controller   *controllerClient
 	nodeID       int32
 	ids          producerIDs
+	churn        *producerChurn
 	transactions *transactionAPIs
 }
 
@@ -98,7 +99,11 @@ func (api *producerAPIs) initProducerID(ctx context.Context, c *rpc.Call, q *wir
 		a.ErrorCode = int16(code.InvalidRequest)
 		return a
 	case q.TransactionalId != nil:
-		return api.transactions.initProducerID(ctx, c, q)
+		a = api.transactions.initProducerID(ctx, c, q)
+		if a.ErrorCode == 0 && a.ProducerEpoch == 0 { // a known transactional id gets a later epoch
+			api.churn.note(c)
+		}
+		return a
 	case !api.sees(c, auth.IdempotentWrite, auth.Cluster, auth.ClusterName) &&
 		!api.authorizer.AllowedSomewhere(c.Conn.Subject(), c.Conn.Remote, auth.Write, auth.Topic):
 		a.ErrorCode = int16(code.ClusterAuthorizationFailed)
@@ -120,6 +125,7 @@ func (api *producerAPIs) initProducerID(ctx context.Context, c *rpc.Call, q *wir
 		api.log.Warn("the controller did not allocate producer ids", "event", "producer_id_failed", "error", err)
 		return a
 	}
+	api.churn.note(c)
 	a.ProducerId, a.ProducerEpoch = id, 0
 	return a
 }
