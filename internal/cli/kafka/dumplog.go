@@ -382,13 +382,22 @@ func lastOffset(b []byte) int64 {
 
 // indexEntries returns the entries of an index, and whether it is klamm's (docs/reference/format/segments.md).
 func indexEntries(b []byte, start int64) (entries []indexEntry, klamm bool) {
-	size := 8
-	if klamm = len(b) >= 28 && string(b[:4]) == "KLIX"; klamm {
-		n := min(int64(binary.BigEndian.Uint32(b[24:])), int64(len(b)-28)/16)
-		b, size = b[28:28+16*n], 16
+	const head, checksum = 28, 4
+
+	add := func(b []byte, size int) {
+		for ; len(b) >= size; b = b[size:] {
+			entries = append(entries, indexEntry{start + int64(binary.BigEndian.Uint32(b)), int64(binary.BigEndian.Uint32(b[4:]))})
+		}
 	}
-	for ; len(b) >= size; b = b[size:] {
-		entries = append(entries, indexEntry{start + int64(binary.BigEndian.Uint32(b)), int64(binary.BigEndian.Uint32(b[4:]))})
+
+	for len(b) >= head && string(b[:4]) == "KLIX" {
+		klamm = true
+		end := head + 16*int(min(int64(binary.BigEndian.Uint32(b[24:])), int64(len(b)-head)/16))
+		add(b[head:end], 16)
+		b = b[min(end+checksum, len(b)):]
+	}
+	if !klamm {
+		add(b, 8)
 	}
 	return entries, klamm
 }

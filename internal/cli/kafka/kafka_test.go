@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -171,6 +172,18 @@ func TestSquareBracketsProtectCommasAndEqualSigns(t *testing.T) {
 	got, err := r.configsToAdd()
 	if want := map[string]string{"a": "1", "b": "x,y=z", "c": "p=q", "d": ""}; err != nil || !maps.Equal(got, want) {
 		t.Errorf("%q, %v", got, err)
+	}
+}
+
+func TestAllBlocksOfAnIndexAreDumped(t *testing.T) {
+	block := func(offset, position byte) string {
+		entry := string([]byte{0, 0, 0, offset, 0, 0, 0, position}) + "timetime"
+		return "KLIX\x02\x00\x00\x00" + strings.Repeat("\x00", 19) + "\x01" + entry + "csum"
+	}
+
+	entries, klamm := indexEntries([]byte(block(1, 70)+block(2, 90)), 100)
+	if want := []indexEntry{{101, 70}, {102, 90}}; !klamm || !slices.Equal(entries, want) {
+		t.Errorf("the entries are %v, want %v", entries, want)
 	}
 }
 
