@@ -58,7 +58,7 @@ func (p *producerChurn) note(c *rpc.Call) {
 	p.log.Warn("a client makes very many producers, and partitions remember each until producer.id.expiration.ms; "+
 		"let it reuse its producers and transactional ids",
 		"event", "producer_churn", "client_id", strings.Clone(c.Header.ClientID), "principal", source.principal,
-		"host", source.host, "producers", churnLimit, "within", churnWindow)
+		"host", strings.TrimPrefix(source.host, "/"), "producers", churnLimit, "within", churnWindow)
 }
 
 // count adds a producer at now, and returns how many its source has made in this window, at least.

@@ -429,7 +429,12 @@ func (api *partitionAPIs) producersOf(c *rpc.Call, topic string, index int32, d 
 	if _, ok := p.Leading(); !ok {
 		return code.NotLeaderOrFollower
 	}
-	for _, s := range p.Log().Producers() {
+
+	producers, err := p.Log().Producers()
+	if err != nil {
+		return err
+	}
+	for _, s := range producers {
 		d.ActiveProducers = append(d.ActiveProducers, wire.DescribeProducersResponseProducerState{
 			ProducerId: s.ID, ProducerEpoch: int32(s.Epoch), LastSequence: s.LastSequence, LastTimestamp: s.LastTimestamp,
 			CoordinatorEpoch: s.CoordinatorEpoch, CurrentTxnStartOffset: s.TxnStart,

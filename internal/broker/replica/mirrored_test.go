@@ -160,8 +160,9 @@ func TestANewLeaderAbortsWhatAMirrorHasLeftOpen(t *testing.T) {
 		c.elect(1, 2, all...)
 		c.expectLogs(2, 3, 4)
 
-		if p := c.brokers[2].partition("t"); p.LastStable() != 5 || len(p.Log().Aborted(0, 5)) != 1 {
-			t.Errorf("the last stable offset is %d, and aborted are %v", p.LastStable(), p.Log().Aborted(0, 5))
+		follower := c.brokers[2].partition("t")
+		if aborted, err := follower.Log().Aborted(0, 5); follower.LastStable() != 5 || len(aborted) != 1 {
+			t.Errorf("the last stable offset is %d, and aborted are %v; %v", follower.LastStable(), aborted, err)
 		}
 	})
 }

@@ -610,6 +610,7 @@ func TestAFollowerWithoutAJournalBeginsAtItsStart(t *testing.T) {
 	must(t, err)
 	must(t, b.stop())
 	must(t, d.Remove("/data0/klamm.journal"))
+	must(t, d.Remove("/data0/t-0/00000000000000000002.summary")) // it knows a high watermark too
 	b = startBrokerOn(t, d, 1)
 	b.topic("t", 1, 1, []int32{2, self})
 	p = b.get("t", 0)

@@ -176,9 +176,14 @@ func (p *Partition) readLog(l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, 
 	if q.Committed && out.Data.Len() > 0 {
 		from, to := out.Data.FirstOffset(), out.Data.NextOffset()
 		if to <= from { // a range of a file, whose last offset nobody has looked up
-			to = limit
+			to = min(limit, l.SegmentEnd(from))
 		}
-		out.Aborted = l.Aborted(from, to)
+
+		var err error
+		if out.Aborted, err = l.Aborted(from, to); err != nil {
+			out.Data.Release()
+			return p.unlessGone(err)
+		}
 
 		// The log forgets aborted transactions when it deletes their segments.
 		if l.Bounds().Start > q.Offset {

@@ -80,7 +80,11 @@ func (b *broker) keys() string {
 		batch, after, err := record.Next(rest)
 		must(b.c.t, err)
 		rest = after
-		if batch.IsControl() || batch.IsTransactional() && len(p.Log().Aborted(batch.BaseOffset(), batch.NextOffset())) > 0 {
+		aborted, err := p.Log().Aborted(batch.BaseOffset(), batch.NextOffset())
+		if err != nil {
+			b.c.t.Fatal(err)
+		}
+		if batch.IsControl() || batch.IsTransactional() && len(aborted) > 0 {
 			continue
 		}
 		must(b.c.t, batch.Each(b.c.codecs, 4<<20, func(r record.Record) error {

@@ -119,7 +119,11 @@ func (l *leader) fill(b *builder, from, limit int64) error {
 		return fmt.Errorf("the log has no batch from offset %d to %d", from, limit)
 	}
 
-	for _, t := range log.AbortedSpans(from, b.extent.End) {
+	aborted, err := log.AbortedSpans(from, b.extent.End)
+	if err != nil {
+		return fmt.Errorf("read the aborted transactions from offset %d for an upload: %w", from, err)
+	}
+	for _, t := range aborted {
 		b.meta.Aborted = append(b.meta.Aborted, tiering.Aborted{Producer: t.Producer, First: t.First, Marker: t.Marker})
 
 		// If the marker is lost with the log's end, the transaction must not hide its producer's later records.

@@ -60,6 +60,9 @@ func isBackupRecord(rec Record) bool {
 	return ok
 }
 
+// AllowsRollback reports whether a node may still go back to release 0.6, which refuses points.PartsLevel.
+func (i *Image) AllowsRollback() bool { return i.Feature(points.Feature) < points.PartsLevel }
+
 // ReadsLargeFields reports whether all nodes read tagged fields beyond tagged.MaxPortableBytes. That came with the same
 // release as points.PartsLevel, which need not be finalized.
 func (i *Image) ReadsLargeFields() bool { return i.allSupport(points.Feature, points.PartsLevel) }

@@ -80,6 +80,7 @@ func (l *Log) Append(entries []*Entry, epoch int32, now time.Time) error {
 	l.mu.Lock()
 	a := appending{l: l, o: o, sc: sc, epoch: epoch, now: now.UnixMilli(), clock: l.d.clock(now)}
 	err := a.all(entries)
+	a.evict()
 	l.mu.Unlock()
 	sc.reset()
 	l.d.scratch.Put(sc)
@@ -153,6 +154,10 @@ func (a *appending) all(entries []*Entry) error {
 	if err := a.l.shut(); err != nil {
 		return err
 	}
+	if err := a.l.loadAll(len(entries), func(i int) []byte { return entries[i].Records }, a.now); err != nil {
+		return err
+	}
+
 	a.next = a.l.store.end // changes only under mu
 	a.from = a.next
 	for _, e := range entries {
@@ -319,7 +324,7 @@ func (a *appending) write() error {
 	l.sinceUnit += int64(a.bytes)
 	a.due = a.due || l.sinceUnit >= l.checkpointStep(a.o)
 	l.sinceRecent += int64(a.bytes)
-	a.recent = a.recent || l.sinceRecent >= l.recentStep()
+	a.recent = a.recent || l.sinceRecent >= l.d.opt.recent && l.sinceRecent >= l.recentStep()
 	a.sc.undo = a.sc.undo[:0]
 	a.sc.pieces, a.sc.run = a.sc.pieces[:0], a.sc.run[:0]
 	a.from, a.bytes = a.next, 0
@@ -329,7 +334,16 @@ func (a *appending) write() error {
 // roll starts a new segment at base.
 func (a *appending) roll(base int64) error {
 	a.rolled = true
-	return a.l.writer.roll(base)
+	return a.l.roll(base)
+}
+
+// evict keeps the producers in the heap within their limit. It comes last, because an undo points into the heap.
+func (a *appending) evict() {
+	l := a.l
+	if a.wrote > 0 && l.prod.evictExcess(l.dir()) {
+		l.producersChanged()
+	}
+	l.countProducers()
 }
 
 // finish does what follows an append and needs no locks.
@@ -401,6 +415,7 @@ func (l *Log) AppendCopied(batches []byte, compacted int64) error {
 	l.mu.Lock()
 	a := appending{l: l, o: o, sc: sc, now: now.UnixMilli(), clock: l.d.clock(now)}
 	err := a.follow(batches, compacted)
+	a.evict()
 	l.mu.Unlock()
 	sc.reset()
 	l.d.scratch.Put(sc)
@@ -415,6 +430,10 @@ func (a *appending) follow(batches []byte, compacted int64) error {
 	if err := l.shut(); err != nil {
 		return err
 	}
+	if err := l.loadAll(1, func(int) []byte { return batches }, a.now); err != nil {
+		return err
+	}
+
 	next, epoch := l.store.end, l.store.eps.last()
 	var gaps purges
 	for rest := batches; len(rest) > 0; {

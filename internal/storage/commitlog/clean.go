@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // logCompactor knows how far compaction has come in a log, what can be cleaned next, and which copies it has to wait for.
@@ -158,16 +159,21 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 	}
 	o := l.opts.Load()
 
-	l.mu.Lock()
-	lastBatches := l.prod.lastBatches()
-	l.mu.Unlock()
+	known, err := l.allProducers()
+	if err != nil {
+		return nil, err
+	}
+	aborted, err := l.abortedOverlapping(c.segs[0].base, c.to, iosched.Bulk)
+	if err != nil {
+		return nil, err
+	}
 
 	w := &cleaning{
 		cleanable: c,
 		compaction: compaction{
 			codecs: l.codecs(), limit: record.OutputLimit(o.MaxMessageBytes), now: l.Now().UnixMilli(),
 			retention: o.DeleteRetentionMs, first: c.from, indexed: c.from, keys: newOffsetMap(memory.keys, memory.load, c.to-c.from),
-			producers: lastBatches, open: map[int64]bool{}, end: c.segs[0].base,
+			producers: lastBatches(known), aborted: byProducer(aborted), open: map[int64]bool{}, end: c.segs[0].base,
 		},
 		store:     &l.store,
 		compactor: &l.compactor,
@@ -181,7 +187,6 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 
 	l.store.st.Lock()
 	defer l.store.st.Unlock()
-	w.aborted = l.txns.abortedByProducer()
 	if i := slices.IndexFunc(l.store.damage, func(d *Damage) bool { return slices.Contains(c.segs, d.seg) }); i >= 0 {
 		return nil, l.store.damage[i]
 	}
@@ -191,6 +196,11 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 // replaceCleaned puts with in the place of old. gone are the markers of transactions that with lacks, and purged is the offset
 // after the last tombstone or marker that it lacks. If the log has changed there since the cleaning began, the error is errDropped.
 func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []int64, purged int64) error {
+	aborted, err := l.abortedBetween(with.base, with.until, iosched.Bulk)
+	if err != nil {
+		return err
+	}
+
 	l.change.Lock()
 	defer l.change.Unlock()
 	if err := l.Failed(); err != nil {
@@ -202,7 +212,10 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 	if !same {
 		return errDropped
 	}
-	err := l.store.replace(old, with, 0, 0, func() {
+
+	// The summary comes first, so that no crash finds the segment without it.
+	l.summarizeCleaned(old, with, withoutMarkers(aborted, gone), purged)
+	err = l.store.replace(old, with, 0, 0, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.store.st.Lock()
@@ -214,11 +227,11 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 		l.store.gen = max(l.store.gen, with.gen)
 		l.compactor.cleaned.purges.purged(purged)
 		l.store.keepDamage()
-		l.txns.forgetMarkers(gone)
+		l.txns.aborted = withoutMarkers(l.txns.aborted, gone)
 	})
 	if err == nil {
 		l.tail.forgetBefore(with.until)
-		l.d.checkpoint(l) // until then, a start after a crash reads the whole log
+		l.d.checkpoint(l) // until then, a start after a crash has to look at the summaries
 	}
 	return err
 }

@@ -69,7 +69,10 @@ func committed(l *Log, from int64, most int) (got []modelRecord, err error) {
 		if err := l.Read(&s, from, end, most, true, ReadBytes); err != nil {
 			return nil, err
 		}
-		aborted := l.Aborted(from, s.NextOffset())
+		aborted, err := l.Aborted(from, s.NextOffset())
+		if err != nil {
+			return nil, err
+		}
 		slices.SortStableFunc(aborted, func(a, b AbortedTxn) int { return int(a.First - b.First) })
 		open := map[int64]bool{}
 		for rest := s.Bytes(); len(rest) > 0; {
@@ -265,7 +268,7 @@ func (c *compactor) check(t testing.TB) {
 
 // restart opens the log again, perhaps without the journal, so that everything has to come from the batches that are left.
 func (c *compactor) restart(t testing.TB) {
-	before, producers := c.l.Bounds(), c.l.Producers()
+	before, producers := c.l.Bounds(), producersOf(t, c.l)
 	if err := c.l.Sync(); err != nil {
 		t.Fatal(err)
 	}
@@ -285,7 +288,7 @@ func (c *compactor) restart(t testing.TB) {
 	if after.End != before.End || after.Start != before.Start {
 		t.Fatalf("%+v became %+v", before, after)
 	}
-	for i, p := range c.l.Producers() {
+	for i, p := range producersOf(t, c.l) {
 		q := producers[i]
 		if p.ID != q.ID || p.Epoch != q.Epoch || p.LastSequence != q.LastSequence || p.LastOffset != q.LastOffset || p.TxnStart < 0 != (q.TxnStart < 0) {
 			t.Fatalf("producer %+v became %+v", q, p)
@@ -503,7 +506,7 @@ func TestCase31TombstonesAndMarkersGoAtTheirHorizon(t *testing.T) {
 	l.ExpireProducers(time.Now().Add(1000 * time.Hour)) // otherwise its last batch stays, and the marker with it
 	for i := range 12 {
 		cleanAll(t, d)
-		tombstone, marked := strings.Contains(keys(t, l), "1:a"), strings.Contains(fmt.Sprint(l.Aborted(0, 100)), "{7 2}")
+		tombstone, marked := strings.Contains(keys(t, l), "1:a"), strings.Contains(fmt.Sprint(abortedOf(t, l, 0, 100)), "{7 2}")
 		// The marker gets its horizon from the second cleaning: in the first, the log still had the records.
 		if want := i < 4; tombstone != want {
 			t.Errorf("%d ms after the first cleaning, the tombstone is there: %t", 250*i, tombstone)
@@ -607,7 +610,7 @@ func TestCase33NobodyWaitsForACleaning(t *testing.T) {
 			if !errors.Is(err, errDropped) {
 				t.Errorf("the cleaning ended with %v", err)
 			}
-			if list, _ := m.List("data/t-0"); slices.ContainsFunc(list, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), ".tmp") }) {
+			if list, _ := m.List("data/t-0"); slices.ContainsFunc(list, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), ".log.tmp") }) {
 				t.Errorf("it has left files: %v", list)
 			}
 			if name != "delete" {

@@ -82,6 +82,7 @@ type crasher struct {
 	err    error
 	broken bool // the directory has failed, as injected
 	faults bool
+	aged   bool // see age
 	near   neighbour
 	volume volumeModel
 }
@@ -124,6 +125,9 @@ func newCrasher(seed uint64, h hooks) (*crasher, error) {
 	if seed%11%3 == 0 {
 		c.opt.WALDir = walVolume
 		c.opt.Flushers = 1 // so that a seed always has the same order of syncs
+	}
+	if seed%13 < 7 {
+		c.age()
 	}
 	if err := InitDir(c.mem, "data", Meta{ClusterID: "c", NodeID: 1}); err != nil {
 		return nil, err
@@ -328,7 +332,13 @@ func (c *crasher) append() error {
 		o := plain()
 		pid := int64(c.rng.IntN(4)) - 1
 		n := 1 + c.rng.IntN(3)
-		if pid >= 0 {
+		var marker record.Batch
+		var err error
+		if c.aged && pid > 0 {
+			if o, marker, err = c.agedBatch(n); err != nil {
+				return err
+			}
+		} else if pid >= 0 {
 			o.Producer = &record.Producer{ID: pid, Sequence: c.seq[pid]}
 			c.seq[pid] += int32(n)
 		}
@@ -337,12 +347,14 @@ func (c *crasher) append() error {
 		for range n {
 			w.Append(c.ts, []byte{byte(c.rng.IntN(20))}, bytes.Repeat([]byte{byte(1 + c.rng.IntN(255))}, 1+c.rng.IntN(200)))
 		}
-		b, err := w.Finish()
-		if err != nil {
+		b := marker
+		if marker != nil {
+			n = 1
+		} else if b, err = w.Finish(); err != nil {
 			return err
 		}
 		own := append([]byte(nil), b...)
-		entries = append(entries, &Entry{Records: own, Client: true})
+		entries = append(entries, &Entry{Records: own, Client: marker == nil})
 		model := record.Batch(append([]byte(nil), b...))
 		model.SetBaseOffset(next)
 		model.SetLeaderEpoch(c.epoch)
@@ -377,7 +389,8 @@ func (c *crasher) append() error {
 // resync takes the producers' next sequences from the log.
 func (c *crasher) resync() {
 	c.seq = map[int64]int32{}
-	for _, p := range c.l.Producers() {
+	known, _ := c.l.Producers() // without them, the next append is refused
+	for _, p := range known {
 		c.seq[p.ID] = p.LastSequence + 1
 	}
 }
@@ -602,8 +615,11 @@ func (c *crasher) check(m *disk.Mem) error {
 		m.Crash()
 	}
 	opt := c.opt
+	if c.aged {
+		opt.Indexes = NewIndexCache(64)
+	}
 	opt.hooks = hooks{noCRC: c.opt.hooks.noCRC, noGenerations: c.opt.hooks.noGenerations, noMark: c.opt.hooks.noMark, cutAll: c.opt.hooks.cutAll, keepGone: c.opt.hooks.keepGone, replayNewer: c.opt.hooks.replayNewer, oldRecent: c.opt.hooks.oldRecent}
-	opt.hooks.lostAsEmpty = c.opt.hooks.lostAsEmpty
+	opt.hooks.lostAsEmpty, opt.hooks.cacheHooks = c.opt.hooks.lostAsEmpty, c.opt.hooks.cacheHooks
 	if opt.WALDir != "" {
 		opt.WALDir = [...]string{walVolume, walVolume, "other", ""}[c.rng.IntN(4)]
 		if c.volume.unmounted || c.rng.IntN(3) == 0 {
@@ -629,6 +645,16 @@ func (c *crasher) check(m *disk.Mem) error {
 	if err := c.damage(m); err != nil {
 		return err
 	}
+	if c.aged && c.rng.IntN(3) == 0 {
+		if err := c.spoilCaches(m); err != nil {
+			return err
+		}
+	}
+	if c.aged && c.rng.IntN(6) == 0 {
+		if err := dropAmendments(m); err != nil {
+			return err
+		}
+	}
 	model := c.m
 	if killed && model.cut < 0 && model.reset < 0 {
 		model.acked = model.end() // all that was written is there
@@ -640,6 +666,11 @@ func (c *crasher) check(m *disk.Mem) error {
 	defer l.d.Close()
 	if len(l.Damage()) > 0 {
 		return fmt.Errorf("damage after a crash: %v", l.Damage())
+	}
+	if c.aged && c.rng.IntN(2) == 0 { // before anything else has looked at the files of idle producers
+		if err := compareRetries(l); err != nil {
+			return err
+		}
 	}
 	if err := compare(l, &model); err != nil {
 		return err
@@ -702,13 +733,19 @@ func (c *crasher) damage(m *disk.Mem) error {
 
 // recoveryPoint returns what the journal says about a partition.
 func recoveryPoint(m *disk.Mem, dir string) int64 {
-	b, _ := readSmall(m, "data/"+journalFile, anySize)
-	j, err := loadJournal(b)
-	if r, ok := j.units[dir]; ok && err == nil {
-		p, _ := nextFrame(b[r.pos:])
-		if u, err := parseUnit(p[1:]); err == nil {
-			return u.point
-		}
+	j := &journal{name: "data/" + journalFile}
+	stored, err := loadJournalFile(m, j.name)
+	if err == nil {
+		j.f, err = m.Open(j.name)
+	}
+	if err != nil {
+		return 0
+	}
+	defer j.f.Close()
+
+	j.units = stored.units
+	if u, _ := j.unit(dir); u != nil {
+		return u.point
 	}
 	return 0
 }
@@ -816,11 +853,18 @@ func compare(l *Log, m *model) error {
 		if e := l.EpochAt(max(g.BaseOffset(), b.Start)); e != g.LeaderEpoch() {
 			return fmt.Errorf("epoch %d at offset %d, want %d", e, g.BaseOffset(), g.LeaderEpoch())
 		}
-		if g.ProducerID() >= 0 {
+		if g.ProducerID() >= 0 && !g.IsControl() {
 			last[g.ProducerID()] = g
 		}
 	}
-	for _, p := range l.Producers() {
+	if err := compareState(l, got); err != nil {
+		return err
+	}
+	known, err := l.Producers()
+	if err != nil {
+		return err
+	}
+	for _, p := range known {
 		if p.LastOffset >= b.End {
 			return fmt.Errorf("producer %+v beyond the end %d", p, b.End)
 		}
@@ -889,6 +933,15 @@ func TestCrashSuiteCatchesMutants(t *testing.T) {
 		"lost log taken for empty":   {lostAsEmpty: true},
 		"abandoned without a sync":   {abandonUnsynced: true},
 		"abandoned without a record": {abandonUnrecorded: true},
+		"stale index believed":       {cacheHooks: cacheHooks{staleIndex: true}},
+		"stale summary believed":     {cacheHooks: cacheHooks{staleSummary: true}},
+		"summary before the fsync":   {cacheHooks: cacheHooks{earlySummary: true}},
+		"summary's parts unchecked":  {cacheHooks: cacheHooks{uncheckedPart: true}},
+		"lost summary has no aborts": {cacheHooks: cacheHooks{summaryAsEmpty: true}},
+		"stale idle file believed":   {cacheHooks: cacheHooks{staleIdle: true}},
+		"lost idle file is empty":    {cacheHooks: cacheHooks{idleAsEmpty: true}},
+		"incomplete base not marked": {cacheHooks: cacheHooks{unmarkedBase: true}},
+		"changed segments amended":   {cacheHooks: cacheHooks{amendAlways: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			points := 0

@@ -9,6 +9,7 @@ import (
 	"math"
 	"path"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -74,6 +75,9 @@ type DirOptions struct {
 	RetentionCheckInterval time.Duration
 	// MaxOpenSealed is how many sealed segments are kept open for readers; 0 means 512.
 	MaxOpenSealed int
+	// HeapProducers is how many producers without an open transaction a log keeps in the heap, unless more are active; 0 means
+	// 4,096. The others are in files.
+	HeapProducers int
 	// NoPreallocation keeps files exactly as long as their batches.
 	NoPreallocation bool
 	// Now is the clock of the machine; nil means time.Now. Only what outlives the process depends on it.
@@ -87,6 +91,7 @@ type DirOptions struct {
 	recent int64
 
 	indexInterval int64 // replaces Options.IndexIntervalBytes, and may be smaller than minIndexInterval
+	sample        int64 // see partitionDir.sample; 0 means sampleBytes
 
 	prefill prefillPolicy // the zero value means defaultPrefill
 }
@@ -98,8 +103,13 @@ type hooks struct {
 	// These concern a separate write-ahead log.
 	noWALRecord, noCommitRecord, lostAsEmpty, abandonUnsynced, abandonUnrecorded bool
 
-	// These concern the cache files of segments.
-	staleIndex bool
+	cacheHooks
+}
+
+// cacheHooks concern the cache files and the journal's amendments.
+type cacheHooks struct {
+	staleIndex, staleSummary, earlySummary, uncheckedPart, summaryAsEmpty bool
+	staleIdle, idleAsEmpty, unmarkedBase, amendAlways                     bool
 }
 
 func (h hooks) any() bool { return h != hooks{} }
@@ -164,6 +174,8 @@ type Dir struct {
 	closed  bool
 	ballast atomic.Bool // the ballast file exists
 	timed   atomic.Bool // some log has flush.ms
+
+	forOlderRelease atomic.Bool // see PrepareForRollback
 }
 
 // trash is a file or directory that is removed at a certain time.
@@ -275,6 +287,7 @@ func (o DirOptions) normal() DirOptions {
 	def(&o.CheckpointBytes, 64<<20)
 	def(&o.BallastBytes, 4<<20)
 	def(&o.ReserveBytes, 1<<20)
+	def(&o.sample, sampleBytes)
 	def(&o.hot, 16<<10)
 	if o.small == 0 {
 		o.small = maxSmall
@@ -285,6 +298,9 @@ func (o DirOptions) normal() DirOptions {
 	}
 	if o.RetentionCheckInterval <= 0 {
 		o.RetentionCheckInterval = 5 * time.Minute
+	}
+	if o.HeapProducers <= 0 {
+		o.HeapProducers = defaultHeapProducers
 	}
 	if o.MaxOpenSealed <= 0 {
 		o.MaxOpenSealed = 512
@@ -371,7 +387,7 @@ func (d *Dir) begin() error {
 			}
 		}
 		if why := d.journal.lost; why != nil && len(ids) > 0 {
-			d.opt.Logger.Error("the journal of the log directory is lost; every log is read from its start, and no records are lost", "event", "journal_lost", "directory", d.path, "logs", len(ids), "err", why)
+			d.opt.Logger.Error("the journal of the log directory is lost; every log is restored from its files, and no records are lost", "event", "journal_lost", "directory", d.path, "logs", len(ids), "err", why)
 		}
 		if err := d.recoverAll(ids); err != nil {
 			return err
@@ -479,6 +495,10 @@ func (d *Dir) intern(o Options) *Options {
 	d.options[o] = p
 	return p
 }
+
+// PrepareForRollback says whether release 0.6 may open the directory next. It can always do so, but has to read each log whose
+// state is partly in cache files. To spare it that, a clean stop then writes the whole state into the journal.
+func (d *Dir) PrepareForRollback(possible bool) { d.forOlderRelease.Store(possible) }
 
 // Meta returns the content of meta.properties.
 func (d *Dir) Meta() Meta { return d.meta }
@@ -683,12 +703,11 @@ func (d *Dir) lookAtDamage(l *Log) (*Log, error) {
 	}
 	if ok {
 		l.mu.Lock()
-		u := l.capture()
+		u := l.unit()
 		l.mu.Unlock()
 		l.close()
 		l = d.newLog(u.id)
-		u.segs = nil // so that everything is read again
-		if err := l.recover(u, nil); err != nil {
+		if err := l.reread(u); err != nil {
 			return nil, err
 		}
 	}
@@ -793,7 +812,6 @@ func (d *Dir) stop() error {
 	}
 	d.takeOut(time.Time{})
 	var logs []*Log
-	whole := true
 	d.mu.Lock()
 	for _, l := range d.logs {
 		logs = append(logs, l)
@@ -802,17 +820,11 @@ func (d *Dir) stop() error {
 		logs = append(logs, l)
 	}
 	d.mu.Unlock()
-	var stale []*Log
 	for _, l := range logs {
 		l.seal()
-		l.store.st.Lock()
-		if l.failure() != nil {
-			whole = false // it has to be recovered
-		} else if l.store.stale && (l.store.made || l.store.end > 0) {
-			stale = append(stale, l)
-		}
-		l.store.st.Unlock()
 	}
+	whole := !slices.ContainsFunc(logs, func(l *Log) bool { return l.failure() != nil }) // otherwise one has to be recovered
+	stale := d.behind(logs)
 	if len(stale) >= d.opt.SyncAllMin {
 		var g group
 		for _, l := range stale {
@@ -823,16 +835,34 @@ func (d *Dir) stop() error {
 	if err := d.checkpointNow(stale); err != nil {
 		return err
 	}
+	// With their summaries published, aborted transactions may have left the memory. They should not burden the next start.
+	if err := d.checkpointNow(d.behind(stale)); err != nil {
+		return err
+	}
 	if !whole {
 		return nil
 	}
 	if err := d.removeWAL(); err != nil {
 		return fmt.Errorf("remove the write-ahead log of %s: %w", d.path, err)
 	}
-	d.journal.mu.Lock()
-	defer d.journal.mu.Unlock()
-	if err := d.journal.append(appendFrame(nil, frameClean, nil)); err != nil {
+	if err := d.journal.markClean(); err != nil {
 		return fmt.Errorf("mark %s clean: %w", d.path, err)
 	}
 	return nil
+}
+
+// behind returns those of the sealed logs that need a checkpoint before the directory stops.
+func (d *Dir) behind(logs []*Log) (stale []*Log) {
+	for _, l := range logs {
+		l.mu.Lock()
+		forOlder := l.amended && d.forOlderRelease.Load()
+		l.mu.Unlock()
+
+		l.store.st.Lock()
+		if l.failure() == nil && (l.store.stale || forOlder) && (l.store.made || l.store.end > 0) {
+			stale = append(stale, l)
+		}
+		l.store.st.Unlock()
+	}
+	return stale
 }

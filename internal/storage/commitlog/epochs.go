@@ -78,3 +78,19 @@ func (e epochs) advance(start int64) epochs {
 	kept[0].start = max(kept[0].start, start)
 	return kept
 }
+
+// between returns a copy of the epochs that have offsets from start up to end.
+func (e epochs) between(start, end int64) epochs {
+	first := sort.Search(len(e), func(i int) bool { return e[i].start > start })
+	return append(epochs(nil), e[max(0, first-1):].cut(end)...)
+}
+
+// sorted reports whether both fields increase.
+func (e epochs) sorted() bool {
+	for i := 1; i < len(e); i++ {
+		if e[i].epoch <= e[i-1].epoch || e[i].start <= e[i-1].start {
+			return false
+		}
+	}
+	return true
+}

@@ -54,8 +54,8 @@ func TestAFollowersLogIsByteForByteTheLeaders(t *testing.T) {
 		if l.EpochAt(39) != 0 || l.EpochAt(40) != 2 || l.LastEpoch() != 4 {
 			t.Error(l.EpochAt(39), l.EpochAt(40), l.LastEpoch())
 		}
-		if len(l.Producers()) != 3 || l.Producers()[0].LastSequence != 39 {
-			t.Errorf("%+v", l.Producers())
+		if len(producersOf(t, l)) != 3 || producersOf(t, l)[0].LastSequence != 39 {
+			t.Errorf("%+v", producersOf(t, l))
 		}
 	}
 	// A truncation at the end cleans the history too (KAFKA-10706).
@@ -68,7 +68,7 @@ func TestAFollowersLogIsByteForByteTheLeaders(t *testing.T) {
 	if err := follower.Truncate(81); err != nil || follower.Bounds().End != 80 || follower.LastEpoch() != 2 {
 		t.Fatal(err, follower.Bounds(), follower.LastEpoch())
 	}
-	if p := follower.Producers(); p[0].LastOffset != 79 && p[1].LastOffset != 79 && p[2].LastOffset != 79 {
+	if p := producersOf(t, follower); p[0].LastOffset != 79 && p[1].LastOffset != 79 && p[2].LastOffset != 79 {
 		t.Fatalf("%+v", p)
 	}
 }
@@ -171,7 +171,7 @@ func TestALostJournalIsAScan(t *testing.T) {
 			if err != nil || l.Bounds().Start != 7 {
 				t.Fatal(err, l.Bounds())
 			}
-			if !bytes.Equal(readAll(t, l), want) || l.Producers()[0].LastSequence != 19 {
+			if !bytes.Equal(readAll(t, l), want) || producersOf(t, l)[0].LastSequence != 19 {
 				t.Fatal("other content")
 			}
 			if err := run(t, d)(); err != nil {

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"bytes"
 	"encoding/binary"
+	"reflect"
 	"testing"
 
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -26,7 +27,7 @@ func FuzzJournal(f *testing.F) {
 		if err == nil {
 			for name, r := range l.units {
 				p, n := nextFrame(b[r.pos : r.pos+r.n])
-				if n == 0 || p[0] != frameUnit {
+				if _, _, amendment := amendedName(p); n == 0 || p[0] != frameUnit && !amendment {
 					t.Fatalf("the unit of %s is no unit", name)
 				}
 			}
@@ -121,6 +122,45 @@ func FuzzRecovery(f *testing.F) {
 		}
 		if after, _ := readAround(t, l); len(after) != len(before)+1 {
 			t.Fatal(before, after)
+		}
+	})
+}
+
+func FuzzSummary(f *testing.F) {
+	state := appendSnapshot(nil, snapshot{prod: []producer{{id: 4, n: 1}}, idle: []idleRef{{id: 3, size: 90}}, ended: []endedTxn{{1, 2}}})
+	file := appendSummary(nil, summary{end: 9, eps: epochs{{1, 2}}}, []abortedTxn{{4, 1, 2, 3}}, state)
+	head, _ := nextFrame(file)
+	mutate.Add(f, 100, head[1:])
+	mutate.Add(f, 100, state)
+	mutate.Add(f, 100, appendProducers(nil, []producer{{id: 4, n: 2}}))
+
+	f.Fuzz(func(t *testing.T, b []byte) {
+		framed := appendFrame(nil, summaryVersion, func(c []byte) []byte { return append(c, b...) })
+		if s := parseSummary(framed); s != nil && (s.snapshot.pos < s.aborted.pos || !s.eps.sorted() || s.size < 0) {
+			t.Fatalf("%+v", s)
+		}
+		if list, n := parseIdleBlock(framed); n > 0 && (n != len(framed) || len(list) > len(b)) {
+			t.Fatalf("%d producers in %d of %d bytes", len(list), n, len(framed))
+		}
+		if s := parseSnapshot(b); s != nil && !reflect.DeepEqual(parseSnapshot(appendSnapshot(nil, *s)), s) {
+			t.Fatalf("%+v is not what it encodes to", s)
+		}
+	})
+}
+
+func FuzzAmendment(f *testing.F) {
+	base := func() *unit {
+		return &unit{id: ID{Topic: "t"}, point: 9, segs: []unitSegment{{size: 100}, {segmentID: segmentID{base: 5}}}}
+	}
+	u := base()
+	u.segs, u.storedTo, u.idle = u.segs[1:], 5, []idleRef{{id: 3, size: 90}}
+	payload, _ := nextFrame(appendAmendment(nil, u, false))
+	_, amendment, _ := amendedName(payload)
+	mutate.Add(f, 100, amendment)
+
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if u, err := amend(base(), b); err == nil && (len(u.segs) != 2 || u.segs[1].base != 5 || u.storedTo > 5) {
+			t.Fatalf("%+v", u)
 		}
 	})
 }

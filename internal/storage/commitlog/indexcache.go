@@ -28,8 +28,8 @@ type IndexCache struct {
 	dirs []*Dir
 }
 
-// NewIndexCache returns a cache of about that many bytes. Entries that no file has yet may exceed the limit, by up to 8 KiB for
-// each log.
+// NewIndexCache returns a cache of about that many bytes. Entries that no file has yet stay until their log's next
+// checkpoint, also beyond the limit.
 func NewIndexCache(limit int64) *IndexCache {
 	c := &IndexCache{limit: limit}
 	c.due.Store(limit)
@@ -62,7 +62,8 @@ type cachedSegment struct {
 	used, bytes int64
 }
 
-// shrink frees a quarter of the cache if it is full. It waits for nobody, and the caller holds no store's st.
+// shrink frees a quarter of the cache if it is full. It does no I/O, so a disk that hangs holds up no other. The caller holds
+// no store's st.
 func (c *IndexCache) shrink() {
 	if c.bytes.Load() <= c.due.Load() || !c.shrinking.TryLock() {
 		return
@@ -79,7 +80,6 @@ func (c *IndexCache) shrink() {
 		if total <= c.limit-c.limit/4 {
 			break
 		}
-		e.store.saveIndex(e.s)
 
 		e.store.st.Lock()
 		e.s.evict(e.s == e.store.segs.last())

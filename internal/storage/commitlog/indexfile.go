@@ -159,7 +159,11 @@ func (p partitionDir) extendIndex(id segmentID, segment disk.File, file indexFil
 	}
 	defer f.Close()
 
-	// What follows the new block does not continue its checksum, so it need not be removed.
+	if size, err := f.Size(); err == nil && size > file.size { // stale blocks
+		if err := f.Truncate(file.size); err != nil {
+			return file, err
+		}
+	}
 	if _, err := f.WriteAt(b, file.size); err != nil {
 		return file, err
 	}

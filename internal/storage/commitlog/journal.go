@@ -60,7 +60,7 @@ type journal struct {
 	f     disk.File
 	end   int64
 	live  int64              // size of the newest units
-	units map[string]unitRef // by the name of the partition's directory
+	units map[string]unitRef // by the name of the partition's directory, and by its amendmentKey
 	// oversized means that the file had a frame above oldMaxFrame when it was opened.
 	oversized bool
 }
@@ -90,6 +90,17 @@ type unit struct {
 
 	cleaned, cleanedAt int64 // see Log
 	purged             int64 // see purges.end
+
+	// Only an amendment stores these; see amendment.go.
+	idle              []idleRef
+	storedTo, longest int64 // see txnIndex
+
+	// amends means that the unit has only the last segment, and the producers and aborted transactions from basePoint on.
+	amends bool
+	// basePoint is the point of the base that the unit was read with, or -1 if it cannot be amended.
+	basePoint int64
+	// complete has all producers and aborted transactions of an incomplete unit, for an older release. It is usually nil.
+	complete *unit
 }
 
 // purgedBias is added to unit.purged, which shares a field with unit.void. Klamm 0.3 refuses units with more fields, but
@@ -345,7 +356,9 @@ func (j *journal) rewrite(from io.ReaderAt, units map[string]unitRef) error {
 
 // copyUnits appends units to the file that l describes, with one group in memory at a time.
 func (l *loaded) copyUnits(to io.WriterAt, from io.ReaderAt, units map[string]unitRef) (err error) {
+	// The order stays, because a base cancels the amendments before it.
 	names := slices.SortedFunc(maps.Keys(units), func(a, b string) int { return cmp.Compare(units[a].pos, units[b].pos) })
+	names = slices.DeleteFunc(names, func(name string) bool { return units[name].n == 0 })
 
 	var frames, group []byte
 	for len(names) > 0 {
@@ -374,25 +387,48 @@ func (l *loaded) copyUnits(to io.WriterAt, from io.ReaderAt, units map[string]un
 // unit returns the newest unit of a partition, or nil.
 func (j *journal) unit(name string) (*unit, error) {
 	j.mu.Lock()
-	r, ok := j.units[name]
-	f := j.f
-	j.mu.Unlock()
+	defer j.mu.Unlock() // a compaction would close the file
+
+	base, ok := j.units[name]
 	if !ok {
 		return nil, nil
 	}
-	b := make([]byte, r.n)
-	if n, err := f.ReadAt(b, r.pos); n < len(b) {
-		return nil, fmt.Errorf("read %s: %w", j.name, err)
+
+	var b []byte
+	for _, r := range [...]unitRef{base, j.units[amendmentKey(name)]} {
+		if r.n == 0 {
+			continue
+		}
+
+		at := len(b)
+		b = append(b, make([]byte, r.n)...)
+		if n, err := j.f.ReadAt(b[at:], r.pos); int64(n) < r.n {
+			return nil, fmt.Errorf("read %s: %w", j.name, err)
+		}
+		if _, n := nextFrame(b[at:]); n == 0 {
+			return nil, fmt.Errorf("%s is damaged at byte %d; restart the broker, which then reads the logs instead", j.name, r.pos)
+		}
 	}
-	p, n := nextFrame(b)
-	if n == 0 {
-		return nil, fmt.Errorf("%s is damaged at byte %d; restart the broker, which then reads the logs instead", j.name, r.pos)
-	}
-	u, err := parseUnit(p[1:])
+
+	u, err := parseEntry(b)
 	if err != nil {
-		return nil, fmt.Errorf("%s at byte %d: %w", j.name, r.pos, err)
+		return nil, fmt.Errorf("%s at byte %d: %w", j.name, base.pos, err)
 	}
 	return u, nil
+}
+
+// markClean ends the journal with the frame for a clean stop.
+func (j *journal) markClean() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	for name := range j.units {
+		if _, amended := j.units[amendmentKey(name)]; amended {
+			clean := appendFrame(nil, frameGone, func(b []byte) []byte { return append(b, cleanPrefix[1:]...) })
+			return j.note(clean, nil)
+		}
+	}
+	return j.append(appendFrame(nil, frameClean, nil))
 }
 
 func appendUnit(b []byte, u *unit) []byte {
@@ -416,17 +452,9 @@ func appendUnit(b []byte, u *unit) []byte {
 			b = binary.AppendVarint(b, v)
 		}
 	}
-	b = binary.AppendUvarint(b, uint64(len(u.eps)))
-	for _, e := range u.eps {
-		b = binary.AppendUvarint(b, uint64(e.epoch))
-		b = binary.AppendUvarint(b, uint64(e.start))
-	}
+	b = appendEpochs(b, u.eps)
 	b = appendProducers(b, u.prod)
-	b = binary.AppendUvarint(b, uint64(len(u.ended)))
-	for _, t := range u.ended {
-		b = binary.AppendUvarint(b, uint64(t.start))
-		b = binary.AppendUvarint(b, uint64(t.marker))
-	}
+	b = appendEnded(b, u.ended)
 	b = binary.AppendUvarint(b, uint64(u.gen))
 	for _, s := range u.segs {
 		b = binary.AppendUvarint(b, uint64(s.gen))
@@ -448,17 +476,40 @@ func appendUnit(b []byte, u *unit) []byte {
 	if len(u.aborted) == 0 && u.cleanedAt == 0 {
 		return b
 	}
-	b = binary.AppendUvarint(b, uint64(len(u.aborted)))
-	for _, t := range u.aborted {
-		for _, v := range [...]int64{t.producer, t.start, t.marker, t.stable} {
-			b = binary.AppendUvarint(b, uint64(v))
-		}
-	}
+	b = appendAborted(b, u.aborted)
 	if u.cleanedAt == 0 {
 		return b
 	}
 	b = binary.AppendUvarint(b, uint64(u.cleaned))
 	return binary.AppendUvarint(b, uint64(u.cleanedAt))
+}
+
+func appendEpochs(b []byte, list epochs) []byte {
+	b = binary.AppendUvarint(b, uint64(len(list)))
+	for _, e := range list {
+		b = binary.AppendUvarint(b, uint64(e.epoch))
+		b = binary.AppendUvarint(b, uint64(e.start))
+	}
+	return b
+}
+
+func appendEnded(b []byte, list []endedTxn) []byte {
+	b = binary.AppendUvarint(b, uint64(len(list)))
+	for _, t := range list {
+		b = binary.AppendUvarint(b, uint64(t.start))
+		b = binary.AppendUvarint(b, uint64(t.marker))
+	}
+	return b
+}
+
+func appendAborted(b []byte, list []abortedTxn) []byte {
+	b = binary.AppendUvarint(b, uint64(len(list)))
+	for _, t := range list {
+		for _, v := range [...]int64{t.producer, t.start, t.marker, t.stable} {
+			b = binary.AppendUvarint(b, uint64(v))
+		}
+	}
+	return b
 }
 
 func appendProducers(b []byte, list []producer) []byte {
@@ -545,9 +596,37 @@ func (r *unitReader) count(size int64) int64 {
 	return n
 }
 
+// epochs reads what appendEpochs has written.
+func (r *unitReader) epochs() (list epochs) {
+	for range r.count(2) {
+		list = append(list, epochStart{r.uint31(), r.uint()})
+	}
+	return list
+}
+
+// ended reads what appendEnded has written.
+func (r *unitReader) ended() (list []endedTxn) {
+	for range r.count(2) {
+		list = append(list, endedTxn{r.uint(), r.uint()})
+	}
+	return list
+}
+
+// aborted reads what appendAborted has written.
+func (r *unitReader) aborted() (list []abortedTxn) {
+	n := r.count(4)
+	list = slices.Grow(list, int(n))
+	for range n {
+		list = append(list, abortedTxn{r.uint(), r.uint(), r.uint(), r.uint()})
+	}
+	return list
+}
+
 // producers reads what appendProducers has written.
 func (r *unitReader) producers() (list []producer) {
-	for range r.count(9) {
+	count := r.count(9)
+	list = slices.Grow(list, int(count))
+	for range count {
 		p := producer{
 			id:          r.int(),
 			epoch:       int16(r.within(math.MinInt16, math.MaxInt16)),
@@ -595,13 +674,9 @@ func parseUnit(b []byte) (*unit, error) {
 		u.segs = append(u.segs, unitSegment{segmentID: segmentID{base: r.uint()}, size: r.uint(),
 			greatest: stamp{r.int(), r.int()}, firstTime: r.int(), appended: r.int()})
 	}
-	for range r.count(2) {
-		u.eps = append(u.eps, epochStart{r.uint31(), r.uint()})
-	}
+	u.eps = r.epochs()
 	u.prod = r.producers()
-	for range r.count(2) {
-		u.ended = append(u.ended, endedTxn{r.uint(), r.uint()})
-	}
+	u.ended = r.ended()
 	if len(r.b) > 0 { // format 1 ends here
 		u.gen = uint32(r.uint31())
 		for i := range u.segs {
@@ -615,9 +690,7 @@ func parseUnit(b []byte) (*unit, error) {
 		u.last = r.uint()
 	}
 	if len(r.b) > 0 {
-		for range r.count(4) {
-			u.aborted = append(u.aborted, abortedTxn{r.uint(), r.uint(), r.uint(), r.uint()})
-		}
+		u.aborted = r.aborted()
 	}
 	if len(r.b) > 0 {
 		u.cleaned, u.cleanedAt = r.uint(), r.uint()
@@ -633,10 +706,8 @@ func parseUnit(b []byte) (*unit, error) {
 			return nil, errUnit
 		}
 	}
-	for i, e := range u.eps {
-		if i > 0 && (e.epoch <= u.eps[i-1].epoch || e.start <= u.eps[i-1].start) {
-			return nil, errUnit
-		}
+	if !u.eps.sorted() {
+		return nil, errUnit
 	}
 	return u, nil
 }

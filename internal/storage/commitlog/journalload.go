@@ -57,11 +57,11 @@ func readJournal(file io.ReaderAt, size int64) (loaded, error) {
 		if p[0] == frameOpen {
 			l.boot = string(p[1:])
 		}
+		l.clean = p[0] == frameClean
 		if p[0] == frameGroup && !l.group(p[1:], l.end+frameHead+1) {
 			return damaged, nil
 		}
 
-		l.clean = p[0] == frameClean
 		l.oversized = l.oversized || len(p) > oldMaxFrame
 		l.end += int64(n)
 	}
@@ -119,25 +119,41 @@ func (l *loaded) group(b []byte, pos int64) bool {
 		if n == 0 {
 			return false
 		}
-		switch p[0] {
-		case frameUnit:
+
+		amended, _, isAmendment := amendedName(p)
+		switch {
+		case p[0] == frameUnit:
 			id, _, ok := parseUnitID(p[1:])
 			if !ok {
 				return false
 			}
-			name := id.dir()
-			l.live += int64(n) - l.units[name].n
-			l.units[name] = unitRef{pos, int64(n)}
-		case frameGone:
-			name := string(p[1:])
-			l.live -= l.units[name].n
-			delete(l.units, name)
+			l.place(id.dir(), unitRef{pos, int64(n)})
+			l.place(amendmentKey(id.dir()), unitRef{})
+		case isAmendment:
+			if _, ok := l.units[amended]; ok {
+				l.place(amendmentKey(amended), unitRef{pos, int64(n)})
+			}
+		case string(p) == cleanPrefix:
+			l.clean = true
+		case p[0] == frameGone:
+			l.place(string(p[1:]), unitRef{})
+			l.place(amendmentKey(string(p[1:])), unitRef{})
 		default:
 			return false
 		}
 		b, pos = b[n:], pos+int64(n)
 	}
 	return true
+}
+
+// place notes the newest frame with a key. A zero unitRef means that there is none.
+func (l *loaded) place(key string, r unitRef) {
+	l.live += r.n - l.units[key].n
+	if r.n == 0 {
+		delete(l.units, key)
+		return
+	}
+	l.units[key] = r
 }
 
 // frameReader reads a file with only one frame in memory at a time.

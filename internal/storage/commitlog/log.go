@@ -2,7 +2,7 @@ package commitlog
 
 import (
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -21,7 +21,11 @@ type Log struct {
 
 	// change allows one change of the segment list at a time. It is taken first and held
 	// across fsyncs. Appends and reads do not need it.
-	change sync.Mutex
+	change   sync.Mutex
+	surveyed bool // see survey; change guards it
+
+	// journaled is the base that the journal has.
+	journaled atomic.Pointer[unitBase]
 
 	mu          sync.Mutex // orders appends, and guards what follows
 	writer      segmentWriter
@@ -32,6 +36,13 @@ type Log struct {
 	unread      []unread // for Dir.readUnread
 	// unreplayed are its entries in the last process's write-ahead log, until it is recovered.
 	unreplayed []sharedEntry
+
+	base          *unitBase // of the last checkpoint, or nil if the next one cannot amend it
+	amended       bool      // an older release would have to read segments to complete the journal's unit
+	pace          snapshotPace
+	expiredBefore int64                       // producers have expired whose last append was before this time, in ms
+	repairs       int                         // counts the calls of repairProducers that have replaced the state
+	counted       struct{ heap, files int64 } // producers in the directory's metrics
 
 	// The store's st guards the rest.
 	txns    txnIndex
@@ -172,21 +183,14 @@ func (l *Log) StartEpoch(epoch int32) error {
 	return nil
 }
 
-// Producers returns the state of all known producers, sorted by id.
-func (l *Log) Producers() []ProducerState {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.prod.list()
-}
-
-// ExpireProducers forgets producers that were silent for longer than
-// Options.ProducerExpirationMs and have no open transaction.
-func (l *Log) ExpireProducers(now time.Time) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.prod.m) > 0 {
-		l.prod.expire(now.UnixMilli(), l.opts.Load().ProducerExpirationMs)
+// Producers returns the state of all known producers, sorted by id. It reads those that are idle from the disk.
+func (l *Log) Producers() ([]ProducerState, error) {
+	all, err := l.allProducers()
+	states := make([]ProducerState, len(all))
+	for i := range all {
+		states[i] = all[i].state()
 	}
+	return states, err
 }
 
 // Size returns the size of the log's segments in bytes.
@@ -281,16 +285,34 @@ func (l *Log) adopt(u *unit) {
 	state := l.state()
 	state.restore(u, &l.prod, l.dir())
 	l.install(state)
+	l.countProducers()
+
+	l.amended = u.basePoint >= 0 && (u.basePoint != u.point || u.incomplete())
+	if u.basePoint >= 0 {
+		l.base = &unitBase{point: u.basePoint, segs: state.segs, credit: u.elements()}
+		l.journaled.Store(l.base)
+	}
 }
 
-// recover reads the log above the recovery point of u, or all of it if u is nil. It also reads
-// all of it if the journal is out of date, or if files are missing. If the process was killed, recent
-// is what it has noted last, or nil. Then only what follows is read.
-func (l *Log) recover(u, recent *unit) error {
-	r := recovery{
+// recover reads the log above the recovery point of u. If u is nil or out of date, it reads the segments that have no summary.
+// If the process was killed, recent is what it has noted last, or nil. Then only what follows is read.
+func (l *Log) recover(u, recent *unit) error { return l.recoverWith(l.newRecovery(), u, recent) }
+
+// reread is recover for a log in which every segment has to be read.
+func (l *Log) reread(u *unit) error {
+	r := l.newRecovery()
+	r.reread, u.segs = true, nil
+	return l.recoverWith(r, u, nil)
+}
+
+func (l *Log) newRecovery() *recovery {
+	return &recovery{
 		dir: l.dir(), opts: l.opts.Load(), lost: l.lost,
 		state: l.state(), prod: l.prod, unreplayed: l.unreplayed, unread: l.unread, unsynced: l.sinceUnit,
 	}
+}
+
+func (l *Log) recoverWith(r *recovery, u, recent *unit) error {
 	err := r.run(u, recent)
 
 	// Also after an error, so that close finds the files that were opened.
@@ -299,6 +321,7 @@ func (l *Log) recover(u, recent *unit) error {
 	l.unread = r.unread
 	l.sinceUnit = r.unsynced
 	l.install(r.state)
+	l.countProducers()
 	return err
 }
 
@@ -310,6 +333,9 @@ func (l *Log) seal() {
 	failed, active := l.failure() != nil, l.store.segs.last()
 	if !failed {
 		l.writer.releaseSpace()
+	}
+	if !failed && active != nil && l.prod.evictMost(l.dir()) { // so that the next start does not load them
+		l.producersChanged()
 	}
 	l.mu.Unlock()
 
@@ -328,4 +354,5 @@ func (l *Log) close() {
 
 	l.tail.drop(false)
 	l.store.close()
+	l.countProducers()
 }

@@ -78,6 +78,24 @@ func appendOne(t testing.TB, l *Log, b []byte, client bool) *Entry {
 }
 
 // oneLog returns a disk in memory with a log directory that has one log.
+func producersOf(t testing.TB, l *Log) []ProducerState {
+	t.Helper()
+	list, err := l.Producers()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return list
+}
+
+func abortedOf(t testing.TB, l *Log, from, to int64) []AbortedTxn {
+	t.Helper()
+	list, err := l.Aborted(from, to)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return list
+}
+
 func oneLog(t testing.TB) (*disk.Mem, *Dir, *Log, ID) {
 	t.Helper()
 	m := disk.NewMem(1)

@@ -1,20 +1,17 @@
 package commitlog
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/storage/disk"
-	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // maintain does what is due every second, every few minutes, or when somebody asks, until ctx
@@ -49,7 +46,7 @@ func (d *Dir) maintain(ctx context.Context) {
 			_ = d.recordCommit() // it stops the directory, or tries again
 			if !tickTime.Before(remind) {
 				remind = tickTime.Add(checkpointEvery)
-				d.checkpointFlushed()
+				d.checkpointFlushed(now)
 			}
 			if !tickTime.Before(retention) {
 				retention = tickTime.Add(d.opt.RetentionCheckInterval)
@@ -61,46 +58,6 @@ func (d *Dir) maintain(ctx context.Context) {
 				interval = restInterval
 			}
 			tick.Reset(cadence.Until(interval))
-		}
-	}
-}
-
-// checkpoints writes the checkpoints that are requested, until ctx ends. They wait for the device's scheduler, which the checks
-// of maintain must not.
-func (d *Dir) checkpoints(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-d.checkpointDue:
-		}
-
-		d.mu.Lock()
-		due := d.due
-		d.due = nil
-		d.mu.Unlock()
-		if len(due) > 0 {
-			// If the disk is full, the journal falls behind, and a crash costs more reading.
-			if err := d.checkpointNow(due); err != nil && d.Err() == nil {
-				d.opt.Logger.Warn("the journal could not be updated", "event", "checkpoint_failed", "directory", d.path, "err", err)
-			}
-		}
-	}
-}
-
-// checkpointEvery is how far the journal may fall behind what is flushed. After a power
-// failure, nothing else distinguishes damage from unfinished writes.
-const checkpointEvery = 30 * time.Second
-
-// checkpointFlushed requests a checkpoint of every log that has changed and needs no fsync for
-// it.
-func (d *Dir) checkpointFlushed() {
-	for l := range d.all() {
-		l.store.st.Lock()
-		due := l.store.stale && l.store.made && l.flusher.flushed == l.store.end
-		l.store.st.Unlock()
-		if due {
-			d.checkpoint(l)
 		}
 	}
 }
@@ -120,207 +77,11 @@ func (d *Dir) Retain(ctx context.Context, now time.Time) {
 	}
 }
 
-// checkpoint requests a checkpoint of a log.
-func (d *Dir) checkpoint(l *Log) {
-	l.store.st.Lock()
-	told := l.pending
-	l.pending = true
-	l.store.st.Unlock()
-	if told {
-		return
-	}
-	d.mu.Lock()
-	d.due = append(d.due, l)
-	d.mu.Unlock()
-	cadence.Wake(d.checkpointDue)
-}
-
 func (d *Dir) poke() {
 	select {
 	case d.wake <- struct{}{}:
 	default:
 	}
-}
-
-// captured is a unit that is not in the journal yet.
-type captured struct {
-	l *Log
-	u *unit
-}
-
-// checkpointNow makes logs durable and writes their units to the journal.
-func (d *Dir) checkpointNow(logs []*Log) error {
-	var units []captured
-	var failed error
-	for group := range slices.Chunk(logs, syncGroup) {
-		synced, err := d.captureAndSync(group)
-		if err != nil && d.Err() != nil {
-			return err
-		}
-		units = append(units, synced...)
-		failed = cmp.Or(failed, err)
-	}
-	if err := d.write(units); err != nil {
-		return err
-	}
-	return failed
-}
-
-// captureAndSync returns the units of those logs that it could make durable. They are captured before the sync, so that none
-// describes more than is durable.
-func (d *Dir) captureAndSync(logs []*Log) (synced []captured, failed error) {
-	var units []captured
-	var flushers []*logFlusher
-	for _, l := range logs {
-		l.mu.Lock()
-		units = append(units, captured{l, l.capture()})
-		l.sinceUnit = 0
-		l.mu.Unlock()
-		flushers = append(flushers, &l.flusher)
-	}
-
-	errs := map[*logFlusher]error{}
-	d.syncTogether(iosched.Sync, flushers, func(lf *logFlusher, err error) { errs[lf] = err })
-
-	for _, c := range units {
-		err := errs[&c.l.flusher]
-		if err == nil {
-			err = c.l.flusher.nameAll()
-		}
-
-		switch {
-		case err == nil:
-			c.l.store.saveIndexes(unsavedAtCheckpoint)
-			synced = append(synced, c)
-		case !c.l.deleted() || d.Err() != nil:
-			c.l.store.markStale()
-			failed = err
-		}
-	}
-	return synced, failed
-}
-
-// capture returns a unit for the log as it is now, which will go into the journal. mu is held.
-func (l *Log) capture() *unit {
-	l.store.st.Lock()
-	l.pending, l.store.stale = false, false
-	l.store.st.Unlock()
-	return l.unit()
-}
-
-// unit returns a unit for the log as it is now. mu is held.
-func (l *Log) unit() *unit {
-	u := &unit{id: l.id}
-	for _, p := range l.prod.m {
-		u.prod = append(u.prod, *p)
-	}
-	l.store.st.Lock()
-	defer l.store.st.Unlock()
-	u.start, u.hw, u.point, u.gen = l.store.start, l.store.hw, l.store.end, l.store.gen
-	for _, s := range l.store.segs {
-		u.segs = append(u.segs, unitSegment{s.segmentID, s.size, s.greatest, s.firstTime, s.appended})
-		u.last = s.last
-	}
-	u.eps = append(u.eps, l.store.eps...)
-	u.ended = append(u.ended, l.txns.ended...)
-	u.aborted = append(u.aborted, l.txns.aborted...)
-	u.cleaned, u.cleanedAt, u.purged = l.compactor.cleaned.to, l.compactor.cleaned.at, l.compactor.cleaned.purges.end
-	for _, d := range l.store.damage {
-		u.bad = append(u.bad, unitDamage{path.Base(d.Path), d.Position, d.Bytes, d.From, d.To, d.tail})
-	}
-	return u
-}
-
-// write writes units to the journal, except for logs that were deleted, and compacts the journal
-// if most of it is old.
-func (d *Dir) write(units []captured) error {
-	if err := d.recordCommit(); err != nil && d.Err() != nil {
-		return err
-	}
-
-	j := d.journal
-	j.mu.Lock()
-	defer j.mu.Unlock()
-
-	var frames, frame []byte
-	refs := map[string]unitRef{}
-	flush := func() error {
-		if len(frames) > 0 {
-			if err := d.noteJournal(frames, refs); err != nil {
-				for _, c := range units {
-					c.l.store.markStale()
-				}
-				return err
-			}
-		}
-
-		d.metrics.checkpoints.Add(float64(len(refs)))
-		frames = frames[:0]
-		clear(refs)
-		return d.compactJournal() // after each group, because one checkpoint can double the file
-	}
-
-	for _, c := range units {
-		if c.l.deleted() {
-			continue
-		}
-
-		frame = appendFrame(frame[:0], frameUnit, func(b []byte) []byte { return appendUnit(b, c.u) })
-		if !fitsGroup(len(frames), int64(len(frame))) {
-			if err := flush(); err != nil {
-				return err
-			}
-		}
-		refs[c.u.id.dir()] = unitRef{int64(len(frames)), int64(len(frame))}
-		frames = append(frames, frame...)
-	}
-	return flush()
-}
-
-// noteGone makes it durable that the journal's unit of a log, if it has one, no longer counts.
-func (d *Dir) noteGone(name string) error {
-	j := d.journal
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if _, known := j.units[name]; !known {
-		return nil
-	}
-
-	if err := d.noteJournal(j.goneFrames(name), map[string]unitRef{name: {}}); err != nil {
-		return err
-	}
-	return d.compactJournal()
-}
-
-// compactJournal rewrites the journal if most of it is old. Its mu is held.
-func (d *Dir) compactJournal() error {
-	if !d.journal.bloated() {
-		return nil
-	}
-
-	err := d.journal.compact()
-	if err == nil || errors.Is(err, disk.ErrFull) || errors.Is(err, disk.ErrNoDescriptor) {
-		return nil // the next call tries again
-	}
-	return d.fail(fmt.Errorf("rewrite the journal: %w", err))
-}
-
-// noteJournal writes a group to the journal. On a full disk it uses the space of the ballast.
-// The journal's mu is held.
-func (d *Dir) noteJournal(b []byte, refs map[string]unitRef) error {
-	err := d.journal.note(b, refs)
-	if errors.Is(err, disk.ErrFull) {
-		d.setFull(err)
-		d.ballast.Store(false)
-		if d.fs.Remove(path.Join(d.path, ballastFile)) == nil {
-			err = d.journal.note(b, refs)
-		}
-	}
-	var s *syncError
-	if errors.As(err, &s) || err != nil && !errors.Is(err, disk.ErrFull) {
-		return d.fail(fmt.Errorf("write the journal: %w", err))
-	}
-	return err
 }
 
 // moveAside renames a log's directory.
@@ -355,7 +116,7 @@ func (d *Dir) moveAside(l *Log, why string) error {
 		_, _ = rand.Read(tag)
 	}
 	if u != nil { // it can be done without
-		b := appendFrame(nil, frameUnit, func(b []byte) []byte { return appendUnit(b, u) })
+		b, _ := d.appendEntry(nil, u)
 		_ = putFile(d.fs, l.path(unitFile), b, func(disk.File) error { return nil })
 	}
 	aside := path.Join(d.path, l.id.asideName(tag, suffix))

@@ -12,6 +12,8 @@ type metrics struct {
 	latency                                                                   prometheus.Histogram
 	full, damaged                                                             prometheus.Gauge
 
+	heapProducers, idleProducers prometheus.Gauge
+
 	abandoned prometheus.Gauge
 	device    []prometheus.Collector
 
@@ -43,6 +45,9 @@ func newMetrics(dir string, device ...prometheus.Collector) *metrics {
 		full:    gauge("directory_full", "1 while appends are refused because the file system is full."),
 		damaged: gauge("damaged_places", "Places in logs that are known to be damaged."),
 
+		heapProducers: gauge("producers", "States of producers that are in memory. A producer has one in each of its partitions."),
+		idleProducers: gauge("idle_producers", "States of idle producers that are in files until they expire."),
+
 		abandoned: gauge("wal_abandoned", "1 while the write-ahead log is not in klamm.wal.dirs because that volume has failed."),
 	}
 }
@@ -54,7 +59,7 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	}
 	all := []prometheus.Collector{
 		m.appends, m.bytes, m.fsyncs, m.checkpoints, m.recovered, m.repaired, m.shared, m.deleted, m.latency, m.full, m.damaged,
-		m.abandoned,
+		m.abandoned, m.heapProducers, m.idleProducers,
 	}
 	for _, c := range append(all, m.device...) {
 		if err := r.Register(c); err != nil {

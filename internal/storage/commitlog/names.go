@@ -34,6 +34,13 @@ func (id segmentID) logName() string { return id.name(".log") }
 
 func (id segmentID) indexName() string { return id.name(".index") }
 
+func (id segmentID) summaryName() string { return id.name(summaryExtension) }
+
+// cacheNames returns the names of the files that go with the segment's.
+func (id segmentID) cacheNames() []string {
+	return []string{id.indexName(), id.summaryName(), id.summaryName() + pendingExtension}
+}
+
 // replaces reports whether the file replaces an older one.
 func (id segmentID) replaces(old segmentID) bool {
 	return id.gen > old.gen && id.base <= old.base && (id.until == 0 || old.base < id.until)

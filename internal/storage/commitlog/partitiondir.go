@@ -114,7 +114,12 @@ func (p partitionDir) create(id segmentID, ext string, o *Options) (*segment, er
 
 // removeFiles removes the files of a segment, if they exist.
 func (p partitionDir) removeFiles(id segmentID) error {
-	for _, name := range [...]string{id.indexName(), id.logName()} {
+	return p.remove(append(id.cacheNames(), id.logName()))
+}
+
+// remove removes those of the files that exist.
+func (p partitionDir) remove(names []string) error {
+	for _, name := range names {
 		if err := p.d.fs.Remove(p.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -125,8 +130,8 @@ func (p partitionDir) removeFiles(id segmentID) error {
 // delete deletes the files of a replaced segment, now or after Options.FileDeleteDelayMs. It only logs errors, because recovery
 // tries again.
 func (p partitionDir) delete(s segmentID, o *Options) {
-	err := p.d.fs.Remove(p.path(s.indexName()))
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
+	err := p.remove(s.cacheNames())
+	if err == nil {
 		name := p.path(s.logName())
 		if delay := o.FileDeleteDelayMs; delay <= 0 {
 			err = p.d.fs.Remove(name)

@@ -1,8 +1,7 @@
 package commitlog
 
 import (
-	"errors"
-	"io"
+	"cmp"
 	"math"
 	"slices"
 	"sort"
@@ -70,6 +69,32 @@ type producer struct {
 	former []sent
 }
 
+// lastOffset returns the offset of the producer's last record or marker, as far as its state tells.
+func (p *producer) lastOffset() int64 {
+	last := max(p.first, p.txnStart, p.lastMarker)
+	if p.n > 0 {
+		last = max(last, p.batches[p.n-1].offset)
+	}
+	return last
+}
+
+// state returns what users may know about the producer.
+func (p *producer) state() ProducerState {
+	s := ProducerState{
+		ID:               p.id,
+		Epoch:            p.epoch,
+		LastSequence:     -1,
+		LastOffset:       -1,
+		LastTimestamp:    p.lastTime,
+		CoordinatorEpoch: p.coordinator,
+		TxnStart:         p.txnStart,
+	}
+	if p.n > 0 {
+		s.LastSequence, s.LastOffset = p.batches[p.n-1].seq, p.batches[p.n-1].offset
+	}
+	return s
+}
+
 // repeated returns the remembered batch with these first and last sequence numbers, or nil.
 func (p *producer) repeated(first, last int32) *sent {
 	if p.n > 0 && p.batches[p.n-1].distance(first) == 1 { // it continues the sequence, so it is new
@@ -130,14 +155,25 @@ func before(list []sent, offset int64) []sent {
 
 // producers is the producers' state of one log. The zero value is empty. The log's mu guards it.
 type producers struct {
-	m map[int64]*producer
-	// open is the number of transactions that have not ended. ended are those that ended in
-	// this append. They are moved to the log when it is published, and hold back the last
+	// m has the producers in the heap, among them all with an open transaction. The rest is idle; see eviction.go. Whoever
+	// checks or applies a batch loads its producer first.
+	m     map[int64]*producer
+	idle  idleProducers
+	spare int // how many more the heap may have than DirOptions.HeapProducers
+
+	// open are the transactions that have not ended, oldest first.
+	open []openTxn
+	// ended are those that ended in this append. They are moved to the log when it is published, and hold back the last
 	// stable offset until the high watermark has passed their markers.
-	open  int
 	ended []endedTxn
 	// aborted lists the aborted ones among them. They move to the log, too.
 	aborted []abortedTxn
+}
+
+// openTxn is a transaction that has no marker yet.
+type openTxn struct {
+	start int64
+	p     *producer
 }
 
 // undo is the state of a producer before an append.
@@ -145,7 +181,6 @@ type undo struct {
 	p       *producer
 	was     producer
 	created bool
-	open    int
 	ended   int
 	aborted int
 }
@@ -234,18 +269,16 @@ func (s *producers) apply(b record.Batch, now int64, u *[]undo) {
 			return
 		}
 		p = &producer{id: id, first: b.BaseOffset(), txnStart: -1, lastMarker: -1, coordinator: -1, epoch: b.ProducerEpoch()}
-		if s.m == nil {
-			s.m = map[int64]*producer{}
-		}
-		s.m[id] = p
+		s.add(p)
 	}
 	if u != nil {
-		*u = append(*u, undo{p, *p, created, s.open, len(s.ended), len(s.aborted)})
+		*u = append(*u, undo{p, *p, created, len(s.ended), len(s.aborted)})
 	}
 	if e := b.ProducerEpoch(); e > p.epoch || mirrored && e < p.epoch { // in a chain of mirrors, the id may be another cluster's
 		p.epoch, p.n, p.former = e, 0, nil
 	}
-	p.lastTime, p.appended = max(b.MaxTimestamp(), p.lastTime), now
+	// appended never goes back with the clock, or an earlier state in a file could outlive this one.
+	p.lastTime, p.appended = max(b.MaxTimestamp(), p.lastTime), max(now, p.appended)
 	if b.IsControl() {
 		s.end(p, b)
 		return
@@ -254,8 +287,7 @@ func (s *producers) apply(b record.Batch, now int64, u *[]undo) {
 		p.remember(b)
 	}
 	if b.IsTransactional() && p.txnStart < 0 {
-		p.txnStart = b.BaseOffset()
-		s.open++
+		s.setTxnStart(p, b.BaseOffset())
 	}
 }
 
@@ -271,8 +303,7 @@ func (s *producers) end(p *producer, b record.Batch) {
 	}
 	start := p.txnStart
 	s.ended = append(s.ended, endedTxn{start, b.BaseOffset()})
-	p.txnStart = -1
-	s.open--
+	s.setTxnStart(p, -1)
 	if ok && t == record.ControlAbort {
 		stable := s.firstOpen()
 		if stable < 0 {
@@ -299,166 +330,147 @@ func marker(b record.Batch) (t record.ControlType, epoch int32, ok bool) {
 }
 
 // revert undoes what apply did, latest first.
-func (s *producers) revert(u []undo) {
-	for i := len(u) - 1; i >= 0; i-- {
-		s.open, s.ended, s.aborted = u[i].open, s.ended[:u[i].ended], s.aborted[:u[i].aborted]
-		if u[i].created {
-			delete(s.m, u[i].p.id)
-		} else {
-			*u[i].p = u[i].was
+func (s *producers) revert(undos []undo) {
+	for i := len(undos) - 1; i >= 0; i-- {
+		u := &undos[i]
+		s.ended, s.aborted = s.ended[:u.ended], s.aborted[:u.aborted]
+		s.setTxnStart(u.p, u.was.txnStart)
+		*u.p = u.was
+		if u.created {
+			delete(s.m, u.p.id)
 		}
 	}
+}
+
+// add puts a producer into the heap, in the place of any earlier state.
+func (s *producers) add(p *producer) {
+	if s.m == nil {
+		s.m = map[int64]*producer{}
+	}
+	s.remove(p.id)
+	s.m[p.id] = p
+
+	start := p.txnStart
+	p.txnStart = -1
+	s.setTxnStart(p, start)
+}
+
+// remove takes a producer out of the heap.
+func (s *producers) remove(id int64) {
+	if p := s.m[id]; p != nil {
+		s.setTxnStart(p, -1)
+		delete(s.m, id)
+	}
+}
+
+// setTxnStart changes the first offset of a producer's open transaction; -1 means that it has none.
+func (s *producers) setTxnStart(p *producer, start int64) {
+	if start == p.txnStart {
+		return
+	}
+
+	search := func(start int64) int {
+		i, _ := slices.BinarySearchFunc(s.open, start, func(t openTxn, start int64) int { return cmp.Compare(t.start, start) })
+		return i
+	}
+	if p.txnStart >= 0 {
+		i := search(p.txnStart)
+		i += slices.IndexFunc(s.open[i:], func(t openTxn) bool { return t.p == p })
+		s.open = slices.Delete(s.open, i, i+1)
+	}
+	if start >= 0 {
+		s.open = slices.Insert(s.open, search(start), openTxn{start, p})
+	}
+	p.txnStart = start
 }
 
 // firstOpen returns the first offset of all transactions that have not ended, or -1.
 func (s *producers) firstOpen() int64 {
-	least := int64(-1)
-	if s.open > 0 {
-		for _, p := range s.m {
-			if p.txnStart >= 0 && (least < 0 || p.txnStart < least) {
-				least = p.txnStart
-			}
-		}
+	if len(s.open) == 0 {
+		return -1
 	}
-	return least
+	return s.open[0].start
 }
 
-// cut truncates the state to offset to. It returns false if the earlier state is no longer known, and
-// has to be built from the log.
-func (s *producers) cut(to int64) bool {
-	exact := true
+// inexactAt returns the ids of the producers whose state at offset to does not follow from their present one, because a
+// truncation there removes their last marker or all batches that they remember.
+func (s *producers) inexactAt(to int64) map[int64]bool {
+	ids := map[int64]bool{}
+	for id, p := range s.m {
+		if p.first < to && (p.n > 0 && p.batches[0].offset >= to || p.lastMarker >= to) {
+			ids[id] = true
+		}
+	}
+	return ids
+}
+
+// cut truncates the state to offset to, which no idle producer reaches. earlier has the state of the inexact producers at that
+// offset, unless the log no longer tells.
+func (s *producers) cut(to int64, earlier map[int64]*producer) {
 	s.ended, s.aborted = nil, nil
-	s.open = 0
+	for id := range s.inexactAt(to) {
+		s.remove(id)
+	}
+
 	for id, p := range s.m {
 		if p.first >= to {
-			delete(s.m, id)
+			s.remove(id)
 			continue
 		}
-		changed := false
-		for p.n > 0 && p.batches[p.n-1].offset >= to {
-			p.n--
-			changed = true
-		}
+
+		p.n = uint8(len(before(p.batches[:p.n], to)))
 		p.former = before(p.former, to)
-		if changed && p.n == 0 || p.lastMarker >= to {
-			exact = false
-		}
 		if p.txnStart >= to {
-			p.txnStart = -1
-		}
-		if p.txnStart >= 0 {
-			s.open++
+			s.setTxnStart(p, -1)
 		}
 	}
-	return exact
+
+	for _, p := range earlier {
+		s.add(p)
+	}
 }
 
-// expire forgets producers without an open transaction whose last append was more than ms ago.
-func (s *producers) expire(now, ms int64) {
-	if ms <= 0 {
-		return
-	}
+// expire forgets the producers without an open transaction whose last append was before a time. It returns how many have left
+// the heap, and the files that are no longer needed.
+func (s *producers) expire(before int64) (expired int, gone []*idleFile) {
 	for id, p := range s.m {
-		if p.txnStart < 0 && now-p.appended > ms {
+		if p.txnStart < 0 && p.appended < before {
 			delete(s.m, id)
+			expired++
 		}
 	}
 	if len(s.m) == 0 {
 		s.m = nil
 	}
+	return expired, s.idle.expire(before)
 }
 
-// list returns the states, sorted by id.
-func (s *producers) list() []ProducerState {
-	out := make([]ProducerState, 0, len(s.m))
+// snapshot returns a copy of the producers in the heap.
+func (s *producers) snapshot() []producer { return s.since(0) }
+
+// since returns a copy of the producers in the heap that have a batch from offset on.
+func (s *producers) since(offset int64) (list []producer) {
 	for _, p := range s.m {
-		ps := ProducerState{ID: p.id, Epoch: p.epoch, LastSequence: -1, LastOffset: -1,
-			LastTimestamp: p.lastTime, CoordinatorEpoch: p.coordinator, TxnStart: p.txnStart}
-		if p.n > 0 {
-			ps.LastSequence, ps.LastOffset = p.batches[p.n-1].seq, p.batches[p.n-1].offset
+		if p.lastOffset() >= offset {
+			list = append(list, *p)
 		}
-		out = append(out, ps)
 	}
-	sort.Slice(out, func(i, j int) bool { return out[i].ID < out[j].ID })
-	return out
+	return list
 }
 
-// restore adds the producers of a unit of the journal.
-func (s *producers) restore(list []producer) {
+// restore fills an empty state. Of two states of a producer in the list, the later counts.
+func (s *producers) restore(list []producer, idle []idleRef) {
 	for i := range list {
-		p := list[i]
-		if s.m == nil {
-			s.m = make(map[int64]*producer, len(list))
-		}
-		s.m[p.id] = &p
-		if p.txnStart >= 0 {
-			s.open++
-		}
+		s.add(new(list[i]))
 	}
+	s.idle = newIdleProducers(idle)
 }
 
-// rebuild builds the state from the seed and the batches below offset to. The log has a segment.
-func (s *producers) rebuild(store *segmentStore, to int64) error {
-	seed, err := store.dir().loadSeed(store.segs[0].base)
-	if err != nil {
-		return store.readError(err)
-	}
-
-	*s = producers{}
-	s.restore(seed)
-	now := store.Now().UnixMilli()
-	for _, seg := range store.segs {
-		if seg.base >= to {
-			break
-		}
-		if err := s.replay(store, seg, to, now); err != nil {
-			return store.readError(err)
-		}
-	}
-	s.ended, s.aborted = nil, nil // the log has them
-	return nil
-}
-
-// replay applies the batches of a segment below offset to.
-func (s *producers) replay(store *segmentStore, seg *segment, to, now int64) error {
-	h, err := store.acquire(seg)
-	if errors.Is(err, code.CorruptMessage) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer h.release()
-	w := store.walk(seg, h, 0, seg.base, seg.size, 64<<10)
-	defer w.close()
-	for {
-		b, err := w.header()
-		if err == io.EOF || err == nil && b.BaseOffset() >= to {
-			return nil
-		}
-		if err == nil && b.IsControl() {
-			b, err = w.batch()
-		}
-		if err != nil {
-			if err = store.over(seg, w, err); err != nil {
-				return err
-			}
-			continue
-		}
-		s.apply(b, now, nil)
-		w.next(b)
-	}
-}
-
-// lastBatches returns the last batch of each producer.
-func (s *producers) lastBatches() map[int64]lastBatch {
-	all := make(map[int64]lastBatch, len(s.m))
-	for id, p := range s.m {
-		b := lastBatch{-1, p.epoch}
-		if p.n > 0 {
-			b.offset = p.batches[p.n-1].offset
-		}
-		all[id] = b
+// lastBatches returns the last batch of each of these producers.
+func lastBatches(list []producer) map[int64]lastBatch {
+	all := make(map[int64]lastBatch, len(list))
+	for i := range list {
+		all[list[i].id] = lastBatch{list[i].state().LastOffset, list[i].epoch}
 	}
 	return all
 }

@@ -170,11 +170,11 @@ func TestProducersExpireAndSurviveRestart(t *testing.T) {
 	if !e.Duplicate || e.BaseOffset != 0 {
 		t.Fatalf("%+v", e)
 	}
-	if n := len(l.Producers()); n != 2 {
+	if n := len(producersOf(t, l)); n != 2 {
 		t.Fatal(n)
 	}
 	l.ExpireProducers(time.Now().Add(25 * time.Hour))
-	if n := len(l.Producers()); n != 0 {
+	if n := len(producersOf(t, l)); n != 0 {
 		t.Fatal(n)
 	}
 }
@@ -216,7 +216,7 @@ func TestOpenTransactionsHoldTheFirstUnstableOffset(t *testing.T) {
 	if b := l.Bounds(); b.FirstUnstable != -1 {
 		t.Fatalf("%+v", b)
 	}
-	if p := l.Producers()[0]; p.CoordinatorEpoch != 4 || p.TxnStart != -1 {
+	if p := producersOf(t, l)[0]; p.CoordinatorEpoch != 4 || p.TxnStart != -1 {
 		t.Fatalf("%+v", p)
 	}
 	if err := l.Truncate(5); err != nil {
@@ -305,7 +305,7 @@ func TestCase35ProducersExpireByTheBrokersClock(t *testing.T) {
 		t.Errorf("a marker of an earlier coordinator met %v", err)
 	}
 	l.ExpireProducers(time.Now().Add(age + time.Minute))
-	if n := len(l.Producers()); n != 0 {
+	if n := len(producersOf(t, l)); n != 0 {
 		t.Errorf("%d producers are remembered for ever", n)
 	}
 }

@@ -43,9 +43,9 @@ func (d *Dir) renewRecent() error {
 			d.unread = append(d.unread, l)
 		}
 		if l.failure() == nil && l.sinceUnit >= l.recentStep()/recentPart {
-			at := len(b)
-			b = appendFrame(b, frameUnit, func(b []byte) []byte { return appendUnit(b, l.unit()) })
-			units[name] = unitRef{int64(at), int64(len(b) - at)}
+			entry, baseSize := d.appendEntry(nil, l.unit())
+			placeEntry(units, name, len(b), baseSize, len(entry))
+			b = append(b, entry...)
 		}
 	}
 	j := d.recent
@@ -78,7 +78,11 @@ func (d *Dir) closeRecent() {
 // A note takes 2 us, which is 2 ms for each GiB, and half a us more for each producer
 // (BenchmarkNoteRecent).
 func (l *Log) recentStep() int64 {
-	return l.d.opt.recent + int64(len(l.prod.m)+len(l.store.segs)+len(l.txns.aborted)/4)*l.d.opt.recent/16
+	l.store.st.Lock()
+	elements := len(l.prod.m) + len(l.prod.idle.files) + len(l.store.segs) + len(l.txns.aborted)/4
+	l.store.st.Unlock()
+
+	return l.d.opt.recent + int64(elements)*l.d.opt.recent/16
 }
 
 // recentPart is the part of recentStep that is worth a note at certain times, and less is not.
@@ -111,8 +115,9 @@ func (l *Log) noteRecent(part int64) {
 	u := l.unit()
 	l.sinceRecent = 0
 	l.mu.Unlock()
-	b := appendFrame(nil, frameUnit, func(b []byte) []byte { return appendUnit(b, u) })
-	units := map[string]unitRef{l.name(): {0, int64(len(b))}}
+	b, baseSize := l.d.appendEntry(nil, u)
+	units := map[string]unitRef{}
+	placeEntry(units, l.name(), 0, baseSize, len(b))
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
@@ -131,7 +136,7 @@ func (d *Dir) forgetRecent(name string) {
 	defer j.mu.Unlock()
 	if _, ok := j.units[name]; ok {
 		gone := appendFrame(nil, frameGone, func(b []byte) []byte { return append(b, name...) })
-		_ = j.note(gone, map[string]unitRef{name: {}})
+		_ = j.note(gone, goneRefs(name))
 	}
 }
 

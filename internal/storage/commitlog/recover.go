@@ -31,6 +31,11 @@ type recovery struct {
 
 	known   []unitSegment // the segments in the journal
 	durable int64         // the offset below which everything was synced before the crash
+
+	reread      bool  // summaries do not count
+	unadoptable int64 // the segments before this offset have been looked at for summaries
+	committed   int64 // the greatest high watermark that the journal or a summary knows
+	pace        snapshotPace
 }
 
 // run implements Log.recover.
@@ -73,6 +78,7 @@ func (r *recovery) run(u, recent *unit) error {
 			return err
 		}
 	}
+	r.committed = u.hw
 	if known {
 		r.known, r.durable = u.segs, u.point // a later start does not say that the records before it were synced
 		for _, f := range have.segments {
@@ -80,8 +86,8 @@ func (r *recovery) run(u, recent *unit) error {
 			case f.gen <= u.gen:
 			case f.until > 0: // written by a cleaner, and durable; a truncation may have come before
 				r.durable = max(start, f.until)
-			default:
-				r.durable = min(r.durable, f.base)
+			default: // a truncation may have begun it, and the records from there on are others
+				r.durable, r.committed = min(r.durable, f.base), min(r.committed, f.base)
 			}
 		}
 	}
@@ -102,12 +108,12 @@ func (r *recovery) run(u, recent *unit) error {
 		}
 		r.durable = max(r.durable, durable)
 	}
-	hw, point := u.hw, u.point
+	point := u.point
 	if recent != nil && recent.gen >= have.mark.since && recent.id.TopicID == have.mark.topic && (!known || recent.point > u.point) &&
 		recent.describes(have.segments, start) && r.dir.confirms(recent) {
 		u = recent
 	} else if !u.describes(have.segments, start) {
-		u.segs, u.eps, u.prod, u.ended, u.aborted, u.bad = nil, nil, nil, nil, nil, nil
+		u.forgetContents()
 		if u.point = start; len(have.segments) > 0 {
 			u.point = min(start, have.segments[0].base)
 		}
@@ -141,23 +147,47 @@ func (r *recovery) run(u, recent *unit) error {
 	if n := len(r.state.segs); n > 0 {
 		have.segments = have.segments[n-1:]
 	}
-	for i := range have.segments {
-		bad, err := r.scan(have.segments[i:])
+	if err := r.readAll(have.segments); err != nil {
+		return err
+	}
+	return r.finish(have.mark, start)
+}
+
+// readAll adds files to the log, from their summaries or by reading them, up to the first unfinished write.
+func (r *recovery) readAll(files []segmentFile) error {
+	for len(files) > 0 {
+		adopted, err := r.adoptSummaries(files)
+		if err != nil {
+			return err
+		}
+		files = files[adopted:] // the last one has no summary
+
+		bad, err := r.scan(files)
 		if err != nil {
 			return err
 		}
 		if bad != nil {
-			if err := r.putAside(have.segments[i], have.segments[i+1:], bad); err != nil {
-				return err
-			}
-			break
+			return r.putAside(files[0], files[1:], bad)
+		}
+
+		files = files[1:]
+		if len(files) > 0 {
+			r.sealScanned(files[0].base)
 		}
 	}
-	return r.finish(have.mark, start, hw)
+	return nil
 }
 
-// finish sets the offsets once the segments are read. start is where the log begins, and hw the high watermark in the journal.
-func (r *recovery) finish(mark startMark, start, hw int64) error {
+// forgetContents leaves of a unit what holds even if the segments have changed since.
+func (u *unit) forgetContents() {
+	u.segs, u.eps, u.bad = nil, nil, nil
+	u.prod, u.idle = nil, nil
+	u.ended, u.aborted = nil, nil
+	u.storedTo, u.longest = 0, 0
+}
+
+// finish sets the offsets once the segments are read. start is where the log begins.
+func (r *recovery) finish(mark startMark, start int64) error {
 	if r.state.end < r.durable {
 		r.missing(r.durable, nil)
 	}
@@ -180,16 +210,23 @@ func (r *recovery) finish(mark startMark, start, hw int64) error {
 			r.remove(s)
 		}
 		r.state.segs, r.state.end = nil, start
+		r.prod.idle = idleProducers{} // a unit without segments cannot name these files
 	}
 	r.state.start = start
 	r.state.flushed, r.state.direct = min(max(r.durable, start), r.state.end), r.state.end
-	r.state.hw = min(max(hw, start), r.state.flushed)
+	r.state.hw = min(max(r.committed, start), r.state.flushed)
 	r.state.pruneDamage()
 	r.state.eps = r.state.eps.cut(r.state.end + 1)
 	r.state.cleaned.truncate(r.state.end)
 	r.state.txns.update(&r.prod)
 	r.prod.ended, r.prod.aborted = nil, nil
+	r.state.txns.advance(r.state.hw)
+	r.state.txns.ended = coalesced(r.state.txns.ended)
 	r.state.txns.forgetBefore(r.state.start)
+	if active := r.state.segs.last(); active != nil {
+		r.saveIndex(active, unsavedAtCheckpoint)
+		r.prod.evictMost(r.dir)
+	}
 	r.state.stale = true
 	r.unsynced, r.unreplayed = 0, nil
 	for _, s := range r.state.segs {
@@ -304,7 +341,9 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 			epoch = e
 			r.state.eps = r.state.eps.note(e, b.BaseOffset())
 		}
-		r.prod.apply(b, now, nil)
+		if err := r.prod.replay(r.dir, b, now); err != nil {
+			return nil, err
+		}
 		r.state.cleaned.purges.observe(b, r.state.end)
 		w.next(b)
 		s.size, s.appended = w.pos, now

@@ -50,11 +50,15 @@ func (l *Log) truncate(to int64) error {
 	if first < l.store.start { // the batch that contains the start is removed as a whole, and nothing is left
 		end = first
 	}
-	if !l.prod.cut(at) {
-		if err := l.prod.rebuild(&l.store, at); err != nil {
-			return err
-		}
+	cutProducers, err := l.truncatedProducers(at)
+	if err != nil {
+		return err
 	}
+	unstore, err := l.unstoreAborted(i, at)
+	if err != nil {
+		return err
+	}
+
 	id := segmentID{base: end, gen: l.store.gen + 1}
 	_ = l.d.fs.Remove(l.path(id.logName() + ".tmp")) // left by a truncation that failed
 	with, err := l.dir().create(id, ".tmp", l.opts.Load())
@@ -69,8 +73,12 @@ func (l *Log) truncate(to int64) error {
 	}
 	l.tail.drop(false)
 	err = l.store.replace(old, with, 0, 0, func() {
+		cutProducers()
+		l.producersChanged()
+
 		l.store.st.Lock()
 		defer l.store.st.Unlock()
+		unstore()
 		if pos > 0 {
 			s.truncate(cut)
 		}
@@ -86,6 +94,7 @@ func (l *Log) truncate(to int64) error {
 			_ = h.f.Truncate(pos)
 			h.release()
 		}
+		l.summarizeLast(s)
 	}
 	if end >= l.store.start {
 		return nil
@@ -145,15 +154,17 @@ func (l *Log) ResetWith(offset int64, seed Seed) error {
 		gen++
 	}
 	return l.store.replace(l.store.segs, nil, offset, gen, func() {
-		l.prod = producers{}
-		l.prod.restore(known)
+		var seeded producers
+		seeded.restore(known, nil)
+		l.replaceProducers(&seeded)
+		l.producersChanged()
 		l.dropSeeds(offset, seed)
 		l.store.st.Lock()
 		defer l.store.st.Unlock()
 		l.store.segs, l.store.eps = nil, nil
 		l.store.gen = gen
 		l.store.start = offset
-		l.txns.ended, l.txns.aborted = nil, nil
+		l.txns = txnIndex{}
 		l.endAt(offset)
 		l.flusher.flushed, l.store.hw = offset, offset
 	})
@@ -222,7 +233,7 @@ func (l *Log) sealIfEmptied(start int64) error {
 	if n == 0 || l.store.segs[n-1].size < worthBytes || start != l.store.end {
 		return nil
 	}
-	return l.writer.roll(l.store.end)
+	return l.roll(l.store.end)
 }
 
 // retain deletes the segments that retention no longer protects, and seals an active segment that
@@ -253,7 +264,7 @@ func (l *Log) expired(o *Options, ms int64) (int64, error) {
 		// Only the broker's clock can end the active segment. Otherwise a producer with a
 		// wrong clock could delete records that nobody had time to read.
 		if s := l.store.segs[n-1]; s.size > 0 && l.store.end <= hw && ms-s.appended > o.RetentionMs {
-			if err := l.writer.roll(l.store.end); err != nil {
+			if err := l.roll(l.store.end); err != nil {
 				return 0, err
 			}
 		}

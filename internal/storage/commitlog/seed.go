@@ -1,13 +1,11 @@
 package commitlog
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io/fs"
-	"slices"
 	"strings"
 
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -28,22 +26,24 @@ var errSeed = errors.New("the producers' state is damaged, or a newer release wr
 
 // SeedAt returns the seed for a log that begins at offset, or nil if no producer has a remembered batch before it.
 func (l *Log) SeedAt(offset int64) Seed {
-	l.mu.Lock()
-	list := l.prod.before(offset)
-	l.mu.Unlock()
+	all, err := l.allProducers()
+	if err != nil {
+		l.dir().warnOfLostSeed(offset, err)
+	}
+
+	list := statesBefore(all, offset)
 	if len(list) == 0 {
 		return nil
 	}
 
-	slices.SortFunc(list, func(a, b producer) int { return cmp.Compare(a.id, b.id) })
 	b := appendProducers([]byte{seedVersion}, list)
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// before returns what the producers' state was at offset, as far as it is remembered.
-func (s *producers) before(offset int64) (list []producer) {
-	for _, current := range s.m {
-		p := *current
+// statesBefore returns what the state of producers was at offset, as far as it is remembered. It overwrites all.
+func statesBefore(all []producer, offset int64) []producer {
+	list := all[:0]
+	for _, p := range all {
 		p.n = uint8(len(before(p.batches[:p.n], offset)))
 		if p.n == 0 {
 			continue

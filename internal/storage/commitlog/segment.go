@@ -35,6 +35,11 @@ type segment struct {
 	indexFile indexFile
 	used      int64 // the IndexCache's round when it was read last
 
+	// aborted are the transactions whose markers are in a sealed segment, if abortedLoaded; see aborted.go.
+	aborted       []abortedTxn
+	abortedLoaded bool
+	summary       summaryState
+
 	h         *handle
 	jitter    int64 // ms to subtract from segment.ms
 	indexed   bool  // index is complete; otherwise it may begin later
@@ -81,6 +86,24 @@ func newEmptySegment(id segmentID) *segment {
 	s := newSegment(id)
 	s.indexed, s.indexFile.known = true, true
 	return s
+}
+
+// segment returns the durable segment that the journal or a summary describes.
+func (us unitSegment) segment() *segment {
+	s := newSegment(us.segmentID)
+	if us.size == 0 {
+		s = newEmptySegment(us.segmentID)
+	}
+
+	s.size, s.synced = us.size, us.size
+	s.greatest, s.firstTime = us.greatest, us.firstTime
+	s.appended, s.dirSynced = us.appended, true
+	return s
+}
+
+// unit returns what the journal and a summary say about the segment.
+func (s *segment) unit() unitSegment {
+	return unitSegment{s.segmentID, s.size, s.greatest, s.firstTime, s.appended}
 }
 
 // clean returns the position before which no page is dirty.
@@ -140,6 +163,7 @@ func (s *segment) truncate(end boundary) {
 
 	n := len(s.index) - len(entriesAfter(s.index, uint32(end.pos-1)))
 	s.index, s.indexFile = s.index[:n:n], indexFile{}
+	s.aborted, s.abortedLoaded = nil, false
 }
 
 // entriesAfter returns the entries of an index whose batches begin after a position.
@@ -151,10 +175,14 @@ func entriesAfter(index []indexEntry, pos uint32) []indexEntry {
 func (s *segment) unsavedIndex() []indexEntry { return entriesAfter(s.index, s.indexFile.last) }
 
 // cachedBytes returns how much of the IndexCache the segment takes.
-func (s *segment) cachedBytes() int64 { return int64(cap(s.index)) * indexEntrySize }
+func (s *segment) cachedBytes() int64 {
+	return int64(cap(s.index))*indexEntrySize + int64(cap(s.aborted))*abortedTxnSize
+}
 
 // evict drops what can be read from files again. An active segment keeps the end of its index, where most readers are.
 func (s *segment) evict(active bool) {
+	s.aborted, s.abortedLoaded = nil, false
+
 	keep := len(s.unsavedIndex())
 	if active {
 		keep = max(keep, unsavedAtCheckpoint)

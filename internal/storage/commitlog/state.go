@@ -33,18 +33,13 @@ func (ls *logState) restore(u *unit, prod *producers, dir partitionDir) {
 	ls.eps = u.eps
 	ls.gen = u.gen
 	for _, us := range u.segs {
-		s := newSegment(us.segmentID)
-		if us.size == 0 {
-			s = newEmptySegment(us.segmentID)
-		}
+		s := us.segment()
 		s.last = u.last // of the last one
-		s.size, s.synced, s.greatest, s.firstTime, s.appended = us.size, us.size, us.greatest, us.firstTime, us.appended
-		s.dirSynced = true
 		ls.segs = append(ls.segs, s)
 	}
 	ls.made, ls.durable = len(u.segs) > 0, len(u.segs) > 0
-	prod.restore(u.prod)
-	ls.txns = txnIndex{firstOpen: prod.firstOpen(), ended: u.ended, aborted: u.aborted}
+	prod.restore(u.prod, u.idle)
+	ls.txns = txnIndex{firstOpen: prod.firstOpen(), ended: u.ended, aborted: u.aborted, storedTo: u.storedTo, longest: u.longest}
 	ls.cleaned.to, ls.cleaned.at, ls.cleaned.purges.end = u.cleaned, u.cleanedAt, u.purged
 	var bad []*Damage
 	for _, b := range u.bad {

@@ -320,9 +320,7 @@ func (d *Dir) takeBack(l *Log) (bool, error) {
 	l.logger().Info("partition is in the metadata again, and gets its directory back", "event", "stray_directory_back", "directory", l.path(""))
 	var u *unit
 	if b, err := readSmall(d.fs, l.path(unitFile), anySize); err == nil {
-		if p, n := nextFrame(b); n > 0 && p[0] == frameUnit {
-			u, _ = parseUnit(p[1:]) // without it, everything is read
-		}
+		u, _ = parseEntry(b) // without it, the summaries have to do
 		if err := d.fs.Remove(l.path(unitFile)); err != nil {
 			return false, err
 		}

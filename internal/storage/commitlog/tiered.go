@@ -31,21 +31,11 @@ func (l *Log) SegmentStart(offset int64) int64 {
 	return max(l.store.segs[i].base, l.store.start)
 }
 
-// AbortedSpan is an aborted transaction, with the offset of its marker.
-type AbortedSpan struct {
-	AbortedTxn
-	Marker int64
-}
-
-// AbortedSpans is Aborted with the markers.
-func (l *Log) AbortedSpans(from, to int64) (list []AbortedSpan) {
+// SegmentEnd returns where the segment ends that has offset.
+func (l *Log) SegmentEnd(offset int64) int64 {
 	l.store.st.Lock()
 	defer l.store.st.Unlock()
-
-	for t := range l.txns.overlapping(from, to) {
-		list = append(list, AbortedSpan{AbortedTxn{t.producer, t.start}, t.marker})
-	}
-	return list
+	return l.store.segs.endOf(l.store.segs.search(offset), l.store.end)
 }
 
 // Lender owns the memory of a Slice that does not come from a log.

@@ -1,16 +1,5 @@
 package commitlog
 
-// AbortedTxn is an aborted transaction. It holds every record of the producer from offset First up to the marker.
-type AbortedTxn struct{ Producer, First int64 }
-
-// Aborted returns the aborted transactions with records from offset from to offset to, which a reader of committed records
-// has to leave out, ordered by their markers.
-func (l *Log) Aborted(from, to int64) (list []AbortedTxn) {
-	l.store.st.Lock()
-	defer l.store.st.Unlock()
-	return l.txns.abortedIn(from, to)
-}
-
 // Guard remembers a producer's last marker, so that records cannot begin a transaction that has ended while its
 // coordinator was asked about it. Nobody would end it again (KIP-890).
 type Guard int64
@@ -28,6 +17,11 @@ func (g Guard) holds(marker int64) bool { return g == 0 || g == guard(marker) }
 func (l *Log) Transaction(producer int64, epoch int16) (open bool, g Guard) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
+	// If this fails, the guard is that of an unknown producer. The append reports the error, or finds that the guard does not hold.
+	if len(l.prod.idle.files) > 0 {
+		_ = l.loadProducer(producer, l.Now().UnixMilli())
+	}
 	return l.prod.transaction(producer, epoch)
 }
 
@@ -51,7 +45,7 @@ type OpenTransaction struct {
 	Idle Guard
 }
 
-// OpenTransactions returns the transactions that have not ended, in no particular order.
+// OpenTransactions returns the transactions that have not ended, oldest first.
 func (l *Log) OpenTransactions() (list []OpenTransaction) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,13 +69,8 @@ func (p *producer) openTransaction() OpenTransaction {
 }
 
 func (s *producers) openTransactions() (list []OpenTransaction) {
-	if s.open == 0 {
-		return nil
-	}
-	for _, p := range s.m {
-		if p.txnStart >= 0 {
-			list = append(list, p.openTransaction())
-		}
+	for _, t := range s.open {
+		list = append(list, t.p.openTransaction())
 	}
 	return list
 }

@@ -78,7 +78,7 @@ func TestAbortedTransactionsAreNeverForgotten(t *testing.T) {
 				})
 				clear(open)
 				clear(seq)
-				for _, p := range l.Producers() {
+				for _, p := range producersOf(t, l) {
 					if seq[p.ID] = p.LastSequence + 1; p.TxnStart >= 0 {
 						open[p.ID] = p.TxnStart
 					}
@@ -120,7 +120,7 @@ func TestAbortedTransactionsAreNeverForgotten(t *testing.T) {
 					want = append(want, a.AbortedTxn)
 				}
 			}
-			if got := l.Aborted(from, to); !reflect.DeepEqual(got, want) {
+			if got := abortedOf(t, l, from, to); !reflect.DeepEqual(got, want) {
 				t.Fatalf("seed %d, step %d: from %d to %d of %d, %v were aborted, want %v", seed, step, from, to, end, got, want)
 			}
 		}

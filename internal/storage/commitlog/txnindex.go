@@ -1,7 +1,7 @@
 package commitlog
 
 import (
-	"iter"
+	"math"
 	"slices"
 	"sort"
 )
@@ -11,7 +11,11 @@ import (
 type txnIndex struct {
 	firstOpen int64        // the first offset of the oldest open transaction, or -1
 	ended     []endedTxn   // whose markers are not below the high watermark yet, in the order of their markers
-	aborted   []abortedTxn // whose markers are in the log, in their order; only appended to, or replaced
+	aborted   []abortedTxn // whose markers are in the log from storedTo on, in their order; only appended to, or replaced
+
+	// storedTo is the offset before which the segments' summaries have the aborted transactions, or 0. It is never inside the
+	// active segment. longest is the greatest distance between the first offset and the marker of those.
+	storedTo, longest int64
 }
 
 // endedTxn is a transaction that was committed or aborted.
@@ -34,33 +38,55 @@ func (x *txnIndex) firstUnstable() int64 {
 	return least
 }
 
-// abortedIn implements Log.Aborted.
-func (x *txnIndex) abortedIn(from, to int64) (list []AbortedTxn) {
-	for t := range x.overlapping(from, to) {
-		list = append(list, AbortedTxn{t.producer, t.start})
-	}
-	return list
+// endingIn returns the transactions of a sorted list whose markers are from offset from up to offset to.
+func endingIn(list []abortedTxn, from, to int64) []abortedTxn {
+	list = list[sort.Search(len(list), func(i int) bool { return list[i].marker >= from }):]
+	return slices.Clip(list[:sort.Search(len(list), func(i int) bool { return list[i].marker >= to })])
 }
 
-// overlapping yields the aborted transactions that begin before offset to, and end at offset from or later.
-func (x *txnIndex) overlapping(from, to int64) iter.Seq[abortedTxn] {
-	return func(yield func(abortedTxn) bool) {
-		i := sort.Search(len(x.aborted), func(i int) bool { return x.aborted[i].marker >= from })
-		for _, t := range x.aborted[i:] {
-			if t.start < to && !yield(t) || t.stable >= to {
-				return
-			}
+// visitOverlapping calls visit for the transactions of a sorted list that begin before offset to, and end at offset from or later.
+// It reports false if no transaction after the list can be among these.
+func visitOverlapping(list []abortedTxn, from, to int64, visit func(abortedTxn)) bool {
+	for _, t := range endingIn(list, from, math.MaxInt64) {
+		if t.start < to {
+			visit(t)
+		}
+		if t.stable >= to {
+			return false
 		}
 	}
+	return true
 }
 
-// abortedByProducer returns a copy of the aborted transactions, by producer id.
-func (x *txnIndex) abortedByProducer() map[int64][]abortedTxn {
+// byProducer returns a copy of aborted transactions, by producer id.
+func byProducer(list []abortedTxn) map[int64][]abortedTxn {
 	all := map[int64][]abortedTxn{}
-	for _, t := range x.aborted {
+	for _, t := range list {
 		all[t.producer] = append(all[t.producer], t)
 	}
 	return all
+}
+
+// coalesced returns a copy of ended transactions in which the oldest of very many have become one. That holds the last stable
+// offset back a little longer. Only a log that was read without knowing its high watermark has so many.
+func coalesced(ended []endedTxn) []endedTxn {
+	const most = 256
+	if len(ended) <= most {
+		return slices.Clone(ended)
+	}
+
+	kept := slices.Clone(ended[len(ended)-most:])
+	for _, t := range ended[:len(ended)-most] {
+		kept[0].start = min(kept[0].start, t.start)
+	}
+	return kept
+}
+
+// store forgets the aborted transactions whose markers are before offset to, because summaries have them.
+func (x *txnIndex) store(to int64) {
+	x.longest = max(x.longest, longestOf(endingIn(x.aborted, 0, to)))
+	x.aborted = append([]abortedTxn(nil), endingIn(x.aborted, to, math.MaxInt64)...)
+	x.storedTo = to
 }
 
 // update takes over the transactions that have ended in prod since the last call, and notes the oldest open one.
@@ -71,9 +97,7 @@ func (x *txnIndex) update(prod *producers) {
 		x.aborted = append(x.aborted, prod.aborted...)
 		prod.aborted = prod.aborted[:0]
 	}
-	if prod.open > 0 || x.firstOpen >= 0 {
-		x.firstOpen = prod.firstOpen()
-	}
+	x.firstOpen = prod.firstOpen()
 }
 
 // advance makes the transactions stable whose markers are below the high watermark.
@@ -88,26 +112,42 @@ func (x *txnIndex) advance(hw int64) {
 
 // truncate forgets the markers from offset end on. prod is the producers' state at end.
 func (x *txnIndex) truncate(end int64, prod *producers) {
-	x.ended = slices.DeleteFunc(x.ended, func(t endedTxn) bool { return t.marker >= end })
-	x.aborted = slices.DeleteFunc(slices.Clone(x.aborted), func(t abortedTxn) bool { return t.marker >= end })
+	x.aborted = endingIn(x.aborted, 0, end)
 	x.firstOpen = prod.firstOpen()
+
+	// A transaction that loses its marker is open again, or gone. An entry that is neither was coalesced, and stands for some
+	// whose markers stay.
+	cut := sort.Search(len(x.ended), func(i int) bool { return x.ended[i].marker >= end })
+	start := end
+	for _, t := range x.ended[cut:] {
+		start = min(start, t.start)
+	}
+
+	x.ended = x.ended[:cut]
+	if start < end && (x.firstOpen < 0 || start < x.firstOpen) {
+		x.ended = append(x.ended, endedTxn{start, end - 1})
+	}
 }
 
 // forgetBefore forgets the aborted transactions that ended before the log's start.
 func (x *txnIndex) forgetBefore(start int64) {
+	if x.storedTo <= start {
+		x.storedTo, x.longest = 0, 0
+	}
+
 	i := sort.Search(len(x.aborted), func(i int) bool { return x.aborted[i].marker >= start })
 	if i > 0 {
 		x.aborted = append([]abortedTxn(nil), x.aborted[i:]...)
 	}
 }
 
-// forgetMarkers forgets the aborted transactions whose markers the cleaner has removed. markers are sorted offsets.
-func (x *txnIndex) forgetMarkers(markers []int64) {
-	if len(markers) == 0 {
-		return
+// withoutMarkers returns the aborted transactions whose markers a cleaner has not removed. gone are sorted offsets.
+func withoutMarkers(list []abortedTxn, gone []int64) []abortedTxn {
+	if len(gone) == 0 {
+		return list
 	}
-	x.aborted = slices.DeleteFunc(slices.Clone(x.aborted), func(t abortedTxn) bool {
-		_, found := slices.BinarySearch(markers, t.marker)
+	return slices.DeleteFunc(slices.Clone(list), func(t abortedTxn) bool {
+		_, found := slices.BinarySearch(gone, t.marker)
 		return found
 	})
 }

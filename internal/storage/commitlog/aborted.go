@@ -1,0 +1,241 @@
+package commitlog
+
+import (
+	"slices"
+
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/iosched"
+)
+
+// Aborted transactions are in two places. txnIndex has those whose markers are at or after txnIndex.storedTo. The earlier ones are
+// in the summaries of the segments with their markers, and take memory of the IndexCache while somebody reads them.
+
+// abortedTxnSize is the size of an abortedTxn in memory.
+const abortedTxnSize = 32
+
+// AbortedTxn is an aborted transaction. It holds every record of the producer from offset First up to the marker.
+type AbortedTxn struct{ Producer, First int64 }
+
+// AbortedSpan is an aborted transaction, with the offset of its marker.
+type AbortedSpan struct {
+	AbortedTxn
+	Marker int64
+}
+
+// Aborted returns the aborted transactions with records from offset from to offset to, which a reader of committed records
+// has to leave out, ordered by their markers. For old records it may read from the disk, and fail like Read.
+func (l *Log) Aborted(from, to int64) (list []AbortedTxn, err error) {
+	err = l.eachAborted(from, to, iosched.Consume,
+		func() { list = nil },
+		func(t abortedTxn) { list = append(list, AbortedTxn{t.producer, t.start}) })
+	return list, err
+}
+
+// AbortedSpans is Aborted with the markers.
+func (l *Log) AbortedSpans(from, to int64) (list []AbortedSpan, err error) {
+	err = l.eachAborted(from, to, iosched.Bulk,
+		func() { list = nil },
+		func(t abortedTxn) { list = append(list, AbortedSpan{AbortedTxn{t.producer, t.start}, t.marker}) })
+	return list, err
+}
+
+// abortedOverlapping returns what eachAborted finds.
+func (l *Log) abortedOverlapping(from, to int64, class iosched.Class) (list []abortedTxn, err error) {
+	err = l.eachAborted(from, to, class,
+		func() { list = nil },
+		func(t abortedTxn) { list = append(list, t) })
+	return list, err
+}
+
+// abortedBetween returns the aborted transactions whose markers are from offset from up to offset to.
+func (l *Log) abortedBetween(from, to int64, class iosched.Class) ([]abortedTxn, error) {
+	list, err := l.abortedOverlapping(from, to, class)
+	return endingIn(list, from, to), err
+}
+
+// eachAborted calls visit for the aborted transactions that begin before offset to, and end at offset from or later. If the
+// segments change meanwhile, it calls restart and begins again.
+func (l *Log) eachAborted(from, to int64, class iosched.Class, restart func(), visit func(abortedTxn)) error {
+	ss := &l.store
+	for {
+		// The lists of one moment belong together: each transaction is either before storedTo or in txns.aborted.
+		ss.st.Lock()
+		txns, segs, cuts := l.txns, ss.segs, ss.cuts
+		first := max(from, ss.start)
+		ss.st.Unlock()
+
+		if first >= txns.storedTo {
+			visitOverlapping(txns.aborted, from, to, visit)
+			return nil
+		}
+
+		more, err := ss.visitStored(segs, &txns, first, to, class, visit)
+
+		ss.st.Lock()
+		truncated := ss.cuts != cuts
+		ss.st.Unlock()
+
+		switch {
+		case (err == errDropped || truncated) && l.Failed() == nil:
+			restart()
+			continue
+		case err != nil:
+			return l.readError(err)
+		case more:
+			visitOverlapping(txns.aborted, from, to, visit)
+		}
+		return nil
+	}
+}
+
+// visitStored is eachAborted for the transactions before storedTo. It reports false if no later one can overlap.
+func (ss *segmentStore) visitStored(segs segmentList, txns *txnIndex, from, to int64, class iosched.Class,
+	visit func(abortedTxn)) (more bool, err error) {
+	for i := max(0, segs.search(from)); i+1 < len(segs) && segs[i].base < txns.storedTo; i++ {
+		if segs[i].base-txns.longest >= to { // its transactions began later, and so did those of the next segments
+			break
+		}
+
+		list, err := ss.abortedIn(segs, i, txns.longest, class)
+		if err != nil {
+			return false, err
+		}
+		if !visitOverlapping(endingIn(list, from, txns.storedTo), from, to, visit) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// abortedIn returns the aborted transactions whose markers are in the sealed segment i. None of those that are needed is longer
+// than longest.
+func (ss *segmentStore) abortedIn(segs segmentList, i int, longest int64, class iosched.Class) ([]abortedTxn, error) {
+	s := segs[i]
+	ss.st.Lock()
+	list, loaded := s.aborted, s.abortedLoaded
+	s.used = ss.d.indexes.round.Load()
+	cuts := ss.cuts
+	ss.st.Unlock()
+	if loaded {
+		return list, nil
+	}
+
+	ss.d.indexes.shrink()
+	end := segs[i+1].base
+	list, intact, err := ss.storedAborted(s, end)
+	if err == nil && !intact && !ss.d.hooks.summaryAsEmpty {
+		list, err = ss.findAborted(segs, i, end, longest, class)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	ss.st.Lock()
+	defer ss.st.Unlock()
+	if ss.cuts != cuts {
+		return nil, errDropped
+	}
+	if !intact && s.summary != summaryUnwanted {
+		s.summary = summaryMissing
+	}
+
+	ss.d.indexes.grow(cap(list)-cap(s.aborted), abortedTxnSize)
+	s.aborted, s.abortedLoaded = list, true
+	return list, nil
+}
+
+// storedAborted returns the list in the summary of a segment that ends at offset end, and false if there is no intact one.
+func (ss *segmentStore) storedAborted(s *segment, end int64) ([]abortedTxn, bool, error) {
+	head, name, err := ss.readSummary(s, end)
+	if head == nil {
+		return nil, false, err
+	}
+	return ss.dir().readAborted(name, head)
+}
+
+// findAborted is abortedIn for a segment without a summary. It reads the segment up to offset end, and as many before it as a
+// transaction spans.
+//
+// Damage is an error here. It may have been a marker, and then readers would take the aborted records for committed ones.
+func (ss *segmentStore) findAborted(segs segmentList, i int, end, longest int64, class iosched.Class) ([]abortedTxn, error) {
+	base := segs[i].base
+	first := max(0, segs.search(base-longest))
+
+	var list []abortedTxn
+	open := map[int64]int64{} // first offsets by producer
+	visit := func(b record.Batch, _ int64) error {
+		id := b.ProducerID()
+		start, isOpen := open[id]
+		switch {
+		case !b.IsTransactional():
+		case b.IsControl():
+			delete(open, id)
+			if kind, _, ok := marker(b); ok && isOpen && kind == record.ControlAbort && b.BaseOffset() >= base {
+				// Transactions that began before the first segment are not known, so stable has to rule out nothing.
+				list = append(list, abortedTxn{producer: id, start: start, marker: b.BaseOffset(), stable: 0})
+			}
+		case !isOpen:
+			open[id] = b.BaseOffset()
+		}
+		return nil
+	}
+	damaged := func(d *Damage) error {
+		if d.From >= end || d.To <= base-longest {
+			return nil
+		}
+		return d
+	}
+
+	err := ss.replay(segs[first:], origin{offset: segs[first].base}, end, class, visit, damaged)
+	return list, err
+}
+
+// storeAborted leaves the aborted transactions of committed segments to their summaries, if they are many. change is held.
+func (l *Log) storeAborted() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	ss := &l.store
+	ss.st.Lock()
+	defer ss.st.Unlock()
+
+	to := l.txns.storedTo
+	for i := max(0, ss.segs.search(to)); i+1 < len(ss.segs); i++ {
+		if ss.segs[i].summary != summaryPublished || ss.segs[i+1].base > ss.hw {
+			break
+		}
+		to = ss.segs[i+1].base
+	}
+
+	if len(endingIn(l.txns.aborted, 0, to)) >= l.d.leastStored() {
+		l.txns.store(to)
+		ss.stale, l.base = true, nil // the next base is without them
+	}
+}
+
+// leastStored is how many aborted transactions are worth leaving the memory.
+func (d *Dir) leastStored() int { return max(1, d.opt.HeapProducers/16) }
+
+// unstoreAborted takes the aborted transactions of segment i back into memory, before a truncation to offset to in it. It returns
+// a function that completes this, and is called with st held. change and mu are held.
+func (l *Log) unstoreAborted(i int, to int64) (commit func(), err error) {
+	ss := &l.store
+	ss.st.Lock()
+	storedTo, longest, s := l.txns.storedTo, l.txns.longest, ss.segs[i]
+	ss.st.Unlock()
+	if storedTo <= s.base {
+		return func() {}, nil
+	}
+
+	// Without a summary, only the part that stays is read. A truncation is how a follower gets rid of damage.
+	list, intact, err := ss.storedAborted(s, ss.segs[i+1].base)
+	if err == nil && !intact {
+		list, err = ss.findAborted(ss.segs, i, to, longest, iosched.Foreground)
+	}
+
+	return func() {
+		l.txns.aborted = slices.Concat(endingIn(list, 0, storedTo), l.txns.aborted)
+		l.txns.storedTo = s.base
+		l.txns.forgetBefore(ss.start)
+	}, err
+}

@@ -1,0 +1,314 @@
+package commitlog
+
+import (
+	"errors"
+	"io"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/iosched"
+)
+
+// This file builds the producers' state at an offset again, from the latest snapshot before it and the batches in between.
+
+// origin is a snapshot of the producers, and its place in the log.
+type origin struct {
+	snapshot
+	segment     int // index in the log's list
+	pos, offset int64
+}
+
+// origins yields the snapshots at or before offset to, latest first. The last one is that of the log's first segment, which
+// has only a tiered log's seed. mu is held.
+func (l *Log) origins(to int64) iter.Seq2[origin, error] {
+	return func(yield func(origin, error) bool) {
+		segs := l.store.segs
+		noted, isNoted := l.journalOrigin(to)
+
+		for i := segs.search(to); i >= 0; i-- {
+			if isNoted && noted.segment == i && !yield(noted, nil) {
+				return
+			}
+			if i == 0 {
+				break
+			}
+
+			snap, err := l.store.readSnapshot(segs[i-1], segs[i].base)
+			if err != nil {
+				yield(origin{}, err)
+				return
+			}
+			if snap != nil && !yield(origin{snapshot: *snap, segment: i, offset: segs[i].base}, nil) {
+				return
+			}
+		}
+
+		seed, err := l.dir().loadSeed(segs[0].base)
+		yield(origin{snapshot: snapshot{prod: seed}, offset: segs[0].base}, err)
+	}
+}
+
+// journalOrigin returns the snapshot in the journal, if the log still has its place and that is not after offset to. A follower
+// mostly truncates right after a start, so this spares it the rest of a large segment.
+func (l *Log) journalOrigin(to int64) (origin, bool) {
+	u, err := l.d.journal.unit(l.name())
+	if err != nil || u == nil || u.point > to || len(u.segs) == 0 {
+		return origin{}, false
+	}
+
+	// A truncation before the unit's point has removed its last segment or shortened it, and a shortened one never grows again.
+	last := u.segs[len(u.segs)-1]
+	i := l.store.segs.search(last.base)
+	if i < 0 || l.store.segs[i].segmentID != last.segmentID || l.store.segs[i].size < last.size {
+		return origin{}, false
+	}
+	return origin{snapshot: snapshot{prod: u.prod, idle: u.idle}, segment: i, pos: last.size, offset: u.point}, true
+}
+
+// truncatedProducers returns a function that takes the producers' state back to offset to. Nothing changes before it is called,
+// so a truncation that fails leaves the state as it was. mu is held.
+func (l *Log) truncatedProducers(to int64) (commit func(), err error) {
+	if !l.prod.idle.failed && !l.prod.idle.reaches(to) {
+		// Only those producers are replayed that the cut leaves inexact. The others stay as they are, and what has expired stays so.
+		earlier, err := l.replayProducers(to, l.prod.inexactAt(to))
+		if err != nil {
+			return nil, err
+		}
+		if !earlier.idle.failed {
+			return func() { l.prod.cut(to, earlier.m) }, nil
+		}
+	}
+
+	rebuilt, err := l.rebuildProducers(to)
+	return func() { l.replaceProducers(rebuilt) }, err
+}
+
+// replayProducers returns a state whose heap has only the producers with these ids, as they were at offset to. mu is held.
+func (l *Log) replayProducers(to int64, ids map[int64]bool) (*producers, error) {
+	s := new(producers)
+	if len(ids) == 0 {
+		return s, nil
+	}
+
+	for from, err := range l.origins(to) {
+		if err != nil {
+			return nil, l.readError(err)
+		}
+
+		s.restore(from.prod, from.idle)
+		s.idle.expire(l.expiredBefore)
+		for id := range ids {
+			if err := s.load(l.dir(), id, 0); err != nil {
+				return nil, err
+			}
+		}
+
+		err = l.store.replay(l.store.segs[from.segment:], from, to, iosched.Foreground, func(b record.Batch, appended int64) error {
+			if ids[b.ProducerID()] {
+				s.apply(b, appended, nil)
+			}
+			return nil
+		}, nil)
+		maps.DeleteFunc(s.m, func(id int64, _ *producer) bool { return !ids[id] })
+		return s, err
+	}
+	panic("commitlog: a log has no origin")
+}
+
+// rebuildProducers returns the whole state at offset to, from the latest snapshot whose files are intact. mu is held.
+func (l *Log) rebuildProducers(to int64) (*producers, error) {
+	good := map[int64]int64{} // of damaged files: the size up to which references may be right
+	for from, err := range l.origins(to) {
+		if err != nil {
+			return nil, l.readError(err)
+		}
+
+		s := new(producers)
+		s.restore(from.prod, from.idle)
+		intact, err := l.checkIdle(&s.idle, good)
+		if err != nil {
+			return nil, err
+		}
+		if !intact {
+			continue
+		}
+
+		return s, l.store.replay(l.store.segs[from.segment:], from, to, iosched.Foreground, func(b record.Batch, appended int64) error {
+			err := s.replay(l.dir(), b, appended)
+			s.ended, s.aborted = s.ended[:0], s.aborted[:0] // the log has them
+			return err
+		}, nil)
+	}
+	panic("commitlog: a log has no origin without files")
+}
+
+// replay applies a batch that is in the log, and keeps the heap within its limit.
+func (s *producers) replay(dir partitionDir, b record.Batch, appended int64) error {
+	if err := s.load(dir, b.ProducerID(), appended); err != nil {
+		return err
+	}
+
+	s.apply(b, appended, nil)
+	s.evictExcess(dir)
+	return nil
+}
+
+// checkIdle reads the files of a snapshot, and reports whether they are intact. It adds those that are not to good.
+func (l *Log) checkIdle(idle *idleProducers, good map[int64]int64) (bool, error) {
+	known := func(f *idleFile) bool {
+		size, damaged := good[f.id]
+		return f.failed || damaged && f.size > size
+	}
+
+	l.dropExpiredIdle(idle, func(*idleFile) bool { return true })
+	if slices.ContainsFunc(idle.files, known) {
+		return false, nil
+	}
+
+	for _, f := range idle.files {
+		err := f.load(l.dir())
+		if damage, ok := errors.AsType[*idleDamage](err); ok {
+			good[f.id] = damage.good
+			return false, nil
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// dropExpiredIdle forgets those of the chosen files whose producers have all expired. Such a file is deleted, and snapshots
+// from before still name it.
+func (l *Log) dropExpiredIdle(idle *idleProducers, chosen func(*idleFile) bool) {
+	before := l.expiredBefore
+	if ms := l.opts.Load().ProducerExpirationMs; ms > 0 {
+		before = max(before, l.Now().UnixMilli()-ms)
+	}
+
+	idle.files = slices.DeleteFunc(idle.files, func(f *idleFile) bool { return f.newest < before && chosen(f) })
+	idle.recount()
+}
+
+// repairProducers builds the producers' state again after a file could not be read. A power failure can cause that, because
+// the files are not synced. mu is held.
+func (l *Log) repairProducers() error {
+	if err := l.Failed(); err != nil {
+		return err
+	}
+
+	l.dropExpiredIdle(&l.prod.idle, func(f *idleFile) bool { return f.failed })
+	if !l.prod.idle.failed {
+		l.producersChanged()
+		return nil
+	}
+
+	l.logger().Warn("a file with the state of idle producers is missing or damaged; the state is read from the log again",
+		"event", "producers_rebuilt", "directory", l.path(""))
+	rebuilt, err := l.rebuildProducers(l.store.end)
+	if err != nil {
+		return err
+	}
+
+	l.replaceProducers(rebuilt)
+	l.producersChanged()
+	l.repairs++
+	return nil
+}
+
+// replaceProducers takes over another state, and deletes the files that it does not need. mu is held.
+func (l *Log) replaceProducers(with *producers) {
+	old := l.prod.idle.files
+	l.prod = *with
+	l.expireProducers(l.expiredBefore)
+
+	for _, f := range old {
+		if !slices.ContainsFunc(l.prod.idle.files, func(kept *idleFile) bool { return kept.id == f.id }) {
+			_ = l.d.fs.Remove(l.path(idleName(f.id))) // one that stays is removed after the next start
+		}
+	}
+}
+
+// replay calls visit for the batches of segs from a place in the first one up to offset to. visit gets only the header of a
+// batch, unless it is a marker, and the time of its segment's last append. Damage is skipped, unless damaged returns an error.
+func (ss *segmentStore) replay(segs segmentList, from origin, to int64, class iosched.Class,
+	visit func(b record.Batch, appended int64) error, damaged func(*Damage) error) error {
+	if damaged == nil {
+		damaged = func(*Damage) error { return nil }
+	}
+
+	for i, s := range segs {
+		if s.base >= to {
+			break
+		}
+		if i > 0 {
+			from.pos, from.offset = 0, s.base
+		}
+
+		err := ss.replaySegment(s, from, to, class, visit, damaged)
+		if err == errDropped {
+			return err
+		}
+		if err != nil {
+			return ss.readError(err)
+		}
+	}
+	return nil
+}
+
+func (ss *segmentStore) replaySegment(s *segment, from origin, to int64, class iosched.Class,
+	visit func(b record.Batch, appended int64) error, damaged func(*Damage) error) error {
+	h, err := ss.acquire(s)
+	if d, ok := errors.AsType[*Damage](err); ok {
+		return damaged(d)
+	}
+	if err != nil {
+		return err
+	}
+	defer h.release()
+
+	ss.st.Lock()
+	size, appended := s.size, s.appended
+	ss.st.Unlock()
+
+	w := ss.walk(s, h, from.pos, from.offset, size, 64<<10)
+	w.cold = ss.d.coldReads(class)
+	defer w.close()
+	for _, d := range w.skip {
+		if err := damaged(d); err != nil {
+			return err
+		}
+	}
+
+	for {
+		b, err := w.header()
+		if err == io.EOF || err == nil && b.BaseOffset() >= to {
+			return nil
+		}
+		if err == nil && b.IsControl() {
+			b, err = w.batch()
+		}
+		if err == nil && b.IsControl() {
+			err = b.Check() // a changed bit must not turn an abort into a commit
+		}
+
+		if err != nil {
+			d, err := ss.damaged(s, w, err)
+			if err == nil {
+				err = damaged(d)
+			}
+			if err != nil {
+				return err
+			}
+			w.pos, w.off = d.Position+d.Bytes, d.To
+			continue
+		}
+
+		if err := visit(b, appended); err != nil {
+			return err
+		}
+		w.next(b)
+	}
+}

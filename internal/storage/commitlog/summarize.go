@@ -1,0 +1,349 @@
+package commitlog
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/storage/iosched"
+)
+
+// This file decides when the summaries of segments are written. Errors are ignored, because a checkpoint tries again and a
+// recovery can do without.
+
+// summaryState says what is known about the summary of a sealed segment.
+type summaryState uint8
+
+const (
+	summaryUnknown   summaryState = iota // nobody has looked for it since the log was opened
+	summaryMissing                       // a checkpoint has to write it
+	summaryPending                       // it is written, and waits for the segment to be durable
+	summaryPublished                     // it has its name, and so says that the segment is durable
+	summaryUnwanted                      // the segment has to be read again after a crash; see segmentState.summarizable
+)
+
+// summaryFile returns the name that the segment's summary has now. st is held.
+func (s *segment) summaryFile() string {
+	if s.summary == summaryPending {
+		return s.summaryName() + pendingExtension
+	}
+	return s.summaryName()
+}
+
+// summarizable reports whether a segment that ends at offset end may have a summary. After damage that recovery has found, the
+// state lacks the damaged batches, and the log has to refuse appends. A summary would hide both from the next recovery.
+func (ls *segmentState) summarizable(end int64) bool {
+	return !slices.ContainsFunc(ls.damage, func(d *Damage) bool { return d.tail && d.From < end })
+}
+
+// summaryOf returns the head of a summary for a segment that ends at offset end.
+func (ls *segmentState) summaryOf(s *segment, end, purged int64) summary {
+	return summary{unitSegment: s.unit(), end: end, purged: min(purged, end), eps: ls.eps.between(s.base, end)}
+}
+
+// snapshotPace spaces snapshots of many producers, so that they add little to small segments. The zero value allows one.
+type snapshotPace struct{ owed int64 }
+
+// next returns the producers' snapshot for a segment of that size, or nil.
+func (pace *snapshotPace) next(prod *producers, txns *txnIndex, hw, size int64) []byte {
+	const few, ratio = 4 << 10, 8
+
+	pace.owed -= size
+	if pace.owed > 0 {
+		return nil
+	}
+
+	b := appendSnapshot(nil, snapshot{prod: prod.snapshot(), idle: prod.idle.refs(), hw: hw, ended: txns.ended})
+	pace.owed = ratio * int64(len(b)-few)
+	return b
+}
+
+// roll seals the last segment and starts a new one at base. mu is held.
+func (l *Log) roll(base int64) error {
+	s := l.store.segs.last()
+	if err := l.writer.roll(base); err != nil {
+		return err
+	}
+
+	l.summarizeLast(s)
+	return nil
+}
+
+// summarizeLast writes the pending summary of the segment that has the log's last batch, and was just sealed. mu is held.
+func (l *Log) summarizeLast(s *segment) {
+	ss := &l.store
+	ss.st.Lock()
+	s.summary = summaryMissing
+	if !ss.summarizable(ss.end) || l.txns.storedTo > s.base {
+		ss.st.Unlock()
+		return
+	}
+	head := ss.summaryOf(s, ss.end, l.compactor.cleaned.purges.end)
+	txns, hw := l.txns, ss.hw
+	txns.ended = coalesced(txns.ended)
+	ss.st.Unlock()
+
+	snapshot := l.pace.next(&l.prod, &txns, hw, head.size)
+	if l.dir().putPendingSummary(s.logName(), head, endingIn(txns.aborted, s.base, head.end), snapshot) != nil {
+		return
+	}
+
+	ss.st.Lock()
+	s.summary = summaryPending
+	ss.st.Unlock()
+	if l.d.hooks.earlySummary && l.dir().publishSummary(s.segmentID) == nil {
+		s.summary = summaryPublished
+	}
+}
+
+// summarizeCleaned gives a summary to a durable segment that is about to replace old. It keeps the snapshot of the last one,
+// because a cleaner does not change the producers' state. change is held.
+func (l *Log) summarizeCleaned(old segmentList, with *segment, aborted []abortedTxn, purged int64) {
+	ss := &l.store
+	ss.st.Lock()
+	head := ss.summaryOf(with, with.until, max(purged, l.compactor.cleaned.purges.end))
+	wanted := ss.summarizable(with.until)
+	ss.st.Unlock()
+
+	with.summary = summaryMissing
+	snapshot, _ := ss.readSnapshotBytes(old.last(), with.until)
+	if wanted && l.dir().putPendingSummary(with.logName()+".tmp", head, aborted, snapshot) == nil &&
+		l.dir().publishSummary(with.segmentID) == nil {
+		with.summary = summaryPublished
+	}
+}
+
+// readSummary returns the summary of a sealed segment that ends at offset end, and the name of its file. It is nil if there is no
+// valid one.
+func (ss *segmentStore) readSummary(s *segment, end int64) (*summary, string, error) {
+	for {
+		ss.st.Lock()
+		name, size := s.summaryFile(), s.size
+		ss.st.Unlock()
+
+		head, err := ss.dir().readSummary(name, s.segmentID, end)
+		if head != nil && (head.size == size || ss.d.hooks.staleSummary) || err != nil {
+			return head, name, err
+		}
+
+		ss.st.Lock()
+		renamed := name != s.summaryFile()
+		ss.st.Unlock()
+		if !renamed {
+			return nil, name, nil
+		}
+	}
+}
+
+// readSnapshot returns the producers' state at offset end, where a sealed segment ends, or nil if its summary lacks it.
+func (ss *segmentStore) readSnapshot(s *segment, end int64) (*snapshot, error) {
+	b, err := ss.readSnapshotBytes(s, end)
+	return parseSnapshot(b), err
+}
+
+func (ss *segmentStore) readSnapshotBytes(s *segment, end int64) ([]byte, error) {
+	head, name, err := ss.readSummary(s, end)
+	if head == nil {
+		return nil, err
+	}
+	return ss.dir().readPart(name, head.snapshot)
+}
+
+// needsSummaries reports whether a checkpoint has work to do for the summaries. st is held.
+func (ss *segmentStore) needsSummaries() bool {
+	return slices.ContainsFunc(ss.sealedIn(), func(s *segment) bool { return s.summary < summaryPublished })
+}
+
+// sealedIn returns all segments but the last, or those of them in one of these states. st is held.
+func (ss *segmentStore) sealedIn(states ...summaryState) segmentList {
+	sealed := ss.segs[:max(0, len(ss.segs)-1)]
+	if len(states) == 0 {
+		return sealed
+	}
+
+	var chosen segmentList
+	for _, s := range sealed {
+		if slices.Contains(states, s.summary) {
+			chosen = append(chosen, s)
+		}
+	}
+	return chosen
+}
+
+// completeSummaries writes the pending summaries that sealed segments lack, such as those that an older release has written. It
+// may wait for the device's scheduler.
+func (l *Log) completeSummaries() {
+	if l.Failed() != nil || l.d.Full() {
+		return
+	}
+	l.survey()
+	l.renewSnapshot()
+
+	l.store.st.Lock()
+	missing := l.store.sealedIn(summaryMissing)
+	l.store.st.Unlock()
+
+	for _, s := range missing {
+		l.summarizeEarlier(s)
+	}
+}
+
+// survey looks once which sealed segments have summaries, and removes the cache files that belong to nothing. An older release
+// leaves those behind, because it does not know them.
+func (l *Log) survey() {
+	l.change.Lock()
+	defer l.change.Unlock()
+
+	l.store.st.Lock()
+	unknown, segs := l.store.sealedIn(summaryUnknown), l.store.segs
+	l.store.st.Unlock()
+	if len(unknown) == 0 && (l.surveyed || len(segs) == 0) {
+		return
+	}
+
+	list, err := l.d.fs.List(l.path(""))
+	if err != nil {
+		return
+	}
+	l.surveyed = true
+
+	found := map[string]bool{}
+	for _, e := range list {
+		if name := e.Name(); strings.HasSuffix(name, summaryExtension) || strings.HasSuffix(name, idleExtension) {
+			info, err := e.Info()
+			found[name] = err == nil && info.Size() > 0 // a power failure can leave it empty
+		}
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.store.st.Lock()
+	for _, s := range l.store.sealedIn(summaryUnknown) {
+		s.summary = summaryMissing
+		if found[s.summaryName()] {
+			s.summary = summaryPublished
+		}
+	}
+	l.store.st.Unlock()
+
+	for _, s := range l.store.sealedIn() {
+		delete(found, s.summaryName())
+	}
+	for _, f := range l.prod.idle.files {
+		delete(found, idleName(f.id))
+	}
+	for name := range found {
+		_ = l.d.fs.Remove(l.path(name))
+	}
+}
+
+// renewSnapshot stores the producers' state if the last sealed segments have no summaries. The state at their ends is no longer
+// known, so without a new snapshot, a lost journal would cost reading all of them.
+func (l *Log) renewSnapshot() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.store.st.Lock()
+	sealed, lacking := l.store.sealedIn(), int64(0)
+	for _, s := range slices.Backward(sealed) {
+		if s.summary != summaryMissing {
+			break
+		}
+		lacking += s.size
+	}
+	wanted := lacking > 0 && l.store.summarizable(l.store.end) && l.Failed() == nil
+	l.store.st.Unlock()
+
+	switch {
+	case !wanted:
+	case l.store.segs.last().size == 0:
+		l.summarizeLast(sealed.last())
+	case lacking >= l.d.opt.CheckpointBytes/8:
+		_ = l.roll(l.store.end) // the log has dealt with the error
+	}
+}
+
+// summarizeEarlier writes a pending summary without a snapshot, from what the log knows.
+func (l *Log) summarizeEarlier(s *segment) {
+	ss := &l.store
+	ss.st.Lock()
+	cuts := ss.cuts
+	end := ss.segs.endOf(ss.segs.search(s.base), ss.end)
+	wanted := ss.summarizable(end)
+	ss.st.Unlock()
+
+	var aborted []abortedTxn
+	var err error
+	if wanted {
+		aborted, err = l.abortedBetween(s.base, end, iosched.Bulk)
+	}
+
+	l.change.Lock()
+	defer l.change.Unlock()
+
+	ss.st.Lock()
+	same := ss.cuts == cuts && ss.segs.has(s) && s.summary == summaryMissing && !l.deleted()
+	head := ss.summaryOf(s, end, l.compactor.cleaned.purges.end)
+	ss.st.Unlock()
+	if !same {
+		return
+	}
+
+	if wanted && err == nil {
+		err = l.dir().putPendingSummary(s.logName(), head, aborted, nil)
+	}
+
+	ss.st.Lock()
+	defer ss.st.Unlock()
+	switch {
+	case wanted && err == nil:
+		s.summary = summaryPending
+	case !wanted || isBad(err) || len(ss.damageIn(s)) > 0:
+		s.summary = summaryUnwanted
+	}
+}
+
+// publishSummaries gives the pending summaries of durable segments their names. Then the aborted transactions in them may leave
+// the memory.
+//
+// Recovery does not read a segment that has a summary, and takes it and all before it for durable. So no summary may have its
+// name earlier: after a power failure, it could describe a segment with holes.
+func (l *Log) publishSummaries() {
+	l.change.Lock()
+	defer l.change.Unlock()
+
+	ss := &l.store
+	ss.st.Lock()
+	var due segmentList
+	for _, s := range ss.sealedIn() {
+		if s.synced < s.size || !s.dirSynced || l.deleted() {
+			break
+		}
+		if s.summary == summaryPending {
+			due = append(due, s)
+		}
+	}
+	ss.st.Unlock()
+
+	for _, s := range due {
+		state := summaryPublished
+		if l.dir().publishSummary(s.segmentID) != nil {
+			state = summaryMissing
+		}
+
+		ss.st.Lock()
+		s.summary = state
+		ss.st.Unlock()
+	}
+
+	l.storeAborted()
+}
+
+// longestOf returns the greatest distance between the first offset and the marker of transactions.
+func longestOf(list []abortedTxn) (longest int64) {
+	for _, t := range list {
+		longest = max(longest, t.marker-t.start)
+	}
+	return min(longest, math.MaxInt64/2)
+}
