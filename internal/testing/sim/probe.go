@@ -322,6 +322,20 @@ func (p *probe) passCheckpoints(ctx context.Context) error {
 }
 
 // passSnapshot changes the metadata, and waits for the snapshot interval.
+func (p *probe) evictProducers(ctx context.Context) error {
+	other := probe{client: p.run.load.client("prober")}
+	defer other.close()
+	if err := other.write(ctx, 1); err != nil {
+		return err
+	}
+
+	// The first producer has left the heap now, and has to continue its sequence.
+	if err := p.write(ctx, 1); err != nil {
+		return err
+	}
+	return p.expect("klamm_log_idle_producers", 1)
+}
+
 func (p *probe) passSnapshot(context.Context) error {
 	const metric = "kafka_server_snapshotemitter_snapshots_total"
 

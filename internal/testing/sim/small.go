@@ -31,6 +31,7 @@ const (
 	smallBudgetBytes      = 128 << 10
 	smallTailBytes        = 64 << 10
 	smallCheckpointBytes  = 2048
+	smallHeapProducers    = 2
 	smallWALFileBytes     = 64 << 10
 	smallConnections      = 300
 	smallHostConnections  = 16
@@ -113,6 +114,14 @@ var smallLimits = []smallLimit{
 		name:  "checkpoints",
 		dir:   func(_ *Machine, o *commitlog.DirOptions) { o.CheckpointBytes = smallCheckpointBytes },
 		reach: (*probe).passCheckpoints,
+	},
+	{
+		// Without a budget for indexes, stored lists of aborted transactions are evicted too, and read again.
+		name: "producers in the heap",
+		dir: func(_ *Machine, o *commitlog.DirOptions) {
+			o.HeapProducers, o.Indexes = smallHeapProducers, commitlog.NewIndexCache(0)
+		},
+		reach: (*probe).evictProducers,
 	},
 	{
 		name:  "write-ahead log",
