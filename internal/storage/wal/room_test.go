@@ -15,8 +15,12 @@ import (
 
 // runningLog returns a log of 1 MiB that has a file, and runs until the test ends.
 func runningLog(t *testing.T, settleAll func([]Owner, bool) error) *Log {
+	return runningLogOf(t, 1<<20, settleAll)
+}
+
+func runningLogOf(t *testing.T, maxBytes int64, settleAll func([]Owner, bool) error) *Log {
 	w := New(disk.NewMem(1), "d", Options{
-		MaxBytes: 1 << 20, FirstFile: 64 << 10, LastFile: 64 << 10, SettleAll: settleAll,
+		MaxBytes: maxBytes, FirstFile: 64 << 10, LastFile: 64 << 10, SettleAll: settleAll,
 		Space: func(int64) bool { return true }, Fail: func(err error) { t.Error(err) },
 	})
 	w.Keep()
@@ -105,4 +109,16 @@ func TestFilesForLargeCommitsGetNoZeros(t *testing.T) {
 			t.Errorf("with commits of %d bytes, zeros were written: %t; %v", size, wrote, err)
 		}
 	}
+}
+
+func TestWritersOfASmallLogDoNotWaitForATurnThatIsNotDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := runningLogOf(t, 192<<10, func([]Owner, bool) error { return nil })
+
+		began := time.Now()
+		flood(w)
+		if waited := time.Since(began); waited >= maxWait {
+			t.Errorf("the writers waited %v on an idle disk", waited)
+		}
+	})
 }
