@@ -50,30 +50,32 @@ func (s *producers) evictExcess(dir partitionDir) bool {
 	if len(s.m)-len(s.open) < limit {
 		return false
 	}
-	if s.evict(dir, limit/2, math.MaxInt64) {
+
+	// A file does not have the batches that former leaders appended, and a producer that is still active may retry those.
+	if s.evict(dir, limit/2, func(p *producer) bool { return len(p.former) == 0 }) {
 		return true
 	}
 
-	s.spare += limit / 2 // the disk is full, and not every append may try again
+	s.spare += limit / 2 // not every append may try again
 	return false
 }
 
 // evictMost evicts all but a few producers. It is for a log whose producers are not connected.
 func (s *producers) evictMost(dir partitionDir) bool {
 	s.spare = 0
-	return s.evict(dir, dir.d.leastEvicted()/2, math.MaxInt64)
+	return s.evict(dir, dir.d.leastEvicted()/2, func(*producer) bool { return true })
 }
 
 // evictIdle evicts the producers that are idle at now.
 func (s *producers) evictIdle(dir partitionDir, now int64) bool {
-	evicted := s.evict(dir, 0, now-idleAfterMs)
+	evicted := s.evict(dir, 0, func(p *producer) bool { return now-p.appended > idleAfterMs })
 	s.spare = min(s.spare, len(s.m))
 	return evicted
 }
 
-// evict moves producers to a file, except the keep that wrote last, those with an open transaction, and those that have
-// appended since a time. It reports false if that leaves too few, or they could not be written.
-func (s *producers) evict(dir partitionDir, keep int, since int64) bool {
+// evict moves the chosen producers to a file, except those with an open transaction and the keep that wrote last. It reports
+// false if that leaves too few, or they could not be written.
+func (s *producers) evict(dir partitionDir, keep int, chosen func(*producer) bool) bool {
 	least := dir.d.leastEvicted()
 	if len(s.m) < keep+least {
 		return false
@@ -81,7 +83,7 @@ func (s *producers) evict(dir partitionDir, keep int, since int64) bool {
 
 	var idle []*producer
 	for _, p := range s.m {
-		if p.txnStart < 0 && p.appended < since {
+		if p.txnStart < 0 && chosen(p) {
 			idle = append(idle, p)
 		}
 	}

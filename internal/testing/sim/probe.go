@@ -321,7 +321,7 @@ func (p *probe) passCheckpoints(ctx context.Context) error {
 	return p.expect(metric, before+checkpoints)
 }
 
-// passSnapshot changes the metadata, and waits for the snapshot interval.
+// evictProducers writes with one more producer than the heap keeps.
 func (p *probe) evictProducers(ctx context.Context) error {
 	other := probe{client: p.run.load.client("prober")}
 	defer other.close()
@@ -336,6 +336,7 @@ func (p *probe) evictProducers(ctx context.Context) error {
 	return p.expect("klamm_log_idle_producers", 1)
 }
 
+// passSnapshot changes the metadata, and waits for the snapshot interval.
 func (p *probe) passSnapshot(context.Context) error {
 	const metric = "kafka_server_snapshotemitter_snapshots_total"
 
