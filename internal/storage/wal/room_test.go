@@ -115,8 +115,12 @@ func TestWritersOfASmallLogDoNotWaitForATurnThatIsNotDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := runningLogOf(t, 192<<10, func([]Owner, bool) error { return nil })
 
-		began := time.Now()
-		flood(w)
+		began, only := time.Now(), new(owner)
+		for i := range 100 {
+			w.AwaitRoom()
+			add(w, only, int64(i), strings.Repeat("x", 4000))
+			w.Commit()
+		}
 		if waited := time.Since(began); waited >= maxWait {
 			t.Errorf("the writers waited %v on an idle disk", waited)
 		}
