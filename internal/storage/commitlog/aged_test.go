@@ -289,6 +289,48 @@ func TestWhatHasExpiredStaysSoAfterAKill(t *testing.T) {
 	}
 }
 
+func TestASealedSegmentOfAnyLogGetsACheckpoint(t *testing.T) {
+	a := newAgedLog(t, DirOptions{}, agedSegment)
+	for range 8 {
+		a.fill(agedSegment)
+		due := a.d.due
+		a.d.due = nil
+		a.must(a.d.checkpointNow(due))
+	}
+
+	a.restart(recentFile)
+	a.wantRead("the start", agedSegment+agedSegment/2)
+}
+
+func TestFilesAreReplacedAsTheirNamesSay(t *testing.T) {
+	for seed := range uint64(300) {
+		r := rand.New(rand.NewPCG(seed, 3))
+		dir := partitionDir{&Dir{fs: disk.NewMem(1), path: "data"}, &ID{Topic: "t"}}
+		if err := dir.d.fs.MkdirAll(dir.path("")); err != nil {
+			t.Fatal(err)
+		}
+
+		var all []segmentID
+		for range 12 {
+			id := segmentID{base: r.Int64N(20), gen: r.Uint32N(5)}
+			if r.IntN(2) == 0 {
+				id.until = id.base + 1 + r.Int64N(8)
+			}
+			if f, err := dir.d.fs.Create(dir.path(id.logName())); err == nil && f.Close() == nil {
+				all = append(all, id)
+			}
+		}
+
+		have, err := dir.contents()
+		for _, id := range all {
+			want := slices.ContainsFunc(all, func(o segmentID) bool { return o.replaces(id) })
+			if err != nil || slices.Contains(have.replaced, segmentFile{id, 0}) != want {
+				t.Fatalf("seed %d: of %v, %v are replaced; %v", seed, all, have.replaced, err)
+			}
+		}
+	}
+}
+
 func TestALostJournalCostsOneSegment(t *testing.T) {
 	a := agedHistory(t)
 	before := a.l.Segments()

@@ -363,9 +363,8 @@ func (a *appending) finish() error {
 	} else if a.flush {
 		err = l.Sync()
 	}
-	// In a durable log this costs next to nothing. In others it would be an fsync of the
-	// whole segment.
-	if a.due || a.rolled && a.o.FlushBeforeAck {
+	// A sealed segment is synced in the background, as in Kafka. So a crash never leaves much more than one to read.
+	if a.due || a.rolled {
 		l.d.checkpoint(l)
 	}
 	if a.recent {

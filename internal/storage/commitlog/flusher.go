@@ -27,6 +27,7 @@ type logFlusher struct {
 	direct  int64 // everything below needs an fsync of the segments; see sharing
 	records int64 // appended and not flushed
 	since   int64 // when the oldest of these was appended, by the directory's clock
+	settled int64 // the segments that end at or before this offset are durable, with their names
 	queued  bool  // waiting for a goroutine of the directory
 }
 
@@ -67,7 +68,7 @@ func (lf *logFlusher) noteAppend(from, end, clock int64, shared bool) int64 {
 // truncate notes that the log now ends at offset end. st is held.
 func (lf *logFlusher) truncate(end int64) {
 	lf.flushed = min(lf.flushed, end)
-	lf.direct = end
+	lf.direct, lf.settled = end, 0
 	lf.records = end - lf.flushed
 }
 
@@ -141,7 +142,7 @@ func (lf *logFlusher) syncSegments(until *syncPoint) (int64, error) {
 		return -1, err
 	}
 	lf.store.st.Lock()
-	end, segs := lf.store.end, lf.store.segs
+	end, segs := lf.store.end, lf.store.segs[max(0, lf.store.segs.search(lf.settled)):]
 	// After a truncation, the offsets and positions of a point may belong to other records. There is none while fmu is held.
 	partly := until != nil && until.cuts == lf.store.cuts && until.last != nil
 	if partly {
@@ -157,6 +158,7 @@ func (lf *logFlusher) syncSegments(until *syncPoint) (int64, error) {
 		}
 
 		lf.store.st.Lock()
+		lf.settled = s.base // the earlier ones were sealed before they were synced
 		size, synced, named := s.size, s.synced, s.dirSynced
 		dirty := size - s.clean()
 		lf.store.st.Unlock()

@@ -34,7 +34,7 @@ func (p partitionDir) contents() (c contents, err error) {
 	if err != nil {
 		return c, err
 	}
-	var all, newer []segmentFile
+	var all []segmentFile
 	for _, e := range list {
 		name := e.Name()
 		c.seeded = c.seeded || strings.HasSuffix(name, seedExtension)
@@ -45,24 +45,33 @@ func (p partitionDir) contents() (c contents, err error) {
 			if err != nil {
 				return c, err
 			}
-			f := segmentFile{id, info.Size()}
-			if all = append(all, f); id.gen > 0 {
-				newer = append(newer, f)
-			}
+			all = append(all, segmentFile{id, info.Size()})
 		}
 	}
 	c.mark, c.marked = findMark(list)
 	if p.d.hooks.noGenerations {
-		newer, c.mark.since = nil, 0
+		c.mark.since = 0
 	}
+
+	// In this order, a file comes after all that can replace it. Few of those reach any one offset: the newest without an end,
+	// and what cleaners have written.
+	slices.SortFunc(all, func(a, b segmentFile) int { return cmp.Or(cmp.Compare(a.base, b.base), cmp.Compare(b.gen, a.gen)) })
+	var reaching []segmentID
 	for _, f := range all {
-		if f.gen < c.mark.since || slices.ContainsFunc(newer, func(o segmentFile) bool { return o.replaces(f.segmentID) }) {
+		replaced := slices.ContainsFunc(reaching, func(o segmentID) bool { return o.replaces(f.segmentID) })
+		if f.gen < c.mark.since || replaced && !p.d.hooks.noGenerations {
 			c.replaced = append(c.replaced, f)
 		} else {
 			c.segments = append(c.segments, f)
 		}
+
+		reaching = slices.DeleteFunc(reaching, func(o segmentID) bool {
+			return o.until > 0 && o.until <= f.base || f.until == 0 && o.gen <= f.gen
+		})
+		if !slices.ContainsFunc(reaching, func(o segmentID) bool { return o.until == 0 && o.gen >= f.gen }) {
+			reaching = append(reaching, f.segmentID)
+		}
 	}
-	slices.SortStableFunc(c.segments, func(a, b segmentFile) int { return cmp.Compare(a.base, b.base) })
 	return c, nil
 }
 

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -132,7 +133,10 @@ func (r *recovery) run(u, recent *unit) error {
 	r.state.made = !absent
 	r.state.durable = len(r.known) > 0
 	for _, s := range r.state.segs { // only the journal says what is durable
-		i := slices.IndexFunc(r.known, func(k unitSegment) bool { return k.segmentID == s.segmentID })
+		i, found := slices.BinarySearchFunc(r.known, s.base, func(k unitSegment, base int64) int { return cmp.Compare(k.base, base) })
+		if !found || r.known[i].segmentID != s.segmentID {
+			i = -1
+		}
 		if s.synced, s.dirSynced = 0, i >= 0; i >= 0 {
 			s.synced = min(s.size, r.known[i].size)
 		}

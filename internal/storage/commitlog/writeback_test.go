@@ -53,6 +53,10 @@ func pacedLog(t *testing.T) (*pacedFS, *Dir, *Log) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	l.store.st.Lock()
+	l.pending = true // so that no checkpoint syncs the sealed segments, and writeback is on its own
+	l.store.st.Unlock()
 	return f, d, l
 }
 
