@@ -13,22 +13,27 @@ import (
 // the next leader will not have. If only the controllers are gone, everybody else keeps working.
 type contact struct {
 	timeout                      time.Duration
-	controller, follower, leader atomic.Int64             // times in ns, 0 for never
+	origin                       time.Time                // of clock; so long before the start that 0 is long ago
+	controller, follower, leader atomic.Int64             // by clock, 0 for never
 	inTouch                      func(now time.Time) bool // see Config.InTouch
 	holds                        heldFetches
 }
 
+// clock returns a time in ns that changes of the system's clock do not affect. With the wall clock, a leader that is cut
+// off after a jump back would go on accepting records, and all leaders would refuse them after a jump forward.
+func (c *contact) clock(now time.Time) int64 { return int64(now.Sub(c.origin)) }
+
 // HeardController notes that the controller has answered this broker, for example a heartbeat.
-func (s *Set) HeardController(now time.Time) { s.contact.controller.Store(now.UnixNano()) }
+func (s *Set) HeardController(now time.Time) { s.contact.controller.Store(s.contact.clock(now)) }
 
 // HeardFollower notes that another broker has fetched from this one.
-func (s *Set) HeardFollower(now time.Time) { s.contact.follower.Store(now.UnixNano()) }
+func (s *Set) HeardFollower(now time.Time) { s.contact.follower.Store(s.contact.clock(now)) }
 
 // heardLeader notes that a leader has answered this fetcher. All its partitions share the broker's contact.
 func (f *fetcher) heardLeader() {
 	for _, c := range f.parts {
 		if contact := c.partition.contact; contact != nil {
-			contact.leader.Store(time.Now().UnixNano())
+			contact.leader.Store(contact.clock(time.Now()))
 		}
 		return
 	}
@@ -38,18 +43,18 @@ func (f *fetcher) heardLeader() {
 // answered is still starting.
 func (c *contact) lost(now time.Time) bool {
 	controller := c.controller.Load()
-	return controller != 0 && c.timeout > 0 && now.UnixNano()-max(controller, c.follower.Load()) > int64(c.timeout)
+	return controller != 0 && c.timeout > 0 && c.clock(now)-max(controller, c.follower.Load()) > int64(c.timeout)
 }
 
 // controlled reports whether this broker would know of an election, and is far from being cut off.
 func (c *contact) controlled(now time.Time) bool {
-	return c.inTouch(now) && now.UnixNano()-c.controller.Load() < int64(c.timeout/2)
+	return c.inTouch(now) && c.clock(now)-c.controller.Load() < int64(c.timeout/2)
 }
 
 // lonely reports whether nobody, not even a leader, was heard for half the timeout.
 func (c *contact) lonely(now time.Time) bool {
 	last := max(c.controller.Load(), c.follower.Load(), c.leader.Load())
-	return c.controller.Load() != 0 && c.timeout > 0 && now.UnixNano()-last >= int64(c.timeout/2)
+	return c.controller.Load() != 0 && c.timeout > 0 && c.clock(now)-last >= int64(c.timeout/2)
 }
 
 // lookInterval returns how often to look whether the broker is cut off. That matters little before it has met another broker.
@@ -76,7 +81,7 @@ func (p *Partition) Stranded(now time.Time) bool {
 		return p.CutOff(now)
 	}
 	c := p.contact
-	return c != nil && c.lost(now) && now.UnixNano()-c.leader.Load() > int64(c.timeout)
+	return c != nil && c.lost(now) && c.clock(now)-c.leader.Load() > int64(c.timeout)
 }
 
 // Outdated reports whether the partition has probably gone on without this replica, so that the end of its log says nothing about
@@ -101,7 +106,7 @@ const followerSilence = time.Second
 // fetch is held counts as heard while this broker would know of an election. mu is held.
 func (p *Partition) doubtful(now time.Time) bool {
 	c := p.contact
-	if len(p.state.ISR()) < 2 || c == nil || now.UnixNano()-c.follower.Load() <= int64(followerSilence) {
+	if len(p.state.ISR()) < 2 || c == nil || c.clock(now)-c.follower.Load() <= int64(followerSilence) {
 		return false
 	}
 	return c.holds.count.Load() == 0 || !c.inTouch(now)

@@ -68,7 +68,7 @@ func (s *Set) MayHold(now time.Time) bool {
 	if c.inTouch == nil || c.timeout == 0 || c.controller.Load() == 0 {
 		return false
 	}
-	return c.controlled(now) || now.UnixNano()-c.follower.Load() <= int64(followerSilence)
+	return c.controlled(now) || c.clock(now)-c.follower.Load() <= int64(followerSilence)
 }
 
 // reviewHolds makes fetches that are held look whether they have to end. Call it every second. It first tries a few, in the hope

@@ -122,6 +122,7 @@ func New(cfg Config) *Set {
 	s := &Set{cfg: cfg, log: cfg.Logger, byName: make(map[string]*topic), byID: make(map[wire.UUID]*topic)}
 	s.wentOffline = make(chan struct{}, 1)
 	s.contact.timeout = cfg.SessionTimeout
+	s.contact.origin = time.Now().Add(-24 * time.Hour)
 	s.contact.inTouch = cfg.InTouch
 	s.replicator, s.proposer, s.mover = newReplicator(s), newProposer(s), newMover(s)
 	s.newTopics.assign, s.newTopics.inTouch = s.replicator.assign, cfg.InTouch
