@@ -117,6 +117,7 @@ func TestAFormerLeadersRecordsDoNotSurviveInAGap(t *testing.T) {
 		c := newCluster(t, 3)
 		c.topic("t", 1, 1, all, isMirror)
 		c.brokers[1].mirror(0, plain, 0)
+		c.expectLogs(1, 0) // otherwise the followers may be cut off before they have it
 		c.sever(1, true, 2, 3)
 		c.sever(2, true, 1)
 		c.brokers[1].mirror(0, plain, 1)
