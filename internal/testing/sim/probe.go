@@ -321,17 +321,21 @@ func (p *probe) passCheckpoints(ctx context.Context) error {
 	return p.expect(metric, before+checkpoints)
 }
 
-// evictProducers writes with one more producer than the heap keeps.
+// evictProducers writes with more producers than the heap keeps.
 func (p *probe) evictProducers(ctx context.Context) error {
-	other := probe{client: p.run.load.client("prober")}
-	defer other.close()
-	if err := other.write(ctx, 1); err != nil {
-		return err
+	// Each client needs a host of its own, because a new one with the same name ends the old one's connections for good.
+	var others []*probe
+	for i := range 2 * smallHeapProducers {
+		other := &probe{client: p.run.load.client(fmt.Sprint("newcomer", i))}
+		defer other.close()
+		others = append(others, other)
 	}
 
-	// The first producer has left the heap now, and has to continue its sequence.
-	if err := p.write(ctx, 1); err != nil {
-		return err
+	// The first producer has left the heap by its second turn, and has to continue its sequence.
+	for _, other := range append(others, others[0]) {
+		if err := other.write(ctx, 1); err != nil {
+			return err
+		}
 	}
 	return p.expect("klamm_log_idle_producers", 1)
 }
