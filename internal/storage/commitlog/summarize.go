@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"errors"
+	"io/fs"
 	"math"
 	"slices"
 	"strings"
@@ -299,7 +301,7 @@ func (l *Log) summarizeEarlier(s *segment) {
 	switch {
 	case wanted && err == nil:
 		s.summary = summaryPending
-	case !wanted || isBad(err) || len(ss.damageIn(s)) > 0:
+	case !wanted || isBad(err) || errors.Is(err, fs.ErrNotExist): // the segment is damaged or missing
 		s.summary = summaryUnwanted
 	}
 }
