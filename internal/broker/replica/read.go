@@ -174,13 +174,7 @@ func (p *Partition) readLog(l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, 
 	}
 
 	if q.Committed && out.Data.Len() > 0 {
-		from, to := out.Data.FirstOffset(), out.Data.NextOffset()
-		if to <= from { // a range of a file, whose last offset nobody has looked up
-			to = min(limit, l.SegmentEnd(from))
-		}
-
-		var err error
-		if out.Aborted, err = l.Aborted(from, to); err != nil {
+		if out.Aborted, err = l.Aborted(out.Data.FirstOffset(), out.Data.EndOffset()); err != nil {
 			out.Data.Release()
 			return p.unlessGone(err)
 		}

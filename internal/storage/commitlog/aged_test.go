@@ -418,6 +418,23 @@ func TestTheFirstReadAfterACrashWalksLittle(t *testing.T) {
 	a.wantRead("the start, a fetch and two searches", 1<<20)
 }
 
+func TestARangeOfAFileKnowsAboutWhereItEnds(t *testing.T) {
+	a := newAgedLog(t, DirOptions{}, 1<<30)
+	a.fill(4 << 20)
+	size := a.l.Size() / a.l.Bounds().End
+
+	for _, most := range []int{eagerMin, eagerMin + 5000, SendfileMin, 1 << 20} {
+		var s Slice
+		a.must(a.l.Read(&s, 101, 1000, most, true, ReadSmallRanges))
+		file, _, n := s.File()
+		begun := (int64(n) + size - 1) / size
+		if over := s.EndOffset() - 101 - begun; file == nil || over < 0 || over*size > 2*minIndexInterval {
+			t.Errorf("a range of %d bytes from offset 101 ends at %d", n, s.EndOffset())
+		}
+		s.Release()
+	}
+}
+
 func TestACheckpointCostsWhatHasChanged(t *testing.T) {
 	a := newAgedLog(t, DirOptions{}, 8<<10)
 	a.fill(2 << 20)

@@ -52,6 +52,7 @@ type Slice struct {
 	off   int64
 	first int64
 	next  int64
+	end   int64 // see EndOffset; only for a file range
 	pool  *buffers // of buf
 	h     *handle
 	ch    *chunk
@@ -87,6 +88,9 @@ func (s *Slice) FirstOffset() int64 { return s.first }
 // NextOffset returns the offset where to continue: the one after the last complete batch. If a
 // file range ends inside a batch, it may be too low.
 func (s *Slice) NextOffset() int64 { return s.next }
+
+// EndOffset returns an offset before which all batches of the slice begin. For a file range it may be a little too high.
+func (s *Slice) EndOffset() int64 { return max(s.next, s.end) }
 
 // Release releases the memory or the file, and empties the slice.
 func (s *Slice) Release() {
@@ -262,6 +266,7 @@ func (lr *logReader) read(s *Slice, offset, limit int64, max int, minOne bool, m
 		end := p.w.pos
 		if s.h != nil {
 			end = s.off + int64(s.n)
+			s.end = min(limit, p.s.ceiling(end, p.end))
 		}
 		if s.h == nil || end == p.cut {
 			h := hint{p.s, s.next, end}

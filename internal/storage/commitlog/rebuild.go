@@ -205,7 +205,8 @@ func (l *Log) repairProducers() error {
 		return nil
 	}
 
-	l.logger().Warn("a file with the state of idle producers is missing or damaged; the state is read from the log again",
+	l.logger().Warn("a file with the state of idle producers is missing or damaged; the state is read from the log again, "+
+		"but a retry of a batch that the log has deleted since may be written twice",
 		"event", "producers_rebuilt", "directory", l.path(""))
 	rebuilt, err := l.rebuildProducers(l.store.end)
 	if err != nil {

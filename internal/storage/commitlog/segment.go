@@ -135,6 +135,14 @@ func (s *segment) floor(pos int64) (at, offset int64) {
 	return int64(e.pos), s.base + int64(e.rel)
 }
 
+// ceiling returns the offset of the first indexed batch at or after pos, or else end, where the segment ends.
+func (s *segment) ceiling(pos, end int64) int64 {
+	if later := entriesAfter(s.index, uint32(pos-1)); len(later) > 0 {
+		return s.base + int64(later[0].rel)
+	}
+	return end
+}
+
 // note adds a batch that was written at pos to the index and the timestamps.
 func (s *segment) note(pos, offset, maxTime, interval int64) {
 	if pos == 0 {

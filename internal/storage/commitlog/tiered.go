@@ -31,13 +31,6 @@ func (l *Log) SegmentStart(offset int64) int64 {
 	return max(l.store.segs[i].base, l.store.start)
 }
 
-// SegmentEnd returns where the segment ends that has offset.
-func (l *Log) SegmentEnd(offset int64) int64 {
-	l.store.st.Lock()
-	defer l.store.st.Unlock()
-	return l.store.segs.endOf(l.store.segs.search(offset), l.store.end)
-}
-
 // Lender owns the memory of a Slice that does not come from a log.
 type Lender interface {
 	// Release says that the slice no longer needs the memory.
