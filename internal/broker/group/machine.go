@@ -38,7 +38,7 @@ type Stats struct {
 	// Groups and Offsets are how many exist now. Groups are counted by Type and State.
 	Groups  [Unknown + 1][Stable + 1]int
 	Offsets int
-	// ConsumerOffsets are those of Offsets that are not the checkpoints of a scheduler.
+	// ConsumerOffsets is Offsets without the checkpoints of schedulers.
 	ConsumerOffsets int
 	// Rebalances are counted by Type, as Kafka counts them: the generations of classic groups that got an assignment,
 	// and the epochs of other groups that began because a member joined, or subscriptions or topics changed.
@@ -54,7 +54,7 @@ type Stats struct {
 type Machine struct {
 	o             Options
 	groups        map[string]anyGroup    // every group with members or offsets has one
-	shares        map[string]*shareGroup // those of groups that are share groups
+	shares        map[string]*shareGroup // the share groups among them
 	changed       map[anyGroup]struct{}  // groups that may be in another state than the one that stats has
 	offsets       offsets
 	kept          keptOffsets

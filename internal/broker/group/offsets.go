@@ -17,7 +17,7 @@ type offsets struct {
 	// byTopic has the groups with a committed offset in each topic.
 	byTopic     map[string]map[*groupOffsets]struct{}
 	count       int // committed, of all groups
-	checkpoints int // those of count that belong to schedulers
+	checkpoints int // the part of count that belongs to schedulers
 	// transactions are the places where each producer's open transaction has offsets. A
 	// later record may have settled some of them since.
 	transactions map[int64]map[place]struct{}

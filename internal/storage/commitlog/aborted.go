@@ -7,8 +7,8 @@ import (
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
-// Aborted transactions are in two places. txnIndex has those whose markers are at or after txnIndex.storedTo. The earlier ones are
-// in the summaries of the segments with their markers, and take memory of the IndexCache while somebody reads them.
+// Aborted transactions are in two places. txnIndex has those whose markers are at or after txnIndex.storedTo. The earlier
+// ones are in the summaries of their markers' segments, and take memory of the IndexCache while somebody reads them.
 
 // abortedTxnSize is the size of an abortedTxn in memory.
 const abortedTxnSize = 32
@@ -60,7 +60,8 @@ func (l *Log) eachAborted(from, to int64, class iosched.Class, restart func(), v
 	for {
 		// The lists of one moment belong together: each transaction is either before storedTo or in txns.aborted.
 		ss.st.Lock()
-		txns, segs, cuts := l.txns, ss.segs, ss.cuts
+		txns := l.txns
+		segs, cuts := ss.segs, ss.cuts
 		first := max(from, ss.start)
 		ss.st.Unlock()
 
@@ -92,7 +93,7 @@ func (l *Log) eachAborted(from, to int64, class iosched.Class, restart func(), v
 func (ss *segmentStore) visitStored(segs segmentList, txns *txnIndex, from, to int64, class iosched.Class,
 	visit func(abortedTxn)) (more bool, err error) {
 	for i := max(0, segs.search(from)); i+1 < len(segs) && segs[i].base < txns.storedTo; i++ {
-		if segs[i].base-txns.longest >= to { // its transactions began later, and so did those of the next segments
+		if segs[i].base-txns.longest >= to { // the transactions of this and all later segments began after to
 			break
 		}
 
@@ -220,8 +221,9 @@ func (d *Dir) leastStored() int { return max(1, d.opt.HeapProducers/16) }
 // a function that completes this, and is called with st held. change and mu are held.
 func (l *Log) unstoreAborted(i int, to int64) (commit func(), err error) {
 	ss := &l.store
+	s := ss.segs[i]
 	ss.st.Lock()
-	storedTo, longest, s := l.txns.storedTo, l.txns.longest, ss.segs[i]
+	storedTo, longest := l.txns.storedTo, l.txns.longest
 	ss.st.Unlock()
 	if storedTo <= s.base {
 		return func() {}, nil

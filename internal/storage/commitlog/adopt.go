@@ -2,7 +2,7 @@ package commitlog
 
 import "slices"
 
-// This file lets recovery take sealed segments from their summaries, and write those of the segments that it has to read.
+// This file lets recovery take sealed segments from their summaries, and summarize the segments that it has to read.
 
 // adoptSummaries adds segments from the beginning of files to the log without reading them, and returns how many. That takes
 // an unbroken run of summaries that ends with a snapshot: the next segment that is read needs the producers' state before it.

@@ -160,8 +160,8 @@ func (l *Log) capture() captured {
 	return c
 }
 
-// completeUnit returns a unit with only the producers and aborted transactions of a sealed log, but with all of them. It is nil if
-// they cannot be read, and then an older release reads the log instead.
+// completeUnit returns a unit with only the producers and aborted transactions of a sealed log, but with all of them. It is
+// nil if they cannot be read, and then an older release reads the log instead.
 func (l *Log) completeUnit() *unit {
 	prod, err := l.allProducers()
 	if err != nil {

@@ -173,7 +173,8 @@ func compareState(l *Log, batches []record.Batch) error {
 
 		// The batch belongs to the transaction that the producer's next marker ends.
 		ended, wantAborted := int64(-1), false
-		if k := slices.IndexFunc(batches[i:], func(m record.Batch) bool { return m.IsControl() && m.ProducerID() == b.ProducerID() }); k >= 0 {
+		ends := func(m record.Batch) bool { return m.IsControl() && m.ProducerID() == b.ProducerID() }
+		if k := slices.IndexFunc(batches[i:], ends); k >= 0 {
 			kind, _, _ := marker(batches[i+k])
 			ended, wantAborted = batches[i+k].BaseOffset(), kind == record.ControlAbort
 		}

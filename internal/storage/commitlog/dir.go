@@ -387,7 +387,8 @@ func (d *Dir) begin() error {
 			}
 		}
 		if why := d.journal.lost; why != nil && len(ids) > 0 {
-			d.opt.Logger.Error("the journal of the log directory is lost; every log is restored from its files, and no records are lost", "event", "journal_lost", "directory", d.path, "logs", len(ids), "err", why)
+			d.opt.Logger.Error("the journal of the log directory is lost; every log is restored from its files, and no records are lost",
+				"event", "journal_lost", "directory", d.path, "logs", len(ids), "err", why)
 		}
 		if err := d.recoverAll(ids); err != nil {
 			return err

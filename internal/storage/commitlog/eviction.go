@@ -140,7 +140,7 @@ func (l *Log) loadAll(n int, batches func(i int) []byte, now int64) error {
 	}
 }
 
-var errIdleUnreadable = errors.New("the files with the state of idle producers cannot be read, even after they were written again")
+var errIdleUnreadable = errors.New("the files of idle producers cannot be read, even after they were written again")
 
 // loadProducer brings a producer into the heap if the log knows it. mu is held.
 func (l *Log) loadProducer(id, now int64) error {

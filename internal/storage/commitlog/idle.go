@@ -283,11 +283,23 @@ func (s *idleProducers) find(dir partitionDir, id int64) (*producer, error) {
 	return nil, nil
 }
 
-// add stores producers that have no open transaction.
+// add stores producers that have no open transaction. After an error, some of them may be stored.
 func (s *idleProducers) add(dir partitionDir, list []producer) error {
+	const perWrite = idleFileBytes / 128 // a state takes fewer bytes, so no file gets much too large
+
 	slices.SortFunc(list, func(a, b producer) int { return cmp.Compare(a.id, b.id) })
 	defer s.recount()
 
+	for chunk := range slices.Chunk(list, perWrite) {
+		if err := s.write(dir, chunk); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// write appends producers to the last file, or to a new one.
+func (s *idleProducers) write(dir partitionDir, list []producer) error {
 	if f, file := s.extensible(dir, list); f != nil {
 		defer file.Close()
 		return f.extend(file, list)
@@ -372,7 +384,11 @@ func appendIdleRefs(b []byte, refs []idleRef) []byte {
 		if f.failed {
 			failed = 1
 		}
-		for _, v := range [...]int64{f.id, f.size, int64(f.sum), f.count, f.minID, f.maxID, f.last, f.oldest, f.newest, f.expired, failed} {
+		for _, v := range [...]int64{
+			f.id, f.size, int64(f.sum),
+			f.count, f.minID, f.maxID, f.last,
+			f.oldest, f.newest, f.expired, failed,
+		} {
 			b = binary.AppendVarint(b, v)
 		}
 	}

@@ -43,8 +43,8 @@ func (ss *segmentStore) loadIndex(s *segment, h *handle, class iosched.Class) er
 	ss.d.indexes.shrink()
 
 	ss.st.Lock()
-	size, inMemory, complete := s.size, s.index, s.indexed
-	before := s.indexFile
+	size, before := s.size, s.indexFile
+	inMemory, complete := s.index, s.indexed
 	ss.st.Unlock()
 
 	index, file, err := ss.dir().readIndex(s.segmentID, h.f, size)
@@ -80,7 +80,9 @@ func (ss *segmentStore) loadIndex(s *segment, h *handle, class iosched.Class) er
 }
 
 // walkIndex adds the entries for the batches between the last entry of index and the position until.
-func (ss *segmentStore) walkIndex(s *segment, h *handle, index []indexEntry, until, size int64, class iosched.Class) ([]indexEntry, error) {
+func (ss *segmentStore) walkIndex(
+	s *segment, h *handle, index []indexEntry, until, size int64, class iosched.Class,
+) ([]indexEntry, error) {
 	probe := newSegment(s.segmentID)
 	probe.index, probe.indexed = index, true
 
@@ -116,7 +118,7 @@ func (ss *segmentStore) walkIndex(s *segment, h *handle, index []indexEntry, unt
 	return probe.index, nil
 }
 
-// continueIndex appends those of the later entries that follow the last entry of index.
+// continueIndex appends the later entries that follow the last entry of index.
 func continueIndex(index, later []indexEntry) []indexEntry {
 	if n := len(index); n > 0 {
 		later = entriesAfter(later, index[n-1].pos)

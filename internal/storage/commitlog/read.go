@@ -52,7 +52,7 @@ type Slice struct {
 	off   int64
 	first int64
 	next  int64
-	end   int64 // see EndOffset; only for a file range
+	end   int64    // see EndOffset; only for a file range
 	pool  *buffers // of buf
 	h     *handle
 	ch    *chunk

@@ -20,7 +20,7 @@ type origin struct {
 	pos, offset int64
 }
 
-// origins yields the snapshots at or before offset to, latest first. The last one is that of the log's first segment, which
+// origins yields the snapshots at or before offset to, latest first. The last one is at the log's first segment, and
 // has only a tiered log's seed. mu is held.
 func (l *Log) origins(to int64) iter.Seq2[origin, error] {
 	return func(yield func(origin, error) bool) {
@@ -71,7 +71,7 @@ func (l *Log) journalOrigin(to int64) (origin, bool) {
 // so a truncation that fails leaves the state as it was. mu is held.
 func (l *Log) truncatedProducers(to int64) (commit func(), err error) {
 	if !l.prod.idle.failed && !l.prod.idle.reaches(to) {
-		// Only those producers are replayed that the cut leaves inexact. The others stay as they are, and what has expired stays so.
+		// Only the producers that the cut leaves inexact are replayed. So the others stay as they are, or expired.
 		earlier, err := l.replayProducers(to, l.prod.inexactAt(to))
 		if err != nil {
 			return nil, err
@@ -105,12 +105,12 @@ func (l *Log) replayProducers(to int64, ids map[int64]bool) (*producers, error) 
 			}
 		}
 
-		err = l.store.replay(l.store.segs[from.segment:], from, to, iosched.Foreground, func(b record.Batch, appended int64) error {
+		err = l.replayFrom(from, to, func(b record.Batch, appended int64) error {
 			if ids[b.ProducerID()] {
 				s.apply(b, appended, nil)
 			}
 			return nil
-		}, nil)
+		})
 		maps.DeleteFunc(s.m, func(id int64, _ *producer) bool { return !ids[id] })
 		return s, err
 	}
@@ -135,11 +135,11 @@ func (l *Log) rebuildProducers(to int64) (*producers, error) {
 			continue
 		}
 
-		return s, l.store.replay(l.store.segs[from.segment:], from, to, iosched.Foreground, func(b record.Batch, appended int64) error {
+		return s, l.replayFrom(from, to, func(b record.Batch, appended int64) error {
 			err := s.replay(l.dir(), b, appended)
 			s.ended, s.aborted = s.ended[:0], s.aborted[:0] // the log has them
 			return err
-		}, nil)
+		})
 	}
 	panic("commitlog: a log has no origin without files")
 }
@@ -180,7 +180,7 @@ func (l *Log) checkIdle(idle *idleProducers, good map[int64]int64) (bool, error)
 	return true, nil
 }
 
-// dropExpiredIdle forgets those of the chosen files whose producers have all expired. Such a file is deleted, and snapshots
+// dropExpiredIdle forgets the chosen files whose producers have all expired. Such a file is deleted, and snapshots
 // from before still name it.
 func (l *Log) dropExpiredIdle(idle *idleProducers, chosen func(*idleFile) bool) {
 	before := l.expiredBefore
@@ -232,14 +232,19 @@ func (l *Log) replaceProducers(with *producers) {
 	}
 }
 
-// replay calls visit for the batches of segs from a place in the first one up to offset to. visit gets only the header of a
-// batch, unless it is a marker, and the time of its segment's last append. Damage is skipped, unless damaged returns an error.
-func (ss *segmentStore) replay(segs segmentList, from origin, to int64, class iosched.Class,
-	visit func(b record.Batch, appended int64) error, damaged func(*Damage) error) error {
-	if damaged == nil {
-		damaged = func(*Damage) error { return nil }
-	}
+// visitor gets the header of a batch, or all of a marker, and the time of the last append to its segment.
+type visitor func(b record.Batch, appended int64) error
 
+// replayFrom calls visit for the batches from an origin up to offset to, and skips damage. mu is held.
+func (l *Log) replayFrom(from origin, to int64, visit visitor) error {
+	return l.store.replay(l.store.segs[from.segment:], from, to, iosched.Foreground, visit, func(*Damage) error { return nil })
+}
+
+// replay calls visit for the batches of segs from a place in the first one up to offset to. Damage is skipped, unless damaged
+// returns an error.
+func (ss *segmentStore) replay(
+	segs segmentList, from origin, to int64, class iosched.Class, visit visitor, damaged func(*Damage) error,
+) error {
 	for i, s := range segs {
 		if s.base >= to {
 			break
@@ -259,8 +264,9 @@ func (ss *segmentStore) replay(segs segmentList, from origin, to int64, class io
 	return nil
 }
 
-func (ss *segmentStore) replaySegment(s *segment, from origin, to int64, class iosched.Class,
-	visit func(b record.Batch, appended int64) error, damaged func(*Damage) error) error {
+func (ss *segmentStore) replaySegment(
+	s *segment, from origin, to int64, class iosched.Class, visit visitor, damaged func(*Damage) error,
+) error {
 	h, err := ss.acquire(s)
 	if d, ok := errors.AsType[*Damage](err); ok {
 		return damaged(d)

@@ -133,7 +133,9 @@ func (r *recovery) run(u, recent *unit) error {
 	r.state.made = !absent
 	r.state.durable = len(r.known) > 0
 	for _, s := range r.state.segs { // only the journal says what is durable
-		i, found := slices.BinarySearchFunc(r.known, s.base, func(k unitSegment, base int64) int { return cmp.Compare(k.base, base) })
+		i, found := slices.BinarySearchFunc(r.known, s.base, func(k unitSegment, base int64) int {
+			return cmp.Compare(k.base, base)
+		})
 		if !found || r.known[i].segmentID != s.segmentID {
 			i = -1
 		}

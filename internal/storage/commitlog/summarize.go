@@ -156,7 +156,7 @@ func (ss *segmentStore) needsSummaries() bool {
 	return slices.ContainsFunc(ss.sealedIn(), func(s *segment) bool { return s.summary < summaryPublished })
 }
 
-// sealedIn returns all segments but the last, or those of them in one of these states. st is held.
+// sealedIn returns the sealed segments whose summary is in one of these states, or all of them without a state. st is held.
 func (ss *segmentStore) sealedIn(states ...summaryState) segmentList {
 	sealed := ss.segs[:max(0, len(ss.segs)-1)]
 	if len(states) == 0 {

@@ -18,7 +18,7 @@ func (l *Log) Transaction(producer int64, epoch int16) (open bool, g Guard) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	// If this fails, the guard is that of an unknown producer. The append reports the error, or finds that the guard does not hold.
+	// If this fails, the producer counts as unknown. The append then reports the error, or finds that the guard does not hold.
 	if len(l.prod.idle.files) > 0 {
 		_ = l.loadProducer(producer, l.Now().UnixMilli())
 	}

@@ -44,8 +44,8 @@ func endingIn(list []abortedTxn, from, to int64) []abortedTxn {
 	return slices.Clip(list[:sort.Search(len(list), func(i int) bool { return list[i].marker >= to })])
 }
 
-// visitOverlapping calls visit for the transactions of a sorted list that begin before offset to, and end at offset from or later.
-// It reports false if no transaction after the list can be among these.
+// visitOverlapping calls visit for the transactions of a sorted list that begin before offset to, and end at offset from or
+// later. It reports false if no transaction after the list can be among these.
 func visitOverlapping(list []abortedTxn, from, to int64, visit func(abortedTxn)) bool {
 	for _, t := range endingIn(list, from, math.MaxInt64) {
 		if t.start < to {
