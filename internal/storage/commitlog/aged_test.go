@@ -17,7 +17,7 @@ import (
 
 // countingFS counts the bytes that are read and written by the extension of the file, and the syncs.
 type countingFS struct {
-	*disk.Mem
+	disk.FS
 	mu            sync.Mutex
 	read, written map[string]int64
 	syncs         int
@@ -49,12 +49,12 @@ func (c *countingFS) wrap(f disk.File, err error) (disk.File, error) {
 	return countingFile{f, c}, nil
 }
 
-func (c *countingFS) Open(name string) (disk.File, error)   { return c.wrap(c.Mem.Open(name)) }
-func (c *countingFS) Create(name string) (disk.File, error) { return c.wrap(c.Mem.Create(name)) }
+func (c *countingFS) Open(name string) (disk.File, error)   { return c.wrap(c.FS.Open(name)) }
+func (c *countingFS) Create(name string) (disk.File, error) { return c.wrap(c.FS.Create(name)) }
 
 func (c *countingFS) SyncDir(name string) error {
 	c.count(0, 0, 1, name)
-	return c.Mem.SyncDir(name)
+	return c.FS.SyncDir(name)
 }
 
 func (f countingFile) ReadAt(b []byte, pos int64) (int, error) {
@@ -76,6 +76,7 @@ func (f countingFile) Sync() error {
 // agedLog is a log whose history a test makes, on a disk that counts.
 type agedLog struct {
 	t   testing.TB
+	mem *disk.Mem
 	fs  *countingFS
 	opt DirOptions
 	o   Options
@@ -87,7 +88,8 @@ type agedLog struct {
 }
 
 func newAgedLog(t testing.TB, opt DirOptions, segmentBytes int64) *agedLog {
-	a := &agedLog{t: t, fs: &countingFS{Mem: disk.NewMem(1)}, opt: opt, now: time.UnixMilli(1 << 40)}
+	mem := disk.NewMem(1)
+	a := &agedLog{t: t, mem: mem, fs: &countingFS{FS: mem}, opt: opt, now: time.UnixMilli(1 << 40)}
 	a.o = Options{SegmentBytes: segmentBytes, ProducerExpirationMs: time.Hour.Milliseconds()}
 	a.opt.Now = func() time.Time { return a.now }
 	a.opt.NoPreallocation, a.opt.BallastBytes = true, -1
@@ -348,7 +350,7 @@ func TestSegmentsOfAnOlderReleaseGetSummariesWithoutBeingRead(t *testing.T) {
 	a := agedHistory(t)
 	a.d.PrepareForRollback(true)
 	a.must(a.d.stop())
-	a.must(dropAmendments(a.fs.Mem))
+	a.must(dropAmendments(a.mem))
 
 	a.restart(summaryExtension, idleExtension)
 	a.checkpoint()
@@ -362,7 +364,7 @@ func TestSegmentsOfAnOlderReleaseGetSummariesWithoutBeingRead(t *testing.T) {
 func TestAnOlderReleaseReadsTheLogIfTheJournalIsIncomplete(t *testing.T) {
 	a := agedHistory(t)
 	a.must(a.d.stop())
-	a.must(dropAmendments(a.fs.Mem))
+	a.must(dropAmendments(a.mem))
 
 	a.restart(summaryExtension, idleExtension)
 	if a.d.clean {
@@ -637,12 +639,12 @@ func (a *agedLog) restartAtRandom(r *rand.Rand) {
 		a.must(a.d.stop())
 	case 1:
 		_ = a.d.Close()
-		a.fs.Crash()
+		a.mem.Crash()
 	}
 
 	_ = a.d.Close()
 	if r.IntN(5) == 0 {
-		a.must(dropAmendments(a.fs.Mem))
+		a.must(dropAmendments(a.mem))
 	}
 	for _, name := range a.files(journalFile, recentFile, summaryExtension, idleExtension, ".index") {
 		if r.IntN(8) == 0 {

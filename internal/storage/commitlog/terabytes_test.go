@@ -1,0 +1,111 @@
+package commitlog
+
+import (
+	"errors"
+	"path"
+	"runtime"
+	"testing"
+
+	"github.com/klamm/klamm/internal/storage/disk"
+)
+
+// The node of BenchmarkTenTerabytes.
+const (
+	largeLogs          = 1000
+	largeSegments      = 10 // sealed ones of each log
+	largeSegmentBytes  = 1 << 30
+	largeSegmentOffset = 1 << 20
+	largeProducers     = 20   // of each log
+	largeAborted       = 1000 // in each segment
+)
+
+// plantLargeLog writes the summaries of a log whose sealed segments are sparse files, and so cannot be read.
+func plantLargeLog(dir partitionDir) error {
+	if err := errors.Join(dir.d.fs.MkdirAll(dir.path("")), dir.putMark(0, 0)); err != nil {
+		return err
+	}
+
+	for i := range int64(largeSegments + 1) {
+		id := segmentID{base: i * largeSegmentOffset}
+		f, err := dir.d.fs.Create(dir.path(id.logName()))
+		if err != nil {
+			return err
+		}
+		if i == largeSegments {
+			return f.Close()
+		}
+
+		head := summary{unitSegment: unitSegment{segmentID: id, size: largeSegmentBytes}, end: id.base + largeSegmentOffset}
+		head.greatest.time, head.firstTime, head.appended = 1<<41, 1<<41, 1<<41
+
+		var aborted []abortedTxn
+		for k := range int64(largeAborted) {
+			aborted = append(aborted, abortedTxn{producer: k % largeProducers, start: id.base + 2*k, marker: id.base + 2*k + 1})
+		}
+
+		state := snapshot{hw: head.end}
+		for k := range int64(largeProducers) {
+			p := producer{id: k, lastTime: 1 << 41, appended: 1 << 41, txnStart: -1, lastMarker: -1, n: rememberedBatches}
+			for b := range p.batches {
+				p.batches[b] = sent{offset: head.end - 10 + int64(b), seq: 1<<20 + int32(b)}
+			}
+			state.prod = append(state.prod, p)
+		}
+
+		err = errors.Join(f.Truncate(largeSegmentBytes), f.Close(),
+			dir.putPendingSummary(id.logName(), head, aborted, appendSnapshot(nil, state)), dir.publishSummary(id))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// BenchmarkTenTerabytes reports what the starts of a directory with 10,000 sealed segments of 1 GiB read, and how much of the heap
+// it takes then. The active segments are empty. Run it with -benchtime 1x, on a file system with sparse files.
+func BenchmarkTenTerabytes(b *testing.B) {
+	must := func(err error) {
+		if err != nil {
+			b.Fatal(err)
+		}
+	}
+
+	files := &countingFS{FS: disk.OS()}
+	files.reset()
+	dir := path.Join(b.TempDir(), "data")
+	initDir(b, files, dir)
+	for i := range int32(largeLogs) {
+		must(plantLargeLog(partitionDir{&Dir{fs: files, path: dir, opt: DirOptions{}.normal()}, &ID{Topic: "t", Partition: i}}))
+	}
+
+	start := func(name string) *Dir {
+		files.reset()
+		d := openTestDir(b, files, dir, DirOptions{})
+		for i := range int32(largeLogs) {
+			l, err := d.Open(ID{Topic: "t", Partition: i}, Options{}, nil)
+			must(err)
+			if l.Size() != largeSegments*largeSegmentBytes || len(l.Damage()) > 0 {
+				b.Fatalf("log %d has %d bytes, and the damage %v", i, l.Size(), l.Damage())
+			}
+		}
+
+		read := int64(0)
+		for _, n := range files.read {
+			read += n
+		}
+		b.ReportMetric(float64(read)/(1<<20), "MiB-read-"+name)
+		return d
+	}
+
+	d := start("without-journal")
+	must(errors.Join(d.stop(), d.Close()))
+	must(start("after-stop").Close())
+
+	d = start("after-kill")
+	defer d.Close()
+
+	var memory runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&memory)
+	b.ReportMetric(float64(memory.HeapAlloc)/(1<<20), "MiB-heap")
+}
