@@ -23,6 +23,9 @@ type audit struct {
 	groupStride int64
 }
 
+// consume makes the comparison with the model a step of its own, whose cost is counted.
+func (r *run) consume(ctx context.Context) error { return r.production.compare(ctx, r.model) }
+
 // compare returns an error unless the cluster has the model's records, offsets and producers.
 func (c *cluster) compare(ctx context.Context, m *model) error {
 	reader := []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())}

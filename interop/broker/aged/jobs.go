@@ -53,6 +53,17 @@ func (m *model) upgradeJob() counts { return sum(m.restartJob(), m.plantJob()) }
 
 func (m *model) connectJob() counts { return perLogin.times(m.connections()) }
 
+// consumeJob sends one copy of the records, and names each aborted transaction and each producer about once.
+func (m *model) consumeJob() counts {
+	records := withHeadroom(m.bytes)
+	return sum(
+		counts{read: records, written: records, requests: records / (64 * kibibyte)},
+		perProducer.times(2*m.transactions()),
+		perOffsetShown.times(m.offsets()),
+		perGroup.times(m.groups()),
+	)
+}
+
 func (m *model) healthJob() counts {
 	return sum(perTopic.times(2*m.topics()), perOffsetShown.times(m.offsets()))
 }

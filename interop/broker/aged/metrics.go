@@ -35,14 +35,14 @@ func (r *run) scrape(ctx context.Context) error {
 	return errors.Join(
 		expectMetric(metrics, "kafka_coordinator_group_groupmetadatamanager_numgroups", r.model.groups()),
 		expectMetric(metrics, "kafka_coordinator_group_groupmetadatamanager_numoffsets", r.model.offsets()),
-		expectMetric(withLabel(metrics, `topic="busy-`, `topic="quiet-`), "kafka_log_log_numlogsegments",
+		expectMetric(linesWith(metrics, `topic="busy-`, `topic="quiet-`), "kafka_log_log_numlogsegments",
 			r.model.segments()*replicationFactor),
 		expectNames(string(clients), clientPattern, r.model.connections()),
 	)
 }
 
-// withLabel returns the lines of a page that contain one of some texts.
-func withLabel(page []byte, texts ...string) (lines []byte) {
+// linesWith returns the lines of a page or a log that contain one of some texts.
+func linesWith(page []byte, texts ...string) (lines []byte) {
 	for line := range bytes.Lines(page) {
 		for _, text := range texts {
 			if bytes.Contains(line, []byte(text)) {

@@ -12,11 +12,13 @@ const (
 	quietSegments     = 3
 	quietTransactions = 40
 
-	// These are the sizes of committed records. The first busy topic has the large ones, so that a step which reads it from its
-	// start stands out from all that the step has to read.
-	largeValueBytes = 128 << 10
+	// busyValueBytes and quietValueBytes are the sizes of committed records.
 	busyValueBytes  = 4 << 10
 	quietValueBytes = 100
+
+	// largeAbortedBytes is the size of the aborted records in the first busy topic. It makes that topic so large that a step
+	// which reads it from its start stands out. A few large batches would not do, because a scan of headers skips those.
+	largeAbortedBytes = 3 << 10
 
 	// firstProducer is far above the ids that a cluster hands out during a run.
 	firstProducer = 1 << 40
@@ -38,7 +40,8 @@ type topic struct {
 	segments     int64
 	transactions int64
 	batchRecords int64 // in each committed batch
-	valueBytes   int
+	valueBytes   int   // of each committed record
+	abortedBytes int   // of each aborted record
 
 	// appended counts the records that were written after the planted ones.
 	appended int64
@@ -64,7 +67,7 @@ func newModel(s size) *model {
 		})
 	}
 
-	m.all[0].valueBytes = largeValueBytes
+	m.all[0].abortedBytes = largeAbortedBytes
 
 	// Neighbors end at different offsets, so that an answer about the wrong topic is noticed.
 	for i := range quiet {

@@ -62,7 +62,7 @@ func (c *cluster) plantTopic(t *topic, placed kadm.TopicDetail) (bytes int64, er
 	for s := range t.history() {
 		var w batchWriter
 		for offset := s.base; offset < s.committed; offset += 2 {
-			w.addAborted(offset, record.Producer{ID: producerAt(offset)})
+			w.addAborted(t, offset, record.Producer{ID: producerAt(offset)})
 		}
 		w.addCommitted(t, s)
 
@@ -100,7 +100,7 @@ func (c *cluster) plantUnreplicated(t *topic, leader int, leaderEpoch int32) err
 
 	// The producer has an earlier transaction, so the node must restore its earlier state, and cannot just forget it.
 	w := batchWriter{leaderEpoch: leaderEpoch}
-	w.addAborted(last.end, record.Producer{ID: producerAt(last.base), Sequence: 1})
+	w.addAborted(t, last.end, record.Producer{ID: producerAt(last.base), Sequence: 1})
 	_, err = file.Write(w.bytes)
 
 	return errors.Join(err, file.Close())
@@ -121,7 +121,7 @@ type batchWriter struct {
 }
 
 // addAborted adds a transaction with one record, and its marker.
-func (w *batchWriter) addAborted(offset int64, producer record.Producer) {
+func (w *batchWriter) addAborted(t *topic, offset int64, producer record.Producer) {
 	now := time.Now().UnixMilli()
 	options := record.BuilderOptions{
 		BaseOffset:    offset,
@@ -130,7 +130,7 @@ func (w *batchWriter) addAborted(offset int64, producer record.Producer) {
 		Transactional: true,
 	}
 	w.builder.Reset(nil, options)
-	w.builder.Append(now, nil, []byte("aborted"))
+	w.builder.Append(now, nil, make([]byte, t.abortedBytes))
 	w.finish()
 
 	options.BaseOffset++

@@ -24,9 +24,10 @@ var steps = []step{
 	{name: "create", take: (*run).create, job: (*model).createJob, builds: true},
 	{name: "plant", take: (*run).plant, job: (*model).plantJob, builds: true},
 	{name: "commit", take: (*run).commit, job: (*model).commitJob, builds: true},
-	{name: "upgrade", take: (*run).upgrade, job: (*model).upgradeJob, builds: true, audited: true},
+	{name: "upgrade", take: (*run).upgrade, job: (*model).upgradeJob, builds: true},
 	{name: "connect", take: (*run).connect, job: (*model).connectJob, builds: true},
 
+	{name: "consume", take: (*run).consume, job: (*model).consumeJob},
 	{name: "health", take: (*run).checkHealth, job: (*model).healthJob, readsOnly: true},
 	{name: "lists", take: (*run).list, job: (*model).listsJob, readsOnly: true},
 	{name: "metrics", take: (*run).scrape, job: (*model).metricsJob, readsOnly: true},

@@ -3,9 +3,11 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 
@@ -47,7 +49,26 @@ func (r *run) kill(ctx context.Context) error {
 		return err
 	}
 
-	return c.start(ctx, leader)
+	if err := c.start(ctx, leader); err != nil {
+		return err
+	}
+
+	return checkTruncated(c.Nodes[leader].Log, t)
+}
+
+// checkTruncated returns an error unless a node's log says that it has truncated a topic. Otherwise the step would prove less
+// than it seems to.
+func checkTruncated(logFile string, t *topic) error {
+	log, err := os.ReadFile(logFile)
+	if err != nil {
+		return err
+	}
+
+	if !bytes.Contains(linesWith(log, `"event":"replica_truncated"`), []byte(strconv.Quote(t.name))) {
+		return fmt.Errorf("%s has no truncation of %s", logFile, t.name)
+	}
+
+	return nil
 }
 
 // restart is a rolling restart. The busy topics get a record before each stop, so their checkpoints have to be written.
