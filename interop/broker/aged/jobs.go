@@ -28,6 +28,8 @@ var (
 
 	// perProducer is for storing or loading the state of a producer and its aborted transaction, in one replica.
 	perProducer = counts{read: 128, written: 128}
+	// perSummary is for the cache files of a segment, without its producers. They have a checksum of its first and last bytes.
+	perSummary = counts{read: 16 * kibibyte, written: kibibyte}
 	// perLogin is for a TLS handshake, a login and a first request.
 	perLogin = counts{read: 6 * kibibyte, written: 6 * kibibyte, requests: 5}
 	// perClientShown is for describing a connection once.
@@ -39,17 +41,19 @@ func (m *model) createJob() counts { return perChange.times(m.topics()) }
 // plantJob reads each replica once, because the journal is lost.
 func (m *model) plantJob() counts {
 	scan := counts{read: withHeadroom(m.bytes * replicationFactor)}
-	return sum(scan, perReplica.times(m.replicas()), m.allProducers())
+	return sum(scan, perReplica.times(m.replicas()), m.allSummaries(), m.allProducers())
 }
 
 // commitJob includes the checkpoints of what was planted, which nodes write by the clock.
 func (m *model) commitJob() counts {
-	return sum(perCommit.times(m.offsets()), perGroup.times(m.groups()), m.allProducers())
+	return sum(perCommit.times(m.offsets()), perGroup.times(m.groups()), m.allSummaries(), m.allProducers())
 }
 
 // upgradeJob is a restart that may have to store all producers. An earlier release has left no files with their state, so it may
 // also read each replica once.
-func (m *model) upgradeJob() counts { return sum(m.restartJob(), m.plantJob()) }
+func (m *model) upgradeJob() counts {
+	return sum(m.restartJob(), m.plantJob())
+}
 
 func (m *model) connectJob() counts { return perLogin.times(m.connections()) }
 
@@ -128,6 +132,8 @@ func (m *model) drainJob() counts {
 func (m *model) deleteJob() counts {
 	return sum(perChange.times(3*m.topics()), perCommit.times(m.offsets()), perGroup.times(m.groups()))
 }
+
+func (m *model) allSummaries() counts { return perSummary.times(m.segments() * replicationFactor) }
 
 func (m *model) allProducers() counts { return perProducer.times(m.transactions() * replicationFactor) }
 

@@ -36,7 +36,7 @@ func (r *run) scrape(ctx context.Context) error {
 		expectMetric(metrics, "kafka_coordinator_group_groupmetadatamanager_numgroups", r.model.groups()),
 		expectMetric(metrics, "kafka_coordinator_group_groupmetadatamanager_numoffsets", r.model.offsets()),
 		expectMetric(linesWith(metrics, `topic="busy-`, `topic="quiet-`), "kafka_log_log_numlogsegments",
-			r.model.segments()*replicationFactor),
+			c.countSegments(r.model)),
 		expectNames(string(clients), clientPattern, r.model.connections()),
 	)
 }

@@ -66,7 +66,7 @@ func (c *cluster) plantTopic(t *topic, placed kadm.TopicDetail) (bytes int64, er
 		}
 		w.addCommitted(t, s)
 
-		files[segmentName(s)] = w.bytes
+		files[fmt.Sprintf("%020d.log", s.base)] = w.bytes
 		bytes += int64(len(w.bytes))
 	}
 
@@ -93,7 +93,12 @@ func (c *cluster) plantUnreplicated(t *topic, leader int, leaderEpoch int32) err
 	for last = range t.history() {
 	}
 
-	file, err := os.OpenFile(filepath.Join(c.partitionDir(leader, t), segmentName(last)), os.O_WRONLY|os.O_APPEND, 0)
+	segments := c.partitionFiles(leader, t, ".log")
+	if len(segments) == 0 {
+		return fmt.Errorf("node %d has no segment of %s", leader, t.name)
+	}
+
+	file, err := os.OpenFile(segments[len(segments)-1], os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return err
 	}
@@ -105,12 +110,6 @@ func (c *cluster) plantUnreplicated(t *topic, leader int, leaderEpoch int32) err
 
 	return errors.Join(err, file.Close())
 }
-
-func (c *cluster) partitionDir(id int, t *topic) string {
-	return filepath.Join(c.DataDir(id), t.name+"-0")
-}
-
-func segmentName(s segment) string { return fmt.Sprintf("%020d.log", s.base) }
 
 // batchWriter encodes batches as a leader stores them. Their timestamps are the present, so that neither records nor producers
 // expire during a run.

@@ -26,7 +26,13 @@ func (r *run) upgrade(ctx context.Context) error {
 		}
 	}
 
-	return c.Do(ctx, rig.From("upgrade.md", "cluster upgrade", "--dry-run"), rig.From("upgrade.md", "cluster upgrade"))
+	err := c.Do(ctx, rig.From("upgrade.md", "cluster upgrade", "--dry-run"), rig.From("upgrade.md", "cluster upgrade"))
+	if err != nil {
+		return err
+	}
+
+	// Nodes summarize old segments in the background. That belongs to this step's counts.
+	return await(ctx, func() error { return c.checkSummarized(r.model) })
 }
 
 // kill kills the leader of a busy topic while it has a transaction that no follower has. The next leader writes another record

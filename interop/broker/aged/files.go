@@ -1,0 +1,54 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+func (c *cluster) partitionDir(id int, t *topic) string {
+	return filepath.Join(c.DataDir(id), t.name+"-0")
+}
+
+// partitionFiles returns the sorted paths of a replica's files with an extension. It returns none if the node has no such replica.
+func (c *cluster) partitionFiles(id int, t *topic, extension string) (paths []string) {
+	dir := c.partitionDir(id, t)
+	entries, _ := os.ReadDir(dir) // callers notice what is missing
+
+	for _, entry := range entries {
+		if strings.HasSuffix(entry.Name(), extension) {
+			paths = append(paths, filepath.Join(dir, entry.Name()))
+		}
+	}
+
+	return paths
+}
+
+// countSegments returns how many segments of the model's topics all nodes have. That can be more than were planted, because a
+// node may seal a segment to get a summary.
+func (c *cluster) countSegments(m *model) (count int64) {
+	for _, id := range c.IDs() {
+		for _, t := range m.all {
+			count += int64(len(c.partitionFiles(id, t, ".log")))
+		}
+	}
+
+	return count
+}
+
+// checkSummarized returns an error unless each sealed segment of the model's topics has its summary.
+func (c *cluster) checkSummarized(m *model) error {
+	for _, id := range c.IDs() {
+		for _, t := range m.all {
+			sealed := len(c.partitionFiles(id, t, ".log")) - 1
+			if summaries := len(c.partitionFiles(id, t, ".summary")); summaries < sealed {
+				return fmt.Errorf("node %d has %d summaries for the %d sealed segments of %s", id, summaries, sealed, t.name)
+			}
+		}
+	}
+
+	return nil
+}
