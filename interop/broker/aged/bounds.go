@@ -25,8 +25,8 @@ const (
 	growthTolerance = 2
 )
 
-// fixedCost is what any step may take beside its job, for logins, commands and the suite's own scrapes.
-var fixedCost = counts{read: 4 * mebibyte, written: 8 * mebibyte, requests: 1000}
+// fixedCost is what any step may take beside its job: logins, commands, the suite's own scrapes, and a checkpoint that is due.
+var fixedCost = counts{read: 12 * mebibyte, written: 12 * mebibyte, requests: 1000}
 
 // periodicCost returns what nodes may do by the clock in some time: heartbeats, fetches that time out, and the balancer's
 // reports of each replica's load. So a slow machine raises a bound, and never fails one.
