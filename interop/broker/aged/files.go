@@ -13,7 +13,8 @@ func (c *cluster) partitionDir(id int, t *topic) string {
 	return filepath.Join(c.DataDir(id), t.name+"-0")
 }
 
-// partitionFiles returns the sorted paths of a replica's files with an extension. It returns none if the node has no such replica.
+// partitionFiles returns the sorted paths of a replica's files with an extension. It returns none if the node lacks
+// the replica.
 func (c *cluster) partitionFiles(id int, t *topic, extension string) (paths []string) {
 	dir := c.partitionDir(id, t)
 	entries, _ := os.ReadDir(dir) // callers notice what is missing

@@ -17,7 +17,7 @@ const (
 	mirrorName = "old"
 
 	// mirroredGroups selects every tenth group. A mirror reads all offsets of its groups in both clusters every few seconds, and
-	// stores one status record that names their topics, so it cannot keep up with a million; see docs/reference/limits.md.
+	// stores one status record that names their topics, so it is not built for a million; see docs/reference/limits.md.
 	mirroredGroups = "groups.include=reader-[0-9]*0"
 	mirroredStride = 10
 )
