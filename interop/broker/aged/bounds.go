@@ -20,6 +20,9 @@ const (
 
 	// growthFactor is how much larger the second cluster of a comparison is. Every job grows in proportion.
 	growthFactor = 10
+	// minCompared is the least size, in percent, whose tenth has enough topics for all offsets of a group. Below it, the
+	// number of offsets would grow by more than growthFactor.
+	minCompared = 50
 	// growthTolerance is for what differs between two runs of one size, such as how many changes share a request. A cost that
 	// grows with the square of the size exceeds it five times over.
 	growthTolerance = 2

@@ -41,8 +41,8 @@ func main() {
 	if o.klamm == "" || o.dir == "" {
 		log.Fatal("-klamm and -dir are required; interop/run aged sets them")
 	}
-	if *percent < 1 || *compare && *percent%growthFactor != 0 {
-		log.Fatal("-percent must be at least 1, and a multiple of 10 with -compare")
+	if *percent < 1 || *compare && (*percent < minCompared || *percent%growthFactor != 0) {
+		log.Fatalf("-percent must be at least 1; with -compare, a multiple of %d from %d on", growthFactor, minCompared)
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
