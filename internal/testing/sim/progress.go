@@ -60,6 +60,9 @@ func crashAll(r *run) (string, func()) {
 		return fmt.Sprintf("power off all, and only %s return", back), heal
 	}
 	r.settle()
+	// A node that has started from an old copy looks every second whether it is in sync again, and only then writes that down. If
+	// it loses power before, it still counts as a copy, and its partitions rightly wait for the machine that stays down.
+	time.Sleep(1500 * time.Millisecond)
 	topics := r.topics()
 	_, heal := powerOffAll(r)
 	down := r.pick()
