@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,6 +16,8 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/testing/mutate"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func TestABodyBecomesARecordAsItIs(t *testing.T) {
@@ -160,6 +163,27 @@ func TestARefusedRecordFailsNoOtherRequest(t *testing.T) {
 		own := slices.DeleteFunc(slices.Clone(stored), func(v string) bool { return !strings.HasPrefix(v, prefix) })
 		equal(t, own, numbers(prefix, rounds)...)
 	}
+}
+
+func TestOnlyAWriteBringsADeletedTopicBack(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	p := c.startProxy()
+	p.expect("POST /topics/orders", "old", 200)
+	if _, err := c.client.Admin.DeleteTopic(t.Context(), "orders"); err != nil {
+		t.Fatal(err)
+	}
+
+	// A record that goes past the proxy makes its producer ask about the topic, as it does every few seconds.
+	p.sessions.mu.Lock()
+	sessions := slices.Collect(maps.Values(p.sessions.byCredentials))
+	p.sessions.mu.Unlock()
+	_ = sessions[0].producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"})
+
+	if topics, err := c.client.Admin.ListTopics(t.Context()); err != nil || topics.Has("orders") {
+		t.Errorf("the topics are %v; %v", topics.Names(), err)
+	}
+	p.expect("POST /topics/orders", "new", 200, `"offset":0`)
 }
 
 func TestTheProducerFollowsChangesOfTopics(t *testing.T) {

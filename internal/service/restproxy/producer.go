@@ -43,6 +43,9 @@ func (s *Service) produce(ctx context.Context, session *session, batch []*kgo.Re
 		outcomes = s.produceAlone(ctx, session, batch)
 	} else {
 		requested := client.Map(batch, func(r *kgo.Record) int32 { return r.Partition }) // the producer overwrites them
+		if len(batch) > 0 {
+			session.offer(ctx, batch[0].Topic)
+		}
 		outcomes = s.produceShared(session, batch)
 		s.retryRefused(ctx, session, batch, requested, outcomes)
 	}

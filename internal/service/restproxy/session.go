@@ -4,11 +4,13 @@ import (
 	"context"
 	"math"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
@@ -20,6 +22,9 @@ const (
 	sessionIdleTime = time.Minute
 	// metadataAge is how long a client may take to notice new partitions and topics.
 	metadataAge = 10 * time.Second
+	// offerTimeout limits what a first write waits in addition to its own timeout. If the topic is missing then, the second try
+	// creates it.
+	offerTimeout = 2 * time.Second
 )
 
 // sessions has a connection for each login in use. It is safe for concurrent use.
@@ -33,9 +38,9 @@ type sessions struct {
 
 // session has the clients that the requests with the same login share.
 type session struct {
-	// client is not the producer, which creates every topic that it asks about.
 	client    *client.Client
 	producer  *client.Client
+	written   sync.Map // has the names of the topics that offer has found
 	clusterID atomic.Pointer[string]
 	schemas   atomic.Pointer[schemas]
 
@@ -94,7 +99,6 @@ func (p *sessions) connect(ctx context.Context, u user) (*session, error) {
 
 	producer, err := u.config.Connect(ctx,
 		records.FixedPartitioner(),
-		kgo.AllowAutoTopicCreation(),
 		kgo.MetadataMaxAge(metadataAge),
 		kgo.MaxBufferedRecords(math.MaxInt32), // the budget limits them
 		kgo.MaxBufferedBytes(0),
@@ -160,6 +164,28 @@ func (s *session) disconnect() {
 	s.client.Close()
 	s.account.Close()
 	s.pool.open.Done()
+}
+
+// offer lets the brokers create a topic before the session's first write to it, if they create topics on first use. The write
+// reports any error.
+//
+// The producer must not do that itself. It keeps asking about every topic that it has written to, and so would bring a deleted
+// one back.
+func (s *session) offer(ctx context.Context, topic string) {
+	if _, found := s.written.Load(topic); found {
+		return
+	}
+
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	request.AllowAutoTopicCreation = true
+
+	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+	defer cancel()
+	response, err := request.RequestWith(ctx, s.client)
+	if err == nil && len(response.Topics) == 1 && response.Topics[0].ErrorCode == 0 {
+		s.written.Store(strings.Clone(topic), true)
+	}
 }
 
 // cluster returns the id of the cluster.
