@@ -51,6 +51,7 @@ func (i *image) runCommand() *cobra.Command {
 	overrides := c.Flags().StringArray("override", nil, "property that overrides the file, as key=value (repeatable)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		postponeFirstCollection()
+		unmapInitializers()
 
 		setup, err := i.read(c.Flags().Arg(0), *overrides)
 		if err != nil {

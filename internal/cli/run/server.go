@@ -33,6 +33,7 @@ func Server(a *app.App) *cobra.Command {
 	_ = f.MarkHidden("ready-text")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		postponeFirstCollection()
+		unmapInitializers()
 
 		cfg, err := nodefile.ReadConfig(c, nodeconfig.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
 		if err != nil {
