@@ -403,6 +403,13 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 	if err := w.begins(record.Batch(b), p.ends); err != nil {
 		return err
 	}
+
+	// If the read begins exactly at an index entry or a hint, nothing has looked at this header yet. With a damaged last offset,
+	// cut would pass over the batch, and the reader would take its records for a gap.
+	if delta := record.Batch(b).LastOffsetDelta(); delta < 0 {
+		return fmt.Errorf("%w: last offset delta %d", errBad, delta)
+	}
+
 	out, from, next := cut(b, offset, limit, max, minOne)
 	if len(out) == 0 { // max is too small, or a gap extends to limit
 		if err := record.Batch(b[:first]).Check(); err != nil {
