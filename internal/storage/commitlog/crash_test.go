@@ -513,6 +513,19 @@ func (c *crasher) clean() error {
 		expect := w.compaction
 		expect.open = maps.Clone(w.open)
 		expect.builder = record.Builder{}
+
+		// The model has no batches before the log's start, but the segment does, and a marker stays for their transaction.
+		err = w.each(w.segs[i], w.segs[i].base, w.next(i), func(b record.Batch, _ bool) (more bool, err error) {
+			if b.NextOffset() > c.m.start {
+				return false, nil
+			}
+			_, err = expect.filter(b, false)
+			return true, err
+		})
+		if err != nil {
+			break
+		}
+
 		for k := range c.m.batches {
 			b := &c.m.batches[k]
 			if b.base < w.segs[i].base || b.base >= w.next(n-1) {
