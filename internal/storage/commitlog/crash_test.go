@@ -512,7 +512,7 @@ func (c *crasher) clean() error {
 		n := w.group(i)
 		expect := w.compaction
 		expect.open = maps.Clone(w.open)
-		expect.builder = record.Builder{}
+		expect.builder, expect.pinned = record.Builder{}, c.l.compactor.pinned()
 
 		// The model has no batches before the log's start, but the segment does, and a marker stays for their transaction.
 		err = w.each(w.segs[i], w.segs[i].base, w.next(i), func(b record.Batch, _ bool) (more bool, err error) {
