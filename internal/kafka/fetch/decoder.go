@@ -180,6 +180,11 @@ func isAbortMarker(b record.Batch) bool {
 }
 
 func (d *decoder) readBatch(limit int) error {
+	var attrs kgo.RecordAttrs
+	if d.batch.TimestampType() == record.LogAppendTime {
+		attrs = kgo.NewRecordAttrs(kgo.RecordAttrsOpts{TimestampType: 1})
+	}
+
 	var r record.Record
 	for d.used < limit {
 		if !d.iter.Next(&r) {
@@ -196,6 +201,7 @@ func (d *decoder) readBatch(limit int) error {
 		out := d.nextRecord()
 		out.Offset, out.Timestamp = r.Offset, time.UnixMilli(r.Timestamp)
 		out.LeaderEpoch = d.batch.LeaderEpoch()
+		out.Attrs = attrs
 		if out.Key, out.Value = r.Key, r.Value; r.Headers != nil || out.Headers != nil {
 			out.Headers = DecodeHeaders(r.Headers)
 		}
