@@ -28,6 +28,7 @@
 //   - reassign: moves replicas, as package placement plans it
 //   - reconcile: reads the settings of a cluster, compares them with others, and applies the difference
 //   - records: searches, reads, writes and formats records
+//   - reports: publishes and reads what services say about their jobs
 //   - restore: restores topics and clusters from the store
 //   - settings: reads and changes the settings of topics, brokers and loggers
 //   - queues: sets up job queues, counts their jobs, and works on them
