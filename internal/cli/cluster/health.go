@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,7 +29,7 @@ func healthCommand(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "health", Short: "Check the health of the cluster", Args: app.Exactly(),
 		Long: "Check the health of the cluster, its services, connectors and queries, and look for stuck groups. " +
-			"The exit\ncode is 6 if a check fails. A warning does not fail.\n\n" +
+			"The exit\ncode is 6 if a check fails. A warning does not fail, and neither does a check that is unknown because\nof a timeout or a missing right.\n\n" +
 			"With --wait, the command ends when the cluster is healthy: all nodes serve clients, all voters vote\nand all replicas are in sync. In a rolling restart, the next node may stop then.\n" +
 			"It does not wait for services, connectors, queries or the balancer.",
 		Example: "  klamm cluster health\n  klamm cluster health --wait --timeout 5m              # then the next node may stop\n  klamm cluster health --exit-when ready --timeout 1m   # the same\n  klamm cluster health --watch",
@@ -67,6 +68,9 @@ func healthCommand(a *app.App) *cobra.Command {
 				}
 				if k.Check == health.Balancer && (health.Report{k}).Err() != nil {
 					a.Say("note: the balancer has %s", k.Detail)
+				}
+				if k.IsUnknown() && k.HoldsUpRestart() {
+					a.Say("note: the check %s is unknown: %s", k.Check, k.Headline())
 				}
 			}
 			return nil
@@ -125,13 +129,20 @@ func printRest(w io.Writer, checks health.Report) {
 	}
 }
 
-// sum says in a sentence what a healthy cluster still lacks.
+// sum says in a sentence what a cluster without failed checks still lacks, and what is not known.
 func sum(a *app.App, checks health.Report) {
+	var unknown []string
 	for _, k := range checks {
-		if k.Status == health.StatusWarning {
-			a.Say("healthy, with a warning: %s; try: %s", k.Headline(), k.Try)
-			return
+		if k.IsUnknown() {
+			unknown = append(unknown, strings.ReplaceAll(k.Check, "_", " "))
 		}
+	}
+
+	if i := slices.IndexFunc(checks, func(k health.Result) bool { return k.Status == health.StatusWarning }); i >= 0 {
+		a.Say("healthy, with a warning: %s; try: %s", checks[i].Headline(), checks[i].Try)
+	}
+	if len(unknown) > 0 {
+		a.Say("no check has failed, but %s %s unknown", humanize.List(unknown), humanize.Pick(len(unknown), "is", "are"))
 	}
 }
 

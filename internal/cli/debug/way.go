@@ -67,7 +67,10 @@ func (w *way) ask(ctx context.Context) (check, bool) {
 // diskLoad warns of brokers whose disks limit producers. It returns nothing if there are none.
 func (w *way) diskLoad(ctx context.Context) []check {
 	brokers := client.Map(w.md.Brokers, func(b kmsg.MetadataResponseBroker) int32 { return b.NodeID })
-	return client.Map(health.CheckDiskLoad(ctx, w.cl, brokers), func(r health.Result) check {
+
+	// An application's user usually lacks the right to ask, and that is no fault of this machine or its connection.
+	found := slices.DeleteFunc(health.CheckDiskLoad(ctx, w.cl, brokers), health.Result.IsUnknown)
+	return client.Map(found, func(r health.Result) check {
 		return check{r.Check, warn, r.Detail, strings.ReplaceAll(r.Try, "; ", "\n")}
 	})
 }

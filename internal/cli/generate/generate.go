@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/klamm/klamm/internal/client/health"
 )
 
 // The Prometheus jobs that scrape a node.
@@ -24,11 +26,34 @@ const DefaultTarget = "127.0.0.1:9644"
 const AlertsFile = "klamm-alerts.yml"
 
 //go:embed klamm-alerts.yml
-var alertRules []byte
+var alertRules string
 
 // Alerts returns alert rules for Prometheus (klamm-alerts.yml). Every rule has a severity, a summary, a description and a
-// runbook line that names a command. The caller must not change them.
-func Alerts() []byte { return alertRules }
+// runbook line that names a command. If klamm cluster health watches the same fault, the annotation check names its check.
+func Alerts() []byte {
+	checks := map[string]string{}
+	for _, d := range health.Definitions() {
+		for _, alert := range d.Alerts {
+			checks[alert] = d.Name
+		}
+	}
+
+	var rules []byte
+	var alert string
+	for line := range strings.Lines(alertRules) {
+		rules = append(rules, line...)
+
+		line = strings.TrimSpace(line)
+		if name, ok := strings.CutPrefix(line, "- alert: "); ok {
+			alert = name
+		}
+		if line == "annotations:" && checks[alert] != "" {
+			rules = fmt.Appendf(rules, "          check: %s\n", checks[alert])
+		}
+	}
+
+	return rules
+}
 
 // Prometheus returns a configuration (prometheus.yml) that scrapes both pages of the admin listeners at targets, which are
 // host:port, and loads AlertsFile. Without targets, it uses DefaultTarget.

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/klamm/klamm/internal/client/health"
 )
 
 func TestWhatIsGeneratedIsAlwaysTheSame(t *testing.T) {
@@ -55,8 +57,10 @@ func TestEachAlertSaysWhatItMeansAndWhichCommandHelps(t *testing.T) {
 		}
 	}
 	names := make(map[string]bool)
+	checks := make(map[string]string)
 	for _, g := range file.Groups {
 		for _, a := range g.Rules {
+			checks[a.Alert] = a.Annotations["check"]
 			if names[a.Alert] || !strings.HasPrefix(a.Alert, "Klamm") {
 				t.Errorf("%s appears twice, or does not begin with Klamm", a.Alert)
 			}
@@ -67,6 +71,13 @@ func TestEachAlertSaysWhatItMeansAndWhichCommandHelps(t *testing.T) {
 			}
 			if !slices.Contains([]string{"critical", "warning", "info"}, a.Labels["severity"]) {
 				t.Errorf("%s has the severity %q", a.Alert, a.Labels["severity"])
+			}
+		}
+	}
+	for _, d := range health.Definitions() {
+		for _, alert := range d.Alerts {
+			if checks[alert] != d.Name {
+				t.Errorf("the check %s has the alert %s, which is missing or names the check %q", d.Name, alert, checks[alert])
 			}
 		}
 	}

@@ -16,9 +16,6 @@ import (
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
-// StuckGroups is the name of the check that CheckGroups makes.
-const StuckGroups = "stuck_groups"
-
 // maxChecked is how many groups CheckGroups explains. It takes those with members first, and then those furthest behind.
 const maxChecked = 100
 
@@ -117,7 +114,7 @@ func (e *explainer) checkGroups(ctx context.Context) health.Report {
 		details = append(details, humanize.List(undecided)+" may be stuck")
 	}
 	return health.Report{{
-		Check:  StuckGroups,
+		Check:  health.StuckGroups,
 		Status: health.StatusWarning,
 		Detail: strings.Join(details, "; "),
 		Try:    "klamm explain group " + humanize.Quote(rows[0].Group),

@@ -29,6 +29,7 @@ func (s *Cluster) askBalancer(ctx context.Context, cl *client.Client) {
 	defer cancel()
 	status, err := balancer.Describe(ctx, cl)
 	if err != nil || !status.Supported {
+		s.balancerErr = err
 		return
 	}
 	s.balancer = status
@@ -66,6 +67,9 @@ func (s *Cluster) outOfSync(p kadm.PartitionDetail) []int32 {
 
 // checkBalancer reports a stall, and otherwise says what the balancer does. A single node has the check only if it fails.
 func (s *Cluster) checkBalancer(now time.Time) []Result {
+	if s.balancerErr != nil && len(s.Members) > 1 {
+		return []Result{Unknown(Balancer, "the controller has not reported it", s.balancerErr)}
+	}
 	if s.balancer == nil || len(s.Members) < 2 && s.balancer.State != balancing.Stalled {
 		return nil
 	}
@@ -86,14 +90,18 @@ func (s *Cluster) checkBalancer(now time.Time) []Result {
 
 // checkFeatures looks for features of Klamm that an upgrade has left off. It returns nothing if there are none.
 func checkFeatures(ctx context.Context, cl *client.Client) []Result {
-	all, _ := features.Describe(ctx, cl) // another check reports brokers that do not answer
+	all, err := features.Describe(ctx, cl)
+	if err != nil {
+		return []Result{Unknown(FeatureLevels, "no broker has reported them", err)}
+	}
+
 	names := features.Unraised(all)
 	if len(names) == 0 {
 		return nil
 	}
 
 	return []Result{{
-		Check:  "feature_levels",
+		Check:  FeatureLevels,
 		Status: StatusWarning,
 		Detail: fmt.Sprintf("%s can be raised: %s", humanize.Count(len(names), "level"), strings.Join(names, ", ")),
 		Try:    "klamm cluster upgrade, once you no longer plan to roll back",

@@ -1,11 +1,10 @@
 package health
 
 import (
-	"net"
+	"crypto/x509"
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/klamm/klamm/internal/client"
 )
@@ -17,11 +16,14 @@ func TestACertificateThatExpiresSoonIsAWarning(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := broker.Listener.Addr().(*net.TCPAddr)
-	s := &Cluster{Members: []Member{{ID: 7, Host: addr.IP.String(), Port: int32(addr.Port)}}}
+	certificate, err := config.FirstToExpire(t.Context(), broker.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	for days, want := range map[int]string{31: "", 1: "of broker 7 expires on", -1: "of broker 7 expired on"} {
 		now := broker.Certificate().NotAfter.AddDate(0, 0, -days)
-		got := s.expiringCertificates(t.Context(), &client.Client{Config: config, Now: func() time.Time { return now }})
+		got := judgeCertificates([]int32{7}, []*x509.Certificate{certificate}, now)
 		if (len(got) == 0) != (want == "") || want != "" && (got[0].Status != StatusWarning || !strings.Contains(got[0].Detail, want)) {
 			t.Errorf("%d days before the end: %+v, want %q", days, got, want)
 		}

@@ -58,6 +58,9 @@ type Cluster struct {
 	balancer    *balancer.Status  // nil if there is none
 	laterTopics kadm.TopicDetails // as of after the balancer's status; usually nil
 	slowDisks   slowdisk.List     // those that are set aside
+	balancerErr error             // why the balancer's status is unknown
+	slowDiskErr error             // why slowDisks is unknown
+	withoutDirs unanswered        // the brokers whose log directories are unknown
 }
 
 // Describe asks the cluster for its brokers, and with topics for its topics too.
@@ -120,7 +123,9 @@ func (s *Cluster) findController(ctx context.Context, cl *client.Client) {
 	switch q, err := AskQuorum(ctx, cl, s.Fenced()...); {
 	case err == nil:
 		s.quorum, s.Controller = q, q.leader
-	case errors.Is(err, kerr.UnsupportedVersion), errors.Is(err, kerr.ClusterAuthorizationFailed), strings.Contains(err.Error(), "too old"): // the client library has no name for this error
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		s.quorum.refusal = err
+	case errors.Is(err, kerr.UnsupportedVersion), strings.Contains(err.Error(), "too old"): // the client library has no name for this error
 	default: // the brokers answer, but no controller does
 		s.quorum, s.Controller = Quorum{lost: true}, -1
 	}

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -15,6 +16,8 @@ type Finding struct {
 	Result
 	// Cause is the name of another check whose failure explains all of this one's, or empty.
 	Cause string `json:"cause,omitempty"`
+	// Holds says that a rolling restart waits while the check fails.
+	Holds bool `json:"holds_up_restart"`
 }
 
 // findings traces the failures in a report back to the nodes that are down. A check that has also found something else
@@ -35,25 +38,33 @@ func (s *Cluster) findings(report Report, versions map[int32]Version, minISR map
 
 	offline, few, thin := s.troubled(minISR)
 	explained := map[string]bool{
-		"quorum":                      len(s.quorum.replaced) == 0 && areDown(s.quorum.silent(s.Fenced())),
-		"offline_partitions":          waitForDown(offline),
-		"under_min_isr_partitions":    waitForDown(few),
-		"under_replicated_partitions": waitForDown(thin),
-		"leaders":                     len(down) > 0,
+		MetadataQuorum:  len(s.quorum.replaced) == 0 && areDown(s.quorum.silent(s.Fenced())),
+		Offline:         waitForDown(offline),
+		UnderMinISR:     waitForDown(few),
+		UnderReplicated: waitForDown(thin),
+		Leaders:         len(down) > 0,
 	}
 
-	return client.Map(report, func(r Result) Finding {
+	// A broker that is down cannot report its disks.
+	onlyDown := areDown(slices.Collect(maps.Keys(s.withoutDirs)))
+
+	causeOf := func(r Result) string {
 		switch {
-		case r.Status != statusBad && r.Status != StatusWarning:
-		case r.Check == "quorum" && s.Controller < 0:
-			return Finding{Result: r, Cause: "controller"}
+		case r.IsUnknown() && onlyDown && (r.Check == LogDirectories || r.Check == DiskSpace):
+			return Brokers
+		case !r.isProblem():
+			return ""
+		case r.Check == MetadataQuorum && s.Controller < 0:
+			return Controller
 		case explained[r.Check]:
-			return Finding{Result: r, Cause: "brokers"}
+			return Brokers
 		case s.followsFromSlowDisks(r.Check, thin):
-			return Finding{Result: r, Cause: SlowDisks}
+			return SlowDisks
 		}
-		return Finding{Result: r}
-	})
+		return ""
+	}
+
+	return client.Map(report, func(r Result) Finding { return Finding{Result: r, Cause: causeOf(r), Holds: r.HoldsUpRestart()} })
 }
 
 // awaited returns the replicas that a partition waits for: those that could lead it, or else those out of sync.

@@ -24,15 +24,12 @@ const (
 	statusOK      = "ok"
 	statusBad     = "bad"
 	StatusWarning = "warning" // nothing is wrong, but data or service would not survive a failure
-	statusUnknown = "unknown" // the brokers do not report it
+	statusUnknown = "unknown" // the check could not look at everything; see Unknown
 )
 
 // Result is the result of one check.
 type Result struct {
-	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions, disk_load,
-	// single_copies, leaders, topics, log_dirs, disk_space, balancer, feature_levels, compaction, certificates, delay_topics,
-	// wal_dirs, tiered_storage, backups, mirrors, services, connectors, queries, slow_disks or stuck_groups.
-	// Clusters of one broker have no quorum, single_copies and leaders.
+	// Check is the name of a row in Definitions. Clusters of one broker have no quorum, single_copies and leaders.
 	Check  string `json:"check"`
 	Status string `json:"status"` // ok, bad, warning or unknown
 	Detail string `json:"detail"`
@@ -70,31 +67,56 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	// During a restore, services and groups wait for it, and so would their checks.
 	backups, restoring := checkBackups(ctx, cl)
 
-	// A service that hangs must not add its timeouts to the brokers'.
-	var services, delays, mirrors, disks []Result
-	var asking sync.WaitGroup
-	asking.Go(func() { disks = CheckDiskLoad(ctx, cl, s.Answering()) })
+	// A service or a broker that hangs must not add its timeout to those of other checks.
+	var running runningChecks
+	running.start(func() []Result { return checkTiers(ctx, cl) })
+	running.start(func() []Result { return checkFeatures(ctx, cl) })
 	if !restoring {
-		asking.Go(func() { services = s.checkServices(ctx, cl, o.Services) })
-		delays = s.checkDelayTopics(ctx, cl)
+		running.start(func() []Result { return s.checkServices(ctx, cl, o.Services) })
+		running.start(func() []Result { return s.checkDelayTopics(ctx, cl) })
 	}
 
 	minISRs, copies := topicSettings(ctx, cl, s.Topics)
 	if !restoring {
-		asking.Go(func() { mirrors = s.checkMirrors(ctx, cl, copies) })
+		running.start(func() []Result { return s.checkMirrors(ctx, cl, copies) })
 	}
 
+	// The check of the brokers reports those that do not answer, so the following ones need not wait for them again.
 	versions := Versions(ctx, cl, s.Answering())
-	s.askSlowDisks(ctx, cl, versions)
-	report := s.checks(versions, minISRs, LogDirs(ctx, cl), o.MinFree)
-	report = slices.Concat(
-		report, s.checkBalancer(cl.Now()), checkFeatures(ctx, cl),
-		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), delays,
-		s.checkWALs(ctx, cl), checkTiers(ctx, cl), backups,
-	)
+	brokers := slices.DeleteFunc(s.Answering(), func(id int32) bool { return versions[id].Err != nil })
+	running.start(func() []Result { return CheckDiskLoad(ctx, cl, brokers) })
+	running.start(func() []Result { return checkWALs(ctx, cl, brokers) })
+	running.start(func() []Result { return checkCompaction(ctx, cl, brokers) })
+	running.start(func() []Result { return s.checkCertificates(ctx, cl, brokers) })
 
-	asking.Wait()
-	return s.findings(slices.Concat(report, disks, mirrors, services), versions, minISRs), nil
+	s.askSlowDisks(ctx, cl, brokers)
+	dirs := s.askDirs(ctx, cl, brokers)
+	report := slices.Concat(s.checks(versions, minISRs, dirs, o.MinFree), s.checkBalancer(cl.Now()), backups, running.wait())
+	slices.SortStableFunc(report, func(x, y Result) int { return position(x.Check) - position(y.Check) })
+
+	return s.findings(report, versions, minISRs), nil
+}
+
+// runningChecks collects the results of checks that run at the same time.
+type runningChecks struct {
+	checks  sync.WaitGroup
+	mu      sync.Mutex // guards results
+	results []Result
+}
+
+func (r *runningChecks) start(check func() []Result) {
+	r.checks.Go(func() {
+		results := check()
+
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.results = append(r.results, results...)
+	})
+}
+
+func (r *runningChecks) wait() []Result {
+	r.checks.Wait()
+	return r.results
 }
 
 // Err returns a failure if a check is bad.
@@ -103,10 +125,10 @@ func (checks Report) Err() error {
 	if len(failed) == 0 {
 		return nil
 	}
-	if i := slices.IndexFunc(failed, func(k Result) bool { return k.Check == "controller" }); i > 0 {
+	if i := slices.IndexFunc(failed, func(k Result) bool { return k.Check == Controller }); i > 0 {
 		failed[0] = failed[i] // without it, nothing else can get better
 	}
-	ofDisks := func(k Result) bool { return k.Check == "log_dirs" || k.Check == "disk_space" || k.Check == SlowDisks }
+	ofDisks := func(k Result) bool { return k.Check == LogDirectories || k.Check == DiskSpace || k.Check == SlowDisks }
 	if i := slices.IndexFunc(failed, ofDisks); i > 0 && strings.HasPrefix(failed[0].Check, "under_") {
 		failed[0] = failed[i] // replicas on a full, failed or slow disk fall out of sync
 	}
@@ -122,27 +144,35 @@ func (r Result) Headline() string {
 	return line
 }
 
-// OfNodes returns the checks without those for services and their jobs, delay topics, mirrors, the balancer and the store.
-// Only these decide whether a node may stop, because the others may need that restart, or an operator.
+// IsUnknown reports whether the check could not look at everything.
+func (r Result) IsUnknown() bool { return r.Status == statusUnknown }
+
+func (r Result) isProblem() bool { return r.Status == statusBad || r.Status == StatusWarning }
+
+// OfNodes returns the checks that decide whether a node may stop.
 func (checks Report) OfNodes() Report {
-	return slices.DeleteFunc(slices.Clone(checks), func(k Result) bool {
-		return slices.Contains([]string{Services, Connectors, Queries, DelayTopics, Mirrors, Balancer, TieredStorage, Backups},
-			k.Check)
-	})
+	return slices.DeleteFunc(slices.Clone(checks), func(k Result) bool { return !k.HoldsUpRestart() })
 }
 
 // checkCompaction looks for partitions that a broker cannot compact. It returns nothing if there are none.
-func (s *Cluster) checkCompaction(ctx context.Context, cl *client.Client) []Result {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
-	defer cancel()
-	for _, id := range s.Answering() {
-		if names := topics.Uncompacted(ctx, cl, id); len(names) > 0 {
-			name, _, _ := strings.Cut(names[0], "/")
-			// A restart tries again, so this must not keep a rolling restart waiting.
-			return []Result{{"compaction", StatusWarning, fmt.Sprintf("broker %d cannot compact %s, which will grow: %s", id, humanize.Count(len(names), "partition"), strings.Join(names[:min(3, len(names))], ", ")), "klamm topic describe " + name}}
+func checkCompaction(ctx context.Context, cl *client.Client, brokers []int32) []Result {
+	found, missed := askEach(ctx, brokers, func(ctx context.Context, id int32) ([]string, error) {
+		return topics.Uncompacted(ctx, cl, id)
+	})
+
+	for i, names := range found {
+		if len(names) == 0 {
+			continue
 		}
+
+		// A restart tries again, so this must not keep a rolling restart waiting.
+		topic, _, _ := strings.Cut(names[0], "/")
+		detail := fmt.Sprintf("broker %d cannot compact %s, which will grow: %s",
+			brokers[i], humanize.Count(len(names), "partition"), strings.Join(names[:min(3, len(names))], ", "))
+		return []Result{{Compaction, StatusWarning, detail, "klamm topic describe " + topic}}
 	}
-	return nil
+
+	return missed.qualify(Compaction)
 }
 
 // topicSettings returns min.insync.replicas of all topics for which the brokers report it, and the mirror of each read-only one.
@@ -182,9 +212,6 @@ func (s *Cluster) checks(versions map[int32]Version, minISR map[string]int, dirs
 	return append(list, s.checkDirs(dirs, free)...)
 }
 
-// SingleCopies is the name of the check for partitions with one replica.
-const SingleCopies = "single_copies"
-
 // checkCopies looks for partitions with one replica, which are gone if their broker is.
 func (s *Cluster) checkCopies() Result {
 	const name = SingleCopies
@@ -205,7 +232,7 @@ func (s *Cluster) checkCopies() Result {
 // checkLeaders looks for partitions that are not led by their preferred leader although it is in sync, and for brokers that
 // lead many more or many fewer partitions than others. Brokers without replicas, because they are new or drained, do not count.
 func (s *Cluster) checkLeaders() Result {
-	const name = "leaders"
+	const name = Leaders
 	elsewhere, led, holds := 0, map[int32]int{}, map[int32]bool{}
 	all := topics.All(s.Topics)
 	for _, p := range all {
@@ -266,23 +293,23 @@ func (s *Cluster) checkBrokers(versions map[int32]Version) Result {
 	}
 	switch {
 	case len(s.Members) == 0:
-		return Result{"brokers", statusBad, "the cluster has no brokers", try}
+		return Result{Brokers, statusBad, "the cluster has no brokers", try}
 	case len(wrong) > 0:
 		down := humanize.Are(len(wrong), len(s.Members), "broker") + " unavailable"
-		return Result{"brokers", statusBad, down + ": " + strings.Join(wrong, "; "), try}
+		return Result{Brokers, statusBad, down + ": " + strings.Join(wrong, "; "), try}
 	case len(s.Members) == 1:
-		return Result{"brokers", statusOK, "1 broker answers", ""}
+		return Result{Brokers, statusOK, "1 broker answers", ""}
 	}
-	return Result{"brokers", statusOK, fmt.Sprintf("%d brokers answer", len(s.Members)), ""}
+	return Result{Brokers, statusOK, fmt.Sprintf("%d brokers answer", len(s.Members)), ""}
 }
 
 // checkController looks for the active controller.
 func (s *Cluster) checkController() Result {
 	if s.Controller < 0 {
-		return Result{"controller", statusBad,
+		return Result{Controller, statusBad,
 			"there is no active controller, so topics cannot be changed, and no leader can be elected", startVoters}
 	}
-	return Result{"controller", statusOK, fmt.Sprintf("node %d", s.Controller), ""}
+	return Result{Controller, statusOK, fmt.Sprintf("node %d", s.Controller), ""}
 }
 
 // troubled returns the partitions that have no leader, too few replicas in sync, and any replica out of sync.
@@ -313,63 +340,28 @@ func (s *Cluster) checkPartitions(minISR map[string]int) []Result {
 		return Result{name, statusBad, detail, "klamm topic describe " + list[0].Topic}
 	}
 	list := []Result{
-		one("offline_partitions", fmt.Sprintf("none of %d", len(all)), "no leader", offline),
-		one("under_replicated_partitions", "none", "replicas out of sync", thin),
-		one("under_min_isr_partitions", "none", "fewer replicas in sync than min.insync.replicas, so acks=all fails", few),
+		one(Offline, fmt.Sprintf("none of %d", len(all)), "no leader", offline),
+		one(UnderReplicated, "none", "replicas out of sync", thin),
+		one(UnderMinISR, "none", "fewer replicas in sync than min.insync.replicas, so acks=all fails", few),
 	}
 	if len(offline) > 0 {
 		list[0].Try = fmt.Sprintf("klamm explain %s:%d", offline[0].Topic, offline[0].Partition)
 	}
-	if len(all) > 0 && len(minISR) == 0 {
-		list[2] = Result{list[2].Check, statusUnknown, "the brokers do not report min.insync.replicas", ""}
+
+	// A partition with all its replicas in sync accepts writes whatever the setting is.
+	undecided := slices.DeleteFunc(slices.Clone(thin), func(p kadm.PartitionDetail) bool { return minISR[p.Topic] > 0 })
+	switch {
+	case len(all) > 0 && len(minISR) == 0:
+		list[2] = Result{UnderMinISR, statusUnknown, "the brokers do not report min.insync.replicas", ""}
+	case len(few) == 0 && len(undecided) > 0:
+		list[2] = Result{UnderMinISR, statusUnknown, "the brokers do not report min.insync.replicas for " + some(undecided), ""}
 	}
+
 	var unread []string
 	s.Topics.EachError(func(t kadm.TopicDetail) { unread = append(unread, t.Topic) })
 	if len(unread) > 0 {
 		slices.Sort(unread)
-		list = append(list, Result{"topics", statusBad, fmt.Sprintf("%s cannot be described: %s", humanize.Count(len(unread), "topic"), strings.Join(unread[:min(3, len(unread))], ", ")), "klamm topic describe " + unread[0]})
-	}
-	return list
-}
-
-// checkDirs looks for failed log directories and for disks that are nearly full.
-func (s *Cluster) checkDirs(dirs kadm.DescribedAllLogDirs, free int) []Result {
-	var failed, full []string
-	broker, n, told := int32(-1), 0, 0
-	least := 100.0
-	for _, d := range dirs.Sorted() {
-		n++
-		if d.Err != nil {
-			failed = append(failed, fmt.Sprintf("%s on broker %d: %s", d.Dir, d.Broker, ErrorText(d.Err)))
-			broker = d.Broker
-			continue
-		}
-		if d.TotalBytes <= 0 || d.UsableBytes < 0 {
-			continue
-		}
-		told++
-		share := 100 * float64(d.UsableBytes) / float64(d.TotalBytes)
-		least = min(least, share)
-		if share < float64(free) {
-			full = append(full, fmt.Sprintf("%s on broker %d has %s of %s free (%.1f%%)", d.Dir, d.Broker, humanize.Bytes(d.UsableBytes), humanize.Bytes(d.TotalBytes), share))
-		}
-	}
-	list := make([]Result, 0, 2)
-	switch {
-	case n == 0:
-		list = append(list, Result{"log_dirs", statusUnknown, "the brokers do not report it", ""})
-	case len(failed) > 0:
-		list = append(list, Result{"log_dirs", statusBad, strings.Join(failed, "; "), fmt.Sprintf("klamm node describe %d", broker)})
-	default:
-		list = append(list, Result{"log_dirs", statusOK, fmt.Sprintf("%d online", n), ""})
-	}
-	switch {
-	case told == 0:
-		list = append(list, Result{"disk_space", statusUnknown, "the brokers do not report it", ""})
-	case len(full) > 0:
-		list = append(list, Result{"disk_space", statusBad, strings.Join(full, "; "), "klamm topic list -o wide, to find large topics"})
-	default:
-		list = append(list, Result{"disk_space", statusOK, fmt.Sprintf("at least %.0f%% free", least), ""})
+		list = append(list, Result{Topics, statusBad, fmt.Sprintf("%s cannot be described: %s", humanize.Count(len(unread), "topic"), strings.Join(unread[:min(3, len(unread))], ", ")), "klamm topic describe " + unread[0]})
 	}
 	return list
 }

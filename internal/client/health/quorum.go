@@ -25,6 +25,7 @@ type Quorum struct {
 	// replaced are the voters whose nodes follow the metadata log with a new disk, and do not vote again yet.
 	replaced []int32
 	Addrs    map[int32]string // of the controllers, where they are known
+	refusal  error            // why the user may not describe it, or nil
 }
 
 // Voter is a node that votes in the quorum.
@@ -136,9 +137,12 @@ const (
 
 // check returns the check of the quorum. fenced are the brokers that are down.
 func (q Quorum) check(fenced []int32) Result {
-	const name = "quorum"
+	const name = MetadataQuorum
 	if q.lost {
 		return Result{name, statusBad, withoutMajority, startVoters}
+	}
+	if q.refusal != nil {
+		return Unknown(name, "the brokers do not report it", q.refusal)
 	}
 	if !q.known {
 		return Result{name, statusUnknown, "the brokers do not report it", ""}

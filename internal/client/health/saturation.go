@@ -3,13 +3,9 @@ package health
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
@@ -34,42 +30,19 @@ type saturatedDir struct {
 }
 
 // CheckDiskLoad warns of disks that have held producers up for most of the last minute. It returns nothing if there are none.
-// Apache Kafka and Klamm up to 0.6 report none, and neither does a broker that refuses the request or does not answer.
+// Apache Kafka and Klamm up to 0.6 report none.
 func CheckDiskLoad(ctx context.Context, cl *client.Client, brokers []int32) []Result {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
-	defer cancel()
+	found, missed := askEach(ctx, brokers, func(ctx context.Context, id int32) ([]saturatedDir, error) {
+		dirs, err := readLogDirsField[saturation.Dir](ctx, cl, id, tagged.Saturation)
+		return client.Map(dirs, func(d saturation.Dir) saturatedDir { return saturatedDir{Dir: d, broker: id} }), err
+	})
 
-	found := make([][]saturatedDir, len(brokers))
-	var requests sync.WaitGroup
-	for i, id := range brokers {
-		requests.Go(func() { found[i] = saturatedOn(ctx, cl, id) })
-	}
-	requests.Wait()
-
-	return judgeDiskLoad(slices.Concat(found...))
+	return missed.qualify(DiskLoad, judgeDiskLoad(slices.Concat(found...))...)
 }
 
-func saturatedOn(ctx context.Context, cl *client.Client, broker int32) []saturatedDir {
-	return client.Map(askLogDirs[saturation.Dir](ctx, cl, broker, tagged.Saturation), func(d saturation.Dir) saturatedDir {
-		return saturatedDir{Dir: d, broker: broker}
-	})
-}
-
-// askLogDirs returns the list in a tagged field of a broker's response to DescribeLogDirs, or nil if it gets none.
-func askLogDirs[T any](ctx context.Context, cl *client.Client, broker int32, field uint32) (list []T) {
-	request := kmsg.NewPtrDescribeLogDirsRequest()
-	request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // not nil, which would ask for all
-	request.UnknownTags.Set(field, nil)
-	response, err := cl.Broker(int(broker)).RetriableRequest(ctx, request)
-	if err != nil {
-		return nil
-	}
-
-	response.(*kmsg.DescribeLogDirsResponse).UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == field && json.Unmarshal(value, &list) != nil {
-			list = nil
-		}
-	})
+// askLogDirs is like readLogDirsField, and returns nil for an error.
+func askLogDirs[T any](ctx context.Context, cl *client.Client, broker int32, field uint32) []T {
+	list, _ := readLogDirsField[T](ctx, cl, broker, field)
 	return list
 }
 

@@ -18,9 +18,8 @@ import (
 // SlowDisks is the name of the check for disks that the controller has set aside.
 const SlowDisks = "slow_disks"
 
-// askSlowDisks sets the disks that are set aside. Every broker knows all of them, so one that has answered before is enough.
-func (s *Cluster) askSlowDisks(ctx context.Context, cl *client.Client, versions map[int32]Version) {
-	brokers := slices.DeleteFunc(s.Answering(), func(id int32) bool { return versions[id].Err != nil })
+// askSlowDisks sets the disks that are set aside. Every broker knows all of them, so it asks only the first.
+func (s *Cluster) askSlowDisks(ctx context.Context, cl *client.Client, brokers []int32) {
 	if len(s.Members) < 3 || len(brokers) == 0 {
 		return
 	}
@@ -28,13 +27,17 @@ func (s *Cluster) askSlowDisks(ctx context.Context, cl *client.Client, versions 
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 
-	// Without an answer, other checks report the broker, and the replicas that are out of sync.
-	s.slowDisks = slowdisk.List(askLogDirs[slowdisk.Disk](ctx, cl, brokers[0], tagged.SlowDisks)).Aside()
+	disks, err := readLogDirsField[slowdisk.Disk](ctx, cl, brokers[0], tagged.SlowDisks)
+	s.slowDisks = slowdisk.List(disks).Aside()
+	s.slowDiskErr = err
 }
 
 // checkSlowDisks reports the disks that are set aside, and returns nothing if there are none. It fails only if partitions have
 // fewer copies.
 func (s *Cluster) checkSlowDisks() []Result {
+	if s.slowDiskErr != nil {
+		return []Result{Unknown(SlowDisks, "the brokers have not reported it", s.slowDiskErr)}
+	}
 	if len(s.slowDisks) == 0 {
 		return nil
 	}
@@ -65,8 +68,8 @@ func (s *Cluster) followsFromSlowDisks(check string, thin []kadm.PartitionDetail
 	lacksOthers := func(p kadm.PartitionDetail) bool {
 		return len(slices.DeleteFunc(s.outOfSync(p), s.slowDisks.Names)) > 0
 	}
-	if check == "under_replicated_partitions" {
+	if check == UnderReplicated {
 		return !slices.ContainsFunc(thin, lacksOthers)
 	}
-	return check == "leaders" && len(s.slowDisks) > 0
+	return check == Leaders && len(s.slowDisks) > 0
 }

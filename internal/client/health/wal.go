@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/protocol/saturation"
@@ -12,19 +11,12 @@ import (
 )
 
 // checkWALs looks for volumes of write-ahead logs that hang or were abandoned. It returns nothing if there are none.
-func (s *Cluster) checkWALs(ctx context.Context, cl *client.Client) []Result {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
-	defer cancel()
+func checkWALs(ctx context.Context, cl *client.Client, brokers []int32) []Result {
+	found, missed := askEach(ctx, brokers, func(ctx context.Context, id int32) ([]saturation.WALProblem, error) {
+		return readLogDirsField[saturation.WALProblem](ctx, cl, id, tagged.WALProblems)
+	})
 
-	brokers := s.Answering()
-	found := make([][]saturation.WALProblem, len(brokers))
-	var requests sync.WaitGroup
-	for i, id := range brokers {
-		requests.Go(func() { found[i] = askLogDirs[saturation.WALProblem](ctx, cl, id, tagged.WALProblems) })
-	}
-	requests.Wait()
-
-	return judgeWALs(brokers, found)
+	return missed.qualify(WALDirs, judgeWALs(brokers, found)...)
 }
 
 // judgeWALs fails the check if a volume hangs. An abandoned one only warns: it takes a restart to use it again, so it must not
@@ -45,5 +37,5 @@ func judgeWALs(brokers []int32, found [][]saturation.WALProblem) []Result {
 	}
 
 	const remedy = "give klamm.wal.dirs a working disk with free space, then restart the node"
-	return []Result{{"wal_dirs", status, strings.Join(details, "; "), remedy}}
+	return []Result{{WALDirs, status, strings.Join(details, "; "), remedy}}
 }

@@ -40,7 +40,8 @@ func compactionOf(ctx context.Context, cl *client.Client, t kadm.TopicDetail) *C
 	}
 	var c *Compaction
 	for _, id := range slices.Sorted(maps.Keys(on)) {
-		dirtOn(ctx, cl, id, []kmsg.DescribeLogDirsRequestTopic{{Topic: t.Topic, Partitions: on[id]}}, func(_ string, partition int32, of dirt) {
+		// The description of a topic leaves out what a broker does not say.
+		_ = dirtOn(ctx, cl, id, []kmsg.DescribeLogDirsRequestTopic{{Topic: t.Topic, Partitions: on[id]}}, func(_ string, partition int32, of dirt) {
 			if c == nil {
 				c = &Compaction{}
 			}
@@ -51,15 +52,20 @@ func compactionOf(ctx context.Context, cl *client.Client, t kadm.TopicDetail) *C
 }
 
 // dirtOn calls each with what a broker says about its compacted partitions, of some topics or of all.
-func dirtOn(ctx context.Context, cl *client.Client, broker int32, topics []kmsg.DescribeLogDirsRequestTopic, each func(topic string, partition int32, of dirt)) {
+func dirtOn(ctx context.Context, cl *client.Client, broker int32, topics []kmsg.DescribeLogDirsRequestTopic, each func(topic string, partition int32, of dirt)) error {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = topics
 	req.UnknownTags.Set(tagged.Dirt, nil)
 	resp, err := cl.Broker(int(broker)).RetriableRequest(ctx, req)
 	if err != nil {
-		return
+		return err
 	}
-	for _, dir := range resp.(*kmsg.DescribeLogDirsResponse).Dirs {
+	described, err := client.Checked(resp.(*kmsg.DescribeLogDirsResponse), nil)
+	if err != nil {
+		return err
+	}
+
+	for _, dir := range described.Dirs {
 		for _, t := range dir.Topics {
 			for _, p := range t.Partitions {
 				p.UnknownTags.Each(func(tag uint32, value []byte) {
@@ -71,6 +77,7 @@ func dirtOn(ctx context.Context, cl *client.Client, broker int32, topics []kmsg.
 			}
 		}
 	}
+	return nil
 }
 
 // dirt is what a broker says about a compacted partition.
@@ -80,13 +87,13 @@ type dirt struct {
 }
 
 // Uncompacted returns the partitions that a broker cannot compact, as TOPIC/PARTITION.
-func Uncompacted(ctx context.Context, cl *client.Client, broker int32) (names []string) {
-	dirtOn(ctx, cl, broker, nil, func(topic string, partition int32, of dirt) {
+func Uncompacted(ctx context.Context, cl *client.Client, broker int32) (names []string, err error) {
+	err = dirtOn(ctx, cl, broker, nil, func(topic string, partition int32, of dirt) {
 		if of.Problem != "" {
 			names = append(names, fmt.Sprintf("%s/%d", topic, partition))
 		}
 	})
-	return names
+	return names, err
 }
 
 // add adds what a broker says about its replica of a partition.
