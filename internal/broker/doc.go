@@ -18,6 +18,8 @@
 //     them (partition.go, acquire.go)
 //   - delivery: gives the records of this broker's partitions to the members of share groups, and writes dead
 //     letters; hosts share (set.go, partition.go)
+//   - lag: how far groups are behind, which of them are stuck, and the jobs of queues, for metrics and health
+//     (surveyor.go, judge.go)
 //   - backup: snapshots of the metadata and of offsets in the store of tiered storage; checks the store, and tells
 //     clients what a lost cluster has there (engine.go, catalog.go)
 //   - tier: tiered storage: leaders upload and commit manifests, replicas delete what is uploaded, and consumers read

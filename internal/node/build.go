@@ -55,7 +55,8 @@ func (n *instance) build(ctx context.Context) (err error) {
 		data.schemas, data.delays, data.replicas, data.groups, data.transactions, data.shares, data.delivery,
 		data.tiers, observer(data.observePoints), data.telemetry, data.teams,
 		&reconfigurer{keys: e.cfg.Keys, dynamic: data.dynamic, server: net.server, cleaner: data.cleaner, broker: n.broker, log: e.log},
-		n.quotas, e.cluster, observer(data.noticeRestoredTopics), n.broker, data.brokers.fences, observer(n.dirs.observeLevels))
+		n.quotas, e.cluster, observer(data.noticeRestoredTopics), n.broker, data.brokers.fences, observer(n.dirs.observeLevels),
+		n.admin)
 	if n.control, err = openControlPlane(ctx, e, net, addresses, &n.dirs, observers); err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func (n *instance) build(ctx context.Context) (err error) {
 	n.admin.Attach(admin.Components{
 		ClusterID: e.identity.ClusterID, Feed: control.feed, Quorum: control.quorum, Authorizer: authorizer,
 		Replicas: data.replicas, Groups: data.groups, Telemetry: data.telemetry, LogDirs: n.dirs.data, AllDirs: n.dirs.all(),
-		Server: net.server, Certificates: net.certificates, Registering: n.broker.Waiting,
+		Server: net.server, Certificates: net.certificates, Registering: n.broker.Waiting, Lag: data.lag, Delivery: data.delivery,
 	})
 	return nil
 }
@@ -101,6 +102,7 @@ func newHandlers(
 		Delays: data.delays, Store: data.storeAPI(), Points: data.pointsAPI(), Saturated: data.saturation.saturated,
 		Services: e.host.Services, Teams: &data.teams.meters, TeamListeners: teamListeners(cfg),
 		Groups: data.groups, Transactions: data.transactions, Shares: data.shares, Router: data.router, Send: data.brokers.send,
+		Lag: data.lag,
 
 		Controller: control.link, Quorum: control.balancer, MetadataLog: control.quorum, Feed: control.feed,
 		Meet: discovery.Meet, Raft: control.receive,

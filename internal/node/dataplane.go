@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/delivery"
 	"github.com/klamm/klamm/internal/broker/group"
+	"github.com/klamm/klamm/internal/broker/lag"
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/restorepoint"
 	"github.com/klamm/klamm/internal/broker/sharestate"
@@ -44,6 +45,7 @@ type dataPlane struct {
 	shares       *coordinator.Shares
 	watchdog     *coordinator.Watchdog
 	delivery     *delivery.Set
+	lag          *lag.Surveyor
 	telemetry    *telemetry.Manager
 	teams        *teams
 	backup       *backup.Engine       // nil without a store
@@ -86,6 +88,10 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 	p.delivery = delivery.New(delivery.Config{
 		NodeID: cfg.NodeID, Replicas: p.replicas, Codecs: p.codecs, Keys: cfg.Keys, Static: p.dynamic.Static(), Clock: e.host.Now,
 		Send: p.brokers.send, Ask: e.cluster.Ask, Persist: p.router.ShareState, Logger: e.loggers.Logger("delivery"), Registerer: e.reg,
+	})
+	p.lag = lag.New(lag.Config{
+		NodeID: cfg.NodeID, Replicas: p.replicas, Groups: p.groups, Shares: p.shares, Delivery: p.delivery,
+		Image: e.cluster.Image, Send: p.brokers.send, Clock: e.host.Now,
 	})
 	p.telemetry = telemetry.NewManager(telemetry.Options{
 		MaxBytes: int(cfg.Int("telemetry.max.bytes")), Always: cfg.Value(telemetry.KeyOffer) == telemetry.OfferAlways,

@@ -90,6 +90,10 @@ func notAlways() map[string]string {
 		"uploaded_bytes_total", "restoring"} {
 		m["klamm_backup_"+name] = "the node has no store; the tests of package restorepoint read them"
 	}
+	for _, name := range []string{"consumergroup_stuck", "consumergroup_unknown_partitions", "sharegroup_lag",
+		"sharegroup_lag_seconds", "queue_waiting_jobs", "queue_running_jobs", "queue_dead_jobs"} {
+		m["klamm_"+name] = "it takes a queue or a fault; the tests of package lag read them"
+	}
 	if _, err := os.ReadFile("/proc/self/io"); err != nil {
 		m["kafka_server_kafkaserver_linux_disk_read_bytes"] = "the system does not tell"
 		m["kafka_server_kafkaserver_linux_disk_write_bytes"] = "the system does not tell"

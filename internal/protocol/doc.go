@@ -21,5 +21,6 @@
 //   - points: what they share about restore points: keys, objects, the state in the metadata, and clients' queries
 //     (format.go, queries.go)
 //   - saturation: what brokers tell clients about disks that limit producers
+//   - stuck: when a group counts as stuck, and what coordinators tell clients about that
 //   - copying: which settings a clone, an import, a mirror or a restore gets (class.go, filter.go)
 package protocol

@@ -13,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/delivery"
+	"github.com/klamm/klamm/internal/broker/lag"
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/broker/telemetry"
@@ -57,6 +58,8 @@ type Deps struct {
 	Router *coordinator.Router
 	// Delivery is the share partitions of this broker.
 	Delivery *delivery.Set
+	// Lag finds out how far groups are behind. It may be nil.
+	Lag *lag.Surveyor
 	// Send makes a request to another broker.
 	Send      func(ctx context.Context, node int32, q wire.Message) (wire.Message, error)
 	Codecs    *record.Codecs
@@ -186,6 +189,8 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 	all.quotas.teams = &teamAPI{permissions: p, failures: f, endpoints: e, settings: s, controller: cc,
 		listeners: d.TeamListeners}
 	store := &storeAPI{permissions: p, failures: f, store: d.Store, points: d.Points, nodeID: d.NodeID}
+	all.partitions.lag = &lagAPI{permissions: p, surveyor: d.Lag}
+	all.groups.lag = all.partitions.lag
 	all.auditor, all.produce.auditor = auditor, auditor
 	all.topics.store, all.operations.store = store, store
 	all.transactions = &transactionAPIs{groupAPIs: all.groups, producers: all.producers}

@@ -35,6 +35,7 @@ type groupAPIs struct {
 	shares       *coordinator.Shares
 	router       *coordinator.Router
 	delivery     *delivery.Set
+	lag          *lagAPI
 	errors       *errorCounts
 	protocols    []string  // that are served
 	idle         sync.Pool // *memberCall
@@ -489,6 +490,10 @@ func (api *groupAPIs) ownFields(ctx context.Context, c *rpc.Call, id string, ask
 }
 
 func (api *groupAPIs) listGroups(ctx context.Context, c *rpc.Call, q *wire.ListGroupsRequest, _ *rpc.Reply) wire.Message {
+	if _, asked := q.Tags.Field(tagged.StuckGroups); asked && api.lag.surveyor != nil {
+		return api.lag.report(ctx, c)
+	}
+
 	a := &wire.ListGroupsResponse{}
 	bodies, err := api.groups.Each(ctx, group.List(q))
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -31,6 +32,7 @@ type partitionAPIs struct {
 	permissions
 	failures
 	replicas *replica.Set
+	lag      *lagAPI
 }
 
 // flushPatience is how long a reader waits for the disk to have what producers with
@@ -54,7 +56,11 @@ func newWaits(ctx context.Context) (waits, context.CancelFunc) {
 }
 
 // listOffsets returns the start and end of logs, and offsets by timestamp.
-func (api *partitionAPIs) listOffsets(ctx context.Context, c *rpc.Call, q *wire.ListOffsetsRequest, _ *rpc.Reply) wire.Message {
+func (api *partitionAPIs) listOffsets(ctx context.Context, c *rpc.Call, q *wire.ListOffsetsRequest, r *rpc.Reply) wire.Message {
+	if query, asked := q.Tags.Field(tagged.Lag); asked && api.lag.surveyor != nil && api.isNode(c) {
+		return api.lag.answer(ctx, query, r)
+	}
+
 	w, cancel := newWaits(ctx)
 	defer cancel()
 	a := &wire.ListOffsetsResponse{}

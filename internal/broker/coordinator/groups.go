@@ -58,12 +58,12 @@ func (g *Groups) ConsumerOffsets() int { return int(g.metrics.consumerOffsets.Lo
 
 // Summaries returns all groups that this broker coordinates, with their offsets, in
 // no particular order. Groups of shards that are being loaded, or that do not answer
-// before ctx ends, are missing.
-func (g *Groups) Summaries(ctx context.Context) []group.Summary {
+// before ctx ends, are missing; the error then says why.
+func (g *Groups) Summaries(ctx context.Context) ([]group.Summary, error) {
 	var all []group.Summary
-	replies, _ := g.Each(ctx, group.Summarize())
+	replies, err := g.Each(ctx, group.Summarize())
 	for _, r := range replies {
 		all = append(all, r.([]group.Summary)...)
 	}
-	return all
+	return all, err
 }

@@ -18,9 +18,14 @@ func summaries(t *testing.T, c *cluster) (list []string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	for _, s := range c.g.Summaries(ctx) {
+	all, _ := c.g.Summaries(ctx)
+	for _, s := range all {
 		slices.SortFunc(s.Offsets, func(a, b group.CommittedOffset) int { return strings.Compare(a.Topic, b.Topic) })
-		list = append(list, fmt.Sprintf("%s %s %d members %v", s.ID, s.State, s.Members, s.Offsets))
+		offsets := []string{}
+		for _, o := range s.Offsets {
+			offsets = append(offsets, fmt.Sprintf("{%s %d %v %d %s}", o.Topic, o.Partition, o.TopicID, o.Offset, o.Metadata))
+		}
+		list = append(list, fmt.Sprintf("%s %s %d members %v", s.ID, s.State, s.Members, offsets))
 	}
 	slices.Sort(list)
 	return list

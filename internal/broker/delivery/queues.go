@@ -95,14 +95,27 @@ func (s *Set) peek(ctx context.Context, q queuePartition) (*share.Partition, err
 	return share.New(q.replica.Start()), nil
 }
 
-// backlogs counts the unfinished jobs of a queue. It leaves out the partitions whose state it cannot get.
-func (s *Set) backlogs(ctx context.Context, name string) (list []queue.Backlog) {
+// Queues returns the names of all queues of the cluster, sorted.
+func (s *Set) Queues() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return slices.Sorted(maps.Keys(s.queues))
+}
+
+// Backlogs counts the unfinished jobs of a queue in the partitions that this broker leads. It leaves out those whose state it
+// cannot get.
+func (s *Set) Backlogs(ctx context.Context, name string) (list []queue.Backlog) {
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
 
 	for _, q := range s.ledPartitions(s.latest(), name) {
 		backlog, loaded := s.Find(q.key).backlog()
-		if !loaded {
+		switch start := q.replica.Start(); {
+		case loaded:
+		case start >= q.replica.HighWatermark(): // an idle queue costs the share coordinator nothing
+			backlog.Next = start
+		default:
 			state, err := s.peek(ctx, q)
 			if err != nil {
 				continue

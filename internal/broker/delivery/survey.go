@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/queue"
+	"github.com/klamm/klamm/internal/protocol/stuck"
 )
 
 // Survey is what a share group has not finished on this broker. klamm explain gets it as JSON.
@@ -69,7 +70,7 @@ const mostUnfinished = 200
 func (s *Set) Survey(ctx context.Context, group string, sees func(topic string) bool) Survey {
 	a := Survey{Records: []Unfinished{}, Dropped: s.droppedBy(group, sees)}
 	if s.Settings(group).Queue != "" && sees(group) {
-		a.Backlogs = s.backlogs(ctx, group)
+		a.Backlogs = s.Backlogs(ctx, group)
 	}
 
 	var letterErr error
@@ -106,6 +107,37 @@ func (s *Set) Survey(ctx context.Context, group string, sees func(topic string) 
 		}
 	}
 	return a
+}
+
+// Troubled returns the share partitions of this broker that need somebody to do something: they deliver no later records, keep
+// delivering one, or cannot write their dead letters.
+func (s *Set) Troubled() (keys []Key) {
+	for _, p := range s.matching(func(*Partition) bool { return true }) {
+		var unusable error
+		if topic := s.Settings(p.key.Group).LetterTopic; topic != "" {
+			_, unusable = s.usableLetterTopic(topic)
+		}
+
+		if _, blocked := p.waiting(); blocked || unusable != nil || p.keepsFailing() {
+			keys = append(keys, p.key)
+		}
+	}
+
+	return keys
+}
+
+// keepsFailing reports whether a dead letter could not be written, or a record was delivered many times and will be again.
+func (p *Partition) keepsFailing() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if p.letterErr != nil {
+		return true
+	}
+
+	return p.state != nil && slices.ContainsFunc(p.state.Unfinished(mostUnfinished), func(u share.Unfinished) bool {
+		return u.Deliveries >= stuck.ManyDeliveries && u.State != share.Archiving
+	})
 }
 
 // usableLetterTopic returns a topic that share groups may use for dead letters. It is nil if the broker may create it.

@@ -44,6 +44,7 @@ type offset struct {
 	committed   int64 // when, in ms since 1970
 	expires     int64 // ms since 1970, or -1 to follow offsets.retention.minutes
 	leaderEpoch int32 // -1 when unknown
+	pace        pace
 	topicID     wire.UUID
 	metadata    string
 }
@@ -80,10 +81,14 @@ func (s *offsets) set(at place, o offset) {
 		s.index(topic, g)
 	}
 	before := len(parts)
-	if last := parts[at.index].metadata; last == o.metadata { // which is what most clients do
-		o.metadata = last
+	last, known := parts[at.index]
+	if last.metadata == o.metadata { // which is what most clients do
+		o.metadata = last.metadata
 	} else {
 		o.metadata = strings.Clone(o.metadata)
+	}
+	if known {
+		o.pace = last.paceAfter(&o)
 	}
 	parts[at.index] = o
 	if len(parts) > before {

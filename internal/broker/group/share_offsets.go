@@ -20,12 +20,17 @@ func SharedTopics(groupID string) Decision {
 	return read(func(r *run) {
 		list := []ShareTopic{}
 		if g := find[*shareGroup](r.m, id); g != nil {
-			for _, t := range g.initialized {
-				list = append(list, ShareTopic{t.TopicId, t.Partitions})
-			}
+			list = append(list, g.sharedTopics()...)
 		}
 		r.reply(list)
 	})
+}
+
+func (g *shareGroup) sharedTopics() (list []ShareTopic) {
+	for _, t := range g.initialized {
+		list = append(list, ShareTopic{t.TopicId, t.Partitions})
+	}
+	return list
 }
 
 // AlterShareOffsets returns the decision on an AlterShareGroupOffsets for topics that exist. The group has to be empty, and is

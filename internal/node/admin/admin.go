@@ -15,6 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/klamm/klamm/internal/broker/coordinator"
+	"github.com/klamm/klamm/internal/broker/delivery"
+	"github.com/klamm/klamm/internal/broker/lag"
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/server"
 	"github.com/klamm/klamm/internal/broker/telemetry"
@@ -23,6 +25,7 @@ import (
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/process/httpserver"
 	"github.com/klamm/klamm/internal/process/logging"
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/sasl"
 	"github.com/klamm/klamm/internal/storage/commitlog"
@@ -57,6 +60,8 @@ type Components struct {
 	Quorum     *quorum.Quorum
 	Replicas   *replica.Set
 	Groups     *coordinator.Groups
+	Delivery   *delivery.Set
+	Lag        *lag.Surveyor
 	Telemetry  *telemetry.Manager
 	Server     *server.Server
 	Authorizer auth.Authorizer
@@ -75,8 +80,9 @@ type Admin struct {
 	certificate *auth.TLS          // nil unless clients authenticate over TLS
 	readiness   *readiness
 
-	components      atomic.Pointer[Components] // nil until Attach
-	detail, clients http.Handler               // set before components
+	components       atomic.Pointer[Components] // nil until Attach
+	detail, clients  http.Handler               // set before components
+	uncleanElections atomic.Int64               // while this node was the active controller
 }
 
 // Open opens the admin listener, if the node has one. Call it early, so that it can report on a node that is still starting.
@@ -93,17 +99,34 @@ func Open(o Options) (*Admin, error) {
 
 // Attach registers the node's metrics and enables the pages that need its components.
 func (a *Admin) Attach(c Components) {
-	lag := newGroupLag(c.Groups, c.Replicas)
-	partitions, groups := &partitionTable{replicas: c.Replicas, feed: c.Feed, quorum: c.Quorum}, &groupTable{lag: lag}
+	partitions := &partitionTable{replicas: c.Replicas, feed: c.Feed, quorum: c.Quorum}
+	groups := &groupTable{offsets: c.Groups.ConsumerOffsets, survey: c.Lag.Groups}
+	queues := &queueTable{names: c.Delivery.Queues, survey: c.Lag.Queues}
 	node := &nodeCollector{
 		Components: &c, cfg: a.o.Config, readiness: a.readiness, adminCertificate: a.certificate,
-		lag: lag, idle: idleShare{at: a.o.Started, share: -1},
+		groups: groups, uncleanElections: &a.uncleanElections, idle: idleShare{at: a.o.Started, share: -1},
 	}
-	a.o.Registerer.MustRegister(node, fewSeries{partitions}, fewSeries{groups}, &clientsCollector{c.Server})
+	a.o.Registerer.MustRegister(node, fewSeries{partitions}, fewSeries{groups}, fewSeries{queues}, &clientsCollector{c.Server})
 	detail := prometheus.NewRegistry()
 	detail.MustRegister(c.Telemetry.Pushed())
-	a.detail, a.clients = detailPage(detail, partitions, groups), clientsPage{a.o.Config.NodeID, &c}
+	a.detail, a.clients = detailPage(detail, partitions, groups, queues), clientsPage{a.o.Config.NodeID, &c}
 	a.components.Store(&c)
+}
+
+// Observe counts unclean elections. Only the active controller does, so that a sum over all nodes has each of them once.
+func (a *Admin) Observe(delta *metadata.Delta, _ *metadata.Image) {
+	c := a.components.Load()
+	if c == nil || !c.Quorum.Leading() {
+		return
+	}
+
+	for _, t := range delta.Changed {
+		for _, i := range t.Partitions {
+			if int(i) < len(t.Before.Partitions) && t.After.Partitions[i].UncleanEpoch > t.Before.Partitions[i].UncleanEpoch {
+				a.uncleanElections.Add(1)
+			}
+		}
+	}
 }
 
 // SetPhase sets the phase that /readyz and the metrics report.

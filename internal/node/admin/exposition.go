@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/prometheus/client_golang/prometheus"
@@ -79,6 +78,7 @@ func counterFamily(name, help string) *family {
 // labels are the labels of a series. Empty ones and noPartition are omitted.
 type labels struct {
 	group, topic string
+	queue        string
 	partition    int32
 	pairs        []*dto.LabelPair // created when needed
 }
@@ -95,6 +95,9 @@ func (l *labels) list() []*dto.LabelPair {
 	}
 	if l.partition != noPartition {
 		l.pairs = append(l.pairs, pair("partition", strconv.Itoa(int(l.partition))))
+	}
+	if l.queue != "" {
+		l.pairs = append(l.pairs, pair("queue", l.queue))
 	}
 	if l.topic != "" {
 		l.pairs = append(l.pairs, pair("topic", l.topic))
@@ -185,6 +188,9 @@ func (t *text) add(f *family, l *labels, value float64) {
 	if l.partition != noPartition {
 		b = append(appendName(b, from, "partition"), '"')
 		b = append(strconv.AppendInt(b, int64(l.partition), 10), '"')
+	}
+	if l.queue != "" {
+		b = appendLabel(b, from, "queue", l.queue)
 	}
 	if l.topic != "" {
 		b = appendLabel(b, from, "topic", l.topic)
@@ -280,6 +286,7 @@ type partitionRow struct {
 	figures  commitlog.Figures
 	led      bool // this broker is the leader, and replicas are known
 	replicas replica.Replication
+	start    int64               // first offset, which may be in the store
 	stable   int64               // last stable offset
 	told     *metadata.Partition // set if this broker reports the state of the partition
 }
@@ -301,12 +308,12 @@ var (
 	ledFamilies = []partitionFamily{
 		{gaugeFamily("kafka_cluster_partition_replicascount", "Replicas of a partition that this broker leads."), func(r *partitionRow) float64 { return float64(r.replicas.Replicas) }},
 		{gaugeFamily("kafka_cluster_partition_insyncreplicascount", "In-sync replicas of a partition that this broker leads."), func(r *partitionRow) float64 { return float64(r.replicas.ISR) }},
-		{gaugeFamily("kafka_cluster_partition_underreplicated", "1 if a partition that this broker leads has replicas that are not in sync."), func(r *partitionRow) float64 { return truth(r.replicas.ISR < r.replicas.Replicas) }},
+		{gaugeFamily("kafka_cluster_partition_underreplicated", "1 if a partition that this broker leads has replicas that are not in sync."), func(r *partitionRow) float64 { return truth(lacksCopies(r.told)) }},
 		{gaugeFamily("kafka_cluster_partition_underminisr", "1 if a partition that this broker leads has fewer than min.insync.replicas in-sync replicas."), func(r *partitionRow) float64 { return truth(r.replicas.ISR < r.replicas.MinISR) }},
 		{gaugeFamily("kafka_cluster_partition_atminisr", "1 if a partition that this broker leads has exactly min.insync.replicas in-sync replicas."), func(r *partitionRow) float64 { return truth(r.replicas.ISR == r.replicas.MinISR) }},
 		{gaugeFamily("kafka_cluster_partition_laststableoffsetlag", "Records between the last stable offset and the high watermark of a partition that this broker leads."), func(r *partitionRow) float64 { return float64(r.figures.HighWatermark - r.stable) }},
 		{gaugeFamily("kafka_topic_partition_current_offset", "High watermark of the partition. Only its leader has this."), func(r *partitionRow) float64 { return float64(r.figures.HighWatermark) }},
-		{gaugeFamily("kafka_topic_partition_oldest_offset", "First offset of the partition. Only its leader has this."), func(r *partitionRow) float64 { return float64(r.figures.Start) }},
+		{gaugeFamily("kafka_topic_partition_oldest_offset", "First offset of the partition. Only its leader has this."), func(r *partitionRow) float64 { return float64(r.start) }},
 	}
 	toldFamilies = []partitionFamily{
 		{gaugeFamily("kafka_topic_partition_in_sync_replica", "In-sync replicas of the partition. Only its leader has this."), func(r *partitionRow) float64 { return float64(len(r.told.ISR)) }},
@@ -315,11 +322,15 @@ var (
 			return truth(len(r.told.Replicas) > 0 && r.told.Replicas[0] == r.told.Leader)
 		}},
 		{gaugeFamily("kafka_topic_partition_replicas", "Replicas of the partition. Only its leader has this."), func(r *partitionRow) float64 { return float64(len(r.told.Replicas)) }},
-		{gaugeFamily("kafka_topic_partition_under_replicated_partition", "1 if the partition has replicas that are not in sync. Only its leader has this."), func(r *partitionRow) float64 { return truth(len(r.told.ISR) < len(r.told.Replicas)) }},
+		{gaugeFamily("kafka_topic_partition_under_replicated_partition", "1 if the partition has replicas that are not in sync. Only its leader has this."), func(r *partitionRow) float64 { return truth(lacksCopies(r.told)) }},
 	}
 	topicPartitions = gaugeFamily("kafka_topic_partitions", "Partitions of the topic. Only the active controller has this.")
 	topicFamilies   = newTopicFamilies()
 )
+
+// lacksCopies reports whether a partition is under-replicated. A replica that a move is adding does not count, because the
+// partition keeps its other replicas until that one is in sync.
+func lacksCopies(p *metadata.Partition) bool { return len(p.ISR) < len(p.Replicas)-len(p.Adding) }
 
 // topicFamily is one of Kafka's BrokerTopicMetrics, by topic.
 type topicFamily struct {
@@ -395,6 +406,7 @@ func (p *partitionTable) rows(image *metadata.Image) []partitionRow {
 			if at, err := p.replicas.PartitionByID(t.ID, int32(i)); err == nil {
 				r.held, r.figures = true, at.Log().Figures()
 				r.replicas, r.led = at.Replication()
+				r.start = at.Start()
 				r.stable = at.LastStable()
 			}
 			if r.led || controls && m.Leader == metadata.NoLeader {
@@ -406,59 +418,4 @@ func (p *partitionTable) rows(image *metadata.Image) []partitionRow {
 		}
 	}
 	return rows
-}
-
-// groupTable has the series of consumer groups that this broker coordinates.
-type groupTable struct{ lag *groupLag }
-
-// The families of groupTable.
-var (
-	groupOffset     = gaugeFamily("kafka_consumergroup_current_offset", "Offset that the group committed for the partition.")
-	groupOffsetSum  = gaugeFamily("kafka_consumergroup_current_offset_sum", "Sum of the offsets that the group committed for the topic's partitions.")
-	groupRecords    = gaugeFamily("kafka_consumergroup_lag", "Records between the group's committed offset and the partition's high watermark.")
-	groupRecordsSum = gaugeFamily("kafka_consumergroup_lag_sum", "Records that the group has not committed yet, over the topic's partitions.")
-	groupMembers    = gaugeFamily("kafka_consumergroup_members", "Members of the group.")
-	groupSeconds    = gaugeFamily("klamm_consumergroup_lag_seconds", "Age of the oldest record of the partition that the group has not committed, or 0 if there is none.")
-)
-
-func (g *groupTable) few() bool { return g.lag.few() }
-
-func (g *groupTable) series(s sink) {
-	survey := g.lag.survey()
-	for i := range survey.groups {
-		f := &survey.groups[i]
-		s.add(groupMembers, &labels{group: f.id, partition: noPartition}, float64(f.members))
-	}
-	topics := func(f *family, of func(t *groupTopic) int64) {
-		for i := range survey.groups {
-			group := &survey.groups[i]
-			for j := range group.topics {
-				t := &group.topics[j]
-				s.add(f, &labels{group: group.id, topic: t.name, partition: noPartition}, float64(of(t)))
-			}
-		}
-	}
-	topics(groupOffsetSum, (*groupTopic).offsets)
-	topics(groupRecordsSum, (*groupTopic).records)
-	partitions := func(f *family, of func(o *groupOffsets) (float64, bool)) {
-		for i := range survey.groups {
-			group := &survey.groups[i]
-			for j := range group.topics {
-				t := &group.topics[j]
-				for k := range t.partitions {
-					if value, ok := of(&t.partitions[k]); ok {
-						s.add(f, &labels{group: group.id, topic: t.name, partition: t.partitions[k].index}, value)
-					}
-				}
-			}
-		}
-	}
-	partitions(groupOffset, func(o *groupOffsets) (float64, bool) { return float64(o.offset), true })
-	partitions(groupRecords, func(o *groupOffsets) (float64, bool) { return float64(o.records), o.known })
-	partitions(groupSeconds, func(o *groupOffsets) (float64, bool) {
-		if o.records == 0 {
-			return 0, o.known
-		}
-		return max(0, survey.at.Sub(time.UnixMilli(o.oldest)).Seconds()), o.timed
-	})
 }

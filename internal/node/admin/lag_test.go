@@ -6,31 +6,29 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/klamm/klamm/internal/broker/group"
+	"github.com/klamm/klamm/internal/broker/lag"
 )
-
-// countingGroups has one group, and counts how often its offsets are copied.
-type countingGroups struct{ offsets, copies int }
-
-func (g *countingGroups) ConsumerOffsets() int { return g.offsets }
-
-func (g *countingGroups) Summaries(context.Context) []group.Summary {
-	g.copies++
-	return []group.Summary{{ID: "g"}}
-}
 
 func TestAScrapeCopiesOffsetsOnlyIfItShowsThem(t *testing.T) {
 	for offsets, want := range map[int]int{seriesOnMetrics: 1, seriesOnMetrics + 1: 0} {
-		groups := &countingGroups{offsets: offsets}
+		copies := 0
+		groups := &groupTable{
+			offsets: func() int { return offsets },
+			survey: func(context.Context) (*lag.Groups, error) {
+				copies++
+				return &lag.Groups{All: []lag.Group{{ID: "g"}}}, nil
+			},
+		}
+
 		registry := prometheus.NewRegistry()
-		registry.MustRegister(fewSeries{&groupTable{lag: newGroupLag(groups, nil)}})
+		registry.MustRegister(fewSeries{groups})
 
 		families, err := registry.Gather()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if groups.copies != want || len(families) != want {
-			t.Errorf("%d offsets: %d copies and %d metrics, want %d of each", offsets, groups.copies, len(families), want)
+		if copies != want || len(families) != want {
+			t.Errorf("%d offsets: %d copies and %d metrics, want %d of each", offsets, copies, len(families), want)
 		}
 	}
 }

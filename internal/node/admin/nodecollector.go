@@ -7,6 +7,7 @@ import (
 	"runtime/metrics"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -25,7 +26,8 @@ type nodeCollector struct {
 	cfg              *nodeconfig.Config
 	readiness        *readiness
 	adminCertificate *auth.TLS // nil unless clients of the admin listener authenticate over TLS
-	lag              *groupLag
+	groups           *groupTable
+	uncleanElections *atomic.Int64
 
 	mu   sync.Mutex // guards idle
 	idle idleShare
@@ -45,7 +47,7 @@ var (
 	brokers    = gaugeFamily("kafka_brokers", "Brokers of the cluster that are not fenced. Only the active controller has this.")
 	brokerInfo = gaugeFamily("kafka_broker_info", "1 for each broker of the cluster. Only the active controller has this.")
 	imbalance  = gaugeFamily("kafka_controller_kafkacontroller_preferredreplicaimbalancecount", "Partitions whose leader is not their preferred replica. Only the active controller has this.")
-	unclean    = counterFamily("kafka_controller_controllerstats_uncleanleaderelections_total", "Elections of leaders that were not in sync. This version has none.")
+	unclean    = counterFamily("kafka_controller_controllerstats_uncleanleaderelections_total", "Elections of leaders that were not in sync, while this node was the active controller.")
 
 	dirFailed   = gaugeFamily("klamm_log_directory_failed", "1 if the log directory has failed and its partitions are offline.")
 	dirTotal    = gaugeFamily("klamm_log_directory_total_bytes", "Size of the log directory's file system in bytes.")
@@ -70,7 +72,7 @@ func (c *nodeCollector) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (c *nodeCollector) Collect(to chan<- prometheus.Metric) {
 	emit(to, seriesHere, truth(c.Replicas.Len() <= seriesOnMetrics))
-	emit(to, groupSeriesHere, truth(c.lag.few()))
+	emit(to, groupSeriesHere, truth(c.groups.few()))
 	emit(to, buildInfo, 1, pair("goversion", runtime.Version()), pair("version", version.Current))
 	emit(to, exporterInfo, 1, pair("goversion", runtime.Version()), pair("version", version.Current))
 	emit(to, clusterID, 1, pair("cluster_id", c.ClusterID), pair("node_id", strconv.Itoa(int(c.cfg.NodeID))))
@@ -86,6 +88,7 @@ func (c *nodeCollector) Collect(to chan<- prometheus.Metric) {
 		emit(to, certificateEnd, float64(c.adminCertificate.Ends().Unix()), pair("listener", nodeconfig.AdminName))
 	}
 	c.directories(to)
+	emit(to, unclean, float64(c.uncleanElections.Load()))
 	if c.Quorum.Leading() {
 		cluster(to, c.Feed.Image(), c.cfg.Listeners)
 	}
@@ -129,7 +132,6 @@ func cluster(to chan<- prometheus.Metric, image *metadata.Image, listeners []nod
 		}
 	}
 	emit(to, imbalance, float64(away))
-	emit(to, unclean, 0)
 }
 
 // clientAddress returns the address (host:port) of a broker's first listener for clients.

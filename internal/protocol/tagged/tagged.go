@@ -41,6 +41,7 @@ const (
 	CompactedTo    = 0x6b63 // how far the leader of a mirror topic has compacted its log
 	Compared       = 0x6b64 // the leader has found the follower's log to be a prefix of its own
 	SlowDisks      = 0x6b7f // the latencies of a broker's disks, and the disks that are set aside; clients ask for these too
+	Lag            = 0x6b6c // how far offsets are behind the partitions that a broker leads
 )
 
 // Fields in the requests of clients. The response has the answer under the same id.
@@ -57,6 +58,7 @@ const (
 	RestoreFrom   = 0x6b72 // the deleted topic to restore, instead of creating a new one
 	Restorable    = 0x6b73 // until when deleted topics can be restored; "now" deletes them for good
 	Teams         = 0x6b74 // the status of one team or of all, instead of quotas
+	StuckGroups   = 0x6b73 // which of the broker's groups are stuck, instead of the list
 	WALProblems   = 0x6b77 // what is wrong with the volumes in klamm.wal.dirs
 	Store         = 0x6b78 // a query about tiered storage
 	Points        = 0x6b7a // a query about restore points
@@ -118,6 +120,8 @@ var fields = []Field{
 	{"MeetResponse", Starved, "uint32", 4},
 	{"RaftRequest", SnapshotPart, "uint64 transfer, position and total, then bytes", MaxSnapshotPartBytes},
 	{"RaftResponse", SnapshotPart, "empty", 0},
+	{"ListOffsetsRequest", Lag, "LagQuery", Unlimited},
+	{"ListOffsetsResponse", Lag, "LagAnswer", Unlimited},
 
 	{"MetadataRequest", Identity, "empty, or JSON of []auth.Right", MaxQueryBytes},
 	{"MetadataResponse", Identity, "JSON of auth.Identity", Unlimited},
@@ -125,6 +129,8 @@ var fields = []Field{
 	{"CreateTopicsRequest", RestoreFrom, "NAME or NAME/ID", MaxPortableBytes},
 	{"DeleteTopicsRequest", Restorable, `empty, or "now"`, 3},
 	{"DeleteTopicsResponse", Restorable, "int64 ms since 1970, or 0", 8},
+	{"ListGroupsRequest", StuckGroups, "empty", 0},
+	{"ListGroupsResponse", StuckGroups, "JSON of stuck.Report", Unlimited},
 	{"DescribeGroupsRequest", GroupHistory, "empty", 0},
 	{"DescribeGroupsRequest", Unfinished, "empty", 0},
 	{"DescribeGroupsResponse", GroupHistory, "JSON", Unlimited},

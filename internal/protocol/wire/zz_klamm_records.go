@@ -2,6 +2,8 @@
 
 package wire
 
+import "unsafe"
+
 // TierEntry is data without a type number, versions 0.
 type TierEntry struct {
 	TopicId        UUID
@@ -127,3 +129,387 @@ func (m *TierEntry) encode(b []byte, v int16) []byte {
 }
 
 const namesTierEntry = "TierEntry\nTopicId\nPartitionIndex\nStart\nEnd\nEndEpoch\nBytes\nMaxTimestamp\nUploadedAt\nSequence\nManifest\nInherited\nPhase\nSuccessors"
+
+// LagQuery is data without a type number, versions 0.
+type LagQuery struct {
+	Partitions   []LagQueryPartition
+	ShareStates  []LagQueryShareState
+	Queues       []string
+	WithTroubles bool
+	Tags         *Tags // unknown tagged fields
+}
+
+// LagQueryPartition is Partitions of LagQuery.
+type LagQueryPartition struct {
+	TopicId        UUID
+	PartitionIndex int32
+	Offsets        []int64
+	Urgent         []int64
+	Tags           *Tags // unknown tagged fields
+}
+
+// LagQueryShareState is ShareStates of LagQuery.
+type LagQueryShareState struct {
+	GroupId        string
+	TopicId        UUID
+	PartitionIndex int32
+	Tags           *Tags // unknown tagged fields
+}
+
+// NewLagQuery returns a LagQuery with the schema's defaults.
+func NewLagQuery() *LagQuery {
+	m := new(LagQuery)
+	m.Default()
+	return m
+}
+
+// Key returns -1.
+func (m *LagQuery) Key() int16 { return -1 }
+
+// Versions returns the versions that Decode and Append know.
+func (m *LagQuery) Versions() (lo, hi int16) { return 0, 0 }
+
+// Decode reads the message from d.
+func (m *LagQuery) Decode(d *Decoder, version int16) {
+	m.Default()
+	if d.open(namesLagQuery, version, 0, 0, true) {
+		m.decode(d, version)
+	}
+}
+
+// Append appends the message to b.
+func (m *LagQuery) Append(b []byte, version int16) []byte { return m.encode(b, version) }
+
+// Default sets the schema's defaults.
+func (m *LagQuery) Default() {
+	*m = LagQuery{}
+}
+
+func (m *LagQuery) decode(d *Decoder, v int16) {
+	d.field = 1
+	if n := d.array(23, unsafe.Sizeof(LagQueryPartition{}), false); n >= 0 {
+		m.Partitions = make([]LagQueryPartition, n)
+		for i := range m.Partitions {
+			if m.Partitions[i].decode(d, v); d.err != nil {
+				return
+			}
+		}
+	}
+	d.field = 6
+	if n := d.array(22, unsafe.Sizeof(LagQueryShareState{}), false); n >= 0 {
+		m.ShareStates = make([]LagQueryShareState, n)
+		for i := range m.ShareStates {
+			if m.ShareStates[i].decode(d, v); d.err != nil {
+				return
+			}
+		}
+	}
+	d.field = 10
+	m.Queues = d.strings(false)
+	d.field = 11
+	m.WithTroubles = d.Bool()
+	m.Tags = d.unknownTags(0)
+}
+
+func (m *LagQuery) encode(b []byte, v int16) []byte {
+	b = appendLen(b, len(m.Partitions), true, false)
+	for i := range m.Partitions {
+		b = m.Partitions[i].encode(b, v)
+	}
+	b = appendLen(b, len(m.ShareStates), true, false)
+	for i := range m.ShareStates {
+		b = m.ShareStates[i].encode(b, v)
+	}
+	b = appendStrings(b, m.Queues, true, false)
+	b = appendBool(b, m.WithTroubles)
+	b = m.Tags.encode(b)
+	return b
+}
+
+// Default sets the schema's defaults.
+func (m *LagQueryPartition) Default() {
+	*m = LagQueryPartition{}
+}
+
+func (m *LagQueryPartition) decode(d *Decoder, v int16) {
+	d.field = 2
+	m.TopicId = d.UUID()
+	d.field = 3
+	m.PartitionIndex = d.Int32()
+	d.field = 4
+	m.Offsets = d.int64s(false)
+	d.field = 5
+	m.Urgent = d.int64s(false)
+	m.Tags = d.unknownTags(1)
+}
+
+func (m *LagQueryPartition) encode(b []byte, v int16) []byte {
+	b = appendUUID(b, m.TopicId)
+	b = appendInt32(b, m.PartitionIndex)
+	b = appendInt64s(b, m.Offsets, true, false)
+	b = appendInt64s(b, m.Urgent, true, false)
+	b = m.Tags.encode(b)
+	return b
+}
+
+// Default sets the schema's defaults.
+func (m *LagQueryShareState) Default() {
+	*m = LagQueryShareState{}
+}
+
+func (m *LagQueryShareState) decode(d *Decoder, v int16) {
+	d.field = 7
+	m.GroupId = d.Str()
+	d.field = 8
+	m.TopicId = d.UUID()
+	d.field = 9
+	m.PartitionIndex = d.Int32()
+	m.Tags = d.unknownTags(6)
+}
+
+func (m *LagQueryShareState) encode(b []byte, v int16) []byte {
+	b = appendString(b, m.GroupId, true)
+	b = appendUUID(b, m.TopicId)
+	b = appendInt32(b, m.PartitionIndex)
+	b = m.Tags.encode(b)
+	return b
+}
+
+const namesLagQuery = "LagQuery\nPartitions\nPartitions.TopicId\nPartitions.PartitionIndex\nPartitions.Offsets\nPartitions.Urgent\nShareStates\nShareStates.GroupId\nShareStates.TopicId\nShareStates.PartitionIndex\nQueues\nWithTroubles"
+
+// LagAnswer is data without a type number, versions 0.
+type LagAnswer struct {
+	Partitions  []LagAnswerPartition
+	ShareStates []LagAnswerShareState
+	Queues      []LagAnswerQueue
+	Troubles    []LagAnswerTrouble
+	Tags        *Tags // unknown tagged fields
+}
+
+// LagAnswerPartition is Partitions of LagAnswer.
+type LagAnswerPartition struct {
+	Known        bool
+	StartOffset  int64
+	StableOffset int64
+	EndOffset    int64
+	Open         int64
+	Timestamps   []int64
+	Tags         *Tags // unknown tagged fields
+}
+
+// LagAnswerShareState is ShareStates of LagAnswer.
+type LagAnswerShareState struct {
+	Known       bool
+	StartOffset int64
+	Finished    int32
+	Tags        *Tags // unknown tagged fields
+}
+
+// LagAnswerQueue is Queues of LagAnswer.
+type LagAnswerQueue struct {
+	Partitions int32
+	Waiting    int64
+	Running    int64
+	GivenUp    int64
+	Tags       *Tags // unknown tagged fields
+}
+
+// LagAnswerTrouble is Troubles of LagAnswer.
+type LagAnswerTrouble struct {
+	GroupId string
+	TopicId UUID
+	Tags    *Tags // unknown tagged fields
+}
+
+// NewLagAnswer returns a LagAnswer with the schema's defaults.
+func NewLagAnswer() *LagAnswer {
+	m := new(LagAnswer)
+	m.Default()
+	return m
+}
+
+// Key returns -1.
+func (m *LagAnswer) Key() int16 { return -1 }
+
+// Versions returns the versions that Decode and Append know.
+func (m *LagAnswer) Versions() (lo, hi int16) { return 0, 0 }
+
+// Decode reads the message from d.
+func (m *LagAnswer) Decode(d *Decoder, version int16) {
+	m.Default()
+	if d.open(namesLagAnswer, version, 0, 0, true) {
+		m.decode(d, version)
+	}
+}
+
+// Append appends the message to b.
+func (m *LagAnswer) Append(b []byte, version int16) []byte { return m.encode(b, version) }
+
+// Default sets the schema's defaults.
+func (m *LagAnswer) Default() {
+	*m = LagAnswer{}
+}
+
+func (m *LagAnswer) decode(d *Decoder, v int16) {
+	d.field = 1
+	if n := d.array(35, unsafe.Sizeof(LagAnswerPartition{}), false); n >= 0 {
+		m.Partitions = make([]LagAnswerPartition, n)
+		for i := range m.Partitions {
+			if m.Partitions[i].decode(d, v); d.err != nil {
+				return
+			}
+		}
+	}
+	d.field = 8
+	if n := d.array(14, unsafe.Sizeof(LagAnswerShareState{}), false); n >= 0 {
+		m.ShareStates = make([]LagAnswerShareState, n)
+		for i := range m.ShareStates {
+			if m.ShareStates[i].decode(d, v); d.err != nil {
+				return
+			}
+		}
+	}
+	d.field = 12
+	if n := d.array(29, unsafe.Sizeof(LagAnswerQueue{}), false); n >= 0 {
+		m.Queues = make([]LagAnswerQueue, n)
+		for i := range m.Queues {
+			if m.Queues[i].decode(d, v); d.err != nil {
+				return
+			}
+		}
+	}
+	d.field = 17
+	if n := d.array(18, unsafe.Sizeof(LagAnswerTrouble{}), false); n >= 0 {
+		m.Troubles = make([]LagAnswerTrouble, n)
+		for i := range m.Troubles {
+			if m.Troubles[i].decode(d, v); d.err != nil {
+				return
+			}
+		}
+	}
+	m.Tags = d.unknownTags(0)
+}
+
+func (m *LagAnswer) encode(b []byte, v int16) []byte {
+	b = appendLen(b, len(m.Partitions), true, false)
+	for i := range m.Partitions {
+		b = m.Partitions[i].encode(b, v)
+	}
+	b = appendLen(b, len(m.ShareStates), true, false)
+	for i := range m.ShareStates {
+		b = m.ShareStates[i].encode(b, v)
+	}
+	b = appendLen(b, len(m.Queues), true, false)
+	for i := range m.Queues {
+		b = m.Queues[i].encode(b, v)
+	}
+	b = appendLen(b, len(m.Troubles), true, false)
+	for i := range m.Troubles {
+		b = m.Troubles[i].encode(b, v)
+	}
+	b = m.Tags.encode(b)
+	return b
+}
+
+// Default sets the schema's defaults.
+func (m *LagAnswerPartition) Default() {
+	*m = LagAnswerPartition{}
+}
+
+func (m *LagAnswerPartition) decode(d *Decoder, v int16) {
+	d.field = 2
+	m.Known = d.Bool()
+	d.field = 3
+	m.StartOffset = d.Int64()
+	d.field = 4
+	m.StableOffset = d.Int64()
+	d.field = 5
+	m.EndOffset = d.Int64()
+	d.field = 6
+	m.Open = d.Int64()
+	d.field = 7
+	m.Timestamps = d.int64s(false)
+	m.Tags = d.unknownTags(1)
+}
+
+func (m *LagAnswerPartition) encode(b []byte, v int16) []byte {
+	b = appendBool(b, m.Known)
+	b = appendInt64(b, m.StartOffset)
+	b = appendInt64(b, m.StableOffset)
+	b = appendInt64(b, m.EndOffset)
+	b = appendInt64(b, m.Open)
+	b = appendInt64s(b, m.Timestamps, true, false)
+	b = m.Tags.encode(b)
+	return b
+}
+
+// Default sets the schema's defaults.
+func (m *LagAnswerShareState) Default() {
+	*m = LagAnswerShareState{}
+}
+
+func (m *LagAnswerShareState) decode(d *Decoder, v int16) {
+	d.field = 9
+	m.Known = d.Bool()
+	d.field = 10
+	m.StartOffset = d.Int64()
+	d.field = 11
+	m.Finished = d.Int32()
+	m.Tags = d.unknownTags(8)
+}
+
+func (m *LagAnswerShareState) encode(b []byte, v int16) []byte {
+	b = appendBool(b, m.Known)
+	b = appendInt64(b, m.StartOffset)
+	b = appendInt32(b, m.Finished)
+	b = m.Tags.encode(b)
+	return b
+}
+
+// Default sets the schema's defaults.
+func (m *LagAnswerQueue) Default() {
+	*m = LagAnswerQueue{}
+}
+
+func (m *LagAnswerQueue) decode(d *Decoder, v int16) {
+	d.field = 13
+	m.Partitions = d.Int32()
+	d.field = 14
+	m.Waiting = d.Int64()
+	d.field = 15
+	m.Running = d.Int64()
+	d.field = 16
+	m.GivenUp = d.Int64()
+	m.Tags = d.unknownTags(12)
+}
+
+func (m *LagAnswerQueue) encode(b []byte, v int16) []byte {
+	b = appendInt32(b, m.Partitions)
+	b = appendInt64(b, m.Waiting)
+	b = appendInt64(b, m.Running)
+	b = appendInt64(b, m.GivenUp)
+	b = m.Tags.encode(b)
+	return b
+}
+
+// Default sets the schema's defaults.
+func (m *LagAnswerTrouble) Default() {
+	*m = LagAnswerTrouble{}
+}
+
+func (m *LagAnswerTrouble) decode(d *Decoder, v int16) {
+	d.field = 18
+	m.GroupId = d.Str()
+	d.field = 19
+	m.TopicId = d.UUID()
+	m.Tags = d.unknownTags(17)
+}
+
+func (m *LagAnswerTrouble) encode(b []byte, v int16) []byte {
+	b = appendString(b, m.GroupId, true)
+	b = appendUUID(b, m.TopicId)
+	b = m.Tags.encode(b)
+	return b
+}
+
+const namesLagAnswer = "LagAnswer\nPartitions\nPartitions.Known\nPartitions.StartOffset\nPartitions.StableOffset\nPartitions.EndOffset\nPartitions.Open\nPartitions.Timestamps\nShareStates\nShareStates.Known\nShareStates.StartOffset\nShareStates.Finished\nQueues\nQueues.Partitions\nQueues.Waiting\nQueues.Running\nQueues.GivenUp\nTroubles\nTroubles.GroupId\nTroubles.TopicId"
