@@ -13,6 +13,12 @@ func quantileOf(q, matchers string) string {
 	return "histogram_quantile(" + q + ", sum by (api, le) (" + rate("klamm_request_seconds_bucket", matchers) + "))"
 }
 
+// sumOfPartitions adds up a value of partitions by some labels. After a partition or a group has moved, two nodes have its series
+// for a while, and it must count once.
+func sumOfPartitions(labels, value string) string {
+	return "sum by (" + labels + ") (max by (" + labels + ", partition) (" + value + "))"
+}
+
 // overview returns the board with the health of the cluster.
 func overview() board {
 	return board{
@@ -50,7 +56,7 @@ func overview() board {
 				graph(12, "Lag in time, top 10 groups", "Age of the oldest uncommitted record.", "s",
 					query{"topk(10, max by (consumergroup, topic) (" + on("klamm_consumergroup_lag_seconds", "") + "))", "{{consumergroup}} {{topic}}"}),
 				graph(12, "Lag in records, top 10 groups", "", "short",
-					query{"topk(10, sum by (consumergroup, topic) (" + on("kafka_consumergroup_lag_sum", "") + "))", "{{consumergroup}} {{topic}}"}),
+					query{"topk(10, max by (consumergroup, topic) (" + on("kafka_consumergroup_lag_sum", "") + "))", "{{consumergroup}} {{topic}}"}),
 			}},
 		},
 	}
@@ -76,14 +82,14 @@ func topics() board {
 					query{"sum by (topic) (" + rate(perTopic+"bytesrejected_total", ofTopic) + ")", "rejected bytes {{topic}}"}),
 			}},
 			{"Size", 8, []panel{
-				graph(8, "Size", "Bytes of logs, by topic.", "bytes", query{"sum by (topic) (" + on("kafka_log_log_size", ofTopic) + ")", "{{topic}}"}),
+				graph(8, "Size", "Bytes of all replicas, by topic.", "bytes", query{"sum by (topic) (" + on("kafka_log_log_size", ofTopic) + ")", "{{topic}}"}),
 				graph(8, "Records kept", "Offsets between the log start and the high watermark. Compacted topics have fewer records.", "short",
-					query{"sum by (topic) (" + on("kafka_topic_partition_current_offset", ofTopic) + " - " + on("kafka_topic_partition_oldest_offset", ofTopic) + ")", "{{topic}}"}),
-				graph(8, "Segments", "By topic.", "none", query{"sum by (topic) (" + on("kafka_log_log_numlogsegments", ofTopic) + ")", "{{topic}}"}),
+					query{sumOfPartitions("topic", on("kafka_topic_partition_current_offset", ofTopic)+" - "+on("kafka_topic_partition_oldest_offset", ofTopic)), "{{topic}}"}),
+				graph(8, "Segments", "Of all replicas, by topic.", "none", query{"sum by (topic) (" + on("kafka_log_log_numlogsegments", ofTopic) + ")", "{{topic}}"}),
 			}},
 			{"Partitions", 9, []panel{
-				table(8, "Partitions", "", "none", "sum by (topic) ("+on("kafka_topic_partitions", ofTopic)+")"),
-				table(8, "Largest partitions", "", "bytes", "topk(50, sum by (topic, partition) ("+on("kafka_log_log_size", ofTopic)+"))"),
+				table(8, "Partitions", "", "none", "max by (topic) ("+on("kafka_topic_partitions", ofTopic)+")"),
+				table(8, "Largest partitions", "Bytes of the largest replica.", "bytes", "topk(50, max by (topic, partition) ("+on("kafka_log_log_size", ofTopic)+"))"),
 				table(8, "Unhealthy partitions", "Without a leader, under-replicated or under min.insync.replicas.", "none",
 					on("kafka_topic_partition_under_replicated_partition", ofTopic)+" == 1 or "+on("kafka_cluster_partition_underminisr", ofTopic)+" == 1 or "+on("kafka_topic_partition_leader", ofTopic)+" < 0"),
 			}},
@@ -95,18 +101,18 @@ func topics() board {
 func groups() board {
 	return board{
 		uid: "klamm-groups", title: "Klamm / Groups", about: "Lag, throughput and members of consumer groups.",
-		variables: []variable{instances(), {"consumergroup", "Group", "label_values(kafka_consumergroup_members, consumergroup)"}, {"topic", "Topic", "label_values(kafka_consumergroup_lag_sum, topic)"}},
+		variables: []variable{instances(), {"consumergroup", "Group", "label_values(kafka_consumergroup_members, consumergroup)"}, {"topic", "Topic", "label_values(kafka_topic_partitions, topic)"}},
 		rows: []row{
 			{"Lag", 9, []panel{
 				graph(12, "Lag in time", "Age of the oldest record that the group has not committed.", "s", query{"max by (consumergroup, topic) (" + on("klamm_consumergroup_lag_seconds", ofGroup) + ")", "{{consumergroup}} {{topic}}"}),
-				graph(12, "Lag in records", "Records between the committed offset and the high watermark.", "short", query{"sum by (consumergroup, topic) (" + on("kafka_consumergroup_lag", ofGroup) + ")", "{{consumergroup}} {{topic}}"}),
+				graph(12, "Lag in records", "Records between the committed offset and the high watermark.", "short", query{sumOfPartitions("consumergroup, topic", on("kafka_consumergroup_lag", ofGroup)), "{{consumergroup}} {{topic}}"}),
 			}},
 			{"Throughput", 8, []panel{
-				graph(12, "Consumed", "Records per second, from committed offsets.", "wps", query{"sum by (consumergroup, topic) (deriv(" + on("kafka_consumergroup_current_offset", ofGroup) + "[5m]))", "{{consumergroup}} {{topic}}"}),
-				graph(12, "Produced", "Records per second written to the topics.", "wps", query{"sum by (topic) (deriv(" + on("kafka_topic_partition_current_offset", ofTopic) + "[5m]))", "{{topic}}"}),
+				graph(12, "Consumed", "Records per second, from committed offsets.", "wps", query{sumOfPartitions("consumergroup, topic", "deriv("+on("kafka_consumergroup_current_offset", ofGroup)+"[5m])"), "{{consumergroup}} {{topic}}"}),
+				graph(12, "Produced", "Records per second written to the topics.", "wps", query{sumOfPartitions("topic", "deriv("+on("kafka_topic_partition_current_offset", ofTopic)+"[5m])"), "{{topic}}"}),
 			}},
 			{"Members", 8, []panel{
-				graph(8, "Members", "", "none", query{"sum by (consumergroup) (" + on("kafka_consumergroup_members", `consumergroup=~"$consumergroup"`) + ")", "{{consumergroup}}"}),
+				graph(8, "Members", "", "none", query{"max by (consumergroup) (" + on("kafka_consumergroup_members", `consumergroup=~"$consumergroup"`) + ")", "{{consumergroup}}"}),
 				graph(8, "Groups by state", "Of all groups.", "none",
 					query{"sum(" + on("kafka_coordinator_group_groupmetadatamanager_numgroupsstable", "") + ")", "stable"},
 					query{"sum(" + on("kafka_coordinator_group_groupmetadatamanager_numgroupspreparingrebalance", "") + ")", "preparing rebalance"},
@@ -119,9 +125,20 @@ func groups() board {
 					query{"sum(" + rate("kafka_server_group_coordinator_metrics_streams_group_rebalance_total", "") + ")", "of streams groups"},
 					query{"sum(" + rate("kafka_server_group_coordinator_metrics_offset_commit_total", "") + ")", "offsets committed"}),
 			}},
+			{"Share groups and queues", 8, []panel{
+				graph(6, "Unfinished records", "Of share groups, including those of queues.", "short",
+					query{"max by (consumergroup, topic) (" + on("klamm_sharegroup_lag", ofGroup) + ")", "{{consumergroup}} {{topic}}"}),
+				graph(6, "Oldest unfinished record", "", "s",
+					query{"max by (consumergroup, topic) (" + on("klamm_sharegroup_lag_seconds", ofGroup) + ")", "{{consumergroup}} {{topic}}"}),
+				graph(6, "Jobs", "Of all queues.", "short",
+					query{"max by (queue) (" + on("klamm_queue_waiting_jobs", "") + ")", "waiting {{queue}}"},
+					query{"max by (queue) (" + on("klamm_queue_running_jobs", "") + ")", "running {{queue}}"}),
+				graph(6, "Dead jobs", "klamm queue retry moves them back.", "short",
+					query{"max by (queue) (" + on("klamm_queue_dead_jobs", "") + ")", "{{queue}}"}),
+			}},
 			{"By partition", 10, []panel{
-				table(8, "Committed offsets", "", "none", "sum by (consumergroup, topic, partition) ("+on("kafka_consumergroup_current_offset", ofGroup)+")"),
-				table(8, "Lag in records", "", "none", "topk(100, sum by (consumergroup, topic, partition) ("+on("kafka_consumergroup_lag", ofGroup)+") > 0)"),
+				table(8, "Committed offsets", "", "none", "max by (consumergroup, topic, partition) ("+on("kafka_consumergroup_current_offset", ofGroup)+")"),
+				table(8, "Lag in records", "", "none", "topk(100, max by (consumergroup, topic, partition) ("+on("kafka_consumergroup_lag", ofGroup)+") > 0)"),
 				table(8, "Lag in time", "", "s", "topk(100, max by (consumergroup, topic, partition) ("+on("klamm_consumergroup_lag_seconds", ofGroup)+") > 0)"),
 			}},
 		},
@@ -193,12 +210,12 @@ func nodes() board {
 				graph(8, "Free", "By log directory.", "bytes", query{on("klamm_log_directory_free_bytes", ""), "{{instance}} {{directory}}"}),
 				graph(8, "Appended", "By log directory.", "Bps", query{rate("klamm_log_append_bytes_total", ""), "{{instance}} {{directory}}"}),
 				graph(8, "Sync latency", "By log directory.", "s",
-					query{"histogram_quantile(0.5, sum by (directory, le) (" + rate("klamm_log_fsync_seconds_bucket", "") + "))", "median {{directory}}"},
-					query{"histogram_quantile(0.99, sum by (directory, le) (" + rate("klamm_log_fsync_seconds_bucket", "") + "))", "99% {{directory}}"}),
+					query{"histogram_quantile(0.5, sum by (instance, directory, le) (" + rate("klamm_log_fsync_seconds_bucket", "") + "))", "median {{instance}} {{directory}}"},
+					query{"histogram_quantile(0.99, sum by (instance, directory, le) (" + rate("klamm_log_fsync_seconds_bucket", "") + "))", "99% {{instance}} {{directory}}"}),
 				graph(8, "Appends and syncs", "By log directory.", "ops",
 					query{rate("klamm_log_appends_total", ""), "appends {{instance}} {{directory}}"}, query{rate("klamm_log_fsyncs_total", ""), "syncs {{instance}} {{directory}}"}),
 				graph(8, "Maintenance", "Deleted segments and journal writes.", "ops",
-					query{rate("klamm_log_deleted_segments_total", ""), "segments deleted {{directory}}"}, query{rate("klamm_log_checkpoints_total", ""), "journal {{directory}}"}),
+					query{rate("klamm_log_deleted_segments_total", ""), "segments deleted {{instance}} {{directory}}"}, query{rate("klamm_log_checkpoints_total", ""), "journal {{instance}} {{directory}}"}),
 				graph(8, "Recovered after a crash", "Bytes read to recover logs.", "bytes", query{on("klamm_log_recovered_bytes_total", ""), "{{instance}} {{directory}}"}),
 				graph(12, "Saturation",
 					"Share of time in which the disk held producers up. klamm cluster health names the remedies.",

@@ -14,13 +14,14 @@ groups:
           runbook: "Run `klamm doctor` on the node's machine. If the node stopped by itself, the end of its log says why."
       - alert: KlammDetailNotRead
         expr: >-
-          klamm_partition_series_on_metrics == 0 unless on (instance) up{job="klamm-detail"} == 1
+          (klamm_partition_series_on_metrics == 0 or klamm_group_series_on_metrics == 0)
+          unless on (instance) up{job="klamm-detail"} == 1
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: "Prometheus does not read /metrics/detail of {{ $labels.instance }}."
-          description: "The node has more than 2,000 partitions, so their series are only on /metrics/detail. Dashboards and alerts by topic and partition have no data."
+          description: "The node has more than 2,000 partitions or committed offsets, so their series are only on /metrics/detail. Dashboards and alerts by topic, partition or group have no data."
           runbook: "`klamm generate prometheus` prints a configuration that reads both pages."
       - alert: KlammRestarts
         expr: >-
@@ -175,7 +176,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "1% of the syncs of {{ $labels.directory }} take {{ $value | humanizeDuration }} or longer."
+          summary: "1% of the syncs of {{ $labels.directory }} on {{ $labels.instance }} take {{ $value | humanizeDuration }} or longer."
           description: "Producers with acks=all, consumer groups and metadata changes wait for these syncs."
           runbook: "`klamm doctor` measures the disk. Check whether other programs write to it."
   - name: klamm-partitions
@@ -284,19 +285,25 @@ groups:
         expr: >-
           max by (consumergroup, topic) (kafka_consumergroup_lag_sum) > 0
           and on (consumergroup, topic)
-          max by (consumergroup, topic) (changes(kafka_consumergroup_current_offset_sum[15m])) == 0
+          (
+            max by (consumergroup, topic) (changes(kafka_consumergroup_current_offset_sum[15m])) == 0
+            or
+            max by (consumergroup, topic) (klamm_consumergroup_stuck)
+          )
           and on (consumergroup)
           max by (consumergroup) (kafka_consumergroup_members) > 0
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: "Group {{ $labels.consumergroup }} is {{ $value }} records behind in {{ $labels.topic }} and does not commit any offsets."
+          summary: "Group {{ $labels.consumergroup }} is {{ $value }} records behind in {{ $labels.topic }} and does not advance in some or all partitions."
           description: "Its members hang, keep failing on the same record, or never commit."
-          runbook: "`klamm group describe {{ $labels.consumergroup }}`; `klamm consume {{ $labels.topic }} -o OFFSET -n 1` shows the next record."
+          runbook: "`klamm explain group {{ $labels.consumergroup }}` names the member, the partition and the next record."
       - alert: KlammGroupAbandoned
         expr: >-
           max by (consumergroup, topic) (klamm_consumergroup_lag_seconds) > 3600
+          and on (consumergroup, topic)
+          klamm_consumergroup_stuck
           and on (consumergroup)
           max by (consumergroup) (kafka_consumergroup_members) == 0
         for: 1h
@@ -306,6 +313,28 @@ groups:
           summary: "Group {{ $labels.consumergroup }} has no members and is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}."
           description: "The application is stopped, or the group is no longer used."
           runbook: "`klamm group describe {{ $labels.consumergroup }}` shows the group; if it is no longer needed, `klamm group delete {{ $labels.consumergroup }}` deletes it."
+      - alert: KlammShareGroupStuck
+        expr: >-
+          max by (consumergroup, topic) (klamm_sharegroup_lag) > 0
+          and on (consumergroup, topic)
+          klamm_consumergroup_stuck
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Share group or queue {{ $labels.consumergroup }} is stuck with {{ $value }} unfinished records of {{ $labels.topic }}."
+          description: "It has no workers, its workers keep failing, or its dead letter topic cannot be used."
+          runbook: "`klamm explain group {{ $labels.consumergroup }}` names the cause."
+      - alert: KlammQueueHasDeadJobs
+        expr: >-
+          max by (queue) (klamm_queue_dead_jobs) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Queue {{ $labels.queue }} has {{ $value }} dead jobs."
+          description: "Its workers have rejected these jobs, or failed on them too often. They stay in the dead letter topic."
+          runbook: "`klamm queue describe {{ $labels.queue }}` names that topic. After mending the cause, `klamm queue retry {{ $labels.queue }}` moves them back."
       - alert: KlammTransactionHangs
         expr: >-
           klamm_transactions_hanging > 0

@@ -9,17 +9,14 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/protocol/stuck"
 )
 
 const (
-	// commitWait is how long a group is watched for a commit. Consumers commit every five seconds by default.
-	commitWait = 6 * time.Second
+	// commitWait is how long a group is watched for a commit.
+	commitWait = stuck.CommitWait
 	// commitPoll is the pause between two looks at its offsets.
 	commitPoll = 250 * time.Millisecond
-	// A member is overdue after missedCommits times its longest step, but within slow and maxPollInterval. That is the
-	// default of max.poll.interval.ms, after which a consumer leaves its group.
-	missedCommits   = 3
-	maxPollInterval = 5 * time.Minute
 )
 
 // advancing has the partitions with old records whose member is not overdue, with how long ago its offsets last rose.
@@ -115,8 +112,7 @@ func (e *explainer) findAdvancing(ctx context.Context, all []groups.Description)
 
 // keepsPace reports whether the next commit of a member is not overdue, by how long its earlier ones took.
 func keepsPace(p groups.Pace, now time.Time) bool {
-	patience := min(max(missedCommits*p.Longest, slow), maxPollInterval)
-	return !p.Last.IsZero() && now.Sub(p.Last) < patience
+	return !p.Last.IsZero() && now.Sub(p.Last) < stuck.Overdue(p.Longest)
 }
 
 // watchCommits clears the suspects that commit a later offset within commitWait.

@@ -13,10 +13,11 @@ import (
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/txns"
+	"github.com/klamm/klamm/internal/protocol/stuck"
 )
 
 // slow is the age of an unread record from which on its reader counts as stuck, unless it advances.
-const slow = time.Minute
+const slow = stuck.OldRecord
 
 // groupCauses returns what holds up a group, and the partitions that do. facts are about the partitions in which it is behind,
 // and advancing has those in which it was seen to commit a later offset.

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/shares"
+	"github.com/klamm/klamm/internal/protocol/stuck"
 )
 
 // shareGroup explains a share group, and the partitions that hold it up.
@@ -66,9 +67,6 @@ func droppedText(dropped []shares.Dropped) string {
 		"with no dead letter topic to keep them.",
 		humanize.Count(total, "record"), dropped[0].Last, dropped[0].Topic, dropped[0].Partition)
 }
-
-// often is how many deliveries of a record mean that something is wrong with it or with its worker.
-const often = 3
 
 // shareCauses returns what holds up a share group, and the partitions that do. all are facts about the partitions in which it is
 // behind, and committed says that it only gets committed records.
@@ -174,7 +172,7 @@ func holders(g shares.Description, records []shares.Unfinished, now time.Time) (
 			}
 			k.Try = "see what that worker does; without an answer, others get its records when its lock ends"
 		}
-		if l.Deliveries >= often && !l.GivenUp {
+		if l.Deliveries >= stuck.ManyDeliveries && !l.GivenUp {
 			k.State = Stuck
 			k.Why += fmt.Sprintf(" Offset %d of %s/%d has been delivered %d times.", l.First, l.Topic, l.Partition, l.Deliveries)
 			k.Try = strings.TrimPrefix(fmt.Sprintf("%s; klamm consume %s -o %d -p %d -n 1 shows the record", k.Try, l.Topic, l.First, l.Partition), "; ")

@@ -20,6 +20,7 @@ const (
 	Certificates    = "certificates"
 	WALDirs         = "wal_dirs"
 	StuckGroups     = "stuck_groups"
+	DeadJobs        = "dead_jobs"
 )
 
 // Definition is a row in the table of checks.
@@ -59,7 +60,8 @@ var definitions = []Definition{
 	{Name: Services},
 	{Name: Connectors},
 	{Name: Queries},
-	{Name: StuckGroups, Alerts: []string{"KlammGroupStuck", "KlammGroupAbandoned"}},
+	{Name: StuckGroups, Alerts: []string{"KlammGroupStuck", "KlammGroupAbandoned", "KlammShareGroupStuck"}},
+	{Name: DeadJobs, Alerts: []string{"KlammQueueHasDeadJobs"}},
 }
 
 // Definitions returns the table of checks, in the order of a report. The caller must not change it.

@@ -22,6 +22,11 @@ func Unknown(check, what string, err error) Result {
 	return result
 }
 
+// Incomplete is like Unknown, for a check that has its own words for what is missing and what to try.
+func Incomplete(check, detail, try string) Result {
+	return Result{Check: check, Status: statusUnknown, Detail: detail, Try: try}
+}
+
 // unanswered are the brokers that a check could not ask, each with the reason.
 type unanswered map[int32]error
 

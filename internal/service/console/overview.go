@@ -24,7 +24,7 @@ func checkHealth(q *request) (any, error) {
 	})
 }
 
-// checkGroups is apart from the other checks, because it reads records of every group that is behind.
+// checkGroups is apart from the other checks, because with Apache Kafka it reads the offsets of every group.
 func checkGroups(q *request) (any, error) {
 	return append(health.Report{}, q.session.groups.CheckGroups(q.ctx, q.client)...), q.ctx.Err()
 }
