@@ -29,6 +29,10 @@ func Snapshot(image *metadata.Image, keys *config.Set, layers config.Layers) *ti
 	}
 
 	for t := range image.Topics() {
+		if t.Name == copying.ReportsTopic {
+			continue
+		}
+
 		s.Topics = append(s.Topics, tiering.Topic{
 			Name:              t.Name,
 			ID:                storeID(image, t.ID),

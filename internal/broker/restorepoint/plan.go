@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/backup"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
@@ -250,6 +251,10 @@ func unusedTopics(now *census) (unused []points.UUID, inUse string, unknown erro
 		}
 
 		unused = append(unused, points.UUID(t.ID))
+		if t.Name == copying.ReportsTopic { // its records are no user's
+			continue
+		}
+
 		for i := range t.Partitions {
 			part, err := now.find(points.PartitionID{Topic: points.UUID(t.ID), Index: int32(i)})
 			if err != nil {

@@ -289,6 +289,7 @@ func TestTopicsThatNobodyCopiesAreLeftOut(t *testing.T) {
 	from, to := start(t), start(t)
 	from.create(t, "heartbeats", forEver, "a=1")
 	from.create(t, mirrors.StateTopic, compact, "a=1")
+	from.create(t, "_klamm_reports", compact, "a=1")
 	expect(t, from, to, Options{}, "behind 0-0 (1 record) -")
 
 	from.create(t, "mm2-offset-syncs.new.internal", compact, "a=1")

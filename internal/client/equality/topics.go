@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
@@ -90,7 +91,7 @@ func (c *comparison) chooseTopics(here, there kadm.TopicDetails) (names []string
 	for _, name := range here.Names() {
 		isHeartbeats := name == "heartbeats" || strings.HasSuffix(name, ".heartbeats")
 		switch {
-		case here[name].IsInternal || name == mirrors.StateTopic:
+		case here[name].IsInternal || name == mirrors.StateTopic || name == copying.ReportsTopic:
 		case strings.HasPrefix(name, "__") || isMirrorMakers(name) || isHeartbeats && hasMirrorMaker:
 			c.leftOut = append(c.leftOut, name)
 		default:

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/foundation/properties"
+	"github.com/klamm/klamm/internal/protocol/copying"
 )
 
 // The keys of a definition, beside the client properties of the source and of its schema registry.
@@ -44,7 +45,9 @@ var mirrorMakerKeys = map[string]string{
 }
 
 // ownTopics are never copied, because every cluster has its own.
-var ownTopics = []string{StateTopic, "__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata"}
+var ownTopics = []string{
+	StateTopic, copying.ReportsTopic, "__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata",
+}
 
 // maxName is the length of the longest name of a mirror.
 const maxName = 100

@@ -24,7 +24,7 @@ func TestPatternsMatchWholeNames(t *testing.T) {
 
 	for topic, want := range map[string]bool{
 		"orders": true, "pay12": true, "_schemas": true,
-		"orders2": false, "pay123": false, "__other": false, StateTopic: false, "": false,
+		"orders2": false, "pay123": false, "__other": false, StateTopic: false, "_klamm_reports": false, "": false,
 	} {
 		if d.CopiesTopic(topic) != want {
 			t.Errorf("topic %q: %t", topic, !want)
