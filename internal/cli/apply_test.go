@@ -22,13 +22,13 @@ type declaredCluster struct {
 	flags   []string
 }
 
-func startDeclaredCluster(t *testing.T) declaredCluster {
+func startDeclaredCluster(t *testing.T, settings ...string) declaredCluster {
 	home := t.TempDir()
 	env := map[string]string{"HOME": home, "XDG_RUNTIME_DIR": home}
 	c := declaredCluster{t: t, env: func(name string) string { return env[name] }, secrets: t.TempDir()}
 
 	args := []string{"--ephemeral", "--secure=" + filepath.Join(home, "secure")}
-	for _, setting := range []string{"admin.listener=127.0.0.1:0", "klamm.services=registry,connect"} {
+	for _, setting := range append(settings, "admin.listener=127.0.0.1:0", "klamm.services=registry,connect") {
 		args = append(args, "--override", setting)
 	}
 	for _, name := range []string{services.Registry, services.Connect} {

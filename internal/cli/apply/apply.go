@@ -139,6 +139,7 @@ func (r *run) carryOut(ctx context.Context, plan *converge.Plan) error {
 	fails := plan.Apply(ctx)
 	if len(fails) == 0 {
 		r.app.Say("made %s", all)
+		warn(r.app, converge.WatchNewConnectors(ctx, r.cluster, r.files, plan.Changes))
 		return r.verify(ctx)
 	}
 
