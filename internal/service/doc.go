@@ -1,6 +1,6 @@
 // Package service has what the servers beside the broker share: their environment, the declaration of their keys, their
-// HTTP listeners, their health and metrics, and the rule for when they require authentication. A service is a client of
-// the cluster, so it works with Apache Kafka too. Start at http.go, health.go and key.go.
+// HTTP listeners, their health, reports and metrics, and the rule for when they require authentication. A service is a
+// client of the cluster, so it works with Apache Kafka too. Start at http.go, health.go, publisher.go and key.go.
 //
 // # Packages
 //

@@ -57,8 +57,8 @@ func (p *Problem) Public() string {
 	return string(p.Reason) + "; its log says why"
 }
 
-// Monitor keeps the health of one service, so that those who ask neither wait for the cluster nor put load on it. Its methods are
-// safe for concurrent use.
+// Monitor keeps the health of one service, so that those who ask neither wait for the cluster nor put load on it, and
+// publishes it with the service's jobs. Its methods are safe for concurrent use.
 type Monitor struct {
 	check  func(context.Context) *Problem
 	logger *slog.Logger
@@ -66,6 +66,7 @@ type Monitor struct {
 	turn            chan struct{} // holds a value during a check
 	checked         chan struct{} // closed after the first check
 	found           chan struct{} // signals that a check has found a problem
+	changed         chan struct{} // signals that the report may have changed
 	problem         atomic.Pointer[Problem]
 	failedListeners atomic.Int32
 	stopped         atomic.Bool
@@ -79,6 +80,7 @@ func NewMonitor(check func(context.Context) *Problem, logger *slog.Logger) *Moni
 		turn:    make(chan struct{}, 1),
 		checked: make(chan struct{}),
 		found:   make(chan struct{}, 1),
+		changed: make(chan struct{}, 1),
 	}
 	m.problem.Store(&Problem{Reason: Starting})
 	return m
@@ -127,6 +129,7 @@ func (m *Monitor) Check(ctx context.Context) {
 	if now != nil {
 		cadence.Wake(m.found)
 	}
+	cadence.Wake(m.changed) // also without a change, because the service may be in use by now
 
 	switch {
 	case now.failed() && (before == nil || before.Reason != now.Reason):

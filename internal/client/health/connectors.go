@@ -14,10 +14,14 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/reports"
 )
 
-// abandoned is a state of our own, for a task whose worker has left. Its status still says that it runs.
-const abandoned = "ABANDONED"
+const (
+	taskFailed = "FAILED"
+	// abandoned is a state of our own, for a task whose worker has left. Its status still says that it runs.
+	abandoned = "ABANDONED"
+)
 
 // jobState is the state of a connector or a task. The trace is not shown, because Java's workers leave secrets in it.
 type jobState struct{ State, Trace string }
@@ -28,30 +32,89 @@ type connectorSurvey struct {
 	jobs    map[string][]jobState // the connector and its tasks, by its name
 	unrun   []string              // connectors that no worker runs
 	topic   string                // has the first of those
-	unknown error                 // why some connectors may be missing
+	dropped map[string]int64      // the bad records that each has skipped
+	unknown *gap
 }
 
-// findConnectors asks the named worker, the topics of the other workers, and the config topics that no worker has.
-func (s *Cluster) findConnectors(
-	ctx context.Context, cl *client.Client, url string, beside []serviceHealth, groups serviceGroups,
-) *connectorSurvey {
-	c := &connectorSurvey{url: url, jobs: map[string][]jobState{}}
-	answered := url != "" && c.askWorker(ctx, cl)
+// findConnectors takes the workers' reports, and asks the named worker. It turns to the status topics only for the tasks
+// that no report has, and to the config topics that no worker has.
+func (s *Cluster) findConnectors(ctx context.Context, cl *client.Client, found *serviceSurvey) *connectorSurvey {
+	c := &connectorSurvey{url: found.named.Connect, jobs: map[string][]jobState{}, dropped: map[string]int64{}}
+	answered := c.url != "" && c.askWorker(ctx, cl)
 
-	for _, g := range groups.workers {
-		if s.Topics.Has(g.Topics.Status) && (!answered || len(groups.workers) > 1) {
-			c.readStatuses(ctx, cl, g)
-		}
+	c.unknown = cmp.Or(c.unknown, found.gap(reports.Connector))
+	for _, job := range found.jobs(reports.Connector) {
+		c.addReport(job)
+	}
+
+	for _, g := range found.groups.workers {
 		c.addAbandoned(g)
+		if !answered || len(found.groups.workers) > 1 {
+			s.addUnreported(ctx, cl, c, g, unreportedSlots(g, found.current))
+		}
 	}
 
 	for _, t := range s.Topics.Sorted() {
-		if mayHaveConnectors(t) && !keepsTopic(beside, t.Topic) && !groups.mayKeep(t.Topic) && !isMirror(ctx, cl, t.Topic) {
+		isRun := found.isKept(t.Topic) || found.groups.mayKeep(t.Topic)
+		if mayHaveConnectors(t) && !isRun && !isMirror(ctx, cl, t.Topic) {
 			c.readUnrun(ctx, cl, t.Topic)
 		}
 	}
 
 	return c
+}
+
+func (c *connectorSurvey) addReport(job reports.Job) {
+	state := jobState{State: running}
+	switch job.State {
+	case reports.Failed:
+		state.State = taskFailed
+	case reports.Retrying:
+		state.Trace = cmp.Or(job.Cause, string(job.State))
+	case reports.Paused:
+		state = jobState{State: Paused, Trace: job.Cause}
+	default:
+		c.dropped[job.Name] += job.Dropped
+	}
+
+	c.jobs[job.Name] = append(c.jobs[job.Name], state)
+}
+
+// unreportedSlots returns the connectors and tasks of a group that have a worker, and are in no report.
+func unreportedSlots(g workerGroup, all []reports.Report) []workerSlot {
+	known := map[workerJob]bool{}
+	for _, report := range all {
+		for _, job := range report.Jobs {
+			for _, task := range job.Tasks {
+				if report.StateTopic == g.Topics.Config {
+					known[workerJob{job.Name, task}] = true
+				}
+			}
+		}
+	}
+
+	return slices.DeleteFunc(slices.Clone(g.Slots), func(slot workerSlot) bool { return slot.Owner == "" || known[slot.Job] })
+}
+
+// addUnreported looks for failures in the status topic. It cannot show that all is well, because a status outlasts a worker
+// that hangs, and does not count skipped records.
+func (s *Cluster) addUnreported(ctx context.Context, cl *client.Client, c *connectorSurvey, g workerGroup, slots []workerSlot) {
+	if len(slots) == 0 {
+		return
+	}
+	if s.Topics.Has(g.Topics.Status) {
+		c.readStatuses(ctx, cl, g.Topics.Status, slots)
+	}
+
+	names := client.Map(slots, func(slot workerSlot) string { return slot.Job.Connector })
+	slices.Sort(names)
+	what := fmt.Sprintf("a worker does not report on %s, so only a failure in topic %s would show",
+		nameConnectors(slices.Compact(names)), g.Topics.Status)
+	c.unknown = cmp.Or(c.unknown, &gap{what: what, try: allowReports})
+}
+
+func nameConnectors(names []string) string {
+	return humanize.Pick(len(names), "connector ", "connectors ") + humanize.List(names)
 }
 
 // mayHaveConnectors reports whether a topic looks like a config topic, such as connect-configs or docker-connect-configs.
@@ -72,7 +135,7 @@ func (c *connectorSurvey) askWorker(ctx context.Context, cl *client.Client) bool
 		}
 	}
 	if err := askService(ctx, cl.Config.HTTPClient(), c.url+"/connectors?expand=status", "", &all); err != nil {
-		c.unknown = fmt.Errorf("the worker does not list them: %s", ErrorText(err))
+		c.unknown = &gap{what: "the worker does not list them: " + ErrorText(err)}
 		return false
 	}
 
@@ -84,23 +147,19 @@ func (c *connectorSurvey) askWorker(ctx context.Context, cl *client.Client) bool
 }
 
 // readStatuses takes the jobs from the group's plan, because the topic can have statuses of jobs that are gone.
-func (c *connectorSurvey) readStatuses(ctx context.Context, cl *client.Client, g workerGroup) {
-	if len(g.Slots) == 0 {
-		return
-	}
-
+func (c *connectorSurvey) readStatuses(ctx context.Context, cl *client.Client, topic string, slots []workerSlot) {
 	statuses := map[string]jobState{}
-	err := readState(ctx, cl, g.Topics.Status, func(r *kgo.Record) {
+	err := readState(ctx, cl, topic, func(r *kgo.Record) {
 		var status jobState
 		_ = json.Unmarshal(r.Value, &status) // a tombstone leaves it empty
 		statuses[string(r.Key)] = status
 	})
 	if err != nil {
-		c.unknown = cmp.Or(c.unknown, err)
+		c.unknown = cmp.Or(c.unknown, gapOf(err))
 		return
 	}
 
-	for _, slot := range g.Slots {
+	for _, slot := range slots {
 		name := slot.Job.Connector
 		key := "status-connector-" + name
 		if slot.Job.Task >= 0 {
@@ -137,7 +196,7 @@ func (c *connectorSurvey) readUnrun(ctx context.Context, cl *client.Client, topi
 		}
 	})
 	if err != nil {
-		c.unknown = cmp.Or(c.unknown, err)
+		c.unknown = cmp.Or(c.unknown, gapOf(err))
 		return
 	}
 
@@ -149,23 +208,31 @@ func (c *connectorSurvey) readUnrun(ctx context.Context, cl *client.Client, topi
 	}
 }
 
-// check looks for connectors that have failed, have no worker, or wait for an outage to end. It returns nothing if there are no
-// connectors.
+// check looks for connectors that have failed, have no worker, wait for an outage to end, or drop records. It returns nothing if
+// there are no connectors.
 func (c *connectorSurvey) check() []Result {
-	failed := c.with(func(s jobState) bool { return s.State == "FAILED" })
+	failed := c.with(func(s jobState) bool { return s.State == taskFailed })
 	retrying := c.with(func(s jobState) bool { return s.State == running && s.Trace != "" })
 	paused := c.with(func(s jobState) bool { return s.State == Paused || s.State == "STOPPED" })
 	restored := c.with(func(s jobState) bool { return s.State == Paused && s.Trace != "" }) // a user gives no reason
 	waiting := c.with(func(s jobState) bool { return s.State == abandoned })
 	waiting = slices.DeleteFunc(waiting, func(name string) bool { return slices.Contains(paused, name) })
 
+	var dropping []string
+	var dropped int64
+	for _, name := range slices.Sorted(maps.Keys(c.dropped)) {
+		if c.dropped[name] > 0 {
+			dropping = append(dropping, name)
+			dropped += c.dropped[name]
+		}
+	}
+
 	switch count := len(c.jobs); {
 	case len(failed) > 0:
 		detail := fmt.Sprintf("%s failed: %s", humanize.Have(len(failed), count, "connector"), humanize.List(failed))
 		return []Result{{Connectors, statusBad, detail, c.describe(failed[0])}}
 	case len(c.unrun) > 0:
-		noun := humanize.Pick(len(c.unrun), "connector", "connectors")
-		detail := fmt.Sprintf("no worker runs %s %s", noun, humanize.List(c.unrun))
+		detail := "no worker runs " + nameConnectors(c.unrun)
 		try := "add connect to klamm.services, or run klamm connect serve; " +
 			"if they are no longer needed, delete topic " + c.topic
 		return []Result{{Connectors, statusBad, detail, try}}
@@ -180,8 +247,13 @@ func (c *connectorSurvey) check() []Result {
 			humanize.Are(len(restored), count, "connector"), humanize.List(restored))
 		try := fmt.Sprintf("unless this is a drill, klamm connect resume %s --url %s", humanize.Quote(restored[0]), c.quotedURL())
 		return []Result{{Connectors, StatusWarning, detail, try}}
+	case len(dropping) > 0:
+		detail := fmt.Sprintf("%s %s skipped %s without a dead-letter topic",
+			nameConnectors(dropping), humanize.Pick(len(dropping), "has", "have"), humanize.Count(dropped, "bad record"))
+		try := "to keep them, set errors.deadletterqueue.topic.name on a sink; to see them, set errors.log.enable=true"
+		return []Result{{Connectors, StatusWarning, detail, try}}
 	case c.unknown != nil:
-		return []Result{{Connectors, statusUnknown, c.unknown.Error(), ""}}
+		return []Result{c.unknown.result(Connectors)}
 	case count > 0:
 		return []Result{{Connectors, statusOK, noneFailed(count, paused), ""}}
 	}

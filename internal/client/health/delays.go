@@ -12,26 +12,37 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
 // DelayTopics is the name of the check that each delay topic has a scheduler and a target.
 const DelayTopics = "delay_topics"
 
-// checkDelayTopics returns nothing if there are no writable delay topics, or if the brokers do not say; other checks report that.
-func (s *Cluster) checkDelayTopics(ctx context.Context, cl *client.Client) []Result {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+// checkDelayTopics returns nothing if there are no writable delay topics.
+func (s *Cluster) checkDelayTopics(ctx context.Context, cl *client.Client, read func() reported) []Result {
+	listing, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 
-	topics, _ := delays.Among(ctx, cl, s.Topics)
-	topics = slices.DeleteFunc(topics, func(t delay.Topic) bool { return isMirror(ctx, cl, t.Name, t.Target) })
+	topics, err := delays.Among(listing, cl, s.Topics)
+	if err != nil {
+		return []Result{Unknown(DelayTopics, "they cannot be listed", err)}
+	}
+
+	topics = slices.DeleteFunc(topics, func(t delay.Topic) bool { return isMirror(listing, cl, t.Name, t.Target) })
 	if len(topics) == 0 {
 		return nil
 	}
 
+	jobs := read().jobs(reports.Delay)
 	worst := Result{DelayTopics, statusOK, humanize.Count(len(topics), "topic") + " with a scheduler", ""}
+
+	ctx, cancel = context.WithTimeout(ctx, Patience)
+	defer cancel()
+
 	for _, topic := range topics {
-		switch result := s.checkDelayTopic(ctx, cl, topic); {
+		own := slices.DeleteFunc(slices.Clone(jobs), func(job reports.Job) bool { return job.Name != topic.Name })
+		switch result := s.checkDelayTopic(ctx, cl, topic, own); {
 		case result.Status == statusBad:
 			return []Result{result}
 		case result.Status != statusOK:
@@ -42,7 +53,8 @@ func (s *Cluster) checkDelayTopics(ctx context.Context, cl *client.Client) []Res
 	return []Result{worst}
 }
 
-func (s *Cluster) checkDelayTopic(ctx context.Context, cl *client.Client, topic delay.Topic) Result {
+// checkDelayTopic takes what each scheduler reports on the topic.
+func (s *Cluster) checkDelayTopic(ctx context.Context, cl *client.Client, topic delay.Topic, jobs []reports.Job) Result {
 	schedulers, err := delays.Schedulers(ctx, cl, topic.Name)
 	partitions := int32(len(s.Topics[topic.Target].Partitions))
 	addPartitions := func(name string, count int32) string { return fmt.Sprintf("klamm topic alter %s -p %d", name, count) }
@@ -61,30 +73,45 @@ func (s *Cluster) checkDelayTopic(ctx context.Context, cl *client.Client, topic 
 		return Result{DelayTopics, statusBad, detail, addPartitions(topic.Target, topic.Partitions)}
 	}
 
-	if stall := findStall(ctx, cl, topic.Name, schedulers); stall > 0 {
+	stall, unknown := findStall(ctx, cl, topic.Name, schedulers, jobs)
+	switch {
+	case stall > 0:
 		detail := fmt.Sprintf("a record of %s has been due for %s", topic.Name, humanize.Duration(stall))
 		return Result{DelayTopics, statusBad, detail, delays.FindStall}
-	}
-	if partitions > topic.Partitions {
+	case partitions > topic.Partitions:
 		detail := fmt.Sprintf("%s has more partitions than its delay topic %s, so a key may go to two", topic.Target, topic.Name)
 		return Result{DelayTopics, StatusWarning, detail, addPartitions(topic.Name, partitions)}
+	case unknown != nil:
+		return unknown.result(DelayTopics)
 	}
 
 	return Result{Check: DelayTopics, Status: statusOK}
 }
 
-// findStall returns how late the records of a delay topic are, or 0 if they are on time or cannot be read. It reads
-// nothing if all schedulers run beside nodes, which report their health.
-func findStall(ctx context.Context, cl *client.Client, topic string, schedulers []kadm.DescribedGroupMember) time.Duration {
+// findStall returns how late the records of a delay topic are, or 0 if they are on time. It reads the topic itself only if a
+// scheduler neither reports on it nor runs beside a node, which speaks for it.
+func findStall(
+	ctx context.Context, cl *client.Client, topic string, schedulers []kadm.DescribedGroupMember, jobs []reports.Job,
+) (time.Duration, *gap) {
+	for _, job := range jobs {
+		if job.State == reports.Failed {
+			return (time.Duration(job.LagMs) * time.Millisecond).Round(time.Second), nil
+		}
+	}
+	if i := slices.IndexFunc(jobs, func(job reports.Job) bool { return job.State == reports.Unknown }); i >= 0 {
+		return 0, unreadable(jobs[i])
+	}
+
 	alone := func(m kadm.DescribedGroupMember) bool { return !strings.HasPrefix(m.ClientID, delay.NodeClientPrefix) }
-	if !slices.ContainsFunc(schedulers, alone) {
-		return 0
+	if len(jobs) >= len(schedulers) || !slices.ContainsFunc(schedulers, alone) {
+		return 0, nil
 	}
 
 	pending, err := delays.Sample(ctx, cl, topic)
 	if err != nil {
-		return 0
+		what := fmt.Sprintf("a scheduler does not report on %s, which cannot be read: %s", topic, ErrorText(err))
+		return 0, &gap{what: what, try: allowReports}
 	}
 
-	return pending.Stall()
+	return pending.Stall(), nil
 }

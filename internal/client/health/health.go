@@ -72,8 +72,9 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	running.start(func() []Result { return checkTiers(ctx, cl) })
 	running.start(func() []Result { return checkFeatures(ctx, cl) })
 	if !restoring {
-		running.start(func() []Result { return s.checkServices(ctx, cl, o.Services) })
-		running.start(func() []Result { return s.checkDelayTopics(ctx, cl) })
+		read := sync.OnceValue(func() reported { return s.readReports(ctx, cl) })
+		running.start(func() []Result { return s.checkServices(ctx, cl, o.Services, read) })
+		running.start(func() []Result { return s.checkDelayTopics(ctx, cl, read) })
 	}
 
 	minISRs, copies := topicSettings(ctx, cl, s.Topics)

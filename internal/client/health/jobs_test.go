@@ -29,9 +29,11 @@ func TestAFailedConnectorOrQueryIsAProblemThatNoRestartWaitsFor(t *testing.T) {
 
 	ctx, cl := t.Context(), &client.Client{}
 	checkConnectors := func(url string) Report {
-		return new(Cluster).findConnectors(ctx, cl, url, nil, serviceGroups{}).check()
+		return new(Cluster).findConnectors(ctx, cl, &serviceSurvey{named: NamedServices{Connect: url}}).check()
 	}
-	checkQueries := func(url string) Report { return new(Cluster).findQueries(ctx, cl, url, nil).check() }
+	checkQueries := func(url string) Report {
+		return new(Cluster).findQueries(ctx, cl, &serviceSurvey{named: NamedServices{SQL: url}}).check()
+	}
 	for want, got := range map[string]Report{
 		"bad: 1 of 2 connectors has failed: a":                                                            checkConnectors(server.URL),
 		"warning: 1 of 1 connector is retrying after an error: a":                                         checkConnectors(server.URL + "/retrying"),

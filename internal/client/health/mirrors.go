@@ -2,14 +2,12 @@ package health
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/kafka/mirrored"
@@ -22,8 +20,7 @@ const Mirrors = "mirrors"
 // maxMirrorLag is how far a mirror may be behind its source.
 const maxMirrorLag = 5 * time.Minute
 
-// checkMirrors returns nothing if there are no mirrors, or if the user may not read them. copies has the mirror of each
-// read-only topic.
+// checkMirrors returns nothing if there are no mirrors. copies has the mirror of each read-only topic.
 func (s *Cluster) checkMirrors(ctx context.Context, cl *client.Client, copies map[string]string) []Result {
 	if !s.Topics.Has(mirrors.StateTopic) {
 		if len(copies) == 0 {
@@ -42,11 +39,8 @@ func (s *Cluster) checkMirrors(ctx context.Context, cl *client.Client, copies ma
 	defer store.Close()
 
 	all, err := store.List(ctx)
-	if f, ok := errors.AsType[*failure.Error](err); ok && f.Code == failure.CodeAuth {
-		return nil
-	}
 	if err != nil {
-		return []Result{{Mirrors, statusUnknown, err.Error(), ""}}
+		return []Result{Unknown(Mirrors, "topic "+mirrors.StateTopic+" cannot be read", err)}
 	}
 	return judgeMirrors(all, copies)
 }

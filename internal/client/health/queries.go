@@ -3,9 +3,14 @@ package health
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/reports"
 )
+
+// queryError is the state of a query that has failed.
+const queryError = "ERROR"
 
 // Query is a persistent query as SHOW QUERIES describes it. ksqlDB reports only the id and the state.
 type Query struct {
@@ -17,6 +22,8 @@ type Query struct {
 	Warnings []string `json:"queryWarnings"`
 	// View is nil unless the query keeps a materialized view.
 	View *View
+	// Behind is how long records have waited for the view, if that is too long. Only the server knows it.
+	Behind time.Duration `json:"-"`
 }
 
 // Trouble says why the results of a running query may be incomplete, as in "has dropped 2 late rows". It returns "" if nothing
@@ -41,6 +48,10 @@ func (q Query) Trouble() string {
 	add("dropped", q.Faults.LateRows, "late row")
 	add("had", q.Faults.FailedExpressions, "failed expression")
 
+	if q.Behind > 0 {
+		found = append(found, "fallen "+humanize.Duration(q.Behind.Round(time.Second))+" behind its inputs")
+	}
+
 	switch {
 	case len(found) > 0:
 		return "has " + humanize.List(found)
@@ -61,6 +72,24 @@ type QueryState struct {
 // Summary returns the state of the query.
 func (q Query) Summary() QueryState {
 	return QueryState{ID: q.ID, State: q.State, Trouble: q.Trouble(), View: q.View}
+}
+
+// QueryStateOf returns the state of a query or a view that a server reports.
+func QueryStateOf(job reports.Job) QueryState {
+	state := QueryState{ID: job.Name, State: running}
+	switch job.State {
+	case reports.Failed:
+		state.State = queryError
+	case reports.Paused:
+		state.State = Paused
+	default:
+		state.Trouble = job.Cause
+	}
+
+	if v := job.View; v != nil {
+		state.View = &View{Name: v.Name, Building: v.Building, Lag: job.Lag, StateBytes: v.StateBytes, RowErrors: v.RowErrors}
+	}
+	return state
 }
 
 // QueryDescription is a persistent query as SHOW QUERIES EXTENDED describes it, on the server that was asked.

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/reports"
 )
 
 const (
@@ -30,7 +31,7 @@ type querySurvey struct {
 	url     string       // of the server that the user has named, or ""
 	states  []QueryState // one for each query and each server that reports it
 	unrun   []string     // queries whose groups have no members
-	unknown error        // why some queries may be missing
+	unknown *gap
 }
 
 // storedQuery is the part of a query's record in the command topic that says whether it should run.
@@ -47,22 +48,79 @@ type storedQuery struct {
 	written time.Time
 }
 
-// findQueries asks the servers beside the brokers, the named server, and the command topics of the other servers.
-func (s *Cluster) findQueries(ctx context.Context, cl *client.Client, url string, beside []serviceHealth) *querySurvey {
-	q := &querySurvey{url: url}
-	for _, h := range beside {
+// findQueries takes what the servers say: through the brokers beside them, at the named address, and in their reports. It
+// turns to a command topic only if none of its servers has said anything.
+func (s *Cluster) findQueries(ctx context.Context, cl *client.Client, found *serviceSurvey) *querySurvey {
+	q := &querySurvey{url: found.named.SQL}
+	for _, h := range found.beside {
 		q.states = append(q.states, h.Queries...)
 	}
-	answered := url != "" && q.askServer(ctx, cl)
+	answered := q.url != "" && q.askServer(ctx, cl)
+
+	q.unknown = cmp.Or(q.unknown, found.gap(reports.Query, reports.View))
+	for _, report := range found.current {
+		for _, job := range report.Jobs {
+			if isQuery(job) && job.State != reports.Unknown && !found.isBeside(report) {
+				q.states = append(q.states, QueryStateOf(job))
+			}
+		}
+	}
 
 	topics := slices.DeleteFunc(s.Topics.Names(), func(name string) bool { return !isCommandTopic(name) })
 	for _, topic := range topics {
-		if !keepsTopic(beside, topic) && (!answered || len(topics) > 1) && !isMirror(ctx, cl, topic) {
+		switch {
+		case found.isKept(topic):
+			q.countServers(ctx, cl, topic, found)
+		case (!answered || len(topics) > 1) && !isMirror(ctx, cl, topic):
 			q.readCommands(ctx, cl, topic)
 		}
 	}
 
 	return q
+}
+
+func isQuery(job reports.Job) bool { return job.Kind == reports.Query || job.Kind == reports.View }
+
+// countServers notices a server that has partitions and no report, because it hangs, is older, or may not write one. Every
+// server runs every query, so the group of one query shows that.
+func (q *querySurvey) countServers(ctx context.Context, cl *client.Client, topic string, found *serviceSurvey) {
+	servers := 0
+	for _, h := range found.beside {
+		if h.Topic == topic {
+			servers++
+		}
+	}
+
+	var sample reports.Job
+	for _, report := range found.current {
+		if report.StateTopic != topic {
+			continue
+		}
+		if !found.isBeside(report) {
+			servers++
+		}
+
+		for _, job := range report.Jobs {
+			if sample.Name == "" && job.Members > 0 && len(job.Groups) > 0 {
+				sample = job
+			}
+		}
+	}
+	if sample.Name == "" {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+
+	// A user who may not describe the group still has the reports.
+	described, _ := groups.Describe(ctx, cl, sample.Groups[:1], groups.WithMembers)
+	if len(described) == 1 && len(described[0].Members) > servers*sample.Members {
+		q.unknown = cmp.Or(q.unknown, &gap{
+			what: "a SQL server that shares the queries does not report on them",
+			try:  "if it has died, wait until its groups notice; otherwise " + allowReports,
+		})
+	}
 }
 
 func isCommandTopic(name string) bool {
@@ -73,7 +131,7 @@ func isCommandTopic(name string) bool {
 func (q *querySurvey) askServer(ctx context.Context, cl *client.Client) bool {
 	all, err := ListQueries(ctx, cl.Config.HTTPClient(), q.url)
 	if err != nil {
-		q.unknown = fmt.Errorf("the SQL server does not list them: %s", ErrorText(err))
+		q.unknown = &gap{what: "the SQL server does not list them: " + ErrorText(err)}
 		return false
 	}
 
@@ -81,7 +139,8 @@ func (q *querySurvey) askServer(ctx context.Context, cl *client.Client) bool {
 	return true
 }
 
-// readCommands adds the queries of a command topic.
+// readCommands adds the queries of a command topic whose servers are down, are older, or may not report. It finds those that
+// nobody runs and the views that have failed, but cannot show that all is well.
 func (q *querySurvey) readCommands(ctx context.Context, cl *client.Client, topic string) {
 	stored := map[string]storedQuery{}
 	err := readState(ctx, cl, topic, func(r *kgo.Record) {
@@ -94,26 +153,36 @@ func (q *querySurvey) readCommands(ctx context.Context, cl *client.Client, topic
 		}
 	})
 	if err != nil {
-		q.unknown = cmp.Or(q.unknown, err)
+		q.unknown = cmp.Or(q.unknown, gapOf(err))
 		return
 	}
 
+	var unreported []string
 	due := map[string]string{} // the ids of the queries that should run by now, by their groups
 	for _, query := range stored {
 		state := QueryState{ID: query.ID, State: running}
 		if query.Plan.Sink.Materialized && !query.Paused {
 			state, err = viewState(ctx, cl, query)
-			q.unknown = cmp.Or(q.unknown, err)
+			q.unknown = cmp.Or(q.unknown, gapOf(err))
 		}
 		if query.Paused {
 			state.State = Paused
 		} else if cl.Now().Sub(query.written) > queryStartTime {
 			due[query.Application] = query.ID
 		}
+
+		if !query.Paused && !slices.ContainsFunc(q.states, func(s QueryState) bool { return s.ID == query.ID }) {
+			unreported = append(unreported, query.ID)
+		}
 		q.states = append(q.states, state)
 	}
 
 	q.addUnrun(ctx, cl, due)
+	if len(unreported) > 0 {
+		slices.Sort(unreported)
+		what := "no SQL server reports on " + nameQueries(unreported) + ", so dropped rows and lag would not show"
+		q.unknown = cmp.Or(q.unknown, &gap{what: what, try: allowReports})
+	}
 }
 
 // addUnrun adds the queries whose groups have no members. A query that has failed leaves its group too.
@@ -124,7 +193,7 @@ func (q *querySurvey) addUnrun(ctx context.Context, cl *client.Client, byGroup m
 	described, fails := groups.Describe(ctx, cl, slices.Collect(maps.Keys(byGroup)), groups.WithMembers)
 	for _, f := range fails {
 		if f.Code != failure.CodeNotFound {
-			q.unknown = cmp.Or[error](q.unknown, f)
+			q.unknown = cmp.Or(q.unknown, gapOf(f))
 			return
 		}
 	}
@@ -140,7 +209,7 @@ func (q *querySurvey) addUnrun(ctx context.Context, cl *client.Client, byGroup m
 // check looks for queries that have failed, have no server, or lose rows. It returns nothing if there are no queries.
 func (q *querySurvey) check() []Result {
 	all := q.with(func(QueryState) bool { return true })
-	failed := q.with(func(s QueryState) bool { return s.State == "ERROR" })
+	failed := q.with(func(s QueryState) bool { return s.State == queryError })
 	paused := q.with(func(s QueryState) bool { return s.State == Paused })
 	troubles := q.troubles()
 
@@ -157,7 +226,7 @@ func (q *querySurvey) check() []Result {
 	case len(troubles) > 0:
 		return []Result{{Queries, StatusWarning, strings.Join(troubles, "; "), "klamm sql 'SHOW QUERIES EXTENDED'" + server}}
 	case q.unknown != nil:
-		return []Result{{Queries, statusUnknown, q.unknown.Error(), ""}}
+		return []Result{q.unknown.result(Queries)}
 	case len(all) > 0:
 		return []Result{{Queries, statusOK, noneFailed(len(all), paused) + ViewsOf(q.states).clause(), ""}}
 	}

@@ -40,12 +40,6 @@ func CheckDiskLoad(ctx context.Context, cl *client.Client, brokers []int32) []Re
 	return missed.qualify(DiskLoad, judgeDiskLoad(slices.Concat(found...))...)
 }
 
-// askLogDirs is like readLogDirsField, and returns nil for an error.
-func askLogDirs[T any](ctx context.Context, cl *client.Client, broker int32, field uint32) []T {
-	list, _ := readLogDirsField[T](ctx, cl, broker, field)
-	return list
-}
-
 // judgeDiskLoad never fails the check, because a busy cluster loses nothing, and its rolling restart must not wait.
 func judgeDiskLoad(dirs []saturatedDir) []Result {
 	if len(dirs) == 0 {

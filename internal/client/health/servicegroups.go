@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -24,9 +25,9 @@ const (
 	javaWorkersMark = "-klamm-java"
 )
 
-// serviceGroups is what the groups with members say about the services, wherever those run.
+// serviceGroups is what the groups with members say about the services. It shows which should have reports.
 type serviceGroups struct {
-	complete  bool // all groups could be listed and described
+	missing   error // why some groups could not be listed or described
 	workers   []workerGroup
 	sql       bool
 	scheduler bool
@@ -43,19 +44,21 @@ type workerGroup struct {
 
 // workerSlot says where a connector or a task runs.
 type workerSlot struct {
-	Job struct {
-		Connector string
-		Task      int // -1 for the connector itself
-	}
+	Job   workerJob
 	Owner string // "" while it waits for a worker that has left
+}
+
+type workerJob struct {
+	Connector string
+	Task      int // -1 for the connector itself
 }
 
 func findServiceGroups(ctx context.Context, cl *client.Client) (found serviceGroups) {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 
-	rows, some, err := groups.List(ctx, cl) // other checks say why brokers do not answer
-	found.complete = some == nil && err == nil
+	rows, some, err := groups.List(ctx, cl)
+	found.missing = cmp.Or(err, some)
 
 	var names []string
 	for _, g := range rows {
@@ -80,7 +83,7 @@ func findServiceGroups(ctx context.Context, cl *client.Client) (found serviceGro
 	request.Groups = names
 	response, err := request.RequestWith(ctx, cl)
 	if err != nil {
-		found.complete = false
+		found.missing = err
 		return found
 	}
 
@@ -109,23 +112,29 @@ func newWorkerGroup(name string, members []kmsg.DescribeGroupsResponseGroupMembe
 // mayKeep reports whether some workers may have their connectors in a topic.
 func (f serviceGroups) mayKeep(topic string) bool {
 	keeps := func(g workerGroup) bool { return g.Topics.Config == topic || g.Topics.Config == "" }
-	return !f.complete || slices.ContainsFunc(f.workers, keeps)
+	return f.missing != nil || slices.ContainsFunc(f.workers, keeps)
 }
 
-// services returns the services that have members.
-func (f serviceGroups) services() (found []serviceHealth) {
-	if len(f.workers) > 0 {
-		found = append(found, serviceHealth{Name: "connect"})
+// services returns the names of Klamm's services that have members, and so should have reports.
+func (f serviceGroups) services() (names []string) {
+	if slices.ContainsFunc(f.workers, func(g workerGroup) bool { return len(g.Slots) > 0 }) {
+		names = append(names, "connect")
 	}
 	if f.sql {
-		found = append(found, serviceHealth{Name: "sql"})
+		names = append(names, "sql")
 	}
 	if f.scheduler {
-		found = append(found, serviceHealth{Name: "scheduler"})
+		names = append(names, "scheduler")
 	}
 	if f.mirror {
-		found = append(found, serviceHealth{Name: "mirror"})
+		names = append(names, "mirror")
 	}
 
-	return found
+	return names
+}
+
+// hasOtherWorkers reports whether a group has workers that are not meant to report: Java's, or Klamm's without
+// connectors. That they have joined it is all there is to know.
+func (f serviceGroups) hasOtherWorkers() bool {
+	return slices.ContainsFunc(f.workers, func(g workerGroup) bool { return len(g.Slots) == 0 })
 }

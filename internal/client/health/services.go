@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/tagged"
@@ -22,8 +23,12 @@ import (
 // Services is the name of the check for the registry, Connect, SQL and the other services.
 const Services = "services"
 
-// maxReasonBytes limits what is read of a service's /healthz.
-const maxReasonBytes = 2 << 10
+const (
+	// maxReasonBytes limits what is read of a service's /healthz.
+	maxReasonBytes = 2 << 10
+	// maxInstances is how many instances with a problem a result names.
+	maxInstances = 12
+)
 
 // NamedServices are services that the user has named. They may run in processes of their own.
 type NamedServices struct {
@@ -43,50 +48,106 @@ type serviceHealth struct {
 	Topic   string
 	Queries []QueryState
 
-	place string // such as "on node 1"
+	place string // such as "on node 1", or "" if it is not known
+	try   string // what to do if its health is not known
+}
+
+func (h serviceHealth) describe() string {
+	return strings.TrimSpace(h.Name+" "+h.place) + ": " + h.Problem
+}
+
+// serviceSurvey is what the brokers, the reports and the groups say about the services.
+type serviceSurvey struct {
+	named NamedServices
+	// beside is what the brokers say about the services in their processes, which is newer than any report and needs no right
+	// to write one.
+	beside []serviceHealth
+	missed unanswered
+	reported
+	groups serviceGroups
 }
 
 // checkServices checks the services, their connectors and their queries, and leaves out each check that has nothing to look at.
 //
-// It connects only to the brokers and to the named services. What else it knows comes from groups and topics, because the address
-// that some member of a group gives out must not get the user's login.
-func (s *Cluster) checkServices(ctx context.Context, cl *client.Client, named NamedServices) []Result {
-	var beside []serviceHealth
-	var members serviceGroups
+// It connects only to the brokers and to the named services. What else it knows comes from topics and groups, because the address
+// that some report or member gives out must not get the user's login.
+func (s *Cluster) checkServices(ctx context.Context, cl *client.Client, named NamedServices, read func() reported) []Result {
+	found := &serviceSurvey{named: named}
 	var requests sync.WaitGroup
-	requests.Go(func() { beside = s.servicesBesideBrokers(ctx, cl) })
-	requests.Go(func() { members = findServiceGroups(ctx, cl) })
+	requests.Go(func() { found.beside, found.missed = s.servicesBesideBrokers(ctx, cl) })
+	requests.Go(func() { found.reported = read() })
+	requests.Go(func() { found.groups = findServiceGroups(ctx, cl) })
 	requests.Wait()
 
 	var asked []serviceHealth
 	var connectors, queries []Result
-	requests.Go(func() { asked = askServices(ctx, cl, named, beside) })
-	requests.Go(func() { connectors = s.findConnectors(ctx, cl, named.Connect, beside, members).check() })
-	requests.Go(func() { queries = s.findQueries(ctx, cl, named.SQL, beside).check() })
+	requests.Go(func() { asked = askServices(ctx, cl, named, found.beside) })
+	requests.Go(func() { connectors = s.findConnectors(ctx, cl, found).check() })
+	requests.Go(func() { queries = s.findQueries(ctx, cl, found).check() })
 	requests.Wait()
 
-	all := slices.Concat(beside, asked, members.services())
-	if len(all) == 0 {
-		return slices.Concat(connectors, queries)
+	return slices.Concat(found.check(asked), connectors, queries)
+}
+
+// check returns nothing if it is certain that there are no services. asked are the named ones.
+func (f *serviceSurvey) check(asked []serviceHealth) []Result {
+	all := slices.Concat(f.beside, asked)
+	for _, report := range slices.Concat(f.current, f.doubtful) {
+		if h := healthOf(report); !f.isBeside(report) || h.Unknown && !report.Silent && !report.Starting {
+			all = append(all, h)
+		}
 	}
 
-	return slices.Concat([]Result{summarizeServices(all)}, connectors, queries)
+	for _, name := range f.groups.services() {
+		if !slices.ContainsFunc(all, func(h serviceHealth) bool { return h.Name == name }) {
+			all = append(all, serviceHealth{
+				Name:    name,
+				Problem: "its group has members, but it does not report its health",
+				Unknown: true,
+				try:     allowReports,
+			})
+		}
+	}
+	if f.groups.hasOtherWorkers() {
+		all = append(all, serviceHealth{Name: "connect"})
+	}
+
+	results := summarizeServices(all)
+	switch {
+	case slices.ContainsFunc(results, Result.isProblem):
+	case f.err != nil:
+		return []Result{Unknown(Services, "topic "+reports.Topic+" cannot be read", f.err)}
+	case len(results) > 0 && results[0].Status == statusUnknown:
+	case f.groups.missing != nil && len(f.missed) == 0:
+		return []Result{Unknown(Services, "their groups cannot be listed", f.groups.missing)}
+	default:
+		return f.missed.qualify(Services, results...)
+	}
+	return results
 }
 
-// keepsTopic reports whether one of some services has its connectors or queries in a topic.
-func keepsTopic(services []serviceHealth, topic string) bool {
-	return slices.ContainsFunc(services, func(h serviceHealth) bool { return h.Topic == topic })
+// isBeside reports whether a broker has answered for the instance of a report.
+func (f *serviceSurvey) isBeside(report reports.Report) bool {
+	return slices.ContainsFunc(f.beside, func(h serviceHealth) bool {
+		return h.Name == report.Service && h.place == "on "+report.Instance
+	})
 }
 
-func summarizeServices(all []serviceHealth) Result {
+// isKept reports whether a service that has answered or reported has its connectors or queries in a topic.
+func (f *serviceSurvey) isKept(topic string) bool {
+	return f.covers(topic) || slices.ContainsFunc(f.beside, func(h serviceHealth) bool { return h.Topic == topic })
+}
+
+func summarizeServices(all []serviceHealth) []Result {
 	var working, failed, unknown []string
+	var try string
 	for _, h := range all {
-		problem := fmt.Sprintf("%s %s: %s", h.Name, h.place, h.Problem)
 		switch {
 		case h.Unknown:
-			unknown = append(unknown, problem)
+			unknown = append(unknown, h.describe())
+			try = cmp.Or(try, h.try)
 		case h.Problem != "":
-			failed = append(failed, problem)
+			failed = append(failed, h.describe())
 		case !slices.Contains(working, h.Name):
 			working = append(working, h.Name)
 		}
@@ -94,34 +155,34 @@ func summarizeServices(all []serviceHealth) Result {
 
 	switch {
 	case len(failed) > 0:
-		return Result{Services, statusBad, strings.Join(failed, "; "), "look for the event service_unhealthy in the service's log"}
+		return []Result{{Services, statusBad, joinSome(failed), "look for the event service_unhealthy in the service's log"}}
 	case len(unknown) > 0:
-		return Result{Services, statusUnknown, strings.Join(unknown, "; "), ""}
+		return []Result{{Services, statusUnknown, joinSome(unknown), try}}
+	case len(working) > 0:
+		return []Result{{Services, statusOK, strings.Join(working, ", "), ""}}
 	}
-	return Result{Services, statusOK, strings.Join(working, ", "), ""}
+	return nil
 }
 
-// servicesBesideBrokers leaves out brokers that do not answer, which another check reports.
-func (s *Cluster) servicesBesideBrokers(ctx context.Context, cl *client.Client) []serviceHealth {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
-	defer cancel()
-
-	brokers := s.Answering()
-	found := make([][]serviceHealth, len(brokers))
-	var requests sync.WaitGroup
-	for i, id := range brokers {
-		requests.Go(func() { found[i] = servicesBeside(ctx, cl, id) })
+// joinSome keeps the detail short if many instances have a problem.
+func joinSome(problems []string) string {
+	if more := len(problems) - maxInstances; more > 1 {
+		problems = append(problems[:maxInstances:maxInstances], fmt.Sprintf("and %d more", more))
 	}
-	requests.Wait()
-	return slices.Concat(found...)
+	return strings.Join(problems, "; ")
 }
 
-func servicesBeside(ctx context.Context, cl *client.Client, broker int32) []serviceHealth {
-	found := askLogDirs[serviceHealth](ctx, cl, broker, tagged.Services)
-	for i := range found {
-		found[i].place = fmt.Sprintf("on node %d", broker)
-	}
-	return found
+// servicesBesideBrokers leaves out brokers that are known not to answer, which another check reports.
+func (s *Cluster) servicesBesideBrokers(ctx context.Context, cl *client.Client) ([]serviceHealth, unanswered) {
+	found, missed := askEach(ctx, s.Answering(), func(ctx context.Context, broker int32) ([]serviceHealth, error) {
+		beside, err := readLogDirsField[serviceHealth](ctx, cl, broker, tagged.Services)
+		for i := range beside {
+			beside[i].place = "on " + reports.NodeInstance(broker)
+		}
+		return beside, err
+	})
+
+	return slices.Concat(found...), missed
 }
 
 // askServices reads /healthz of the named services, except those that are known. It sends no login.

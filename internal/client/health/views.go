@@ -22,7 +22,7 @@ type View struct {
 	RowErrors int64 `json:"rowErrors"`
 }
 
-// viewState reads the state of a view from the offsets of its group, if no server can be asked.
+// viewState reads the state of a view from the offsets of its group, if no server reports it.
 func viewState(ctx context.Context, cl *client.Client, stored storedQuery) (QueryState, error) {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
@@ -42,7 +42,7 @@ func viewState(ctx context.Context, cl *client.Client, stored storedQuery) (Quer
 		RowErrors:  progress.Errors,
 	}
 	if progress.Failure != "" {
-		query.State = "ERROR"
+		query.State = queryError
 	}
 
 	return query.Summary(), nil
@@ -98,7 +98,7 @@ func ViewsOf(states []QueryState) (sum Views) {
 			sum.Lag += s.View.Lag
 		}
 
-		if s.State == "ERROR" {
+		if s.State == queryError {
 			sum.Failed++
 		} else if s.View.Building {
 			sum.Building++

@@ -52,6 +52,22 @@ func TestReadingDoesNotWaitWhileTheClocksAgree(t *testing.T) {
 	})
 }
 
+func TestReadingLeavesHalfOfAShortTimeoutToItsCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1)
+		c.run("a")()
+		time.Sleep(time.Minute)
+
+		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+		defer cancel()
+
+		all, err := reports.Read(ctx, c.cl)
+		if err != nil || ctx.Err() != nil || len(all) != 1 || all[0].Unknown != "it has sent no heartbeat within the timeout" {
+			t.Errorf("%+v, %v, %v", all, err, ctx.Err())
+		}
+	})
+}
+
 func TestAnInstanceThatHasGoneIsForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1)

@@ -39,7 +39,14 @@ func Read(ctx context.Context, cl *client.Client) ([]Report, error) {
 	now := cl.Now()
 	r.survey.watching = true
 
-	for deadline := time.Now().Add(watchTime); r.survey.inDoubt(now) && time.Now().Before(deadline); {
+	// The caller needs time for what it does with the reports.
+	wait := watchTime
+	if end, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(end)/2)
+	}
+	r.survey.hurried = wait < watchTime
+
+	for deadline := time.Now().Add(wait); r.survey.inDoubt(now) && time.Now().Before(deadline); {
 		if _, err := r.fetch(ctx, min(time.Until(deadline)+time.Millisecond, time.Second)); err != nil {
 			return nil, err
 		}

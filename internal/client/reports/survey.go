@@ -40,6 +40,8 @@ type survey struct {
 	latest  *kgo.Record
 	// watching is set once the reader has caught up, so that further records are known to be new.
 	watching bool
+	// hurried says that the reader had too little time to wait for a heartbeat.
+	hurried bool
 }
 
 // run has the latest records of one instance.
@@ -132,6 +134,8 @@ func (s *survey) reports(now time.Time) (all []Report) {
 
 		switch {
 		case report.Unknown != "":
+		case report.Silent && s.hurried && !s.isOvertaken(r):
+			report.Unknown = "it has sent no heartbeat within the timeout"
 		case report.Silent:
 			report.Unknown = "it has stopped reporting"
 		case len(report.Jobs) < report.JobCount:

@@ -191,6 +191,12 @@ func (l *Log) WasWritten(ctx context.Context) bool {
 // Loaded reports whether the state has been complete at some time since it was last reset.
 func (l *Log) Loaded() bool { return l.loaded.Load() }
 
+// Used reports whether the log has read a record.
+func (l *Log) Used() (used bool) {
+	l.View(func() { used = l.position > 0 })
+	return used
+}
+
 // Failure returns why the latest attempt to read the topic failed, or nil.
 func (l *Log) Failure() error {
 	if err := l.failure.Load(); err != nil {

@@ -10,6 +10,8 @@ import (
 	"github.com/klamm/klamm/internal/client/health"
 )
 
+// The workers of these tests have no service.Monitor, so they stand for those that are older or may not report.
+
 // awaitHealth waits until the cluster's health, which is told no address, has some texts.
 func (c *cluster) awaitHealth(parts ...string) {
 	c.t.Helper()
@@ -24,7 +26,7 @@ func TestHealthFindsWorkersAndTheirFailedConnectors(t *testing.T) {
 	c := newCluster(t, sink{put: func(sdk.SinkEnv, []sdk.Record) error { return errors.New("refused") }})
 	w := c.start("group.id=shop", "config.storage.topic=a", "status.storage.topic=b")
 	w.put("out", "test.SinkConnector", "topics=in")
-	c.awaitHealth("{services ok connect }", "{connectors ok none of 1 has failed }")
+	c.awaitHealth("{services unknown connect: ", "{connectors unknown a worker does not report on connector out, ")
 
 	c.produce("in", "k=v")
 	c.awaitHealth("{connectors bad 1 of 1 connector has failed: out ")
@@ -38,7 +40,7 @@ func TestHealthFindsConnectorsThatNoWorkerRuns(t *testing.T) {
 	}
 	w.want("DELETE /connectors/deleted", "204")
 	w.want("PUT /connectors/paused/pause", "202")
-	c.awaitHealth("{connectors ok none of 2 has failed; paused: paused }")
+	c.awaitHealth("{connectors unknown a worker does not report on connectors paused and wanted, ")
 
 	w.stop()
 	c.awaitHealth("{connectors bad no worker runs connector wanted ")

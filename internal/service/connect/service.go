@@ -14,6 +14,7 @@ import (
 
 	sdk "github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/kafka/incarnation"
 	"github.com/klamm/klamm/internal/kafka/mirrored"
@@ -111,6 +112,7 @@ func New(o Options, env service.Env) (s *Service, err error) {
 		Mode:        o.Mode,
 		Predecessor: o.Predecessor,
 		AwaitTopic:  o.AwaitTopic,
+		OnChange:    env.Health.JobsChanged,
 		Logger:      env.Logger,
 		Metrics:     env.Metrics,
 		Memory:      env.Memory,
@@ -178,6 +180,9 @@ func (s *Service) Health(ctx context.Context) *service.Problem {
 		return &service.Problem{Reason: service.NotMember, Cause: err}
 	}
 }
+
+// Report returns the connectors of which the worker has a part.
+func (s *Service) Report() (report reports.Report, used bool) { return s.Herder.Report() }
 
 // Run serves and runs connectors until ctx ends, and then stops them.
 func (s *Service) Run(ctx context.Context) {

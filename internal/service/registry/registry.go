@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service"
@@ -93,6 +94,11 @@ func (r *Registry) Load(ctx context.Context) error { return r.log.Sync(ctx) }
 // Health returns why the registry cannot serve current schemas or accept new ones, or nil.
 func (r *Registry) Health(ctx context.Context) *service.Problem {
 	return r.env.CheckState(ctx, r.client, r.o.Topic, r.log)
+}
+
+// Report has no jobs, so it only shows that the registry is alive and healthy.
+func (r *Registry) Report() (report reports.Report, used bool) {
+	return reports.Report{StateTopic: r.o.Topic}, r.log.Used()
 }
 
 // Run serves until ctx ends.

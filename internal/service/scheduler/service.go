@@ -169,6 +169,7 @@ func (s *Service) serve(ctx context.Context, topics []delay.Topic) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.workers = kept
+	s.env.Health.JobsChanged()
 }
 
 func (s *Service) start(ctx context.Context, topic delay.Topic) *runningWorker {

@@ -21,6 +21,7 @@ type Config struct {
 	// State is what messages call the topic that Service.Load reads, or "".
 	State string
 
+	node string // what reports call the node that it runs beside, or ""
 	open func(service.Env) (Service, error)
 }
 
@@ -58,7 +59,7 @@ func (c *Config) Open(env service.Env) (*Instance, error) {
 // Service returns the current service.
 func (i *Instance) Service() Service { return i.life.Load().service }
 
-// Run serves and watches the service's health until ctx ends.
+// Run serves, and watches and reports the service's health, until ctx ends.
 func (i *Instance) Run(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	var watching sync.WaitGroup
@@ -67,6 +68,7 @@ func (i *Instance) Run(ctx context.Context) {
 	defer i.sockets.release()
 
 	watching.Go(func() { i.Health.Run(ctx) })
+	watching.Go(func() { i.publish(ctx) })
 	watching.Go(func() { i.followRestores(ctx) })
 
 	for {
@@ -162,6 +164,20 @@ func (i *Instance) check(ctx context.Context) *service.Problem {
 		return &service.Problem{Reason: service.Starting}
 	}
 	return problem
+}
+
+// clientConfig returns how the instance connects for its own requests.
+func (i *Instance) clientConfig() (*client.Config, error) {
+	config, err := client.NewConfig(i.env.Client, i.env.Secret)
+	if err != nil {
+		return nil, err
+	}
+
+	config.Name = "klamm-" + i.Kind.Name
+	if i.env.Dial != nil {
+		config.UseDialer(i.env.Dial)
+	}
+	return config, nil
 }
 
 func (i *Instance) healthy() float64 {

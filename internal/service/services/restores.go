@@ -51,14 +51,9 @@ func (i *Instance) followRestores(ctx context.Context) {
 // pollIncarnation is service.Env.AwaitIncarnation for any cluster. It fails at once for a service that can connect only
 // with the logins of its users.
 func (i *Instance) pollIncarnation(ctx context.Context, known *incarnation.Info) (incarnation.Info, error) {
-	config, err := client.NewConfig(i.env.Client, i.env.Secret)
+	config, err := i.clientConfig()
 	if err != nil {
 		return incarnation.Info{}, err
-	}
-
-	config.Name = "klamm-" + i.Kind.Name
-	if i.env.Dial != nil {
-		config.UseDialer(i.env.Dial)
 	}
 
 	for {

@@ -2,7 +2,7 @@
 // it, and klamm config explain reads their keys from it.
 //
 // To add a service, give it a row in All, and put its name into nodeconfig.ServiceNames. It then has its keys in a node's file,
-// /healthz and /metrics, and a place in klamm cluster health.
+// /healthz and /metrics, and a place in klamm cluster health. If it has state or jobs, make it a Reporter.
 package services
 
 import (
@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/console"
@@ -184,6 +185,10 @@ func (k Kind) Parse(properties map[string]string, p Process) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.Node != nil && c.Client["bootstrap.servers"] == "" { // otherwise it may serve another cluster
+		c.node = reports.NodeInstance(p.Node.ID)
+	}
+
 	c.Kind = k
 	c.HTTP.Insecure = p.Insecure
 	c.HTTP.AnyPort = p.Node != nil && p.Node.Dev && k.HasDefaultPort(c.HTTP.Listeners)

@@ -84,6 +84,7 @@ func New(o Options, env service.Env) (s *Service, err error) {
 	s.supervisor = supervisor.New(supervisor.Options{
 		Client: s.config, Registry: registryOf(registry), StateDir: s.stateDir(), MemoryBytes: o.PersistentMemoryBytes,
 		Store: o.Engine.Store, ReplicationFactor: o.ReplicationFactor, Logger: env.Logger, Metrics: env.Metrics,
+		OnChange: env.Health.JobsChanged,
 	})
 	return s, nil
 }

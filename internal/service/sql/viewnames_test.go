@@ -85,7 +85,10 @@ func TestEveryServerShowsTheStatusOfAView(t *testing.T) {
 		s.want(queries[0].Trouble(), "has 1 row with errors, so view PARTS cannot be read")
 	}
 
-	c.awaitHealth("view PARTS cannot be read")
+	c.awaitHealth("view PARTS cannot be read") // from the view's group
+	for _, s := range servers {
+		c.publish(s)
+	}
 
 	servers[0].run("INSERT INTO stock VALUES (1, 'a', 3)")
 	c.awaitHealth("none of 1 has failed; 1 materialized view with ")

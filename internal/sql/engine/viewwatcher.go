@@ -41,6 +41,8 @@ type ViewReport struct {
 	materialize.Status
 	// Lag is how many offsets it has not read, or UnknownLag.
 	Lag int64
+	// End is the sum of the end offsets of its inputs.
+	End int64
 }
 
 // Report asks the brokers about a view.
@@ -56,6 +58,7 @@ func (w ViewWatcher) Report(ctx context.Context, q *catalog.Query) (ViewReport, 
 		report.Lag = UnknownLag
 	}
 	for _, s := range spans {
+		report.End += s.Next
 		report.Lag += max(s.Next-max(s.First, p.Read[partitionOf(s)]), 0)
 	}
 

@@ -67,6 +67,8 @@ type Options struct {
 	// AwaitTopic returns nil once a topic exists. With it, an OnDemandAlone worker notices a config topic that a mirror has
 	// created. It may be nil.
 	AwaitTopic func(ctx context.Context, name string) error
+	// OnChange is called when a job has come, gone or changed its status. It must not wait, and may be nil.
+	OnChange func()
 	// Logger is the parent of all loggers.
 	Logger *slog.Logger
 	// Metrics receives the worker's metrics.

@@ -52,13 +52,20 @@ func (h *Herder) reconcile(ctx context.Context) {
 			h.runners[job] = startRunner(ctx, h, job, snapshot[job.Connector])
 		}
 	}
+
+	published := false
 	for job, r := range h.runners {
 		status := r.currentStatus()
 		status.Worker, status.Generation = h.id, h.generation
 		if status.State != "" && status != r.published && r.stopping.IsZero() {
 			h.statuses.Put(job, status)
 			r.published = status
+			published = true
 		}
+	}
+
+	if (changed || published) && h.o.OnChange != nil {
+		h.o.OnChange()
 	}
 	if changed && h.member != nil {
 		h.member.Poke()

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/klamm/klamm/connect"
@@ -47,6 +48,7 @@ type runner struct {
 	// runs.
 	ownOffsets *statelog.Guard
 	session    task.Session // outlasts the attempts too
+	dropped    atomic.Int64 // bad records that no dead-letter topic has got
 
 	// The herder's lock guards these.
 	restarts  store.Restarts
@@ -313,7 +315,12 @@ func (r *runner) Copied(records int) {
 func (r *runner) Filtered() { r.h.metrics.filtered.WithLabelValues(labels(r.job)...).Inc() }
 
 // Skipped implements task.Observer.
-func (r *runner) Skipped() { r.h.metrics.skipped.WithLabelValues(labels(r.job)...).Inc() }
+func (r *runner) Skipped() {
+	r.h.metrics.skipped.WithLabelValues(labels(r.job)...).Inc()
+	if strings.TrimSpace(r.connector.Config[keyDeadLetters]) == "" {
+		r.dropped.Add(1)
+	}
+}
 
 // OffsetReset implements task.Observer.
 func (r *runner) OffsetReset() { r.h.metrics.resets.WithLabelValues(labels(r.job)...).Inc() }

@@ -196,6 +196,15 @@ func (c *Configs) Problem() error {
 	return c.log.Problem()
 }
 
+// Used reports whether the topic has ever had a record or, without a topic, whether there is a connector.
+func (c *Configs) Used() bool {
+	if c.log == nil {
+		return len(c.Snapshot()) > 0
+	}
+
+	return c.log.Used()
+}
+
 // Mirror returns a *mirrored.Error if the topic was a mirror when it was last checked.
 func (c *Configs) Mirror() error {
 	if c.log == nil {

@@ -193,6 +193,7 @@ func (j *job) run(ctx context.Context) {
 		delay := delays.Next()
 		failedAt := time.Now()
 		j.failure.Store(&failure{failedAt, err, engine.UnknownLag})
+		j.announce()
 		j.logger.Error("a persistent query has failed, and will start again", "event", "query_failed", "error", err, "in", delay.String())
 
 		j.failure.Store(&failure{failedAt, err, j.committedLag(ctx)})

@@ -28,7 +28,7 @@ func (j *job) committedLag(ctx context.Context) (lag int64) {
 		return engine.UnknownLag
 	}
 
-	topics := append(inputsOf(j.query), committed.Partitions().Topics()...) // the latter have the repartition topics
+	topics := append(InputsOf(j.query), committed.Partitions().Topics()...) // the latter have the repartition topics
 	slices.Sort(topics)
 
 	for _, topic := range slices.Compact(topics) {

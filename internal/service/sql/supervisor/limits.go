@@ -57,7 +57,7 @@ func stateLimit(ctx context.Context, cl *client.Client, q *catalog.Query) (int, 
 	internal := slices.DeleteFunc(all, func(name string) bool { return !strings.HasPrefix(name, q.Application+"-") })
 	topics := internal
 	if len(internal) == 0 {
-		topics = inputsOf(q)
+		topics = InputsOf(q)
 	}
 
 	var limits []int

@@ -65,7 +65,7 @@ func (r *rights) check(q *catalog.Query) error {
 			"Describe and DescribeConfigs on the cluster", q.Owner, r.err)
 	}
 
-	for _, topic := range inputsOf(q) {
+	for _, topic := range InputsOf(q) {
 		if err := r.require(q, auth.Read, topic); err != nil {
 			return err
 		}

@@ -36,6 +36,8 @@ type Options struct {
 	ReplicationFactor int16
 	Logger            *slog.Logger
 	Metrics           prometheus.Registerer
+	// OnChange is called when a query may have come, gone or failed. It must not wait, and may be nil.
+	OnChange func()
 }
 
 // Supervisor keeps the queries of one server running. It is safe for concurrent use.
@@ -76,10 +78,29 @@ func (s *Supervisor) StateOf(q *catalog.Query) engine.QueryState {
 	if err := s.o.Store.Mirror(); err != nil {
 		return awaitingPromotion(err)
 	}
-	if j := s.snapshot()[q.Application]; j != nil && j.query.Revision == q.Revision {
+	if j := s.jobOf(q); j != nil {
 		return j.state()
 	}
 	return engine.QueryState{State: engine.QueryRunning}
+}
+
+// DelayOf returns how long the oldest record that a materialized view has not read has waited. It is 0 for other queries.
+func (s *Supervisor) DelayOf(q *catalog.Query) time.Duration {
+	if j := s.jobOf(q); j != nil {
+		return j.view.backlog.age(time.Now())
+	}
+	return 0
+}
+
+// jobOf returns the job that runs the current revision of a query, or nil.
+func (s *Supervisor) jobOf(q *catalog.Query) *job {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if j := s.jobs[q.Application]; j != nil && j.query.Revision == q.Revision {
+		return j
+	}
+	return nil
 }
 
 func (s *Supervisor) snapshot() map[string]*job {
@@ -97,6 +118,7 @@ func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
 	running.Go(func() { s.sweepOnRequest(ctx) })
 	ended := make(chan struct{}, 1)
 	var known map[string]*catalog.Query
+	var announced *catalog.Catalog
 	for ctx.Err() == nil {
 		_, changed := e.Store.Current()
 		wasMirror := e.Store.Mirror() != nil // the catalog is complete only if it is read after the promotion
@@ -117,6 +139,11 @@ func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
 				cadence.Wake(s.sweeps)
 			}
 			known = wanted
+
+			if c != announced {
+				announced = c
+				s.announce()
+			}
 		} else {
 			changed = nil
 		}
@@ -126,6 +153,12 @@ func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
 		case <-time.After(recheckInterval):
 		case <-ctx.Done():
 		}
+	}
+}
+
+func (s *Supervisor) announce() {
+	if s.o.OnChange != nil {
+		s.o.OnChange()
 	}
 }
 

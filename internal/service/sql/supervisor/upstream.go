@@ -26,7 +26,7 @@ type revision struct {
 func (s *Supervisor) updateWriters(c *catalog.Catalog) {
 	isRead := map[string]bool{}
 	for _, q := range c.Queries {
-		for _, topic := range inputsOf(q) {
+		for _, topic := range InputsOf(q) {
 			isRead[topic] = true
 		}
 	}
@@ -58,8 +58,8 @@ func (s *Supervisor) updateWriters(c *catalog.Catalog) {
 	s.writers.Store(now)
 }
 
-// inputsOf returns nothing for a damaged plan, which must not end the server.
-func inputsOf(q *catalog.Query) (topics []string) {
+// InputsOf returns the topics that a query reads. It returns nothing for a damaged plan, which must not end the server.
+func InputsOf(q *catalog.Query) (topics []string) {
 	defer recoverPlan(new(error))
 
 	for _, source := range q.Plan.Sources() {

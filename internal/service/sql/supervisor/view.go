@@ -27,6 +27,7 @@ const (
 type viewJob struct {
 	lookups materialize.Lookups
 	report  atomic.Pointer[engine.ViewReport]
+	backlog backlog
 	// awaited is the view whose first result it waits for, or nil.
 	awaited atomic.Pointer[catalog.Query]
 }
@@ -89,6 +90,9 @@ func (j *job) watchView(ctx context.Context) {
 	for j.query.Plan.View != nil && ctx.Err() == nil {
 		if report, err := j.watcher().Report(ctx, j.query); err == nil {
 			j.view.report.Store(&report)
+			if report.Lag != engine.UnknownLag {
+				j.view.backlog.observe(report.End-report.Lag, report.End, time.Now())
+			}
 		}
 		backoff.Sleep(ctx, cadence.Stagger(reportInterval, reportInterval))
 	}

@@ -1,0 +1,61 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/reports"
+)
+
+func TestAReportIsJudgedByWhoElseSpeaksForItsJobs(t *testing.T) {
+	connector := func(state reports.State) []reports.Job {
+		return []reports.Job{{Kind: reports.Connector, Name: "c", State: state, Tasks: []int{-1, 0}}}
+	}
+	worker := func(instance string, jobs []reports.Job) reports.Report {
+		return reports.Report{Service: "connect", Instance: instance, StateTopic: "configs", Jobs: jobs}
+	}
+
+	silent := worker("node 1", connector(reports.Failed))
+	silent.Silent = true
+	silent.Unknown = "it has stopped reporting"
+
+	group := workerGroup{Slots: []workerSlot{{workerJob{"c", 0}, "a"}, {workerJob{"c", 1}, "b"}}}
+	group.Topics.Config = "configs"
+
+	for want, found := range map[string]serviceSurvey{
+		"ok connect | bad 1 of 1 connector has failed": {
+			reported: reported{current: []reports.Report{worker("a", connector(reports.Running)), worker("b", connector(reports.Failed))}},
+		},
+		"unknown connect on node 1: it has stopped reporting | unknown connector c has no current report": {
+			reported: reported{doubtful: []reports.Report{silent}},
+		},
+		"unknown connect on node 1: it has stopped reporting | ok none of 1": {
+			reported: reported{current: []reports.Report{worker("a", connector(reports.Running))}, doubtful: []reports.Report{silent}},
+		},
+		"ok connect | unknown connector c has no current report": { // it has lost its right, and its broker speaks for it
+			beside:   []serviceHealth{{Name: "connect", place: "on node 1"}},
+			reported: reported{doubtful: []reports.Report{silent}},
+		},
+		"ok connect | unknown a worker does not report on connector c": {
+			reported: reported{current: []reports.Report{worker("a", connector(reports.Running))}},
+			groups:   serviceGroups{workers: []workerGroup{group}},
+		},
+	} {
+		services := found.check(nil)[0]
+		connectors := new(Cluster).findConnectors(t.Context(), &client.Client{}, &found).check()[0]
+
+		got := fmt.Sprintf("%s %s | %s %s", services.Status, services.Detail, connectors.Status, connectors.Detail)
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestASchedulersReportSaysHowLateItIs(t *testing.T) {
+	late := []reports.Job{{State: reports.Running}, {State: reports.Failed, LagMs: 42_000}}
+	if stall, unknown := findStall(t.Context(), nil, "later", nil, late); stall.Seconds() != 42 || unknown != nil {
+		t.Errorf("got %s, %v", stall, unknown)
+	}
+}
