@@ -214,6 +214,11 @@ var suites = []suite{
 		name: "registry", folder: "broker/registry", seconds: 15, broker: givenOnKafka, klammOnly: true,
 	},
 	{
+		name: "reports", folder: "broker/reports", seconds: 240, klammOnly: true, aloneWhenLong: true,
+		needs: []*need{brokerJars},
+		long:  []string{"LIMIT=30s"},
+	},
+	{
 		name: "mirror-maker", folder: "broker/mirror-maker", seconds: 55, broker: givenBroker,
 		needs: []*need{brokerJars, toolJars, mirrorJars, kcat},
 	},
