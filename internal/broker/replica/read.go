@@ -152,7 +152,7 @@ func (p *Partition) readLog(l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, 
 		return nil
 	}
 
-	err := l.Read(&out.Data, q.Offset, limit, q.MaxBytes, q.MinOne, q.mode().As(q.Class))
+	err := q.readFrom(l, limit, &out.Data)
 	switch {
 	case err == nil:
 	case p.Log() != l: // it has just moved to another log directory
@@ -188,6 +188,22 @@ func (p *Partition) readLog(l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, 
 
 	out.setOffsets(b, tier)
 	return nil
+}
+
+// readFrom reads the query's records below limit. A reader of committed records stops where damage has left their outcome unknown.
+func (q *ReadQuery) readFrom(l *commitlog.Log, limit int64, into *commitlog.Slice) error {
+	if q.Committed {
+		switch d := l.Undecided(q.Offset, limit); {
+		case d == nil:
+		case d.From <= q.Offset:
+			into.Release()
+			return d
+		default:
+			limit = d.From
+		}
+	}
+
+	return l.Read(into, q.Offset, limit, q.MaxBytes, q.MinOne, q.mode().As(q.Class))
 }
 
 // limit returns the offset below which the reader may read.

@@ -119,6 +119,10 @@ func (l *leader) fill(b *builder, from, limit int64) error {
 		return fmt.Errorf("the log has no batch from offset %d to %d", from, limit)
 	}
 
+	if d := log.Undecided(from, b.extent.End); d != nil {
+		return fmt.Errorf("read offset %d for an upload: %w", from, d)
+	}
+
 	aborted, err := log.AbortedSpans(from, b.extent.End)
 	if err != nil {
 		return fmt.Errorf("read the aborted transactions from offset %d for an upload: %w", from, err)

@@ -195,6 +195,9 @@ func (l *Log) unitFrom(offset int64, segment int) *unit {
 	u.storedTo, u.longest = l.txns.storedTo, l.txns.longest
 	u.cleaned, u.cleanedAt, u.purged = l.compactor.cleaned.to, l.compactor.cleaned.at, l.compactor.cleaned.purges.end
 	for _, d := range l.store.damage {
+		if d.undecided > 0 {
+			u.bad = append(u.bad, d.undecidedEntry())
+		}
 		u.bad = append(u.bad, unitDamage{path.Base(d.Path), d.Position, d.Bytes, d.From, d.To, d.tail})
 	}
 	return u

@@ -159,6 +159,11 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 	}
 	o := l.opts.Load()
 
+	// An aborted record must not replace a committed one, and a committed one must not be removed as aborted.
+	if d := l.Undecided(c.segs[0].base, c.to); d != nil {
+		return nil, d
+	}
+
 	known, err := l.allProducers()
 	if err != nil {
 		return nil, err

@@ -27,6 +27,8 @@ type Damage struct {
 	// tail means that recovery found it, among records that may have been acknowledged
 	// shortly before a crash. Appends are refused then.
 	tail bool
+	// undecided is how many offsets before From belong to transactions that it may have ended; see undecided.go.
+	undecided int64
 }
 
 // Error says what is damaged, and where reading can continue.
@@ -46,6 +48,9 @@ func (d *Damage) Unwrap() error { return code.CorruptMessage }
 
 // Next returns To. Packages that do not import this one can use it to skip the damage.
 func (d *Damage) Next() int64 { return d.To }
+
+// Refusal returns the reason why the log refuses appends because of damage, or nil.
+func (l *Log) Refusal() error { return l.store.refusal(l.opts.Load()) }
 
 // Damage returns what is known to be damaged in the log, sorted by offset: what recovery found, and
 // what readers have found since.

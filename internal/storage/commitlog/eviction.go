@@ -124,7 +124,7 @@ func (l *Log) loadProducers(batches []byte, now int64) error {
 
 // loadAll is loadProducers for several entries. A repair replaces the heap's producers, so it starts over after one.
 func (l *Log) loadAll(n int, batches func(i int) []byte, now int64) error {
-	for {
+	for range 2 {
 		repairs := l.repairs
 		for i := range n {
 			if err := l.loadProducers(batches(i), now); err != nil {
@@ -134,10 +134,8 @@ func (l *Log) loadAll(n int, batches func(i int) []byte, now int64) error {
 		if l.repairs == repairs {
 			return nil
 		}
-		if l.repairs > repairs+1 {
-			return storageError(errIdleUnreadable)
-		}
 	}
+	return storageError(errIdleUnreadable)
 }
 
 var errIdleUnreadable = errors.New("the files of idle producers cannot be read, even after they were written again")

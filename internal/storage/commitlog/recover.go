@@ -338,7 +338,7 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 			if d == nil {
 				return err, nil
 			}
-			r.state.insertDamage(d)
+			r.noteDamage(d)
 			s.size, r.state.end = w.pos, w.off
 			continue
 		}
@@ -368,7 +368,7 @@ func (r *recovery) missing(to int64, reason error) {
 		d.seg = r.state.segs[n-1]
 		d.Path, d.Position = r.dir.path(d.seg.logName()), d.seg.size
 	}
-	r.state.insertDamage(d)
+	r.noteDamage(d)
 	r.state.end = to
 }
 

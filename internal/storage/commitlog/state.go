@@ -43,7 +43,14 @@ func (ls *logState) restore(u *unit, prod *producers, dir partitionDir) {
 	ls.cleaned.to, ls.cleaned.at, ls.cleaned.purges.end = u.cleaned, u.cleanedAt, u.purged
 	var bad []*Damage
 	for _, b := range u.bad {
+		if b.file == undecidedFile {
+			continue
+		}
+
 		d := &Damage{From: b.from, To: b.to, Path: dir.path(b.file), Position: b.pos, Bytes: b.bytes, tail: b.tail}
+		if d.tail {
+			d.undecided = undecidedBefore(u.bad, d.From)
+		}
 		if i := slices.IndexFunc(ls.segs, func(s *segment) bool { return s.logName() == b.file }); i >= 0 {
 			d.seg = ls.segs[i]
 		}

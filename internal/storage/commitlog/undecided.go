@@ -1,0 +1,56 @@
+package commitlog
+
+import "fmt"
+
+// Recovery rebuilds the outcome of transactions from their markers. If it finds damage while a transaction is open, the damaged
+// bytes may have been its marker. The producer's next marker then seems to end it, and may say the opposite: readers would get
+// aborted records, or silently miss committed ones. So the records from that transaction's first offset up to the damage are
+// undecided, and nobody who needs to know which records are committed gets them.
+
+// undecidedFile stands for the file in a unit's entry that says where the undecided records before some damage begin. No file has
+// that name, and the entry has no offsets and no bytes, so an older release takes it for harmless damage, and keeps it.
+const undecidedFile = "undecided"
+
+// Undecided returns an error for the first undecided records from offset from up to offset to, or nil. Its From is where they
+// begin, which may be before from, and its To is the end of the damage that follows them.
+func (l *Log) Undecided(from, to int64) *Damage {
+	if l.store.held.Load() == nil { // recovery has found no damage
+		return nil
+	}
+
+	var first *Damage
+	for _, d := range l.Damage() {
+		begins := d.From - d.undecided
+		if d.undecided == 0 || begins >= to || from >= d.From || first != nil && first.From <= begins {
+			continue
+		}
+
+		reason := fmt.Errorf("offset %d may have ended a transaction that began at offset %d; read_uncommitted reads up to it", d.From, begins)
+		first = &Damage{From: begins, To: d.To, Path: d.Path, Position: d.Position, Bytes: d.Bytes, reason: reason}
+	}
+	return first
+}
+
+// noteDamage adds damage at the end of what recovery has read so far.
+func (r *recovery) noteDamage(d *Damage) {
+	if open := r.prod.firstOpen(); d.tail && open >= 0 {
+		d.undecided = d.From - open
+	}
+	r.state.insertDamage(d)
+}
+
+// undecidedEntry returns the entry that precedes the damage's own in a unit.
+func (d *Damage) undecidedEntry() unitDamage {
+	begins := d.From - d.undecided
+	return unitDamage{file: undecidedFile, pos: d.From, from: begins, to: begins}
+}
+
+// undecidedBefore returns how many offsets before damage at an offset are undecided, according to a unit's entries.
+func undecidedBefore(entries []unitDamage, offset int64) int64 {
+	for _, e := range entries {
+		if e.file == undecidedFile && e.pos == offset {
+			return offset - e.from
+		}
+	}
+	return 0
+}
