@@ -53,6 +53,7 @@ var definitions = []Definition{
 	{Name: Certificates, Alerts: []string{"KlammCertificateEnds"}},
 	{Name: DelayTopics},
 	{Name: WALDirs, HoldsUpRestart: true},
+	{Name: DamagedRecords},
 	{Name: TieredStorage, Alerts: []string{"KlammTieredStorageFails"}},
 	{Name: Backups, Alerts: []string{"KlammBackupIsLate"}},
 	{Name: DiskLoad, Alerts: []string{"KlammDiskSaturated"}},

@@ -87,6 +87,7 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	brokers := slices.DeleteFunc(s.Answering(), func(id int32) bool { return versions[id].Err != nil })
 	running.start(func() []Result { return CheckDiskLoad(ctx, cl, brokers) })
 	running.start(func() []Result { return checkWALs(ctx, cl, brokers) })
+	running.start(func() []Result { return checkDamage(ctx, cl, brokers) })
 	running.start(func() []Result { return checkCompaction(ctx, cl, brokers) })
 	running.start(func() []Result { return s.checkCertificates(ctx, cl, brokers) })
 

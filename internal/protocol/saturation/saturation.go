@@ -1,4 +1,4 @@
-// Package saturation has what brokers tell clients about disks that limit their producers.
+// Package saturation has what brokers tell clients about disks that limit their producers, or have damaged records.
 package saturation
 
 // Dir is a log directory whose disk has held producers up for most of the last minute. The figures are of that minute.
@@ -22,4 +22,14 @@ type WALProblem struct {
 	Text string `json:"text"`
 	// Hung says that producers are waiting for the volume.
 	Hung bool `json:"hung"`
+}
+
+// DamagedLog is a replica with records that cannot be read.
+type DamagedLog struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	// From is the first offset that is known to be damaged.
+	From int64 `json:"from"`
+	// RefusesWrites says that the records may have been acknowledged shortly before a crash.
+	RefusesWrites bool `json:"refuses_writes"`
 }

@@ -60,6 +60,7 @@ const (
 	Teams         = 0x6b74 // the status of one team or of all, instead of quotas
 	StuckGroups   = 0x6b73 // which of the broker's groups are stuck, instead of the list
 	WALProblems   = 0x6b77 // what is wrong with the volumes in klamm.wal.dirs
+	DamagedLogs   = 0x6b65 // the replicas with records that cannot be read
 	Store         = 0x6b78 // a query about tiered storage
 	Points        = 0x6b7a // a query about restore points
 	Incarnation   = 0x6b7a // the restore point that the cluster comes from; no request has to ask for it
@@ -147,6 +148,8 @@ var fields = []Field{
 	{"DescribeLogDirsResponse", Services, "JSON", Unlimited},
 	{"DescribeLogDirsRequest", WALProblems, "empty", 0},
 	{"DescribeLogDirsResponse", WALProblems, "JSON", Unlimited},
+	{"DescribeLogDirsRequest", DamagedLogs, "empty", 0},
+	{"DescribeLogDirsResponse", DamagedLogs, "JSON of []saturation.DamagedLog", Unlimited},
 	{"DescribeClientQuotasRequest", Teams, "empty, or a team's name", MaxPortableBytes},
 	{"DescribeClientQuotasResponse", Teams, "JSON of team.Status", Unlimited},
 
