@@ -139,9 +139,6 @@ type Shifts struct {
 	Pairs [][2]int64 `json:"pairs"`
 }
 
-// Offsets are a group's offsets, by topic and partition.
-type Offsets map[string]map[int32]int64
-
 // Group is the record of a group. It tells the offsets that the mirror has written from those that the group has committed.
 type Group struct {
 	// Home says that the group has moved to the home.

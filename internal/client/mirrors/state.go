@@ -244,7 +244,7 @@ func (m *Stored) Shifts(id PartitionID) (records []*Shifts) {
 
 // Status returns what the service has last reported, or nil.
 func (m *Stored) Status() *Status {
-	status, _ := decode[Status](m.status) // one that cannot be read is as good as none
+	status, _ := decode[Status](expandStatus(m.status)) // one that cannot be read is as good as none
 	return status
 }
 
@@ -258,7 +258,11 @@ func (m *Stored) PutMirror(r *Mirror) statelog.Record { return encode(r, kindMir
 func (m *Stored) PutACLs(a *ACLs) statelog.Record { return encode(a, kindACLs, m.Name) }
 
 // PutStatus returns the record that stores the mirror's status.
-func (m *Stored) PutStatus(s *Status) statelog.Record { return encode(s, kindStatus, m.Name) }
+func (m *Stored) PutStatus(s *Status) statelog.Record {
+	r := encode(s, kindStatus, m.Name)
+	r.Value = compressStatus(r.Value)
+	return r
+}
 
 // PutTopic returns the record that stores a topic. As for the methods that follow, nil deletes it.
 func (m *Stored) PutTopic(name string, t *Topic) statelog.Record {

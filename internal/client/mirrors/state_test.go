@@ -1,6 +1,9 @@
 package mirrors
 
 import (
+	"fmt"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -40,7 +43,7 @@ func TestRecordsOfFormat1AreRead(t *testing.T) {
 		d.Topics[1].State != StatePromoted {
 		t.Errorf("%+v", d)
 	}
-	if m.Groups["a/b"].Sent[0]["orders"][0] != 4 || m.Shifts(PartitionID{"stock", 0})[0].Pairs[1] != [2]int64{6, 7} {
+	if !m.Groups["a/b"].Sent[0].Has(Offset{PartitionID{"orders", 0}, 4}) || m.Shifts(PartitionID{"stock", 0})[0].Pairs[1] != [2]int64{6, 7} {
 		t.Errorf("%+v", m)
 	}
 
@@ -52,6 +55,50 @@ func TestRecordsOfFormat1AreRead(t *testing.T) {
 	}
 	if len(s.mirrors) > 0 {
 		t.Errorf("after its deletion, there is %+v", s.mirrors["move"])
+	}
+}
+
+func TestOffsetsAreStoredAsTheyWereRead(t *testing.T) {
+	for _, value := range []string{
+		`1{"left":null}`,
+		`1{"left":{}}`,
+		`1{"left":{"a":{"0":1,"10":2,"2":3},"b":{"0":4}},"sent":[{"b":{"0":5}}]}`,
+	} {
+		g, err := decode[Group]([]byte(value))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if again := string(encode(g).Value); again != value || !slices.IsSortedFunc(g.Left, compareOffsets) {
+			t.Errorf("%s is read as %+v, and stored as %s", value, g, again)
+		}
+	}
+}
+
+func TestAStatusOfAnySizeFitsIntoOneWrite(t *testing.T) {
+	s := NewState()
+	load(t, s.Apply)
+	m := s.Mirror("move")
+
+	var topics []string
+	for i := range 200 {
+		topics = append(topics, fmt.Sprint("company.department.application.environment.events-", i))
+	}
+	status := &Status{At: reported}
+	for i := range 1600 {
+		status.Groups = append(status.Groups, GroupDescription{Name: fmt.Sprint("reader-", i), State: GroupReady, Topics: topics})
+	}
+
+	r := m.PutStatus(status)
+	if err := s.Apply(r.Key, r.Value); err != nil || len(r.Value) > maxWrite {
+		t.Fatal(len(r.Value), err)
+	}
+	if !reflect.DeepEqual(m.Status(), status) {
+		t.Error("the status has changed")
+	}
+
+	if err := s.Apply(r.Key, r.Value[:len(r.Value)-1]); err != nil || m.Status() != nil || m.Unreadable() {
+		t.Errorf("a damaged status is not as good as none: %v", err)
 	}
 }
 

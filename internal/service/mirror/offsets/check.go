@@ -36,7 +36,7 @@ func (m *Mover) CheckNew(ctx context.Context, plan []mirrors.Item) (notes []mirr
 		case p.err != nil:
 			notes = append(notes, uncheckedNote(name, p.err))
 		case len(p.offsets) > 0 && !p.members:
-			notes = append(notes, leftAloneNote(name, types[name], slices.Sorted(maps.Keys(p.offsets))))
+			notes = append(notes, leftAloneNote(name, types[name], p.offsets.topics()))
 		}
 	}
 	return notes

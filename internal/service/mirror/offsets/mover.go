@@ -12,8 +12,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
-
-	"github.com/twmb/franz-go/pkg/kadm"
+	"time"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
@@ -23,6 +22,11 @@ import (
 const (
 	// recordsPerWrite keeps a write to the ledger below its limit.
 	recordsPerWrite = 200
+	// groupsPerStep is how many groups Apply looks at, records and commits before it goes on. If it runs out of time, the next
+	// call then has less to do.
+	groupsPerStep = 400
+	// timePerGroup is what reading or copying a group with hundreds of offsets may take on a busy machine.
+	timePerGroup = 4 * time.Millisecond
 	// parallelCommits is how many groups commit at a time.
 	parallelCommits = 16
 )
@@ -43,6 +47,7 @@ type Mover struct {
 	Definition   *mirrors.Definition
 	Source, Home *client.Client
 
+	groups   int // in the latest lists of both clusters
 	latest   *Reading
 	failures map[string]error // of each group's latest commit
 
@@ -102,10 +107,23 @@ func (m *Mover) Read(ctx context.Context, topics map[string]*mirrors.Topic) (*Re
 		r.types[name] = g.kind()
 	}
 
-	r.source = read(ctx, m.Source, r.types, inSource, topics)
+	m.groups = len(r.types)
+
+	var reading sync.WaitGroup
+	reading.Go(func() { r.source = read(ctx, m.Source, r.types, inSource, topics) })
 	r.home = read(ctx, m.Home, r.types, atHome, topics)
+	reading.Wait()
+
 	m.latest = r
 	return r, m.noteMoves(ctx, r, records)
+}
+
+// ExtraTime returns how much longer Read or Apply may take because of the number of groups. The Mover may be nil.
+func (m *Mover) ExtraTime() time.Duration {
+	if m == nil {
+		return 0
+	}
+	return time.Duration(m.groups) * timePerGroup
 }
 
 // begin numbers a reading, and notes which records somebody else has written since the previous one.
@@ -221,9 +239,9 @@ func (m *Mover) Apply(ctx context.Context, r *Reading, toHome bool, translate Tr
 	}
 
 	from, _ := r.sides(toHome)
+	_, to := m.latest.sides(toHome)
 	failures := map[string]error{}
-	types := map[string]string{}
-	wanted := map[string]kadm.Offsets{}
+	wanted := map[string]commits{}
 	for name, p := range from {
 		if !r.follows(records[name], toHome) {
 			continue
@@ -231,13 +249,16 @@ func (m *Mover) Apply(ctx context.Context, r *Reading, toHome bool, translate Tr
 
 		offsets, err := p.translated(translate, toHome)
 		failures[name] = err
-		if len(offsets) > 0 {
-			wanted[name], types[name] = offsets, r.types[name]
+
+		// Most groups have not moved since the last copy, and need no second look.
+		copied := !unseen(records[name]) && !m.overtaken(r, name, records[name]) && to[name].has(offsets)
+		if len(offsets) > 0 && !copied {
+			wanted[name] = offsets
 		}
 	}
 
 	if len(wanted) > 0 {
-		a := &applying{Mover: m, toHome: toHome, types: types, records: records, failures: failures}
+		a := &applying{Mover: m, toHome: toHome, types: r.types, records: records, failures: failures}
 		if err := a.run(ctx, r, wanted); err != nil {
 			return err
 		}
@@ -255,32 +276,42 @@ func (m *Mover) Apply(ctx context.Context, r *Reading, toHome bool, translate Tr
 	return nil
 }
 
+// overtaken reports whether another instance has written a group's record since a reading.
+func (m *Mover) overtaken(r *Reading, name string, record *mirrors.Group) bool {
+	return r.number < m.validFrom[name] || !sameRecord(record, m.known[name])
+}
+
 // translated returns the offsets that the other cluster should have, and why some are missing.
-func (p *presence) translated(translate Translate, toHome bool) (offsets kadm.Offsets, missing error) {
+func (p *presence) translated(translate Translate, toHome bool) (offsets commits, missing error) {
 	if p.err != nil {
 		return nil, p.err
 	}
 
-	p.offsets.Each(func(o kadm.Offset) {
-		at, err := translate(mirrors.PartitionID{Topic: o.Topic, Index: o.Partition}, o.At, toHome)
+	offsets = make(commits, 0, len(p.offsets))
+	for _, c := range p.offsets {
+		at, err := translate(offsetOf(c).PartitionID, c.Offset, toHome)
 		if err == nil {
-			// The other cluster has its own epochs, and a consumer would wait for this one.
-			o.At, o.LeaderEpoch = at, -1
-			offsets.Add(o)
+			c.Offset = at
+			offsets = append(offsets, c)
 		} else if !errors.Is(err, ErrStays) {
 			missing = cmp.Or(missing, err)
 		}
-	})
+	}
 	return offsets, missing
 }
 
+// has reports whether a cluster is known to have all wanted offsets. p may be nil.
+func (p *presence) has(wanted commits) bool {
+	return p != nil && p.err == nil && len(p.lacking(wanted)) == 0
+}
+
 // lacking returns the wanted offsets that a cluster does not have.
-func (p *presence) lacking(wanted kadm.Offsets) (lacking kadm.Offsets) {
-	wanted.Each(func(o kadm.Offset) {
-		if has, ok := p.offsets.Lookup(o.Topic, o.Partition); !ok || has.At != o.At || has.Metadata != o.Metadata {
-			lacking.Add(o)
+func (p *presence) lacking(wanted commits) (lacking commits) {
+	for _, c := range wanted {
+		if has, ok := p.offsets.find(c); !ok || has.Offset != c.Offset || has.Metadata != c.Metadata {
+			lacking = append(lacking, c)
 		}
-	})
+	}
 	return lacking
 }
 
@@ -293,10 +324,26 @@ type applying struct {
 	failures map[string]error
 }
 
-func (a *applying) run(ctx context.Context, r *Reading, wanted map[string]kadm.Offsets) error {
+func (a *applying) run(ctx context.Context, r *Reading, wanted map[string]commits) error {
 	cl := a.Source
 	if a.toHome {
 		cl = a.Home
+	}
+
+	// In a random order, no group is always among those for which the time runs out.
+	for names := range slices.Chunk(slices.Collect(maps.Keys(wanted)), groupsPerStep) {
+		if err := a.step(ctx, cl, a.withNewTopics(r), names, wanted); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// step copies the wanted offsets of some groups to a cluster.
+func (a *applying) step(ctx context.Context, cl *client.Client, r *Reading, names []string, wanted map[string]commits) error {
+	types := map[string]string{}
+	for _, name := range names {
+		types[name] = a.types[name]
 	}
 
 	// The reading may be old, and a group may have moved since.
@@ -304,10 +351,9 @@ func (a *applying) run(ctx context.Context, r *Reading, wanted map[string]kadm.O
 	if err != nil {
 		return err
 	}
-	r = a.withNewTopics(r)
-	present := read(ctx, cl, a.types, listed, r.topics)
+	present := read(ctx, cl, types, listed, r.topics)
 
-	next, commits := map[string]*mirrors.Group{}, map[string]kadm.Offsets{}
+	next, due := map[string]*mirrors.Group{}, map[string]commits{}
 	for name, p := range present {
 		record := a.records[name]
 		switch lacking := p.lacking(wanted[name]); {
@@ -315,11 +361,12 @@ func (a *applying) run(ctx context.Context, r *Reading, wanted map[string]kadm.O
 			a.failures[name] = p.err
 		case p.members, !unseen(record) && p.taken(record):
 		case !unseen(record) && len(lacking) == 0:
-		case r.number < a.validFrom[name] || !sameRecord(record, a.known[name]):
+		case a.overtaken(r, name, record):
 			a.failures[name] = errRaced
 		default:
 			answered := record != nil && sameRecord(record, a.answered[name])
-			next[name], commits[name] = sending(record, answered, p.offsets, lacking), lacking
+			next[name] = sending(record, answered, p.offsets, lacking)
+			due[name] = lacking
 		}
 	}
 
@@ -328,14 +375,14 @@ func (a *applying) run(ctx context.Context, r *Reading, wanted map[string]kadm.O
 	if err != nil {
 		return err
 	}
-	for name := range commits {
+	for name := range due {
 		if raced[name] {
 			a.failures[name] = errRaced
-			delete(commits, name)
+			delete(due, name)
 		}
 	}
 
-	a.commitAll(ctx, cl, commits)
+	a.commitAll(ctx, cl, due)
 	return nil
 }
 
@@ -348,13 +395,13 @@ func (a *applying) withNewTopics(r *Reading) *Reading {
 	return extended
 }
 
-func (a *applying) commitAll(ctx context.Context, cl *client.Client, commits map[string]kadm.Offsets) {
+func (a *applying) commitAll(ctx context.Context, cl *client.Client, due map[string]commits) {
 	_, shown := a.latest.sides(a.toHome)
 
 	var mu sync.Mutex
 	var committing sync.WaitGroup
 	turns := make(chan struct{}, parallelCommits)
-	for name, offsets := range commits {
+	for name, offsets := range due {
 		if len(offsets) == 0 {
 			continue
 		}
@@ -371,15 +418,9 @@ func (a *applying) commitAll(ctx context.Context, cl *client.Client, commits map
 				a.answered[name] = a.known[name]
 			}
 			if p := shown[name]; err == nil && p != nil {
-				offsets.Each(func(o kadm.Offset) { p.set(o) })
+				p.offsets = p.offsets.with(offsets)
 			}
 		})
 	}
 	committing.Wait()
-}
-
-// set replaces an offset. Offsets.Add would keep a greater one.
-func (p *presence) set(o kadm.Offset) {
-	p.offsets.Delete(o.Topic, o.Partition)
-	p.offsets.Add(o)
 }

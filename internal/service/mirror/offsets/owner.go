@@ -1,11 +1,7 @@
 package offsets
 
 import (
-	"maps"
-	"reflect"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/statelog"
@@ -33,7 +29,7 @@ func nextRecord(r *mirrors.Group, source, home *presence, topics map[string]*mir
 			return &mirrors.Group{Home: true, Topics: reads}
 		}
 	case home.absent(), !unseen(r) && !home.members && source.taken(r):
-		return &mirrors.Group{Left: plain(home.offsets)}
+		return &mirrors.Group{Left: home.offsets.plain()}
 	}
 	return r
 }
@@ -44,7 +40,7 @@ func sameRecord(a, b *mirrors.Group) bool {
 		return a == b
 	}
 
-	equal := func(a, b mirrors.Offsets) bool { return reflect.DeepEqual(a, b) }
+	equal := func(a, b mirrors.Offsets) bool { return slices.Equal(a, b) && (a == nil) == (b == nil) }
 	return a.Home == b.Home && equal(a.Left, b.Left) && slices.EqualFunc(a.Sent, b.Sent, equal)
 }
 
@@ -55,9 +51,9 @@ func unseen(r *mirrors.Group) bool { return r != nil && r.Left == nil }
 // other one may stand for work whose results were lost, and must not be copied once the topic is.
 func Disown(m *mirrors.Stored, topic string, toHome bool) (records []statelog.Record) {
 	for name, r := range m.Groups {
-		reads := slices.AppendSeq(slices.Clone(r.Topics), maps.Keys(r.Left))
+		reads := slices.Concat(r.Topics, r.Left.Topics())
 		for _, sent := range r.Sent {
-			reads = slices.AppendSeq(reads, maps.Keys(sent))
+			reads = append(reads, sent.Topics()...)
 		}
 
 		slices.Sort(reads)
@@ -70,7 +66,7 @@ func Disown(m *mirrors.Stored, topic string, toHome bool) (records []statelog.Re
 
 // topicsOf returns the sorted topics in which a group has offsets in either cluster.
 func topicsOf(source, home *presence) []string {
-	topics := slices.AppendSeq(slices.Collect(maps.Keys(source.offsets)), maps.Keys(home.offsets))
+	topics := slices.Concat(source.offsets.topics(), home.offsets.topics())
 	slices.Sort(topics)
 	return slices.Compact(topics)
 }
@@ -84,17 +80,18 @@ func (p *presence) taken(r *mirrors.Group) bool {
 		known = append(slices.Clone(r.Sent), r.Left)
 	}
 
-	taken := p.members
-	p.offsets.Each(func(o kadm.Offset) {
-		taken = taken || !slices.ContainsFunc(known, func(offsets mirrors.Offsets) bool { return has(offsets, o) })
-	})
-	return taken
+	for _, c := range p.offsets {
+		if !slices.ContainsFunc(known, func(offsets mirrors.Offsets) bool { return offsets.Has(offsetOf(c)) }) {
+			return true
+		}
+	}
+	return p.members
 }
 
 // sending returns the record to store before a commit to a cluster that has the present offsets. answered says that the
 // record's last commit was this instance's, and has succeeded. Any other may still arrive, even if the cluster has its offsets.
-func sending(r *mirrors.Group, answered bool, present, commit kadm.Offsets) *mirrors.Group {
-	next := &mirrors.Group{Left: plain(present)}
+func sending(r *mirrors.Group, answered bool, present, commit commits) *mirrors.Group {
+	next := &mirrors.Group{Left: present.plain()}
 	if r != nil {
 		next.Home = r.Home
 		next.Sent = slices.Clone(r.Sent)
@@ -105,24 +102,7 @@ func sending(r *mirrors.Group, answered bool, present, commit kadm.Offsets) *mir
 	}
 
 	if len(commit) > 0 {
-		next.Sent = append(next.Sent, plain(commit))
+		next.Sent = append(next.Sent, commit.plain())
 	}
 	return next
-}
-
-func has(offsets mirrors.Offsets, o kadm.Offset) bool {
-	at, ok := offsets[o.Topic][o.Partition]
-	return ok && at == o.At
-}
-
-// plain never returns nil.
-func plain(offsets kadm.Offsets) mirrors.Offsets {
-	all := mirrors.Offsets{}
-	offsets.Each(func(o kadm.Offset) {
-		if all[o.Topic] == nil {
-			all[o.Topic] = map[int32]int64{}
-		}
-		all[o.Topic][o.Partition] = o.At
-	})
-	return all
 }

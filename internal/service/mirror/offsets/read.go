@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"unique"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,7 +26,7 @@ const (
 type presence struct {
 	members bool
 	// offsets has only mirrored topics.
-	offsets kadm.Offsets
+	offsets commits
 	err     error
 }
 
@@ -76,33 +77,29 @@ func read(ctx context.Context, cl *client.Client, types map[string]string, liste
 		byType[types[name]] = append(byType[types[name]], name)
 	}
 
-	readCommitted(ctx, cl, byType[typeConsumer], all)
-	readStarts(ctx, cl, byType[typeShare], all)
-
-	for _, p := range all {
-		p.offsets.KeepFunc(func(o kadm.Offset) bool { return o.At >= 0 && topics[o.Topic] != nil })
-		if errors.Is(p.err, kerr.GroupIDNotFound) {
-			p.err = nil
-		}
+	for name, c := range cl.Committed(ctx, byType[typeConsumer]) {
+		all[name].fill(c.Commits, cmp.Or(c.Err, c.PartitionErr), topics)
 	}
+	readStarts(ctx, cl, byType[typeShare], all, topics)
 	return all
+}
+
+// fill takes over a coordinator's answer, without the topics that are not mirrored.
+func (p *presence) fill(offsets commits, err error, topics map[string]*mirrors.Topic) {
+	p.offsets = slices.DeleteFunc(offsets, func(c client.Commit) bool { return c.Offset < 0 || topics[c.Topic] == nil })
+	for i, c := range p.offsets {
+		p.offsets[i].Topic = unique.Make(c.Topic).Value() // many groups read the same topics
+	}
+
+	p.err = err
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		p.err = nil
+	}
 }
 
 var errNoAnswer = errors.New("its coordinator has not answered")
 
-func readCommitted(ctx context.Context, cl *client.Client, names []string, into map[string]*presence) {
-	if len(names) == 0 {
-		return
-	}
-
-	for name, fetched := range cl.Admin.FetchManyOffsets(ctx, names...) {
-		if p := into[name]; p != nil {
-			p.offsets, p.err = fetched.Fetched.Offsets(), cmp.Or(fetched.Err, fetched.Fetched.Error())
-		}
-	}
-}
-
-func readStarts(ctx context.Context, cl *client.Client, names []string, into map[string]*presence) {
+func readStarts(ctx context.Context, cl *client.Client, names []string, into map[string]*presence, topics map[string]*mirrors.Topic) {
 	if len(names) == 0 {
 		return
 	}
@@ -116,16 +113,21 @@ func readStarts(ctx context.Context, cl *client.Client, names []string, into map
 			continue
 		}
 
-		p.err = g.Err
+		var starts commits
+		failed := g.Err
 		g.Offsets.Each(func(o kadm.ShareOffset) {
-			p.err = cmp.Or(p.err, o.Err)
-			p.offsets.Add(kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset})
+			failed = cmp.Or(failed, o.Err)
+			starts = append(starts, client.Commit{Topic: o.Topic, Partition: o.Partition, Offset: o.StartOffset})
 		})
+
+		slices.SortFunc(starts, client.Commit.Compare)
+		p.fill(starts, failed, topics)
 	}
 }
 
 // commit sets offsets of a group without members.
-func commit(ctx context.Context, cl *client.Client, name, kind string, offsets kadm.Offsets) error {
+func commit(ctx context.Context, cl *client.Client, name, kind string, wanted commits) error {
+	offsets := wanted.request()
 	if kind == typeConsumer {
 		return cl.Admin.CommitAllOffsets(ctx, name, offsets)
 	}

@@ -31,7 +31,7 @@ func (s *Steward) readGroups(ctx context.Context, v *survey) *offsets.Reading {
 		s.mover = &offsets.Mover{Ledger: s.Ledger, Definition: s.Definition, Source: v.source.Client, Home: s.Home}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, layout.Timeout+s.mover.ExtraTime())
 	defer cancel()
 
 	s.groupsTopics = maps.Clone(v.topics)
@@ -123,7 +123,7 @@ func (s *Steward) holds(cut *cutOfGroups, v *survey, toHome bool) string {
 }
 
 func (s *Steward) apply(ctx context.Context, cut *cutOfGroups, v *survey, toHome bool) {
-	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, layout.Timeout+s.mover.ExtraTime())
 	defer cancel()
 
 	_ = s.mover.Apply(ctx, cut.groups, toHome, v.translator(cut.ends)) // the groups' states show what has failed

@@ -34,7 +34,8 @@ const (
 	hurriedInterval = time.Second
 	// settingsInterval is the pause between two copies of the settings.
 	settingsInterval = 30 * time.Second
-	// roundTimeout limits a survey with all that follows from it. The status is then stored before it counts as old.
+	// roundTimeout limits a survey with all that follows from it. The status is then stored before it counts as old. Thousands of
+	// groups add time for a reading, and for a copy in each direction or a promotion's.
 	roundTimeout = 30 * time.Second
 	// patience is how long something may fail or be missing before it is reported. An election takes less.
 	patience = 10 * time.Second
@@ -126,7 +127,7 @@ func (s *Steward) runSurveys(ctx context.Context) {
 			interval = hurriedInterval
 		}
 
-		round, cancel := context.WithTimeout(ctx, roundTimeout)
+		round, cancel := context.WithTimeout(ctx, roundTimeout+3*s.mover.ExtraTime())
 		switch {
 		case time.Since(surveyed) >= interval, !maps.Equal(topics, known):
 			known, surveyed = topics, time.Now()
