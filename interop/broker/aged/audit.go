@@ -18,9 +18,8 @@ import (
 
 // audit compares a cluster with the model.
 type audit struct {
-	model       *model
-	client      *client.Client
-	groupStride int64
+	model  *model
+	client *client.Client
 }
 
 // consume makes the comparison with the model a step of its own, whose cost is counted.
@@ -35,7 +34,7 @@ func (c *cluster) compare(ctx context.Context, m *model) error {
 	}
 	defer cl.Close()
 
-	a := audit{model: m, client: cl, groupStride: c.groupStride}
+	a := audit{model: m, client: cl}
 	for _, check := range []func(context.Context) error{a.records, a.offsets, a.producers} {
 		if err := check(ctx); err != nil {
 			return err
@@ -89,10 +88,6 @@ func (a audit) offsets(ctx context.Context) error {
 	for i := range a.model.groups() {
 		group.Go(func() error {
 			name, want := a.model.group(i)
-			if i%a.groupStride != 0 {
-				want = nil
-			}
-
 			got, err := fetchOffsets(ctx, a.client.Client, name)
 			if err == nil && !maps.Equal(got, want) {
 				return fmt.Errorf("the %d offsets of group %s differ from the model's %d", len(got), name, len(want))

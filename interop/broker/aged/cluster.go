@@ -44,8 +44,6 @@ type cluster struct {
 	meter *meter
 	// service has the settings of the service on serviceHost.
 	service []string
-	// groupStride says which groups it has: those whose index is a multiple of it.
-	groupStride int64
 }
 
 // startAll starts all nodes of a new cluster, and waits until it is healthy.

@@ -28,6 +28,22 @@ func (c *cluster) partitionFiles(id int, t *topic, extension string) (paths []st
 	return paths
 }
 
+// removeCacheFiles removes the indexes, summaries and files of idle producers of the model's topics from a node.
+func (c *cluster) removeCacheFiles(id int, m *model) error {
+	for _, t := range m.all {
+		for _, path := range c.partitionFiles(id, t, "") {
+			if extension := filepath.Ext(path); extension == ".log" || extension == ".start" {
+				continue
+			}
+			if err := os.Remove(path); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
+}
+
 // countSegments returns how many segments of the model's topics all nodes have. That can be more than were planted, because a
 // node may seal a segment to get a summary.
 func (c *cluster) countSegments(m *model) (count int64) {

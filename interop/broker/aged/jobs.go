@@ -117,7 +117,7 @@ func (m *model) restoreJob() counts {
 // write-ahead logs too.
 func (m *model) mirrorJob() counts {
 	records := counts{read: 5 * m.bytes, written: 7 * m.bytes}
-	return sum(records.times(2), perMirrored.times(m.topics()), perCommit.times(m.offsets()/mirroredStride), m.allProducers())
+	return sum(records.times(2), perMirrored.times(m.topics()), perCommit.times(m.offsets()), m.allProducers())
 }
 
 // drainJob copies the replicas of one node, which may include the largest topic.

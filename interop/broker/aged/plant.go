@@ -40,6 +40,8 @@ func (r *run) plant(ctx context.Context) error {
 		r.model.bytes += written
 	}
 
+	// Nodes of 0.6 elect no leaders if all of them start with more than about 1,450 replicas each. The step rollback goes back.
+	c.Release = r.klamm
 	return c.start(ctx, c.IDs()...)
 }
 

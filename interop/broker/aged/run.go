@@ -65,7 +65,7 @@ func operate(ctx context.Context, o options, s size) (map[string]usage, error) {
 // chosenSteps returns the steps that build the cluster, and those of the others that the flags ask for.
 func (r *run) chosenSteps() (chosen []step) {
 	for _, s := range steps {
-		if s.builds || r.steps.MatchString(s.name) {
+		if (s.builds || r.steps.MatchString(s.name)) && (!s.needsEarlier || r.earlier != "") {
 			chosen = append(chosen, s)
 		}
 	}
@@ -112,7 +112,7 @@ func (r *run) take(ctx context.Context, s step) (usage, error) {
 	}
 
 	fmt.Println("ok", name, used)
-	if r.production.Release != r.klamm {
+	if r.production.Release != r.klamm || s.needsEarlier {
 		return usage{}, nil
 	}
 
@@ -130,7 +130,7 @@ func (r *run) newCluster(name string, port int) *cluster {
 	site := rig.NewSite(filepath.Join(r.dir, name), port, r.klamm, r.store())
 	site.CommandTimeout = stepTimeout
 
-	return &cluster{Site: site, meter: r.meter, groupStride: 1}
+	return &cluster{Site: site, meter: r.meter}
 }
 
 func (r *run) store() string { return filepath.Join(r.dir, "store") }

@@ -13,6 +13,8 @@ type step struct {
 
 	// builds is set if the later steps need it.
 	builds bool
+	// needsEarlier is set if it runs only with an earlier release, which has no bounds.
+	needsEarlier bool
 	// readsOnly is set if the run can go on after it has failed.
 	readsOnly bool
 	// audited is set if all records, offsets and producers are compared with the model afterward.
@@ -23,6 +25,7 @@ type step struct {
 var steps = []step{
 	{name: "create", take: (*run).create, job: (*model).createJob, builds: true},
 	{name: "plant", take: (*run).plant, job: (*model).plantJob, builds: true},
+	{name: "rollback", take: (*run).rollBack, builds: true, needsEarlier: true},
 	{name: "commit", take: (*run).commit, job: (*model).commitJob, builds: true},
 	{name: "upgrade", take: (*run).upgrade, job: (*model).upgradeJob, builds: true},
 	{name: "connect", take: (*run).connect, job: (*model).connectJob, builds: true},

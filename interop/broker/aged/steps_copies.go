@@ -13,14 +13,7 @@ import (
 	"github.com/klamm/klamm/interop/internal/rig"
 )
 
-const (
-	mirrorName = "old"
-
-	// mirroredGroups selects every tenth group. A mirror reads all offsets of its groups in both clusters every few seconds, and
-	// stores one status record that names their topics, so it is not built for a million; see docs/reference/limits.md.
-	mirroredGroups = "groups.include=reader-[0-9]*0"
-	mirroredStride = 10
-)
+const mirrorName = "old"
 
 // backUp takes the first restore point of all topics, and verifies it.
 func (r *run) backUp(ctx context.Context) error {
@@ -60,7 +53,7 @@ func (r *run) restore(ctx context.Context) error {
 	return c.awaitHealth(ctx)
 }
 
-// mirror copies all topics and some groups to a second cluster, and promotes the copy.
+// mirror copies all topics and groups to a second cluster, and promotes the copy.
 func (r *run) mirror(ctx context.Context) error {
 	c, err := r.prepareCopy(ctx, "mirrored")
 	if err != nil {
@@ -73,9 +66,8 @@ func (r *run) mirror(ctx context.Context) error {
 		return err
 	}
 
-	c.groupStride = mirroredStride
 	c.service = serviceSettings("mirror", c.MirrorSettings()...)
-	if err := errors.Join(c.WriteSource(r.production.Site, mirroredGroups), c.startAll(ctx)); err != nil {
+	if err := errors.Join(c.WriteSource(r.production.Site), c.startAll(ctx)); err != nil {
 		return err
 	}
 	if err := c.Do(ctx, patiently(rig.From("migrate.md", "mirror create", mirrorName, "--config", "old.properties"))); err != nil {
@@ -106,7 +98,7 @@ func (r *run) checkMirrored(ctx context.Context, c *cluster) error {
 	}
 
 	caughtUp := d.Offsets != nil && *d.Offsets == 0
-	if !caughtUp || int64(len(d.Topics)) < r.model.topics() || ready < r.model.groups()/mirroredStride {
+	if !caughtUp || int64(len(d.Topics)) < r.model.topics() || ready < r.model.groups() {
 		return fmt.Errorf("the mirror is %s (%s), with %d topics, and %d groups that can move", d.State, d.Reason, len(d.Topics), ready)
 	}
 

@@ -14,6 +14,27 @@ import (
 	"github.com/klamm/klamm/interop/internal/rig"
 )
 
+// rollBack installs the earlier release on one node after another, without the files that it would not have written. It reads
+// their logs once, and so the upgrade finds a cluster as that release leaves it.
+func (r *run) rollBack(ctx context.Context) error {
+	c := r.production
+	c.Release = r.earlier
+
+	for _, id := range c.IDs() {
+		if err := c.stop(ctx, id); err != nil {
+			return err
+		}
+		if err := errors.Join(removeJournal(c.DataDir(id)), c.removeCacheFiles(id, r.model)); err != nil {
+			return err
+		}
+		if err := c.start(ctx, id); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
 // upgrade installs the release under test on the nodes of an earlier one, and raises the feature levels. Without an earlier
 // release, it still restarts the nodes. Their checkpoints then cover all that was planted, and fall into no later step.
 func (r *run) upgrade(ctx context.Context) error {

@@ -22,8 +22,8 @@ func (s *Site) MirrorSettings() []string {
 	)
 }
 
-// WriteSource writes old.properties, the file of a mirror of another site with more settings, and its secret.
-func (s *Site) WriteSource(old *Site, settings ...string) error {
+// WriteSource writes old.properties, the file of a mirror of another site, and its secret.
+func (s *Site) WriteSource(old *Site) error {
 	if err := os.MkdirAll(s.Path(sourcesDir), 0o700); err != nil {
 		return err
 	}
@@ -46,6 +46,6 @@ func (s *Site) WriteSource(old *Site, settings ...string) error {
 	return errors.Join(
 		os.Link(old.Authority(), s.Path(sourcesDir, "ca.pem")),
 		s.WriteLines(filepath.Join(sourcesDir, "old"), "password="+old.AdminPassword()),
-		s.WriteLines("old.properties", append(connection, settings...)...),
+		s.WriteLines("old.properties", connection...),
 	)
 }
