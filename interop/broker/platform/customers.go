@@ -127,15 +127,23 @@ func request(ctx context.Context, a business.Access, method, url string, body []
 	if err != nil {
 		return nil, err
 	}
+
+	// On a connection that it has used before, the library might send the request twice.
+	web := &http.Client{Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}, Timeout: requestTimeout}
+	return send(ctx, web, method, url, body, &a)
+}
+
+// send returns the body of a successful response. It logs in as a user, unless that is nil.
+func send(ctx context.Context, web *http.Client, method, url string, body []byte, as *business.Access) ([]byte, error) {
 	q, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
 	q.Header.Set("Content-Type", "application/json")
-	q.SetBasicAuth(a.User, a.Password)
+	if as != nil {
+		q.SetBasicAuth(as.User, as.Password)
+	}
 
-	// On a connection that it has used before, the library might send the request twice.
-	web := &http.Client{Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}, Timeout: requestTimeout}
 	response, err := web.Do(q)
 	if err != nil {
 		return nil, err

@@ -2,7 +2,10 @@
 
 package main
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // scopeKey makes restore points cover all topics.
 const scopeKey = "klamm.backup.scope"
@@ -47,6 +50,9 @@ func (s *site) startNode(id int) error {
 
 // configureNode writes a node's configuration, with the site's current services.
 func (s *site) configureNode(id int) error {
-	own := []string{"admin.listener=", scopeKey + "=all"}
+	own := []string{"admin.listener=" + s.adminAddress(id), scopeKey + "=all"}
 	return s.WriteConfig(id, slices.Concat(own, quickNodes, s.serviceSettings(id))...)
 }
+
+// adminAddress returns where a node serves its metrics. The services have the ports below.
+func (s *site) adminAddress(id int) string { return fmt.Sprint("127.0.0.1:", s.Port+30+id) }

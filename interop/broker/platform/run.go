@@ -120,9 +120,12 @@ func (r *run) take(ctx context.Context, s step) error {
 		return fmt.Errorf("after %s, the answers are not the model's, and health says: %w", s.name, said)
 	}
 
+	lagErr := r.awaitLag(ctx)
+	rig.Report(s.name+"/lag", lagErr)
+
 	healthErr := r.awaitWell(ctx, r.site)
 	rig.Report(s.name+"/health", healthErr)
-	if stepErr == nil && healthErr == nil {
+	if stepErr == nil && lagErr == nil && healthErr == nil {
 		fmt.Printf("ok %s %.1f s, %d orders so far\n", s.name, time.Since(began).Seconds(), len(r.model.all()))
 	}
 
