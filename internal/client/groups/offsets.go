@@ -175,8 +175,8 @@ type firstRecords map[Partition][]firstRecord
 
 // from returns the first of the records at or after an offset.
 func (f firstRecords) from(p Partition, offset int64) (firstRecord, bool) {
-	i := slices.IndexFunc(f[p], func(r firstRecord) bool { return r.offset >= offset })
-	if i < 0 {
+	i, _ := slices.BinarySearchFunc(f[p], offset, func(r firstRecord, offset int64) int { return cmp.Compare(r.offset, offset) })
+	if i == len(f[p]) {
 		return firstRecord{}, false
 	}
 
