@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -20,9 +22,11 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/explain"
 	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/kafka/sharemember"
+	"github.com/klamm/klamm/internal/protocol/stuck"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/testing/testcluster"
 )
@@ -48,7 +52,10 @@ func onThreeNodes(t *testing.T, replicas int16, test func(f fixture)) {
 
 func (f fixture) connect(options ...kgo.Opt) *client.Client {
 	cl := f.cluster.Client(f, append(options, records.FixedPartitioner())...)
-	return &client.Client{Client: cl, Admin: kadm.NewClient(cl), Timeout: 30 * time.Second, Now: time.Now}
+	config, err := client.NewConfig(nil, nil)
+	f.must(err)
+
+	return &client.Client{Client: cl, Config: config, Admin: kadm.NewClient(cl), Timeout: 30 * time.Second, Now: time.Now}
 }
 
 func (f fixture) must(errs ...error) {
@@ -132,6 +139,17 @@ func (f fixture) expectHealth(cl *client.Client, want ...string) {
 	}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		f.Errorf("health says %q, want %q", got, want)
+	}
+}
+
+// expectCheck takes the status and the detail of a check of the nodes, none of which may fail.
+func (f fixture) expectCheck(cl *client.Client, check, want string) {
+	f.Helper()
+
+	report, err := health.Check(f.Context(), cl, health.Options{})
+	f.must(err, report.Err())
+	if !slices.ContainsFunc(report, func(r health.Result) bool { return r.Check == check && r.Status+": "+r.Detail == want }) {
+		f.Errorf("%s is not %q in %+v", check, want, report)
 	}
 }
 
@@ -349,6 +367,66 @@ func TestQueuesHaveTheirJobsCountedWithAndWithoutWorkers(t *testing.T) {
 	})
 }
 
+func TestAShareGroupThatKeepsFailingOnARecordIsStuck(t *testing.T) {
+	onThreeNodes(t, 3, func(f fixture) {
+		_, err := queues.Create(f.Context(), f.cl, "q", queues.Spec{Group: map[string]string{queues.KeyAttempts: "10"}})
+		f.must(err)
+		f.cluster.InSync(f, "q")
+		f.produce(f.cl, "q", 0, 1)
+
+		// The worker releases the job twice, and then holds it.
+		delivered, done := make(chan struct{}), make(chan struct{})
+		var working sync.WaitGroup
+		working.Go(func() {
+			_, err := queues.Work(f.Context(), f.connect(sharemember.ClientOption()), "q", queues.WorkOptions{
+				Parallel: 1,
+				Limit:    stuck.ManyDeliveries,
+				Note:     f.Logf,
+				Handle: func(*kgo.Record) (sharemember.Verdict, error) {
+					delivered <- struct{}{}
+					<-done
+					return sharemember.Release, nil
+				},
+			})
+			if err != nil {
+				f.Error(err)
+			}
+		})
+
+		for delivery := 1; delivery <= stuck.ManyDeliveries; delivery++ {
+			<-delivered
+			f.expectSeries("klamm_queue_running_jobs", map[string]float64{"q": 1})
+			if delivery < stuck.ManyDeliveries {
+				f.expectHealth(f.cl)
+			} else {
+				f.expectHealth(f.cl, "warning: group q is stuck")
+			}
+			done <- struct{}{}
+		}
+		working.Wait()
+	})
+}
+
+func TestAGroupBehindALongTransactionIsNotBlamed(t *testing.T) {
+	onThreeNodes(t, 3, func(f fixture) {
+		f.produce(f.cl, "t", 0, 1)
+		member := f.connect(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		f.must(member.CommitRecords(f.Context(), member.PollFetches(f.Context()).Records()...))
+
+		producer := f.connect(kgo.TransactionalID("p"), kgo.TransactionTimeout(10*time.Minute))
+		f.must(producer.BeginTransaction())
+		f.produce(producer, "t", 0, 5)
+		time.Sleep(5 * time.Minute)
+
+		report, err := groups.AskStuck(f.Context(), f.cl)
+		if err != nil || report.Held.Count != 1 {
+			f.Errorf("the report is %+v, %v", report, err)
+		}
+		f.expectLag(5)
+		f.expectHealth(f.cl)
+	})
+}
+
 func TestAReportHasOnlyWhatItsReaderMayDescribe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := fixture{T: t, cluster: testcluster.Start(t, 1,
@@ -378,10 +456,15 @@ func TestAReportHasOnlyWhatItsReaderMayDescribe(t *testing.T) {
 
 		alice := as("alice")
 		f.expectHealth(alice)
+		f.expectCheck(alice, health.Compaction, "unknown: broker 1 has not reported it: CLUSTER_AUTHORIZATION_FAILED")
+
 		allow(kadm.NewACLs().Groups("hers"))
 		f.expectHealth(alice)
 		allow(kadm.NewACLs().Clusters())
 		f.expectHealth(alice, "unknown: this user may not describe 2 groups in full")
+		f.expectCheck(alice, health.Offline, "unknown: none of 0, without 2 topics that this user may not describe")
+		f.expectCheck(f.cl, health.Offline, "ok: none of 2")
+
 		allow(kadm.NewACLs().Topics("t"))
 		f.expectHealth(alice, "warning: group hers (no members) is stuck; this user may not describe 1 group in full")
 	})

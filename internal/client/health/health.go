@@ -77,6 +77,9 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 		running.start(func() []Result { return s.checkDelayTopics(ctx, cl, read) })
 	}
 
+	var hiddenTopics int
+	running.checks.Go(func() { hiddenTopics = s.countHiddenTopics(ctx, cl) })
+
 	minISRs, copies := topicSettings(ctx, cl, s.Topics)
 	if !restoring {
 		running.start(func() []Result { return s.checkMirrors(ctx, cl, copies) })
@@ -96,7 +99,7 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	report := slices.Concat(s.checks(versions, minISRs, dirs, o.MinFree), s.checkBalancer(cl.Now()), backups, running.wait())
 	slices.SortStableFunc(report, func(x, y Result) int { return position(x.Check) - position(y.Check) })
 
-	return s.findings(report, versions, minISRs), nil
+	return s.findings(report.withHiddenTopics(hiddenTopics), versions, minISRs), nil
 }
 
 // runningChecks collects the results of checks that run at the same time.
