@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// healthInterval is the pause after a check that has passed, and recheckInterval the pause after one that has failed.
+	// healthInterval is how often a healthy service is checked, and recheckInterval the pause after a check that has failed.
 	healthInterval  = 5 * time.Second
 	recheckInterval = time.Second
 	// healthTimeout limits a whole check.
@@ -94,7 +94,8 @@ func (m *Monitor) Run(ctx context.Context) {
 	close(m.checked)
 
 	for {
-		pause := healthInterval
+		// The services of a process check at the same instants, so that their heartbeats share a wake-up and a disk write.
+		pause := cadence.Until(healthInterval)
 		if m.Problem() != nil {
 			pause = recheckInterval
 		}
