@@ -22,6 +22,7 @@ acls:
   - {principal: scheduler, operations: [write, describe-configs], resources: "topic:shop.jobs"}
   - {principal: scheduler, operations: read, resources: "group:klamm-scheduler-*"}
   - {principal: scheduler, operations: write, resources: "txn:klamm-scheduler-*"}
+  - {principal: scheduler, operations: [create, write], resources: "topic:_klamm_reports"}
 
   - {principal: shop, operations: write, resources: "topic:receipts"}
 
