@@ -131,6 +131,7 @@ type auditedCall struct {
 func (a *auditor) begin(c *rpc.Call, before changes.Cluster, request wire.Message) auditedCall {
 	caller := audit.Caller{
 		Principal: c.Conn.Principal.String(),
+		Person:    c.Conn.Login.Person(),
 		Remote:    fmt.Sprint(c.Conn.Remote),
 		ClientID:  strings.Clone(c.Header.ClientID),
 	}

@@ -90,6 +90,7 @@ func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.Metad
 func identityOf(conn *rpc.Conn, image *metadata.Image) auth.Identity {
 	subject := conn.Subject()
 	who := auth.Identity{Principal: subject.String(), Groups: subject.Groups, Address: acl.AddressOf(conn.Remote)}
+	who.Person = conn.Login.Person()
 	for _, t := range team.Of(image, subject) {
 		who.Teams = append(who.Teams, t.Name)
 	}

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -43,9 +44,13 @@ func (p permissions) allowed(c *rpc.Call, op auth.Operation, resource auth.Resou
 // refused notes that somebody was not allowed to do op to a resource.
 func (p permissions) refused(conn *rpc.Conn, api int16, op auth.Operation, resource auth.ResourceType, name string) {
 	known, _ := wire.APIOf(api)
-	p.audit.Warn("refused a request", "event", "audit_refused",
-		"principal", conn.Principal.String(), "remote", fmt.Sprint(conn.Remote), "api", known.Name,
-		"operation", op.String(), "resource", resource.String(), "name", name, "outcome", "denied")
+	audit.Log{Logger: p.audit}.Refusal(audit.Refusal{
+		Caller:    audit.Caller{Principal: conn.Principal.String(), Person: conn.Login.Person(), Remote: fmt.Sprint(conn.Remote)},
+		API:       known.Name,
+		Operation: op,
+		Resource:  resource,
+		Name:      name,
+	})
 }
 
 // isNode reports whether the caller is another node of the cluster, which may do ClusterAction. Nobody else may fetch as a

@@ -112,3 +112,44 @@ func TestEachObjectOfARequestHasItsOwnOutcome(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestOffsetsOfManyTopicsShareEntriesThatLeaveNothingOut(t *testing.T) {
+	for topics, want := range map[int]int{maxSeparateTopics: maxSeparateTopics, 200: 5} {
+		request, response := &wire.OffsetCommitRequest{GroupId: "billing"}, new(wire.OffsetCommitResponse)
+		for i := range topics {
+			name, failure := fmt.Sprint("topic-", i), code.None
+			if i == 3 {
+				failure = code.TopicAuthorizationFailed
+			}
+
+			request.Topics = append(request.Topics, wire.OffsetCommitRequestOffsetCommitRequestTopic{
+				Name: name, Partitions: []committedOffset{{CommittedOffset: int64(i)}},
+			})
+			response.Topics = append(response.Topics, wire.OffsetCommitResponseOffsetCommitResponseTopic{
+				Name:       name,
+				Partitions: []wire.OffsetCommitResponseOffsetCommitResponsePartition{{ErrorCode: int16(failure)}},
+			})
+		}
+
+		entries := entriesOf(Cluster{}, request, response)
+		outcomes := map[string]audit.Outcome{}
+		for _, e := range entries {
+			if e.Name != "billing" || len(e.Detail) > audit.MaxTextBytes {
+				t.Errorf("the entry for %s has %d bytes", e.Name, len(e.Detail))
+			}
+			for detail := range strings.SplitSeq(e.Detail, "; ") {
+				outcomes[detail] = e.Outcome
+			}
+		}
+
+		if len(entries) != want {
+			t.Errorf("%d topics have %d entries, want %d", topics, len(entries), want)
+		}
+		for i := range topics {
+			got := outcomes[fmt.Sprintf("set offsets of topic-%d to 0:%[1]d", i)]
+			if i == 3 && got != audit.Denied || i != 3 && got != audit.Done {
+				t.Errorf("topic %d of %d has the outcome %q", i, topics, got)
+			}
+		}
+	}
+}

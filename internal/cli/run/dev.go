@@ -23,6 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/process/logging"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/services"
@@ -213,7 +214,7 @@ func (d *dev) logs(level slog.Level) (h slog.Handler, end func(), err error) {
 	o := &slog.HandlerOptions{Level: level}
 	switch {
 	case !d.interactive:
-		return logging.NewJSONHandler(d.app.Err, o), func() {}, nil
+		return audit.Always(logging.NewJSONHandler(d.app.Err, o)), func() {}, nil
 	case d.ephemeral:
 		return slog.NewTextHandler(d.app.Err, &slog.HandlerOptions{Level: max(level, slog.LevelWarn)}), func() {}, nil
 	}
@@ -224,7 +225,7 @@ func (d *dev) logs(level slog.Level) (h slog.Handler, end func(), err error) {
 	if err != nil {
 		return nil, nil, &failure.Error{Code: failure.CodeStart, What: "could not open the log file", Why: err.Error(), Try: "klamm dev --data-dir ANOTHER"}
 	}
-	return logging.NewJSONHandler(file, o), func() { _ = file.Close() }, nil
+	return audit.Always(logging.NewJSONHandler(file, o)), func() { _ = file.Close() }, nil
 }
 
 // clientAddr returns the address to show: the host that was asked for, with the port that was bound.

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/process/logging"
 )
 
@@ -87,7 +88,7 @@ func Server(a *app.App) *cobra.Command {
 func serverLogger(a *app.App, level slog.Level) *slog.Logger {
 	o := &slog.HandlerOptions{Level: level}
 	if app.IsTerminal(a.Err) {
-		return slog.New(slog.NewTextHandler(a.Err, o))
+		return slog.New(audit.Always(slog.NewTextHandler(a.Err, o)))
 	}
-	return slog.New(logging.NewJSONHandler(a.Err, o))
+	return slog.New(audit.Always(logging.NewJSONHandler(a.Err, o)))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/process/httpserver"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/sasl"
@@ -95,10 +96,13 @@ func (a access) Refuse(w http.ResponseWriter, r *http.Request, who auth.Subject)
 		return
 	}
 	op := operation(r)
-	a.audit.Warn("refused a request", "event", "audit_refused",
-		"principal", who.String(), "remote", httpserver.RemoteAddr(r).IP.String(),
-		"api", r.URL.Path, "operation", op.String(), "resource", auth.Cluster.String(), "name", auth.ClusterName,
-		"outcome", "denied")
+	audit.Log{Logger: a.audit}.Refusal(audit.Refusal{
+		Caller:    audit.Caller{Principal: who.String(), Remote: httpserver.RemoteAddr(r).IP.String()},
+		API:       r.URL.Path,
+		Operation: op,
+		Resource:  auth.Cluster,
+		Name:      auth.ClusterName,
+	})
 	text := fmt.Sprintf("%s may not see this page; allow it with klamm acl grant %s %s cluster", who, who.Name, op)
 	http.Error(w, text, http.StatusForbidden)
 }

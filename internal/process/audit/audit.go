@@ -10,8 +10,11 @@ import (
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
-// maxTextBytes limits each text that a client chooses.
-const maxTextBytes = 2000
+// MaxTextBytes limits each text that a client chooses.
+const MaxTextBytes = 2000
+
+// LoggerName is the attribute logger of all entries.
+const LoggerName = "klamm.audit"
 
 // Outcome is how a request has ended.
 type Outcome string
@@ -30,6 +33,8 @@ const (
 type Caller struct {
 	// Principal is as ACLs name it. Empty means User:ANONYMOUS.
 	Principal string
+	// Person is the name that a login provider has for the user, if that is not the principal's. It may be empty.
+	Person string
 	// Remote is the address of the connection.
 	Remote string
 	// ClientID and ForwardedFor are what the caller says about itself. They may be empty.
@@ -43,6 +48,13 @@ func CallerOf(r *http.Request) Caller {
 		ClientID:     r.UserAgent(),
 		ForwardedFor: strings.Join(r.Header.Values("X-Forwarded-For"), ", "),
 	}
+}
+
+func (c Caller) appendPerson(args []any) []any {
+	if c.Person == "" {
+		return args
+	}
+	return append(args, "person", shorten(c.Person))
 }
 
 // Entry is one line of the audit log. No field may hold a secret.
@@ -75,6 +87,16 @@ func (e *Entry) SetStatus(status int) {
 	}
 }
 
+// Refusal is a right that a request to a node has lacked.
+type Refusal struct {
+	Caller
+	// API is the request or the path.
+	API       string
+	Operation auth.Operation
+	Resource  auth.ResourceType
+	Name      string
+}
+
 // Log is the audit log. The zero value discards everything.
 type Log struct {
 	// Logger receives the entries.
@@ -86,7 +108,7 @@ func OfService(logger *slog.Logger) Log {
 	if logger == nil {
 		return Log{}
 	}
-	return Log{logger.With("logger", "klamm.audit")}
+	return Log{logger.With("logger", LoggerName)}
 }
 
 // Change logs a request for a change.
@@ -94,6 +116,19 @@ func (l Log) Change(e Entry) { l.write("a change was requested", e, "event", "au
 
 // Access logs a login, a logout or an export.
 func (l Log) Access(e Entry) { l.write("access was requested", e, "event", "audit_access") }
+
+// Refusal logs a right that was lacking.
+func (l Log) Refusal(r Refusal) {
+	if l.Logger == nil {
+		return
+	}
+
+	args := []any{
+		"event", "audit_refused", "principal", r.Principal, "remote", r.Remote, "api", r.API,
+		"operation", r.Operation.String(), "resource", r.Resource.String(), "name", r.Name, "outcome", string(Denied),
+	}
+	l.Logger.Warn("refused a request", r.appendPerson(args)...)
+}
 
 func (l Log) write(message string, e Entry, args ...any) {
 	if l.Logger == nil {
@@ -116,6 +151,7 @@ func (l Log) write(message string, e Entry, args ...any) {
 	args = append(args, "principal", shorten(cmp.Or(e.Principal, auth.Anonymous.String())), "remote", e.Remote,
 		"client_id", shorten(e.ClientID), "api", e.API, "names", names, "error", failure,
 		"resource", e.Resource, "name", shorten(e.Name), "detail", shorten(e.Detail), "outcome", string(e.Outcome))
+	args = e.appendPerson(args)
 	if e.ForwardedFor != "" {
 		args = append(args, "forwarded_for", shorten(e.ForwardedFor))
 	}
@@ -125,8 +161,8 @@ func (l Log) write(message string, e Entry, args ...any) {
 
 // shorten returns a copy, because a handler may keep the text after its request's memory is reused.
 func shorten(text string) string {
-	if len(text) > maxTextBytes {
-		return strings.ToValidUTF8(text[:maxTextBytes], "") + "…"
+	if len(text) > MaxTextBytes {
+		return strings.ToValidUTF8(text[:MaxTextBytes], "") + "…"
 	}
 	return strings.Clone(text)
 }

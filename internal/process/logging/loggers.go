@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+
+	"github.com/klamm/klamm/internal/process/audit"
 )
 
 // levels are Kafka's names for log levels, with the levels that they stand for. The least verbose comes first.
@@ -25,9 +27,6 @@ const Root = "root"
 
 // prefix turns the name of a component into the name of its logger.
 const prefix = "klamm."
-
-// auditComponent writes the audit log. An operator who makes root quieter does not mean to turn that off.
-const auditComponent = "audit"
 
 // Level is the name of a logger with its effective level, such as INFO.
 type Level struct{ Name, Level string }
@@ -48,34 +47,40 @@ type logger struct {
 	logger *slog.Logger
 	level  slog.LevelVar // the level in effect
 	own    bool          // the level was set for this logger, and not for root
-	// quietest is the highest level that it inherits from root.
+	// quietest is the highest level that it can have. No change of a level turns the audit log off.
 	quietest slog.Level
 }
 
 // New returns a logger for each component, writing to h. The level of root is that of h, or INFO if h takes nothing,
 // since the buffer still does.
 func New(h slog.Handler, components ...string) *Loggers {
-	l := &Loggers{ring: &logRing{}, all: make(map[string]*logger, len(components)), root: slog.LevelInfo}
-	for _, n := range levels {
-		if h.Enabled(context.Background(), n.level) {
-			l.root = n.level
-		}
-	}
+	l := &Loggers{ring: &logRing{}, all: make(map[string]*logger, len(components)), root: levelOf(h)}
 	repeats := newRepeats()
 	ring := NewJSONHandler(l.ring, &slog.HandlerOptions{Level: slog.LevelDebug - 4})
 	for _, component := range components {
 		name := prefix + component
 		l.names = append(l.names, name)
 		one := &logger{quietest: levels[0].level}
-		if component == auditComponent {
-			one.quietest = max(l.root, slog.LevelInfo)
+		if name == audit.LoggerName {
+			one.quietest = max(levelOf(h.WithAttrs([]slog.Attr{slog.String("logger", name)})), slog.LevelInfo)
 		}
-		one.level.Set(l.root)
+		one.level.Set(min(l.root, one.quietest))
 		both := &logHandler{level: &one.level, given: h, ring: ring, repeats: repeats}
 		one.logger = slog.New(both.WithAttrs([]slog.Attr{slog.String("logger", name)}))
 		l.all[name] = one
 	}
 	return l
+}
+
+// levelOf returns the lowest level that a handler takes, or INFO if it takes nothing.
+func levelOf(h slog.Handler) slog.Level {
+	lowest := slog.LevelInfo
+	for _, n := range levels {
+		if h.Enabled(context.Background(), n.level) {
+			lowest = n.level
+		}
+	}
+	return lowest
 }
 
 // Logger returns the logger of a component that was passed to New.
@@ -116,10 +121,7 @@ func (l *Loggers) Set(name, level string) {
 	}
 	if one := l.all[name]; one != nil {
 		one.own = level != ""
-		if !one.own {
-			to = min(to, one.quietest)
-		}
-		one.level.Set(to)
+		one.level.Set(min(to, one.quietest))
 	}
 }
 

@@ -17,6 +17,8 @@ type Right struct {
 type Identity struct {
 	// Principal is as ACLs name it, such as User:alice.
 	Principal string `json:"principal"`
+	// Person is the name that its token has for the user, if that is not the principal's. It is only for display.
+	Person string `json:"person,omitempty"`
 	// Address is where the client connects from, or zero if that is unknown.
 	Address netip.Addr `json:"address,omitzero"`
 	// Groups are those that its token names.

@@ -26,16 +26,25 @@ type Exchange struct {
 	early   bool      // not all users were known when the login began
 	failed  error
 
-	groups atomic.Pointer[[]string] // of who
+	latest atomic.Pointer[Identity] // who, for other goroutines
 }
 
-// Groups returns the groups of the latest login. Unlike the other methods, it is safe for concurrent use.
+// Groups returns the groups of the latest login. Unlike most methods, it is safe for concurrent use.
 func (e *Exchange) Groups() []string {
-	if groups := e.groups.Load(); groups != nil {
-		return *groups
+	if who := e.latest.Load(); who != nil {
+		return who.Groups
 	}
 
 	return nil
+}
+
+// Person returns Identity.Person of the latest login. It is safe for concurrent use, and e may be nil.
+func (e *Exchange) Person() string {
+	if e == nil || e.latest.Load() == nil {
+		return ""
+	}
+
+	return e.latest.Load().Person
 }
 
 // Identity returns who has logged in, or nil.
@@ -142,7 +151,7 @@ func (e *Exchange) Token(token []byte, now time.Time) (reply []byte, left time.D
 		return reply, 0, nil
 	}
 	e.who, e.machine, e.ends = who, nil, time.Time{}
-	e.groups.Store(&who.Groups)
+	e.latest.Store(who)
 	most := e.l.o.MaxSession[e.name]
 	if most == 0 && who.Expires.IsZero() {
 		return reply, 0, nil

@@ -74,10 +74,26 @@ func (k *keyring) check(text string, now time.Time) (*Identity, error) {
 	}
 	who := user(name)
 	who.Expires = claims.Expiry.Time()
+	if person := personOf(all); person != name {
+		who.Person = person
+	}
 	if who.Groups, err = groupsOf(all, k.o.Groups); err != nil {
 		return nil, err
 	}
 	return who, nil
+}
+
+// maxPersonBytes is more than any address or name needs. Each connection keeps one.
+const maxPersonBytes = 256
+
+// personOf returns what people call the user of a token, or "". Providers often make the subject a random id.
+func personOf(claims map[string]any) string {
+	for _, claim := range []string{"preferred_username", "email", "upn", "name"} {
+		if name, _ := claims[claim].(string); name != "" && len(name) <= maxPersonBytes {
+			return name
+		}
+	}
+	return ""
 }
 
 // signer returns the known key that has signed a token.

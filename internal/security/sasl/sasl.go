@@ -17,6 +17,8 @@ const Plain = "PLAIN"
 // Identity is who has authenticated.
 type Identity struct {
 	Principal auth.Principal
+	// Person is the name that an OAuth token has for its user, if that is not the principal's. It is only for display.
+	Person string
 	// Groups are those that an OAuth token names, sorted.
 	Groups []string
 	// Expires is when the credential ends, in case it does; a connection does not outlive it.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 const (
@@ -29,11 +30,12 @@ type Caller struct {
 	logins    *Logins
 	mechanism sasl.Mechanism
 	expires   time.Time
-	principal atomic.Pointer[string] // of a token, once a broker has named it
+	identity  atomic.Pointer[auth.Identity] // of a token, once a broker has named it
 
 	mu         sync.Mutex           // guards what follows
 	tried      map[configRight]bool // the answers of tryConfigRight
 	operations map[string]int32     // by topic, a bit for each kmsg.ACLOperation
+	hidden     map[string]bool      // by topic, whether the user may not describe it
 }
 
 // Allowed reports for each topic whether the cluster's ACLs allow the operation on it. The topics need not exist, but their names

@@ -6,21 +6,43 @@ import (
 
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/process/audit"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // UnknownBearer stands for the owner of a token if no broker says who that is. Apache Kafka never does.
 const UnknownBearer = "(bearer token)"
 
-// Principal returns the caller as ACLs name it, or "" for a nil Caller. For a token it asks a broker, even if ctx has ended:
-// hanging up must not hide who has made a change.
+// Identify sets the principal and the person of a caller in the audit log. A nil Caller has neither. For a token it asks a
+// broker, even if ctx has ended: hanging up must not hide who has made a change.
+func (c *Caller) Identify(ctx context.Context, who *audit.Caller) {
+	switch {
+	case c == nil:
+	case c.Name != "":
+		who.Principal = "User:" + c.Name
+	default:
+		bearer := c.bearer(ctx)
+		who.Principal = bearer.Principal
+		who.Person = bearer.Person
+	}
+}
+
+// Principal returns the caller as ACLs name it, or "" for a nil Caller.
 func (c *Caller) Principal(ctx context.Context) string {
-	if c == nil {
-		return ""
-	}
-	if c.Name != "" {
-		return "User:" + c.Name
-	}
-	if known := c.principal.Load(); known != nil {
+	var who audit.Caller
+	c.Identify(ctx, &who)
+	return who.Principal
+}
+
+// Audited returns who makes a request, for the audit log.
+func (c *Caller) Audited(r *http.Request) audit.Caller {
+	who := audit.CallerOf(r)
+	c.Identify(r.Context(), &who)
+	return who
+}
+
+// bearer returns whose the caller's token is.
+func (c *Caller) bearer(ctx context.Context) auth.Identity {
+	if known := c.identity.Load(); known != nil {
 		return *known
 	}
 
@@ -29,22 +51,15 @@ func (c *Caller) Principal(ctx context.Context) string {
 
 	cl, err := c.Client.Connect(ctx)
 	if err != nil {
-		return UnknownBearer
+		return auth.Identity{Principal: UnknownBearer}
 	}
 	defer cl.Close()
 
 	who, err := acls.Identify(ctx, cl)
 	if err != nil || who.Principal == "" {
-		return UnknownBearer
+		return auth.Identity{Principal: UnknownBearer}
 	}
 
-	c.principal.Store(&who.Principal)
-	return who.Principal
-}
-
-// Audited returns who makes a request, for the audit log.
-func (c *Caller) Audited(r *http.Request) audit.Caller {
-	caller := audit.CallerOf(r)
-	caller.Principal = c.Principal(r.Context())
-	return caller
+	c.identity.Store(&who)
+	return who
 }

@@ -61,7 +61,7 @@ func (s *Service) open(ctx context.Context, authenticate authenticator) (*engine
 	session := s.engine().NewSession(engine.NewCluster(c.client, registry))
 	session.Connect = engine.Connect{URL: s.o.ConnectURL, Client: c.web}
 	session.OnChange = func(ctx context.Context, e audit.Entry) {
-		e.Principal = login.Principal(ctx)
+		login.Identify(ctx, &e.Caller)
 		audit.OfService(s.env.Logger).Change(e)
 	}
 
