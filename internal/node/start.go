@@ -131,6 +131,7 @@ func (n *instance) registerBroker(ctx context.Context) error {
 	if err := n.broker.RecordStart(); err != nil {
 		return err
 	}
+	n.data.tiers.CompareStores(ctx, n.broker.NoteStore)
 	if err := n.broker.Register(ctx); err != nil {
 		return orInterrupted(ctx, err)
 	}

@@ -44,7 +44,7 @@ func (w *writer) round(ctx context.Context) error {
 // active one with a store that has the lowest id. Controllers need no store, so they cannot do it. self has a store.
 func Keeper(image *metadata.Image, self int32) int32 {
 	for _, b := range image.Brokers() {
-		if b.Active() && (b.ID == self || b.HasStore()) {
+		if b.Active() && (b.ID == self && !b.StoreDiffers() || b.HasStore()) {
 			return b.ID
 		}
 	}

@@ -205,7 +205,13 @@ func TestAPointWithoutAnOfflinePartitionSaysSo(t *testing.T) {
 func TestNoPointIsCompleteIfTheBrokersHaveDifferentStores(t *testing.T) {
 	w := start(t, 2)
 	w.Stop(2)
-	w.Store = newStore()
+
+	// An old copy has the other broker's marks, so the brokers do not notice that their stores differ.
+	old := newStore()
+	for key, data := range w.store.objects() {
+		old.set(key, data)
+	}
+	w.Store = old
 	w.Start(2)
 	w.CreateTopic(t, "events", 2, 1)
 	w.write("events", 0, "one")

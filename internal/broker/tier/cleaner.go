@@ -70,7 +70,7 @@ func (c *cleaner) run(ctx context.Context) {
 // round works on this broker's share of the abandoned entries, and reports whether any are left.
 func (c *cleaner) round(ctx context.Context) bool {
 	image := c.engine.view.Load().image
-	brokers := slices.DeleteFunc(image.Brokers(), func(b *metadata.Broker) bool { return !b.Active() })
+	brokers := slices.DeleteFunc(image.Brokers(), func(b *metadata.Broker) bool { return !b.Active() || b.StoreDiffers() })
 	last := c.emptied
 	c.emptied = map[metadata.PartitionID]time.Time{}
 

@@ -114,7 +114,7 @@ func New(cfg Config) *Engine {
 	}
 	e.reader = newReader(e)
 	e.cleaner = newCleaner(e)
-	e.marker = &marker{engine: e}
+	e.marker = newMarker(e)
 	e.owners = &owners{engine: e}
 	e.watches = watches{turn: make(chan struct{}, 1), all: map[watchKey]*watch{}}
 	e.purges = purges{turn: make(chan struct{}, 1), marked: map[points.UUID]bool{}}
@@ -141,6 +141,9 @@ func (e *Engine) Observe(delta *metadata.Delta, image *metadata.Image) {
 		cadence.Wake(e.wake)
 	}
 	e.cleaner.observe(delta, image)
+	if last != nil {
+		e.marker.observe(delta, last.image, image)
+	}
 }
 
 func (e *Engine) configure(v *view) {

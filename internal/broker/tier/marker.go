@@ -20,6 +20,13 @@ import (
 type marker struct {
 	engine  *Engine
 	failure failure
+	wake    chan struct{} // has a token when a broker has registered
+	// firstLook is closed when the renewal before the registration has ended. It is nil if there was none.
+	firstLook chan struct{}
+
+	// Only renew uses these, and its calls do not overlap.
+	sequence  int64
+	agreement agreement
 
 	mu      sync.Mutex
 	written bool
@@ -43,20 +50,33 @@ const (
 	markLifetime = 24 * time.Hour
 )
 
+func newMarker(e *Engine) *marker {
+	return &marker{engine: e, wake: make(chan struct{}, 1), agreement: agreement{engine: e}}
+}
+
+// observe has the marker compare the stores again when the brokers with a store are other ones than before.
+func (m *marker) observe(delta *metadata.Delta, before, image *metadata.Image) {
+	for _, id := range delta.Brokers {
+		old, b := before.Broker(id), image.Broker(id)
+		if old == nil || b == nil || old.HasStore() != b.HasStore() || old.StoreDiffers() && old.Epoch != b.Epoch {
+			cadence.Wake(m.wake)
+		}
+	}
+}
+
 // run renews the mark, and looks for other owners, until ctx ends.
 func (m *marker) run(ctx context.Context) {
-	cfg := &m.engine.cfg
-	mark := tiering.Mark{
-		Cluster:  m.engine.clusterID(),
-		Broker:   cfg.NodeID,
-		Process:  cfg.Incarnation.String(),
-		Interval: cfg.MarkInterval,
+	if m.firstLook != nil {
+		<-m.firstLook
 	}
 
-	for failures := 0; ; mark.Sequence++ {
-		err := cmp.Or(m.engine.owners.refresh(ctx), m.renew(ctx, mark))
+	for failures := 0; ; {
+		err := cmp.Or(m.engine.owners.refresh(ctx), m.renew(ctx))
 
-		pause := cadence.Until(cadence.Round(mark.Interval))
+		pause := cadence.Until(cadence.Round(m.engine.cfg.MarkInterval))
+		if m.agreement.isUnsure() {
+			pause = min(pause, backoff.Nth(m.agreement.looks, firstRetry, m.engine.options().longestRetry()))
+		}
 		if err != nil {
 			failures++
 			m.failure.note(time.Now(), err)
@@ -66,15 +86,27 @@ func (m *marker) run(ctx context.Context) {
 			m.failure.succeeded()
 		}
 
-		if !backoff.Sleep(ctx, pause) {
+		select {
+		case <-ctx.Done():
 			return
+		case <-m.wake:
+		case <-time.After(pause):
 		}
 	}
 }
 
-// renew writes a mark, and deletes this broker's old ones.
-func (m *marker) renew(ctx context.Context, mark tiering.Mark) error {
-	store := m.engine.store
+// renew writes a mark, compares the stores, and deletes this broker's old marks.
+func (m *marker) renew(ctx context.Context) error {
+	cfg, store, image := &m.engine.cfg, m.engine.store, m.engine.view.Load().image
+	mark := tiering.Mark{
+		Cluster:  m.engine.clusterID(),
+		Broker:   cfg.NodeID,
+		Process:  cfg.Incarnation.String(),
+		Interval: cfg.MarkInterval,
+		Sequence: m.sequence,
+	}
+	m.sequence++
+
 	if err := store.put(ctx, mark.String(), nil); err != nil {
 		return err
 	}
@@ -94,6 +126,10 @@ func (m *marker) renew(ctx context.Context, mark tiering.Mark) error {
 	m.storeTime, m.localTime = found[i].modified, writtenAt
 	m.countMissed(found)
 	m.mu.Unlock()
+
+	if err := m.agreement.judge(ctx, image, found); err != nil {
+		return err
+	}
 
 	for _, old := range found {
 		replaced := old.Process == mark.Process && old.Sequence <= mark.Sequence-keptMarks
@@ -181,6 +217,7 @@ func (m *marker) age(modified time.Time) time.Duration {
 func (m *marker) describe(s *tiering.Status) {
 	s.Level = tiering.StoreLevel
 	s.Marking = m.failure.status()
+	s.Differs = m.agreement.differs.Load()
 
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -224,14 +224,31 @@ func TestAClusterThatFindsAnotherOwnerKeepsItsRecords(t *testing.T) {
 func TestReplicasKeepTheirRecordsWhileTheStoreIsNotShared(t *testing.T) {
 	w := start(t, 1)
 	w.create(1, 1)
-	w.Store = objectstore.NewMemory()
+	w.addBroker()
+	w.move(1, 2)
+	w.restartWith(2, objectstore.NewMemory())
+
+	w.write(w.client, 0, 20)
+	w.Until(t, "the follower says why it keeps them", func(context.Context) bool {
+		return w.hasProblem(2, tiering.NotInStore, "has no mark of broker 1")
+	})
+}
+
+func TestNoRecordIsLostToAnOldCopyOfTheStore(t *testing.T) {
+	w := start(t, 1)
+	w.create(1, 1)
+
+	// The copy has the first broker's marks, so the second one does not notice that its store differs.
+	old := objectstore.NewMemory()
+	w.must(w.store.List(w.ctx, tiering.MarksOf(w.home().Cluster()), func(o objectstore.Object) error {
+		return old.Put(w.ctx, o.Key, bytes.NewReader(nil), 0)
+	}))
+	w.Store = old
 	w.addBroker()
 	w.move(1, 2)
 
 	all := w.write(w.client, 0, 20)
-	w.Until(t, "the follower says why it keeps them", func(context.Context) bool {
-		return w.hasProblem(2, tiering.NotInStore, "has no mark of broker 1")
-	})
+	w.awaitProblem(tiering.NotInStore, "has no mark of broker 2")
 
 	w.move(2, 1)
 	w.expect(0, all)

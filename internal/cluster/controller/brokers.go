@@ -79,6 +79,9 @@ func registerBroker(req *wire.BrokerRegistrationRequest) Decision {
 			r.BrokerEpoch, r.Fenced, r.InControlledShutdown = old.Epoch, old.Fenced, old.InControlledShutdown
 			resp.BrokerEpoch = r.BrokerEpoch
 			env.Sessions.Renew(req.BrokerId, r.BrokerEpoch, env.Now)
+			if after := apply(img, r); after.Broker(old.ID).HasStore() != old.HasStore() {
+				recs = append(recs, withOtherStore(after, env, old.ID)...)
+			}
 			return recs, resp, nil
 		}
 		after := apply(img, r)

@@ -179,7 +179,7 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 			continue
 		}
 		if b.Active() && !b.HasStore() && tiering.Enabled(old.Configs) {
-			return nil, errNoStore(code.ReplicaNotAvailable, old.Name, id)
+			return nil, errNoStore(code.ReplicaNotAvailable, old.Name, b)
 		}
 		lost := missing(b, was.Placement)
 		if i < len(was.Directories) && !lost {

@@ -86,7 +86,7 @@ func electOne(img *metadata.Image, env *Env, name string, n int32, kind int8) (*
 	}
 	r := c.record()
 	if kind == ElectPreferred && c.lacksStore(p.Replicas[0]) {
-		return r, errNoStore(code.PreferredLeaderNotAvailable, name, p.Replicas[0])
+		return r, errNoStore(code.PreferredLeaderNotAvailable, name, img.Broker(p.Replicas[0]))
 	}
 	if _, slow := c.fasterThan(p.Replicas[0]); slow && kind == ElectPreferred {
 		return r, code.Errorf(code.PreferredLeaderNotAvailable,
@@ -98,7 +98,7 @@ func electOne(img *metadata.Image, env *Env, name string, n int32, kind int8) (*
 	}
 	if c.leader == metadata.NoLeader {
 		if i := slices.IndexFunc(p.Replicas, c.lacksStore); i >= 0 {
-			return r, errNoStore(code.EligibleLeadersNotAvailable, name, p.Replicas[i])
+			return r, errNoStore(code.EligibleLeadersNotAvailable, name, img.Broker(p.Replicas[i]))
 		}
 		return r, code.Errorf(code.EligibleLeadersNotAvailable, "No replica of %s-%d is alive.", name, n)
 	}

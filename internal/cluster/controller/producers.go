@@ -37,7 +37,7 @@ func allocateProducerIDs(req *wire.AllocateProducerIdsRequest) Decision {
 // block a millisecond. They fit a float64 until the year 2255.
 func firstProducerID(img *metadata.Image, env *Env, broker int32) int64 {
 	next := img.NextProducerID()
-	if b := img.Broker(broker); b == nil || b.StoreLevel() == 0 {
+	if b := img.Broker(broker); b == nil || !b.HasStore() && !b.StoreDiffers() {
 		return next
 	}
 

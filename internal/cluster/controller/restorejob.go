@@ -103,6 +103,10 @@ func (b *backupChange) checkJob(asked *points.NewJob) error {
 	}
 
 	for _, k := range b.img.Brokers() {
+		if k.StoreDiffers() {
+			return code.Errorf(code.PolicyViolation,
+				"Each replica copies its records from the store, and broker %d has another one. %s", k.ID, otherStoreRemedy)
+		}
 		if !k.HasStore() {
 			return code.Errorf(code.PolicyViolation,
 				"Each replica copies its records from the store, and broker %d has none. %s", k.ID, storeRemedy)

@@ -63,6 +63,11 @@ func alterTieredTopic(img *metadata.Image, env *Env, name string, old, next map[
 		if err := checkTierSupport(img); err != nil {
 			return err
 		}
+		for _, p := range img.Topic(name).Partitions {
+			if err := checkNewlyTiered(img, code.InvalidConfig, name, p.Replicas); err != nil {
+				return err
+			}
+		}
 		if hasAbandonedTiers(img, img.Topic(name)) {
 			return code.Errorf(code.InvalidConfig,
 				"The uploaded records of '%s' are still being deleted; set %s again in a few minutes.", name, tiering.KeyEnable)
@@ -78,7 +83,7 @@ func alterTieredTopic(img *metadata.Image, env *Env, name string, old, next map[
 	return checkTieredConfigs(img, env, name, old, next)
 }
 
-// checkTierSupport returns an error unless every broker can serve tiered topics.
+// checkTierSupport returns an error unless every broker is configured for tiered topics.
 func checkTierSupport(img *metadata.Image) error {
 	if img.Feature(tiering.Feature) == 0 {
 		return code.Errorf(code.InvalidConfig,
@@ -87,7 +92,7 @@ func checkTierSupport(img *metadata.Image) error {
 	}
 
 	for _, b := range img.Brokers() {
-		if !b.HasStore() {
+		if !b.HasStore() && !b.StoreDiffers() {
 			return code.Errorf(code.InvalidConfig,
 				"%s=true needs a store, and broker %d has none. Set remote.log.storage.system.enable=true and the "+
 					"rsm.config. keys in its file, and restart it.", tiering.KeyEnable, b.ID)

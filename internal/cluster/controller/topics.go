@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/tagged"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -140,7 +141,7 @@ func (c *creation) create(t *wire.CreateTopicsRequestCreatableTopic, result *wir
 		return err
 	}
 	id := c.unusedID()
-	parts, err := c.partitions(t, id)
+	parts, err := c.partitions(t, id, values)
 	if err == nil {
 		err = c.teams.add(t.Name, len(parts), int64(len(parts[0].Replicas)), c.quota.take)
 	}
@@ -181,8 +182,16 @@ func (c *creation) unusedID() wire.UUID {
 	return id
 }
 
-func (c *creation) partitions(t *wire.CreateTopicsRequestCreatableTopic, id wire.UUID) ([]wire.PartitionRecord, error) {
+func (c *creation) partitions(
+	t *wire.CreateTopicsRequestCreatableTopic, id wire.UUID, configs map[string]string,
+) ([]wire.PartitionRecord, error) {
+	tiered := tiering.Enabled(configs)
 	if len(t.Assignments) > 0 {
+		for _, a := range t.Assignments {
+			if err := checkNewlyTiered(c.img, code.InvalidReplicaAssignment, t.Name, a.BrokerIds); tiered && err != nil {
+				return nil, err
+			}
+		}
 		return c.assigned(t, id)
 	}
 	n, factor := t.NumPartitions, t.ReplicationFactor
@@ -204,7 +213,15 @@ func (c *creation) partitions(t *wire.CreateTopicsRequestCreatableTopic, id wire
 	if factor == -1 {
 		factor = max(c.env.replicationFactor(c.placer.brokers), leastReplicas(c.img, t.Name))
 	}
-	return place(c.img, c.placer, id, 0, int(n), factor)
+	if !tiered {
+		return place(c.img, c.placer, id, 0, int(n), factor)
+	}
+
+	p, err := c.placer.forTiered(c.img, t.Name, int(factor))
+	if err != nil {
+		return nil, err
+	}
+	return place(c.img, p, id, 0, int(n), factor)
 }
 
 func tooMany(topic string, env *Env) error {

@@ -50,7 +50,8 @@ type Broker struct {
 	news          chan struct{}            // has a token when the next heartbeat must not wait
 	waiting       atomic.Pointer[string]   // why Register has to try again
 	cordonedPaths atomic.Pointer[[]string] // the value of cordoned.log.dirs
-	assigned      *metadata.Image          // the last image in which all replicas have the right directories; belongs to SendHeartbeats
+	storeDiffers  atomic.Bool
+	assigned      *metadata.Image // the last image in which all replicas have the right directories; belongs to SendHeartbeats
 }
 
 // NewBroker returns a Broker that is not registered yet.
@@ -68,6 +69,32 @@ func (b *Broker) Waiting() *string { return b.waiting.Load() }
 
 // CordonedPaths returns the value of cordoned.log.dirs that is in effect.
 func (b *Broker) CordonedPaths() []string { return *b.cordonedPaths.Load() }
+
+// NoteStore says whether the broker's store differs from the other brokers'. The broker registers again if that is news.
+func (b *Broker) NoteStore(differs bool) {
+	b.storeDiffers.Store(differs)
+	b.heartbeatNow()
+}
+
+// registration returns what the cluster knows about this process, or nil if it has not registered.
+func (b *Broker) registration() *metadata.Broker {
+	known := b.Cluster.Image().Broker(b.Config.NodeID)
+	if known == nil || known.Incarnation != b.Identity.Incarnation {
+		return nil
+	}
+	return known
+}
+
+// reportStore registers again if the cluster does not know what NoteStore has said.
+func (b *Broker) reportStore(ctx context.Context) error {
+	if known := b.registration(); known == nil || known.StoreDiffers() == b.storeDiffers.Load() {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, beatTimeout)
+	defer cancel()
+	return b.tryRegister(ctx)
+}
 
 // Observe implements feed.Observer. It notices whether the controller has fenced this broker. It must come after the
 // observers that serve clients, so that they are up to date when Unfenced is closed.
@@ -140,10 +167,11 @@ func (b *Broker) tryRegister(ctx context.Context) error {
 	req.Features = append(req.Features,
 		wire.BrokerRegistrationRequestFeature{Name: metadata.SlowDisksFeature, MaxSupportedVersion: 1})
 	if b.HasStore {
-		req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{
-			Name:                tiering.StoreFeature,
-			MaxSupportedVersion: tiering.StoreLevel,
-		})
+		store := wire.BrokerRegistrationRequestFeature{Name: tiering.StoreFeature, MaxSupportedVersion: tiering.StoreLevel}
+		if b.storeDiffers.Load() {
+			store.Name = tiering.OtherStoreFeature
+		}
+		req.Features = append(req.Features, store)
 	}
 	req.Rack = nil // if broker.rack is not set; the message's default is an empty name
 	if rack := b.Config.Static["broker.rack"]; rack != "" {
@@ -151,6 +179,9 @@ func (b *Broker) tryRegister(ctx context.Context) error {
 	}
 	for _, d := range b.Dirs {
 		req.LogDirs = append(req.LogDirs, d.Meta().DirectoryID)
+	}
+	if known := b.registration(); known != nil { // directories that have failed since must stay offline
+		req.LogDirs = known.Directories
 	}
 	select {
 	case <-b.Cluster.multiNode:

@@ -85,7 +85,7 @@ func (b *Broker) SendHeartbeats(ctx context.Context) error {
 		cancel()
 		if unsure = err != nil; err == nil {
 			before = now
-			err = b.assignDirectories(ctx)
+			err = errors.Join(b.assignDirectories(ctx), b.reportStore(ctx))
 		} else if errors.Is(err, code.StaleBrokerEpoch) {
 			b.PreviousEpoch = b.Epoch.Load() // nothing was lost
 			err = b.tryRegister(ctx)

@@ -18,6 +18,8 @@ type Status struct {
 	// Marker is the broker's process once it has written a mark. Markers are all whose marks it has found in its store.
 	Marker  string   `json:"marker,omitempty"`
 	Markers []string `json:"markers,omitempty"`
+	// Differs says that its store is not the other brokers', so that it gets no tiered partitions.
+	Differs bool `json:"differs,omitempty"`
 	// Marking says why it cannot renew its mark, or is nil.
 	Marking *Failure `json:"mark_failure,omitempty"`
 }
