@@ -243,6 +243,10 @@ func (c *Config) Outage(ctx context.Context) (down map[int32]string, leaderless 
 
 // withoutController reports whether a broker says that the metadata quorum has no leader.
 func withoutController(ctx context.Context, broker *kgo.Broker) bool {
+	if forbiddenRequest(ctx, QuorumRequest()) != nil {
+		return false
+	}
+
 	a, err := QuorumRequest().RequestWith(ctx, broker)
 	if err != nil {
 		return false

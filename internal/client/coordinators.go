@@ -5,11 +5,16 @@ import (
 	"fmt"
 
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // MissingCoordinators returns an error if partitions of a coordinator's topic have no leader. No broker lists the groups or
 // the transactions in those, and none says that its list is incomplete. It returns nil if the client may not see the topic.
 func (c *Client) MissingCoordinators(ctx context.Context, topic string) error {
+	if Forbidden(ctx, auth.Describe, auth.Topic, topic) != nil {
+		return nil
+	}
+
 	details, _ := c.Admin.ListTopicsWithInternal(ctx, topic)
 	partitions := details[topic].Partitions
 

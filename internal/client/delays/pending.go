@@ -85,7 +85,8 @@ func FindPending(ctx context.Context, cl *client.Client, name string, o PendingO
 		options: o,
 		now:     cl.Now(),
 	}
-	if readOnly, ok := errors.AsType[*mirrored.Error](mirrored.Check(ctx, cl, name, topic.Target)); ok {
+	both := client.WithReadableConfig(ctx, name, topic.Target)
+	if readOnly, ok := errors.AsType[*mirrored.Error](mirrored.Check(ctx, cl, both...)); ok {
 		s.Mirror = readOnly.Mirror
 	}
 

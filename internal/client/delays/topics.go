@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 const (
@@ -136,6 +137,10 @@ func Checkpoints(ctx context.Context, cl *client.Client, topic delay.Topic) ([]d
 // Schedulers returns the members of the group of a delay topic.
 func Schedulers(ctx context.Context, cl *client.Client, topic string) ([]kadm.DescribedGroupMember, error) {
 	group := delay.Group(topic)
+	if err := client.Forbidden(ctx, auth.Describe, auth.Group, group); err != nil {
+		return nil, err
+	}
+
 	described, err := cl.Admin.DescribeGroups(ctx, group)
 	if err == nil {
 		err = described[group].Err
@@ -148,6 +153,10 @@ func Schedulers(ctx context.Context, cl *client.Client, topic string) ([]kadm.De
 }
 
 func fetchOffsets(ctx context.Context, cl *client.Client, group string) (kadm.OffsetResponses, error) {
+	if err := client.Forbidden(ctx, auth.Describe, auth.Group, group); err != nil {
+		return nil, err
+	}
+
 	offsets, err := cl.Admin.FetchOffsets(ctx, group)
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, nil

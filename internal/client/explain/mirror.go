@@ -19,6 +19,7 @@ func mirrorCause(ctx context.Context, cl *client.Client, members int, behind []*
 	}
 
 	names := slices.Compact(slices.Sorted(slices.Values(client.Map(behind, func(p *facts) string { return p.Topic }))))
+	names = client.WithReadableConfig(ctx, names...)
 	topics, _ := mirrored.Describe(ctx, cl, names...) // then it counts as any other group
 	isWritable := func(t mirrored.Topic) bool { return t.Mirror == "" || mirroring.IsImport(t.Mirror) }
 

@@ -32,6 +32,8 @@ type facts struct {
 
 	tiered    bool    // known only without a leader
 	storeless []int32 // replicas of a tiered partition whose brokers have no store
+	// otherStore are those whose brokers' store differs from the others'.
+	otherStore []int32
 }
 
 func (p *facts) name() string { return fmt.Sprintf("%s/%d", p.Topic, p.Partition) }
@@ -104,7 +106,7 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 		}
 	}
 	if len(thin) > 0 {
-		dirs, _ := e.cl.Admin.DescribeAllLogDirs(some, thin) // brokers that are down do not answer
+		dirs := e.cl.LogDirs(some, thin) // brokers that are down do not answer
 		for _, of := range dirs {
 			of.EachPartition(func(d kadm.DescribedLogDirPartition) {
 				for _, p := range all {

@@ -25,6 +25,9 @@ func (e *explainer) addTiers(ctx context.Context, names []string, all []*facts) 
 			if b.LacksStore() && slices.Contains(p.Replicas, b.ID) {
 				p.storeless = append(p.storeless, b.ID)
 			}
+			if b.Differs && slices.Contains(p.Replicas, b.ID) {
+				p.otherStore = append(p.otherStore, b.ID)
+			}
 		}
 	}
 }
@@ -41,6 +44,10 @@ func (p *facts) headlessTiered() (k Cause, ok bool) {
 		k.Why = "It has no leader: it is tiered, and " + brokersText(p.storeless, "has", "have") + " no store."
 		k.Try = fmt.Sprintf("restart node %d with remote.log.storage.system.enable=true and the rsm.config keys",
 			p.storeless[0])
+	case len(p.otherStore) > 0:
+		k.Why = "It has no leader: it is tiered, and " + brokersText(p.otherStore, "has", "have") +
+			" another store than the other brokers."
+		k.Try = tiers.ShareRemedy
 	case len(down) == len(p.Replicas):
 		k.Why = "It has no leader: " + brokersText(down, "is", "are") + " down. The store has its uploaded records."
 		k.Try = fmt.Sprintf("%s; if no replica comes back: klamm partition move %s:%d --off %d && %s, which %s",

@@ -201,6 +201,8 @@ func (c *cluster) firstRecords(ctx context.Context, spans []records.Span, o reco
 	}
 	slices.SortStableFunc(spans, func(x, y records.Span) int { return cmp.Compare(x.Start, y.Start) })
 
+	spans, refusal := records.Readable(ctx, spans)
+
 	found = firstRecords{}
 	o.PartitionBytes = 32 << 10
 	err := records.Read(ctx, c.cl, slices.Compact(spans), o, func(r *kgo.Record) error {
@@ -208,5 +210,5 @@ func (c *cluster) firstRecords(ctx context.Context, spans []records.Span, o reco
 		found[p] = append(found[p], firstRecord{place{r.Offset, r.Timestamp.UnixMilli()}, r.Attrs.IsTransactional()})
 		return nil
 	})
-	return found, err == nil
+	return found, err == nil && refusal == nil
 }

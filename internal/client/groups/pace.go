@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 const (
@@ -39,6 +40,10 @@ type Pace struct {
 func Paces(ctx context.Context, cl *client.Client, names []string) map[string]map[Partition]Pace {
 	ctx, cancel := context.WithTimeout(ctx, paceReadFor)
 	defer cancel()
+
+	if client.Forbidden(ctx, auth.Read, auth.Topic, offsetsTopic) != nil {
+		return nil
+	}
 
 	details, err := cl.Admin.ListTopicsWithInternal(ctx, offsetsTopic)
 	shards := len(details[offsetsTopic].Partitions)

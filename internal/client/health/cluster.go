@@ -171,8 +171,7 @@ func (s *Cluster) Fenced() (ids []int32) {
 func LogDirs(ctx context.Context, cl *client.Client) kadm.DescribedAllLogDirs {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
-	dirs, _ := cl.Admin.DescribeAllLogDirs(ctx, nil)
-	return dirs
+	return cl.LogDirs(ctx, nil)
 }
 
 // Version is the version of a broker.

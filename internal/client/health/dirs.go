@@ -58,7 +58,7 @@ func describeDirs(ctx context.Context, cl *client.Client, broker int32, tags kms
 	request := kmsg.NewPtrDescribeLogDirsRequest()
 	request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // not nil, which would ask for all
 	request.UnknownTags = tags
-	response, err := cl.Broker(int(broker)).RetriableRequest(ctx, request)
+	response, err := cl.AskBroker(ctx, broker, request)
 	if err != nil {
 		return nil, err
 	}

@@ -81,5 +81,5 @@ func isMirror(ctx context.Context, cl *client.Client, topics ...string) bool {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 
-	return mirrored.IsError(mirrored.Check(ctx, cl, topics...))
+	return mirrored.IsError(mirrored.Check(ctx, cl, client.WithReadableConfig(ctx, topics...)...))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 const (
@@ -82,7 +83,10 @@ func (s *Store) Describe(ctx context.Context, name string) (d *Description, err 
 
 // view calls read with the current state.
 func (s *Store) view(ctx context.Context, read func() error) (err error) {
-	if err := s.log.Sync(ctx); err != nil {
+	if err = client.Forbidden(ctx, auth.Read, auth.Topic, StateTopic); err == nil {
+		err = s.log.Sync(ctx)
+	}
+	if err != nil {
 		return failure.Wrap(err, "could not read the mirrors from topic %s", StateTopic)
 	}
 

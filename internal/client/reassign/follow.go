@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/placement"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // Moving is a partition that is moving now.
@@ -32,6 +33,10 @@ type Moving struct {
 
 // Ongoing lists the reassignments of the partitions in a set, or all of them if it is nil, for which kadm lists none.
 func Ongoing(ctx context.Context, cl *client.Client, of kadm.TopicsSet) (kadm.ListPartitionReassignmentsResponses, error) {
+	if err := client.Forbidden(ctx, auth.Describe, auth.Cluster, auth.ClusterName); err != nil {
+		return nil, err
+	}
+
 	if of != nil {
 		return cl.Admin.ListPartitionReassignments(ctx, of)
 	}

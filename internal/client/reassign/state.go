@@ -174,7 +174,7 @@ func (s *State) addStores(stores *tiers.Status) {
 		s.Partitions[i].Tiered = stores.Topic(s.Partitions[i].Topic) != nil
 	}
 	for i := range s.Brokers {
-		lacks := func(b tiers.Broker) bool { return b.ID == s.Brokers[i].ID && b.LacksStore() }
+		lacks := func(b tiers.Broker) bool { return b.ID == s.Brokers[i].ID && (b.LacksStore() || b.Differs) }
 		s.Brokers[i].NoStore = slices.ContainsFunc(stores.Brokers, lacks)
 	}
 }
@@ -237,6 +237,6 @@ func dirOf(d kadm.DescribedLogDir, held, total int64) placement.Dir {
 func logDirs(ctx context.Context, cl *client.Client) kadm.DescribedAllLogDirs {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	all, _ := cl.Admin.DescribeAllLogDirs(ctx, nil)
+	all := cl.LogDirs(ctx, nil)
 	return all
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 const (
@@ -105,6 +106,10 @@ type Query struct {
 // leader. If the query has Grow, it names them in a note and follows them when they are back. Otherwise it reads the others, and
 // returns Offline.Failure.
 func Scan(ctx context.Context, cl *client.Client, q Query, each func(*kgo.Record) error) error {
+	if _, err := Readable(ctx, client.Map(q.Topics, func(topic string) Span { return Span{Topic: topic} })); err != nil {
+		return err
+	}
+
 	spans, offline, err := ResolveOnline(ctx, cl, q.Topics, q.Partitions, q.Range, q.Committed)
 	if err != nil {
 		return err
@@ -130,8 +135,30 @@ func Read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, e
 	return read(ctx, cl, spans, o, nil, each)
 }
 
+// Readable returns the spans that client.Forbidden does not hold back, and the failure of one that it does, or nil.
+func Readable(ctx context.Context, spans []Span) (readable []Span, err error) {
+	topics := slices.Compact(client.Map(spans, func(s Span) string { return s.Topic }))
+	refusals := client.ForbiddenAmong(ctx, auth.Read, auth.Topic, topics)
+	if len(refusals) == 0 {
+		return spans, nil
+	}
+
+	for _, s := range spans {
+		if refusal := refusals[s.Topic]; refusal != nil {
+			err = failure.Wrap(refusal, "could not read topic %s", s.Topic)
+		} else {
+			readable = append(readable, s)
+		}
+	}
+	return readable, err
+}
+
 // read is Read with a batcher, which may be nil.
 func read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, b *batcher, each func(*kgo.Record) error) error {
+	if _, err := Readable(ctx, spans); err != nil {
+		return err
+	}
+
 	r := &reader{o: o, each: each, batcher: b, open: map[kadm.Partition]*cursor{}, known: map[kadm.Partition]bool{},
 		gaps: map[string]bool{}, seeks: map[string]map[int32]kgo.EpochOffset{}, left: o.Limit}
 	noteHeld(spans, o.Note)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // Row is one key of a resource.
@@ -149,19 +150,42 @@ type Query struct {
 	Documentation bool
 }
 
+// forbidden is client.ForbiddenAmong for the query's names.
+func (q Query) forbidden(ctx context.Context) map[string]error {
+	switch q.Kind {
+	case kmsg.ConfigResourceTypeTopic:
+		return client.ForbiddenAmong(ctx, auth.DescribeConfigs, auth.Topic, q.Names)
+	case kmsg.ConfigResourceTypeGroupConfig:
+		return client.ForbiddenAmong(ctx, auth.DescribeConfigs, auth.Group, q.Names)
+	}
+
+	refusals := map[string]error{}
+	for _, name := range q.Names {
+		refusals[name] = client.Forbidden(ctx, auth.DescribeConfigs, auth.Cluster, auth.ClusterName)
+	}
+	return refusals
+}
+
 // Describe asks the brokers for configuration. The result has a Resource for every name of q, which may hold an error.
 func Describe(ctx context.Context, cl *client.Client, q Query) map[string]*Resource {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.IncludeSynonyms, req.IncludeDocumentation = true, q.Documentation
+	got := make(map[string]*Resource, len(q.Names))
+	refusals := q.forbidden(ctx)
 	for _, name := range q.Names {
+		if err := refusals[name]; err != nil {
+			got[name] = &Resource{Name: name, Err: err}
+			continue
+		}
+
 		r := kmsg.NewDescribeConfigsRequestResource()
 		r.ResourceType, r.ResourceName, r.ConfigNames = q.Kind, name, q.Keys
 		req.Resources = append(req.Resources, r)
 	}
-	got := make(map[string]*Resource, len(q.Names))
-	if len(q.Names) == 0 {
+	if len(req.Resources) == 0 {
 		return got
 	}
+
 	for _, shard := range cl.RequestSharded(ctx, req) {
 		if shard.Err != nil {
 			if asked, ok := shard.Req.(*kmsg.DescribeConfigsRequest); ok {

@@ -11,11 +11,18 @@ import (
 )
 
 // ShareRemedy is what to do about brokers that do not see each other's objects.
-const ShareRemedy = "stop the brokers, copy the objects of each into one bucket or shared directory, " +
-	"and start all with that store"
+const ShareRemedy = "mount the shared directory, or correct the broker's rsm.config keys and restart it; " +
+	"first copy any objects that it has uploaded into the shared store"
 
 // Unshared describes a broker that does not see another one's objects, or returns "".
 func (s *Status) Unshared() string {
+	for _, b := range s.Brokers {
+		if b.Differs {
+			return fmt.Sprintf("the brokers do not share their store: broker %d does not find the others' objects in %s, "+
+				"so it gets no tiered partitions", b.ID, b.Store)
+		}
+	}
+
 	for _, b := range s.Brokers {
 		if len(b.Unseen) > 0 {
 			return fmt.Sprintf("the brokers do not share their store: broker %d does not find the objects of broker %d in %s",

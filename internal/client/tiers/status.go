@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 const (
@@ -44,6 +45,8 @@ type Broker struct {
 	Unknown string `json:"unknown,omitempty"`
 	Err     error  `json:"-"`
 
+	// Differs says that it has found its store not to be the other brokers', so that it gets no tiered partitions.
+	Differs bool `json:"store_differs,omitempty"`
 	// Storeless counts its replicas of tiered topics if it has no store. They cannot lead.
 	Storeless int `json:"storeless_replicas,omitempty"`
 	unserved  []tiering.Unserved
@@ -162,6 +165,7 @@ func askBroker(ctx context.Context, cl *client.Client, id int32, q tiering.Repor
 	}
 
 	b.Store = report.Store
+	b.Differs = report.Differs
 	b.Disks = append(b.Disks, report.Disks...)
 	b.Checks = report.Checks
 	b.Snapshots = report.Snapshots
@@ -184,6 +188,10 @@ func askBroker(ctx context.Context, cl *client.Client, id int32, q tiering.Repor
 
 // askReport returns an empty report for a broker that has nothing to do with tiered storage.
 func askReport(ctx context.Context, broker kmsg.Requestor, q tiering.ReportQuery) (*tiering.Report, error) {
+	if err := client.Forbidden(ctx, auth.Describe, auth.Cluster, auth.ClusterName); err != nil {
+		return nil, err
+	}
+
 	timeout := patience
 	if q.Check {
 		timeout = checkPatience

@@ -56,7 +56,7 @@ func dirtOn(ctx context.Context, cl *client.Client, broker int32, topics []kmsg.
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = topics
 	req.UnknownTags.Set(tagged.Dirt, nil)
-	resp, err := cl.Broker(int(broker)).RetriableRequest(ctx, req)
+	resp, err := cl.AskBroker(ctx, broker, req)
 	if err != nil {
 		return err
 	}

@@ -53,7 +53,7 @@ func ListDeleted(ctx context.Context, cl *client.Client) ([]Deleted, error) {
 	found := map[string]*Deleted{}
 	var failed error
 	for _, b := range brokers {
-		resp, err := cl.Broker(int(b.NodeID)).RetriableRequest(ctx, req)
+		resp, err := cl.AskBroker(ctx, b.NodeID, req)
 		if err != nil {
 			failed = err
 			continue

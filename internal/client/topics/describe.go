@@ -405,7 +405,7 @@ func sizes(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, al
 			}
 		}
 	}
-	dirs, _ := cl.Admin.DescribeAllLogDirs(ctx, ask)
+	dirs := cl.LogDirs(ctx, ask)
 	got := make(map[kadm.Partition]int64, len(leaders))
 	for broker, on := range dirs {
 		on.EachPartition(func(d kadm.DescribedLogDirPartition) {

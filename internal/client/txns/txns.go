@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // The states of a transactional id that this package treats in a special way.
@@ -168,7 +169,17 @@ const Leaders = -1
 
 // Producers returns the producers of partitions as a broker knows them, ordered by partition and producer.
 func Producers(ctx context.Context, cl *client.Client, set kadm.TopicsSet, broker int32) (list []Producer, refused []Refused) {
-	for part := range slices.Chunk(partitionsOf(set), atOnce) {
+	refusals := client.ForbiddenAmong(ctx, auth.Read, auth.Topic, set.Topics())
+	var asked []kadm.Partition
+	for _, p := range partitionsOf(set) {
+		if err := refusals[p.Topic]; err != nil {
+			refused = append(refused, Refused{p.Topic, p.Partition, err, ""})
+		} else {
+			asked = append(asked, p)
+		}
+	}
+
+	for part := range slices.Chunk(asked, atOnce) {
 		req := kmsg.NewPtrDescribeProducersRequest()
 		for _, p := range part {
 			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {

@@ -105,7 +105,7 @@ func readable[T any](c *call, items []T, subject func(T) string) ([]T, error) {
 		return items, nil
 	}
 	topics := client.Map(items, func(item T) string { return TopicOf(subject(item)) })
-	allowed, err := c.caller.Allowed(c.request.Context(), mayRead.operation, topics)
+	allowed, err := c.caller.Filter(c.request.Context(), mayRead.operation, topics)
 	if err != nil {
 		return nil, err
 	}

@@ -14,9 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
 	topicadmin "github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
@@ -44,6 +46,9 @@ type Cluster interface {
 	Topics(ctx context.Context) ([]string, error)
 	// Topic describes a topic, or returns ErrNoTopic.
 	Topic(ctx context.Context, name string) (Topic, error)
+	// ForListing returns a context in which Topic asks for the user's rights first. The user has not named the topics of a
+	// listing, so the audit log must not show them as attempts.
+	ForListing(ctx context.Context) context.Context
 	// TopicConfig returns the value of a topic's key, or "" if the user cannot read it. isOwn is false for a default.
 	TopicConfig(ctx context.Context, name, key string) (value string, isOwn bool)
 	// DefaultConfig returns the value that a key would have in a new topic, or "" if the user cannot find that out.
@@ -112,10 +117,20 @@ func (r remote) Topics(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
+// ForListing implements Cluster.
+func (r remote) ForListing(ctx context.Context) context.Context {
+	return client.WithRightsCheck(ctx, acls.RightsCheck(r.client))
+}
+
 // Topic implements Cluster.
 func (r remote) Topic(ctx context.Context, name string) (Topic, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
 	defer cancel()
+
+	if err := client.Forbidden(ctx, auth.Describe, auth.Topic, name); err != nil {
+		return Topic{}, explain(err, "describe", name)
+	}
+
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics, req.IncludeTopicAuthorizedOperations = []kmsg.MetadataRequestTopic{{Topic: &name}}, true
 	resp, err := req.RequestWith(ctx, r.client)

@@ -118,10 +118,12 @@ func (x *execution) visible() (*catalog.Catalog, error) {
 	for _, topic := range topics {
 		known[topic] = true
 	}
+
+	listing := x.Cluster.ForListing(x.ctx)
 	isHiddenTopic := func(topic string) bool {
 		if _, ok := known[topic]; !ok {
 			// Brokers admit that a topic is missing only to a user who may describe it.
-			_, topicErr := x.Cluster.Topic(x.ctx, topic)
+			_, topicErr := x.Cluster.Topic(listing, topic)
 			known[topic] = topicErr == nil || errors.Is(topicErr, ErrNoTopic)
 			if !known[topic] && !errors.Is(topicErr, ErrForbidden) {
 				err = topicErr

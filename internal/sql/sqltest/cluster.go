@@ -46,6 +46,9 @@ func (c *Cluster) Registry() format.Registry {
 	return &c.registry
 }
 
+// ForListing implements engine.Cluster.
+func (c *Cluster) ForListing(ctx context.Context) context.Context { return ctx }
+
 // Topics implements engine.Cluster.
 func (c *Cluster) Topics(context.Context) ([]string, error) {
 	c.mu.Lock()
