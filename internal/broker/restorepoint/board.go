@@ -30,6 +30,9 @@ type boardState struct {
 	warned    bool
 	cleanup   *tiering.Failure
 
+	// archived are the tiered topics with archived objects, and overlooked those that only the scope leaves out.
+	archived, overlooked points.Names
+
 	// last is the last point that this keeper has stored, and emptiedAt the one that began its chain.
 	last      *points.Summary
 	emptiedAt points.ID
@@ -81,6 +84,14 @@ func (b *board) found(newest *points.Summary, age time.Duration) {
 }
 
 func (b *board) isCurrent(at time.Time) { b.change(func() { b.currentAt = at }) }
+
+func (b *board) foundArchived(topics []string) {
+	b.change(func() { b.archived = points.NamesOf(topics) })
+}
+
+func (b *board) leavesOut(topics []string) {
+	b.change(func() { b.overlooked = points.NamesOf(topics) })
+}
 
 func (b *board) uploading(p *points.Progress) { b.change(func() { b.taking = p }) }
 
@@ -212,6 +223,10 @@ func (b *board) status(e *Engine, now time.Time) *points.Status {
 		s.Newest = b.newest
 		s.Taking = b.taking
 		s.Cleanup = b.cleanup
+		s.Archived = b.archived
+		if !o.scopeIsChosen {
+			s.Overlooked = b.overlooked
+		}
 		s.UnsavedMs, s.Late = b.unsaved(now).Milliseconds(), b.late(o, now)
 	})
 	return s

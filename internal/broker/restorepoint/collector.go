@@ -103,6 +103,14 @@ func (c *collector) collect(ctx context.Context, o options) error {
 		oldest = heads[0].ID
 	}
 
+	// The inspection comes first, because the other steps fail for as long as an older point has an archived document.
+	if err := s.list(ctx); err != nil {
+		return err
+	}
+	if err := c.inspect(ctx, s); err != nil {
+		return err
+	}
+
 	if err := s.run(ctx); err != nil {
 		return err
 	}
@@ -124,9 +132,8 @@ func (c *collector) collect(ctx context.Context, o options) error {
 	if o.off != "" && len(heads) == 0 {
 		k.stock = stock{}
 		_, err = e.alter(ctx, points.Change{Emptied: k.latest})
-		return err
 	}
-	return c.inspect(ctx, s)
+	return err
 }
 
 // inherits reports whether the oldest point, or else the next one, may need trash from before it was begun. An incomplete
@@ -183,7 +190,7 @@ func (c *collector) scrub(ctx context.Context, s *sweep, purged []points.UUID, o
 	fresh := points.SetOf(purged)
 	maps.DeleteFunc(fresh, func(id points.UUID, _ bool) bool { return c.scrubbed[id] })
 	if len(fresh) > 0 {
-		packs := slices.DeleteFunc(slices.Collect(maps.Keys(s.sizes)), func(o points.Object) bool { return !o.Shared() })
+		packs := slices.DeleteFunc(slices.Collect(maps.Keys(s.listed)), func(o points.Object) bool { return !o.Shared() })
 		err := inParallel(ctx, packs, func(ctx context.Context, o points.Object) error { return s.scrubPack(ctx, o, fresh) })
 		if err != nil {
 			return err
@@ -236,11 +243,16 @@ func (c *collector) inspect(ctx context.Context, s *sweep) error {
 	used := map[points.Object]int64{}
 	for _, p := range pieces {
 		used[p.Object] += points.FrameBytes + p.Bytes
-		if s.sizes[p.Object] < p.Position+p.Bytes {
+
+		switch o := s.listed[p.Object]; {
+		case o.size < p.Position+p.Bytes:
 			err = readError(s.keyOf(p.Object), fmt.Errorf("%w: it is missing or too short", tiering.ErrDamaged))
+		case o.archived:
+			err = fmt.Errorf("%s: %w; keep the bucket's lifecycle rules away from the store",
+				s.keyOf(p.Object), objectstore.ErrArchived)
 		}
 	}
-	if _, lost := damageOf(err); lost {
+	if isUnusable(err) {
 		k.distrust(err)
 		return nil
 	}
@@ -251,10 +263,19 @@ func (c *collector) inspect(ctx context.Context, s *sweep) error {
 	k.stock.sparse = map[points.Object]bool{}
 	for _, p := range k.stock.base.parts {
 		for _, r := range p.Ranges {
-			if r.Object.Shared() && r.Object.Point() < young && used[r.Object] < s.sizes[r.Object] && !s.purgedTopics[p.Topic] {
+			isSparse := used[r.Object] < s.listed[r.Object].size
+			if r.Object.Shared() && r.Object.Point() < young && isSparse && !s.purgedTopics[p.Topic] {
 				k.stock.sparse[r.Object] = true
 			}
 		}
+	}
+	if err != nil {
+		return err
+	}
+
+	archived, err := s.archivedTiers(ctx, k.stock.base)
+	if err == nil {
+		k.board.foundArchived(archived)
 	}
 	return err
 }

@@ -30,6 +30,8 @@ import (
 type store struct {
 	*objectstore.Memory
 	gate atomic.Pointer[gate]
+	// archived has the keys that a lifecycle rule has moved away.
+	archived sync.Map
 }
 
 // gate holds up the requests for the keys with one of its suffixes.
@@ -78,7 +80,23 @@ func (s *store) GetRange(ctx context.Context, key string, offset int64, into []b
 	if err := s.pass(ctx, key, false); err != nil {
 		return err
 	}
+	if _, is := s.archived.Load(key); is {
+		return &objectstore.Error{Operation: objectstore.Read, Key: key, Reason: objectstore.ErrArchived}
+	}
 	return s.Memory.GetRange(ctx, key, offset, into)
+}
+
+func (s *store) List(ctx context.Context, prefix string, visit func(objectstore.Object) error) error {
+	return s.Memory.List(ctx, prefix, func(o objectstore.Object) error {
+		_, o.Archived = s.archived.Load(o.Key)
+		return visit(o)
+	})
+}
+
+func (s *store) archive(keys []string) {
+	for _, key := range keys {
+		s.archived.Store(key, true)
+	}
 }
 
 func (s *store) objects() map[string][]byte {

@@ -3,6 +3,7 @@ package restorepoint
 import (
 	"cmp"
 	"context"
+	"errors"
 	"path"
 	"slices"
 	"sync"
@@ -108,19 +109,19 @@ func (s shelf) check(ctx context.Context, i item, buffer []byte) (_ []byte, err 
 type lister struct {
 	shelf
 	listed map[string]bool
-	sizes  map[string]int64
+	found  map[string]stored
 	// avoid are objects that exist, and are known to be damaged.
 	avoid []string
 }
 
 func newLister(s shelf, avoid []string) *lister {
-	return &lister{shelf: s, listed: map[string]bool{}, sizes: map[string]int64{}, avoid: avoid}
+	return &lister{shelf: s, listed: map[string]bool{}, found: map[string]stored{}, avoid: avoid}
 }
 
 // namedDamage is how many damaged objects an answer names.
 const namedDamage = 100
 
-// lacking returns the objects of an inventory that are missing or too short.
+// lacking returns the objects of an inventory that are missing, too short or archived.
 func (l *lister) lacking(ctx context.Context, all *inventory) ([]points.Damage, error) {
 	found := slices.Clone(all.damage)
 	for _, i := range all.items {
@@ -150,18 +151,33 @@ func (l *lister) judge(ctx context.Context, key string, i item) (reason string, 
 	if !l.listed[prefix] {
 		l.listed[prefix] = true
 		err = l.store.List(ctx, prefix, func(o objectstore.Object) error {
-			l.sizes[o.Key] = o.Size
+			l.found[o.Key] = stored{size: o.Size, archived: o.Archived}
 			return nil
 		})
 	}
 
-	switch size, exists := l.sizes[key]; {
+	switch o, exists := l.found[key]; {
 	case !exists:
 		return objectstore.ErrNotFound.Error(), err
-	case key == i.key && size < i.position+i.bytes:
+	case key == i.key && o.size < i.position+i.bytes:
 		return objectstore.ErrTooShort.Error(), err
 	case slices.Contains(l.avoid, key):
 		return tiering.ErrDamaged.Error(), err
+	case o.archived && err == nil:
+		return l.judgeArchived(ctx, key)
+	}
+	return "", err
+}
+
+// judgeArchived reads a byte, because a list shows an object as archived even while it has a restored copy.
+func (l *lister) judgeArchived(ctx context.Context, key string) (reason string, err error) {
+	err = l.store.GetRange(ctx, key, 0, make([]byte, 1))
+	if errors.Is(err, objectstore.ErrArchived) {
+		return objectstore.ErrArchived.Error(), nil
+	}
+
+	if err == nil {
+		l.found[key] = stored{size: l.found[key].size}
 	}
 	return "", err
 }

@@ -180,7 +180,7 @@ func (k *keeper) list(ctx context.Context) ([]points.Head, error) {
 
 	for _, head := range slices.Backward(heads) {
 		summary, err := k.engine.catalog.summary(ctx, from, head)
-		if _, lost := damageOf(err); err != nil && !lost {
+		if err != nil && !isUnusable(err) {
 			return nil, err
 		}
 		if err == nil && summary.Complete() {
@@ -215,6 +215,7 @@ func (k *keeper) attempt(ctx context.Context, o options) error {
 	describe := func(image *metadata.Image) *points.Metadata { return e.describe(image, o.scope, queues) }
 
 	m, now := describe(image), newCensus(image, survey, func(r *result) []part { return r.Parts })
+	k.board.leavesOut(overlooked(m))
 	wanted := wish.point || k.stock.lacks(m, now, o, e.cfg.Clock.Now())
 	lenient := k.failures > 0 && began.Sub(k.failingSince) >= patience
 
@@ -292,7 +293,7 @@ func (k *keeper) store(ctx context.Context, c *cut, o options, lenient bool) err
 
 func (k *keeper) write(ctx context.Context, d *draft) error {
 	c, err := d.writeIndex(ctx, &k.stock)
-	if _, lost := damageOf(err); lost {
+	if isUnusable(err) {
 		k.distrust(err)
 	}
 	if err != nil {
@@ -329,7 +330,7 @@ func (k *keeper) write(ctx context.Context, d *draft) error {
 
 // distrust has the next point upload everything, because it would inherit a loss.
 func (k *keeper) distrust(reason error) {
-	k.engine.log.Error("an object of the newest restore point is missing or damaged, so the next one uploads everything",
+	k.engine.log.Error("an object of the newest restore point is missing, damaged or archived, so the next one uploads everything",
 		"event", "backup_object_lost", "error", reason)
 	k.stock.discard()
 }

@@ -39,6 +39,8 @@ type options struct {
 	scope     string
 	interval  time.Duration
 	retention time.Duration
+	// scopeIsChosen says that somebody has set the scope, even if to its default.
+	scopeIsChosen bool
 }
 
 func (e *Engine) options(image *metadata.Image) options {
@@ -48,6 +50,9 @@ func (e *Engine) options(image *metadata.Image) options {
 		interval:  millis(keys.Int64(config.Broker, tiering.KeySnapshotInterval, layers)),
 		retention: millis(keys.Int64(config.Broker, points.KeyRetention, layers)),
 	}
+
+	_, _, source := keys.Value(config.Broker, points.KeyScope, layers)
+	o.scopeIsChosen = source != config.Default
 
 	anyIncluded := o.scope != points.ScopeNone
 	for resource, values := range image.ConfigResources() {
@@ -157,15 +162,30 @@ func (e *Engine) describe(image *metadata.Image, scope string, queues map[points
 }
 
 func includes(scope string, t *points.Topic, queue bool) bool {
-	switch own := strings.TrimSpace(t.Configs[points.KeyInclude]); {
+	switch {
 	case backup.IsCoordinators(t.Name):
 		return true
-	case own != "" && own != points.IncludeByScope:
-		return tiering.IsTrue(own)
+	case overridesScope(t):
+		return tiering.IsTrue(t.Configs[points.KeyInclude])
 	case scope != points.ScopeState:
 		return scope == points.ScopeAll
 	}
 	return queue || tiering.Enabled(t.Configs) || isCompacted(t) || isInternal(t.Name) || t.Configs[delay.KeyTarget] != ""
+}
+
+func overridesScope(t *points.Topic) bool {
+	own := strings.TrimSpace(t.Configs[points.KeyInclude])
+	return own != "" && own != points.IncludeByScope
+}
+
+// overlooked returns the topics that a point leaves out although they do not ask for that.
+func overlooked(m *points.Metadata) (names []string) {
+	for i := range m.Topics {
+		if t := &m.Topics[i]; t.LeftOut && !overridesScope(t) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
 }
 
 // partitionsOf returns the partitions of a topic.

@@ -55,6 +55,13 @@ func damageOf(err error) (points.Damage, bool) {
 	return points.Damage{Object: lost.key, Reason: lost.reason.Error()}, true
 }
 
+// isUnusable reports whether an error is about an object that a new point must not share. An archived object is not lost,
+// so the points that have it keep all their objects.
+func isUnusable(err error) bool {
+	_, lost := damageOf(err)
+	return lost || errors.Is(err, objectstore.ErrArchived)
+}
+
 func (s shelf) keyOf(o points.Object) string { return s.folder.Data() + string(o) }
 
 func (s shelf) put(ctx context.Context, key string, data []byte) error {
@@ -129,16 +136,22 @@ func (s shelf) point(ctx context.Context, head points.Head) (*points.Point, erro
 	return p, nil
 }
 
-// objects returns the sizes of the objects below a prefix of the folder.
-func (s shelf) objects(ctx context.Context, prefix string) (map[points.Object]int64, error) {
-	sizes := map[points.Object]int64{}
+// stored is what a list says about an object.
+type stored struct {
+	size     int64
+	archived bool
+}
+
+// objects returns the objects below a prefix of the folder.
+func (s shelf) objects(ctx context.Context, prefix string) (map[points.Object]stored, error) {
+	found := map[points.Object]stored{}
 	err := s.store.List(ctx, prefix, func(o objectstore.Object) error {
 		if name := points.Object(path.Base(o.Key)); name.Point() != 0 {
-			sizes[name] = o.Size
+			found[name] = stored{size: o.Size, archived: o.Archived}
 		}
 		return nil
 	})
-	return sizes, err
+	return found, err
 }
 
 // purged returns the topics that the points no longer have.

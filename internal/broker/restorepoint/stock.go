@@ -47,7 +47,7 @@ func (s *stock) follow(ctx context.Context, from shelf, heads []points.Head) err
 	}
 
 	c, err := from.open(ctx, head)
-	if _, lost := damageOf(err); lost {
+	if isUnusable(err) {
 		*s = stock{newest: head.ID}
 		return nil
 	}

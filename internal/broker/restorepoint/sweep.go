@@ -18,25 +18,29 @@ type sweep struct {
 	below points.ID
 
 	purgedTopics map[points.UUID]bool
-	// sizes has the objects that are left.
-	sizes map[points.Object]int64
+	// listed has the objects that are left.
+	listed map[points.Object]stored
 }
 
-func (s *sweep) run(ctx context.Context) (err error) {
+// list comes before run.
+func (s *sweep) list(ctx context.Context) (err error) {
 	if s.purgedTopics, err = s.purged(ctx); err != nil {
 		return err
 	}
+
+	s.listed, err = s.objects(ctx, s.folder.Data())
+	return err
+}
+
+func (s *sweep) run(ctx context.Context) error {
 	inherited, err := s.inherited(ctx)
 	if err != nil {
-		return err
-	}
-	if s.sizes, err = s.objects(ctx, s.folder.Data()); err != nil {
 		return err
 	}
 
 	var garbage []points.Object
 	written := map[points.ID]bool{}
-	for object := range s.sizes {
+	for object := range s.listed {
 		id := object.Point()
 		if _, known := written[id]; !known {
 			written[id] = id >= s.below || s.wasWrittenFor(id)
@@ -45,7 +49,7 @@ func (s *sweep) run(ctx context.Context) (err error) {
 		topic, single := object.Topic()
 		if single && s.purgedTopics[topic] || !written[id] && !inherited[object] {
 			garbage = append(garbage, object)
-			delete(s.sizes, object)
+			delete(s.listed, object)
 		}
 	}
 

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/points"
 )
 
 // section is a part of an initial server.properties.
@@ -47,6 +48,9 @@ func sections() []section {
 		{"Defaults for topics", []entry{
 			{"num.partitions", "", ""}, {"auto.create.topics.enable", "", ""}, {"log.retention.hours", "", ""}, {"log.retention.bytes", "", "The limit applies to each partition."},
 			{"log.segment.bytes", "", ""}, {"message.max.bytes", "", ""}, {"compression.type", "", ""},
+		}},
+		{"Backups", []entry{
+			{points.KeyScope, points.ScopeAll, "It takes effect once the nodes have a store; docs/operate/backup.md shows how."},
 		}},
 		{"Consumer groups", []entry{{"offsets.retention.minutes", "", ""}, {"group.initial.rebalance.delay.ms", "", ""}, {"group.max.session.timeout.ms", "", ""}}},
 		{"Monitoring", []entry{{"klamm.slow.request.ms", "", ""}}},

@@ -180,7 +180,8 @@ func (i *initSecure) properties(d *secure.Dir, n place, brokers []string) []byte
 	if len(brokers) > 1 {
 		lines = append(lines, "controller.quorum.bootstrap.servers="+strings.Join(brokers[:min(5, len(brokers))], ","))
 	}
-	lines = append(lines, "admin.listener="+secure.Protocol+"://"+net.JoinHostPort("127.0.0.1", strconv.Itoa(adminPort(n.port))), "log.dirs="+data, "auto.create.topics.enable=false", "")
+	lines = append(lines, "admin.listener="+secure.Protocol+"://"+net.JoinHostPort("127.0.0.1", strconv.Itoa(adminPort(n.port))), "log.dirs="+data, "auto.create.topics.enable=false")
+	lines = append(lines, "# Once the nodes have a store, restore points include all topics.", "klamm.backup.scope=all", "")
 	lines = append(lines, d.Settings(n.id, secure.Nodes, at)...)
 	return []byte(strings.ReplaceAll(strings.Join(lines, "\n"), `\`, `\\`) + "\n")
 }

@@ -16,15 +16,18 @@ import (
 // Backups is the name of the check for restore points, and for a restore that is under way.
 const Backups = "backups"
 
-// checkBackups returns nothing if the cluster cannot have points, or if the brokers do not say; other checks report that.
+// checkBackups returns nothing if the cluster cannot have points.
 // It also reports whether the whole cluster is being restored.
 func checkBackups(ctx context.Context, cl *client.Client) (results []Result, restoring bool) {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 
 	status, err := backups.Status(ctx, cl)
-	if err != nil {
+	if backups.Unsupported(err) {
 		return nil, false
+	}
+	if err != nil {
+		return []Result{Unknown(Backups, "the brokers have not reported the restore points", err)}, false
 	}
 	return []Result{JudgeBackups(status, cl.Now())}, status.Restore != nil && status.Restore.Whole
 }
@@ -34,6 +37,9 @@ func JudgeBackups(s *points.Status, now time.Time) Result {
 	newest := "there is no complete point yet"
 	if s.Newest != nil {
 		newest = "the newest point is from " + humanize.Ago(now.Sub(s.Newest.TakenAt).Round(time.Millisecond))
+		if s.Newest.LeftOut > 0 {
+			newest += ", and leaves out " + humanize.Count(s.Newest.LeftOut, "topic")
+		}
 	}
 
 	switch {
@@ -43,12 +49,28 @@ func JudgeBackups(s *points.Status, now time.Time) Result {
 		return Result{Backups, statusOK, "off: " + s.Off, ""}
 	case s.Late != "":
 		return Result{Backups, statusBad, "the next point is late: " + s.Late + "\n" + newest, "klamm backup create"}
+	case s.Archived.Count > 0:
+		detail := "no point can restore " + someTopics(s.Archived) + ": a lifecycle rule has archived tiered records"
+		return Result{Backups, statusBad, detail + "\n" + newest,
+			"remove the bucket's lifecycle rule, then restore the objects and copy them to their former storage class"}
 	case s.Cleanup != nil:
 		detail := fmt.Sprintf("broker %d has not been able to delete expired points %s\n%s\n%s",
 			s.Broker, tiers.Since(*s.Cleanup, now), s.Cleanup.Error, newest)
 		return Result{Backups, StatusWarning, detail, "klamm doctor"}
+	case s.Overlooked.Count > 0:
+		detail := "the default scope leaves out the records of " + someTopics(s.Overlooked)
+		return Result{Backups, StatusWarning, detail + "\n" + newest,
+			"klamm cluster config --set " + points.KeyScope + "=all, or =state to keep leaving them out"}
 	}
 	return Result{Backups, statusOK, newest, ""}
+}
+
+func someTopics(n points.Names) string {
+	text := humanize.Pick(n.Count, "topic ", "topics ") + strings.Join(n.First, ", ")
+	if more := n.Count - len(n.First); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
 }
 
 func judgeRestore(r *points.RestoreStatus) Result {

@@ -16,13 +16,27 @@ import (
 // TieredStorage is the name of the check for the store, and for uploads to it and reads from it.
 const TieredStorage = "tiered_storage"
 
-// checkTiers returns nothing if the cluster has no tiered storage, or if the brokers do not say; other checks report that.
+// checkTiers returns nothing if the cluster has no tiered storage.
 func checkTiers(ctx context.Context, cl *client.Client) []Result {
 	status, err := tiers.Describe(ctx, cl, tiers.Options{})
-	if err != nil || !status.Enabled() {
-		return nil
+	if err != nil {
+		return []Result{Unknown(TieredStorage, "the brokers have not reported their store", err)}
 	}
-	return []Result{JudgeTiers(status, cl.Now())}
+
+	missed := unanswered{}
+	for _, b := range status.Brokers {
+		if b.Err != nil {
+			missed[b.ID] = b.Err
+		}
+	}
+
+	switch {
+	case status.Enabled():
+		return missed.qualify(TieredStorage, JudgeTiers(status, cl.Now()))
+	case len(missed) == len(status.Brokers):
+		return missed.qualify(TieredStorage)
+	}
+	return nil // a broker has said that it has no store, and all need one
 }
 
 // JudgeTiers returns the result of the check [TieredStorage] for a cluster that has a store. The first line of the

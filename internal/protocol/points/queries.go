@@ -92,11 +92,28 @@ type Status struct {
 	Taking *Progress `json:"taking,omitempty"`
 	// Cleanup says why expired points cannot be deleted, or is nil.
 	Cleanup *tiering.Failure `json:"cleanup_failure,omitempty"`
+	// Overlooked are the topics whose records the points lack only because nobody has chosen a scope.
+	Overlooked Names `json:"overlooked,omitzero"`
+	// Archived are the tiered topics that cannot be restored, because a lifecycle rule has archived their objects.
+	Archived Names `json:"archived,omitzero"`
 
 	// Restored is nil unless the whole cluster comes from a point, or is being restored from one.
 	Restored *Restored `json:"restored,omitempty"`
 	// Restore is the restore that is under way, of the cluster or of a topic, or nil.
 	Restore *RestoreStatus `json:"restore,omitempty"`
+}
+
+// Names stands for a list of topics of any length.
+type Names struct {
+	Count int `json:"count"`
+	// First has the first few.
+	First []string `json:"first"`
+}
+
+// NamesOf shortens a list. An empty one becomes the zero value.
+func NamesOf(all []string) Names {
+	const named = 3
+	return Names{Count: len(all), First: append([]string(nil), all[:min(len(all), named)]...)}
 }
 
 // Progress says how many bytes of a transfer are done. Total is an estimate.

@@ -126,10 +126,10 @@ func (b *bucket) List(ctx context.Context, prefix string, visit func(Object) err
 	}
 
 	var stopped error
-	err := b.client.List(ctx, b.prefix+prefix, func(name string, size int64, modified time.Time) bool {
-		key := strings.TrimPrefix(name, b.prefix)
+	err := b.client.List(ctx, b.prefix+prefix, func(o s3.Listed) bool {
+		key := strings.TrimPrefix(o.Key, b.prefix)
 		if checkKey(key) == nil { // some stores and tools add entries for folders
-			stopped = visit(Object{Key: key, Size: size, Modified: modified})
+			stopped = visit(Object{Key: key, Size: o.Size, Modified: o.Modified, Archived: o.Archived})
 		}
 		return stopped == nil
 	})
@@ -178,7 +178,7 @@ func (b *bucket) fail(ctx context.Context, op Operation, key string, err error) 
 	case s3.HasCode(err, "AuthorizationHeaderMalformed", "PermanentRedirect", "IllegalLocationConstraintException"):
 		e.Remedy = "set " + keyRegion + " to " + cmp.Or(response.Region, "the bucket's region")
 	case s3.HasCode(err, "InvalidObjectState"):
-		e.Remedy = "restore the object from the archive, and keep the bucket's lifecycle rules away from these objects"
+		because(ErrArchived, "restore the object from the archive, and keep the bucket's lifecycle rules away from these objects")
 	case response != nil && response.Status == http.StatusForbidden:
 		because(ErrDenied, "allow "+rightFor(op)+" for the server's credentials")
 	case errors.Is(ctx.Err(), context.Canceled):

@@ -200,7 +200,7 @@ func (r *optionReader) readBucket(o *Options) {
 	}
 
 	o.StorageClass = r.value(keyStorageClass)
-	if o.StorageClass == "GLACIER" || o.StorageClass == "DEEP_ARCHIVE" {
+	if s3.IsArchive(o.StorageClass) {
 		r.object(Invalid, keyStorageClass, "consumers could not read such objects", "use STANDARD_IA or GLACIER_IR")
 	}
 	o.OnlyMD5 = r.isTrue(keyOnlyMD5)

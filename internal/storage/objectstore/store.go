@@ -39,4 +39,7 @@ type Object struct {
 	Size int64
 	// Modified is when it was written, by the store's clock.
 	Modified time.Time
+	// Archived says that a lifecycle rule has moved it to an archive. Reads then fail with [ErrArchived], except while
+	// somebody has restored a temporary copy.
+	Archived bool
 }

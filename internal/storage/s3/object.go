@@ -115,14 +115,26 @@ func (c *Client) getStart(ctx context.Context, key string, limit int64) ([]byte,
 	return data, nil
 }
 
+// Listed is an object in a list.
+type Listed struct {
+	Key      string
+	Size     int64
+	Modified time.Time
+	// Archived says that its storage class is an archive.
+	Archived bool
+}
+
+// IsArchive reports whether the objects of a storage class have to be restored before anybody can read them.
+func IsArchive(class string) bool { return class == "GLACIER" || class == "DEEP_ARCHIVE" }
+
 // List visits the objects whose keys begin with prefix, page by page, until visit returns false.
-func (c *Client) List(ctx context.Context, prefix string, visit func(key string, size int64, at time.Time) bool) error {
+func (c *Client) List(ctx context.Context, prefix string, visit func(Listed) bool) error {
 	options := minio.ListObjectsOptions{Prefix: prefix, Recursive: true, FetchOwner: new(false)}
 	for o := range c.core.ListObjectsIter(ctx, c.bucket, options) {
 		if o.Err != nil {
 			return translate(o.Err)
 		}
-		if !visit(o.Key, o.Size, o.LastModified) {
+		if !visit(Listed{Key: o.Key, Size: o.Size, Modified: o.LastModified, Archived: IsArchive(o.StorageClass)}) {
 			return nil
 		}
 	}

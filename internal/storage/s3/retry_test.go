@@ -67,7 +67,7 @@ func reads(ctx context.Context, c *Client) []error {
 		c.GetRange(ctx, "k", 0, make([]byte, 4)),
 		errorOf(c.GetStart(ctx, "k", 4)),
 		errorOf(c.Uploads(ctx, "k")),
-		c.List(ctx, "", func(string, int64, time.Time) bool { return true }),
+		c.List(ctx, "", func(Listed) bool { return true }),
 	}
 }
 
