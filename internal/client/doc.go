@@ -20,6 +20,7 @@
 //   - groups: describes groups, and moves their offsets
 //   - health: checks a cluster
 //   - humanize: formats and parses sizes, counts, times and durations
+//   - impact: says which records a change of topics deletes, and which jobs it concerns
 //   - manifest: reads and writes the files that declare a cluster
 //   - mirrors: defines, steers and describes mirrors
 //   - nodes: describes and drains brokers

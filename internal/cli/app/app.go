@@ -96,6 +96,13 @@ func (a *App) Say(format string, args ...any) {
 	}
 }
 
+// Warn writes a warning to standard error, even with -q. Use it for what a script's author must not miss.
+func (a *App) Warn(warnings ...string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(a.Err, "warning:", text.Visible(warning))
+	}
+}
+
 // ReadAnswer reads the line that a person types after a question, without the spaces around it. It is empty if there is none.
 func (a *App) ReadAnswer() string {
 	line, _ := text.NewLines(a.In, text.MaxSecret).Next()

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/manifest"
 	"github.com/klamm/klamm/internal/client/settings"
 )
 
@@ -54,7 +55,7 @@ func (f *ConfigFlags) Changes(c *cobra.Command) ([]settings.Change, error) {
 			case !unset && !hasValue:
 				return nil, Usage(c, "--%s %s: expected key=value", group.flag, arg)
 			case !unset:
-				ch.Value = &value
+				ch.Value = new(manifest.WithoutUnit(key, value))
 			}
 			if slices.ContainsFunc(changes, func(other settings.Change) bool { return other.Key == key }) {
 				return nil, Usage(c, "%s is changed twice", key)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -13,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
 )
@@ -30,12 +32,17 @@ const partitionsKey = "partitions"
 func alter(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "alter NAME...", Short: "Change the configuration or the number of partitions", Args: app.AtLeast("NAME"),
-		Example: "  klamm topic alter orders --set retention.ms=3600000 --unset segment.ms\n  klamm topic alter orders --append cleanup.policy=compact\n  klamm topic alter orders payments -p 12\n  klamm topic alter 'shop-*' --set compression.type=zstd --dry-run",
+		Long: `Changes the configuration or the number of partitions. Times and sizes may have a unit, such as 30d or 10GB.
+
+If a change can delete records, or concerns a view, a query or a connector, the command warns. On a terminal it
+then asks for confirmation, and in a script it continues.`,
+		Example: "  klamm topic alter orders --set retention.ms=30d --unset segment.ms\n  klamm topic alter orders --append cleanup.policy=compact\n  klamm topic alter orders payments -p 12\n  klamm topic alter 'shop-*' --set compression.type=zstd --dry-run",
 	}
 	form := app.OutputFlag(c)
 	flags := app.AddConfigFlags(c, a.CompleteTopicConfigs(false), a.CompleteTopicConfigs(true))
 	partitions := c.Flags().Int32P("partitions", "p", 0, "new number of partitions, which can only grow")
 	dry := app.DryRunFlag(c)
+	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation")
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, args []string) error {
 		changes, err := flags.Changes(c)
@@ -50,7 +57,17 @@ func alter(a *app.App) *cobra.Command {
 		}
 		return app.RunWithFound(a, c, topics.Find, args, func(ctx context.Context, cl *client.Client, found []kadm.TopicDetail, fails []*failure.Error) error {
 			job := alteration{changes: changes, partitions: int(*partitions), dry: *dry}
-			steps, done, more := job.run(ctx, a, cl, found)
+			able, more := job.plan(ctx, cl, found)
+			fails = append(fails, more...)
+
+			risky := job.warn(ctx, a, cl, able)
+			if len(risky) > 0 && a.Interactive() && !*yes && !*dry {
+				if err := confirmChange(a, risky); err != nil {
+					return err
+				}
+			}
+
+			steps, done, more := job.run(ctx, a, cl, able)
 			fails = append(fails, more...)
 			if err := printSteps(a, form, *dry, steps); err != nil {
 				return err
@@ -68,43 +85,92 @@ type alteration struct {
 	dry        bool
 }
 
-// run changes the topics. For each topic, either all configuration changes are made or none. It returns the changes, the
-// number of topics that were changed, and a failure for each other topic.
-func (j alteration) run(ctx context.Context, a *app.App, cl *client.Client, found []kadm.TopicDetail) (steps []step,
-	done int, fails []*failure.Error) {
+// plannedTopic is a topic that can be changed.
+type plannedTopic struct {
+	kadm.TopicDetail
+	steps  []step
+	change impact.Change
+}
+
+// plan returns the topics that can be changed, and a failure for each other one.
+func (j alteration) plan(ctx context.Context, cl *client.Client, found []kadm.TopicDetail) (
+	able []plannedTopic, fails []*failure.Error,
+) {
 	var configs map[string]*settings.Resource
 	if len(j.changes) > 0 {
 		configs = settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: client.TopicNames(found)})
 		settings.LookBehind(ctx, cl, anyLeader(found...), configs)
 	}
-	planned := map[string][]step{}
-	var able []kadm.TopicDetail
+
 	for _, t := range found {
-		if j.partitions > 0 && j.partitions < len(t.Partitions) {
-			fails = append(fails, topics.TooFew(t, j.partitions))
-			continue
+		if planned, refused := j.planTopic(ctx, cl, t, configs[t.Topic]); len(refused) > 0 {
+			fails = append(fails, refused...)
+		} else {
+			planned.change.Grows = j.partitions > len(t.Partitions)
+			able = append(able, planned)
 		}
-		if len(j.changes) > 0 {
-			of := configs[t.Topic]
-			if f := of.Failure("could not read the configuration of topic %s", t.Topic); f != nil {
-				fails = append(fails, f)
-				continue
-			}
-			plan, refused := of.Plan("topic", kmsg.ConfigSourceDynamicTopicConfig, j.changes)
-			if len(refused) > 0 {
-				fails = append(fails, refused...)
-				continue
-			}
-			if f := noteDisabling(ctx, cl, t, plan); f != nil {
-				fails = append(fails, f)
-				continue
-			}
-			for _, s := range plan {
-				planned[t.Topic] = append(planned[t.Topic], step{t.Topic, s})
-			}
-		}
-		able = append(able, t)
 	}
+	return able, fails
+}
+
+// planTopic takes the topic's configuration, which is nil if that does not change.
+func (j alteration) planTopic(ctx context.Context, cl *client.Client, t kadm.TopicDetail, config *settings.Resource) (
+	plannedTopic, []*failure.Error,
+) {
+	planned := plannedTopic{TopicDetail: t, change: impact.Change{Topic: t.Topic}}
+	if j.partitions > 0 && j.partitions < len(t.Partitions) {
+		return planned, []*failure.Error{topics.TooFew(t, j.partitions)}
+	}
+	if config == nil {
+		return planned, nil
+	}
+
+	if f := config.Failure("could not read the configuration of topic %s", t.Topic); f != nil {
+		return planned, []*failure.Error{f}
+	}
+	steps, refused := config.Plan("topic", kmsg.ConfigSourceDynamicTopicConfig, j.changes)
+	if len(refused) > 0 {
+		return planned, refused
+	}
+	if f := noteDisabling(ctx, cl, t, steps); f != nil {
+		return planned, []*failure.Error{f}
+	}
+
+	planned.steps = client.Map(steps, func(s settings.Step) step { return step{t.Topic, s} })
+	planned.change = impact.OfSteps(config, steps)
+	return planned, nil
+}
+
+// warn prints what the changes delete and which jobs they concern, and returns the topics that it has warned of.
+func (j alteration) warn(ctx context.Context, a *app.App, cl *client.Client, able []plannedTopic) (risky []string) {
+	if len(able) == 0 {
+		return nil
+	}
+
+	changes := client.Map(able, func(t plannedTopic) impact.Change { return t.change })
+	for _, i := range impact.Of(ctx, cl, impact.FindJobs(ctx, cl), changes) {
+		if warnings := i.Warnings(); len(warnings) > 0 {
+			a.Warn(warnings...)
+			risky = append(risky, i.Topic)
+		}
+	}
+	return risky
+}
+
+// confirmChange asks the person at the terminal.
+func confirmChange(a *app.App, risky []string) error {
+	fmt.Fprintf(a.Err, "Change %s%s? [y/N] ", humanize.Pick(len(risky), "topic ", "topics "), humanize.List(risky))
+	if answer := strings.ToLower(a.ReadAnswer()); answer == "y" || answer == "yes" {
+		return nil
+	}
+	return &failure.Error{Code: failure.CodeRefused, What: "nothing was changed", Why: "you did not confirm the change"}
+}
+
+// run changes the topics. For each topic, either all configuration changes are made or none. It returns the changes, the
+// number of topics that were changed, and a failure for each other topic.
+func (j alteration) run(ctx context.Context, a *app.App, cl *client.Client, planned []plannedTopic) (steps []step,
+	done int, fails []*failure.Error) {
+	able := client.Map(planned, func(t plannedTopic) kadm.TopicDetail { return t.TopicDetail })
 	failed := map[string]bool{}
 	refuse := func(name string, f *failure.Error) {
 		if !failed[name] {
@@ -123,12 +189,12 @@ func (j alteration) run(ctx context.Context, a *app.App, cl *client.Client, foun
 	for name, f := range topics.Grow(ctx, cl, grow, j.partitions, j.dry) {
 		refuse(name, f)
 	}
-	for _, t := range able {
+	for _, t := range planned {
 		if failed[t.Topic] {
 			continue
 		}
 		done++
-		steps = append(steps, planned[t.Topic]...)
+		steps = append(steps, t.steps...)
 		switch {
 		case j.partitions > len(t.Partitions):
 			from, to := fmt.Sprint(len(t.Partitions)), fmt.Sprint(j.partitions)

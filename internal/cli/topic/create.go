@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/manifest"
 	"github.com/klamm/klamm/internal/client/topics"
 )
 
@@ -97,7 +98,7 @@ func keyValues(c *cobra.Command, args []string) (map[string]*string, error) {
 		if !ok || k == "" {
 			return nil, app.Usage(c, "-c %s: expected key=value", kv)
 		}
-		values[k] = &v
+		values[k] = new(manifest.WithoutUnit(k, v))
 	}
 	return values, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/client/topics"
 )
@@ -38,6 +39,7 @@ back. With --now, and on Apache Kafka, nothing does.`,
 		}
 		return app.RunWithFound(a, c, topics.Find, args, func(ctx context.Context, cl *client.Client, found []kadm.TopicDetail, fails []*failure.Error) error {
 			tellLoss(ctx, a, cl, found, harm.Will())
+			warnOfJobs(ctx, a, cl, found)
 			if *harm.DryRun || len(found) == 0 {
 				return app.Partly(a, len(found), fails)
 			}
@@ -113,6 +115,23 @@ func tellLoss(ctx context.Context, a *app.App, cl *client.Client, details []kadm
 	}
 
 	tellDelayLoss(ctx, a, cl, names)
+}
+
+// warnOfJobs names the jobs that use topics which are going to be deleted.
+func warnOfJobs(ctx context.Context, a *app.App, cl *client.Client, doomed []kadm.TopicDetail) {
+	if len(doomed) == 0 {
+		return
+	}
+
+	jobs := impact.FindJobs(ctx, cl)
+	changes := client.Map(doomed, func(t kadm.TopicDetail) impact.Change { return impact.Change{Topic: t.Topic, Deletes: true} })
+	for _, i := range impact.Of(ctx, cl, jobs, changes) {
+		a.Warn(i.JobWarnings()...)
+	}
+
+	if note := jobs.Note(); note != "" {
+		a.Say("note: %s", note)
+	}
 }
 
 // confirmAll puts all topics into the advice of a refusal, so that the next attempt succeeds. If there are very many, the

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
 )
@@ -32,15 +33,15 @@ func describe(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		pages := topics.Describe(ctx, cl, details, a.Time(), *rate, !*noGroups)
-		return cmp.Or(app.PrintPages(a, form, asked(args), app.List[topics.Description]{
+		pages := impact.WithJobs(ctx, cl, topics.Describe(ctx, cl, details, a.Time(), *rate, !*noGroups))
+		return cmp.Or(app.PrintPages(a, form, asked(args), app.List[impact.Topic]{
 			Items: pages,
-			Columns: []app.Column[topics.Description]{
+			Columns: []app.Column[impact.Topic]{
 				{Name: "name"},
-				{Name: "partitions", Text: func(p topics.Description) string { return fmt.Sprint(len(p.Partitions)) }},
+				{Name: "partitions", Text: func(p impact.Topic) string { return fmt.Sprint(len(p.Partitions)) }},
 				{Name: "records"}, {Name: "bytes"}, {Name: "health"},
 			},
-		}, func(w io.Writer, p topics.Description) { printPage(p, w, a.Time(), form.Wide()) }), app.Partly(a, len(pages), fails))
+		}, func(w io.Writer, p impact.Topic) { printPage(p, w, a.Time(), form.Wide()) }), app.Partly(a, len(pages), fails))
 	})
 	a.Watchable(c)
 	return c
@@ -55,7 +56,7 @@ func asked(args []string) int {
 }
 
 // printPage writes the page for people.
-func printPage(p topics.Description, w io.Writer, now time.Time, wide bool) {
+func printPage(p impact.Topic, w io.Writer, now time.Time, wide bool) {
 	fmt.Fprintf(w, "%s   %s, about %s", p.Name, humanize.Count(len(p.Partitions), "partition"), humanize.Count(p.Records, "record"))
 	if len(p.Unread) > 0 {
 		fmt.Fprintf(w, " outside %s", humanize.Numbered("partition", p.Unread))
@@ -83,10 +84,14 @@ func printPage(p topics.Description, w io.Writer, now time.Time, wide bool) {
 		fmt.Fprintln(w, n)
 	}
 	fmt.Fprintln(w)
-	printPartitions(p, w, wide)
+	printPartitions(p.Description, w, wide)
 	printTiers(p.Tiers, w, now)
 	if p.Configs != nil {
-		printConfigs(p, w)
+		printConfigs(p.Description, w)
+	}
+	if len(p.Jobs) > 0 {
+		fmt.Fprintln(w)
+		_ = app.PrintTable(w, wide, p.Jobs, []app.Column[impact.Use]{{Name: "job", JSON: "title"}, {Name: "role"}, {Name: "state"}})
 	}
 	if len(p.Groups) > 0 {
 		fmt.Fprintln(w)

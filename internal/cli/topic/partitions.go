@@ -45,7 +45,14 @@ func addPartitions(a *app.App) *cobra.Command {
 			if more > 0 {
 				want = len(t.Partitions) + more
 			}
-			steps, _, fails := alteration{partitions: want, dry: *dry}.run(ctx, a, cl, []kadm.TopicDetail{t})
+			job := alteration{partitions: want, dry: *dry}
+			able, fails := job.plan(ctx, cl, []kadm.TopicDetail{t})
+			if len(fails) > 0 {
+				return fails[0]
+			}
+
+			job.warn(ctx, a, cl, able)
+			steps, _, fails := job.run(ctx, a, cl, able)
 			if len(fails) > 0 {
 				return fails[0]
 			}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/klamm/klamm/internal/client/humanize"
 )
@@ -85,6 +86,14 @@ func plainNumber(text string) string {
 	f, err := strconv.ParseFloat(digits, 64)
 	if err == nil && strings.ContainsAny(digits, "eE") && f == math.Trunc(f) && math.Abs(f) <= 1<<53 {
 		return strconv.FormatFloat(f, 'f', -1, 64)
+	}
+	return text
+}
+
+// WithoutUnit converts a value such as 30d or 10GB as a file's would be. It leaves any other for the brokers to judge.
+func WithoutUnit(key, text string) string {
+	if value, err := brokerValue(key, text); err == nil && strings.ContainsFunc(text, unicode.IsLetter) {
+		return value
 	}
 	return text
 }

@@ -17,9 +17,11 @@ import (
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/manifest"
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/reconcile"
+	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/client/teams"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/client/users"
@@ -40,7 +42,7 @@ type exporter struct {
 	state *reconcile.State
 	// settings is the part of state that suits any cluster.
 	settings reconcile.Settings
-	managed  map[string]bool // topics of applications and mirrors
+	managed  map[string]bool // topics of applications, mirrors and jobs
 }
 
 // Export returns some sections of a cluster, without secrets. With prefixes, it has only what they would prune. What
@@ -135,8 +137,22 @@ func (e *exporter) findManagedTopics(ctx context.Context) {
 	listed, _ := e.Client.Admin.ListGroups(ctx) // without them, the export only has more topics
 	groups := listed.Groups()
 
+	jobs := impact.FindJobs(ctx, e.Client)
+	if note := jobs.Note(); note != "" && e.wants(manifest.Topics) {
+		e.out.Warnings = append(e.out.Warnings, note+"; remove the topics of materialized views from the export")
+	}
+
 	var left []string
 	for _, name := range sortedKeys(e.state.Topics) {
+		// A view creates its own topic, and refuses one that exists.
+		owns := func(u impact.Use) bool { return u.Kind == reports.View && u.Role == impact.Owns }
+		if e.prefixes.match(name) && !topics.OfService(name) && slices.ContainsFunc(jobs.Using(name), owns) {
+			e.managed[name] = true
+			e.out.Warnings = append(e.out.Warnings, fmt.Sprintf("topic %s is left out, because %s",
+				name, impact.Describe(jobs.Using(name), impact.Owns, "it")))
+			continue
+		}
+
 		isApplication := func(group string) bool { return strings.HasPrefix(name, group+"-") }
 		if mirrorOf(e.state.Topics[name]) != "" || isOfStreams(name) && slices.ContainsFunc(groups, isApplication) {
 			e.managed[name] = true

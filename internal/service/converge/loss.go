@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,15 +11,11 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/client/settings"
-	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/points"
-	"github.com/klamm/klamm/internal/protocol/queue"
 )
-
-// lookup returns the value that applies to a topic. isKnown is false if the brokers do not show it.
-type lookup func(key string) (value string, isKnown bool)
 
 // brokerKey returns the default for all brokers that a topic's key inherits, for the keys that limit how long records stay.
 func brokerKey(key string) string {
@@ -44,13 +38,19 @@ func (p *planner) inherited(topic, key string) (value string, isKnown bool) {
 
 // topicLoss says which records an existing topic can lose if it has some configs and the new defaults, or returns "".
 func (p *planner) topicLoss(topic string, configs reconcile.Values) string {
+	change := p.topicChange(topic, configs)
+	return impact.Loss(change.Before, change.After)
+}
+
+func (p *planner) topicChange(topic string, configs reconcile.Values) impact.Change {
 	before := func(key string) (string, bool) { return p.state.Effective(topic, key) }
-	return loss(before, func(key string) (string, bool) {
+	after := func(key string) (string, bool) {
 		if value, ok := configs[key]; ok {
 			return value, true
 		}
 		return p.inherited(topic, key)
-	})
+	}
+	return impact.Change{Topic: topic, Before: before, After: after}
 }
 
 // defaultsLoss judges topics by the configs that they have now, because the defaults change first.
@@ -66,7 +66,7 @@ func (p *planner) defaultsLoss() string {
 	if len(affected) > 0 {
 		lost = append(lost, "records of the topics that inherit these values: "+humanize.List(affected))
 	}
-	if next, ok := p.want.Brokers[points.KeyRetention]; ok && isTighter(next, p.pointsRetention) {
+	if next, ok := p.want.Brokers[points.KeyRetention]; ok && impact.IsTighter(next, p.pointsRetention) {
 		lost = append(lost, fmt.Sprintf("restore points beyond %s=%s", points.KeyRetention, next))
 	}
 	return strings.Join(lost, "; ")
@@ -89,61 +89,4 @@ func (p *planner) readPointsRetention(ctx context.Context) error {
 	row, _ := settings.Describe(ctx, p.Client, query)[id].Row(points.KeyRetention)
 	p.pointsRetention = cmp.Or(client.Deref(row.Value), "-1") // an unknown value counts as the longest
 	return nil
-}
-
-// loss says which records a topic can lose that it would have kept before. An unknown value counts as the worst one.
-func loss(before, after lookup) string {
-	hadPolicy := func(policy string) bool {
-		value, _ := before("cleanup.policy")
-		return slices.Contains(config.SplitList(value), policy)
-	}
-	getsPolicy := func(policy string) bool {
-		value, isKnown := after("cleanup.policy")
-		return !isKnown || slices.Contains(config.SplitList(value), policy)
-	}
-
-	var lost []string
-	limit := func(key, what string, didApply bool) {
-		old, exists := before(key)
-		if !didApply {
-			old = "-1"
-		}
-
-		if next, isKnown := after(key); exists && !isKnown {
-			lost = append(lost, fmt.Sprintf("%s beyond the default of %s, which the brokers do not show", what, key))
-		} else if exists && isTighter(next, old) {
-			lost = append(lost, fmt.Sprintf("%s beyond %s=%s", what, key, next))
-		}
-	}
-
-	if getsPolicy("delete") {
-		limit("retention.ms", "records", hadPolicy("delete"))
-		limit("retention.bytes", "records", hadPolicy("delete"))
-	}
-	if getsPolicy("compact") && hadPolicy("compact") {
-		limit("delete.retention.ms", "tombstones", true)
-		limit("min.compaction.lag.ms", "replaced records", true)
-	} else if getsPolicy("compact") {
-		lost = append(lost, "all records except the last of each key, by compaction")
-	}
-
-	if after.isTrue(queue.KeyEnable) {
-		limit(queue.KeyKeepFinished, "finished jobs", before.isTrue(queue.KeyEnable))
-	}
-	if before.isTrue("remote.storage.enable") && !after.isTrue("remote.storage.enable") {
-		lost = append(lost, "the records in tiered storage")
-	}
-	return strings.Join(lost, "; ")
-}
-
-func (l lookup) isTrue(key string) bool {
-	value, _ := l(key)
-	return reconcile.Same(key, value, "true")
-}
-
-// isTighter compares two limits. A negative one means no limit, and brokers refuse values that are not numbers.
-func isTighter(next, old string) bool {
-	x, _ := strconv.ParseInt(strings.TrimSpace(next), 10, 64)
-	y, _ := strconv.ParseInt(strings.TrimSpace(old), 10, 64)
-	return x >= 0 && (y < 0 || x < y)
 }

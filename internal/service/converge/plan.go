@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/manifest"
 	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/client/subjects"
@@ -92,7 +93,8 @@ type planner struct {
 	users users.Users
 	self  string // the client's user, if it is known
 
-	pointsRetention string // see readPointsRetention
+	pointsRetention string       // see readPointsRetention
+	jobs            *impact.Jobs // see findJobs
 
 	shared       map[[2]string]*Change // see changeOf
 	usedSubjects map[string]bool       // by declared ones
@@ -116,6 +118,7 @@ func NewPlan(ctx context.Context, c Cluster, files *manifest.Manifest, o Options
 		p.planSchemas,
 		p.planConnectors,
 		p.planPruning,
+		p.addImpacts,
 		p.checkRights,
 	} {
 		if err := part(ctx); err != nil {

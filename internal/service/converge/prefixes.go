@@ -3,6 +3,8 @@ package converge
 import (
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -24,4 +26,20 @@ func (p Prefixes) matchUser(name string) bool {
 func (p Prefixes) matchACL(e acl.Entry) bool {
 	_, user, _ := strings.Cut(e.Principal, ":")
 	return p.matchUser(user) || e.ResourceType != int8(auth.Cluster) && p.match(e.ResourceName)
+}
+
+// continuedBy returns a prefix without a separator at its end that matches a user with a longer name, or "".
+func (p Prefixes) continuedBy(user string) string {
+	user = strings.TrimPrefix(user, "CN=")
+	if slices.Contains(p, user) {
+		return ""
+	}
+
+	for _, prefix := range p {
+		last, _ := utf8.DecodeLastRuneInString(prefix)
+		if strings.HasPrefix(user, prefix) && (unicode.IsLetter(last) || unicode.IsDigit(last)) {
+			return prefix
+		}
+	}
+	return ""
 }

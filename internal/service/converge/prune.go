@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/manifest"
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/reconcile"
@@ -57,6 +58,8 @@ func (p *planner) planPruning(ctx context.Context) error {
 			}
 		}
 	}
+
+	p.warnOfNamesakes()
 	return nil
 }
 
@@ -111,13 +114,19 @@ func (p *planner) pruneGroups(context.Context) error {
 	return nil
 }
 
-func (p *planner) pruneTopics(context.Context) error {
+func (p *planner) pruneTopics(ctx context.Context) error {
 	isCandidate := func(name string) bool { return p.Prune.match(name) && !p.isDeclared(name) }
 	spared := p.sparedTopics(isCandidate)
 
 	var delayed, ordinary []string
 	for _, name := range sortedKeys(p.state.Topics) {
-		switch reason, isSpared := spared[name]; {
+		reason, isSpared := spared[name]
+		if isCandidate(name) && !isSpared {
+			reason = impact.Describe(p.findJobs(ctx).Using(name), impact.Owns, "it")
+			isSpared = reason != ""
+		}
+
+		switch {
 		case !isCandidate(name) || isSpared && reason == "":
 		case isSpared:
 			p.warn("topic %s is not pruned, because %s", name, reason)

@@ -98,6 +98,36 @@ func (p *planner) warnOfExtraACLs() {
 	}
 }
 
+// warnOfNamesakes names those who lose something although the files say nothing about them, only because their names
+// continue a prefix that looks like a whole name: reports also matches reports-eu.
+func (p *planner) warnOfNamesakes() {
+	losses := map[string][]string{}
+	for _, c := range p.Changes {
+		loss, isAccess := map[string]string{"acl": "rights", "user": "login", "team": "team", "quota": "quotas"}[c.Kind]
+		name := c.Confirm
+		if c.Kind == "acl" {
+			_, name, _ = strings.Cut(name, ":")
+		}
+
+		if isAccess && c.Action == Delete && !slices.Contains(losses[name], loss) {
+			losses[name] = append(losses[name], loss)
+		}
+	}
+
+	for _, name := range sortedKeys(losses) {
+		if prefix := p.Prune.continuedBy(name); prefix != "" && !p.mentionsUser(name) {
+			p.warn("--prefix %s also takes the %s of %s, whose name begins with it; to prevent that, "+
+				"declare them in the files, or end the prefix with a separator", prefix, humanize.List(losses[name]), name)
+		}
+	}
+}
+
+func (p *planner) mentionsUser(name string) bool {
+	hasRight := func(e acl.Entry) bool { return strings.HasSuffix(e.Principal, ":"+name) }
+	return p.files.Mentions(manifest.Users, name) || p.files.Mentions(manifest.Teams, name) ||
+		slices.ContainsFunc(p.files.ACLs, hasRight)
+}
+
 func (p *planner) pruneACLs(context.Context) error {
 	extra := &reconcile.State{Settings: reconcile.Settings{ACLs: p.extraACLs()}}
 	changes := reconcile.Compare(reconcile.Settings{}, extra, &reconcile.Prune{ACL: p.isPrunedACL})

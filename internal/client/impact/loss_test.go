@@ -1,4 +1,4 @@
-package converge
+package impact
 
 import (
 	"strings"
@@ -6,7 +6,7 @@ import (
 )
 
 // topicWith returns a topic with some KEY=VALUE. The value ? is unknown.
-func topicWith(configs string) lookup {
+func topicWith(configs string) Lookup {
 	const defaults = "cleanup.policy=delete retention.ms=100 retention.bytes=-1 delete.retention.ms=10 " +
 		"min.compaction.lag.ms=0 klamm.queue.finished.retention.ms=5 "
 
@@ -15,7 +15,10 @@ func topicWith(configs string) lookup {
 		key, value, _ := strings.Cut(pair, "=")
 		values[key] = value
 	}
-	return func(key string) (string, bool) { return values[key], has(values, key) && values[key] != "?" }
+	return func(key string) (string, bool) {
+		value, ok := values[key]
+		return value, ok && value != "?"
+	}
 }
 
 func TestOnlyChangesThatCanDeleteRecordsAreALoss(t *testing.T) {
@@ -42,7 +45,7 @@ func TestOnlyChangesThatCanDeleteRecordsAreALoss(t *testing.T) {
 		{"remote.storage.enable=true", "", "tiered storage"},
 		{"", "klamm.queue.enable=true retention.ms=-1", "finished jobs"},
 	} {
-		got := loss(topicWith(c.before), topicWith(c.after))
+		got := Loss(topicWith(c.before), topicWith(c.after))
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("from %q to %q: got %q, want %q", c.before, c.after, got, c.want)
 		}

@@ -1,0 +1,124 @@
+// Package impact says what a change of topics would do: which records go, and which jobs it concerns. The commands for
+// topics, klamm apply and the console all ask it before they change anything.
+package impact
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/topics"
+)
+
+// Change is what is going to happen to an existing topic.
+type Change struct {
+	Topic string
+	// Before and After give its configuration. They are nil if that stays as it is.
+	Before, After Lookup
+	// Grows says that it gets more partitions, and Deletes that it is deleted.
+	Grows, Deletes bool
+}
+
+// Impact is what a Change would do.
+type Impact struct {
+	Topic string `json:"topic"`
+	// Loss says which records can go that would otherwise stay, or is empty.
+	Loss string `json:"loss"`
+	// Expired is about how many records a shorter retention deletes at once. It is 0 if that is unknown.
+	Expired int64 `json:"expired_records"`
+	// Jobs are those that the change concerns.
+	Jobs []Use `json:"jobs"`
+
+	deletes bool
+}
+
+// Of returns the impact of each change. What the client may not see is left out.
+func Of(ctx context.Context, cl *client.Client, jobs *Jobs, changes []Change) []Impact {
+	all := client.Map(changes, func(c Change) Impact { return c.impact(jobs) })
+	countExpired(ctx, cl, changes, all)
+	return all
+}
+
+func (c Change) impact(jobs *Jobs) Impact {
+	i := Impact{Topic: c.Topic, Jobs: jobs.Using(c.Topic), deletes: c.Deletes}
+	switch {
+	case c.Deletes:
+		i.Loss = "all its records"
+	case c.After != nil:
+		i.Loss = Loss(c.Before, c.After)
+	}
+
+	// A job depends on all settings of its own topics, but only on the records and partitions of the others.
+	if i.Loss == "" && !c.Grows {
+		i.Jobs = slices.DeleteFunc(i.Jobs, func(u Use) bool { return u.Role != Owns })
+	}
+	return i
+}
+
+// countExpired asks once for all topics that get the same retention.
+func countExpired(ctx context.Context, cl *client.Client, changes []Change, all []Impact) {
+	byRetention := map[int64][]*Impact{}
+	for i, c := range changes {
+		if all[i].Loss != "" && !c.Deletes && shortensRetention(c.Before, c.After) {
+			value, _ := c.After(keyRetention)
+			if ms, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64); err == nil {
+				byRetention[ms] = append(byRetention[ms], &all[i])
+			}
+		}
+	}
+
+	for ms, impacts := range byRetention {
+		asked := client.Map(impacts, func(i *Impact) kadm.TopicDetail { return kadm.TopicDetail{Topic: i.Topic} })
+		starts, _ := topics.ListOffsets(ctx, cl, asked, topics.AtStart)
+		kept, _ := topics.ListOffsets(ctx, cl, asked, max(cl.Now().UnixMilli()-ms, 0))
+
+		expired := map[string]int64{}
+		for partition, first := range kept {
+			if start, ok := starts[partition]; ok {
+				expired[partition.Topic] += max(first.Offset-start.Offset, 0)
+			}
+		}
+		for _, i := range impacts {
+			i.Expired = expired[i.Topic]
+		}
+	}
+}
+
+// LossText is Loss with the number of records, if that is known.
+func (i Impact) LossText() string {
+	if i.Expired == 0 {
+		return i.Loss
+	}
+	return fmt.Sprintf("%s, which is about %s now", i.Loss, humanize.Count(i.Expired, "record"))
+}
+
+// Warnings returns a sentence for the loss, and those of JobWarnings. A change without any needs no second thought.
+func (i Impact) Warnings() (all []string) {
+	if i.Loss != "" {
+		all = append(all, fmt.Sprintf("the change of topic %s deletes %s", i.Topic, i.LossText()))
+	}
+	return append(all, i.JobWarnings()...)
+}
+
+// JobWarnings returns a sentence for each role that some jobs have.
+func (i Impact) JobWarnings() (all []string) {
+	for _, role := range roles {
+		text := Describe(i.Jobs, role, "topic "+i.Topic)
+		switch {
+		case text == "":
+			continue
+		case role == Owns && i.deletes:
+			text += ", and cannot work without it; drop the job instead"
+		case role == Owns:
+			text += ", and may fail or be wrong with other settings"
+		}
+		all = append(all, text)
+	}
+	return all
+}

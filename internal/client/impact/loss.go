@@ -1,0 +1,84 @@
+package impact
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/queue"
+)
+
+const keyRetention = "retention.ms"
+
+// Lookup returns the value that applies to a topic. isKnown is false if the brokers do not show it.
+type Lookup func(key string) (value string, isKnown bool)
+
+// Loss says which records a topic can lose that it would have kept before. An unknown value counts as the worst one.
+func Loss(before, after Lookup) string {
+	getsPolicy := func(policy string) bool {
+		_, isKnown := after("cleanup.policy")
+		return !isKnown || after.hasPolicy(policy)
+	}
+
+	var lost []string
+	limit := func(key, what string, didApply bool) {
+		old, exists := before(key)
+		if !didApply {
+			old = "-1"
+		}
+
+		if next, isKnown := after(key); exists && !isKnown {
+			lost = append(lost, fmt.Sprintf("%s beyond the default of %s, which the brokers do not show", what, key))
+		} else if exists && IsTighter(next, old) {
+			lost = append(lost, fmt.Sprintf("%s beyond %s=%s", what, key, next))
+		}
+	}
+
+	if getsPolicy("delete") {
+		limit(keyRetention, "records", before.hasPolicy("delete"))
+		limit("retention.bytes", "records", before.hasPolicy("delete"))
+	}
+	if getsPolicy("compact") && before.hasPolicy("compact") {
+		limit("delete.retention.ms", "tombstones", true)
+		limit("min.compaction.lag.ms", "replaced records", true)
+	} else if getsPolicy("compact") {
+		lost = append(lost, "all records except the last of each key, by compaction")
+	}
+
+	if after.isTrue(queue.KeyEnable) {
+		limit(queue.KeyKeepFinished, "finished jobs", before.isTrue(queue.KeyEnable))
+	}
+	if before.isTrue("remote.storage.enable") && !after.isTrue("remote.storage.enable") {
+		lost = append(lost, "the records in tiered storage")
+	}
+	return strings.Join(lost, "; ")
+}
+
+// shortensRetention reports whether records expire sooner than before.
+func shortensRetention(before, after Lookup) bool {
+	old, _ := before(keyRetention)
+	next, isKnown := after(keyRetention)
+	if !before.hasPolicy("delete") {
+		old = "-1"
+	}
+	return isKnown && after.hasPolicy("delete") && IsTighter(next, old)
+}
+
+func (l Lookup) hasPolicy(policy string) bool {
+	value, _ := l("cleanup.policy")
+	return slices.Contains(config.SplitList(value), policy)
+}
+
+func (l Lookup) isTrue(key string) bool {
+	value, _ := l(key)
+	return strings.EqualFold(strings.TrimSpace(value), "true")
+}
+
+// IsTighter compares two limits. A negative one means no limit, and brokers refuse values that are not numbers.
+func IsTighter(next, old string) bool {
+	x, err := strconv.ParseInt(strings.TrimSpace(next), 10, 64)
+	y, _ := strconv.ParseInt(strings.TrimSpace(old), 10, 64)
+	return err == nil && x >= 0 && (y < 0 || x < y)
+}
