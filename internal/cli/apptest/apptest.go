@@ -70,11 +70,17 @@ func RunApp(t testing.TB, a *app.App, build func(*app.App) []*cobra.Command, bro
 // properties as key=value.
 func Broker(t testing.TB, overrides ...string) string {
 	t.Helper()
+	return LoggingBroker(t, slog.DiscardHandler, overrides...)
+}
+
+// LoggingBroker is Broker for a test that reads the node's log.
+func LoggingBroker(t testing.TB, h slog.Handler, overrides ...string) string {
+	t.Helper()
 	cfg, err := nodeconfig.Dev(t.TempDir(), "127.0.0.1:0", append([]string{"admin.listener="}, overrides...))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return run(t, cfg, node.OSHost())().Info().Addr
+	return run(t, cfg, node.OSHost(), h)().Info().Addr
 }
 
 // Cluster runs a cluster of n nodes in this process until the test ends, and returns the addresses of its brokers and of
@@ -127,10 +133,11 @@ func Cluster(t testing.TB, n int, overrides ...string) (brokers, controllers []s
 }
 
 // run runs a node until the test ends. The function that it returns waits until the node is ready.
-func run(t testing.TB, cfg nodeconfig.Config, host node.Host) (await func() node.Node) {
+func run(t testing.TB, cfg nodeconfig.Config, host node.Host, more ...slog.Handler) (await func() node.Node) {
 	t.Helper()
 	logs := new(output)
-	n, err := node.New(cfg, host, slog.New(slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelWarn})), prometheus.NewRegistry())
+	handlers := append(more, slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	n, err := node.New(cfg, host, slog.New(slog.NewMultiHandler(handlers...)), prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -99,7 +99,7 @@ func (q *request) auditQuery() {
 func (q *request) auditSession(verb string, s *session, err error) {
 	e := q.entry(s, err)
 	if err != nil {
-		e.Principal = ""
+		e.Principal, e.Person = "", ""
 	}
 
 	e.API = q.http.Method + " " + strings.TrimPrefix(q.http.URL.Path, apiPrefix)
@@ -116,6 +116,9 @@ func (q *request) entry(s *session, err error) audit.Entry {
 		e.Principal = "User:" + s.user
 	case s != nil && s.method != "":
 		e.Principal = access.UnknownBearer
+	}
+	if s != nil {
+		e.Person = s.person
 	}
 	if err == nil {
 		return e

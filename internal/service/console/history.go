@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/process/budget"
 )
@@ -81,6 +82,10 @@ func (s *site) sampleFor(ctx context.Context, user *session, rest time.Duration)
 	cl, err := user.connect(ctx)
 	if err != nil {
 		return
+	}
+
+	if s.requiresLogin() {
+		ctx = client.WithRightsCheck(ctx, acls.RightsCheck(cl))
 	}
 
 	if taken, err := takeSample(ctx, cl); err == nil {

@@ -96,6 +96,7 @@ func describeSession(q *request) (any, error) {
 		info.Ended = cookieOf(q.http, sessionCookie) != ""
 		return info, nil
 	}
+	info.Person = found.person
 	if found.grant != nil {
 		info.Person = found.grant.Name
 	}

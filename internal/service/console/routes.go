@@ -40,6 +40,7 @@ func routes() []route {
 	return slices.Concat(
 		loginRoutes(),
 		actionRoutes(),
+		pageRoutes(),
 		schemaRoutes(),
 		connectorRoutes(),
 		applicationRoutes(),
@@ -124,7 +125,9 @@ func (q *request) run(rt route) (any, error) {
 		return rt.handle(q)
 	}
 
-	return client.Persist(q.ctx, q.client, func() (any, error) { return rt.handle(q) })
+	return q.askingFirst(func() (any, error) {
+		return client.Persist(q.ctx, q.client, func() (any, error) { return rt.handle(q) })
+	})
 }
 
 // logChange records who has changed something. The rule changes includes it.

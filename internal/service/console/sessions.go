@@ -63,6 +63,11 @@ func (s *sessions) admit(ctx context.Context, fresh *session) error {
 
 	fresh.identity, err = identify(ctx, fresh.config)
 	fresh.user = cmp.Or(auth.ParseSubject(fresh.identity.Principal).Name, fresh.user)
+
+	fresh.person = fresh.identity.Person
+	if fresh.grant != nil && fresh.grant.Name != fresh.user {
+		fresh.person = fresh.grant.Name
+	}
 	return err
 }
 
@@ -206,6 +211,7 @@ func (s *sessions) close() {
 // session is one login, with its connection to the cluster.
 type session struct {
 	user   string // "" without logins, and for a token unless the brokers or the provider name its user
+	person string // the provider's name for the user, unless that is user
 	method string // byPassword, byToken or byOpenID
 	config *client.Config
 

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/manifest"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/shares"
 	"github.com/klamm/klamm/internal/client/topics"
@@ -27,6 +28,8 @@ func topicRoutes() []route {
 		{"GET /topic/redrive", reads, listLetterWriters},
 		{"GET /topic/pending", reads, listPending},
 		{"GET /topic/config", reads, describeTopicConfig},
+		{"GET /topic/jobs", reads, listTopicJobs},
+		{"GET /topic/impact", reads, previewTopicChange},
 		{"POST /topics/create", changes, createTopic},
 		{"POST /topic/config", changes, alterTopicConfig},
 		{"POST /topic/delete", changes, deleteTopic},
@@ -120,6 +123,8 @@ func describeTopic(q *request) (any, error) {
 		IsDelayTopic bool `json:"is_delay_topic"`
 		// Format is what the page decodes keys and values as, unless the user chooses.
 		Format string `json:"format"`
+		// ClosedTabs are those that the user lacks the rights for.
+		ClosedTabs []string `json:"closed_tabs"`
 	}
 	delayed, _ := delays.Among(q.ctx, q.client, kadm.TopicDetails{t.Topic: t}) // the page is useful without it
 	describe := func() topics.Description {
@@ -136,6 +141,7 @@ func describeTopic(q *request) (any, error) {
 	if decode.IsInternal(t.Topic) {
 		p.Format = decode.Internal
 	}
+	p.ClosedTabs = q.closed(topicTabs(), target{name: t.Topic})
 	return p, nil
 }
 
@@ -198,15 +204,20 @@ func alterTopicConfig(q *request) (any, error) {
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}
-	change := settings.Change{Key: body.Key, Op: kmsg.IncrementalAlterConfigOpSet, Value: body.Value}
-	if body.Value == nil {
-		change.Op = kmsg.IncrementalAlterConfigOpDelete
-	}
+	change := configChange(body.Key, body.Value)
 	outcome := settings.Alter(q.ctx, q.client, kmsg.ConfigResourceTypeTopic, []string{body.Name}, []settings.Change{change}, false)[0]
 	if f := outcome.Failure("could not change topic %s", body.Name); f != nil {
 		return nil, f
 	}
 	return nil, nil
+}
+
+// configChange returns the change that sets a key, or resets it if value is nil.
+func configChange(key string, value *string) settings.Change {
+	if value == nil {
+		return settings.Change{Key: key, Op: kmsg.IncrementalAlterConfigOpDelete}
+	}
+	return settings.Change{Key: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(manifest.WithoutUnit(key, *value))}
 }
 
 func createTopic(q *request) (any, error) {
@@ -219,6 +230,10 @@ func createTopic(q *request) (any, error) {
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}
+	for key, value := range body.Configs {
+		body.Configs[key] = configChange(key, value).Value
+	}
+
 	spec := topics.Spec{Partitions: body.Partitions, Replicas: body.Replicas, Configs: body.Configs}
 	_, fails, err := spec.Create(q.ctx, q.client, []string{body.Name}, topics.CreateOptions{})
 	return nil, cmp.Or(err, firstFailure(fails))

@@ -23,7 +23,12 @@ test('a user with few rights sees and does no more than the ACLs allow', async (
   await page.getByRole('link', { name: 'Overview' }).click();
   await expect(page.getByText('2 topics · 2 partitions · 0 groups')).toBeVisible();
   await inspect(page, 'overview-few-rights');
-  for (const path of ['topics/salaries', 'topics/audit', 'groups/payroll', 'security']) {
+  const sections = page.getByLabel('Sections');
+  await expect(sections.getByRole('link', { name: 'Nodes' })).toBeVisible();
+  await expect(sections.getByRole('link', { name: /Connectors|Tiers|Backups|Mirrors|Clients|Teams|Security/ })).toHaveCount(0);
+  await page.goto(`${klamm.url}/topics/audit`);
+  await expect(page.getByLabel('Views').getByRole('link')).toHaveText(['Partitions', 'Groups', 'Jobs', 'Schema']);
+  for (const path of ['topics/salaries', 'topics/audit/records', 'groups/payroll', 'security']) {
     await page.goto(`${klamm.url}/${path}`);
     await expect(page.getByRole('heading', { name: 'No permission' }), path).toBeVisible();
   }

@@ -46,7 +46,8 @@ test('a topic is created, written, configured and deleted', { tag: '@kafka' }, a
 
   await page.getByRole('link', { name: 'Configuration' }).click();
   await page.getByRole('button', { name: 'Change retention.ms' }).click();
-  await dialog.getByLabel('Value').fill('3600000');
+  await dialog.getByLabel('Value').fill('1h');
+  await expect(dialog).toContainText('This deletes records beyond retention.ms=3600000');
   await dialog.getByRole('button', { name: 'Change' }).click();
   await expect(dialog).toBeHidden();
   await expect.poll(() => klamm.run(['topic', 'config', 'life'])).toContain('3600000');

@@ -4,7 +4,7 @@ import { get, type List } from '../lib/api';
 import { Link, href, navigate } from '../lib/router';
 import { Dialog } from '../ui/Dialog';
 import { Text } from '../ui/Text';
-import { sections } from './sections';
+import { useSections } from './sections';
 
 interface Hit {
   name: string;
@@ -13,6 +13,7 @@ interface Hit {
 }
 
 function useHits(text: string): { hits: Hit[]; searching: boolean } {
+  const sections = useSections();
   const answers = useQueries({
     queries: sections.flatMap(({ id, search }) =>
       search && text !== ''

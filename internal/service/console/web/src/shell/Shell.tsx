@@ -13,16 +13,17 @@ import { Clusters } from './Clusters';
 import { Outage } from './Outage';
 import { Palette } from './Palette';
 import logo from './logo.svg';
-import { sections, type Section } from './sections';
+import { sections, useSections, type Section } from './sections';
 import { toggleTheme } from './theme';
 
 function Sidebar({ current, open, onLeave }: { current?: Section; open: boolean; onLeave: () => void }): ReactNode {
+  const offered = useSections();
   return (
     <nav className={open ? 'sidebar open' : 'sidebar'} aria-label="Sections">
       <div className="brand"><img src={logo} alt="" width={24} height={24} />Klamm</div>
-      {sections.map(({ id, title, group, icon: Icon }, i) => (
+      {offered.map(({ id, title, group, icon: Icon }, i) => (
         <Fragment key={id}>
-          {group !== '' && group !== sections[i - 1]?.group && <div className="group">{group}</div>}
+          {group !== '' && group !== offered[i - 1]?.group && <div className="group">{group}</div>}
           <Link to={href(i === 0 ? [] : [id])} aria-current={id === current?.id ? 'page' : undefined} onClick={onLeave}><Icon />{title}</Link>
         </Fragment>
       ))}

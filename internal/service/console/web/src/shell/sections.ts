@@ -3,6 +3,7 @@ import {
   ListTodo, Workflow, type LucideIcon,
 } from 'lucide-react';
 import { lazy, type ComponentType } from 'react';
+import { useMayOpen } from '../lib/pages';
 
 /** The properties of a section's page. */
 export interface PageProps {
@@ -17,8 +18,11 @@ export interface Section {
   group: '' | 'Data' | 'Processing' | 'Cluster';
   icon: LucideIcon;
   page: ComponentType<PageProps>;
-  /** How Ctrl-K finds things: a route that returns a List and takes filter and limit, the field with the name, and the noun. */
-  search?: { route: string; field: string; noun: string };
+  /**
+   * How Ctrl-K finds things: a route that returns a List and takes filter and limit, the field with the name, the noun,
+   * and the page that needs the same rights, unless that is the section's.
+   */
+  search?: { route: string; field: string; noun: string; page?: string };
 }
 
 const pages = import.meta.glob<{ default: ComponentType<PageProps> }>('../pages/*/index.tsx');
@@ -48,5 +52,13 @@ export const sections: Section[] = [
   section('mirrors', 'Mirrors', 'Cluster', Copy),
   section('clients', 'Clients', 'Cluster', Plug),
   section('teams', 'Teams', 'Cluster', Building2),
-  section('security', 'Security', 'Cluster', Shield, { route: '/users', field: 'principal', noun: 'user' }),
+  section('security', 'Security', 'Cluster', Shield, { route: '/users', field: 'principal', noun: 'user', page: 'security/users' }),
 ].flat();
+
+/** Returns the sections that the user may open, each with its search only if she may use that. */
+export function useSections(): Section[] {
+  const mayOpen = useMayOpen();
+  return sections
+    .filter(({ id }) => mayOpen(id))
+    .map((one) => (mayOpen(one.search?.page ?? one.id) ? one : Object.assign({}, one, { search: undefined })));
+}

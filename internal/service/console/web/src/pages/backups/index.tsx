@@ -29,7 +29,11 @@ interface Backups extends List<Point> {
 }
 
 function PointState({ point }: { point: Point }): ReactNode {
-  if (point.lacking_partitions === 0) return <Status tone="good">Complete</Status>;
+  if (point.lacking_partitions === 0) {
+    return point.left_out === 0
+      ? <Status tone="good">Complete</Status>
+      : <Status tone="muted">Without the records of {plural(point.left_out, 'topic')}</Status>;
+  }
 
   const gaps = visible(listed(point.gaps.map(({ topic, partition }) => `${topic}:${partition}`)));
   return <Status tone="warning">Lacks {plural(point.lacking_partitions, 'partition')}: {gaps}</Status>;

@@ -2,6 +2,7 @@ import type { ReactNode } from 'react';
 import { useGet, type List } from '../../lib/api';
 import { klamm } from '../../lib/command';
 import { bytes, count, plural } from '../../lib/format';
+import { useMayOpen } from '../../lib/pages';
 import { Link, href, setParams, useParam } from '../../lib/router';
 import { Command } from '../../ui/Command';
 import { Checkbox } from '../../ui/Field';
@@ -151,6 +152,8 @@ function Advice({ node }: { node: Details }): ReactNode {
 /** One node with its partitions, disks and configuration. */
 export function NodePage({ id, tab }: { id: string; tab: string | undefined }): ReactNode {
   const details = useGet<Details>('/node', { id }, { every });
+  const mayConfigure = useMayOpen()('nodes/config');
+  const tabs: [string, string][] = [['partitions', 'Partitions'], ['disks', 'Disks']];
   const { data } = details;
   const facts = data && [address(data), data.rack && `rack ${data.rack}`, data.version, data.controller && 'the active controller'];
   return (
@@ -166,7 +169,7 @@ export function NodePage({ id, tab }: { id: string; tab: string | undefined }): 
               ['Disk', <DiskUse key="disk" dirs={node.log_dirs} />],
             ]} />
             <Advice node={node} />
-            <Tabs base={['nodes', id]} current={tab} tabs={[['partitions', 'Partitions'], ['disks', 'Disks'], ['configuration', 'Configuration']]} />
+            <Tabs base={['nodes', id]} current={tab} tabs={mayConfigure ? [...tabs, ['configuration', 'Configuration']] : tabs} />
             {tab === 'disks' ? <Disks dirs={node.log_dirs} /> : tab === 'configuration' ? <Configuration id={id} /> : <Partitions id={id} />}
           </>
         )}

@@ -2,6 +2,7 @@ import type { ReactNode } from 'react';
 import { useGet, type List } from '../../lib/api';
 import { klamm } from '../../lib/command';
 import { bytes, count, plural, unknown } from '../../lib/format';
+import { useMayOpen } from '../../lib/pages';
 import { Link, href } from '../../lib/router';
 import type { PageProps } from '../../shell/sections';
 import { Command } from '../../ui/Command';
@@ -57,9 +58,10 @@ const tabs: [string, string][] = [
 
 function Cluster({ tab }: { tab: string | undefined }): ReactNode {
   const nodes = useGet<List<Node>>('/nodes', {}, { every });
+  const mayOpen = useMayOpen();
   return (
     <Page title="Nodes" facts={nodes.data && facts(nodes.data.items)}>
-      <Tabs base={['nodes']} current={tab} tabs={tabs} />
+      <Tabs base={['nodes']} current={tab} tabs={tabs.filter(([id]) => mayOpen(`nodes/${id}`))} />
       {tab === 'placement' && <Placement />}
       {tab === 'moves' && <Moves />}
       {tab === 'balancer' && <Balancer />}

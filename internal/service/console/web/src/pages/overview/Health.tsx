@@ -1,6 +1,7 @@
 import type { ReactNode } from 'react';
 import { useGet } from '../../lib/api';
 import { plural } from '../../lib/format';
+import { useMayOpen } from '../../lib/pages';
 import { Link } from '../../lib/router';
 import { sentence, visible } from '../../lib/text';
 import { Command } from '../../ui/Command';
@@ -40,6 +41,7 @@ const pages: Record<string, [url: string, label: string]> = {
   backups: ['/backups', 'Show the restore points'],
   connectors: ['/connectors', 'Show the connectors'],
   queries: ['/sql/queries', 'Show the queries'],
+  dead_jobs: ['/queues', 'Show the queues'],
   stuck_groups: ['/groups?sort=-lag', 'Show the groups'],
 };
 
@@ -54,8 +56,10 @@ function Verdict({ checks, pending }: { checks: Check[]; pending: boolean }): Re
   if (warnings) return <Status tone="warning">The cluster works, with {warnings}.</Status>;
   if (pending) return <Status tone="muted">The nodes are fine. Checking the groups…</Status>;
 
-  const unchecked = having('unknown') > 0 ? `, but ${plural(having('unknown'), 'check')} could not run` : '';
-  return <Status tone="good">The cluster is healthy{unchecked}.</Status>;
+  if (having('unknown') > 0) {
+    return <Status tone="muted">No problem was found, but the outcome of {plural(having('unknown'), 'check')} is unknown.</Status>;
+  }
+  return <Status tone="good">The cluster is healthy.</Status>;
 }
 
 /** The effects of a failure, from the worst for users to the mildest. */
@@ -63,7 +67,8 @@ const effectOrder = ['offline_partitions', 'under_min_isr_partitions', 'under_re
 
 function Detail({ check }: { check: Check }): ReactNode {
   const page = pages[check.check];
-  return <>{visible(check.detail)}. {page && <Link to={page[0]}>{page[1]}</Link>}</>;
+  const offered = useMayOpen()(page?.[0].slice(1) ?? '');
+  return <>{visible(check.detail)}. {page && offered && <Link to={page[0]}>{page[1]}</Link>}</>;
 }
 
 function Problem({ check, checks }: { check: Check; checks: Check[] }): ReactNode {
@@ -72,8 +77,8 @@ function Problem({ check, checks }: { check: Check; checks: Check[] }): ReactNod
     .toSorted((x, y) => effectOrder.indexOf(x.check) - effectOrder.indexOf(y.check));
   return (
     <div className="problem">
-      <p className="lines">
-        <strong>{title(check)}{check.status === 'warning' && ' (warning)'}:</strong> <Detail check={check} />
+      <p className={check.status === 'unknown' ? 'lines muted' : 'lines'}>
+        <strong>{title(check)}{check.status !== 'bad' && ` (${check.status})`}:</strong> <Detail check={check} />
       </p>
       {effects.length > 0 && (
         <ul aria-label="Effects">{effects.map((effect) => <li key={effect.check}><Detail check={effect} /></li>)}</ul>
@@ -84,7 +89,7 @@ function Problem({ check, checks }: { check: Check; checks: Check[] }): ReactNod
 }
 
 function Checks({ checks, pending }: { checks: Check[]; pending: boolean }): ReactNode {
-  const problems = (['bad', 'warning'] as const)
+  const problems = (['bad', 'warning', 'unknown'] as const)
     .flatMap((status) => checks.filter((check) => check.status === status && !check.cause));
   return (
     <section className="card stack health" aria-label="Health">

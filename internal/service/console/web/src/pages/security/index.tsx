@@ -1,7 +1,8 @@
 import type { ReactNode } from 'react';
+import { useMayOpen, usePagesKnown } from '../../lib/pages';
 import type { PageProps } from '../../shell/sections';
 import { Page, Tabs } from '../../ui/Page';
-import { Empty } from '../../ui/States';
+import { Empty, Skeleton } from '../../ui/States';
 import { Filter } from '../../ui/Table';
 import { AclList } from './Acls';
 import { Explain } from './Explain';
@@ -39,12 +40,18 @@ const views = new Map<string, View>([
 ]);
 
 /** Users, ACLs and quotas. A user's own page has the principal in its path. */
-export default function Security({ path: [id = 'users'] }: PageProps): ReactNode {
+export default function Security({ path: [asked] }: PageProps): ReactNode {
+  const mayOpen = useMayOpen();
+  const offered = [...views].filter(([key]) => mayOpen(`security/${key}`));
+  const known = usePagesKnown();
+  if (asked === undefined && !known) return <Skeleton />;
+
+  const id = asked ?? offered[0]?.[0] ?? 'users';
   if (id.startsWith('User:')) return <UserPage principal={id} />;
   const view = views.get(id);
   return (
     <Page title="Security" facts={view?.facts} actions={view?.action}>
-      <Tabs base={['security']} current={id} tabs={[...views].map(([key, { label }]) => [key, label])} />
+      <Tabs base={['security']} current={id} tabs={offered.map(([key, { label }]) => [key, label])} />
       {view?.content ?? <Empty title="There is no such view" />}
     </Page>
   );

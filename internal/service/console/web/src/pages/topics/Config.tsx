@@ -1,13 +1,15 @@
 import { useState, type ReactNode } from 'react';
 import { post, useGet } from '../../lib/api';
 import { klamm } from '../../lib/command';
+import { useSettled } from '../../lib/debounce';
 import { bytes, duration } from '../../lib/format';
 import { useParam } from '../../lib/router';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Checkbox, Field } from '../../ui/Field';
-import { Empty, Loaded } from '../../ui/States';
+import { Empty, Loaded, Notes } from '../../ui/States';
 import { Filter, Table } from '../../ui/Table';
 import { Text } from '../../ui/Text';
+import { useImpact } from './Jobs';
 
 interface Setting {
   key: string;
@@ -32,6 +34,8 @@ function EditDialog({ topic, setting, onClose }: { topic: string; setting: Setti
   const [value, setValue] = useState(setting.value ?? '');
   const [reset, setReset] = useState(false);
   const { key } = setting;
+  const settled = useSettled(value.trim());
+  const { impact, pending } = useImpact(topic, reset ? { key, reset } : { key, value: settled });
   const run = async (): Promise<string> => {
     await post('/topic/config', { name: topic, key, value: reset ? null : value.trim() });
     return `Changed ${key}.`;
@@ -39,11 +43,12 @@ function EditDialog({ topic, setting, onClose }: { topic: string; setting: Setti
   return (
     <ActionDialog title={`Change ${key}`} submit="Change" run={run} onClose={onClose}
       command={klamm('topic alter', [topic], reset ? { unset: key } : { set: `${key}=${value.trim()}` })}
-      loss={/retention|cleanup\.policy/.test(key) ? `Records of ${topic} that the new value does not keep are deleted.` : undefined}>
+      disabled={pending || settled !== value.trim()} loss={impact?.loss ? `This deletes ${impact.loss}.` : undefined}>
       {/* Kafka's descriptions have HTML tags. */}
       {setting.documentation && <p className="muted">{setting.documentation.replace(/<\/?[a-z][^>]*>/g, '')}</p>}
       <Field label="Value" value={value} onChange={setValue} disabled={reset} hint={readable(key, value.trim()) || '\u00a0'} />
       {isOwn(setting) && <Checkbox label="Use the cluster's default" checked={reset} onChange={setReset} />}
+      <Notes notes={impact?.warnings} />
     </ActionDialog>
   );
 }

@@ -4,8 +4,9 @@ import { klamm } from '../../lib/command';
 import { plural } from '../../lib/format';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Field } from '../../ui/Field';
-import { Loaded } from '../../ui/States';
+import { Loaded, Notes } from '../../ui/States';
 import { PlanPreview, type Plan } from '../nodes/Plan';
+import { useImpact } from './Jobs';
 import type { Topic } from './topic';
 
 interface DialogProps {
@@ -16,6 +17,7 @@ interface DialogProps {
 function PartitionsDialog({ topic, onClose }: DialogProps): ReactNode {
   const now = topic.partitions.length;
   const [to, setTo] = useState(`${now + 1}`);
+  const { impact } = useImpact(topic.name, { grow: true });
   const run = async (): Promise<string> => {
     await post('/topic/partitions', { name: topic.name, to: Number(to) });
     return `Topic ${topic.name} has ${plural(Number(to), 'partition')}.`;
@@ -26,6 +28,7 @@ function PartitionsDialog({ topic, onClose }: DialogProps): ReactNode {
       loss="Most keys go to another partition afterwards, and their older records do not move. This cannot be undone.">
       <Field label="Partitions in all" type="number" min={now + 1} max={1_000_000} required value={to} onChange={setTo}
         hint={`It has ${plural(now, 'partition')} now.`} />
+      <Notes notes={impact?.warnings} />
     </ActionDialog>
   );
 }

@@ -1,4 +1,4 @@
-import { Suspense, lazy, type ReactNode } from 'react';
+import { Suspense, lazy, useState, type ReactNode } from 'react';
 import { post, useGet } from '../../lib/api';
 import { klamm } from '../../lib/command';
 import { bytes, numbered, plural, rate, time } from '../../lib/format';
@@ -6,10 +6,11 @@ import { navigate } from '../../lib/router';
 import { sentence } from '../../lib/text';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Page, Tabs } from '../../ui/Page';
-import { Loaded, Skeleton } from '../../ui/States';
+import { Loaded, Notes, Skeleton } from '../../ui/States';
 import { Status } from '../../ui/Text';
 import { RedriveButtons } from '../groups/Redrive';
 import { Config } from './Config';
+import { Jobs, useImpact } from './Jobs';
 import { Partitions, Readers } from './Partitions';
 import { Pending } from './Pending';
 import { Produce } from './Produce';
@@ -20,7 +21,8 @@ const TopicSchemas = lazy(async () => ({ default: (await import('../schemas/Topi
 const TopicAccess = lazy(async () => ({ default: (await import('../security/TopicAccess')).TopicAccess }));
 
 const tabs: [string, string][] = [
-  ['records', 'Records'], ['partitions', 'Partitions'], ['groups', 'Groups'], ['schema', 'Schema'], ['config', 'Configuration'], ['access', 'Access'],
+  ['records', 'Records'], ['partitions', 'Partitions'], ['groups', 'Groups'], ['jobs', 'Jobs'],
+  ['schema', 'Schema'], ['config', 'Configuration'], ['access', 'Access'],
 ];
 const delayTabs: [string, string][] = [...tabs.slice(0, 1), ['pending', 'Pending'], ...tabs.slice(1)];
 
@@ -30,12 +32,15 @@ function DeleteDialog({ topic, onClose }: { topic: Topic; onClose: () => void })
     navigate('/topics');
     return `Deleted topic ${topic.name}.${until ? ` You can restore it until ${time(until).slice(0, 16)}.` : ''}`;
   };
+  const { impact, pending } = useImpact(topic.name, { delete: true });
   const records = topic.unread_partitions ? 'all their records' : `up to ${plural(topic.records, 'record')}`;
   const contents = `${plural(topic.partitions.length, 'partition')} with ${records}`;
   return (
     <ActionDialog title={`Delete topic ${topic.name}`} submit="Delete topic" run={run} onClose={onClose} confirm={topic.name}
-      command={klamm('topic delete', [topic.name], { confirm: topic.name })}
-      loss={`This deletes ${contents}, and the offsets of all groups in them.`} />
+      command={klamm('topic delete', [topic.name], { confirm: topic.name })} disabled={pending}
+      loss={`This deletes ${contents}, and the offsets of all groups in them.`}>
+      <Notes notes={impact?.warnings} />
+    </ActionDialog>
   );
 }
 
@@ -60,6 +65,8 @@ function View({ topic, tab }: { topic: Topic; tab?: string }): ReactNode {
       return <Pending topic={topic.name} />;
     case 'groups':
       return <Readers topic={topic} />;
+    case 'jobs':
+      return <Jobs topic={topic.name} />;
     case 'schema':
       return <TopicSchemas topic={topic.name} />;
     case 'access':
@@ -71,7 +78,20 @@ function View({ topic, tab }: { topic: Topic; tab?: string }): ReactNode {
   }
 }
 
-/** A topic, which opens on its records. */
+function Views({ topic, tab }: { topic: Topic; tab?: string }): ReactNode {
+  const offered = (topic.is_delay_topic ? delayTabs : tabs).filter(([id]) => !topic.closed_tabs.includes(id));
+
+  // A user who loses a right is told so by the open view, instead of finding herself in another.
+  const [first] = useState(offered[0]?.[0]);
+  return (
+    <>
+      <Tabs base={['topics', topic.name]} current={tab ?? first} tabs={offered} />
+      <Suspense fallback={<Skeleton />}><View topic={topic} tab={tab ?? first} /></Suspense>
+    </>
+  );
+}
+
+/** A topic, which opens on its records if the user may read them. */
 export default function TopicPage({ name, tab }: { name: string; tab?: string }): ReactNode {
   const query = useGet<Topic>('/topic', { name }, { every: 5000 });
   const topic = query.data;
@@ -86,14 +106,7 @@ export default function TopicPage({ name, tab }: { name: string; tab?: string })
   );
   return (
     <Page title={name} facts={topic && facts(topic)} actions={actions}>
-      <Loaded query={query}>
-        {(loaded) => (
-          <>
-            <Tabs base={['topics', name]} current={tab} tabs={loaded.is_delay_topic ? delayTabs : tabs} />
-            <Suspense fallback={<Skeleton />}><View topic={loaded} tab={tab} /></Suspense>
-          </>
-        )}
-      </Loaded>
+      <Loaded query={query}>{(loaded) => <Views key={name} topic={loaded} tab={tab} />}</Loaded>
     </Page>
   );
 }

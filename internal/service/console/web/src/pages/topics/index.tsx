@@ -1,6 +1,7 @@
 import { lazy, type ReactNode } from 'react';
 import { useGet, type List } from '../../lib/api';
 import { bytes, count, duration, numbered, plural, rate, unknown } from '../../lib/format';
+import { useMayOpen } from '../../lib/pages';
 import { Link, href, setParams, useParam } from '../../lib/router';
 import { sentence } from '../../lib/text';
 import type { PageProps } from '../../shell/sections';
@@ -77,6 +78,7 @@ function TopicTable({ topics, narrowed }: { topics: List<TopicSummary>; narrowed
 
 function TopicList(): ReactNode {
   const deleted = useParam('deleted') !== '';
+  const mayOpen = useMayOpen();
   const params = { ...useListParams(), internal: useParam('internal') !== '', problems: useParam('problems') !== '' };
   const topics = useGet<List<TopicSummary>>('/topics', params, { every: 10_000, keep: true, enabled: !deleted });
   const facts = deleted ? 'Deleted topics that can be restored' : topics.data && plural(topics.data.total, 'topic');
@@ -87,7 +89,7 @@ function TopicList(): ReactNode {
     <Page title="Topics" facts={facts} actions={<CreateTopic primary />}>
       <div className="row choices">
         <Filter label="Filter topics" />
-        {choice('Only deleted topics', 'deleted', deleted)}
+        {(deleted || mayOpen('topics/deleted')) && choice('Only deleted topics', 'deleted', deleted)}
         {!deleted && choice('Only problems', 'problems', params.problems)}
         {!deleted && choice('Show internal topics', 'internal', params.internal)}
       </div>

@@ -24,6 +24,8 @@ export interface Topic {
   /** The partitions that the numbers leave out. */
   unread_partitions?: number[];
   is_delay_topic: boolean;
+  /** The tabs that the user lacks the rights for. */
+  closed_tabs: string[];
   /** What keys and values are decoded as, unless the user chooses. */
   format: string;
 }

@@ -1,0 +1,64 @@
+package console
+
+import (
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client/impact"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/topics"
+)
+
+// listTopicJobs returns the jobs that own, write or read a topic.
+func listTopicJobs(q *request) (any, error) {
+	t, err := topics.FindOne(q.ctx, q.client, q.query.Get("name"))
+	if err != nil {
+		return nil, err
+	}
+
+	jobs := impact.FindJobs(q.ctx, q.client)
+	uses := jobs.Using(t.Topic)
+	return incomplete(list{uses, len(uses)}, "jobs", jobs.Missing), nil
+}
+
+// previewTopicChange says what a change would do. The query has delete, grow, or a key with its value or with reset.
+func previewTopicChange(q *request) (any, error) {
+	t, err := topics.FindOne(q.ctx, q.client, q.query.Get("name"))
+	if err != nil {
+		return nil, err
+	}
+
+	change := impact.Change{Topic: t.Topic, Deletes: q.query.Has("delete"), Grows: q.query.Has("grow")}
+	if q.query.Has("key") {
+		if change, err = planConfigChange(q, t); err != nil {
+			return nil, err
+		}
+	}
+
+	jobs := impact.FindJobs(q.ctx, q.client)
+	found := impact.Of(q.ctx, q.client, jobs, []impact.Change{change})[0]
+
+	warnings := append([]string{}, found.JobWarnings()...)
+	if note := jobs.Note(); note != "" {
+		warnings = append(warnings, note)
+	}
+	return map[string]any{"loss": found.LossText(), "warnings": warnings}, nil
+}
+
+func planConfigChange(q *request, t kadm.TopicDetail) (impact.Change, error) {
+	configs := settings.Describe(q.ctx, q.client, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{t.Topic}})
+	config := configs[t.Topic]
+	if f := config.Failure("could not read the configuration of topic %s", t.Topic); f != nil {
+		return impact.Change{}, f
+	}
+	settings.LookBehind(q.ctx, q.client, t.Partitions[0].Leader, configs)
+
+	var value *string
+	if !q.query.Has("reset") {
+		value = new(q.query.Get("value"))
+	}
+
+	asked := []settings.Change{configChange(q.query.Get("key"), value)}
+	steps, refused := config.Plan("topic", kmsg.ConfigSourceDynamicTopicConfig, asked)
+	return impact.OfSteps(config, steps), firstFailure(refused)
+}
