@@ -139,3 +139,44 @@ func checkRegistryRoutes(t *testing.T, s site, trail *auditTrail) {
 		t.Errorf("got %q, want entries for %q", got, want)
 	}
 }
+
+func TestTheListsOfServicesCauseNoDenials(t *testing.T) {
+	t.Parallel()
+	denied := make(chan string, 100)
+	s := startSite(t, func(line []byte) {
+		var e struct{ Event, Name string }
+		if json.Unmarshal(line, &e) == nil && e.Event == "audit_refused" {
+			denied <- e.Name
+		}
+	})
+
+	s.must("admin topic create salaries", "admin schema create salaries-value "+s.file("s.avsc", `"string"`),
+		"admin sql CREATE STREAM s (id int) WITH (kafka_topic='salaries', value_format='JSON')",
+		"admin acl grant ann describe-configs topic:connect-configs")
+	s.must("pay schema list", "pay sql SHOW STREAMS", "pay sql SHOW QUERIES", "ann connect list")
+
+	// The console reads the root to learn which right it has to ask for.
+	get := func(path string) {
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, s.env["KLAMM_CONNECT"]+path, nil)
+		r.SetBasicAuth("pay", "pw")
+		response, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response.Body.Close()
+
+		if response.StatusCode != http.StatusForbidden {
+			t.Errorf("GET %s: %s", path, response.Status)
+		}
+	}
+	get("/")
+
+	// The log is in order, so a denial for the lists would come before those of these real attempts.
+	s.run("pay topic describe forbidden")
+	get("/connectors")
+	for _, want := range []string{"forbidden", "connect-configs"} {
+		if got := <-denied; got != want {
+			t.Errorf("the next denial is for %s, want %s", got, want)
+		}
+	}
+}

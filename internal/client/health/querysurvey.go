@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reports"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 const (
@@ -106,7 +107,7 @@ func (q *querySurvey) countServers(ctx context.Context, cl *client.Client, topic
 			}
 		}
 	}
-	if sample.Name == "" {
+	if sample.Name == "" || client.Forbidden(ctx, auth.Describe, auth.Group, sample.Groups[0]) != nil {
 		return
 	}
 

@@ -11,7 +11,6 @@ import (
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reports"
-	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // jobsTimeout keeps a topic without a leader from holding up a change, which may be what mends it.
@@ -54,6 +53,7 @@ func FindJobs(ctx context.Context, cl *client.Client) *Jobs {
 	ctx, cancel := context.WithTimeout(ctx, jobsTimeout)
 	defer cancel()
 
+	ctx = client.WithRightsCheck(ctx, acls.RightsCheck(cl))
 	jobs := new(Jobs)
 	listed, err := cl.Admin.ListTopics(ctx)
 	if err != nil {
@@ -83,10 +83,6 @@ func FindJobs(ctx context.Context, cl *client.Client) *Jobs {
 }
 
 func readJobs(ctx context.Context, cl *client.Client, topic string) ([]reports.Job, error) {
-	if err := client.Forbidden(client.WithRightsCheck(ctx, acls.RightsCheck(cl)), auth.Read, auth.Topic, topic); err != nil {
-		return nil, err
-	}
-
 	if topic == reports.Topic {
 		return reports.Jobs(ctx, cl)
 	}

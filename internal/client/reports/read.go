@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 const (
@@ -120,6 +121,10 @@ type reader struct {
 
 // catchUp reads the topic to its end. It returns no reader if that fails, or if there is no topic.
 func catchUp(ctx context.Context, cl *client.Client) (*reader, error) {
+	if err := client.Forbidden(ctx, auth.Read, auth.Topic, Topic); err != nil {
+		return nil, err
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 

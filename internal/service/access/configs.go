@@ -21,6 +21,11 @@ type configRight struct {
 // mayConfigure reports whether the caller has a right on the config of a topic that it may not describe.
 func (c *Caller) mayConfigure(ctx context.Context, op kmsg.ACLOperation, topic string) (bool, error) {
 	right := configRight{op, topic}
+	return c.remember(right, func() (bool, error) { return c.tryConfigRight(ctx, right) })
+}
+
+// remember returns the answer of ask, which it calls only if it has none yet.
+func (c *Caller) remember(right configRight, ask func() (bool, error)) (bool, error) {
 	c.mu.Lock()
 	allowed, known := c.tried[right]
 	c.mu.Unlock()
@@ -29,7 +34,7 @@ func (c *Caller) mayConfigure(ctx context.Context, op kmsg.ACLOperation, topic s
 		return allowed, nil
 	}
 
-	allowed, err := c.tryConfigRight(ctx, right)
+	allowed, err := ask()
 	if err != nil {
 		return false, err
 	}

@@ -38,6 +38,26 @@ func (c *Caller) Filter(ctx context.Context, op kmsg.ACLOperation, topics []stri
 	return allowed, nil
 }
 
+// MayReadConfig is Allowed for DescribeConfigs on one topic. Like Filter, it causes no refusal.
+func (c *Caller) MayReadConfig(ctx context.Context, topic string) (bool, error) {
+	const op = kmsg.ACLOperationDescribeConfigs
+
+	hidden, err := c.hiddenAmong(ctx, []string{topic})
+	if err != nil {
+		return false, err
+	}
+
+	if hidden[topic] { // so the brokers answer questions
+		return c.remember(configRight{op, topic}, func() (bool, error) {
+			lacking, err := c.lacking(ctx, []auth.Right{{Operation: auth.DescribeConfigs, Resource: auth.Topic, Name: topic}})
+			return len(lacking) == 0, err
+		})
+	}
+
+	allowed, err := c.Allowed(ctx, op, []string{topic})
+	return err == nil && allowed[0], err
+}
+
 // hiddenAmong says for each topic whether the user is known to lack Describe.
 func (c *Caller) hiddenAmong(ctx context.Context, topics []string) (map[string]bool, error) {
 	hidden := make(map[string]bool, len(topics))

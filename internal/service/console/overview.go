@@ -18,6 +18,10 @@ func overviewRoutes() []route {
 
 func checkHealth(q *request) (any, error) {
 	o := q.console.o
+	if closed := q.closed(map[string]condition{"connectors": mayListConnectors}, target{}); len(closed) > 0 {
+		o.ConnectURL = "" // the worker would refuse, and health goes by what else the user may see
+	}
+
 	return health.Diagnose(q.ctx, q.client, health.Options{
 		MinFree:  minFreePercent,
 		Services: health.NamedServices{Registry: o.Registry, Connect: o.ConnectURL, SQL: o.SQLURL},

@@ -116,12 +116,25 @@ func (a *API) admit(r *http.Request) (*access.Caller, error) {
 	if changes(r) {
 		operation, name = kmsg.ACLOperationAlterConfigs, "alter-configs"
 	}
-	allowed, err := caller.Allowed(r.Context(), operation, []string{topic})
-	if err == nil && !allowed[0] {
+	allowed, err := isAllowed(r, caller, operation, topic)
+	if err == nil && !allowed {
 		err = errorf(http.StatusForbidden, "This request needs the right to %s topic %s: klamm acl grant %s %s topic:%s",
 			name, topic, cmp.Or(caller.Name, "USER"), name, topic)
 	}
 	return caller, err
+}
+
+// isAllowed lets a broker refuse, and so log, only what a user has attempted. The console reads the root by itself, to
+// learn which topic stands for the workers.
+func isAllowed(r *http.Request, caller *access.Caller, operation kmsg.ACLOperation, topic string) (bool, error) {
+	if !changes(r) {
+		if allowed, err := caller.MayReadConfig(r.Context(), topic); allowed || err != nil || r.URL.Path == "/" {
+			return allowed, err
+		}
+	}
+
+	allowed, err := caller.Allowed(r.Context(), operation, []string{topic})
+	return err == nil && allowed[0], err
 }
 
 func (a *API) handler(e endpoint) http.HandlerFunc {
