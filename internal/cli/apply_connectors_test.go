@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/apptest"
 )
 
 func TestApplyWarnsOfANewConnectorWhoseTaskFails(t *testing.T) {
@@ -38,5 +39,21 @@ connectors:
 		!strings.Contains(got, "warning: connector broken was created, but its task 0 has failed: ") ||
 		!strings.Contains(got, "warning: connector failing was created, but its task 0 has failed: the record at") {
 		t.Errorf("exit code %d:\n%s", exit, got)
+	}
+}
+
+func TestTheTopicOfReportsCanBeDeclaredAndIsNeitherExportedPrunedNorCopied(t *testing.T) {
+	t.Parallel()
+	c := startDeclaredCluster(t)
+	c.apply(0, "topics: {_klamm_reports: {partitions: 1}, orders: {partitions: 1}}", "")
+
+	if exported := c.run("cluster export", "orders"); strings.Contains(exported, "_klamm_reports") {
+		t.Errorf("it is exported:\n%s", exported)
+	}
+	c.expect(app.ExitOK, "version: 1\ntopics: {}", "apply -f - --prune --prefix _k -y", "nothing to change")
+
+	to := apptest.Broker(t)
+	if plan := c.run("cluster copy --dry-run --to-brokers "+to, "orders"); strings.Contains(plan, "_klamm_reports") {
+		t.Errorf("it is copied:\n%s", plan)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reconcile"
+	"github.com/klamm/klamm/internal/client/reports"
 )
 
 // otherCluster is how messages name the second cluster.
@@ -129,7 +130,10 @@ type copying struct {
 // run copies everything. What cannot be copied does not hold up the rest.
 func (p *copying) run(ctx context.Context, from, to *client.Client, dry bool) error {
 	all := func(string) bool { return true }
-	p.from = reconcile.Read(ctx, from, reconcile.Everything())
+	scope := reconcile.Everything()
+	scope.Topics = func(name string) bool { return name != reports.Topic }
+
+	p.from = reconcile.Read(ctx, from, scope)
 	if u := p.from.Failed(reconcile.KindTopic); u != nil {
 		return u.Failure("")
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/settings"
-	"github.com/klamm/klamm/internal/protocol/copying"
 )
 
 // Scope says what to read.
@@ -153,7 +152,7 @@ func (s *State) readTopics(ctx context.Context, cl *client.Client, selected func
 
 	names := slices.DeleteFunc(cluster.Topics.Names(), func(name string) bool {
 		t := cluster.Topics[name]
-		return t.IsInternal || name == copying.ReportsTopic || !selected(name) || s.failed(KindTopic, name, t.Err)
+		return t.IsInternal || !selected(name) || s.failed(KindTopic, name, t.Err)
 	})
 
 	var shared Values
