@@ -374,6 +374,11 @@ func TestAnApplicationStarts(t *testing.T) {
 		t.Errorf("endpoints: %+v", e)
 	}
 
+	assigned := readersOf(s.m.groups["g"], s.image)
+	if assigned.of(partition{"lines", 1}) != 0 || assigned.of(partition{"lines", 2}) != NoMember {
+		t.Errorf("the readers are %v", assigned)
+	}
+
 	d := s.replies[s.do(DescribeStreams("g", true))].(*wire.StreamsGroupDescribeResponseDescribedGroup)
 	if d.GroupState != "Stable" || len(d.Topology.Subtopologies) != 2 || d.Topology.Subtopologies[1].StateChangelogTopics[0].Partitions != 4 || len(d.Members) != 1 || d.TopologyDescriptionStatus != descriptionNotStored {
 		t.Errorf("%+v", d)
