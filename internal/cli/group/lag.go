@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // lag returns klamm group lag.
@@ -45,45 +47,64 @@ func lag(a *app.App) *cobra.Command {
 	return c
 }
 
-// lagRow is a row for people: a topic or a partition of a group.
-type lagRow struct {
-	Group      string `json:"group"`
-	State      string `json:"state"`
-	Partitions int    `json:"partitions"` // of the topic
-	groups.Offset
-}
-
-// printBehind prints a row for each topic of each group, or for each partition.
+// printBehind prints a row for each topic of each group, or for each partition. It makes the cells itself, because there may be a
+// million rows, and app.PrintTable would convert each to JSON and back.
 func printBehind(a *app.App, items []groups.Lag, wide bool) {
-	var rows []lagRow
-	for _, b := range items {
-		if len(b.Topics) == 0 {
-			rows = append(rows, lagRow{b.Group, b.State, 0, groups.Offset{Partition: -1, Committed: -1, End: -1, Lag: -1}})
-		}
-		for _, t := range b.Topics {
-			for _, o := range t.Partitions {
-				if wide {
-					rows = append(rows, lagRow{b.Group, b.State, 1, o})
-				}
-			}
-			if !wide {
-				sum := groups.Offset{Topic: t.Topic, Lag: t.Lag, LagSeconds: t.LagSeconds}
-				if note := t.Note(); note != "" {
-					sum.Note = note + "; see -o wide"
-				}
-				rows = append(rows, lagRow{b.Group, b.State, len(t.Partitions), sum})
-			}
-		}
-	}
-	if len(rows) == 0 {
+	if len(items) == 0 {
 		return
 	}
-	columns := []app.Column[lagRow]{
-		{Name: "group"}, {Name: "state"}, {Name: "topic"}, {Name: "partitions"}, {Name: "lag"},
-		{Name: "behind", Text: func(r lagRow) string { return secondsText(r.LagSeconds) }}, {Name: "note", Sparse: true},
-	}
+
+	rows := [][]string{{"GROUP", "STATE", "TOPIC", "PARTITIONS", "LAG", "BEHIND", "NOTE"}}
 	if wide {
-		columns = slices.Replace(columns, 3, 4, []app.Column[lagRow]{{Name: "partition"}, {Name: "committed", JSON: "committed_offset"}, {Name: "end", JSON: "end_offset"}}...)
+		rows[0] = slices.Replace(rows[0], 3, 4, "PARTITION", "COMMITTED", "END")
 	}
-	_ = app.PrintTable(a.Out, wide, rows, columns)
+
+	hasNotes := false
+	add := func(g *groups.Lag, o groups.Offset, partitions int) {
+		row := append(make([]string, 0, len(rows[0])), humanize.OrDash(g.Group), humanize.OrDash(g.State), humanize.OrDash(o.Topic))
+		if wide {
+			row = append(row, humanize.Offset(int64(o.Partition)), humanize.Offset(o.Committed), humanize.Offset(o.End))
+		} else {
+			row = append(row, strconv.Itoa(partitions))
+		}
+
+		rows = append(rows, append(row, humanize.Offset(o.Lag), secondsText(o.LagSeconds), humanize.OrDash(o.Note)))
+		hasNotes = hasNotes || o.Note != ""
+	}
+
+	for i := range items {
+		g := &items[i]
+		if len(g.Topics) == 0 {
+			add(g, groups.Offset{Partition: -1, Committed: -1, End: -1, Lag: -1}, 0)
+		}
+
+		for _, t := range g.Topics {
+			if !wide {
+				add(g, sumOf(t), len(t.Partitions))
+				continue
+			}
+			for _, o := range t.Partitions {
+				add(g, o, 1)
+			}
+		}
+	}
+
+	table := app.NewTable(a.Out)
+	for _, row := range rows {
+		if !hasNotes {
+			row = row[:len(row)-1]
+		}
+		table.Row(row...)
+	}
+	_ = table.Flush()
+}
+
+// sumOf returns the lag of a topic like that of a partition.
+func sumOf(t groups.TopicLag) groups.Offset {
+	sum := groups.Offset{Topic: t.Topic, Lag: t.Lag, LagSeconds: t.LagSeconds}
+	if note := t.Note(); note != "" {
+		sum.Note = note + "; see -o wide"
+	}
+
+	return sum
 }
