@@ -38,7 +38,8 @@ test('the history, clients, teams, tiers and backups are shown, and a topic is t
   await test.step('backups', async () => {
     const point = klamm.run(['backup', 'create', '-o', 'name']).trim();
     await page.getByRole('link', { name: 'Backups' }).click();
-    await expect(page.getByRole('row', { name: point })).toContainText('Complete');
+    await expect(page.getByRole('row', { name: point })).toContainText('Without the records of 1 topic');
+    await expect(page.getByLabel('Problem')).toContainText('leaves out the records of topic payments.in');
     await inspect(page, 'backups');
   });
 
