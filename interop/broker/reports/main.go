@@ -8,9 +8,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/klamm/klamm/internal/testing/launcher"
@@ -23,6 +25,9 @@ const (
 	alone  = "alone"  // in processes of their own
 	kafka  = "kafka"  // the same, with Apache Kafka
 )
+
+// probeInterval is how often health is started while a verdict is awaited.
+const probeInterval = 2 * time.Second
 
 func main() {
 	s := &site{klamm: os.Getenv("KLAMM")}
@@ -56,14 +61,10 @@ func run(ctx context.Context, s *site, limit time.Duration) error {
 		}
 
 		began := time.Now()
-		if err := launcher.Retry(ctx, func() error { return s.judge(ctx, f.verdict) }); err != nil {
-			return fmt.Errorf("%s: %w", f.name, err)
+		if err := probe(ctx, s, f.verdict, limit); err != nil {
+			return fmt.Errorf("%s: no verdict within %s: %w", f.name, limit, err)
 		}
-		took := time.Since(began).Round(100 * time.Millisecond)
-		if took > limit {
-			return fmt.Errorf("%s: the verdict took %s", f.name, took)
-		}
-		fmt.Printf("ok %s/%s after %s\n", s.place, f.name, took)
+		fmt.Printf("ok %s/%s after %s\n", s.place, f.name, time.Since(began).Round(100*time.Millisecond))
 
 		if err := f.repair(s, ctx); err != nil {
 			return fmt.Errorf("after %s: %w", f.name, err)
@@ -71,4 +72,36 @@ func run(ctx context.Context, s *site, limit time.Duration) error {
 	}
 
 	return nil
+}
+
+// probe starts health on a schedule, as a monitoring system does, until one run gives a verdict. It does not wait for the run
+// before, because one that begins before a frozen broker is fenced waits for that broker.
+func probe(ctx context.Context, s *site, want verdict, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	var runs sync.WaitGroup
+	defer runs.Wait()
+	defer cancel()
+
+	results := make(chan error)
+	schedule := time.NewTicker(probeInterval)
+	defer schedule.Stop()
+
+	latest := errors.New("no run has ended")
+	for {
+		select {
+		case <-schedule.C:
+			runs.Go(func() {
+				select {
+				case results <- s.judge(ctx, want):
+				case <-ctx.Done():
+				}
+			})
+		case latest = <-results:
+			if latest == nil {
+				return nil
+			}
+		case <-ctx.Done():
+			return latest
+		}
+	}
 }
