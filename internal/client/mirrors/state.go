@@ -34,6 +34,8 @@ type State struct {
 	Checks map[string]*Check
 
 	mirrors map[string]*Stored
+	// withoutGroups leaves Stored.Groups empty. They have every offset of every group, and only the service needs them.
+	withoutGroups bool
 }
 
 // Stored is everything that is stored about one mirror.
@@ -94,7 +96,13 @@ func (s *State) Apply(key, value []byte) error {
 		s.mirrors[name] = m
 	}
 
-	err := m.apply(kind, rest, value)
+	var err error
+	if kind == kindGroup && s.withoutGroups {
+		_, err = decode[struct{}](value)
+	} else {
+		err = m.apply(kind, rest, value)
+	}
+
 	m.track(string(key), value != nil, err)
 	if len(m.keys) == 0 {
 		delete(s.mirrors, name)

@@ -48,6 +48,7 @@ func Open(cl *client.Client) *Store {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Store{cl: cl, stop: stop}
 	s.log, s.state = NewLog(cl.Config, slog.New(slog.DiscardHandler))
+	s.state.withoutGroups = true
 	s.running.Go(func() { s.log.Run(ctx) })
 	return s
 }
