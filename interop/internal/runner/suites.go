@@ -207,6 +207,11 @@ var suites = []suite{
 		name: "rules", folder: "broker/rules", seconds: 35,
 	},
 	{
+		name: "alerts", folder: "broker/alerts", seconds: 90, klammOnly: true,
+		needs: []*need{namespaces, strace, program("prometheus", "prometheus")},
+		short: []string{"FAULTS=consumer|job|killed-node"},
+	},
+	{
 		name: "properties", folder: "broker/properties", seconds: 5,
 		needs: []*need{java},
 	},
