@@ -140,6 +140,9 @@ func (s *State) ISR() []int32 { return s.part.ISR }
 // Replicas returns how many replicas the partition has.
 func (s *State) Replicas() int { return len(s.part.Replicas) }
 
+// Adding returns the number of replicas that a reassignment is adding.
+func (s *State) Adding() int { return len(s.part.Adding) }
+
 // SetMinISR sets min.insync.replicas.
 func (s *State) SetMinISR(n int) { s.minISR = n }
 

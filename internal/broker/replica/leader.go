@@ -348,6 +348,8 @@ func (p *Partition) AwaitStart(ctx context.Context, offset int64) error {
 type Replication struct {
 	// Replicas and ISR count all replicas and those in sync.
 	Replicas, ISR int
+	// Adding counts the replicas that a move is adding.
+	Adding int
 	// MinISR is min.insync.replicas, at most Replicas.
 	MinISR int
 }
@@ -360,5 +362,13 @@ func (p *Partition) Replication() (r Replication, ok bool) {
 	if !p.state.Leading() {
 		return Replication{}, false
 	}
-	return Replication{Replicas: p.state.Replicas(), ISR: len(p.state.ISR()), MinISR: p.state.EffectiveMinISR()}, true
+	return Replication{
+		Replicas: p.state.Replicas(),
+		ISR:      len(p.state.ISR()),
+		Adding:   p.state.Adding(),
+		MinISR:   p.state.EffectiveMinISR(),
+	}, true
 }
+
+// UnderReplicated reports whether fewer replicas are in sync than the partition had before a move, as in Kafka.
+func (r Replication) UnderReplicated() bool { return r.ISR < r.Replicas-r.Adding }

@@ -171,7 +171,7 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 			continue
 		}
 		leaders++
-		if r.ISR < r.Replicas {
+		if r.UnderReplicated() {
 			under++
 		}
 		switch {

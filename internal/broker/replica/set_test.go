@@ -224,6 +224,16 @@ func TestMetricsCount(t *testing.T) {
 	b.topic("r", 2, 1, []int32{self, 2}, "min.insync.replicas=2")
 	b.topic("f", 3, 1, []int32{2, self})
 	b.lead(2, self, []int32{self})
+
+	// A partition that is moving to another broker lacks no copy.
+	move := wire.NewPartitionChangeRecord()
+	move.TopicId = id(1)
+	move.PartitionId = 0
+	move.Replicas = []int32{self, 2}
+	move.AddingReplicas = []int32{2}
+	move.Directories = make([]wire.UUID, 2)
+	b.apply(move)
+
 	reg := prometheus.NewRegistry()
 	b.set.register(reg)
 	families, err := reg.Gather()

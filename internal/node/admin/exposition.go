@@ -308,7 +308,7 @@ var (
 	ledFamilies = []partitionFamily{
 		{gaugeFamily("kafka_cluster_partition_replicascount", "Replicas of a partition that this broker leads."), func(r *partitionRow) float64 { return float64(r.replicas.Replicas) }},
 		{gaugeFamily("kafka_cluster_partition_insyncreplicascount", "In-sync replicas of a partition that this broker leads."), func(r *partitionRow) float64 { return float64(r.replicas.ISR) }},
-		{gaugeFamily("kafka_cluster_partition_underreplicated", "1 if a partition that this broker leads has replicas that are not in sync."), func(r *partitionRow) float64 { return truth(lacksCopies(r.told)) }},
+		{gaugeFamily("kafka_cluster_partition_underreplicated", "1 if a partition that this broker leads has replicas that are not in sync."), func(r *partitionRow) float64 { return truth(r.replicas.UnderReplicated()) }},
 		{gaugeFamily("kafka_cluster_partition_underminisr", "1 if a partition that this broker leads has fewer than min.insync.replicas in-sync replicas."), func(r *partitionRow) float64 { return truth(r.replicas.ISR < r.replicas.MinISR) }},
 		{gaugeFamily("kafka_cluster_partition_atminisr", "1 if a partition that this broker leads has exactly min.insync.replicas in-sync replicas."), func(r *partitionRow) float64 { return truth(r.replicas.ISR == r.replicas.MinISR) }},
 		{gaugeFamily("kafka_cluster_partition_laststableoffsetlag", "Records between the last stable offset and the high watermark of a partition that this broker leads."), func(r *partitionRow) float64 { return float64(r.figures.HighWatermark - r.stable) }},
@@ -322,15 +322,11 @@ var (
 			return truth(len(r.told.Replicas) > 0 && r.told.Replicas[0] == r.told.Leader)
 		}},
 		{gaugeFamily("kafka_topic_partition_replicas", "Replicas of the partition. Only its leader has this."), func(r *partitionRow) float64 { return float64(len(r.told.Replicas)) }},
-		{gaugeFamily("kafka_topic_partition_under_replicated_partition", "1 if the partition has replicas that are not in sync. Only its leader has this."), func(r *partitionRow) float64 { return truth(lacksCopies(r.told)) }},
+		{gaugeFamily("kafka_topic_partition_under_replicated_partition", "1 if the partition has replicas that are not in sync. Only its leader has this."), func(r *partitionRow) float64 { return truth(r.replicas.UnderReplicated()) }},
 	}
 	topicPartitions = gaugeFamily("kafka_topic_partitions", "Partitions of the topic. Only the active controller has this.")
 	topicFamilies   = newTopicFamilies()
 )
-
-// lacksCopies reports whether a partition is under-replicated. A replica that a move is adding does not count, because the
-// partition keeps its other replicas until that one is in sync.
-func lacksCopies(p *metadata.Partition) bool { return len(p.ISR) < len(p.Replicas)-len(p.Adding) }
 
 // topicFamily is one of Kafka's BrokerTopicMetrics, by topic.
 type topicFamily struct {
