@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/cookiejar"
+	"strings"
 	"time"
 
 	"github.com/klamm/klamm/interop/internal/rig"
@@ -91,6 +92,9 @@ func (r *run) browse(ctx context.Context) error {
 
 		if failure == nil && !(json.Valid(body) && bytes.Contains(body, []byte(page.contains))) {
 			failure = fmt.Errorf("%s is not JSON that contains %q", page.path, page.contains)
+		}
+		if failure == nil && strings.HasPrefix(page.path, "/groups") {
+			failure = r.model.checkShownLags(body)
 		}
 		err = errors.Join(err, failure)
 	}

@@ -45,7 +45,6 @@ func (r *run) list(ctx context.Context) (err error) {
 		{command: "debug metadata", names: topicPattern, count: m.topics()},
 		{command: "acl list", names: topicPattern, count: m.topics()},
 		{command: "group list", names: groupPattern, count: m.groups()},
-		{command: "group lag", names: groupPattern, count: m.groups()},
 		{command: "client list", names: clientPattern, count: m.connections()},
 		{command: "partition moves"},
 		{command: "txn hanging"},
@@ -68,7 +67,7 @@ func (r *run) list(ctx context.Context) (err error) {
 		}
 	}
 
-	return err
+	return errors.Join(err, r.checkListedLags(ctx))
 }
 
 // otherListings returns the manual's list commands that are not among some listings, so that a new one runs too.

@@ -32,7 +32,9 @@ func (r *run) scrape(ctx context.Context) error {
 		clients = append(clients, page...)
 	}
 
+	_, lag := r.model.lags()
 	return errors.Join(
+		expectMetric(metrics, "kafka_consumergroup_lag_sum", lag),
 		expectMetric(metrics, "kafka_coordinator_group_groupmetadatamanager_numgroups", r.model.groups()),
 		expectMetric(metrics, "kafka_coordinator_group_groupmetadatamanager_numoffsets", r.model.offsets()),
 		expectMetric(linesWith(metrics, `topic="busy-`, `topic="quiet-`), "kafka_log_log_numlogsegments",
