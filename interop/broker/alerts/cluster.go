@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -169,15 +170,28 @@ func (c *cluster) awaitHealth(ctx context.Context) error {
 	return c.do(ctx, "cluster health --wait --min-free 0 --timeout "+timeout.String())
 }
 
-// controller returns the node that leads the metadata quorum.
-func (c *cluster) controller(ctx context.Context) (int, error) {
-	active, err := c.prometheus.query(ctx, "query", url.Values{"query": {"kafka_controller_kafkacontroller_activecontrollercount == 1"}})
-	for id := range c.nodes {
-		if len(active) == 1 && active[0].Metric["instance"] == c.address(adminPorts, id) {
-			return id, nil
+// followers returns the nodes that do not lead the metadata quorum.
+func (c *cluster) followers(ctx context.Context) (ids []int, err error) {
+	const query = "kafka_controller_kafkacontroller_activecontrollercount == 0"
+
+	// After an election, it takes a scrape of each node until they agree.
+	err = await(ctx, func() error {
+		found, err := c.prometheus.query(ctx, "query", url.Values{"query": {query}})
+
+		ids = nil
+		for id := 1; id <= nodes; id++ {
+			if slices.ContainsFunc(found, func(s series) bool { return s.Metric["instance"] == c.address(adminPorts, id) }) {
+				ids = append(ids, id)
+			}
 		}
-	}
-	return 0, errors.Join(err, fmt.Errorf("the active controllers are %v", active))
+
+		if len(ids) != nodes-1 {
+			return errors.Join(err, fmt.Errorf("only the nodes %v follow", ids))
+		}
+		return nil
+	})
+
+	return ids, err
 }
 
 // do runs command lines of klamm, whose arguments have no spaces, until one fails.

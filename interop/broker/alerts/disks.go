@@ -81,7 +81,11 @@ func (c *cluster) loseDisk(context.Context) (remedy, error) {
 
 // slowDisk makes the syncs of a node slow, while producers write to a partition that cannot move to another.
 func (c *cluster) slowDisk(ctx context.Context) (remedy, error) {
-	if err := c.do(ctx, "topic create local --assign 2 --wait"); err != nil {
+	followers, err := c.followers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.do(ctx, fmt.Sprintf("topic create local --assign %d --wait", followers[0])); err != nil {
 		return nil, err
 	}
 	for range 4 {
@@ -90,7 +94,8 @@ func (c *cluster) slowDisk(ctx context.Context) (remedy, error) {
 		}
 	}
 
-	restore, err := c.delaySyncs(2, 1500*time.Millisecond)
+	// With much more, the node would take its disk for hung, and stop.
+	restore, err := c.delaySyncs(followers[0], 600*time.Millisecond)
 	return func(ctx context.Context) error {
 		restore()
 		return c.do(ctx, "topic delete local -y")
@@ -108,5 +113,5 @@ func (c *cluster) delaySyncs(id int, delay time.Duration) (restore func(), err e
 		},
 		Log: c.path("strace.log"),
 	}
-	return tracer.Stop, tracer.Start()
+	return tracer.Kill, tracer.Start()
 }

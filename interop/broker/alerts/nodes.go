@@ -121,17 +121,13 @@ func (c *cluster) loseQuorum(context.Context) (remedy, error) {
 
 // stallQuorum lets the disks of the controller's followers hang while topics are created.
 func (c *cluster) stallQuorum(ctx context.Context) (remedy, error) {
-	controller, err := c.controller(ctx)
+	followers, err := c.followers(ctx)
 	if err != nil {
 		return nil, err
 	}
 
 	var restores []func()
-	for id := range c.nodes {
-		if id == controller {
-			continue
-		}
-
+	for _, id := range followers {
 		restore, err := c.delaySyncs(id, time.Minute)
 		if err != nil {
 			return nil, err
@@ -146,10 +142,11 @@ func (c *cluster) stallQuorum(ctx context.Context) (remedy, error) {
 	})
 
 	return func(ctx context.Context) error {
-		for _, restore := range restores {
-			restore()
+		for i, id := range followers {
+			restores[i]()
+			c.nodes[id].Kill() // it may have stopped by itself
 		}
-		return c.awaitHealth(ctx)
+		return c.revive(ctx, followers...)
 	}, nil
 }
 
