@@ -28,8 +28,6 @@ type Change struct {
 	result string
 	// isWhole says that the whole response is about it instead.
 	isWhole bool
-	// isMinor says that it may share an entry with its neighbors, because the request has very many like it.
-	isMinor bool
 }
 
 func change(resource, name, detail string) Change {

@@ -13,16 +13,8 @@ type (
 	sharedOffset    = wire.AlterShareGroupOffsetsRequestAlterShareGroupOffsetsRequestPartition
 )
 
-// maxSeparateTopics is how many topics a change of a group's offsets may have, and still get an entry for each.
-const maxSeparateTopics = 10
-
 func (c Cluster) ofGroups(request wire.Message, emit func(Change)) (covered bool) {
 	add := func(group, result, detail string) { emit(change("group", group, detail).in(result)) }
-	addOneOf := func(topics int, group, result, detail string) {
-		one := change("group", group, detail).in(result)
-		one.isMinor = topics > maxSeparateTopics
-		emit(one)
-	}
 
 	switch q := request.(type) {
 	case *wire.DeleteGroupsRequest:
@@ -39,25 +31,24 @@ func (c Cluster) ofGroups(request wire.Message, emit func(Change)) (covered bool
 	case *wire.OffsetCommitRequest:
 		for _, t := range q.Topics {
 			offsets := list(t.Partitions, func(p committedOffset) string { return position(p.PartitionIndex, p.CommittedOffset) })
-			detail := "set offsets of " + c.topicName(t.Name, t.TopicId) + " to " + offsets
-			addOneOf(len(q.Topics), q.GroupId, cmp.Or(t.Name, t.TopicId.String()), detail)
+			add(q.GroupId, cmp.Or(t.Name, t.TopicId.String()), "set offsets of "+c.topicName(t.Name, t.TopicId)+" to "+offsets)
 		}
 
 	case *wire.OffsetDeleteRequest:
 		for _, t := range q.Topics {
 			partitions := list(t.Partitions, func(p deletedOffset) string { return fmt.Sprint(p.PartitionIndex) })
-			addOneOf(len(q.Topics), q.GroupId, t.Name, "delete offsets of "+t.Name+" in partitions "+partitions)
+			add(q.GroupId, t.Name, "delete offsets of "+t.Name+" in partitions "+partitions)
 		}
 
 	case *wire.AlterShareGroupOffsetsRequest:
 		for _, t := range q.Topics {
 			offsets := list(t.Partitions, func(p sharedOffset) string { return position(p.PartitionIndex, p.StartOffset) })
-			addOneOf(len(q.Topics), q.GroupId, t.TopicName, "set offsets of "+t.TopicName+" to "+offsets)
+			add(q.GroupId, t.TopicName, "set offsets of "+t.TopicName+" to "+offsets)
 		}
 
 	case *wire.DeleteShareGroupOffsetsRequest:
 		for _, t := range q.Topics {
-			addOneOf(len(q.Topics), q.GroupId, t.TopicName, "delete offsets of "+t.TopicName)
+			add(q.GroupId, t.TopicName, "delete offsets of "+t.TopicName)
 		}
 
 	default:

@@ -32,7 +32,6 @@ func (c Cluster) Report(request, response wire.Message, write func(audit.Entry))
 		emit = func(filter Change) { deletedACLs(filter, deleted, r.add) }
 	}
 	c.describe(request, emit)
-	r.flush()
 
 	if more := r.refusals - maxRefusals; more > 0 {
 		e := r.lastRefusal
@@ -52,9 +51,6 @@ type report struct {
 
 	refusals    int
 	lastRefusal audit.Entry
-
-	// shared is the entry for the minor changes that have succeeded and are not written yet. It has no detail if there are none.
-	shared audit.Entry
 }
 
 func (r *report) add(c Change) {
@@ -89,33 +85,7 @@ func (r *report) add(c Change) {
 			return
 		}
 	}
-
-	if c.isMinor && e.Outcome == audit.Done {
-		r.share(e)
-	} else {
-		r.write(e)
-	}
-}
-
-// share adds a change to the shared entry. It begins another one rather than have the log shorten the detail. All minor
-// changes of a request are about the same object.
-func (r *report) share(e audit.Entry) {
-	const separator = "; "
-	if len(r.shared.Detail)+len(separator)+len(e.Detail) > audit.MaxTextBytes {
-		r.flush()
-	}
-
-	if r.shared.Detail != "" {
-		e.Detail = r.shared.Detail + separator + e.Detail
-	}
-	r.shared = e
-}
-
-func (r *report) flush() {
-	if r.shared.Detail != "" {
-		r.write(r.shared)
-	}
-	r.shared = audit.Entry{}
+	r.write(e)
 }
 
 // tally sums up the error codes of a result and its parts.

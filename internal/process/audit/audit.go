@@ -10,8 +10,8 @@ import (
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
-// MaxTextBytes limits each text that a client chooses.
-const MaxTextBytes = 2000
+// maxTextBytes limits each text that a client chooses.
+const maxTextBytes = 2000
 
 // LoggerName is the attribute logger of all entries.
 const LoggerName = "klamm.audit"
@@ -161,8 +161,8 @@ func (l Log) write(message string, e Entry, args ...any) {
 
 // shorten returns a copy, because a handler may keep the text after its request's memory is reused.
 func shorten(text string) string {
-	if len(text) > MaxTextBytes {
-		return strings.ToValidUTF8(text[:MaxTextBytes], "") + "…"
+	if len(text) > maxTextBytes {
+		return strings.ToValidUTF8(text[:maxTextBytes], "") + "…"
 	}
 	return strings.Clone(text)
 }
