@@ -47,7 +47,7 @@ type logger struct {
 	logger *slog.Logger
 	level  slog.LevelVar // the level in effect
 	own    bool          // the level was set for this logger, and not for root
-	// quietest is the highest level that it can have. No change of a level turns the audit log off.
+	// quietest is the highest level that it inherits from root. Only its own level turns the audit log off.
 	quietest slog.Level
 }
 
@@ -121,7 +121,10 @@ func (l *Loggers) Set(name, level string) {
 	}
 	if one := l.all[name]; one != nil {
 		one.own = level != ""
-		one.level.Set(min(to, one.quietest))
+		if !one.own {
+			to = min(to, one.quietest)
+		}
+		one.level.Set(to)
 	}
 }
 

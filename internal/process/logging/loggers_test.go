@@ -1,6 +1,7 @@
 package logging
 
 import (
+	"io"
 	"log/slog"
 	"strings"
 	"testing"
@@ -8,12 +9,30 @@ import (
 	"github.com/klamm/klamm/internal/process/audit"
 )
 
-func TestNoLevelTurnsTheAuditLogOff(t *testing.T) {
+func TestOnlyItsOwnLevelTurnsTheAuditLogOff(t *testing.T) {
+	loggers := New(slog.NewTextHandler(io.Discard, nil), "audit")
+
+	for _, step := range []struct {
+		logger, level string
+		isOn          bool
+	}{
+		{Root, "ERROR", true},
+		{"klamm.audit", "WARN", false},
+		{"klamm.audit", "", true},
+	} {
+		loggers.Set(step.logger, step.level)
+		if isOn := loggers.Logger("audit").Enabled(t.Context(), slog.LevelInfo); isOn != step.isOn {
+			t.Errorf("after %s=%s, the audit log is on: %v", step.logger, step.level, isOn)
+		}
+	}
+}
+
+func TestTheLevelOfAProcessDoesNotTurnTheAuditLogOff(t *testing.T) {
 	var out strings.Builder
 	h := audit.Always(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelError}))
 	loggers := New(h, "api", "audit")
 
-	for _, step := range [][2]string{{"klamm.api", ""}, {Root, "FATAL"}, {"klamm.audit", "WARN"}, {"klamm.audit", ""}} {
+	for _, step := range [][2]string{{"klamm.api", ""}, {Root, "FATAL"}, {"klamm.audit", ""}} {
 		loggers.Set(step[0], step[1])
 		out.Reset()
 
