@@ -1,4 +1,4 @@
-package reconcile
+package reconcile_test
 
 import (
 	"errors"
@@ -15,16 +15,17 @@ import (
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
+	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/team"
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
-func apply(t *testing.T, cl *client.Client, want Settings, prune *Prune, o Options) []Result {
+func apply(t *testing.T, cl *client.Client, want reconcile.Settings, prune *reconcile.Prune, o reconcile.Options) []reconcile.Result {
 	t.Helper()
-	have := Read(t.Context(), cl, Everything())
-	results := Apply(t.Context(), cl, Compare(want, have, prune), o)
+	have := reconcile.Read(t.Context(), cl, reconcile.Everything())
+	results := reconcile.Apply(t.Context(), cl, reconcile.Compare(want, have, prune), o)
 	for _, r := range results {
 		if r.Err != nil {
 			t.Fatal(r.Failure(""))
@@ -42,25 +43,25 @@ func TestAppliedSettingsLeaveNoDifference(t *testing.T) {
 	}
 
 	alice := kadm.ClientQuotaEntity{{Type: "user", Name: new("alice")}}
-	first := Settings{
-		Topics:  map[string]Topic{"orders": {Partitions: 1, Replicas: 1, Configs: Values{"retention.ms": "5"}}},
-		Brokers: Values{"log.retention.ms": "7"},
-		Groups:  map[string]Values{"jobs": {"share.auto.offset.reset": "earliest"}},
+	first := reconcile.Settings{
+		Topics:  map[string]reconcile.Topic{"orders": {Partitions: 1, Replicas: 1, Configs: reconcile.Values{"retention.ms": "5"}}},
+		Brokers: reconcile.Values{"log.retention.ms": "7"},
+		Groups:  map[string]reconcile.Values{"jobs": {"share.auto.offset.reset": "earliest"}},
 		ACLs:    entries,
-		Quotas:  []Quota{{Entity: alice, Limits: map[string]float64{"request_percentage": 0.1}}},
+		Quotas:  []reconcile.Quota{{Entity: alice, Limits: map[string]float64{"request_percentage": 0.1}}},
 	}
-	second := Settings{
-		Topics:  map[string]Topic{"orders": {Partitions: 3, Configs: Values{"segment.ms": "60000"}}},
-		Brokers: Values{},
-		Groups:  map[string]Values{"jobs": {}},
-		Quotas:  []Quota{{Entity: alice, Limits: map[string]float64{"producer_byte_rate": 1000}}},
+	second := reconcile.Settings{
+		Topics:  map[string]reconcile.Topic{"orders": {Partitions: 3, Configs: reconcile.Values{"segment.ms": "60000"}}},
+		Brokers: reconcile.Values{},
+		Groups:  map[string]reconcile.Values{"jobs": {}},
+		Quotas:  []reconcile.Quota{{Entity: alice, Limits: map[string]float64{"producer_byte_rate": 1000}}},
 	}
-	all := &Prune{Key: func(Kind, string, string) bool { return true }, ACL: func(acl.Entry) bool { return true }}
+	all := &reconcile.Prune{Key: func(reconcile.Kind, string, string) bool { return true }, ACL: func(acl.Entry) bool { return true }}
 
-	for _, want := range []Settings{first, second} {
-		dry := apply(t, cl, want, all, Options{DryRun: true})
-		made := apply(t, cl, want, all, Options{})
-		left := apply(t, cl, want, all, Options{})
+	for _, want := range []reconcile.Settings{first, second} {
+		dry := apply(t, cl, want, all, reconcile.Options{DryRun: true})
+		made := apply(t, cl, want, all, reconcile.Options{})
+		left := apply(t, cl, want, all, reconcile.Options{})
 		if len(dry) != 5 || len(made) != 5 || len(left) != 0 {
 			t.Errorf("the dry run has %v, the run %v, and the next one %v", dry, made, left)
 		}
@@ -70,14 +71,14 @@ func TestAppliedSettingsLeaveNoDifference(t *testing.T) {
 func TestOnlyOptionalKeysAreLeftOut(t *testing.T) {
 	t.Parallel()
 	cl := testclient.Connect(t, apptest.Broker(t))
-	configs := Values{"retention.ms": "1", "no.such.key": "2.8", "confluent.tier.enable": "true"}
-	want := Settings{Topics: map[string]Topic{"orders": {Partitions: 1, Replicas: 1, Configs: configs}}}
+	configs := reconcile.Values{"retention.ms": "1", "no.such.key": "2.8", "confluent.tier.enable": "true"}
+	want := reconcile.Settings{Topics: map[string]reconcile.Topic{"orders": {Partitions: 1, Replicas: 1, Configs: configs}}}
 
-	if r := Apply(t.Context(), cl, Compare(want, &State{}, nil), Options{})[0]; r.Err == nil {
+	if r := reconcile.Apply(t.Context(), cl, reconcile.Compare(want, &reconcile.State{}, nil), reconcile.Options{})[0]; r.Err == nil {
 		t.Errorf("unknown keys are accepted: %+v", r)
 	}
 
-	r := apply(t, cl, want, nil, Options{Optional: func(string) bool { return true }})[0]
+	r := apply(t, cl, want, nil, reconcile.Options{Optional: func(string) bool { return true }})[0]
 	if r.Set.String() != "retention.ms=1" || r.Refused.String() != "confluent.tier.enable=true no.such.key=2.8" {
 		t.Errorf("%+v", r)
 	}
@@ -95,14 +96,14 @@ func TestManyTopicsShareTheirRequests(t *testing.T) {
 	var sent requests
 	cl := testclient.Connect(t, apptest.Broker(t), kgo.WithHooks(&sent))
 
-	const count = AtOnce + 200
+	const count = reconcile.AtOnce + 200
 	for partitions := range int32(2) {
-		want := Settings{Topics: map[string]Topic{}}
+		want := reconcile.Settings{Topics: map[string]reconcile.Topic{}}
 		for i := range count {
-			configs := Values{"retention.ms": fmt.Sprint(i + int(partitions))}
-			want.Topics[fmt.Sprint("t", i)] = Topic{Partitions: partitions + 1, Replicas: 1, Configs: configs}
+			configs := reconcile.Values{"retention.ms": fmt.Sprint(i + int(partitions))}
+			want.Topics[fmt.Sprint("t", i)] = reconcile.Topic{Partitions: partitions + 1, Replicas: 1, Configs: configs}
 		}
-		if results := apply(t, cl, want, nil, Options{}); len(results) != count {
+		if results := apply(t, cl, want, nil, reconcile.Options{}); len(results) != count {
 			t.Errorf("%d topics have changed", len(results))
 		}
 	}
@@ -113,23 +114,23 @@ func TestManyTopicsShareTheirRequests(t *testing.T) {
 }
 
 func TestWhatCouldNotBeReadIsLeftAlone(t *testing.T) {
-	want := Settings{Topics: map[string]Topic{"a": {Partitions: 1}, "b": {Partitions: 1}}, ACLs: []acl.Entry{{}}}
-	have := &State{
-		Unread: []Unread{{Kind: KindTopic, Name: "a", Err: net.ErrClosed}, {Kind: KindACL, Err: errors.New("refused")}},
+	want := reconcile.Settings{Topics: map[string]reconcile.Topic{"a": {Partitions: 1}, "b": {Partitions: 1}}, ACLs: []acl.Entry{{}}}
+	have := &reconcile.State{
+		Unread: []reconcile.Unread{{Kind: reconcile.KindTopic, Name: "a", Err: net.ErrClosed}, {Kind: reconcile.KindACL, Err: errors.New("refused")}},
 	}
-	if changes := Compare(want, have, nil); len(changes) != 1 || changes[0].Name != "b" {
+	if changes := reconcile.Compare(want, have, nil); len(changes) != 1 || changes[0].Name != "b" {
 		t.Errorf("%+v", changes)
 	}
 }
 
 func TestAnotherClusterGetsNoLocalKeys(t *testing.T) {
-	configs := Values{mirroring.KeyName: "m", mirroring.KeyPromoting: "true", mirroring.KeySourceIDs: "x", "retention.ms": "1"}
-	from := &State{BrokerCount: 3, Settings: Settings{
-		Topics: map[string]Topic{"a": {Partitions: 1, Replicas: 3, Configs: configs}},
-		Quotas: []Quota{{Limits: map[string]float64{team.KeyFull: 1, team.KeyStorage: 2}}},
+	configs := reconcile.Values{mirroring.KeyName: "m", mirroring.KeyPromoting: "true", mirroring.KeySourceIDs: "x", "retention.ms": "1"}
+	from := &reconcile.State{BrokerCount: 3, Settings: reconcile.Settings{
+		Topics: map[string]reconcile.Topic{"a": {Partitions: 1, Replicas: 3, Configs: configs}},
+		Quotas: []reconcile.Quota{{Limits: map[string]float64{team.KeyFull: 1, team.KeyStorage: 2}}},
 	}}
 
-	suited := from.For(&State{BrokerCount: 2})
+	suited := from.For(&reconcile.State{BrokerCount: 2})
 	got := strings.TrimSpace(fmt.Sprintln(suited.Topics["a"], suited.Quotas[0].Values()))
 	if got != "{1 2 retention.ms=1} "+team.KeyStorage+"=2" {
 		t.Error(got)
