@@ -46,6 +46,8 @@ var parameters = map[string]string{
 	"/topic":               "name=$/topics:name",
 	"/topic/config":        "name=$/topics:name",
 	"/topic/groups":        "name=orders",
+	"/topic/impact":        "name=orders&delete name=orders&key=retention.ms&value=1",
+	"/topic/jobs":          "name=$/topics:name",
 	"/topic/pending":       "name=emails.later",
 	"/topic/redrive":       "name=dlq.emails",
 	"/topic/replicas":      "name=orders&replicas=1",
