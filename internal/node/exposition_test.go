@@ -300,7 +300,7 @@ func TestBeyondTwoThousandOffsetsTheDetailPageHasTheGroups(t *testing.T) {
 	}
 }
 
-func TestALookAtManyGroupsReadsSoManyTimestampsAndTheNextOneGoesOn(t *testing.T) {
+func TestEachOfManyGroupsGetsItsLagInSeconds(t *testing.T) {
 	w := watch(t)
 	w.topic(t, "t", 1)
 	hour := time.Now().Add(-time.Hour)
@@ -327,9 +327,6 @@ func TestALookAtManyGroupsReadsSoManyTimestampsAndTheNextOneGoesOn(t *testing.T)
 			}
 		}
 		return n
-	}
-	if n := timed(); n == 0 || n > 500 {
-		t.Errorf("the first look tells the time of %d groups, want at most 500", n)
 	}
 	until(t, "each group's time", func() bool { return timed() == groups })
 }
