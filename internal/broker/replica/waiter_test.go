@@ -216,15 +216,13 @@ func TestWatchesAreWokenByWhatTheyWaitFor(t *testing.T) {
 	_, err := p.DeleteRecords(t.Context(), -1)
 	must(t, err)
 	equal(t, woken(), "watermark end ") // followers delete them too
-	for what, f := range map[string]func(){
-		"leadership": func() { b.lead(1, 2, nil) },
-		"deletion":   func() { b.set.remove(p) },
-	} {
-		f()
-		if got := woken(); got != "watermark end flush " {
-			t.Errorf("%s wakes %q", what, got)
-		}
-	}
+
+	// The deletion comes last, because a deleted partition ignores decisions.
+	b.lead(1, 2, nil)
+	equal(t, woken(), "watermark end flush ")
+	b.set.remove(p)
+	equal(t, woken(), "watermark end flush ")
+
 	// Nothing will happen to a deleted partition again, so a new watch is woken at once.
 	w := NewWaiter()
 	var h Watch
