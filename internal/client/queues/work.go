@@ -3,8 +3,10 @@ package queues
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,6 +25,12 @@ const (
 	gatherTime = time.Millisecond
 	// outageTime is how long an outage lasts before the worker mentions it.
 	outageTime = 5 * time.Second
+	// retryTime is how long the worker tries to store a verdict during an outage, and stopRetryTime how long once it was told
+	// to stop.
+	retryTime     = 10 * time.Minute
+	stopRetryTime = 15 * time.Second
+	// emptyWait is how long a worker with UntilEmpty waits for a job before it counts the queue's.
+	emptyWait = 500 * time.Millisecond
 )
 
 // WorkOptions configure Work.
@@ -31,6 +39,9 @@ type WorkOptions struct {
 	Parallel int
 	// Limit ends the work after this many deliveries. 0 means never.
 	Limit int64
+	// UntilEmpty ends the work once no job is waiting or running here. It does not wait for delayed jobs, including those
+	// that have failed and will be tried again.
+	UntilEmpty bool
 	// Handle does a job, and returns Accept, Release or Reject. An error releases the job and ends the work. Several
 	// goroutines call it.
 	Handle func(job *kgo.Record) (sharemember.Verdict, error)
@@ -50,13 +61,28 @@ func JobID(job *kgo.Record) string { return fmt.Sprintf("%d:%d", job.Partition, 
 
 // worker is one call of Work.
 type worker struct {
+	cl     *client.Client
+	name   string
 	o      WorkOptions
 	member *sharemember.Member
 	// freed receives the number of jobs whose verdicts were just stored. Only then are their places free, so a crash repeats
 	// at most Parallel jobs.
 	freed  chan int
 	events chan event
-	tally  Tally // only settle uses it
+
+	// Only dispatch uses these. They say that the user knows of a problem with fetching, or with counting.
+	inOutage, uncounted bool
+
+	// Only settle uses these.
+	held  map[*kgo.Record]heldJob
+	tally Tally
+}
+
+// heldJob is a job that is running, or whose verdict is not stored yet.
+type heldJob struct {
+	verdict      sharemember.Verdict // Renew while it runs
+	failingSince time.Time           // when an outage first kept the verdict from being stored
+	mentioned    bool                // the user knows of that
 }
 
 // event says that a job has ended, or with Renew that it has begun.
@@ -71,18 +97,26 @@ func Work(ctx context.Context, cl *client.Client, name string, o WorkOptions) (T
 	joining, cancel := context.WithTimeout(ctx, cl.Timeout)
 	defer cancel()
 
-	member, err := sharemember.Join(joining, cl.Client, sharemember.Options{Group: name, Topics: []string{name}})
+	member, err := sharemember.Join(joining, cl.Client, sharemember.Options{Group: name, Topics: []string{name}, AnswersAll: true})
 	if err != nil {
 		return Tally{}, failure.Wrap(err, "could not join the workers of queue %s", name)
 	}
 	defer member.Close()
 
-	w := &worker{o: o, member: member, freed: make(chan int, o.Parallel), events: make(chan event, 2*o.Parallel)}
+	w := &worker{
+		cl:     cl,
+		name:   name,
+		o:      o,
+		member: member,
+		freed:  make(chan int, o.Parallel),
+		events: make(chan event, 2*o.Parallel),
+		held:   map[*kgo.Record]heldJob{},
+	}
 	var settling sync.WaitGroup
-	settling.Go(w.settle)
+	settling.Go(func() { w.settle(ctx) })
 
-	jobs, ctx := errgroup.WithContext(ctx)
-	jobs.Go(func() error { return w.dispatch(ctx, jobs) })
+	jobs, dispatching := errgroup.WithContext(ctx)
+	jobs.Go(func() error { return w.dispatch(dispatching, jobs) })
 	err = jobs.Wait()
 
 	close(w.events)
@@ -107,6 +141,9 @@ func (w *worker) dispatch(ctx context.Context, jobs *errgroup.Group) error {
 		if err != nil {
 			return failure.Wrap(err, "could not get further jobs")
 		}
+		if len(fetched) == 0 && free == w.o.Parallel && w.o.UntilEmpty && w.isEmpty(ctx) {
+			return nil
+		}
 
 		left -= int64(len(fetched))
 		free -= len(fetched)
@@ -121,25 +158,40 @@ func (w *worker) dispatch(ctx context.Context, jobs *errgroup.Group) error {
 	return nil
 }
 
-// fetch waits for jobs until ctx ends, and tells the user of an outage.
-func (w *worker) fetch(ctx context.Context, limit int) (jobs []*kgo.Record, err error) {
-	var outage error
-	for len(jobs) == 0 && err == nil && ctx.Err() == nil {
-		waiting, cancel := context.WithTimeout(ctx, outageTime)
-		jobs, err = w.member.Fetch(waiting, limit)
-		cancel()
+// fetch waits a while for jobs, and tells the user of an outage.
+func (w *worker) fetch(ctx context.Context, limit int) ([]*kgo.Record, error) {
+	wait := outageTime
+	if w.o.UntilEmpty && w.member.Problem() == nil {
+		wait = emptyWait
+	}
 
-		problem := w.member.Problem()
-		if problem != nil && outage == nil && len(jobs) == 0 && err == nil {
-			w.o.Note("cannot get jobs, and keeps trying: %v", problem)
-		}
-		if problem == nil && outage != nil {
-			w.o.Note("can get jobs again")
-		}
-		outage = problem
+	waiting, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	jobs, err := w.member.Fetch(waiting, limit)
+
+	switch problem := w.member.Problem(); {
+	case problem == nil && w.inOutage:
+		w.o.Note("can get jobs again")
+		w.inOutage = false
+	case problem != nil && !w.inOutage && len(jobs) == 0 && err == nil && wait == outageTime:
+		w.o.Note("cannot get jobs, and keeps trying: %v", problem)
+		w.inOutage = true
 	}
 
 	return jobs, err
+}
+
+// isEmpty asks the leaders whether jobs are waiting. A fetch without jobs does not tell that: a partition may be loading or
+// changing its leader, or the next job of a key may wait for another worker.
+func (w *worker) isEmpty(ctx context.Context) bool {
+	d := Description{Queue: w.name}
+	backlog := d.countBacklog(ctx, w.cl)
+	if backlog == nil && ctx.Err() == nil && !w.uncounted {
+		w.o.Note("cannot tell whether the queue is empty, and keeps trying: %s", strings.Join(d.Problems, "; "))
+	}
+
+	w.uncounted = backlog == nil
+	return backlog != nil && backlog.Waiting == 0
 }
 
 func (w *worker) run(job *kgo.Record) error {
@@ -152,66 +204,85 @@ func (w *worker) run(job *kgo.Record) error {
 	return err
 }
 
-// settle stores verdicts and renews locks, until the events end. What happens during one request shares the next.
-func (w *worker) settle() {
+// settle stores verdicts and renews locks, until the events have ended and no verdict waits. What happens during one request
+// shares the next.
+func (w *worker) settle(working context.Context) {
 	ticker := time.NewTicker(renewTick)
 	defer ticker.Stop()
 
-	renewals := map[*kgo.Record]time.Time{}
-	for {
+	for events := w.events; events != nil || len(w.held) > 0; {
 		verdicts := map[*kgo.Record]sharemember.Verdict{}
 		note := func(e event) {
-			if e.verdict == sharemember.Renew {
-				renewals[e.job] = renewalTime(e.job)
-			} else {
+			w.held[e.job] = heldJob{verdict: e.verdict}
+			if e.verdict != sharemember.Renew {
 				verdicts[e.job] = e.verdict
 			}
 		}
 
 		select {
-		case e, open := <-w.events:
+		case e, open := <-events:
 			if !open {
-				return
+				events = nil
+				continue
 			}
 			note(e)
-		case now := <-ticker.C:
-			for job, due := range renewals {
-				if due.Before(now) {
-					verdicts[job] = sharemember.Renew
+		case <-ticker.C:
+			for job, held := range w.held {
+				if held.verdict != sharemember.Renew || sharemember.NeedsRenewal(job) {
+					verdicts[job] = held.verdict
 				}
 			}
 		}
 
 		gathered := time.After(gatherTime)
-		for more := true; more && (len(w.events) > 0 || len(verdicts) > 0 && len(verdicts) < len(renewals)); {
+		for more := true; more && (len(events) > 0 || len(verdicts) > 0 && len(verdicts) < len(w.held)); {
 			select {
-			case e := <-w.events: // they do not end while a job runs
-				note(e)
+			case e, open := <-events:
+				if more = open; open {
+					note(e)
+				}
 			case <-gathered:
 				more = false
 			}
 		}
 
-		w.store(verdicts, renewals)
+		if len(verdicts) > 0 {
+			w.store(working, verdicts)
+		}
 	}
 }
 
-// store sends verdicts, plans the next renewals, and frees the places of the jobs that have ended.
-func (w *worker) store(verdicts map[*kgo.Record]sharemember.Verdict, renewals map[*kgo.Record]time.Time) {
+// store sends verdicts, and frees the places of the jobs that have ended. A job keeps its place while its verdict waits for
+// a leader: that leader keeps the job for this worker, and would otherwise have it run again.
+func (w *worker) store(working context.Context, verdicts map[*kgo.Record]sharemember.Verdict) {
+	limit := retryTime
+	if working.Err() != nil {
+		limit = stopRetryTime
+	}
+
 	ended := 0
 	failed := w.member.Acknowledge(verdicts)
 	for job, verdict := range verdicts {
-		delete(renewals, job)
+		err := failed[job]
+		isOutage := errors.Is(err, sharemember.ErrOutage)
 
-		switch err := failed[job]; {
-		case verdict != sharemember.Renew:
-			w.count(job, verdict, err)
-			ended++
-		case err == nil:
-			renewals[job] = renewalTime(job)
-		default:
-			w.o.Note("job %s is still running, but another worker may get it too: %v", JobID(job), err)
+		if verdict == sharemember.Renew {
+			if err != nil && !isOutage {
+				w.o.Note("job %s is still running, but another worker may get it too: %v", JobID(job), err)
+			}
+			continue
 		}
+
+		if isOutage {
+			if w.delay(job, err) < limit {
+				continue
+			}
+			w.member.Abandon(job)
+		}
+
+		delete(w.held, job)
+		w.count(job, verdict, err)
+		ended++
 	}
 
 	if ended > 0 {
@@ -219,9 +290,21 @@ func (w *worker) store(verdicts map[*kgo.Record]sharemember.Verdict, renewals ma
 	}
 }
 
-// renewalTime leaves two thirds of a job's lock for a slow request.
-func renewalTime(job *kgo.Record) time.Time {
-	return time.Now().Add(time.Until(sharemember.Deadline(job)) / 3)
+// delay notes that an outage keeps a job's verdict from being stored, and returns for how long it has.
+func (w *worker) delay(job *kgo.Record, err error) time.Duration {
+	held := w.held[job]
+	if held.failingSince.IsZero() {
+		held.failingSince = time.Now()
+	}
+
+	waited := time.Since(held.failingSince)
+	if waited >= outageTime && !held.mentioned {
+		w.o.Note("cannot store the result of job %s, and keeps trying: %v", JobID(job), err)
+		held.mentioned = true
+	}
+
+	w.held[job] = held
+	return waited
 }
 
 func (w *worker) count(job *kgo.Record, verdict sharemember.Verdict, err error) {

@@ -243,7 +243,7 @@ func (a *alteration) decide(img *metadata.Image, env *Env, receiver int32) ([]*w
 			return nil, err
 		}
 	case config.Group:
-		if err := validateGroup(img, env, next); err != nil {
+		if err := validateGroup(img, env, a.name, next); err != nil {
 			return nil, err
 		}
 	}
@@ -418,19 +418,15 @@ func settleAfter(img *metadata.Image, env *Env, recs []metadata.Record, resource
 
 // validateGroup checks a group's configs against the limits that the brokers set for groups. If the limits change later, groups
 // obey the nearest value that is allowed.
-func validateGroup(img *metadata.Image, env *Env, values map[string]string) error {
+func validateGroup(img *metadata.Image, env *Env, group string, values map[string]string) error {
 	if err := checkQueueFeature(img, values); err != nil {
+		return err
+	}
+	if err := checkGroupLimits(img, env, group, values); err != nil {
 		return err
 	}
 
 	layers := env.layers(img, nil)
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		if n, err := strconv.ParseInt(values[key], 10, 64); err == nil {
-			if err := withinLimits(env, key, n, layers); err != nil {
-				return err
-			}
-		}
-	}
 	for _, kind := range []string{"consumer", "share", "streams"} {
 		session, interval := kind+".session.timeout.ms", kind+".heartbeat.interval.ms"
 		if values[session] == "" && values[interval] == "" {
@@ -469,7 +465,12 @@ const (
 
 // withinLimits returns an error if a number is outside the range that the brokers allow in the configuration of groups.
 func withinLimits(env *Env, key string, n int64, layers config.Layers) error {
-	switch lowest, highest := env.Keys.Limits(key, layers); {
+	lowest, highest := env.Keys.Limits(key, layers)
+	return checkRange(key, n, lowest, highest)
+}
+
+func checkRange(key string, n int64, lowest, highest config.Limit) error {
+	switch {
 	case n < lowest.Value:
 		return code.Errorf(code.InvalidConfig, "%s=%d is less than the brokers' %s (%d); make it at least that.", key, n, lowest.Key, lowest.Value)
 	case n > highest.Value:

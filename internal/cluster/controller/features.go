@@ -159,7 +159,7 @@ func needed(img *metadata.Image, name string, level int16) string {
 	case metadata.KRaftFeature:
 		return "the voters are known by their directories"
 	case metadata.QueueFeature:
-		return queuesNeeded(img)
+		return queuesNeeded(img, level)
 	case metadata.TeamsFeature:
 		return teamsNeeded(img, level)
 	case tiering.Feature:

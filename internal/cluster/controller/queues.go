@@ -1,9 +1,11 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/klamm/klamm/internal/foundation/code"
@@ -12,32 +14,71 @@ import (
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
-// queueSetting returns one of a resource's configs that needs metadata.QueueFeature, as key=value, or "".
-func queueSetting(values map[string]string) string {
+// queueSetting returns the config of a resource that needs the highest level of metadata.QueueFeature, as key=value, and
+// that level. It is 0 if none needs the feature.
+func queueSetting(values map[string]string) (setting string, level int16) {
 	const ordering, strict = "klamm.share.ordering", "key_strict"
-	if strings.TrimSpace(values[ordering]) == strict {
-		return ordering + "=" + strict
+
+	switch target := delay.Target(values); {
+	case queue.IsPaused(values):
+		return queue.KeyPaused + "=true", queue.LeaseLevel
+	case queue.MaxRun(values) > 0:
+		return queue.KeyMaxRun + "=" + values[queue.KeyMaxRun], queue.LeaseLevel
+	case strings.TrimSpace(values[ordering]) == strict:
+		return ordering + "=" + strict, 1
+	case target != "":
+		return delay.KeyTarget + "=" + target, 1
 	}
-	if target := delay.Target(values); target != "" {
-		return delay.KeyTarget + "=" + target
-	}
-	return ""
+
+	return "", 0
 }
 
 // checkQueueFeature refuses configs that a node of an older release would ignore.
 func checkQueueFeature(img *metadata.Image, values map[string]string) error {
-	if setting := queueSetting(values); setting != "" && img.Feature(metadata.QueueFeature) == 0 {
+	setting, level := queueSetting(values)
+	return checkQueueLevel(img, setting, level)
+}
+
+func checkQueueLevel(img *metadata.Image, setting string, level int16) error {
+	if img.Feature(metadata.QueueFeature) < level {
 		return code.Errorf(code.InvalidConfig,
-			"%s needs the feature level %s=1. Once all nodes run this release, run klamm cluster upgrade.",
-			setting, metadata.QueueFeature)
+			"%s needs the feature level %s=%d. Once all nodes run this release, run klamm cluster upgrade.",
+			setting, metadata.QueueFeature, level)
 	}
 	return nil
 }
 
-// queuesNeeded returns what keeps metadata.QueueFeature from being lowered, or "".
-func queuesNeeded(img *metadata.Image) string {
+// checkGroupLimits returns an error if one of a group's numbers is outside the limits that the brokers set. A queue has wider
+// ones. A group with queue.KeyMaxRun counts as a queue, so that a copy can be configured before its topic exists.
+func checkGroupLimits(img *metadata.Image, env *Env, group string, values map[string]string) error {
+	layers := env.layers(img, nil)
+	isQueue := queue.IsQueue(img.Config(metadata.TopicResource, group)) || queue.MaxRun(values) > 0
+
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		n, err := strconv.ParseInt(values[key], 10, 64)
+		if err != nil {
+			continue
+		}
+
+		lowest, highest := env.Keys.Limits(key, layers)
+		err = checkRange(key, n, lowest, highest)
+		if err != nil && isQueue {
+			lowest, highest = queue.Widen(key, lowest, highest)
+			err = cmp.Or(checkRange(key, n, lowest, highest), checkQueueLevel(img, key+"="+values[key], queue.LeaseLevel))
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// queuesNeeded returns what keeps metadata.QueueFeature from being lowered to a level, or "". Lowering it narrows the
+// limits of queues, which then obey the nearest value that is allowed.
+func queuesNeeded(img *metadata.Image, level int16) string {
 	for resource, values := range img.ConfigResources() {
-		if setting := queueSetting(values); setting != "" {
+		if setting, needed := queueSetting(values); needed > level {
 			return fmt.Sprintf("%s has %s; change or delete that first", resource.Name, setting)
 		}
 	}

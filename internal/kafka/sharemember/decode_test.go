@@ -6,7 +6,6 @@ import (
 	"hash/crc32"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/klauspost/compress/snappy"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -28,10 +27,10 @@ func TestABatchThatIsNotDecompressedIsNoGap(t *testing.T) {
 		Records:         slices.Concat(snappyBatch(0, good), snappyBatch(1, good[:3]), snappyBatch(2, good)),
 		AcquiredRecords: []acquired{{FirstOffset: 0, LastOffset: 2}},
 	}
-	s := &session{m: &Member{o: Options{Memory: unlimited{kgo.DefaultDecompressor()}}}, leases: map[position]*lease{}}
+	s := &session{m: &Member{o: Options{Memory: unlimited{kgo.DefaultDecompressor()}}, leases: leases{all: map[position]*lease{}}}}
 
 	decoded, err := s.decode("jobs", response)
-	records, gaps := s.take(partition{}, decoded, upToLast(response.AcquiredRecords, decoded), time.Time{})
+	records, gaps := s.take(partition{}, decoded, upToLast(response.AcquiredRecords, decoded), terms{})
 	if !errors.Is(err, errUnreadable) || len(records) != 1 || len(gaps) != 0 {
 		t.Errorf("got %d records, the gaps %v and the error %v", len(records), gaps, err)
 	}

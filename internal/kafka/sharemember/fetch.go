@@ -124,7 +124,45 @@ func (m *Member) updateRoutes(ctx context.Context) {
 	}
 }
 
-func (m *Member) lookUpLeaders(ctx context.Context) (problem error) {
+func (m *Member) lookUpLeaders(ctx context.Context) error {
+	found, err := m.lookUp(ctx)
+	if err != nil {
+		return err
+	}
+
+	r := &m.routes
+	r.byBroker, r.names = map[int32][]partition{}, found.names
+	problem := found.problem
+	for _, p := range r.of {
+		if leader, known := found.leaders[p]; known {
+			r.byBroker[leader] = append(r.byBroker[leader], p)
+		} else {
+			problem = cmp.Or(problem, fmt.Errorf("partition %d of topic %s has no leader", p.index, r.names[p.topic]))
+		}
+	}
+
+	return problem
+}
+
+// layout is the metadata of a member's topics.
+type layout struct {
+	names   map[[16]byte]string
+	leaders map[partition]int32 // lacks the partitions without one
+	problem error               // why a topic is missing
+}
+
+// isReplaced reports whether a topic was deleted, and another one has its name.
+func (l layout) isReplaced(id [16]byte, name string) bool {
+	for other, otherName := range l.names {
+		if otherName == name && other != id && other != [16]byte{} {
+			return true
+		}
+	}
+
+	return false
+}
+
+func (m *Member) lookUp(ctx context.Context) (layout, error) {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
 
@@ -135,33 +173,25 @@ func (m *Member) lookUpLeaders(ctx context.Context) (problem error) {
 	}
 	response, err := request.RequestWith(ctx, m.cl)
 	if err != nil {
-		return err
+		return layout{}, err
 	}
 
-	r := &m.routes
-	r.byBroker, r.names = map[int32][]partition{}, map[[16]byte]string{}
-	leaders := map[partition]int32{}
+	found := layout{names: map[[16]byte]string{}, leaders: map[partition]int32{}}
 	for _, topic := range response.Topics {
 		name := *cmp.Or(topic.Topic, new(""))
 		if err := kerr.ErrorForCode(topic.ErrorCode); err != nil {
-			problem = fmt.Errorf("topic %s: %w", name, err)
+			found.problem = fmt.Errorf("topic %s: %w", name, err)
 		}
 
-		r.names[topic.TopicID] = name
+		found.names[topic.TopicID] = name
 		for _, p := range topic.Partitions {
-			leaders[partition{topic.TopicID, p.Partition}] = p.Leader
+			if p.Leader >= 0 {
+				found.leaders[partition{topic.TopicID, p.Partition}] = p.Leader
+			}
 		}
 	}
 
-	for _, p := range r.of {
-		if leader, known := leaders[p]; known && leader >= 0 {
-			r.byBroker[leader] = append(r.byBroker[leader], p)
-		} else {
-			problem = cmp.Or(problem, fmt.Errorf("partition %d of topic %s has no leader", p.index, r.names[p.topic]))
-		}
-	}
-
-	return problem
+	return found, nil
 }
 
 func (m *Member) session(broker int32) *session {

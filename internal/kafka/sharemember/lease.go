@@ -1,203 +1,155 @@
 package sharemember
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"maps"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
-
-// Verdict is what a member says about a record.
-type Verdict int8
-
-// The verdicts, with the protocol's numbers.
-const (
-	gap     Verdict = iota
-	Accept          // it is done
-	Release         // it should be delivered again
-	Reject          // it cannot be done
-	Renew           // it needs more time
-)
-
-// ErrLost says that a member no longer holds a record, which is then delivered again.
-var ErrLost = errors.New("its lock has expired, or the connection to its broker was lost")
 
 type position struct {
 	partition
 	offset int64
 }
 
-// lease is one delivery of a record. It is the record's context.
+// terms are what a broker grants with a record.
+type terms struct {
+	// session is with the broker that is believed to lead the record's partition.
+	session    *session
+	deliveries int
+	// granted is when the request was sent that got or renewed the lock, which ends at deadline. deadline is zero once the
+	// lock is known to be gone.
+	granted, deadline time.Time
+	// portable says that the lock outlasts a session, because the queue's next leader keeps the job for this member.
+	portable bool
+	maxRun   time.Duration
+}
+
+// lease is a member's hold on a record. It is the record's context.
 type lease struct {
 	context.Context
 	position
-	session    *session
-	deliveries int
-	deadline   atomic.Pointer[time.Time]
+	topicName string
+
+	mu     sync.Mutex // guards what follows
+	terms  terms
+	reason string
 }
 
-func (l *lease) end() { l.deadline.Store(new(time.Time)) }
+func leaseOf(r *kgo.Record) *lease { return r.Context.(*lease) }
+
+func (l *lease) current() terms {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	return l.terms
+}
+
+func (l *lease) update(change func(*terms)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	change(&l.terms)
+}
+
+func (l *lease) end() { l.update(func(t *terms) { t.deadline = time.Time{} }) }
 
 // Deliveries returns how often a record has been delivered, including this time. It is 0 unless the record is from Fetch.
 func Deliveries(r *kgo.Record) int {
 	if l, ok := r.Context.(*lease); ok {
-		return l.deliveries
+		return l.current().deliveries
 	}
 
 	return 0
 }
 
 // Deadline returns when the lock on a record from Fetch ends. It is zero if the lock is known to be gone.
-func Deadline(r *kgo.Record) time.Time { return *r.Context.(*lease).deadline.Load() }
+func Deadline(r *kgo.Record) time.Time { return leaseOf(r).current().deadline }
 
-// lend gives a record a new lease, and returns it.
-func (s *session) lend(r *kgo.Record, at position, deliveries int, deadline time.Time) *kgo.Record {
-	if earlier := s.leases[at]; earlier != nil { // a late verdict on that delivery must not count for this one
-		earlier.end()
+// NeedsRenewal reports whether a third of the lock on a record from Fetch has passed, which leaves time for a slow request.
+func NeedsRenewal(r *kgo.Record) bool {
+	t := leaseOf(r).current()
+	return !t.deadline.IsZero() && time.Since(t.granted) >= t.deadline.Sub(t.granted)/3
+}
+
+// MaxRun returns how long the queue of a record from Fetch lets a living worker keep a job. It is 0 if the lock is fixed.
+// The brokers never extend the locks of a Member, so a caller that stands in for workers has to renew them.
+func MaxRun(r *kgo.Record) time.Duration { return leaseOf(r).current().maxRun }
+
+// SetReason says why a record from Fetch has failed. If its Release or Reject makes a job dead, the dead letter has the text.
+func SetReason(r *kgo.Record, text string) {
+	l := leaseOf(r)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.reason = queue.Reason(text)
+}
+
+// leases are the records that a member has fetched and not answered.
+type leases struct {
+	// answersAll is Options.AnswersAll.
+	answersAll bool
+
+	mu    sync.Mutex // guards what follows; taken before a lease's mu
+	all   map[position]*lease
+	swept time.Time
+}
+
+// add gives a record a lease. It returns false if the caller is still working on an earlier delivery, which then continues
+// on the new terms.
+func (ls *leases) add(r *kgo.Record, at position, t terms) bool {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+
+	switch earlier := ls.all[at]; {
+	case earlier == nil:
+	case ls.answersAll:
+		earlier.update(func(old *terms) { *old = t })
+		return false
+	default:
+		earlier.end() // a late verdict on that delivery must not count for this one
 	}
 
-	l := &lease{Context: context.Background(), position: at, session: s, deliveries: deliveries}
-	l.deadline.Store(&deadline)
-	s.leases[at] = l
-
+	l := &lease{Context: context.Background(), position: at, topicName: r.Topic, terms: t}
+	ls.all[at] = l
 	r.Context = l
-	return r
+	return true
 }
 
-// answer is a verdict on the offsets from a position to last.
-type answer struct {
-	position
-	last    int64
-	verdict Verdict
-	record  *kgo.Record // nil for a gap
-	err     error       // the result
+// remove forgets a lease that has had its last verdict.
+func (ls *leases) remove(l *lease) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+
+	l.end()
+	if ls.all[l.position] == l {
+		delete(ls.all, l.position)
+	}
 }
 
-// Acknowledge returns once the brokers have stored some verdicts on records from Fetch. Its result has an error for each
-// record whose verdict may not count.
-func (m *Member) Acknowledge(verdicts map[*kgo.Record]Verdict) (failed map[*kgo.Record]error) {
-	bySession := map[*session][]answer{}
-	for r, verdict := range verdicts {
-		l := r.Context.(*lease)
-		given := answer{position: l.position, last: l.offset, verdict: verdict, record: r}
-		bySession[l.session] = append(bySession[l.session], given)
-	}
+// endSession ends the locks that do not outlast a session.
+func (ls *leases) endSession(s *session) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
 
-	var wg sync.WaitGroup
-	for s, answers := range bySession {
-		wg.Go(func() { s.acknowledge(answers) })
-	}
-	wg.Wait()
-
-	failed = map[*kgo.Record]error{}
-	for _, answers := range bySession {
-		for _, a := range answers {
-			if a.err != nil {
-				failed[a.record] = a.err
-			}
-		}
-	}
-
-	return failed
-}
-
-// acknowledge sets the results of answers.
-func (s *session) acknowledge(answers []answer) {
-	s.turn <- struct{}{}
-	defer func() { <-s.turn }()
-
-	// A broker refuses all answers for a partition if one is late.
-	now := time.Now()
-	for i, a := range answers {
-		if Deadline(a.record).Before(now) {
-			answers[i].err = ErrLost
-		}
-	}
-	if !slices.ContainsFunc(answers, func(a answer) bool { return a.err == nil }) {
-		return
-	}
-
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-	defer cancel()
-	renewed := now.Add(s.send(ctx, answers))
-
-	for _, a := range answers {
-		switch l := a.record.Context.(*lease); {
-		case s.leases[a.position] != l:
-		case a.verdict == Renew && a.err == nil:
-			l.deadline.Store(&renewed)
-		default:
+	for _, l := range ls.all {
+		if t := l.current(); t.session == s && !t.portable {
 			l.end()
-			delete(s.leases, a.position)
 		}
 	}
 }
 
-// send sends the answers that have no result yet, and sets their results. It returns the duration of a lock.
-func (s *session) send(ctx context.Context, answers []answer) (lock time.Duration) {
-	response, err := s.acknowledgeRequest(answers).RequestWith(ctx, s.broker)
-	if err == nil {
-		err = errorOf(response.ErrorCode, response.ErrorMessage)
+// forgetExpired drops the leases that the caller has never answered.
+func (ls *leases) forgetExpired(now time.Time) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+
+	if !ls.answersAll && now.Sub(ls.swept) > time.Minute {
+		maps.DeleteFunc(ls.all, func(_ position, l *lease) bool { return l.current().deadline.Before(ls.swept) })
+		ls.swept = now
 	}
-
-	results := map[partition]error{}
-	if s.advance(err) == nil {
-		lock = time.Duration(response.AcquisitionLockTimeoutMillis) * time.Millisecond
-		for _, topic := range response.Topics {
-			for _, p := range topic.Partitions {
-				results[partition{topic.TopicID, p.Partition}] = errorOf(p.ErrorCode, p.ErrorMessage)
-			}
-		}
-	}
-
-	for i, a := range answers {
-		answers[i].err = cmp.Or(a.err, err, results[a.partition])
-	}
-	return lock
-}
-
-type ackBatch = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
-
-func (s *session) acknowledgeRequest(answers []answer) *kmsg.ShareAcknowledgeRequest {
-	request := kmsg.NewPtrShareAcknowledgeRequest()
-	request.GroupID, request.MemberID = &s.m.o.Group, &s.m.id
-	request.ShareSessionEpoch = s.epoch
-
-	slices.SortFunc(answers, func(a, b answer) int { return cmp.Compare(a.offset, b.offset) })
-	batches := map[partition][]ackBatch{}
-	for _, a := range answers {
-		if a.err == nil {
-			batches[a.partition] = appendAnswer(batches[a.partition], a)
-			request.IsRenewAck = request.IsRenewAck || a.verdict == Renew
-		}
-	}
-
-	for id, indexes := range byTopic(slices.Collect(maps.Keys(batches)), nil) {
-		topic := kmsg.ShareAcknowledgeRequestTopic{TopicID: id}
-		for _, index := range indexes {
-			topic.Partitions = append(topic.Partitions, kmsg.ShareAcknowledgeRequestTopicPartition{
-				Partition: index, AcknowledgementBatches: batches[partition{id, index}],
-			})
-		}
-		request.Topics = append(request.Topics, topic)
-	}
-
-	return request
-}
-
-// appendAnswer joins neighbors that have the same verdict.
-func appendAnswer(batches []ackBatch, a answer) []ackBatch {
-	if n := len(batches); n > 0 && batches[n-1].LastOffset+1 == a.offset && batches[n-1].AcknowledgeTypes[0] == int8(a.verdict) {
-		batches[n-1].LastOffset = a.last
-		return batches
-	}
-
-	return append(batches, ackBatch{FirstOffset: a.offset, LastOffset: a.last, AcknowledgeTypes: []int8{int8(a.verdict)}})
 }

@@ -48,6 +48,9 @@ type Options struct {
 	MaxBytes int32
 	// Memory decompresses batches. Nil means without a budget.
 	Memory Memory
+	// AnswersAll says that the caller gives a verdict on every record, however long that takes. Fetch then does not return
+	// a record a second time while the caller has it, and the verdict counts for the latest delivery.
+	AnswersAll bool
 }
 
 // ClientOption returns what a member's client needs. A broker takes a member's records back when its connection closes.
@@ -67,6 +70,7 @@ type Member struct {
 	epoch       int32
 
 	routes routes
+	leases leases
 
 	mu       sync.Mutex // guards what follows
 	assigned []partition
@@ -98,6 +102,7 @@ func Start(cl *kgo.Client, o Options) *Member {
 		coordinator: member.NewCoordinator(cl, o.Group),
 		answered:    make(chan struct{}),
 		sessions:    map[int32]*session{},
+		leases:      leases{answersAll: o.AnswersAll, all: map[position]*lease{}},
 	}
 
 	staying, cancel := context.WithCancel(context.Background())

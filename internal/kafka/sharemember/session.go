@@ -2,15 +2,17 @@ package sharemember
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 const (
@@ -31,8 +33,6 @@ type session struct {
 	turn       chan struct{}
 	epoch      int32
 	partitions []partition
-	leases     map[position]*lease
-	swept      time.Time
 }
 
 // want describes a fetch.
@@ -44,7 +44,7 @@ type want struct {
 }
 
 func newSession(m *Member, broker int32) *session {
-	return &session{m: m, broker: m.cl.Broker(int(broker)), turn: make(chan struct{}, 1), leases: map[position]*lease{}}
+	return &session{m: m, broker: m.cl.Broker(int(broker)), turn: make(chan struct{}, 1)}
 }
 
 // fetch may return both records and the error of another partition.
@@ -56,18 +56,14 @@ func (s *session) fetch(ctx context.Context, w want) (records []*kgo.Record, pro
 	defer cancel()
 
 	sent := time.Now()
-	response, err := s.fetchRequest(w).RequestWith(ctx, s.broker)
-	if err == nil {
-		err = errorOf(response.ErrorCode, response.ErrorMessage)
-	}
-	if s.advance(err) != nil {
+	response, err := s.request(ctx, w)
+	if err != nil {
 		return nil, err
 	}
-	s.partitions = w.partitions
-	s.forgetExpired(sent)
+	s.m.leases.forgetExpired(sent)
 
-	var gaps []answer
-	deadline := sent.Add(time.Duration(response.AcquisitionLockTimeoutMillis) * time.Millisecond)
+	var gaps []*answer
+	granted := s.termsOf(response, sent)
 	for _, topic := range response.Topics {
 		for _, p := range topic.Partitions {
 			decoded, err := s.decode(w.names[topic.TopicID], &p)
@@ -76,7 +72,7 @@ func (s *session) fetch(ctx context.Context, w want) (records []*kgo.Record, pro
 				p.AcquiredRecords = upToLast(p.AcquiredRecords, decoded) // the others are no gaps, and must come again
 			}
 
-			taken, missing := s.take(partition{topic.TopicID, p.Partition}, decoded, p.AcquiredRecords, deadline)
+			taken, missing := s.take(partition{topic.TopicID, p.Partition}, decoded, p.AcquiredRecords, granted)
 			records = append(records, taken...)
 			gaps = append(gaps, missing...)
 		}
@@ -88,6 +84,34 @@ func (s *session) fetch(ctx context.Context, w want) (records []*kgo.Record, pro
 	return records, problem
 }
 
+// request makes a ShareFetch request. The caller has the turn.
+func (s *session) request(ctx context.Context, w want) (*kmsg.ShareFetchResponse, error) {
+	response, err := s.fetchRequest(w).RequestWith(ctx, s.broker)
+	if err == nil {
+		err = errorOf(response.ErrorCode, response.ErrorMessage)
+	}
+	if s.advance(err) != nil {
+		return nil, err
+	}
+
+	s.partitions = w.partitions
+	return response, nil
+}
+
+// termsOf returns the terms of the records in a response, except for their deliveries.
+func (s *session) termsOf(response *kmsg.ShareFetchResponse, sent time.Time) terms {
+	lock := time.Duration(response.AcquisitionLockTimeoutMillis) * time.Millisecond
+	t := terms{session: s, granted: sent, deadline: sent.Add(lock)}
+
+	response.UnknownTags.Each(func(id uint32, value []byte) {
+		if id == tagged.OwnLocks && len(value) == 8 {
+			t.portable = true
+			t.maxRun = time.Duration(binary.BigEndian.Uint64(value)) * time.Millisecond
+		}
+	})
+	return t
+}
+
 func (s *session) fetchRequest(w want) *kmsg.ShareFetchRequest {
 	request := kmsg.NewPtrShareFetchRequest()
 	request.GroupID, request.MemberID = &s.m.o.Group, &s.m.id
@@ -97,6 +121,9 @@ func (s *session) fetchRequest(w want) *kmsg.ShareFetchRequest {
 	request.MaxRecords = int32(min(w.records, math.MaxInt32))
 	request.BatchSize = request.MaxRecords
 	request.ShareAcquireMode = exactMode
+	if s.epoch == 0 {
+		request.UnknownTags.Set(tagged.OwnLocks, nil)
+	}
 
 	for topic, indexes := range byTopic(w.partitions, s.partitions) {
 		added := kmsg.ShareFetchRequestTopic{TopicID: topic}
@@ -132,21 +159,24 @@ func byTopic(partitions, except []partition) map[[16]byte][]int32 {
 type acquired = kmsg.ShareFetchResponseTopicPartitionAcquiredRecord
 
 // take returns the records that the member has acquired, and the answers for acquired offsets without a record.
-func (s *session) take(p partition, decoded []*kgo.Record, ranges []acquired, deadline time.Time) (
-	records []*kgo.Record, gaps []answer,
+func (s *session) take(p partition, decoded []*kgo.Record, ranges []acquired, granted terms) (
+	records []*kgo.Record, gaps []*answer,
 ) {
 	addGap := func(first, last int64) {
 		if first <= last {
-			gaps = append(gaps, answer{position: position{p, first}, last: last, verdict: gap})
+			gaps = append(gaps, &answer{position: position{p, first}, last: last, verdict: gap})
 		}
 	}
 
 	for _, a := range ranges {
+		granted.deliveries = int(a.DeliveryCount)
 		next := a.FirstOffset
 		for ; len(decoded) > 0 && decoded[0].Offset <= a.LastOffset; decoded = decoded[1:] {
 			if r := decoded[0]; r.Offset >= next {
 				addGap(next, r.Offset-1)
-				records = append(records, s.lend(r, position{p, r.Offset}, int(a.DeliveryCount), deadline))
+				if s.m.leases.add(r, position{p, r.Offset}, granted) {
+					records = append(records, r)
+				}
 				next = r.Offset + 1
 			}
 		}
@@ -164,19 +194,8 @@ func (s *session) advance(err error) error {
 	}
 
 	s.epoch, s.partitions = 0, nil
-	for _, l := range s.leases {
-		l.end()
-	}
-	clear(s.leases)
+	s.m.leases.endSession(s)
 	return err
-}
-
-// forgetExpired drops the leases that the caller has never answered.
-func (s *session) forgetExpired(now time.Time) {
-	if now.Sub(s.swept) > time.Minute {
-		maps.DeleteFunc(s.leases, func(_ position, l *lease) bool { return l.deadline.Load().Before(s.swept) })
-		s.swept = now
-	}
 }
 
 func (s *session) close(ctx context.Context) {

@@ -107,6 +107,8 @@ var classes = map[string]Class{
 	"consumer.session.timeout.ms":               Plain,
 	"errors.deadletterqueue.copy.record.enable": Plain,
 	"errors.deadletterqueue.topic.name":         Plain,
+	"klamm.queue.max.run.ms":                    Plain,
+	"klamm.queue.paused":                        Plain,
 	"klamm.share.max.waiting.records":           Plain,
 	"klamm.share.ordering":                      Plain,
 	"klamm.share.redelivery.delay.max.ms":       Plain,

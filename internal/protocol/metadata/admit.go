@@ -60,6 +60,10 @@ func isBackupRecord(rec Record) bool {
 	return ok
 }
 
+// ReportsHeartbeats reports whether all coordinators tell the leaders of queues about their workers' heartbeats. That needs
+// no stored state, so level 2 of QueueFeature need not be finalized.
+func (i *Image) ReportsHeartbeats() bool { return i.allSupport(QueueFeature, 2) }
+
 // AllowsRollback reports whether a node may still go back to release 0.6, which refuses points.PartsLevel.
 func (i *Image) AllowsRollback() bool { return i.Feature(points.Feature) < points.PartsLevel }
 

@@ -32,7 +32,7 @@ const (
 	// GroupFeature says whether consumer groups can use the protocol of KIP-848.
 	GroupFeature = "group.version"
 	// QueueFeature says whether there can be delay topics, and share groups that hand out one record of each key at a time.
-	// Release 0.4 would ignore both.
+	// Release 0.4 would ignore both. Level 2 is queue.LeaseLevel.
 	QueueFeature = "klamm.queue.version"
 	// ShareFeature says whether consumers can have share groups (KIP-932), and from level 2 on whether these have dead letters
 	// (KIP-1191).
@@ -57,7 +57,7 @@ const (
 	// MaxBalancer is the level of new clusters: the controller moves replicas by itself.
 	MaxBalancer int16 = 1
 	// MaxQueue is the level of new clusters.
-	MaxQueue int16 = 1
+	MaxQueue int16 = 2
 	// MaxShare is the level of new clusters: share groups with dead letters.
 	MaxShare int16 = 2
 	// MaxTransaction is the level of new clusters: producers get another epoch after each transaction.

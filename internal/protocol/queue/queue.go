@@ -19,17 +19,19 @@ const (
 )
 
 // IsQueue reports whether a topic with some configs of its own is a queue.
-func IsQueue(configs map[string]string) bool {
-	return strings.EqualFold(strings.TrimSpace(configs[KeyEnable]), "true")
-}
+func IsQueue(configs map[string]string) bool { return isTrue(configs[KeyEnable]) }
+
+func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }
 
 // KeepAll returns the configs with which neither retention nor compaction removes a record.
 func KeepAll() map[string]string {
 	return map[string]string{"cleanup.policy": "delete", "retention.bytes": "-1", "retention.ms": "-1"}
 }
 
-// ConfigKeys returns the keys of a queue's topic.
-func ConfigKeys() []config.Key {
+// ConfigKeys returns the keys of a queue's topic and of its group.
+func ConfigKeys() []config.Key { return append(topicKeys(), groupKeys()...) }
+
+func topicKeys() []config.Key {
 	return []config.Key{
 		{
 			Name: KeyEnable, Scope: config.Topic, Kind: config.Boolean, Default: "false", Since: "0.6",
@@ -53,6 +55,8 @@ type Backlog struct {
 	Running int64 `json:"running"`
 	// GivenUp jobs are not on the dead letter topic yet.
 	GivenUp int64 `json:"given_up"`
+	// Expired counts the jobs that lost their lock while their worker lived, since the partition's leader has started.
+	Expired int64 `json:"expired,omitempty"`
 	// Next is the offset from which on no job was delivered. The numbers above do not include those.
 	Next int64 `json:"next_offset"`
 }

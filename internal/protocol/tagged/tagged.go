@@ -42,6 +42,8 @@ const (
 	Compared       = 0x6b64 // the leader has found the follower's log to be a prefix of its own
 	SlowDisks      = 0x6b7f // the latencies of a broker's disks, and the disks that are set aside; clients ask for these too
 	Lag            = 0x6b6c // how far offsets are behind the partitions that a broker leads
+	Heartbeats     = 0x6b68 // how long each member of a share group has been silent, instead of its description
+	JobNote        = 0x6b6a // when the jobs of a state batch are due, who holds them, or why they are dead
 )
 
 // Fields in the requests of clients. The response has the answer under the same id.
@@ -63,6 +65,8 @@ const (
 	DamagedLogs   = 0x6b65 // the replicas with records that cannot be read
 	Store         = 0x6b78 // a query about tiered storage
 	Points        = 0x6b7a // a query about restore points
+	OwnLocks      = 0x6b6c // the member renews its own locks; a queue that keeps them for its next leader answers its max run
+	JobReason     = 0x6b72 // why the jobs of an acknowledgement have failed; it has no answer
 	Incarnation   = 0x6b7a // the restore point that the cluster comes from; no request has to ask for it
 )
 
@@ -74,6 +78,8 @@ const (
 	MaxQueryBytes = 1 << 20
 	// MaxSnapshotPartBytes limits SnapshotPart.
 	MaxSnapshotPartBytes = 1 << 20
+	// MaxNoteBytes limits JobNote and JobReason.
+	MaxNoteBytes = 1 << 10
 	// Unlimited marks a field that grows with the cluster, so that only the size of its message limits it.
 	Unlimited = math.MaxInt32
 )
@@ -124,6 +130,15 @@ var fields = []Field{
 	{"ListOffsetsRequest", Lag, "LagQuery", Unlimited},
 	{"ListOffsetsResponse", Lag, "LagAnswer", Unlimited},
 
+	{"ShareGroupDescribeRequest", Heartbeats, "empty", 0},
+	{"ShareGroupDescribeResponse", Heartbeats, "JSON of queue.Heartbeats", Unlimited},
+	{"WriteShareGroupStateRequest", JobNote, "share's note", MaxNoteBytes},
+	{"ReadShareGroupStateResponse", JobNote, "share's note", MaxNoteBytes},
+	{"ShareUpdateValue", JobNote, "share's note", MaxNoteBytes},
+
+	{"ShareFetchRequest", OwnLocks, "empty", 0},
+	{"ShareFetchResponse", OwnLocks, "int64 ms, or 0", 8},
+	{"ShareAcknowledgeRequest", JobReason, "text", MaxNoteBytes},
 	{"MetadataRequest", Identity, "empty, or JSON of []auth.Right", MaxQueryBytes},
 	{"MetadataResponse", Identity, "JSON of auth.Identity", Unlimited},
 	{"MetadataResponse", Incarnation, "JSON of points.Incarnation", MaxPortableBytes},

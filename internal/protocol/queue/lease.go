@@ -1,0 +1,103 @@
+package queue
+
+import (
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/klamm/klamm/internal/foundation/config"
+)
+
+// LeaseLevel is the level of the feature klamm.queue.version that allows KeyMaxRun, KeyPaused and the wider limits. At this
+// level, brokers also store when failed jobs are due and which workers hold long ones.
+const LeaseLevel int16 = 2
+
+// The keys of a queue's group that Kafka lacks or limits more narrowly.
+const (
+	// KeyMaxRun says how long the brokers extend the lock of a job whose worker lives. With 0, the lock is fixed.
+	KeyMaxRun = "klamm.queue.max.run.ms"
+	// KeyPaused stops the delivery of jobs.
+	KeyPaused = "klamm.queue.paused"
+
+	keyAttempts = "share.delivery.count.limit"
+	keyLock     = "share.record.lock.duration.ms"
+)
+
+const (
+	// DefaultMaxRun is the KeyMaxRun of a new queue.
+	DefaultMaxRun = 30 * time.Minute
+	// MaxAttempts and MaxLock are the highest values that a queue may have, unless the brokers allow more to all share groups.
+	MaxAttempts = 1000
+	MaxLock     = 12 * time.Hour
+
+	longestRun = 30 * 24 * time.Hour
+)
+
+const (
+	// HeaderReason is the header of a dead letter that says why the job's last attempt failed.
+	HeaderReason = "__dlq.errors.klamm.reason"
+	// MaxReasonBytes limits its value.
+	MaxReasonBytes = 512
+)
+
+// Heartbeats is what the coordinator of a queue's group knows about its workers.
+type Heartbeats struct {
+	// IntervalMs is how often a worker should send a heartbeat.
+	IntervalMs int64 `json:"interval_ms"`
+	// SilentMs is the time since the last one, by member id.
+	SilentMs map[string]int64 `json:"silent_ms"`
+}
+
+// MaxRun returns the KeyMaxRun in a group's own configs, or 0.
+func MaxRun(configs map[string]string) time.Duration {
+	millis, _ := strconv.ParseInt(strings.TrimSpace(configs[KeyMaxRun]), 10, 64) // checked when it was set
+	return time.Duration(millis) * time.Millisecond
+}
+
+// IsPaused reports whether a group's own configs stop the delivery of jobs.
+func IsPaused(configs map[string]string) bool { return isTrue(configs[KeyPaused]) }
+
+// Widen returns the limits of a group key for a queue, given the brokers' limits for other groups.
+func Widen(key string, lowest, highest config.Limit) (config.Limit, config.Limit) {
+	const name = "limit for queues"
+
+	switch {
+	case key == keyAttempts && highest.Value < MaxAttempts:
+		return lowest, config.Limit{Key: name, Value: MaxAttempts}
+	case key == keyLock && highest.Value < MaxLock.Milliseconds():
+		return lowest, config.Limit{Key: name, Value: MaxLock.Milliseconds()}
+	}
+
+	return lowest, highest
+}
+
+// Reason returns a worker's text as valid UTF-8 of at most MaxReasonBytes.
+func Reason(text string) string {
+	text = strings.ToValidUTF8(text, string(utf8.RuneError))
+	if len(text) <= MaxReasonBytes {
+		return text
+	}
+
+	end := MaxReasonBytes
+	for !utf8.RuneStart(text[end]) {
+		end--
+	}
+	return text[:end]
+}
+
+func groupKeys() []config.Key {
+	return []config.Key{
+		{
+			Name: KeyMaxRun, Scope: config.Group, Kind: config.Long, Default: "0", Since: "0.7",
+			Check: config.Range(0, longestRun.Milliseconds()),
+			Doc: "How long the brokers extend the lock on a queue's job while its worker sends heartbeats, in milliseconds. " +
+				"Above 0, each worker also reads all partitions, and gets about as many jobs as it finishes in a second. " +
+				"With 0, the lock is fixed.",
+		},
+		{
+			Name: KeyPaused, Scope: config.Group, Kind: config.Boolean, Default: "false", Since: "0.7",
+			Doc: "Whether a queue delivers no jobs. Running jobs can still finish.",
+		},
+	}
+}
