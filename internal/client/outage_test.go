@@ -169,6 +169,8 @@ func TestAWatchAnswersAtOnceAndDecidesByItsNextCall(t *testing.T) {
 		}
 
 		advance()
+		check()
+		time.Sleep(time.Minute) // its next commit is overdue then
 		check("group g may be stuck")
 		check("group g is stuck")
 		advance()

@@ -83,15 +83,15 @@ func notAlways() map[string]string {
 		"klamm_telemetry_refused_total": "no push is refused",
 	}
 	for _, name := range []string{"local_bytes", "remote_bytes", "pending_bytes", "upload_lag_seconds", "cache_bytes",
-		"failing_partitions", "uploaded_bytes_total", "downloaded_bytes_total", "errors_total"} {
+		"failing_partitions", "store_differs", "uploaded_bytes_total", "downloaded_bytes_total", "errors_total"} {
 		m["klamm_tier_"+name] = "the node has no store; the tests of package tier read them"
 	}
 	for _, name := range []string{"newest_timestamp_seconds", "unsaved_seconds", "late", "hold_seconds",
 		"uploaded_bytes_total", "restoring"} {
 		m["klamm_backup_"+name] = "the node has no store; the tests of package restorepoint read them"
 	}
-	for _, name := range []string{"consumergroup_stuck", "consumergroup_unknown_partitions", "sharegroup_lag",
-		"sharegroup_lag_seconds", "queue_waiting_jobs", "queue_running_jobs", "queue_dead_jobs"} {
+	for _, name := range []string{"consumergroup_stuck", "consumergroup_unknown_partitions", "consumergroup_uncommitted_records",
+		"sharegroup_lag", "sharegroup_lag_seconds", "queue_waiting_jobs", "queue_running_jobs", "queue_dead_jobs"} {
 		m["klamm_"+name] = "it takes a queue or a fault; the tests of package lag read them"
 	}
 	if _, err := os.ReadFile("/proc/self/io"); err != nil {

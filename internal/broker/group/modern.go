@@ -31,6 +31,7 @@ type modern[M any, A assignment[A]] struct {
 	names     map[string]struct{} // of the subscribed topics; nil if they have changed
 	topicsAt  int64               // offset of the metadata that topicHash is for
 	topicHash int64
+	emptiedAt int64 // when its last member left, in ms since 1970; 0 if that was before the shard was loaded
 }
 
 // modernMember is a member of such a group.
@@ -250,6 +251,7 @@ func (g *modern[M, A]) expel(r *run, id string) {
 func (g *modern[M, A]) settle(r *run) {
 	if len(g.members) == 0 {
 		g.writeTargetEpoch(r, 0)
+		g.emptiedAt = r.nowMs()
 	}
 }
 

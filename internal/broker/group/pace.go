@@ -35,12 +35,14 @@ func (o *offset) paceAfter(next *offset) pace {
 	return pace{longest: uint16(max(4*step+1, int64(o.pace.longest)-step))}
 }
 
-// lastRise returns when the offset last rose, in ms since 1970, and the longest recent time that it took for that.
-// Both are 0 if it has not risen.
-func (o *offset) lastRise() (ms int64, longestStep time.Duration) {
-	if o.pace.longest == 0 {
-		return 0, 0
+// since returns when the offset was first committed, in ms since 1970.
+func (o *offset) since() int64 { return o.committed - 1000*int64(o.pace.repeated) }
+
+// longestStep returns the longest recent time that the offset took to rise, or false if it has not risen.
+func (p pace) longestStep() (step time.Duration, rose bool) {
+	if p.longest == 0 {
+		return 0, false
 	}
 
-	return o.committed - 1000*int64(o.pace.repeated), time.Duration(o.pace.longest-1) * time.Second / 4
+	return time.Duration(p.longest-1) * time.Second / 4, true
 }

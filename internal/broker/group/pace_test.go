@@ -25,7 +25,11 @@ func TestAPaceKnowsWhenTheOffsetLastRose(t *testing.T) {
 		all.set(at, offset{offset: step.offset, committed: 1000 * step.second})
 
 		o, _ := all.groups["g"].get(at.partition)
-		roseAt, longest := o.lastRise()
+		roseAt := int64(0)
+		longest, rose := o.pace.longestStep()
+		if rose {
+			roseAt = o.since()
+		}
 		if roseAt != 1000*step.roseAt || longest != time.Duration(step.longest)*time.Second {
 			t.Errorf("after %+v, it rose at %d, with a longest step of %s", step, roseAt, longest)
 		}

@@ -1,6 +1,9 @@
 package group
 
 import (
+	"cmp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/group/streams"
@@ -19,6 +22,10 @@ type Summary struct {
 	Members int
 	// Offsets are its committed offsets. Those of a topic are next to each other, in no particular order.
 	Offsets []CommittedOffset
+	// Uncommitted are the partitions that a member reads, and that have no offset, sorted by topic.
+	Uncommitted []AssignedPartition
+	// RebalancedAt is when its members or their partitions last changed, in ms since 1970. It is 0 if that is unknown.
+	RebalancedAt int64
 	// Shared are the partitions that a share group has state for.
 	Shared []ShareTopic
 }
@@ -36,25 +43,39 @@ type CommittedOffset struct {
 	Offset int64
 	// Metadata is what the client has committed with it.
 	Metadata string
-	// RoseAt is when the offset last rose, in ms since 1970, and LongestStep the longest recent time between two such
-	// commits. Both are 0 if it is not known to have risen.
-	RoseAt      int64
+	// Since is when this offset was first committed, in ms since 1970.
+	Since int64
+	// Rose says that the offset before it is known to have been lower. LongestStep is then the longest recent time between
+	// two offsets.
+	Rose        bool
 	LongestStep time.Duration
+}
+
+// AssignedPartition is a partition with the member that reads it, as in CommittedOffset.
+type AssignedPartition struct {
+	Topic     string
+	Partition int32
+	Member    int32
 }
 
 // NoMember is the Member of a partition that is assigned to nobody.
 const NoMember = -1
 
 // Summarize returns the decision to summarize all groups of the shard. The reply is a
-// []Summary in no particular order. It copies about 80 bytes for each offset.
+// []Summary in no particular order. It copies about 90 bytes for each offset.
 func Summarize() Decision {
 	return read(func(r *run) {
 		list := make([]Summary, 0, len(r.m.groups))
 		for id, g := range r.m.groups {
-			s := Summary{ID: id, Type: g.kind(), State: g.status(), Members: g.size()}
-			if offsets := r.m.offsets.groups[id]; offsets != nil {
-				s.Offsets = offsets.summary(readersOf(g, r.env.Image))
+			s := Summary{ID: id, Type: g.kind(), State: g.status(), Members: g.size(), RebalancedAt: rebalancedAt(g)}
+
+			assigned := readersOf(g, r.env.Image)
+			offsets := r.m.offsets.groups[id]
+			if offsets != nil {
+				s.Offsets = offsets.summary(assigned)
 			}
+			s.Uncommitted = assigned.without(offsets)
+
 			if shared, ok := g.(*shareGroup); ok {
 				s.Shared = shared.sharedTopics()
 			}
@@ -62,6 +83,20 @@ func Summarize() Decision {
 		}
 		r.reply(list)
 	})
+}
+
+// rebalancedAt follows from the log, so it survives a failover, unless a group of a later protocol has no members.
+func rebalancedAt(g anyGroup) int64 {
+	switch g := g.(type) {
+	case *classic:
+		return max(g.since, 0)
+	case *consumerGroup:
+		return max(g.assignedAt, g.emptiedAt)
+	case *streamsGroup:
+		return max(g.assignedAt, g.emptiedAt)
+	}
+
+	return 0
 }
 
 func (g *groupOffsets) summary(assigned readers) []CommittedOffset {
@@ -80,8 +115,9 @@ func (g *groupOffsets) summary(assigned readers) []CommittedOffset {
 				TopicID:   o.topicID,
 				Offset:    o.offset,
 				Metadata:  o.metadata,
+				Since:     o.since(),
 			}
-			c.RoseAt, c.LongestStep = o.lastRise()
+			c.LongestStep, c.Rose = o.pace.longestStep()
 			list = append(list, c)
 		}
 	}
@@ -105,6 +141,25 @@ func (r readers) of(at partition) int32 {
 	}
 
 	return NoMember
+}
+
+// without returns the assigned partitions that have none of some offsets, sorted by topic. offsets may be nil.
+func (r readers) without(offsets *groupOffsets) (list []AssignedPartition) {
+	var committed map[string]map[int32]offset
+	if offsets != nil {
+		committed = offsets.committed
+	}
+
+	for at, member := range r.members {
+		if _, ok := committed[at.topic][at.index]; !ok {
+			list = append(list, AssignedPartition{Topic: at.topic, Partition: at.index, Member: member})
+		}
+	}
+
+	slices.SortFunc(list, func(x, y AssignedPartition) int {
+		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
+	})
+	return list
 }
 
 func readersOf(g anyGroup, image *metadata.Image) readers {

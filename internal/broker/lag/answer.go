@@ -14,7 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// What an answer has for an offset in place of the timestamp of the first record from there on.
+// An answer has one of these for an offset if it lacks the timestamp of the first record from there on.
 const (
 	noTimestamp = -1 // the record has none
 	notRead     = -2 // there is a record, but no time was left to read it

@@ -2,6 +2,7 @@ package lag
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/coordinator"
@@ -9,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/sharestate"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/stuck"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -31,15 +33,26 @@ type Group struct {
 	Type    group.Type
 	State   group.State
 	Members int
-	// Topics are those in which it has offsets. A scheduler's group has none, because its records wait for their time.
+	// Topics are those in which it has offsets, or in which its members have partitions. A scheduler's group has none,
+	// because its records wait for their time.
 	Topics []Topic
+
+	rebalanced time.Time // zero if it is unknown
+	commits    bool      // it has an offset
+	standalone bool      // it has no members, and a consumer that has not joined it commits its offsets
 }
 
 // Topic is the state of a group in one topic.
 type Topic struct {
-	Name       string
+	Name string
+	// Partitions are those with an offset. There may be none.
 	Partitions []Partition
 	Verdict    Verdict
+	// UncommittedRecords counts the records in the members' partitions if the group has no offset in any topic.
+	UncommittedRecords int64
+
+	// uncommitted are the partitions that a member reads, and that have no offset. See uncommitted.go.
+	uncommitted []Partition
 }
 
 // Partition is the state of a group in one partition.
@@ -51,17 +64,23 @@ type Partition struct {
 	// markers and aborted records.
 	Lag int64
 
-	// timestamp is that of the oldest unread record, or a value that stands in for it.
+	// timestamp is that of the oldest unread record, or one of the values in answer.go.
 	timestamp int64
 	question  *question // nil if the lag is not asked for
 	finished  int32     // records after Offset that a share group is done with
 	member    int32     // as in group.CommittedOffset
 	advances  bool      // its next commit is not overdue
+	starting  bool      // its member may still be at work on its first poll
 	held      bool      // it waits for an open transaction
 	expired   bool      // retention has deleted records that the group has not read
+
+	// isNew says that the partition was assigned lately. It is starting too if measure finds it at its first offset.
+	isNew bool
+	// hasBaseline says that Offset is the baseline of an uncommitted partition.
+	hasBaseline bool
 }
 
-// What stands in for a number.
+// The values of a lag that is no number.
 const (
 	// Unknown means that a broker has not answered.
 	Unknown = -1
@@ -78,6 +97,19 @@ func (t *Topic) Lag() (records int64, known bool) {
 	}
 
 	return records, known
+}
+
+// all returns the partitions with and without an offset.
+func (t *Topic) all() iter.Seq[*Partition] {
+	return func(yield func(*Partition) bool) {
+		for _, list := range [][]Partition{t.Partitions, t.uncommitted} {
+			for i := range list {
+				if !yield(&list[i]) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Age returns how old the oldest unread record is, which is 0 without a lag. It returns false if that is not known.
@@ -100,6 +132,7 @@ func (s *Surveyor) surveyGroups(ctx context.Context) *Groups {
 	survey := &Groups{All: make([]Group, len(summaries)), Err: err}
 	for i := range summaries {
 		survey.All[i] = newGroup(&summaries[i], image, copied)
+		survey.All[i].addUncommitted(summaries[i].Uncommitted, s.baselines)
 	}
 
 	s.findShareStarts(ctx, image, survey.All)
@@ -118,6 +151,7 @@ func (s *Surveyor) surveyGroups(ctx context.Context) *Groups {
 	}
 	if ctx.Err() == nil {
 		s.suspects = j.suspects
+		s.baselines = j.baselines
 	}
 
 	return survey
@@ -129,10 +163,31 @@ func newGroup(summary *group.Summary, image *metadata.Image, now time.Time) Grou
 		return g
 	}
 
+	g.commits = len(summary.Offsets) > 0
+	if summary.RebalancedAt > 0 {
+		g.rebalanced = time.UnixMilli(summary.RebalancedAt)
+	}
+
 	all := make([]Partition, len(summary.Offsets))
 	begin := 0
 	for i, o := range summary.Offsets {
-		all[i] = Partition{Index: o.Partition, Offset: o.Offset, Lag: Undefined, member: o.Member, advances: advances(o, now)}
+		progress := stuck.Progress{
+			Rebalanced:  g.rebalanced,
+			Since:       time.UnixMilli(o.Since),
+			Rose:        o.Rose,
+			LongestStep: o.LongestStep,
+		}
+		g.standalone = g.standalone || g.Members == 0 && progress.RoseWithoutMembers()
+
+		all[i] = Partition{
+			Index:    o.Partition,
+			Offset:   o.Offset,
+			Lag:      Undefined,
+			member:   o.Member,
+			advances: progress.Advances(now),
+			starting: g.Members > 0 && progress.IsStarting(now, false),
+			isNew:    g.Members > 0 && progress.IsStarting(now, true),
+		}
 
 		if end := i + 1; end == len(all) || summary.Offsets[end].Topic != o.Topic {
 			g.Topics = append(g.Topics, Topic{Name: o.Topic, Partitions: all[begin:end]})
@@ -204,8 +259,7 @@ func (s *Surveyor) findShareStarts(ctx context.Context, image *metadata.Image, g
 func (g *Group) ask(r *round) {
 	for _, t := range g.Topics {
 		topic := r.image.Topic(t.Name)
-		for i := range t.Partitions {
-			p := &t.Partitions[i]
+		for p := range t.all() {
 			if p.Offset >= 0 {
 				p.question = r.about(topic, p.Index)
 			}
@@ -215,7 +269,7 @@ func (g *Group) ask(r *round) {
 
 			p.question.Offsets = append(p.question.Offsets, p.Offset)
 			switch {
-			case g.Members == 0:
+			case g.Members == 0 && !g.standalone:
 			case g.Type == group.Share:
 				r.to(topic.Partitions[p.Index].Leader).query.WithTroubles = true
 			case !p.advances:
@@ -228,8 +282,8 @@ func (g *Group) ask(r *round) {
 // measure sets the lags from the answers.
 func (g *Group) measure() {
 	for _, t := range g.Topics {
-		for i := range t.Partitions {
-			if p := &t.Partitions[i]; p.question != nil {
+		for p := range t.all() {
+			if p.question != nil {
 				p.measure()
 			}
 		}
@@ -246,6 +300,7 @@ func (p *Partition) measure() {
 	from := max(p.Offset, bounds.StartOffset)
 	p.timestamp = p.question.timestampAt(p.Offset)
 	p.expired = p.Offset < bounds.StartOffset
+	p.starting = p.starting || p.isNew && p.Offset <= bounds.StartOffset
 
 	switch {
 	case p.timestamp != noRecord:

@@ -16,6 +16,7 @@ type Verdict uint8
 // The verdicts.
 const (
 	Fine Verdict = iota
+	Uncommitted
 	Held
 	Unanswered
 	Undecided
@@ -46,12 +47,23 @@ type judge struct {
 	image    *metadata.Image
 	now      time.Time
 	troubles map[trouble]bool
-	// earlier are the suspects of the last survey, and suspects those of this one.
-	earlier, suspects suspects
+	// earlier are the last survey's suspects.
+	earlier suspects
+
+	// These are for the next survey.
+	suspects  suspects
+	baselines baselines
 }
 
 func newJudge(answered *round, now time.Time, earlier suspects) *judge {
-	j := &judge{image: answered.image, now: now, troubles: map[trouble]bool{}, earlier: earlier, suspects: suspects{}}
+	j := &judge{
+		image:     answered.image,
+		now:       now,
+		troubles:  map[trouble]bool{},
+		earlier:   earlier,
+		suspects:  suspects{},
+		baselines: baselines{},
+	}
 	for _, e := range answered.exchanges {
 		if e.answer == nil {
 			continue
@@ -62,11 +74,6 @@ func newJudge(answered *round, now time.Time, earlier suspects) *judge {
 	}
 
 	return j
-}
-
-// advances reports whether the next commit at an offset is not overdue, by how long the earlier ones took.
-func advances(o group.CommittedOffset, now time.Time) bool {
-	return o.RoseAt > 0 && now.Sub(time.UnixMilli(o.RoseAt)) < stuck.Overdue(o.LongestStep)
 }
 
 // judge sets the verdicts of a group's topics.
@@ -82,20 +89,22 @@ func (j *judge) judge(g *Group) {
 				t.Verdict = max(t.Verdict, Unanswered)
 			case p.Lag <= 0:
 			case g.Members == 0:
-				t.Verdict = max(t.Verdict, j.withoutMembers(t, p))
+				t.Verdict = max(t.Verdict, j.withoutMembers(g, t, p, busy))
 			case g.Type == group.Share:
 				t.Verdict = max(t.Verdict, j.ofWorkers(g, p))
 			default:
 				t.Verdict = max(t.Verdict, j.ofConsumers(g, t, p, busy))
 			}
 		}
+
+		j.judgeUncommitted(g, t, busy)
 	}
 }
 
 // busyMembers returns the members that advance through old records. One with a backlog may read one partition for a long time
 // before it turns to the next.
 func (j *judge) busyMembers(g *Group) (busy map[int32]bool) {
-	if g.Members == 0 {
+	if g.Members == 0 && !g.standalone {
 		return nil
 	}
 
@@ -119,11 +128,13 @@ func (j *judge) mayBeOld(p *Partition) bool {
 	return !known || age > stuck.OldRecord
 }
 
-func (j *judge) withoutMembers(t *Topic, p *Partition) Verdict {
+func (j *judge) withoutMembers(g *Group, t *Topic, p *Partition, busy map[int32]bool) Verdict {
 	mirror := mirroring.Name(j.image.Config(metadata.TopicResource, t.Name))
 	switch {
 	case mirror != "" && !mirroring.IsImport(mirror): // its members run in the mirror's source
 		return Fine
+	case g.standalone:
+		return j.ofConsumers(g, t, p, busy)
 	case p.timestamp == notScanned:
 		return Unanswered
 	}
@@ -142,9 +153,16 @@ func (j *judge) ofWorkers(g *Group, p *Partition) Verdict {
 	return Fine
 }
 
+// ofConsumers judges a group with members, or a standalone one, whose consumers count as one member.
 func (j *judge) ofConsumers(g *Group, t *Topic, p *Partition, busy map[int32]bool) Verdict {
+	at := position{g.ID, t.Name, p.Index, p.Offset}
+
 	switch {
-	case g.State != group.Stable && g.State != group.Reconciling: // a rebalance ends by itself
+	case g.isRebalancing():
+		// That ends by itself. A suspect stays one, or a member that keeps crashing would be starting forever.
+		if since, seen := j.earlier[at]; seen {
+			j.suspects[at] = since
+		}
 		return Fine
 	case p.held && j.mayBeOld(p):
 		return Held
@@ -152,26 +170,41 @@ func (j *judge) ofConsumers(g *Group, t *Topic, p *Partition, busy map[int32]boo
 		return Fine
 	case p.timestamp == notScanned:
 		return Unanswered
-	case p.member == group.NoMember, p.expired:
-		// A rebalance leaves a partition without a member for a moment, and a consumer soon skips records that are gone.
+	case p.member == group.NoMember && !g.standalone:
+		// A rebalance leaves a partition without a member for a moment.
+		return j.suspect(at)
+	case p.expired:
+		// A consumer soon skips records that are gone.
 	case p.advances, !j.mayBeOld(p):
 		return Fine
 	case p.timestamp == notRead:
 		return Unanswered
 	}
 
-	return j.suspect(position{g.ID, t.Name, p.Index, p.Offset})
+	if p.starting && j.watch(at) < stuck.FirstCommitWait {
+		return Fine
+	}
+	return j.suspect(at)
+}
+
+func (g *Group) isRebalancing() bool {
+	return g.Members > 0 && g.State != group.Stable && g.State != group.Reconciling
 }
 
 func (j *judge) suspect(at position) Verdict {
+	if j.watch(at) < stuck.CommitWait {
+		return Undecided
+	}
+	return Stuck
+}
+
+// watch makes an offset a suspect, and returns how long it has been one.
+func (j *judge) watch(at position) time.Duration {
 	since, seen := j.earlier[at]
 	if !seen {
 		since = j.now
 	}
 	j.suspects[at] = since
 
-	if j.now.Sub(since) < stuck.CommitWait {
-		return Undecided
-	}
-	return Stuck
+	return j.now.Sub(since)
 }

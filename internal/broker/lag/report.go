@@ -79,7 +79,7 @@ func addGroup(report *stuck.Report, g *Group, may Rights) {
 		}
 
 		records, _ := t.Lag()
-		entry.Records += records
+		entry.Records += records + t.UncommittedRecords
 		verdict = max(verdict, t.Verdict)
 	}
 
@@ -92,6 +92,8 @@ func addGroup(report *stuck.Report, g *Group, may Rights) {
 		report.Unknown.Add(entry)
 	case verdict == Held:
 		report.Held.Add(entry)
+	case verdict == Uncommitted:
+		report.Uncommitted.Add(entry)
 	case partial && may.Cluster:
 		report.Hidden++
 	}

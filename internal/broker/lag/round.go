@@ -38,7 +38,7 @@ func newRound(image *metadata.Image) *round {
 	return &round{image: image, exchanges: map[int32]*exchange{}, partitions: map[string][]*question{}}
 }
 
-// to returns the exchange with a broker. That with metadata.NoLeader never gets an answer.
+// to returns the exchange with a broker. The one with metadata.NoLeader never gets an answer.
 func (r *round) to(broker int32) *exchange {
 	e := r.exchanges[broker]
 	if e == nil {

@@ -70,7 +70,7 @@ func (s *Surveyor) newScanner(topic wire.UUID, index int32) *scanner {
 	}
 }
 
-// timestamp returns the timestamp of the first record from an offset on, or one of the values that stand in for it.
+// timestamp returns the timestamp of the first record from an offset on, or one of the values in answer.go.
 func (s *scanner) timestamp(ctx context.Context, offset int64) int64 {
 	from := max(offset, s.start)
 	switch {

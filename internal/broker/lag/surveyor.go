@@ -42,8 +42,9 @@ type Surveyor struct {
 	groups *sharedSurvey[*Groups]
 	queues *sharedSurvey[[]Queue]
 	scans  scanCache
-	// suspects belongs to the survey of the groups that is running.
-	suspects suspects
+	// These belong to the survey of the groups that is running.
+	suspects  suspects
+	baselines baselines
 }
 
 // New returns a Surveyor. It starts nothing.

@@ -3,6 +3,7 @@ package explain
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -19,12 +20,19 @@ const (
 	commitPoll = 250 * time.Millisecond
 )
 
-// advancing has the partitions with old records whose member is not overdue, with how long ago its offsets last rose.
+// advancing has the partitions with old records whose member is not overdue, with how long ago its offsets last rose, or
+// starting. In a group without members, it has all partitions if a consumer advances without joining the group.
 type advancing = map[groups.Partition]time.Duration
+
+// starting is the value in advancing for a member that may still be at work on its first poll.
+const starting = time.Duration(math.MinInt64)
 
 // advanceText describes a member whose offsets last rose some time ago.
 func advanceText(ago time.Duration) string {
-	if ago <= 2*commitWait {
+	switch {
+	case ago == starting:
+		return "It has got the partition in the last " + humanize.Duration(stuck.FirstCommitWait) + ", and has not advanced yet."
+	case ago <= 2*commitWait:
 		return "It is advancing."
 	}
 
@@ -32,9 +40,9 @@ func advanceText(ago time.Duration) string {
 }
 
 // lastAdvance returns when the offset of a member last rose in one of its partitions.
-func lastAdvance(member string, offsets []groups.Offset, paces map[groups.Partition]groups.Pace) (last time.Time) {
+func lastAdvance(member string, offsets []groups.Offset, pace *groups.Pace) (last time.Time) {
 	for _, o := range offsets {
-		if at := paces[o.Key()].Last; o.MemberID == member && at.After(last) {
+		if at := pace.Progress(o.Key()).Since; o.MemberID == member && at.After(last) {
 			last = at
 		}
 	}
@@ -73,46 +81,74 @@ func (s *suspect) clearIf(advances func(groups.Offset) bool) bool {
 }
 
 // findAdvancing tells slow members from those that hang, by group. It first asks when they last committed, because a slow
-// member may take minutes for one poll, and then watches the others. It returns at once if no member has old records.
+// member may take minutes for one poll, and then watches the others. It returns at once if no group may be stuck.
 func (e *explainer) findAdvancing(ctx context.Context, all []groups.Description) map[string]advancing {
-	cl := e.cl
 	found := map[string]advancing{}
 	suspects := map[string]*suspect{}
 	for _, g := range all {
 		old := slices.DeleteFunc(slices.Clone(g.Offsets), func(o groups.Offset) bool { return o.MemberID == "" || !isOld(o) })
-		if len(old) > 0 {
+		if len(old) > 0 || len(g.Members) == 0 && g.Lag > 0 {
 			found[g.Group] = advancing{}
+		}
+		if len(old) > 0 {
 			suspects[g.Group] = &suspect{old, found[g.Group]}
 		}
 	}
-	if len(suspects) == 0 {
+	if len(found) == 0 {
 		return nil
 	}
 
-	paces := groups.Paces(ctx, cl, slices.Collect(maps.Keys(suspects)))
-	maps.DeleteFunc(suspects, func(name string, s *suspect) bool {
-		return s.clearIf(func(o groups.Offset) bool { return keepsPace(paces[name][o.Key()], cl.Now()) })
-	})
-
+	paces := groups.Paces(ctx, e.cl, slices.Collect(maps.Keys(found)))
+	now := e.cl.Now()
 	for _, g := range all {
-		for _, o := range g.Offsets {
-			if _, cleared := found[g.Group][o.Key()]; cleared {
-				found[g.Group][o.Key()] = cl.Now().Sub(lastAdvance(o.MemberID, g.Offsets, paces[g.Group]))
+		s := suspects[g.Group]
+		switch {
+		case s != nil && s.clearByPace(g, paces[g.Group], now):
+			delete(suspects, g.Group)
+		case len(g.Members) == 0 && advancesStandalone(g, paces[g.Group], now):
+			for _, o := range g.Offsets {
+				found[g.Group][o.Key()] = now.Sub(lastAdvance("", g.Offsets, paces[g.Group]))
 			}
 		}
 	}
 
 	if e.watch != nil {
-		e.watch.compare(suspects, cl.Now())
+		e.watch.compare(suspects, e.cl.Now())
 	} else {
-		watchCommits(ctx, cl, suspects)
+		watchCommits(ctx, e.cl, suspects)
 	}
 	return found
 }
 
-// keepsPace reports whether the next commit of a member is not overdue, by how long its earlier ones took.
-func keepsPace(p groups.Pace, now time.Time) bool {
-	return !p.Last.IsZero() && now.Sub(p.Last) < stuck.Overdue(p.Longest)
+// clearByPace clears the members whose next commit is not overdue, and reports whether none are left.
+func (s *suspect) clearByPace(g groups.Description, pace *groups.Pace, now time.Time) bool {
+	s.clearIf(func(o groups.Offset) bool { return pace.Progress(o.Key()).Advances(now) })
+	for _, o := range g.Offsets {
+		if _, cleared := s.seen[o.Key()]; cleared {
+			s.seen[o.Key()] = now.Sub(lastAdvance(o.MemberID, g.Offsets, pace))
+		}
+	}
+
+	s.old = slices.DeleteFunc(s.old, func(o groups.Offset) bool {
+		isStarting := pace.Progress(o.Key()).IsStarting(now, o.Committed <= o.Start)
+		if isStarting {
+			s.seen[o.Key()] = starting
+		}
+		return isStarting
+	})
+
+	return len(s.old) == 0
+}
+
+// advancesStandalone reports whether a consumer commits the offsets of a group without joining it, and is not overdue.
+// As for a member, one partition in which it works through old records excuses the others.
+func advancesStandalone(g groups.Description, pace *groups.Pace, now time.Time) bool {
+	if !slices.ContainsFunc(g.Offsets, func(o groups.Offset) bool { return pace.Progress(o.Key()).RoseWithoutMembers() }) {
+		return false
+	}
+
+	isBusy := func(o groups.Offset) bool { return isOld(o) && pace.Progress(o.Key()).Advances(now) }
+	return !slices.ContainsFunc(g.Offsets, isOld) || slices.ContainsFunc(g.Offsets, isBusy)
 }
 
 // watchCommits clears the suspects that commit a later offset within commitWait.

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/shares"
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/stuck"
 )
@@ -38,6 +39,8 @@ type groupCheck struct {
 	stuck.Report
 	// skipped counts the groups that the client would have had to examine itself, beyond its limit.
 	skipped int
+	// unnamed counts the groups that do not advance, and that may belong to paused jobs.
+	unnamed int
 	// examined says how many groups the client has examined. It is empty if the brokers have done that.
 	examined string
 }
@@ -51,7 +54,27 @@ func (e *explainer) checkGroups(ctx context.Context) health.Report {
 		e.examineAll(ctx, &check)
 	}
 
+	if check.Stuck.Count+check.Undecided.Count+check.Uncommitted.Count > 0 {
+		check.excuse(findOwners(ctx, e.cl))
+	}
+
 	return slices.Concat(check.stuckGroups(), check.deadJobs())
+}
+
+// excuse removes the groups of paused jobs. A job need not commit either, because its report says whether it works.
+func (c *groupCheck) excuse(jobs owners) {
+	isPaused := func(e stuck.Entry) bool { return jobs.isPaused(e.Name) }
+	c.Stuck.Remove(isPaused)
+	c.Undecided.Remove(isPaused)
+	c.Uncommitted.Remove(func(e stuck.Entry) bool { return jobs[e.Name].Name != "" })
+
+	// If all named groups are excused, the others may be too.
+	for _, list := range []*stuck.List{&c.Stuck, &c.Undecided, &c.Uncommitted} {
+		if len(list.First) == 0 {
+			c.unnamed += list.Count
+			list.Count = 0
+		}
+	}
 }
 
 // awaitReport returns the brokers' report. Without a Watch, it first waits until they have decided on the groups that they suspect.
@@ -187,8 +210,8 @@ func (c *groupCheck) stuckGroups() health.Report {
 	if len(found) > 0 {
 		result.Status = health.StatusWarning
 	}
-	if named := slices.Concat(c.Stuck.First, c.Undecided.First, c.Unknown.First); len(named) > 0 {
-		result.Try = "klamm explain group " + humanize.Quote(named[0].Name)
+	if named := slices.Concat(c.Stuck.First, c.Undecided.First, c.Unknown.First, c.Uncommitted.First); len(named) > 0 {
+		result.Try = "klamm explain group " + text.Visible(humanize.Quote(named[0].Name))
 	}
 	if c.examined != "" && c.skipped == 0 {
 		result.Detail += "\n" + c.examined
@@ -209,11 +232,18 @@ func (c *groupCheck) gaps() (gaps []string) {
 		name := func(e stuck.Entry) string { return "group " + e.Name }
 		gaps = append(gaps, "the lag of "+listOf(c.Unknown, name)+" is unknown")
 	}
+	if n := c.Uncommitted.Count; n > 0 {
+		gaps = append(gaps, fmt.Sprintf("%s %s never committed, so %s may hang or may not commit by design",
+			listOf(c.Uncommitted, groupName), humanize.Pick(n, "has", "have"), humanize.Pick(n, "it", "they")))
+	}
+	if c.unnamed > 0 {
+		gaps = append(gaps, "did not examine "+humanize.Count(c.unnamed, "more group")+" that may be paused or stuck")
+	}
 	if c.Hidden > 0 {
 		gaps = append(gaps, "this user may not describe "+humanize.Count(c.Hidden, "group")+" in full")
 	}
 	if c.Incomplete != "" {
-		gaps = append(gaps, c.Incomplete)
+		gaps = append(gaps, text.Visible(c.Incomplete))
 	}
 
 	return gaps
@@ -249,7 +279,7 @@ func (c *groupCheck) deadJobs() health.Report {
 func listOf(list stuck.List, name func(stuck.Entry) string) string {
 	const most = 5
 
-	names := client.Map(list.First, name)
+	names := client.Map(list.First, func(e stuck.Entry) string { return text.Visible(name(e)) })
 	if list.Count == len(names) && len(names) <= most+1 {
 		return humanize.List(names)
 	}

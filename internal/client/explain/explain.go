@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -107,8 +108,14 @@ func (e *explainer) result() []Cause {
 	if e.down == nil || len(e.causes) == 0 {
 		return e.causes
 	}
-	k := Cause{Kind: e.causes[0].Kind, Name: e.causes[0].Name, State: Stuck, Try: "start the missing nodes; klamm cluster health shows the state of the cluster",
-		Why: "There is no active controller, so no leader can be elected, and what the brokers report may be out of date."}
+
+	k := Cause{
+		Kind:  e.causes[0].Kind,
+		Name:  e.causes[0].Name,
+		State: Stuck,
+		Why:   "There is no active controller, so no leader can be elected, and what the brokers report may be out of date.",
+		Try:   "start the missing nodes; klamm cluster health shows the state of the cluster",
+	}
 	if len(e.down) > 0 {
 		k.Why += " Also, " + brokersText(slices.Sorted(maps.Keys(e.down)), "does", "do") + " not answer."
 	}
@@ -133,7 +140,9 @@ func (e *explainer) partitions(ctx context.Context, name string) error {
 		return failure.Wrap(err, "could not list the partitions")
 	}
 	text := name
-	if topic, index, ok := humanize.CutLast(name, "-"); ok && !details.Has(name) && details.Has(topic) && index != "" && strings.Trim(index, "0123456789") == "" {
+	topic, index, _ := humanize.CutLast(name, "-")
+	isNumber := index != "" && strings.Trim(index, "0123456789") == ""
+	if isNumber && !details.Has(name) && details.Has(topic) {
 		text = topic + ":" + index // as logs and directories name it
 	}
 	want, err := topics.ParseSelections([]string{text})
@@ -157,7 +166,8 @@ func (e *explainer) partitions(ctx context.Context, name string) error {
 		}
 	}
 	if fine > 0 {
-		e.add("partition", name, nil, fmt.Sprintf("%d of %s have a leader, all replicas in sync, and no open transaction.", fine, humanize.Count(len(facts), "partition")))
+		e.add("partition", name, nil, fmt.Sprintf("%d of %s have a leader, all replicas in sync, and no open transaction.",
+			fine, humanize.Count(len(facts), "partition")))
 	}
 	return nil
 }
@@ -211,6 +221,7 @@ func (e *explainer) causesOfGroups(
 	}
 
 	advances := e.findAdvancing(ctx, all)
+	jobs := sync.OnceValue(func() owners { return findOwners(ctx, e.cl) })
 
 	causes := map[string][]Cause{}
 	for _, g := range all {
@@ -219,6 +230,9 @@ func (e *explainer) causesOfGroups(
 		})
 		found, held := groupCauses(g, own, advances[g.Group])
 		found = slices.Concat(streamsCauses(g, topics), found, eventTimeCauses(g))
+		if len(found) > 0 && g.Lag > 0 && worst(found).State == Stuck && jobs().isPaused(g.Group) {
+			found = []Cause{jobs().pausedCause(g)}
+		}
 		if k, isCopy := mirrorCause(ctx, e.cl, len(g.Members), own); isCopy {
 			found = []Cause{k}
 		}

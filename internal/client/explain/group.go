@@ -16,93 +16,184 @@ import (
 	"github.com/klamm/klamm/internal/protocol/stuck"
 )
 
-// slow is the age of an unread record from which on its reader counts as stuck, unless it advances.
+// slow is the age of an unread record above which its reader counts as stuck, unless it advances.
 const slow = stuck.OldRecord
 
-// groupCauses returns what holds up a group, and the partitions that do. facts are about the partitions in which it is behind,
-// and advancing has those in which it was seen to commit a later offset.
+// groupCauses returns what holds up a group, and the partitions that do. all has the partitions in which it is behind,
+// and advancing those in which it was seen to commit a later offset.
 func groupCauses(g groups.Description, all []*facts, advancing advancing) (list []Cause, held []*facts) {
-	describe := "klamm group describe " + humanize.Quote(g.Group)
-	oldest := 0.0
-	if g.LagSeconds != nil {
-		oldest = *g.LagSeconds
-	}
 	held = leaderless(all)
-	switch g.State {
-	case "Empty":
-		if g.Lag > 0 {
-			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("It has no members, so nobody reads the %s that it has not handled. The oldest has waited for %s.", humanize.Count(g.Lag, "record"), age(g.LagSeconds)),
-				Try: startAdvice(g)})
-		}
-		return list, held
-	case "PreparingRebalance":
-		return []Cause{{State: Waiting, Why: fmt.Sprintf("It is rebalancing: it waits until its members, %s so far, have joined again. One that hangs holds up all others until max.poll.interval.ms is over.", humanize.Count(len(g.Members), "member")),
-			Try: "klamm group members " + humanize.Quote(g.Group)}}, held
-	case "CompletingRebalance":
-		return []Cause{{State: Waiting, Why: "It is rebalancing: all members have joined, and one of them has to assign the partitions.", Try: describe + " --watch"}}, held
-	case "Assigning":
-		return []Cause{{State: Waiting, Why: "It is rebalancing: the coordinator has to assign the partitions.", Try: describe + " --watch"}}, held
+	if g.State == "Empty" {
+		return slices.Concat(withoutMembers(g, advancing), afterTheEnd(g)), held
 	}
-	for _, m := range g.Members {
-		if kept := keeps(m); m.Target != nil && kept != "" {
-			list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("It is rebalancing: member %s has not given up %s.", memberText(m.ClientID, m.Host), kept), Try: "see what that process does; it is removed when its session or rebalance times out"})
-		}
+	if k, ok := rebalanceCause(g); ok {
+		return []Cause{k}, held
 	}
-	list = slices.Concat(list, idle(g), uncommitted(g))
+
+	list = slices.Concat(unrevoked(g), idle(g), uncommitted(g), afterTheEnd(g))
 	if g.Lag == 0 && len(held) == 0 {
 		return list, held
 	}
-	worst := map[string]int{} // the position in list of what holds up a member
+
+	behind, waitsFor := lagCauses(g, all, advancing)
+	list = append(list, behind...)
+	if len(list) == 0 && client.Deref(g.LagSeconds) > slow.Seconds() {
+		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("It is %s behind.", age(g.LagSeconds)), Try: describeCommand(g)})
+	}
+
+	return list, append(held, waitsFor...)
+}
+
+func describeCommand(g groups.Description) string {
+	return "klamm group describe " + humanize.Quote(g.Group)
+}
+
+// withoutMembers says whether anybody reads the records of an empty group.
+func withoutMembers(g groups.Description, advancing advancing) []Cause {
+	if g.Lag <= 0 {
+		return nil
+	}
+
+	records := humanize.Count(g.Lag, "record")
+	for _, ago := range advancing { // it is the same for all partitions
+		return []Cause{{
+			State: Waiting,
+			Why: fmt.Sprintf("It has no members, but a consumer commits its offsets, and is %s behind. %s",
+				records, advanceText(ago)),
+			Try: watchCommand(g),
+		}}
+	}
+
+	return []Cause{{
+		State: Stuck,
+		Why: fmt.Sprintf("It has no members, so nobody reads the %s that it has not handled. The oldest has waited for %s.",
+			records, age(g.LagSeconds)),
+		Try: startAdvice(g),
+	}}
+}
+
+func watchCommand(g groups.Description) string {
+	return "klamm group watch " + humanize.Quote(g.Group) + "   # shows whether it catches up"
+}
+
+// afterTheEnd says where the committed offset is higher than the log's end.
+func afterTheEnd(g groups.Description) []Cause {
+	var places []string
+	for _, o := range g.Offsets {
+		if o.End >= 0 && o.Committed > o.End {
+			places = append(places, fmt.Sprintf("%s/%d (offset %d, end %d)", o.Topic, o.Partition, o.Committed, o.End))
+		}
+	}
+	if len(places) == 0 {
+		return nil
+	}
+
+	return []Cause{{
+		State: Waiting,
+		Why: "Its committed offset is after the end of " + humanize.Some(places, 3, "and others") + ". A consumer that starts " +
+			"now follows its auto.offset.reset. One that starts once the log has reached that offset skips the records before it.",
+		Try: "klamm group seek " + humanize.Quote(g.Group) + " --help   # moves the offsets",
+	}}
+}
+
+// rebalanceCause says what a rebalance waits for, if the whole group is in one.
+func rebalanceCause(g groups.Description) (k Cause, ok bool) {
+	k = Cause{State: Waiting, Try: describeCommand(g) + " --watch"}
+
+	switch g.State {
+	case "PreparingRebalance":
+		k.Why = fmt.Sprintf("It is rebalancing: it waits until its members, %s so far, have joined again. "+
+			"One that hangs holds up all others until max.poll.interval.ms is over.", humanize.Count(len(g.Members), "member"))
+		k.Try = "klamm group members " + humanize.Quote(g.Group)
+	case "CompletingRebalance":
+		k.Why = "It is rebalancing: all members have joined, and one of them has to assign the partitions."
+	case "Assigning":
+		k.Why = "It is rebalancing: the coordinator has to assign the partitions."
+	}
+
+	return k, k.Why != ""
+}
+
+// unrevoked says which members have yet to give up partitions.
+func unrevoked(g groups.Description) (list []Cause) {
+	for _, m := range g.Members {
+		if kept := keeps(m); m.Target != nil && kept != "" {
+			list = append(list, Cause{
+				State: Waiting,
+				Why:   fmt.Sprintf("It is rebalancing: member %s has not given up %s.", memberText(m.ClientID, m.Host), kept),
+				Try:   "see what that process does; it is removed when its session or rebalance times out",
+			})
+		}
+	}
+
+	return list
+}
+
+// lagCauses explains the partitions in which a group is behind, with one cause for each member. It also returns the partitions
+// in which the group waits for a transaction.
+func lagCauses(g groups.Description, all []*facts, advancing advancing) (list []Cause, held []*facts) {
+	const elsewhere = " It is behind in other partitions too."
+
 	oldestFirst := slices.Clone(g.Offsets)
 	slices.SortStableFunc(oldestFirst, func(x, y groups.Offset) int {
 		return cmp.Compare(client.Deref(y.LagSeconds), client.Deref(x.LagSeconds))
 	})
+
+	causeOf := map[string]int{} // the position of a member's cause in list
 	for _, o := range oldestFirst {
-		if o.Note != "" && o.Note != groups.NoCommit && o.Lag != 0 {
-			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("In %s/%d, %s.", o.Topic, o.Partition, o.Note), Try: describe + " --offsets"})
-			continue
-		}
-		if o.Lag <= 0 {
-			continue
-		}
+		place := fmt.Sprintf("%s/%d", o.Topic, o.Partition)
 		at := slices.IndexFunc(all, func(p *facts) bool { return p.Topic == o.Topic && p.Partition == o.Partition })
-		if at >= 0 && all[at].stable >= 0 && all[at].stable < all[at].end && o.Next() == all[at].stable {
-			list = append(list, Cause{State: Waiting,
-				Why: fmt.Sprintf("In %s/%d, it has read everything that is committed, up to offset %d.", o.Topic,
-					o.Partition, o.Next())})
+		i, explained := causeOf[o.MemberID]
+
+		switch {
+		case o.Note != "" && o.Note != groups.NoCommit && o.Lag != 0:
+			why := fmt.Sprintf("In %s, %s.", place, o.Note)
+			list = append(list, Cause{State: Stuck, Why: why, Try: describeCommand(g) + " --offsets"})
+		case o.Lag <= 0:
+		case at >= 0 && all[at].stable >= 0 && all[at].stable < all[at].end && o.Next() == all[at].stable:
+			why := fmt.Sprintf("In %s, it has read everything that is committed, up to offset %d.", place, o.Next())
+			list = append(list, Cause{State: Waiting, Why: why})
 			held = append(held, all[at])
-			continue
+		case o.MemberID == "":
+			list = append(list, Cause{
+				State: Stuck,
+				Why:   fmt.Sprintf("No member reads %s, where %s waiting.", place, areText(int(o.Lag), "record")),
+				Try: fmt.Sprintf("subscribe to %s again; if it is no longer needed: klamm group forget %s %[1]s",
+					o.Topic, humanize.Quote(g.Group)),
+			})
+		case explained:
+			list[i].Why = strings.TrimSuffix(list[i].Why, elsewhere) + elsewhere
+		default:
+			causeOf[o.MemberID] = len(list)
+			list = append(list, memberCause(g, o, advancing))
 		}
-		if o.MemberID == "" {
-			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("No member reads %s/%d, where %s waiting.", o.Topic, o.Partition, areText(int(o.Lag), "record")),
-				Try: fmt.Sprintf("subscribe to %s again; if it is no longer needed: klamm group forget %s %[1]s", o.Topic, humanize.Quote(g.Group))})
-			continue
-		}
-		if i, ok := worst[o.MemberID]; ok {
-			if !strings.HasSuffix(list[i].Why, " It is behind in other partitions too.") {
-				list[i].Why += " It is behind in other partitions too."
-			}
-			continue
-		}
-		k := Cause{State: Waiting, Why: fmt.Sprintf("Member %s is behind in %s/%d: %s unread, and the oldest has waited for %s.", memberText(o.ClientID, o.Host), o.Topic, o.Partition, areText(int(o.Lag), "record"), age(o.LagSeconds)),
-			Try: "klamm group watch " + humanize.Quote(g.Group) + "   # shows whether it catches up"}
-		if ago, ok := advancing[o.Key()]; ok {
-			k.Why += " " + advanceText(ago)
-		} else if isOld(o) {
-			k.State = Stuck
-			k.Why += " Its offset does not advance."
-			k.Try += fmt.Sprintf("; klamm consume %s -o %d -p %d -n 1 shows its next record", o.Topic, max(o.Committed, o.Start), o.Partition)
-		}
-		worst[o.MemberID] = len(list)
-		list = append(list, k)
 	}
-	if len(list) == 0 && oldest > slow.Seconds() {
-		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("It is %s behind.", age(g.LagSeconds)), Try: describe})
-	}
+
 	return list, held
 }
 
-// startAdvice says how to give a group members again. That of a query or a sink has none while it is paused.
+// memberCause says whether a member that is behind in a partition advances.
+func memberCause(g groups.Description, o groups.Offset, advancing advancing) Cause {
+	k := Cause{
+		State: Waiting,
+		Why: fmt.Sprintf("Member %s is behind in %s/%d: %s unread, and the oldest has waited for %s.",
+			memberText(o.ClientID, o.Host), o.Topic, o.Partition, areText(int(o.Lag), "record"), age(o.LagSeconds)),
+		Try: watchCommand(g),
+	}
+
+	if ago, ok := advancing[o.Key()]; ok {
+		k.Why += " " + advanceText(ago)
+	} else if isOld(o) {
+		k.State = Stuck
+		k.Why += " Its offset does not advance."
+		k.Try += fmt.Sprintf("; klamm consume %s -o %d -p %d -n 1 shows its next record",
+			o.Topic, max(o.Committed, o.Start), o.Partition)
+	}
+
+	return k
+}
+
+// startAdvice says how to give a group members again. The group of a query or a sink has none while it is paused.
 func startAdvice(g groups.Description) string {
 	if g.Query != "" {
 		return "klamm sql 'SHOW QUERIES'   # shows whether it is paused or has failed"
@@ -146,8 +237,10 @@ func idle(g groups.Description) []Cause {
 	if len(names) == 0 || g.ProtocolType != "consumer" {
 		return nil
 	}
-	return []Cause{{State: Waiting, Why: fmt.Sprintf("%d of %s read nothing, because the group has only %s: %s.", len(names), humanize.Count(len(g.Members), "member"), humanize.Count(partitions, "partition"), humanize.Some(names, 3, "and others")),
-		Try: "add partitions, or run fewer members"}}
+
+	why := fmt.Sprintf("%d of %s read nothing, because the group has only %s: %s.", len(names),
+		humanize.Count(len(g.Members), "member"), humanize.Count(partitions, "partition"), humanize.Some(names, 3, "and others"))
+	return []Cause{{State: Waiting, Why: why, Try: "add partitions, or run fewer members"}}
 }
 
 // uncommitted says where members have records, but have never committed. They may hang, or may have begun at the end.

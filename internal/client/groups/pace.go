@@ -7,11 +7,13 @@ import (
 	"time"
 	"unicode/utf16"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/protocol/stuck"
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
@@ -24,20 +26,33 @@ const (
 	paceReadFor = 2 * time.Second
 )
 
-// Pace says how the committed offset of a group has risen in a partition.
+// Pace says how the committed offsets of a group have risen.
 type Pace struct {
-	// Last is when it last rose, or zero if it has not.
-	Last time.Time
-	// Longest is the longest time that it took to rise.
-	Longest time.Duration
+	rebalanced time.Time // of its last record that is no commit
+	partitions map[Partition]steps
+}
 
-	offset int64
-	since  time.Time // when offset was first committed
+// steps sums up the commits in one partition.
+type steps struct {
+	offset  int64
+	since   time.Time // when offset was first committed
+	rose    bool
+	longest time.Duration
+}
+
+// Progress returns what is known about a partition. p may be nil.
+func (p *Pace) Progress(at Partition) stuck.Progress {
+	if p == nil {
+		return stuck.Progress{}
+	}
+
+	s := p.partitions[at]
+	return stuck.Progress{Rebalanced: p.rebalanced, Since: s.since, Rose: s.rose, LongestStep: s.longest}
 }
 
 // Paces reads the recent commits of groups from the topic in which the coordinators store them, because no request tells when
 // a group has committed. The result lacks what the client may not read, or could not read in time.
-func Paces(ctx context.Context, cl *client.Client, names []string) map[string]map[Partition]Pace {
+func Paces(ctx context.Context, cl *client.Client, names []string) map[string]*Pace {
 	ctx, cancel := context.WithTimeout(ctx, paceReadFor)
 	defer cancel()
 
@@ -55,46 +70,55 @@ func Paces(ctx context.Context, cl *client.Client, names []string) map[string]ma
 	recent.From = records.AtTime(cl.Now().Add(-paceWindow).UnixMilli())
 	query := records.Query{Topics: []string{offsetsTopic}, Range: recent}
 
-	paces := map[string]map[Partition]Pace{}
+	paces := map[string]*Pace{}
 	for _, name := range names {
-		paces[name] = map[Partition]Pace{}
+		paces[name] = &Pace{partitions: map[Partition]steps{}}
 		query.Partitions = append(query.Partitions, shardsOf(name, int32(shards))...)
 	}
 
 	query.Committed = true
 	_ = records.Scan(ctx, cl, query, func(r *kgo.Record) error {
-		key, value, isCommit := parseCommit(r)
-		if of := paces[key.Group]; isCommit && of != nil {
-			p := Partition{key.Topic, key.Partition}
-			of[p] = of[p].after(value.Offset, r.Timestamp)
+		if of := paces[groupOfKey(r.Key)]; of != nil && len(r.Key) >= 2 {
+			of.add(r)
 		}
 		return nil
 	})
 	return paces
 }
 
-// after returns the pace after another commit. Many consumers repeat an offset for as long as they run.
-func (p Pace) after(offset int64, at time.Time) Pace {
-	first := p.since.IsZero()
-	if !first && offset == p.offset {
-		return p
-	}
-
-	if !first && offset > p.offset {
-		p.Last, p.Longest = at, max(p.Longest, at.Sub(p.since))
-	}
-	p.offset, p.since = offset, at
-	return p
+// groupOfKey returns the group of a record in offsetsTopic, or "". Every key begins with its type and the group's id.
+func groupOfKey(key []byte) string {
+	reader := kbin.Reader{Src: key}
+	reader.Int16()
+	return reader.String()
 }
 
-func parseCommit(r *kgo.Record) (key kmsg.OffsetCommitKey, value kmsg.OffsetCommitValue, ok bool) {
+// add applies a record of the group. All types other than commits describe its members and their partitions.
+func (p *Pace) add(r *kgo.Record) {
 	const lastCommitType = 1
-	if len(r.Key) < 2 || binary.BigEndian.Uint16(r.Key) > lastCommitType || r.Value == nil {
-		return key, value, false
+	if binary.BigEndian.Uint16(r.Key) > lastCommitType {
+		p.rebalanced = r.Timestamp
+		return
 	}
 
-	ok = key.ReadFrom(r.Key) == nil && value.ReadFrom(r.Value) == nil
-	return key, value, ok
+	var key kmsg.OffsetCommitKey
+	var value kmsg.OffsetCommitValue
+	if r.Value != nil && key.ReadFrom(r.Key) == nil && value.ReadFrom(r.Value) == nil {
+		at := Partition{key.Topic, key.Partition}
+		p.partitions[at] = p.partitions[at].after(value.Offset, r.Timestamp)
+	}
+}
+
+// after returns the steps after another commit. Many consumers repeat an offset for as long as they run.
+func (s steps) after(offset int64, at time.Time) steps {
+	switch {
+	case s.since.IsZero(), offset < s.offset:
+		return steps{offset: offset, since: at}
+	case offset == s.offset:
+		return s
+	}
+
+	return steps{offset: offset, since: at, rose: true, longest: max(s.longest, at.Sub(s.since))}
 }
 
 // shardsOf returns the partitions of offsetsTopic that may hold a group. Brokers choose one by Java's hash of the name. If that

@@ -33,6 +33,8 @@ var (
 		"1 if a group of any type is stuck in the topic. Otherwise there is no series.")
 	groupUnknown = gaugeFamily("klamm_consumergroup_unknown_partitions",
 		"Partitions of the topic in which the lag of a group of any type is unknown. Without any, there is no series.")
+	groupUncommitted = gaugeFamily("klamm_consumergroup_uncommitted_records",
+		"Records in the partitions of the members of a group that has no offset at all. Otherwise there is no series.")
 	shareRecords = gaugeFamily("klamm_sharegroup_lag", "Records of the topic that the share group has not finished.")
 	shareSeconds = gaugeFamily("klamm_sharegroup_lag_seconds",
 		"Age of the oldest record of the topic that the share group has not finished, or 0 if there is none.")
@@ -71,6 +73,7 @@ func (g *groupTable) series(s sink) {
 	addTopics(s, shareSeconds, func(t *lag.Topic) (float64, bool) { return oldestAge(t, survey.At) }, shared)
 	addTopics(s, groupStuck, func(t *lag.Topic) (float64, bool) { return 1, t.Verdict == lag.Stuck }, consumed, shared)
 	addTopics(s, groupUnknown, unknownPartitions, consumed, shared)
+	addTopics(s, groupUncommitted, uncommittedRecords, consumed)
 
 	addPartitions(s, groupOffset, consumed, func(p *lag.Partition) (float64, bool) { return float64(p.Offset), true })
 	addPartitions(s, groupRecords, consumed, func(p *lag.Partition) (float64, bool) { return float64(p.Lag), p.Lag >= 0 })
@@ -111,13 +114,17 @@ func offsetSum(t *lag.Topic) (sum float64, ok bool) {
 		sum += float64(t.Partitions[i].Offset)
 	}
 
-	return sum, true
+	return sum, len(t.Partitions) > 0
 }
 
 // lagSum has no value if a partition is missing, because an autoscaler would take the rest for the whole.
 func lagSum(t *lag.Topic) (float64, bool) {
 	records, known := t.Lag()
-	return float64(records), known
+	return float64(records), known && len(t.Partitions) > 0
+}
+
+func uncommittedRecords(t *lag.Topic) (float64, bool) {
+	return float64(t.UncommittedRecords), t.UncommittedRecords > 0
 }
 
 func oldestAge(t *lag.Topic, now time.Time) (seconds float64, ok bool) {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// OldRecord is the age of an unread record from which on its reader counts as stuck, unless it advances.
+	// OldRecord is the age of an unread record above which its reader counts as stuck, unless it advances.
 	OldRecord = time.Minute
 	// CommitWait is how long such a reader is watched for a commit. Consumers commit every five seconds by default.
 	CommitWait = 6 * time.Second
@@ -19,14 +19,6 @@ const (
 	// MaxNamed limits the names in each List.
 	MaxNamed = 100
 )
-
-// Overdue returns how long after its last advance a reader is overdue, given the longest time that it has needed for a step.
-func Overdue(longestStep time.Duration) time.Duration {
-	const missedCommits = 3
-	const maxPollInterval = 5 * time.Minute // the default of max.poll.interval.ms, after which a consumer leaves its group
-
-	return min(max(missedCommits*longestStep, OldRecord), maxPollInterval)
-}
 
 // Report is what a broker has found out about the groups that it coordinates, and about its share of the queues. It has
 // only what the caller may see. A group is in at most one list.
@@ -39,6 +31,9 @@ type Report struct {
 	Held List `json:"held"`
 	// Unknown groups read a partition whose leader has not answered.
 	Unknown List `json:"unknown"`
+	// Uncommitted groups have had members and records for FirstCommitWait, but have no offset at all. They may hang, or may
+	// not commit by design.
+	Uncommitted List `json:"uncommitted"`
 	// Hidden counts the groups that the caller may list, but may not describe completely.
 	Hidden int `json:"hidden"`
 	// Incomplete says why groups are missing from the report, or is empty.
@@ -55,6 +50,7 @@ func (r *Report) Merge(other *Report) {
 	r.Undecided.merge(other.Undecided)
 	r.Held.merge(other.Held)
 	r.Unknown.merge(other.Unknown)
+	r.Uncommitted.merge(other.Uncommitted)
 	r.DeadJobs.merge(other.DeadJobs)
 	r.Uncounted.merge(other.Uncounted)
 
@@ -86,6 +82,13 @@ func (l *List) Add(e Entry) {
 		l.First = slices.Insert(l.First, at, e)
 		l.First = l.First[:min(len(l.First), MaxNamed)]
 	}
+}
+
+// Remove takes the named entries for which drop returns true off the list, and out of its count.
+func (l *List) Remove(drop func(Entry) bool) {
+	before := len(l.First)
+	l.First = slices.DeleteFunc(l.First, drop)
+	l.Count -= before - len(l.First)
 }
 
 func (l *List) merge(other List) {

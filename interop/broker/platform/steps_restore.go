@@ -42,12 +42,9 @@ func (r *run) drill(ctx context.Context) error {
 		return fmt.Errorf("in the drill: %w", err)
 	}
 
-	// The connectors must stay paused, so nobody reads the sink's topic.
-	paused := []string{
-		"^2 of 2 connectors are paused since the cluster was restored",
-		`^group connect-` + sink + ` \(no members\) is stuck$`,
-	}
-	if err := r.awaitWell(ctx, s, paused...); err != nil {
+	// The connectors must stay paused. Nobody reads the sink's topic then, which does not make its group stuck.
+	const paused = "^2 of 2 connectors are paused since the cluster was restored"
+	if err := r.awaitWell(ctx, s, paused); err != nil {
 		return fmt.Errorf("in the drill: %w", err)
 	}
 
