@@ -44,7 +44,8 @@ func (n *instance) build(ctx context.Context) (err error) {
 	n.broker = membership.NewBroker(
 		membership.Member{Config: e.cfg, Identity: e.identity, Cluster: e.cluster, Discovery: net.discovery, Addresses: addresses, Logger: e.log},
 		membership.BrokerOptions{
-			Disk: e.host.Disk, Dirs: n.dirs.data, MetadataDir: n.dirs.metadata, Replicas: data.replicas,
+			Disk: e.host.Disk, Descriptors: e.host.Descriptors,
+			Dirs: n.dirs.data, MetadataDir: n.dirs.metadata, Replicas: data.replicas,
 			Epoch: epoch, PreviousEpoch: previousEpoch, HasStore: e.store != nil,
 		})
 	limiter := newClientLimiter(e.cfg, net.server)

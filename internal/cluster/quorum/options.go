@@ -86,6 +86,8 @@ type Options struct {
 	// Starvation is told how late the loop's timer is. It stretches the election timeout, WriteTimeout and the brokers' sessions.
 	// May be nil.
 	Starvation *starvation.Meter
+	// Descriptors are shared by the files of FS. They tell why a write hangs. It may be nil.
+	Descriptors *disk.Descriptors
 
 	// Keys, Static, Defaults and FirstUsers become part of controller.Env.
 	Keys       *config.Set

@@ -6,11 +6,28 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // ErrHung is the reason why a voter gives up: a write to the metadata log does not come to an end, and another voter
 // leads.
 var ErrHung = errors.New("the disk of the metadata log hangs")
+
+// Hung returns the reason why a write does not come to an end. It matches ErrHung. If the process has no file descriptor
+// left, it says that instead of blaming the disk. descriptors may be nil.
+func Hung(descriptors *disk.Descriptors) error {
+	if descriptors.Exhausted() {
+		return descriptorWait{}
+	}
+	return ErrHung
+}
+
+// descriptorWait is ErrHung in a process without descriptors.
+type descriptorWait struct{}
+
+func (descriptorWait) Error() string   { return disk.ErrNoDescriptor.Error() }
+func (descriptorWait) Unwrap() []error { return []error{ErrHung, disk.ErrNoDescriptor} }
 
 // activity says when the loop and the leader last did something, for goroutines that cannot ask the loop because it may be
 // waiting for the disk. Times are in nanoseconds since born.
@@ -66,13 +83,14 @@ func (a *activity) watchdog(ctx context.Context, o *Options, hung chan<- error) 
 		}
 		led := a.ledAt.Load()
 		if led > 0 && now-time.Duration(led) < 2*o.ElectionTimeout {
-			hung <- fmt.Errorf("quorum: %w: a write to %s has taken %s, and another voter leads", ErrHung, o.Path, took.Round(time.Millisecond))
+			hung <- fmt.Errorf("quorum: %w: a write to %s has taken %s, and another voter leads",
+				Hung(o.Descriptors), o.Path, took.Round(time.Millisecond))
 			return
 		}
 		if reported != begin {
 			reported = begin
-			o.Logger.Error("a write to the metadata log does not come to an end; waiting for the disk, because no other voter leads", "event", "metadata_write_hangs",
-				"path", o.Path, "took_ms", took.Milliseconds())
+			o.Logger.Error("a write to the metadata log does not come to an end; waiting, because no other voter leads",
+				"event", "metadata_write_hangs", "path", o.Path, "took_ms", took.Milliseconds(), "error", Hung(o.Descriptors))
 		}
 	}
 }

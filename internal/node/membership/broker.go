@@ -29,6 +29,8 @@ const shutdownRequestTimeout = time.Second
 // BrokerOptions describe the storage of a Broker.
 type BrokerOptions struct {
 	Disk disk.FS
+	// Descriptors are shared by the files of Disk. It may be nil.
+	Descriptors *disk.Descriptors
 	// Dirs are the log directories. MetadataDir holds the metadata log, and may be one of them.
 	Dirs        []*commitlog.Dir
 	MetadataDir *commitlog.Dir

@@ -69,7 +69,8 @@ func (b *Broker) SendHeartbeats(ctx context.Context) error {
 			continue
 		}
 		if i := slices.Index(b.Dirs, b.MetadataDir); i >= 0 && probes[i].stalled() >= hopeless && b.Cluster.controllerIsRemote() {
-			return fmt.Errorf("%w: a write to %s does not come to an end, and other nodes have taken over", quorum.ErrHung, b.MetadataDir.Path())
+			return fmt.Errorf("%w: a write to %s does not come to an end, and other nodes have taken over",
+				quorum.Hung(b.Descriptors), b.MetadataDir.Path())
 		}
 		if i := slices.Index(b.Dirs, b.MetadataDir); i >= 0 && probes[i].stalled() >= hung && !now.equal(&before) && b.Cluster.quorum.Leading() {
 			b.Cluster.quorum.HandOver() // it could not write down that others lead now

@@ -41,6 +41,8 @@ type Descriptors struct {
 	nodes int // of the rest, what clients leave to other nodes
 
 	connections atomic.Int64
+	// refusedAt is when the system last had no descriptor for a file, although no idle one was left to close.
+	refusedAt atomic.Pointer[time.Time]
 
 	// epoch counts calls of SyncAll. A file notes the epoch of its last write, so that a successful
 	// call tells which files it has made durable.
@@ -59,7 +61,13 @@ func NewDescriptors() *Descriptors { return newDescriptors(descriptorLimit()) }
 
 func newDescriptors(limit int) *Descriptors {
 	total := limit - min(ownDescriptors, limit/4)
-	d := &Descriptors{total: total, files: min(total/4, mostFileDescriptors), nodes: min(total/16, mostNodeDescriptors), named: map[string][]*osFile{}, synced: map[string]uint64{}}
+	d := &Descriptors{
+		total:  total,
+		files:  min(total/4, mostFileDescriptors),
+		nodes:  min(total/16, mostNodeDescriptors),
+		named:  map[string][]*osFile{},
+		synced: map[string]uint64{},
+	}
 	d.epoch.Store(1)
 	return d
 }
@@ -85,6 +93,17 @@ func (d *Descriptors) Dialed() { d.connections.Add(1) }
 // Disconnect takes a connection off the count.
 func (d *Descriptors) Disconnect() { d.connections.Add(-1) }
 
+// Exhausted reports whether a file operation waits for a descriptor, or has just done so. To its caller, that looks like
+// a disk that hangs. d may be nil.
+func (d *Descriptors) Exhausted() bool {
+	if d == nil {
+		return false
+	}
+
+	at := d.refusedAt.Load()
+	return at != nil && time.Since(*at) < openPatience
+}
+
 // crowded reports whether files use all the descriptors that connections leave to them.
 func (d *Descriptors) crowded() bool {
 	d.mu.Lock()
@@ -106,6 +125,8 @@ func (d *Descriptors) opening(patience time.Duration, open func() error) error {
 		if d.release() {
 			continue
 		}
+
+		d.refusedAt.Store(new(time.Now()))
 		if waited >= patience {
 			return fmt.Errorf("%w: %w", err, ErrNoDescriptor)
 		}

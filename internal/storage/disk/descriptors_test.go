@@ -10,9 +10,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/klamm/klamm/internal/testing/seeds"
 )
@@ -291,4 +293,30 @@ func TestFilesKeepTheirBytesWhileTheirDescriptorsComeAndGo(t *testing.T) {
 	if len(c.open) != 0 || len(c.named) != 0 {
 		t.Errorf("%d files and %d directories are still known", len(c.open), len(c.named))
 	}
+}
+
+func TestAWaitForADescriptorCanBeToldFromADiskThatHangs(t *testing.T) {
+	d := newCrowd(t, 100).Descriptors
+	synctest.Test(t, func(t *testing.T) {
+		var free atomic.Bool
+		go func() {
+			_ = d.opening(forever, func() error {
+				if free.Load() {
+					return nil
+				}
+				return syscall.EMFILE
+			})
+		}()
+
+		time.Sleep(time.Minute)
+		if !d.Exhausted() {
+			t.Error("an operation waits for a descriptor, and nobody can tell")
+		}
+
+		free.Store(true)
+		time.Sleep(time.Minute)
+		if d.Exhausted() {
+			t.Error("the descriptors are still blamed after they have come back")
+		}
+	})
 }
