@@ -92,7 +92,7 @@ func (c *cluster) configure(id int) error {
 func (c *cluster) awaitHealth(ctx context.Context) error {
 	for id, node := range c.Nodes {
 		for {
-			_, err := get(ctx, http.DefaultClient, c.adminURL(id)+"/readyz")
+			_, err := rig.Get(ctx, http.DefaultClient, c.adminURL(id)+"/readyz")
 			if err == nil {
 				break
 			}

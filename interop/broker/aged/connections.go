@@ -37,7 +37,7 @@ func (cs *connections) open(ctx context.Context) error {
 		return nil
 	}
 
-	config, err := cs.cluster.tlsConfig()
+	config, err := cs.cluster.TLSConfig()
 	if err != nil {
 		return err
 	}

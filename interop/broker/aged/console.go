@@ -8,8 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/http/cookiejar"
 	"strings"
 	"time"
 
@@ -72,22 +70,14 @@ func (c *cluster) consoleURL() string { return fmt.Sprint("https://127.0.0.1:", 
 // browse logs in to the console as the administrator, and requests each page.
 func (r *run) browse(ctx context.Context) error {
 	c := r.production
-	config, err := c.tlsConfig()
+	console, err := c.LogIn(ctx, c.consoleURL())
 	if err != nil {
-		return err
-	}
-
-	jar, _ := cookiejar.New(nil) // it cannot fail without options
-	browser := &http.Client{Jar: jar, Transport: &http.Transport{TLSClientConfig: config}}
-	api := c.consoleURL() + "/api/v1"
-
-	if err := post(ctx, browser, api+"/login", map[string]string{"user": "admin", "password": c.AdminPassword()}); err != nil {
 		return err
 	}
 
 	for _, page := range consolePages {
 		began := time.Now()
-		body, failure := get(ctx, browser, api+page.path)
+		body, failure := console.Get(ctx, page.path)
 		c.Note("GET %s\n%.300s\n[%d bytes after %s]\n", page.path, body, len(body), time.Since(began).Round(time.Millisecond))
 
 		if failure == nil && !(json.Valid(body) && bytes.Contains(body, []byte(page.contains))) {
@@ -99,17 +89,5 @@ func (r *run) browse(ctx context.Context) error {
 		err = errors.Join(err, failure)
 	}
 
-	return errors.Join(err, post(ctx, browser, api+"/logout", nil))
-}
-
-func post(ctx context.Context, browser *http.Client, url string, fields map[string]string) error {
-	body, _ := json.Marshal(fields) // only strings
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	request.Header.Set("Content-Type", "application/json")
-
-	_, err = send(browser, request)
-	return err
+	return errors.Join(err, console.LogOut(ctx))
 }

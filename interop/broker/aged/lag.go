@@ -10,12 +10,6 @@ import (
 	"github.com/klamm/klamm/interop/internal/rig"
 )
 
-// groupRow is a group in a list of the command line or the console.
-type groupRow struct {
-	Group string
-	Lag   *int64
-}
-
 // lags returns the lag of each group, and their sum.
 func (m *model) lags() (byGroup map[string]int64, total int64) {
 	ends := map[string]int64{}
@@ -40,7 +34,7 @@ func (m *model) lags() (byGroup map[string]int64, total int64) {
 
 // checkListedLags compares klamm group lag with the model.
 func (r *run) checkListedLags(ctx context.Context) error {
-	var rows []groupRow
+	var rows []rig.GroupRow
 	if err := r.production.Parse(ctx, rig.From(rig.CommandsPage, "group lag"), &rows); err != nil {
 		return err
 	}
@@ -53,7 +47,7 @@ func (r *run) checkListedLags(ctx context.Context) error {
 
 // checkShownLags compares a page of the console's list of groups with the model.
 func (m *model) checkShownLags(body []byte) error {
-	var page struct{ Items []groupRow }
+	var page struct{ Items []rig.GroupRow }
 	if err := json.Unmarshal(body, &page); err != nil {
 		return err
 	}
@@ -61,7 +55,7 @@ func (m *model) checkShownLags(body []byte) error {
 	return m.compareLags(page.Items)
 }
 
-func (m *model) compareLags(rows []groupRow) error {
+func (m *model) compareLags(rows []rig.GroupRow) error {
 	want, _ := m.lags()
 	for _, row := range rows {
 		if row.Lag == nil {

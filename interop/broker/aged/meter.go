@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/testing/launcher"
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // sampleInterval is the pause between two readings of a process that is about to end.
@@ -180,7 +181,7 @@ func (n *meteredNode) procField(file, label string) (value int64, err error) {
 
 // requests returns how many requests the node has handled, from clients and from other nodes.
 func (n *meteredNode) requests(ctx context.Context) (int64, error) {
-	page, err := get(ctx, http.DefaultClient, n.adminURL+"/metrics")
+	page, err := rig.Get(ctx, http.DefaultClient, n.adminURL+"/metrics")
 	if err != nil {
 		return 0, err
 	}

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // scrape gets the pages of all admin listeners. Together, the metrics must describe the model.
@@ -18,14 +20,14 @@ func (r *run) scrape(ctx context.Context) error {
 	var metrics, clients []byte
 	for _, id := range c.IDs() {
 		for _, path := range []string{"/metrics", "/metrics/detail"} {
-			page, err := get(ctx, http.DefaultClient, c.adminURL(id)+path)
+			page, err := rig.Get(ctx, http.DefaultClient, c.adminURL(id)+path)
 			if err != nil {
 				return err
 			}
 			metrics = append(metrics, page...)
 		}
 
-		page, err := get(ctx, http.DefaultClient, c.adminURL(id)+"/clients")
+		page, err := rig.Get(ctx, http.DefaultClient, c.adminURL(id)+"/clients")
 		if err != nil {
 			return err
 		}

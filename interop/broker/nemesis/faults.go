@@ -5,14 +5,12 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
-	"os"
 	"path/filepath"
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // fault is something that goes wrong with one node, or with all.
@@ -148,15 +146,15 @@ func rollingRestart(ctx context.Context, c *cluster, _ *node) error {
 
 // traced is a fault in the system calls of a process.
 func traced(name, inject string, end func(context.Context, *cluster, *node) error) fault {
-	var t *tracer
+	var stop func()
 	return fault{name: name, ends: true, needs: needsTrace, hold: 4 * time.Second,
 		begin: func(ctx context.Context, c *cluster, n *node) (err error) {
-			t, err = trace(ctx, n.Pid(), inject, filepath.Join(c.o.dir, name+".strace"))
+			stop, err = rig.Inject(ctx, n.Pid(), inject, filepath.Join(c.o.dir, name+".strace"))
 			return err
 		},
 		end: func(ctx context.Context, c *cluster, n *node) error {
-			if t != nil {
-				t.stop()
+			if stop != nil {
+				stop()
 			}
 			return end(ctx, c, n)
 		}}
@@ -164,32 +162,18 @@ func traced(name, inject string, end func(context.Context, *cluster, *node) erro
 
 // takeDescriptors lets the process open no more files and connections than it has now.
 func takeDescriptors(ctx context.Context, c *cluster, n *node) error {
-	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.Pid()))
+	open, err := rig.OpenDescriptors(n.Pid())
 	if err != nil {
 		return err
 	}
-	return setDescriptors(n, uint64(len(open)))
+	return rig.LimitDescriptors(n.Pid(), open)
 }
 
 func giveDescriptors(_ context.Context, _ *cluster, n *node) error {
 	if n.Exited() != nil {
 		return n.revive()
 	}
-	return setDescriptors(n, 0)
-}
-
-// setDescriptors changes the soft limit; 0 stands for the hard one.
-func setDescriptors(n *node, limit uint64) error {
-	var now unix.Rlimit
-	pid := n.Pid()
-	if err := unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &now); err != nil {
-		return err
-	}
-	now.Cur = limit
-	if limit == 0 {
-		now.Cur = now.Max
-	}
-	return unix.Prlimit(pid, unix.RLIMIT_NOFILE, &now, nil)
+	return rig.RestoreDescriptors(n.Pid())
 }
 
 // cutPower takes away the disks' unsynced data, the network and the processes, in this order, so that nobody notices the end of a process.

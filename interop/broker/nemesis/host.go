@@ -3,7 +3,6 @@
 package main
 
 import (
-	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -260,33 +259,3 @@ func (d *disk) fill() error {
 }
 
 func (d *disk) empty() error { return os.Remove(filepath.Join(d.path, "filler")) }
-
-// tracer changes the results of a process's system calls while it runs.
-type tracer struct{ cmd *exec.Cmd }
-
-// trace attaches to all threads of pid. inject is strace's, for example "fsync:error=EIO".
-func trace(ctx context.Context, pid int, inject, log string) (*tracer, error) {
-	calls, _, _ := strings.Cut(inject, ":")
-	cmd := exec.Command("strace", "-f", "-p", strconv.Itoa(pid), "-o", log, "-e", "trace="+calls, "-e", "inject="+inject)
-	said := &strings.Builder{}
-	cmd.Stderr = said
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	t := &tracer{cmd}
-	for { // until it has attached to the process
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-		if err != nil || !strings.Contains(string(status), "TracerPid:\t0\n") {
-			return t, nil // or the process has ended already, because of what we did
-		}
-		if err := pause(ctx, tick); err != nil {
-			t.stop()
-			return nil, fmt.Errorf("strace did not attach to process %d: %w: %s", pid, err, said)
-		}
-	}
-}
-
-func (t *tracer) stop() {
-	t.cmd.Process.Signal(os.Interrupt) // strace detaches; the process goes on
-	t.cmd.Wait()
-}

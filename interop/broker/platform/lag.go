@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/http/cookiejar"
 	"regexp"
 	"strconv"
 
@@ -120,13 +119,7 @@ func (s *site) lagsInMetrics(ctx context.Context) (lags, error) {
 	return found, nil
 }
 
-// groupRow is a group in a list.
-type groupRow struct {
-	Group string
-	Lag   *int64
-}
-
-func lagsOf(rows []groupRow) (lags, error) {
+func lagsOf(rows []rig.GroupRow) (lags, error) {
 	found := lags{}
 	for _, row := range rows {
 		if row.Lag == nil {
@@ -139,7 +132,7 @@ func lagsOf(rows []groupRow) (lags, error) {
 }
 
 func (s *site) lagsInCommand(ctx context.Context) (lags, error) {
-	var rows []groupRow
+	var rows []rig.GroupRow
 	if err := s.Parse(ctx, rig.From("watch-it.md", "group lag"), &rows); err != nil {
 		return nil, err
 	}
@@ -148,28 +141,20 @@ func (s *site) lagsInCommand(ctx context.Context) (lags, error) {
 }
 
 func (s *site) lagsInConsole(ctx context.Context) (lags, error) {
-	trust, err := s.shopAccess().TLS()
+	ctx, cancel := context.WithTimeout(ctx, auditTimeout)
+	defer cancel()
+
+	session, err := s.LogIn(ctx, s.urls(console)[0])
 	if err != nil {
 		return nil, err
 	}
 
-	jar, _ := cookiejar.New(nil) // it cannot fail without options
-	transport := &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}
-	browser := &http.Client{Jar: jar, Transport: transport, Timeout: auditTimeout}
-	api := s.urls(console)[0] + "/api/v1"
-
-	login, _ := json.Marshal(map[string]string{"user": "admin", "password": s.AdminPassword()}) // only strings
-	if _, err := send(ctx, browser, http.MethodPost, api+"/login", login, nil); err != nil {
+	body, err := session.Get(ctx, "/groups")
+	if err := errors.Join(err, session.LogOut(ctx)); err != nil {
 		return nil, err
 	}
 
-	body, err := send(ctx, browser, http.MethodGet, api+"/groups", nil, nil)
-	_, logoutErr := send(ctx, browser, http.MethodPost, api+"/logout", []byte("{}"), nil)
-	if err := errors.Join(err, logoutErr); err != nil {
-		return nil, err
-	}
-
-	var page struct{ Items []groupRow }
+	var page struct{ Items []rig.GroupRow }
 	if err := json.Unmarshal(body, &page); err != nil {
 		return nil, err
 	}

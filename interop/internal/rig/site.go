@@ -1,7 +1,7 @@
 //go:build unix
 
 // Package rig runs secure clusters of klamm processes, and the commands of the manual on them.
-// The suites platform and aged share it.
+// The suites platform and aged share that. It also has the faults of processes that nemesis and alerts cause.
 package rig
 
 import (
