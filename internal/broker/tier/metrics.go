@@ -13,6 +13,7 @@ type collector struct {
 
 	local, remote, pending, lag, failing *prometheus.Desc
 	uploaded, downloaded, errors, cache  *prometheus.Desc
+	differs                              *prometheus.Desc
 }
 
 func newCollector(e *Engine) *collector {
@@ -30,13 +31,14 @@ func newCollector(e *Engine) *collector {
 		downloaded: desc("downloaded_bytes_total", "Bytes read from the store."),
 		errors:     desc("errors_total", "Requests to the store that failed or returned a damaged object."),
 		cache:      desc("cache_bytes", "Memory that holds uploaded records for consumers."),
+		differs:    desc("store_differs", "1 if this broker's store is not the one that the other brokers use."),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		c.local, c.remote, c.pending, c.lag, c.failing, c.uploaded, c.downloaded, c.errors, c.cache,
+		c.local, c.remote, c.pending, c.lag, c.failing, c.uploaded, c.downloaded, c.errors, c.cache, c.differs,
 	} {
 		ch <- d
 	}
@@ -62,6 +64,12 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	counter(c.downloaded, store.downloaded.Load())
 	counter(c.errors, store.failed.Load())
 	gauge(c.cache, float64(c.engine.reader.chunks.bytes()))
+
+	differs := 0.0
+	if c.engine.marker.agreement.differs.Load() {
+		differs = 1
+	}
+	gauge(c.differs, differs)
 
 	for topic, t := range c.totals() {
 		gauge(c.local, float64(t.local), topic)

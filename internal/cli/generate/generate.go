@@ -11,12 +11,14 @@ import (
 	"github.com/klamm/klamm/internal/client/health"
 )
 
-// The Prometheus jobs that scrape a node.
+// The Prometheus jobs that scrape nodes and services.
 const (
 	// Job scrapes /metrics. Its up metric says whether the node is running.
 	Job = "klamm"
 	// DetailJob scrapes /metrics/detail, less often.
 	DetailJob = "klamm-detail"
+	// ServicesJob scrapes /metrics of the services that run alone. A node's page covers the services beside it.
+	ServicesJob = "klamm-services"
 )
 
 // DefaultTarget is the default address of a node's admin listener.
@@ -56,8 +58,8 @@ func Alerts() []byte {
 }
 
 // Prometheus returns a configuration (prometheus.yml) that scrapes both pages of the admin listeners at targets, which are
-// host:port, and loads AlertsFile. Without targets, it uses DefaultTarget.
-func Prometheus(targets []string) []byte {
+// host:port, and loads AlertsFile. Without targets, it uses DefaultTarget. services are the listeners of services that run alone.
+func Prometheus(targets, services []string) []byte {
 	if len(targets) == 0 {
 		targets = []string{DefaultTarget}
 	}
@@ -74,15 +76,25 @@ rule_files:
 
 scrape_configs:
 `)
-	for _, job := range []struct{ name, path, interval, timeout string }{
-		{Job, "/metrics", "15s", "10s"},
-		{DetailJob, "/metrics/detail", "60s", "30s"},
+	for _, job := range []struct {
+		name, path, interval, timeout string
+		targets                       []string
+	}{
+		{Job, "/metrics", "15s", "10s", targets},
+		{ServicesJob, "/metrics", "15s", "10s", services},
+		{DetailJob, "/metrics/detail", "60s", "30s", targets},
 	} {
-		fmt.Fprintf(&b, "  - job_name: %s\n    metrics_path: %s\n    scrape_interval: %s\n    scrape_timeout: %s\n    static_configs:\n      - targets:\n",
-			job.name, job.path, job.interval, job.timeout)
-		for _, t := range targets {
+		if len(job.targets) == 0 {
+			continue
+		}
+
+		fmt.Fprintf(&b, "  - job_name: %s\n    metrics_path: %s\n", job.name, job.path)
+		fmt.Fprintf(&b, "    scrape_interval: %s\n    scrape_timeout: %s\n", job.interval, job.timeout)
+		b.WriteString("    static_configs:\n      - targets:\n")
+		for _, t := range job.targets {
 			fmt.Fprintf(&b, "          - %s\n", strconv.Quote(t))
 		}
 	}
+
 	return []byte(b.String())
 }

@@ -19,23 +19,24 @@ func TestWhatIsGeneratedIsAlwaysTheSame(t *testing.T) {
 			t.Errorf("%s differs from one call to the next", name)
 		}
 	}
-	if !bytes.Equal(Prometheus(nil), Prometheus(nil)) {
+	if !bytes.Equal(Prometheus(nil, nil), Prometheus(nil, nil)) {
 		t.Error("the configuration differs from one call to the next")
 	}
 }
 
 func TestTheScrapeConfigurationReadsBothPagesOfEachTarget(t *testing.T) {
-	got := string(Prometheus([]string{"a:9644", `b"c:1`}))
+	got := string(Prometheus([]string{"a:9644", `b"c:1`}, []string{"sql:8088"}))
 	for text, n := range map[string]int{
-		"job_name: klamm\n": 1, "job_name: klamm-detail\n": 1, "metrics_path: /metrics\n": 1, "metrics_path: /metrics/detail\n": 1,
-		`- "a:9644"`: 2, `- "b\"c:1"`: 2, "- " + AlertsFile: 1,
+		"job_name: klamm\n": 1, "job_name: klamm-detail\n": 1, "job_name: klamm-services\n": 1,
+		"metrics_path: /metrics\n": 2, "metrics_path: /metrics/detail\n": 1,
+		`- "sql:8088"`: 1, `- "a:9644"`: 2, `- "b\"c:1"`: 2, "- " + AlertsFile: 1,
 	} {
 		if strings.Count(got, text) != n {
 			t.Errorf("%q is there %d times, want %d:\n%s", text, strings.Count(got, text), n, got)
 		}
 	}
-	if none := string(Prometheus(nil)); strings.Count(none, `"`+DefaultTarget+`"`) != 2 {
-		t.Errorf("without targets it reads not the default one:\n%s", none)
+	if none := string(Prometheus(nil, nil)); strings.Count(none, `"`+DefaultTarget+`"`) != 2 {
+		t.Errorf("without targets it does not read the default one:\n%s", none)
 	}
 }
 
@@ -52,7 +53,7 @@ func TestEachAlertSaysWhatItMeansAndWhichCommandHelps(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range regexp.MustCompile(`job="([^"]*)"`).FindAllSubmatch(Alerts(), -1) {
-		if job := string(m[1]); job != Job && job != DetailJob {
+		if job := string(m[1]); job != Job && job != DetailJob && job != ServicesJob {
 			t.Errorf("Prometheus does not scrape a job %q", job)
 		}
 	}
@@ -66,7 +67,8 @@ func TestEachAlertSaysWhatItMeansAndWhichCommandHelps(t *testing.T) {
 			}
 			names[a.Alert] = true
 			runbook := a.Annotations["runbook"]
-			if a.Expr == "" || a.For == "" || a.Annotations["summary"] == "" || a.Annotations["description"] == "" || !strings.Contains(runbook, "klamm ") && !strings.Contains(runbook, "klamm_") {
+			parts := []string{a.Expr, a.For, a.Annotations["summary"], a.Annotations["description"]}
+			if slices.Contains(parts, "") || !strings.Contains(runbook, "klamm ") && !strings.Contains(runbook, "klamm_") {
 				t.Errorf("%s lacks a part: %+v", a.Alert, a)
 			}
 			if !slices.Contains([]string{"critical", "warning", "info"}, a.Labels["severity"]) {
@@ -83,6 +85,23 @@ func TestEachAlertSaysWhatItMeansAndWhichCommandHelps(t *testing.T) {
 	}
 	if len(names) < 20 {
 		t.Errorf("there are only %d alerts", len(names))
+	}
+}
+
+func TestEachCheckOfHealthHasAnAlertOrAReason(t *testing.T) {
+	reasons := map[string]string{
+		health.Topics:        "it says that the caller cannot describe a topic; the faults behind that have their own alerts",
+		health.SingleCopies:  "an operator has chosen one replica, and KlammOfflinePartitions fires when it is lost",
+		health.Leaders:       "uneven leaders cost only speed, and KlammSlowRequests fires when clients notice",
+		health.Balancer:      "a stalled move stops no client; its causes, such as a full disk or a lost node, have their own alerts",
+		health.FeatureLevels: "an operator leaves the levels low on purpose, for as long as a rollback must be possible",
+		health.WALDirs:       "a node abandons a failed volume and keeps working; KlammSlowRequests fires when clients notice",
+	}
+
+	for _, d := range health.Definitions() {
+		if _, excused := reasons[d.Name]; excused == (len(d.Alerts) > 0) {
+			t.Errorf("the check %s needs either alerts or a reason to have none, and has the alerts %v", d.Name, d.Alerts)
+		}
 	}
 }
 

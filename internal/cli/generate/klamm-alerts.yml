@@ -10,7 +10,9 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} does not answer."
-          description: "Prometheus cannot read the node's /metrics: the node is down, hangs, or is unreachable. Partitions without other replicas are unavailable."
+          description: >-
+            Prometheus cannot read the node's /metrics: the node is down, hangs, or is unreachable. Partitions without
+            other replicas are unavailable.
           runbook: "Run `klamm doctor` on the node's machine. If the node stopped by itself, the end of its log says why."
       - alert: KlammDetailNotRead
         expr: >-
@@ -21,7 +23,9 @@ groups:
           severity: warning
         annotations:
           summary: "Prometheus does not read /metrics/detail of {{ $labels.instance }}."
-          description: "The node has more than 2,000 partitions or committed offsets, so their series are only on /metrics/detail. Dashboards and alerts by topic, partition or group have no data."
+          description: >-
+            The node has more than 2,000 partitions or committed offsets, so their series are only on /metrics/detail.
+            Dashboards and alerts by topic, partition or group have no data.
           runbook: "`klamm generate prometheus` prints a configuration that reads both pages."
       - alert: KlammRestarts
         expr: >-
@@ -32,7 +36,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} restarted {{ $value }} times within half an hour."
           description: "The node keeps stopping. Its clients have to wait for it after every restart."
-          runbook: "The log says before each start why the node stopped; `klamm debug bundle` collects the log and the configuration."
+          runbook: >-
+            The log says before each start why the node stopped; `klamm debug bundle` collects the log and the
+            configuration.
       - alert: KlammNoActiveController
         expr: >-
           sum(kafka_controller_kafkacontroller_activecontrollercount{job="klamm"}) != 1
@@ -41,7 +47,9 @@ groups:
           severity: critical
         annotations:
           summary: "There are {{ $value }} active controllers instead of one."
-          description: "Without an active controller, topics cannot be changed and leaders cannot be elected. More than one means that Prometheus reads several clusters in one job."
+          description: >-
+            Without an active controller, topics cannot be changed and leaders cannot be elected. More than one means
+            that Prometheus reads several clusters in one job.
           runbook: "`klamm cluster health` shows what is wrong, and `klamm node list` which nodes are running."
       - alert: KlammMetadataStalled
         expr: >-
@@ -53,7 +61,9 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} does not apply {{ $value }} metadata records."
-          description: "Changes to topics, configuration and leaders are written, but not committed or applied. Clients see old metadata."
+          description: >-
+            Changes to topics, configuration and leaders are written, but not committed or applied. Clients see old
+            metadata.
           runbook: "`klamm cluster health`; also check klamm_log_fsync_seconds for a disk that hangs."
       - alert: KlammPanics
         expr: >-
@@ -72,9 +82,13 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} is valid for another {{ $value | humanizeDuration }} only."
+          summary: >-
+            The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} is valid for another
+            {{ $value | humanizeDuration }} only.
           description: "After that, clients and other nodes refuse the connection."
-          runbook: "Replace the file in ssl.keystore.location; the node reads it again by itself. If klamm created the certificates, `klamm init --secure` renews them."
+          runbook: >-
+            Replace the file in ssl.keystore.location; the node reads it again by itself. If klamm created the
+            certificates, `klamm init --secure` renews them.
       - alert: KlammOpenFiles
         expr: >-
           process_open_fds{job="klamm"} / process_max_fds{job="klamm"} > 0.85
@@ -95,7 +109,9 @@ groups:
           severity: critical
         annotations:
           summary: "Log directory {{ $labels.directory }} of {{ $labels.instance }} has failed."
-          description: "A read, write or sync failed. The partitions in this directory are offline until the disk is repaired and the node restarted."
+          description: >-
+            A read, write or sync failed. The partitions in this directory are offline until the disk is repaired and
+            the node restarted.
           runbook: "The error is in the log (\"log directory has failed\"); `klamm doctor` tests the disk."
       - alert: KlammLogDirectoryFull
         expr: >-
@@ -105,8 +121,12 @@ groups:
           severity: critical
         annotations:
           summary: "Log directory {{ $labels.directory }} of {{ $labels.instance }} is full."
-          description: "Producers get KAFKA_STORAGE_ERROR and retry; consumers are not affected. Writes continue as soon as there is free space."
-          runbook: "`klamm topic list -o wide` shows the size of topics; free space with `klamm topic alter TOPIC --set retention.ms=...` or `klamm topic trim TOPIC`."
+          description: >-
+            Producers get KAFKA_STORAGE_ERROR and retry; consumers are not affected. Writes continue as soon as there
+            is free space.
+          runbook: >-
+            `klamm topic list -o wide` shows the size of topics; free space with `klamm topic alter TOPIC --set
+            retention.ms=...` or `klamm topic trim TOPIC`.
       - alert: KlammDiskAlmostFull
         expr: >-
           klamm_log_directory_free_bytes / klamm_log_directory_total_bytes < 0.1
@@ -114,9 +134,12 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.directory }} of {{ $labels.instance }} has {{ $value | humanizePercentage }} of its space left."
+          summary: >-
+            {{ $labels.directory }} of {{ $labels.instance }} has {{ $value | humanizePercentage }} of its space left.
           description: "When the disk is full, producers are refused."
-          runbook: "`klamm topic list -o wide` shows the size of topics; limit it with `klamm topic alter TOPIC --set retention.bytes=...`."
+          runbook: >-
+            `klamm topic list -o wide` shows the size of topics; limit it with `klamm topic alter TOPIC --set
+            retention.bytes=...`.
       - alert: KlammDiskFilling
         expr: >-
           predict_linear(klamm_log_directory_free_bytes[6h], 24 * 3600) < 0
@@ -126,9 +149,13 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.directory }} of {{ $labels.instance }} will be full within a day at the rate of the last six hours."
+          summary: >-
+            {{ $labels.directory }} of {{ $labels.instance }} will be full within a day at the rate of the last six
+            hours.
           description: "When the disk is full, producers are refused."
-          runbook: "`klamm topic list -o wide` shows the size of topics; shorten their retention with `klamm topic alter TOPIC --set retention.ms=...`."
+          runbook: >-
+            `klamm topic list -o wide` shows the size of topics; shorten their retention with `klamm topic alter TOPIC
+            --set retention.ms=...`.
       - alert: KlammDiskSaturated
         expr: >-
           rate(klamm_log_disk_saturated_seconds_total[5m]) > 0.5
@@ -136,9 +163,13 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The disk of {{ $labels.directory }} on {{ $labels.instance }} is saturated {{ $value | humanizePercentage }} of the time."
+          summary: >-
+            The disk of {{ $labels.directory }} on {{ $labels.instance }} is saturated
+            {{ $value | humanizePercentage }} of the time.
           description: "The disk limits producers. Their latency rises, and they may time out."
-          runbook: "`klamm cluster health` names the remedies that apply, such as a second volume, larger batches or more nodes."
+          runbook: >-
+            `klamm cluster health` names the remedies that apply, such as a second volume, larger batches or more
+            nodes.
       - alert: KlammPartitionNotCompacted
         expr: >-
           kafka_log_logcleanermanager_uncleanable_partitions_count > 0
@@ -148,7 +179,31 @@ groups:
         annotations:
           summary: "{{ $value }} partitions in {{ $labels.logDirectory }} of {{ $labels.instance }} cannot be compacted."
           description: "They keep every record, and grow until the disk is full. Other partitions are compacted."
-          runbook: "`klamm topic describe TOPIC` names the partition and the reason. After removing the cause, restart the broker."
+          runbook: >-
+            `klamm topic describe TOPIC` names the partition and the reason. After removing the cause, restart the
+            broker.
+      - alert: KlammDamagedRecords
+        expr: >-
+          klamm_log_damaged_places > 0
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Logs in {{ $labels.directory }} of {{ $labels.instance }} are damaged in {{ $value }} places."
+          description: >-
+            Consumers that reach these records stop there. If acknowledged records may be lost, the replica also
+            refuses writes.
+          runbook: "`klamm cluster health` names the partitions, and says how to copy them again from another replica."
+      - alert: KlammStoreDiffers
+        expr: >-
+          klamm_tier_store_differs == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has another object store than the other brokers."
+          description: "It gets no tiered partitions, because no other broker would find what it uploads."
+          runbook: "`klamm cluster health` names its store. Give the node the others' rsm.config keys, and restart it."
       - alert: KlammTieredStorageFails
         expr: >-
           sum by (topic) (klamm_tier_failing_partitions) > 0
@@ -157,8 +212,12 @@ groups:
           severity: warning
         annotations:
           summary: "Uploads or reads of tiered storage fail in {{ $value }} partitions of {{ $labels.topic }}."
-          description: "While uploads fail, the disks fill, and a restore would lose more. While reads fail, consumers of old records wait."
-          runbook: "`klamm cluster health` names the reason, and says how long the disks last; `klamm doctor` checks the credentials and the rights."
+          description: >-
+            While uploads fail, the disks fill, and a restore would lose more. While reads fail, consumers of old
+            records wait.
+          runbook: >-
+            `klamm cluster health` names the reason, and says how long the disks last; `klamm doctor` checks the
+            credentials and the rights.
       - alert: KlammBackupIsLate
         expr: >-
           max(klamm_backup_late) > 0
@@ -176,7 +235,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "1% of the syncs of {{ $labels.directory }} on {{ $labels.instance }} take {{ $value | humanizeDuration }} or longer."
+          summary: >-
+            1% of the syncs of {{ $labels.directory }} on {{ $labels.instance }} take {{ $value | humanizeDuration }}
+            or longer.
           description: "Producers with acks=all, consumer groups and metadata changes wait for these syncs."
           runbook: "`klamm doctor` measures the disk. Check whether other programs write to it."
   - name: klamm-partitions
@@ -218,7 +279,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} partitions led by {{ $labels.instance }} have fewer in-sync replicas than min.insync.replicas."
+          summary: >-
+            {{ $value }} partitions led by {{ $labels.instance }} have fewer in-sync replicas than
+            min.insync.replicas.
           description: "Producers with acks=all get NOT_ENOUGH_REPLICAS."
           runbook: "`klamm cluster health` lists them, `klamm node list` shows who is missing."
   - name: klamm-clients
@@ -227,14 +290,19 @@ groups:
         expr: >-
           histogram_quantile(0.99, sum by (instance, api, le) (rate(klamm_request_seconds_bucket{phase="local"}[5m]))) > 0.5
           or
-          histogram_quantile(0.99, sum by (instance, api, le) (rate(klamm_request_seconds_bucket{phase="total", api="Produce"}[5m]))) > 1
+          histogram_quantile(0.99, sum by (instance, api, le) (
+            rate(klamm_request_seconds_bucket{phase="total", api="Produce"}[5m]))) > 1
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "1% of the {{ $labels.api }} requests to {{ $labels.instance }} take {{ $value | humanizeDuration }} or longer."
+          summary: >-
+            1% of the {{ $labels.api }} requests to {{ $labels.instance }} take {{ $value | humanizeDuration }} or
+            longer.
           description: "Clients have to wait. The time excludes long polls of consumers and group members."
-          runbook: "The log has lines with event=slow_request, which say where the time went; `klamm doctor` measures the disk."
+          runbook: >-
+            The log has lines with event=slow_request, which say where the time went; `klamm doctor` measures the
+            disk.
       - alert: KlammProduceFails
         expr: >-
           sum by (instance) (rate(kafka_server_brokertopicmetrics_failedproducerequests_total{topic=""}[5m]))
@@ -245,7 +313,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} refuses {{ $value | humanizePercentage }} of what producers send."
-          description: "Batches are too large or invalid, or too few replicas are in sync. klamm_produce_too_large_total, klamm_produce_invalid_total and klamm_produce_out_of_order_total show the reason."
+          description: >-
+            Batches are too large or invalid, or too few replicas are in sync. klamm_produce_too_large_total,
+            klamm_produce_invalid_total and klamm_produce_out_of_order_total show the reason.
           runbook: "`klamm topic config TOPIC --all` shows max.message.bytes and min.insync.replicas."
       - alert: KlammClientsRefused
         expr: >-
@@ -254,9 +324,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} refused {{ $value | humanize }} requests or connections within ten minutes: {{ $labels.reason }}."
-          description: "Reasons: size and header mean that it was not a Kafka request or larger than socket.request.max.bytes, api that the node does not support it, per_ip that max.connections.per.ip was reached, and budget that the memory for requests is used up."
-          runbook: "`klamm debug api-versions` shows the supported APIs. At level DEBUG, the log names the clients (`klamm node log-level`)."
+          summary: >-
+            {{ $labels.instance }} refused {{ $value | humanize }} requests or connections within ten minutes:
+            {{ $labels.reason }}.
+          description: >-
+            Reasons: size and header mean that it was not a Kafka request or larger than socket.request.max.bytes, api
+            that the node does not support it, per_ip that max.connections.per.ip was reached, and budget that the
+            memory for requests is used up.
+          runbook: >-
+            `klamm debug api-versions` shows the supported APIs. At level DEBUG, the log names the clients (`klamm
+            node log-level`).
       - alert: KlammConnectionsNotAccepted
         expr: >-
           increase(kafka_network_acceptor_acceptorerrors_total[5m]) > 0
@@ -274,29 +351,39 @@ groups:
           max by (consumergroup, topic) (klamm_consumergroup_lag_seconds) > 300
           and on (consumergroup, topic)
           max by (consumergroup, topic) (deriv(kafka_consumergroup_lag_sum[15m])) > 0
+          unless on (consumergroup)
+          klamm_job_group{state="paused"}
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "Group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}, and the lag is growing."
+          summary: >-
+            Group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}, and
+            the lag is growing.
           description: "Producers are faster than the group."
-          runbook: "`klamm group lag {{ $labels.consumergroup }}` shows the partitions, and `klamm group members {{ $labels.consumergroup }}` which members read them."
+          runbook: >-
+            `klamm group lag {{ $labels.consumergroup }}` shows the partitions, and `klamm group members
+            {{ $labels.consumergroup }}` which members read them.
       - alert: KlammGroupStuck
         expr: >-
-          max by (consumergroup, topic) (kafka_consumergroup_lag_sum) > 0
-          and on (consumergroup, topic)
           (
-            max by (consumergroup, topic) (changes(kafka_consumergroup_current_offset_sum[15m])) == 0
+            (
+              max by (consumergroup, topic) (kafka_consumergroup_lag_sum) > 0
+              and
+              max by (consumergroup, topic) (changes(kafka_consumergroup_current_offset_sum[15m])) == 0
+            )
             or
-            max by (consumergroup, topic) (klamm_consumergroup_stuck)
+            max by (consumergroup, topic) (klamm_consumergroup_stuck unless klamm_sharegroup_lag)
           )
           and on (consumergroup)
           max by (consumergroup) (kafka_consumergroup_members) > 0
+          unless on (consumergroup)
+          klamm_job_group{state="paused"}
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: "Group {{ $labels.consumergroup }} is {{ $value }} records behind in {{ $labels.topic }} and does not advance in some or all partitions."
+          summary: "Group {{ $labels.consumergroup }} does not advance in some or all partitions of {{ $labels.topic }}."
           description: "Its members hang, keep failing on the same record, or never commit."
           runbook: "`klamm explain group {{ $labels.consumergroup }}` names the member, the partition and the next record."
       - alert: KlammGroupAbandoned
@@ -306,13 +393,37 @@ groups:
           klamm_consumergroup_stuck
           and on (consumergroup)
           max by (consumergroup) (kafka_consumergroup_members) == 0
+          unless on (consumergroup)
+          klamm_job_group{state="paused"}
         for: 1h
         labels:
           severity: info
         annotations:
-          summary: "Group {{ $labels.consumergroup }} has no members and is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}."
+          summary: >-
+            Group {{ $labels.consumergroup }} has no members and is {{ $value | humanizeDuration }} behind in
+            {{ $labels.topic }}.
           description: "The application is stopped, or the group is no longer used."
-          runbook: "`klamm group describe {{ $labels.consumergroup }}` shows the group; if it is no longer needed, `klamm group delete {{ $labels.consumergroup }}` deletes it."
+          runbook: >-
+            `klamm group describe {{ $labels.consumergroup }}` shows the group; if it is no longer needed, `klamm
+            group delete {{ $labels.consumergroup }}` deletes it.
+      - alert: KlammGroupNeverCommits
+        expr: >-
+          max by (consumergroup, topic) (klamm_consumergroup_uncommitted_records) > 0
+          unless on (consumergroup)
+          klamm_job_group
+        for: 15m
+        labels:
+          severity: info
+        annotations:
+          summary: >-
+            Group {{ $labels.consumergroup }} has never committed, and may not have read {{ $value }} records of
+            {{ $labels.topic }}.
+          description: >-
+            Its members hang before their first commit, have started at the end of a quiet topic, or do not commit by
+            design. A broker cannot tell which.
+          runbook: >-
+            `klamm group members {{ $labels.consumergroup }}` shows which processes to look at. Silence this alert for
+            a group that does not commit by design.
       - alert: KlammShareGroupStuck
         expr: >-
           max by (consumergroup, topic) (klamm_sharegroup_lag) > 0
@@ -322,7 +433,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Share group or queue {{ $labels.consumergroup }} is stuck with {{ $value }} unfinished records of {{ $labels.topic }}."
+          summary: >-
+            Share group or queue {{ $labels.consumergroup }} is stuck with {{ $value }} unfinished records of
+            {{ $labels.topic }}.
           description: "It has no workers, its workers keep failing, or its dead letter topic cannot be used."
           runbook: "`klamm explain group {{ $labels.consumergroup }}` names the cause."
       - alert: KlammQueueHasDeadJobs
@@ -333,8 +446,11 @@ groups:
           severity: warning
         annotations:
           summary: "Queue {{ $labels.queue }} has {{ $value }} dead jobs."
-          description: "Its workers have rejected these jobs, or failed on them too often. They stay in the dead letter topic."
-          runbook: "`klamm queue describe {{ $labels.queue }}` names that topic. After mending the cause, `klamm queue retry {{ $labels.queue }}` moves them back."
+          description: >-
+            Its workers have rejected these jobs, or failed on them too often. They stay in the dead letter topic.
+          runbook: >-
+            `klamm queue describe {{ $labels.queue }}` names that topic. After mending the cause, `klamm queue retry
+            {{ $labels.queue }}` moves them back.
       - alert: KlammTransactionHangs
         expr: >-
           klamm_transactions_hanging > 0
@@ -342,6 +458,102 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} transactions in partitions of {{ $labels.instance }} have no coordinator that will end them."
+          summary: >-
+            {{ $value }} transactions in partitions of {{ $labels.instance }} have no coordinator that will end them.
           description: "Readers of committed records wait for them."
           runbook: "`klamm txn hanging` shows them, and says how to end them."
+  - name: klamm-services
+    rules:
+      - alert: KlammServiceDown
+        expr: >-
+          up{job="klamm-services"} == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The service at {{ $labels.instance }} does not answer."
+          description: >-
+            Prometheus cannot read its /metrics: it is down, frozen, or unreachable. Its jobs stand still unless
+            another instance takes them over.
+          runbook: >-
+            `klamm cluster health` shows which jobs nobody runs. If the service stopped by itself, the end of its log
+            says why.
+      - alert: KlammServiceUnhealthy
+        expr: >-
+          klamm_service_healthy == 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The service {{ $labels.service }} at {{ $labels.instance }} cannot do its work."
+          description: "It cannot use the cluster, has lost a topic with its state, or has not caught up with it."
+          runbook: "`klamm cluster health` and the event service_unhealthy in its log name the reason."
+      - alert: KlammConnectorFailed
+        expr: >-
+          max by (name) (max_over_time(klamm_job_state{kind="connector", state=~"failed|retrying"}[2m]))
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Connector {{ $labels.name }} or one of its tasks has failed, or keeps retrying."
+          description: "It copies no records, or only some."
+          runbook: "`klamm connect status {{ $labels.name }}` shows the error."
+      - alert: KlammQueryFailed
+        expr: >-
+          max by (kind, name) (max_over_time(klamm_job_state{kind=~"query|view", state="failed"}[2m]))
+          or
+          max by (kind, name) (klamm_job_row_errors) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.name }} keeps failing, or has rows with errors."
+          description: "Its result does not change until the cause is removed."
+          runbook: "`klamm explain query {{ $labels.name }}` shows the error."
+      - alert: KlammQueryStalled
+        expr: >-
+          max by (kind, name) (klamm_job_state{kind=~"query|view", state="retrying"})
+          or
+          max by (kind, name) (klamm_job_lag_seconds{kind="view"} > 300 unless ignoring (state) klamm_job_state{state="paused"})
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.name }} has stalled, or is far behind."
+          description: "It cannot read an input or write its result, or its inputs are faster than it is."
+          runbook: "`klamm explain query {{ $labels.name }}` says what it waits for."
+      - alert: KlammRecordsDropped
+        expr: >-
+          max by (kind, name) (
+            increase(klamm_job_dropped_records_total[15m]) > 0
+            or
+            klamm_job_dropped_records_total > 0 unless last_over_time(klamm_job_dropped_records_total[15m] offset 15m)
+          )
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.name }} has dropped records or rows."
+          description: "They were unreadable, late or refused, and its result lacks them."
+          runbook: "`klamm cluster health` counts them, and names the command that shows examples."
+      - alert: KlammDelayedRecordsLate
+        expr: >-
+          max by (name) (klamm_job_state{kind="delay", state=~"failed|retrying"})
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The records of delay topic {{ $labels.name }} are not delivered on time."
+          description: "The scheduler cannot read the topic or write to its target."
+          runbook: "`klamm cluster health` names the cause."
+      - alert: KlammMirrorHasProblems
+        expr: >-
+          max by (mirror) (klamm_mirror_problems) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} has {{ $value }} problems."
+          description: >-
+            It cannot reach its source, or has stopped copying some partitions. A failover would lose more records.
+          runbook: "`klamm mirror describe {{ $labels.mirror }}` lists them."

@@ -25,12 +25,14 @@ func Noun(a *app.App) *cobra.Command {
 // grafana returns klamm generate grafana.
 func grafana(a *app.App) *cobra.Command {
 	boards := func() []string {
-		names := client.Map(slices.Sorted(maps.Keys(Grafana())), func(file string) string { return strings.TrimSuffix(file, ".json") })
-		return names
+		files := slices.Sorted(maps.Keys(Grafana()))
+		return client.Map(files, func(file string) string { return strings.TrimSuffix(file, ".json") })
 	}
 	c := &cobra.Command{
 		Use: "grafana [BOARD]", Short: "Print a Grafana board, or write all boards to a directory",
-		Example: "  klamm generate grafana                      # list the boards\n  klamm generate grafana klamm-overview > overview.json\n  klamm generate grafana --dir /etc/grafana/boards",
+		Example: "  klamm generate grafana                      # list the boards\n" +
+			"  klamm generate grafana klamm-overview > overview.json\n" +
+			"  klamm generate grafana --dir /etc/grafana/boards",
 		ValidArgsFunction: app.CompleteOnce(func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			return boards(), cobra.ShellCompDirectiveNoFileComp
 		}),
@@ -91,12 +93,15 @@ func grafana(a *app.App) *cobra.Command {
 func prometheus(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "prometheus", Short: "Print a Prometheus scrape configuration", Args: app.Exactly(),
-		Example: "  klamm generate prometheus > prometheus.yml\n  klamm generate prometheus --target klamm-1:9644 --target klamm-2:9644",
+		Example: "  klamm generate prometheus > prometheus.yml\n" +
+			"  klamm generate prometheus --target klamm-1:9644 --target klamm-2:9644 --service sql-1:8088",
 	}
-	targets := c.Flags().StringArray("target", []string{"localhost:9644"}, "host:port of a node's admin listener (repeatable; default localhost:9644)")
+	targets := c.Flags().StringArray("target", []string{"localhost:9644"},
+		"host:port of a node's admin listener (repeatable; default localhost:9644)")
 	c.Flags().Lookup("target").DefValue = "[]" // the usage names it
+	services := c.Flags().StringArray("service", nil, "host:port of a service that runs alone, such as a SQL server (repeatable)")
 	c.RunE = func(*cobra.Command, []string) error {
-		_, err := a.Out.Write(Prometheus(*targets))
+		_, err := a.Out.Write(Prometheus(*targets, *services))
 		return err
 	}
 	return c

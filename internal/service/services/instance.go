@@ -53,6 +53,7 @@ func (c *Config) Open(env service.Env) (*Instance, error) {
 		Help:        "1 if a service can do its work, else 0.",
 		ConstLabels: prometheus.Labels{"service": c.Kind.Name},
 	}, i.healthy))
+	env.Metrics.MustRegister(newJobMetrics(c.Kind.Name, i.jobs))
 	return i, nil
 }
 

@@ -145,6 +145,16 @@ func (c *cluster) hangConsumer(ctx context.Context) (remedy, error) {
 	return c.running("consume hung -g hung -n 2"), err
 }
 
+// neverCommit is a member that hangs before its first commit.
+func (c *cluster) neverCommit(ctx context.Context) (remedy, error) {
+	if err := errors.Join(c.do(ctx, "topic create new -p 1 -r 3 --wait"), c.produce(ctx, "new", 3, 10)); err != nil {
+		return nil, err
+	}
+
+	_, err := c.connect(ctx, kgo.ConsumerGroup("new"), kgo.ConsumeTopics("new"), kgo.DisableAutoCommit())
+	return c.running("consume new -g new -o start -n 3"), err
+}
+
 // stopConsumer is an application that has stopped while its producers go on.
 func (c *cluster) stopConsumer(ctx context.Context) (remedy, error) {
 	if err := c.beginGroup(ctx, "stopped"); err != nil {

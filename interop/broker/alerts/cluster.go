@@ -33,6 +33,11 @@ const (
 	controllerPorts = 4
 	adminPorts      = 8
 	tlsPorts        = 12
+	// These are single ports, except that the source of a mirror has three.
+	connectPort  = 4
+	sqlPort      = 8
+	postgresPort = 12
+	sourcePort   = 16
 
 	// timeout guards against a hang.
 	timeout      = 5 * time.Minute
@@ -43,6 +48,8 @@ const (
 type cluster struct {
 	options
 	nodes      map[int]*launcher.Process
+	sql        *launcher.Process
+	source     *launcher.Process // nil unless a fault has needed another cluster
 	prometheus *prometheus
 	began      time.Time
 }
@@ -57,6 +64,7 @@ func (c *cluster) start(ctx context.Context) error {
 		c.mountDisk("large", largeDiskBytes),
 		c.mountDisk("small", smallDiskBytes),
 		os.Mkdir(c.path("store"), 0o700),
+		os.Mkdir(c.path("files"), 0o700),
 		c.writeCertificate(validLong),
 	)
 	if err != nil {
@@ -72,7 +80,7 @@ func (c *cluster) start(ctx context.Context) error {
 		return err
 	}
 
-	if err := c.startPrometheus(ctx); err != nil {
+	if err := errors.Join(c.startSQL(ctx), c.startPrometheus(ctx)); err != nil {
 		return err
 	}
 	return c.startTraffic(ctx)
@@ -85,7 +93,8 @@ func (c *cluster) mountDisk(name string, bytes int64) error {
 	return unix.Mount("tmpfs", c.path(name), "tmpfs", 0, fmt.Sprint("size=", bytes))
 }
 
-func (c *cluster) launch(id int) error {
+// launch starts a node that is down. Its further settings replace the usual ones.
+func (c *cluster) launch(id int, further ...string) error {
 	var voters []string
 	for voter := 1; voter <= nodes; voter++ {
 		voters = append(voters, c.address(controllerPorts, voter))
@@ -118,9 +127,12 @@ func (c *cluster) launch(id int) error {
 		// This is how a transaction can come to hang.
 		"transaction.partition.verification.enable=false",
 	}
+	if id == serviceNode {
+		lines = append(lines, c.serviceKeys()...)
+	}
 
 	config := c.path(fmt.Sprint(id, ".properties"))
-	if err := os.WriteFile(config, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
+	if err := writeLines(config, append(lines, further...)); err != nil {
 		return err
 	}
 
@@ -132,8 +144,12 @@ func (c *cluster) launch(id int) error {
 	return c.nodes[id].Start()
 }
 
+func writeLines(file string, lines []string) error {
+	return os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600)
+}
+
 func (c *cluster) startPrometheus(ctx context.Context) error {
-	line := "generate prometheus"
+	line := "generate prometheus --service " + c.address(sqlPort, 0)
 	for id := 1; id <= nodes; id++ {
 		line += " --target " + c.address(adminPorts, id)
 	}
@@ -167,7 +183,9 @@ func (c *cluster) awaitHealth(ctx context.Context) error {
 			return fmt.Errorf("node %d: %w", id, err)
 		}
 	}
-	return c.do(ctx, "cluster health --wait --min-free 0 --timeout "+timeout.String())
+
+	// A service may be down, or may not have noticed yet that the nodes are back. --wait does not wait for that.
+	return await(ctx, func() error { return c.do(ctx, "cluster health --wait --min-free 0 --timeout "+timeout.String()) })
 }
 
 // followers returns the nodes that do not lead the metadata quorum.
@@ -205,17 +223,21 @@ func (c *cluster) do(ctx context.Context, lines ...string) error {
 }
 
 func (c *cluster) output(ctx context.Context, line string) (string, error) {
+	return c.run(ctx, strings.Fields(line)...)
+}
+
+func (c *cluster) run(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout+time.Minute)
 	defer cancel()
 
 	var messages strings.Builder
-	command := exec.CommandContext(ctx, c.klamm, strings.Fields(line)...)
+	command := exec.CommandContext(ctx, c.klamm, args...)
 	command.Env = append(os.Environ(), c.environment()...)
 	command.Stderr = &messages
 
 	out, err := command.Output()
 	if err != nil {
-		return "", fmt.Errorf("klamm %s: %w: %s", line, err, messages.String())
+		return "", fmt.Errorf("klamm %s: %w: %s", strings.Join(args, " "), err, messages.String())
 	}
 	return string(out), nil
 }
@@ -232,12 +254,23 @@ func (c *cluster) connect(ctx context.Context, options ...kgo.Opt) (*kgo.Client,
 // environment keeps a process from finding the profiles and nodes of anybody else.
 func (c *cluster) environment() []string {
 	home := c.path("home")
-	return []string{"HOME=" + home, "XDG_CONFIG_HOME=" + home, "KLAMM_BROKERS=" + strings.Join(c.brokers(), ",")}
+	return []string{
+		"HOME=" + home,
+		"XDG_CONFIG_HOME=" + home,
+		"KLAMM_BROKERS=" + strings.Join(c.brokers(), ","),
+		"KLAMM_CONNECT=http://" + c.address(connectPort, 0),
+		"KLAMM_SQL_SERVER=http://" + c.address(sqlPort, 0),
+	}
 }
 
 func (c *cluster) close() {
 	for _, node := range c.nodes {
 		node.Kill()
+	}
+	for _, other := range []*launcher.Process{c.sql, c.source} {
+		if other != nil {
+			other.Kill()
+		}
 	}
 	if c.prometheus != nil {
 		c.prometheus.Kill()

@@ -8,12 +8,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/klamm/klamm/internal/testing/launcher"
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // This file has the faults of disks and of the store.
@@ -29,6 +28,20 @@ func (c *cluster) loseStore(context.Context) (remedy, error) {
 		return unix.Renameat2(unix.AT_FDCWD, store, unix.AT_FDCWD, away, unix.RENAME_EXCHANGE)
 	}
 	return swap, swap(context.Background())
+}
+
+// changeStore restarts a node with a store of its own.
+func (c *cluster) changeStore(context.Context) (remedy, error) {
+	restart := func(further ...string) error {
+		c.nodes[victim].Stop()
+		return c.launch(victim, further...)
+	}
+
+	if err := os.Mkdir(c.path("other-store"), 0o700); err != nil {
+		return nil, err
+	}
+	mend := func(ctx context.Context) error { return errors.Join(restart(), c.awaitHealth(ctx)) }
+	return mend, restart("rsm.config.storage.root=" + c.path("other-store"))
 }
 
 // damageSegment changes a byte of an old record, and then has its topic compacted.
@@ -95,7 +108,7 @@ func (c *cluster) slowDisk(ctx context.Context) (remedy, error) {
 	}
 
 	// With much more, the node would take its disk for hung, and stop.
-	restore, err := c.delaySyncs(followers[0], 600*time.Millisecond)
+	restore, err := c.delaySyncs(ctx, followers[0], 600*time.Millisecond)
 	return func(ctx context.Context) error {
 		restore()
 		return c.do(ctx, "topic delete local -y")
@@ -103,15 +116,7 @@ func (c *cluster) slowDisk(ctx context.Context) (remedy, error) {
 }
 
 // delaySyncs makes each fsync of a node take longer, until the result is called.
-func (c *cluster) delaySyncs(id int, delay time.Duration) (restore func(), err error) {
-	const calls = "fsync,fdatasync"
-
-	tracer := &launcher.Process{
-		Args: []string{
-			"strace", "-f", "-o", os.DevNull, "-p", strconv.Itoa(c.nodes[id].Pid()),
-			"-e", "trace=" + calls, "-e", fmt.Sprintf("inject=%s:delay_enter=%d", calls, delay.Microseconds()),
-		},
-		Log: c.path("strace.log"),
-	}
-	return tracer.Kill, tracer.Start()
+func (c *cluster) delaySyncs(ctx context.Context, id int, delay time.Duration) (restore func(), err error) {
+	fault := fmt.Sprint("fsync,fdatasync:delay_enter=", delay.Microseconds())
+	return rig.Inject(ctx, c.nodes[id].Pid(), fault, c.path("strace.log"))
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// withoutFault is the only alert that no fault causes, because that takes a bug.
+// withoutFault is the only alert that no fault causes, because that takes a bug: the binary has no way to inject a panic.
 const withoutFault = "KlammPanics"
 
 // remedy ends a fault.
@@ -41,8 +41,21 @@ var faults = []fault{
 		name: "lost-store", gentle: true, cause: (*cluster).loseStore,
 		alerts: []string{"KlammTieredStorageFails", "KlammBackupIsLate"},
 	},
+	{name: "never-committed", gentle: true, cause: (*cluster).neverCommit, alerts: []string{"KlammGroupNeverCommits"}},
+	{name: "failed-connector", gentle: true, cause: (*cluster).failConnector, alerts: []string{"KlammConnectorFailed"}},
+	{name: "failed-query", gentle: true, cause: (*cluster).failQuery, alerts: []string{"KlammQueryFailed"}},
+	{name: "unreadable-record", gentle: true, cause: (*cluster).dropRecords, alerts: []string{"KlammRecordsDropped"}},
+	{name: "refused-delay", gentle: true, cause: (*cluster).refuseDelayed, alerts: []string{"KlammDelayedRecordsLate"}},
+	{name: "lost-source", gentle: true, cause: (*cluster).loseSource, alerts: []string{"KlammMirrorHasProblems"}},
 
-	{name: "damaged-segment", cause: (*cluster).damageSegment, alerts: []string{"KlammPartitionNotCompacted"}},
+	{name: "frozen-service", cause: (*cluster).freezeService, alerts: []string{"KlammServiceDown"}},
+	{name: "broken-view", cause: (*cluster).breakView, alerts: []string{"KlammQueryFailed"}},
+	{name: "stalled-query", cause: (*cluster).stallQuery, alerts: []string{"KlammQueryStalled"}},
+	{name: "other-store", cause: (*cluster).changeStore, alerts: []string{"KlammStoreDiffers"}},
+	{
+		name: "damaged-segment", cause: (*cluster).damageSegment,
+		alerts: []string{"KlammPartitionNotCompacted", "KlammDamagedRecords"},
+	},
 	{name: "unread-detail", cause: (*cluster).skipDetail, alerts: []string{"KlammDetailNotRead"}},
 	{name: "few-descriptors", cause: (*cluster).limitDescriptors, alerts: []string{"KlammOpenFiles"}},
 	{name: "no-descriptors", cause: (*cluster).takeDescriptors, alerts: []string{"KlammConnectionsNotAccepted"}},
@@ -60,6 +73,7 @@ var faults = []fault{
 		alerts: []string{"KlammBrokerDown", "KlammUnderReplicated", "KlammUnderMinISR", "KlammOfflinePartitions"},
 	},
 	{name: "lost-quorum", cause: (*cluster).loseQuorum, alerts: []string{"KlammNoActiveController"}},
+	{name: "lost-cluster", cause: (*cluster).loseCluster, alerts: []string{"KlammServiceUnhealthy"}},
 	{name: "stalled-quorum", cause: (*cluster).stallQuorum, alerts: []string{"KlammMetadataStalled"}},
 	{name: "crash-loop", cause: (*cluster).crashRepeatedly, alerts: []string{"KlammRestarts"}},
 }

@@ -65,6 +65,9 @@ func run(ctx context.Context, o options) error {
 			gentle.Go(func() { report(f.name, c.try(ctx, f)) })
 		}
 	}
+	if o.faults.MatchString("paused-sink") {
+		gentle.Go(func() { report("paused-sink", c.checkPausedSink(ctx)) })
+	}
 	gentle.Wait()
 
 	for _, f := range faults {
@@ -73,13 +76,18 @@ func run(ctx context.Context, o options) error {
 		}
 	}
 
-	if o.faults.String() == "" {
+	if o.faults.MatchString("exhausted-voter") {
+		report("exhausted-voter", c.checkStopWithoutDescriptors(ctx))
+	}
+
+	if o.faults.MatchString("dashboards") {
 		report("dashboards", c.checkDashboards(ctx))
 	}
 	return nil
 }
 
 func report(name string, err error) {
+	log.Println(name, "has ended")
 	if err == nil {
 		fmt.Println("ok", name)
 	}

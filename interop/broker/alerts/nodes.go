@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -15,7 +16,9 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/testing/launcher"
+	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // This file has the faults of processes and of their configuration.
@@ -67,33 +70,66 @@ func (c *cluster) skipDetail(ctx context.Context) (remedy, error) {
 
 // limitDescriptors leaves a node a few more descriptors than it has.
 func (c *cluster) limitDescriptors(context.Context) (remedy, error) {
-	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", c.nodes[victim].Pid()))
+	pid := c.nodes[victim].Pid()
+	open, err := rig.OpenDescriptors(pid)
 	if err != nil {
 		return nil, err
 	}
-	return c.setDescriptors(len(open) + len(open)/12)
+
+	return func(context.Context) error { return rig.RestoreDescriptors(pid) }, rig.LimitDescriptors(pid, open+open/12)
 }
 
-// takeDescriptors lets clients connect to a node that may open nothing more.
+// takeDescriptors lets clients connect to a node that keeps running out of descriptors. If it had none for five seconds on end,
+// it would stop; see checkStopWithoutDescriptors.
 func (c *cluster) takeDescriptors(ctx context.Context) (remedy, error) {
-	repeat(ctx, func() {
+	pid := c.nodes[victim].Pid()
+
+	var failed error
+	stopped := repeat(ctx, func() {
+		failed = cmp.Or(failed, rig.LimitDescriptors(pid, 0))
 		if conn, err := net.Dial("tcp", c.address(clientPorts, victim)); err == nil {
 			_ = conn.Close()
 		}
+		backoff.Sleep(ctx, pollInterval)
+		failed = cmp.Or(failed, rig.RestoreDescriptors(pid))
 	})
-	return c.setDescriptors(0)
+
+	return func(context.Context) error {
+		stopped()
+		return failed
+	}, nil
 }
 
-func (c *cluster) setDescriptors(most int) (remedy, error) {
-	pid := c.nodes[victim].Pid()
-
-	var before unix.Rlimit
-	if err := unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &before); err != nil {
-		return nil, err
+// checkStopWithoutDescriptors leaves a voter no descriptor at all. Its writes then wait, so it must make way for the others,
+// and say why.
+func (c *cluster) checkStopWithoutDescriptors(ctx context.Context) error {
+	followers, err := c.followers(ctx)
+	if err != nil {
+		return err
 	}
 
-	restore := func(context.Context) error { return unix.Prlimit(pid, unix.RLIMIT_NOFILE, &before, nil) }
-	return restore, unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: uint64(most), Max: before.Max}, nil)
+	id := followers[len(followers)-1]
+	node := c.nodes[id]
+	if err := rig.LimitDescriptors(node.Pid(), 0); err != nil {
+		return err
+	}
+
+	err = await(ctx, func() error {
+		if !node.Running() {
+			return nil
+		}
+
+		// Each change is a write to the metadata log.
+		line := fmt.Sprint("topic alter orders --timeout 2s --set segment.ms=", time.Now().UnixMilli())
+		return errors.Join(errors.New("the node has not stopped"), c.do(ctx, line))
+	})
+
+	if end := launcher.Tail(node.Log, 3); err == nil && !strings.Contains(end, "no file descriptor left") {
+		err = fmt.Errorf("its log does not end with the cause:\n%s", end)
+	}
+
+	node.Kill()
+	return errors.Join(err, c.revive(ctx, id))
 }
 
 // killNode kills a node that has the only replica of one topic, and that another needs for its min.insync.replicas.
@@ -128,7 +164,7 @@ func (c *cluster) stallQuorum(ctx context.Context) (remedy, error) {
 
 	var restores []func()
 	for _, id := range followers {
-		restore, err := c.delaySyncs(id, time.Minute)
+		restore, err := c.delaySyncs(ctx, id, time.Minute)
 		if err != nil {
 			return nil, err
 		}

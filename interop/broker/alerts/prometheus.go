@@ -106,6 +106,7 @@ func (r rule) shortened() rule {
 	// Three restarts have to fit into the longest window.
 	r.Expr = strings.ReplaceAll(r.Expr, "[30m]", "[60s]")
 	r.Expr = window.ReplaceAllString(r.Expr, "[15s]")
+	r.Expr = strings.ReplaceAll(r.Expr, "offset 15m", "offset 15s")
 	return r
 }
 
@@ -146,6 +147,17 @@ func (p *prometheus) checkScraped(ctx context.Context) error {
 		err = fmt.Errorf("only %d nodes are scraped steadily", len(up))
 	}
 	return err
+}
+
+// awaitSeries waits until a query has a result.
+func (p *prometheus) awaitSeries(ctx context.Context, query string) error {
+	return await(ctx, func() error {
+		found, err := p.query(ctx, "query", url.Values{"query": {query}})
+		if err == nil && len(found) == 0 {
+			err = fmt.Errorf("%s has no result", query)
+		}
+		return err
+	})
 }
 
 // checkScrapedSince returns an error unless a scrape of a node has succeeded after some time.
