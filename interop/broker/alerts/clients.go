@@ -32,7 +32,8 @@ func (c *cluster) startTraffic(ctx context.Context) error {
 		return err
 	}
 
-	consumer, err := c.connect(ctx, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.AutoCommitInterval(time.Second))
+	consumer, err := c.connect(ctx, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"),
+		kgo.AutoCommitInterval(time.Second))
 	if err != nil {
 		return err
 	}
@@ -43,7 +44,8 @@ func (c *cluster) startTraffic(ctx context.Context) error {
 
 // keepProducing sends records of some age and size until ctx ends. Faults make some of them fail.
 func (c *cluster) keepProducing(ctx context.Context, topic string, age time.Duration, size int) error {
-	cl, err := c.connect(ctx, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	cl, err := c.connect(ctx, kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	if err != nil {
 		return err
 	}

@@ -22,12 +22,18 @@ const serviceNode = 1
 
 // serviceKeys returns the settings of serviceNode.
 func (c *cluster) serviceKeys() []string {
-	return []string{
+	keys := []string{
 		"klamm.services=connect,scheduler,mirror",
 		"klamm.connect.listeners=http://" + c.address(connectPort, 0),
 		"klamm.connect.allowed.paths=" + c.path("files"),
 		"klamm.connect.offset.flush.interval.ms=1000",
 	}
+
+	// The node's listener for clients is the one with TLS, whose certificate nobody trusts.
+	for _, service := range []string{"connect", "scheduler", "mirror"} {
+		keys = append(keys, fmt.Sprintf("klamm.%s.bootstrap.servers=%s", service, strings.Join(c.brokers(), ",")))
+	}
+	return keys
 }
 
 func (c *cluster) startSQL(ctx context.Context) error {
@@ -142,6 +148,7 @@ func (c *cluster) statement(ctx context.Context, format string, args ...any) err
 func (c *cluster) createQuery(ctx context.Context, name string) error {
 	return c.statement(ctx, `CREATE STREAM %s (line VARCHAR) WITH (KAFKA_TOPIC='%[1]s', VALUE_FORMAT='JSON');
 		SET 'auto.offset.reset'='earliest';
+		SET 'ksql.fail.on.production.error'='true';
 		CREATE STREAM %[1]s_out WITH (KAFKA_TOPIC='%[1]s_out') AS SELECT * FROM %[1]s;`, name)
 }
 
@@ -161,7 +168,8 @@ func (c *cluster) failQuery(ctx context.Context) (remedy, error) {
 
 // breakView gives a view a row with an error.
 func (c *cluster) breakView(ctx context.Context) (remedy, error) {
-	err := c.statement(ctx, `CREATE TABLE parts (id INT PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='parts', FORMAT='JSON', PARTITIONS=1);
+	err := c.statement(ctx, `CREATE TABLE parts (id INT PRIMARY KEY, n INT)
+		WITH (KAFKA_TOPIC='parts', FORMAT='JSON', PARTITIONS=1);
 		CREATE MATERIALIZED VIEW shares AS SELECT id, 100 / n AS percent FROM parts;`)
 	if err != nil {
 		return nil, err
@@ -202,7 +210,7 @@ func (c *cluster) stallQuery(ctx context.Context) (remedy, error) {
 // refuseDelayed makes the target of a delay topic refuse a record that is due.
 func (c *cluster) refuseDelayed(ctx context.Context) (remedy, error) {
 	err := c.do(ctx,
-		"topic create reminders -p 1 -r 3 -c max.message.bytes=100 --wait",
+		"topic create reminders -p 1 -r 3 --wait",
 		"topic create reminders.later -p 1 -r 3 -c klamm.delay.target=reminders --wait",
 	)
 	if err != nil {
@@ -213,7 +221,10 @@ func (c *cluster) refuseDelayed(ctx context.Context) (remedy, error) {
 	if err := os.WriteFile(file, []byte(strings.Repeat(rand.Text(), 10)), 0o600); err != nil {
 		return nil, err
 	}
-	return c.running("topic alter reminders --unset max.message.bytes"), c.do(ctx, "produce reminders.later --delay 1s --file "+file)
+
+	// The limit comes second, or the delay topic would refuse the record.
+	err = c.do(ctx, "produce reminders.later --delay 20s --file "+file, "topic alter reminders --set max.message.bytes=100")
+	return c.running("topic alter reminders --unset max.message.bytes"), err
 }
 
 // loseSource mirrors a topic of another node, and then kills that.
