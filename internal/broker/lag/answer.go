@@ -75,7 +75,11 @@ func (s *Surveyor) answerShareStates(ctx context.Context, q *wire.LagQuery, a *w
 			// The decision may outlive the request, whose memory the name is in.
 			key := sharestate.Key{Group: strings.Clone(asked.GroupId), Topic: asked.TopicId, Partition: asked.PartitionIndex}
 			state := s.cfg.Shares.Decide(ctx, key, sharestate.Summarize(key))
-			a.ShareStates[i] = wire.LagAnswerShareState{Known: state.Err == nil, StartOffset: state.Start, Finished: state.Complete}
+			a.ShareStates[i] = wire.LagAnswerShareState{
+				Known:       state.Err == nil,
+				StartOffset: state.Start,
+				Finished:    state.Complete,
+			}
 			return nil
 		})
 	}

@@ -293,7 +293,11 @@ func TestAMemberIsStuckInOnePartitionWhileItKeepsUpInOthers(t *testing.T) {
 			}
 			member := f.connect(options...)
 			process := func(partition int32, timestamp time.Time) {
-				f.must(f.cl.ProduceSync(f.Context(), &kgo.Record{Topic: "t", Partition: partition, Timestamp: timestamp}).FirstErr())
+				f.must(f.cl.ProduceSync(f.Context(), &kgo.Record{
+					Topic:     "t",
+					Partition: partition,
+					Timestamp: timestamp,
+				}).FirstErr())
 				f.must(member.CommitRecords(f.Context(), member.PollFetches(f.Context()).Records()...))
 			}
 

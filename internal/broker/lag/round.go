@@ -131,7 +131,8 @@ func (s *Surveyor) ask(ctx context.Context, image *metadata.Image, broker int32,
 		return s.Answer(ctx, q)
 	}
 
-	// Releases up to 0.6 ignore the field, but close the connection if it is larger than this. So an empty query comes first then.
+	// Releases up to 0.6 ignore the field, but close the connection if it is larger than this. So an empty query comes
+	// first then.
 	queries := [][]byte{q.Append(nil, 0)}
 	if len(queries[0]) > tagged.MaxPortableBytes {
 		queries = slices.Insert(queries, 0, new(wire.LagQuery).Append(nil, 0))

@@ -64,8 +64,8 @@ func Prometheus(targets, services []string) []byte {
 		targets = []string{DefaultTarget}
 	}
 	var b strings.Builder
-	b.WriteString(`# Prometheus scrapes two pages of each Klamm node: /metrics, and, less often, /metrics/detail. The second page has
-# metrics by client, and those by partition if a node has more than 2,000 partitions.
+	b.WriteString(`# Prometheus scrapes two pages of each Klamm node: /metrics, and, less often, /metrics/detail.
+# The second page has metrics by client, and those by partition if a node has more than 2,000 partitions.
 # Targets are admin listeners (admin.listener), not the listeners for Kafka clients.
 global:
   scrape_interval: 15s

@@ -87,18 +87,22 @@ func source() object { return object{"type": "prometheus", "uid": "${datasource}
 
 // dashboard returns the board in Grafana's JSON model, schema version 39 (Grafana 10.4).
 func (b *board) dashboard() object {
-	list := []object{{"name": "datasource", "label": "Data source", "type": "datasource", "query": "prometheus", "refresh": 1, "hide": 0, "includeAll": false, "multi": false}}
+	list := []object{{"name": "datasource", "label": "Data source", "type": "datasource", "query": "prometheus",
+		"refresh": 1, "hide": 0, "includeAll": false, "multi": false}}
 	for _, v := range b.variables {
 		list = append(list, object{
-			"name": v.name, "label": v.title, "type": "query", "datasource": source(), "query": object{"query": v.query, "refId": v.name}, "definition": v.query,
-			"refresh": 2, "sort": 1, "hide": 0, "includeAll": true, "allValue": ".*", "multi": true, "current": object{"text": []string{"All"}, "value": []string{"$__all"}},
+			"name": v.name, "label": v.title, "type": "query", "datasource": source(),
+			"query": object{"query": v.query, "refId": v.name}, "definition": v.query,
+			"refresh": 2, "sort": 1, "hide": 0, "includeAll": true, "allValue": ".*", "multi": true,
+			"current": object{"text": []string{"All"}, "value": []string{"$__all"}},
 		})
 	}
 	var panels []object
 	id, y := 1, 0
 	for _, r := range b.rows {
 		if r.title != "" {
-			panels = append(panels, object{"id": id, "type": "row", "title": r.title, "collapsed": false, "gridPos": object{"h": 1, "w": 24, "x": 0, "y": y}, "panels": []object{}})
+			panels = append(panels, object{"id": id, "type": "row", "title": r.title, "collapsed": false,
+				"gridPos": object{"h": 1, "w": 24, "x": 0, "y": y}, "panels": []object{}})
 			id++
 			y++
 		}
@@ -117,10 +121,13 @@ func (b *board) dashboard() object {
 		y += r.height
 	}
 	return object{
-		"uid": b.uid, "title": b.title, "description": b.about, "tags": []string{"klamm", "kafka"}, "schemaVersion": 39, "version": 1, "editable": true,
-		"graphTooltip": 1, "refresh": "30s", "timezone": "", "time": object{"from": "now-1h", "to": "now"}, "fiscalYearStartMonth": 0, "liveNow": false,
+		"uid": b.uid, "title": b.title, "description": b.about, "tags": []string{"klamm", "kafka"}, "schemaVersion": 39,
+		"version": 1, "editable": true,
+		"graphTooltip": 1, "refresh": "30s", "timezone": "", "time": object{"from": "now-1h", "to": "now"},
+		"fiscalYearStartMonth": 0, "liveNow": false,
 		"annotations": object{"list": []object{}}, "templating": object{"list": list}, "panels": panels,
-		"links": []object{{"type": "dashboards", "title": "Klamm", "tags": []string{"klamm"}, "asDropdown": true, "includeVars": true, "keepTime": true, "targetBlank": false, "icon": "external link", "tooltip": "", "url": ""}},
+		"links": []object{{"type": "dashboards", "title": "Klamm", "tags": []string{"klamm"}, "asDropdown": true,
+			"includeVars": true, "keepTime": true, "targetBlank": false, "icon": "external link", "tooltip": "", "url": ""}},
 	}
 }
 
@@ -130,7 +137,8 @@ func (p *panel) object() object {
 	options := object{}
 	var targets []object
 	for i, q := range p.queries {
-		t := object{"refId": string(rune('A' + i)), "datasource": source(), "expr": q.expr, "legendFormat": q.legend, "editorMode": "code", "range": p.kind == "timeseries", "instant": p.kind != "timeseries"}
+		t := object{"refId": string(rune('A' + i)), "datasource": source(), "expr": q.expr, "legendFormat": q.legend,
+			"editorMode": "code", "range": p.kind == "timeseries", "instant": p.kind != "timeseries"}
 		if p.kind == "table" {
 			t["format"] = "table"
 		}
@@ -147,17 +155,20 @@ func (p *panel) object() object {
 		}
 		defaults["thresholds"] = object{"mode": "absolute", "steps": steps}
 		defaults["color"] = object{"mode": "thresholds"}
-		options = object{"colorMode": "value", "graphMode": "area", "justifyMode": "auto", "textMode": "auto", "orientation": "auto",
+		options = object{"colorMode": "value", "graphMode": "area", "justifyMode": "auto", "textMode": "auto",
+			"orientation":   "auto",
 			"reduceOptions": object{"calcs": []string{"lastNotNull"}, "fields": "", "values": false}}
 	case "timeseries":
 		stacking := object{"mode": "none", "group": "A"}
 		if p.stacked {
 			stacking["mode"] = "normal"
 		}
-		defaults["custom"] = object{"drawStyle": "line", "lineWidth": 1, "fillOpacity": 10, "showPoints": "never", "spanNulls": false, "stacking": stacking}
+		defaults["custom"] = object{"drawStyle": "line", "lineWidth": 1, "fillOpacity": 10, "showPoints": "never",
+			"spanNulls": false, "stacking": stacking}
 		defaults["color"] = object{"mode": "palette-classic"}
 		defaults["min"] = 0
-		options = object{"legend": object{"displayMode": "list", "placement": "bottom", "showLegend": true, "calcs": []string{}}, "tooltip": object{"mode": "multi", "sort": "desc"}}
+		options = object{"legend": object{"displayMode": "list", "placement": "bottom", "showLegend": true,
+			"calcs": []string{}}, "tooltip": object{"mode": "multi", "sort": "desc"}}
 	case "table":
 		defaults["custom"] = object{"align": "auto", "cellOptions": object{"type": "auto"}, "filterable": true}
 		options = object{"showHeader": true, "cellHeight": "sm", "footer": object{"show": false}}
@@ -167,7 +178,8 @@ func (p *panel) object() object {
 		"fieldConfig": object{"defaults": defaults, "overrides": []object{}}, "options": options,
 	}
 	if p.kind == "table" {
-		o["transformations"] = []object{{"id": "organize", "options": object{"excludeByName": object{"Time": true, "job": true, "__name__": true}}}}
+		o["transformations"] = []object{{"id": "organize",
+			"options": object{"excludeByName": object{"Time": true, "job": true, "__name__": true}}}}
 	}
 	return o
 }

@@ -77,7 +77,8 @@ func (c *groupCheck) excuse(jobs owners) {
 	}
 }
 
-// awaitReport returns the brokers' report. Without a Watch, it first waits until they have decided on the groups that they suspect.
+// awaitReport returns the brokers' report. Without a Watch, it first waits until they have decided on the groups that
+// they suspect.
 func (e *explainer) awaitReport(ctx context.Context) (*stuck.Report, error) {
 	report, err := groups.AskStuck(ctx, e.cl)
 	if err != nil || e.watch != nil {
@@ -267,7 +268,8 @@ func (c *groupCheck) deadJobs() health.Report {
 		return nil
 	}
 
-	result := health.Incomplete(health.DeadJobs, strings.Join(details, "; "), "klamm queue describe "+humanize.Quote(named[0].Name))
+	result := health.Incomplete(health.DeadJobs, strings.Join(details, "; "),
+		"klamm queue describe "+humanize.Quote(named[0].Name))
 	if c.DeadJobs.Count > 0 {
 		result.Status = health.StatusWarning
 	}

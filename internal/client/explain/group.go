@@ -90,8 +90,9 @@ func afterTheEnd(g groups.Description) []Cause {
 
 	return []Cause{{
 		State: Waiting,
-		Why: "Its committed offset is after the end of " + humanize.Some(places, 3, "and others") + ". A consumer that starts " +
-			"now follows its auto.offset.reset. One that starts once the log has reached that offset skips the records before it.",
+		Why: "Its committed offset is after the end of " + humanize.Some(places, 3, "and others") + ". " +
+			"A consumer that starts now follows its auto.offset.reset. " +
+			"One that starts once the log has reached that offset skips the records before it.",
 		Try: "klamm group seek " + humanize.Quote(g.Group) + " --help   # moves the offsets",
 	}}
 }
@@ -276,8 +277,8 @@ func groupFine(g groups.Description) string {
 	return fmt.Sprintf("Nothing holds it up: it has %s, and has read everything.", humanize.Count(len(g.Members), "member"))
 }
 
-// transactionCause says what a transactional id waits for. offline are partitions without a leader in which its transaction has no
-// marker yet.
+// transactionCause says what a transactional id waits for. offline are partitions without a leader in which its
+// transaction has no marker yet.
 func transactionCause(d kadm.DescribedTransaction, offline []kadm.PartitionDetail, now time.Time) Cause {
 	id := humanize.Quote(d.TxnID)
 	partitions := 0
@@ -288,17 +289,35 @@ func transactionCause(d kadm.DescribedTransaction, offline []kadm.PartitionDetai
 	timeout := time.Duration(d.TimeoutMillis) * time.Millisecond
 	switch {
 	case d.State == txns.Ongoing && open > timeout+time.Minute:
-		return Cause{State: Stuck, Why: fmt.Sprintf("It has been open for %s, although its timeout is %s. Its coordinator, broker %d, should have aborted it.", humanize.Duration(open), humanize.Duration(timeout), d.Coordinator),
-			Try: "klamm txn abort " + id}
+		return Cause{
+			State: Stuck,
+			Why: fmt.Sprintf("It has been open for %s, although its timeout is %s. "+
+				"Its coordinator, broker %d, should have aborted it.",
+				humanize.Duration(open), humanize.Duration(timeout), d.Coordinator),
+			Try: "klamm txn abort " + id,
+		}
 	case d.State == txns.Ongoing:
-		return Cause{State: Waiting, Why: fmt.Sprintf("Its producer has had it open for %s, with %s. If it does not end it, it is aborted in %s.", humanize.Duration(open), humanize.Count(partitions, "partition"), humanize.Duration(max(timeout-open, 0))),
-			Try: "klamm txn abort " + id + ", if the producer is gone"}
+		return Cause{
+			State: Waiting,
+			Why: fmt.Sprintf("Its producer has had it open for %s, with %s. If it does not end it, it is aborted in %s.",
+				humanize.Duration(open), humanize.Count(partitions, "partition"), humanize.Duration(max(timeout-open, 0))),
+			Try: "klamm txn abort " + id + ", if the producer is gone",
+		}
 	case txns.IsOpen(d.State):
 		what := map[bool]string{true: "committed", false: "aborted"}[d.State == "PrepareCommit"]
 		if len(offline) > 0 {
-			return Cause{State: Stuck, Why: fmt.Sprintf("It is %s, but %s no leader that could note it, so its producer cannot begin another one.", what, haveText(len(offline), "partition")), Try: "see the partitions below"}
+			return Cause{
+				State: Stuck,
+				Why: fmt.Sprintf("It is %s, but %s no leader that could note it, so its producer cannot begin "+
+					"another one.", what, haveText(len(offline), "partition")),
+				Try: "see the partitions below",
+			}
 		}
-		return Cause{State: Waiting, Why: fmt.Sprintf("It is %s, and %s to note it.", what, haveText(partitions, "partition")), Try: "klamm txn describe " + id + " --watch"}
+		return Cause{
+			State: Waiting,
+			Why:   fmt.Sprintf("It is %s, and %s to note it.", what, haveText(partitions, "partition")),
+			Try:   "klamm txn describe " + id + " --watch",
+		}
 	}
 	return Cause{State: Moving, Why: fmt.Sprintf("It has no open transaction (state %s).", d.State)}
 }
@@ -313,7 +332,7 @@ func streamsCauses(g groups.Description, topics kadm.TopicDetails) (list []Cause
 	if len(g.Members) == 0 {
 		return nil
 	}
-	describe := "klamm group describe " + humanize.Quote(g.Group)
+	describe := describeCommand(g)
 	running := map[string]bool{}
 	var idle []string
 	for _, m := range g.Members {
@@ -339,13 +358,26 @@ func streamsCauses(g groups.Description, topics kadm.TopicDetails) (list []Cause
 				differ = differ || most > 0 && n != most
 				most = max(most, n)
 			case slices.ContainsFunc(g.Topology, func(o groups.Subtopology) bool { return slices.Contains(o.Writes, name) }):
-				list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Its internal topic %s does not exist. The broker creates it at the next heartbeat, unless that is refused.", name), Try: "see the application's log for the reason"})
+				list = append(list, Cause{
+					State: Stuck,
+					Why: fmt.Sprintf("Its internal topic %s does not exist. The broker creates it at the next "+
+						"heartbeat, unless that is refused.", name),
+					Try: "see the application's log for the reason",
+				})
 			default:
-				list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("It reads topic %s, which does not exist.", name), Try: "klamm topic create " + humanize.Quote(name)})
+				list = append(list, Cause{
+					State: Stuck,
+					Why:   fmt.Sprintf("It reads topic %s, which does not exist.", name),
+					Try:   "klamm topic create " + humanize.Quote(name),
+				})
 			}
 		}
 		if g.State == "NotReady" && differ {
-			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Topics that are joined need equally many partitions, but %s.", strings.Join(counts, " and ")), Try: "klamm topic add-partitions NAME N"})
+			list = append(list, Cause{
+				State: Stuck,
+				Why:   fmt.Sprintf("Topics that are joined need equally many partitions, but %s.", strings.Join(counts, " and ")),
+				Try:   "klamm topic add-partitions NAME N",
+			})
 		}
 		tasks += most
 		for i := range most {
@@ -357,13 +389,26 @@ func streamsCauses(g groups.Description, topics kadm.TopicDetails) (list []Cause
 	switch {
 	case len(list) > 0:
 	case g.State == "NotReady":
-		list = append(list, Cause{State: Stuck, Why: "It has not begun: some of its internal topics are missing, or do not fit its source topics.", Try: "see the application's log for the topics"})
+		list = append(list, Cause{
+			State: Stuck,
+			Why:   "It has not begun: some of its internal topics are missing, or do not fit its source topics.",
+			Try:   "see the application's log for the topics",
+		})
 	case len(missing) > 0:
-		list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("No member runs %s of its %s, such as %s.", fmt.Sprint(len(missing)), humanize.Count(tasks, "task"), missing[0]),
-			Try: "wait until the rebalance is over: " + describe + " --watch"})
+		list = append(list, Cause{
+			State: Waiting,
+			Why: fmt.Sprintf("No member runs %d of its %s, such as %s.",
+				len(missing), humanize.Count(tasks, "task"), missing[0]),
+			Try: "wait until the rebalance is over: " + describe + " --watch",
+		})
 	case len(idle) > 0 && g.State == "Stable":
-		list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("%d of %s have no task, because the application has only %d: %s.", len(idle), humanize.Count(len(g.Members), "member"), tasks, strings.Join(idle[:min(len(idle), 3)], ", ")),
-			Try: "add partitions, or run fewer threads"})
+		list = append(list, Cause{
+			State: Waiting,
+			Why: fmt.Sprintf("%d of %s have no task, because the application has only %d: %s.",
+				len(idle), humanize.Count(len(g.Members), "member"), tasks, strings.Join(idle[:min(len(idle), 3)], ", ")),
+			Try: "add partitions, or run fewer threads",
+		})
 	}
+
 	return list
 }

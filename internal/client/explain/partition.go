@@ -55,7 +55,11 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 		up[b.NodeID] = e.down[b.NodeID] == ""
 	}
 	names := topics.SetOf(list).Topics()
-	configs := settings.Describe(ctx, e.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names, Keys: []string{"min.insync.replicas"}})
+	configs := settings.Describe(ctx, e.cl, settings.Query{
+		Kind:  kmsg.ConfigResourceTypeTopic,
+		Names: names,
+		Keys:  []string{"min.insync.replicas"},
+	})
 	// A partition without a leader has no offsets. The others are shown all the same.
 	some, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -125,7 +129,8 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 func (p *facts) causes() (list []Cause) {
 	if down := p.down(p.ISR); p.stale && len(down) > 0 {
 		return []Cause{{State: Stuck, Try: p.start(down[0]),
-			Why: "It waits for a controller: " + brokersText(down, "is", "are") + " down, but still listed as in sync, so writes cannot be committed."}}
+			Why: "It waits for a controller: " + brokersText(down, "is", "are") +
+				" down, but still listed as in sync, so writes cannot be committed."}}
 	}
 	if p.Leader < 0 {
 		return []Cause{p.headless()}
@@ -137,7 +142,12 @@ func (p *facts) causes() (list []Cause) {
 		}
 	}
 	if p.minISR > 0 && settings.RefusesAcksAll(p.PartitionDetail, p.minISR) {
-		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Writers with acks=all are refused: %s in sync, and min.insync.replicas is %d. %s", areText(len(p.ISR), "replica"), p.minISR, p.replicas(away)), Try: p.tryBrokers(away)})
+		list = append(list, Cause{
+			State: Stuck,
+			Why: fmt.Sprintf("Writers with acks=all are refused: %s in sync, and min.insync.replicas is %d. %s",
+				areText(len(p.ISR), "replica"), p.minISR, p.replicas(away)),
+			Try: p.tryBrokers(away),
+		})
 	} else if len(away) > 0 {
 		k := Cause{State: Waiting, Why: fmt.Sprintf("It can be written and read, but only %d of %d replicas %s in sync. %s",
 			len(p.ISR), len(p.Replicas), humanize.Pick(len(p.ISR), "is", "are"), p.replicas(away)), Try: p.tryBrokers(away)}
@@ -173,22 +183,29 @@ func (p *facts) headless() Cause {
 	switch {
 	case len(down) == 0 && len(p.ISR) == 0 && len(p.Replicas) == 1:
 		k.Why = "It has no leader: its only replica has lost its data."
-		k.Try = fmt.Sprintf("bring back its old disk; if that is impossible: klamm partition elect %s:%d --unclean, after which the partition starts again empty", p.Topic, p.Partition)
+		k.Try = fmt.Sprintf("bring back its old disk; if that is impossible: klamm partition elect %s:%d --unclean, "+
+			"after which the partition starts again empty", p.Topic, p.Partition)
 	case len(down) == 0 && len(p.ISR) == 0: // a replica leaves the last place only when its broker comes back without its data
-		k.Why = "It has no leader: the only replica that had everything has lost its data, and the others may lack its last records."
-		k.Try = fmt.Sprintf("bring back its old disk; if that is impossible: klamm partition elect %s:%d --unclean, which continues with the records of another replica", p.Topic, p.Partition)
+		k.Why = "It has no leader: the only replica that had everything has lost its data, and the others may lack " +
+			"its last records."
+		k.Try = fmt.Sprintf("bring back its old disk; if that is impossible: klamm partition elect %s:%d --unclean, "+
+			"which continues with the records of another replica", p.Topic, p.Partition)
 	case len(down) == 0:
-		k.Why = "It has no leader, although " + brokersText(p.Replicas, "runs", "run") + ". Their disks may have failed, or the election is under way."
+		k.Why = "It has no leader, although " + brokersText(p.Replicas, "runs", "run") +
+			". Their disks may have failed, or the election is under way."
 		k.Try = "klamm cluster health"
 	case len(p.Replicas) == 1:
 		k.Why = "It has no leader: " + brokersText(down, "is", "") + " down, and has its only replica."
 		k.Try = p.start(down[0]) + "; if its disk is lost, the partition can only start again empty"
 	case len(back) == 0:
-		k.Why = "It has no leader: " + brokersText(down, "is", "are") + " down, and no other replica has everything that was acknowledged."
+		k.Why = "It has no leader: " + brokersText(down, "is", "are") +
+			" down, and no other replica has everything that was acknowledged."
 		k.Try = p.start(down[0])
 	default:
-		k.Why = "It has no leader: " + brokersText(back, "is", "are") + " down, and only there is everything that was acknowledged."
-		k.Try = fmt.Sprintf("%s; if it never comes back: klamm partition elect %s:%d --unclean, which can lose records", p.start(back[0]), p.Topic, p.Partition)
+		k.Why = "It has no leader: " + brokersText(back, "is", "are") +
+			" down, and only there is everything that was acknowledged."
+		k.Try = fmt.Sprintf("%s; if it never comes back: klamm partition elect %s:%d --unclean, which can lose records",
+			p.start(back[0]), p.Topic, p.Partition)
 	}
 	return k
 }
@@ -236,13 +253,15 @@ func (p *facts) tryBrokers(away []int32) string {
 	if down := p.down(away); len(down) > 0 {
 		return fmt.Sprintf("%s; if it never comes back: klamm node drain %d", p.start(down[0]), down[0])
 	}
-	return "klamm partition list --problems --watch; if a replica does not catch up, look for replica_truncation_refused in its broker's log, " +
+	return "klamm partition list --problems --watch; if a replica does not catch up, look for " +
+		"replica_truncation_refused in its broker's log, " +
 		`and see "When a follower refuses to truncate" in docs/operate/clusters.md`
 }
 
 // held says which transaction readers of committed records wait for.
 func (p *facts) held() Cause {
-	wait := fmt.Sprintf("Readers of committed records wait at offset %d, %s before the end", p.stable, humanize.Count(p.end-p.stable, "offset"))
+	wait := fmt.Sprintf("Readers of committed records wait at offset %d, %s before the end", p.stable,
+		humanize.Count(p.end-p.stable, "offset"))
 	if len(p.open) == 0 {
 		return Cause{State: Waiting, Why: wait + ", until the end of a transaction is replicated."}
 	}
@@ -251,14 +270,24 @@ func (p *facts) held() Cause {
 	case txns.Hanging:
 		if o.MaybeCommitted {
 			return Cause{State: Stuck, Try: o.Remedy(),
-				Why: fmt.Sprintf("%s, for a transaction of producer %d that may have been committed and lost its marker.", wait, o.ProducerID)}
+				Why: fmt.Sprintf("%s, for a transaction of producer %d that may have been committed and lost its marker.",
+					wait, o.ProducerID)}
 		}
-		return Cause{State: Stuck, Why: fmt.Sprintf("%s, for a transaction of producer %d that no coordinator knows. It began at offset %d, and nobody will end it.", wait, o.ProducerID, o.Start),
+		return Cause{State: Stuck, Why: fmt.Sprintf("%s, for a transaction of producer %d that no coordinator "+
+			"knows. It began at offset %d, and nobody will end it.", wait, o.ProducerID, o.Start),
 			Try: fmt.Sprintf("klamm txn abort --hanging %s:%d", p.Topic, p.Partition)}
 	case txns.Unknown:
-		return Cause{State: Waiting, Why: fmt.Sprintf("%s, for a transaction of producer %d. Its coordinator does not answer.", wait, o.ProducerID), Try: "klamm cluster health"}
+		return Cause{
+			State: Waiting,
+			Why:   fmt.Sprintf("%s, for a transaction of producer %d. Its coordinator does not answer.", wait, o.ProducerID),
+			Try:   "klamm cluster health",
+		}
 	}
-	k := Cause{State: Waiting, Why: fmt.Sprintf("%s, because transaction %s has been open for %s.", wait, o.TransactionalID, age(o.OpenSeconds)), Try: "klamm txn describe " + humanize.Quote(o.TransactionalID)}
+	k := Cause{
+		State: Waiting,
+		Why:   fmt.Sprintf("%s, because transaction %s has been open for %s.", wait, o.TransactionalID, age(o.OpenSeconds)),
+		Try:   "klamm txn describe " + humanize.Quote(o.TransactionalID),
+	}
 	if o.State == txns.Ongoing {
 		k.Why += fmt.Sprintf(" It is aborted after %s.", humanize.Duration(o.Timeout))
 	}
@@ -277,7 +306,8 @@ func (p *facts) fine() string {
 	if len(p.Replicas) > 1 {
 		n = fmt.Sprintf("all %d replicas are", len(p.Replicas))
 	}
-	return fmt.Sprintf("Nothing holds it up: broker %d leads it, %s in sync, and no transaction is open. It ends at offset %d.", p.Leader, n, p.end)
+	return fmt.Sprintf("Nothing holds it up: broker %d leads it, %s in sync, and no transaction is open. "+
+		"It ends at offset %d.", p.Leader, n, p.end)
 }
 
 // leaderless returns the partitions that have no leader.

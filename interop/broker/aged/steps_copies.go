@@ -70,7 +70,8 @@ func (r *run) mirror(ctx context.Context) error {
 	if err := errors.Join(c.WriteSource(r.production.Site), c.startAll(ctx)); err != nil {
 		return err
 	}
-	if err := c.Do(ctx, patiently(rig.From("migrate.md", "mirror create", mirrorName, "--config", "old.properties"))); err != nil {
+	create := rig.From("migrate.md", "mirror create", mirrorName, "--config", "old.properties")
+	if err := c.Do(ctx, patiently(create)); err != nil {
 		return err
 	}
 	if err := await(ctx, func() error { return r.checkMirrored(ctx, c) }); err != nil {
@@ -99,7 +100,8 @@ func (r *run) checkMirrored(ctx context.Context, c *cluster) error {
 
 	caughtUp := d.Offsets != nil && *d.Offsets == 0
 	if !caughtUp || int64(len(d.Topics)) < r.model.topics() || ready < r.model.groups() {
-		return fmt.Errorf("the mirror is %s (%s), with %d topics, and %d groups that can move", d.State, d.Reason, len(d.Topics), ready)
+		return fmt.Errorf("the mirror is %s (%s), with %d topics, and %d groups that can move", d.State, d.Reason,
+			len(d.Topics), ready)
 	}
 
 	return nil

@@ -78,9 +78,11 @@ type result struct {
 }
 
 func (r *result) String() string {
-	s := fmt.Sprintf("%d acknowledged, 0 lost, 0 duplicated, longest gap %s, in sync after %s", r.acked, spread(r.gaps), spread(r.inSync))
+	s := fmt.Sprintf("%d acknowledged, 0 lost, 0 duplicated, longest gap %s, in sync after %s", r.acked, spread(r.gaps),
+		spread(r.inSync))
 	if r.forgotten > 0 {
-		s = fmt.Sprintf("%d acknowledged, %d lost that were only in page caches, 0 duplicated, longest gap %s, in sync after %s", r.acked, r.forgotten, spread(r.gaps), spread(r.inSync))
+		s = fmt.Sprintf("%d acknowledged, %d lost that were only in page caches, 0 duplicated, longest gap %s, in "+
+			"sync after %s", r.acked, r.forgotten, spread(r.gaps), spread(r.inSync))
 	}
 	if len(r.fresh) > 0 {
 		s += ", fresh client after " + spread(r.fresh)
@@ -108,7 +110,8 @@ func (a attack) run(ctx context.Context, c *cluster, number int) (*result, error
 	durable, cached := fmt.Sprintf("durable-%d", number), fmt.Sprintf("cached-%d", number)
 	topics := []string{durable, cached}
 	if err := c.createTopic(ctx, durable, partitions, map[string]*string{"flush.messages": kadm.StringPtr("1"),
-		"cleanup.policy": kadm.StringPtr("compact"), "segment.ms": kadm.StringPtr("2000"), "min.cleanable.dirty.ratio": kadm.StringPtr("0.1")}); err != nil {
+		"cleanup.policy": kadm.StringPtr("compact"), "segment.ms": kadm.StringPtr("2000"),
+		"min.cleanable.dirty.ratio": kadm.StringPtr("0.1")}); err != nil {
 		return res, fmt.Errorf("create topic: %w", err)
 	}
 	inCache := map[string]*string{}
@@ -259,7 +262,8 @@ func (a attack) check(ctx context.Context, c *cluster, l *load, res *result) err
 			continue
 		}
 		if led.reset > 0 || v.lost+v.duplicated+v.disordered > 0 {
-			return fmt.Errorf("%d acknowledged, %d lost, %d duplicated, %d out of place, %d times a producer's state was lost: %s", v.acked, v.lost, v.duplicated, v.disordered, led.reset, v)
+			return fmt.Errorf("%d acknowledged, %d lost, %d duplicated, %d out of place, %d times a producer's "+
+				"state was lost: %s", v.acked, v.lost, v.duplicated, v.disordered, led.reset, v)
 		}
 		if err := l.group.await(ctx, led.topic, v.ends); err != nil {
 			return err

@@ -33,7 +33,8 @@ type job struct {
 	out, log     io.Writer       // for the lines that pipeline describes, and for everything else
 }
 
-// pipelinesDir has the programs of the other languages. Like the launcher of Apache Kafka, it is found from the repository's root.
+// pipelinesDir has the programs of the other languages. Like the launcher of Apache Kafka, it is found from the
+// repository's root.
 const pipelinesDir = "interop/broker/nemesis/pipelines/"
 
 func runJava(ctx context.Context, j job) error {
@@ -55,7 +56,8 @@ func runLibrdkafka(ctx context.Context, j job) error {
 
 // runProgram runs a pipeline as a process, whose producer stops when its standard input ends.
 func (j job) runProgram(ctx context.Context, program string, args ...string) error {
-	cmd := exec.CommandContext(ctx, program, append(args, strings.Join(j.addrs, ","), j.source, j.sink, strconv.Itoa(partitions))...)
+	cmd := exec.CommandContext(ctx, program,
+		append(args, strings.Join(j.addrs, ","), j.source, j.sink, strconv.Itoa(partitions))...)
 	cmd.Stdout, cmd.Stderr = j.out, j.log
 	input, err := cmd.StdinPipe()
 	if err != nil {
@@ -86,7 +88,8 @@ func (j job) options(more ...kgo.Opt) []kgo.Opt {
 }
 
 func (j job) produce(ctx context.Context) error {
-	cl, err := kgo.NewClient(j.options(kgo.DefaultProduceTopic(j.source), kgo.UnknownTopicRetries(-1), kgo.MaxBufferedRecords(1<<20))...)
+	cl, err := kgo.NewClient(j.options(kgo.DefaultProduceTopic(j.source), kgo.UnknownTopicRetries(-1),
+		kgo.MaxBufferedRecords(1<<20))...)
 	if err != nil {
 		return err
 	}

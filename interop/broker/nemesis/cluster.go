@@ -52,7 +52,15 @@ func newCluster(ctx context.Context, o options, r rights) (*cluster, error) {
 		at := func(offset int) string {
 			return net.JoinHostPort(c.net.address(id), strconv.Itoa(port+offset))
 		}
-		n := &node{id: id, addr: at(0), voter: at(100), admin: at(200), secure: at(50), net: c.net, disk: &disk{path: filepath.Join(o.dir, strconv.Itoa(id))}}
+		n := &node{
+			id:     id,
+			addr:   at(0),
+			voter:  at(100),
+			admin:  at(200),
+			secure: at(50),
+			net:    c.net,
+			disk:   &disk{path: filepath.Join(o.dir, strconv.Itoa(id))},
+		}
 		if r.disk == nil {
 			n.disk.image = n.disk.path + ".img"
 		}
@@ -206,7 +214,8 @@ func (c *cluster) awaitInSync(ctx context.Context, limit time.Duration, topics .
 				}
 				for _, p := range t.Partitions {
 					if p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
-						return fmt.Errorf("node %d: %s-%d has leader %d and the in-sync replicas %v", n.id, *t.Topic, p.Partition, p.Leader, p.ISR)
+						return fmt.Errorf("node %d: %s-%d has leader %d and the in-sync replicas %v", n.id, *t.Topic,
+							p.Partition, p.Leader, p.ISR)
 					}
 				}
 			}
@@ -282,7 +291,8 @@ func (c *cluster) rebalance(ctx context.Context, topics ...string) error {
 	})
 }
 
-// dump saves what the goroutines of all nodes do, for those who look for the cause of a failure. Apache Kafka has nothing of the kind.
+// dump saves what the goroutines of all nodes do, for those who look for the cause of a failure. Apache Kafka has
+// nothing of the kind.
 func (c *cluster) dump(name string) {
 	client := http.Client{Timeout: 5 * time.Second}
 	for _, n := range c.nodes {

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// runCommand runs a shell command with clients of its own on the cluster. While it runs, the faults happen in turn, again and again; the next one waits until
-// all replicas are in sync. It returns how many happened.
+// runCommand runs a shell command with clients of its own on the cluster. While it runs, the faults happen in turn,
+// again and again; the next one waits until all replicas are in sync. It returns how many happened.
 func runCommand(ctx context.Context, c *cluster, command string, plan []attack) (faults int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -24,7 +24,8 @@ func runCommand(ctx context.Context, c *cluster, command string, plan []attack) 
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = 20 * time.Second
-	cmd.Env = append(os.Environ(), "BOOTSTRAP="+strings.Join(c.addrs(), ","), "NODES="+strconv.Itoa(len(c.nodes)), "RF="+strconv.Itoa(min(3, len(c.nodes))))
+	cmd.Env = append(os.Environ(), "BOOTSTRAP="+strings.Join(c.addrs(), ","), "NODES="+strconv.Itoa(len(c.nodes)),
+		"RF="+strconv.Itoa(min(3, len(c.nodes))))
 	if err := cmd.Start(); err != nil {
 		return 0, err
 	}

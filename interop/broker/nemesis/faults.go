@@ -18,7 +18,8 @@ type fault struct {
 	name  string
 	on    role
 	needs func(rights) error // nil if every user may do it
-	// begin does it. end undoes it as far as an operator would, and is called even after an error. The node may have ended on its own then.
+	// begin does it. end undoes it as far as an operator would, and is called even after an error. The node may have
+	// ended on its own then.
 	begin func(ctx context.Context, c *cluster, n *node) error
 	end   func(ctx context.Context, c *cluster, n *node) error
 	hold  time.Duration // how long it lasts at least
@@ -84,11 +85,43 @@ func faults() []fault {
 		{name: "restart-controller", on: controller, begin: restart, end: revive},
 		{name: "rolling-restart", begin: rollingRestart, end: revive, alone: true},
 		{name: "partition", needs: needsNetwork, begin: cut(true, true, 1), end: healNet, hold: 4 * time.Second, fresh: true},
-		{name: "partition-controller", on: controller, needs: needsNetwork, begin: cut(true, true, 1), end: healNet, hold: 4 * time.Second, fresh: true},
-		{name: "deaf", needs: needsNetwork, begin: cut(true, false, 1), end: healNet, hold: 4 * time.Second, fresh: true, short: true},
+		{
+			name:  "partition-controller",
+			on:    controller,
+			needs: needsNetwork,
+			begin: cut(true, true, 1),
+			end:   healNet,
+			hold:  4 * time.Second,
+			fresh: true,
+		},
+		{
+			name:  "deaf",
+			needs: needsNetwork,
+			begin: cut(true, false, 1),
+			end:   healNet,
+			hold:  4 * time.Second,
+			fresh: true,
+			short: true,
+		},
 		{name: "mute", needs: needsNetwork, begin: cut(false, true, 1), end: healNet, hold: 4 * time.Second, fresh: true},
-		{name: "deaf-controller", on: controller, needs: needsNetwork, begin: cut(true, false, 1), end: healNet, hold: 4 * time.Second, fresh: true},
-		{name: "mute-controller", on: controller, needs: needsNetwork, begin: cut(false, true, 1), end: healNet, hold: 4 * time.Second, fresh: true},
+		{
+			name:  "deaf-controller",
+			on:    controller,
+			needs: needsNetwork,
+			begin: cut(true, false, 1),
+			end:   healNet,
+			hold:  4 * time.Second,
+			fresh: true,
+		},
+		{
+			name:  "mute-controller",
+			on:    controller,
+			needs: needsNetwork,
+			begin: cut(false, true, 1),
+			end:   healNet,
+			hold:  4 * time.Second,
+			fresh: true,
+		},
 		{name: "one-link", on: controller, needs: needsNetwork, begin: cutLink, end: healNet, hold: 6 * time.Second},
 		{name: "unplugged", needs: needsNetwork, end: healNet, hold: 4 * time.Second, fresh: true,
 			begin: func(_ context.Context, c *cluster, n *node) error { return c.net.plug(n.id, false) }},
@@ -176,7 +209,8 @@ func giveDescriptors(_ context.Context, _ *cluster, n *node) error {
 	return rig.RestoreDescriptors(n.Pid())
 }
 
-// cutPower takes away the disks' unsynced data, the network and the processes, in this order, so that nobody notices the end of a process.
+// cutPower takes away the disks' unsynced data, the network and the processes, in this order, so that nobody notices
+// the end of a process.
 func cutPower(c *cluster, nodes ...*node) error {
 	var errs []error
 	for _, n := range nodes {

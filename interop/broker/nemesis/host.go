@@ -53,7 +53,8 @@ func command(name string, args ...string) error {
 	return nil
 }
 
-// network is a bridge in our own namespace, with one namespace for each host. Without the rights for it, all hosts share loopback.
+// network is a bridge in our own namespace, with one namespace for each host. Without the rights for it, all hosts
+// share loopback.
 type network struct {
 	bridge string // "" on loopback
 	subnet int    // third byte of the addresses, which begin with 198.18
@@ -111,7 +112,8 @@ func (n *network) add(host int) error {
 		n.inside(host, "ip", "link", "set", "lo", "up"))
 }
 
-// enter is what precedes a command that runs on the host. `ip netns exec` would do too, but its private mount namespace keeps our disks mounted.
+// enter is what precedes a command that runs on the host. `ip netns exec` would do too, but its private mount namespace
+// keeps our disks mounted.
 func (n *network) enter(host int) []string {
 	if n.bridge == "" {
 		return nil
@@ -170,15 +172,16 @@ func (n *network) close() error {
 	return errors.Join(append(errs, command("ip", "link", "del", n.bridge))...)
 }
 
-// disk is an ext4 file system in a file, which can lose power, freeze and fill up without the machine's own disk. Without the rights for it, a disk is only
-// a directory.
+// disk is an ext4 file system in a file, which can lose power, freeze and fill up without the machine's own disk.
+// Without the rights for it, a disk is only a directory.
 type disk struct {
 	image string // "" for a plain directory
 	path  string // where it is mounted
 }
 
-// boots is what precedes a command that runs on the disk's machine. After a power cut, the machine has another boot id: brokers may use it to tell a loss of
-// everything unsynced from the end of a process. The command sees no other disk of ours, or it would keep that mounted.
+// boots is what precedes a command that runs on the disk's machine. After a power cut, the machine has another boot id:
+// brokers may use it to tell a loss of everything unsynced from the end of a process. The command sees no other disk of
+// ours, or it would keep that mounted.
 func (d *disk) boots() []string {
 	if d.image == "" {
 		return nil

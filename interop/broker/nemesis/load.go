@@ -110,8 +110,11 @@ func (l *ledger) acknowledge(producer, partition, seq int, offset int64) {
 	l.last[partition] = now
 }
 
-// startLoad begins to produce and consume. The producers write to log what they met. login has the options of every second client.
-func startLoad(ctx context.Context, addrs []string, login []kgo.Opt, log io.Writer, group string, topics ...string) (*load, error) {
+// startLoad begins to produce and consume. The producers write to log what they met. login has the options of every
+// second client.
+func startLoad(
+	ctx context.Context, addrs []string, login []kgo.Opt, log io.Writer, group string, topics ...string,
+) (*load, error) {
 	if login == nil {
 		login = []kgo.Opt{kgo.SeedBrokers(addrs...)}
 	}
@@ -134,10 +137,14 @@ func startLoad(ctx context.Context, addrs []string, login []kgo.Opt, log io.Writ
 		l.ledgers = append(l.ledgers, led)
 		for p := range producers {
 			client, err := kgo.NewClient(append(slices.Clone(usual[p%2]),
-				kgo.DefaultProduceTopic(t), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0),
-				kgo.MaxBufferedRecords(1<<20), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProduceRequestTimeout(time.Second),
+				kgo.DefaultProduceTopic(t), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+				kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0),
+				kgo.MaxBufferedRecords(1<<20), kgo.ProducerBatchCompression(kgo.NoCompression()),
+				kgo.ProduceRequestTimeout(time.Second),
 				kgo.RecordRetries(1<<30), kgo.UnknownTopicRetries(-1),
-				kgo.WithLogger(kgo.BasicLogger(log, kgo.LogLevelInfo, func() string { return fmt.Sprintf("%s producer %d of %s ", time.Now().UTC().Format(clock), p, t) })),
+				kgo.WithLogger(kgo.BasicLogger(log, kgo.LogLevelInfo, func() string {
+					return fmt.Sprintf("%s producer %d of %s ", time.Now().UTC().Format(clock), p, t)
+				})),
 				kgo.ProducerOnDataLossDetected(func(string, int32) {
 					led.mu.Lock()
 					defer led.mu.Unlock()
@@ -206,7 +213,8 @@ func (l *load) longestGap() (longest time.Duration) {
 	for _, led := range l.ledgers {
 		led.mu.Lock()
 		for p := range partitions {
-			l.note("%s-%d acknowledged nothing for %s until %s", led.topic, p, milliseconds(led.gap[p]), led.gapEnd[p].UTC().Format(clock))
+			l.note("%s-%d acknowledged nothing for %s until %s", led.topic, p, milliseconds(led.gap[p]),
+				led.gapEnd[p].UTC().Format(clock))
 			longest = max(longest, led.gap[p])
 		}
 		led.mu.Unlock()
@@ -253,8 +261,9 @@ func (l *load) close() {
 	l.reading.Wait()
 }
 
-// freshClient returns how long it takes until a client that starts now, or later, gets a record acknowledged by one partition. Old clients may wait for
-// answers from a node that is gone, so only new ones show when the cluster works again.
+// freshClient returns how long it takes until a client that starts now, or later, gets a record acknowledged by one
+// partition. Old clients may wait for answers from a node that is gone, so only new ones show when the cluster works
+// again.
 func (l *load) freshClient(ctx context.Context, topic string, partition int32) (time.Duration, error) {
 	begun := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -266,13 +275,15 @@ func (l *load) freshClient(ctx context.Context, topic string, partition int32) (
 		tries.Go(func() {
 			try, cancelTry := context.WithTimeout(ctx, time.Second)
 			defer cancelTry()
-			client, err := kgo.NewClient(append(dial(l.addrs...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(time.Second))...)
+			client, err := kgo.NewClient(append(dial(l.addrs...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+				kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(time.Second))...)
 			if err != nil {
 				return
 			}
 			defer client.Close()
 			v := value(outsider, int(partition), rand.Int())
-			if client.ProduceSync(try, &kgo.Record{Topic: topic, Partition: partition, Key: keyOf(v), Value: v}).FirstErr() == nil {
+			record := &kgo.Record{Topic: topic, Partition: partition, Key: keyOf(v), Value: v}
+			if client.ProduceSync(try, record).FirstErr() == nil {
 				select {
 				case found <- time.Since(begun):
 				default:
@@ -285,7 +296,8 @@ func (l *load) freshClient(ctx context.Context, topic string, partition int32) (
 			return d, nil
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
-			return 0, fmt.Errorf("no fresh client could write to %s-%d for %v", topic, partition, time.Since(begun).Round(time.Second))
+			return 0, fmt.Errorf("no fresh client could write to %s-%d for %v", topic, partition,
+				time.Since(begun).Round(time.Second))
 		}
 	}
 }
@@ -310,7 +322,8 @@ func newGroup(name string, topics []string) *group {
 
 func (g *group) options() []kgo.Opt {
 	return []kgo.Opt{kgo.ConsumeTopics(g.topics...), kgo.ConsumerGroup(g.name), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.SessionTimeout(6 * time.Second), kgo.HeartbeatInterval(300 * time.Millisecond), kgo.AutoCommitInterval(200 * time.Millisecond),
+		kgo.SessionTimeout(6 * time.Second), kgo.HeartbeatInterval(300 * time.Millisecond),
+		kgo.AutoCommitInterval(200 * time.Millisecond),
 		kgo.FetchMaxWait(500 * time.Millisecond),
 		kgo.BlockRebalanceOnPoll()} // what was polled is booked before another member may go on from there
 }

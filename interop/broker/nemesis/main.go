@@ -1,11 +1,13 @@
 //go:build linux
 
-// Command nemesis runs a cluster of three real processes, Klamm or Apache Kafka, and lets things go wrong: processes die or stop, networks fail, disks fail,
-// the power goes out. Meanwhile idempotent producers write with acks=all to topics with three replicas, and a group reads. Everything that was acknowledged
-// must be there afterwards, once and in order.
+// Command nemesis runs a cluster of three real processes, Klamm or Apache Kafka, and lets things go wrong: processes
+// die or stop, networks fail, disks fail, the power goes out. Meanwhile idempotent producers write with acks=all to
+// topics with three replicas, and a group reads. Everything that was acknowledged must be there afterwards, once and in
+// order.
 //
-// It prints a line `ok FAULT ...`, `FAIL FAULT: why` or `skip FAULT why` for each fault, with the records that were acknowledged, the longest time that a
-// partition acknowledged nothing, and the time until all replicas were in sync again. README.md explains the faults and the figures.
+// It prints a line `ok FAULT ...`, `FAIL FAULT: why` or `skip FAULT why` for each fault, with the records that were
+// acknowledged, the longest time that a partition acknowledged nothing, and the time until all replicas were in sync
+// again. README.md explains the faults and the figures.
 package main
 
 import (
@@ -52,7 +54,8 @@ func main() {
 	var o options
 	flag.StringVar(&o.broker, "broker", "klamm", "klamm or kafka")
 	flag.StringVar(&o.klamm, "klamm", os.Getenv("KLAMM"), "path of the klamm binary")
-	flag.StringVar(&o.next, "next", "", "path of another release's binary: the cluster is upgraded to it and rolled back, before other faults")
+	flag.StringVar(&o.next, "next", "",
+		"path of another release's binary: the cluster is upgraded to it and rolled back, before other faults")
 	flag.StringVar(&o.properties, "properties", "", "file with more properties for each node")
 	flag.StringVar(&o.heap, "heap", "512m", "heap of each Kafka node")
 	flag.StringVar(&o.dir, "dir", "", "where data and logs go, and stay after a failure; empty for a temporary directory")
@@ -64,11 +67,17 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 1, "how often each fault happens")
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().UnixNano()), "seed of the pairs")
 	flag.BoolVar(&o.loopback, "loopback", false, "use no network namespaces and mount no disks, even with the rights to do so")
-	flag.BoolVar(&o.secure, "secure", false, "all nodes and half of the clients log in over TLS, and users get and lose permissions and passwords during each fault; Klamm only")
+	flag.BoolVar(&o.secure, "secure", false,
+		"all nodes and half of the clients log in over TLS, and users get and lose permissions and passwords during "+
+			"each fault; Klamm only")
 	flag.BoolVar(&o.balancer, "balancer", false,
 		"the balancer rebuilds nodes within a second, and drains are among the faults; needs -nodes 4 or more")
-	flag.StringVar(&o.command, "command", "", "instead of our own load, run this shell command, with BOOTSTRAP, NODES and RF set; the faults happen in turn while it runs")
-	flag.StringVar(&o.clients, "clients", "", "instead of our own load, these clients produce, consume and run transactions during the faults: java,librdkafka,franz-go")
+	flag.StringVar(&o.command, "command", "",
+		"instead of our own load, run this shell command, with BOOTSTRAP, NODES and RF set; "+
+			"the faults happen in turn while it runs")
+	flag.StringVar(&o.clients, "clients", "",
+		"instead of our own load, these clients produce, consume and run transactions during the faults: "+
+			"java,librdkafka,franz-go")
 	flag.DurationVar(&o.deadline, "deadline", 2*time.Hour, "time that all may take")
 	flag.Parse()
 	ctx, cancel := context.WithTimeoutCause(ctx, o.deadline, errors.New("the -deadline has passed"))

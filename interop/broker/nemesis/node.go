@@ -149,7 +149,8 @@ func (n *node) properties(o options) []string {
 	listeners := "listeners=PLAINTEXT://" + n.addr + ",CONTROLLER://" + n.voter
 	switch {
 	case o.secure:
-		return slices.Concat(lines, []string{listeners + ",SECURE://" + n.secure, "inter.broker.listener.name=SECURE"}, secured(o.dir))
+		return slices.Concat(lines, []string{listeners + ",SECURE://" + n.secure, "inter.broker.listener.name=SECURE"},
+			secured(o.dir))
 	case n.net.bridge != "": // clients and nodes share a listener only on loopback
 		host, _, _ := net.SplitHostPort(n.addr)
 		return append(lines, listeners+",REPLICATION://"+net.JoinHostPort(host, "9094"), "inter.broker.listener.name=REPLICATION")

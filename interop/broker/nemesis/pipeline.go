@@ -18,9 +18,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A pipeline is one client library at work. An idempotent producer writes the numbers 0, 1, 2 and so on to a source topic, in turn to
-// each partition. A member of a group copies them to the same partitions of a sink topic, in transactions that include its offsets.
-// It aborts every fifth transaction and then repeats it, and starts again after any error.
+// A pipeline is one client library at work. An idempotent producer writes the numbers 0, 1, 2 and so on to a source
+// topic, in turn to each partition. A member of a group copies them to the same partitions of a sink topic, in
+// transactions that include its offsets. It aborts every fifth transaction and then repeats it, and starts again after
+// any error.
 //
 // The client reports in lines: "acked PARTITION OFFSET VALUE" or "refused WHY" for each record, "committed" or "aborted" for each
 // transaction, and "flushed" when its producer has stopped and has all answers.
@@ -156,7 +157,8 @@ func (p *pipeline) counts() (acked, committed int) {
 func (p *pipeline) String() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return fmt.Sprintf("%d acknowledged and copied, %d transactions committed and %d aborted", len(p.acked), p.committed, p.aborted)
+	return fmt.Sprintf("%d acknowledged and copied, %d transactions committed and %d aborted", len(p.acked), p.committed,
+		p.aborted)
 }
 
 // awaitProgress waits until each client has had another record acknowledged and another transaction committed.
@@ -224,7 +226,8 @@ func checkSequence(records [partitions][]*kgo.Record) error {
 // readCommitted reads at least count committed records of a topic, and goes on until no more arrive for two seconds.
 func readCommitted(ctx context.Context, addrs []string, topic string, count int) (records [partitions][]*kgo.Record, err error) {
 	cl, err := kgo.NewClient(append(dial(addrs...),
-		kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+		kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	if err != nil {
 		return records, err
 	}

@@ -34,7 +34,13 @@ func certify(dir string, nodes []*node) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour), IsCA: true, BasicConstraintsValid: true}
+	c := &x509.Certificate{
+		SerialNumber:          big.NewInt(1),
+		NotBefore:             time.Now().Add(-time.Hour),
+		NotAfter:              time.Now().Add(24 * time.Hour),
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+	}
 	for _, n := range nodes {
 		host, _, _ := net.SplitHostPort(n.addr)
 		c.IPAddresses = append(c.IPAddresses, net.ParseIP(host))
@@ -51,7 +57,8 @@ func certify(dir string, nodes []*node) (*tls.Config, error) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(text)
 	both := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}), text...)
-	return &tls.Config{RootCAs: roots}, errors.Join(os.WriteFile(filepath.Join(dir, certificateFile), text, 0o644), os.WriteFile(filepath.Join(dir, keyFile), both, 0o600))
+	return &tls.Config{RootCAs: roots}, errors.Join(os.WriteFile(filepath.Join(dir, certificateFile), text, 0o644),
+		os.WriteFile(filepath.Join(dir, keyFile), both, 0o600))
 }
 
 // secured returns properties with which nodes log in at each other over TLS, and some clients at them.
@@ -59,9 +66,12 @@ func secured(dir string) []string {
 	account := `org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="node";`
 	return []string{
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,CONTROLLER:SASL_SSL",
-		"ssl.keystore.type=PEM", "ssl.keystore.location=" + filepath.Join(dir, keyFile), "ssl.truststore.type=PEM", "ssl.truststore.location=" + filepath.Join(dir, certificateFile),
-		"sasl.enabled.mechanisms=SCRAM-SHA-256", "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256", "sasl.mechanism.controller.protocol=SCRAM-SHA-256",
-		"listener.name.secure.scram-sha-256.sasl.jaas.config=" + account, "listener.name.controller.scram-sha-256.sasl.jaas.config=" + account,
+		"ssl.keystore.type=PEM", "ssl.keystore.location=" + filepath.Join(dir, keyFile), "ssl.truststore.type=PEM",
+		"ssl.truststore.location=" + filepath.Join(dir, certificateFile),
+		"sasl.enabled.mechanisms=SCRAM-SHA-256", "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256",
+		"sasl.mechanism.controller.protocol=SCRAM-SHA-256",
+		"listener.name.secure.scram-sha-256.sasl.jaas.config=" + account,
+		"listener.name.controller.scram-sha-256.sasl.jaas.config=" + account,
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:node;User:ANONYMOUS",
 	}
 }
@@ -76,13 +86,15 @@ func (c *cluster) as(user, password string, nodes ...*node) (opts []kgo.Opt) {
 		addrs = append(addrs, n.secure)
 	}
 	d := tls.Dialer{NetDialer: &net.Dialer{Timeout: time.Second}, Config: c.tls}
-	return []kgo.Opt{kgo.SeedBrokers(addrs...), kgo.Dialer(d.DialContext), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism())}
+	return []kgo.Opt{kgo.SeedBrokers(addrs...), kgo.Dialer(d.DialContext),
+		kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism())}
 }
 
 // setPassword creates a user or changes its password.
 func (c *cluster) setPassword(ctx context.Context, user, password string) error {
 	return retry(ctx, time.Minute, func(ctx context.Context) error {
-		done, err := c.adm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: user, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: password}})
+		done, err := c.adm.AlterUserSCRAMs(ctx, nil,
+			[]kadm.UpsertSCRAM{{User: user, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: password}})
 		return errors.Join(err, done.Error())
 	})
 }
@@ -90,7 +102,8 @@ func (c *cluster) setPassword(ctx context.Context, user, password string) error 
 // grant lets a user use a topic, and revoke ends that.
 func (c *cluster) grant(ctx context.Context, user, topic string) error {
 	return retry(ctx, time.Minute, func(ctx context.Context) error {
-		done, err := c.adm.CreateACLs(ctx, kadm.NewACLs().Topics(topic).Groups(topic).Allow("User:"+user).AllowHosts("*").Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral))
+		acls := kadm.NewACLs().Topics(topic).Groups(topic).Allow("User:" + user).AllowHosts("*").Operations(kadm.OpAll)
+		done, err := c.adm.CreateACLs(ctx, acls.ResourcePatternType(kadm.ACLPatternLiteral))
 		for _, r := range done {
 			err = errors.Join(err, r.Err)
 		}
@@ -100,7 +113,8 @@ func (c *cluster) grant(ctx context.Context, user, topic string) error {
 
 func (c *cluster) revoke(ctx context.Context, user string) error {
 	return retry(ctx, time.Minute, func(ctx context.Context) error {
-		done, err := c.adm.DeleteACLs(ctx, kadm.NewACLs().AnyResource().Allow("User:"+user).AllowHosts().Operations(kadm.OpAny).ResourcePatternType(kadm.ACLPatternAny))
+		acls := kadm.NewACLs().AnyResource().Allow("User:" + user).AllowHosts().Operations(kadm.OpAny)
+		done, err := c.adm.DeleteACLs(ctx, acls.ResourcePatternType(kadm.ACLPatternAny))
 		for _, r := range done {
 			err = errors.Join(err, r.Err)
 		}
@@ -125,7 +139,8 @@ func (c *cluster) employ(ctx context.Context, topic string, round int) (s *staff
 
 // change is what happens to them during the fault.
 func (s *staff) change(ctx context.Context, c *cluster) error {
-	return errors.Join(c.revoke(ctx, s.fired), c.setPassword(ctx, s.moved, "new"), c.setPassword(ctx, s.hired, "old"), c.grant(ctx, s.hired, s.topic))
+	return errors.Join(c.revoke(ctx, s.fired), c.setPassword(ctx, s.moved, "new"), c.setPassword(ctx, s.hired, "old"),
+		c.grant(ctx, s.hired, s.topic))
 }
 
 // check returns an error unless every node knows what was changed.
@@ -134,14 +149,20 @@ func (s *staff) check(ctx context.Context, c *cluster) error {
 		for _, x := range []struct {
 			user, password string
 			want           error
-		}{{s.hired, "old", nil}, {s.fired, "old", kerr.TopicAuthorizationFailed}, {s.moved, "new", nil}, {s.moved, "old", kerr.SaslAuthenticationFailed}} {
+		}{
+			{s.hired, "old", nil},
+			{s.fired, "old", kerr.TopicAuthorizationFailed},
+			{s.moved, "new", nil},
+			{s.moved, "old", kerr.SaslAuthenticationFailed},
+		} {
 			client, err := kgo.NewClient(append(dial(), c.as(x.user, x.password, n)...)...)
 			if err != nil {
 				return err
 			}
 			err = retry(ctx, 30*time.Second, func(ctx context.Context) error {
 				if got := uses(ctx, client, s.topic); !errors.Is(got, x.want) {
-					return fmt.Errorf("node %d answers %s with the %s password: %v, want %v", n.id, x.user, x.password, got, x.want)
+					return fmt.Errorf("node %d answers %s with the %s password: %v, want %v", n.id, x.user, x.password,
+						got, x.want)
 				}
 				return nil
 			})

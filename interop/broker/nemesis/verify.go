@@ -27,11 +27,13 @@ func (v *verdict) note(count *int, n int, format string, args ...any) {
 
 func (v *verdict) String() string { return strings.Join(v.examples, "; ") }
 
-// verify reads the topic from its start and compares it with what was acknowledged. Each record must be there once, at its offset, in its producer's order.
+// verify reads the topic from its start and compares it with what was acknowledged. Each record must be there once, at
+// its offset, in its producer's order.
 func verify(ctx context.Context, addrs []string, l *ledger) (*verdict, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	client, err := kgo.NewClient(append(dial(addrs...), kgo.ConsumeTopics(l.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
+	client, err := kgo.NewClient(append(dial(addrs...), kgo.ConsumeTopics(l.topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	if err != nil {
 		return nil, err
 	}
@@ -73,17 +75,21 @@ func verify(ctx context.Context, addrs []string, l *ledger) (*verdict, error) {
 				continue
 			}
 			if !ok || partition != int(r.Partition) || producer >= producers || seq >= len(seen[producer][partition]) {
-				v.note(&v.disordered, 1, "%s-%d holds a record at offset %d that nobody sent there", l.topic, r.Partition, r.Offset)
+				v.note(&v.disordered, 1, "%s-%d holds a record at offset %d that nobody sent there", l.topic, r.Partition,
+					r.Offset)
 				continue
 			}
 			seen[producer][partition][seq]++
 			switch at := l.offsets[producer][partition][seq]; {
 			case seen[producer][partition][seq] > 1:
-				v.note(&v.duplicated, 1, "%s-%d: record %d of producer %d is there again, at offset %d; acknowledged at %d", l.topic, partition, seq, producer, r.Offset, at)
+				v.note(&v.duplicated, 1, "%s-%d: record %d of producer %d is there again, at offset %d; acknowledged at %d",
+					l.topic, partition, seq, producer, r.Offset, at)
 			case at >= 0 && at != r.Offset:
-				v.note(&v.disordered, 1, "%s-%d: record %d of producer %d is at offset %d, acknowledged was %d", l.topic, partition, seq, producer, r.Offset, at)
+				v.note(&v.disordered, 1, "%s-%d: record %d of producer %d is at offset %d, acknowledged was %d", l.topic,
+					partition, seq, producer, r.Offset, at)
 			case seq < next[producer][partition]:
-				v.note(&v.disordered, 1, "%s-%d: record %d of producer %d comes after record %d", l.topic, partition, seq, producer, next[producer][partition]-1)
+				v.note(&v.disordered, 1, "%s-%d: record %d of producer %d comes after record %d", l.topic, partition, seq,
+					producer, next[producer][partition]-1)
 			}
 			next[producer][partition] = max(next[producer][partition], seq+1)
 		}
@@ -92,7 +98,8 @@ func verify(ctx context.Context, addrs []string, l *ledger) (*verdict, error) {
 		for q := range partitions {
 			for seq, n := range seen[p][q] {
 				if at := l.offsets[p][q][seq]; n == 0 && at >= 0 {
-					v.note(&v.lost, 1, "%s-%d: record %d of producer %d, acknowledged at offset %d, is not there", l.topic, q, seq, p, at)
+					v.note(&v.lost, 1, "%s-%d: record %d of producer %d, acknowledged at offset %d, is not there", l.topic,
+						q, seq, p, at)
 				}
 			}
 		}

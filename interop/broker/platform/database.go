@@ -54,7 +54,8 @@ func (d *database) close() {
 }
 
 func (d *database) connect(ctx context.Context) (*pgx.Conn, error) {
-	return pgx.Connect(ctx, fmt.Sprintf("postgres://%s:%s@127.0.0.1:%d/%[1]s?sslmode=disable", databaseUser, databasePassword, d.port))
+	return pgx.Connect(ctx, fmt.Sprintf("postgres://%s:%s@127.0.0.1:%d/%[1]s?sslmode=disable", databaseUser,
+		databasePassword, d.port))
 }
 
 func (d *database) exec(ctx context.Context, statement string, args ...any) error {

@@ -113,7 +113,8 @@ func namesAll(report health.Report, causes []string) error {
 
 	for _, cause := range causes {
 		if !regexp.MustCompile(cause).MatchString(strings.Join(failed, "\n")) {
-			return fmt.Errorf("no failed check of health matches %q; it says: %w", cause, cmp.Or(rig.Complaints(report), errAllWell))
+			return fmt.Errorf("no failed check of health matches %q; it says: %w", cause,
+				cmp.Or(rig.Complaints(report), errAllWell))
 		}
 	}
 

@@ -123,7 +123,8 @@ func (r *run) promote(ctx context.Context, old *site) error {
 		rig.From("migrate.md", "profile create", mirrorName, "--use=false", "-b", old.Address(1),
 			"-X", "security.protocol=SASL_SSL", "-X", "ssl.ca.location="+old.Authority(), "-X", "sasl.mechanism=SCRAM-SHA-512",
 			"-X", "sasl.username=admin", "-X", "sasl.password=file:"+old.Path(rig.SecureDir, "clients", "password")),
-		rig.From("migrate.md", "cluster compare", "--profile", mirrorName, "--to-profile", rig.SecureDir, "--wait", "--timeout", "2m"),
+		rig.From("migrate.md", "cluster compare", "--profile", mirrorName, "--to-profile", rig.SecureDir, "--wait",
+			"--timeout", "2m"),
 	)
 	if err != nil {
 		return err

@@ -58,7 +58,8 @@ func (r *run) reachLimit(ctx context.Context) error {
 	if err := r.orderOnceEach(ctx, limitDelay); err != nil {
 		return err
 	}
-	if err := r.awaitAnswers(ctx, r.audit(), "web-orders", "database-orders", "merged-orders", "database-totals").err(); err != nil {
+	answers := r.awaitAnswers(ctx, r.audit(), "web-orders", "database-orders", "merged-orders", "database-totals")
+	if err := answers.err(); err != nil {
 		return err
 	}
 
@@ -71,7 +72,8 @@ func (r *run) reachLimit(ctx context.Context) error {
 		err = errors.Join(r.awaitRefusal(ctx, notes), r.awaitAnswers(ctx, r.audit()).err())
 	}
 
-	return errors.Join(err, r.site.Do(ctx, rig.From("teams.md", "team alter", business.Team, "--storage", storageLimit), purge(notes)))
+	return errors.Join(err, r.site.Do(ctx, rig.From("teams.md", "team alter", business.Team, "--storage", storageLimit),
+		purge(notes)))
 }
 
 // awaitRefusal waits until a write to a topic is refused because of the storage limit.

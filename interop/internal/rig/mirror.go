@@ -40,7 +40,8 @@ func (s *Site) WriteSource(old *Site) error {
 		"ssl.truststore.type=PEM",
 		"ssl.truststore.location=" + s.Path(sourcesDir, "ca.pem"),
 		"sasl.mechanism=SCRAM-SHA-512",
-		fmt.Sprintf(`sasl.jaas.config=%s required username="admin" password="${file:%s:password}";`, module, s.Path(sourcesDir, "old")),
+		fmt.Sprintf(`sasl.jaas.config=%s required username="admin" password="${file:%s:password}";`, module,
+			s.Path(sourcesDir, "old")),
 	}
 
 	return errors.Join(
