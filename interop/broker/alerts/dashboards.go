@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // variable matches a variable of a dashboard in a query.
@@ -29,6 +31,10 @@ type panel struct {
 
 // checkDashboards returns an error for each query of the shipped dashboards that has had no number during the whole run.
 func (c *cluster) checkDashboards(ctx context.Context) error {
+	if err := c.exceedQuota(ctx); err != nil {
+		return err
+	}
+
 	dir := c.path("dashboards")
 	if err := c.do(ctx, "generate grafana --dir "+dir); err != nil {
 		return err
@@ -54,6 +60,24 @@ func (c *cluster) checkDashboards(ctx context.Context) error {
 	}
 
 	return problems
+}
+
+// exceedQuota makes a client wait, which no fault does.
+func (c *cluster) exceedQuota(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	if err := c.do(ctx, "quota set --client-id greedy --produce 10KB"); err != nil {
+		return err
+	}
+	cl, err := c.connect(ctx, kgo.ClientID("greedy"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err != nil {
+		return err
+	}
+	repeat(ctx, func() { cl.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: make([]byte, 50_000)}) })
+
+	// The checks look at every fifth second.
+	return c.prometheus.awaitSeries(ctx, "min_over_time(kafka_server_quota_throttle_time[6s] offset 6s) > 0")
 }
 
 func (c *cluster) checkPanel(ctx context.Context, p panel) (problems error) {
