@@ -211,6 +211,13 @@ func TestEachMetricOfTheBoardsAndAlertsExists(t *testing.T) {
 	for name := range notAlways() {
 		names[name] = nil
 	}
+
+	// A bare node runs no service. The suite alerts waits for a value of each of these.
+	for _, name := range []string{"service_healthy", "mirror_problems", "job_state", "job_group", "job_dropped_records_total",
+		"job_row_errors", "job_lag_seconds"} {
+		names["klamm_"+name] = nil
+	}
+
 	queries := make(map[string][]string)
 	for file, content := range generate.Grafana() {
 		queries[file] = expressions(t, content)
@@ -267,7 +274,7 @@ func expressions(t *testing.T, board []byte) (list []string) {
 
 // What stands in a query beside names of metrics: texts, matchers, ranges, lists of labels, calls and operators.
 var (
-	beside = regexp.MustCompile(`"[^"]*"|\{[^}]*\}|\[[^\]]*\]|\b(by|without|on|ignoring|group_left|group_right)\s*\([^)]*\)|\b[a-z_0-9]+\s*\(|\b(sum|min|max|avg|count|and|or|unless|bool|offset)\b`)
+	beside = regexp.MustCompile(`"[^"]*"|\{[^}]*\}|\[[^\]]*\]|\b(by|without|on|ignoring|group_left|group_right)\s*\([^)]*\)|\b[a-z_0-9]+\s*\(|\b(sum|min|max|avg|count|and|or|unless|bool|offset \w+)\b`)
 	labels = regexp.MustCompile(`,\s*[a-z_]+\s*\)$`) // the label of label_values
 	name   = regexp.MustCompile(`\b[a-zA-Z_:][a-zA-Z0-9_:]*\b`)
 )

@@ -23,6 +23,9 @@ type fault struct {
 	cause func(*cluster, context.Context) (remedy, error)
 	// gentle is set if all nodes keep working. Such faults happen at the same time, because some take minutes to be noticed.
 	gentle bool
+	// slowsScrapes is set if the nodes that keep running need longer for a scrape than the suite's short timeout. They wait for
+	// coordinators and leaders that cannot answer.
+	slowsScrapes bool
 }
 
 var faults = []fault{
@@ -72,9 +75,9 @@ var faults = []fault{
 		name: "killed-node", cause: (*cluster).killNode,
 		alerts: []string{"KlammBrokerDown", "KlammUnderReplicated", "KlammUnderMinISR", "KlammOfflinePartitions"},
 	},
-	{name: "lost-quorum", cause: (*cluster).loseQuorum, alerts: []string{"KlammNoActiveController"}},
+	{name: "lost-quorum", slowsScrapes: true, cause: (*cluster).loseQuorum, alerts: []string{"KlammNoActiveController"}},
 	{name: "lost-cluster", cause: (*cluster).loseCluster, alerts: []string{"KlammServiceUnhealthy"}},
-	{name: "stalled-quorum", cause: (*cluster).stallQuorum, alerts: []string{"KlammMetadataStalled"}},
+	{name: "stalled-quorum", slowsScrapes: true, cause: (*cluster).stallQuorum, alerts: []string{"KlammMetadataStalled"}},
 	{name: "crash-loop", cause: (*cluster).crashRepeatedly, alerts: []string{"KlammRestarts"}},
 }
 
@@ -87,6 +90,12 @@ func (c *cluster) try(ctx context.Context, f fault) error {
 	during, end := context.WithCancel(ctx)
 	defer end()
 
+	if f.slowsScrapes {
+		if err := c.prometheus.reconfigure(withTimes(c.prometheus.config, patientScrapes)); err != nil {
+			return err
+		}
+	}
+
 	mend, err := f.cause(c, during)
 	if err != nil {
 		return fmt.Errorf("cause the fault: %w", err)
@@ -94,6 +103,9 @@ func (c *cluster) try(ctx context.Context, f fault) error {
 	fired := c.awaitAlerts(ctx, f.alerts)
 
 	end()
+	if f.slowsScrapes {
+		fired = errors.Join(fired, c.prometheus.reconfigure(c.prometheus.config))
+	}
 	if err := errors.Join(fired, mend(ctx)); err != nil {
 		return err
 	}

@@ -29,6 +29,12 @@ const (
 	shortWaits   = "short"
 )
 
+// The intervals and timeouts of scrapes. A short window must hold two of them.
+const (
+	quickScrapes   = "2s"
+	patientScrapes = "7s"
+)
+
 // window matches the range of a range vector.
 var window = regexp.MustCompile(`\[\d+[mh]\]`)
 
@@ -61,7 +67,7 @@ type rule struct {
 
 // start starts the server with a generated configuration and generated rules.
 func (p *prometheus) start(config, rules string) error {
-	p.config = regexp.MustCompile(`(_interval|_timeout): \d+s`).ReplaceAllString(config, "$1: 2s")
+	p.config = withTimes(config, quickScrapes)
 	if err := errors.Join(p.writeRules(rules), p.write("prometheus.yml", p.config)); err != nil {
 		return err
 	}
@@ -75,6 +81,11 @@ func (p *prometheus) start(config, rules string) error {
 		"--query.lookback-delta=15s", // the series of a job that is removed end only after this
 	}
 	return p.Start()
+}
+
+// withTimes replaces all intervals and timeouts of a configuration.
+func withTimes(config, duration string) string {
+	return regexp.MustCompile(`(_interval|_timeout): \d+s`).ReplaceAllString(config, "$1: "+duration)
 }
 
 // writeRules writes each rule as it is shipped, and again with short waits. The conditions and thresholds stay.
