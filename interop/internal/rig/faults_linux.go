@@ -6,11 +6,15 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/klamm/klamm/internal/testing/launcher"
 )
+
+// detachTimeout limits how long strace may take to let go of a process.
+const detachTimeout = 5 * time.Second
 
 // OpenDescriptors returns how many file descriptors a process has.
 func OpenDescriptors(pid int) (int, error) {
@@ -60,5 +64,13 @@ func Inject(ctx context.Context, pid int, fault, log string) (stop func(), err e
 		return nil, fmt.Errorf("strace did not attach to process %d: %w", pid, err)
 	}
 
-	return tracer.Stop, nil // strace detaches, and the process goes on
+	return func() {
+		// strace then detaches, and the process goes on. It waits forever for one that has exited during a delayed call.
+		_ = tracer.Signal(os.Interrupt) // Kill follows anyway
+		select {
+		case <-tracer.Done():
+		case <-time.After(detachTimeout):
+		}
+		tracer.Kill()
+	}, nil
 }
