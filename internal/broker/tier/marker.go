@@ -97,7 +97,9 @@ func (m *marker) run(ctx context.Context) {
 
 // renew writes a mark, compares the stores, and deletes this broker's old marks.
 func (m *marker) renew(ctx context.Context) error {
-	cfg, store, image := &m.engine.cfg, m.engine.store, m.engine.view.Load().image
+	cfg := &m.engine.cfg
+	store := m.engine.store
+	image := m.engine.view.Load().image
 	mark := tiering.Mark{
 		Cluster:  m.engine.clusterID(),
 		Broker:   cfg.NodeID,

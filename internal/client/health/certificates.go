@@ -43,7 +43,8 @@ func judgeCertificates(brokers []int32, certificates []*x509.Certificate, now ti
 	if c.NotAfter.Before(now) {
 		verb = "expired"
 	}
-	detail := fmt.Sprintf("the certificate %s of broker %d %s on %s", c.Subject, brokers[first], verb, c.NotAfter.UTC().Format("2006-01-02 15:04 UTC"))
+	detail := fmt.Sprintf("the certificate %s of broker %d %s on %s",
+		c.Subject, brokers[first], verb, c.NotAfter.UTC().Format("2006-01-02 15:04 UTC"))
 	if count > 1 {
 		detail += fmt.Sprintf("; %s in all need a new one", humanize.Count(count, "broker"))
 	}

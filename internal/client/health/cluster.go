@@ -125,7 +125,8 @@ func (s *Cluster) findController(ctx context.Context, cl *client.Client) {
 		s.quorum, s.Controller = q, q.leader
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		s.quorum.refusal = err
-	case errors.Is(err, kerr.UnsupportedVersion), strings.Contains(err.Error(), "too old"): // the client library has no name for this error
+	case errors.Is(err, kerr.UnsupportedVersion):
+	case strings.Contains(err.Error(), "too old"): // the client library has no name for this error
 	default: // the brokers answer, but no controller does
 		s.quorum, s.Controller = Quorum{lost: true}, -1
 	}

@@ -40,7 +40,8 @@ func TestTheMostSaturatedDisksAreListedFirst(t *testing.T) {
 		dirs = append(dirs, saturatedDir{Dir: dir, broker: id})
 	}
 
-	const want = "the disks of 12 log directories limit producers\n/data on broker 11 was saturated for 91% of the last minute, " +
+	const want = "the disks of 12 log directories limit producers\n" +
+		"/data on broker 11 was saturated for 91% of the last minute, " +
 		"at 55 MB/s of records; 100% of the bytes were written twice\n"
 	if got := judgeDiskLoad(dirs)[0].Detail; !strings.HasPrefix(got, want) || !strings.HasSuffix(got, "\nand 2 more") {
 		t.Error(got)

@@ -181,7 +181,7 @@ func (s *Service) Health(ctx context.Context) *service.Problem {
 	}
 }
 
-// Report returns the connectors of which the worker has a part.
+// Report returns the connectors that have a part on this worker.
 func (s *Service) Report() (report reports.Report, used bool) { return s.Herder.Report() }
 
 // Run serves and runs connectors until ctx ends, and then stops them.

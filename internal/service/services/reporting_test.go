@@ -42,7 +42,8 @@ func TestAMonitorPublishesOnlyWhileItsServiceIsUsed(t *testing.T) {
 
 		var used atomic.Bool
 		var problem atomic.Pointer[service.Problem]
-		monitor := service.NewMonitor(func(context.Context) *service.Problem { return problem.Load() }, slog.New(slog.DiscardHandler))
+		check := func(context.Context) *service.Problem { return problem.Load() }
+		monitor := service.NewMonitor(check, slog.New(slog.DiscardHandler))
 		describe := func() (reports.Report, bool) { return reports.Report{}, used.Load() }
 
 		ctx, stop := context.WithCancel(t.Context())
@@ -170,7 +171,9 @@ func TestHealthKnowsTheJobsOfServicesThatRunAloneWithoutTheirRecords(t *testing.
 		t.Fatalf("%+v, %v", jobs, err)
 	}
 
-	sink, query, view := jobs[0], jobs[1], jobs[2]
+	sink := jobs[0]
+	query := jobs[1]
+	view := jobs[2]
 	if !sink.ReadsTopic("in") || !sink.OwnsGroup("connect-copy") || sink.Dropped != 1 {
 		t.Errorf("the sink is %+v", sink)
 	}
@@ -184,7 +187,8 @@ func TestHealthKnowsTheJobsOfServicesThatRunAloneWithoutTheirRecords(t *testing.
 
 func TestASchedulerReportsItsDelayTopicsAndWithdrawsWithTheLast(t *testing.T) {
 	s := startSite(t)
-	if _, err := s.cl.Admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"klamm.delay.target": new("in")}, "later"); err != nil {
+	configs := map[string]*string{"klamm.delay.target": new("in")}
+	if _, err := s.cl.Admin.CreateTopic(t.Context(), 1, 1, configs, "later"); err != nil {
 		t.Fatal(err)
 	}
 	start(t, Named(Scheduler), s.client)
