@@ -37,3 +37,9 @@ func (a *App) Environment() (e Environment, err error) {
 	}
 	return e, nil
 }
+
+// SQLServer returns the URL of the cluster's SQL server as Environment knows it, or "".
+func (a *App) SQLServer() string {
+	known, _ := a.Environment() // connecting to the cluster reports the same error
+	return known.SQL
+}

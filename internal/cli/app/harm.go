@@ -104,3 +104,17 @@ func (h *Harm) AskByName(a *App, name, deed string) error {
 	}
 	return err
 }
+
+// ConfirmChange asks at a terminal whether to change something, such as "topic orders", after a warning. A script is not asked,
+// because it ran without a confirmation before the warning existed.
+func (a *App) ConfirmChange(what string) error {
+	if !a.Interactive() {
+		return nil
+	}
+
+	fmt.Fprintf(a.Err, "Change %s? [y/N] ", text.Visible(what))
+	if answer := strings.ToLower(a.ReadAnswer()); answer == "y" || answer == "yes" {
+		return nil
+	}
+	return &failure.Error{Code: failure.CodeRefused, What: "nothing was changed", Why: "you did not confirm the change"}
+}

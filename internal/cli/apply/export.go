@@ -60,6 +60,7 @@ Secrets appear as [hidden]. If a part cannot be read, the file says so, and the 
 // knownServices assumes no default ports, where the services of another cluster may listen.
 func knownServices(a *app.App, c *cobra.Command) (cluster converge.Cluster, err error) {
 	known, err := a.Environment()
+	cluster.SQLServer = known.SQL
 	if err == nil && known.Registry != nil {
 		cluster.Registry, err = a.Registry(c)
 	}

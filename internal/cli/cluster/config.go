@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/nodes"
 	"github.com/klamm/klamm/internal/client/settings"
 )
@@ -32,13 +32,22 @@ func brokerText(id *int32) string { return humanize.Or(id, "all", humanize.Numbe
 func config(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "config [KEY...]", Short: "Show or change the configuration of brokers",
-		Example: "  klamm cluster config                         # settings that differ from the default\n  klamm cluster config --all --broker 1\n  klamm cluster config log.retention.ms -o wide\n  klamm cluster config --set log.retention.ms=86400000   # on all brokers\n  klamm cluster config --broker 1 --unset log.cleaner.threads",
+		Long: `Shows or changes the configuration of brokers.
+
+If a change can delete records of the topics that inherit it, the command warns. On a terminal it then asks for
+confirmation, and in a script it continues.`,
+		Example: `  klamm cluster config                         # settings that differ from the default
+  klamm cluster config --all --broker 1
+  klamm cluster config log.retention.ms -o wide
+  klamm cluster config --set log.retention.ms=86400000   # on all brokers
+  klamm cluster config --broker 1 --unset log.cleaner.threads`,
 	}
 	form := app.OutputFlag(c)
 	all := c.Flags().Bool("all", false, "include settings that have their default value")
 	broker := c.Flags().Int32("broker", -1, "id of a single broker (default: all brokers)")
 	flags := app.AddConfigFlags(c, a.CompleteBrokerSettings(), a.CompleteBrokerConfigs())
 	dry := app.DryRunFlag(c)
+	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation")
 	c.ValidArgsFunction = a.CompleteBrokerConfigs()
 	_ = c.RegisterFlagCompletionFunc("broker", a.CompleteNodes())
 	c.RunE = func(c *cobra.Command, keys []string) error {
@@ -71,7 +80,8 @@ func config(a *app.App) *cobra.Command {
 				only = broker
 			}
 			if len(changes) > 0 {
-				return change(ctx, a, form, cl, got, ids, only, changes, *dry)
+				job := configChange{changes: changes, only: only, dry: *dry, confirmed: *yes}
+				return job.run(ctx, a, form, cl, got, ids)
 			}
 			return show(a, form, got, ids, only, keys, *all)
 		})
@@ -132,35 +142,61 @@ func show(a *app.App, form *app.Form, got map[string]*settings.Resource, ids []i
 	}, fails, "all keys have their default values; --all shows them")
 }
 
-// change changes the configuration of all brokers or of one.
-func change(ctx context.Context, a *app.App, form *app.Form, cl *client.Client, got map[string]*settings.Resource, ids []int32, only *int32, changes []settings.Change, dry bool) error {
-	name, layer, whose := "", kmsg.ConfigSourceDynamicDefaultBrokerConfig, "all brokers"
-	if only != nil {
-		name, layer, whose = strconv.Itoa(int(*only)), kmsg.ConfigSourceDynamicBrokerConfig, fmt.Sprintf("broker %d", *only)
+// configChange is a change of the configuration of all brokers or of one.
+type configChange struct {
+	changes   []settings.Change
+	only      *int32 // nil for all brokers
+	dry       bool
+	confirmed bool
+}
+
+// run makes the change. got has the present configuration of the brokers with the given ids.
+func (j configChange) run(
+	ctx context.Context, a *app.App, form *app.Form, cl *client.Client, got map[string]*settings.Resource, ids []int32,
+) error {
+	name := ""
+	layer := kmsg.ConfigSourceDynamicDefaultBrokerConfig
+	whose := "all brokers"
+	if j.only != nil {
+		name = strconv.Itoa(int(*j.only))
+		layer = kmsg.ConfigSourceDynamicBrokerConfig
+		whose = "broker " + name
 	}
+
 	of := got[strconv.Itoa(int(ids[0]))]
 	if f := of.Failure("could not read the configuration of broker %d", ids[0]); f != nil {
 		return f
 	}
-	plan, fails := of.Plan("broker", layer, changes)
+	plan, fails := of.Plan("broker", layer, j.changes)
 	if len(fails) > 0 {
 		return app.Partly(a, 0, fails)
 	}
-	for _, o := range settings.Alter(ctx, cl, kmsg.ConfigResourceTypeBroker, []string{name}, changes, dry) {
+
+	warnings := impact.Defaults{Layer: layer, Broker: j.only, Config: of, Steps: plan}.Warnings(ctx, cl, a.SQLServer())
+	a.Warn(warnings...)
+	if len(warnings) > 0 && !j.confirmed && !j.dry {
+		if err := a.ConfirmChange(whose); err != nil {
+			return err
+		}
+	}
+
+	for _, o := range settings.Alter(ctx, cl, kmsg.ConfigResourceTypeBroker, []string{name}, j.changes, j.dry) {
 		if f := o.Failure("could not change the configuration of %s", whose); f != nil {
 			return f
 		}
 	}
 	steps := make([]step, len(plan))
-	verb := app.Verb(dry, "changed", "would change")
+	verb := app.Verb(j.dry, "changed", "would change")
 	for i, s := range plan {
-		steps[i] = step{only, s}
+		steps[i] = step{j.only, s}
 		if form.Human() {
 			a.Say("%s %s: %s", verb, whose, s)
 		}
 		for _, id := range ids {
-			if row, ok := got[strconv.Itoa(int(id))].Row(s.Key); only == nil && ok && row.From() == kmsg.ConfigSourceDynamicBrokerConfig {
-				a.Say("note: broker %d keeps its own value; to remove it: klamm cluster config --broker %d --unset %s", id, id, s.Key)
+			row, ok := got[strconv.Itoa(int(id))].Row(s.Key)
+			if j.only == nil && ok && row.From() == kmsg.ConfigSourceDynamicBrokerConfig {
+				a.Say("note: broker %d keeps its own value; to remove it: klamm cluster config --broker %d --unset %s",
+					id, id, s.Key)
 			}
 		}
 	}

@@ -29,10 +29,15 @@ func healthCommand(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "health", Short: "Check the health of the cluster", Args: app.Exactly(),
 		Long: "Check the health of the cluster, its services, connectors and queries, and look for stuck groups. " +
-			"The exit\ncode is 6 if a check fails. A warning does not fail, and neither does a check that is unknown because\nof a timeout or a missing right.\n\n" +
-			"With --wait, the command ends when the cluster is healthy: all nodes serve clients, all voters vote\nand all replicas are in sync. In a rolling restart, the next node may stop then.\n" +
+			"The exit\ncode is 6 if a check fails. A warning does not fail, and neither does a check that is unknown because\n" +
+			"of a timeout or a missing right.\n\n" +
+			"With --wait, the command ends when the cluster is healthy: all nodes serve clients, all voters vote\n" +
+			"and all replicas are in sync. In a rolling restart, the next node may stop then.\n" +
 			"It does not wait for services, connectors, queries or the balancer.",
-		Example: "  klamm cluster health\n  klamm cluster health --wait --timeout 5m              # then the next node may stop\n  klamm cluster health --exit-when ready --timeout 1m   # the same\n  klamm cluster health --watch",
+		Example: `  klamm cluster health
+  klamm cluster health --wait --timeout 5m              # then the next node may stop
+  klamm cluster health --exit-when ready --timeout 1m   # the same
+  klamm cluster health --watch`,
 	}
 	form := app.OutputFlag(c)
 	when := c.Flags().String("exit-when", "", "wait for a state, at most for --timeout: ready")
@@ -139,7 +144,7 @@ func sum(a *app.App, checks health.Report) {
 	}
 
 	if i := slices.IndexFunc(checks, func(k health.Result) bool { return k.Status == health.StatusWarning }); i >= 0 {
-		a.Say("healthy, with a warning: %s; try: %s", checks[i].Headline(), checks[i].Try)
+		a.Say("healthy, with a warning: %s; try: %s", text.Visible(checks[i].Headline()), text.Visible(checks[i].Try))
 	}
 	if len(unknown) > 0 {
 		a.Say("no check has failed, but %s %s unknown", humanize.List(unknown), humanize.Pick(len(unknown), "is", "are"))

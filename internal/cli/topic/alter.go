@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -36,7 +35,10 @@ func alter(a *app.App) *cobra.Command {
 
 If a change can delete records, or concerns a view, a query or a connector, the command warns. On a terminal it
 then asks for confirmation, and in a script it continues.`,
-		Example: "  klamm topic alter orders --set retention.ms=30d --unset segment.ms\n  klamm topic alter orders --append cleanup.policy=compact\n  klamm topic alter orders payments -p 12\n  klamm topic alter 'shop-*' --set compression.type=zstd --dry-run",
+		Example: `  klamm topic alter orders --set retention.ms=30d --unset segment.ms
+  klamm topic alter orders --append cleanup.policy=compact
+  klamm topic alter orders payments -p 12
+  klamm topic alter 'shop-*' --set compression.type=zstd --dry-run`,
 	}
 	form := app.OutputFlag(c)
 	flags := app.AddConfigFlags(c, a.CompleteTopicConfigs(false), a.CompleteTopicConfigs(true))
@@ -61,8 +63,8 @@ then asks for confirmation, and in a script it continues.`,
 			fails = append(fails, more...)
 
 			risky := job.warn(ctx, a, cl, able)
-			if len(risky) > 0 && a.Interactive() && !*yes && !*dry {
-				if err := confirmChange(a, risky); err != nil {
+			if len(risky) > 0 && !*yes && !*dry {
+				if err := a.ConfirmChange(humanize.Pick(len(risky), "topic ", "topics ") + humanize.List(risky)); err != nil {
 					return err
 				}
 			}
@@ -148,22 +150,20 @@ func (j alteration) warn(ctx context.Context, a *app.App, cl *client.Client, abl
 	}
 
 	changes := client.Map(able, func(t plannedTopic) impact.Change { return t.change })
-	for _, i := range impact.Of(ctx, cl, impact.FindJobs(ctx, cl), changes) {
+	jobs := impact.FindJobs(ctx, cl, a.SQLServer())
+	concernsJobs := false
+	for n, i := range impact.Of(ctx, cl, jobs, changes) {
+		concernsJobs = concernsJobs || i.Loss != "" || changes[n].Grows
 		if warnings := i.Warnings(); len(warnings) > 0 {
 			a.Warn(warnings...)
 			risky = append(risky, i.Topic)
 		}
 	}
-	return risky
-}
 
-// confirmChange asks the person at the terminal.
-func confirmChange(a *app.App, risky []string) error {
-	fmt.Fprintf(a.Err, "Change %s%s? [y/N] ", humanize.Pick(len(risky), "topic ", "topics "), humanize.List(risky))
-	if answer := strings.ToLower(a.ReadAnswer()); answer == "y" || answer == "yes" {
-		return nil
+	if concernsJobs {
+		a.Warn(jobs.Notes()...)
 	}
-	return &failure.Error{Code: failure.CodeRefused, What: "nothing was changed", Why: "you did not confirm the change"}
+	return risky
 }
 
 // run changes the topics. For each topic, either all configuration changes are made or none. It returns the changes, the

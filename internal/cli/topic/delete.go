@@ -22,7 +22,11 @@ import (
 func remove(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete NAME...", Short: "Delete topics and all their records", Args: app.AtLeast("NAME"),
-		Example: "  klamm topic delete orders                    # asks for confirmation\n  klamm topic delete orders --confirm orders   # in scripts\n  klamm topic delete orders payments -y\n  klamm topic delete 'tmp-*' --dry-run         # list what a pattern matches\n  klamm topic delete orders --now                # free the space at once",
+		Example: `  klamm topic delete orders                    # asks for confirmation
+  klamm topic delete orders --confirm orders   # in scripts
+  klamm topic delete orders payments -y
+  klamm topic delete 'tmp-*' --dry-run         # list what a pattern matches
+  klamm topic delete orders --now                # free the space at once`,
 		Long: `Deletes topics and all their records.
 
 Klamm keeps a deleted topic for a day (klamm.delete.retention.ms), or until the disk gets full, and "klamm topic restore" brings it
@@ -123,15 +127,12 @@ func warnOfJobs(ctx context.Context, a *app.App, cl *client.Client, doomed []kad
 		return
 	}
 
-	jobs := impact.FindJobs(ctx, cl)
+	jobs := impact.FindJobs(ctx, cl, a.SQLServer())
 	changes := client.Map(doomed, func(t kadm.TopicDetail) impact.Change { return impact.Change{Topic: t.Topic, Deletes: true} })
 	for _, i := range impact.Of(ctx, cl, jobs, changes) {
 		a.Warn(i.JobWarnings()...)
 	}
-
-	if note := jobs.Note(); note != "" {
-		a.Say("note: %s", note)
-	}
+	a.Warn(jobs.Notes()...)
 }
 
 // confirmAll puts all topics into the advice of a refusal, so that the next attempt succeeds. If there are very many, the

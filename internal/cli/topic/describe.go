@@ -22,7 +22,10 @@ import (
 func describe(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "describe NAME...", Short: "Show the health and details of topics", Args: app.AtLeast("NAME"),
-		Example: "  klamm topic describe orders\n  klamm topic describe orders --watch\n  klamm topic describe orders --rate 5s      # measure records/s and bytes/s for 5 seconds\n  klamm topic describe 'shop-*' -o json",
+		Example: `  klamm topic describe orders
+  klamm topic describe orders --watch
+  klamm topic describe orders --rate 5s      # measure records/s and bytes/s for 5 seconds
+  klamm topic describe 'shop-*' -o json`,
 	}
 	form := app.OutputFlag(c)
 	noGroups := c.Flags().Bool("no-groups", false, "leave out the consumer groups")
@@ -33,7 +36,7 @@ func describe(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		pages := impact.WithJobs(ctx, cl, topics.Describe(ctx, cl, details, a.Time(), *rate, !*noGroups))
+		pages := impact.WithJobs(ctx, cl, a.SQLServer(), topics.Describe(ctx, cl, details, a.Time(), *rate, !*noGroups))
 		return cmp.Or(app.PrintPages(a, form, asked(args), app.List[impact.Topic]{
 			Items: pages,
 			Columns: []app.Column[impact.Topic]{
@@ -91,7 +94,9 @@ func printPage(p impact.Topic, w io.Writer, now time.Time, wide bool) {
 	}
 	if len(p.Jobs) > 0 {
 		fmt.Fprintln(w)
-		_ = app.PrintTable(w, wide, p.Jobs, []app.Column[impact.Use]{{Name: "job", JSON: "title"}, {Name: "role"}, {Name: "state"}})
+		_ = app.PrintTable(w, wide, p.Jobs, []app.Column[impact.Use]{
+			{Name: "job", JSON: "title"}, {Name: "role"}, {Name: "state"},
+		})
 	}
 	if len(p.Groups) > 0 {
 		fmt.Fprintln(w)

@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
@@ -33,6 +31,7 @@ type connectorSurvey struct {
 	unrun   []string              // connectors that no worker runs
 	topic   string                // has the first of those
 	dropped map[string]int64      // the bad records that each has skipped
+	lag     int64                 // of the sinks that run
 	unknown *gap
 }
 
@@ -40,23 +39,38 @@ type connectorSurvey struct {
 // that no report has, and to the config topics that no worker has.
 func (s *Cluster) findConnectors(ctx context.Context, cl *client.Client, found *serviceSurvey) *connectorSurvey {
 	c := &connectorSurvey{url: found.named.Connect, jobs: map[string][]jobState{}, dropped: map[string]int64{}}
-	answered := c.url != "" && c.askWorker(ctx, cl)
+	answered := false
+	if c.url != "" {
+		err := c.askWorker(ctx, cl)
+		answered = err == nil
+		if err != nil && !found.speaksFor("connect", c.url) {
+			c.unknown = &gap{what: "the worker does not list them: " + ErrorText(err)}
+		}
+	}
 
 	c.unknown = cmp.Or(c.unknown, found.gap(reports.Connector))
 	for _, job := range found.jobs(reports.Connector) {
 		c.addReport(job)
 	}
+	c.lag = found.groups.lagOf(ctx, cl, found.jobs(reports.Connector))
 
 	for _, g := range found.groups.workers {
 		c.addAbandoned(g)
-		if !answered || len(found.groups.workers) > 1 {
-			s.addUnreported(ctx, cl, c, g, unreportedSlots(g, found.current))
+
+		slots := unreportedSlots(g, found.current)
+		switch h, isDown := found.unhealthy(g.Topics.Config); {
+		case len(slots) == 0, answered && len(found.groups.workers) == 1:
+		case isDown: // it has stopped its connectors, so it reports none
+			what := fmt.Sprintf("%s may not run, because a worker cannot do its work", nameSlots(slots))
+			c.unknown = cmp.Or(c.unknown, &gap{what: what, try: h.remedy()})
+		default:
+			s.addUnreported(ctx, cl, c, g, slots)
 		}
 	}
 
 	for _, t := range s.Topics.Sorted() {
 		isRun := found.isKept(t.Topic) || found.groups.mayKeep(t.Topic)
-		if mayHaveConnectors(t) && !isRun && !isMirror(ctx, cl, t.Topic) {
+		if reports.MayHaveConnectors(t) && !isRun && !isMirror(ctx, cl, t.Topic) {
 			c.readUnrun(ctx, cl, t.Topic)
 		}
 	}
@@ -99,35 +113,27 @@ func unreportedSlots(g workerGroup, all []reports.Report) []workerSlot {
 // addUnreported looks for failures in the status topic. It cannot show that all is well, because a status outlasts a worker
 // that hangs, and does not count skipped records.
 func (s *Cluster) addUnreported(ctx context.Context, cl *client.Client, c *connectorSurvey, g workerGroup, slots []workerSlot) {
-	if len(slots) == 0 {
-		return
-	}
 	if s.Topics.Has(g.Topics.Status) {
 		c.readStatuses(ctx, cl, g.Topics.Status, slots)
 	}
 
+	what := fmt.Sprintf("a worker does not report on %s, so only a failure in topic %s would show",
+		nameSlots(slots), g.Topics.Status)
+	c.unknown = cmp.Or(c.unknown, &gap{what: what, try: allowReports})
+}
+
+func nameSlots(slots []workerSlot) string {
 	names := client.Map(slots, func(slot workerSlot) string { return slot.Job.Connector })
 	slices.Sort(names)
-	what := fmt.Sprintf("a worker does not report on %s, so only a failure in topic %s would show",
-		nameConnectors(slices.Compact(names)), g.Topics.Status)
-	c.unknown = cmp.Or(c.unknown, &gap{what: what, try: allowReports})
+	return nameConnectors(slices.Compact(names))
 }
 
 func nameConnectors(names []string) string {
 	return humanize.Pick(len(names), "connector ", "connectors ") + humanize.List(names)
 }
 
-// mayHaveConnectors reports whether a topic looks like a config topic, such as connect-configs or docker-connect-configs.
-func mayHaveConnectors(t kadm.TopicDetail) bool {
-	name := strings.ToLower(t.Topic)
-	if strings.Contains(name, javaWorkersMark) {
-		return false
-	}
-	return len(t.Partitions) == 1 && strings.Contains(name, "connect") && strings.Contains(name, "config")
-}
-
-// askWorker reports whether the named worker has listed its connectors.
-func (c *connectorSurvey) askWorker(ctx context.Context, cl *client.Client) bool {
+// askWorker adds the connectors that the named worker lists.
+func (c *connectorSurvey) askWorker(ctx context.Context, cl *client.Client) error {
 	var all map[string]struct {
 		Status struct {
 			Connector jobState
@@ -135,27 +141,26 @@ func (c *connectorSurvey) askWorker(ctx context.Context, cl *client.Client) bool
 		}
 	}
 	if err := askService(ctx, cl.Config.HTTPClient(), c.url+"/connectors?expand=status", "", &all); err != nil {
-		c.unknown = &gap{what: "the worker does not list them: " + ErrorText(err)}
-		return false
+		return err
 	}
 
 	for name, connector := range all {
 		c.jobs[name] = append(connector.Status.Tasks, connector.Status.Connector)
 	}
 
-	return true
+	return nil
 }
 
 // readStatuses takes the jobs from the group's plan, because the topic can have statuses of jobs that are gone.
 func (c *connectorSurvey) readStatuses(ctx context.Context, cl *client.Client, topic string, slots []workerSlot) {
 	statuses := map[string]jobState{}
-	err := readState(ctx, cl, topic, func(r *kgo.Record) {
+	err := reports.ReadState(ctx, cl, topic, func(r *kgo.Record) {
 		var status jobState
 		_ = json.Unmarshal(r.Value, &status) // a tombstone leaves it empty
 		statuses[string(r.Key)] = status
 	})
 	if err != nil {
-		c.unknown = cmp.Or(c.unknown, gapOf(err))
+		c.unknown = cmp.Or(c.unknown, unreadableTopic(topic, err))
 		return
 	}
 
@@ -179,30 +184,15 @@ func (c *connectorSurvey) addAbandoned(g workerGroup) {
 
 // readUnrun adds the connectors of a config topic that are neither paused nor stopped.
 func (c *connectorSurvey) readUnrun(ctx context.Context, cl *client.Client, topic string) {
-	exists := map[string]bool{}
-	halted := map[string]bool{}
-	err := readState(ctx, cl, topic, func(r *kgo.Record) {
-		var value struct {
-			Properties map[string]string
-			State      string
-		}
-		_ = json.Unmarshal(r.Value, &value) // a tombstone leaves it empty
-
-		if name, ok := strings.CutPrefix(string(r.Key), "connector-"); ok {
-			exists[name] = value.Properties != nil
-		}
-		if name, ok := strings.CutPrefix(string(r.Key), "target-state-"); ok {
-			halted[name] = value.State == Paused
-		}
-	})
+	stored, err := reports.StoredConnectors(ctx, cl, topic)
 	if err != nil {
-		c.unknown = cmp.Or(c.unknown, gapOf(err))
+		c.unknown = cmp.Or(c.unknown, unreadableTopic(topic, err))
 		return
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(exists)) {
-		if exists[name] && !halted[name] {
-			c.unrun = append(c.unrun, name)
+	for _, connector := range stored {
+		if connector.State != reports.Paused {
+			c.unrun = append(c.unrun, connector.Name)
 			c.topic = cmp.Or(c.topic, topic)
 		}
 	}
@@ -240,7 +230,8 @@ func (c *connectorSurvey) check() []Result {
 		detail := fmt.Sprintf("tasks of %s wait for a worker that has left", humanize.List(waiting))
 		return []Result{{Connectors, statusBad, detail, "start it again, or wait for scheduled.rebalance.max.delay.ms"}}
 	case len(retrying) > 0:
-		detail := fmt.Sprintf("%s retrying after an error: %s", humanize.Are(len(retrying), count, "connector"), humanize.List(retrying))
+		detail := fmt.Sprintf("%s retrying after an error: %s",
+			humanize.Are(len(retrying), count, "connector"), humanize.List(retrying))
 		return []Result{{Connectors, StatusWarning, detail, c.describe(retrying[0])}}
 	case len(restored) > 0:
 		detail := fmt.Sprintf("%s paused since the cluster was restored: %s",
@@ -254,6 +245,8 @@ func (c *connectorSurvey) check() []Result {
 		return []Result{{Connectors, StatusWarning, detail, try}}
 	case c.unknown != nil:
 		return []Result{c.unknown.result(Connectors)}
+	case count > 0 && c.lag > 0:
+		return []Result{{Connectors, statusOK, fmt.Sprintf("%s; the sinks have lag %d", noneFailed(count, paused), c.lag), ""}}
 	case count > 0:
 		return []Result{{Connectors, statusOK, noneFailed(count, paused), ""}}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
@@ -67,7 +68,7 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	// During a restore, services and groups wait for it, and so would their checks.
 	backups, restoring := checkBackups(ctx, cl)
 
-	// A service or a broker that hangs must not add its timeout to those of other checks.
+	// A service or a broker that hangs must not hold up the other checks.
 	var running runningChecks
 	running.start(func() []Result { return checkTiers(ctx, cl) })
 	running.start(func() []Result { return checkFeatures(ctx, cl) })
@@ -82,7 +83,7 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 
 	minISRs, copies := topicSettings(ctx, cl, s.Topics)
 	if !restoring {
-		running.start(func() []Result { return s.checkMirrors(ctx, cl, copies) })
+		running.start(func() []Result { return client.Map(s.checkMirrors(ctx, cl, copies), Result.onOneLine) })
 	}
 
 	// The check of the brokers reports those that do not answer, so the following ones need not wait for them again.
@@ -99,7 +100,7 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	report := slices.Concat(s.checks(versions, minISRs, dirs, o.MinFree), s.checkBalancer(cl.Now()), backups, running.wait())
 	slices.SortStableFunc(report, func(x, y Result) int { return position(x.Check) - position(y.Check) })
 
-	return s.findings(report.withHiddenTopics(hiddenTopics), versions, minISRs), nil
+	return s.findings(s.withHiddenTopics(report, hiddenTopics), versions, minISRs), nil
 }
 
 // runningChecks collects the results of checks that run at the same time.
@@ -138,7 +139,8 @@ func (checks Report) Err() error {
 		failed[0] = failed[i] // replicas on a full, failed or slow disk fall out of sync
 	}
 	return &failure.Error{
-		Code: failure.CodeUnhealthy, What: fmt.Sprintf("the cluster is unhealthy: %d of %s failed", len(failed), humanize.Count(len(checks), "check")),
+		Code: failure.CodeUnhealthy, What: fmt.Sprintf("the cluster is unhealthy: %d of %s failed",
+			len(failed), humanize.Count(len(checks), "check")),
 		Why: failed[0].Headline(), Try: failed[0].Try,
 	}
 }
@@ -147,6 +149,13 @@ func (checks Report) Err() error {
 func (r Result) Headline() string {
 	line, _, _ := strings.Cut(r.Detail, "\n")
 	return line
+}
+
+// onOneLine is for a result that quotes names which users choose. A line break in one would end the headline.
+func (r Result) onOneLine() Result {
+	r.Detail = text.Visible(r.Detail)
+	r.Try = text.Visible(r.Try)
+	return r
 }
 
 // IsUnknown reports whether the check could not look at everything.
@@ -366,7 +375,9 @@ func (s *Cluster) checkPartitions(minISR map[string]int) []Result {
 	s.Topics.EachError(func(t kadm.TopicDetail) { unread = append(unread, t.Topic) })
 	if len(unread) > 0 {
 		slices.Sort(unread)
-		list = append(list, Result{Topics, statusBad, fmt.Sprintf("%s cannot be described: %s", humanize.Count(len(unread), "topic"), strings.Join(unread[:min(3, len(unread))], ", ")), "klamm topic describe " + unread[0]})
+		detail := fmt.Sprintf("%s cannot be described: %s",
+			humanize.Count(len(unread), "topic"), strings.Join(unread[:min(3, len(unread))], ", "))
+		list = append(list, Result{Topics, statusBad, detail, "klamm topic describe " + unread[0]})
 	}
 	return list
 }

@@ -2,19 +2,20 @@ package health
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // countHiddenTopics returns how many topics the metadata leaves out because the user may not describe them. Brokers list the
-// logs of all topics to a user who may describe the cluster. For other users the number is not known, and the checks of
-// the log directories say that a right is missing.
+// logs of all topics to a user who may describe the cluster. For other users it returns 0.
 func (s *Cluster) countHiddenTopics(ctx context.Context, cl *client.Client) int {
 	if !s.quorum.known { // brokers that use ZooKeeper may keep the logs of deleted topics for good
 		return 0
@@ -50,18 +51,30 @@ func topicsWithLogs(ctx context.Context, cl *client.Client) map[string]bool {
 	return names
 }
 
-// withHiddenTopics makes the checks of partitions unknown that have found nothing wrong, if some topics are hidden.
-func (checks Report) withHiddenTopics(hidden int) Report {
-	if hidden == 0 {
+// withHiddenTopics makes the checks of partitions unknown that have found nothing wrong, if some topics are or may be hidden.
+func (s *Cluster) withHiddenTopics(checks Report, hidden int) Report {
+	gap := fmt.Sprintf("without %s that this user may not describe", humanize.Count(hidden, "topic"))
+	try := "run the check as a user who may describe all topics"
+
+	switch {
+	case s.isRefused():
+		gap = "among the topics that this user may describe"
+		try = "run the check as a user who may describe the cluster and all topics"
+	case hidden == 0:
 		return checks
 	}
 
+	ofPartitions := []string{Offline, UnderReplicated, UnderMinISR, SingleCopies, Leaders}
 	return client.Map(checks, func(r Result) Result {
-		if r.Status != statusOK || !slices.Contains([]string{Offline, UnderReplicated, UnderMinISR, SingleCopies}, r.Check) {
+		if r.Status != statusOK || !slices.Contains(ofPartitions, r.Check) {
 			return r
 		}
-
-		detail := fmt.Sprintf("%s, without %s that this user may not describe", r.Detail, humanize.Count(hidden, "topic"))
-		return Incomplete(r.Check, detail, "run the check as a user who may describe all topics")
+		return Incomplete(r.Check, r.Detail+", "+gap, try)
 	})
+}
+
+// isRefused reports whether the user may not describe the cluster. She then cannot find out whether topics are hidden from her.
+func (s *Cluster) isRefused() bool {
+	isRefusal := func(err error) bool { return errors.Is(err, kerr.ClusterAuthorizationFailed) }
+	return s.quorum.refusal != nil || slices.ContainsFunc(slices.Collect(maps.Values(s.withoutDirs)), isRefusal)
 }

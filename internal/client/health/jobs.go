@@ -8,11 +8,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/process/budget"
 )
@@ -62,23 +58,6 @@ func askService(ctx context.Context, web *http.Client, url, body string, answer 
 		return err
 	}
 	return json.Unmarshal(data, answer)
-}
-
-// readState passes the committed records of a service's compacted topic to apply, in order within a partition.
-func readState(ctx context.Context, cl *client.Client, topic string, apply func(*kgo.Record)) error {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
-	defer cancel()
-
-	query := records.Query{Topics: []string{topic}, Range: records.Whole(), ReadOptions: records.ReadOptions{Committed: true}}
-	err := records.Scan(ctx, cl, query, func(r *kgo.Record) error {
-		apply(r)
-		return nil
-	})
-	if err != nil {
-		return fmt.Errorf("topic %s cannot be read: %s", topic, ErrorText(err))
-	}
-
-	return nil
 }
 
 // noneFailed is the detail for a number of connectors or queries that work, apart from the paused ones.

@@ -20,6 +20,12 @@ type Query struct {
 		UnreadableRecords, LateRows, DroppedRows, FailedExpressions int64
 	} `json:"queryFaults"`
 	Warnings []string `json:"queryWarnings"`
+	// Stalled says that it makes no progress at the moment.
+	Stalled bool `json:"queryStalled"`
+	// Reads and Writes are its topics, and Group is its group. Servers before 0.7 report only Writes.
+	Reads  []string `json:"sourceKafkaTopics"`
+	Writes []string `json:"sinkKafkaTopics"`
+	Group  string   `json:"consumerGroupId"`
 	// View is nil unless the query keeps a materialized view.
 	View *View
 	// Behind is how long records have waited for the view, if that is too long. Only the server knows it.
@@ -50,15 +56,34 @@ func (q Query) Trouble() string {
 
 	if q.Behind > 0 {
 		found = append(found, "fallen "+humanize.Duration(q.Behind.Round(time.Second))+" behind its inputs")
+	} else if q.Stalled {
+		found = append(found, "stalled")
 	}
 
 	switch {
+	case len(found) > 0 && q.View != nil && q.Faults.UnreadableRecords > 0:
+		return "has " + humanize.List(found) + " (REBUILD clears that count only once the topic no longer has such records)"
 	case len(found) > 0:
 		return "has " + humanize.List(found)
 	case len(q.Warnings) > 0:
 		return "has " + humanize.Count(len(q.Warnings), "warning")
 	}
 	return ""
+}
+
+// JobState returns the query's state as reports have it.
+func (q Query) JobState() reports.State {
+	switch {
+	case q.State == running && q.Stalled:
+		return reports.Retrying
+	case q.State == running:
+		return reports.Running
+	case q.State == Paused:
+		return reports.Paused
+	case q.State == queryError:
+		return reports.Failed
+	}
+	return reports.Unknown
 }
 
 // QueryState is what a SQL server tells the broker beside it about a query. It has nothing from the query's records.

@@ -3,14 +3,11 @@ package health
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
@@ -35,28 +32,16 @@ type querySurvey struct {
 	unknown *gap
 }
 
-// storedQuery is the part of a query's record in the command topic that says whether it should run.
-type storedQuery struct {
-	ID, Application string
-	Paused          bool
-	Plan            struct {
-		Sink struct {
-			Name         string
-			Materialized bool
-		}
-	}
-
-	written time.Time
-}
-
-// findQueries takes what the servers say: through the brokers beside them, at the named address, and in their reports. It
+// findQueries takes what the servers say: through the brokers beside them, in their reports, or else at the named address. It
 // turns to a command topic only if none of its servers has said anything.
 func (s *Cluster) findQueries(ctx context.Context, cl *client.Client, found *serviceSurvey) *querySurvey {
 	q := &querySurvey{url: found.named.SQL}
 	for _, h := range found.beside {
 		q.states = append(q.states, h.Queries...)
 	}
-	answered := q.url != "" && q.askServer(ctx, cl)
+
+	// A server that reports says the same at its address, except for the queries that the user may not see.
+	answered := q.url != "" && !found.speaksFor("sql", q.url) && q.askServer(ctx, cl)
 
 	q.unknown = cmp.Or(q.unknown, found.gap(reports.Query, reports.View))
 	for _, report := range found.current {
@@ -67,7 +52,7 @@ func (s *Cluster) findQueries(ctx context.Context, cl *client.Client, found *ser
 		}
 	}
 
-	topics := slices.DeleteFunc(s.Topics.Names(), func(name string) bool { return !isCommandTopic(name) })
+	topics := slices.DeleteFunc(s.Topics.Names(), func(name string) bool { return !reports.IsCommandTopic(name) })
 	for _, topic := range topics {
 		switch {
 		case found.isKept(topic):
@@ -124,10 +109,6 @@ func (q *querySurvey) countServers(ctx context.Context, cl *client.Client, topic
 	}
 }
 
-func isCommandTopic(name string) bool {
-	return strings.HasPrefix(name, "_klamm-sql-") && strings.HasSuffix(name, "commands")
-}
-
 // askServer reports whether the named server has listed its queries.
 func (q *querySurvey) askServer(ctx context.Context, cl *client.Client) bool {
 	all, err := ListQueries(ctx, cl.Config.HTTPClient(), q.url)
@@ -143,37 +124,31 @@ func (q *querySurvey) askServer(ctx context.Context, cl *client.Client) bool {
 // readCommands adds the queries of a command topic whose servers are down, are older, or may not report. It finds those that
 // nobody runs and the views that have failed, but cannot show that all is well.
 func (q *querySurvey) readCommands(ctx context.Context, cl *client.Client, topic string) {
-	stored := map[string]storedQuery{}
-	err := readState(ctx, cl, topic, func(r *kgo.Record) {
-		var value struct{ Entry storedQuery }
-		if key := string(r.Key); strings.HasPrefix(key, "query/") && json.Unmarshal(r.Value, &value) == nil {
-			value.Entry.written = r.Timestamp
-			stored[key] = value.Entry
-		} else {
-			delete(stored, key)
-		}
-	})
+	stored, err := reports.StoredQueries(ctx, cl, topic)
 	if err != nil {
-		q.unknown = cmp.Or(q.unknown, gapOf(err))
+		q.unknown = cmp.Or(q.unknown, unreadableTopic(topic, err))
 		return
 	}
 
 	var unreported []string
 	due := map[string]string{} // the ids of the queries that should run by now, by their groups
 	for _, query := range stored {
-		state := QueryState{ID: query.ID, State: running}
-		if query.Plan.Sink.Materialized && !query.Paused {
-			state, err = viewState(ctx, cl, query)
-			q.unknown = cmp.Or(q.unknown, gapOf(err))
-		}
-		if query.Paused {
-			state.State = Paused
-		} else if cl.Now().Sub(query.written) > queryStartTime {
-			due[query.Application] = query.ID
+		if query.State == reports.Paused {
+			q.states = append(q.states, QueryState{ID: query.Name, State: Paused})
+			continue
 		}
 
-		if !query.Paused && !slices.ContainsFunc(q.states, func(s QueryState) bool { return s.ID == query.ID }) {
-			unreported = append(unreported, query.ID)
+		if cl.Now().Sub(query.Written) > queryStartTime {
+			due[query.Groups[0]] = query.Name
+		}
+		if !slices.ContainsFunc(q.states, func(s QueryState) bool { return s.ID == query.Name }) {
+			unreported = append(unreported, query.Name)
+		}
+
+		state := QueryState{ID: query.Name, State: running}
+		if query.View != nil {
+			state, err = viewState(ctx, cl, query)
+			q.unknown = cmp.Or(q.unknown, gapOf(err))
 		}
 		q.states = append(q.states, state)
 	}

@@ -124,6 +124,11 @@ func unreadable(job reports.Job) *gap {
 	return &gap{what: job.Title() + " " + job.Cause, try: upgradeReader}
 }
 
+// unreadableTopic returns the gap for a service's topic that cannot be read.
+func unreadableTopic(topic string, err error) *gap {
+	return &gap{what: fmt.Sprintf("topic %s cannot be read: %s", topic, ErrorText(err))}
+}
+
 // gapOf returns nil for a nil error.
 func gapOf(err error) *gap {
 	if err == nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/reports"
+	"github.com/klamm/klamm/internal/client/statelog"
 )
 
 func TestAReportIsJudgedByWhoElseSpeaksForItsJobs(t *testing.T) {
@@ -17,6 +18,7 @@ func TestAReportIsJudgedByWhoElseSpeaksForItsJobs(t *testing.T) {
 		return reports.Report{Service: "connect", Instance: instance, StateTopic: "configs", Jobs: jobs}
 	}
 
+	working := worker("a", connector(reports.Running))
 	silent := worker("node 1", connector(reports.Failed))
 	silent.Silent = true
 	silent.Unknown = "it has stopped reporting"
@@ -26,20 +28,20 @@ func TestAReportIsJudgedByWhoElseSpeaksForItsJobs(t *testing.T) {
 
 	for want, found := range map[string]serviceSurvey{
 		"ok connect | bad 1 of 1 connector has failed": {
-			reported: reported{current: []reports.Report{worker("a", connector(reports.Running)), worker("b", connector(reports.Failed))}},
+			reported: reported{current: []reports.Report{working, worker("b", connector(reports.Failed))}},
 		},
 		"unknown connect on node 1: it has stopped reporting | unknown connector c has no current report": {
 			reported: reported{doubtful: []reports.Report{silent}},
 		},
 		"unknown connect on node 1: it has stopped reporting | ok none of 1": {
-			reported: reported{current: []reports.Report{worker("a", connector(reports.Running))}, doubtful: []reports.Report{silent}},
+			reported: reported{current: []reports.Report{working}, doubtful: []reports.Report{silent}},
 		},
 		"ok connect | unknown connector c has no current report": { // it has lost its right, and its broker speaks for it
 			beside:   []serviceHealth{{Name: "connect", place: "on node 1"}},
 			reported: reported{doubtful: []reports.Report{silent}},
 		},
 		"ok connect | unknown a worker does not report on connector c": {
-			reported: reported{current: []reports.Report{worker("a", connector(reports.Running))}},
+			reported: reported{current: []reports.Report{working}},
 			groups:   serviceGroups{workers: []workerGroup{group}},
 		},
 	} {
@@ -57,5 +59,28 @@ func TestASchedulersReportSaysHowLateItIs(t *testing.T) {
 	late := []reports.Job{{State: reports.Running}, {State: reports.Failed, LagMs: 42_000}}
 	if stall, unknown := findStall(t.Context(), nil, "later", nil, late); stall.Seconds() != 42 || unknown != nil {
 		t.Errorf("got %s, %v", stall, unknown)
+	}
+}
+
+func TestALostConfigTopicGetsTheRemedyThatBringsItBack(t *testing.T) {
+	group := workerGroup{Slots: []workerSlot{{workerJob{"a\nb", 0}, "a"}}}
+	group.Topics.Config = "configs"
+
+	lost := &statelog.TopicError{Topic: "configs", Reason: "was deleted"}
+	found := serviceSurvey{groups: serviceGroups{workers: []workerGroup{group}}}
+	found.current = []reports.Report{{
+		Service:    "connect",
+		StateTopic: "configs",
+		Problem:    "a topic with its state is lost or unsafe: " + lost.Error(),
+	}}
+
+	connectors := new(Cluster).findConnectors(t.Context(), &client.Client{}, &found).check()[0].onOneLine()
+	for _, r := range []Result{found.check(nil)[0], connectors} {
+		if r.Try != "klamm topic restore configs, then restart the service" {
+			t.Errorf("check %s says to try %q", r.Check, r.Try)
+		}
+	}
+	if want := "connector a b may not run, because a worker cannot do its work"; connectors.Headline() != want {
+		t.Errorf("the headline is %q", connectors.Headline())
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
@@ -21,13 +22,12 @@ const (
 	// defaultWorkersGroup and defaultStatusTopic are for workers that do not publish their topics.
 	defaultWorkersGroup = "connect-cluster"
 	defaultStatusTopic  = "connect-status"
-	// javaWorkersMark is in the group and the topics of the JVMs that Klamm's workers run. Those workers report on them.
-	javaWorkersMark = "-klamm-java"
 )
 
 // serviceGroups is what the groups with members say about the services. It shows which should have reports.
 type serviceGroups struct {
 	missing   error // why some groups could not be listed or described
+	listed    []groups.Summary
 	workers   []workerGroup
 	sql       bool
 	scheduler bool
@@ -59,12 +59,13 @@ func findServiceGroups(ctx context.Context, cl *client.Client) (found serviceGro
 
 	rows, some, err := groups.List(ctx, cl)
 	found.missing = cmp.Or(err, some)
+	found.listed = rows
 
 	var names []string
 	for _, g := range rows {
 		switch {
 		case g.State == "Empty" || g.State == "Dead":
-		case g.ProtocolType == workersProtocolType && !strings.Contains(g.Group, javaWorkersMark):
+		case g.ProtocolType == workersProtocolType && !strings.Contains(g.Group, reports.JavaWorkersMark):
 			names = append(names, g.Group)
 		case g.ProtocolType == delay.ProtocolType:
 			found.scheduler = true
@@ -107,6 +108,37 @@ func newWorkerGroup(name string, members []kmsg.DescribeGroupsResponseGroupMembe
 	}
 
 	return g
+}
+
+// lagOf returns how many records wait for the jobs that are not paused, by the offsets that their groups have committed. Unlike
+// a task's own count, that stays right while the task hangs.
+func (f serviceGroups) lagOf(ctx context.Context, cl *client.Client, jobs []reports.Job) (lag int64) {
+	owned := map[string]bool{}
+	for _, job := range jobs {
+		for _, name := range job.Groups {
+			owned[name] = job.State != reports.Paused
+		}
+	}
+
+	// Only groups from the list are named, because brokers log each refusal.
+	var names []string
+	for _, g := range f.listed {
+		if owned[g.Group] {
+			names = append(names, g.Group)
+		}
+	}
+	if len(names) == 0 {
+		return 0
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+
+	described, _ := groups.Describe(ctx, cl, names, groups.WithOffsets) // the check of stuck groups says which lag is unknown
+	for _, g := range described {
+		lag += g.Lag
+	}
+	return lag
 }
 
 // mayKeep reports whether some workers may have their connectors in a topic.

@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/foundation/config"
@@ -56,6 +57,20 @@ func (h serviceHealth) describe() string {
 	return strings.TrimSpace(h.Name+" "+h.place) + ": " + h.Problem
 }
 
+// remedy returns what to do about a problem. A node of an earlier release sends only its text, so that is what counts.
+func (h serviceHealth) remedy() string {
+	before, _, isDeleted := strings.Cut(h.Problem, " was deleted,")
+	_, topic, isNamed := humanize.CutLast(before, "topic ")
+
+	switch {
+	case isDeleted && isNamed:
+		return "klamm topic restore " + humanize.Quote(topic) + ", then restart the service"
+	case strings.Contains(h.Problem, " was deleted and created again,"):
+		return "restart the service, if the topic has its records again"
+	}
+	return "look for the event service_unhealthy in the service's log"
+}
+
 // serviceSurvey is what the brokers, the reports and the groups say about the services.
 type serviceSurvey struct {
 	named NamedServices
@@ -86,7 +101,7 @@ func (s *Cluster) checkServices(ctx context.Context, cl *client.Client, named Na
 	requests.Go(func() { queries = s.findQueries(ctx, cl, found).check() })
 	requests.Wait()
 
-	return slices.Concat(found.check(asked), connectors, queries)
+	return client.Map(slices.Concat(found.check(asked), connectors, queries), Result.onOneLine)
 }
 
 // check returns nothing if it is certain that there are no services. asked are the named ones.
@@ -133,6 +148,28 @@ func (f *serviceSurvey) isBeside(report reports.Report) bool {
 	})
 }
 
+// speaksFor reports whether the brokers or the reports account for the jobs of a named service. It then does not matter if the
+// service refuses the user, for example because her password is not sent without TLS.
+func (f *serviceSurvey) speaksFor(service, address string) bool {
+	if slices.ContainsFunc(f.beside, func(h serviceHealth) bool { return h.URL == strings.TrimRight(address, "/") }) {
+		return true
+	}
+	if service == "connect" && f.groups.hasOtherWorkers() { // the address may be theirs
+		return false
+	}
+	return slices.ContainsFunc(f.current, func(r reports.Report) bool { return r.Service == service })
+}
+
+// unhealthy returns an instance with some state topic that says it cannot do its work.
+func (f *serviceSurvey) unhealthy(topic string) (serviceHealth, bool) {
+	for _, h := range slices.Concat(f.beside, client.Map(f.current, healthOf)) {
+		if topic != "" && h.Topic == topic && h.Problem != "" && !h.Unknown {
+			return h, true
+		}
+	}
+	return serviceHealth{}, false
+}
+
 // isKept reports whether a service that has answered or reported has its connectors or queries in a topic.
 func (f *serviceSurvey) isKept(topic string) bool {
 	return f.covers(topic) || slices.ContainsFunc(f.beside, func(h serviceHealth) bool { return h.Topic == topic })
@@ -140,7 +177,7 @@ func (f *serviceSurvey) isKept(topic string) bool {
 
 func summarizeServices(all []serviceHealth) []Result {
 	var working, failed, unknown []string
-	var try string
+	var try, remedy string
 	for _, h := range all {
 		switch {
 		case h.Unknown:
@@ -148,6 +185,7 @@ func summarizeServices(all []serviceHealth) []Result {
 			try = cmp.Or(try, h.try)
 		case h.Problem != "":
 			failed = append(failed, h.describe())
+			remedy = cmp.Or(remedy, h.remedy())
 		case !slices.Contains(working, h.Name):
 			working = append(working, h.Name)
 		}
@@ -155,7 +193,7 @@ func summarizeServices(all []serviceHealth) []Result {
 
 	switch {
 	case len(failed) > 0:
-		return []Result{{Services, statusBad, joinSome(failed), "look for the event service_unhealthy in the service's log"}}
+		return []Result{{Services, statusBad, joinSome(failed), remedy}}
 	case len(unknown) > 0:
 		return []Result{{Services, statusUnknown, joinSome(unknown), try}}
 	case len(working) > 0:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 )
 
@@ -23,19 +24,19 @@ type View struct {
 }
 
 // viewState reads the state of a view from the offsets of its group, if no server reports it.
-func viewState(ctx context.Context, cl *client.Client, stored storedQuery) (QueryState, error) {
+func viewState(ctx context.Context, cl *client.Client, stored reports.Stored) (QueryState, error) {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 
-	query := Query{ID: stored.ID, State: running}
-	progress, err := materialize.FetchProgress(ctx, cl.Admin, stored.Application)
+	query := Query{ID: stored.Name, State: running}
+	progress, err := materialize.FetchProgress(ctx, cl.Admin, stored.Groups[0])
 	if err != nil {
 		return query.Summary(), err
 	}
 
 	query.Faults.UnreadableRecords = progress.Skipped
 	query.View = &View{
-		Name:       stored.Plan.Sink.Name,
+		Name:       stored.View.Name,
 		Building:   !progress.Ready && progress.Errors == 0,
 		Lag:        -1,
 		StateBytes: progress.StateBytes,
@@ -54,6 +55,7 @@ type ViewDescription struct {
 	Statement    string `json:"statement"`
 	Materialized bool   `json:"materialized"`
 	Topic        string `json:"topic"`
+	QueryID      string `json:"queryId"`
 	State        string `json:"state"`
 	// Error is why it has failed, or the error of one row, or empty.
 	Error string `json:"error"`

@@ -1,5 +1,5 @@
 // Package impact says what a change of topics would do: which records go, and which jobs it concerns. The commands for
-// topics, klamm apply and the console all ask it before they change anything.
+// topics, klamm cluster config, klamm apply and the console all ask it before they change anything.
 package impact
 
 import (
@@ -38,27 +38,40 @@ type Impact struct {
 	deletes bool
 }
 
-// Of returns the impact of each change. What the client may not see is left out.
+// Of returns the impact of each change. It may add to what jobs knows, and to what it misses.
 func Of(ctx context.Context, cl *client.Client, jobs *Jobs, changes []Change) []Impact {
+	var losing []string
+	for _, c := range changes {
+		if c.loss() != "" {
+			losing = append(losing, c.Topic)
+		}
+	}
+	jobs.recognizeServices(ctx, cl, losing)
+
 	all := client.Map(changes, func(c Change) Impact { return c.impact(jobs) })
 	countExpired(ctx, cl, changes, all)
 	return all
 }
 
 func (c Change) impact(jobs *Jobs) Impact {
-	i := Impact{Topic: c.Topic, Jobs: jobs.Using(c.Topic), deletes: c.Deletes}
-	switch {
-	case c.Deletes:
-		i.Loss = "all its records"
-	case c.After != nil:
-		i.Loss = Loss(c.Before, c.After)
-	}
+	i := Impact{Topic: c.Topic, Loss: c.loss(), Jobs: jobs.Using(c.Topic), deletes: c.Deletes}
 
-	// A job depends on all settings of its own topics, but only on the records and partitions of the others.
+	// A job depends on all settings of its own topics, but only on the records and partitions of the others. The settings
+	// of a service's topics are the operator's to choose.
 	if i.Loss == "" && !c.Grows {
-		i.Jobs = slices.DeleteFunc(i.Jobs, func(u Use) bool { return u.Role != Owns })
+		i.Jobs = slices.DeleteFunc(i.Jobs, func(u Use) bool { return u.Role != Owns || u.Kind == Service })
 	}
 	return i
+}
+
+func (c Change) loss() string {
+	switch {
+	case c.Deletes:
+		return "all its records"
+	case c.After != nil:
+		return Loss(c.Before, c.After)
+	}
+	return ""
 }
 
 // countExpired asks once for all topics that get the same retention.
@@ -98,7 +111,7 @@ func (i Impact) LossText() string {
 	return fmt.Sprintf("%s, which is about %s now", i.Loss, humanize.Count(i.Expired, "record"))
 }
 
-// Warnings returns a sentence for the loss, and those of JobWarnings. A change without any needs no second thought.
+// Warnings returns a sentence for the loss, followed by JobWarnings. A change without warnings needs no confirmation.
 func (i Impact) Warnings() (all []string) {
 	if i.Loss != "" {
 		all = append(all, fmt.Sprintf("the change of topic %s deletes %s", i.Topic, i.LossText()))
@@ -113,6 +126,8 @@ func (i Impact) JobWarnings() (all []string) {
 		switch {
 		case text == "":
 			continue
+		case role == Owns && i.deletes && slices.ContainsFunc(i.Jobs, func(u Use) bool { return u.Kind == Service }):
+			text += ", and loses its state without it"
 		case role == Owns && i.deletes:
 			text += ", and cannot work without it; drop the job instead"
 		case role == Owns:

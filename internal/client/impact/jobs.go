@@ -2,19 +2,12 @@ package impact
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
-	"time"
 
-	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reports"
 )
-
-// jobsTimeout keeps a topic without a leader from holding up a change, which may be what mends it.
-const jobsTimeout = 5 * time.Second
 
 // Role is what a job does with a topic.
 type Role string
@@ -35,88 +28,26 @@ type Use struct {
 	// Name is the job's own name, and Title what messages call it, such as "view REVENUE".
 	Name  string `json:"name"`
 	Title string `json:"title"`
-	// State is unknown for a query that no server reports.
+	// State is unknown for a job that has no current report.
 	State reports.State `json:"state"`
 }
 
 // Jobs are the connectors, queries, views and other jobs of a cluster.
 type Jobs struct {
 	all []reports.Job
-	// Missing says why some may be missing, or is nil.
-	Missing error
-}
-
-// FindJobs reads what the services report, and the queries that SQL servers have stored. So a view is known while its
-// server is stopped, or has not reported it yet. A client that may not describe those topics finds none, and no broker
-// refuses it anything.
-func FindJobs(ctx context.Context, cl *client.Client) *Jobs {
-	ctx, cancel := context.WithTimeout(ctx, jobsTimeout)
-	defer cancel()
-
-	ctx = client.WithRightsCheck(ctx, acls.RightsCheck(cl))
-	jobs := new(Jobs)
-	listed, err := cl.Admin.ListTopics(ctx)
-	if err != nil {
-		jobs.Missing = fmt.Errorf("the topics cannot be listed: %w", err)
-		return jobs
-	}
-
-	var stored []reports.Job
-	for _, topic := range listed.Names() {
-		if topic != reports.Topic && !isCommandTopic(topic) {
-			continue
-		}
-
-		found, err := readJobs(ctx, cl, topic)
-		if err != nil {
-			jobs.Missing = cmp.Or(jobs.Missing, fmt.Errorf("topic %s cannot be read: %w", topic, err))
-		}
-		if topic == reports.Topic {
-			jobs.all = found
-		} else {
-			stored = append(stored, found...)
-		}
-	}
-
-	jobs.addStored(stored)
-	return jobs
-}
-
-func readJobs(ctx context.Context, cl *client.Client, topic string) ([]reports.Job, error) {
-	if topic == reports.Topic {
-		return reports.Jobs(ctx, cl)
-	}
-	return storedQueries(ctx, cl, topic)
-}
-
-// addStored takes only the state from a query's report, because the stored query is never out of date or unreadable.
-func (j *Jobs) addStored(stored []reports.Job) {
-	type id struct {
-		kind reports.Kind
-		name string
-	}
-	reported := map[id]int{}
-	for i, job := range j.all {
-		reported[id{job.Kind, job.Name}] = i
-	}
-
-	for _, query := range stored {
-		own := id{query.Kind, query.Name}
-		i, isReported := reported[own]
-		if !isReported {
-			j.all = append(j.all, query)
-			continue
-		}
-
-		query.State = j.all[i].State
-		j.all[i] = query
-		delete(reported, own) // another SQL service may have a query with the same id
-	}
+	// services has the service that keeps its state in a topic, by the topic.
+	services map[string]Use
+	// queriesErr says why some queries and views may be missing, and othersErr the same for the other jobs.
+	queriesErr, othersErr error
 }
 
 // Using returns the jobs that use a topic, sorted by role. The result is never nil.
 func (j *Jobs) Using(topic string) []Use {
 	uses := []Use{}
+	if service, ok := j.serviceOf(topic); ok {
+		uses = append(uses, service)
+	}
+
 	for _, job := range j.all {
 		add := func(role Role) {
 			uses = append(uses, Use{Role: role, Kind: job.Kind, Name: job.Name, Title: job.Title(), State: job.State})
@@ -145,12 +76,27 @@ func (j *Jobs) Forget(kind reports.Kind, name string) {
 	j.all = slices.DeleteFunc(j.all, func(job reports.Job) bool { return job.Kind == kind && job.Name == name })
 }
 
-// Note returns a sentence if some jobs may be missing, or "".
-func (j *Jobs) Note() string {
-	if j.Missing == nil {
-		return ""
+// Notes returns a sentence if some jobs may be missing, or nothing.
+func (j *Jobs) Notes() []string {
+	switch {
+	case j.queriesErr != nil && j.othersErr != nil:
+		return missingNote("views, queries and connectors", j.queriesErr)
+	case j.othersErr != nil:
+		return missingNote("connectors", j.othersErr)
 	}
-	return "some jobs may be missing, because " + j.Missing.Error()
+	return j.NotesOnViews()
+}
+
+// NotesOnViews is Notes for a caller that cares only about views and queries.
+func (j *Jobs) NotesOnViews() []string {
+	if j.queriesErr == nil {
+		return nil
+	}
+	return missingNote("views and queries", j.queriesErr)
+}
+
+func missingNote(jobs string, reason error) []string {
+	return []string{fmt.Sprintf("could not look up which %s use the topics, because %v", jobs, reason)}
 }
 
 // Describe says which of some jobs have a role, as in "view REVENUE reads it". It returns "" if none has.

@@ -10,7 +10,10 @@ import (
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
-const keyRetention = "retention.ms"
+const (
+	keyPolicy    = "cleanup.policy"
+	keyRetention = "retention.ms"
+)
 
 // Lookup returns the value that applies to a topic. isKnown is false if the brokers do not show it.
 type Lookup func(key string) (value string, isKnown bool)
@@ -18,7 +21,7 @@ type Lookup func(key string) (value string, isKnown bool)
 // Loss says which records a topic can lose that it would have kept before. An unknown value counts as the worst one.
 func Loss(before, after Lookup) string {
 	getsPolicy := func(policy string) bool {
-		_, isKnown := after("cleanup.policy")
+		_, isKnown := after(keyPolicy)
 		return !isKnown || after.hasPolicy(policy)
 	}
 
@@ -31,7 +34,7 @@ func Loss(before, after Lookup) string {
 
 		if next, isKnown := after(key); exists && !isKnown {
 			lost = append(lost, fmt.Sprintf("%s beyond the default of %s, which the brokers do not show", what, key))
-		} else if exists && IsTighter(next, old) {
+		} else if exists && isTighter(next, old) {
 			lost = append(lost, fmt.Sprintf("%s beyond %s=%s", what, key, next))
 		}
 	}
@@ -63,11 +66,11 @@ func shortensRetention(before, after Lookup) bool {
 	if !before.hasPolicy("delete") {
 		old = "-1"
 	}
-	return isKnown && after.hasPolicy("delete") && IsTighter(next, old)
+	return isKnown && after.hasPolicy("delete") && isTighter(next, old)
 }
 
 func (l Lookup) hasPolicy(policy string) bool {
-	value, _ := l("cleanup.policy")
+	value, _ := l(keyPolicy)
 	return slices.Contains(config.SplitList(value), policy)
 }
 
@@ -76,8 +79,8 @@ func (l Lookup) isTrue(key string) bool {
 	return strings.EqualFold(strings.TrimSpace(value), "true")
 }
 
-// IsTighter compares two limits. A negative one means no limit, and brokers refuse values that are not numbers.
-func IsTighter(next, old string) bool {
+// isTighter compares two limits. A negative one means no limit, and brokers refuse values that are not numbers.
+func isTighter(next, old string) bool {
 	x, err := strconv.ParseInt(strings.TrimSpace(next), 10, 64)
 	y, _ := strconv.ParseInt(strings.TrimSpace(old), 10, 64)
 	return err == nil && x >= 0 && (y < 0 || x < y)

@@ -13,17 +13,15 @@ type Topic struct {
 	Jobs []Use `json:"jobs"`
 }
 
-// WithJobs adds the jobs to some descriptions, and a note if some may be missing.
-func WithJobs(ctx context.Context, cl *client.Client, described []topics.Description) []Topic {
+// WithJobs adds the jobs to some descriptions, and a note if some may be missing. sqlServer is as for FindJobs.
+func WithJobs(ctx context.Context, cl *client.Client, sqlServer string, described []topics.Description) []Topic {
 	if len(described) == 0 {
 		return nil
 	}
 
-	jobs := FindJobs(ctx, cl)
+	jobs := FindJobs(ctx, cl, sqlServer)
 	return client.Map(described, func(d topics.Description) Topic {
-		if note := jobs.Note(); note != "" {
-			d.Notes = append(d.Notes, note)
-		}
+		d.Notes = append(d.Notes, jobs.Notes()...)
 		return Topic{Description: d, Jobs: jobs.Using(d.Name)}
 	})
 }

@@ -140,6 +140,11 @@ func (r *Report) editTexts(edit func(string) string) {
 	for _, s := range []*string{&r.Instance, &r.Cluster, &r.StateTopic, &r.Problem} {
 		*s = edit(*s)
 	}
+
+	r.OtherTopics = slices.Clone(r.OtherTopics)
+	for i, name := range r.OtherTopics {
+		r.OtherTopics[i] = edit(name)
+	}
 }
 
 // editTexts changes nothing that the job shares with a copy.

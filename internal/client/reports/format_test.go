@@ -118,7 +118,7 @@ func FuzzRecord(f *testing.F) {
 			unharmed = unharmed || r.Service == "other" && r.Unknown == "" && r.Jobs[0].State == Running
 			texts := []string{r.Service, r.Instance, r.Problem, r.Unknown}
 
-			for _, j := range mergeJobs([]Report{r, r}) {
+			for _, j := range JobsOf([]Report{r, r}) {
 				j.ReadsTopic("t")
 				texts = append(texts, j.Title(), j.Cause, j.Remedy)
 				texts = append(texts, j.Reads...)
@@ -150,4 +150,14 @@ func surveyOf(t *testing.T, records ...string) []Report {
 	}
 
 	return s.reports(now)
+}
+
+func TestAJobOfASilentInstanceIsUnknownUnlessAnotherRunsIt(t *testing.T) {
+	moved := Job{Kind: Connector, Name: "moved", State: Running}
+	frozen := Job{Kind: View, Name: "frozen", State: Running}
+
+	jobs := JobsOf([]Report{{Silent: true, Jobs: []Job{moved, frozen}}, {Jobs: []Job{moved}}})
+	if len(jobs) != 2 || jobs[0].State != Running || jobs[1].State != Unknown {
+		t.Errorf("got %+v", jobs)
+	}
 }

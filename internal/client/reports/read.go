@@ -56,19 +56,26 @@ func Read(ctx context.Context, cl *client.Client) ([]Report, error) {
 	return r.survey.reports(now), nil
 }
 
-// Jobs returns each job once, with the worst state and all the topics and groups that any instance reports, sorted by kind and
-// name. It does not wait for heartbeats, so it includes the jobs of instances that have died in the last minutes, in their last
-// state. It lacks those of services that are stopped, are older than 0.7, or may not write to Topic. Rights are as for Read.
-func Jobs(ctx context.Context, cl *client.Client) ([]Job, error) {
+// Latest is like Read, but does not wait for heartbeats. So an instance looks silent if the reader's clock is far off.
+func Latest(ctx context.Context, cl *client.Client) ([]Report, error) {
 	r, err := catchUp(ctx, cl)
 	if r == nil {
 		return nil, err
 	}
 
-	return mergeJobs(r.survey.reports(cl.Now())), nil
+	return r.survey.reports(cl.Now()), nil
 }
 
-func mergeJobs(reports []Report) (jobs []Job) {
+// Jobs returns JobsOf the Latest reports. It lacks the jobs of services that are stopped, are older than 0.7, or may not write
+// to Topic.
+func Jobs(ctx context.Context, cl *client.Client) ([]Job, error) {
+	all, err := Latest(ctx, cl)
+	return JobsOf(all), err
+}
+
+// JobsOf returns each job once, with the worst state and all the topics and groups that any instance reports, sorted by kind and
+// name. A job that only silent instances report is Unknown.
+func JobsOf(reports []Report) (jobs []Job) {
 	type id struct {
 		stateTopic string
 		kind       Kind
@@ -76,14 +83,26 @@ func mergeJobs(reports []Report) (jobs []Job) {
 	}
 	index := map[id]int{}
 
-	for _, report := range reports {
-		for _, job := range report.Jobs {
-			own := id{report.StateTopic, job.Kind, job.Name}
-			if i, ok := index[own]; ok {
-				jobs[i] = jobs[i].merge(job)
-			} else {
-				index[own] = len(jobs)
-				jobs = append(jobs, job)
+	// The silent instances come last, because they count only for the jobs that no other has taken over.
+	for _, silent := range []bool{false, true} {
+		for _, report := range reports {
+			if report.Silent != silent {
+				continue
+			}
+
+			for _, job := range report.Jobs {
+				own := id{report.StateTopic, job.Kind, job.Name}
+				i, isKnown := index[own]
+				if silent {
+					job.State = Unknown
+				}
+
+				if !isKnown {
+					index[own] = len(jobs)
+					jobs = append(jobs, job)
+				} else if !silent {
+					jobs[i] = jobs[i].merge(job)
+				}
 			}
 		}
 	}

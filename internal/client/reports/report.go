@@ -38,6 +38,8 @@ type Report struct {
 	Cluster string `json:"cluster"`
 	// StateTopic has the definitions of its jobs. Instances with the same one share their jobs.
 	StateTopic string `json:"state_topic,omitempty"`
+	// OtherTopics have the rest of its state, such as the offsets of connectors.
+	OtherTopics []string `json:"other_topics,omitempty"`
 	// StartedMs and SentMs are by the instance's own clock, so they cannot be compared with another machine's.
 	StartedMs int64 `json:"started_ms"`
 	SentMs    int64 `json:"sent_ms"`
@@ -82,7 +84,7 @@ const (
 	Running  State = "running"
 	Starting State = "starting"
 	Paused   State = "paused"
-	Retrying State = "retrying" // it waits for an outage to end
+	Retrying State = "retrying" // it waits for an outage to end, or is stalled
 	Unknown  State = "unknown"  // its report is stale or cannot be read
 	Failed   State = "failed"
 )

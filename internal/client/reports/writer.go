@@ -162,6 +162,7 @@ func (w *Writer) write(ctx context.Context, r Report) error {
 
 	heartbeat := w.identity
 	heartbeat.StateTopic = r.StateTopic
+	heartbeat.OtherTopics = r.OtherTopics
 	heartbeat.Problem = r.Problem
 	heartbeat.Starting = r.Starting
 	heartbeat.Stopped = r.Stopped

@@ -59,6 +59,7 @@ type worker struct {
 	stop           func()
 	log            *syncBuffer
 	user, password string
+	service        *connect.Service
 }
 
 func (c *cluster) newService(log io.Writer, settings ...string) (*connect.Service, error) {
@@ -92,7 +93,7 @@ func (c *cluster) start(settings ...string) worker {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { s.Run(ctx) })
-	w := worker{t: c.t, url: s.URL(), log: log, stop: func() { cancel(); wg.Wait() }}
+	w := worker{t: c.t, url: s.URL(), log: log, service: s, stop: func() { cancel(); wg.Wait() }}
 	c.t.Cleanup(func() {
 		if w.stop(); c.t.Failed() {
 			c.t.Log(log)

@@ -8,6 +8,7 @@ import (
 
 	sdk "github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client/health"
+	"github.com/klamm/klamm/internal/client/reports"
 )
 
 // The workers of these tests have no service.Monitor, so they stand for those that are older or may not report.
@@ -59,4 +60,35 @@ func TestHealthFindsTasksThatWaitForTheirWorker(t *testing.T) {
 
 	leaves.stop()
 	c.awaitHealth("{connectors bad tasks of out wait for a worker that has left ")
+}
+
+func TestHealthShowsTheLagOfASinkThatHangs(t *testing.T) {
+	copied := make(chan struct{})
+	release := make(chan struct{})
+	c := newCluster(t, sink{put: func(sdk.SinkEnv, []sdk.Record) error {
+		select {
+		case copied <- struct{}{}: // the test takes only the first record
+		case <-release:
+		}
+		return nil
+	}})
+	defer close(release)
+
+	w := c.start()
+	c.produce("in", "k=v")
+	w.put("out", "test.SinkConnector", "topics=in")
+	<-copied
+	c.produce("in", "l=w", "m=x")
+
+	// The worker of this test has no monitor, so the test reports for it.
+	writer := reports.NewWriter(c.cl.Config, "connect", "test")
+	defer writer.Close()
+	until(t, func() (string, bool) {
+		own, _ := w.service.Report()
+		err := writer.Write(t.Context(), own)
+
+		report, _ := health.Check(t.Context(), c.cl, health.Options{})
+		text := fmt.Sprint(report, err)
+		return text, strings.Contains(text, "{connectors ok none of 1 has failed; the sinks have lag 2 }")
+	})
 }

@@ -16,9 +16,9 @@ func listTopicJobs(q *request) (any, error) {
 		return nil, err
 	}
 
-	jobs := impact.FindJobs(q.ctx, q.client)
+	jobs := impact.FindJobs(q.ctx, q.client, q.console.o.SQLURL)
 	uses := jobs.Using(t.Topic)
-	return incomplete(list{uses, len(uses)}, "jobs", jobs.Missing), nil
+	return partialList{list{uses, len(uses)}, jobs.Notes()}, nil
 }
 
 // previewTopicChange says what a change would do. The query has delete, grow, or a key with its value or with reset.
@@ -35,12 +35,12 @@ func previewTopicChange(q *request) (any, error) {
 		}
 	}
 
-	jobs := impact.FindJobs(q.ctx, q.client)
+	jobs := impact.FindJobs(q.ctx, q.client, q.console.o.SQLURL)
 	found := impact.Of(q.ctx, q.client, jobs, []impact.Change{change})[0]
 
 	warnings := append([]string{}, found.JobWarnings()...)
-	if note := jobs.Note(); note != "" {
-		warnings = append(warnings, note)
+	if found.Loss != "" || change.Grows {
+		warnings = append(warnings, jobs.Notes()...)
 	}
 	return map[string]any{"loss": found.LossText(), "warnings": warnings}, nil
 }

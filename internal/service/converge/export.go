@@ -137,9 +137,9 @@ func (e *exporter) findManagedTopics(ctx context.Context) {
 	listed, _ := e.Client.Admin.ListGroups(ctx) // without them, the export only has more topics
 	groups := listed.Groups()
 
-	jobs := impact.FindJobs(ctx, e.Client)
-	if note := jobs.Note(); note != "" && e.wants(manifest.Topics) {
-		e.out.Warnings = append(e.out.Warnings, note+"; remove the topics of materialized views from the export")
+	jobs := impact.FindJobs(ctx, e.Client, e.SQLServer)
+	if notes := jobs.NotesOnViews(); len(notes) > 0 && e.wants(manifest.Topics) {
+		e.out.Warnings = append(e.out.Warnings, notes[0]+"; remove the topics of materialized views from the export")
 	}
 
 	var left []string

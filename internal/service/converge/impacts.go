@@ -14,7 +14,7 @@ func (p *planner) findJobs(ctx context.Context) *impact.Jobs {
 		return p.jobs
 	}
 
-	p.jobs = impact.FindJobs(ctx, p.Client)
+	p.jobs = impact.FindJobs(ctx, p.Client, p.SQLServer)
 	for _, c := range p.Changes {
 		if c.Kind == "connector" && c.Action == Delete {
 			p.jobs.Forget(reports.Connector, c.Name)
@@ -46,17 +46,17 @@ func (p *planner) addImpacts(ctx context.Context) error {
 	}
 
 	jobs := p.findJobs(ctx)
-	losesRecords := false
+	concernsJobs := false
 	for n, i := range impact.Of(ctx, p.Client, jobs, changes) {
 		if i.Expired > 0 {
 			planned[n].Loss = i.LossText()
 		}
 		p.Warnings = append(p.Warnings, i.JobWarnings()...)
-		losesRecords = losesRecords || i.Loss != ""
+		concernsJobs = concernsJobs || i.Loss != "" || changes[n].Grows
 	}
 
-	if note := jobs.Note(); note != "" && losesRecords {
-		p.warn("%s", note)
+	if concernsJobs {
+		p.Warnings = append(p.Warnings, jobs.Notes()...)
 	}
 	return nil
 }

@@ -17,20 +17,10 @@ import (
 	"github.com/klamm/klamm/internal/protocol/points"
 )
 
-// brokerKey returns the default for all brokers that a topic's key inherits, for the keys that limit how long records stay.
-func brokerKey(key string) string {
-	switch key {
-	case "delete.retention.ms", "min.compaction.lag.ms":
-		return "log.cleaner." + key
-	case "segment.ms":
-		return "log.roll.ms"
-	}
-	return "log." + key
-}
-
 // inherited returns the value that an existing topic has after the plan, unless it sets the key.
 func (p *planner) inherited(topic, key string) (value string, isKnown bool) {
-	if value, isKnown = p.want.Brokers[brokerKey(key)]; !isKnown {
+	value, isKnown = p.want.Brokers[impact.BrokerKey(key)]
+	if !isKnown {
 		value, isKnown = p.state.Details[topic].Inherited[key]
 	}
 	return value, isKnown
@@ -66,8 +56,8 @@ func (p *planner) defaultsLoss() string {
 	if len(affected) > 0 {
 		lost = append(lost, "records of the topics that inherit these values: "+humanize.List(affected))
 	}
-	if next, ok := p.want.Brokers[points.KeyRetention]; ok && impact.IsTighter(next, p.pointsRetention) {
-		lost = append(lost, fmt.Sprintf("restore points beyond %s=%s", points.KeyRetention, next))
+	if loss := impact.PointsLoss(p.pointsRetention, p.want.Brokers[points.KeyRetention]); loss != "" {
+		lost = append(lost, loss)
 	}
 	return strings.Join(lost, "; ")
 }

@@ -28,6 +28,8 @@ type Cluster struct {
 	// Registry and Worker may be nil if a manifest does not use them.
 	Registry *subjects.Registry
 	Worker   *connectclient.Client
+	// SQLServer is the URL at which a team finds out about its views, or "".
+	SQLServer string
 }
 
 // Options say what a plan includes.

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/client/manifest"
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/reconcile"
+	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/queue"
@@ -122,7 +123,9 @@ func (p *planner) pruneTopics(ctx context.Context) error {
 	for _, name := range sortedKeys(p.state.Topics) {
 		reason, isSpared := spared[name]
 		if isCandidate(name) && !isSpared {
-			reason = impact.Describe(p.findJobs(ctx).Using(name), impact.Owns, "it")
+			// A service that does not report may be gone for good. Its topics are pruned with a warning.
+			isGone := func(u impact.Use) bool { return u.Kind == impact.Service && u.State == reports.Unknown }
+			reason = impact.Describe(slices.DeleteFunc(p.findJobs(ctx).Using(name), isGone), impact.Owns, "it")
 			isSpared = reason != ""
 		}
 

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/service"
@@ -71,4 +74,40 @@ func TestHealthFindsQueriesThatNoServerRuns(t *testing.T) {
 	withdraw()
 	s.stop()
 	c.awaitHealth("{queries bad no SQL server runs query CSAS_A_1 ")
+}
+
+func TestHealthFindsAViewWhoseTopicWasDeleted(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	s.run(`CREATE STREAM e (k STRING) WITH (KAFKA_TOPIC='e', VALUE_FORMAT='JSON', PARTITIONS=1);
+		CREATE MATERIALIZED VIEW n WITH (KAFKA_TOPIC='n') AS SELECT count(*) FROM e;
+		REFRESH MATERIALIZED VIEW n;`)
+	c.publish(s)
+	c.awaitHealth("{queries ok none of 1 has failed")
+
+	if _, err := c.cl.Admin.DeleteTopic(t.Context(), "n"); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitHealth("{queries warning query VIEW_N_1 has stalled ")
+}
+
+func TestARebuildForgetsAnUnreadableRecordThatIsGone(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	s.run(`CREATE STREAM e (k STRING) WITH (KAFKA_TOPIC='e', VALUE_FORMAT='JSON', PARTITIONS=1);
+		CREATE MATERIALIZED VIEW n AS SELECT count(*) FROM e;`)
+	c.publish(s)
+
+	if err := c.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "e", Value: []byte("no JSON")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitHealth("has skipped 1 unreadable record (REBUILD clears that count only once the topic no longer has such records)")
+
+	var first kadm.Offsets
+	first.AddOffset("e", 0, 1, -1)
+	if _, err := c.cl.Admin.DeleteRecords(t.Context(), first); err != nil {
+		t.Fatal(err)
+	}
+	s.run("ALTER MATERIALIZED VIEW n REBUILD; REFRESH MATERIALIZED VIEW n;")
+	c.awaitHealth("{queries ok none of 1 has failed")
 }

@@ -38,7 +38,7 @@ func (s *Service) jobs() (jobs []reports.Job) {
 	return jobs
 }
 
-// jobOf leaves out the texts of failures and warnings, because they can quote records.
+// jobOf leaves out the texts of failures, stalls and warnings, because they can quote records.
 func jobOf(q *catalog.Query, state engine.QueryState, delay time.Duration) reports.Job {
 	sink := q.Plan.Sink
 	job := reports.Job{
@@ -57,7 +57,7 @@ func jobOf(q *catalog.Query, state engine.QueryState, delay time.Duration) repor
 		},
 	}
 
-	query := health.Query{ID: q.ID, State: state.State, Warnings: state.Warnings}
+	query := health.Query{ID: q.ID, State: state.State, Stalled: state.Stall != "", Warnings: state.Warnings}
 	query.Faults.UnreadableRecords = state.Skipped
 	query.Faults.LateRows = state.Late
 	query.Faults.DroppedRows = state.Dropped
@@ -88,6 +88,7 @@ func jobOf(q *catalog.Query, state engine.QueryState, delay time.Duration) repor
 		job.State = reports.Failed
 		job.Cause = "has failed"
 	default:
+		job.State = query.JobState()
 		job.Cause = query.Trouble()
 	}
 	if job.Cause != "" {

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
@@ -204,7 +206,10 @@ func (x *execution) runningQuery(q *catalog.Query) object {
 	entity := object{
 		"id": q.ID, "queryString": q.Statement, "sinks": []string{q.Plan.Sink.Name}, "sinkKafkaTopics": []string{q.Plan.Sink.Topic},
 		"queryType": "PERSISTENT", "state": state.State, "statusCount": object{state.State: 1},
-		"queryWarnings": append([]string{}, state.Warnings...),
+		"sourceKafkaTopics": client.Map(q.Plan.Sources(), func(s *plan.Source) string { return s.Topic }),
+		"consumerGroupId":   q.Application,
+		"queryStalled":      state.Stall != "",
+		"queryWarnings":     append([]string{}, state.Warnings...),
 		"queryFaults": object{
 			"unreadableRecords": state.Skipped, "failedExpressions": state.Failed,
 			"lateRows": state.Late, "droppedRows": state.Dropped,

@@ -16,6 +16,9 @@ import (
 	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
+const createView = "CREATE MATERIALIZED VIEW pages WITH (kafka_topic='PAGES') " +
+	"AS SELECT page, COUNT(*) AS n FROM clicks GROUP BY page;"
+
 // verdict has a regular expression for the status and the detail of some checks.
 type verdict map[string]string
 
@@ -58,6 +61,14 @@ var faults = []fault{
 		},
 	},
 	{
+		name:    "lost-view-topic",
+		cause:   func(s *site, ctx context.Context) error { return s.deleteTopic(ctx, "PAGES") },
+		verdict: verdict{health.Queries: `^(warning query \S+ has stalled|bad query \S+ has failed)$`},
+		repair: func(s *site, ctx context.Context) error {
+			return s.sql(ctx, "DROP MATERIALIZED VIEW pages; "+createView)
+		},
+	},
+	{
 		name:  "frozen-process",
 		cause: func(s *site, _ context.Context) error { return s.signal(syscall.SIGSTOP) },
 		verdict: verdict{
@@ -78,8 +89,10 @@ var faults = []fault{
 		cause: func(s *site, ctx context.Context) error {
 			return s.deleteTopic(ctx, "_schemas", "connect-configs", "_klamm-sql-default_commands")
 		},
-		verdict: verdict{health.Services: `^bad (.*?\w+ on .*?: a topic with its state is lost or unsafe: topic \S+ was deleted){3}`},
-		repair:  func(*site, context.Context) error { return nil },
+		verdict: verdict{
+			health.Services: `^bad (.*?\w+ on .*?: a topic with its state is lost or unsafe: topic \S+ was deleted){3}`,
+		},
+		repair: func(*site, context.Context) error { return nil },
 	},
 }
 
@@ -111,8 +124,7 @@ func (s *site) use(ctx context.Context) error {
 	return s.sql(ctx, `
 		CREATE STREAM orders (amount INT) WITH (kafka_topic='orders', value_format='JSON');
 		CREATE STREAM large AS SELECT * FROM orders WHERE amount > 100;
-		CREATE STREAM clicks (page STRING, filler STRING) WITH (kafka_topic='clicks', value_format='JSON');
-		CREATE MATERIALIZED VIEW pages AS SELECT page, COUNT(*) AS n FROM clicks GROUP BY page;`)
+		CREATE STREAM clicks (page STRING, filler STRING) WITH (kafka_topic='clicks', value_format='JSON');`+createView)
 }
 
 // flood writes more to the view's input than its quota lets it read in minutes.

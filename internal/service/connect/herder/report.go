@@ -1,24 +1,22 @@
 package herder
 
 import (
-	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reports"
-	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
 
 const keyDeadLetters = "errors.deadletterqueue.topic.name"
 
-// Report returns a job for each connector of which this worker has a part. It leaves out the traces, because they can
+// Report returns a job for each connector that has a part on this worker. It leaves out the traces, because they can
 // quote records.
 func (h *Herder) Report() (report reports.Report, used bool) {
 	if h.o.Mode != Standalone {
 		report.StateTopic = h.o.Worker.Topic("config").Name
+		report.OtherTopics = []string{h.o.Worker.Topic("offset").Name, h.o.Worker.Topic("status").Name}
 	}
 	used = h.configs.Used()
 
@@ -45,7 +43,7 @@ func (h *Herder) jobOf(runners []*runner) reports.Job {
 		State: reports.Running,
 		Lag:   reports.UnknownLag,
 		LagMs: reports.UnknownLag,
-		Uses:  usesOf(c, h.statuses.Topics(c.Name)),
+		Uses:  reports.ConnectorUses(c.Name, c.Config, h.statuses.Topics(c.Name)),
 	}
 
 	for _, r := range runners {
@@ -84,20 +82,4 @@ func stateOf(status store.Status) reports.State {
 		return reports.Running
 	}
 	return reports.Starting
-}
-
-// usesOf reads the configuration with its references unresolved, so it reveals no secret. tracked are the topics that the
-// connector has used so far.
-func usesOf(c store.Connector, tracked []string) reports.Uses {
-	value := func(key string) string { return strings.TrimSpace(c.Config[key]) }
-	if value("topics") == "" && value("topics.regex") == "" {
-		return reports.Uses{Writes: tracked}
-	}
-
-	return reports.Uses{
-		Reads:        config.SplitList(value("topics")),
-		ReadsPattern: value("topics.regex"),
-		Writes:       config.SplitList(value(keyDeadLetters)),
-		Groups:       []string{cmp.Or(value("consumer.override.group.id"), "connect-"+c.Name)},
-	}
 }
