@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -12,7 +14,8 @@ func TestApplyWarnsOfANewConnectorWhoseTaskFails(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	c := startDeclaredCluster(t, "klamm.connect.allowed.paths="+dir, "klamm.connect.value.converter=StringConverter")
-	c.run("topic create lines")
+	c.run("topic create lines empty mixed")
+	c.expect(app.ExitOK, "1\n2\nno JSON\n", "produce mixed")
 	c.expect(app.ExitOK, "no JSON\n", "produce lines")
 	c.setSecret("broken/file", dir+"/s3cret/out")
 
@@ -22,6 +25,11 @@ connectors:
     config: {connector.class: FileStreamSink, topics: lines, file: "${secrets:broken:file}"}
   failing:
     config: {connector.class: FileStreamSink, topics: lines, file: DIR/a, value.converter: JsonConverter}
+  idle:
+    config: {connector.class: FileStreamSink, topics: empty, file: DIR/d}
+  late:
+    config: {connector.class: FileStreamSink, topics: mixed, file: DIR/e, value.converter: JsonConverter,
+      value.converter.schemas.enable: "false"}
   paused:
     state: paused
     config: {connector.class: FileStreamSink, topics: lines, file: DIR/b, value.converter: JsonConverter}
@@ -35,11 +43,30 @@ connectors:
 	exit := Run(t.Context(), a, append([]string{"klamm", "apply", "-f", "-", "--secrets", c.secrets}, c.flags...))
 
 	got := messages.String()
-	if exit != app.ExitOK || strings.Count(got, " was created, but ") != 2 || strings.Contains(got, "s3cret") ||
+	if exit != app.ExitOK || strings.Count(got, " was created, but ") != 3 || strings.Contains(got, "s3cret") ||
 		!strings.Contains(got, "warning: connector broken was created, but its task 0 has failed: ") ||
+		!strings.Contains(got, "warning: connector late was created, but its task 0 has failed: the record at") ||
 		!strings.Contains(got, "warning: connector failing was created, but its task 0 has failed: the record at") {
 		t.Errorf("exit code %d:\n%s", exit, got)
 	}
+}
+
+func TestApplySaysThatASourceWithoutRecordsMayStillFail(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := startDeclaredCluster(t, "klamm.connect.allowed.paths="+dir, "klamm.connect.value.converter=StringConverter")
+	for name, lines := range map[string]string{"busy": "a\n", "quiet": ""} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(lines), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	c.apply(app.ExitOK, strings.ReplaceAll(`connectors:
+  busy:
+    config: {connector.class: FileStreamSource, topic: lines, file: DIR/busy}
+  quiet:
+    config: {connector.class: FileStreamSource, topic: lines, file: DIR/quiet}
+`, "DIR", dir), "", "made 2 changes\nnote: connector quiet was created, but it has not been seen to copy a record.*\n$")
 }
 
 func TestTheTopicOfReportsCanBeDeclaredAndIsNeitherExportedPrunedNorCopied(t *testing.T) {

@@ -105,6 +105,7 @@ func (r *run) run(c *cobra.Command) error {
 
 	return a.RunLong(c, func(ctx context.Context, cl *client.Client) error {
 		r.cluster.Client = cl
+		r.cluster.SQLServer = a.SQLServer()
 		plan, err := converge.NewPlan(ctx, r.cluster, files, r.options)
 		if err != nil {
 			return err
@@ -139,13 +140,22 @@ func (r *run) carryOut(ctx context.Context, plan *converge.Plan) error {
 	fails := plan.Apply(ctx)
 	if len(fails) == 0 {
 		r.app.Say("made %s", all)
-		warn(r.app, converge.WatchNewConnectors(ctx, r.cluster, r.files, plan.Changes))
+		r.watchConnectors(ctx, plan.Changes)
 		return r.verify(ctx)
 	}
 
 	done := len(slices.DeleteFunc(slices.Clone(plan.Changes), func(c *converge.Change) bool { return !c.Done }))
 	r.app.Say("made %d of %s, and %d failed; the same command continues", done, all, len(fails))
 	return app.Partly(r.app, done, fails[:min(len(fails), maxFailures)])
+}
+
+// watchConnectors says which new connectors do not work. The exit code stays, because the cluster matches the files.
+func (r *run) watchConnectors(ctx context.Context, changes []*converge.Change) {
+	warnings, notes := converge.WatchNewConnectors(ctx, r.cluster, r.files, changes)
+	r.app.Warn(warnings...)
+	for _, note := range notes {
+		r.app.Say("note: %s", text.Visible(note))
+	}
 }
 
 // verify makes sure that a second run would change nothing.

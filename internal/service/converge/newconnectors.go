@@ -1,12 +1,15 @@
 package converge
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/manifest"
 	"github.com/klamm/klamm/internal/foundation/backoff"
@@ -16,75 +19,103 @@ import (
 )
 
 const (
-	// startTime is how long new connectors get to start their tasks.
+	// startTime is how long new connectors get to start their tasks, and trialTime how long they then get to show that they work.
 	startTime = 10 * time.Second
-	// trialTime is how long those are watched from then on, because many fail at their first record.
-	trialTime = 2 * time.Second
+	trialTime = 10 * time.Second
+	// retryTime is how long a new connector may retry without a warning.
+	retryTime = 2 * time.Second
 	// statusInterval is the pause between two looks at the statuses.
-	statusInterval = 100 * time.Millisecond
+	statusInterval = 200 * time.Millisecond
 )
 
-// trial follows a new connector.
+// trial follows a new connector, because many fail only at their first record.
 type trial struct {
-	name      string
-	startedAt time.Time // zero until all its tasks run
-	status    herder.Status
+	name string
+	// works looks for evidence that the connector gets its records through, or has none.
+	works func(context.Context) bool
+
+	status        herder.Status
+	startedAt     time.Time // zero until all its tasks run
+	retryingSince time.Time // zero unless it retries
+	proven        bool      // works has found the evidence
 }
 
-// WatchNewConnectors waits a few seconds for the tasks of the connectors that Apply has created and started. It returns a warning
-// for each one that has failed, retries, or has not started.
-func WatchNewConnectors(ctx context.Context, c Cluster, files *manifest.Manifest, changes []*Change) (warnings []string) {
+// WatchNewConnectors follows the connectors that Apply has created and started, until each has failed, has copied records, or has
+// nothing to copy. It returns a warning for each one that has failed, retries or has not started, and a note for each one whose
+// outcome is still unknown after some seconds.
+func WatchNewConnectors(ctx context.Context, c Cluster, files *manifest.Manifest, changes []*Change) (warnings, notes []string) {
 	var trials []*trial
 	for _, change := range changes {
-		state := files.Connectors[change.Name].State
-		if change.Kind == "connector" && change.Action == Create && change.Done && (state == "" || state == manifest.Running) {
-			trials = append(trials, &trial{name: change.Name})
+		declared := files.Connectors[change.Name]
+		isStarted := declared.State == "" || declared.State == manifest.Running
+		if change.Kind == "connector" && change.Action == Create && change.Done && isStarted {
+			trials = append(trials, &trial{name: change.Name, works: evidenceFor(c, change.Name, declared)})
 		}
 	}
 
 	if len(trials) == 0 {
-		return nil
+		return nil, nil
 	}
 
 	watching, cancel := context.WithTimeout(ctx, min(startTime+trialTime, c.Worker.Timeout))
 	defer cancel()
+	watching = client.WithRightsCheck(watching, acls.RightsCheck(c.Client))
 
 	for open := slices.Clone(trials); len(open) > 0 && backoff.Sleep(watching, statusInterval); {
 		open = slices.DeleteFunc(open, func(t *trial) bool {
 			status, err := c.Worker.Status(watching, t.name)
-			return err == nil && t.ends(status, time.Now())
+			return err == nil && t.ends(watching, status, time.Now())
 		})
 	}
 
 	for _, t := range trials {
+		sentence := func(outcome string) string {
+			return fmt.Sprintf("connector %s was created, but %s; see klamm connect status %s",
+				t.name, outcome, humanize.Quote(t.name))
+		}
+
 		if problem := t.problem(scrubberOf(ctx, c, files.Connectors[t.name])); problem != "" {
-			warnings = append(warnings, fmt.Sprintf("connector %s was created, but %s; see klamm connect status %s",
-				t.name, problem, humanize.Quote(t.name)))
+			warnings = append(warnings, sentence(problem))
+		} else if !t.proven {
+			notes = append(notes, sentence("it has not been seen to copy a record, so it may still fail"))
 		}
 	}
-	return warnings
+	return warnings, notes
 }
 
 // ends notes a status, and reports whether there is nothing more to wait for.
-func (t *trial) ends(status herder.Status, now time.Time) bool {
+func (t *trial) ends(ctx context.Context, status herder.Status, now time.Time) bool {
 	t.status = status
 	if _, failed := t.find(hasFailed); failed != nil {
 		return true
 	}
 
-	_, waiting := t.find(func(s herder.JobStatus) bool { return s.State != store.StateRunning })
-	if t.startedAt.IsZero() && len(status.Tasks) > 0 && waiting == nil {
-		t.startedAt = now
+	if _, retrying := t.find(hasTrace); retrying != nil {
+		t.retryingSince = cmp.Or(t.retryingSince, now)
+		return now.Sub(t.retryingSince) >= retryTime
 	}
-	return !t.startedAt.IsZero() && now.Sub(t.startedAt) >= trialTime
+	t.retryingSince = time.Time{}
+
+	_, waiting := t.find(func(s herder.JobStatus) bool { return s.State != store.StateRunning })
+	if len(status.Tasks) == 0 || waiting != nil {
+		return false
+	}
+	t.startedAt = cmp.Or(t.startedAt, now)
+
+	// A task commits the records before a bad one, and fails only then. So the trial ends with the status after the evidence.
+	if t.proven {
+		return true
+	}
+	t.proven = t.works(ctx)
+	return !t.proven && now.Sub(t.startedAt) >= trialTime
 }
 
-// problem returns "" if the connector works as far as is known.
+// problem returns "" if nothing is known to be wrong.
 func (t *trial) problem(reason func(trace string) string) string {
 	if part, s := t.find(hasFailed); s != nil {
 		return part + " has failed" + reason(s.Trace)
 	}
-	if part, s := t.find(func(s herder.JobStatus) bool { return s.Trace != "" }); s != nil {
+	if part, s := t.find(hasTrace); s != nil {
 		return part + " is retrying after an error" + reason(s.Trace)
 	}
 	if t.startedAt.IsZero() {
@@ -108,6 +139,8 @@ func (t *trial) find(matches func(herder.JobStatus) bool) (string, *herder.JobSt
 
 func hasFailed(s herder.JobStatus) bool { return s.State == store.StateFailed }
 
+func hasTrace(s herder.JobStatus) bool { return s.Trace != "" }
+
 // scrubberOf returns a function that turns a trace into a clause without secrets. Java's workers leave them in. The clause is
 // empty if it is not known which keys are secret.
 func scrubberOf(ctx context.Context, cluster Cluster, declared manifest.Connector) func(string) string {
@@ -116,7 +149,8 @@ func scrubberOf(ctx context.Context, cluster Cluster, declared manifest.Connecto
 		c.Config = merged(c.Config)
 
 		var err error
-		if c.mask, err = cluster.Worker.Mask(ctx, c.Config[connectclient.KeyClass]); err != nil || trace == "" {
+		c.mask, err = cluster.Worker.Mask(ctx, c.Config[connectclient.KeyClass])
+		if err != nil || trace == "" {
 			return ""
 		}
 
