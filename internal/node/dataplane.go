@@ -87,7 +87,8 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 	}
 	p.delivery = delivery.New(delivery.Config{
 		NodeID: cfg.NodeID, Replicas: p.replicas, Codecs: p.codecs, Keys: cfg.Keys, Static: p.dynamic.Static(), Clock: e.host.Now,
-		Send: p.brokers.send, Ask: e.cluster.Ask, Persist: p.router.ShareState, Logger: e.loggers.Logger("delivery"), Registerer: e.reg,
+		Send: p.brokers.send, Ask: e.cluster.Ask, Persist: p.router.ShareState, Heartbeats: p.router.Heartbeats,
+		Logger: e.loggers.Logger("delivery"), Registerer: e.reg,
 	})
 	p.lag = lag.New(lag.Config{
 		NodeID: cfg.NodeID, Replicas: p.replicas, Groups: p.groups, Shares: p.shares, Delivery: p.delivery,

@@ -167,6 +167,7 @@ func (n *instance) stop() error {
 	n.admin.SetPhase(admin.Stopping)
 	if n.stages.Err() == nil && n.cfg.Broker {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+		n.data.delivery.Drain(ctx) // while this broker leads, and its workers are connected
 		n.broker.ControlledShutdown(ctx)
 		cancel()
 	}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"math"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/broker/share"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -81,7 +83,7 @@ func (api *shareAPIs) shareAcknowledge(c *rpc.Call, q *wire.ShareAcknowledgeRequ
 	renew := c.Header.Version >= 2 && q.IsRenewAck
 	err := api.check(c, f, renew)
 	if err == nil {
-		err = api.sessions.acknowledge(f, q.ShareSessionEpoch)
+		err = api.sessions.acknowledge(c, f, q.ShareSessionEpoch)
 	}
 	if err != nil {
 		return f.refused(err)
@@ -118,7 +120,10 @@ func (api *shareAPIs) check(c *rpc.Call, f *shareCall, renew bool) error {
 		return code.GroupAuthorizationFailed
 	case f.member == "" || len(f.member) > longestMember:
 		return code.Errorf(code.InvalidRequest, "the request has no valid member id")
-	case renew && !api.shares.Settings(f.group).Renew:
+	}
+
+	f.settings = api.shares.Settings(f.group)
+	if renew && !f.settings.Renew {
 		return code.Errorf(code.InvalidRequest, "the group does not let its members renew locks; see share.renew.acknowledge.enable")
 	}
 	if err := api.mayCauseLetters(c, api.feed.Image(), f.group); err != nil {
@@ -136,6 +141,8 @@ type shareCall struct {
 	version       int16
 	conn          *rpc.Conn
 	group, member string
+	settings      delivery.Settings
+	worker        *delivery.Worker
 	nameless      bool // it names no group
 	acknowledges  bool // it is a ShareAcknowledge
 	fetches       bool
@@ -194,7 +201,7 @@ func (f *shareCall) acknowledge(c *rpc.Call, topic wire.UUID, index int32, batch
 	if a.err == nil {
 		if p := f.api.shares.Find(delivery.Key{Group: f.group, Topic: topic, Index: index}); p == nil {
 			a.err = code.UnknownTopicOrPartition
-		} else if a.write, a.err = p.Acknowledge(c.Arrived, f.member, batches); a.err == nil && a.write > 0 {
+		} else if a.write, a.err = p.Acknowledge(c.Arrived, f.worker, batches); a.err == nil && a.write > 0 {
 			a.partition = p
 		}
 	}
@@ -288,14 +295,21 @@ func (f *shareCall) poll(now time.Time) bool {
 		return false
 	}
 	left, room := f.want.Records, min(f.maxBytes, f.room)
+	prefetch := f.prefetch(now)
 	for i := range f.parts {
-		if left <= 0 || room <= 0 {
-			break
-		}
 		p := &f.parts[i]
-		f.take(now, p, left, room)
+		if left <= 0 || room <= 0 || p.err != nil {
+			continue
+		}
+
+		want := f.wantOf(p, left, prefetch)
+		f.take(now, p, &want, room)
 		for _, g := range p.got {
-			left -= int(g.Last - g.First + 1)
+			records := int(g.Last - g.First + 1)
+			left -= records
+			if want.Leased && prefetch >= 0 {
+				prefetch -= records
+			}
 		}
 		room -= len(p.data)
 	}
@@ -347,16 +361,14 @@ func (f *shareCall) enough(now time.Time) bool {
 	return total >= f.minBytes
 }
 
-// take acquires up to left records of a partition.
-func (f *shareCall) take(now time.Time, p *sharePart, left, room int) {
-	for p.err == nil {
-		p.err = p.partition.ReadFor(now, left, min(shareRead, room), &p.records)
+// take acquires records of a partition.
+func (f *shareCall) take(now time.Time, p *sharePart, want *share.Want, room int) {
+	for p.err == nil && want.Records > 0 {
+		p.err = p.partition.ReadFor(now, want.Records, min(shareRead, room), &p.records)
 		if p.err != nil || p.records.Len() == 0 {
 			return
 		}
-		want := f.want
-		want.Records = left
-		if p.got, p.data = p.partition.Acquire(now, &want, &p.records); len(p.got) > 0 {
+		if p.got, p.data = p.partition.Acquire(now, want, &p.records); len(p.got) > 0 {
 			return
 		}
 		p.records.Release() // others were faster, or it was nothing but markers
@@ -416,6 +428,9 @@ func (f *shareCall) acknowledged() *wire.ShareAcknowledgeResponse {
 func (f *shareCall) fetched() *wire.ShareFetchResponse {
 	a := wire.NewShareFetchResponse()
 	a.AcquisitionLockTimeoutMs = int32(f.api.shares.Settings(f.group).Lock.Milliseconds())
+	if f.settings.Notes && f.worker.RenewsLocks() {
+		a.Tags = wire.OneTag(tagged.OwnLocks, binary.BigEndian.AppendUint64(nil, uint64(f.settings.MaxRun.Milliseconds())))
+	}
 	partition := func(topic wire.UUID, index int32) *wire.ShareFetchResponsePartitionData {
 		i := slices.IndexFunc(a.Responses, func(t wire.ShareFetchResponseShareFetchableTopicResponse) bool { return t.TopicId == topic })
 		if i < 0 {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -11,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -52,6 +54,9 @@ func (api *shareGroupAPIs) shareGroupDescribe(ctx context.Context, c *rpc.Call, 
 	if tooMany(r, len(q.GroupIds)) {
 		return nil
 	}
+	if _, asked := q.Tags.Field(tagged.Heartbeats); asked && len(q.GroupIds) == 1 && api.isNode(c) {
+		return api.heartbeats(ctx, q.GroupIds[0])
+	}
 	a := &wire.ShareGroupDescribeResponse{Groups: make([]wire.ShareGroupDescribeResponseDescribedGroup, len(q.GroupIds))}
 	for i, id := range q.GroupIds {
 		d := &a.Groups[i]
@@ -64,6 +69,18 @@ func (api *shareGroupAPIs) shareGroupDescribe(ctx context.Context, c *rpc.Call, 
 			d.AuthorizedOperations = api.operations(q.IncludeAuthorizedOperations, c, auth.Group, id)
 		}
 	}
+	return a
+}
+
+// heartbeats tells the leader of a queue's partition how long its workers have been silent. Without the field, the leader
+// asks again.
+func (api *shareGroupAPIs) heartbeats(ctx context.Context, id string) wire.Message {
+	a := &wire.ShareGroupDescribeResponse{}
+	if heartbeats, err := api.groups.Heartbeats(ctx, id); err == nil {
+		encoded, _ := json.Marshal(heartbeats) // it has only numbers and strings
+		a.Tags = wire.OneTag(tagged.Heartbeats, encoded)
+	}
+
 	return a
 }
 

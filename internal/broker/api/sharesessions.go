@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -21,7 +22,7 @@ func configKeysOfShareSessions() []config.Key {
 }
 
 // shareSessions are the share sessions of this broker: which partitions each member of a share group fetches from. A
-// session ends with its connection.
+// session ends with its connection, unless its member holds jobs that it keeps for as long as it lives.
 type shareSessions struct {
 	shares *delivery.Set
 	most   int // group.share.max.share.sessions
@@ -31,10 +32,14 @@ type shareSessions struct {
 	groups   map[string]int // sessions of each group
 }
 
+// orphanCheck is how often a session without a connection is looked at.
+const orphanCheck = 5 * time.Second
+
 type shareMember struct{ group, member string }
 
 type shareSession struct {
 	connection uint64
+	worker     *delivery.Worker
 	epoch      int32 // of the next request
 	fetches    int   // how many there were
 	parts      []delivery.Key
@@ -60,7 +65,7 @@ func (s *shareSessions) fetch(c *rpc.Call, f *shareCall, q *wire.ShareFetchReque
 	case epoch == finalFetchEpoch && session == nil:
 		return code.ShareSessionNotFound
 	case epoch == finalFetchEpoch:
-		f.last = true
+		f.last, f.worker = true, session.worker
 		return nil
 	case epoch == initialFetchEpoch && acks:
 		return code.Errorf(code.InvalidRequest, "the first request of a share session cannot acknowledge records")
@@ -71,16 +76,16 @@ func (s *shareSessions) fetch(c *rpc.Call, f *shareCall, q *wire.ShareFetchReque
 			}
 			s.groups[f.group]++
 		}
-		connection := c.Conn.ID
-		session = &shareSession{connection: connection}
+		_, ownLocks := q.Tags.Field(tagged.OwnLocks)
+		session = &shareSession{worker: s.shares.Join(f.group, f.member, ownLocks)}
 		s.byMember[id] = session
-		whenClosed(c.Conn, id, func() { s.end(id.group, id.member, connection) })
+		s.bind(c.Conn, id, session)
 	case session == nil:
 		return code.ShareSessionNotFound
 	case session.epoch != epoch:
 		return code.InvalidShareSessionEpoch
 	}
-	session.advance()
+	s.advance(c, f, session)
 	for i := range q.Topics {
 		for _, p := range q.Topics[i].Partitions {
 			if k := (delivery.Key{Group: f.group, Topic: q.Topics[i].TopicId, Index: p.PartitionIndex}); !slices.Contains(session.parts, k) {
@@ -100,7 +105,7 @@ func (s *shareSessions) fetch(c *rpc.Call, f *shareCall, q *wire.ShareFetchReque
 }
 
 // acknowledge applies a ShareAcknowledge to its session.
-func (s *shareSessions) acknowledge(f *shareCall, epoch int32) error {
+func (s *shareSessions) acknowledge(c *rpc.Call, f *shareCall, epoch int32) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	session := s.byMember[shareMember{f.group, f.member}]
@@ -110,20 +115,52 @@ func (s *shareSessions) acknowledge(f *shareCall, epoch int32) error {
 	case session == nil:
 		return code.ShareSessionNotFound
 	case epoch == finalFetchEpoch:
-		f.last = true
+		f.last, f.worker = true, session.worker
 		return nil
 	case session.epoch != epoch:
 		return code.InvalidShareSessionEpoch
 	}
-	session.advance()
+	s.advance(c, f, session)
 	return nil
 }
 
-// advance moves the session to its next request. After the greatest epoch comes 1.
-func (s *shareSession) advance() {
-	if s.epoch++; s.epoch <= 0 {
-		s.epoch = 1
+// advance makes f the session's present request, and moves on to the next. After the greatest epoch comes 1. mu is held.
+func (s *shareSessions) advance(c *rpc.Call, f *shareCall, session *shareSession) {
+	f.worker = session.worker
+	session.epoch = max(session.epoch+1, 1)
+
+	if session.connection != c.Conn.ID && f.worker.Leases(&f.settings) {
+		s.bind(c.Conn, shareMember{f.group, f.member}, session)
 	}
+}
+
+// bind makes a connection the one that a session ends with. mu is held.
+func (s *shareSessions) bind(conn *rpc.Conn, id shareMember, session *shareSession) {
+	connection := conn.ID
+	session.connection = connection
+	whenClosed(conn, id, func() { s.disconnected(id, connection) })
+	conn.Needed.Store(new(func() bool { return s.hasLeases(id, connection) }))
+}
+
+// hasLeases reports whether a connection has a member's session, and the member keeps some jobs while it lives.
+func (s *shareSessions) hasLeases(id shareMember, connection uint64) bool {
+	s.mu.Lock()
+	session := s.byMember[id]
+	isBound := session != nil && session.connection == connection
+	s.mu.Unlock()
+
+	return isBound && s.shares.HasLeases(session.worker)
+}
+
+// disconnected ends the session of a connection that has closed. A worker with leases keeps it until it has connected again,
+// or has lost its jobs because its heartbeats have ended too.
+func (s *shareSessions) disconnected(id shareMember, connection uint64) {
+	if s.hasLeases(id, connection) {
+		time.AfterFunc(orphanCheck, func() { s.disconnected(id, connection) })
+		return
+	}
+
+	s.end(id.group, id.member, connection)
 }
 
 // end ends the session of a member, and releases what it holds. If connection is not 0, the session must belong to it.
@@ -142,7 +179,7 @@ func (s *shareSessions) end(group, member string, connection uint64) {
 		delete(s.groups, group)
 	}
 	s.mu.Unlock()
-	s.shares.Release(time.Now(), group, member)
+	s.shares.Release(time.Now(), session.worker)
 	if empty {
 		s.shares.Leave(group)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -55,7 +56,7 @@ func (p *Partition) bury(ctx context.Context) {
 			return // the next leader does it
 		}
 
-		if err != nil && s.Queue == "" && isFinal(err) {
+		if err != nil && !s.Queue && isFinal(err) {
 			p.log.Error("records that the group has given up on could not be written to its dead letter topic",
 				"event", "dead_letters_lost", "dead_letter_topic", s.LetterTopic, "first_offset", next, "last_offset", l.Last,
 				"error", err)
@@ -93,7 +94,7 @@ func (p *Partition) buried(l share.Letter, s *Settings, waits error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if s.Queue != "" {
+	if s.Queue {
 		p.letterErr = waits
 	}
 	if p.state != nil {
@@ -110,7 +111,7 @@ func (s *Set) mirrorOf(topic string) string {
 // send writes dead letters, and tries again for a while. It returns the offset of the first that it has not written.
 func (p *Partition) send(ctx context.Context, s *Settings, l share.Letter) (next int64, err error) {
 	switch {
-	case s.LetterTopic == "" && s.Queue != "":
+	case s.LetterTopic == "" && s.Queue:
 		return l.First, errors.New("the group of the queue has no errors.deadletterqueue.topic.name")
 	case s.LetterTopic == "":
 		return l.Last + 1, nil
@@ -281,6 +282,9 @@ func (p *Partition) letter(b *record.Builder, l share.Letter, offset int64, r *r
 		{"delivery.count", number(int64(l.Deliveries))}, {"message", message},
 	} {
 		headers = append(headers, record.Header{Key: []byte(headerPrefix + h[0]), Value: []byte(h[1])})
+	}
+	if l.Reason != "" {
+		headers = append(headers, record.Header{Key: []byte(queue.HeaderReason), Value: []byte(l.Reason)})
 	}
 	if r == nil {
 		b.Append(p.set.cfg.Clock.Now().UnixMilli(), nil, nil, headers...)

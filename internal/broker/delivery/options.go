@@ -29,8 +29,10 @@ type Settings struct {
 	LetterTopic string
 	// CopyLetters says that dead letters contain the record, not only where it is.
 	CopyLetters bool
-	// Queue is the topic with which the group forms a job queue, or empty.
-	Queue string
+	// QueueTopic is the topic with which the group forms a job queue, or empty. Options.Queue is set only for that topic.
+	QueueTopic string
+	// Paused says that the queue delivers no jobs.
+	Paused bool
 }
 
 // The values of share.auto.offset.reset, except for durations.
@@ -48,9 +50,15 @@ func (s *Set) Settings(group string) Settings {
 	}
 	l := s.layers()
 	l.Resource = s.image.Config(metadata.GroupResource, group)
+	isQueue := s.queues[group]
+	hasLeases := isQueue && s.image.Feature(metadata.QueueFeature) >= queue.LeaseLevel
+
 	text := func(key string) string { return s.cfg.Keys.String(config.Group, key, l) }
 	number := func(key string) int64 {
 		lowest, highest := s.cfg.Keys.Limits(key, l) // they may have changed since the value was set
+		if hasLeases {
+			lowest, highest = queue.Widen(key, lowest, highest)
+		}
 		return min(max(s.cfg.Keys.Int64(config.Group, key, l), lowest.Value), highest.Value)
 	}
 	o := Settings{
@@ -71,8 +79,13 @@ func (s *Set) Settings(group string) Settings {
 		CopyLetters: text("errors.deadletterqueue.copy.record.enable") == "true",
 	}
 	o.DeadLetters = o.LetterTopic != ""
-	if s.queues[group] {
-		o.Queue = group
+	if isQueue {
+		o.QueueTopic = group
+	}
+	if hasLeases {
+		o.MaxRun = queue.MaxRun(l.Resource)
+		o.Paused = queue.IsPaused(l.Resource)
+		o.Notes = true
 	}
 	if back, ok := strings.CutPrefix(o.Reset, "by_duration:"); ok {
 		o.Back, _ = parseDuration(back) // checked when it was set

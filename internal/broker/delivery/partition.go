@@ -31,7 +31,9 @@ type Partition struct {
 	begun      bool
 	writing    bool
 	burying    bool
+	checking   bool // checkHolders runs
 	leaving    bool
+	handover   *handover // nil unless one is under way
 	timer      *time.Timer
 	watchers   [2]map[replica.Waker]struct{}
 	settings   Settings
@@ -91,15 +93,18 @@ func (p *Partition) wake(e Event) {
 
 // Acknowledge takes a member's acknowledgements, which have passed share.Check. They count once Stored says so for the
 // returned number.
-func (p *Partition) Acknowledge(now time.Time, member string, acks share.Acks) (write uint64, err error) {
+func (p *Partition) Acknowledge(now time.Time, w *Worker, acks share.Acks) (write uint64, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.state == nil {
 		return 0, p.missing()
 	}
 	p.refresh(now)
-	if write, err = p.state.Acknowledge(now, &p.settings.Options, member, acks); err == nil {
+	if write, err = p.state.Acknowledge(now, &p.settings.Options, w.member, acks); err == nil {
 		p.set.metrics.answered(acks)
+	}
+	if finished := p.state.TakeFinished(); finished.Jobs > 0 {
+		w.finish(finished)
 	}
 	p.changed()
 	return write, err
@@ -123,16 +128,28 @@ func (p *Partition) Stored(write uint64) (done bool, err error) {
 	return p.err != nil, p.err
 }
 
-// release makes everything that a member holds available again.
-func (p *Partition) release(now time.Time, member string) {
+// withState calls f while it holds mu, unless the state is being loaded or was dropped.
+func (p *Partition) withState(f func(*share.Partition)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.state != nil {
+		f(p.state)
+	}
+}
+
+// release makes everything that a member holds available again. A broker that stops ends all sessions itself, which is no
+// failure of their jobs: those stay as they are stored.
+func (p *Partition) release(now time.Time, member string) {
+	p.withState(func(state *share.Partition) {
+		if p.settings.Queue && p.set.draining.Load() {
+			return
+		}
+
 		p.refresh(now)
-		p.state.Leave(member, &p.settings.Options)
+		state.Leave(member, &p.settings.Options)
 		p.changed()
 		p.wake(OnRecords)
-	}
+	})
 }
 
 // refresh brings the state up to date before it is used. mu is held.
@@ -160,7 +177,7 @@ func (p *Partition) changed() {
 		}
 	}
 	if !p.writing {
-		if w, ok := p.state.Write(); ok {
+		if w, ok := p.state.Write(p.set.instant(), &p.settings.Options); ok {
 			p.writing = p.set.spawn(func(ctx context.Context) { p.write(ctx, w) })
 		}
 	}
@@ -169,6 +186,10 @@ func (p *Partition) changed() {
 			p.burying = p.set.spawn(p.bury)
 		}
 	}
+	if !p.checking && p.state.NeedsHolders() {
+		p.checking = p.set.spawn(p.checkHolders)
+	}
+	p.checkHandover()
 }
 
 // expire is called by the timer.
@@ -192,8 +213,11 @@ func (p *Partition) leave() {
 	}
 }
 
-// idle reports whether the group has left and nothing is under way. mu is held.
-func (p *Partition) idle() bool { return p.leaving && p.state != nil && !p.writing && !p.burying }
+// idle reports whether the group has left and nothing is under way. The jobs of a queue can have holders without a session
+// here, and their locks would begin again with the next load. mu is held.
+func (p *Partition) idle() bool {
+	return p.leaving && p.state != nil && !p.writing && !p.burying && (!p.settings.Queue || p.state.Held() == 0)
+}
 
 // end drops the state and wakes everybody who waits for it.
 func (p *Partition) end(err error) {
@@ -204,6 +228,8 @@ func (p *Partition) end(err error) {
 	}
 	p.err, p.state = err, nil
 	p.kill()
+	p.cancelHandover()
+	p.replica.ReleaseHandover(p.epoch)
 	if p.timer != nil {
 		p.timer.Stop()
 	}
@@ -229,7 +255,7 @@ func (p *Partition) load(ctx context.Context) {
 	if p.err == nil {
 		p.state, p.stateEpoch = state, epoch
 		p.refresh(time.Now())
-		p.state.Resume(time.Now(), &p.settings.Options)
+		p.state.Resume(p.set.instant(), &p.settings.Options)
 		p.changed()
 		p.wake(OnRecords)
 	}
@@ -308,13 +334,13 @@ func (p *Partition) written() (w wire.WriteShareGroupStateRequestPartitionData, 
 		return w, false
 	}
 	now := time.Now()
-	p.state.Written(now, &p.settings.Options)
+	p.state.Written()
 	p.stored = p.state.Writes()
 	p.wake(OnStored)
 	if p.news(now) {
 		p.wake(OnRecords)
 	}
-	w, ok = p.state.Write()
+	w, ok = p.state.Write(p.set.instant(), &p.settings.Options)
 	p.writing = ok
 	p.changed()
 	return w, ok

@@ -30,11 +30,13 @@ const (
 
 // forTopic returns a group's settings for one topic. A queue loses no job, whatever its group's configuration says.
 func (s Settings) forTopic(topic string) Settings {
-	if s.Queue != topic {
-		s.Queue = ""
+	if s.QueueTopic != topic {
+		s.MaxRun = 0
+		s.Paused, s.Notes = false, false
 		return s
 	}
 
+	s.Queue = true
 	s.Reset = Earliest
 	s.DeadLetters, s.CopyLetters = true, true
 	return s
@@ -67,7 +69,7 @@ func (s *Set) ledPartitions(image *metadata.Image, name string) (led []queuePart
 	return led
 }
 
-// peek returns the state that the share coordinator has stored for a partition. It needs no member.
+// peek returns a partition as the next worker would find it, from the share coordinator's state. It needs no member.
 func (s *Set) peek(ctx context.Context, q queuePartition) (*share.Partition, error) {
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
@@ -88,11 +90,23 @@ func (s *Set) peek(ctx context.Context, q queuePartition) (*share.Partition, err
 		case err != nil:
 			return nil, err
 		case stored.StartOffset >= 0:
-			return share.Load(stored.StartOffset, stored.StateBatches)
+			return s.resume(q, stored)
 		}
 	}
 
 	return share.New(q.replica.Start()), nil
+}
+
+func (s *Set) resume(q queuePartition, stored wire.ReadShareGroupStateResponsePartitionResult) (*share.Partition, error) {
+	state, err := share.Load(stored.StartOffset, stored.StateBatches)
+	if err != nil {
+		return nil, err
+	}
+
+	options := s.Settings(q.key.Group).forTopic(q.key.Group).Options
+	state.StartMoved(q.replica.Start())
+	state.Resume(s.instant(), &options)
+	return state, nil
 }
 
 // Queues returns the names of all queues of the cluster, sorted.
@@ -120,13 +134,12 @@ func (s *Set) Backlogs(ctx context.Context, name string) (list []queue.Backlog) 
 			if err != nil {
 				continue
 			}
-
-			// The next worker finds it so.
-			options := s.Settings(name).Options
-			state.StartMoved(q.replica.Start())
-			state.Resume(time.Now(), &options)
 			backlog = state.Backlog(time.Now())
 		}
+
+		s.mu.Lock()
+		backlog.Expired = s.expired[q.key]
+		s.mu.Unlock()
 
 		backlog.Partition = q.key.Index
 		list = append(list, backlog)
@@ -217,6 +230,14 @@ func (s *Set) trim(ctx context.Context, q queuePartition, marks progress, keep t
 		return marks
 	}
 
+	// The lock on jobs that an earlier leader has delivered begins when the partition is loaded. Without a worker that would
+	// never happen, and the jobs would count as running for ever.
+	if state.Held() > 0 && s.Find(q.key) == nil {
+		if p, err := s.Open(q.key); err == nil {
+			p.leave()
+		}
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
 
@@ -242,5 +263,8 @@ func (s *Set) observeQueues(delta *metadata.Delta) {
 	for _, topic := range slices.Concat(delta.Deleted, delta.Created) {
 		update(topic.Name)
 		delete(s.settings, topic.Name)
+	}
+	if len(delta.Deleted) > 0 {
+		maps.DeleteFunc(s.expired, func(k Key, _ int64) bool { return s.image.TopicByID(k.Topic) == nil })
 	}
 }

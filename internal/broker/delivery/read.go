@@ -66,6 +66,7 @@ func (p *Partition) Read(now time.Time, max int, out *Records) error {
 	p.leaving = false
 	p.refresh(now)
 	offset, ok := p.state.Next(now, &p.settings.Options)
+	ok = ok && p.mayDeliver()
 	settings := p.settings
 	p.mu.Unlock()
 	if !ok {
@@ -152,27 +153,25 @@ func hash(key []byte) uint64 {
 // Acquire gives a member what is still available of the records that were read for it, and returns them with the bytes
 // of their batches, which are valid until r is released.
 func (p *Partition) Acquire(now time.Time, w *share.Want, r *Records) ([]share.Acquisition, []byte) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.state == nil || r.span.Last < r.span.First {
-		return nil, nil
-	}
-	got := p.state.Acquire(now, &p.settings.Options, w, &r.span)
-	p.changed()
+	var got []share.Acquisition
+	isQueue := false
+	p.withState(func(state *share.Partition) {
+		if r.span.Last >= r.span.First && p.mayDeliver() {
+			got = state.Acquire(now, &p.settings.Options, w, &r.span)
+			isQueue = p.settings.Queue
+			p.changed()
+		}
+	})
 	if len(got) == 0 {
 		return nil, nil
 	}
+
 	p.set.metrics.got(got)
-	from, to := 0, 0
-	for _, b := range r.places {
-		if b.Last < got[0].First {
-			from = b.to
-		}
-		if b.First <= got[len(got)-1].Last {
-			to = b.to
-		}
+	data, offsets := r.batchesOf(got)
+	if isQueue {
+		data = excerpt(data, offsets, got, p.set.cfg.Codecs, record.OutputLimit(p.replica.Log().Options().MaxMessageBytes))
 	}
-	return got, r.read.Data.Bytes()[from:to]
+	return got, data
 }
 
 // reset returns where a group begins in a partition that it has never read.

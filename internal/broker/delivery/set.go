@@ -14,15 +14,19 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/broker/share"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/foundation/wall"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -34,6 +38,8 @@ type Config struct {
 	// Persist makes a request about the state of share partitions (keys 83 to 87) to the brokers that keep it, and returns
 	// the response, which has an error for each partition.
 	Persist func(ctx context.Context, request wire.Message) wire.Message
+	// Heartbeats asks the coordinator of a group how long its members have been silent.
+	Heartbeats func(ctx context.Context, group string) (queue.Heartbeats, error)
 	// Send makes a request to a broker, which may be this one, and Ask to the controller. Dead letters need them.
 	Send func(ctx context.Context, node int32, request wire.Message) (wire.Message, error)
 	Ask  func(ctx context.Context, request wire.Message) (wire.Message, error)
@@ -62,6 +68,10 @@ type Set struct {
 	cfg     Config
 	log     *slog.Logger
 	metrics *metrics
+	// hearing joins the calls of Config.Heartbeats for each group.
+	hearing singleflight.Group
+	// draining says that the broker is about to stop.
+	draining atomic.Bool
 
 	mu         sync.Mutex // guards the rest; taken after a Partition's mu
 	partitions map[Key]*Partition
@@ -69,6 +79,8 @@ type Set struct {
 	settings   map[string]Settings // by group, until a configuration changes
 	queues     map[string]bool     // the topics that are job queues
 	dropped    map[Key]Dropped
+	expired    map[Key]int64                 // the jobs that living workers have lost
+	members    map[string]map[string]*Worker // by group and member id
 	ctx        context.Context
 	stopped    bool
 	workers    sync.WaitGroup
@@ -78,6 +90,7 @@ type Set struct {
 func New(cfg Config) *Set {
 	s := &Set{cfg: cfg, log: cfg.Logger, partitions: make(map[Key]*Partition), settings: make(map[string]Settings)}
 	s.queues, s.dropped = map[string]bool{}, map[Key]Dropped{}
+	s.expired, s.members = map[Key]int64{}, map[string]map[string]*Worker{}
 	s.metrics = newMetrics(s, cfg.Registerer)
 	return s
 }
@@ -115,8 +128,9 @@ func (s *Set) spawn(f func(ctx context.Context)) bool {
 // changes the replicas' roles.
 func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 	s.mu.Lock()
+	reconfigured := len(delta.Configs) > 0 || s.image != nil && s.image.Feature(metadata.QueueFeature) != image.Feature(metadata.QueueFeature)
 	s.image = image
-	if len(delta.Configs) > 0 {
+	if reconfigured {
 		clear(s.settings)
 	}
 	s.observeQueues(delta)
@@ -129,8 +143,22 @@ func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 			epoch, leading := p.replica.Leading()
 			return !leading || epoch != p.epoch
 		}, code.NotLeaderOrFollower)
+		for _, p := range s.matching(func(*Partition) bool { return true }) {
+			if p.replica.HandingOver() {
+				p.handOver()
+			}
+		}
+	}
+	for _, resource := range delta.Configs {
+		if resource.Type == metadata.GroupResource { // its queue may have been resumed
+			for _, p := range s.ofGroup(resource.Name) {
+				p.withState(func(*share.Partition) { p.wake(OnRecords) })
+			}
+		}
 	}
 }
+
+func (s *Set) instant() share.Instant { return share.Instant{Now: time.Now(), Wall: s.cfg.Clock.Now()} }
 
 func (s *Set) latest() *metadata.Image {
 	s.mu.Lock()
@@ -177,19 +205,32 @@ func (s *Set) Find(k Key) *Partition {
 	return s.partitions[k]
 }
 
-// Release makes everything that a member of a group holds available again, because its session has ended.
-func (s *Set) Release(now time.Time, group, member string) {
-	for _, p := range s.matching(func(p *Partition) bool { return p.key.Group == group }) {
-		p.release(now, member)
+// Release makes everything that a worker holds available again, because its session has ended.
+func (s *Set) Release(now time.Time, w *Worker) {
+	s.mu.Lock()
+	if s.members[w.group][w.member] == w {
+		delete(s.members[w.group], w.member)
+	}
+	if len(s.members[w.group]) == 0 {
+		delete(s.members, w.group)
+	}
+	s.mu.Unlock()
+
+	for _, p := range s.ofGroup(w.group) {
+		p.release(now, w.member)
 	}
 }
 
 // Leave drops the share partitions of a group that has no members on this broker any more, once they have written
 // everything.
 func (s *Set) Leave(group string) {
-	for _, p := range s.matching(func(p *Partition) bool { return p.key.Group == group }) {
+	for _, p := range s.ofGroup(group) {
 		p.leave()
 	}
+}
+
+func (s *Set) ofGroup(group string) []*Partition {
+	return s.matching(func(p *Partition) bool { return p.key.Group == group })
 }
 
 func (s *Set) matching(f func(*Partition) bool) []*Partition {

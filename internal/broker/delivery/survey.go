@@ -69,7 +69,7 @@ const mostUnfinished = 200
 // the caller may not see.
 func (s *Set) Survey(ctx context.Context, group string, sees func(topic string) bool) Survey {
 	a := Survey{Records: []Unfinished{}, Dropped: s.droppedBy(group, sees)}
-	if s.Settings(group).Queue != "" && sees(group) {
+	if s.Settings(group).QueueTopic != "" && sees(group) {
 		a.Backlogs = s.Backlogs(ctx, group)
 	}
 

@@ -85,7 +85,7 @@ func (r *run) mayCommit(q *wire.OffsetCommitRequest, version int16, transaction 
 	case g != nil:
 		return g.mayCommit(r, q, version, transaction)
 	case q.GenerationIdOrMemberEpoch < 0:
-		return nil, code.None
+		return nil, code.Of(r.checkNotQueue(q.GroupId, code.GroupIdNotFound))
 	case version >= commitGroupIDNotFound:
 		return nil, code.GroupIdNotFound
 	}

@@ -220,6 +220,9 @@ func (r *run) admit(q *consumerHeartbeat) (*consumerGroup, *consumerMember, erro
 func (r *run) newConsumerGroup(q *consumerHeartbeat) (*consumerGroup, error) {
 	switch old := r.m.groups[q.group].(type) {
 	case nil:
+		if err := r.checkNotQueue(q.group, code.GroupIdNotFound); err != nil {
+			return nil, err
+		}
 	case *classic:
 		if old.state != Empty {
 			known := old.byID[q.id] != nil || q.instance != nil && old.static[*q.instance] != nil

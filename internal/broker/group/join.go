@@ -78,6 +78,10 @@ func (r *run) join(q *joinRequest) {
 			r.reply(joinError(q.memberID, code.UnknownMemberId))
 			return
 		}
+		if err := r.checkNotQueue(q.group, code.InconsistentGroupProtocol); err != nil {
+			r.reply(joinError(q.memberID, code.Of(err)))
+			return
+		}
 		g = m.create(q.group)
 	}
 	switch {

@@ -234,13 +234,19 @@ func (g *shareGroup) assign(r *run) map[string]partitions {
 	for id, mem := range g.members {
 		topics[id] = g.topicIDs(r, mem)
 	}
-	return shareOut(topics, g.initialized.partitions(), func(id string) partitions { return g.members[id].target })
+
+	targets := shareOut(topics, g.initialized.partitions(), func(id string) partitions { return g.members[id].target })
+	g.addCommonPartitions(r, targets)
+	return targets
 }
 
 // unassigned reports whether partitions were initialized that nobody has yet.
 func (g *shareGroup) unassigned(r *run) bool {
 	if len(g.initialized) == 0 {
 		return false
+	}
+	if g.lacksCommonPartitions(r) {
+		return true
 	}
 	assigned := make(map[topicPartition]struct{})
 	for _, mem := range g.members {

@@ -152,6 +152,9 @@ func (r *run) heartbeatStreams(q *wire.StreamsGroupHeartbeatRequest, version int
 	if q.MemberEpoch < joinEpoch {
 		return r.leaveStreams(q)
 	}
+	if err := r.checkNotQueue(q.GroupId, code.GroupIdNotFound); err != nil {
+		return nil, err
+	}
 	b := &beat{q: q, version: version, o: r.streamsOptions(q.GroupId), g: find[*streamsGroup](r.m, q.GroupId), status: []wire.StreamsGroupHeartbeatResponseStatus{}}
 	if err := r.checkBeat(b, c); err != nil {
 		return nil, err

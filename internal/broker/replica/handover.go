@@ -27,6 +27,8 @@ type handover struct {
 	began time.Time
 	// waiting says that the reporter has to be woken when the followers have caught up.
 	waiting bool
+	// held says that the partition's queue has yet to store who holds its jobs.
+	held bool
 }
 
 // active reports whether a handover is under way, and has not been given up.
@@ -64,7 +66,40 @@ func (h *handover) noteFetch(state *isr.State, r *proposer) {
 
 // drained reports whether a leader that hands over has nothing left to wait for.
 func (h *handover) drained(state *isr.State) bool {
-	return state.Replicated(h.acked) || time.Since(h.began) >= drainTimeout
+	return state.Replicated(h.acked) && !h.held || time.Since(h.began) >= drainTimeout
+}
+
+// HoldHandover makes the next planned election wait for ReleaseHandover, for two seconds at most. It returns false, and does
+// nothing, if one is already under way or the leader epoch has ended.
+func (p *Partition) HoldHandover(epoch int32) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if !p.state.Leading() || p.state.LeaderEpoch() != epoch || p.handover.active() {
+		return false
+	}
+
+	p.handover.held = true
+	return true
+}
+
+// ReleaseHandover undoes the calls of HoldHandover in a leader epoch.
+func (p *Partition) ReleaseHandover(epoch int32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if p.state.LeaderEpoch() == epoch {
+		p.handover.held = false
+		p.handover.noteFetch(p.state, p.proposer)
+	}
+}
+
+// HandingOver reports whether this leader is about to be replaced on purpose.
+func (p *Partition) HandingOver() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	return p.handover.active()
 }
 
 // Drain prepares a clean stop. The partitions that this broker leads refuse records with acks=1 from now on, unless

@@ -16,7 +16,7 @@ import (
 )
 
 // Conn describes a connection to the APIs. All fields except Client, Attach,
-// Scratch and Node are set before the first call.
+// Scratch, Node and Needed are set before the first call.
 type Conn struct {
 	ID        uint64
 	Listener  string // name of the listener that accepted it
@@ -42,6 +42,8 @@ type Conn struct {
 	// Node is set once a request has shown that another node of the cluster calls. The server does not let clients
 	// starve it.
 	Node atomic.Bool
+	// Needed reports whether the client would lose work if the connection were closed for being idle. It may be nil.
+	Needed atomic.Pointer[func() bool]
 	// Did counts what the connection does.
 	Did Activity
 

@@ -61,6 +61,10 @@ func (s *Server) sweep(now time.Time) {
 	}
 	s.mu.Unlock()
 	for _, c := range expired {
+		if needed := c.Needed.Load(); needed != nil && !c.sending.Load() && (*needed)() {
+			continue
+		}
+
 		// Check again, in this order, because a sender sets active first.
 		if (c.sending.Load() || !c.owes()) && c.silence(clock) > s.cfg.ConnectionsMaxIdle {
 			c.cause.CompareAndSwap(nil, &closing{reason: "idle for longer than connections.max.idle.ms", quiet: true, count: s.metrics.expired})

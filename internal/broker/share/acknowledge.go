@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/queue"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -53,11 +55,16 @@ func Check(acks Acks, renew bool) error {
 //	code.InvalidRequest      a record has never been delivered
 func (p *Partition) Acknowledge(now time.Time, o *Options, member string, acks Acks) (write uint64, err error) {
 	for _, a := range acks {
-		if err := p.holds(member, a.FirstOffset, a.LastOffset); err != nil {
+		if err := p.holds(o, member, &a); err != nil {
 			return 0, err
 		}
 	}
 	for _, a := range acks {
+		var reason string
+		if text, given := a.Tags.Field(tagged.JobReason); given && o.Queue {
+			reason = queue.Reason(string(text))
+		}
+
 		for at := max(a.FirstOffset, p.start); at <= a.LastOffset; {
 			t, last := a.AcknowledgeTypes[0], a.LastOffset
 			if n := len(a.AcknowledgeTypes); n > 1 {
@@ -67,7 +74,7 @@ func (p *Partition) Acknowledge(now time.Time, o *Options, member string, acks A
 					last++
 				}
 			}
-			if p.answer(now, o, t, at, last) {
+			if p.answer(now, o, t, reason, p.between(at, last)) {
 				write = p.writes + 1
 			}
 			at = last + 1
@@ -77,9 +84,13 @@ func (p *Partition) Acknowledge(now time.Time, o *Options, member string, acks A
 	return write, nil
 }
 
-// holds returns an error unless a member holds all records from first to last. Records before the start offset do not
-// count, since they may have been deleted while the member had them.
-func (p *Partition) holds(member string, first, last int64) error {
+// holds returns an error unless a member holds all records of an acknowledgement. Records before the start offset do not
+// count, since they may have been deleted while the member had them. A queue's job can be accepted twice, because a worker
+// repeats an answer whose response it has not got.
+func (p *Partition) holds(o *Options, member string, a *wire.ShareAcknowledgeRequestAcknowledgementBatch) error {
+	first, last := a.FirstOffset, a.LastOffset
+	repeatable := o.Queue && len(a.AcknowledgeTypes) == 1 && a.AcknowledgeTypes[0] == Accept
+
 	switch {
 	case last < p.start:
 		return nil
@@ -89,6 +100,9 @@ func (p *Partition) holds(member string, first, last int64) error {
 		return code.Errorf(code.InvalidRequest, "offset %d has not been delivered yet", last)
 	}
 	for _, r := range p.between(first, last) {
+		if repeatable && r.state == Acknowledged {
+			continue
+		}
 		if r.state != Acquired || r.member != member || r.settling {
 			return code.Errorf(code.InvalidRecordState, "the member does not hold offset %d any more: its lock has run out, or it was acknowledged before", r.first)
 		}
@@ -96,29 +110,49 @@ func (p *Partition) holds(member string, first, last int64) error {
 	return nil
 }
 
-// answer applies one type of acknowledgement, and reports whether it has to be written.
-func (p *Partition) answer(now time.Time, o *Options, t int8, first, last int64) bool {
-	runs := p.between(first, last)
+// answer applies one type of acknowledgement, and reports whether the member has to wait for a write.
+func (p *Partition) answer(now time.Time, o *Options, t int8, reason string, runs []run) (waits bool) {
 	for i := range runs {
 		r := &runs[i]
-		if t == Renew {
-			r.until = now.Add(o.Lock)
-			p.expect(r.until)
-			continue
-		}
-		r.settling, r.phase = true, queued
-		switch t {
-		case Accept:
-			r.then = Acknowledged
-		case Release:
-			r.then = p.after(r, o)
-		case Reject:
-			if r.then, r.rejected = Archived, true; o.DeadLetters {
-				r.then = Archiving
-			}
+		switch {
+		case r.state != Acquired: // accepted before
+		case t == Renew:
+			p.renew(r, now, o)
 		default:
-			r.then = Archived
+			p.conclude(r, now, o, t, reason)
+			waits = true
 		}
 	}
-	return t != Renew
+
+	return waits
+}
+
+// conclude decides what becomes of a run once its acknowledgement is written.
+func (p *Partition) conclude(r *run, now time.Time, o *Options, t int8, reason string) {
+	switch t {
+	case Accept:
+		r.then = Acknowledged
+	case Release:
+		r.then = p.after(r, o)
+	case Reject:
+		r.then, r.rejected = Archived, true
+		if o.DeadLetters {
+			r.then = Archiving
+		}
+	default:
+		r.then = Archived
+	}
+
+	r.settling, r.phase = true, queued
+	r.until = time.Time{}
+	switch r.then {
+	case Available:
+		r.until = o.due(r, now) // the write includes it
+	case Archiving:
+		r.reason = reason
+	}
+
+	if o.Queue && t != Gap {
+		p.noteFinished(r, now)
+	}
 }

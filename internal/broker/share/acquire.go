@@ -15,6 +15,8 @@ type Want struct {
 	Exact bool
 	// BatchSize is the least number of records in an Acquisition, if that many follow each other.
 	BatchSize int
+	// Leased says that its locks on the jobs of a queue are extended while it lives.
+	Leased bool
 }
 
 // Read is what was read from the log for a member: the batches between two offsets, First and Last included. Offsets
@@ -177,7 +179,15 @@ func (a *acquisition) suspect(r *run, n *int64) bool {
 
 // take gives the member a run.
 func (a *acquisition) take(r *run) {
-	r.state, r.member, r.until = Acquired, a.w.Member, a.now.Add(a.o.Lock)
+	r.state, r.until = Acquired, a.now.Add(a.o.Lock)
+	r.hold = hold{member: a.w.Member}
+	if a.o.Queue {
+		r.acquired = a.now
+	}
+	if a.w.Leased && a.o.MaxRun > 0 {
+		r.limit = a.now.Add(a.o.MaxRun)
+	}
+
 	r.deliveries++
 	a.expect(r.until)
 	a.count += r.len()

@@ -17,6 +17,15 @@ type bugs struct {
 	unordered bool // klamm.share.ordering=key is ignored
 	greedy    bool // key_strict counts as key
 	impatient bool // a new leader forgets the delays
+
+	fixed       bool // locks are never extended
+	trusting    bool // a frozen worker counts as living
+	unbounded   bool // the max run is ignored
+	forgiving   bool // any acknowledgement starts the max run again
+	sessionless bool // leases outlast their session
+	anonymous   bool // a leader that hands over does not store the holders
+	counting    bool // a delivery that a handover ends is an attempt
+	restarting  bool // due times are not stored
 }
 
 func TestTheDriverCatchesMutants(t *testing.T) {
@@ -32,6 +41,14 @@ func TestTheDriverCatchesMutants(t *testing.T) {
 		"records of a key are delivered out of order":   {unordered: true},
 		"a member gets two records of a key":            {greedy: true},
 		"a failover ends all delays":                    {impatient: true},
+		"a living worker loses its jobs":                {fixed: true},
+		"a frozen worker keeps its jobs":                {trusting: true},
+		"a job runs for longer than the max run":        {unbounded: true},
+		"a worker keeps a job that it has dropped":      {forgiving: true},
+		"a worker keeps the jobs of an earlier session": {sessionless: true},
+		"a handover gives running jobs to others":       {anonymous: true},
+		"a handover costs an attempt":                   {counting: true},
+		"a delay begins again with each leader":         {restarting: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(500) {

@@ -11,7 +11,12 @@ func (p *Partition) turns(now time.Time, o *Options, f func(offset int64, known 
 	for i := range p.runs {
 		if r := &p.runs[i]; r.state == Acquired {
 			for at := r.first; at <= r.last; at++ {
-				if key := p.keys[at]; key != 0 {
+				key, known := p.keys[at]
+				if !known { // an earlier leader has delivered it, and any record may have its key
+					f(at, false)
+					return
+				}
+				if key != 0 {
 					held[key] = true
 				}
 			}
@@ -59,6 +64,7 @@ func (a *acquisition) ordered(read *Read) {
 		}
 	}
 	a.skip(last)
+	a.noteHeld(read.First, last)
 	for _, k := range read.Keys {
 		if k.Offset >= a.start && k.Offset <= last {
 			a.keys[k.Offset] = k.Hash
@@ -81,5 +87,17 @@ func (a *acquisition) ordered(read *Read) {
 		a.cut(turns[0] + int64(n))
 		a.take(&a.runs[i])
 		turns = turns[n:]
+	}
+}
+
+// noteHeld counts the held offsets from first to last as read, even if no batch had them. They would be read for ever otherwise.
+func (a *acquisition) noteHeld(first, last int64) {
+	for i := range a.runs {
+		r := &a.runs[i]
+		for at := max(r.first, first); r.state == Acquired && at <= min(r.last, last); at++ {
+			if _, known := a.keys[at]; !known {
+				a.keys[at] = 0
+			}
+		}
 	}
 }

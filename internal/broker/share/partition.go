@@ -3,7 +3,8 @@
 //
 // A Partition decides and does nothing else. It is told the time, what members ask and what was read from the log. The
 // share coordinator keeps its durable part: Write says what to send there, and Written how that ended. Deliveries that
-// are under way are soft state. After a failover, records that a member held are available again.
+// are under way are soft state. After a failover, records that a member held are available again, except for the jobs of a
+// queue whose holder was stored.
 //
 // The records from the start offset on are kept as runs: neighbours in the same state. An offset that the coordinator
 // knows nothing about was never delivered, so a new leader reads it again.
@@ -47,6 +48,12 @@ type Options struct {
 	Ordered bool
 	// OnePerKey says that an ordered group holds at most one record of each key.
 	OnePerKey bool
+	// Queue says that the records are the jobs of a queue. The options below need it.
+	Queue bool
+	// MaxRun is how long Extend lets a living member keep a job. 0 means that locks are fixed.
+	MaxRun time.Duration
+	// Notes says that the coordinator keeps due times, holders and reasons.
+	Notes bool
 }
 
 // Partition is the state of a share partition. It is not safe for concurrent use.
@@ -64,7 +71,12 @@ type Partition struct {
 	// and at the coordinator, however they ended.
 	wide bool
 
-	dropped Dropped // since the last TakeDropped
+	dropped  Dropped          // since the last TakeDropped
+	finished Finished         // since the last TakeFinished
+	lapsed   map[string]int64 // since the last TakeLapsed
+	overdue  bool             // a run may be overdue
+
+	noted []wire.ReadShareGroupStateResponseStateBatch // the loaded batches that have a note, until Resume
 
 	soonest time.Time        // when Expire has something to do, or earlier; zero for never
 	keys    map[int64]uint64 // what a record's key hashes to, if the group is ordered; 0 means that it has none
@@ -75,12 +87,13 @@ type run struct {
 	first, last int64
 	state       State
 	deliveries  int16
-	member      string    // who holds it
-	until       time.Time // when the member's lock ends, or when the record is available again
+	hold                  // zero unless the state is Acquired
+	until       time.Time // when the member's lock ends; otherwise and while settling, when the record is available again
 	phase       phase
 	settling    bool // acknowledged, which counts once it is written; the member holds the records until then
 	then        State
-	rejected    bool // the member said that the records cannot be processed
+	rejected    bool   // the member said that the records cannot be processed
+	reason      string // why the jobs of a queue are dead
 }
 
 // phase says how far the coordinator knows of a run's state.
@@ -112,9 +125,14 @@ func (r run) compare(at int64) int {
 }
 
 // like reports whether both runs have everything in common except their place.
-func (r run) like(o run) bool {
-	o.first, o.last = r.first, r.last
-	return r == o
+func (r *run) like(o *run) bool {
+	if r.state != o.state || r.until != o.until {
+		return false
+	}
+
+	moved := *o
+	moved.first, moved.last = r.first, r.last
+	return *r == moved
 }
 
 // New returns a share partition of which nothing was delivered before start. The coordinator has no start offset yet.
@@ -122,7 +140,7 @@ func New(start int64) *Partition {
 	return &Partition{start: start, end: start, written: -1}
 }
 
-// Load returns a share partition as the coordinator has stored it.
+// Load returns a share partition as the coordinator has stored it. It keeps the batches until Resume.
 func Load(start int64, batches []wire.ReadShareGroupStateResponseStateBatch) (*Partition, error) {
 	p := &Partition{start: start, end: start, written: start}
 	for _, b := range batches {
@@ -135,6 +153,9 @@ func Load(start int64, batches []wire.ReadShareGroupStateResponseStateBatch) (*P
 		}
 		p.extend(b.FirstOffset-1, run{})
 		p.extend(b.LastOffset, run{state: state, deliveries: b.DeliveryCount})
+		if b.Tags != nil {
+			p.noted = append(p.noted, b)
+		}
 	}
 	p.settle()
 	return p, nil
@@ -187,9 +208,7 @@ func (p *Partition) Expire(now time.Time, o *Options) (more bool) {
 		case r.state == Available:
 			r.until, more = time.Time{}, true
 		default:
-			p.release(r, o)
-			p.holdBack(r, now, o)
-			more = true
+			more = p.endLock(r, now, o) || more
 		}
 	}
 	p.settle()
@@ -200,7 +219,7 @@ func (p *Partition) Expire(now time.Time, o *Options) (more bool) {
 func (p *Partition) Leave(member string, o *Options) {
 	for i := range p.runs {
 		if r := &p.runs[i]; r.state == Acquired && r.member == member && !r.settling {
-			p.release(r, o)
+			p.release(r, o, reasonLeft)
 		}
 	}
 	p.settle()
@@ -221,8 +240,19 @@ func (p *Partition) StartMoved(start int64) {
 }
 
 // release ends the delivery of records that a member holds without an answer.
-func (p *Partition) release(r *run, o *Options) {
-	r.state, r.member, r.until, r.phase = p.after(r, o), "", time.Time{}, queued
+func (p *Partition) release(r *run, o *Options, reason string) {
+	if r.inherited {
+		r.deliveries--
+		r.state = Available
+	} else {
+		r.state = p.after(r, o)
+	}
+	if r.state == Archiving && o.Queue {
+		r.reason = reason
+	}
+
+	r.hold, r.until = hold{}, time.Time{}
+	r.phase = queued
 }
 
 // after returns the state of records that were delivered and not processed.
@@ -279,17 +309,19 @@ func (p *Partition) between(first, last int64) []run {
 // settle moves the start offset past everything that is done, and joins neighbours. Every change ends with it.
 func (p *Partition) settle() {
 	kept := p.runs[:0]
-	for _, r := range p.runs {
-		n := len(kept)
+	for i := range p.runs {
+		r, n := &p.runs[i], len(kept)
 		switch {
 		case n == 0 && r.done():
 			p.start = r.last + 1
 		case n > 0 && kept[n-1].like(r):
 			kept[n-1].last = r.last
 		case n > 0 && p.wide && r.done() && kept[n-1].done() && r.phase == stored && kept[n-1].phase == stored:
-			kept[n-1].absorb(&r)
+			kept[n-1].absorb(r)
+		case n == i: // it stays in its place, and a queue can have thousands of these
+			kept = kept[:n+1]
 		default:
-			kept = append(kept, r)
+			kept = append(kept, *r)
 		}
 	}
 	clear(p.runs[len(kept):])

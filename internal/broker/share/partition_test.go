@@ -50,8 +50,8 @@ func (g *group) answer(member string, t int8, first, last int64) {
 	if _, err := g.Acknowledge(g.now, &g.o, member, Acks{{FirstOffset: first, LastOffset: last, AcknowledgeTypes: []int8{t}}}); err != nil {
 		g.t.Fatal(err)
 	}
-	if _, ok := g.Write(); ok {
-		g.Written(g.now, &g.o)
+	if _, ok := g.Write(Instant{}, &g.o); ok {
+		g.Written()
 	}
 }
 
@@ -145,7 +145,7 @@ func TestRejectedRecordsAreDoneOnceTheyAreDeadLetters(t *testing.T) {
 	g.answer("a", Reject, 0, 1)
 	g.answer("a", Accept, 2, 9)
 	l, ok := g.Dead()
-	if want := (Letter{0, 1, 1, true}); !ok || l != want || g.Start() != 0 {
+	if want := (Letter{First: 0, Last: 1, Deliveries: 1, Rejected: true}); !ok || l != want || g.Start() != 0 {
 		t.Errorf("the dead letter is %+v (%t), want %+v; the start offset is %d", l, ok, want, g.Start())
 	}
 	g.Buried(l)
@@ -190,8 +190,8 @@ func TestOtherRecordsFlowWhileOneWaitsForItsRetry(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		w, _ := g.Write()
-		g.Written(g.now, &g.o)
+		w, _ := g.Write(Instant{}, &g.o)
+		g.Written()
 		if len(w.StateBatches) != 1 || w.StateBatches[0].FirstOffset != 1 || len(g.runs) != 2 {
 			t.Fatalf("at offset %d, the write has %+v, and there are %d runs", at, w.StateBatches, len(g.runs))
 		}

@@ -15,9 +15,9 @@ import (
 // retention, failed writes and failovers. A naive model has one entry for each record. It checks who gets what and how
 // often, and at the end the group has finished with every record.
 func TestRandomGroupLosesNothing(t *testing.T) {
-	seeds := 500
+	seeds := 1000
 	if testing.Short() {
-		seeds = 100
+		seeds = 200
 	}
 	total := map[string]int{}
 	for seed := range uint64(seeds) {
@@ -30,7 +30,8 @@ func TestRandomGroupLosesNothing(t *testing.T) {
 		}
 	}
 	t.Logf("%d share partitions: %v", seeds, total)
-	for _, k := range []string{"accepted", "rejected", "exhausted", "redelivered", "expired", "left", "deleted", "failed write", "failover", "refused", "renewed", "gap", "ordered", "held back", "dead letter"} {
+	for _, k := range []string{"accepted", "rejected", "exhausted", "redelivered", "expired", "left", "deleted", "failed write", "failover", "refused", "renewed", "gap", "ordered", "held back", "dead letter",
+		"extended", "progress", "frozen", "too long", "inherited", "due time kept"} {
 		if total[k] < seeds/20 {
 			t.Errorf("the driver has seen %q only %d times", k, total[k])
 		}
@@ -58,6 +59,10 @@ type entry struct {
 	answer  int8      // acknowledged, but not written; -1 for none
 	inWrite bool      // answer is in the write that is under way
 	dead    bool      // waits for the dead letter topic
+
+	answered time.Time
+	accepted bool
+	claim
 }
 
 // driver is a share partition with its log, its members, its coordinator and the model.
@@ -72,6 +77,8 @@ type driver struct {
 	end   int64
 	model map[int64]*entry
 	turn  int // counts the acquisitions
+
+	workers map[string]*worker // of a queue
 
 	stored  map[int64]wire.WriteShareGroupStateRequestStateBatch // by offset
 	start   int64
@@ -93,6 +100,9 @@ func newDriver(seed uint64) *driver {
 		d.o.Delay, d.o.MaxDelay = time.Second, time.Duration(1+d.rand.IntN(10))*time.Second
 	}
 	d.o.MaxWaiting, d.o.OnePerKey = 5+d.rand.IntN(60), d.o.Ordered && d.rand.IntN(2) == 0
+	if seed%2 == 1 {
+		d.makeQueue()
+	}
 	d.begin = int64(d.rand.IntN(5))
 	d.end, d.start = d.begin, d.begin
 	d.p = New(d.begin)
@@ -138,6 +148,8 @@ func (d *driver) step() {
 	d.expire()
 	member := members[d.rand.IntN(len(members))]
 	switch n := d.rand.IntN(100); {
+	case d.o.Queue && d.rand.IntN(3) == 0:
+		d.queueStep(member)
 	case n < 10:
 		d.produce()
 	case n < 45:
@@ -174,8 +186,12 @@ func (d *driver) step() {
 
 // release ends a delivery without an answer.
 func (d *driver) release(e *entry) {
+	inherited := e.inherited
 	e.holder, e.until, e.answer, e.inWrite = "", time.Time{}, -1, false
-	if e.count >= int(d.o.MaxDeliveries) {
+	e.claim, e.due = claim{}, time.Time{}
+	if inherited {
+		e.count--
+	} else if e.count >= int(d.o.MaxDeliveries) {
 		d.seen["exhausted"]++
 		d.giveUp(e)
 	}
@@ -185,14 +201,22 @@ func (d *driver) giveUp(e *entry) { e.dead, e.done = d.o.DeadLetters, !d.o.DeadL
 
 func (d *driver) expire() {
 	for _, e := range d.model {
-		if e.holder != "" && e.answer < 0 && !e.until.After(d.now) {
+		if e.holder != "" && e.answer < 0 && !e.until.After(d.now) && d.lockEnds(e) {
 			d.seen["expired"]++
-			d.release(e)
-			d.holdBack(e)
+			d.lapse(e)
 		}
 	}
 	if !d.bugs.endless {
 		d.p.Expire(d.now, &d.o)
+	}
+}
+
+// lapse takes a record from a member that has not answered in time.
+func (d *driver) lapse(e *entry) {
+	inherited := e.inherited
+	d.release(e)
+	if !inherited {
+		d.holdBack(e, d.now)
 	}
 }
 
@@ -215,7 +239,12 @@ func (d *driver) acquire(member string) int {
 		}
 	}
 	w := Want{Member: member, Records: 1 + d.rand.IntN(20), Exact: d.rand.IntN(2) == 0, BatchSize: 1 + d.rand.IntN(10)}
+	leased := d.o.MaxRun > 0 && member != "c" // which renews its own locks
+	w.Leased = leased && !d.bugs.fixed
 	o := d.o
+	if d.bugs.unbounded {
+		o.MaxRun *= 1000
+	}
 	o.Ordered = o.Ordered && !d.bugs.unordered
 	o.OnePerKey = o.OnePerKey && !d.bugs.greedy
 	got := d.p.Acquire(d.now, &o, &w, &read)
@@ -230,6 +259,9 @@ func (d *driver) acquire(member string) int {
 		for at := g.First; at <= g.Last; at++ {
 			count++
 			d.deliver(member, at, int(g.Deliveries))
+			if e := d.model[at]; e != nil && leased {
+				e.limit = d.now.Add(d.o.MaxRun)
+			}
 		}
 	}
 	if (w.Exact || d.o.Ordered) && count > w.Records {
@@ -256,7 +288,7 @@ func (d *driver) checkNothingIsDue() {
 		d.fail("no further record is read although %d are held and %d wait", held, waiting)
 	}
 	for at, e := range d.model {
-		if !d.o.Ordered && at < d.p.end && e.holder == "" && !e.done && !e.dead && !e.due.After(d.now) {
+		if !d.o.Ordered && at < d.p.end && e.holder == "" && !e.done && !e.dead && !e.due.Add(d.precision()).After(d.now) {
 			d.fail("offset %d is not delivered although its delay has passed", at)
 		}
 	}
@@ -292,6 +324,7 @@ func (d *driver) deliver(member string, at int64, deliveries int) {
 	}
 	e.count++
 	e.holder, e.turn, e.until = member, d.turn, d.now.Add(d.o.Lock)
+	e.acquired = d.now
 }
 
 func (d *driver) acknowledge(member string) {
@@ -321,6 +354,9 @@ func (d *driver) acknowledge(member string) {
 	}
 	write, err := d.p.Acknowledge(d.now, &d.o, as, acks)
 	d.note("%s acknowledges %+v: write %d, %v", member, acks, write, err)
+	if d.o.Queue && !held && err == nil {
+		held = d.onlyRepeats(member, acks)
+	}
 	if (err == nil) != held {
 		d.fail("an acknowledgement of records that are held (%t) ends with %v", held, err)
 	}
@@ -331,23 +367,47 @@ func (d *driver) acknowledge(member string) {
 		}
 		return
 	}
+	var answered []*entry
 	for _, a := range acks {
 		for at := max(a.FirstOffset, d.p.Start()); at <= a.LastOffset; at++ {
 			e, t := d.model[at], a.AcknowledgeTypes[0]
+			if e == nil || e.done {
+				continue
+			}
 			if len(a.AcknowledgeTypes) > 1 {
 				t = a.AcknowledgeTypes[at-a.FirstOffset]
 			}
 			if t == Renew {
 				d.seen["renewed"]++
-				e.until = d.now.Add(d.o.Lock)
+				d.renew(e)
 				continue
 			}
 			e.answer, e.inWrite = t, false
+			e.answered = d.now
+			if t != Gap {
+				answered = append(answered, e)
+			}
 			if write == 0 {
 				d.fail("offset %d is acknowledged without a write", at)
 			}
 		}
 	}
+	if d.o.Queue {
+		d.finish(member, answered)
+	}
+}
+
+// onlyRepeats reports whether all records that a member acknowledges and does not hold are accepted for a second time.
+func (d *driver) onlyRepeats(member string, acks Acks) bool {
+	for _, a := range acks {
+		for at := a.FirstOffset; at <= a.LastOffset; at++ {
+			e := d.model[at]
+			if !d.holds(member, at) && (e == nil || !e.done || !e.accepted || !slices.Equal(a.AcknowledgeTypes, []int8{Accept})) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // holds reports whether the member may acknowledge a record.
@@ -357,7 +417,7 @@ func (d *driver) holds(member string, at int64) bool {
 }
 
 func (d *driver) beginWrite() {
-	w, ok := d.p.Write()
+	w, ok := d.p.Write(d.instant(), &d.o)
 	d.note("write %+v, %t", w, ok)
 	if !ok {
 		for at, e := range d.model {
@@ -376,7 +436,13 @@ func (d *driver) beginWrite() {
 		} else if e.holder != "" {
 			next.count--
 		}
-		next.holder, next.until, next.answer, next.inWrite = "", time.Time{}, -1, false
+		next.holder, next.answer, next.inWrite = "", -1, false
+		next.claim = claim{}
+		if d.o.Notes {
+			next = d.noted(e, next)
+		} else {
+			next.until = time.Time{}
+		}
 		d.after[at] = next
 	}
 	if d.seen["failover"] == 0 { // afterwards, gaps are only known once they have been read again
@@ -396,25 +462,26 @@ func (d *driver) beginWrite() {
 func (d *driver) settle(e *entry) {
 	t := e.answer
 	e.answer, e.inWrite, e.holder, e.until = -1, false, "", time.Time{}
+	e.claim, e.due = claim{}, time.Time{}
 	switch t {
 	case Accept, Gap:
-		e.done = true
+		e.done, e.accepted = true, t == Accept
 	case Reject:
 		d.giveUp(e)
 	case Release:
 		if e.count >= int(d.o.MaxDeliveries) {
 			d.giveUp(e)
 		}
-		d.holdBack(e)
+		d.holdBack(e, e.answered)
 	}
 }
 
 // holdBack notes the earliest time of the next delivery, and the time from which it has to be possible.
-func (d *driver) holdBack(e *entry) {
+func (d *driver) holdBack(e *entry, from time.Time) {
 	if d.o.Delay > 0 && e.count > 0 && !e.done && !e.dead {
 		delay := d.o.Delay << (e.count - 1)
-		e.until = d.now.Add(max(min(delay, d.o.MaxDelay*5/6-time.Microsecond), d.o.Delay))
-		e.due = d.now.Add(min(delay*6/5, d.o.MaxDelay))
+		e.until = from.Add(max(min(delay, d.o.MaxDelay*5/6-time.Microsecond), d.o.Delay))
+		e.due = from.Add(min(delay*6/5, d.o.MaxDelay))
 	}
 }
 
@@ -440,7 +507,7 @@ func (d *driver) endWrite(success bool) {
 		d.failover()
 		return
 	}
-	d.p.Written(d.now, &d.o)
+	d.p.Written()
 	for _, e := range d.model {
 		if !e.inWrite {
 			continue
@@ -477,6 +544,7 @@ func (d *driver) failover() {
 				b.DeliveryCount = 0
 			}
 			batches = append(batches, wire.ReadShareGroupStateResponseStateBatch{FirstOffset: at, LastOffset: at, DeliveryState: b.DeliveryState, DeliveryCount: b.DeliveryCount})
+			d.readNote(&batches[len(batches)-1], b.Tags)
 		}
 	}
 	start := d.start
@@ -491,7 +559,7 @@ func (d *driver) failover() {
 	d.p, d.write = p, nil
 	p.StartMoved(d.begin)
 	if !d.bugs.impatient {
-		p.Resume(d.now, &d.o)
+		p.Resume(d.instant(), &d.o)
 	}
 	for at, e := range d.model {
 		was := d.durable[at]
@@ -500,10 +568,14 @@ func (d *driver) failover() {
 		}
 		was.answer, was.told = -1, e.told
 		if at < d.begin {
-			was.done = true
+			was.done, was.holder = true, ""
 		}
 		*e = was
-		d.holdBack(e)
+		if d.o.Notes {
+			d.inherit(e)
+		} else {
+			d.holdBack(e, d.now)
+		}
 	}
 }
 
@@ -536,6 +608,9 @@ func (d *driver) check() {
 			d.fail("offset %d is before the start offset %d, but nobody has finished with it", at, d.p.start)
 		}
 	}
+	if d.o.Queue {
+		d.checkQueue()
+	}
 }
 
 // drain lets one member accept everything that is left.
@@ -556,6 +631,7 @@ func (d *driver) drain() {
 				e.answer = Accept
 			}
 		}
+		d.p.TakeFinished()
 		if d.write == nil {
 			d.beginWrite()
 		}

@@ -50,27 +50,39 @@ func (p *Partition) Waiting(now time.Time, o *Options) (records int, full bool) 
 	return records, o.waits() && fresh <= 0 && !flows
 }
 
-// Resume makes the records that a new leader has loaded wait as if their last delivery had just ended. Their times are
-// not stored.
-func (p *Partition) Resume(now time.Time, o *Options) {
-	for i := range p.runs {
-		p.holdBack(&p.runs[i], now, o)
-	}
-}
-
 // holdBack starts the delay of records that were delivered and are available again.
 func (p *Partition) holdBack(r *run, now time.Time, o *Options) {
-	if r.state != Available || r.deliveries == 0 || o.Delay <= 0 {
+	if r.state != Available {
 		return
 	}
 
-	// Up to a fifth is added, so that records which failed together do not all return together. At the limit that needs room.
-	delay := max(min(o.Delay<<min(r.deliveries-1, 20), o.MaxDelay/6*5), o.Delay)
+	r.until = o.due(r, now)
+	if !r.until.IsZero() {
+		p.expect(r.until)
+	}
+}
+
+// due returns when records whose delivery ends now are available again, or zero for at once.
+func (o *Options) due(r *run, now time.Time) time.Time {
+	if r.deliveries == 0 || o.Delay <= 0 {
+		return time.Time{}
+	}
+
+	// Up to a fifth is added, so that records which failed together do not all return together.
+	delay := o.shortestDelay(r.deliveries)
 	scattered := (uint64(r.first) + uint64(now.UnixNano())) * 0x9e3779b97f4a7c15
 	jitter := delay / 5 / 1024 * time.Duration(scattered>>54)
 
-	r.until = now.Add(min(delay+jitter, o.MaxDelay))
-	p.expect(r.until)
+	return now.Add(min(delay+jitter, o.MaxDelay))
+}
+
+// shortestDelay returns the delay after some deliveries, without its jitter. At the limit it leaves room for that.
+func (o *Options) shortestDelay(deliveries int16) time.Duration {
+	return max(min(o.Delay<<min(max(deliveries, 1)-1, 20), o.MaxDelay/6*5), o.Delay)
+}
+
+func (o *Options) longestDelay(deliveries int16) time.Duration {
+	return min(o.shortestDelay(deliveries)/5*6, o.MaxDelay)
 }
 
 // absorb makes a finished run cover another one. It keeps the greater state and count, so that the coordinator takes it for

@@ -1,15 +1,16 @@
 package share
 
 import (
+	"bytes"
 	"math"
-	"time"
 
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // Write begins a write to the coordinator, with everything that it does not know yet. ok is false if there is nothing to
 // write, or if a write is under way. The caller sets the partition and the epochs.
-func (p *Partition) Write() (w wire.WriteShareGroupStateRequestPartitionData, ok bool) {
+func (p *Partition) Write(at Instant, o *Options) (w wire.WriteShareGroupStateRequestPartitionData, ok bool) {
 	if p.writing {
 		return w, false
 	}
@@ -39,13 +40,13 @@ func (p *Partition) Write() (w wire.WriteShareGroupStateRequestPartitionData, ok
 			}
 			continue
 		}
-		if n := len(w.StateBatches); n > 0 {
-			if b := &w.StateBatches[n-1]; b.LastOffset+1 == r.first && b.DeliveryState == int8(state) && b.DeliveryCount == deliveries {
-				b.LastOffset = r.last
-				continue
-			}
-		}
-		w.StateBatches = append(w.StateBatches, wire.WriteShareGroupStateRequestStateBatch{FirstOffset: r.first, LastOffset: r.last, DeliveryState: int8(state), DeliveryCount: deliveries})
+		w.StateBatches = appendBatch(w.StateBatches, storedBatch{
+			FirstOffset:   r.first,
+			LastOffset:    r.last,
+			DeliveryState: int8(state),
+			DeliveryCount: deliveries,
+			Tags:          noteTags(r.note(at, o)),
+		})
 	}
 	if !ok && w.StartOffset == p.written {
 		return w, false
@@ -53,6 +54,26 @@ func (p *Partition) Write() (w wire.WriteShareGroupStateRequestPartitionData, ok
 	p.writing, p.sending = true, w.StartOffset
 	p.writes++
 	return w, true
+}
+
+type storedBatch = wire.WriteShareGroupStateRequestStateBatch
+
+// appendBatch joins a batch to the last one if they differ only in their offsets.
+func appendBatch(batches []storedBatch, next storedBatch) []storedBatch {
+	if len(batches) == 0 {
+		return append(batches, next)
+	}
+
+	last := &batches[len(batches)-1]
+	lastNote, _ := last.Tags.Field(tagged.JobNote)
+	nextNote, _ := next.Tags.Field(tagged.JobNote)
+	isLike := last.DeliveryState == next.DeliveryState && last.DeliveryCount == next.DeliveryCount && bytes.Equal(lastNote, nextNote)
+	if last.LastOffset+1 != next.FirstOffset || !isLike {
+		return append(batches, next)
+	}
+
+	last.LastOffset = next.LastOffset
+	return batches
 }
 
 // finishedAround returns one batch for a run that the coordinator should know as done, and for all its neighbours of that kind.
@@ -97,7 +118,7 @@ func (p *Partition) Writes() uint64 { return p.writes }
 
 // Written tells that the write under way has succeeded. There is no way back from a write that may have arrived: it has
 // to be repeated until it succeeds, or the share partition has to be loaded again.
-func (p *Partition) Written(now time.Time, o *Options) {
+func (p *Partition) Written() {
 	p.writing, p.written = false, p.sending
 	for i := range p.runs {
 		r := &p.runs[i]
@@ -108,8 +129,11 @@ func (p *Partition) Written(now time.Time, o *Options) {
 		if !r.settling {
 			continue
 		}
-		r.state, r.settling, r.then, r.member, r.until = r.then, false, 0, "", time.Time{}
-		p.holdBack(r, now, o)
+		r.state, r.hold = r.then, hold{}
+		r.settling, r.then = false, 0
+		if !r.until.IsZero() {
+			p.expect(r.until)
+		}
 	}
 	p.settle()
 }
@@ -120,13 +144,15 @@ type Letter struct {
 	Deliveries  int16
 	// Rejected says that a member rejected the records. Otherwise, they were delivered too often.
 	Rejected bool
+	// Reason says why the last attempt at the jobs of a queue has failed, if that is known.
+	Reason string
 }
 
 // Dead returns the first records that belong on the dead letter topic. They stay there until Buried.
 func (p *Partition) Dead() (l Letter, ok bool) {
 	for i := range p.runs {
 		if r := &p.runs[i]; r.state == Archiving && r.phase == stored {
-			return Letter{r.first, r.last, r.deliveries, r.rejected}, true
+			return Letter{r.first, r.last, r.deliveries, r.rejected, r.reason}, true
 		}
 	}
 	return l, false
@@ -138,6 +164,7 @@ func (p *Partition) Buried(l Letter) {
 	for i := range runs {
 		if r := &runs[i]; r.state == Archiving {
 			r.state, r.phase = Archived, queued
+			r.reason = ""
 		}
 	}
 	p.settle()

@@ -12,7 +12,7 @@ func TestTheCountOfFinishedRecordsDoesNotWrapInALargeGap(t *testing.T) {
 	g.Acquire(g.now, &g.o, &Want{Member: "a", Records: 10}, read)
 	g.written = -1 // so that there is something to write
 
-	if w, _ := g.Write(); w.DeliveryCompleteCount != math.MaxInt32 {
+	if w, _ := g.Write(Instant{}, &g.o); w.DeliveryCompleteCount != math.MaxInt32 {
 		t.Errorf("%d records count as finished", w.DeliveryCompleteCount)
 	}
 }

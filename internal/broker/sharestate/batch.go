@@ -1,6 +1,7 @@
 package sharestate
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"sort"
@@ -11,10 +12,13 @@ import (
 // Batch is a range of records with the same state.
 type Batch = wire.ReadShareGroupStateResponseStateBatch
 
-// compareStates tells which of two batches is the later word on records that both describe: the greater one.
+// compareStates tells which of two batches is the later word on records that both describe: the greater one. Of two equal
+// ones, which can differ in their notes, it is the one that was written later.
 func compareStates(a, b Batch) int {
 	return cmp.Or(cmp.Compare(a.DeliveryCount, b.DeliveryCount), cmp.Compare(a.DeliveryState, b.DeliveryState))
 }
+
+func isLike(a, b Batch) bool { return compareStates(a, b) == 0 && bytes.Equal(noteOf(a), noteOf(b)) }
 
 // merge returns the batches of both lists from start on, ordered and without overlaps. list has to be like that already.
 func merge(list, more []Batch, start int64) []Batch {
@@ -28,8 +32,7 @@ func merge(list, more []Batch, start int64) []Batch {
 	for _, b := range more {
 		if b.LastOffset >= start {
 			b.FirstOffset = max(b.FirstOffset, start)
-			b.Tags = nil
-			all = add(all, b)
+			all = add(all, ownNote(b))
 		}
 	}
 	return all
@@ -44,7 +47,7 @@ func add(list []Batch, b Batch) []Batch {
 		if first > last {
 			return
 		}
-		if n := len(mixed); n > 0 && compareStates(mixed[n-1], like) == 0 && mixed[n-1].LastOffset+1 == first {
+		if n := len(mixed); n > 0 && isLike(mixed[n-1], like) && mixed[n-1].LastOffset+1 == first {
 			mixed[n-1].LastOffset = last
 			return
 		}
@@ -59,7 +62,7 @@ func add(list []Batch, b Batch) []Batch {
 		put(next, gap, b)
 		next = max(next, gap+1)
 		winner := old
-		if compareStates(b, old) > 0 {
+		if compareStates(b, old) >= 0 {
 			winner = b
 		}
 		both := min(old.LastOffset, b.LastOffset)

@@ -224,13 +224,13 @@ func (r *run) store(p *partition, c Change) {
 	}
 	if p.updates < r.m.o.Updates {
 		next.batches = merge(nil, c.Batches, next.start)
-		r.out.Records = append(r.out.Records, updateRecord(r.key, &next))
+		r.out.Records = append(r.out.Records, withNotes(updateRecord(r.key, &next), r.key, &next)...)
 		return
 	}
 	next.snapshot++
 	next.created, next.written = r.env.Now.UnixMilli(), r.env.Now.UnixMilli()
 	next.batches = merge(p.batches, c.Batches, next.start)
-	r.out.Records = append(r.out.Records, snapshotRecord(r.key, &next))
+	r.out.Records = append(r.out.Records, withNotes(snapshotRecord(r.key, &next), r.key, &next)...)
 }
 
 func (p *partition) result() Result {

@@ -27,6 +27,7 @@ func snapshotRecord(k Key, p *partition) machine.Record {
 	v.SnapshotEpoch, v.StateEpoch, v.LeaderEpoch, v.StartOffset, v.DeliveryCompleteCount = p.snapshot, p.epoch, p.leader, p.start, p.complete
 	v.CreateTimestamp, v.WriteTimestamp = p.created, p.written
 	for _, b := range p.batches {
+		b.Tags = nil
 		v.StateBatches = append(v.StateBatches, wire.ShareSnapshotValueStateBatch(b))
 	}
 	return machine.Record{Key: snapshotKey(k), Value: v.Append(header(recordVersion), recordVersion)}
@@ -43,6 +44,7 @@ func updateRecord(k Key, p *partition) machine.Record {
 	v := wire.NewShareUpdateValue()
 	v.SnapshotEpoch, v.LeaderEpoch, v.StartOffset, v.DeliveryCompleteCount = p.snapshot, p.leader, p.start, p.complete
 	for _, b := range p.batches {
+		b.Tags = nil
 		v.StateBatches = append(v.StateBatches, wire.ShareUpdateValueStateBatch(b))
 	}
 	return machine.Record{Key: key.Append(header(updateType), 0), Value: v.Append(header(recordVersion), recordVersion)}
@@ -57,7 +59,7 @@ func (m *Machine) Apply(r machine.Record) error {
 		return fmt.Errorf("sharestate: a record's key of %d bytes is too short for its type", len(r.Key))
 	}
 	typ := binary.BigEndian.Uint16(r.Key)
-	if typ != snapshotType && typ != updateType {
+	if typ != snapshotType && typ != updateType && typ != notesType {
 		return nil // Kafka ignores types that it does not know, too
 	}
 	var id wire.ShareSnapshotKey // that of an update is the same
@@ -74,12 +76,18 @@ func (m *Machine) Apply(r machine.Record) error {
 		return fmt.Errorf("sharestate: the record of %s has an unknown version: a newer release may have written the log", k)
 	}
 	p := m.partitions[k]
+	if p == nil && typ == notesType {
+		return nil // the log begins after the record that they belong to, so a later snapshot has them
+	}
 	if p == nil {
 		p = &partition{}
 	}
 	read := p.restore
-	if typ == updateType {
+	switch typ {
+	case updateType:
 		read = p.update
+	case notesType:
+		read = p.annotate
 	}
 	if err := read(r.Value[headerLength:]); err != nil {
 		return fmt.Errorf("sharestate: the record of %s: %w", k, err)
@@ -120,13 +128,17 @@ func (p *partition) update(value []byte) error {
 	if v.StartOffset != NoOffset {
 		p.start = v.StartOffset
 	}
-	more := make([]Batch, len(v.StateBatches))
-	for i, b := range v.StateBatches {
-		more[i] = Batch(b)
-	}
-	p.complete, p.batches = v.DeliveryCompleteCount, merge(p.batches, more, p.start)
+	p.complete, p.batches = v.DeliveryCompleteCount, merge(p.batches, batchesOf(v), p.start)
 	p.updates++
 	return nil
+}
+
+func batchesOf(v *wire.ShareUpdateValue) []Batch {
+	batches := make([]Batch, len(v.StateBatches))
+	for i, b := range v.StateBatches {
+		batches[i] = Batch(b)
+	}
+	return batches
 }
 
 // Snapshot implements machine.Machine. The partitions are in order.
@@ -138,6 +150,8 @@ func (m *Machine) Snapshot(emit func(machine.Record)) {
 			fenced.leader, fenced.batches = p.fence, nil
 			emit(snapshotRecord(k, &fenced))
 		}
-		emit(snapshotRecord(k, p))
+		for _, r := range withNotes(snapshotRecord(k, p), k, p) {
+			emit(r)
+		}
 	}
 }

@@ -1,0 +1,64 @@
+package api
+
+import (
+	"time"
+
+	"github.com/klamm/klamm/internal/broker/share"
+)
+
+// shortestBusyWait is the least time that a fetch waits if its worker has all the jobs that it may have.
+const shortestBusyWait = 5 * time.Millisecond
+
+// prefetch returns how many more jobs of its group's queue a worker may get, or -1 if it gets what it asks for.
+func (f *shareCall) prefetch(now time.Time) int {
+	if f.want.Exact || !f.worker.Leases(&f.settings) {
+		return -1
+	}
+
+	room := f.worker.Prefetch(now)
+	var latest time.Time
+	for i := range f.parts {
+		if p := &f.parts[i]; p.err == nil {
+			jobs, acquired := p.partition.Prefetched(f.worker)
+			room -= jobs
+			if acquired.After(latest) {
+				latest = acquired
+			}
+		}
+	}
+
+	if room <= 0 {
+		f.endBy(now.Add(max(now.Sub(latest)/4, shortestBusyWait)))
+	}
+	return max(room, 0)
+}
+
+// endBy shortens the wait for records. Some libraries fetch again as soon as they have handed out their jobs, and send the
+// answers for those only after that fetch. Since only these answers make room, a full wait would add its time to every job.
+// So a busy worker waits for a fraction of the time that its jobs have already taken.
+func (f *shareCall) endBy(at time.Time) {
+	if !at.Before(f.until) {
+		return
+	}
+
+	f.until = at
+	if len(f.acks) == 0 {
+		f.deadline = at
+	}
+}
+
+// wantOf returns what the request wants of one partition. left is how many records the response has room for, and prefetch is
+// what remains of the result of prefetch.
+func (f *shareCall) wantOf(p *sharePart, left, prefetch int) share.Want {
+	want := f.want
+	want.Records = left
+	if !f.worker.Leases(&f.settings) || p.partition.Replica().Topic() != f.group {
+		return want
+	}
+
+	want.Leased = true
+	if prefetch >= 0 {
+		want.Records, want.Exact = min(left, prefetch), true
+	}
+	return want
+}
