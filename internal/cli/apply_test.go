@@ -285,3 +285,28 @@ func TestDelayedJobsMayBeAsLargeAsTheOthers(t *testing.T) {
 	c.run("topic alter apart --set max.message.bytes=5000000")
 	c.apply(0, c.run("cluster export --only topics,queues --prefix a"), "", "nothing to change")
 }
+
+func TestApplyKeepsAQueuesKindOfLockAndItsPause(t *testing.T) {
+	t.Parallel()
+	c := startDeclaredCluster(t)
+	const queues = "queues: {fixed: {lock: 2m}, leased: {attempts: 25}, long: {lock: 20s, max-run: 2h}}"
+	c.apply(0, queues, "")
+	c.run("queue describe fixed", "max run +off")
+	c.run("queue describe leased", "max run +30 min")
+
+	c.run("queue pause leased")
+	c.apply(0, queues, "", "nothing to change")
+	c.run("queue describe leased", "; paused")
+
+	// The first is now as 0.6 has created it.
+	c.apply(0, "queues: {fixed: , long: {lock: 20s}}", "")
+	c.run("queue describe fixed", "max run +off")
+	c.run("queue describe long", "max run +30 min")
+
+	exported := c.run("cluster export --only queues", `fixed:\s+max-run: .?0`, `lock: 20s\s+max-run: 30m`)
+	if strings.Count(exported, "max-run") != 2 || strings.Contains(exported, "paused") {
+		t.Errorf("got\n%s", exported)
+	}
+	c.apply(0, exported, "", "nothing to change")
+	c.apply(1, "queues: {new: {attempts: 5000}}", "", "at most 1000")
+}

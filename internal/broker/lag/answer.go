@@ -11,6 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/klamm/klamm/internal/broker/sharestate"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -165,10 +167,22 @@ func (s *Surveyor) answerQueues(ctx context.Context, q *wire.LagQuery, a *wire.L
 	_ = counts.Wait() // a queue says of how many partitions its numbers are
 }
 
-// answerQueue counts the jobs in the partitions of a queue that this broker leads.
+// answerQueue counts the jobs in the partitions of a queue that this broker leads. All records of another topic, such
+// as one with dead letters, count as waiting.
 func (s *Surveyor) answerQueue(ctx context.Context, name string) (a wire.LagAnswerQueue) {
-	topic := s.cfg.Image().Topic(name)
+	image := s.cfg.Image()
+	topic := image.Topic(name)
 	if topic == nil {
+		return a
+	}
+
+	if !queue.IsQueue(image.Config(metadata.TopicResource, name)) {
+		for index := range int32(len(topic.Partitions)) {
+			if scan := s.newScanner(topic.ID, index); scan != nil {
+				a.Partitions++
+				a.Waiting += scan.count(ctx, 0)
+			}
+		}
 		return a
 	}
 

@@ -363,6 +363,25 @@ func TestQueuesHaveTheirJobsCountedWithAndWithoutWorkers(t *testing.T) {
 			f.Errorf("the lag is %v", lag)
 		}
 
+		// The jobs of a paused queue are meant to wait.
+		_, err = queues.Pause(f.Context(), f.cl, "q", queues.PauseOptions{})
+		f.must(err)
+		time.Sleep(time.Second)
+		f.expectSeries("klamm_queue_paused", map[string]float64{"q": 1})
+		f.expectSeries("klamm_consumergroup_stuck", map[string]float64{})
+		f.expectHealth(f.cl, "warning: queue q has 4 dead jobs")
+		_, err = queues.Resume(f.Context(), f.cl, "q", queues.PauseOptions{})
+		f.must(err)
+
+		// The jobs that stay dead are written again, in a transaction whose marker is no job.
+		work(1, sharemember.Reject)
+		dead, _, err := queues.ListDead(f.Context(), f.cl, "q", 0)
+		f.must(err)
+		_, err = queues.Retry(f.Context(), f.cl, "q", queues.SettleOptions{IDs: []string{dead[4].ID}})
+		f.must(err)
+		time.Sleep(time.Second)
+		expectJobs(26, 4)
+
 		work(26, sharemember.Accept)
 		expectJobs(0, 4)
 		f.expectSeries("klamm_sharegroup_lag", map[string]float64{"q q": 0})

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/queue"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // Queue counts the jobs of a queue, as klamm queue describe does. Each number may be Unknown.
@@ -14,14 +16,26 @@ type Queue struct {
 	Waiting, Running, Dead int64
 	// DeadTopic is the dead letter topic, or empty.
 	DeadTopic string
+	// Paused says that an operator has stopped its deliveries.
+	Paused bool
+}
+
+// isPaused reports whether a topic is a group's queue, and is paused. Then its jobs are meant to wait.
+func isPaused(image *metadata.Image, group, topic string) bool {
+	return group == topic && queue.IsPaused(image.Config(metadata.GroupResource, group)) &&
+		queue.IsQueue(image.Config(metadata.TopicResource, topic))
 }
 
 // queueQuestion is what a round asks about one queue.
 type queueQuestion struct {
-	topic     *metadata.Topic
-	deadTopic string
-	leaders   map[*exchange]int // the position of the queue in each query
-	letters   []*question       // about the partitions of the dead letter topic
+	name, deadTopic string
+	jobs, letters   countQuestion
+}
+
+// countQuestion asks the leaders of a topic to count its jobs. The zero value is about a topic that does not exist.
+type countQuestion struct {
+	partitions int
+	leaders    map[*exchange]int // the position of the topic in each query
 }
 
 func (s *Surveyor) surveyQueues(ctx context.Context) []Queue {
@@ -38,6 +52,7 @@ func (s *Surveyor) surveyQueues(ctx context.Context) []Queue {
 	queues := make([]Queue, len(questions))
 	for i, q := range questions {
 		queues[i] = q.count()
+		queues[i].Paused = isPaused(r.image, q.name, q.name)
 	}
 
 	return queues
@@ -54,7 +69,21 @@ func firstLeader(topic *metadata.Topic) int32 {
 }
 
 func (r *round) aboutQueue(topic *metadata.Topic, deadTopic string) queueQuestion {
-	q := queueQuestion{topic: topic, deadTopic: deadTopic, leaders: map[*exchange]int{}}
+	return queueQuestion{
+		name:      topic.Name,
+		deadTopic: deadTopic,
+		jobs:      r.aboutJobs(topic),
+		letters:   r.aboutJobs(r.image.Topic(deadTopic)),
+	}
+}
+
+// aboutJobs takes nil for a topic that does not exist.
+func (r *round) aboutJobs(topic *metadata.Topic) countQuestion {
+	if topic == nil {
+		return countQuestion{}
+	}
+
+	q := countQuestion{partitions: len(topic.Partitions), leaders: map[*exchange]int{}}
 	for i := range topic.Partitions {
 		e := r.to(topic.Partitions[i].Leader)
 		if _, asked := q.leaders[e]; !asked {
@@ -63,42 +92,37 @@ func (r *round) aboutQueue(topic *metadata.Topic, deadTopic string) queueQuestio
 		}
 	}
 
-	if letters := r.image.Topic(deadTopic); letters != nil {
-		for index := range int32(len(letters.Partitions)) {
-			q.letters = append(q.letters, r.about(letters, index))
-		}
-	}
-
 	return q
 }
 
-// count adds up the answers.
-func (q *queueQuestion) count() Queue {
-	total := Queue{Name: q.topic.Name, DeadTopic: q.deadTopic}
-
-	partitions := 0
+// sum adds up the answers, and reports whether they cover all partitions.
+func (q countQuestion) sum() (total wire.LagAnswerQueue, complete bool) {
 	for e, i := range q.leaders {
 		if e.answer == nil {
 			continue
 		}
 
 		part := e.answer.Queues[i]
-		partitions += int(part.Partitions)
+		total.Partitions += part.Partitions
 		total.Waiting += part.Waiting
 		total.Running += part.Running
-		total.Dead += part.GivenUp
-	}
-	if partitions != len(q.topic.Partitions) {
-		return Queue{Name: total.Name, DeadTopic: total.DeadTopic, Waiting: Unknown, Running: Unknown, Dead: Unknown}
+		total.GivenUp += part.GivenUp
 	}
 
-	for _, letters := range q.letters {
-		if !letters.answer.Known {
-			total.Dead = Unknown
-			break
-		}
-		total.Dead += letters.answer.StableOffset - letters.answer.StartOffset
-	}
+	return total, int(total.Partitions) == q.partitions
+}
 
+func (q *queueQuestion) count() Queue {
+	total := Queue{Name: q.name, DeadTopic: q.deadTopic, Waiting: Unknown, Running: Unknown, Dead: Unknown}
+
+	jobs, complete := q.jobs.sum()
+	if !complete {
+		return total
+	}
+	total.Waiting, total.Running = jobs.Waiting, jobs.Running
+
+	if letters, complete := q.letters.sum(); complete {
+		total.Dead = jobs.GivenUp + letters.Waiting
+	}
 	return total
 }

@@ -2,6 +2,8 @@ package queue
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,6 +32,7 @@ func specFlags(a *app.App, c *cobra.Command) func() (queues.Spec, error) {
 		"retry-delay":     "pause before the second attempt, which doubles for each later one (at first 1s)",
 		"max-retry-delay": "longest pause between two attempts (at first 1h)",
 		"lock":            "how long a silent worker keeps a job (at first 30s)",
+		"max-run":         "how long a living worker keeps a job; 0 ends each lock on time (at first 30m, or 0 with --lock)",
 		"keep-finished":   "how long finished jobs stay in the topic (at first 1m)",
 	} {
 		durations[name] = app.DurationFlag(c, name, 0, usage)
@@ -67,6 +70,7 @@ func specFlags(a *app.App, c *cobra.Command) func() (queues.Spec, error) {
 		setMillis(spec.Group, queues.KeyRetryDelay, "retry-delay")
 		setMillis(spec.Group, queues.KeyMaxRetryDelay, "max-retry-delay")
 		setMillis(spec.Group, queues.KeyLock, "lock")
+		setMillis(spec.Group, queue.KeyMaxRun, "max-run")
 		setMillis(spec.Topic, queue.KeyKeepFinished, "keep-finished")
 		return spec, nil
 	}
@@ -82,6 +86,7 @@ Any Kafka client can use them. If a queue lacks one of these parts, the command 
 	readSpec := specFlags(a, c)
 	replicas := c.Flags().Int16P("replicas", "r", 0, "replication factor of its topics (default: the brokers')")
 	ifMissing := c.Flags().Bool("if-not-exists", false, "succeed if the queue exists")
+	adopt := c.Flags().Bool("adopt", false, "use the existing topic NAME; its records become jobs, and are deleted once finished")
 
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
 		spec, err := readSpec()
@@ -89,6 +94,10 @@ Any Kafka client can use them. If a queue lacks one of these parts, the command 
 			return err
 		}
 		spec.Replicas = *replicas
+		spec.Adopt = *adopt
+
+		var notes []string
+		spec.Note = func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
 
 		created, err := queues.Create(ctx, cl, args[0], spec)
 		switch {
@@ -96,11 +105,17 @@ Any Kafka client can use them. If a queue lacks one of these parts, the command 
 			a.Say("queue %s exists already", args[0])
 		case err != nil:
 			return err
+		case *adopt && !slices.Contains(created, args[0]):
+			a.Say("%s topic %s as a queue", app.Verb(spec.DryRun, "adopted", "would adopt"), args[0])
 		case len(created) == 0 || created[0] != args[0]:
 			a.Say("%s queue %s", app.Verb(spec.DryRun, "completed", "would complete"), args[0])
 		default:
 			verb := app.Verb(spec.DryRun, "created", "would create")
 			a.Say("%s queue %s (topics %s)", verb, args[0], strings.Join(created, ", "))
+		}
+
+		for _, note := range notes {
+			a.Say("%s", note)
 		}
 		return nil
 	})

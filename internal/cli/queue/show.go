@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -65,6 +66,7 @@ func listOf(described []queues.Description) app.List[queues.Description] {
 		{Name: "dead", Text: func(d queues.Description) string { return countText(d.Dead) }},
 		{Name: "workers"},
 		{Name: "partitions", Wide: true},
+		{Name: "paused", Wide: !slices.ContainsFunc(described, func(d queues.Description) bool { return d.Paused })},
 	}}
 }
 
@@ -75,11 +77,23 @@ func printPage(w io.Writer, d queues.Description) {
 		order = "by key"
 	}
 
-	fmt.Fprintf(w, "%s   %s; %s\n\n", d.Queue, jobsText(d), humanize.Count(d.Workers, "worker"))
+	maxRun := "off: the lock is fixed"
+	if d.MaxRunMs > 0 {
+		maxRun = millis(d.MaxRunMs)
+	}
+
+	state := humanize.Count(d.Workers, "worker")
+	if d.Paused {
+		state += "; paused"
+	}
+
+	fmt.Fprintf(w, "%s   %s; %s\n\n", d.Queue, jobsText(d), state)
 	for _, row := range [][2]string{
 		{"attempts", fmt.Sprint(d.Attempts)},
 		{"retry delay", fmt.Sprintf("%s, doubling up to %s", millis(d.RetryDelayMs), millis(d.MaxRetryDelayMs))},
+		{"retries last", "about " + humanize.Duration(d.RetrySpan())},
 		{"lock", millis(d.LockMs)},
+		{"max run", maxRun},
 		{"order", order},
 		{"keep finished", millis(d.KeepFinishedMs)},
 		{"partitions", fmt.Sprint(d.Partitions)},

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/queues"
@@ -41,15 +43,18 @@ func work(a *app.App) *cobra.Command {
 		Use: "work NAME -- COMMAND...", Short: "Run a command for each job of a queue", Args: app.AtLeast("NAME", "COMMAND"),
 		Long: `Run a command for each job, with the job and a newline on its standard input. It may take any time.
 Exit code 0 finishes the job, 65 makes it dead at once, and any other has it tried again later.
+A dead job keeps the exit code and the last line of errors as its reason.
 
-The command gets KLAMM_JOB_QUEUE, KLAMM_JOB_ID, KLAMM_JOB_ATTEMPT and KLAMM_JOB_KEY. A job can run twice
-after a crash. Ctrl-C takes no more jobs, and waits for those that run.`,
+The command gets KLAMM_JOB_QUEUE, KLAMM_JOB_ID, KLAMM_JOB_ATTEMPT and KLAMM_JOB_KEY, and a header such as
+trace-id as KLAMM_JOB_HEADER_TRACE_ID. A job can run twice after a crash.
+Ctrl-C takes no more jobs, and waits for those that run.`,
 		Example: `  klamm queue work emails -- ./send-email
   klamm queue work images --parallel 8 --job-timeout 10m -- sh -c 'read -r file; convert "$file" "$file.png"'`,
 		ValidArgsFunction: app.CompleteOnce(completeQueues(a)),
 	}
 	parallel := c.Flags().Int("parallel", 1, "how many jobs run at a time")
 	count := c.Flags().Uint32P("count", "n", 0, "stop after this many attempts")
+	untilEmpty := c.Flags().Bool("until-empty", false, "stop once no job is waiting; delayed jobs and retries stay")
 	raw := c.Flags().Bool("raw", false, "add no newline to a job")
 	decode := c.Flags().Bool("decode", false, "turn each job into JSON with its schema")
 	a.RegistryFlag(c)
@@ -72,7 +77,8 @@ after a crash. Ctrl-C takes no more jobs, and waits for those that run.`,
 			h.decoder = registry.NewDecoder(false, true)
 		}
 
-		return h.work(c, args[0], queues.WorkOptions{Parallel: *parallel, Limit: int64(*count), Note: h.say})
+		o := queues.WorkOptions{Parallel: *parallel, Limit: int64(*count), UntilEmpty: *untilEmpty, Note: h.say}
+		return h.work(c, args[0], o)
 	}
 	return c
 }
@@ -85,7 +91,8 @@ type handler struct {
 	decoder *subjects.Decoder // may be nil
 	timeout time.Duration
 
-	output sync.Mutex // guards the app's writers
+	output   sync.Mutex // guards the app's writers
+	omission sync.Once  // reports the first header that a command does not get
 }
 
 func (h *handler) work(c *cobra.Command, name string, o queues.WorkOptions) error {
@@ -111,9 +118,25 @@ func (h *handler) work(c *cobra.Command, name string, o queues.WorkOptions) erro
 	if tally.Lost > 0 {
 		summary += ", " + humanize.Count(tally.Lost, "result") + " not stored"
 	}
+	if o.UntilEmpty && err == nil && ctx.Err() == nil {
+		summary += leftText(ctx, cl, name)
+	}
 	h.say("%s", summary)
 
 	return err
+}
+
+// leftText returns a clause about the delayed jobs of a queue, or "" if it has none.
+func leftText(ctx context.Context, cl *client.Client, name string) string {
+	d, _ := queues.Describe(ctx, cl, name) // a worker need not be allowed that
+
+	switch {
+	case d.Delayed == nil:
+		return "; delayed jobs may be left"
+	case *d.Delayed > 0:
+		return "; " + humanize.Count(*d.Delayed, "delayed job") + " left"
+	}
+	return ""
 }
 
 // run runs the command for one job. It fails only for what would happen to every job, such as a command that cannot start.
@@ -122,6 +145,7 @@ func (h *handler) run(working context.Context, job *kgo.Record) (sharemember.Ver
 	input, err := h.awaitInput(working, job)
 	if _, isInvalid := errors.AsType[*subjects.RecordError](err); isInvalid {
 		h.say("job %s is dead: %v", queues.JobID(job), err)
+		sharemember.SetReason(job, err.Error())
 		return sharemember.Reject, nil
 	} else if err != nil {
 		return sharemember.Release, err
@@ -130,27 +154,37 @@ func (h *handler) run(working context.Context, job *kgo.Record) (sharemember.Ver
 	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(h.timeout, math.MaxInt64))
 	defer cancel()
 
+	errorFile, finishErrors, err := captureLastLine(h.shared(h.app.Err))
+	if err != nil {
+		return sharemember.Release, failure.Input(err, "could not start %s", h.command[0])
+	}
+
 	cmd := exec.CommandContext(ctx, h.command[0], h.command[1:]...)
 	cmd.Env = h.environment(job)
 	cmd.Stdin = bytes.NewReader(input)
-	cmd.Stdout, cmd.Stderr = h.shared(h.app.Out), h.shared(h.app.Err)
+	cmd.Stdout, cmd.Stderr = h.shared(h.app.Out), errorFile
 	cmd.WaitDelay = time.Second // a child of the command may keep its input open
 
 	err = child.Run(cmd, "", func() {})
+	lastError := finishErrors()
 	if cmd.ProcessState == nil && !errors.Is(err, context.DeadlineExceeded) {
 		return sharemember.Release, failure.Input(err, "could not start %s", h.command[0])
 	}
 
-	switch code := cmd.ProcessState.ExitCode(); {
-	case code == 0:
+	code := cmd.ProcessState.ExitCode()
+	if code == 0 {
 		return sharemember.Accept, nil
-	case code == exitReject:
-		h.say("job %s is dead: %v", queues.JobID(job), err)
-		return sharemember.Reject, nil
-	case ctx.Err() != nil:
-		err = fmt.Errorf("it was killed after %s", humanize.Duration(h.timeout))
 	}
 
+	if code != exitReject && ctx.Err() != nil {
+		err = fmt.Errorf("it was killed after %s", humanize.Duration(h.timeout))
+	}
+	sharemember.SetReason(job, strings.TrimSuffix(fmt.Sprintf("%v: %s", err, lastError), ": "))
+
+	if code == exitReject {
+		h.say("job %s is dead: %v", queues.JobID(job), err)
+		return sharemember.Reject, nil
+	}
 	h.say("job %s failed in attempt %d: %v", queues.JobID(job), sharemember.Deliveries(job), err)
 	return sharemember.Release, nil
 }
@@ -200,7 +234,19 @@ func (h *handler) environment(job *kgo.Record) []string {
 		key = nil
 	}
 
-	return slices.Concat(h.app.Environ, []string{
+	headers, omitted := headerVariables(job.Headers)
+	if len(omitted) > 0 {
+		h.omission.Do(func() {
+			h.say("job %s gets no variable for its header %.100q, which is binary, too long, or named like another; "+
+				"from now on, only KLAMM_JOB_OMITTED_HEADERS counts such headers", queues.JobID(job), omitted[0])
+		})
+	}
+
+	// A worker that runs as a job must not pass the headers of that job on.
+	inherited := slices.DeleteFunc(slices.Clone(h.app.Environ), func(v string) bool { return strings.HasPrefix(v, headerPrefix) })
+
+	return slices.Concat(inherited, headers, []string{
+		"KLAMM_JOB_OMITTED_HEADERS=" + strconv.Itoa(len(omitted)),
 		"KLAMM_JOB_QUEUE=" + job.Topic,
 		"KLAMM_JOB_ID=" + queues.JobID(job),
 		"KLAMM_JOB_ATTEMPT=" + strconv.Itoa(sharemember.Deliveries(job)),

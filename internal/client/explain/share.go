@@ -30,11 +30,19 @@ func (e *explainer) shareGroup(ctx context.Context, g shares.Description, topics
 		return err
 	}
 	const isolation = "share.isolation.level"
-	config := settings.Describe(ctx, e.cl, settings.Query{Kind: kmsg.ConfigResourceTypeGroupConfig, Names: []string{g.Group}, Keys: []string{isolation}})[g.Group]
+	query := settings.Query{Kind: kmsg.ConfigResourceTypeGroupConfig, Names: []string{g.Group}}
+	config := settings.Describe(ctx, e.cl, query)[g.Group]
 	deliveries := shares.Ask(ctx, e.cl, g.Group)
 	found, held := shareCauses(g, deliveries, facts, config != nil && config.Value(isolation) == "read_committed", e.cl.Now())
 	if k, isCopy := mirrorCause(ctx, e.cl, len(g.Members), facts); isCopy {
 		found = []Cause{k}
+	}
+	if len(deliveries.Backlogs) > 0 && shares.IsPaused(config) {
+		found = []Cause{{
+			State: Waiting,
+			Why:   "The queue is paused, so it delivers no jobs.",
+			Try:   "klamm queue resume " + humanize.Quote(g.Group),
+		}}
 	}
 
 	// It may have given up on some, so this does not say that it has processed them.

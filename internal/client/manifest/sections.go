@@ -135,6 +135,7 @@ func queueFields() []field {
 		{"retry-delay", queues.KeyRetryDelay, millis},
 		{"max-retry-delay", queues.KeyMaxRetryDelay, millis},
 		{"lock", queues.KeyLock, millis},
+		{"max-run", queue.KeyMaxRun, millis},
 		{"keep-finished", queue.KeyKeepFinished, millis},
 	}
 }

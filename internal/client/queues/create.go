@@ -52,6 +52,10 @@ type Spec struct {
 	Topic, Group map[string]string
 	// DryRun only asks the brokers whether they would accept it.
 	DryRun bool
+	// Adopt lets Create turn an existing topic into the queue.
+	Adopt bool
+	// Note receives what the user should know about a new queue. It may be nil.
+	Note func(format string, args ...any)
 }
 
 // GroupDefaults returns the configs that a queue's group gets. They also keep its jobs on brokers that know no queues.
@@ -102,6 +106,9 @@ type creation struct {
 	name string
 	spec Spec
 
+	current   *settings.Resource // the configs that the group has
+	leases    bool               // see HasLeases
+	adopted   map[string]string  // the configs to set on an existing topic, or nil
 	deadTopic string
 	group     map[string]string      // the configs to set
 	missing   []string               // the topics to create, in order
@@ -119,18 +126,75 @@ func Create(ctx context.Context, cl *client.Client, name string, spec Spec) (cre
 		return nil, err
 	}
 
-	if len(c.missing)+len(c.group) == 0 {
+	if len(c.missing)+len(c.group)+len(c.adopted) == 0 {
 		return nil, &failure.Error{
 			Code: failure.CodeExists, What: "queue " + name + " exists already",
 			Try: "klamm queue describe " + humanize.Quote(name),
 		}
 	}
 	maps.Copy(c.group, spec.Group)
+	if err := c.planLease(ctx); err != nil {
+		return nil, err
+	}
 
-	if err := c.validate(ctx); err != nil || spec.DryRun {
+	if err := c.validate(ctx); err != nil {
 		return c.missing, err
 	}
+	c.noteRetries()
+
+	if spec.DryRun {
+		return c.missing, nil
+	}
 	return c.missing, c.apply(ctx)
+}
+
+// isNew reports whether the queue's own topic is yet to be created or adopted.
+func (c *creation) isNew() bool { return c.adopted != nil || slices.Contains(c.missing, c.name) }
+
+func (c *creation) note(format string, args ...any) {
+	if c.spec.Note != nil {
+		c.spec.Note(format, args...)
+	}
+}
+
+// planned returns the number that a key of the group is going to have.
+func (c *creation) planned(key string) int64 {
+	n, _ := strconv.ParseInt(cmp.Or(c.group[key], c.current.Value(key)), 10, 64) // the brokers refuse other text
+	return n
+}
+
+// planLease chooses between leases and a fixed lock. A queue that is only completed keeps what it has.
+func (c *creation) planLease(ctx context.Context) (err error) {
+	c.leases, err = HasLeases(ctx, c.cl)
+	if err != nil {
+		return err
+	}
+
+	switch {
+	case c.group[queue.KeyMaxRun] == "0" && !c.leases:
+		delete(c.group, queue.KeyMaxRun) // that is the default, and older brokers do not know the key
+	case c.group[queue.KeyMaxRun] != "":
+	case !c.isNew() || ChoosesLock(c.group):
+		if c.isNew() && c.planned(queue.KeyMaxRun) > 0 { // an interrupted call with other flags has set it
+			c.group[queue.KeyMaxRun] = "0"
+		}
+		if c.leases && c.planned(queue.KeyMaxRun) == 0 {
+			c.note("its lock is fixed, so a job that takes longer runs twice; to change that: %s", leaseCommand(c.name))
+		}
+	case c.leases:
+		c.group[queue.KeyMaxRun] = DefaultMaxRun()
+	default:
+		c.note("%s", NoLeases(c.name))
+	}
+
+	return nil
+}
+
+func (c *creation) noteRetries() {
+	attempts := c.planned(KeyAttempts)
+	span := RetrySpan(attempts, millis(c.planned(KeyRetryDelay)), millis(c.planned(KeyMaxRetryDelay)))
+	c.note("a failing job is dead after %d attempts within about %s; --attempts and --retry-delay change that",
+		attempts, humanize.Duration(span))
 }
 
 // CheckFree returns an error if the cluster has no queues, or uses one of a queue's names for something else.
@@ -146,7 +210,9 @@ func (c *creation) planGroup(ctx context.Context) error {
 	listed, _, _ := groups.List(ctx, c.cl) // a worker would report it too
 	for _, g := range listed {
 		if g.Group == c.name && g.Type != shares.Type {
-			return c.taken(fmt.Sprintf("group %s exists, and is a %s group", g.Group, g.Type))
+			refusal := c.taken(fmt.Sprintf("group %s exists, and is a %s group", g.Group, g.Type))
+			refusal.Try += "; or " + freeGroupName(c.name)
+			return refusal
 		}
 	}
 
@@ -158,6 +224,7 @@ func (c *creation) planGroup(ctx context.Context) error {
 		return &failure.Error{Code: failure.CodeNotHere, What: "queues need Klamm's brokers", Try: "klamm share --help"}
 	}
 
+	c.current = configs
 	c.deadTopic = cmp.Or(configs.Value(KeyDeadTopic), DeadPrefix(ctx, c.cl)+c.name)
 	c.group = GroupDefaults(c.deadTopic)
 	maps.DeleteFunc(c.group, func(key, value string) bool {
@@ -204,6 +271,11 @@ func (c *creation) planTopics(ctx context.Context) error {
 		case isMissing(existing):
 		case existing.Err != nil:
 			return existing.Failure("could not create queue %s, which needs topic %s", c.name, part.Topic)
+		case part.Topic == c.name && !isQueue(existing):
+			if err := c.planAdoption(ctx, part, existing); err != nil {
+				return err
+			}
+			continue
 		case existing.Value(part.Key) != part.Configs[part.Key]:
 			return c.taken(fmt.Sprintf("topic %s exists, and lacks %s=%s", part.Topic, part.Key, part.Configs[part.Key]))
 		default:
@@ -222,7 +294,7 @@ func (c *creation) planTopics(ctx context.Context) error {
 	return nil
 }
 
-func (c *creation) taken(reason string) error {
+func (c *creation) taken(reason string) *failure.Error {
 	return &failure.Error{
 		Code: failure.CodeRefused, What: "queue " + c.name + " was not created", Why: reason, Try: "another name",
 	}
@@ -240,24 +312,30 @@ func (c *creation) validate(ctx context.Context) error {
 		}
 	}
 
+	if err := c.adopt(ctx, Spec{DryRun: true}); err != nil {
+		return err
+	}
+
 	group := maps.Clone(c.group)
 	delete(group, KeyDeadTopic)
+	if c.leases && c.isNew() {
+		var err error
+		if group, err = WithoutWideLimits(group); err != nil {
+			return err
+		}
+	}
 	return Spec{Group: group, DryRun: true}.setConfigs(ctx, c.cl, c.name)
 }
 
 func (c *creation) apply(ctx context.Context) error {
-	var err error
-	for _, topic := range c.missing {
-		var created []topics.Summary
-		created, err = createTopic(ctx, c.cl, topic, c.specs[topic], topics.CreateOptions{Exists: func(string) {}})
-		if err != nil {
-			break
+	// Once the topic is a queue, another call would take it for one with a fixed lock, and keep that.
+	if maxRun := c.group[queue.KeyMaxRun]; maxRun != "" {
+		if err := (Spec{Group: map[string]string{queue.KeyMaxRun: maxRun}}).setConfigs(ctx, c.cl, c.name); err != nil {
+			return err
 		}
-		topics.SettleEverywhere(ctx, c.cl, topics.PartitionCounts(created))
 	}
-	if err == nil {
-		err = Spec{Group: c.group}.setConfigs(ctx, c.cl, c.name)
-	}
+
+	err := c.addParts(ctx)
 	if err == nil {
 		return nil
 	}
@@ -265,6 +343,22 @@ func (c *creation) apply(ctx context.Context) error {
 	f := failure.From(err)
 	f.What = "queue " + c.name + " is incomplete, and the same command completes it: " + f.What
 	return f
+}
+
+func (c *creation) addParts(ctx context.Context) error {
+	if err := c.adopt(ctx, Spec{}); err != nil {
+		return err
+	}
+
+	for _, topic := range c.missing {
+		created, err := createTopic(ctx, c.cl, topic, c.specs[topic], topics.CreateOptions{Exists: func(string) {}})
+		if err != nil {
+			return err
+		}
+		topics.SettleEverywhere(ctx, c.cl, topics.PartitionCounts(created))
+	}
+
+	return Spec{Group: c.group}.setConfigs(ctx, c.cl, c.name)
 }
 
 func createTopic(ctx context.Context, cl *client.Client, name string, spec topics.Spec,

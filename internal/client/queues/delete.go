@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/shares"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // OwnTopics returns the topics that go with a queue, its own last. A dead letter topic that other groups use stays.
@@ -73,6 +74,13 @@ func Delete(ctx context.Context, cl *client.Client, name string, own []string) e
 // resetGroup removes the queue's configs of its group, which would outlast the group.
 func resetGroup(ctx context.Context, cl *client.Client, name string) error {
 	keys := []string{KeyAttempts, KeyMaxRetryDelay, KeyLock, KeyOrdering}
+	current := groupConfigs(ctx, cl, name)
+	for _, key := range []string{queue.KeyMaxRun, queue.KeyPaused} {
+		if _, known := current.Row(key); known || current.Err != nil { // older brokers refuse them
+			keys = append(keys, key)
+		}
+	}
+
 	changes := client.Map(slices.AppendSeq(keys, maps.Keys(GroupDefaults(""))), func(key string) settings.Change {
 		return settings.Change{Key: key, Op: kmsg.IncrementalAlterConfigOpDelete}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/shares"
@@ -38,6 +39,10 @@ type Description struct {
 	// Estimated says that there were too many jobs to read, so Waiting may be too high and Delayed too low.
 	Estimated bool `json:"estimated"`
 	Workers   int  `json:"workers"`
+	// Paused says that no job is delivered.
+	Paused bool `json:"paused"`
+	// Expired counts the jobs that lost their lock while their worker lived, since their partition's leader began.
+	Expired int64 `json:"expired"`
 
 	Partitions int    `json:"partitions"`
 	DelayTopic string `json:"delay_topic"`
@@ -49,6 +54,8 @@ type Description struct {
 	LockMs          int64 `json:"lock_ms"`
 	KeepFinishedMs  int64 `json:"keep_finished_ms"`
 	Ordered         bool  `json:"ordered"`
+	// MaxRunMs is how long a living worker keeps a job, or 0 if the lock is fixed.
+	MaxRunMs int64 `json:"max_run_ms"`
 
 	// Problems say what holds jobs up, and why numbers are unknown.
 	Problems []string `json:"problems"`
@@ -89,9 +96,7 @@ func Describe(ctx context.Context, cl *client.Client, name string) (Description,
 		return d, err
 	}
 
-	if group, _ := shares.Describe(ctx, cl, []string{name}); len(group) > 0 { // the first worker creates it
-		d.Workers = len(group[0].Members)
-	}
+	d.countWorkers(ctx, cl)
 
 	pending := d.countPending(ctx, cl)
 	backlog := d.countBacklog(ctx, cl)
@@ -99,6 +104,9 @@ func Describe(ctx context.Context, cl *client.Client, name string) (Description,
 	if backlog == nil {
 		return d, nil
 	}
+
+	d.Expired = backlog.Expired
+	d.explainExpired()
 
 	d.Waiting, d.Running = &backlog.Waiting, &backlog.Running
 	if pending != nil {
@@ -125,6 +133,8 @@ func (d *Description) readSettings(ctx context.Context, cl *client.Client) error
 	d.RetryDelayMs, _ = group.Int(KeyRetryDelay)
 	d.MaxRetryDelayMs, _ = group.Int(KeyMaxRetryDelay)
 	d.LockMs, _ = group.Int(KeyLock)
+	d.MaxRunMs, _ = group.Int(queue.KeyMaxRun)
+	d.Paused = shares.IsPaused(group)
 	d.Ordered = group.Value(KeyOrdering) != "none"
 	d.DeadTopic = group.Value(KeyDeadTopic)
 
@@ -135,6 +145,38 @@ func (d *Description) readSettings(ctx context.Context, cl *client.Client) error
 
 func (d *Description) addProblem(format string, args ...any) {
 	d.Problems = append(d.Problems, fmt.Sprintf(format, args...))
+}
+
+// RetrySpan returns about how long a job that always fails takes to be dead.
+func (d *Description) RetrySpan() time.Duration {
+	return RetrySpan(d.Attempts, millis(d.RetryDelayMs), millis(d.MaxRetryDelayMs))
+}
+
+func (d *Description) countWorkers(ctx context.Context, cl *client.Client) {
+	if group, _ := shares.Describe(ctx, cl, []string{d.Queue}); len(group) > 0 {
+		d.Workers = len(group[0].Members)
+		return
+	}
+
+	// The first worker creates the group, unless a consumer of an earlier release has taken its name.
+	if others, _ := groups.Describe(ctx, cl, []string{d.Queue}, groups.WithOffsets); len(others) > 0 {
+		d.addProblem("no worker can join, because a consumer group has its name, and consumers finish no jobs; %s",
+			freeGroupName(d.Queue))
+	}
+}
+
+func (d *Description) explainExpired() {
+	if d.Expired == 0 {
+		return
+	}
+
+	lost := humanize.Count(d.Expired, "job") + humanize.Pick(d.Expired, " lost its", " lost their") +
+		" lock while the worker was alive, and may have run twice"
+	if d.MaxRunMs == 0 {
+		d.addProblem("%s; to extend the locks of living workers: %s", lost, leaseCommand(d.Queue))
+	} else {
+		d.addProblem("%s; a worker hangs, or needs more than the --max-run of %s", lost, humanize.Duration(millis(d.MaxRunMs)))
+	}
 }
 
 // lacks reports a missing part, which has no jobs.
@@ -196,15 +238,18 @@ func (d *Description) countBacklog(ctx context.Context, cl *client.Client) *queu
 		total.Delayed += b.Delayed + span.Held // those wait for a transaction
 		total.Running += b.Running
 		total.GivenUp += b.GivenUp
+		total.Expired += b.Expired
 		spans[i].Start = min(max(span.Start, b.Next), span.End)
 	}
 
-	total.Waiting += d.countJobs(ctx, cl, spans)
+	unread, isExact := countJobs(ctx, cl, spans)
+	total.Waiting += unread
+	d.Estimated = d.Estimated || !isExact
 	return &total
 }
 
-// countJobs reads the spans, because the transactions that deliver delayed jobs take offsets too.
-func (d *Description) countJobs(ctx context.Context, cl *client.Client, spans []records.Span) (jobs int64) {
+// countJobs reads the spans, because the markers of transactions take offsets too. If it cannot, it counts offsets.
+func countJobs(ctx context.Context, cl *client.Client, spans []records.Span) (jobs int64, isExact bool) {
 	ctx, cancel := context.WithTimeout(ctx, countTime)
 	defer cancel()
 
@@ -215,11 +260,10 @@ func (d *Description) countJobs(ctx context.Context, cl *client.Client, spans []
 
 	offsets := records.Total(spans)
 	if offsets > maxCounted || offsets > 0 && records.Read(ctx, cl, spans, records.ReadOptions{Committed: true}, count) != nil {
-		d.Estimated = true
-		return offsets
+		return offsets, false
 	}
 
-	return jobs
+	return jobs, true
 }
 
 func (d *Description) countLetters(ctx context.Context, cl *client.Client) *int64 {
@@ -227,7 +271,7 @@ func (d *Description) countLetters(ctx context.Context, cl *client.Client) *int6
 		return d.lacks("dead letter topic")
 	}
 
-	spans, err := records.Resolve(ctx, cl, []string{d.DeadTopic}, nil, records.Whole(), true)
+	spans, leftover, err := letterTopic{queue: d.Queue, name: d.DeadTopic}.unsettled(ctx, cl)
 	if err != nil && failure.From(err).Code == failure.CodeNotFound {
 		return d.lacks("dead letter topic")
 	}
@@ -236,5 +280,11 @@ func (d *Description) countLetters(ctx context.Context, cl *client.Client) *int6
 		return nil
 	}
 
-	return new(records.Total(spans))
+	if leftover {
+		d.addProblem("a retry or discard is running or was interrupted, so metrics count too many dead jobs until the next one")
+	}
+
+	// Only a call that has left some jobs dead adds markers, one for hundreds of letters.
+	letters, _ := countJobs(ctx, cl, spans)
+	return &letters
 }

@@ -73,6 +73,11 @@ func checkIsQueue(ctx context.Context, cl *client.Client, configs *settings.Reso
 	return &failure.Error{Code: failure.CodeNotFound, What: "topic " + configs.Name + " is not a queue", Try: "klamm queue list"}
 }
 
+// freeGroupName says how to get rid of a consumer group that has a queue's name.
+func freeGroupName(name string) string {
+	return "stop its consumers, and run klamm group delete " + humanize.Quote(name)
+}
+
 func topicConfigs(ctx context.Context, cl *client.Client, name string) *settings.Resource {
 	return settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{name}})[name]
 }

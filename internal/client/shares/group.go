@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // AsGroups describes share groups like other groups, so that one list can hold both. It reports the first unfinished record's offset
@@ -69,6 +70,11 @@ func DescribeAny(ctx context.Context, cl *client.Client, rows []groups.Summary, 
 // AddLags adds members and lag to the rows of a list with groups of all types.
 func AddLags(ctx context.Context, cl *client.Client, rows []groups.Summary, depth groups.Depth) {
 	groups.SetLags(rows, DescribeAny(ctx, cl, rows, depth))
+}
+
+// IsPaused reports whether the configs of a group pause its queue.
+func IsPaused(group *settings.Resource) bool {
+	return group != nil && queue.IsPaused(map[string]string{queue.KeyPaused: group.Value(queue.KeyPaused)})
 }
 
 // WithLetterTopic returns the share groups that write their dead letters to a topic, as far as the user may see that.

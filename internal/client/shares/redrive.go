@@ -123,9 +123,9 @@ func (d *redrive) run(ctx context.Context) error {
 			return err
 		}
 	}
-	mine := func(r *kgo.Record) bool { return header(r, "group") == d.group || d.o.Remove }
+	mine := func(r *kgo.Record) bool { return LetterHeader(r, "group") == d.group || d.o.Remove }
 	err = records.Read(ctx, d.cl, spans, records.ReadOptions{Committed: true, Filter: mine, Note: d.o.Note}, func(r *kgo.Record) error {
-		if header(r, "group") != d.group {
+		if LetterHeader(r, "group") != d.group {
 			return fmt.Errorf("offset %d of partition %d of topic %s is not a dead letter of %s, and would be deleted; "+
 				"klamm share redrive deletes nothing", r.Offset, r.Partition, r.Topic, d.group)
 		}
@@ -160,8 +160,16 @@ func (d *redrive) run(ctx context.Context) error {
 	return d.keptFailure()
 }
 
-// header returns what a dead letter says about its record.
-func header(r *kgo.Record, name string) string {
+// OwnHeaders returns the headers of a dead letter that its record had.
+func OwnHeaders(letter *kgo.Record) []kgo.RecordHeader {
+	return slices.DeleteFunc(slices.Clone(letter.Headers), func(h kgo.RecordHeader) bool {
+		return strings.HasPrefix(h.Key, letterHeader)
+	})
+}
+
+// LetterHeader returns what a dead letter says about its record: its topic, partition, offset, group, delivery.count or
+// message.
+func LetterHeader(r *kgo.Record, name string) string {
 	for _, h := range r.Headers {
 		if h.Key == letterHeader+name {
 			return string(h.Value)
@@ -172,10 +180,10 @@ func header(r *kgo.Record, name string) string {
 
 func parseLetter(r *kgo.Record) (l letter, err error) {
 	l.source = r
-	l.topic = header(r, "topic")
-	partition, err := strconv.ParseInt(header(r, "partition"), 10, 32)
+	l.topic = LetterHeader(r, "topic")
+	partition, err := strconv.ParseInt(LetterHeader(r, "partition"), 10, 32)
 	if err == nil {
-		l.offset, err = strconv.ParseInt(header(r, "offset"), 10, 64)
+		l.offset, err = strconv.ParseInt(LetterHeader(r, "offset"), 10, 64)
 	}
 	if l.partition = int32(partition); err == nil && l.topic == "" {
 		err = fmt.Errorf("header %stopic is missing", letterHeader)
@@ -203,11 +211,7 @@ func (d *redrive) deliver(ctx context.Context, position string) error {
 			continue
 		}
 		out := &kgo.Record{Topic: cmp.Or(d.o.To, l.topic), Partition: l.partition, Key: l.record.Key, Value: l.record.Value}
-		for _, h := range l.record.Headers {
-			if !strings.HasPrefix(h.Key, letterHeader) {
-				out.Headers = append(out.Headers, h)
-			}
-		}
+		out.Headers = OwnHeaders(l.record)
 		size, err := d.size(ctx, out.Topic)
 		if err != nil {
 			return err

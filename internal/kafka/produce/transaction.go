@@ -34,6 +34,9 @@ type identity struct {
 // InTransaction reports whether a transaction is open.
 func (w *Writer) InTransaction() bool { return w.txn.open }
 
+// Begin begins a transaction if none is open. Append does that too, so only a transaction without records needs it.
+func (w *Writer) Begin() { w.txn.open = w.isTransactional() }
+
 // Commit waits for all records and commits them. After an error, they may or may not be committed.
 func (w *Writer) Commit(ctx context.Context) error {
 	if err := w.Flush(ctx); err != nil || !w.txn.open {

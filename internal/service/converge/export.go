@@ -279,7 +279,7 @@ func (e *exporter) topicsAndGroups(ctx context.Context) error {
 	takesLetters := map[string]bool{}
 	for name, config := range e.settings.Groups {
 		if e.isExported(name) {
-			e.out.Groups[name] = config
+			e.out.Groups[name] = config.Without(func(key string) bool { return key == queue.KeyPaused })
 			takesLetters[config[queues.KeyDeadTopic]] = true
 		}
 	}
@@ -291,6 +291,16 @@ func (e *exporter) topicsAndGroups(ctx context.Context) error {
 		}
 	}
 	foldQueues(e.out, e.state, queues.DeadPrefix(ctx, e.Client))
+	if len(e.out.Queues) > 0 {
+		// Without the feature level nobody has chosen a fixed lock, and the file stays readable for the earlier release.
+		hasLeases, err := queues.HasLeases(ctx, e.Client)
+		e.lacks(err)
+		for _, q := range e.out.Queues {
+			if hasLeases {
+				exportMaxRun(q.Group)
+			}
+		}
+	}
 
 	if !e.wants(manifest.Topics) {
 		clear(e.out.Topics)

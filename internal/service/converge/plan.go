@@ -95,6 +95,7 @@ type planner struct {
 	users users.Users
 	self  string // the client's user, if it is known
 
+	hasLeases       bool         // see queues.HasLeases; false if the files have no queues
 	pointsRetention string       // see readPointsRetention
 	jobs            *impact.Jobs // see findJobs
 
@@ -112,6 +113,7 @@ func NewPlan(ctx context.Context, c Cluster, files *manifest.Manifest, o Options
 	for _, part := range []func(context.Context) error{
 		p.expandQueues,
 		p.read,
+		p.completeQueues,
 		p.readPointsRetention,
 		p.planTeamLimits,
 		p.planSettings,

@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -102,6 +103,51 @@ func (p *planner) checkQueues(ctx context.Context) {
 			}
 			p.check(p.files.Place(manifest.Queues, name, ""), err)
 		}
+	}
+}
+
+// completeQueues decides on the max-run of the queues whose files leave it out. A new queue gets leases. An existing one
+// keeps either them or its fixed lock, because programs may rely on both.
+func (p *planner) completeQueues(ctx context.Context) (err error) {
+	if len(p.files.Queues) == 0 {
+		return nil
+	}
+	if p.hasLeases, err = queues.HasLeases(ctx, p.Client); err != nil {
+		return err
+	}
+
+	for _, name := range sortedKeys(p.files.Queues) {
+		want, have := p.want.Groups[name], p.state.Groups[name]
+
+		switch maxRun := have[queue.KeyMaxRun]; {
+		case want[queue.KeyMaxRun] == "0" && maxRun == "":
+			delete(want, queue.KeyMaxRun) // that is the default, and older brokers do not know the key
+		case has(want, queue.KeyMaxRun):
+		case p.isQueue(name) && maxRun == "0":
+			want[queue.KeyMaxRun] = maxRun
+		case p.isQueue(name) && maxRun != "":
+			want[queue.KeyMaxRun] = queues.DefaultMaxRun()
+		case p.isQueue(name), queues.ChoosesLock(want):
+		case p.hasLeases:
+			want[queue.KeyMaxRun] = queues.DefaultMaxRun()
+		default:
+			p.warn("%s", queues.NoLeases(name))
+		}
+	}
+	return nil
+}
+
+// exportMaxRun writes a queue's max-run only if a new queue with its other settings would get another one.
+func exportMaxRun(group reconcile.Values) {
+	maxRun := cmp.Or(group[queue.KeyMaxRun], "0")
+	delete(group, queue.KeyMaxRun)
+
+	usual := queues.DefaultMaxRun()
+	if queues.ChoosesLock(group) {
+		usual = "0"
+	}
+	if maxRun != usual {
+		group[queue.KeyMaxRun] = maxRun
 	}
 }
 

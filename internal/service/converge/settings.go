@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/security/team"
 )
 
@@ -52,9 +53,10 @@ func (p *planner) planSettings(ctx context.Context) error {
 	return nil
 }
 
-// isRemovable reports whether a declared object loses a key that the files do not give it.
+// isRemovable reports whether a declared object loses a key that the files do not give it. A pause is an operator's
+// response to an incident, which the next deployment must not end.
 func isRemovable(kind reconcile.Kind, _, key string) bool {
-	return kind != reconcile.KindBrokers && !copying.Cluster.Drops(key) && !team.IsKey(key)
+	return kind != reconcile.KindBrokers && !copying.Cluster.Drops(key) && !team.IsKey(key) && key != queue.KeyPaused
 }
 
 func (p *planner) addSettings(changes []reconcile.Change, describe func(reconcile.Change) *Change) {
@@ -150,6 +152,11 @@ func (p *planner) validate(ctx context.Context, changes []reconcile.Change) {
 		if has(pending, c.Set[queues.KeyDeadTopic]) {
 			c.Set = merged(c.Set)
 			delete(c.Set, queues.KeyDeadTopic)
+		}
+		if c.Kind == reconcile.KindGroup && p.hasLeases && has(p.files.Queues, c.Name) && !p.isQueue(c.Name) {
+			others, err := queues.WithoutWideLimits(c.Set)
+			p.check(p.placeOf(c, ""), err)
+			c.Set = others
 		}
 		return c
 	})
