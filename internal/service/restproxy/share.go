@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -32,6 +33,8 @@ type ack struct {
 	Offset    *int64 `json:"offset"`
 	// Type is accept, release, reject or renew. "" means accept.
 	Type string `json:"type"`
+	// Reason says why a record is released or rejected. Its dead letter keeps that.
+	Reason string `json:"reason"`
 }
 
 type recordID struct {
@@ -52,16 +55,20 @@ type shareConsumer struct {
 	maxRecords int
 	// settled wakes refill.
 	settled signal
+	// pinging says that keepJobs waits for the client's answer.
+	pinging atomic.Bool
 
 	mu          sync.Mutex // guards what follows
 	undelivered []*kgo.Record
 	held        map[recordID]*heldRecord // without a verdict
+	lastAck     time.Time
 }
 
 type heldRecord struct {
 	*kgo.Record
 	delivered   bool
 	unprintable bool
+	fetched     time.Time
 }
 
 // newShareConsumer joins a share group. The caller must close it.
@@ -131,14 +138,18 @@ func (c *shareConsumer) refill(ctx context.Context) ([]*kgo.Record, error) {
 		if len(next) > 0 {
 			return next, nil
 		}
-		if len(held) < c.maxRecords {
+		if len(held) < c.maxRecords && !c.pinging.Load() {
 			return c.fetch(ctx, c.maxRecords-len(held))
 		}
 
-		firstExpiry := slices.MinFunc(client.Map(held, sharemember.Deadline), time.Time.Compare)
+		var firstExpiry <-chan time.Time
+		if len(held) > 0 {
+			firstExpiry = time.After(time.Until(slices.MinFunc(client.Map(held, sharemember.Deadline), time.Time.Compare)))
+		}
+
 		select {
 		case <-c.settled:
-		case <-time.After(time.Until(firstExpiry)):
+		case <-firstExpiry:
 		case <-ctx.Done():
 			return nil, nil
 		}
@@ -181,7 +192,7 @@ func (c *shareConsumer) fetch(ctx context.Context, limit int) ([]*kgo.Record, er
 
 	for _, r := range fetched {
 		c.forgetLocked(idOf(r)) // an earlier delivery
-		c.held[idOf(r)] = &heldRecord{Record: r}
+		c.held[idOf(r)] = &heldRecord{Record: r, fetched: time.Now()}
 	}
 	c.undelivered = slices.Clone(fetched)
 	return fetched, nil
@@ -263,6 +274,7 @@ func (c *shareConsumer) takeVerdicts(acks []ack) (map[*kgo.Record]sharemember.Ve
 			verdicts[r.Record] = sharemember.Accept
 		}
 	}
+	reasons := map[*kgo.Record]string{}
 	for i, a := range acks {
 		r, verdict, err := c.findLocked(a)
 		if err == nil && verdicts[r] != 0 {
@@ -272,9 +284,14 @@ func (c *shareConsumer) takeVerdicts(acks []ack) (map[*kgo.Record]sharemember.Ve
 			return nil, within(err, "acks[%d]", i)
 		}
 		verdicts[r] = verdict
+		reasons[r] = a.Reason
 	}
 
 	for r, verdict := range verdicts {
+		c.lastAck = time.Now()
+		if reasons[r] != "" {
+			sharemember.SetReason(r, reasons[r])
+		}
 		if verdict != sharemember.Renew {
 			c.forgetLocked(idOf(r))
 		}

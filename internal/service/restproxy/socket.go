@@ -136,9 +136,12 @@ func (s *socket) run(ctx context.Context) {
 	}
 
 	running.Go(func() { cancel(s.serveCommands(ctx)) })
-	running.Go(func() { cancel(s.ping(ctx)) })
+	running.Go(func() { cancel(s.keepPinging(ctx)) })
 	if s.pump != nil {
 		running.Go(func() { cancel(s.pump.run(ctx, s)) })
+	}
+	if s.pump != nil && s.pump.member != nil {
+		running.Go(func() { cancel(s.pump.member.keepJobs(ctx, s.ping)) })
 	}
 
 	<-ctx.Done()
@@ -159,7 +162,7 @@ func (s *socket) close(reason error) {
 	_ = s.conn.Close(status, http.StatusText(p.status()))
 }
 
-func (s *socket) ping(ctx context.Context) error {
+func (s *socket) keepPinging(ctx context.Context) error {
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()
 
@@ -170,13 +173,18 @@ func (s *socket) ping(ctx context.Context) error {
 		case <-ticker.C:
 		}
 
-		waiting, cancel := context.WithTimeout(ctx, sendTimeout)
-		err := s.conn.Ping(waiting)
-		cancel()
-		if err != nil {
+		if err := s.ping(ctx); err != nil {
 			return err
 		}
 	}
+}
+
+// ping returns once the client has answered.
+func (s *socket) ping(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+
+	return s.conn.Ping(ctx)
 }
 
 // serveCommands replies to each message. A message that fails does not end the socket, unless it cannot be read.

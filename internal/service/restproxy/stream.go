@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/kafka/sharemember"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/access"
 )
@@ -130,6 +131,7 @@ func (p *pump) run(ctx context.Context, to sink) error {
 		if err != nil && p.member != nil && problemOf(err).Code == codeWrongFormat {
 			// Closing the socket would cost all its records an attempt.
 			to.notice("a record was released: " + problemOf(err).Message)
+			sharemember.SetReason(next[0], problemOf(err).Message)
 			p.member.release(next[0])
 			err = to.flush(ctx)
 		}
