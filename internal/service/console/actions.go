@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/shares"
 	"github.com/klamm/klamm/internal/foundation/config"
@@ -58,6 +59,9 @@ func actions() map[string]condition {
 		"/application/reset": allOf(group(auth.Delete), onTopics(allOf, topic(auth.Delete))),
 		"/queue/create":      allOf(createTopics, group(auth.AlterConfigs)),
 		"/queue/retry":       allOf(topic(auth.Write), group(auth.DescribeConfigs), takeLetters),
+		"/queue/discard":     allOf(group(auth.DescribeConfigs), takeLetters, maySettle),
+		"/queue/pause":       allOf(topic(auth.DescribeConfigs), group(auth.AlterConfigs)),
+		"/queue/resume":      allOf(topic(auth.DescribeConfigs), group(auth.AlterConfigs)),
 		"/transaction/abort": has(auth.Write, auth.TransactionalID),
 
 		"/subject/register":    onSubject(topic(auth.Write)),
@@ -146,6 +150,11 @@ func onTopics(join func(...condition) condition, holds condition) condition {
 	return func(q *request, t target) (bool, error) {
 		return join(client.Map(t.topics, func(topic string) condition { return on(topic, holds) })...)(q, t)
 	}
+}
+
+// maySettle is about the transaction that takes dead jobs off a queue.
+func maySettle(q *request, t target) (bool, error) {
+	return on(queues.SettlerID(t.name), allOf(has(auth.Write, auth.TransactionalID), has(auth.Read, auth.Group)))(q, t)
 }
 
 func mayRedrive(q *request, t target) (bool, error) {

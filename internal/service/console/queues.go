@@ -1,17 +1,24 @@
 package console
 
 import (
+	"context"
 	"slices"
 
 	"github.com/klamm/klamm/internal/client/queues"
-	"github.com/klamm/klamm/internal/client/shares"
 )
+
+// deadJobsShown limits the list of dead jobs.
+const deadJobsShown = 1000
 
 func queueRoutes() []route {
 	return []route{
 		{"GET /queues", reads, listQueues},
 		{"POST /queue/create", changes, createQueue},
-		{"POST /queue/retry", changes, retryQueue},
+		{"POST /queue/pause", changes, pauseQueue},
+		{"POST /queue/resume", changes, resumeQueue},
+		{"GET /queue/dead", reads, listDeadJobs},
+		{"POST /queue/retry", changes, retryDeadJobs},
+		{"POST /queue/discard", changes, discardDeadJobs},
 	}
 }
 
@@ -53,8 +60,41 @@ func createQueue(q *request) (any, error) {
 	return queues.Create(q.ctx, q.client, body.Name, queues.Spec{})
 }
 
-func retryQueue(q *request) (any, error) {
+func pauseQueue(q *request) (any, error) {
 	var body struct{ Name string }
+	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+
+	return queues.Pause(q.ctx, q.client, body.Name, queues.PauseOptions{})
+}
+
+func resumeQueue(q *request) (any, error) {
+	var body struct{ Name string }
+	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+
+	return queues.Resume(q.ctx, q.client, body.Name, queues.PauseOptions{})
+}
+
+func listDeadJobs(q *request) (any, error) {
+	jobs, more, err := queues.ListDead(q.ctx, q.client, q.query.Get("name"), deadJobsShown)
+
+	return struct {
+		Items []queues.DeadJob `json:"items"`
+		More  bool             `json:"more"`
+	}{jobs, more}, err
+}
+
+// deadJobs selects all dead jobs of a queue, or those with some ids.
+type deadJobs struct {
+	Name string
+	IDs  []string
+}
+
+func retryDeadJobs(q *request) (any, error) {
+	var body deadJobs
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}
@@ -62,5 +102,32 @@ func retryQueue(q *request) (any, error) {
 		return nil, err
 	}
 
-	return q.redrive(body.Name, shares.RedriveOptions{Remove: true}), nil
+	return events(func(ctx context.Context, send sender) error {
+		cl, err := q.connectWriter(ctx)
+		if err != nil {
+			return err
+		}
+		defer cl.Close()
+
+		done, err := queues.Retry(ctx, cl, body.Name, queues.SettleOptions{IDs: body.IDs})
+		if err != nil {
+			return err
+		}
+		return send("done", done)
+	}), nil
+}
+
+func discardDeadJobs(q *request) (any, error) {
+	var body deadJobs
+	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+
+	return events(func(ctx context.Context, send sender) error {
+		done, err := queues.Discard(ctx, q.client, body.Name, queues.SettleOptions{IDs: body.IDs})
+		if err != nil {
+			return err
+		}
+		return send("done", done)
+	}), nil
 }

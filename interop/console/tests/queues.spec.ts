@@ -8,15 +8,49 @@ test('a queue is created, counts its jobs, and gets its dead ones again', async 
   await dialog.getByRole('button', { name: 'Create' }).click();
 
   const cells = page.getByRole('row', { name: 'emails' }).locator('td, th');
-  await expect(cells).toHaveText(['emails', '0', '0', '0', '0', '0', '']);
+  await expect(cells).toHaveText(['emails', '0', '0', '0', '0', '0', 'No worker', 'Pause']);
 
   klamm.run(['queue', 'send', 'emails'], 'a\nb\nc\nd');
   klamm.run(['queue', 'send', 'emails', '--delay', '1d'], 'e\nf');
   klamm.run(['queue', 'work', 'emails', '-n', '1', '--', 'sh', '-c', 'exit 65']);
-  await expect(cells).toHaveText(['emails', '3', '2', '0', '1', '0', 'Retry']);
+  await expect(cells).toHaveText(['emails', '3', '2', '0', '1', '0', 'No workerDead jobs', 'RetryPause']);
   await inspect(page, 'queues');
 
   await page.getByRole('button', { name: 'Retry the dead jobs of emails' }).click();
   await dialog.getByRole('button', { name: 'Retry' }).click();
-  await expect(cells).toHaveText(['emails', '4', '2', '0', '0', '0', '']);
+  await expect(cells).toHaveText(['emails', '4', '2', '0', '0', '0', 'No worker', 'Pause']);
+
+  await page.getByRole('button', { name: 'Pause emails' }).click();
+  await dialog.getByRole('button', { name: 'Pause' }).click();
+  await expect(cells).toHaveText(['emails', '4', '2', '0', '0', '0', 'Paused', 'Resume']);
+  await page.getByRole('button', { name: 'Resume emails' }).click();
+  await dialog.getByRole('button', { name: 'Resume' }).click();
+  await expect(cells.last()).toHaveText('Pause');
+});
+
+test('dead jobs show their reasons as text, and are retried or discarded one by one', async ({ page, klamm }) => {
+  klamm.run(['queue', 'create', 'bills']);
+  klamm.run(['queue', 'send', 'bills'], 'a\nb\nc');
+  klamm.run(['queue', 'work', 'bills', '-n', '3', '--', 'sh', '-c', 'echo "<b>no $(cat)</b>" >&2; exit 65']);
+
+  await page.goto(`${klamm.url}/queues`);
+  await page.getByRole('row', { name: 'bills' }).getByRole('link', { name: '3', exact: true }).click();
+  const rows = page.getByRole('table', { name: 'Dead jobs' }).locator('tbody tr');
+  await expect(rows).toHaveText([/exit status 65: <b>no a<\/b>/, /no b/, /no c/]);
+  await inspect(page, 'dead-jobs');
+
+  const dialog = page.getByRole('dialog');
+  await page.getByRole('button', { name: 'Retry job 0:1' }).click();
+  await dialog.getByRole('button', { name: 'Retry' }).click();
+  await expect(rows).toHaveText([/no a/, /no c/]);
+
+  await page.getByRole('button', { name: 'Discard job 0:2' }).click();
+  await dialog.getByRole('button', { name: 'Discard' }).click();
+  await expect(rows).toHaveText([/no a/]);
+
+  await page.getByRole('button', { name: 'Discard all' }).click();
+  await dialog.getByLabel('Type bills to confirm').fill('bills');
+  await dialog.getByRole('button', { name: 'Discard' }).click();
+  await expect(page.getByText('No dead jobs')).toBeVisible();
+  klamm.run(['queue', 'delete', 'bills', '-y']);
 });

@@ -1,16 +1,17 @@
 import { useState, type ReactNode } from 'react';
-import { apiURL, post, useGet, type List } from '../../lib/api';
+import { post, useGet, type List } from '../../lib/api';
 import { klamm } from '../../lib/command';
 import { count, plural, unknown } from '../../lib/format';
 import { Link, href } from '../../lib/router';
-import { readEvents } from '../../lib/events';
 import { visible } from '../../lib/text';
+import type { PageProps } from '../../shell/sections';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Field } from '../../ui/Field';
 import { Page } from '../../ui/Page';
 import { Empty, Loaded } from '../../ui/States';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Status, Text } from '../../ui/Text';
+import { DeadJobs, RetryDialog } from './DeadJobs';
 
 interface Queue {
   queue: string;
@@ -21,7 +22,7 @@ interface Queue {
   estimated: boolean;
   workers: number;
   delay_topic: string;
-  dead_letter_topic: string;
+  paused: boolean;
   problems: string[];
 }
 
@@ -46,21 +47,48 @@ function CreateDialog({ onClose }: { onClose: () => void }): ReactNode {
   );
 }
 
-function RetryDialog({ queue, onClose }: { queue: Queue; onClose: () => void }): ReactNode {
+function PauseDialog({ queue, onClose }: { queue: Queue; onClose: () => void }): ReactNode {
   const name = queue.queue;
+  const verb = queue.paused ? 'Resume' : 'Pause';
   const run = async (): Promise<string> => {
-    let moved = 0;
-    await readEvents(apiURL('/queue/retry'), { name }, new AbortController().signal, (_, data) => {
-      moved = (data as { written: number }).written;
-    });
-    return `Moved ${plural(moved, 'dead job')} back to ${name}.`;
+    await post(queue.paused ? '/queue/resume' : '/queue/pause', { name });
+    return `${verb}d ${name}.`;
   };
 
   return (
-    <ActionDialog title={`Retry the dead jobs of ${name}`} submit="Retry" run={run} onClose={onClose}
-      command={klamm('queue retry', [name])}>
-      <p>This moves {plural(queue.dead ?? 0, 'dead job')} to the end of the queue. Each has all its attempts again.</p>
+    <ActionDialog title={`${verb} ${name}`} submit={verb} run={run} onClose={onClose}
+      command={klamm(`queue ${verb.toLowerCase()}`, [name])}>
+      <p>{queue.paused ? 'Workers get its jobs again.' : 'Running jobs finish. All others wait, and keep their attempts.'}</p>
     </ActionDialog>
+  );
+}
+
+/** Says what needs attention. An empty queue needs no worker, because some start only on demand. */
+function State({ queue }: { queue: Queue }): ReactNode {
+  const lacksWorker = !queue.paused && queue.workers === 0;
+  return (
+    <span className="row">
+      {queue.paused && <Status tone="muted">Paused</Status>}
+      {lacksWorker && <Status tone={queue.waiting ? 'warning' : 'muted'}>No worker</Status>}
+      {Boolean(queue.dead) && <Status tone="warning">Dead jobs</Status>}
+    </span>
+  );
+}
+
+function Actions({ queue }: { queue: Queue }): ReactNode {
+  const name = queue.queue;
+  const pause = (close: () => void): ReactNode => <PauseDialog queue={queue} onClose={close} />;
+  return (
+    <>
+      {Boolean(queue.dead) && (
+        <ActionButton action="/queue/retry" on={name} label="Retry" name={`Retry the dead jobs of ${name}`} kind="small">
+          {(close) => <RetryDialog name={name} onClose={close} />}
+        </ActionButton>
+      )}
+      {queue.paused
+        ? <ActionButton action="/queue/resume" on={name} label="Resume" name={`Resume ${name}`} kind="small">{pause}</ActionButton>
+        : <ActionButton action="/queue/pause" on={name} label="Pause" name={`Pause ${name}`} kind="small">{pause}</ActionButton>}
+    </>
   );
 }
 
@@ -69,21 +97,13 @@ const columns: Column<Queue>[] = [
   { title: 'Waiting', kind: 'number', cell: (q) => amount(q.waiting, ['topics', q.queue], q.estimated) },
   { title: 'Delayed', kind: 'number', cell: (q) => amount(q.delayed, ['topics', q.delay_topic], q.estimated) },
   { title: 'Running', kind: 'number', cell: (q) => amount(q.running, ['groups', q.queue]) },
-  { title: 'Dead', kind: 'number', cell: (q) => amount(q.dead, ['topics', q.dead_letter_topic]) },
+  { title: 'Dead', kind: 'number', cell: (q) => amount(q.dead, ['queues', q.queue]) },
   { title: 'Workers', kind: 'number', cell: (q) => amount(q.workers, ['groups', q.queue]) },
-  {
-    title: 'Actions', kind: 'actions',
-    cell: (q) => Boolean(q.dead) && (
-      <ActionButton action="/queue/retry" on={q.queue}
-        label="Retry" name={`Retry the dead jobs of ${q.queue}`} kind="small">
-        {(close) => <RetryDialog queue={q} onClose={close} />}
-      </ActionButton>
-    ),
-  },
+  { title: 'State', cell: (q) => q.waiting !== null && <State queue={q} /> },
+  { title: 'Actions', kind: 'actions', cell: (q) => <Actions queue={q} /> },
 ];
 
-/** The job queues, with the numbers of their jobs. */
-export default function Queues(): ReactNode {
+function QueueList(): ReactNode {
   const params = useListParams();
   const queues = useGet<List<Queue>>('/queues', params, { keep: true, every: 5000 });
   const create = (
@@ -113,4 +133,9 @@ export default function Queues(): ReactNode {
       </Loaded>
     </Page>
   );
+}
+
+/** The job queues with the numbers of their jobs, or the dead jobs of one. */
+export default function Queues({ path: [name] }: PageProps): ReactNode {
+  return name === undefined ? <QueueList /> : <DeadJobs name={name} />;
 }
