@@ -31,6 +31,8 @@ type run struct {
 
 	// settled is when all answers were last the model's. No order was on its way then.
 	settled time.Time
+	// runs has the receipts of each job after the last step, or is nil if the jobs were not all finished then.
+	runs map[int64]int
 	// names counts the temporary topics and sites.
 	names int
 }
@@ -38,7 +40,7 @@ type run struct {
 // operate sets everything up, and takes the operator's steps. A check that fails is an error only if the run cannot go
 // on, so that a known failure does not hide the later steps.
 func operate(ctx context.Context, o options) (err error) {
-	r := &run{options: o, rng: rand.New(rand.NewPCG(o.seed, 0)), model: newModel()}
+	r := &run{options: o, rng: rand.New(rand.NewPCG(o.seed, 0)), model: newModel(), runs: map[int64]int{}}
 	store := filepath.Join(o.dir, "store")
 	if err := os.Mkdir(store, 0o700); err != nil {
 		return err
@@ -123,10 +125,17 @@ func (r *run) take(ctx context.Context, s step) error {
 	lagErr := r.awaitLag(ctx)
 	rig.Report(s.name+"/lag", lagErr)
 
+	repeats, runsErr := r.countRuns(ctx, s)
+	rig.Report(s.name+"/runs", runsErr)
+	if lagErr != nil {
+		r.runs = nil
+	}
+
 	healthErr := r.awaitWell(ctx, r.site)
 	rig.Report(s.name+"/health", healthErr)
-	if stepErr == nil && lagErr == nil && healthErr == nil {
-		fmt.Printf("ok %s %.1f s, %d orders so far\n", s.name, time.Since(began).Seconds(), len(r.model.all()))
+	if stepErr == nil && lagErr == nil && runsErr == nil && healthErr == nil {
+		fmt.Printf("ok %s %.1f s, %d orders so far, %d runs of jobs repeated\n",
+			s.name, time.Since(began).Seconds(), len(r.model.all()), repeats)
 	}
 
 	return ctx.Err()

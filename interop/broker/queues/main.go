@@ -1,6 +1,6 @@
 //go:build unix
 
-// Command queues runs jobs through a queue while workers and nodes are killed. The script suite runs it.
+// Command queues counts the runs of jobs, with and without faults. The script suite runs it.
 package main
 
 import (
@@ -10,37 +10,46 @@ import (
 	"flag"
 	"fmt"
 	"log"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const (
-	name           = "jobs"
 	commandTimeout = 3 * time.Minute
+	// lock is the shortest that brokers allow by default.
+	lock = 15 * time.Second
 )
 
 var (
-	klamm  = flag.String("klamm", os.Getenv("KLAMM"), "path of the klamm binary")
-	port   = flag.Int("port", 22450, "first port; uses six")
-	jobs   = flag.Int("jobs", 5000, "how many jobs to send")
-	kills  = flag.Int("kills", 1, "how often a worker and a node are killed")
-	slow   = flag.Duration("slow", 2*time.Second, "how long a slow job takes")
-	seed   = flag.Uint64("seed", 1, "seed for the choice of victims")
-	worker = flag.Bool("worker", false, "be a worker; the arguments are the brokers and the file of receipts")
+	klamm   = flag.String("klamm", os.Getenv("KLAMM"), "path of the klamm binary")
+	port    = flag.Int("port", 22450, "first port; uses seven")
+	spring  = flag.String("spring", "", "directory with the jars of spring-kafka")
+	cases   = flag.String("cases", "", "regular expression for the cases to run")
+	workers = flag.String("workers", "", "regular expression for the kinds of workers to run")
+	long    = flag.Duration("long", 20*time.Second, "how long the longest job takes")
+	jobs    = flag.Int("jobs", 5000, "how many jobs the case crashes sends")
+	kills   = flag.Int("kills", 1, "how often it kills a worker and a node")
+	slow    = flag.Duration("slow", 2*time.Second, "how long its slow jobs take")
+	seed    = flag.Uint64("seed", 1, "seed for the choice of victims")
+	worker  = flag.Bool("worker", false, "be a worker; the arguments are the brokers and the file of receipts")
 )
 
-// cluster is three nodes and three workers.
+// cluster is three nodes and a REST proxy.
 type cluster struct {
-	bootstrap, receipts string
-	nodes, workers      []*launcher.Process
-	sent                int
+	dir, bootstrap string
+	nodes          []*launcher.Process
+	proxy          *launcher.Process
 }
 
 func main() {
@@ -52,170 +61,142 @@ func main() {
 	launcher.Main("queues", run)
 }
 
-func run(ctx context.Context, dir string) (err error) {
-	c := &cluster{receipts: filepath.Join(dir, "receipts")}
-	defer func() {
-		for _, p := range append(c.workers, c.nodes...) {
-			p.Kill()
-		}
-	}()
+func run(ctx context.Context, dir string) error {
+	c := &cluster{dir: dir}
+	defer c.stop()
+	if err := c.start(ctx); err != nil {
+		return err
+	}
 
-	c.nodes, c.bootstrap, err = launcher.StartThree(ctx, *klamm, dir, *port, "klamm.services=scheduler",
+	var kinds []kind
+	if selects(*cases, "once") || selects(*cases, "faults") || selects(*cases, "restart") {
+		var err error
+		if kinds, err = c.buildWorkers(ctx); err != nil {
+			return err
+		}
+	}
+
+	var failures []error
+	for _, each := range []struct {
+		name string
+		run  func(context.Context, []*team) error
+	}{
+		{"once", forEach(runOnce)},
+		{"faults", forEach(runFaults)},
+		{"restart", c.runRestart},
+	} {
+		if selects(*cases, each.name) {
+			failures = append(failures, c.withTeams(ctx, each.name, kinds, each.run))
+		}
+	}
+
+	if selects(*cases, "crashes") {
+		failures = append(failures, c.runCrashes(ctx))
+	}
+	return errors.Join(failures...)
+}
+
+func selects(pattern, name string) bool { return regexp.MustCompile(pattern).MatchString(name) }
+
+// forEach returns a case that runs with all teams at the same time, and reports the result of each.
+func forEach(check func(context.Context, *team) (string, error)) func(context.Context, []*team) error {
+	return func(ctx context.Context, teams []*team) error {
+		return together(teams, func(t *team) error {
+			summary, err := check(ctx, t)
+			if err != nil {
+				fmt.Printf("FAIL %s: %s\n", t.queue, strings.Join(strings.Fields(err.Error()), " "))
+				return errors.New(t.queue + " has failed")
+			}
+
+			fmt.Println("ok", t.queue, summary)
+			return nil
+		})
+	}
+}
+
+func together(teams []*team, f func(*team) error) error {
+	errs := make([]error, len(teams))
+
+	var running sync.WaitGroup
+	for i, t := range teams {
+		running.Go(func() { errs[i] = f(t) })
+	}
+	running.Wait()
+
+	return errors.Join(errs...)
+}
+
+func (c *cluster) start(ctx context.Context) (err error) {
+	c.nodes, c.bootstrap, err = launcher.StartThree(ctx, *klamm, c.dir, *port, "klamm.services=scheduler",
 		"offsets.topic.num.partitions=3", "share.coordinator.state.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0")
 	if err != nil {
 		return err
 	}
 
-	// Finished jobs are deleted as early as possible, so that deleting too much would lose some.
-	const create = "queue create " + name + " -p 3 -r 3 --attempts 10 --retry-delay 20ms --max-retry-delay 200ms --lock 15s " +
-		"--keep-finished 1ms"
-	if _, err := c.command(ctx, create, ""); err != nil {
-		return err
+	c.proxy = &launcher.Process{
+		Args: []string{*klamm, "rest", "serve", "-b", c.bootstrap, "--listen", "http://" + proxyAddress()},
+		Log:  filepath.Join(c.dir, "proxy.log"),
 	}
-	if err := c.startWorkers(dir); err != nil {
-		return err
-	}
-
-	first := rand.New(rand.NewPCG(*seed, 0)).IntN(len(c.nodes))
-	for round := range *kills {
-		if err := c.crash(ctx, *jobs*(round+1) / *kills, c.workers[round%3], c.nodes[(first+round)%3]); err != nil {
-			return err
-		}
-	}
-
-	return c.check(ctx)
+	return c.proxy.Start()
 }
 
-func (c *cluster) startWorkers(dir string) (err error) {
-	own := []string{os.Args[0], "-worker", "-slow", slow.String(), c.bootstrap, c.receipts}
-	command := []string{
-		*klamm, "queue", "work", name, "-b", c.bootstrap, "--timeout", commandTimeout.String(), "--parallel", "4", "--",
-		"sh", "-c", jobScript, "job", c.receipts, fmt.Sprint(slow.Seconds()),
-	}
+func proxyAddress() string { return fmt.Sprint("127.0.0.1:", *port+6) }
 
-	for i, args := range [][]string{command, own, own} {
-		p := &launcher.Process{Args: args, Log: filepath.Join(dir, fmt.Sprintf("worker-%d.log", i))}
-		c.workers = append(c.workers, p)
-		err = errors.Join(err, p.Start())
+func (c *cluster) stop() {
+	if c.proxy != nil {
+		c.proxy.Kill()
 	}
-
-	return err
+	for _, node := range c.nodes {
+		node.Kill()
+	}
 }
 
-// crash sends jobs up to a number, and kills a worker and a node while they are being done.
-func (c *cluster) crash(ctx context.Context, upTo int, worker, node *launcher.Process) error {
-	before := len(c.done())
-	part := (upTo - c.sent) / 10
-
-	if err := errors.Join(c.send(ctx, part, " --delay 1s"), c.send(ctx, 6*part, ""), c.awaitDone(ctx, before+part)); err != nil {
-		return err
-	}
-
-	worker.Kill()
-	node.Kill()
-	err := errors.Join(worker.Start(), c.send(ctx, upTo-c.sent, ""), c.awaitDone(ctx, before+7*part), node.Start())
-	if err != nil {
-		return err
-	}
-
-	// The next kill needs a majority without its victim.
+// awaitInSync returns once another node can go down.
+func (c *cluster) awaitInSync(ctx context.Context) error {
 	return launcher.Retry(ctx, func() error {
 		time.Sleep(time.Second)
 
-		described, err := c.command(ctx, "topic describe "+name, "")
-		if err == nil && !strings.Contains(described, "all replicas in sync") {
-			return errors.New(described)
+		cl, err := connect(ctx, c.bootstrap)
+		if err != nil {
+			return err
+		}
+		defer cl.Close()
+
+		topics, err := cl.Admin.ListTopicsWithInternal(ctx)
+		for _, topic := range topics {
+			for _, p := range topic.Partitions {
+				if len(p.ISR) < len(p.Replicas) {
+					return fmt.Errorf("partition %d of %s has only %v in sync", p.Partition, p.Topic, p.ISR)
+				}
+			}
 		}
 		return err
 	})
 }
 
-func (c *cluster) send(ctx context.Context, count int, flags string) error {
-	var lines strings.Builder
-	for range count {
-		fmt.Fprintln(&lines, jobOf(c.sent))
-		c.sent++
-	}
-
-	_, err := c.command(ctx, "queue send "+name+flags, lines.String())
-	return err
-}
-
-func (c *cluster) done() []string {
-	receipts, _ := os.ReadFile(c.receipts) // it exists once a worker has started
-	return strings.Fields(string(receipts))
-}
-
-func (c *cluster) awaitDone(ctx context.Context, count int) error {
-	return launcher.Retry(ctx, func() error {
-		if done := len(c.done()); done < count {
-			time.Sleep(100 * time.Millisecond)
-			return fmt.Errorf("only %d of %d jobs are done", done, count)
-		}
-		return nil
-	})
-}
-
-// drain waits for the queue to empty for as long as new jobs get done. The worker that starts a shell for each has a backlog.
-func (c *cluster) drain(ctx context.Context) error {
-	for {
-		before := len(setOf(c.done()))
-		if err := c.awaitEmpty(ctx); err == nil || len(setOf(c.done())) == before {
-			return err
-		}
-	}
-}
-
-// awaitEmpty waits until the queue reports no unfinished job, and its topic has no record left.
-func (c *cluster) awaitEmpty(ctx context.Context) error {
-	return launcher.Retry(ctx, func() error {
-		time.Sleep(time.Second)
-
-		var d queues.Description
-		described, err := c.command(ctx, "queue describe -o json "+name, "")
-		if err := errors.Join(err, json.Unmarshal([]byte(described), &d)); err != nil {
-			return err
-		}
-		if len(d.Problems) > 0 || *d.Waiting+*d.Delayed+*d.Running > 0 {
-			return fmt.Errorf("the queue is not empty: %s", described)
-		}
-
-		if left, err := c.command(ctx, "consume -o start:end -n 1 "+name, ""); left != "" || err != nil {
-			return errors.Join(err, fmt.Errorf("the topic still has %s", left))
-		}
-		return nil
-	})
-}
-
-// check requires each job to be dead if it cannot be done, and otherwise done.
-func (c *cluster) check(ctx context.Context) error {
-	if err := c.drain(ctx); err != nil {
-		return err
-	}
-
-	letters, err := c.command(ctx, "consume -o start:end dlq."+name, "")
+func connect(ctx context.Context, bootstrap string, opts ...kgo.Opt) (*client.Client, error) {
+	config, err := client.NewConfig(map[string]string{"bootstrap.servers": bootstrap}, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 
-	done, dead := setOf(c.done()), setOf(strings.Fields(letters))
-	for n := range c.sent {
-		if job := jobOf(n); dead[job] != isHopeless(job) || done[job] == isHopeless(job) {
-			return fmt.Errorf("job %s: done is %t, and dead is %t", job, done[job], dead[job])
-		}
-	}
-
-	fmt.Printf("ok each-job-ends-done-or-dead %d done, %d dead, %d done again\n", len(done), len(dead), len(c.done())-len(done))
-	return nil
+	config.Timeout = commandTimeout
+	return config.Connect(ctx, opts...)
 }
 
-func setOf(jobs []string) map[string]bool {
-	set := map[string]bool{}
-	for _, job := range jobs {
-		set[job] = true
+func (c *cluster) describe(ctx context.Context, queue string) (d queues.Description, err error) {
+	described, err := c.command(ctx, "queue describe -o json "+queue, "")
+	if err != nil {
+		return d, err
 	}
 
-	return set
+	if err := json.Unmarshal([]byte(described), &d); err != nil {
+		return d, err
+	}
+	if d.Waiting == nil || d.Delayed == nil || d.Dead == nil {
+		return d, fmt.Errorf("queue %s is not counted: %v", queue, d.Problems)
+	}
+	return d, nil
 }
 
 func (c *cluster) command(ctx context.Context, line, input string) (string, error) {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/kafka/sharemember"
 )
@@ -53,12 +52,7 @@ func workInProcess(bootstrap, file string) error {
 	if err != nil {
 		return err
 	}
-	config, err := client.NewConfig(map[string]string{"bootstrap.servers": bootstrap}, nil)
-	if err != nil {
-		return err
-	}
-	config.Timeout = commandTimeout
-	cl, err := config.Connect(context.Background(), sharemember.ClientOption())
+	cl, err := connect(context.Background(), bootstrap, sharemember.ClientOption())
 	if err != nil {
 		return err
 	}
