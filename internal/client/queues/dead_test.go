@@ -73,7 +73,7 @@ func ids(list ...string) queues.SettleOptions { return queues.SettleOptions{IDs:
 func TestSomeDeadJobsAreRetriedOrDiscardedAndTheOthersStayAsTheyWere(t *testing.T) {
 	f := withDeadJobs(t, 5)
 	before := f.dead()
-	if job := before[3]; job.ID != "0:3" || job.Attempts != 1 || job.Value != "3" {
+	if job := before[3]; job.ID != "0:3" || job.Reason != "no 3" || job.Attempts != 1 || job.Value != "3" {
 		t.Errorf("got %+v", job)
 	}
 
