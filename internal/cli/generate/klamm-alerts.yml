@@ -449,7 +449,7 @@ groups:
           description: >-
             Its workers have rejected these jobs, or failed on them too often. They stay in the dead letter topic.
           runbook: >-
-            `klamm queue describe {{ $labels.queue }}` names that topic. After mending the cause, `klamm queue retry
+            `klamm queue dead {{ $labels.queue }}` shows their reasons. After mending the cause, `klamm queue retry
             {{ $labels.queue }}` moves them back.
       - alert: KlammTransactionHangs
         expr: >-

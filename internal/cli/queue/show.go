@@ -58,6 +58,8 @@ func describe(a *app.App) *cobra.Command {
 }
 
 func listOf(described []queues.Description) app.List[queues.Description] {
+	anyPaused := slices.ContainsFunc(described, func(d queues.Description) bool { return d.Paused })
+
 	return app.List[queues.Description]{Items: described, Columns: []app.Column[queues.Description]{
 		{Name: "queue"},
 		{Name: "waiting", Text: func(d queues.Description) string { return estimateText(d, d.Waiting) }},
@@ -66,7 +68,7 @@ func listOf(described []queues.Description) app.List[queues.Description] {
 		{Name: "dead", Text: func(d queues.Description) string { return countText(d.Dead) }},
 		{Name: "workers"},
 		{Name: "partitions", Wide: true},
-		{Name: "paused", Wide: !slices.ContainsFunc(described, func(d queues.Description) bool { return d.Paused })},
+		{Name: "paused", Wide: !anyPaused, Text: func(d queues.Description) string { return humanize.Yes(d.Paused) }},
 	}}
 }
 

@@ -271,6 +271,7 @@ func (c *groupCheck) deadJobs() health.Report {
 	result := health.Incomplete(health.DeadJobs, strings.Join(details, "; "),
 		"klamm queue describe "+humanize.Quote(named[0].Name))
 	if c.DeadJobs.Count > 0 {
+		result.Try = "klamm queue dead " + humanize.Quote(named[0].Name)
 		result.Status = health.StatusWarning
 	}
 

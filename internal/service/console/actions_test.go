@@ -42,8 +42,8 @@ var actionRights = []struct{ path, target, rights, body string }{
 	{"/queue/retry", "q", "write topic:q, describe-configs group:q, read topic:dlq.q, delete topic:dlq.q", ""},
 	{"/queue/discard", "q", "describe-configs group:q, read topic:dlq.q, delete topic:dlq.q, " +
 		"write txn:q.klamm-dead-jobs, read group:q.klamm-dead-jobs", ""},
-	{"/queue/pause", "q", "describe-configs topic:q, alter-configs group:q", ""},
-	{"/queue/resume", "q", "describe-configs topic:q, alter-configs group:q", ""},
+	{"/queue/pause", "q", "alter-configs group:q", ""},
+	{"/queue/resume", "q", "alter-configs group:q", ""},
 	{"/group/redrive", "q", "write topic:q, describe-configs group:q, read topic:dlq.q, read group:klamm-redrive-q", ""},
 	{"/transaction/abort", "x", "write txn:x", ""},
 	{"/subject/register", "t-value", "write topic:t", ""},
