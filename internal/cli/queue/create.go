@@ -86,7 +86,8 @@ Any Kafka client can use them. If a queue lacks one of these parts, the command 
 	readSpec := specFlags(a, c)
 	replicas := c.Flags().Int16P("replicas", "r", 0, "replication factor of its topics (default: the brokers')")
 	ifMissing := c.Flags().Bool("if-not-exists", false, "succeed if the queue exists")
-	adopt := c.Flags().Bool("adopt", false, "use the existing topic NAME; its records become jobs, and are deleted once finished")
+	adopt := c.Flags().Bool("adopt", false,
+		"use the existing topic NAME; its records become jobs, and are deleted once finished")
 
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
 		spec, err := readSpec()

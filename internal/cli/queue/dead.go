@@ -66,7 +66,8 @@ Without ids, it moves all of them. klamm queue dead shows the ids.`,
 			return err
 		}
 
-		a.Say("%s %s back to queue %s", app.Verb(*dry, "moved", "would move"), humanize.Count(done.Found, "dead job"), args[0])
+		verb := app.Verb(*dry, "moved", "would move")
+		a.Say("%s %s back to queue %s", verb, humanize.Count(done.Found, "dead job"), args[0])
 		return nil
 	}
 	return c
@@ -75,8 +76,9 @@ Without ids, it moves all of them. klamm queue dead shows the ids.`,
 func discard(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "discard NAME [ID...]", Short: "Delete dead jobs of a queue", Args: app.AtLeast("NAME"),
-		Long:              "Delete dead jobs. Without ids, it deletes all of them. klamm queue dead shows the ids.",
-		Example:           "  klamm queue discard emails 0:17 0:42        # asks for confirmation\n  klamm queue discard emails -y",
+		Long: "Delete dead jobs. Without ids, it deletes all of them. klamm queue dead shows the ids.",
+		Example: "  klamm queue discard emails 0:17 0:42        # asks for confirmation\n" +
+			"  klamm queue discard emails -y",
 		ValidArgsFunction: app.CompleteOnce(completeQueues(a)),
 	}
 	harm := app.HarmFlags(c)

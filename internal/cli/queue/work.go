@@ -243,7 +243,8 @@ func (h *handler) environment(job *kgo.Record) []string {
 	}
 
 	// A worker that runs as a job must not pass the headers of that job on.
-	inherited := slices.DeleteFunc(slices.Clone(h.app.Environ), func(v string) bool { return strings.HasPrefix(v, headerPrefix) })
+	isHeader := func(variable string) bool { return strings.HasPrefix(variable, headerPrefix) }
+	inherited := slices.DeleteFunc(slices.Clone(h.app.Environ), isHeader)
 
 	return slices.Concat(inherited, headers, []string{
 		"KLAMM_JOB_OMITTED_HEADERS=" + strconv.Itoa(len(omitted)),

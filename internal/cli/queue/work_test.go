@@ -21,7 +21,9 @@ func TestHeadersBecomeVariablesOrAreNamed(t *testing.T) {
 	}
 
 	variables, omitted := headerVariables(headers)
-	want := []string{"KLAMM_JOB_HEADER_PATH=", "KLAMM_JOB_HEADER_A_B=c", "KLAMM_JOB_HEADER_TRACE_ID=$(last)\n", "KLAMM_JOB_HEADER___=x"}
+	want := []string{
+		"KLAMM_JOB_HEADER_PATH=", "KLAMM_JOB_HEADER_A_B=c", "KLAMM_JOB_HEADER_TRACE_ID=$(last)\n", "KLAMM_JOB_HEADER___=x",
+	}
 	if !slices.Equal(variables, want) || fmt.Sprint(omitted) != "[binary large x-y x.y]" {
 		t.Errorf("got %q without %q", variables, omitted)
 	}

@@ -57,7 +57,9 @@ func TestWithoutTheFeatureLevelANewQueueHasAFixedLockAndSaysSo(t *testing.T) {
 	f := newFixture(t, queues.Spec{Group: map[string]string{queues.KeyLock: "20000"}})
 
 	lower := kmsg.NewPtrUpdateFeaturesRequest()
-	lower.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "klamm.queue.version", MaxVersionLevel: 1, UpgradeType: 2}}
+	lower.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: "klamm.queue.version", MaxVersionLevel: 1, UpgradeType: 2},
+	}
 	f.must(lower.RequestWith(t.Context(), f.cl))
 
 	var notes strings.Builder
@@ -67,7 +69,8 @@ func TestWithoutTheFeatureLevelANewQueueHasAFixedLockAndSaysSo(t *testing.T) {
 		t.Errorf("got %+v and %s", f.describe("old"), &notes)
 	}
 
-	if _, err := queues.Pause(t.Context(), f.cl, "old", queues.PauseOptions{}); failure.From(err).Code != failure.CodeNotHere {
+	_, err := queues.Pause(t.Context(), f.cl, "old", queues.PauseOptions{})
+	if failure.From(err).Code != failure.CodeNotHere {
 		t.Errorf("got %v", err)
 	}
 	f.must(nil, queues.Delete(t.Context(), f.cl, "old", []string{"old"}))
@@ -105,7 +108,8 @@ func TestATopicIsAdoptedOnlyOnRequestAndWithoutHarmToItsReaders(t *testing.T) {
 }
 
 func TestRetrySpanAddsThePauses(t *testing.T) {
-	for attempts, want := range map[int64]time.Duration{2: time.Second, 5: 15 * time.Second, 25: (4095 + 12*3000) * time.Second} {
+	spans := map[int64]time.Duration{2: time.Second, 5: 15 * time.Second, 25: (4095 + 12*3000) * time.Second}
+	for attempts, want := range spans {
 		if got := queues.RetrySpan(attempts, time.Second, time.Hour); got != want {
 			t.Errorf("%d attempts take %s, want %s", attempts, got, want)
 		}

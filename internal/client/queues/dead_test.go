@@ -77,7 +77,8 @@ func TestSomeDeadJobsAreRetriedOrDiscardedAndTheOthersStayAsTheyWere(t *testing.
 		t.Errorf("got %+v", job)
 	}
 
-	if _, err := queues.Retry(t.Context(), f.cl, "q", ids("0:1", "0:9")); !strings.Contains(fmt.Sprint(err), "no dead job 0:9") {
+	_, err := queues.Retry(t.Context(), f.cl, "q", ids("0:1", "0:9"))
+	if !strings.Contains(fmt.Sprint(err), "no dead job 0:9") {
 		t.Errorf("got %v", err)
 	}
 	f.must(queues.Retry(t.Context(), f.cl, "q", ids("0:3", "0:3")))
@@ -164,7 +165,8 @@ func TestRetriesAtTheSameTimeSendEachJobOnce(t *testing.T) {
 	var running sync.WaitGroup
 	for range 3 {
 		running.Go(func() {
-			if _, err := queues.Retry(t.Context(), f.cl, "q", ids()); err != nil && !strings.Contains(err.Error(), "taken over") {
+			_, err := queues.Retry(t.Context(), f.cl, "q", ids())
+			if err != nil && !strings.Contains(err.Error(), "taken over") {
 				t.Error(err)
 			}
 		})

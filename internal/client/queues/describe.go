@@ -175,7 +175,8 @@ func (d *Description) explainExpired() {
 	if d.MaxRunMs == 0 {
 		d.addProblem("%s; to extend the locks of living workers: %s", lost, leaseCommand(d.Queue))
 	} else {
-		d.addProblem("%s; a worker hangs, or needs more than the --max-run of %s", lost, humanize.Duration(millis(d.MaxRunMs)))
+		d.addProblem("%s; a worker hangs, or needs more than the --max-run of %s",
+			lost, humanize.Duration(millis(d.MaxRunMs)))
 	}
 }
 
@@ -281,7 +282,8 @@ func (d *Description) countLetters(ctx context.Context, cl *client.Client) *int6
 	}
 
 	if leftover {
-		d.addProblem("a retry or discard is running or was interrupted, so metrics count too many dead jobs until the next one")
+		d.addProblem("a retry or discard is running or was interrupted, " +
+			"so metrics count too many dead jobs until the next one")
 	}
 
 	// Only a call that has left some jobs dead adds markers, one for hundreds of letters.

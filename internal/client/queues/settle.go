@@ -89,7 +89,13 @@ func newSettlement(ctx context.Context, cl *client.Client, name string, o Settle
 		return nil, err
 	}
 
-	return &settlement{cl: cl, letters: letters, o: o, result: shares.Redriven{From: letters.name}, refused: map[string]error{}}, nil
+	return &settlement{
+		cl:      cl,
+		letters: letters,
+		o:       o,
+		result:  shares.Redriven{From: letters.name},
+		refused: map[string]error{},
+	}, nil
 }
 
 func (s *settlement) lacksTransactions(ctx context.Context) bool {
@@ -123,15 +129,21 @@ func (s *settlement) run(ctx context.Context) error {
 
 	// A job may fit into its queue only with the compression that its sender has used.
 	const bestGzip, bestZstd = 9, 4
-	for _, codec := range []kgo.CompressionCodec{kgo.GzipCompression().WithLevel(bestGzip), kgo.ZstdCompression().WithLevel(bestZstd)} {
-		ids := slices.DeleteFunc(slices.Sorted(maps.Keys(s.refused)), func(id string) bool { return !isTooLarge(s.refused[id]) })
+	for _, codec := range []kgo.CompressionCodec{
+		kgo.GzipCompression().WithLevel(bestGzip),
+		kgo.ZstdCompression().WithLevel(bestZstd),
+	} {
+		var ids []string
+		for id, reason := range s.refused {
+			if isTooLarge(reason) {
+				ids = append(ids, id)
+				delete(s.refused, id)
+			}
+		}
 		if len(ids) == 0 {
 			break
 		}
 
-		for _, id := range ids {
-			delete(s.refused, id)
-		}
 		if err := s.pass(ctx, ids, kgo.ProducerBatchCompression(codec)); err != nil {
 			return s.stopped(err)
 		}
@@ -150,7 +162,8 @@ func isTooLarge(err error) bool {
 }
 
 // find counts the selected letters, and cuts each span after the last of them. It fails if an id selects none.
-func (s *settlement) find(ctx context.Context, spans []records.Span, ids []string) (_ []records.Span, found int64, err error) {
+func (s *settlement) find(ctx context.Context, spans []records.Span,
+	ids []string) (_ []records.Span, found int64, err error) {
 	isSelected := selection(ids)
 	seen := map[string]bool{}
 	ends := map[int32]int64{}

@@ -58,7 +58,8 @@ func (s *settleStep) advance(partition int32, end int64) {
 
 // openSettler takes over from any other settler, and returns the spans with the letters that are left. The caller must
 // close it.
-func openSettler(ctx context.Context, cl *client.Client, letters letterTopic, opts []kgo.Opt) (*settler, []records.Span, error) {
+func openSettler(ctx context.Context, cl *client.Client, letters letterTopic,
+	opts []kgo.Opt) (*settler, []records.Span, error) {
 	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
 	defer cancel()
 
@@ -67,7 +68,9 @@ func openSettler(ctx context.Context, cl *client.Client, letters letterTopic, op
 		return nil, nil, err
 	}
 
-	connect := func(more ...kgo.Opt) (*kgo.Client, error) { return kgo.NewClient(slices.Concat(cl.Opts(), opts, more)...) }
+	connect := func(more ...kgo.Opt) (*kgo.Client, error) {
+		return kgo.NewClient(slices.Concat(cl.Opts(), opts, more)...)
+	}
 	id := SettlerID(letters.queue)
 	o := produce.Options{Connect: connect, TransactionalID: id, Timeout: transactionTimeout, SurvivesRefusals: true}
 	writer, err := produce.Open(ctx, o)
@@ -114,7 +117,13 @@ func (s *settler) commit(ctx context.Context, step settleStep) (refused map[*kgo
 		return nil, err
 	}
 
-	keep := slices.Concat(step.keep, slices.DeleteFunc(slices.Clone(step.retry), func(r *kgo.Record) bool { return refused[r] == nil }))
+	keep := slices.Clone(step.keep)
+	for _, letter := range step.retry {
+		if refused[letter] != nil {
+			keep = append(keep, letter)
+		}
+	}
+
 	lost, err := s.write(ctx, s.letters.name, keep, func(letter *kgo.Record) *kgo.Record { return new(*letter) })
 	for _, reason := range lost {
 		err = reason
@@ -195,7 +204,12 @@ func (s *settler) commitNotes(ctx context.Context, notes map[int32]string) error
 		p.Metadata = &note
 		topic.Partitions = append(topic.Partitions, p)
 	}
-	offsets := produce.Offsets{Group: SettlerID(s.letters.queue), Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{topic}}
+
+	offsets := produce.Offsets{
+		Group:      SettlerID(s.letters.queue),
+		Generation: -1,
+		Topics:     []kmsg.TxnOffsetCommitRequestTopic{topic},
+	}
 
 	s.writer.Begin()
 	pause := backoff.New(10*time.Millisecond, time.Second)

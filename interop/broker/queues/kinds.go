@@ -70,7 +70,8 @@ func (c *cluster) kinds(ctx context.Context) ([]kind, error) {
 		return []string{"javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", jars, "-d", at("classes"), source}
 	}
 	java := func(jars, class string) []string {
-		return slices.Concat([]string{"java"}, launcher.QuickJava("128m"), []string{"-cp", jars + ":" + at("classes"), class, c.bootstrap})
+		args := []string{"-cp", jars + ":" + at("classes"), class, c.bootstrap}
+		return slices.Concat([]string{"java"}, launcher.QuickJava("128m"), args)
 	}
 
 	// The shell only moves the queue's name before the command.

@@ -199,7 +199,7 @@ func (t *team) drain(ctx context.Context, dead int64) (d queues.Description, err
 			return err
 		}
 		if *d.Waiting+*d.Delayed+*d.Running > 0 || *d.Dead != dead {
-			return fmt.Errorf("the queue has %d waiting, %d delayed, %d running and %d dead jobs, and should only have %d dead",
+			return fmt.Errorf("the queue has %d waiting, %d delayed, %d running and %d dead jobs; want only %d dead",
 				*d.Waiting, *d.Delayed, *d.Running, *d.Dead, dead)
 		}
 		return nil

@@ -49,16 +49,17 @@ function CreateDialog({ onClose }: { onClose: () => void }): ReactNode {
 
 function PauseDialog({ queue, onClose }: { queue: Queue; onClose: () => void }): ReactNode {
   const name = queue.queue;
-  const verb = queue.paused ? 'Resume' : 'Pause';
+  const [paused] = useState(queue.paused); // the button must not change its meaning while the dialog is open
+  const verb = paused ? 'Resume' : 'Pause';
   const run = async (): Promise<string> => {
-    await post(queue.paused ? '/queue/resume' : '/queue/pause', { name });
+    await post(paused ? '/queue/resume' : '/queue/pause', { name });
     return `${verb}d ${name}.`;
   };
 
   return (
     <ActionDialog title={`${verb} ${name}`} submit={verb} run={run} onClose={onClose}
       command={klamm(`queue ${verb.toLowerCase()}`, [name])}>
-      <p>{queue.paused ? 'Workers get its jobs again.' : 'Running jobs finish. All others wait, and keep their attempts.'}</p>
+      <p>{paused ? 'Workers get its jobs again.' : 'Running jobs finish. All others wait.'}</p>
     </ActionDialog>
   );
 }
@@ -85,9 +86,15 @@ function Actions({ queue }: { queue: Queue }): ReactNode {
           {(close) => <RetryDialog name={name} onClose={close} />}
         </ActionButton>
       )}
-      {queue.paused
-        ? <ActionButton action="/queue/resume" on={name} label="Resume" name={`Resume ${name}`} kind="small">{pause}</ActionButton>
-        : <ActionButton action="/queue/pause" on={name} label="Pause" name={`Pause ${name}`} kind="small">{pause}</ActionButton>}
+      {queue.paused ? (
+        <ActionButton action="/queue/resume" on={name} label="Resume" name={`Resume ${name}`} kind="small">
+          {pause}
+        </ActionButton>
+      ) : (
+        <ActionButton action="/queue/pause" on={name} label="Pause" name={`Pause ${name}`} kind="small">
+          {pause}
+        </ActionButton>
+      )}
     </>
   );
 }
