@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -37,6 +38,7 @@ var (
 	spring  = flag.String("spring", "", "directory with the jars of spring-kafka")
 	cases   = flag.String("cases", "", "regular expression for the cases to run")
 	workers = flag.String("workers", "", "regular expression for the kinds of workers to run")
+	restart = flag.String("restart", "", "the same for the case restart")
 	long    = flag.Duration("long", 20*time.Second, "how long the longest job takes")
 	jobs    = flag.Int("jobs", 5000, "how many jobs the case crashes sends")
 	kills   = flag.Int("kills", 1, "how often it kills a worker and a node")
@@ -76,17 +78,20 @@ func run(ctx context.Context, dir string) error {
 		}
 	}
 
+	restarted := slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool { return !selects(*restart, k.name) })
+
 	var failures []error
 	for _, each := range []struct {
-		name string
-		run  func(context.Context, []*team) error
+		name  string
+		kinds []kind
+		run   func(context.Context, []*team) error
 	}{
-		{"once", forEach(runOnce)},
-		{"faults", forEach(runFaults)},
-		{"restart", c.runRestart},
+		{"once", kinds, forEach(runOnce)},
+		{"faults", kinds, forEach(runFaults)},
+		{"restart", restarted, c.runRestart},
 	} {
-		if selects(*cases, each.name) {
-			failures = append(failures, c.withTeams(ctx, each.name, kinds, each.run))
+		if selects(*cases, each.name) && len(each.kinds) > 0 {
+			failures = append(failures, c.withTeams(ctx, each.name, each.kinds, each.run))
 		}
 	}
 

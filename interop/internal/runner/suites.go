@@ -181,9 +181,9 @@ var suites = []suite{
 		long:  []string{"RECORDS=1000000", "SPREAD=120s", "KILLS=3", "SCALE=true"},
 	},
 	{
-		name: "queues", folder: "broker/queues", seconds: 150, klammOnly: true,
+		name: "queues", folder: "broker/queues", seconds: 120, klammOnly: true,
 		needs: []*need{newClients, npm, clientsOf("broker/queues", maven)},
-		long:  []string{"LONG=90s", "JOBS=100000", "KILLS=6", "SLOW=20s"},
+		long:  []string{"LONG=90s", "RESTART=.", "JOBS=100000", "KILLS=6", "SLOW=20s"},
 	},
 	{
 		name: "platform", folder: "broker/platform", seconds: 120, klammOnly: true, aloneWhenLong: true,
