@@ -88,16 +88,23 @@ const ofTopics: Use[] = [
   },
 ];
 
+const paused = fields('queue list', 'paused');
+
+/** Adds a dead job to the queue emails, which has none. */
+async function addDeadJob(klamm: Klamm): Promise<void> {
+  klamm.shell("echo a | klamm queue send emails && klamm queue work emails -n 1 -- sh -c 'exit 65'");
+  await expect.poll(() => klamm.shell('klamm queue dead emails -o name')).toContain(':');
+}
+
 const ofQueues: Use[] = [
   { source: 'queues/index', path: '/queues', button: 'Create queue', fill: { Name: 'emails' }, state: topicNames },
+  { source: 'queues/DeadJobs', path: '/queues', button: 'Retry the dead jobs of emails', arrange: addDeadJob, state: jobs },
   {
-    source: 'queues/index', path: '/queues', button: 'Retry the dead jobs of emails',
-    arrange: async (klamm) => {
-      klamm.shell("echo a | klamm queue send emails && klamm queue work emails -n 1 -- sh -c 'exit 65'");
-      await expect.poll(() => jobs(klamm)).toEqual([[0, 1]]);
-    },
-    state: jobs,
+    source: 'queues/DeadJobs', path: '/queues/emails', button: 'Discard job 0',
+    arrange: addDeadJob, answer: '-y', state: jobs,
   },
+  { source: 'queues/index', path: '/queues', button: 'Pause emails', state: paused },
+  { source: 'queues/index', path: '/queues', button: 'Resume emails', state: paused },
 ];
 
 const deadLetter = JSON.stringify({
