@@ -64,7 +64,6 @@ func (c *cluster) kinds(ctx context.Context) ([]kind, error) {
 	if err != nil {
 		return nil, err
 	}
-	springJars := filepath.Join(*spring, "*")
 
 	compile := func(jars, source string) []string {
 		return []string{"javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", jars, "-d", at("classes"), source}
@@ -96,8 +95,8 @@ func (c *cluster) kinds(ctx context.Context) ([]kind, error) {
 		},
 		{
 			name:  "spring",
-			build: compile(springJars, "interop/broker/queues/SpringWorker.java"),
-			run:   java(springJars, "SpringWorker"),
+			build: compile(*spring, "interop/broker/queues/SpringWorker.java"),
+			run:   java(*spring, "SpringWorker"),
 		},
 	}, nil
 }

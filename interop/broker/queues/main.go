@@ -35,7 +35,7 @@ const (
 var (
 	klamm   = flag.String("klamm", os.Getenv("KLAMM"), "path of the klamm binary")
 	port    = flag.Int("port", 22450, "first port; uses seven")
-	spring  = flag.String("spring", "", "directory with the jars of spring-kafka")
+	spring  = flag.String("spring", "", "class path of spring-kafka")
 	cases   = flag.String("cases", "", "regular expression for the cases to run")
 	workers = flag.String("workers", "", "regular expression for the kinds of workers to run")
 	restart = flag.String("restart", "", "the same for the case restart")
