@@ -491,7 +491,7 @@ func TestPartitionsOfAShareSessionTakeTurns(t *testing.T) {
 			t.Fatal(err)
 		}
 		first[f.parts[0].key.Index]++
-		if err := s.acknowledge(f, epoch+1); err != nil {
+		if err := s.acknowledge(call, f, epoch+1); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -124,13 +124,13 @@ func (s *Set) spawn(f func(ctx context.Context)) bool {
 	return true
 }
 
-// Observe drops the share partitions that this broker does not lead any more. It must run after the observer that
-// changes the replicas' roles.
+// Observe drops the share partitions that this broker does not lead any more, and prepares the handover of those that it
+// is about to give up. It must run after the observer that changes the replicas' roles.
 func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 	s.mu.Lock()
-	reconfigured := len(delta.Configs) > 0 || s.image != nil && s.image.Feature(metadata.QueueFeature) != image.Feature(metadata.QueueFeature)
+	upgraded := s.image != nil && s.image.Feature(metadata.QueueFeature) != image.Feature(metadata.QueueFeature)
 	s.image = image
-	if reconfigured {
+	if len(delta.Configs) > 0 || upgraded {
 		clear(s.settings)
 	}
 	s.observeQueues(delta)

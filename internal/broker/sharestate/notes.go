@@ -56,9 +56,13 @@ func withNotes(r machine.Record, k Key, p *partition) []machine.Record {
 		return []machine.Record{r}
 	}
 
-	slices.SortFunc(v.StateBatches, func(a, b wire.ShareUpdateValueStateBatch) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	slices.SortFunc(v.StateBatches, func(a, b wire.ShareUpdateValueStateBatch) int {
+		return cmp.Compare(a.FirstOffset, b.FirstOffset)
+	})
+
 	key := wire.ShareUpdateKey{GroupId: k.Group, TopicId: k.Topic, Partition: k.Partition}
-	return []machine.Record{r, {Key: key.Append(header(notesType), 0), Value: v.Append(header(recordVersion), recordVersion)}}
+	notes := machine.Record{Key: key.Append(header(notesType), 0), Value: v.Append(header(recordVersion), recordVersion)}
+	return []machine.Record{r, notes}
 }
 
 // annotate applies the value of a record of notes.

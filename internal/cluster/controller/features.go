@@ -124,7 +124,7 @@ func updateFeature(img *metadata.Image, env *Env, name string, level int16, kind
 	case level < current && kind == upgradeOnly:
 		return refuse("it is at %d, and the upgrade type allows no downgrade", current)
 	case level < current:
-		if why := needed(img, name, level); why != "" {
+		if why := needed(img, env, name, level); why != "" {
 			return refuse("it is at %d, which is needed: %s", current, why)
 		}
 	}
@@ -154,12 +154,12 @@ func updateFeature(img *metadata.Image, env *Env, name string, level int16, kind
 }
 
 // needed returns what in the metadata cannot be expressed at a lower level of a feature, or "".
-func needed(img *metadata.Image, name string, level int16) string {
+func needed(img *metadata.Image, env *Env, name string, level int16) string {
 	switch name {
 	case metadata.KRaftFeature:
 		return "the voters are known by their directories"
 	case metadata.QueueFeature:
-		return queuesNeeded(img, level)
+		return queuesNeeded(img, env, level)
 	case metadata.TeamsFeature:
 		return teamsNeeded(img, level)
 	case tiering.Feature:

@@ -52,7 +52,7 @@ func checkQueueLevel(img *metadata.Image, setting string, level int16) error {
 // ones. A group with queue.KeyMaxRun counts as a queue, so that a copy can be configured before its topic exists.
 func checkGroupLimits(img *metadata.Image, env *Env, group string, values map[string]string) error {
 	layers := env.layers(img, nil)
-	isQueue := queue.IsQueue(img.Config(metadata.TopicResource, group)) || queue.MaxRun(values) > 0
+	widens := isQueue(img, group) || queue.MaxRun(values) > 0
 
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		n, err := strconv.ParseInt(values[key], 10, 64)
@@ -62,7 +62,7 @@ func checkGroupLimits(img *metadata.Image, env *Env, group string, values map[st
 
 		lowest, highest := env.Keys.Limits(key, layers)
 		err = checkRange(key, n, lowest, highest)
-		if err != nil && isQueue {
+		if err != nil && widens {
 			lowest, highest = queue.Widen(key, lowest, highest)
 			err = cmp.Or(checkRange(key, n, lowest, highest), checkQueueLevel(img, key+"="+values[key], queue.LeaseLevel))
 		}
@@ -74,11 +74,32 @@ func checkGroupLimits(img *metadata.Image, env *Env, group string, values map[st
 	return nil
 }
 
-// queuesNeeded returns what keeps metadata.QueueFeature from being lowered to a level, or "". Lowering it narrows the
-// limits of queues, which then obey the nearest value that is allowed.
-func queuesNeeded(img *metadata.Image, level int16) string {
+func isQueue(img *metadata.Image, name string) bool {
+	return queue.IsQueue(img.Config(metadata.TopicResource, name))
+}
+
+// widerSetting returns a group's config that only the wider limits of queues allow, as key=value, or "". Without them the
+// brokers would obey their own limit, and a job could be dead after fewer attempts than its queue has.
+func widerSetting(img *metadata.Image, env *Env, values map[string]string) string {
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		n, _ := strconv.ParseInt(values[key], 10, 64)
+		lowest, highest := env.Keys.Limits(key, env.layers(img, nil))
+		if _, widest := queue.Widen(key, lowest, highest); n > highest.Value && n <= widest.Value {
+			return key + "=" + values[key]
+		}
+	}
+
+	return ""
+}
+
+// queuesNeeded returns what keeps metadata.QueueFeature from being lowered to a level, or "".
+func queuesNeeded(img *metadata.Image, env *Env, level int16) string {
 	for resource, values := range img.ConfigResources() {
-		if setting, needed := queueSetting(values); needed > level {
+		setting, needed := queueSetting(values)
+		if needed <= level && resource.Type == metadata.GroupResource && isQueue(img, resource.Name) {
+			setting, needed = widerSetting(img, env, values), queue.LeaseLevel
+		}
+		if setting != "" && needed > level {
 			return fmt.Sprintf("%s has %s; change or delete that first", resource.Name, setting)
 		}
 	}

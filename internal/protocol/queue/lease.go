@@ -27,9 +27,10 @@ const (
 const (
 	// DefaultMaxRun is the KeyMaxRun of a new queue.
 	DefaultMaxRun = 30 * time.Minute
-	// MaxAttempts and MaxLock are the highest values that a queue may have, unless the brokers allow more to all share groups.
+	// MaxAttempts is the most attempts that a queue may have, unless the brokers allow more to all share groups.
 	MaxAttempts = 1000
-	MaxLock     = 12 * time.Hour
+	// MaxLock is the same limit for its lock.
+	MaxLock = 12 * time.Hour
 
 	longestRun = 30 * 24 * time.Hour
 )

@@ -29,6 +29,26 @@ func TestTheQueuesOfEachReleaseKeepTheirJobs(t *testing.T) {
 	})
 }
 
+// TestTheQueuesOfEachReleaseCanGetLeases opens the same queue. Its delay was not stored, and is from the first load on.
+func TestTheQueuesOfEachReleaseCanGetLeases(t *testing.T) {
+	t.Parallel()
+	recording{name: "queues", since: "0.6", write: (*program).writeQueue}.each(t, func(p *program) {
+		stop := p.start(quickShares)
+		p.do("cluster upgrade -y")
+		p.do("queue alter jobs --max-run 30m --attempts 25")
+
+		p.produce(job("b1"))
+		p.expect("jobs during the delay", p.work("jobs", "b1"), []string{"b1, delivery 1"})
+
+		p.do("queue alter jobs --retry-delay 1ms")
+		stop(os.Kill)
+
+		p.start(quickShares)
+		p.expect("jobs after the delay", p.work("jobs", "a2"), []string{"a1, delivery 2", "a2, delivery 1"})
+		p.expect("dead jobs", p.values("dlq.jobs"), []string{"c1"})
+	})
+}
+
 func (p *program) writeQueue(ending os.Signal) {
 	stop := p.start(quickShares)
 	defer stop(ending)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // Jobs are numbered in the order of one partition, and a few keys take turns.
@@ -33,13 +34,36 @@ type jobs struct {
 	problems []string
 }
 
+// isQueue reports whether the ordered group forms a queue with leases. It does with every second seed.
+func (j *jobs) isQueue() bool { return j.load.seed%2 == 1 }
+
+// topicConfigs returns the configs of the topic. A queue keeps its finished jobs for the other group.
+func (j *jobs) topicConfigs() []string {
+	if j.isQueue() {
+		return []string{queue.KeyEnable + "=true", queue.KeyKeepFinished + "=31536000000"}
+	}
+	return nil
+}
+
+// ordered returns the name of the ordered group.
+func (j *jobs) ordered() string {
+	if j.isQueue() {
+		return jobsTopic
+	}
+	return "ordered"
+}
+
 // configure sets up both groups.
 func (j *jobs) configure(ctx context.Context) error {
 	const fromStart = "share.auto.offset.reset=earliest"
-	err := j.load.configureGroup(ctx, "ordered", fromStart, "klamm.share.ordering=key_strict",
-		"share.record.lock.duration.ms=15000",
-		"klamm.share.redelivery.delay.ms=100", "klamm.share.redelivery.delay.max.ms=1000")
-	if err != nil {
+	configs := []string{
+		fromStart, "klamm.share.ordering=key_strict", "share.record.lock.duration.ms=15000",
+		"klamm.share.redelivery.delay.ms=100", "klamm.share.redelivery.delay.max.ms=1000",
+	}
+	if j.isQueue() {
+		configs = append(configs, queue.KeyMaxRun+"=1800000")
+	}
+	if err := j.load.configureGroup(ctx, j.ordered(), configs...); err != nil {
 		return err
 	}
 
@@ -68,7 +92,7 @@ func (j *jobs) write(ctx, patience context.Context) {
 // work takes jobs in the ordered group until ctx ends. It gives some back at their first delivery.
 func (j *jobs) work(ctx context.Context, process int) {
 	r := rand.New(rand.NewPCG(j.load.seed, uint64(process)))
-	cl := j.load.client(fmt.Sprint("worker", process), kgo.ShareGroup("ordered"), kgo.ConsumeTopics(jobsTopic))
+	cl := j.load.client(fmt.Sprint("worker", process), kgo.ShareGroup(j.ordered()), kgo.ConsumeTopics(jobsTopic))
 	defer cl.Close()
 
 	for ctx.Err() == nil {

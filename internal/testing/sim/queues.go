@@ -30,7 +30,7 @@ func (q *queues) prepare(r *run) error {
 	return errors.Join(
 		r.create(dueTopic, dueParts),
 		r.create(delayedTopic, dueParts, delay.KeyTarget+"="+dueTopic),
-		r.create(jobsTopic, 1),
+		r.create(jobsTopic, 1, q.jobs.topicConfigs()...),
 		q.jobs.configure(ctx),
 	)
 }
