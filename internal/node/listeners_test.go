@@ -94,6 +94,9 @@ admin.listener=
 		ended <- nil
 		t.Fatal(err)
 	}
+	if addr := n.Info().ClientAddr; addr != fmt.Sprint("127.0.0.1:", ports[1]) {
+		t.Errorf("the node's services would connect to %s, which is not OUTSIDE", addr)
+	}
 	at := func(i int) *raw { return dialRaw(t, net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[i]))) }
 	if told := at(0).where(); told != fmt.Sprint("127.0.0.1:", ports[0]) {
 		t.Errorf("INSIDE is told %s", told)

@@ -110,6 +110,8 @@ type Info struct {
 	Bytes int64
 	// Addr is the address (host:port) of the first listener for clients, or of the first one if the node is only a controller.
 	Addr string
+	// ClientAddr is like Addr, but skips the listener between brokers if there is another one for clients.
+	ClientAddr string
 	// Admin is the URL of the admin listener, or "" if there is none.
 	Admin string
 	// Free is the free space on the disk of the first log directory, in bytes.

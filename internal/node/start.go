@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/node/admin"
@@ -196,6 +197,11 @@ func (n *instance) describe() Info {
 			info.Addr = n.network.server.Addr(l.Name).String()
 			break
 		}
+	}
+
+	info.ClientAddr = info.Addr
+	if i := slices.IndexFunc(n.cfg.Listeners, n.cfg.ForClients); i >= 0 {
+		info.ClientAddr = n.network.server.Addr(n.cfg.Listeners[i].Name).String()
 	}
 	return info
 }

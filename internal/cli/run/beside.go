@@ -274,8 +274,8 @@ func listenerAddr(cfg nodeconfig.Config, l nodeconfig.Listener, i node.Info) str
 	if e, ok := cfg.Advertised[l.Name]; ok && e.Host != "" && e.Port > 0 {
 		return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
 	}
-	if host, port, _ := net.SplitHostPort(i.Addr); strings.Trim(host, "0.:") == "" {
+	if host, port, _ := net.SplitHostPort(i.ClientAddr); strings.Trim(host, "0.:") == "" {
 		return net.JoinHostPort("localhost", port)
 	}
-	return i.Addr
+	return i.ClientAddr
 }
