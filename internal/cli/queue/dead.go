@@ -86,7 +86,8 @@ func discard(a *app.App) *cobra.Command {
 
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
 		name, ids := args[0], args[1:]
-		planned, err := queues.Discard(ctx, cl, name, queues.SettleOptions{IDs: ids, DryRun: true})
+		shown := queues.Extent{} // the user confirms these jobs, and not those that die while the question is open
+		planned, err := queues.Discard(ctx, cl, name, queues.SettleOptions{IDs: ids, DryRun: true, Extent: shown})
 		if err != nil {
 			return err
 		}
@@ -99,7 +100,7 @@ func discard(a *app.App) *cobra.Command {
 			return err
 		}
 
-		done, err := queues.Discard(ctx, cl, name, queues.SettleOptions{IDs: ids})
+		done, err := queues.Discard(ctx, cl, name, queues.SettleOptions{IDs: ids, Extent: shown})
 		if err != nil {
 			return err
 		}

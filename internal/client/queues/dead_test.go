@@ -98,6 +98,23 @@ func TestSomeDeadJobsAreRetriedOrDiscardedAndTheOthersStayAsTheyWere(t *testing.
 	f.await("1 waiting 0 delayed 0 running 0 dead")
 }
 
+func TestDiscardingAllSparesTheJobsThatHaveDiedSinceItsDryRun(t *testing.T) {
+	f := withDeadJobs(t, 2)
+	shown := queues.Extent{}
+	f.must(queues.Discard(t.Context(), f.cl, "q", queues.SettleOptions{DryRun: true, Extent: shown}))
+
+	f.send(f.cl, "late")
+	f.work(1, 1, func(*kgo.Record) sharemember.Verdict { return sharemember.Reject })
+	for len(f.dead()) < 3 && !f.Failed() {
+		f.await("3 dead")
+	}
+
+	f.must(queues.Discard(t.Context(), f.cl, "q", queues.SettleOptions{Extent: shown}))
+	if left := f.dead(); len(left) != 1 || left[0].Value != "late" {
+		t.Errorf("got %+v", left)
+	}
+}
+
 // dyingConn ends all connections of its client for good, just before some request of a kind would be sent.
 type dyingConn struct {
 	net.Conn

@@ -32,9 +32,14 @@ type SettleOptions struct {
 	IDs []string
 	// DryRun only counts them.
 	DryRun bool
+	// Extent is filled by a dry run. With the same one, the real call spares the jobs that have died since. It may be nil.
+	Extent Extent
 	// Note receives messages. It may be nil.
 	Note func(format string, args ...any)
 }
+
+// Extent is where each partition of a dead letter topic ended.
+type Extent map[int32]int64
 
 // Retry moves dead jobs to the end of their queue, each exactly once. Found and Written of its result count them. Jobs
 // that the queue refuses stay dead, and make the call fail at its end. cl needs what shares.Redrive needs.
@@ -110,6 +115,12 @@ func (s *settlement) run(ctx context.Context) error {
 	spans, leftover, err := s.letters.unsettled(ctx, s.cl)
 	if err != nil {
 		return err
+	}
+
+	if s.o.DryRun && s.o.Extent != nil {
+		for _, span := range spans {
+			s.o.Extent[span.Partition] = span.End
+		}
 	}
 
 	// A call that has nothing to do does not interrupt another one.
@@ -216,6 +227,10 @@ func (s *settlement) pass(ctx context.Context, ids []string, opts ...kgo.Opt) er
 	if len(ids) > 0 {
 		if spans, _, err = s.find(ctx, spans, ids); err != nil {
 			return err
+		}
+	} else if s.o.Extent != nil {
+		for i, span := range spans {
+			spans[i].End = max(min(span.End, s.o.Extent[span.Partition]), span.Start)
 		}
 	}
 
