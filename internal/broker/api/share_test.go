@@ -478,7 +478,7 @@ func TestRejectedRecordsGoToTheDeadLetterTopic(t *testing.T) {
 // A member gets the records of one partition after another's, also if it acknowledges them with requests of their own in between.
 // Otherwise a busy partition would keep all others waiting.
 func TestPartitionsOfAShareSessionTakeTurns(t *testing.T) {
-	s := newShareSessions(nil, 1, prometheus.NewRegistry())
+	s := newShareSessions(newShareBench(t, nil).shares, 1, prometheus.NewRegistry())
 	call := &rpc.Call{Conn: &rpc.Conn{}}
 	first := make(map[int32]int)
 	for epoch := int32(0); epoch < 40; epoch += 2 {

@@ -15,7 +15,7 @@ import (
 // whereas they would refuse a record of Kafka's with many tagged fields.
 const (
 	// notesType has the key and the value of an update, with only the batches that have a note.
-	notesType = 0x6b00
+	notesType = 10000
 
 	// recordBytes is what a record and its notes may take together, so that they fit into one batch of the log.
 	recordBytes = 960 << 10

@@ -67,10 +67,12 @@ func TestLeasesPausesAndWiderLimitsAreForQueuesAtTheirLevel(t *testing.T) {
 		}
 	}
 
-	c.ask(&wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestCreatableTopic{{
-		Name: "jobs", NumPartitions: 1, ReplicationFactor: 1,
-		Configs: []wire.CreateTopicsRequestCreatableTopicConfig{{Name: queue.KeyEnable, Value: new("true")}},
-	}}})
+	c.ask(&wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestCreatableTopic{
+		{Name: "jobs", NumPartitions: 1, ReplicationFactor: 1},
+	}})
+	c.apply([]metadata.Record{
+		&wire.ConfigRecord{ResourceType: metadata.TopicResource, ResourceName: "jobs", Name: queue.KeyEnable, Value: new("true")},
+	})
 
 	set("plain", attempts, "25", code.InvalidConfig)
 	set("jobs", attempts, "1001", code.InvalidConfig)
