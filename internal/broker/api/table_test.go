@@ -260,6 +260,9 @@ func TestTheTableNamesEveryCheckThatHandlersMake(t *testing.T) {
 				{Name: "t", PartitionData: []wire.ProduceRequestPartitionProduceData{{Tags: tags}}},
 			}})
 		}
+		if row.Key == keyShareGroupDescribe {
+			call(&row, row.Max, &wire.ShareGroupDescribeRequest{GroupIds: []string{"shared"}, Tags: wire.OneTag(tagged.Heartbeats, nil)})
+		}
 		if row.Key == keyDescribeCluster {
 			listener = "CONTROLLER"
 			call(&row, row.Max, &wire.DescribeClusterRequest{EndpointType: controllerEndpoints})
