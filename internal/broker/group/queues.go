@@ -12,7 +12,8 @@ import (
 // group's type, so one ordinary consumer would otherwise lock all workers out. It is the error that the consumer would get
 // once a worker has joined. Groups that exist keep their names.
 func (r *run) checkNotQueue(id string, refusal code.Error) error {
-	if r.m.groups[id] != nil || !queue.IsQueue(r.env.Image.Config(metadata.TopicResource, id)) {
+	image := r.env.Image
+	if r.m.groups[id] != nil || image == nil || !queue.IsQueue(image.Config(metadata.TopicResource, id)) {
 		return nil
 	}
 

@@ -10,7 +10,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,6 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/kafka/sharemember"
 	"github.com/klamm/klamm/internal/testing/testclient"
+	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
 // withDeadJobs returns a queue that has given up on some jobs. Their values are their offsets.
@@ -113,6 +117,29 @@ func TestDiscardingAllSparesTheJobsThatHaveDiedSinceItsDryRun(t *testing.T) {
 	if left := f.dead(); len(left) != 1 || left[0].Value != "late" {
 		t.Errorf("got %+v", left)
 	}
+}
+
+func TestAllDeadJobsAreRetriedInAClusterThatCannotBeginATransaction(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cluster := testcluster.Start(t, 1, "transaction.state.log.replication.factor=3")
+		raw := cluster.Client(t, append(records.WriterOptions(), sharemember.ClientOption())...)
+		config, _ := client.NewConfig(nil, nil)
+		cl := &client.Client{Client: raw, Config: config, Admin: kadm.NewClient(raw), Timeout: 30 * time.Second, Now: time.Now}
+
+		f := fixture{T: t, cl: cl}
+		f.must(queues.Create(t.Context(), cl, "q", queues.Spec{}))
+		f.send(cl, "job")
+		f.rejectAll(1)
+
+		var notes string
+		note := func(format string, args ...any) { notes += fmt.Sprintf(format, args...) }
+		done, err := queues.Retry(t.Context(), cl, "q", queues.SettleOptions{Note: note})
+		if err != nil || done.Written != 1 || !strings.Contains(notes, "cannot begin a transaction") {
+			t.Errorf("got %+v, %v and the notes %q", done, err, notes)
+		}
+		f.await("1 waiting 0 delayed 0 running 0 dead")
+	})
 }
 
 // dyingConn ends all connections of its client for good, just before some request of a kind would be sent.

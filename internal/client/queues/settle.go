@@ -50,17 +50,26 @@ func Retry(ctx context.Context, cl *client.Client, name string, o SettleOptions)
 	}
 	s.retries = true
 
-	// Retrying all jobs has never needed the rights for a transaction.
-	if len(o.IDs) == 0 && !o.DryRun && s.lacksTransactions(ctx) {
-		if o.Note != nil {
-			o.Note("without rights on the group and the transactional id %s, an interrupted or concurrent retry can "+
-				"send jobs twice", SettlerID(name))
-		}
-		return shares.Redrive(ctx, cl, name, shares.RedriveOptions{Remove: true, Note: o.Note})
+	// Retrying all jobs has never needed transactions, or the rights for them.
+	retriesAll := len(o.IDs) == 0 && !o.DryRun
+	if retriesAll && s.lacksTransactions(ctx) {
+		return s.redrive(ctx, "without rights on the group and the transactional id "+SettlerID(name))
 	}
 
 	err = s.run(ctx)
+	if retriesAll && s.unavailable && ctx.Err() == nil {
+		return s.redrive(ctx, "because the cluster cannot begin a transaction")
+	}
 	return s.result, err
+}
+
+// redrive retries all jobs without a transaction, and tells the user why.
+func (s *settlement) redrive(ctx context.Context, why string) (shares.Redriven, error) {
+	if s.o.Note != nil {
+		s.o.Note("%s, an interrupted or concurrent retry can send jobs twice", why)
+	}
+
+	return shares.Redrive(ctx, s.cl, s.letters.queue, shares.RedriveOptions{Remove: true, Note: s.o.Note})
 }
 
 // Discard deletes dead jobs. Found of its result counts them.
@@ -86,6 +95,8 @@ type settlement struct {
 
 	result  shares.Redriven
 	refused map[string]error // why the queue has refused jobs, by their ids
+	// unavailable says that no transaction could begin, and that no earlier call has left any work.
+	unavailable bool
 }
 
 func newSettlement(ctx context.Context, cl *client.Client, name string, o SettleOptions) (*settlement, error) {
@@ -135,6 +146,8 @@ func (s *settlement) run(ctx context.Context) error {
 	}
 
 	if err := s.pass(ctx, s.o.IDs); err != nil {
+		isHeld := slices.ContainsFunc(spans, func(span records.Span) bool { return span.Held > 0 })
+		s.unavailable = errors.Is(err, errNoTransaction) && !isFenced(err) && !leftover && !isHeld
 		return s.stopped(err)
 	}
 

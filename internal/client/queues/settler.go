@@ -28,6 +28,8 @@ import (
 // transactionTimeout is how long a settler that was killed can hold up its queue.
 const transactionTimeout = 30 * time.Second
 
+var errNoTransaction = errors.New("take over the transactional id")
+
 // settler takes letters off the beginning of a dead letter topic.
 //
 // One transaction writes the jobs that are retried, the letters that stay, and a note of the offset before which all
@@ -75,7 +77,7 @@ func openSettler(ctx context.Context, cl *client.Client, letters letterTopic,
 	o := produce.Options{Connect: connect, TransactionalID: id, Timeout: transactionTimeout, SurvivesRefusals: true}
 	writer, err := produce.Open(ctx, o)
 	if err != nil {
-		return nil, nil, fmt.Errorf("take over the transactional id %s: %w", id, err)
+		return nil, nil, fmt.Errorf("%w %s: %w", errNoTransaction, id, err)
 	}
 
 	s := &settler{cl: cl, letters: letters, topic: topic, writer: writer}
