@@ -122,10 +122,10 @@ func (j *judge) busyMembers(g *Group) (busy map[int32]bool) {
 	return busy
 }
 
-// mayBeOld reports whether the oldest unread record is not known to be recent.
+// mayBeOld reports whether the oldest unread record is not known to be recent. A timestamp that is far ahead says nothing.
 func (j *judge) mayBeOld(p *Partition) bool {
 	age, known := p.Age(j.now)
-	return !known || age > stuck.OldRecord
+	return !known || age > stuck.OldRecord || p.Lag > 0 && time.UnixMilli(p.timestamp).Sub(j.now) > stuck.OldRecord
 }
 
 func (j *judge) withoutMembers(g *Group, t *Topic, p *Partition, busy map[int32]bool) Verdict {

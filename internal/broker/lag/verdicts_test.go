@@ -112,6 +112,19 @@ func TestAMemberHasTimeForItsFirstCommit(t *testing.T) {
 	})
 }
 
+func TestATimestampInTheFutureDoesNotExcuseAMember(t *testing.T) {
+	forBothProtocols(t, func(f fixture, join func(...kgo.Opt) *client.Client) {
+		f.must(f.cl.ProduceSync(f.Context(), &kgo.Record{Topic: "t", Timestamp: time.Now().Add(50 * time.Minute)}).FirstErr())
+		f.commit("g", 0)
+		join()
+		f.expectFine()
+
+		time.Sleep(stuck.FirstCommitWait)
+		f.expectStuck("group g")
+		f.expectExplanation(explain.Stuck, "ahead")
+	})
+}
+
 func TestRebalancesDoNotExcuseAMemberForever(t *testing.T) {
 	forBothProtocols(t, func(f fixture, join func(...kgo.Opt) *client.Client) {
 		f.produce(f.cl, "t", 0, 10)

@@ -364,6 +364,7 @@ groups:
           runbook: >-
             `klamm group lag {{ $labels.consumergroup }}` shows the partitions, and `klamm group members
             {{ $labels.consumergroup }}` which members read them.
+      # A consumer that keeps crashing has no member between its starts, for up to five minutes on Kubernetes.
       - alert: KlammGroupStuck
         expr: >-
           (
@@ -371,12 +372,16 @@ groups:
               max by (consumergroup, topic) (kafka_consumergroup_lag_sum) > 0
               and
               max by (consumergroup, topic) (changes(kafka_consumergroup_current_offset_sum[15m])) == 0
+              and on (consumergroup)
+              max by (consumergroup) (max_over_time(kafka_consumergroup_members[6m])) > 0
             )
             or
-            max by (consumergroup, topic) (klamm_consumergroup_stuck unless klamm_sharegroup_lag)
+            (
+              max by (consumergroup, topic) (klamm_consumergroup_stuck unless klamm_sharegroup_lag)
+              and on (consumergroup)
+              max by (consumergroup) (kafka_consumergroup_members) > 0
+            )
           )
-          and on (consumergroup)
-          max by (consumergroup) (kafka_consumergroup_members) > 0
           unless on (consumergroup)
           klamm_job_group{state="paused"}
         for: 15m
@@ -408,7 +413,9 @@ groups:
             group delete {{ $labels.consumergroup }}` deletes it.
       - alert: KlammGroupNeverCommits
         expr: >-
-          max by (consumergroup, topic) (klamm_consumergroup_uncommitted_records) > 0
+          max by (consumergroup, topic) (max_over_time(klamm_consumergroup_uncommitted_records[6m])) > 0
+          unless on (consumergroup)
+          kafka_consumergroup_current_offset_sum
           unless on (consumergroup)
           klamm_job_group
         for: 15m

@@ -50,8 +50,10 @@ func lastAdvance(member string, offsets []groups.Offset, pace *groups.Pace) (las
 	return last
 }
 
-// isOld reports whether the oldest unread record has waited for long.
-func isOld(o groups.Offset) bool { return o.Lag > 0 && client.Deref(o.LagSeconds) > slow.Seconds() }
+// isOld reports whether the oldest unread record has waited for long. One with a time far ahead may have.
+func isOld(o groups.Offset) bool {
+	return o.Lag > 0 && (client.Deref(o.LagSeconds) > slow.Seconds() || o.Ahead > slow)
+}
 
 // suspect is a group with members that have old records, and that have not been seen to advance yet.
 type suspect struct {

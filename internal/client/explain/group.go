@@ -175,10 +175,15 @@ func lagCauses(g groups.Description, all []*facts, advancing advancing) (list []
 
 // memberCause says whether a member that is behind in a partition advances.
 func memberCause(g groups.Description, o groups.Offset, advancing advancing) Cause {
+	oldest := "has waited for " + age(o.LagSeconds)
+	if o.Ahead > slow {
+		oldest = "has a timestamp that is " + humanize.Duration(o.Ahead) + " ahead"
+	}
+
 	k := Cause{
 		State: Waiting,
-		Why: fmt.Sprintf("Member %s is behind in %s/%d: %s unread, and the oldest has waited for %s.",
-			memberText(o.ClientID, o.Host), o.Topic, o.Partition, areText(int(o.Lag), "record"), age(o.LagSeconds)),
+		Why: fmt.Sprintf("Member %s is behind in %s/%d: %s unread, and the oldest %s.",
+			memberText(o.ClientID, o.Host), o.Topic, o.Partition, areText(int(o.Lag), "record"), oldest),
 		Try: watchCommand(g),
 	}
 

@@ -69,19 +69,20 @@ type Assignment struct {
 
 // Offset is the state of a group in one partition.
 type Offset struct {
-	Topic      string   `json:"topic"`
-	Partition  int32    `json:"partition"`
-	Committed  int64    `json:"committed_offset"` // -1 if there is none
-	Start      int64    `json:"start_offset"`     // -1 if unknown
-	End        int64    `json:"end_offset"`       // -1 if unknown
-	Lag        int64    `json:"lag"`              // unread records; -1 if unknown
-	LagSeconds *float64 `json:"lag_seconds"`      // age of the oldest of them; null if unknown
-	Oldest     *string  `json:"oldest_unread_time"`
-	MemberID   string   `json:"member_id,omitempty"`
-	ClientID   string   `json:"client_id,omitempty"`
-	Host       string   `json:"host,omitempty"`
-	Metadata   string   `json:"metadata,omitempty"`
-	Note       string   `json:"note,omitempty"`
+	Topic      string        `json:"topic"`
+	Partition  int32         `json:"partition"`
+	Committed  int64         `json:"committed_offset"` // -1 if there is none
+	Start      int64         `json:"start_offset"`     // -1 if unknown
+	End        int64         `json:"end_offset"`       // -1 if unknown
+	Lag        int64         `json:"lag"`              // unread records; -1 if unknown
+	LagSeconds *float64      `json:"lag_seconds"`      // age of the oldest of them; null if unknown
+	Oldest     *string       `json:"oldest_unread_time"`
+	Ahead      time.Duration `json:"-"` // how far that time is in the future, or 0
+	MemberID   string        `json:"member_id,omitempty"`
+	ClientID   string        `json:"client_id,omitempty"`
+	Host       string        `json:"host,omitempty"`
+	Metadata   string        `json:"metadata,omitempty"`
+	Note       string        `json:"note,omitempty"`
 
 	LeaderEpoch int32 `json:"-"` // of the committed record; -1 if unknown
 
@@ -442,6 +443,7 @@ func (p *Description) sum(times func(Partition, int64) (int64, bool), deep Depth
 			}
 			text := humanize.Time(ms)
 			o.Oldest = &text
+			o.Ahead = max(time.UnixMilli(ms).Sub(now), 0)
 			seconds = max(float64(now.UnixMilli()-ms)/1000, 0)
 		}
 		o.LagSeconds = &seconds
