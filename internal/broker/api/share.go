@@ -302,7 +302,7 @@ func (f *shareCall) poll(now time.Time) bool {
 			continue
 		}
 
-		want := f.wantOf(p, left, prefetch)
+		want := f.wantOf(now, p, left, prefetch)
 		f.take(now, p, &want, room)
 		for _, g := range p.got {
 			records := int(g.Last - g.First + 1)

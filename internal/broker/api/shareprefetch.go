@@ -49,7 +49,7 @@ func (f *shareCall) endBy(at time.Time) {
 
 // wantOf returns what the request wants of one partition. left is how many records the response has room for, and prefetch is
 // what remains of the result of prefetch.
-func (f *shareCall) wantOf(p *sharePart, left, prefetch int) share.Want {
+func (f *shareCall) wantOf(now time.Time, p *sharePart, left, prefetch int) share.Want {
 	want := f.want
 	want.Records = left
 	if !f.worker.Leases(&f.settings) || p.partition.Replica().Topic() != f.group {
@@ -59,6 +59,9 @@ func (f *shareCall) wantOf(p *sharePart, left, prefetch int) share.Want {
 	want.Leased = true
 	if prefetch >= 0 {
 		want.Records, want.Exact = min(left, prefetch), true
+	}
+	if prefetch > 1 {
+		want.Records = min(want.Records, p.partition.FairShare(now))
 	}
 	return want
 }

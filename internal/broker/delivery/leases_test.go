@@ -44,6 +44,43 @@ func TestLibraryWorkersRunEachHealthyJobOnce(t *testing.T) {
 	})
 }
 
+func TestSlowJobsBehindQuickOnesAreSpreadToo(t *testing.T) {
+	withQueue(t, 1, 1, nil, func(f *fixture) {
+		for worker := range 3 {
+			f.library(fmt.Sprint("worker ", worker))
+		}
+		time.Sleep(10 * time.Second)
+
+		f.configure(queue.KeyPaused + "=true")
+		f.send(300, time.Millisecond)
+		f.send(18, 5*time.Second)
+		f.configure(queue.KeyPaused + "=false")
+
+		f.awaitDone(45 * time.Second) // one worker would need 90 s, and three need 30 s at best
+		f.expectRuns(nil)
+	})
+}
+
+func TestWorkUntilEmptyDoesNotWaitForARetryOrAPause(t *testing.T) {
+	withQueue(t, 1, 2, []string{queues.KeyOrdering + "=key_strict", queues.KeyRetryDelay + "=3600000"}, func(f *fixture) {
+		for range 2 {
+			f.must(f.cl.ProduceSync(f.Context(), &kgo.Record{Topic: "q", Key: []byte("same")}).FirstErr())
+		}
+
+		began := time.Now()
+		fail := func(*kgo.Record) (sharemember.Verdict, error) { return sharemember.Release, nil }
+		if tally := f.command(queues.WorkOptions{Parallel: 1, UntilEmpty: true, Handle: fail})(); tally.Failed != 1 {
+			f.Errorf("behind a retry, the tally is %+v", tally)
+		}
+
+		f.configure(queue.KeyPaused + "=true")
+		f.send(2, 0)
+		if tally := f.command(queues.WorkOptions{Parallel: 1, UntilEmpty: true})(); tally.Done != 0 || time.Since(began) > lock {
+			f.Errorf("after %v, the tally of the paused queue is %+v", time.Since(began), tally)
+		}
+	})
+}
+
 func TestAnIdleWorkerGetsTheJobsOfEveryPartition(t *testing.T) {
 	withQueue(t, 1, 2, []string{queue.KeyMaxRun + "=0"}, func(f *fixture) {
 		f.library("first")

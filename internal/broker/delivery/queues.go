@@ -161,9 +161,13 @@ func (p *Partition) backlog() (queue.Backlog, bool) {
 		return queue.Backlog{}, false
 	}
 
-	p.refresh(time.Now())
+	now := time.Now()
+	p.refresh(now)
 	p.changed()
-	return p.state.Backlog(time.Now()), true
+
+	backlog := p.state.Backlog(now)
+	backlog.Blocked = p.settings.Paused || !p.news(now)
+	return backlog, true
 }
 
 // mark says that all jobs before an offset were finished at a time.

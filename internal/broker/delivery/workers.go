@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -84,6 +85,28 @@ func (w *Worker) Prefetch(now time.Time) int {
 func (p *Partition) Prefetched(w *Worker) (jobs int, latest time.Time) {
 	p.withState(func(state *share.Partition) { jobs, latest = state.Prefetched(w.member) })
 	return jobs, latest
+}
+
+// FairShare returns how many of a queue's jobs one worker should take at most.
+//
+// A worker's pace says nothing about the jobs ahead, which may be slow. So none takes more than half of its equal part of the
+// backlog. The batches then shrink towards the backlog's end, where one worker would otherwise hold all slow jobs while the
+// others are idle.
+func (p *Partition) FairShare(now time.Time) int {
+	p.set.mu.Lock()
+	workers := int64(len(p.set.members[p.key.Group]))
+	p.set.mu.Unlock()
+
+	if workers <= 1 {
+		return math.MaxInt32
+	}
+
+	var backlog int64
+	p.withState(func(state *share.Partition) {
+		b := state.Backlog(now)
+		backlog = b.Waiting + p.replica.HighWatermark() - b.Next
+	})
+	return int(min(max(backlog/(2*workers), 1), math.MaxInt32))
 }
 
 func (w *Worker) finish(f share.Finished) {

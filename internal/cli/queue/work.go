@@ -54,7 +54,7 @@ Ctrl-C takes no more jobs, and waits for those that run.`,
 	}
 	parallel := c.Flags().Int("parallel", 1, "how many jobs run at a time")
 	count := c.Flags().Uint32P("count", "n", 0, "stop after this many attempts")
-	untilEmpty := c.Flags().Bool("until-empty", false, "stop once no job is waiting; delayed jobs and retries stay")
+	untilEmpty := c.Flags().Bool("until-empty", false, "stop once no job can be delivered; delayed jobs and retries stay")
 	raw := c.Flags().Bool("raw", false, "add no newline to a job")
 	decode := c.Flags().Bool("decode", false, "turn each job into JSON with its schema")
 	a.RegistryFlag(c)
@@ -126,13 +126,17 @@ func (h *handler) work(c *cobra.Command, name string, o queues.WorkOptions) erro
 	return err
 }
 
-// leftText returns a clause about the delayed jobs of a queue, or "" if it has none.
+// leftText returns a clause about the jobs that a queue could not deliver, or "" if it has none.
 func leftText(ctx context.Context, cl *client.Client, name string) string {
 	d, _ := queues.Describe(ctx, cl, name) // a worker need not be allowed that
 
 	switch {
 	case d.Delayed == nil:
 		return "; delayed jobs may be left"
+	case d.Paused:
+		return "; the queue is paused, with " + jobsText(d)
+	case client.Deref(d.Waiting) > 0:
+		return "; the queue has " + jobsText(d)
 	case *d.Delayed > 0:
 		return "; " + humanize.Count(*d.Delayed, "delayed job") + " left"
 	}

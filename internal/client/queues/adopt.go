@@ -58,6 +58,8 @@ func adoptionObstacle(topic *settings.Resource) string {
 		return "it is compacted"
 	case topic.Value(delay.KeyTarget) != "":
 		return "it is a delay topic"
+	case topic.Value(keyTakesLetters) == "true":
+		return "it is a dead letter topic"
 	case topic.Value(mirroring.KeyName) != "":
 		return "a mirror writes it"
 	}

@@ -93,6 +93,7 @@ func TestATopicIsAdoptedOnlyOnRequestAndWithoutHarmToItsReaders(t *testing.T) {
 		{"early", false, "klamm queue create early --adopt"},
 		{"early", true, "--keep-finished"},
 		{"table", true, "it is compacted"},
+		{"dlq.q", true, "it is a dead letter topic"},
 	} {
 		_, err := queues.Create(t.Context(), f.cl, c.topic, queues.Spec{Adopt: c.adopt})
 		if refusal := failure.From(err); err == nil || !strings.Contains(refusal.Why+refusal.Try, c.want) {

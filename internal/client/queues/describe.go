@@ -226,7 +226,7 @@ func (d *Description) countBacklog(ctx context.Context, cl *client.Client) *queu
 		return nil
 	}
 
-	var total queue.Backlog
+	total := queue.Backlog{Blocked: true}
 	for i, span := range spans {
 		at := slices.IndexFunc(deliveries.Backlogs, func(b queue.Backlog) bool { return b.Partition == span.Partition })
 		if at < 0 {
@@ -240,6 +240,7 @@ func (d *Description) countBacklog(ctx context.Context, cl *client.Client) *queu
 		total.Running += b.Running
 		total.GivenUp += b.GivenUp
 		total.Expired += b.Expired
+		total.Blocked = total.Blocked && (b.Blocked || b.Waiting == 0 && b.Next >= span.End)
 		spans[i].Start = min(max(span.Start, b.Next), span.End)
 	}
 

@@ -39,8 +39,8 @@ type WorkOptions struct {
 	Parallel int
 	// Limit ends the work after this many deliveries. 0 means never.
 	Limit int64
-	// UntilEmpty ends the work once no job is waiting or running here. It does not wait for delayed jobs, including those
-	// that have failed and will be tried again.
+	// UntilEmpty ends the work once no job is running here, and none can be delivered. It does not wait for delayed jobs or
+	// retries, for the jobs behind those in an ordered queue, or for the end of a pause.
 	UntilEmpty bool
 	// Handle does a job, and returns Accept, Release or Reject. An error releases the job and ends the work. Several
 	// goroutines call it.
@@ -181,8 +181,8 @@ func (w *worker) fetch(ctx context.Context, limit int) ([]*kgo.Record, error) {
 	return jobs, err
 }
 
-// isEmpty asks the leaders whether jobs are waiting. A fetch without jobs does not tell that: a partition may be loading or
-// changing its leader, or the next job of a key may wait for another worker.
+// isEmpty asks the leaders whether any job can be delivered. A fetch without jobs does not tell that, because a partition may be
+// loading or changing its leader, or may not be assigned to this worker yet.
 func (w *worker) isEmpty(ctx context.Context) bool {
 	d := Description{Queue: w.name}
 	backlog := d.countBacklog(ctx, w.cl)
@@ -191,7 +191,7 @@ func (w *worker) isEmpty(ctx context.Context) bool {
 	}
 
 	w.uncounted = backlog == nil
-	return backlog != nil && backlog.Waiting == 0
+	return backlog != nil && (backlog.Waiting == 0 || backlog.Blocked)
 }
 
 func (w *worker) run(job *kgo.Record) error {

@@ -57,6 +57,9 @@ type Backlog struct {
 	GivenUp int64 `json:"given_up"`
 	// Expired counts the jobs that lost their lock while their worker lived, since the partition's leader has started.
 	Expired int64 `json:"expired,omitempty"`
+	// Blocked says that no job can be delivered at present, even if some are waiting: the queue is paused, or they wait for
+	// earlier ones. It is only set while the partition has a worker.
+	Blocked bool `json:"blocked,omitempty"`
 	// Next is the offset from which on no job was delivered. The numbers above do not include those.
 	Next int64 `json:"next_offset"`
 }
