@@ -305,10 +305,9 @@ func (f *shareCall) poll(now time.Time) bool {
 		want := f.wantOf(now, p, left, prefetch)
 		f.take(now, p, &want, room)
 		for _, g := range p.got {
-			records := int(g.Last - g.First + 1)
-			left -= records
-			if want.Leased && prefetch >= 0 {
-				prefetch -= records
+			left -= int(g.Last - g.First + 1)
+			if want.Leased {
+				prefetch = f.remaining(prefetch, g)
 			}
 		}
 		room -= len(p.data)

@@ -15,22 +15,31 @@ func (f *shareCall) prefetch(now time.Time) int {
 		return -1
 	}
 
-	room := f.worker.Prefetch(now)
-	var latest time.Time
+	var held share.Prefetched
 	for i := range f.parts {
 		if p := &f.parts[i]; p.err == nil {
-			jobs, acquired := p.partition.Prefetched(f.worker)
-			room -= jobs
-			if acquired.After(latest) {
-				latest = acquired
-			}
+			p.partition.AddPrefetched(&held, f.worker)
 		}
 	}
 
-	if room <= 0 {
-		f.endBy(now.Add(max(now.Sub(latest)/4, shortestBusyWait)))
+	room := f.worker.Prefetch(now) - held.Jobs
+	if room <= 0 || held.HasLastAttempt {
+		f.endBy(now.Add(max(now.Sub(held.Latest)/4, shortestBusyWait)))
+		return 0
 	}
-	return max(room, 0)
+	return room
+}
+
+// remaining returns what is left of the result of prefetch once the worker has got some jobs.
+func (f *shareCall) remaining(prefetch int, got share.Acquisition) int {
+	switch {
+	case prefetch < 0:
+		return prefetch
+	case got.Deliveries > 1 && got.Deliveries >= f.settings.MaxDeliveries:
+		return 0
+	}
+
+	return max(prefetch-int(got.Last-got.First+1), 0)
 }
 
 // endBy shortens the wait for records. Some libraries fetch again as soon as they have handed out their jobs, and send the

@@ -81,10 +81,9 @@ func (w *Worker) Prefetch(now time.Time) int {
 	return w.pace.Prefetch(now)
 }
 
-// Prefetched returns how many jobs a worker holds that it may not have begun, and when it got the latest of them.
-func (p *Partition) Prefetched(w *Worker) (jobs int, latest time.Time) {
-	p.withState(func(state *share.Partition) { jobs, latest = state.Prefetched(w.member) })
-	return jobs, latest
+// AddPrefetched adds the jobs that a worker holds here, and may not have begun, to a sum.
+func (p *Partition) AddPrefetched(sum *share.Prefetched, w *Worker) {
+	p.withState(func(state *share.Partition) { state.AddPrefetched(sum, w.member, &p.settings.Options) })
 }
 
 // FairShare returns how many of a queue's jobs one worker should take at most.

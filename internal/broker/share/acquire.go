@@ -163,7 +163,7 @@ func (a *acquisition) batch(last int64) bool {
 // reduces how many the member gets at once, and the last attempt is made with a single record, so that the group gives
 // up on the bad one alone.
 func (a *acquisition) suspect(r *run, n *int64) bool {
-	if r.deliveries < max(2, (a.o.MaxDeliveries+1)/2) {
+	if r.deliveries < max(2, (a.o.MaxDeliveries+1)/2) && !a.goesAlone(r) {
 		return false
 	}
 	switch {
@@ -175,6 +175,12 @@ func (a *acquisition) suspect(r *run, n *int64) bool {
 		*n = min(*n, int64(r.len()+1)/2)
 	}
 	return true
+}
+
+// goesAlone reports whether a worker with leases must get nothing else with a run, because it is the jobs' last attempt. If one job
+// ends its worker, all that the worker has prefetched fail with it, and would be dead without ever having run.
+func (a *acquisition) goesAlone(r *run) bool {
+	return a.w.Leased && r.deliveries > 0 && r.deliveries >= a.o.MaxDeliveries-1
 }
 
 // take gives the member a run.

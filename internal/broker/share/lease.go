@@ -119,16 +119,24 @@ func (p *Partition) Fix(member string) {
 	p.settle()
 }
 
-// Prefetched returns how many jobs a member holds that it may not have begun, and when it got the latest of them.
-func (p *Partition) Prefetched(member string) (jobs int, latest time.Time) {
+// Prefetched describes the jobs that a member holds and may not have begun.
+type Prefetched struct {
+	Jobs int
+	// Latest is when it got the latest of them.
+	Latest time.Time
+	// HasLastAttempt says that one of them is dead if it fails. The member should get no other job that could make it fail.
+	HasLastAttempt bool
+}
+
+// AddPrefetched adds a member's jobs in this partition to a sum.
+func (p *Partition) AddPrefetched(sum *Prefetched, member string, o *Options) {
 	for i := range p.runs {
 		if r := &p.runs[i]; r.member == member && !r.settling && !r.renewed && !r.limit.IsZero() {
-			jobs += r.len()
-			latest = later(latest, r.acquired)
+			sum.Jobs += r.len()
+			sum.Latest = later(sum.Latest, r.acquired)
+			sum.HasLastAttempt = sum.HasLastAttempt || r.deliveries > 1 && r.deliveries >= o.MaxDeliveries
 		}
 	}
-
-	return jobs, latest
 }
 
 // Holds reports whether a member holds any record.

@@ -81,6 +81,14 @@ func (a *acquisition) ordered(read *Read) {
 	for len(turns) > 0 {
 		n := 1
 		i := a.cut(turns[0])
+		if a.goesAlone(&a.runs[i]) {
+			if a.count == 0 {
+				a.cut(turns[0] + 1)
+				a.take(&a.runs[i])
+			}
+			return
+		}
+
 		for n < len(turns) && turns[n] == turns[0]+int64(n) && turns[n] <= a.runs[i].last {
 			n++
 		}

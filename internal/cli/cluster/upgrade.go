@@ -49,8 +49,8 @@ func downgrade(a *app.App) *cobra.Command {
 		Long: "Lower the feature levels that begin with klamm. to 0, so that nodes of release 0.4 can join the\n" +
 			"cluster again. What depends on them stops, such as the balancer. Partitions stay where they are,\n" +
 			"and running moves finish. klamm cluster upgrade raises the levels again.\n\n" +
-			"--to 0.5 lowers only the levels of restore points, mirrors and teams, which is enough for that release.\n" +
-			"The points have to be deleted first. --to 0.6 keeps them, and turns nothing off.",
+			"--to 0.5 lowers only the levels of restore points, mirrors, teams and queues, which is enough for that release.\n" +
+			"The points have to be deleted first. --to 0.6 keeps them, but no queue may have leases or be paused.",
 	}
 	release := c.Flags().String("to", "0.4", "the `RELEASE` to roll back to: 0.4, 0.5 or 0.6")
 	_ = c.RegisterFlagCompletionFunc("to", app.CompleteValues("0.4", "0.5", "0.6"))
