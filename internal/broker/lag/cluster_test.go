@@ -321,6 +321,47 @@ func TestAMemberIsStuckInOnePartitionWhileItKeepsUpInOthers(t *testing.T) {
 	}
 }
 
+func TestAQueueWhoseWorkerHasNeverStartedIsStuckAfterAMinute(t *testing.T) {
+	onThreeNodes(t, 3, func(f fixture) {
+		// The first worker of the cluster creates the topic with the share states, so the second queue finds that.
+		for _, name := range []string{"first", "second"} {
+			_, err := queues.Create(f.Context(), f.cl, name, queues.Spec{Partitions: 3, Replicas: 3})
+			f.must(err)
+			f.cluster.InSync(f, name)
+			f.must(f.cl.ProduceSync(f.Context(), &kgo.Record{Topic: name, Partition: 1}).FirstErr())
+			f.expectHealth(f.cl)
+
+			time.Sleep(stuck.OldRecord + time.Second)
+			f.expectHealth(f.cl, "warning: group "+name+" (no members) is stuck")
+			if jobs := f.series("klamm_queue_unserved_jobs")[name]; jobs != 1 {
+				f.Errorf("%v jobs are unserved", jobs)
+			}
+
+			causes, err := explain.Group(f.Context(), f.cl, name)
+			if err != nil || causes[0].State != explain.Stuck || !strings.Contains(causes[0].Why, "1 job is waiting") {
+				f.Errorf("explain says %+v, %v", causes, err)
+			}
+
+			_, err = queues.Pause(f.Context(), f.cl, name, queues.PauseOptions{})
+			f.must(err)
+			time.Sleep(time.Second)
+			f.expectHealth(f.cl)
+			_, err = queues.Resume(f.Context(), f.cl, name, queues.PauseOptions{})
+			f.must(err)
+
+			_, err = queues.Work(f.Context(), f.connect(sharemember.ClientOption()), name, queues.WorkOptions{
+				Parallel: 1,
+				Limit:    1,
+				Handle:   func(*kgo.Record) (sharemember.Verdict, error) { return sharemember.Accept, nil },
+				Note:     f.Logf,
+			})
+			f.must(err)
+			time.Sleep(time.Second)
+			f.expectHealth(f.cl)
+		}
+	})
+}
+
 func TestQueuesHaveTheirJobsCountedWithAndWithoutWorkers(t *testing.T) {
 	onThreeNodes(t, 3, func(f fixture) {
 		_, err := queues.Create(f.Context(), f.cl, "q", queues.Spec{Partitions: 3, Replicas: 3})

@@ -128,10 +128,15 @@ func (j *judge) mayBeOld(p *Partition) bool {
 	return !known || age > stuck.OldRecord || p.Lag > 0 && time.UnixMilli(p.timestamp).Sub(j.now) > stuck.OldRecord
 }
 
+// isCopy reports whether a topic is a mirror's copy. Then the members of its groups run in the mirror's source.
+func isCopy(image *metadata.Image, topic string) bool {
+	mirror := mirroring.Name(image.Config(metadata.TopicResource, topic))
+	return mirror != "" && !mirroring.IsImport(mirror)
+}
+
 func (j *judge) withoutMembers(g *Group, t *Topic, p *Partition, busy map[int32]bool) Verdict {
-	mirror := mirroring.Name(j.image.Config(metadata.TopicResource, t.Name))
 	switch {
-	case mirror != "" && !mirroring.IsImport(mirror): // its members run in the mirror's source
+	case isCopy(j.image, t.Name):
 		return Fine
 	case g.standalone:
 		return j.ofConsumers(g, t, p, busy)

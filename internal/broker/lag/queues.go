@@ -14,6 +14,8 @@ type Queue struct {
 	Name string
 	// Waiting jobs need a worker, and workers have the Running ones. The queue has given up on the Dead ones.
 	Waiting, Running, Dead int64
+	// Unserved is Waiting if no worker has ever taken a job, and one has waited for long. Otherwise it is 0.
+	Unserved int64
 	// DeadTopic is the dead letter topic, or empty.
 	DeadTopic string
 	// Paused says that an operator has stopped its deliveries.
@@ -54,6 +56,7 @@ func (s *Surveyor) surveyQueues(ctx context.Context) []Queue {
 		queues[i] = q.count()
 		queues[i].Paused = isPaused(r.image, q.name, q.name)
 	}
+	s.findUnserved(ctx, r.image, queues)
 
 	return queues
 }

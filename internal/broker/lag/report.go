@@ -104,6 +104,10 @@ func addQueue(report *stuck.Report, q Queue, may Rights) {
 		return
 	}
 
+	if q.Unserved > 0 && may.Group(q.Name) {
+		report.Stuck.Add(stuck.Entry{Name: q.Name, Records: q.Unserved})
+	}
+
 	switch visible := may.Group(q.Name) && (q.DeadTopic == "" || may.Topic(q.DeadTopic)); {
 	case !visible, q.Dead == Unknown:
 		report.Uncounted.Add(stuck.Entry{Name: q.Name})

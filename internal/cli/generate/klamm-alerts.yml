@@ -433,9 +433,18 @@ groups:
             a group that does not commit by design.
       - alert: KlammShareGroupStuck
         expr: >-
-          max by (consumergroup, topic) (klamm_sharegroup_lag) > 0
-          and on (consumergroup, topic)
-          klamm_consumergroup_stuck
+          (
+            max by (consumergroup, topic) (klamm_sharegroup_lag) > 0
+            and on (consumergroup, topic)
+            klamm_consumergroup_stuck
+          )
+          or
+          max by (consumergroup, topic) (
+            label_replace(
+              label_replace(klamm_queue_unserved_jobs > 0, "consumergroup", "$1", "queue", "(.+)"),
+              "topic", "$1", "queue", "(.+)"
+            )
+          )
         for: 15m
         labels:
           severity: warning

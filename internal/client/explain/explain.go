@@ -183,6 +183,12 @@ func (e *explainer) group(ctx context.Context, name string) error {
 		if shared, _ := shares.Describe(ctx, e.cl, []string{name}); len(shared) > 0 {
 			return e.shareGroup(ctx, shared[0], topics)
 		}
+		if fails[0].Code == failure.CodeNotFound {
+			if k, isQueue := e.unservedCause(ctx, name, topics); isQueue {
+				e.add("group", name, []Cause{k}, "")
+				return nil
+			}
+		}
 		return fails[0]
 	}
 

@@ -38,11 +38,14 @@ func (e *explainer) shareGroup(ctx context.Context, g shares.Description, topics
 		found = []Cause{k}
 	}
 	if len(deliveries.Backlogs) > 0 && shares.IsPaused(config) {
-		found = []Cause{{
-			State: Waiting,
-			Why:   "The queue is paused, so it delivers no jobs.",
-			Try:   "klamm queue resume " + humanize.Quote(g.Group),
-		}}
+		found = []Cause{pausedQueueCause(g.Group)}
+	}
+
+	hasStart := slices.ContainsFunc(g.Offsets, func(o shares.Offset) bool { return o.Start >= 0 })
+	if len(found) == 0 && len(g.Members) == 0 && !hasStart {
+		if k, isQueue := e.unservedCause(ctx, g.Group, topics); isQueue {
+			found = []Cause{k}
+		}
 	}
 
 	// It may have given up on some, so this does not say that it has processed them.

@@ -163,6 +163,9 @@ var queueFamilies = []struct {
 	{gaugeFamily("klamm_queue_waiting_jobs", "Jobs that need a worker."), func(q lag.Queue) int64 { return q.Waiting }},
 	{gaugeFamily("klamm_queue_running_jobs", "Jobs that workers have."), func(q lag.Queue) int64 { return q.Running }},
 	{gaugeFamily("klamm_queue_dead_jobs", "Jobs that the queue has given up on."), func(q lag.Queue) int64 { return q.Dead }},
+	{gaugeFamily("klamm_queue_unserved_jobs",
+		"Jobs that wait, if no worker has ever taken one and the oldest is over a minute old. Otherwise 0."),
+		func(q lag.Queue) int64 { return q.Unserved }},
 	{gaugeFamily("klamm_queue_paused", "1 if the queue is paused, otherwise 0."), func(q lag.Queue) int64 {
 		if q.Paused {
 			return 1
