@@ -43,6 +43,14 @@ type ViewReport struct {
 	Lag int64
 	// End is the sum of the end offsets of its inputs.
 	End int64
+	// Holds counts the offsets that open transactions keep from it. Lag and End do not include them.
+	Holds map[Hold]int64
+}
+
+// Hold is the first offset of an open transaction, which a view cannot read past.
+type Hold struct {
+	materialize.Partition
+	Offset int64
 }
 
 // Report asks the brokers about a view.
@@ -52,7 +60,7 @@ func (w ViewWatcher) Report(ctx context.Context, q *catalog.Query) (ViewReport, 
 		return ViewReport{}, err
 	}
 
-	report := ViewReport{Status: p.Status}
+	report := ViewReport{Status: p.Status, Holds: map[Hold]int64{}}
 	spans, err := w.spans(ctx, q.Plan.Topics(), committedOnly)
 	if err != nil {
 		report.Lag = UnknownLag
@@ -60,6 +68,10 @@ func (w ViewWatcher) Report(ctx context.Context, q *catalog.Query) (ViewReport, 
 	for _, s := range spans {
 		report.End += s.Next
 		report.Lag += max(s.Next-max(s.First, p.Read[partitionOf(s)]), 0)
+
+		if s.Held > 0 {
+			report.Holds[Hold{partitionOf(s), s.Next}] = s.Held
+		}
 	}
 
 	return report, nil
@@ -68,6 +80,10 @@ func (w ViewWatcher) Report(ctx context.Context, q *catalog.Query) (ViewReport, 
 // AddTo completes the state that a view has in one process.
 func (r ViewReport) AddTo(s *QueryState, q *catalog.Query) {
 	s.Lag = r.Lag
+	for _, offsets := range r.Holds {
+		s.Lag += offsets
+	}
+
 	s.Skipped = r.Skipped
 	s.StateBytes = r.StateBytes
 	s.RowErrors, s.RowError = r.Errors, r.Error

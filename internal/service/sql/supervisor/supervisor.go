@@ -87,7 +87,8 @@ func (s *Supervisor) StateOf(q *catalog.Query) engine.QueryState {
 // DelayOf returns how long the oldest record that a materialized view has not read has waited. It is 0 for other queries.
 func (s *Supervisor) DelayOf(q *catalog.Query) time.Duration {
 	if j := s.jobOf(q); j != nil {
-		return j.view.backlog.age(time.Now())
+		_, held := j.view.holds.overdue(time.Now())
+		return max(j.view.backlog.age(time.Now()), held)
 	}
 	return 0
 }

@@ -3,6 +3,7 @@ package supervisor
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,7 @@ type viewJob struct {
 	lookups materialize.Lookups
 	report  atomic.Pointer[engine.ViewReport]
 	backlog backlog
+	holds   holds
 	// awaited is the view whose first result it waits for, or nil.
 	awaited atomic.Pointer[catalog.Query]
 }
@@ -92,6 +94,7 @@ func (j *job) watchView(ctx context.Context) {
 			j.view.report.Store(&report)
 			if report.Lag != engine.UnknownLag {
 				j.view.backlog.observe(report.End-report.Lag, report.End, time.Now())
+				j.view.holds.observe(report.Holds, time.Now())
 			}
 		}
 		backoff.Sleep(ctx, cadence.Stagger(reportInterval, reportInterval))
@@ -107,6 +110,10 @@ func (j *job) renamed() *catalog.Query {
 func (j *job) addViewState(s *engine.QueryState) {
 	if awaited := j.view.awaited.Load(); awaited != nil {
 		s.Waits = append(s.Waits, "it waits for the first result of "+awaited.Plan.Sink.Noun())
+	}
+	if hold, age := j.view.holds.overdue(time.Now()); age > 0 {
+		s.Waits = append(s.Waits, fmt.Sprintf("an open transaction holds back %s/%d from offset %d; klamm explain %[1]s names it",
+			hold.Topic, hold.Number, hold.Offset))
 	}
 	s.Stall = cmp.Or(s.Stall, j.stallBelow())
 	if j.query.Plan.View != nil {
