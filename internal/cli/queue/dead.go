@@ -2,6 +2,7 @@ package queue
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -27,7 +28,7 @@ func dead(a *app.App) *cobra.Command {
 			return err
 		}
 		if more {
-			defer a.Warn("there are more dead jobs; -n 0 lists all")
+			defer a.Warn(fmt.Sprintf("there are more than %d dead jobs; -n 0 lists all", *count))
 		}
 
 		return app.PrintFound(a, form, app.List[queues.DeadJob]{Items: jobs, Columns: []app.Column[queues.DeadJob]{

@@ -23,6 +23,8 @@ func differences() map[string]string {
 		"topic klamm.delay.owner":                      "ours alone",
 		"topic klamm.queue.enable":                     "ours alone",
 		"topic klamm.queue.finished.retention.ms":      "ours alone",
+		"topic klamm.queue.max.run.ms":                 "ours alone",
+		"topic klamm.queue.paused":                     "ours alone",
 		"topic klamm.delay.target":                     "ours alone",
 		"broker klamm.remote.s3.role.arn":              "ours alone",
 		"broker klamm.remote.s3.role.session.name":     "ours alone",
