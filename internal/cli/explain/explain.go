@@ -14,6 +14,8 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/explain"
+	"github.com/klamm/klamm/internal/client/health"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // Command returns klamm explain.
@@ -95,8 +97,8 @@ func complete(a *app.App) app.Completion {
 
 // printCause prints a cause for people.
 func printCause(w io.Writer, k explain.Cause) {
-	fmt.Fprintf(w, "%s %s\n  %s\n", k.Kind, k.Name, k.Why)
+	fmt.Fprintf(w, "%s %s\n  %s\n", k.Kind, text.Visible(k.Name), text.Visible(k.Why))
 	if k.Try != "" {
-		fmt.Fprintf(w, "  try: %s\n", k.Try)
+		fmt.Fprintf(w, "  try: %s\n", health.VisibleCommand(k.Try))
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // remove returns klamm topic delete.
@@ -102,20 +103,20 @@ func tellLoss(ctx context.Context, a *app.App, cl *client.Client, details []kadm
 	stored, _ := tiers.Describe(ctx, cl, tiers.Options{Topics: names}) // what the brokers do not report is left out
 	for i, t := range details {
 		r := rows[i]
-		text := humanize.Count(len(t.Partitions), "partition")
+		loss := humanize.Count(len(t.Partitions), "partition")
 		if r.Records != nil {
-			text += ", about " + humanize.Count(*r.Records, "record")
+			loss += ", about " + humanize.Count(*r.Records, "record")
 		}
 		if tiered := stored.Topic(t.Topic); tiered != nil {
-			text += ", " + bothTiers(tiered.LocalBytes, tiered.RemoteBytes)
+			loss += ", " + bothTiers(tiered.LocalBytes, tiered.RemoteBytes)
 		} else if r.Bytes != nil {
-			text += ", " + humanize.Bytes(*r.Bytes)
+			loss += ", " + humanize.Bytes(*r.Bytes)
 		}
 		if list := by[t.Topic]; len(list) > 0 {
 			names := client.Map(list, func(g topics.GroupLag) string { return g.Group })
-			text += "; " + humanize.Count(len(list), "group") + " with committed offsets: " + humanize.Some(names, 5, "and more")
+			loss += "; " + humanize.Count(len(list), "group") + " with committed offsets: " + humanize.Some(names, 5, "and more")
 		}
-		a.Say("%s delete topic %s: %s", will, t.Topic, text)
+		a.Say("%s delete topic %s: %s", will, t.Topic, text.Visible(loss))
 	}
 
 	tellDelayLoss(ctx, a, cl, names)

@@ -212,7 +212,7 @@ func (c *groupCheck) stuckGroups() health.Report {
 		result.Status = health.StatusWarning
 	}
 	if named := slices.Concat(c.Stuck.First, c.Undecided.First, c.Unknown.First, c.Uncommitted.First); len(named) > 0 {
-		result.Try = "klamm explain group " + text.Visible(humanize.Quote(named[0].Name))
+		result.Try = "klamm explain group " + health.VisibleCommand(humanize.Quote(named[0].Name))
 	}
 	if c.examined != "" && c.skipped == 0 {
 		result.Detail += "\n" + c.examined

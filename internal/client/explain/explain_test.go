@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/shares"
 	"github.com/klamm/klamm/internal/client/txns"
 )
@@ -236,4 +237,11 @@ func TestAMemberThatHasNeverCommittedHasNotReadEverything(t *testing.T) {
 	}
 
 	has(t, "never", found[0], Waiting, "in t/0 yet, so up to 500 records may be unread", "klamm group members g")
+}
+
+func TestAStalledQueryGetsOneSentenceAndAdvice(t *testing.T) {
+	k := queryCauses(health.QueryDescription{ID: "Q", State: "RUNNING", Stall: "the topic is gone."})[0]
+	if k.Why != "It has stalled: the topic is gone." || !strings.Contains(k.Try, "EXPLAIN Q") {
+		t.Errorf("got %+v", k)
+	}
 }

@@ -66,7 +66,7 @@ func queryCauses(q health.QueryDescription) (list []Cause) {
 
 	switch {
 	case q.State == "ERROR" && len(q.Errors) > 0:
-		why := "It has failed: " + q.Errors[0].ErrorMessage + "."
+		why := sentence("It has failed: " + q.Errors[0].ErrorMessage)
 		if q.Lag > 0 {
 			why += fmt.Sprintf(" It is %s behind.", humanize.Count(q.Lag, "record"))
 		}
@@ -74,16 +74,20 @@ func queryCauses(q health.QueryDescription) (list []Cause) {
 	case q.State == health.Paused && q.Stall == "":
 		list = append(list, Cause{State: Stuck, Why: "It is paused.", Try: statement("RESUME")})
 	case q.State == health.Paused:
-		list = append(list, Cause{State: Waiting, Why: "It waits, because " + q.Stall + "."})
+		list = append(list, Cause{State: Waiting, Why: sentence("It waits, because " + q.Stall)})
 	case q.Stall != "":
-		list = append(list, Cause{State: Stuck, Why: "It has stalled: " + q.Stall + "."})
+		try := "remove the cause, and it goes on by itself; " + statement("EXPLAIN") + " shows the details"
+		list = append(list, Cause{State: Stuck, Why: sentence("It has stalled: " + q.Stall), Try: try})
 	}
 
 	for _, wait := range q.Waits {
-		list = append(list, Cause{State: Waiting, Why: "It waits: " + wait + "."})
+		list = append(list, Cause{State: Waiting, Why: sentence("It waits: " + wait)})
 	}
 	for _, warning := range q.Warnings {
-		list = append(list, Cause{State: Moving, Why: "It warns: " + warning + "."})
+		list = append(list, Cause{State: Moving, Why: sentence("It warns: " + warning)})
 	}
 	return list
 }
+
+// sentence ends a text with one period. A broker's error may bring its own.
+func sentence(s string) string { return strings.TrimSuffix(s, ".") + "." }

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reports"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 const (
@@ -30,6 +32,7 @@ type connectorSurvey struct {
 	jobs    map[string][]jobState // the connector and its tasks, by its name
 	unrun   []string              // connectors that no worker runs
 	topic   string                // has the first of those
+	unfed   []string              // sinks whose topics do not exist
 	dropped map[string]int64      // the bad records that each has skipped
 	lag     int64                 // of the sinks that run
 	unknown *gap
@@ -51,6 +54,9 @@ func (s *Cluster) findConnectors(ctx context.Context, cl *client.Client, found *
 	c.unknown = cmp.Or(c.unknown, found.gap(reports.Connector))
 	for _, job := range found.jobs(reports.Connector) {
 		c.addReport(job)
+		if s.lacksInput(ctx, job) && !slices.Contains(c.unfed, job.Name) {
+			c.unfed = append(c.unfed, job.Name)
+		}
 	}
 	c.lag = found.groups.lagOf(ctx, cl, found.jobs(reports.Connector))
 
@@ -76,6 +82,16 @@ func (s *Cluster) findConnectors(ctx context.Context, cl *client.Client, found *
 	}
 
 	return c
+}
+
+// lacksInput reports whether a job is a running sink, and none of the topics that it names exists.
+func (s *Cluster) lacksInput(ctx context.Context, job reports.Job) bool {
+	mayExist := func(topic string) bool {
+		isReference := strings.Contains(topic, "${")
+		return isReference || s.Topics.Has(topic) || client.Forbidden(ctx, auth.Describe, auth.Topic, topic) != nil
+	}
+
+	return job.State == reports.Running && len(job.Reads) > 0 && !job.Partial && !slices.ContainsFunc(job.Reads, mayExist)
 }
 
 func (c *connectorSurvey) addReport(job reports.Job) {
@@ -220,6 +236,10 @@ func (c *connectorSurvey) check() []Result {
 	switch count := len(c.jobs); {
 	case len(failed) > 0:
 		detail := fmt.Sprintf("%s failed: %s", humanize.Have(len(failed), count, "connector"), humanize.List(failed))
+		retrying = slices.DeleteFunc(retrying, func(name string) bool { return slices.Contains(failed, name) })
+		if len(retrying) > 0 {
+			detail += "; retrying after an error: " + humanize.List(retrying)
+		}
 		return []Result{{Connectors, statusBad, detail, c.describe(failed[0])}}
 	case len(c.unrun) > 0:
 		detail := "no worker runs " + nameConnectors(c.unrun)
@@ -243,6 +263,9 @@ func (c *connectorSurvey) check() []Result {
 			nameConnectors(dropping), humanize.Pick(len(dropping), "has", "have"), humanize.Count(dropped, "bad record"))
 		try := "to keep them, set errors.deadletterqueue.topic.name on a sink; to see them, set errors.log.enable=true"
 		return []Result{{Connectors, StatusWarning, detail, try}}
+	case len(c.unfed) > 0:
+		detail := "no topic exists for " + nameConnectors(c.unfed) + " to read"
+		return []Result{{Connectors, StatusWarning, detail, "create the topic, or pause or delete the connector"}}
 	case c.unknown != nil:
 		return []Result{c.unknown.result(Connectors)}
 	case count > 0 && c.lag > 0:

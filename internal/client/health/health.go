@@ -154,8 +154,20 @@ func (r Result) Headline() string {
 // onOneLine is for a result that quotes names which users choose. A line break in one would end the headline.
 func (r Result) onOneLine() Result {
 	r.Detail = text.Visible(r.Detail)
-	r.Try = text.Visible(r.Try)
+	r.Try = VisibleCommand(r.Try)
 	return r
+}
+
+// VisibleCommand returns a command as one line that cannot control a terminal, and that means the same to a shell. Its names
+// must be quoted by humanize.Quote, so that each hidden character is between single quotes.
+func VisibleCommand(command string) string {
+	return string(text.ReplaceHidden([]byte(command), func(dst []byte, _ rune, raw []byte) []byte {
+		dst = append(dst, `'$'`...)
+		for _, b := range raw {
+			dst = fmt.Appendf(dst, `\x%02x`, b)
+		}
+		return append(dst, `''`...)
+	}))
 }
 
 // IsUnknown reports whether the check could not look at everything.

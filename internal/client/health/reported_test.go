@@ -84,3 +84,25 @@ func TestALostConfigTopicGetsTheRemedyThatBringsItBack(t *testing.T) {
 		t.Errorf("the headline is %q", connectors.Headline())
 	}
 }
+
+func TestNoConnectorInTroubleIsLeftOut(t *testing.T) {
+	failed := reports.Job{Kind: reports.Connector, Name: "a\nb", State: reports.Failed}
+	retrying := reports.Job{Kind: reports.Connector, Name: "r", State: reports.Retrying}
+	unfed := reports.Job{Kind: reports.Connector, Name: "s", State: reports.Running, Uses: reports.Uses{Reads: []string{"t"}}}
+	paused := unfed
+	paused.State = reports.Paused
+
+	for want, jobs := range map[string][]reports.Job{
+		`a b; retrying after an error: r | klamm connect status 'a'$'\x0a''b'`: {failed, retrying},
+		"no topic exists for connector s to read":                              {unfed},
+		"none of 1 has failed":                                                 {paused},
+	} {
+		var found serviceSurvey
+		found.current = []reports.Report{{Service: "connect", Jobs: jobs}}
+
+		r := new(Cluster).findConnectors(t.Context(), &client.Client{}, &found).check()[0].onOneLine()
+		if got := r.Detail + " | " + r.Try; !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

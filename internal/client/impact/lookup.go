@@ -11,7 +11,6 @@ import (
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/reports"
-	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
@@ -167,7 +166,7 @@ func (j *Jobs) askServer(ctx context.Context, cl *client.Client, url string) err
 }
 
 func jobOf(q health.Query) reports.Job {
-	job := reports.Job{Kind: reports.Query, Name: text.Visible(q.ID), State: q.JobState()}
+	job := reports.Job{Kind: reports.Query, Name: q.ID, State: q.JobState()}
 	job.Reads = q.Reads
 	job.Writes = q.Writes
 
@@ -176,7 +175,7 @@ func jobOf(q health.Query) reports.Job {
 	}
 	if q.View != nil {
 		job.Kind = reports.View
-		job.View = &reports.ViewState{Name: text.Visible(q.View.Name)}
+		job.View = &reports.ViewState{Name: q.View.Name}
 		job.Owns = job.Writes
 	}
 	return job

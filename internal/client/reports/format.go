@@ -33,7 +33,11 @@ func parseKey(b []byte) (key, bool) {
 		return key{}, false
 	}
 
-	parts := strings.SplitN(text.Visible(string(b)), "/", 4)
+	parts := strings.SplitN(string(b), "/", 4)
+	for i := range min(len(parts), 3) { // a job's name stays exact, because readers compare it with other sources
+		parts[i] = text.Visible(parts[i])
+	}
+
 	switch {
 	case slices.Contains(parts, ""):
 		return key{}, false
@@ -65,7 +69,7 @@ func encodeHeartbeat(r Report) []byte {
 
 // encodeJob returns the value of a job's record. It cuts the lists until a reader accepts the size.
 func encodeJob(j Job) []byte {
-	j.editTexts(shorten)
+	j.editTexts(shorten, shorten)
 
 	for {
 		value, _ := json.Marshal(struct { // it has only texts and numbers
@@ -108,7 +112,7 @@ func parseJob(k key, value []byte) Job {
 		j = Job{State: Unknown, Cause: "has a report that " + err.Error(), Lag: UnknownLag, LagMs: UnknownLag}
 	}
 
-	j.editTexts(printable)
+	j.editTexts(printable, shorten)
 	j.Kind = k.kind
 	j.Name = k.name
 	return j
@@ -147,16 +151,18 @@ func (r *Report) editTexts(edit func(string) string) {
 	}
 }
 
-// editTexts changes nothing that the job shares with a copy.
-func (j *Job) editTexts(edit func(string) string) {
-	for _, s := range []*string{&j.Cause, &j.Remedy, &j.ReadsPattern, &j.OwnsPrefix} {
-		*s = edit(*s)
-	}
+// editTexts applies edit to the texts that are only shown, and editName to the names that readers compare. It changes nothing
+// that the job shares with a copy.
+func (j *Job) editTexts(edit, editName func(string) string) {
+	j.Cause = edit(j.Cause)
+	j.Remedy = edit(j.Remedy)
+	j.ReadsPattern = editName(j.ReadsPattern)
+	j.OwnsPrefix = editName(j.OwnsPrefix)
 
 	for _, list := range j.lists() {
 		*list = slices.Clone(*list)
 		for i, name := range *list {
-			(*list)[i] = edit(name)
+			(*list)[i] = editName(name)
 		}
 	}
 

@@ -73,6 +73,16 @@ func TestAReportIsUnknownWithoutItsHeartbeatOrAJob(t *testing.T) {
 	}
 }
 
+func TestNamesAreReadExactlyAndShownSafely(t *testing.T) {
+	const name = "c\u202ex\n"
+	written := Job{State: Running, Uses: Uses{Groups: []string{"connect-" + name}}}
+
+	job := surveyOf(t, "connect/r/connector/"+name, string(encodeJob(written)), "connect/r", heartbeatV1)[0].Jobs[0]
+	if job.Name != name || !job.OwnsGroup("connect-"+name) || job.Title() != "connector c\ufffdx " {
+		t.Errorf("%q has the groups %q and the title %q", job.Name, job.Groups, job.Title())
+	}
+}
+
 func TestTheReportsOfAnotherClusterAreIgnored(t *testing.T) {
 	if got := surveyOf(t, "sql/r", strings.Replace(heartbeatV1, `"c"`, `"source"`, 1)); got != nil {
 		t.Errorf("%+v", got)
@@ -121,7 +131,6 @@ func FuzzRecord(f *testing.F) {
 			for _, j := range JobsOf([]Report{r, r}) {
 				j.ReadsTopic("t")
 				texts = append(texts, j.Title(), j.Cause, j.Remedy)
-				texts = append(texts, j.Reads...)
 
 				once := parseJob(key{}, encodeJob(j))
 				if twice := parseJob(key{}, encodeJob(once)); once.State != j.State || !reflect.DeepEqual(once, twice) {

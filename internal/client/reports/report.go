@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/protocol/copying"
 )
 
@@ -105,6 +106,7 @@ const UnknownLag = -1
 // Job is one instance's part of a connector, a query, a view, a delay topic or a mirror.
 type Job struct {
 	// Kind and Name are in its key. The name of a query or a view is the query's id.
+	// Name and the names in Uses are exact, so they may have hidden characters. Title is safe to print.
 	Kind Kind   `json:"-"`
 	Name string `json:"-"`
 
@@ -162,11 +164,11 @@ type Uses struct {
 func (j Job) Title() string {
 	switch {
 	case j.View != nil:
-		return "view " + j.View.Name
+		return "view " + text.Visible(j.View.Name)
 	case j.Kind == Delay:
-		return "the scheduler of " + j.Name
+		return "the scheduler of " + text.Visible(j.Name)
 	}
-	return string(j.Kind) + " " + j.Name
+	return string(j.Kind) + " " + text.Visible(j.Name)
 }
 
 // ReadsTopic reports whether the job consumes a topic.

@@ -15,7 +15,6 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/foundation/config"
-	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 const (
@@ -87,7 +86,7 @@ func StoredConnectors(ctx context.Context, cl *client.Client, topic string) (all
 	})
 
 	for _, name := range slices.Sorted(maps.Keys(uses)) {
-		job := Job{Kind: Connector, Name: text.Visible(name), State: Unknown, Uses: uses[name]}
+		job := Job{Kind: Connector, Name: name, State: Unknown, Uses: uses[name]}
 		if paused[name] {
 			job.State = Paused
 		}
@@ -141,7 +140,7 @@ type storedQuery struct {
 
 func (q storedQuery) job() Job {
 	sink := q.Plan.Sink
-	job := Job{Kind: Query, Name: text.Visible(q.ID), State: Unknown}
+	job := Job{Kind: Query, Name: q.ID, State: Unknown}
 	job.Reads = q.Plan.Root.appendTopics(nil)
 	job.Writes = []string{sink.Topic}
 	job.Groups = []string{q.Application}
@@ -154,7 +153,7 @@ func (q storedQuery) job() Job {
 	}
 	if sink.Materialized {
 		job.Kind = View
-		job.View = &ViewState{Name: text.Visible(sink.Name)}
+		job.View = &ViewState{Name: sink.Name}
 		job.Owns = job.Writes
 	}
 	return job
