@@ -76,6 +76,25 @@ func DurationFlag(c *cobra.Command, name string, def time.Duration, usage string
 	return (*time.Duration)(&d)
 }
 
+// durationOrZeroFlag is a durationFlag that also accepts 0, with or without a unit.
+type durationOrZeroFlag struct{ *durationFlag }
+
+// Set implements pflag.Value.
+func (d durationOrZeroFlag) Set(s string) error {
+	if v, err := humanize.ParseDuration(s); s == "0" || err == nil && v == 0 {
+		*d.durationFlag = 0
+		return nil
+	}
+	return d.durationFlag.Set(s)
+}
+
+// DurationOrZeroFlag is DurationFlag for a flag whose value 0 has a meaning. That is also its default.
+func DurationOrZeroFlag(c *cobra.Command, name, usage string) *time.Duration {
+	d := new(durationFlag)
+	c.Flags().Var(durationOrZeroFlag{d}, name, usage)
+	return (*time.Duration)(d)
+}
+
 // WaitFlag adds --wait to a command that starts a change. See Wait.
 func WaitFlag(c *cobra.Command) *bool {
 	return c.Flags().Bool("wait", false, "wait until every broker has applied the change")

@@ -32,11 +32,12 @@ func specFlags(a *app.App, c *cobra.Command) func() (queues.Spec, error) {
 		"retry-delay":     "pause before the second attempt, which doubles for each later one (at first 1s)",
 		"max-retry-delay": "longest pause between two attempts (at first 1h)",
 		"lock":            "how long a silent worker keeps a job (at first 30s)",
-		"max-run":         "how long a living worker keeps a job; 0 ends each lock on time (at first 30m, or 0 with --lock)",
 		"keep-finished":   "how long finished jobs stay in the topic (at first 1m)",
 	} {
 		durations[name] = app.DurationFlag(c, name, 0, usage)
 	}
+	durations["max-run"] = app.DurationOrZeroFlag(c, "max-run",
+		"how long a living worker keeps a job; 0 ends each lock on time (at first 30m, or 0 with --lock)")
 
 	return func() (queues.Spec, error) {
 		spec := queues.Spec{Partitions: *partitions, Topic: map[string]string{}, Group: map[string]string{}, DryRun: *dry}
