@@ -148,7 +148,7 @@ func TestAShareGroupSaysWhoHasItsRecords(t *testing.T) {
 			[]*facts{{PartitionDetail: kadm.PartitionDetail{Topic: "t", Leader: 1}, stable: 40, end: 45}}, true, Waiting,
 			"everything that is committed, up to offset 40", ""},
 	} {
-		found, _ := shareCauses(c.g, c.d, c.facts, c.committed, now)
+		found, _ := shareCauses(c.g, c.d, c.facts, shareRules{committed: c.committed}, now)
 		if len(found) != 1 {
 			t.Errorf("%s: %+v", name, found)
 			continue

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/shares"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/protocol/stuck"
 )
 
@@ -33,7 +34,12 @@ func (e *explainer) shareGroup(ctx context.Context, g shares.Description, topics
 	query := settings.Query{Kind: kmsg.ConfigResourceTypeGroupConfig, Names: []string{g.Group}}
 	config := settings.Describe(ctx, e.cl, query)[g.Group]
 	deliveries := shares.Ask(ctx, e.cl, g.Group)
-	found, held := shareCauses(g, deliveries, facts, config != nil && config.Value(isolation) == "read_committed", e.cl.Now())
+	rules := shareRules{committed: config != nil && config.Value(isolation) == "read_committed"}
+	if config != nil && len(deliveries.Backlogs) > 0 {
+		rules.maxRun = queue.MaxRun(map[string]string{queue.KeyMaxRun: config.Value(queue.KeyMaxRun)})
+	}
+
+	found, held := shareCauses(g, deliveries, facts, rules, e.cl.Now())
 	if k, isCopy := mirrorCause(ctx, e.cl, len(g.Members), facts); isCopy {
 		found = []Cause{k}
 	}
@@ -79,9 +85,19 @@ func droppedText(dropped []shares.Dropped) string {
 		humanize.Count(total, "record"), dropped[0].Last, dropped[0].Topic, dropped[0].Partition)
 }
 
+// shareRules are the settings of a share group that change an explanation.
+type shareRules struct {
+	// committed says that it only gets committed records.
+	committed bool
+	// maxRun is 0 unless it is a queue with leases.
+	maxRun time.Duration
+}
+
 // shareCauses returns what holds up a share group, and the partitions that do. all are facts about the partitions in which it is
-// behind, and committed says that it only gets committed records.
-func shareCauses(g shares.Description, d shares.Deliveries, all []*facts, committed bool, now time.Time) (list []Cause, held []*facts) {
+// behind.
+func shareCauses(g shares.Description, d shares.Deliveries, all []*facts, rules shareRules, now time.Time) (
+	list []Cause, held []*facts,
+) {
 	describe := "klamm share describe " + humanize.Quote(g.Group)
 	held = leaderless(all)
 	if d.LetterProblem != "" && len(d.Backlogs) > 0 {
@@ -114,13 +130,13 @@ func shareCauses(g shares.Description, d shares.Deliveries, all []*facts, commit
 			Try: "see why its workers fail, or klamm config explain klamm.share.max.waiting.records",
 		})
 	}
-	list = append(list, holders(g, d.Records, now)...)
+	list = append(list, holders(g, d.Records, rules.maxRun, now)...)
 	for _, o := range g.Offsets {
 		at := slices.IndexFunc(all, func(p *facts) bool { return p.Topic == o.Topic && p.Partition == o.Partition })
 		asked := slices.ContainsFunc(d.Records, func(u shares.Unfinished) bool { return u.Topic == o.Topic && u.Partition == o.Partition })
 		switch {
 		case o.Lag == nil || *o.Lag == 0 || asked:
-		case at >= 0 && committed && all[at].stable >= 0 && all[at].stable < all[at].end && o.Start >= all[at].stable:
+		case at >= 0 && rules.committed && all[at].stable >= 0 && all[at].stable < all[at].end && o.Start >= all[at].stable:
 			list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("In %s/%d, it has processed everything that is committed, up to offset %d.", o.Topic, o.Partition, o.Start)})
 			held = append(held, all[at])
 		case d.Known:
@@ -133,7 +149,7 @@ func shareCauses(g shares.Description, d shares.Deliveries, all []*facts, commit
 }
 
 // holders says who holds records, which records wait, and which ones the group gives up on.
-func holders(g shares.Description, records []shares.Unfinished, now time.Time) (list []Cause) {
+func holders(g shares.Description, records []shares.Unfinished, maxRun time.Duration, now time.Time) (list []Cause) {
 	type load struct {
 		shares.Unfinished // the one that was delivered most often
 		count             int64
@@ -178,10 +194,12 @@ func holders(g shares.Description, records []shares.Unfinished, now time.Time) (
 				name = "Member " + memberText(g.Members[i].ClientID, g.Members[i].Host)
 			}
 			k.Why = fmt.Sprintf("%s has %s, and has not acknowledged %s.", name, n, humanize.Pick(l.count, "it", "them"))
-			if left > 0 {
+			k.Try = "see what that worker does; without an answer, others get its records when its lock ends"
+			if maxRun > 0 {
+				k.Why += fmt.Sprintf(" Its lock is extended while it lives, up to the max run of %s.", humanize.Duration(maxRun))
+			} else if left > 0 {
 				k.Why += fmt.Sprintf(" Its lock ends in %s.", humanize.Duration(left))
 			}
-			k.Try = "see what that worker does; without an answer, others get its records when its lock ends"
 		}
 		if l.Deliveries >= stuck.ManyDeliveries && !l.GivenUp {
 			k.State = Stuck
