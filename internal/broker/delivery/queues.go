@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/share"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
@@ -22,7 +23,7 @@ import (
 
 const (
 	// trimInterval is how often the finished jobs of queues are looked for.
-	trimInterval = 5 * time.Second
+	trimInterval = 2 * cadence.Idle
 	peekTimeout  = 3 * time.Second
 	// maxMarks limits what is remembered of a partition's progress.
 	maxMarks = 16
@@ -201,7 +202,7 @@ func (p *progress) advance(start int64, now time.Time, keep time.Duration) (expi
 // trimQueues deletes the finished jobs of queues until ctx ends.
 func (s *Set) trimQueues(ctx context.Context) {
 	var known map[queuePartition]progress
-	for backoff.Sleep(ctx, trimInterval) {
+	for backoff.Sleep(ctx, cadence.Until(trimInterval)) {
 		s.mu.Lock()
 		image, names := s.image, slices.Sorted(maps.Keys(s.queues))
 		s.mu.Unlock()
