@@ -57,7 +57,8 @@ func (api *shareAPIs) shareFetch(c *rpc.Call, q *wire.ShareFetchRequest, r *rpc.
 	f.fetches = !renew && q.ShareSessionEpoch != finalFetchEpoch
 	f.want = share.Want{Member: f.member, Records: int(q.MaxRecords), BatchSize: int(q.BatchSize), Exact: q.ShareAcquireMode == 1}
 	f.minBytes, f.maxBytes = int(q.MinBytes), min(int(q.MaxBytes), api.maxBytes)
-	f.until = c.Arrived.Add(time.Duration(max(q.MaxWaitMs, 0)) * time.Millisecond)
+	f.wait = time.Duration(max(q.MaxWaitMs, 0)) * time.Millisecond
+	f.until = c.Arrived.Add(f.wait)
 	if f.deadline = f.until; acks {
 		f.deadline = c.Arrived.Add(storePatience)
 		for i := range q.Topics {
@@ -150,8 +151,9 @@ type shareCall struct {
 	want          share.Want
 	minBytes      int
 	maxBytes      int
-	room          int       // how many bytes the response may keep in memory
-	until         time.Time // how long the member wants to wait for records
+	room          int           // how many bytes the response may keep in memory
+	wait          time.Duration // how long the member wants to wait for records
+	until         time.Time     // when that wait ends
 	deadline      time.Time
 	polled        bool        // for records
 	filled        bool        // there are some, or an error

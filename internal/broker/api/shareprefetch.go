@@ -22,7 +22,7 @@ func (f *shareCall) prefetch(now time.Time) int {
 		}
 	}
 
-	room := f.worker.Prefetch(now) - held.Jobs
+	room := f.api.shares.Prefetch(f.worker, now, f.wait) - held.Jobs
 	if room <= 0 || held.HasLastAttempt {
 		f.endBy(now.Add(max(now.Sub(held.Latest)/4, shortestBusyWait)))
 		return 0

@@ -73,11 +73,17 @@ func (s *Set) HasLeases(w *Worker) (holds bool) {
 	return holds
 }
 
-// Prefetch returns how many jobs a worker may hold without having begun them.
-func (w *Worker) Prefetch(now time.Time) int {
+// Prefetch returns how many jobs a worker may hold without having begun them. wait is how long its fetches wait for jobs.
+func (s *Set) Prefetch(w *Worker, now time.Time, wait time.Duration) int {
+	var otherLeaders int // at most
+	if image := s.latest(); image.Topic(w.group) != nil {
+		otherLeaders = max(min(len(image.Topic(w.group).Partitions), image.NumActive())-1, 0)
+	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
+	w.pace.Away = wait * time.Duration(otherLeaders)
 	return w.pace.Prefetch(now)
 }
 

@@ -49,3 +49,27 @@ func TestAQuickWorkerGetsOneJobAfterAPauseOrASlowRound(t *testing.T) {
 		t.Errorf("with slow jobs it gets %v", got)
 	}
 }
+
+func TestWaitsAtOtherBrokersDoNotKeepAWorkerAtOneJob(t *testing.T) {
+	for _, away := range []time.Duration{time.Second, 10 * time.Second} {
+		for _, answersAtOnce := range []bool{true, false} {
+			p := Pace{Away: away}
+			now := time.Unix(1_800_000_000, 0)
+			for range 10 {
+				f := Finished{Jobs: p.Prefetch(now), Acquired: now, At: now}
+				now = now.Add(away)
+				if !answersAtOnce {
+					f.At = now
+				}
+				p.Add(f)
+			}
+
+			if got := p.Prefetch(now); got < 500 {
+				t.Errorf("with %v away, a quick worker gets %d", away, got)
+			}
+			if got := rounds(&p, &now, time.Minute, 2); got[1] != 1 {
+				t.Errorf("with %v away and slow jobs, it gets %v", away, got)
+			}
+		}
+	}
+}
