@@ -34,7 +34,7 @@ func TestTheQueuesOfEachReleaseCanGetLeases(t *testing.T) {
 	t.Parallel()
 	recording{name: "queues", since: "0.6", write: (*program).writeQueue}.each(t, func(p *program) {
 		stop := p.start(quickShares)
-		p.do("cluster upgrade -y")
+		p.do("cluster upgrade")
 		p.do("queue alter jobs --max-run 30m --attempts 25")
 
 		p.produce(job("b1"))
