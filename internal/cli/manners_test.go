@@ -59,7 +59,7 @@ var printNothing = []string{
 	"backup delete", "connect snapshot", "team delete", "cluster balancer pause", "cluster balancer resume",
 	"mirror pause", "mirror resume", "mirror delete", "mirror serve", "connect plugins add", "connect plugins remove",
 	"cluster export", "queue create", "queue alter", "queue send", "queue work", "queue retry", "queue delete",
-	"queue pause", "queue resume", "queue discard",
+	"queue pause", "queue resume", "queue discard", "streams accept-failover",
 }
 
 // readRecords are the commands whose -o is the offset to start at and whose -f is the format.

@@ -22,7 +22,7 @@ func Noun(a *app.App) *cobra.Command {
 	return app.Noun("streams", "", "Inspect and reset stream processing applications, in Go or Java", `  klamm streams list
   klamm streams describe wordcount
   klamm streams reset wordcount              # start again from the beginning of the input`,
-		list(a), describe(a), reset(a))
+		list(a), describe(a), reset(a), acceptFailover(a))
 }
 
 func list(a *app.App) *cobra.Command {

@@ -265,7 +265,14 @@ func (x *execution) control(s *syntax.Control) (Result, error) {
 			x.warn(reason)
 			continue
 		}
-		if q.Paused = s.Verb == "PAUSE"; s.Verb == "TERMINATE" {
+		if s.Force {
+			if err := x.acceptFailover(&q); err != nil {
+				return nil, err
+			}
+		}
+
+		q.Paused = s.Verb == "PAUSE"
+		if s.Verb == "TERMINATE" {
 			records = append(records, catalog.Delete(catalog.QueryRecord, id))
 		} else {
 			records = append(records, catalog.Put(catalog.QueryRecord, id, &q))

@@ -38,7 +38,8 @@ func (p *parser) statement() Statement {
 		if p.accept("ALL") {
 			return &Control{Verb: verb}
 		}
-		return &Control{Verb: verb, Query: p.topicName("the id of a query, or ALL")}
+		query := p.topicName("the id of a query, or ALL")
+		return &Control{Verb: verb, Query: query, Force: verb == "RESUME" && p.accept("FORCE")}
 	case "SET", "UNSET", "DEFINE", "UNDEFINE":
 		return p.set(verb)
 	case "RUN":

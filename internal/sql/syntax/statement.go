@@ -224,6 +224,8 @@ type Control struct {
 	Verb string
 	// Query is empty for ALL.
 	Query Name
+	// Force says that RESUME accepts the state that a failover has left.
+	Force bool
 }
 
 // Show is SHOW or LIST, and DESCRIBE STREAMS or TABLES.

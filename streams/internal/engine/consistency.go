@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/kafka/materialize"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/protocol/taskmeta"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -32,7 +33,7 @@ func (s *session) checkWrittenTopics(now *topics) error {
 func (s *session) checkSinks(sl *slot) {
 	for _, sink := range s.subtopology(sl.id).Sinks {
 		topic := s.env.Topology.TopicName(sink)
-		if w := s.written(sl, topic); w.known && w.id != shortID(s.topics.ids[topic]) {
+		if w := s.written(sl, topic); w.known && w.id != taskmeta.ShortID(s.topics.ids[topic]) {
 			s.warn("streams_output_deleted",
 				"a topic that the task writes was deleted or replaced, and may lack its earlier records",
 				"task", sl.id, "topic", topic)
@@ -44,7 +45,8 @@ func (s *session) checkSinks(sl *slot) {
 // keeps that copy, and again when the store is restored.
 func (s *session) checkChangelog(ctx context.Context, sl *slot, c *changelog, restored bool) error {
 	w := s.written(sl, c.topic)
-	replaced := w.end > 0 && w.id != shortID(c.position.TopicID) || !w.known && c.replaced
+	sameTopic := w.id == taskmeta.ShortID(c.position.TopicID)
+	replaced := w.end > 0 && !sameTopic || !w.known && c.replaced
 	if !slices.ContainsFunc(sl.ownOffsets(), func(o task.Offset) bool { return keepsFormat(o, c.store) }) {
 		replaced = false // its owner has dropped the state of another kind of operator, or has reset the application
 	}
@@ -55,7 +57,7 @@ func (s *session) checkChangelog(ctx context.Context, sl *slot, c *changelog, re
 		return s.in.lostChangelog(c.store, "was deleted and created again")
 	case !restored:
 	case s.env.Topology.IsView(): // it checks its state itself, and needs no offsets
-	case c.end < w.end && (replaced || w.id == shortID(c.position.TopicID)):
+	case c.end < w.end && (replaced || sameTopic):
 		s.warn("streams_state_lost",
 			"a changelog is shorter than at the last commit, so the state may lack updates",
 			"task", sl.id, "topic", c.topic, "end", c.end, "committed", w.end)
@@ -68,7 +70,11 @@ func (s *session) checkChangelog(ctx context.Context, sl *slot, c *changelog, re
 			"a task has state, but the offset of an input has expired, was reset, or belonged to a deleted topic; "+
 				"records may count twice, or not at all. To start over, run: klamm streams reset "+s.env.Topology.ApplicationID,
 			"task", sl.id, "store", c.store.Name, "inputs", strings.Join(slices.Sorted(maps.Keys(sl.starts)), " "))
-	case w.id == shortID(c.position.TopicID) && c.afterLast > w.end && !s.in.o.AtLeastOnce && !s.hasNewOwner(ctx, sl):
+	case sameTopic && c.afterLast > w.end && !s.in.o.AtLeastOnce && !s.hasNewOwner(ctx, sl):
+		if w.mirrored { // nobody has chosen these offsets, unlike older ones that an operator puts back
+			return &mirrored.AheadError{Application: s.env.Topology.ApplicationID, Topic: c.topic, Partition: c.partition}
+		}
+
 		s.warn("streams_state_without_offsets",
 			"a changelog has records from after the task's last commit; if older offsets were put back, records count "+
 				"twice",

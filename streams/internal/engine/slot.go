@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/kafka/materialize"
+	"github.com/klamm/klamm/internal/protocol/taskmeta"
 	"github.com/klamm/klamm/streams/internal/eventtime"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -140,7 +141,7 @@ func (s *session) restoreStore(ctx context.Context, sl *slot, store *task.Store)
 	}
 
 	// Reading from the last commit on shows whether the state is ahead of the offsets. Usually only a transaction marker follows.
-	if w := s.written(sl, c.topic); w.id == shortID(c.position.TopicID) && w.end >= c.start {
+	if w := s.written(sl, c.topic); w.id == taskmeta.ShortID(c.position.TopicID) && w.end >= c.start {
 		c.position.Offset = min(c.position.Offset, w.end)
 	}
 

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"strings"
 
@@ -10,27 +9,19 @@ import (
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-// A task commits an entry for each topic that it writes, so that the next owner can tell whether the topic is still the same.
-// The entry's name has a checksum of the topic's name and the beginning of its id. For a changelog, the value is the offset
-// after the task's last record.
-
-func writtenPrefix(topic string) string {
-	return fmt.Sprintf("klamm#%08x:", crc32.ChecksumIEEE([]byte(topic)))
-}
-
-func shortID(id [16]byte) string { return fmt.Sprintf("%x", id[:4]) }
-
 // written is what an offset says about a topic that its task has written.
 type written struct {
 	known bool
-	id    string // as from shortID
+	id    string // as from taskmeta.ShortID
 	end   int64
+	// mirrored says that the offset was committed in a cluster that the topic was mirrored from.
+	mirrored bool
 }
 
 func writtenIn(metadata, topic string) written {
 	m, _ := taskmeta.Parse(metadata)
 	for _, e := range m.Entries {
-		if id, ok := strings.CutPrefix(e.Name, writtenPrefix(topic)); ok {
+		if id, ok := strings.CutPrefix(e.Name, taskmeta.WrittenPrefix(topic)); ok {
 			return written{known: true, id: id, end: e.Value}
 		}
 	}
@@ -47,8 +38,9 @@ func (s *session) written(sl *slot, topic string) (w written) {
 		}
 	}
 
-	if slices.ContainsFunc(s.topics.sourceIDs[topic], func(id [16]byte) bool { return shortID(id) == w.id }) {
-		w.id = shortID(s.topics.ids[topic])
+	if slices.ContainsFunc(s.topics.sourceIDs[topic], func(id [16]byte) bool { return taskmeta.ShortID(id) == w.id }) {
+		w.id = taskmeta.ShortID(s.topics.ids[topic])
+		w.mirrored = true
 	}
 
 	return w
@@ -63,7 +55,8 @@ func (s *session) notes(sl *slot, input string) (notes []taskmeta.Entry) {
 	ids := s.latestTopics.Load().ids
 	for _, topic := range s.in.writtenTopics(s.subtopology(sl.id)) {
 		if id, exists := ids[topic]; exists {
-			notes = append(notes, taskmeta.Entry{Name: writtenPrefix(topic) + shortID(id), Value: sl.changelogEnds[topic]})
+			name := taskmeta.WrittenPrefix(topic) + taskmeta.ShortID(id)
+			notes = append(notes, taskmeta.Entry{Name: name, Value: sl.changelogEnds[topic]})
 		}
 	}
 

@@ -187,6 +187,7 @@ func (j *job) run(ctx context.Context) {
 
 		j.readOnly.Store(nil)
 		err = engine.AdviseRebuild(j.renamed(), exec.Reason(err))
+		err = engine.AdviseFailover(j.renamed(), err)
 		if time.Since(began) > maxBackoff {
 			delays.Reset()
 		}
