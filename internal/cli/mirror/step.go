@@ -47,6 +47,7 @@ type stepRun struct {
 	progress   *app.Progress
 	reported   string // what it has last said that it waits for
 	reportedAt time.Time
+	toldNotes  []mirrors.Note // about the way back
 }
 
 // attachStep makes a command take the step that choose returns once the flags are parsed.
@@ -146,8 +147,21 @@ func (r *stepRun) announceWayBack(ctx context.Context, topics []string) error {
 
 	if len(reversed) > 0 {
 		r.app.Say("this is the way back to %s, where producers must then write %s", d.Source, nameTopics(reversed))
+		r.warnOfWayBack(d)
 	}
 	return nil
+}
+
+func isReversed(t mirrors.TopicDescription) bool { return t.Reversed }
+
+// warnOfWayBack says what the source lacks, unless it has said that already.
+func (r *stepRun) warnOfWayBack(d *mirrors.Description) {
+	for _, n := range d.Notes {
+		if n.Kind == mirrors.KindWayBack && !slices.Contains(r.toldNotes, n) {
+			r.toldNotes = append(r.toldNotes, n)
+			r.app.Warn(n.What + "; " + n.Try)
+		}
+	}
 }
 
 // announce says which topics the step would change, and what a failover would lose. A dry run also prints them.
@@ -207,6 +221,11 @@ func (r *stepRun) finish(ctx context.Context, topics []string) error {
 	}
 
 	r.app.Say("%s %s", r.did, nameTopics(topics))
+	if r.Verb == mirrors.Promote.Verb && slices.ContainsFunc(described, isReversed) {
+		if d, err := r.store.Describe(ctx, r.mirror); err == nil { // the service has compared the clusters again meanwhile
+			r.warnOfWayBack(d)
+		}
+	}
 	if r.after != "" {
 		r.app.Say("%s", r.after)
 	}

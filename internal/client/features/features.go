@@ -147,7 +147,7 @@ func DowngradeTo05(all []Feature) []Change {
 
 // DowngradeTo06 returns the changes that release 0.6 needs. The result is never nil.
 func DowngradeTo06(all []Feature) []Change {
-	return lowerTo(all, map[string]int16{points.Feature: 1, metadata.QueueFeature: 1})
+	return lowerTo(all, map[string]int16{points.Feature: 1, mirroring.Feature: 1, metadata.QueueFeature: 1})
 }
 
 func lowerTo(all []Feature, highest map[string]int16) []Change {

@@ -60,7 +60,12 @@ func Describe(m *Stored, now time.Time) *Description {
 		d.Checked = &d.status.At
 	}
 
-	d.findHold()
+	if m.Mirror.Counterpart && !m.Unreadable() {
+		d.findHoldOfCounterpart()
+	} else {
+		d.findHold()
+	}
+
 	for _, name := range slices.Sorted(maps.Keys(m.Topics)) {
 		t := d.topic(name)
 		d.Topics = append(d.Topics, t)

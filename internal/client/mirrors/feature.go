@@ -3,25 +3,35 @@ package mirrors
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
+// CounterpartLevel is the level of mirroring.Feature from which a cluster can have a Counterpart.
+const CounterpartLevel = 2
+
 // KeepsOffsets reports whether a cluster has mirror topics. Any other would ignore the field that asks it to keep offsets.
 func KeepsOffsets(ctx context.Context, cl *client.Client) (bool, error) {
+	level, err := FeatureLevel(ctx, cl)
+	return level >= 1, err
+}
+
+// FeatureLevel returns a cluster's level of mirroring.Feature, which is 0 in Apache Kafka.
+func FeatureLevel(ctx context.Context, cl *client.Client) (int16, error) {
 	response, err := client.Checked(client.VersionsRequest().RequestWith(ctx, cl))
 	if err != nil {
-		return false, err
+		return 0, err
 	}
 
-	return slices.ContainsFunc(response.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
-		return f.Name == mirroring.Feature && f.MaxVersionLevel >= 1
-	}), nil
+	for _, f := range response.FinalizedFeatures {
+		if f.Name == mirroring.Feature {
+			return f.MaxVersionLevel, nil
+		}
+	}
+	return 0, nil
 }
 
 func isUnknownGroup(err error) bool { return errors.Is(err, kerr.GroupIDNotFound) }

@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -78,7 +79,11 @@ func (s *Store) Create(ctx context.Context, d *Definition) (*Plan, error) {
 
 	record := &Mirror{ID: rand.Text(), Properties: d.Properties, Created: time.Now().UTC(), SourceCluster: plan.SourceCluster}
 	return plan, s.update(ctx, func() ([]statelog.Record, error) {
-		return []statelog.Record{newStored(d.Name).PutMirror(record)}, s.checkUnused(d.Name)
+		var records []statelog.Record
+		if counterpart := s.state.Mirror(d.Name); counterpart != nil { // checkUnused refuses any other mirror
+			records = counterpart.drop()
+		}
+		return append(records, newStored(d.Name).PutMirror(record)), s.checkUnused(d.Name)
 	})
 }
 
@@ -97,7 +102,7 @@ func (s *Store) CheckChange(ctx context.Context, d *Definition) (*Plan, error) {
 		if err != nil {
 			return err
 		}
-		return checkSource(m.Mirror, d, plan)
+		return cmp.Or(m.refuseCounterpart(), checkSource(m.Mirror, d, plan))
 	})
 }
 
@@ -183,6 +188,10 @@ func (s *Store) checkDelete(name string, force bool) (readOnly []string, err err
 		return nil, err
 	}
 
+	if err := m.checkAdopted(); err != nil && !force {
+		return nil, err
+	}
+
 	readOnly = topicsWhere(m, func(t *Topic) bool { return t.Phase != Promoted })
 	if len(readOnly) > 0 && !force {
 		try := fmt.Sprintf("klamm mirror promote %[1]s or klamm mirror failover %[1]s first, or --force to leave them so", name)
@@ -195,6 +204,9 @@ func (s *Store) checkDelete(name string, force bool) (readOnly []string, err err
 func (s *Store) change(ctx context.Context, name string, edit func(*Mirror) error) error {
 	return s.update(ctx, func() ([]statelog.Record, error) {
 		m, err := s.findUsable(name)
+		if err == nil {
+			err = m.refuseCounterpart()
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -215,9 +227,13 @@ func (s *Store) findUsable(name string) (*Stored, error) {
 }
 
 func (s *Store) checkUnused(name string) error {
-	if s.state.Mirror(name) == nil {
+	switch m := s.state.Mirror(name); {
+	case m == nil:
 		return nil
+	case m.Mirror.Counterpart: // it gives way, because nobody has chosen its name in this cluster
+		return m.checkAdopted()
 	}
+
 	return &failure.Error{
 		Code: failure.CodeExists,
 		What: "mirror " + name + " exists already",

@@ -55,7 +55,7 @@ func (s *Store) AwaitTopics(ctx context.Context, mirror string, names []string, 
 		}
 
 		named := len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return m.Topics[name] == nil })
-		if status := m.Status(); named || m.Mirror.Paused || status != nil && status.Listed {
+		if status := m.Status(); named || m.Mirror.Paused || m.Mirror.Counterpart || status != nil && status.Listed {
 			return true, nil
 		}
 
@@ -161,6 +161,9 @@ func (step Step) begins(t *Topic) bool {
 
 func (s *Store) selectTopics(mirror string, step Step, names []string) (*Stored, []string, error) {
 	m, err := s.findUsable(mirror)
+	if err == nil && step.phase != FailingOver {
+		err = m.refuseCounterpart()
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -17,6 +17,8 @@ type Mirror struct {
 	// SourceCluster is the id that the source had at first. Another cluster at the same address is not the source.
 	SourceCluster string `json:"source_cluster"`
 	Paused        bool   `json:"paused,omitempty"`
+	// Counterpart says that the mirror runs in SourceCluster, and copies to this one. It then has no Properties.
+	Counterpart bool `json:"counterpart,omitempty"`
 	// Restored says that it is paused because the record comes from a restore point. It is not stored.
 	Restored bool `json:"-"`
 }

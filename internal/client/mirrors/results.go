@@ -7,7 +7,7 @@ import (
 
 // Note is something that a mirror does not copy, or cannot do.
 type Note struct {
-	// Kind is mirror, topic, partition, group, setting, acl, quota, user, token, schema or right.
+	// Kind is mirror, topic, partition, group, setting, acl, quota, user, token, schema, right or KindWayBack.
 	Kind string `json:"kind"`
 	Name string `json:"name"`
 	// What says what is the matter, and Try what to do about it. Try may be empty.
@@ -16,6 +16,9 @@ type Note struct {
 	// Problem says that somebody should act. Other notes only inform.
 	Problem bool `json:"problem"`
 }
+
+// KindWayBack is the kind of the notes about what the source lacks while topics are reversed.
+const KindWayBack = "way back"
 
 // String names the subject, and says what is the matter.
 func (n Note) String() string { return strings.TrimSpace(n.Kind+" "+n.Name) + ": " + n.What }

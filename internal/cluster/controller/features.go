@@ -167,7 +167,7 @@ func needed(img *metadata.Image, env *Env, name string, level int16) string {
 	case points.Feature:
 		return backupNeeded(img, level)
 	case mirroring.Feature:
-		return mirrorsNeeded(img)
+		return mirrorsNeeded(img, level)
 	case metadata.VersionFeature:
 	default:
 		return ""

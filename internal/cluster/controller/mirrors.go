@@ -45,7 +45,11 @@ func restoredConfigs(old *metadata.DeletedTopic, name string) map[string]string 
 }
 
 // mirrorsNeeded returns what keeps mirroring.Feature from being lowered, or "".
-func mirrorsNeeded(img *metadata.Image) string {
+func mirrorsNeeded(img *metadata.Image, level int16) string {
+	if level > 0 { // other clusters delete their counterparts once they see the lower level
+		return ""
+	}
+
 	for resource, values := range img.ConfigResources() {
 		if key := mirrorKey(values); key != "" && resource.Type == metadata.TopicResource {
 			return fmt.Sprintf("topic %s has %s; promote it if it is a mirror, and remove that key", resource.Name, key)

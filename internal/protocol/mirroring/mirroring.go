@@ -10,11 +10,12 @@ import (
 	"github.com/klamm/klamm/internal/foundation/config"
 )
 
-// Feature is the feature whose level 1 says that all nodes know mirror topics.
+// Feature is the feature whose level 1 says that all nodes know mirror topics. From level 2 on, another cluster's mirror may
+// store its counterpart here.
 const Feature = "klamm.mirror.version"
 
 // MaxFeature is the level of new clusters.
-const MaxFeature int16 = 1
+const MaxFeature int16 = 2
 
 // The keys of a mirror topic.
 const (

@@ -121,7 +121,9 @@ type instance struct {
 	dead  bool
 }
 
-func (f *fixture) start() *instance {
+func (f *fixture) start() *instance { return f.startIn(f.new) }
+
+func (f *fixture) startIn(home *cluster) *instance {
 	s := &instance{metrics: prometheus.NewRegistry()}
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		in := f.new
@@ -143,7 +145,7 @@ func (f *fixture) start() *instance {
 	}
 
 	var err error
-	env := service.Env{Client: f.new.properties(), Dial: dial, Logger: slog.New(&f.log), Metrics: s.metrics, Memory: f.memory}
+	env := service.Env{Client: home.properties(), Dial: dial, Logger: slog.New(&f.log), Metrics: s.metrics, Memory: f.memory}
 	s.Service, err = New(Options{}, env)
 	f.check(err)
 

@@ -51,6 +51,11 @@ func (s *Service) start(ctx context.Context, name string, m *mirrors.Mirror, own
 
 	ctx, r.cancel = context.WithCancel(ctx)
 	r.running.Go(func() {
+		if m.Counterpart {
+			r.awaitFailovers(ctx)
+			return
+		}
+
 		definition, err := mirrors.Parse(name, m.Properties)
 		if err != nil {
 			return // its description says so
@@ -67,6 +72,18 @@ func (r *runner) stop() {
 	r.cancel()
 	r.running.Wait()
 	r.service.metrics.forget(r.ledger.Name)
+}
+
+// awaitFailovers carries out the failovers of a counterpart until ctx ends. Everything else is done by the other cluster.
+func (r *runner) awaitFailovers(ctx context.Context) {
+	for r.share.stewards(r.ledger.Name) && ctx.Err() == nil {
+		if home, err := r.service.config.Connect(ctx); err == nil { // otherwise Health says what is wrong
+			steward.New(steward.Options{Ledger: r.ledger, Home: home, Logger: r.logger}).RunFailovers(ctx)
+			home.Close()
+		}
+
+		backoff.Sleep(ctx, retryInterval)
+	}
 }
 
 // session works until ctx ends or a secret changes.

@@ -17,8 +17,8 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/shift"
 )
 
-// runFailovers makes copies writable without a look at their originals.
-func (s *Steward) runFailovers(ctx context.Context) {
+// RunFailovers makes copies writable without a look at their originals, until ctx ends. It is a part of Run.
+func (s *Steward) RunFailovers(ctx context.Context) {
 	for backoff.Sleep(ctx, tick) {
 		topics, _ := s.topics()
 		if len(where(topics, in(mirrors.FailingOver))) == 0 {
@@ -79,10 +79,12 @@ func (s *Steward) failOver(ctx context.Context, topics map[string]*mirrors.Topic
 		}
 	}
 
-	if !s.edit(ctx, topics, names, func(_ string, t *mirrors.Topic) {
-		t.Phase, t.Flagged, t.Stop = mirrors.Promoted, false,
-			""
-	}) {
+	stored := s.edit(ctx, topics, names, func(_ string, t *mirrors.Topic) {
+		t.Phase = mirrors.Promoted
+		t.Flagged = false
+		t.Stop = ""
+	})
+	if !stored {
 		return errNotStored
 	}
 	for _, name := range names {

@@ -78,7 +78,12 @@ func (s *Steward) mendKeysOf(ctx context.Context, v *survey, in *layout.Layout, 
 	var mend func() error
 	switch owner := mirroring.Name(values); {
 	case wanted && owner == "":
-		mend = func() error { return lock(ctx, in.Client, topic.Name, s.Ledger.Name, other.id.String()) }
+		mend = func() error {
+			if err := s.confirmNoTakeover(ctx, topic.Name); err != nil {
+				return err
+			}
+			return lock(ctx, in.Client, topic.Name, s.Ledger.Name, other.id.String())
+		}
 	case !wanted && owner == s.Ledger.Name && paired:
 		mend = func() error { return unlock(ctx, in.Client, []string{topic.Name}) }
 	default:

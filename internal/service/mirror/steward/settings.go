@@ -3,6 +3,7 @@ package steward
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
@@ -20,7 +21,10 @@ func (s *Steward) runSettings(ctx context.Context) {
 	for pause := tick; backoff.Sleep(ctx, pause); pause = hurriedInterval {
 		topics, paused := s.topics()
 		notes := s.settingsNotes.Load()
-		outdated := notes != nil && len(*notes) > 0 && !maps.Equal(topics, known) // a step may have been their remedy
+
+		// A step may have been the remedy of a note. And a promotion that leads back has to know what the source lacks now.
+		leadsBack := len(where(topics, func(t *mirrors.Topic) bool { return t.Phase == mirrors.Promoting && t.Reversed })) > 0
+		outdated := (notes != nil && len(*notes) > 0 || leadsBack) && !maps.Equal(topics, known)
 		if paused || time.Now().Before(due) && !outdated {
 			continue
 		}
@@ -28,7 +32,7 @@ func (s *Steward) runSettings(ctx context.Context) {
 		round, cancel := context.WithTimeout(ctx, settingsTimeout)
 		if v, err := s.look(round); err == nil && !v.paused { // the survey reports a failure
 			notes := v.syncTopics(round, where(v.topics, (*mirrors.Topic).Flows))
-			s.settingsNotes.Store(new(append(notes, s.syncCluster(round, v)...)))
+			s.settingsNotes.Store(new(slices.Concat(notes, s.syncCluster(round, v), s.compareWayBack(round, v))))
 			known, due = topics, time.Now().Add(settingsInterval)
 		}
 		cancel()
@@ -56,17 +60,28 @@ func (s *Steward) syncCluster(ctx context.Context, v *survey) []mirrors.Note {
 		notes = append(notes, mirrors.Note{Kind: "schema", What: "no schemas are copied: " + err.Error(), Problem: true})
 	}
 
-	var created []acl.Entry
-	s.Ledger.View(func(m *mirrors.Stored) {
-		if m.ACLs != nil {
-			created = m.ACLs.Created
-		}
-	})
-
 	remember := func(entries []acl.Entry) error {
 		return s.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
 			return []statelog.Record{m.PutACLs(&mirrors.ACLs{Created: entries})}
 		})
 	}
-	return append(notes, v.link(false, true).SyncCluster(ctx, s.Definition, registries, created, remember)...)
+	return append(notes, v.link(false, true).SyncCluster(ctx, s.Definition, registries, s.createdACLs(), remember)...)
+}
+
+// compareWayBack says what the source lacks, if clients are to return there or have just done so.
+func (s *Steward) compareWayBack(ctx context.Context, v *survey) []mirrors.Note {
+	if len(where(v.topics, func(t *mirrors.Topic) bool { return t.Reversed })) == 0 {
+		return nil
+	}
+
+	return v.link(true, false).CompareWayBack(ctx, s.Definition, s.createdACLs())
+}
+
+func (s *Steward) createdACLs() (created []acl.Entry) {
+	s.Ledger.View(func(m *mirrors.Stored) {
+		if m.ACLs != nil {
+			created = m.ACLs.Created
+		}
+	})
+	return created
 }

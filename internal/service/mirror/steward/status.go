@@ -92,6 +92,7 @@ func (s *Steward) status() *mirrors.Status {
 
 	status.Groups, status.Notes = s.describeGroups()
 	status.Notes = slices.Concat(s.lateWrites(topics), s.stalledSteps(status), s.startNotes, s.refusedNotes(), status.Notes)
+	status.Notes = append(status.Notes, s.counterpartNotes()...)
 	if notes := s.settingsNotes.Load(); notes != nil {
 		status.Notes = append(status.Notes, *notes...)
 	}

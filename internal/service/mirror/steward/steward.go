@@ -87,6 +87,7 @@ type Steward struct {
 	marks         map[mirrors.PartitionID]*progress
 	late          map[string]int64 // the offsets that the old original of each promoted topic has beyond its cut
 	reported      *mirrors.Status
+	counterpart   counterpart
 }
 
 // New returns a steward, which needs Run.
@@ -108,10 +109,11 @@ func New(o Options) *Steward {
 // Run looks after the mirror until ctx ends.
 func (s *Steward) Run(ctx context.Context) {
 	s.recall()
+	defer s.counterpart.close()
 
 	// A failover must not wait for a survey of a source that does not answer.
 	var running sync.WaitGroup
-	running.Go(func() { s.runFailovers(ctx) })
+	running.Go(func() { s.RunFailovers(ctx) })
 	running.Go(func() { s.runSettings(ctx) })
 	s.runSurveys(ctx)
 	running.Wait()
@@ -123,7 +125,7 @@ func (s *Steward) runSurveys(ctx context.Context) {
 	for backoff.Sleep(ctx, tick) {
 		topics, paused := s.topics()
 		interval := surveyInterval
-		if len(where(topics, onItsWay)) > 0 || s.failure != nil {
+		if len(where(topics, onItsWay)) > 0 || s.failure != nil || s.hasNews() {
 			interval = hurriedInterval
 		}
 
@@ -133,8 +135,9 @@ func (s *Steward) runSurveys(ctx context.Context) {
 			known, surveyed = topics, time.Now()
 			s.failure = s.round(round)
 			s.report(ctx)
+			s.updateCounterpart(round)
 			looked = time.Now()
-		case len(s.pending) > 0 && !paused && time.Since(looked) >= hurriedInterval:
+		case len(s.pending) > 0 && !paused && !s.hasNews() && time.Since(looked) >= hurriedInterval:
 			if s.retryPending(round) {
 				s.report(ctx)
 			}
@@ -151,6 +154,8 @@ func (s *Steward) round(ctx context.Context) error {
 		s.latest = nil
 		return err
 	}
+
+	knowsTakeovers := s.adoptTakeovers(ctx, v)
 
 	var groups *offsets.Reading
 	if !v.paused {
@@ -170,10 +175,15 @@ func (s *Steward) round(ctx context.Context) error {
 
 	s.watchTopics(ctx, v)
 	s.startNotes = s.compareStarts(ctx, v)
-	s.moveGroups(ctx, v, groups)
+	if knowsTakeovers {
+		s.moveGroups(ctx, v, groups)
+	} else {
+		clear(s.pending)
+	}
 
 	clear(s.waiting)
 	s.promote(ctx, v)
+	s.updateCounterpart(ctx) // before a reversal locks the source's topics
 	s.reverse(ctx, v)
 	s.resync(ctx, v)
 	s.mendKeys(ctx, v)

@@ -1,0 +1,215 @@
+package steward
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/mirrors"
+)
+
+// refusedInterval is the pause after the source has refused the counterpart. Each attempt is a denial in its audit log.
+const refusedInterval = 5 * time.Minute
+
+// counterpart is the steward's access to the records that let the source fail over by itself; see mirrors.Counterpart.
+type counterpart struct {
+	// store is the source's. It is open while the source has copies of reversed topics, and until their records are deleted.
+	store *mirrors.Store
+	// home is the id of this cluster, and level the source's level of mirroring.Feature.
+	home  string
+	level int16
+	// isClean says that the source is known to have no counterpart.
+	isClean bool
+	// refusal says why the source cannot have one, and refusedAt when that was found. failure is any other error.
+	refusal   *mirrors.Note
+	refusedAt time.Time
+	failure   error
+}
+
+func (c *counterpart) close() {
+	if c.store != nil {
+		c.store.Close()
+		c.store = nil
+	}
+}
+
+// hasNews reports whether the source has begun a failover that this steward has not adopted.
+func (s *Steward) hasNews() bool {
+	return s.counterpart.store != nil && s.counterpart.store.HasTakeovers(s.Ledger)
+}
+
+func (s *Steward) wantedCounterpart() (c mirrors.Counterpart, exists bool) {
+	s.Ledger.View(func(m *mirrors.Stored) {
+		c = mirrors.CounterpartOf(m, s.counterpart.home)
+		exists = true
+	})
+	return c, exists
+}
+
+// openCounterpart reads the source's feature level, and opens its store, if the mirror has a use for them.
+func (s *Steward) openCounterpart(ctx context.Context, v *survey) (err error) {
+	c := &s.counterpart
+	c.home = v.home.Cluster
+	if time.Since(c.refusedAt) < refusedInterval {
+		return nil
+	}
+
+	// An earlier steward may have ended before it could delete the counterpart.
+	wanted, _ := s.wantedCounterpart()
+	mayBeLeft := !c.isClean && len(where(v.topics, func(t *mirrors.Topic) bool { return t.Round > 0 })) > 0
+	c.refusal = nil
+	if wanted.IsEmpty() && !mayBeLeft {
+		return nil
+	}
+
+	if c.level, err = mirrors.FeatureLevel(ctx, v.source.Client); err != nil {
+		return err
+	}
+
+	switch {
+	case c.level >= mirrors.CounterpartLevel && c.store == nil:
+		c.store = mirrors.Open(v.source.Client)
+	case c.level >= mirrors.CounterpartLevel:
+	case !wanted.IsEmpty():
+		c.refusal = s.cannotTakeOver("its feature levels are too low", "upgrade it, and run klamm cluster upgrade there")
+	case c.store == nil:
+		c.isClean = true
+	}
+	return nil
+}
+
+// adoptTakeovers stores the failovers that the source has carried out by itself. It reports false if there may be others. The
+// source's topics may then have records of their own producers, so their ends say nothing about what is copied.
+func (s *Steward) adoptTakeovers(ctx context.Context, v *survey) (complete bool) {
+	var taken map[string]*mirrors.Topic
+	err := s.openCounterpart(ctx, v)
+	if err == nil {
+		taken, err = s.takeovers(ctx)
+	}
+
+	s.counterpart.failure = err
+	if err != nil {
+		return false
+	}
+
+	complete = true
+	adopted := map[string]*mirrors.Topic{}
+	for name, t := range taken {
+		switch old := v.topics[name]; {
+		case old == nil:
+		case t.Cut == nil:
+			complete = false
+		case old.Adopting(t) != old:
+			adopted[name] = old.Adopting(t)
+		}
+	}
+
+	if !s.replace(ctx, v.topics, adopted) {
+		return false
+	}
+	for _, name := range slices.Sorted(maps.Keys(adopted)) {
+		s.Logger.Info("a mirror has promoted a topic", "event", "mirror_promoted", "topic", name, "failover", true)
+	}
+	return complete
+}
+
+// takeovers returns the topics that the source has begun to fail over. A source that cannot have a counterpart has none.
+func (s *Steward) takeovers(ctx context.Context) (map[string]*mirrors.Topic, error) {
+	if s.counterpart.store == nil {
+		return nil, nil
+	}
+
+	taken, err := s.counterpart.store.Takeovers(ctx, s.Ledger)
+	return taken, s.unlessRefused(err)
+}
+
+// confirmNoTakeover fails if the source may have made a topic writable on purpose. A failover stores its record before it
+// removes the key. So if this follows the reading in which the key was missing, it finds that record.
+func (s *Steward) confirmNoTakeover(ctx context.Context, name string) error {
+	if s.counterpart.failure != nil {
+		return s.counterpart.failure
+	}
+
+	taken, err := s.takeovers(ctx)
+	if taken[name] != nil {
+		return fmt.Errorf("the source has failed topic %s over", name)
+	}
+	return err
+}
+
+// updateCounterpart brings the source's records up to date. No step waits for it, because the source may refuse it for good.
+func (s *Steward) updateCounterpart(ctx context.Context) {
+	c := &s.counterpart
+	if c.store == nil {
+		return
+	}
+
+	wanted, exists := s.wantedCounterpart()
+	if !exists {
+		return
+	}
+
+	if c.level < mirrors.CounterpartLevel { // the source is about to return to a release that has none
+		wanted = wanted.WithoutTopics()
+	}
+
+	err := c.store.PutCounterpart(ctx, wanted)
+	c.isClean = err == nil && wanted.IsEmpty()
+	if c.isClean {
+		c.close()
+	}
+
+	if err := s.unlessRefused(err); err != nil {
+		c.failure = err
+	}
+}
+
+// unlessRefused returns an error unless trying again soon cannot help. It then notes the reason, and closes the store.
+func (s *Steward) unlessRefused(err error) error {
+	var try string
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, mirrors.ErrNameTaken):
+		try = "delete that mirror there, if nobody needs it"
+	case failure.From(err).Code == failure.CodeAuth:
+		try = "grant the mirror's user the rights to change mirrors there"
+	default:
+		return err
+	}
+
+	c := &s.counterpart
+	c.close()
+	if wanted, _ := s.wantedCounterpart(); wanted.IsEmpty() {
+		c.isClean = true // or else nobody can clean it
+		return nil
+	}
+
+	c.refusal = s.cannotTakeOver(failure.Text(err), try)
+	c.refusedAt = time.Now()
+	return nil
+}
+
+func (s *Steward) cannotTakeOver(why, try string) *mirrors.Note {
+	what := "if this cluster is lost, the source cannot fail over: " + why
+	return &mirrors.Note{Kind: "mirror", Name: s.Ledger.Name, What: what, Try: try}
+}
+
+// counterpartNotes says why the source could not fail over now.
+func (s *Steward) counterpartNotes() (notes []mirrors.Note) {
+	c := &s.counterpart
+	if c.refusal != nil {
+		notes = append(notes, *c.refusal)
+	}
+
+	if s.doubts.lasts("counterpart", c.failure != nil && s.failure == nil) {
+		note := s.cannotTakeOver(failure.Text(c.failure), "remove the cause; the mirror tries again by itself")
+		note.Problem = true
+		notes = append(notes, *note)
+	}
+	return notes
+}
