@@ -46,7 +46,8 @@ func describe(a *app.App) *cobra.Command {
 		Long: `Show the state and the lag of a mirror's topics, which groups can move, and what the mirror does not copy. With
 topics, it shows their partitions and only their groups. The exit code is 6 if the mirror has a problem.
 
-LAG counts the offsets that are not copied yet. BEHIND is how long ago the source had only what is copied by now.`,
+LAG counts the offsets that are not copied yet. BEHIND is how long ago the source had only what is copied by now. AGE is
+the same for the offsets of a group.`,
 		Example: `  klamm mirror describe old
   klamm mirror describe old orders     # with its partitions
   klamm mirror describe old -o wide    # with its configuration
@@ -194,6 +195,7 @@ func printGroups(w io.Writer, groups []mirrors.GroupDescription) {
 		{Name: "state", Text: func(g row) string { return withDirection(g.State, g.Reversed) }},
 		{Name: "can_move", Text: func(g row) string { return humanize.OrDash(canMove[g.State]) }},
 		{Name: "topics", Text: func(g row) string { return humanize.OrDash(humanize.Some(g.Topics, 3, "and more")) }},
+		{Name: "age", Text: func(g row) string { return behind(mirrors.Lag{Seconds: g.AgeSeconds}) }},
 		{Name: "reason", Sparse: true},
 	})
 }

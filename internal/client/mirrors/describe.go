@@ -238,8 +238,23 @@ func (d *describer) addGroups() {
 		if g.State == GroupSplit {
 			d.problem("group", g.Name, g.Reason, "stop its members in one cluster")
 		}
+
+		g.AgeSeconds = d.ageOf(g)
 		d.Groups = append(d.Groups, g)
 	}
+}
+
+// ageOf returns the age of a group's copied offsets in seconds.
+func (d *describer) ageOf(g GroupDescription) int64 {
+	asOf := g.AsOf
+	if asOf.IsZero() && d.held != "" && g.State != GroupMoved {
+		asOf = d.status.At // it may have committed since
+	}
+
+	if asOf.IsZero() || d.failedOver(g.Topics) {
+		return 0
+	}
+	return max(d.now.Unix()-asOf.Unix(), 0)
 }
 
 // replaced reports whether the copy that the status is about may be deleted, and with it the offsets of its groups.

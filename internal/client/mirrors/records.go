@@ -152,6 +152,9 @@ type Group struct {
 	Sent []Offsets `json:"sent,omitempty"`
 	// Topics are those that it reads. They are stored only while Left does not tell.
 	Topics []string `json:"topics,omitempty"`
+	// InSource are the offsets that a group has left in the source when it moved to the home. If they change, it runs in the
+	// source again. They are nil if the mirror has not looked since.
+	InSource Offsets `json:"in_source,omitzero"`
 }
 
 // ACLs is the record of the ACLs that a mirror has created.

@@ -126,6 +126,15 @@ type GroupDescription struct {
 	// Reversed says that its offsets go from this cluster to the source.
 	Reversed bool     `json:"reversed"`
 	Topics   []string `json:"topics"`
+	// AsOf is when the cluster that it runs in last had the offsets that the other one has now. It is zero while they are the
+	// latest. For a group that was never copied, it is when the mirror has found it.
+	AsOf time.Time `json:"offsets_as_of,omitzero"`
+	// AgeSeconds is the age of the copied offsets. It is 0 while they are the latest, and in a Status.
+	AgeSeconds int64 `json:"offsets_age_seconds"`
+	// Repeats is at most how many offsets it would read again in the other cluster, or nil if that is not known.
+	Repeats *int64 `json:"repeats"`
+	// Missing says that the other cluster has no offsets at which it could continue.
+	Missing bool `json:"missing"`
 }
 
 // Transaction is the part of a source's transaction in one partition.

@@ -46,14 +46,24 @@ func uncheckedNote(name string, err error) mirrors.Note {
 	return mirrors.Note{Kind: "group", Name: name, What: "could not look for offsets in the destination: " + failure.Text(err)}
 }
 
-func leftAloneNote(name, kind string, topics []string) mirrors.Note {
-	command := "group"
-	if kind == typeShare {
-		command = "share"
-	}
+// ReturnedNote returns the problem of a group that has moved to the home, and runs in the source again.
+func ReturnedNote(g mirrors.GroupDescription) mirrors.Note {
+	try := fmt.Sprintf("if it belongs in the source, klamm %s delete %s here; otherwise stop it there, and start it here",
+		commandFor(g.Type), humanize.Quote(g.Name))
+	return mirrors.Note{Kind: "group", Name: g.Name, What: g.Reason, Try: try, Problem: true}
+}
 
+// commandFor returns the command for a type of groups.
+func commandFor(kind string) string {
+	if kind == typeShare {
+		return "share"
+	}
+	return "group"
+}
+
+func leftAloneNote(name, kind string, topics []string) mirrors.Note {
 	try := fmt.Sprintf("unless it has run in the destination, klamm %s forget %s %s",
-		command, humanize.Quote(name), strings.Join(topics, " "))
+		commandFor(kind), humanize.Quote(name), strings.Join(topics, " "))
 	const what = "it has offsets in the destination already, so it counts as moved, and the source's are not copied"
 	return mirrors.Note{Kind: "group", Name: name, What: what, Try: try, Problem: true}
 }

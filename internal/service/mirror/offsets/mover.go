@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -46,6 +47,9 @@ type Mover struct {
 	Ledger       mirrors.Ledger
 	Definition   *mirrors.Definition
 	Source, Home *client.Client
+	// AsOf has for each group the time of the latest reading whose offsets are copied. The caller may fill it before the first
+	// reading, with what an earlier Mover has described.
+	AsOf map[string]time.Time
 
 	groups   int // in the latest lists of both clusters
 	latest   *Reading
@@ -58,11 +62,14 @@ type Mover struct {
 	readings  int
 	// answered has the records whose last commit this instance has seen succeed.
 	answered map[string]*mirrors.Group
+	// applied has the number of the newest reading that Apply has got for each group.
+	applied map[string]int
 }
 
 // Reading is the groups of both clusters at one time.
 type Reading struct {
 	number int
+	at     time.Time
 	topics map[string]*mirrors.Topic
 	// back says that offsets are also copied to the source.
 	back         bool
@@ -72,7 +79,7 @@ type Reading struct {
 
 // Read reads the groups' offsets in some topics, and stores which groups have moved.
 func (m *Mover) Read(ctx context.Context, topics map[string]*mirrors.Topic) (*Reading, error) {
-	r := &Reading{topics: topics, types: map[string]string{}}
+	r := &Reading{at: time.Now().UTC(), topics: topics, types: map[string]string{}}
 	for _, t := range topics {
 		r.back = r.back || t.Reversed
 	}
@@ -114,8 +121,59 @@ func (m *Mover) Read(ctx context.Context, topics map[string]*mirrors.Topic) (*Re
 	r.home = read(ctx, m.Home, r.types, atHome, topics)
 	reading.Wait()
 
+	previous := m.latest
 	m.latest = r
-	return r, m.noteMoves(ctx, r, records)
+	m.forgetOthers(r)
+	return r, m.noteMoves(ctx, r, previous, records)
+}
+
+// forgetOthers forgets the groups that a reading lacks.
+func (m *Mover) forgetOthers(r *Reading) {
+	asOf, applied := map[string]time.Time{}, map[string]int{}
+	for name := range r.types {
+		asOf[name] = cmp.Or(m.AsOf[name], r.at)
+		applied[name] = m.applied[name]
+	}
+
+	m.AsOf = asOf
+	m.applied = applied
+}
+
+// Only returns a reading with some of the groups.
+func (r *Reading) Only(keep func(group string) bool) *Reading {
+	part := *r
+	part.types = map[string]string{}
+	part.source = map[string]*presence{}
+	part.home = map[string]*presence{}
+
+	for name, kind := range r.types {
+		if keep(name) {
+			part.types[name] = kind
+			part.source[name] = r.source[name]
+			part.home[name] = r.home[name]
+		}
+	}
+	return &part
+}
+
+// Groups yields each group of the source, or else of the home, and whether it has members there.
+func (r *Reading) Groups(inSource bool) iter.Seq2[string, bool] {
+	groups, _ := r.sides(inSource)
+	return func(yield func(string, bool) bool) {
+		for name, p := range groups {
+			if !yield(name, p.members) {
+				return
+			}
+		}
+	}
+}
+
+// Topics returns the topics in which a group has offsets in either cluster.
+func (r *Reading) Topics(group string) []string {
+	if r.types[group] == "" {
+		return nil
+	}
+	return topicsOf(r.source[group], r.home[group])
 }
 
 // ExtraTime returns how much longer Read or Apply may take because of the number of groups. The Mover may be nil.
@@ -162,13 +220,15 @@ func (m *Mover) records(ctx context.Context) (records map[string]*mirrors.Group,
 	return records, err
 }
 
-func (m *Mover) noteMoves(ctx context.Context, r *Reading, records map[string]*mirrors.Group) error {
+func (m *Mover) noteMoves(ctx context.Context, r, previous *Reading, records map[string]*mirrors.Group) error {
 	changed := map[string]*mirrors.Group{}
 	for name := range r.types {
 		if len(r.source[name].offsets)+len(r.home[name].offsets) == 0 && records[name] == nil {
 			continue
 		}
-		if next := nextRecord(records[name], r.source[name], r.home[name], r.topics); next != records[name] {
+
+		next := nextRecord(records[name], r.source[name], r.home[name], r.topics)
+		if next = r.withSourceOffsets(name, next, previous); next != records[name] {
 			changed[name] = next
 		}
 	}
@@ -243,9 +303,12 @@ func (m *Mover) Apply(ctx context.Context, r *Reading, toHome bool, translate Tr
 	failures := map[string]error{}
 	wanted := map[string]commits{}
 	for name, p := range from {
-		if !r.follows(records[name], toHome) {
+		// The caller keeps readings of different ages for different groups. If it learns what a group depends on, it may apply a
+		// new reading while an older one still has the group. That one would later take the offsets back.
+		if !r.follows(records[name], toHome) || r.number < m.applied[name] {
 			continue
 		}
+		m.applied[name] = r.number
 
 		offsets, err := p.translated(translate, toHome)
 		failures[name] = err
@@ -254,6 +317,8 @@ func (m *Mover) Apply(ctx context.Context, r *Reading, toHome bool, translate Tr
 		copied := !unseen(records[name]) && !m.overtaken(r, name, records[name]) && to[name].has(offsets)
 		if len(offsets) > 0 && !copied {
 			wanted[name] = offsets
+		} else if err == nil {
+			m.noteCopied(name, r)
 		}
 	}
 
@@ -274,6 +339,13 @@ func (m *Mover) Apply(ctx context.Context, r *Reading, toHome bool, translate Tr
 		}
 	}
 	return nil
+}
+
+// noteCopied notes that the other cluster has the offsets that a group had in a reading.
+func (m *Mover) noteCopied(name string, r *Reading) {
+	if r.at.After(m.AsOf[name]) {
+		m.AsOf[name] = r.at
+	}
 }
 
 // overtaken reports whether another instance has written a group's record since a reading.
@@ -383,13 +455,19 @@ func (a *applying) step(ctx context.Context, cl *client.Client, r *Reading, name
 	}
 
 	a.commitAll(ctx, cl, due)
+
+	for name := range due {
+		if a.failures[name] == nil {
+			a.noteCopied(name, r)
+		}
+	}
 	return nil
 }
 
 // withNewTopics returns a reading that also covers the topics that were added since. Otherwise a source that keeps getting topics
 // would have no reading applied.
 func (a *applying) withNewTopics(r *Reading) *Reading {
-	extended := &Reading{number: r.number, topics: map[string]*mirrors.Topic{}}
+	extended := &Reading{number: r.number, at: r.at, topics: map[string]*mirrors.Topic{}}
 	a.Ledger.View(func(stored *mirrors.Stored) { maps.Copy(extended.topics, stored.Topics) })
 	maps.Copy(extended.topics, r.topics)
 	return extended

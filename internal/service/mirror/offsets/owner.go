@@ -3,6 +3,7 @@ package offsets
 import (
 	"slices"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/statelog"
 )
@@ -34,6 +35,46 @@ func nextRecord(r *mirrors.Group, source, home *presence, topics map[string]*mir
 	return r
 }
 
+// withSourceOffsets returns the record of a group with the offsets that it has left in the source, if it has moved to the home.
+// They are taken again whenever it is seen to run in the home alone. It returns record if that still holds. previous is the reading
+// before, or nil.
+func (r *Reading) withSourceOffsets(name string, record *mirrors.Group, previous *Reading) *mirrors.Group {
+	source, home := r.source[name], r.home[name]
+	if record == nil || !record.Home || r.back || source.err != nil || home.err != nil {
+		return record
+	}
+
+	// Some clients, such as Flink, commit without joining.
+	commitsAtHome := previous != nil && previous.source[name].has(source.offsets) &&
+		previous.home[name].err == nil && !previous.home[name].has(home.offsets)
+	runsAtHome := !source.members && (home.members || commitsAtHome)
+
+	left := source.offsets.plain()
+	if record.InSource != nil && (!runsAtHome || slices.Equal(record.InSource, left)) {
+		return record
+	}
+
+	next := *record
+	next.InSource = left
+	return &next
+}
+
+// returned reports whether a group that has moved to the home runs in the source again, and reads topics that are still copied.
+//
+// Its offsets are not copied again by themselves. The members in the source may be forgotten ones, and those in the home may only
+// be restarting. They would then skip the records that the forgotten ones have read.
+func (r *Reading) returned(name string, record *mirrors.Group) bool {
+	source, home := r.source[name], r.home[name]
+	if record == nil || !record.Home || home.members {
+		return false
+	}
+
+	return slices.ContainsFunc(source.offsets, func(c client.Commit) bool {
+		committed := record.InSource != nil && !record.InSource.Has(offsetOf(c))
+		return r.topics[c.Topic].Flows() && (source.members || committed)
+	})
+}
+
 // sameRecord compares records, which may be nil, as they are stored.
 func sameRecord(a, b *mirrors.Group) bool {
 	if a == nil || b == nil {
@@ -41,7 +82,7 @@ func sameRecord(a, b *mirrors.Group) bool {
 	}
 
 	equal := func(a, b mirrors.Offsets) bool { return slices.Equal(a, b) && (a == nil) == (b == nil) }
-	return a.Home == b.Home && equal(a.Left, b.Left) && slices.EqualFunc(a.Sent, b.Sent, equal)
+	return a.Home == b.Home && equal(a.Left, b.Left) && equal(a.InSource, b.InSource) && slices.EqualFunc(a.Sent, b.Sent, equal)
 }
 
 // unseen reports whether the cluster that a group has left still has the group's own old offsets.

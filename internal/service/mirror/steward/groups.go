@@ -1,11 +1,13 @@
 package steward
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
@@ -15,55 +17,122 @@ import (
 // errTooOld says that the shifts for an offset are no longer kept.
 var errTooOld = errors.New("it is too far behind for its offsets to be translated; let it catch up")
 
-// cutOfGroups is the offsets of the groups, and where the originals ended just after. The offsets are copied once everything up
-// to those ends is. So a group that moves after a failover may repeat work, but skips none whose results were lost.
+// cutOfGroups is the offsets of some groups, and where the originals ended just after. A group's offsets are copied once everything
+// that it can depend on is copied up to those ends. So a group that moves after a failover may repeat work, but skips none whose
+// results were lost.
 type cutOfGroups struct {
 	groups *offsets.Reading
 	topics map[string]*mirrors.Topic
 	ends   layout.Answers[int64]
-	// held says what it waits for.
-	held string
+	// dependencies has the groups for which they are known. Each of those is a class of its own, and all others are otherGroups.
+	dependencies map[string]*dependencies
+	// held has the classes whose offsets are not copied yet, with what they wait for.
+	held map[string]string
+}
+
+// otherGroups is the class of the groups that may depend on any topic.
+const otherGroups = ""
+
+func (c *cutOfGroups) classOf(group string) string {
+	if c.dependencies[group] == nil {
+		return otherGroups
+	}
+	return group
+}
+
+// groupsOf returns the offsets of the classes that are the keys of a map.
+func (c *cutOfGroups) groupsOf(classes map[string]string) *offsets.Reading {
+	return c.groups.Only(func(group string) bool {
+		_, ok := classes[c.classOf(group)]
+		return ok
+	})
 }
 
 // readGroups returns nil if it cannot read the groups.
 func (s *Steward) readGroups(ctx context.Context, v *survey) *offsets.Reading {
 	if s.mover == nil {
 		s.mover = &offsets.Mover{Ledger: s.Ledger, Definition: s.Definition, Source: v.source.Client, Home: s.Home}
+		s.mover.AsOf = map[string]time.Time{}
+		for _, g := range s.reported.Groups {
+			s.mover.AsOf[g.Name] = cmp.Or(g.AsOf, s.groupsReadAt)
+		}
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, layout.Timeout+s.mover.ExtraTime())
 	defer cancel()
 
+	began := time.Now().UTC()
 	s.groupsTopics = maps.Clone(v.topics)
 	groups, err := s.mover.Read(ctx, s.groupsTopics)
 	s.groupsFailure = err
 	if err != nil {
 		return nil
 	}
+
+	s.groupsReadAt = began
 	return groups
 }
 
-// moveGroups copies the newest offsets whose records are copied.
-func (s *Steward) moveGroups(ctx context.Context, v *survey, groups *offsets.Reading) {
+// moveGroups copies for each group the newest offsets whose records are copied. groups may be nil. It reports whether it has
+// copied any.
+func (s *Steward) moveGroups(ctx context.Context, v *survey, groups *offsets.Reading) (copied bool) {
 	for _, toHome := range []bool{true, false} {
-		var cuts []*cutOfGroups
+		cuts := s.pending[toHome]
 		if groups != nil {
-			cuts = append(cuts, &cutOfGroups{groups: groups, topics: maps.Clone(v.topics), ends: v.ends})
-		}
-		if old := s.pending[toHome]; old != nil && old.current(v) {
-			cuts = append(cuts, old)
+			cuts = slices.Insert(cuts, 0, s.newCut(ctx, v, groups, toHome))
 		}
 
-		// Under load, the newest one is never complete, so the oldest has to be kept until it is.
-		delete(s.pending, toHome)
-		for _, cut := range cuts {
-			if cut.held = s.holds(cut, v, toHome); cut.held == "" {
-				s.apply(ctx, cut, v, toHome)
-				break
+		done := map[string]string{}
+		for i, cut := range cuts {
+			maps.DeleteFunc(cut.held, func(class, _ string) bool { _, ok := done[class]; return ok })
+			if groups == nil || i > 0 {
+				cut.dropOutdated(v)
 			}
-			s.pending[toHome] = cut
+
+			if ready := s.takeReady(cut, v, toHome); len(ready) > 0 {
+				s.apply(ctx, cut.groupsOf(ready), v.translator(cut.ends), toHome)
+				maps.Copy(done, ready)
+				copied = true
+			}
+		}
+
+		delete(s.pending, toHome)
+		if cuts = keepOldest(cuts); len(cuts) > 0 {
+			s.pending[toHome] = cuts
 		}
 	}
+	return copied
+}
+
+func (s *Steward) newCut(ctx context.Context, v *survey, groups *offsets.Reading, toHome bool) *cutOfGroups {
+	cut := &cutOfGroups{
+		groups:       groups,
+		topics:       maps.Clone(v.topics),
+		ends:         v.ends,
+		dependencies: s.jobs[toHome].dependencies(ctx, v, groups, toHome),
+		held:         map[string]string{otherGroups: ""},
+	}
+
+	for group := range cut.dependencies {
+		cut.held[group] = ""
+	}
+	return cut
+}
+
+// keepOldest leaves each class only in the oldest cut that has it, and returns the cuts that are still needed. Under load, the
+// newest cut is never complete, so the oldest has to be kept until it is.
+func keepOldest(cuts []*cutOfGroups) []*cutOfGroups {
+	older := map[string]string{}
+	for _, cut := range slices.Backward(cuts) {
+		maps.DeleteFunc(cut.held, func(class, _ string) bool { _, ok := older[class]; return ok })
+		maps.Copy(older, cut.held)
+	}
+
+	cuts = slices.DeleteFunc(cuts, func(cut *cutOfGroups) bool { return len(cut.held) == 0 })
+	for _, cut := range cuts {
+		cut.groups = cut.groupsOf(cut.held) // so all cuts together have each group once
+	}
+	return cuts
 }
 
 // retryPending copies the offsets that wait, if their records are copied by now. It reports whether it has copied any.
@@ -73,60 +142,110 @@ func (s *Steward) retryPending(ctx context.Context) bool {
 		return false
 	}
 
-	waited := len(s.pending)
 	v.readCopies(ctx)
-	s.moveGroups(ctx, v, nil)
-	return len(s.pending) < waited
+	return s.moveGroups(ctx, v, nil)
 }
 
-// current reports whether a cut can still become complete. After a step, what it waits for may never be copied.
-func (c *cutOfGroups) current(v *survey) bool {
+// dropOutdated drops the classes for which a cut can no longer become complete. After a step, what they wait for may never be
+// copied.
+func (c *cutOfGroups) dropOutdated(v *survey) {
+	var changed []string
 	for name, t := range c.topics {
 		if now := v.topics[name]; now == nil || now.Round != t.Round || now.Flows() != t.Flows() {
-			return false
+			changed = append(changed, name)
 		}
 	}
 
 	for id, end := range c.ends {
 		if now := v.ends[id]; c.topics[id.Topic].Flows() && (end.Err != nil || now.Err == nil && now.Value < end.Value) {
-			return false
+			changed = append(changed, id.Topic)
 		}
 	}
-	return true
+
+	slices.Sort(changed)
+	maps.DeleteFunc(c.held, func(class, _ string) bool { return c.dependencies[class].firstOf(changed) != "" })
 }
 
-// holds returns what a cut waits for, or "".
-func (s *Steward) holds(cut *cutOfGroups, v *survey, toHome bool) string {
+// takeReady removes and returns the classes of a cut that wait for nothing, and notes what the others wait for.
+func (s *Steward) takeReady(cut *cutOfGroups, v *survey, toHome bool) (ready map[string]string) {
+	if len(cut.held) == 0 {
+		return nil
+	}
+
+	reasons := s.incomplete(cut, v, toHome)
+	topics := slices.Sorted(maps.Keys(reasons))
+
+	ready = map[string]string{}
+	for class := range cut.held {
+		if topic := cut.dependencies[class].firstOf(topics); topic != "" {
+			cut.held[class] = reasons[topic]
+		} else {
+			ready[class] = ""
+			delete(cut.held, class)
+		}
+	}
+	return ready
+}
+
+// incomplete returns the topics that are not copied and committed up to a cut, each with the reason for a group that waits for it.
+func (s *Steward) incomplete(cut *cutOfGroups, v *survey, toHome bool) map[string]string {
 	var stopped map[string]bool
 	s.Ledger.View(func(m *mirrors.Stored) { stopped = m.Stopped() })
 
-	for _, name := range where(cut.topics, func(t *mirrors.Topic) bool { return t.Flows() && t.Reversed != toHome }) {
-		ids := v.partitions(name)
-		original, _ := v.sides(name)
-		switch {
-		case original.lost(name): // nobody can miss its records
+	reasons := map[string]string{}
+	for name, t := range cut.topics {
+		if !t.Flows() || t.Reversed == toHome || v.topics[name] == nil {
 			continue
-		case stopped[name]:
-			return "its offsets wait for topic " + name + ", which has stopped"
-		case len(ids) == 0:
-			return "its offsets wait for topic " + name + ", which cannot be described"
 		}
 
-		for _, id := range ids {
-			end, asked := cut.ends[id]
-			if decided := v.decided[id]; asked && (end.Err != nil || decided.Err != nil || decided.Value < end.Value) {
-				return fmt.Sprintf("its offsets wait until the records of %s from the same time are copied and committed", id)
+		ids := v.partitions(name)
+		switch original, _ := v.sides(name); {
+		case original.lost(name): // nobody can miss its records
+		case stopped[name]:
+			reasons[name] = "its offsets wait for topic " + name + ", which has stopped"
+		case len(ids) == 0:
+			reasons[name] = "its offsets wait for topic " + name + ", which cannot be described"
+		default:
+			if reason := cut.waitsFor(v, ids); reason != "" {
+				reasons[name] = reason
 			}
+		}
+	}
+	return reasons
+}
+
+// waitsFor says which of some partitions is not copied and committed up to a cut, or returns "".
+func (c *cutOfGroups) waitsFor(v *survey, ids []mirrors.PartitionID) string {
+	for _, id := range ids {
+		end, asked := c.ends[id]
+		copied, decided := v.copied[id], v.decided[id]
+
+		switch known := end.Err == nil && decided.Err == nil; {
+		case !asked, known && decided.Value >= end.Value:
+		case known && copied.Err == nil && copied.Value >= end.Value:
+			return fmt.Sprintf("its offsets wait for the transaction that is open in %s from offset %d", id, decided.Value)
+		default:
+			return fmt.Sprintf("its offsets wait until the records of %s from the same time are copied and committed", id)
 		}
 	}
 	return ""
 }
 
-func (s *Steward) apply(ctx context.Context, cut *cutOfGroups, v *survey, toHome bool) {
+// heldBy returns what the offsets of a group wait for, or "".
+func (s *Steward) heldBy(group string, toHome bool) string {
+	for _, cut := range s.pending[toHome] {
+		if reason := cut.held[cut.classOf(group)]; reason != "" {
+			return reason
+		}
+	}
+	return ""
+}
+
+func (s *Steward) apply(ctx context.Context, groups *offsets.Reading, translate offsets.Translate, toHome bool) {
 	ctx, cancel := context.WithTimeout(ctx, layout.Timeout+s.mover.ExtraTime())
 	defer cancel()
 
-	_ = s.mover.Apply(ctx, cut.groups, toHome, v.translator(cut.ends)) // the groups' states show what has failed
+	_ = s.mover.Apply(ctx, groups, toHome, translate) // the groups' states show what has failed
 }
 
 // translator returns how offsets are translated once the originals are copied up to some ends.
@@ -209,17 +328,13 @@ func (v *survey) shifted(id mirrors.PartitionID, offset int64, toCopy bool) (int
 func (s *Steward) describeGroups() (groups []mirrors.GroupDescription, notes []mirrors.Note) {
 	groups = slices.Clone(s.reported.Groups)
 	if s.mover != nil && s.latest != nil {
-		groups = s.mover.Describe(s.latest.translator(s.latest.ends), func(toHome bool) string {
-			if cut := s.pending[toHome]; cut != nil {
-				return cut.held
-			}
-			return ""
-		})
+		groups = s.mover.Describe(s.latest.translator(s.latest.ends), s.heldBy)
 	}
 
 	for i, g := range groups {
 		if reason := s.doubtAbout(g); reason != "" && g.State != mirrors.GroupMoved {
 			groups[i].State, groups[i].Reason = mirrors.GroupWaiting, reason
+			groups[i].AsOf = cmp.Or(g.AsOf, s.groupsReadAt) // it may have committed since
 		}
 	}
 	if s.mover == nil || s.latest == nil {
@@ -236,6 +351,9 @@ func (s *Steward) describeGroups() (groups []mirrors.GroupDescription, notes []m
 
 	failing := s.mover.Failing()
 	for _, g := range groups {
+		if s.doubts.lasts("returned "+g.Name, g.State == mirrors.GroupMoved && g.Missing) {
+			notes = append(notes, offsets.ReturnedNote(g))
+		}
 		if s.doubts.lasts("group "+g.Name, failing[g.Name] != nil && g.State == mirrors.GroupWaiting) {
 			try := "mend the cause, or add the group to " + mirrors.KeyGroupsExclude
 			notes = append(notes, mirrors.Note{Kind: "group", Name: g.Name, What: g.Reason, Try: try, Problem: true})

@@ -35,6 +35,7 @@ func (s *Steward) recall() {
 	})
 
 	s.listed = s.reported.Listed
+	s.groupsReadAt = s.reported.At
 	for name, t := range s.reported.Topics {
 		for i, seconds := range t.Complete {
 			p := &progress{round: t.Round, complete: s.reported.At}

@@ -72,7 +72,9 @@ type Steward struct {
 
 	// The rest belongs to the goroutine that surveys.
 	mover         *offsets.Mover
-	pending       map[bool]*cutOfGroups // by whether the offsets go to the home
+	pending       map[bool][]*cutOfGroups // by whether the offsets go to the home, the newest first
+	jobs          map[bool]*knownJobs     // by whether they run in the source
+	groupsReadAt  time.Time
 	latest        *survey
 	failure       error // of the latest survey
 	groupsFailure error
@@ -95,7 +97,8 @@ func New(o Options) *Steward {
 	return &Steward{
 		Options:        o,
 		copyingCluster: make(chan struct{}, 1),
-		pending:        map[bool]*cutOfGroups{},
+		pending:        map[bool][]*cutOfGroups{},
+		jobs:           map[bool]*knownJobs{true: {}, false: {}},
 		doubts:         doubts{},
 		refused:        map[string]refusal{},
 		still:          map[string]standstill{},
