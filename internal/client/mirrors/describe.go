@@ -195,6 +195,8 @@ func (d *describer) partition(id PartitionID, status TopicStatus) PartitionDescr
 		what := "the original deleted " + humanize.Count(record.Skipped, "offset") + " before they were copied"
 		if IsRepartition(id.Topic) {
 			what += "; that is normal, because a stream application deletes what it has read from a repartition topic"
+		} else if record.Finished {
+			what += "; that is normal, because Klamm deletes jobs and delayed records once they are finished"
 		}
 		d.Notes = append(d.Notes, Note{Kind: "partition", Name: id.String(), What: what})
 	}

@@ -123,6 +123,8 @@ type Partition struct {
 	// Skipped counts the offsets that it has skipped, and SkippedTo is the offset after the last of them.
 	Skipped   int64 `json:"skipped,omitempty"`
 	SkippedTo int64 `json:"skipped_to,omitempty"`
+	// Finished says that Klamm had deleted them itself, from a queue or a delay topic.
+	Finished bool `json:"finished,omitempty"`
 	// Stop says how the original has lost or changed its history, or is empty.
 	Stop string `json:"stop,omitempty"`
 }

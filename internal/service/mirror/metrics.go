@@ -31,7 +31,7 @@ func newMetrics(r prometheus.Registerer, describe func() []*mirrors.Description)
 		bytes:   counter("klamm_mirror_copied_bytes_total", "Bytes of batches that this instance has copied."),
 		records: counter("klamm_mirror_copied_records_total", "Records that this instance has copied."),
 		skipped: counter("klamm_mirror_skipped_offsets_total",
-			"Offsets that the original deleted before the first copy reached them, or in a repartition topic."),
+			"Offsets that the original deleted before the first copy reached them, or because they were finished."),
 
 		describe: describe,
 		state: gauge("klamm_mirror_partition_state", "1 for the state that a mirror's partition is in.", "topic", "partition",

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
@@ -21,6 +23,7 @@ type topicConfig struct {
 	compacted  bool
 	tombstones time.Duration // how long compaction keeps them
 	maxBatch   int
+	selfTrims  bool // only what is finished is ever deleted
 	readAt     time.Time
 }
 
@@ -74,7 +77,9 @@ func readConfig(ctx context.Context, cl *client.Client, topic string) (topicConf
 		return config, err
 	}
 
+	values := map[string]string{}
 	for _, entry := range described.Configs {
+		values[entry.Key] = entry.MaybeValue()
 		number, notNumber := strconv.ParseInt(entry.MaybeValue(), 10, 64)
 		switch {
 		case entry.Key == "cleanup.policy":
@@ -86,5 +91,16 @@ func readConfig(ctx context.Context, cl *client.Client, topic string) (topicConf
 			config.maxBatch = int(number)
 		}
 	}
+
+	config.selfTrims = trimsItself(values)
 	return config, described.Err
+}
+
+// trimsItself reports whether a topic is a queue, a delay topic, or a dead letter topic without retention. Klamm deletes their
+// records once they are finished, delivered, retried or discarded, and nothing else deletes any unless an operator asks for it.
+func trimsItself(values map[string]string) bool {
+	takesLetters, _ := strconv.ParseBool(values["errors.deadletterqueue.group.enable"])
+	keepsAll := values["retention.ms"] == "-1" && values["retention.bytes"] == "-1"
+
+	return queue.IsQueue(values) || delay.Target(values) != "" || takesLetters && keepsAll
 }

@@ -2,12 +2,15 @@ package copier
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/mirrors"
@@ -81,13 +84,13 @@ func (l *locator) checkEpochs(ctx context.Context, starts layout.Answers[int64])
 }
 
 // checkTail checks a copy whose end this instance has not written. Epochs cannot show that an instance has appended what it had
-// fetched before an election, nor that somebody else has written to the copy.
-func (l *locator) checkTail(ctx context.Context, p *partition, originalStart int64) error {
+// fetched before an election, nor that somebody else has written to the copy, nor that a topic without an id was created again.
+func (c *Copier) checkTail(ctx context.Context, p *partition, originalStart int64) error {
 	if p.end <= p.start || p.rewrites() && p.end == shift.Base(p.topic.Producer, p.id.Index)[0] {
 		return nil
 	}
 
-	copied, err := l.batchAt(ctx, l.copies, p.id, p.end-1)
+	copied, err := c.lastBatch(ctx, p, c.To.Broker(int(p.to.Broker)), p.copyID)
 	switch {
 	case err != nil:
 		return writing(err)
@@ -97,29 +100,44 @@ func (l *locator) checkTail(ctx context.Context, p *partition, originalStart int
 		return nil
 	}
 
-	original, err := l.batchAt(ctx, l.originals, p.id, p.end-1)
+	original, err := c.lastBatch(ctx, p, c.From.Broker(int(p.from.Broker)), p.originalID)
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		p.outOfRange = true
 	}
 	if err != nil {
 		return reading(err)
 	}
-	return l.compare(original, copied)
+	return c.compare(original, copied)
 }
 
-// batchAt returns the batch that has an offset, or the first one after it.
-func (l *locator) batchAt(ctx context.Context, in *layout.Layout, id mirrors.PartitionID, offset int64) (record.Batch, error) {
+// checkWoken checks the tails of the partitions without a topic id that get records after they were idle. If such a topic is
+// deleted, created and filled between two fetches, no request fails, and its records would continue the old ones. The check
+// follows the fetch, so the records are of the old topic if the tail still is.
+//
+// Each check costs two round trips, so a response gets only a few. They go to the shortest logs, because a new topic has to grow
+// beyond the old one's end between two fetches, or the second one fails.
+func (l *lane) checkWoken(ctx context.Context, answers []answer) {
+	woken := slices.DeleteFunc(slices.Clone(answers), func(a answer) bool {
+		p := a.partition
+		return !p.lacksID() || !p.idle || p.leaves() || len(a.RecordBatches) == 0
+	})
+	slices.SortFunc(woken, func(a, b answer) int { return cmp.Compare(a.partition.end, b.partition.end) })
+
+	var checking sync.WaitGroup
+	for _, a := range woken[:min(len(woken), tailChecks)] {
+		checking.Go(func() { a.partition.fail(l.checkTail(ctx, a.partition, a.LogStartOffset)) })
+	}
+	checking.Wait()
+}
+
+// lastBatch returns a leader's batch with the last offset of the copy, or the first one after it.
+func (c *Copier) lastBatch(ctx context.Context, p *partition, leader *kgo.Broker, id mirrors.TopicID) (record.Batch, error) {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 
-	leader, err := in.Leader(id)
-	if err != nil {
-		return nil, err
-	}
-
-	topic := fetch.Topic{Name: id.Topic, ID: in.Topics[id.Topic].ID}
-	probe := fetch.Probe{Topic: topic, Partition: id.Index, Offset: offset, MaxBytes: 1}
-	response, err := probe.Send(ctx, in.Client.Broker(int(leader.Broker)))
+	offset := p.end - 1
+	probe := fetch.Probe{Topic: fetch.Topic{Name: p.id.Topic, ID: id}, Partition: p.id.Index, Offset: offset, MaxBytes: 1}
+	response, err := probe.Send(ctx, leader)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +145,7 @@ func (l *locator) batchAt(ctx context.Context, in *layout.Layout, id mirrors.Par
 		return nil, err
 	}
 
-	data, err := wholeBatches(response.RecordBatches, offset, l.Codecs)
+	data, err := wholeBatches(response.RecordBatches, offset, c.Codecs)
 	if err != nil {
 		return nil, err
 	}
@@ -142,9 +160,9 @@ func (l *locator) batchAt(ctx context.Context, in *layout.Layout, id mirrors.Par
 
 // compare stops a partition if the original has another record in place of the last one copied. Compaction may have removed
 // either.
-func (l *locator) compare(original, copied record.Batch) error {
+func (c *Copier) compare(original, copied record.Batch) error {
 	last := record.Record{Offset: -1}
-	err := copied.Each(l.Codecs, maxDecompressed, func(r record.Record) error {
+	err := copied.Each(c.Codecs, maxDecompressed, func(r record.Record) error {
 		last = record.Record{
 			Offset:    r.Offset,
 			Timestamp: r.Timestamp,
@@ -159,7 +177,7 @@ func (l *locator) compare(original, copied record.Batch) error {
 	}
 
 	var differs error
-	err = original.Each(l.Codecs, maxDecompressed, func(r record.Record) error {
+	err = original.Each(c.Codecs, maxDecompressed, func(r record.Record) error {
 		if r.Offset == last.Offset && !sameRecord(r, last) {
 			differs = stop("the original and the copy have different records at offset %d", r.Offset)
 		}

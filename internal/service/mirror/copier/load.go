@@ -16,7 +16,7 @@ type load struct {
 	partition *partition
 	leader    int32
 	topic     mirrors.TopicID
-	// parts are appended with one request each. A copy that keeps offsets needs only one.
+	// parts are appended with one request each. A copy that keeps offsets rarely needs more than one.
 	parts []part
 	// start is the original's start, and lag how much more it has.
 	start, lag int64
@@ -44,6 +44,7 @@ type contents struct {
 // prepare returns the loads of a response that was asked for at a time. What they need in the ledger is stored by then.
 func (l *lane) prepare(ctx context.Context, answers []answer, at time.Time) (loads []*load) {
 	l.confirmEnds(ctx, answers)
+	l.checkWoken(ctx, answers)
 
 	var changes []change
 	for _, a := range answers {
@@ -106,6 +107,7 @@ func (l *lane) prepareOne(ctx context.Context, a answer, at time.Time) (*load, c
 
 	load.lag = end - c.next
 	p.next = c.next
+	p.idle = len(c.data) == 0 && !load.behind()
 	p.advance(at, end)
 
 	if len(load.parts) == 0 {
@@ -177,9 +179,16 @@ func (p *partition) keep(load *load, c contents) {
 		c.data, p.cutOff = append(aborts(p.cutOff, p.end), c.data...), nil
 	}
 
+	// An append without records moves the copy's start up to its end. The next one then finds an empty log, which begins anew
+	// at the original's start, and forgets its open transactions.
+	if p.resets {
+		load.parts = []part{{end: p.end}}
+		p.resets = false
+	}
+
 	start := max(min(load.start, c.next), p.start)
 	if len(c.data) > 0 || start > p.start {
-		load.parts = []part{{c.data, p.end, c.records}}
+		load.parts = append(load.parts, part{c.data, p.end, c.records})
 	}
 	p.start, p.end, p.position = start, c.next, c.next
 }
@@ -204,7 +213,7 @@ func (p *partition) advance(at time.Time, end int64) {
 
 // edit returns what has to change in the partition's record before some contents are appended, or nil.
 func (p *partition) edit(c contents, skipped int64, at time.Time) func(*mirrors.Partition) {
-	whole := p.whole
+	whole, finished := p.whole, p.skipsFinished
 	begins := p.record.Began.IsZero() && len(c.data) > 0
 	if len(c.epochs) == 0 && skipped == 0 && !begins && (p.record.Whole || !whole) {
 		return nil
@@ -213,6 +222,7 @@ func (p *partition) edit(c contents, skipped int64, at time.Time) func(*mirrors.
 	return func(r *mirrors.Partition) {
 		if skipped > 0 {
 			r.Skipped, r.SkippedTo = r.Skipped+skipped, c.first
+			r.Finished = finished
 		}
 		if len(c.epochs) > 0 {
 			r.Epochs = withEpochs(r.Epochs, c.epochs)

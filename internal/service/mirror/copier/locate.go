@@ -81,7 +81,7 @@ func (c *Copier) locate(ctx context.Context, partitions []*partition, ready func
 		turns <- struct{}{}
 		checking.Go(func() {
 			defer func() { <-turns }()
-			if p.err == nil && p.end != p.appended {
+			if p.err == nil && (p.end != p.appended || p.lacksID()) {
 				p.fail(l.checkTail(ctx, p, starts[p.id].Value))
 			}
 
@@ -92,6 +92,7 @@ func (c *Copier) locate(ctx context.Context, partitions []*partition, ready func
 				return
 			}
 			p.appended, p.position = p.end, p.next
+			p.idle = false
 			p.next = max(p.next, starts[p.id].Value)
 			ready(p)
 		})
@@ -244,8 +245,12 @@ func (l *locator) checkBounds(ctx context.Context) layout.Answers[int64] {
 		switch {
 		case start.Err != nil || end.Err != nil:
 			p.fail(reading(cmp.Or(start.Err, end.Err)))
-		case p.next < start.Value && !p.maySkip():
-			p.fail(trimmedPast(p.next, start.Value))
+		case p.next < start.Value:
+			// An empty copy has nothing to note, and a first copy of thousands of topics should not describe each.
+			if p.end > 0 || p.record.Whole || !p.topic.Since.IsZero() {
+				p.fail(l.checkSkip(ctx, p, start.Value))
+			}
+			p.fail(p.checkEnd(end.Value))
 		default:
 			p.fail(p.checkEnd(end.Value))
 		}

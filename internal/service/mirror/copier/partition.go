@@ -41,6 +41,12 @@ type partition struct {
 	endConfirmed time.Time
 	// cutOff are the open transactions of the copy if it skips offsets.
 	cutOff []mirrors.Transaction
+	// resets says that their markers do not fit into the skipped offsets, so that the copy is emptied instead.
+	resets bool
+	// skipsFinished says that the original has deleted the skipped records because they were finished.
+	skipsFinished bool
+	// idle says that the latest answer had no records, and the original no more.
+	idle bool
 	// outOfRange says that the latest fetch was refused for its offset.
 	outOfRange bool
 	// shortSince is since when the original has ended before next after such a refusal, or zero.
@@ -89,6 +95,9 @@ func newPartition(id mirrors.PartitionID, t *mirrors.Topic, reversed bool) *part
 
 // rewrites reports whether the copy cannot keep offsets, and gets only the committed records.
 func (p *partition) rewrites() bool { return p.topic.Producer != nil }
+
+// lacksID reports whether the original has no topic id, so that only its records show whether it was created again.
+func (p *partition) lacksID() bool { return p.originalID == mirrors.TopicID{} }
 
 // outdated reports whether a step has ended the copying, although Assign may not have said so yet.
 func (p *partition) outdated(m *mirrors.Stored) bool {

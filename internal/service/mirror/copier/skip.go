@@ -9,10 +9,24 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
-// maySkip reports whether the partition may continue at the original's start if that has passed it. Nobody can rely on a copy
-// that has never been whole, and stream applications delete what they have read from their repartition topics.
-func (p *partition) maySkip() bool {
-	return !p.record.Whole && p.topic.Since.IsZero() || mirrors.IsRepartition(p.id.Topic)
+// checkSkip returns an error unless a partition may continue at the original's start, which has passed it. Nobody can rely on a
+// copy that has never been whole. Stream applications delete what they have read from their repartition topics, and Klamm what is
+// finished from its queues, so nobody will miss those records either.
+func (c *Copier) checkSkip(ctx context.Context, p *partition, start int64) error {
+	if mirrors.IsRepartition(p.id.Topic) {
+		return nil
+	}
+
+	config, err := c.configs.of(ctx, c.From, p.id.Topic)
+	p.skipsFinished = config.selfTrims
+
+	switch {
+	case !p.record.Whole && p.topic.Since.IsZero(), config.selfTrims:
+		return nil
+	case err != nil:
+		return reading(err)
+	}
+	return trimmedPast(p.next, start)
 }
 
 // noteSkip counts and returns the offsets that the original has deleted before they were copied. An empty copy misses none.
@@ -34,6 +48,7 @@ func (l *locator) findCutOff(ctx context.Context, starts layout.Answers[int64]) 
 	var ids []mirrors.PartitionID
 	for _, p := range l.pending() {
 		p.cutOff = nil
+		p.resets = false
 		if !p.rewrites() && p.end > 0 && p.end < starts[p.id].Value {
 			ids = append(ids, p.id)
 		}
@@ -46,7 +61,7 @@ func (l *locator) findCutOff(ctx context.Context, starts layout.Answers[int64]) 
 		case open.Err != nil:
 			p.fail(writing(open.Err))
 		case len(open.Value) > 0 && p.end+int64(len(open.Value)) > start: // the markers would not fit
-			p.fail(trimmedPast(p.next, start))
+			p.resets = true
 		default:
 			p.cutOff = open.Value
 		}

@@ -115,6 +115,7 @@ func (c *check) topics(ctx context.Context) {
 			c.fail(reconcile.KindTopic, name, fails[name])
 		}
 	}
+	c.noteShortTombstones(ctx, p.from, names)
 	c.topicRights(ctx, names)
 }
 

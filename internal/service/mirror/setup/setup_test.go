@@ -430,3 +430,19 @@ func TestADryRunNamesTheMissingRights(t *testing.T) {
 		"!read on topic:orders in the source", "!alter on topic:orders in the destination",
 		"!read on group:billing in the destination", "!alter on cluster in the destination")
 }
+
+func TestADryRunNamesTheTopicsWhoseTombstonesMayNotOutlastTheFirstCopy(t *testing.T) {
+	t.Parallel()
+	from, to := start(t), start(t)
+	from.topic("brief", 1, "cleanup.policy=compact,delete", "delete.retention.ms=0")
+	from.topic("hourly", 1, "cleanup.policy=compact", "delete.retention.ms=3610000")
+	from.topic("plain", 1, "delete.retention.ms=0")
+	from.topic("usual", 1, "cleanup.policy=compact")
+	from.produce("plain")
+
+	expectNotes(t, link(from, to).Check(t.Context(), define(t), Registries{}).Notes, "brief: it is compacted")
+
+	// At this rate, the one record takes a minute.
+	slow := define(t, mirrors.KeyRate+"=1")
+	expectNotes(t, link(from, to).Check(t.Context(), slow, Registries{}).Notes, "brief: it is compacted", "hourly: it is compacted")
+}
