@@ -573,3 +573,14 @@ groups:
           description: >-
             It cannot reach its source, or has stopped copying some partitions. A failover would lose more records.
           runbook: "`klamm mirror describe {{ $labels.mirror }}` lists them."
+      - alert: KlammFailoverAtRisk
+        expr: >-
+          max by (mirror) (klamm_mirror_failover_at_risk) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is not ready to take over."
+          description: >-
+            A failover would lose or repeat more than five minutes of work, or some users could not log in afterwards.
+          runbook: "`klamm mirror describe {{ $labels.mirror }}` says what a failover would cost now."

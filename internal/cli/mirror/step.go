@@ -167,14 +167,23 @@ func (r *stepRun) warnOfWayBack(d *mirrors.Description) {
 // announce says which topics the step would change, and what a failover would lose. A dry run also prints them.
 func (r *stepRun) announce(ctx context.Context, topics []string) error {
 	d, err := r.store.Describe(ctx, r.mirror)
-	if err == nil {
-		err = d.Narrow(topics)
-	}
 	if err != nil {
 		return err
 	}
 
+	// Only the verdict for the whole mirror has the topics without a copy.
+	verdict := d.Failover
+	if err := d.Narrow(topics); err != nil {
+		return err
+	}
+	if len(r.names) > 0 {
+		verdict = d.Failover
+	}
+
 	r.app.Say("%s %s %s", app.Verb(r.dry, "will", "would"), r.Verb, nameTopics(topics))
+	if r.Verb == mirrors.Failover.Verb && verdict != nil {
+		r.app.Say("%s", verdict.Summary)
+	}
 	if r.dry {
 		return r.print(d.Topics)
 	}

@@ -57,7 +57,7 @@ var definitions = []Definition{
 	{Name: TieredStorage, Alerts: []string{"KlammTieredStorageFails", "KlammStoreDiffers"}},
 	{Name: Backups, Alerts: []string{"KlammBackupIsLate"}},
 	{Name: DiskLoad, Alerts: []string{"KlammDiskSaturated"}},
-	{Name: Mirrors, Alerts: []string{"KlammMirrorHasProblems"}},
+	{Name: Mirrors, Alerts: []string{"KlammMirrorHasProblems", "KlammFailoverAtRisk"}},
 	{Name: Services, Alerts: []string{"KlammServiceDown", "KlammServiceUnhealthy"}},
 	{Name: Connectors, Alerts: []string{"KlammConnectorFailed"}},
 	{Name: Queries, Alerts: []string{"KlammQueryFailed", "KlammQueryStalled", "KlammRecordsDropped"}},

@@ -17,9 +17,6 @@ import (
 // Mirrors is the name of the check that mirrors work and keep up.
 const Mirrors = "mirrors"
 
-// maxMirrorLag is how far a mirror may be behind its source.
-const maxMirrorLag = 5 * time.Minute
-
 // checkMirrors returns nothing if there are no mirrors. copies has the mirror of each read-only topic.
 func (s *Cluster) checkMirrors(ctx context.Context, cl *client.Client, copies map[string]string) []Result {
 	if !s.Topics.Has(mirrors.StateTopic) {
@@ -49,14 +46,18 @@ func judgeMirrors(all []*mirrors.Description, copies map[string]string) []Result
 	for _, d := range all {
 		if problems := d.Problems(); len(problems) > 0 {
 			detail := fmt.Sprintf("mirror %s has %s: %s", d.Name, humanize.Count(len(problems), "problem"), problems[0])
-			return []Result{{Mirrors, statusBad, detail, "klamm mirror describe " + d.Name}}
+			return []Result{{Mirrors, statusBad, detail + verdictOf(d), "klamm mirror describe " + d.Name}}
 		}
 	}
 
 	for _, d := range all {
-		if behind := time.Duration(d.Seconds) * time.Second; behind > maxMirrorLag {
+		if behind := time.Duration(d.Seconds) * time.Second; behind > mirrors.MaxLag {
 			detail := fmt.Sprintf("mirror %s is %s, and %s behind its source", d.Name, d.State, humanize.Duration(behind))
-			return []Result{{Mirrors, StatusWarning, detail, "klamm mirror describe " + d.Name}}
+			return []Result{{Mirrors, StatusWarning, detail + verdictOf(d), "klamm mirror describe " + d.Name}}
+		}
+		if d.Failover != nil && d.Failover.AtRisk {
+			detail := "mirror " + d.Name + " is not ready to take over"
+			return []Result{{Mirrors, StatusWarning, detail + verdictOf(d), "klamm mirror describe " + d.Name}}
 		}
 	}
 
@@ -73,7 +74,20 @@ func judgeMirrors(all []*mirrors.Description, copies map[string]string) []Result
 	if len(all) == 0 {
 		return nil
 	}
-	return []Result{{Mirrors, statusOK, humanize.Count(len(all), "mirror") + " without problems", ""}}
+
+	detail := humanize.Count(len(all), "mirror") + " without problems"
+	if len(all) == 1 {
+		detail += verdictOf(all[0])
+	}
+	return []Result{{Mirrors, statusOK, detail, ""}}
+}
+
+// verdictOf returns what a failover would cost, as the end of a detail.
+func verdictOf(d *mirrors.Description) string {
+	if d.Failover == nil {
+		return ""
+	}
+	return "; " + d.Failover.Summary
 }
 
 // isMirror reports whether one of some topics is a mirror. The service whose topics they are then runs in the source.

@@ -22,6 +22,12 @@ func TestAMirrorIsUnhealthyWithAProblemAndWarnsOfLag(t *testing.T) {
 		"warning mirror old is copying, and 10 min": {
 			mirror: mirrors.Description{State: "copying", Lag: mirrors.Lag{Seconds: 600}},
 		},
+		"ok 1 mirror without problems; it loses nothing": {
+			mirror: mirrors.Description{Failover: &mirrors.Verdict{Summary: "it loses nothing"}},
+		},
+		"warning mirror old is not ready to take over; it lacks a login": {
+			mirror: mirrors.Description{Failover: &mirrors.Verdict{AtRisk: true, Summary: "it lacks a login"}},
+		},
 		"warning topic orders is read-only": {copies: map[string]string{"orders": "deleted"}},
 	} {
 		c.mirror.Name = "old"

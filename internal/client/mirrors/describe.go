@@ -13,6 +13,8 @@ import (
 const (
 	// ReportInterval is how often the service stores a status although nothing has changed.
 	ReportInterval = 15 * time.Second
+	// overdue is the age at which a status no longer tells what a failover would lose.
+	overdue = 2 * ReportInterval
 	// silence is how long a mirror may lack a new status before the service counts as absent.
 	silence = 4 * ReportInterval
 )
@@ -59,6 +61,9 @@ func Describe(m *Stored, now time.Time) *Description {
 	if !d.status.At.IsZero() {
 		d.Checked = &d.status.At
 	}
+	if age := now.Sub(d.status.At); d.Checked != nil && age > overdue {
+		d.overdueSeconds = int64(age.Seconds())
+	}
 
 	if m.Mirror.Counterpart && !m.Unreadable() {
 		d.findHoldOfCounterpart()
@@ -78,6 +83,7 @@ func Describe(m *Stored, now time.Time) *Description {
 
 	d.addGroups()
 	d.Notes = append(d.Notes, d.status.Notes...)
+	d.judgeAll(d.status)
 	return d.Description
 }
 
@@ -124,6 +130,7 @@ func (d *describer) topic(name string) TopicDescription {
 		Partitions: []PartitionDescription{},
 		Aborted:    []Transaction{},
 	}
+	t.isCopy = record.Flows() || record.Phase == Resyncing
 	if record.Refusal != nil {
 		d.Notes = append(d.Notes, *record.Refusal)
 	}
@@ -150,8 +157,14 @@ func (d *describer) topic(name string) TopicDescription {
 		t.Reason = status.Waiting
 	}
 
+	t.incomplete = record.Phase == Resyncing || record.Since.IsZero() && len(status.Ends) == 0
 	for i := range status.Ends {
-		p := d.partition(PartitionID{name, int32(i)}, status)
+		id := PartitionID{name, int32(i)}
+		if record.Since.IsZero() && !d.stored.Partition(id).Whole && status.Complete[i] != 0 {
+			t.incomplete = true
+		}
+
+		p := d.partition(id, status)
 		t.Partitions = append(t.Partitions, p)
 		t.Lag.add(p.Lag)
 		if record.Phase == Copying || record.Phase == Promoting {

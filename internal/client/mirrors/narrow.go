@@ -8,7 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 )
 
-// Narrow leaves only some topics in a description, with their groups and notes. Without topics, it leaves all.
+// Narrow leaves only some topics in a description, with their groups, notes and verdict. Without topics, it leaves all.
 func (d *Description) Narrow(topics []string) error {
 	if len(topics) == 0 {
 		return nil
@@ -33,5 +33,7 @@ func (d *Description) Narrow(topics []string) error {
 		}
 		return false
 	})
+
+	d.judgeNarrowed()
 	return nil
 }

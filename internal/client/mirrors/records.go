@@ -186,6 +186,10 @@ type Status struct {
 	Topics map[string]TopicStatus `json:"topics"`
 	Groups []GroupDescription     `json:"groups"`
 	Notes  []Note                 `json:"notes"`
+	// MissingTopics are the source's topics that the mirror includes, and has no copy of.
+	MissingTopics []string `json:"missing_topics,omitempty"`
+	// MissingUsers are the SCRAM users that only the cluster with the originals has.
+	MissingUsers []string `json:"missing_users,omitempty"`
 }
 
 func (s *Status) consistent() bool {

@@ -81,6 +81,11 @@ type Description struct {
 	Groups []GroupDescription `json:"groups"`
 	// Notes include every problem of the mirror, its topics, partitions and groups.
 	Notes []Note `json:"notes"`
+	// Failover says what a failover would cost now. It is nil if no topic is left to fail over.
+	Failover *Verdict `json:"failover"`
+
+	// overdueSeconds is the age of a status that should have been replaced by now, or 0.
+	overdueSeconds int64
 }
 
 // Lag says how far a copy is behind.
@@ -103,6 +108,9 @@ type TopicDescription struct {
 	Partitions []PartitionDescription `json:"partitions"`
 	// Aborted are the transactions that were open at a failover.
 	Aborted []Transaction `json:"aborted"`
+
+	// isCopy says that it has an original, and incomplete that it has never had all of that one's records.
+	isCopy, incomplete bool
 }
 
 // PartitionDescription is a partition of a mirror.

@@ -20,6 +20,8 @@ type mirrorSummary struct {
 	mirrors.Lag
 	Topics   int `json:"topics"`
 	Problems int `json:"problems"`
+	// Failover is nil if no topic is left to fail over.
+	Failover *mirrors.Verdict `json:"failover"`
 }
 
 // mirrorPage is a mirror with one page of its topics.
@@ -52,6 +54,7 @@ func summarizeMirror(d *mirrors.Description) mirrorSummary {
 		Lag:      d.Lag,
 		Topics:   len(d.Topics),
 		Problems: len(d.Problems()),
+		Failover: d.Failover,
 	}
 }
 

@@ -14,6 +14,7 @@ type metrics struct {
 
 	describe                                  func() []*mirrors.Description
 	state, lag, age, groupState, problemCount *prometheus.Desc
+	groupAge, loses, repeats, missing, atRisk *prometheus.Desc
 }
 
 // counters are those of one mirror.
@@ -43,6 +44,14 @@ func newMetrics(r prometheus.Registerer, describe func() []*mirrors.Description)
 		groupState: gauge("klamm_mirror_group_state", "1 for the state that a group is in. It can move when that is ready.",
 			"group", "state"),
 		problemCount: gauge("klamm_mirror_problems", "Problems of a mirror that somebody should act on."),
+
+		groupAge: gauge("klamm_mirror_group_offsets_age_seconds", "Age of a group's copied offsets; 0 while they are the latest.",
+			"group"),
+		loses:   gauge("klamm_mirror_failover_loss_seconds", "At most how many seconds of records a failover would lose now."),
+		repeats: gauge("klamm_mirror_failover_repeat_seconds", "At most how many seconds of work a group would repeat after it."),
+		missing: gauge("klamm_mirror_failover_missing", "Topics, groups or users that a failover would lack.", "kind"),
+		atRisk: gauge("klamm_mirror_failover_at_risk",
+			"1 if records or offsets are more than five minutes behind, or users are missing."),
 	}
 
 	r.MustRegister(m.bytes, m.records, m.skipped, m)
@@ -51,7 +60,9 @@ func newMetrics(r prometheus.Registerer, describe func() []*mirrors.Description)
 
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.state, m.lag, m.age, m.groupState, m.problemCount} {
+	for _, d := range []*prometheus.Desc{
+		m.state, m.lag, m.age, m.groupState, m.problemCount, m.groupAge, m.loses, m.repeats, m.missing, m.atRisk,
+	} {
 		descriptions <- d
 	}
 }
@@ -69,6 +80,21 @@ func (m *metrics) Collect(samples chan<- prometheus.Metric) {
 		send(m.problemCount, int64(len(d.Problems())))
 		for _, g := range d.Groups {
 			send(m.groupState, 1, g.Name, g.State)
+			send(m.groupAge, g.AgeSeconds, g.Name)
+		}
+
+		if v := d.Failover; v != nil {
+			send(m.loses, v.Loses.Seconds)
+			send(m.repeats, v.Repeats.Seconds)
+			send(m.missing, int64(len(v.MissingTopics)), "topic")
+			send(m.missing, int64(len(v.MissingGroups)), "group")
+			send(m.missing, int64(len(v.MissingUsers)), "user")
+
+			var atRisk int64
+			if v.AtRisk {
+				atRisk = 1
+			}
+			send(m.atRisk, atRisk)
 		}
 
 		for _, t := range d.Topics {

@@ -49,7 +49,10 @@ var faults = []fault{
 	{name: "failed-query", gentle: true, cause: (*cluster).failQuery, alerts: []string{"KlammQueryFailed"}},
 	{name: "unreadable-record", gentle: true, cause: (*cluster).dropRecords, alerts: []string{"KlammRecordsDropped"}},
 	{name: "refused-delay", gentle: true, cause: (*cluster).refuseDelayed, alerts: []string{"KlammDelayedRecordsLate"}},
-	{name: "lost-source", gentle: true, cause: (*cluster).loseSource, alerts: []string{"KlammMirrorHasProblems"}},
+	{
+		name: "lost-source", gentle: true, cause: (*cluster).loseSource,
+		alerts: []string{"KlammMirrorHasProblems", "KlammFailoverAtRisk"},
+	},
 
 	{name: "frozen-service", cause: (*cluster).freezeService, alerts: []string{"KlammServiceDown"}},
 	{name: "broken-view", cause: (*cluster).breakView, alerts: []string{"KlammQueryFailed"}},

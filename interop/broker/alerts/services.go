@@ -263,6 +263,18 @@ func (c *cluster) loseSource(ctx context.Context) (remedy, error) {
 		return nil, err
 	}
 
+	// A missing login is a risk at once, and a lost source only after five minutes.
+	if err := writeLines(c.path("late.password"), []string{"late-secret"}); err != nil {
+		return nil, err
+	}
+	addUser := "user add late --password file:" + c.path("late.password")
+	if err := c.do(ctx, addUser+" -b "+address); err != nil {
+		return nil, err
+	}
+	if err := c.prometheus.awaitSeries(ctx, `klamm_mirror_failover_missing{kind="user"} == 1`); err != nil {
+		return nil, err
+	}
+
 	c.source.Kill()
-	return start, nil
+	return func(ctx context.Context) error { return errors.Join(start(ctx), c.do(ctx, addUser)) }, nil
 }

@@ -101,6 +101,7 @@ test('a mirror is shown with its lag, its groups and its partitions', { tag: '@l
 
   await page.getByRole('link', { name: 'old', exact: true }).click();
   await expect(page.getByRole('row', { name: /^billing/ })).toContainText('Yes');
+  await expect(page.getByRole('main')).toContainText('A failover now loses nothing');
   await inspect(page, 'mirror');
 
   await page.getByRole('link', { name: 'orders' }).click();

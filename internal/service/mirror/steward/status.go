@@ -36,6 +36,7 @@ func (s *Steward) recall() {
 
 	s.listed = s.reported.Listed
 	s.groupsReadAt = s.reported.At
+	s.missing = missing{topics: s.reported.MissingTopics, users: s.reported.MissingUsers}
 	for name, t := range s.reported.Topics {
 		for i, seconds := range t.Complete {
 			p := &progress{round: t.Round, complete: s.reported.At}
@@ -94,6 +95,8 @@ func (s *Steward) status() *mirrors.Status {
 	status.Groups, status.Notes = s.describeGroups()
 	status.Notes = slices.Concat(s.lateWrites(topics), s.stalledSteps(status), s.startNotes, s.refusedNotes(), status.Notes)
 	status.Notes = append(status.Notes, s.counterpartNotes()...)
+	status.Notes = append(status.Notes, s.missing.notes()...)
+	status.MissingTopics, status.MissingUsers = s.missing.topics, s.missing.users
 	if notes := s.settingsNotes.Load(); notes != nil {
 		status.Notes = append(status.Notes, *notes...)
 	}

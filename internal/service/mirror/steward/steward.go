@@ -74,6 +74,7 @@ type Steward struct {
 	mover         *offsets.Mover
 	pending       map[bool][]*cutOfGroups // by whether the offsets go to the home, the newest first
 	jobs          map[bool]*knownJobs     // by whether they run in the source
+	missing       missing
 	groupsReadAt  time.Time
 	latest        *survey
 	failure       error // of the latest survey
@@ -170,6 +171,7 @@ func (s *Steward) round(ctx context.Context) error {
 	v.readEnds(ctx)
 	v.readCopies(ctx)
 	s.latest = v
+	s.findMissing(ctx, v)
 	if v.paused {
 		clear(s.pending)
 		s.groupsTopics = nil

@@ -1,15 +1,15 @@
 import type { ReactNode } from 'react';
 import { useGet, type Int64 } from '../../lib/api';
 import { klamm } from '../../lib/command';
-import { count, listed, offset } from '../../lib/format';
+import { count, duration, listed, offset, unknown } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import { oneLine, sentence } from '../../lib/text';
 import { Command } from '../../ui/Command';
 import { Page, Section } from '../../ui/Page';
 import { Empty, Loaded, Remedy } from '../../ui/States';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
-import { Status, Text, type Tone } from '../../ui/Text';
-import { progressColumns, type Progress } from './mirror';
+import { Amount, Status, Text, type Tone } from '../../ui/Text';
+import { progressColumns, type Progress, type Verdict } from './mirror';
 
 interface Partition extends Progress {
   partition: number;
@@ -37,6 +37,7 @@ interface Group {
   reason: string;
   reversed: boolean;
   topics: string[] | null;
+  offsets_age_seconds: number;
 }
 
 interface Note {
@@ -54,6 +55,7 @@ interface Mirror extends Progress {
   total: number;
   groups: Group[];
   notes: Note[];
+  failover: Verdict | null;
 }
 
 const canMove: Record<string, [Tone, string]> = {
@@ -74,6 +76,10 @@ const groupColumns: Column<Group>[] = [
     },
   },
   { title: 'Topics', kind: 'text', cell: (group) => listed(group.topics ?? []) },
+  {
+    title: 'Age', kind: 'number', hint: 'How old its copied offsets are',
+    cell: ({ offsets_age_seconds: age }) => <Amount text={age === 0 ? unknown : duration(age)} />,
+  },
   { title: 'Reason', kind: 'text', cell: (group) => group.reason && sentence(group.reason) },
 ];
 
@@ -152,6 +158,11 @@ export function MirrorPage({ name, topic }: { name: string; topic: string | unde
         {(mirror) => (
           <>
             <NoteSection title="Problems" notes={mirror.notes.filter((note) => note.problem)} />
+            {mirror.failover && (
+              <Section title="Failover">
+                <p><Status tone={mirror.failover.at_risk ? 'warning' : 'muted'}>{sentence(mirror.failover.summary)}</Status></p>
+              </Section>
+            )}
             {topic === undefined ? <Topics mirror={mirror} /> : mirror.topics[0] && <Partitions topic={mirror.topics[0]} />}
             {mirror.groups.length > 0 && (
               <Section title="Groups">

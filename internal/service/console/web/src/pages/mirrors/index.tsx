@@ -9,13 +9,14 @@ import { Empty, Loaded } from '../../ui/States';
 import { Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Status, Text } from '../../ui/Text';
 import { MirrorPage } from './MirrorPage';
-import { progressColumns, type Progress } from './mirror';
+import { progressColumns, type Progress, type Verdict } from './mirror';
 
 interface Summary extends Progress {
   name: string;
   source: string;
   topics: number;
   problems: number;
+  failover: Verdict | null;
 }
 
 const columns: Column<Summary>[] = [
@@ -23,6 +24,10 @@ const columns: Column<Summary>[] = [
   { title: 'Source', cell: (mirror) => <Text value={mirror.source} /> },
   { title: 'Topics', kind: 'number', cell: (mirror) => count(mirror.topics) },
   { title: 'Problems', cell: ({ problems }) => (problems === 0 ? 'None' : <Status tone="error">{count(problems)}</Status>) },
+  {
+    title: 'Failover', hint: 'At risk if records or offsets are over five minutes behind, or a login is missing',
+    cell: ({ failover }) => failover && (failover.at_risk ? <Status tone="warning">At risk</Status> : 'No warning'),
+  },
   ...progressColumns<Summary>(),
 ];
 

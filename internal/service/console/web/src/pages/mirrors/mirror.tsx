@@ -14,6 +14,12 @@ export interface Progress {
   reversed?: boolean;
 }
 
+/** What a failover would cost now. It is null once no topic is left to fail over. */
+export interface Verdict {
+  at_risk: boolean;
+  summary: string;
+}
+
 const tones: Record<string, Tone> = { copying: 'good', promoted: 'good', waiting: 'warning', stopped: 'error' };
 
 function State({ of: { state, reversed } }: { of: Progress }): ReactNode {

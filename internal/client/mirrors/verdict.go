@@ -1,0 +1,178 @@
+package mirrors
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
+)
+
+// MaxLag is how far the records and the offsets of a mirror may be behind before health and the alerts warn.
+const MaxLag = 5 * time.Minute
+
+// Verdict says what a failover would cost now. Commands, health, metrics and the console all show this one.
+type Verdict struct {
+	// Loses are the records that are not copied, and Repeats those that groups have processed beyond their copied offsets.
+	Loses   Amount `json:"loses"`
+	Repeats Amount `json:"repeats"`
+	// RepeatingGroups are the groups whose copied offsets are not the latest, the oldest first.
+	RepeatingGroups []string `json:"repeating_groups"`
+
+	// MissingTopics have no copy, or one that has never been complete.
+	MissingTopics []string `json:"missing_topics"`
+	// MissingGroups have no offsets to continue at.
+	MissingGroups []string `json:"missing_groups"`
+	// MissingUsers cannot log in, because no request reveals a password.
+	MissingUsers []string `json:"missing_users"`
+
+	// AtRisk says that records or offsets are more than MaxLag behind, or that users are missing. Topics and groups are missing
+	// for a moment whenever they are new, so they count only by their age.
+	AtRisk bool `json:"at_risk"`
+	// Summary says all this in one sentence.
+	Summary string `json:"summary"`
+}
+
+// Amount is an upper limit for some records.
+type Amount struct {
+	// Seconds is the time in which they were written or processed.
+	Seconds int64 `json:"seconds"`
+	// Offsets is how many offsets they have, or nil if that is not known now.
+	Offsets *int64 `json:"offsets"`
+}
+
+// judgeAll sets the verdict for a failover that names no topics. Like that, it leaves out the reversed ones if there are others.
+func (d *Description) judgeAll(status *Status) {
+	topics := slices.DeleteFunc(slices.Clone(d.Topics), func(t TopicDescription) bool { return !t.isCopy })
+	missing := status.MissingTopics
+
+	switch forward := slices.DeleteFunc(slices.Clone(topics), func(t TopicDescription) bool { return t.Reversed }); {
+	case len(forward) > 0:
+		topics = forward
+	case len(topics) > 0:
+		missing = nil // they are the source's
+	case len(d.Topics) > 0:
+		return
+	}
+
+	d.Failover = d.judge(topics, missing, status.MissingUsers)
+}
+
+// judgeNarrowed replaces the verdict with one for the topics that Narrow has left.
+func (d *Description) judgeNarrowed() {
+	topics := slices.DeleteFunc(slices.Clone(d.Topics), func(t TopicDescription) bool { return !t.isCopy })
+	if d.Failover == nil || len(topics) == 0 {
+		d.Failover = nil
+		return
+	}
+
+	d.Failover = d.judge(topics, nil, d.Failover.MissingUsers)
+}
+
+// judge returns the verdict for a failover of some topics.
+func (d *Description) judge(topics []TopicDescription, missingTopics, missingUsers []string) *Verdict {
+	v := &Verdict{
+		RepeatingGroups: []string{},
+		MissingTopics:   append([]string{}, missingTopics...),
+		MissingGroups:   []string{},
+		MissingUsers:    append([]string{}, missingUsers...),
+	}
+
+	// What has happened since a status that is overdue is unknown, although its topics may show no lag.
+	loses := Lag{Offsets: new(int64), Seconds: d.overdueSeconds}
+	repeats := Lag{Offsets: new(int64)}
+	if d.overdueSeconds > 0 || len(topics) == 0 && d.Offsets == nil {
+		loses.Offsets, repeats.Offsets = nil, nil
+	}
+
+	reversed := map[string]bool{}
+	for _, t := range topics {
+		reversed[t.Name] = t.Reversed
+		loses.add(t.Lag)
+		if t.incomplete {
+			v.MissingTopics = append(v.MissingTopics, t.Name)
+		}
+	}
+	slices.Sort(v.MissingTopics)
+
+	oldest := loses.Seconds
+	for _, g := range d.groupsMovingWith(reversed) {
+		oldest = max(oldest, g.AgeSeconds)
+		if g.Missing {
+			v.MissingGroups = append(v.MissingGroups, g.Name)
+			continue
+		}
+
+		repeats.add(Lag{Offsets: g.Repeats, Seconds: g.AgeSeconds})
+		if g.AgeSeconds > 0 || g.Repeats != nil && *g.Repeats > 0 {
+			v.RepeatingGroups = append(v.RepeatingGroups, g.Name)
+		}
+	}
+
+	v.Loses = Amount{Seconds: loses.Seconds, Offsets: loses.Offsets}
+	v.Repeats = Amount{Seconds: repeats.Seconds, Offsets: repeats.Offsets}
+	v.AtRisk = oldest > int64(MaxLag.Seconds()) || len(v.MissingUsers) > 0
+	v.Summary = v.summarize()
+	return v
+}
+
+// groupsMovingWith returns the groups that still run where the original of one of some topics is, the oldest offsets first.
+// reversed has the direction of each of those topics.
+func (d *Description) groupsMovingWith(reversed map[string]bool) (groups []GroupDescription) {
+	for _, g := range d.Groups {
+		reads := slices.ContainsFunc(g.Topics, func(name string) bool {
+			direction, ok := reversed[name]
+			return ok && direction == g.Reversed
+		})
+
+		unread := len(g.Topics) == 0 // its coordinator has not answered
+		if (reads || unread) && (g.State != GroupMoved || g.Missing) {
+			groups = append(groups, g)
+		}
+	}
+
+	slices.SortStableFunc(groups, func(a, b GroupDescription) int { return cmp.Compare(b.AgeSeconds, a.AgeSeconds) })
+	return groups
+}
+
+func (v *Verdict) summarize() string {
+	repeats := v.Repeats.text("work")
+	if len(v.RepeatingGroups) > 0 {
+		repeats += " in " + nameAll("group", v.RepeatingGroups)
+	}
+
+	lacks := []string{nameAll("topic", v.MissingTopics), nameAll("group", v.MissingGroups), nameAll("login", v.MissingUsers)}
+	lacks = slices.DeleteFunc(lacks, func(part string) bool { return part == "" })
+
+	return fmt.Sprintf("a failover now loses %s, repeats %s, and lacks %s",
+		v.Loses.text("records"), repeats, cmp.Or(strings.Join(lacks, "; "), "nothing"))
+}
+
+// text describes the amount. what says what its seconds are of.
+func (a Amount) text(what string) string {
+	span := "up to " + humanize.Seconds(float64(a.Seconds)) + " of " + what
+	counted := a.Offsets != nil && *a.Offsets > 0
+
+	switch {
+	case a.Seconds > 0 && counted:
+		return span + " (" + humanize.Count(*a.Offsets, "offset") + ")"
+	case a.Seconds > 0:
+		return span
+	case counted:
+		return humanize.Count(*a.Offsets, "offset")
+	case a.Offsets == nil:
+		return "an unknown amount of " + what
+	}
+	return "nothing"
+}
+
+// nameAll returns a noun with some names, as in "groups a and b", or "" if there are none.
+func nameAll(noun string, names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return humanize.Pick(len(names), noun, noun+"s") + " " + humanize.List(client.Map(names, humanize.Quote))
+}

@@ -1,0 +1,73 @@
+package steward
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
+)
+
+// usersInterval is the pause between two comparisons of the clusters' users.
+const usersInterval = 10 * time.Second
+
+// missing is what a failover would lack besides records and offsets. It stays as it is while the source does not answer, because
+// that is when somebody asks.
+type missing struct {
+	topics, users []string
+	// usersDue is when the users are compared again, and usersUnknown why that has last failed, or nil.
+	usersDue     time.Time
+	usersUnknown *mirrors.Note
+}
+
+// findMissing finds the topics that have no copy, and the users that cannot log in where the copies are.
+func (s *Steward) findMissing(ctx context.Context, v *survey) {
+	m := &s.missing
+	m.topics = nil
+	for name, t := range v.source.Topics {
+		if v.topics[name] == nil && !t.Internal && !t.Missing() && s.Definition.CopiesTopic(name) {
+			m.topics = append(m.topics, name)
+		}
+	}
+	slices.Sort(m.topics)
+
+	flowing := where(v.topics, (*mirrors.Topic).Flows)
+	if len(v.topics) > 0 && len(flowing) == 0 {
+		*m = missing{topics: m.topics}
+		return
+	}
+	if time.Now().Before(m.usersDue) {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
+	defer cancel()
+
+	forward := len(flowing) == 0 || slices.ContainsFunc(flowing, func(name string) bool { return !v.topics[name].Reversed })
+	users, unknown := v.link(!forward, true).MissingUsers(ctx)
+
+	m.usersUnknown = unknown
+	m.usersDue = time.Now().Add(refusedInterval)
+	if unknown == nil {
+		m.users = append([]string(nil), users...) // nil if empty, as in a stored status
+		m.usersDue = time.Now().Add(usersInterval)
+	}
+}
+
+// notes says what to do about missing users.
+func (m *missing) notes() (notes []mirrors.Note) {
+	if m.usersUnknown != nil {
+		notes = append(notes, *m.usersUnknown)
+	}
+	if len(m.users) == 0 {
+		return notes
+	}
+
+	return append(notes, mirrors.Note{
+		Kind: "user",
+		What: "passwords are not copied, so " + humanize.Count(len(m.users), "user") + " cannot log in after a failover",
+		Try:  "klamm user add " + humanize.Quote(m.users[0]) + " in the cluster that has the copies",
+	})
+}
