@@ -101,7 +101,7 @@ func (p pair) create(ctx context.Context, names []string, dry bool) (done []reco
 
 	var taken []reconcile.Result
 	changes := reconcile.Compare(want, p.to, p.prune())
-	for _, r := range reconcile.Apply(ctx, p.To, changes, reconcile.Options{DryRun: dry, Optional: isOptional}) {
+	for _, r := range p.applyWithReplicas(ctx, changes, reconcile.Options{DryRun: dry, Optional: isOptional}) {
 		if r.Err != nil {
 			fails[r.Name] = r.Failure(destination)
 			continue
@@ -310,6 +310,8 @@ func (p pair) wantExisting(name string, n *notes) reconcile.Topic {
 			has, destination, t.Partitions, source)
 		t.Partitions = has
 	}
+
+	p.noteFewerReplicas(name, n)
 
 	if t.Configs[keyTimestampType] == "LogAppendTime" && !p.Keeps {
 		n.inform(reconcile.KindTopic, name, "", "it has %s=LogAppendTime, so %s gives each record the time of its copy",
