@@ -87,7 +87,7 @@ func (r *stepRun) run(ctx context.Context, store *mirrors.Store) error {
 	}
 
 	if r.Verb == mirrors.Promote.Verb {
-		if err := r.announceWayBack(ctx, topics); err != nil {
+		if err := r.announcePromotion(ctx, topics); err != nil {
 			return err
 		}
 	}
@@ -131,8 +131,9 @@ func (r *stepRun) selectTopics(ctx context.Context) ([]string, error) {
 	return r.store.Select(ctx, r.mirror, r.Step, r.names)
 }
 
-// announceWayBack names the topics that a promotion hands back to the source, because the same command has moved them here.
-func (r *stepRun) announceWayBack(ctx context.Context, topics []string) error {
+// announcePromotion names the topics that a promotion hands back to the source, because the same command has moved them here. It
+// also warns of delayed records that the old cluster would still deliver.
+func (r *stepRun) announcePromotion(ctx context.Context, topics []string) error {
 	d, err := r.store.Describe(ctx, r.mirror)
 	if err != nil {
 		return err
@@ -149,6 +150,8 @@ func (r *stepRun) announceWayBack(ctx context.Context, topics []string) error {
 		r.app.Say("this is the way back to %s, where producers must then write %s", d.Source, nameTopics(reversed))
 		r.warnOfWayBack(d)
 	}
+
+	r.app.Warn(d.PromotionWarnings(topics)...)
 	return nil
 }
 

@@ -83,6 +83,7 @@ func Describe(m *Stored, now time.Time) *Description {
 
 	d.addGroups()
 	d.Notes = append(d.Notes, d.status.Notes...)
+	d.deliveries = d.status.Deliveries
 	d.judgeAll(d.status)
 	return d.Description
 }

@@ -190,6 +190,8 @@ type Status struct {
 	MissingTopics []string `json:"missing_topics,omitempty"`
 	// MissingUsers are the SCRAM users that only the cluster with the originals has.
 	MissingUsers []string `json:"missing_users,omitempty"`
+	// Deliveries has the target of each delay topic that a scheduler of the cluster with the originals delivers.
+	Deliveries map[string]string `json:"deliveries,omitempty"`
 }
 
 func (s *Status) consistent() bool {

@@ -86,6 +86,8 @@ type Description struct {
 
 	// overdueSeconds is the age of a status that should have been replaced by now, or 0.
 	overdueSeconds int64
+	// deliveries are those of the status.
+	deliveries map[string]string
 }
 
 // Lag says how far a copy is behind.

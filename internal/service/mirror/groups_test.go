@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -202,6 +203,33 @@ func TestAGroupThatReturnsToTheSourceIsAProblem(t *testing.T) {
 		f.check(err)
 		if quiet("after the remedy"); f.new.offset("billing", "orders") != 9 {
 			t.Error("the group is not copied again")
+		}
+	})
+}
+
+func TestAPromotionIsWarnedOfASchedulerThatStillDelivers(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.createDelayed("jobs")
+		f.old.CreateTopic(t, "other", 1, 1)
+		scheduler := f.old.join(delay.Group("jobs.later"), "jobs.later")
+		f.start()
+		f.create()
+		f.caughtUp()
+
+		for topics, want := range map[string]string{
+			"jobs":            "will reach only the old topic",
+			"jobs.later":      "while jobs is a copy",
+			"jobs jobs.later": "both clusters will deliver",
+			"other":           "[]",
+		} {
+			if got := fmt.Sprint(f.describe().PromotionWarnings(strings.Fields(topics))); !strings.Contains(got, want) {
+				t.Errorf("for %s: %s", topics, got)
+			}
+		}
+
+		scheduler.Close()
+		if d := f.caughtUp(); len(d.Notes) > 0 || d.PromotionWarnings([]string{"jobs", "jobs.later"}) != nil {
+			t.Errorf("without a scheduler: %+v", d)
 		}
 	})
 }

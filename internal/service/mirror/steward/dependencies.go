@@ -59,6 +59,8 @@ type knownJobs struct {
 	due      time.Time
 	// targets has the target of each delay topic whose schedulers have a group.
 	targets map[string]string
+	// delivering has those of them whose group has members.
+	delivering map[string]string
 }
 
 // dependencies returns those of the groups of the source, or else of the home, as far as they are known.
@@ -73,6 +75,13 @@ func (k *knownJobs) dependencies(ctx context.Context, v *survey, groups *offsets
 
 	cl := v.link(!inSource, true).From
 	k.targets = readTargets(ctx, cl, groups, inSource)
+	k.delivering = map[string]string{}
+	for group, members := range groups.Groups(inSource) {
+		if topic, _ := delay.TopicOf(group); members && k.targets[topic] != "" {
+			k.delivering[topic] = k.targets[topic]
+		}
+	}
+
 	if _, listed := v.source.Topics[reports.Topic]; listed || !inSource {
 		k.readReports(ctx, cl)
 	}
@@ -158,4 +167,24 @@ func addJob(known map[string]*dependencies, job reports.Job) {
 			d.prefixes = append(d.prefixes, job.OwnsPrefix)
 		}
 	}
+}
+
+// deliveries returns the delay topics that a scheduler delivers in the cluster of the originals, with their targets.
+func (s *Steward) deliveries(topics map[string]*mirrors.Topic) (all map[string]string) {
+	for inSource, k := range s.jobs {
+		isOriginal := func(name string) bool {
+			return topics[name] != nil && topics[name].Flows() && topics[name].Reversed != inSource
+		}
+		for topic, target := range k.delivering {
+			if !isOriginal(topic) && !isOriginal(target) {
+				continue
+			}
+
+			if all == nil {
+				all = map[string]string{}
+			}
+			all[topic] = target
+		}
+	}
+	return all
 }

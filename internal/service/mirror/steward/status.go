@@ -97,6 +97,7 @@ func (s *Steward) status() *mirrors.Status {
 	status.Notes = append(status.Notes, s.counterpartNotes()...)
 	status.Notes = append(status.Notes, s.missing.notes()...)
 	status.MissingTopics, status.MissingUsers = s.missing.topics, s.missing.users
+	status.Deliveries = s.deliveries(topics)
 	if notes := s.settingsNotes.Load(); notes != nil {
 		status.Notes = append(status.Notes, *notes...)
 	}
