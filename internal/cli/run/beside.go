@@ -232,7 +232,7 @@ func (s *beside) clientProperties(cfg nodeconfig.Config, i node.Info, configured
 		return properties, err
 	}
 	if _, err := client.NewConfig(properties, nil); err != nil {
-		l := cfg.Listeners[slices.IndexFunc(cfg.Listeners, cfg.ForClients)]
+		l, _ := listenerFor(cfg, i, configured["security.protocol"])
 		return nil, fmt.Errorf("it cannot connect to listener %s: %w; client properties have the prefix %s here", l.Name, err, prefix)
 	}
 	return properties, nil
@@ -244,11 +244,10 @@ func (s *beside) listenerProperties(cfg nodeconfig.Config, i node.Info, configur
 	if configured["bootstrap.servers"] != "" {
 		return configured, nil
 	}
-	first := slices.IndexFunc(cfg.Listeners, cfg.ForClients)
-	if first < 0 || !cfg.Broker {
+	if !slices.ContainsFunc(cfg.Listeners, cfg.ForClients) || !cfg.Broker {
 		return nil, fmt.Errorf("this node has no listener for clients; name the brokers in %sbootstrap.servers", prefix)
 	}
-	l := cfg.Listeners[first]
+	l, bound := listenerFor(cfg, i, configured["security.protocol"])
 	properties := map[string]string{"security.protocol": l.Protocol}
 	if s.login != nil {
 		login, err := s.login()
@@ -263,19 +262,30 @@ func (s *beside) listenerProperties(cfg nodeconfig.Config, i node.Info, configur
 			}
 		}
 	}
-	properties["bootstrap.servers"] = listenerAddr(cfg, l, i)
+	properties["bootstrap.servers"] = listenerAddr(cfg, l, bound)
 	maps.Copy(properties, configured)
 	return properties, nil
 }
 
-// listenerAddr returns the address at which this process reaches the node's first listener for clients. A certificate has the
-// advertised name.
-func listenerAddr(cfg nodeconfig.Config, l nodeconfig.Listener, i node.Info) string {
+// listenerFor returns the listener that a service connects to, and the address that it is bound to. That is the first one for
+// clients, unless the service asks for the protocol that only the listener between brokers before it has.
+func listenerFor(cfg nodeconfig.Config, i node.Info, protocol string) (l nodeconfig.Listener, bound string) {
+	l = cfg.Listeners[slices.IndexFunc(cfg.Listeners, cfg.ForClients)]
+	first := cfg.Listeners[slices.IndexFunc(cfg.Listeners, func(l nodeconfig.Listener) bool { return !l.Controller })]
+
+	if first.Protocol != l.Protocol && strings.EqualFold(first.Protocol, protocol) {
+		return first, i.Addr
+	}
+	return l, i.ClientAddr
+}
+
+// listenerAddr returns the address at which this process reaches a listener. A certificate has the advertised name.
+func listenerAddr(cfg nodeconfig.Config, l nodeconfig.Listener, bound string) string {
 	if e, ok := cfg.Advertised[l.Name]; ok && e.Host != "" && e.Port > 0 {
 		return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
 	}
-	if host, port, _ := net.SplitHostPort(i.ClientAddr); strings.Trim(host, "0.:") == "" {
+	if host, port, _ := net.SplitHostPort(bound); strings.Trim(host, "0.:") == "" {
 		return net.JoinHostPort("localhost", port)
 	}
-	return i.ClientAddr
+	return bound
 }

@@ -25,3 +25,19 @@ func TestARegistryWithoutACertificateNamesThePrefixOfItsKeys(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestAServiceConnectsToTheListenerWithTheProtocolThatItAsksFor(t *testing.T) {
+	cfg := nodeconfig.Config{Broker: true, InterBroker: "INSIDE", Listeners: []nodeconfig.Listener{
+		{Name: "CONTROLLER", Protocol: "PLAINTEXT", Controller: true},
+		{Name: "INSIDE", Protocol: "PLAINTEXT"},
+		{Name: "OUTSIDE", Protocol: "SASL_PLAINTEXT"},
+	}}
+	info := node.Info{Addr: "inside:1", ClientAddr: "outside:2"}
+
+	for protocol, want := range map[string]string{"": "outside:2", "SASL_PLAINTEXT": "outside:2", "plaintext": "inside:1"} {
+		got, err := (&beside{}).listenerProperties(cfg, info, map[string]string{"security.protocol": protocol}, "")
+		if err != nil || got["bootstrap.servers"] != want {
+			t.Errorf("with %q: %v, %v", protocol, got, err)
+		}
+	}
+}
