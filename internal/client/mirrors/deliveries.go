@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// PromotionWarnings says where the other cluster's scheduler would still deliver delayed records after a promotion of some topics.
+// PromotionWarnings says where the old cluster's scheduler would still deliver delayed records after a promotion of some topics.
 // The promotion cannot notice that by waiting, because a record may be due in a year. Nor can it refuse, because all is well if
 // none becomes due before the topics are reversed or the scheduler stops.
 func (d *Description) PromotionWarnings(topics []string) (warnings []string) {

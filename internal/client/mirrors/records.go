@@ -190,6 +190,8 @@ type Status struct {
 	MissingTopics []string `json:"missing_topics,omitempty"`
 	// MissingUsers are the SCRAM users that only the cluster with the originals has.
 	MissingUsers []string `json:"missing_users,omitempty"`
+	// UsersCompared says that both clusters have revealed their users. Release 0.6 does not ask.
+	UsersCompared bool `json:"users_compared,omitempty"`
 	// Deliveries has the target of each delay topic that a scheduler of the cluster with the originals delivers.
 	Deliveries map[string]string `json:"deliveries,omitempty"`
 }

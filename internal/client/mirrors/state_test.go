@@ -58,6 +58,25 @@ func TestRecordsOfFormat1AreRead(t *testing.T) {
 	}
 }
 
+func TestTheVerdictSaysWhatAStatusOfFormat1DoesNotTell(t *testing.T) {
+	s := NewState()
+	load(t, s.Apply)
+
+	m := s.Mirror("move")
+	status := m.Status()
+	status.Groups = []GroupDescription{{Name: "billing", State: GroupRunning, Topics: []string{"orders"}}}
+	r := m.PutStatus(status)
+	if err := s.Apply(r.Key, r.Value); err != nil {
+		t.Fatal(err)
+	}
+
+	const want = "a failover now loses up to 1 min of records (2 offsets), repeats an unknown amount of work, " +
+		"and lacks nothing, but logins could not be compared"
+	if got := Describe(m, reported).Failover.Summary; got != want {
+		t.Error(got)
+	}
+}
+
 func TestOffsetsAreStoredAsTheyWereRead(t *testing.T) {
 	for _, value := range []string{
 		`1{"left":null}`,

@@ -28,6 +28,8 @@ type Verdict struct {
 	MissingGroups []string `json:"missing_groups"`
 	// MissingUsers cannot log in, because no request reveals a password.
 	MissingUsers []string `json:"missing_users"`
+	// UsersCompared says that MissingUsers is known.
+	UsersCompared bool `json:"users_compared"`
 
 	// AtRisk says that records or offsets are more than MaxLag behind, or that users are missing. Topics and groups are missing
 	// for a moment whenever they are new, so they count only by their age.
@@ -58,7 +60,11 @@ func (d *Description) judgeAll(status *Status) {
 		return
 	}
 
-	d.Failover = d.judge(topics, missing, status.MissingUsers)
+	d.Failover = d.judge(topics, Verdict{
+		MissingTopics: missing,
+		MissingUsers:  status.MissingUsers,
+		UsersCompared: status.UsersCompared,
+	})
 }
 
 // judgeNarrowed replaces the verdict with one for the topics that Narrow has left.
@@ -69,16 +75,17 @@ func (d *Description) judgeNarrowed() {
 		return
 	}
 
-	d.Failover = d.judge(topics, nil, d.Failover.MissingUsers)
+	d.Failover = d.judge(topics, Verdict{MissingUsers: d.Failover.MissingUsers, UsersCompared: d.Failover.UsersCompared})
 }
 
-// judge returns the verdict for a failover of some topics.
-func (d *Description) judge(topics []TopicDescription, missingTopics, missingUsers []string) *Verdict {
+// judge returns the verdict for a failover of some topics. known has what the topics and groups do not tell.
+func (d *Description) judge(topics []TopicDescription, known Verdict) *Verdict {
 	v := &Verdict{
 		RepeatingGroups: []string{},
-		MissingTopics:   append([]string{}, missingTopics...),
+		MissingTopics:   append([]string{}, known.MissingTopics...),
 		MissingGroups:   []string{},
-		MissingUsers:    append([]string{}, missingUsers...),
+		MissingUsers:    append([]string{}, known.MissingUsers...),
+		UsersCompared:   known.UsersCompared,
 	}
 
 	// What has happened since a status that is overdue is unknown, although its topics may show no lag.
@@ -147,8 +154,12 @@ func (v *Verdict) summarize() string {
 	lacks := []string{nameAll("topic", v.MissingTopics), nameAll("group", v.MissingGroups), nameAll("login", v.MissingUsers)}
 	lacks = slices.DeleteFunc(lacks, func(part string) bool { return part == "" })
 
-	return fmt.Sprintf("a failover now loses %s, repeats %s, and lacks %s",
+	summary := fmt.Sprintf("a failover now loses %s, repeats %s, and lacks %s",
 		v.Loses.text("records"), repeats, cmp.Or(strings.Join(lacks, "; "), "nothing"))
+	if !v.UsersCompared {
+		summary += ", but logins could not be compared"
+	}
+	return summary
 }
 
 // text describes the amount. what says what its seconds are of.

@@ -102,7 +102,8 @@ func TestAGroupOfAServiceWaitsOnlyForItsOwnTopics(t *testing.T) {
 		f.old.createDelayed("jobs")
 		f.old.mustWrite("jobs.later", 0, numbered("a", 9)...)
 
-		uses := reports.Uses{Reads: []string{"orders"}, Writes: []string{"totals"}, OwnsPrefix: "query-", Groups: []string{"query"}}
+		uses := reports.Uses{Reads: []string{"orders"}, Writes: []string{"totals"}, Groups: []string{"query"}}
+		uses.OwnsPrefix = "query-"
 		f.old.report(reports.Job{Kind: reports.Query, Name: "Q", State: reports.Running, Uses: uses})
 		f.billed()
 		time.Sleep(time.Minute)

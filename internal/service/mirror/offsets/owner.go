@@ -36,8 +36,8 @@ func nextRecord(r *mirrors.Group, source, home *presence, topics map[string]*mir
 }
 
 // withSourceOffsets returns the record of a group with the offsets that it has left in the source, if it has moved to the home.
-// They are taken again whenever it is seen to run in the home alone. It returns record if that still holds. previous is the reading
-// before, or nil.
+// They are taken again whenever it is seen to run in the home alone. It returns record if that still holds. previous is the
+// reading before, or nil.
 func (r *Reading) withSourceOffsets(name string, record *mirrors.Group, previous *Reading) *mirrors.Group {
 	source, home := r.source[name], r.home[name]
 	if record == nil || !record.Home || r.back || source.err != nil || home.err != nil {

@@ -67,7 +67,8 @@ func (p pair) noteFewerReplicas(name string, n *notes) {
 		return
 	}
 
-	try := fmt.Sprintf("in %s, klamm partition move %s --replicas %d, and check its min.insync.replicas", destination, name, possible)
+	try := fmt.Sprintf("in %s, klamm partition move %s --replicas %d, and check its min.insync.replicas",
+		destination, name, possible)
 	n.inform(reconcile.KindTopic, name, try, "it has %s in %s, and %d in %s",
 		humanize.Count(int(has), "replica"), destination, p.from.Topics[name].Replicas, source)
 }

@@ -444,5 +444,6 @@ func TestADryRunNamesTheTopicsWhoseTombstonesMayNotOutlastTheFirstCopy(t *testin
 
 	// At this rate, the one record takes a minute.
 	slow := define(t, mirrors.KeyRate+"=1")
-	expectNotes(t, link(from, to).Check(t.Context(), slow, Registries{}).Notes, "brief: it is compacted", "hourly: it is compacted")
+	expectNotes(t, link(from, to).Check(t.Context(), slow, Registries{}).Notes,
+		"brief: it is compacted", "hourly: it is compacted")
 }

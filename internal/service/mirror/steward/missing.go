@@ -17,6 +17,7 @@ const usersInterval = 10 * time.Second
 // that is when somebody asks.
 type missing struct {
 	topics, users []string
+	usersCompared bool
 	// usersDue is when the users are compared again, and usersUnknown why that has last failed, or nil.
 	usersDue     time.Time
 	usersUnknown *mirrors.Note
@@ -52,6 +53,7 @@ func (s *Steward) findMissing(ctx context.Context, v *survey) {
 	m.usersDue = time.Now().Add(refusedInterval)
 	if unknown == nil {
 		m.users = append([]string(nil), users...) // nil if empty, as in a stored status
+		m.usersCompared = true
 		m.usersDue = time.Now().Add(usersInterval)
 	}
 }

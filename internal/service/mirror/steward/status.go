@@ -36,7 +36,7 @@ func (s *Steward) recall() {
 
 	s.listed = s.reported.Listed
 	s.groupsReadAt = s.reported.At
-	s.missing = missing{topics: s.reported.MissingTopics, users: s.reported.MissingUsers}
+	s.missing = missing{topics: s.reported.MissingTopics, users: s.reported.MissingUsers, usersCompared: s.reported.UsersCompared}
 	for name, t := range s.reported.Topics {
 		for i, seconds := range t.Complete {
 			p := &progress{round: t.Round, complete: s.reported.At}
@@ -96,11 +96,14 @@ func (s *Steward) status() *mirrors.Status {
 	status.Notes = slices.Concat(s.lateWrites(topics), s.stalledSteps(status), s.startNotes, s.refusedNotes(), status.Notes)
 	status.Notes = append(status.Notes, s.counterpartNotes()...)
 	status.Notes = append(status.Notes, s.missing.notes()...)
-	status.MissingTopics, status.MissingUsers = s.missing.topics, s.missing.users
-	status.Deliveries = s.deliveries(topics)
 	if notes := s.settingsNotes.Load(); notes != nil {
 		status.Notes = append(status.Notes, *notes...)
 	}
+
+	status.MissingTopics = s.missing.topics
+	status.MissingUsers = s.missing.users
+	status.UsersCompared = s.missing.usersCompared
+	status.Deliveries = s.deliveries(topics)
 
 	s.scrub(status)
 	return status
