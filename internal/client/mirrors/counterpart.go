@@ -94,6 +94,9 @@ func (c Counterpart) narrow(s *Status) *Status {
 		s.Groups[i].Reversed = false
 	}
 
+	s.MissingTopics = s.SourceLacks
+	s.SourceLacks = nil
+
 	// The notes speak from the home's side, and their remedies work only there.
 	s.Notes = nil
 	if s.Problem != nil {

@@ -188,6 +188,8 @@ type Status struct {
 	Notes  []Note                 `json:"notes"`
 	// MissingTopics are the source's topics that the mirror includes, and has no copy of.
 	MissingTopics []string `json:"missing_topics,omitempty"`
+	// SourceLacks are the home's topics that the mirror includes, and the source lacks. It is set only while topics are reversed.
+	SourceLacks []string `json:"source_lacks,omitempty"`
 	// MissingUsers are the SCRAM users that only the cluster with the originals has.
 	MissingUsers []string `json:"missing_users,omitempty"`
 	// UsersCompared says that both clusters have revealed their users. Release 0.6 does not ask.

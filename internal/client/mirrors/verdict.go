@@ -55,7 +55,7 @@ func (d *Description) judgeAll(status *Status) {
 	case len(forward) > 0:
 		topics = forward
 	case len(topics) > 0:
-		missing = nil // they are the source's
+		missing = status.SourceLacks
 	case len(d.Topics) > 0:
 		return
 	}

@@ -145,5 +145,11 @@ func TestTheWayBackNamesATopicThatTheSourceLacks(t *testing.T) {
 		f.reverseOrders()
 		f.new.CreateTopic(t, "refunds", 1, 1)
 		f.awaitNote("not copied back: refunds")
+
+		for _, side := range []*fixture{f, f.inOld()} {
+			side.await("the verdict has it", func(d *mirrors.Description) bool {
+				return slices.Equal(d.Failover.MissingTopics, []string{"refunds"})
+			})
+		}
 	})
 }

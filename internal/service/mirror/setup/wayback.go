@@ -13,11 +13,19 @@ import (
 // namedChanges is how many things a note names.
 const namedChanges = 10
 
-// CompareWayBack says what clients would find changed if they returned to the mirror's source, which is To. A mirror copies
-// back only the records and the settings of its reversed topics. created are the ACLs that it has copied from the source.
+// WayBack is what clients would find changed if they returned to a mirror's source.
+type WayBack struct {
+	// Topics are those that the source lacks.
+	Topics []string
+	// Notes name these topics, and the ACLs and quotas that differ.
+	Notes []mirrors.Note
+}
+
+// CompareWayBack compares the home, which is From, with the source. A mirror copies back only the records and the settings of
+// its reversed topics. created are the ACLs that it has copied from the source.
 //
 // The notes only inform, because the home may have topics and rights that were never meant for the source.
-func (l Link) CompareWayBack(ctx context.Context, d *mirrors.Definition, created []acl.Entry) []mirrors.Note {
+func (l Link) CompareWayBack(ctx context.Context, d *mirrors.Definition, created []acl.Entry) WayBack {
 	scope := reconcile.Scope{ACLs: true, Quotas: true}
 	home, src := reconcile.Read(ctx, l.From, scope), reconcile.Read(ctx, l.To, scope)
 
@@ -28,7 +36,8 @@ func (l Link) CompareWayBack(ctx context.Context, d *mirrors.Definition, created
 		}
 	}
 
-	tell(reconcile.KindTopic, l.lackingTopics(ctx, d), "before clients return, copy those that they need with klamm topic replay",
+	topics := l.lackingTopics(ctx, d)
+	tell(reconcile.KindTopic, topics, "before clients return, copy those that they need with klamm topic replay",
 		"the source lacks topics of this cluster, which are not copied back")
 
 	// Only an ACL that came from the source can have been revoked here.
@@ -51,7 +60,7 @@ func (l Link) CompareWayBack(ctx context.Context, d *mirrors.Definition, created
 	tell(reconcile.KindACL, revoked, "revoke them in the source too", "the source still has ACLs that were revoked here")
 	tell(reconcile.KindACL, granted, "grant those that clients need in the source too", "the source lacks ACLs of this cluster")
 	tell(reconcile.KindQuota, quotas, "set them in the source too", "the source lacks quotas of this cluster")
-	return n
+	return WayBack{Topics: topics, Notes: n}
 }
 
 // lackingTopics returns the included topics that only From has. It returns none without both lists, which the survey reports.

@@ -12,9 +12,6 @@ import (
 	"github.com/klamm/klamm/internal/client/mirrors"
 )
 
-// refusedInterval is the pause after the source has refused the counterpart. Each attempt is a denial in its audit log.
-const refusedInterval = 5 * time.Minute
-
 // counterpart is the steward's access to the records that let the source fail over by itself; see mirrors.Counterpart.
 type counterpart struct {
 	// store is the source's. It is open while the source has copies of reversed topics, and until their records are deleted.

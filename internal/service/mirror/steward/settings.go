@@ -3,13 +3,13 @@ package steward
 import (
 	"context"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/service/mirror/setup"
 )
 
 // settingsTimeout limits one copy of the settings, which may include thousands of schemas. The next one continues it.
@@ -22,9 +22,10 @@ func (s *Steward) runSettings(ctx context.Context) {
 		topics, paused := s.topics()
 		notes := s.settingsNotes.Load()
 
-		// A step may have been the remedy of a note. And a promotion that leads back has to know what the source lacks now.
-		leadsBack := len(where(topics, func(t *mirrors.Topic) bool { return t.Phase == mirrors.Promoting && t.Reversed })) > 0
-		outdated := (notes != nil && len(*notes) > 0 || leadsBack) && !maps.Equal(topics, known)
+		// A step may have been the remedy of a note. And a step of reversed topics has to know what the source lacks now.
+		reversed := func(t *mirrors.Topic) bool { return t.Reversed }
+		hasWayBack := len(where(topics, reversed))+len(where(known, reversed)) > 0
+		outdated := (notes != nil && len(*notes) > 0 || hasWayBack) && !maps.Equal(topics, known)
 		if paused || time.Now().Before(due) && !outdated {
 			continue
 		}
@@ -32,7 +33,8 @@ func (s *Steward) runSettings(ctx context.Context) {
 		round, cancel := context.WithTimeout(ctx, settingsTimeout)
 		if v, err := s.look(round); err == nil && !v.paused { // the survey reports a failure
 			notes := v.syncTopics(round, where(v.topics, (*mirrors.Topic).Flows))
-			s.settingsNotes.Store(new(slices.Concat(notes, s.syncCluster(round, v), s.compareWayBack(round, v))))
+			s.settingsNotes.Store(new(append(notes, s.syncCluster(round, v)...)))
+			s.wayBack.Store(new(s.compareWayBack(round, v)))
 			known, due = topics, time.Now().Add(settingsInterval)
 		}
 		cancel()
@@ -69,9 +71,9 @@ func (s *Steward) syncCluster(ctx context.Context, v *survey) []mirrors.Note {
 }
 
 // compareWayBack says what the source lacks, if clients are to return there or have just done so.
-func (s *Steward) compareWayBack(ctx context.Context, v *survey) []mirrors.Note {
+func (s *Steward) compareWayBack(ctx context.Context, v *survey) setup.WayBack {
 	if len(where(v.topics, func(t *mirrors.Topic) bool { return t.Reversed })) == 0 {
-		return nil
+		return setup.WayBack{}
 	}
 
 	return v.link(true, false).CompareWayBack(ctx, s.Definition, s.createdACLs())

@@ -96,6 +96,10 @@ func (s *Steward) status() *mirrors.Status {
 	status.Notes = slices.Concat(s.lateWrites(topics), s.stalledSteps(status), s.startNotes, s.refusedNotes(), status.Notes)
 	status.Notes = append(status.Notes, s.counterpartNotes()...)
 	status.Notes = append(status.Notes, s.missing.notes()...)
+	if back := s.wayBack.Load(); back != nil && len(back.Notes) > 0 {
+		status.Notes = append(status.Notes, back.Notes...)
+		status.SourceLacks = append(status.SourceLacks, back.Topics...)
+	}
 	if notes := s.settingsNotes.Load(); notes != nil {
 		status.Notes = append(status.Notes, *notes...)
 	}

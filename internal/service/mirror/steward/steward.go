@@ -66,6 +66,8 @@ type Steward struct {
 
 	// settingsNotes are those of the latest copy of the settings.
 	settingsNotes atomic.Pointer[[]mirrors.Note]
+	// wayBack is the result of the latest comparison with the source of reversed topics.
+	wayBack atomic.Pointer[setup.WayBack]
 	// failoverWaiting is what the latest failover has waited for.
 	failoverWaiting atomic.Pointer[string]
 	copyingCluster  chan struct{} // full during syncCluster, which reads and writes the list of created ACLs
