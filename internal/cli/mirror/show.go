@@ -43,9 +43,9 @@ func describe(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "describe NAME [TOPIC...]", Short: "Show a mirror's lag, its problems, and which groups can move",
 		Args: app.AtLeast("NAME"),
-		Long: `Show the state and the lag of a mirror's topics, what a failover would cost now, which groups can move, and what the
-mirror does not copy. With topics, it shows their partitions and only their groups. The exit code is 6 if the mirror has
-a problem.
+		Long: `Show the state and the lag of a mirror's topics, what a failover would cost now, which groups can move, and
+what the mirror does not copy. With topics, it shows their partitions and only their groups. The exit code is 6 if the
+mirror has a problem.
 
 LAG counts the offsets that are not copied yet. BEHIND is how long ago the source had only what is copied by now. AGE is
 the same for the offsets of a group.`,

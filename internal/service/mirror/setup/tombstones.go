@@ -43,7 +43,8 @@ func (c *check) noteShortTombstones(ctx context.Context, from *reconcile.State, 
 			continue
 		}
 
-		try := fmt.Sprintf("in the source, klamm topic alter %s --set delete.retention.ms=%d or more", name, needed.Milliseconds())
+		try := fmt.Sprintf("in the source, klamm topic alter %s --set delete.retention.ms=%d or more",
+			name, needed.Milliseconds())
 		c.inform(reconcile.KindTopic, name, try,
 			"it is compacted, and delete.retention.ms keeps its tombstones for only %s; its copy stops if the first copy or "+
 				"an outage lasts longer, because it could keep deleted keys",

@@ -51,8 +51,8 @@ func (d *dependencies) firstOf(sorted []string) string {
 	return ""
 }
 
-// knownJobs are the jobs of Klamm's own services in one cluster. Only for their groups is it known where the results go: any other
-// consumer can write to any topic, with or without a transaction.
+// knownJobs are the jobs of Klamm's own services in one cluster. Only for their groups is it known where the results go: any
+// other consumer can write to any topic, with or without a transaction.
 type knownJobs struct {
 	// reported are the jobs in the services' reports, which are read again at due.
 	reported []reports.Job
@@ -64,7 +64,8 @@ type knownJobs struct {
 }
 
 // dependencies returns those of the groups of the source, or else of the home, as far as they are known.
-func (k *knownJobs) dependencies(ctx context.Context, v *survey, groups *offsets.Reading, inSource bool) map[string]*dependencies {
+func (k *knownJobs) dependencies(ctx context.Context, v *survey, groups *offsets.Reading, inSource bool,
+) map[string]*dependencies {
 	if len(where(v.topics, func(t *mirrors.Topic) bool { return t.Flows() && t.Reversed != inSource })) == 0 {
 		*k = knownJobs{}
 		return nil

@@ -17,9 +17,9 @@ import (
 // errTooOld says that the shifts for an offset are no longer kept.
 var errTooOld = errors.New("it is too far behind for its offsets to be translated; let it catch up")
 
-// cutOfGroups is the offsets of some groups, and where the originals ended just after. A group's offsets are copied once everything
-// that it can depend on is copied up to those ends. So a group that moves after a failover may repeat work, but skips none whose
-// results were lost.
+// cutOfGroups is the offsets of some groups, and where the originals ended just after. A group's offsets are copied once
+// everything that it can depend on is copied up to those ends. So a group that moves after a failover may repeat work, but skips
+// none whose results were lost.
 type cutOfGroups struct {
 	groups *offsets.Reading
 	topics map[string]*mirrors.Topic
@@ -187,7 +187,7 @@ func (s *Steward) takeReady(cut *cutOfGroups, v *survey, toHome bool) (ready map
 	return ready
 }
 
-// incomplete returns the topics that are not copied and committed up to a cut, each with the reason for a group that waits for it.
+// incomplete returns the topics that are not copied and committed up to a cut, each with the reason that a group shows.
 func (s *Steward) incomplete(cut *cutOfGroups, v *survey, toHome bool) map[string]string {
 	var stopped map[string]bool
 	s.Ledger.View(func(m *mirrors.Stored) { stopped = m.Stopped() })
