@@ -215,7 +215,7 @@ func TestEachMetricOfTheBoardsAndAlertsExists(t *testing.T) {
 
 	// A bare node runs no service. The suite alerts waits for a value of each of these.
 	for _, name := range []string{"service_healthy", "mirror_problems", "job_state", "job_group", "job_dropped_records_total",
-		"job_row_errors", "job_lag_seconds"} {
+		"job_row_errors", "job_lag_seconds", "mirror_failover_at_risk"} {
 		names["klamm_"+name] = nil
 	}
 
