@@ -25,7 +25,7 @@
 //   - tier: tiered storage: leaders upload and commit manifests, replicas delete what is uploaded, and consumers read
 //     through a cache; marks and claims say who owns the objects (DESIGN.md, leader.go)
 //   - restorepoint: takes restore points, the whole cluster at one instant, and restores from them (DESIGN.md,
-//     keeper.go)
+//     checkpointer.go)
 //   - telemetry: clients' own metrics (KIP-714): subscriptions, and what was pushed last (manager.go)
 //   - rpc: the types that server and api exchange (call.go)
 //   - server: listeners, connections, the order of replies, limits (DESIGN.md, conn.go)

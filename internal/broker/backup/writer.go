@@ -40,9 +40,9 @@ func (w *writer) round(ctx context.Context) error {
 	return errors.Join(w.writeCluster(ctx), w.writeShards(ctx, image))
 }
 
-// Keeper returns the broker that writes the snapshots of the metadata and takes the restore points, or -1. It is the
+// Writer returns the broker that writes the snapshots of the metadata and takes the restore points, or -1. It is the
 // active one with a store that has the lowest id. Controllers need no store, so they cannot do it. self has a store.
-func Keeper(image *metadata.Image, self int32) int32 {
+func Writer(image *metadata.Image, self int32) int32 {
 	for _, b := range image.Brokers() {
 		if b.Active() && (b.ID == self && !b.StoreDiffers() || b.HasStore()) {
 			return b.ID
@@ -62,7 +62,7 @@ func (w *writer) writeCluster(ctx context.Context) error {
 	// Without a topic or a point, nothing would tell this cluster from an earlier one with the same id.
 	image := w.Image()
 	anonymous := image.NumTopics() == 0 && image.Backup().Latest == 0
-	if Keeper(image, w.NodeID) != w.NodeID || w.cluster == nil && anonymous {
+	if Writer(image, w.NodeID) != w.NodeID || w.cluster == nil && anonymous {
 		return nil
 	}
 

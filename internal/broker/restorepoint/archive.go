@@ -20,7 +20,7 @@ var errEnough = errors.New("enough objects are listed")
 
 // archivedTiers returns the sorted names of a point's tiered topics that have archived objects. Unlike a point's own
 // objects, those cannot be uploaded again, because the brokers no longer have their records.
-func (s shelf) archivedTiers(ctx context.Context, c *contents) (names []string, err error) {
+func (s repository) archivedTiers(ctx context.Context, c *contents) (names []string, err error) {
 	var mu sync.Mutex // guards names
 	err = inParallel(ctx, c.metadata.Topics, func(ctx context.Context, t points.Topic) error {
 		parts := c.partsOf([]points.Topic{t})
@@ -47,7 +47,7 @@ func (s shelf) archivedTiers(ctx context.Context, c *contents) (names []string, 
 	return names, err
 }
 
-func (s shelf) hasArchived(ctx context.Context, prefix string) (found bool, err error) {
+func (s repository) hasArchived(ctx context.Context, prefix string) (found bool, err error) {
 	left := sampledObjects
 	err = s.store.List(ctx, prefix, func(o objectstore.Object) error {
 		found = o.Archived

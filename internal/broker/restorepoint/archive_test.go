@@ -7,7 +7,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/points"
 )
 
-// collect has the keeper look at the store.
+// collect has the checkpointer look at the store.
 func (w *world) collect() { w.ask(points.Query{Delete: []points.ID{1}}) }
 
 func TestTheNextPointReplacesArchivedObjects(t *testing.T) {

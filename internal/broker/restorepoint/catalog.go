@@ -13,7 +13,7 @@ import (
 // cachedSummaries limits how many summaries a broker remembers: a week of points, one a minute.
 const cachedSummaries = 10_000
 
-// clockSkew is how far the controller's clock, which names a point, may be ahead of the keeper's, which dates it.
+// clockSkew is how far the controller's clock, which names a point, may be ahead of the checkpointer's, which dates it.
 const clockSkew = 10 * time.Minute
 
 // catalog finds points in the store, of this cluster or of another.
@@ -44,7 +44,7 @@ func (c *catalog) exclusively(ctx context.Context, f func() error) error {
 
 // series is the points of a cluster.
 type series struct {
-	shelf
+	repository
 	heads []points.Head
 	own   bool
 }
@@ -59,12 +59,12 @@ func (c *catalog) find(ctx context.Context, cluster string) (s series, err error
 		}
 	}
 
-	s = series{shelf: e.shelf(folder), own: folder == image.PointsFolder()}
-	s.heads, err = s.shelf.heads(ctx)
+	s = series{repository: e.repository(folder), own: folder == image.PointsFolder()}
+	s.heads, err = s.repository.heads(ctx)
 	return s, err
 }
 
-// purgedOf returns the topics that the points no longer have. The keeper may not have marked the latest ones yet.
+// purgedOf returns the topics that the points no longer have. The checkpointer may not have marked the latest ones yet.
 func (c *catalog) purgedOf(ctx context.Context, s series) (map[points.UUID]bool, error) {
 	recent := c.engine.image().Backup().Purged
 	purged, err := s.purged(ctx)
@@ -75,7 +75,7 @@ func (c *catalog) purgedOf(ctx context.Context, s series) (map[points.UUID]bool,
 }
 
 // summary reads a head, unless it has before. Heads never change.
-func (c *catalog) summary(ctx context.Context, s shelf, head points.Head) (*points.Summary, error) {
+func (c *catalog) summary(ctx context.Context, s repository, head points.Head) (*points.Summary, error) {
 	key := s.folder.Key(head)
 	c.mu.Lock()
 	summary := c.summaries[key]
@@ -110,7 +110,7 @@ func (c *catalog) choose(ctx context.Context, s series, choice points.Choice) (p
 			continue
 		}
 
-		summary, err := c.summary(ctx, s.shelf, head)
+		summary, err := c.summary(ctx, s.repository, head)
 		if _, lost := damageOf(err); lost {
 			summary = &points.Summary{TakenAt: begun}
 		} else if err != nil {
@@ -132,7 +132,7 @@ func (c *catalog) list(ctx context.Context, cluster string) (*points.Listing, er
 	var mu sync.Mutex // guards listing
 	listing := &points.Listing{Points: []points.Summary{}}
 	err = inParallel(ctx, s.heads, func(ctx context.Context, head points.Head) error {
-		summary, err := c.summary(ctx, s.shelf, head)
+		summary, err := c.summary(ctx, s.repository, head)
 
 		mu.Lock()
 		defer mu.Unlock()
@@ -162,7 +162,7 @@ func (c *catalog) dropExpired(ctx context.Context, s series, damage []points.Dam
 		return nil, nil
 	}
 
-	heads, err := s.shelf.heads(ctx)
+	heads, err := s.repository.heads(ctx)
 	return slices.DeleteFunc(damage, func(d points.Damage) bool {
 		head, _ := s.folder.ParseHead(d.Object)
 		return !slices.Contains(heads, head)
@@ -187,7 +187,7 @@ func (c *catalog) addLeftOut(ctx context.Context, s series, listing *points.List
 	return err
 }
 
-// remove deletes heads of this cluster. The keeper deletes the objects that only they need.
+// remove deletes heads of this cluster. The checkpointer deletes the objects that only they need.
 func (c *catalog) remove(ctx context.Context, ids []points.ID) error {
 	s, err := c.find(ctx, "")
 	if err != nil {

@@ -128,10 +128,10 @@ func TestAnIncompletePointKeepsTheTieredObjectsOfAnEarlierOne(t *testing.T) {
 	orphan := w.image().PointsFolder().Data() + string(points.NewObject(complete.ID, points.IndexExtension))
 	w.ask(points.Query{Delete: []points.ID{complete.ID}})
 	w.store.set(orphan, []byte("orphan"))
-	w.ask(points.Query{Delete: []points.ID{1}}) // so that the keeper looks at the store
-	w.until("the keeper collects", func() bool { return len(w.store.holding("orphan")) == 0 })
+	w.ask(points.Query{Delete: []points.ID{1}}) // so that the checkpointer looks at the store
+	w.until("the checkpointer collects", func() bool { return len(w.store.holding("orphan")) == 0 })
 	w.Start(3)
-	w.await(&points.CreateQuery{}) // the keeper does one thing at a time
+	w.await(&points.CreateQuery{}) // the checkpointer does one thing at a time
 
 	if damage := w.verify(incomplete.ID); incomplete.Complete() || len(damage) > 0 {
 		t.Errorf("the point lacks %+v, and has lost %+v", incomplete.Gaps, damage)
@@ -145,8 +145,8 @@ func TestALostObjectIsNotInherited(t *testing.T) {
 	w.point()
 
 	w.must(w.store.Delete(w.ctx, w.store.holding("event0")[0]))
-	w.ask(points.Query{Delete: []points.ID{1}}) // so that the keeper looks at the store
-	w.until("the keeper has noticed", func() bool { return strings.Contains(w.Nodes[1].Log.String(), "backup_object_lost") })
+	w.ask(points.Query{Delete: []points.ID{1}}) // so that the checkpointer looks at the store
+	w.until("the loss is noticed", func() bool { return strings.Contains(w.Nodes[1].Log.String(), "backup_object_lost") })
 
 	if damage := w.verify(w.point().ID); len(damage) > 0 {
 		t.Errorf("the next point is damaged too: %+v", damage)

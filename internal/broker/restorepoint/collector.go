@@ -18,10 +18,10 @@ import (
 const restFactor = 10
 
 // collector deletes the expired points, the objects that no point needs, and what points have of purged topics. It runs
-// in the keeper's goroutine.
+// in the checkpointer's goroutine.
 type collector struct {
-	keeper *keeper
-	asked  atomic.Bool
+	checkpointer *checkpointer
+	asked        atomic.Bool
 
 	ranAt, restUntil time.Time
 	failed           bool
@@ -31,7 +31,7 @@ type collector struct {
 
 // work collects if that is due, and returns when it will be next.
 func (c *collector) work(ctx context.Context, o options) time.Time {
-	e, began := c.keeper.engine, time.Now()
+	e, began := c.checkpointer.engine, time.Now()
 	if next := c.next(o); began.Before(next) {
 		if !c.failed { // this need not wait for the rest, and the next round reports a failure
 			_ = e.cfg.Tiers.MarkPurged(ctx, e.image())
@@ -48,17 +48,17 @@ func (c *collector) work(ctx context.Context, o options) time.Time {
 	err := c.collect(ctx, o)
 	c.restUntil = time.Now().Add(min(restFactor*time.Since(began), o.housekeeping()))
 
-	// Another keeper, or a failure that the points report too, is no news.
-	superseded := e.image().Backup().Latest != c.keeper.latest
+	// Another checkpointer, or a failure that the points report too, is no news.
+	superseded := e.image().Backup().Latest != c.checkpointer.latest
 	c.failed = err != nil
-	if ctx.Err() == nil && !superseded && c.keeper.board.cleaned(err) {
+	if ctx.Err() == nil && !superseded && c.checkpointer.tracker.cleaned(err) {
 		e.log.Warn("expired restore points cannot be deleted; trying again", "event", "backup_cleanup_failed", "error", err)
 	}
 	return c.next(o)
 }
 
 func (c *collector) next(o options) time.Time {
-	state := c.keeper.engine.image().Backup()
+	state := c.checkpointer.engine.image().Backup()
 	unscrubbed := slices.ContainsFunc(state.Purged, func(id points.UUID) bool { return !c.scrubbed[id] })
 
 	switch {
@@ -73,30 +73,30 @@ func (c *collector) next(o options) time.Time {
 }
 
 func (c *collector) collect(ctx context.Context, o options) error {
-	k, e := c.keeper, c.keeper.engine
+	k, e := c.checkpointer, c.checkpointer.engine
 	image := e.image()
-	s := &sweep{shelf: e.shelf(image.PointsFolder())}
-	if err := k.readStock(ctx, image); err != nil {
+	s := &sweep{repository: e.repository(image.PointsFolder())}
+	if err := k.readBaseline(ctx, image); err != nil {
 		return err
 	}
 
 	if err := e.cfg.Tiers.MarkPurged(ctx, image); err != nil {
 		return err
 	}
-	heads, err := c.expire(ctx, s.shelf, o)
+	heads, err := c.expire(ctx, s.repository, o)
 	if err != nil {
 		return err
 	}
 
-	// A keeper that begins after this finds only the heads that are left.
+	// A checkpointer that begins after this finds only the heads that are left.
 	if _, err := e.alter(ctx, points.Change{Confirm: k.latest}); err != nil {
 		return fmt.Errorf("confirm with the controller: %w", err)
 	}
 
-	// A failed attempt's objects may be of use to the next one, and another keeper may still be writing its last point.
-	s.heads, s.below = heads, k.stock.newest
+	// A failed attempt's objects may be of use to the next one, and another checkpointer may still be writing its last point.
+	s.heads, s.below = heads, k.baseline.newest
 	oldest := k.latest
-	if k.owned && !k.stock.ahead || o.off != "" {
+	if k.owned && !k.baseline.ahead || o.off != "" {
 		s.below, oldest = k.latest+1, k.latest+1
 	}
 	if len(heads) > 0 {
@@ -117,7 +117,7 @@ func (c *collector) collect(ctx context.Context, o options) error {
 	if err := c.scrub(ctx, s, image.Backup().Purged, oldest); err != nil {
 		return err
 	}
-	switch inherits, err := c.inherits(ctx, s.shelf, heads, o); {
+	switch inherits, err := c.inherits(ctx, s.repository, heads, o); {
 	case err != nil:
 		return err
 	case inherits:
@@ -128,9 +128,9 @@ func (c *collector) collect(ctx context.Context, o options) error {
 		return err
 	}
 
-	k.stock.outdated = k.stock.outdated || latestTrash >= k.stock.newest && latestTrash != 0
+	k.baseline.outdated = k.baseline.outdated || latestTrash >= k.baseline.newest && latestTrash != 0
 	if o.off != "" && len(heads) == 0 {
-		k.stock = stock{}
+		k.baseline = baseline{}
 		_, err = e.alter(ctx, points.Change{Emptied: k.latest})
 	}
 	return err
@@ -138,12 +138,12 @@ func (c *collector) collect(ctx context.Context, o options) error {
 
 // inherits reports whether the oldest point, or else the next one, may need trash from before it was begun. An incomplete
 // point keeps an earlier attempt's manifests for the partitions that it lacks.
-func (c *collector) inherits(ctx context.Context, s shelf, heads []points.Head, o options) (bool, error) {
+func (c *collector) inherits(ctx context.Context, s repository, heads []points.Head, o options) (bool, error) {
 	if len(heads) == 0 {
-		return c.keeper.stock.ahead && o.off == "", nil
+		return c.checkpointer.baseline.ahead && o.off == "", nil
 	}
 
-	summary, err := c.keeper.engine.catalog.summary(ctx, s, heads[0])
+	summary, err := c.checkpointer.engine.catalog.summary(ctx, s, heads[0])
 	if _, lost := damageOf(err); lost {
 		return false, nil
 	}
@@ -151,19 +151,19 @@ func (c *collector) inherits(ctx context.Context, s shelf, heads []points.Head, 
 }
 
 // expire deletes the heads whose time is over, and returns the others.
-func (c *collector) expire(ctx context.Context, s shelf, o options) ([]points.Head, error) {
-	k := c.keeper
+func (c *collector) expire(ctx context.Context, s repository, o options) ([]points.Head, error) {
+	k := c.checkpointer
 	heads, err := k.list(ctx)
 	if err != nil {
 		return nil, err
 	}
 
 	keep := map[points.ID]bool{}
-	if newest := k.board.status(k.engine, time.Now()).Newest; newest != nil && o.off == "" {
+	if newest := k.tracker.status(k.engine, time.Now()).Newest; newest != nil && o.off == "" {
 		keep[newest.ID] = true
 	}
 	if o.off == "" {
-		keep[k.stock.newest] = true
+		keep[k.baseline.newest] = true
 	}
 	if job := k.engine.image().Backup().Job; job != nil && job.Folder == s.folder {
 		keep[job.Point] = true
@@ -199,7 +199,7 @@ func (c *collector) scrub(ctx context.Context, s *sweep, purged []points.UUID, o
 
 	c.scrubbed = points.SetOf(purged)
 	if len(purged) > 0 {
-		if _, err := c.keeper.engine.alter(ctx, points.Change{Scrubbed: purged}); err != nil {
+		if _, err := c.checkpointer.engine.alter(ctx, points.Change{Scrubbed: purged}); err != nil {
 			return err
 		}
 	}
@@ -213,7 +213,7 @@ func (c *collector) scrub(ctx context.Context, s *sweep, purged []points.UUID, o
 	return err
 }
 
-func (s shelf) scrubPack(ctx context.Context, o points.Object, topics map[points.UUID]bool) error {
+func (s repository) scrubPack(ctx context.Context, o points.Object, topics map[points.UUID]bool) error {
 	pack, err := s.store.Get(ctx, s.keyOf(o), points.MaxPieceBytes)
 	if errors.Is(err, objectstore.ErrNotFound) {
 		return nil
@@ -234,12 +234,12 @@ func (s shelf) scrubPack(ctx context.Context, o points.Object, topics map[points
 
 // inspect compares the newest point with the objects that the sweep has listed.
 func (c *collector) inspect(ctx context.Context, s *sweep) error {
-	k := c.keeper
-	if k.stock.base == nil {
+	k := c.checkpointer
+	if k.baseline.base == nil {
 		return nil
 	}
 
-	pieces, err := s.pieces(ctx, k.stock.base, s.purgedTopics)
+	pieces, err := s.pieces(ctx, k.baseline.base, s.purgedTopics)
 	used := map[points.Object]int64{}
 	for _, p := range pieces {
 		used[p.Object] += points.FrameBytes + p.Bytes
@@ -260,12 +260,12 @@ func (c *collector) inspect(ctx context.Context, s *sweep) error {
 	// A pack of the last while is mostly tails, which uploads are going to merge anyway.
 	ranAt := k.engine.cfg.Clock.At(c.ranAt)
 	young := points.ID(ranAt.Add(-k.engine.options(k.engine.image()).housekeeping()).UnixMilli())
-	k.stock.sparse = map[points.Object]bool{}
-	for _, p := range k.stock.base.parts {
+	k.baseline.sparse = map[points.Object]bool{}
+	for _, p := range k.baseline.base.parts {
 		for _, r := range p.Ranges {
 			isSparse := used[r.Object] < s.listed[r.Object].size
 			if r.Object.Shared() && r.Object.Point() < young && isSparse && !s.purgedTopics[p.Topic] {
-				k.stock.sparse[r.Object] = true
+				k.baseline.sparse[r.Object] = true
 			}
 		}
 	}
@@ -273,9 +273,9 @@ func (c *collector) inspect(ctx context.Context, s *sweep) error {
 		return err
 	}
 
-	archived, err := s.archivedTiers(ctx, k.stock.base)
+	archived, err := s.archivedTiers(ctx, k.baseline.base)
 	if err == nil {
-		k.board.foundArchived(archived)
+		k.tracker.foundArchived(archived)
 	}
 	return err
 }

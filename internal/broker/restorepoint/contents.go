@@ -27,7 +27,7 @@ type contents struct {
 }
 
 // open reads a point.
-func (s shelf) open(ctx context.Context, head points.Head) (*contents, error) {
+func (s repository) open(ctx context.Context, head points.Head) (*contents, error) {
 	point, err := s.point(ctx, head)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func (c *contents) partsOf(topics []points.Topic) (all []*points.Partition) {
 }
 
 // ranges returns the ranges that a partition needs, including those in its pages.
-func (s shelf) ranges(ctx context.Context, p *points.Partition) (all []points.Range, err error) {
+func (s repository) ranges(ctx context.Context, p *points.Partition) (all []points.Range, err error) {
 	for _, page := range p.Pages {
 		var list points.RangeList
 		if _, err := s.document(ctx, page.Piece, &list); err != nil {
@@ -104,7 +104,7 @@ func (s shelf) ranges(ctx context.Context, p *points.Partition) (all []points.Ra
 }
 
 // manifest returns the copy of a partition's manifest, or nil if it has no tiered records.
-func (s shelf) manifest(ctx context.Context, p *points.Partition) (*tiering.Manifest, error) {
+func (s repository) manifest(ctx context.Context, p *points.Partition) (*tiering.Manifest, error) {
 	if p.Tier == nil {
 		return nil, nil
 	}
@@ -119,7 +119,7 @@ func (s shelf) manifest(ctx context.Context, p *points.Partition) (*tiering.Mani
 }
 
 // extents returns the tiered extents that a partition needs.
-func (s shelf) extents(ctx context.Context, p *points.Partition) (all []tiering.Extent, err error) {
+func (s repository) extents(ctx context.Context, p *points.Partition) (all []tiering.Extent, err error) {
 	m, err := s.manifest(ctx, p)
 	if err != nil || m == nil {
 		return nil, err

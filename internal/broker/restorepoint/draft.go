@@ -17,9 +17,9 @@ import (
 // draft is a point while its records are stored.
 type draft struct {
 	*cut
-	engine *Engine
-	shelf  shelf
-	sizes  sizes
+	engine     *Engine
+	repository repository
+	sizes      sizes
 	// tiers has the copies of the manifests.
 	tiers map[points.PartitionID]*points.Tier
 
@@ -32,13 +32,13 @@ type draft struct {
 
 func newDraft(e *Engine, c *cut) *draft {
 	return &draft{
-		cut:      c,
-		engine:   e,
-		shelf:    e.shelf(c.held.image.PointsFolder()),
-		sizes:    e.sizes(),
-		tiers:    map[points.PartitionID]*points.Tier{},
-		parts:    map[points.PartitionID]*points.Partition{},
-		failures: map[points.PartitionID]error{},
+		cut:        c,
+		engine:     e,
+		repository: e.repository(c.held.image.PointsFolder()),
+		sizes:      e.sizes(),
+		tiers:      map[points.PartitionID]*points.Tier{},
+		parts:      map[points.PartitionID]*points.Partition{},
+		failures:   map[points.PartitionID]error{},
 	}
 }
 
@@ -197,7 +197,7 @@ func (d *draft) checkShared(ctx context.Context, broker int32, uploads []upload)
 		return nil
 	}
 
-	err := d.shelf.store.GetRange(ctx, d.shelf.keyOf(uploads[i].Ranges[0].Object), 0, make([]byte, 1))
+	err := d.repository.store.GetRange(ctx, d.repository.keyOf(uploads[i].Ranges[0].Object), 0, make([]byte, 1))
 	if errors.Is(err, objectstore.ErrNotFound) {
 		return fmt.Errorf("broker %d does not find what broker %d has uploaded; give all brokers the same store",
 			d.engine.cfg.NodeID, broker)

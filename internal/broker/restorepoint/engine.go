@@ -1,5 +1,5 @@
 // Package restorepoint takes restore points, and restores from them. A point is the committed state of the whole
-// cluster at one instant. One broker, the keeper, has all leaders hold their high watermarks at the same time, lets them
+// cluster at one instant. One broker, the checkpointer, has all leaders hold their high watermarks at the same time, lets them
 // upload what the store lacks, and writes the point. DESIGN.md has the rules, and docs/reference/format/restore-points.md the
 // objects.
 package restorepoint
@@ -62,10 +62,10 @@ type Engine struct {
 	log     *slog.Logger
 	current atomic.Pointer[metadata.Image]
 
-	keeper  *keeper
-	holder  *holder
-	loader  *loader
-	catalog *catalog
+	checkpointer *checkpointer
+	holder       *holder
+	loader       *loader
+	catalog      *catalog
 
 	uploaded atomic.Int64 // bytes
 }
@@ -74,7 +74,7 @@ type Engine struct {
 func New(cfg Config) *Engine {
 	e := &Engine{cfg: cfg, log: cfg.Logger}
 	e.current.Store(metadata.New(""))
-	e.keeper = newKeeper(e)
+	e.checkpointer = newCheckpointer(e)
 	e.holder = newHolder(e)
 	e.loader = newLoader(e)
 	e.catalog = newCatalog(e)
@@ -88,7 +88,7 @@ func (e *Engine) Observe(delta *metadata.Delta, image *metadata.Image) {
 	e.current.Store(image)
 
 	if delta.Backup || delta.Features || len(delta.Brokers)+len(delta.Configs) > 0 {
-		cadence.Wake(e.keeper.wake)
+		cadence.Wake(e.checkpointer.wake)
 	}
 	e.loader.observe(image)
 }
@@ -96,7 +96,7 @@ func (e *Engine) Observe(delta *metadata.Delta, image *metadata.Image) {
 // Run works until ctx ends. The broker must be registered.
 func (e *Engine) Run(ctx context.Context) error {
 	var parts sync.WaitGroup
-	parts.Go(func() { e.keeper.run(ctx) })
+	parts.Go(func() { e.checkpointer.run(ctx) })
 	parts.Go(func() { e.holder.run(ctx) })
 	parts.Go(func() { e.loader.run(ctx) })
 
@@ -106,8 +106,8 @@ func (e *Engine) Run(ctx context.Context) error {
 
 func (e *Engine) image() *metadata.Image { return e.current.Load() }
 
-func (e *Engine) shelf(folder points.Folder) shelf {
-	return shelf{store: objectstore.Timely{Store: e.cfg.Store}, folder: folder, uploaded: &e.uploaded}
+func (e *Engine) repository(folder points.Folder) repository {
+	return repository{store: objectstore.Timely{Store: e.cfg.Store}, folder: folder, uploaded: &e.uploaded}
 }
 
 // controllerTimeout limits a request to the controller.

@@ -25,10 +25,10 @@ const (
 // filler copies the ranges of a point into the logs of replicas. It reads ahead in the order in which it writes, so its
 // memory depends on neither the size nor the number of partitions.
 type filler struct {
-	shelf   shelf
-	targets map[*replica.Partition]*target
-	room    *semaphore.Weighted
-	idle    chan []byte
+	repository repository
+	targets    map[*replica.Partition]*target
+	room       *semaphore.Weighted
+	idle       chan []byte
 	// outcomes is nil if the point's coordinators come back too.
 	outcomes *outcomes
 
@@ -59,12 +59,12 @@ type download struct {
 	err    error
 }
 
-func newFiller(s shelf) *filler {
+func newFiller(s repository) *filler {
 	return &filler{
-		shelf:   s,
-		targets: map[*replica.Partition]*target{},
-		room:    semaphore.NewWeighted(readAheadBytes),
-		idle:    make(chan []byte, readAheadBytes/largeBuffer),
+		repository: s,
+		targets:    map[*replica.Partition]*target{},
+		room:       semaphore.NewWeighted(readAheadBytes),
+		idle:       make(chan []byte, readAheadBytes/largeBuffer),
 	}
 }
 
@@ -123,7 +123,7 @@ func (f *filler) fill(ctx context.Context, all []*target) (problems []error) {
 // request begins to read a target's ranges, as fast as there is room for them.
 func (f *filler) request(ctx context.Context, t *target, downloads chan<- *download, reads *sync.WaitGroup) {
 	from := t.next // before anything of it is written
-	ranges, err := f.shelf.ranges(ctx, t.part)
+	ranges, err := f.repository.ranges(ctx, t.part)
 
 	for _, r := range ranges {
 		if r.End <= from || t.failed.Load() {
@@ -136,7 +136,7 @@ func (f *filler) request(ctx context.Context, t *target, downloads chan<- *downl
 		d := &download{Range: r, target: t, ready: make(chan struct{})}
 		reads.Go(func() {
 			defer close(d.ready)
-			d.data, d.err = f.shelf.read(ctx, r.Piece, f.buffer(r))
+			d.data, d.err = f.repository.read(ctx, r.Piece, f.buffer(r))
 		})
 		downloads <- d
 	}

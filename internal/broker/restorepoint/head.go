@@ -19,8 +19,8 @@ import (
 // namedGaps is how many gaps a point names.
 const namedGaps = 20
 
-// writeIndex stores the documents that describe the draft, except for its head. It changes neither the draft nor the stock.
-func (d *draft) writeIndex(ctx context.Context, s *stock) (*contents, error) {
+// writeIndex stores the documents that describe the draft, except for its head. It changes neither the draft nor the baseline.
+func (d *draft) writeIndex(ctx context.Context, s *baseline) (*contents, error) {
 	c := &contents{
 		head:     points.Head{ID: d.point, Base: s.newest},
 		metadata: d.metadata,
@@ -32,7 +32,7 @@ func (d *draft) writeIndex(ctx context.Context, s *stock) (*contents, error) {
 		return nil, err
 	}
 
-	documents := newPacker(d.shelf, d.point, points.IndexExtension, d.sizes.full)
+	documents := newPacker(d.repository, d.point, points.IndexExtension, d.sizes.full)
 	if err := d.spill(ctx, c, documents); err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (d *draft) repack(ctx context.Context, c *contents, sparse map[points.Objec
 	}
 
 	var mu sync.Mutex // guards c
-	pack := newPacker(d.shelf, d.point, points.PackExtension, d.sizes.full)
+	pack := newPacker(d.repository, d.point, points.PackExtension, d.sizes.full)
 	err := inParallel(ctx, affected, func(ctx context.Context, p *points.Partition) error {
 		next := *p
 		next.Ranges = slices.Clone(p.Ranges)
@@ -84,7 +84,7 @@ func (d *draft) repack(ctx context.Context, c *contents, sparse map[points.Objec
 				continue
 			}
 
-			data, err := d.shelf.read(ctx, r.Piece, nil)
+			data, err := d.repository.read(ctx, r.Piece, nil)
 			if err == nil {
 				next.Ranges[i].Piece, err = pack.add(ctx, p.Topic, data)
 			}

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// lease is how long a broker keeps a cut without a word from the keeper.
+	// lease is how long a broker keeps a cut without a word from the checkpointer.
 	lease = time.Minute
-	// longestHold limits a hold, whatever the keeper asks for.
+	// longestHold limits a hold, whatever the checkpointer asks for.
 	longestHold = 800 * time.Millisecond
 )
 
@@ -52,7 +52,7 @@ type member struct {
 
 func newHolder(e *Engine) *holder { return &holder{engine: e, wake: make(chan struct{}, 1)} }
 
-// run starts the uploads, and ends a round whose keeper is gone.
+// run starts the uploads, and ends a round whose checkpointer is gone.
 func (h *holder) run(ctx context.Context) {
 	var uploads sync.WaitGroup
 	defer uploads.Wait()
@@ -180,7 +180,7 @@ func (r *round) thaw() (lasted bool) {
 			continue
 		}
 
-		// The keeper notices a new leader epoch by itself, but not a leader that has stopped and resumed within one.
+		// The checkpointer notices a new leader epoch by itself, but not a leader that has stopped and resumed within one.
 		if epoch, leads := m.replica.Leading(); leads && epoch == m.cut.LeaderEpoch {
 			lasted = false
 		}

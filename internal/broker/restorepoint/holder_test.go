@@ -9,7 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// step plays a keeper.
+// step plays a checkpointer.
 func (w *world) step(format string, args ...any) (result struct{ Lasted bool }) {
 	w.t.Helper()
 	peers := peer.New(peer.Options{Dial: w.Dial})

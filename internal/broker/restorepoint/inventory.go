@@ -37,7 +37,7 @@ type inventory struct {
 }
 
 // inventory reads the pages and manifests of some topics. The order of the items is always the same.
-func (s shelf) inventory(ctx context.Context, c *contents, topics []points.Topic) (*inventory, error) {
+func (s repository) inventory(ctx context.Context, c *contents, topics []points.Topic) (*inventory, error) {
 	names := map[points.UUID]string{}
 	for _, t := range topics {
 		names[t.KafkaID] = t.Name
@@ -64,7 +64,7 @@ func (s shelf) inventory(ctx context.Context, c *contents, topics []points.Topic
 	return all, err
 }
 
-func (s shelf) itemsOf(ctx context.Context, p *points.Partition, of item) (all []item, err error) {
+func (s repository) itemsOf(ctx context.Context, p *points.Partition, of item) (all []item, err error) {
 	extents, err := s.extents(ctx, p)
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (s shelf) itemsOf(ctx context.Context, p *points.Partition, of item) (all [
 }
 
 // check reads an item, and compares all its checksums. It returns the buffer for the next one.
-func (s shelf) check(ctx context.Context, i item, buffer []byte) (_ []byte, err error) {
+func (s repository) check(ctx context.Context, i item, buffer []byte) (_ []byte, err error) {
 	if i.meta == "" {
 		return s.readAt(ctx, i.key, i.position, i.bytes, i.crc, buffer)
 	}
@@ -107,15 +107,15 @@ func (s shelf) check(ctx context.Context, i item, buffer []byte) (_ []byte, err 
 
 // lister tells which objects exist, with one list for each folder of points and for each topic's home.
 type lister struct {
-	shelf
+	repository
 	listed map[string]bool
 	found  map[string]stored
 	// avoid are objects that exist, and are known to be damaged.
 	avoid []string
 }
 
-func newLister(s shelf, avoid []string) *lister {
-	return &lister{shelf: s, listed: map[string]bool{}, found: map[string]stored{}, avoid: avoid}
+func newLister(s repository, avoid []string) *lister {
+	return &lister{repository: s, listed: map[string]bool{}, found: map[string]stored{}, avoid: avoid}
 }
 
 // namedDamage is how many damaged objects an answer names.

@@ -73,7 +73,7 @@ func (l *loader) begin(ctx context.Context) (*points.Job, context.Context) {
 
 	job := l.engine.image().Backup().Job // under the lock, so that observe cannot miss its end
 	if job != nil {
-		l.job, l.filler = job.ID, newFiller(l.engine.shelf(job.Folder))
+		l.job, l.filler = job.ID, newFiller(l.engine.repository(job.Folder))
 		ctx, l.cancel = context.WithCancel(ctx)
 	}
 	return job, ctx
@@ -159,7 +159,7 @@ func (l *loader) open(ctx context.Context, job *points.Job) (*contents, error) {
 		return l.contents, nil
 	}
 
-	s := l.engine.shelf(job.Folder)
+	s := l.engine.repository(job.Folder)
 	heads, err := s.heads(ctx)
 	if err != nil {
 		return nil, err
@@ -196,7 +196,7 @@ func (e *Engine) Point(ctx context.Context, id points.PartitionID) (points.Span,
 				return points.Span{}, nil, nil
 			}
 
-			m, err := e.shelf(job.Folder).manifest(ctx, p)
+			m, err := e.repository(job.Folder).manifest(ctx, p)
 			return p.Span, m, err
 		}
 

@@ -24,7 +24,7 @@ func (d *draft) copyManifests(ctx context.Context, stored map[points.PartitionID
 	}
 
 	var mu sync.Mutex // guards d
-	copies := newPacker(d.shelf, d.point, points.IndexExtension, d.sizes.full)
+	copies := newPacker(d.repository, d.point, points.IndexExtension, d.sizes.full)
 	err := inParallel(ctx, wanted, func(ctx context.Context, p *part) error {
 		copied, err := d.copyManifest(ctx, copies, p)
 
@@ -47,7 +47,7 @@ func (d *draft) copyManifests(ctx context.Context, stored map[points.PartitionID
 
 func (d *draft) copyManifest(ctx context.Context, copies *packer, p *part) (*points.Tier, error) {
 	var m tiering.Manifest
-	if err := tierDocument(ctx, d.shelf, p.Manifest, &m); err != nil {
+	if err := tierDocument(ctx, d.repository, p.Manifest, &m); err != nil {
 		return nil, err
 	}
 

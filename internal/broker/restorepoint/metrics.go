@@ -36,7 +36,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect implements prometheus.Collector. Only the keeper knows about the points.
+// Collect implements prometheus.Collector. Only the checkpointer knows about the points.
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, value float64) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value)
@@ -46,11 +46,11 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	e, image := m.engine, m.engine.image()
 	ch <- prometheus.MustNewConstMetric(m.uploaded, prometheus.CounterValue, float64(e.uploaded.Load()))
 	gauge(m.restoring, flag[image.Backup().Job != nil])
-	if !e.keeper.keeps(image) {
+	if !e.checkpointer.isElected(image) {
 		return
 	}
 
-	s := e.keeper.board.status(e, time.Now())
+	s := e.checkpointer.tracker.status(e, time.Now())
 	if s.Off == "" {
 		gauge(m.unsaved, float64(s.UnsavedMs)/1e3)
 		gauge(m.late, flag[s.Late != ""])

@@ -25,7 +25,7 @@ type outcomes struct {
 }
 
 // readOutcomes replays the point's transactions.
-func readOutcomes(ctx context.Context, s shelf, c *contents, codecs *record.Codecs) (*outcomes, error) {
+func readOutcomes(ctx context.Context, s repository, c *contents, codecs *record.Codecs) (*outcomes, error) {
 	topics := slices.DeleteFunc(slices.Clone(c.metadata.Topics), func(t points.Topic) bool {
 		return t.Name != coordinator.TransactionsTopic
 	})
@@ -52,7 +52,7 @@ func readOutcomes(ctx context.Context, s shelf, c *contents, codecs *record.Code
 }
 
 // replay calls f for the records of an untiered partition.
-func (s shelf) replay(ctx context.Context, p *points.Partition, codecs *record.Codecs, f func(record.Record) error) error {
+func (s repository) replay(ctx context.Context, p *points.Partition, codecs *record.Codecs, f func(record.Record) error) error {
 	ranges, err := s.ranges(ctx, p)
 
 	var data []byte

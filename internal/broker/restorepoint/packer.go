@@ -9,10 +9,10 @@ import (
 
 // packer collects small pieces, and writes an object whenever it has enough. It is safe for concurrent use.
 type packer struct {
-	shelf     shelf
-	point     points.ID
-	extension string
-	size      int
+	repository repository
+	point      points.ID
+	extension  string
+	size       int
 
 	// turn has room for one token, which guards what follows. It is held during an upload, so there is one buffer.
 	turn    chan struct{}
@@ -22,14 +22,14 @@ type packer struct {
 	written int64
 }
 
-func newPacker(s shelf, point points.ID, extension string, size int) *packer {
+func newPacker(s repository, point points.ID, extension string, size int) *packer {
 	return &packer{
-		shelf:     s,
-		point:     point,
-		extension: extension,
-		size:      size,
-		turn:      make(chan struct{}, 1),
-		stored:    map[points.Object]bool{},
+		repository: s,
+		point:      point,
+		extension:  extension,
+		size:       size,
+		turn:       make(chan struct{}, 1),
+		stored:     map[points.Object]bool{},
 	}
 }
 
@@ -64,7 +64,7 @@ func (p *packer) write(ctx context.Context) error {
 		return nil
 	}
 
-	err := p.shelf.put(ctx, p.shelf.keyOf(p.object), p.data)
+	err := p.repository.put(ctx, p.repository.keyOf(p.object), p.data)
 	if err == nil {
 		p.stored[p.object] = true
 		p.written += int64(len(p.data))

@@ -42,7 +42,7 @@ func (p *planner) run(ctx context.Context) (err error) {
 	if p.purged, err = p.catalog.purgedOf(ctx, p.series); err != nil {
 		return err
 	}
-	p.lister = newLister(p.series.shelf, p.Avoid)
+	p.lister = newLister(p.series.repository, p.Avoid)
 
 	// A repeated command means the same point, even if the source has taken others since.
 	choice, state := p.Choice, p.engine.image().Backup()
@@ -95,7 +95,7 @@ func (p *planner) describeAbsence(ctx context.Context) error {
 	}
 
 	for _, head := range p.series.heads {
-		summary, err := p.catalog.summary(ctx, p.series.shelf, head)
+		summary, err := p.catalog.summary(ctx, p.series.repository, head)
 		if _, lost := damageOf(err); err != nil && !lost {
 			return err
 		}

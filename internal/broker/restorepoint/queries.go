@@ -36,7 +36,7 @@ func (e *Engine) Answer(ctx context.Context, q *points.Query) (a *points.Answer,
 		a.Verification, err = e.catalog.verify(ctx, q.Verify)
 	case q.Delete != nil:
 		err = e.catalog.remove(ctx, q.Delete)
-		_, _ = e.askKeeper(ctx, &step{Kind: stepDeleted}) // otherwise it notices within an hour
+		_, _ = e.askCheckpointer(ctx, &step{Kind: stepDeleted}) // otherwise it notices within an hour
 	case q.Restore != nil:
 		a.Plan, err = e.catalog.plan(ctx, q.Restore)
 	default:
@@ -45,17 +45,17 @@ func (e *Engine) Answer(ctx context.Context, q *points.Query) (a *points.Answer,
 	return a, err
 }
 
-func (e *Engine) askKeeper(ctx context.Context, s *step) (*result, error) {
-	keeper := backup.Keeper(e.image(), e.cfg.NodeID)
-	if keeper < 0 {
+func (e *Engine) askCheckpointer(ctx context.Context, s *step) (*result, error) {
+	checkpointer := backup.Writer(e.image(), e.cfg.NodeID)
+	if checkpointer < 0 {
 		return nil, code.Errorf(code.BrokerNotAvailable, "no broker with a store is active")
 	}
-	return e.ask(ctx, keeper, s)
+	return e.ask(ctx, checkpointer, s)
 }
 
-// create waits a while for a point. The keeper may change meanwhile, and the ticket tells the next one what is wanted.
+// create waits a while for a point. The checkpointer may change meanwhile, and the ticket tells the next one what is wanted.
 func (e *Engine) create(ctx context.Context, q points.CreateQuery) (*points.Creation, error) {
-	if off := e.options(e.image()).off; off != "" { // the keeper may have an older release
+	if off := e.options(e.image()).off; off != "" { // the checkpointer may have an older release
 		return nil, code.Errorf(code.PolicyViolation, "%s", off)
 	}
 	if q.Ticket == nil {
@@ -64,7 +64,7 @@ func (e *Engine) create(ctx context.Context, q points.CreateQuery) (*points.Crea
 
 	pause := backoff.New(2*time.Millisecond, 100*time.Millisecond)
 	for until := time.Now().Add(createWait); ; {
-		r, err := e.askKeeper(ctx, &step{Kind: stepCreate, Create: &q})
+		r, err := e.askCheckpointer(ctx, &step{Kind: stepCreate, Create: &q})
 		switch {
 		case code.Of(err) == code.PolicyViolation:
 			return nil, err
@@ -84,10 +84,10 @@ func (e *Engine) status(ctx context.Context) *points.Status {
 	defer cancel()
 
 	image := e.image()
-	s := e.keeper.board.status(e, time.Now())
-	s.Broker = backup.Keeper(image, e.cfg.NodeID)
+	s := e.checkpointer.tracker.status(e, time.Now())
+	s.Broker = backup.Writer(image, e.cfg.NodeID)
 	if image.Feature(points.Feature) > 0 {
-		if r, err := e.askKeeper(ctx, &step{Kind: stepStatus}); err == nil {
+		if r, err := e.askCheckpointer(ctx, &step{Kind: stepStatus}); err == nil {
 			s = r.Status
 		} else if s.Off == "" {
 			s.Late = reasonOf(err)

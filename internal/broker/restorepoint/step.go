@@ -26,9 +26,9 @@ const (
 	stepEnd     = "end"     // give up the point
 	stepLoading = "loading" // say how far your part of a restore is
 
-	stepStatus  = "status"  // keeper, say how the points are doing
-	stepCreate  = "create"  // keeper, take a point
-	stepDeleted = "deleted" // keeper, somebody has deleted points
+	stepStatus  = "status"  // checkpointer, say how the points are doing
+	stepCreate  = "create"  // checkpointer, take a point
+	stepDeleted = "deleted" // checkpointer, somebody has deleted points
 )
 
 // stepTimeout limits a step.
@@ -134,11 +134,11 @@ func (e *Engine) serve(ctx context.Context, s *step) (*result, error) {
 	case stepLoading:
 		return e.loader.report(), nil
 	case stepStatus:
-		return &result{Status: e.keeper.board.status(e, time.Now())}, nil
+		return &result{Status: e.checkpointer.tracker.status(e, time.Now())}, nil
 	case stepCreate:
-		return e.keeper.create(s.Create)
+		return e.checkpointer.create(s.Create)
 	case stepDeleted:
-		e.keeper.noteDeletion()
+		e.checkpointer.noteDeletion()
 	default:
 		return nil, code.Errorf(code.InvalidRequest, "broker %d does not know the step %q", e.cfg.NodeID, s.Kind)
 	}

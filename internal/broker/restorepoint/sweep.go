@@ -12,7 +12,7 @@ import (
 // A point has only objects that its base has, or that were written after its base. So an object is needed only if it was
 // written for a point that exists, or a root has it: a point whose base is gone.
 type sweep struct {
-	shelf
+	repository
 	heads []points.Head
 	// below limits the sweep to the objects of earlier points.
 	below points.ID
@@ -94,7 +94,7 @@ func (s *sweep) inherited(ctx context.Context) (map[points.Object]bool, error) {
 }
 
 // pieces returns a point's pieces, except for purged topics. If a page is lost, it returns the rest with the error.
-func (s shelf) pieces(ctx context.Context, c *contents, purged map[points.UUID]bool) ([]points.Piece, error) {
+func (s repository) pieces(ctx context.Context, c *contents, purged map[points.UUID]bool) ([]points.Piece, error) {
 	all := append([]points.Piece{c.point.Metadata}, c.point.Blocks...)
 
 	var mu sync.Mutex // guards all and lost

@@ -218,7 +218,7 @@ func TestNoPointIsCompleteIfTheBrokersHaveDifferentStores(t *testing.T) {
 	w.write("events", 1, "two")
 
 	q := &points.CreateQuery{}
-	w.until("the keeper names the cause", func() bool {
+	w.until("the checkpointer names the cause", func() bool {
 		c := w.ask(points.Query{Create: q}).Creation
 		q.Ticket = &c.Ticket
 		if c.Point != nil && c.Point.Complete() {
@@ -245,7 +245,7 @@ func TestAnotherKeeperContinuesThePoints(t *testing.T) {
 	})
 
 	if !second.Complete() || second.Uploaded > first.Uploaded/10 {
-		t.Errorf("the first point has uploaded %d bytes, and the next keeper's is %+v", first.Uploaded, second)
+		t.Errorf("the first point has uploaded %d bytes, and the next checkpointer's is %+v", first.Uploaded, second)
 	}
 }
 

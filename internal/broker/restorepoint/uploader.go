@@ -48,11 +48,11 @@ type upload struct {
 
 // uploader stores one broker's part of a cut.
 type uploader struct {
-	engine *Engine
-	shelf  shelf
-	point  points.ID
-	sizes  sizes
-	pack   *packer
+	engine     *Engine
+	repository repository
+	point      points.ID
+	sizes      sizes
+	pack       *packer
 
 	tasks   []task
 	members map[points.PartitionID]member
@@ -66,8 +66,8 @@ type uploader struct {
 
 // newUploader closes the cuts that no task needs.
 func newUploader(e *Engine, point points.ID, members []member, tasks []task) *uploader {
-	u := &uploader{engine: e, shelf: e.shelf(e.image().PointsFolder()), point: point, sizes: e.sizes(), tasks: tasks}
-	u.pack = newPacker(u.shelf, point, points.PackExtension, u.sizes.full)
+	u := &uploader{engine: e, repository: e.repository(e.image().PointsFolder()), point: point, sizes: e.sizes(), tasks: tasks}
+	u.pack = newPacker(u.repository, point, points.PackExtension, u.sizes.full)
 	u.stopped, u.stop = context.WithCancel(context.Background())
 
 	u.members = make(map[points.PartitionID]member, len(tasks))
@@ -248,7 +248,7 @@ func (c *copier) store(ctx context.Context, shared bool) error {
 	default:
 		object := points.NewLog(c.point, c.out.Topic)
 		c.next.Piece = points.Piece{Object: object, Bytes: int64(len(c.data)), CRC: tiering.Checksum(c.data)}
-		err = c.shelf.put(ctx, c.shelf.keyOf(object), c.data)
+		err = c.repository.put(ctx, c.repository.keyOf(object), c.data)
 	}
 	if err != nil {
 		c.fail(err)

@@ -58,7 +58,7 @@ func (c *catalog) verifyPart(ctx context.Context, q *points.VerifyQuery) (*point
 		return nil, code.Errorf(code.InvalidRequest, "point %s has changed during its verification; begin again", head.ID)
 	}
 
-	v, err := list.check(ctx, s.shelf, q.Cursor)
+	v, err := list.check(ctx, s.repository, q.Cursor)
 	c.checking = list
 	if err != nil || v.Cursor == 0 {
 		c.checking = nil
@@ -89,7 +89,7 @@ func (c *catalog) newChecklist(ctx context.Context, s series, head points.Head) 
 }
 
 // check reads the items from a cursor on, for a while.
-func (l *checklist) check(ctx context.Context, s shelf, cursor int) (*points.Verification, error) {
+func (l *checklist) check(ctx context.Context, s repository, cursor int) (*points.Verification, error) {
 	v := &points.Verification{Point: l.summary}
 	if cursor == 0 {
 		v.Damage = slices.Clone(l.damage)

@@ -9,8 +9,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/points"
 )
 
-// stock is what the store has that the next point can share. The zero value has nothing.
-type stock struct {
+// baseline is what the store has that the next point can share. The zero value has nothing.
+type baseline struct {
 	// newest is the newest point, or 0. base is its contents, or nil if they cannot be used.
 	newest points.ID
 	base   *contents
@@ -24,19 +24,19 @@ type stock struct {
 	sparse map[points.Object]bool
 	// outdated asks for a point although nothing has changed, so that the base can expire.
 	outdated bool
-	// emptiedAt is the point that has begun with nothing, if this keeper has begun it.
+	// emptiedAt is the point that has begun with nothing, if this checkpointer has begun it.
 	emptiedAt points.ID
 }
 
-func stockOf(c *contents) stock {
-	return stock{newest: c.head.ID, base: c, parts: c.parts, pieces: c.pieces}
+func baselineOf(c *contents) baseline {
+	return baseline{newest: c.head.ID, base: c, parts: c.parts, pieces: c.pieces}
 }
 
 // follow makes the newest of the heads the base, unless it is already.
-func (s *stock) follow(ctx context.Context, from shelf, heads []points.Head) error {
+func (s *baseline) follow(ctx context.Context, from repository, heads []points.Head) error {
 	if len(heads) == 0 {
 		if s.newest != 0 {
-			*s = stock{}
+			*s = baseline{}
 		}
 		return nil
 	}
@@ -48,20 +48,20 @@ func (s *stock) follow(ctx context.Context, from shelf, heads []points.Head) err
 
 	c, err := from.open(ctx, head)
 	if isUnusable(err) {
-		*s = stock{newest: head.ID}
+		*s = baseline{newest: head.ID}
 		return nil
 	}
 	if err == nil {
-		*s = stockOf(c)
+		*s = baselineOf(c)
 	}
 	return err
 }
 
 // discard has the next point upload everything.
-func (s *stock) discard() { *s = stock{newest: s.newest} }
+func (s *baseline) discard() { *s = baseline{newest: s.newest} }
 
 // queues returns the topics that share groups read. If a coordinator is silent, none that the base has drops out.
-func (s *stock) queues(survey answers) map[points.UUID]bool {
+func (s *baseline) queues(survey answers) map[points.UUID]bool {
 	all, unsure := map[points.UUID]bool{}, len(survey.errors) > 0
 	for _, r := range survey.results {
 		unsure = unsure || r.Unsure
@@ -79,7 +79,7 @@ func (s *stock) queues(survey answers) map[points.UUID]bool {
 }
 
 // lacks reports whether a new point would differ from the base, as far as the leaders have answered.
-func (s *stock) lacks(m *points.Metadata, now *census, o options, at time.Time) bool {
+func (s *baseline) lacks(m *points.Metadata, now *census, o options, at time.Time) bool {
 	if s.base == nil || s.ahead || s.outdated || len(s.sparse) > 0 {
 		return true
 	}

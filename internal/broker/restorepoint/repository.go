@@ -18,8 +18,8 @@ import (
 // parallelCalls is how many small requests to the store run at a time.
 const parallelCalls = 16
 
-// shelf is one cluster's folder of points in the store. It checks all that it reads.
-type shelf struct {
+// repository is one cluster's folder of points in the store. It checks all that it reads.
+type repository struct {
 	store    objectstore.Timely
 	folder   points.Folder
 	uploaded *atomic.Int64
@@ -62,9 +62,9 @@ func isUnusable(err error) bool {
 	return lost || errors.Is(err, objectstore.ErrArchived)
 }
 
-func (s shelf) keyOf(o points.Object) string { return s.folder.Data() + string(o) }
+func (s repository) keyOf(o points.Object) string { return s.folder.Data() + string(o) }
 
-func (s shelf) put(ctx context.Context, key string, data []byte) error {
+func (s repository) put(ctx context.Context, key string, data []byte) error {
 	err := s.store.Put(ctx, key, bytes.NewReader(data), int64(len(data)))
 	if err == nil {
 		s.uploaded.Add(int64(len(data)))
@@ -73,7 +73,7 @@ func (s shelf) put(ctx context.Context, key string, data []byte) error {
 }
 
 // readAt returns a part of any object in the store. It uses buffer if that is large enough.
-func (s shelf) readAt(ctx context.Context, key string, position, size int64, crc uint32, buffer []byte) ([]byte, error) {
+func (s repository) readAt(ctx context.Context, key string, position, size int64, crc uint32, buffer []byte) ([]byte, error) {
 	data := slices.Grow(buffer[:0], int(size))[:size]
 	err := s.store.GetRange(ctx, key, position, data)
 	if err == nil && tiering.Checksum(data) != crc {
@@ -82,12 +82,12 @@ func (s shelf) readAt(ctx context.Context, key string, position, size int64, crc
 	return data, readError(key, err)
 }
 
-func (s shelf) read(ctx context.Context, p points.Piece, buffer []byte) ([]byte, error) {
+func (s repository) read(ctx context.Context, p points.Piece, buffer []byte) ([]byte, error) {
 	return s.readAt(ctx, s.keyOf(p.Object), p.Position, p.Bytes, p.CRC, buffer)
 }
 
 // document fills in the document in a piece, and returns its bytes.
-func (s shelf) document(ctx context.Context, p points.Piece, d points.Document) ([]byte, error) {
+func (s repository) document(ctx context.Context, p points.Piece, d points.Document) ([]byte, error) {
 	data, err := s.read(ctx, p, nil)
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func decodeError(key string, err error) error {
 }
 
 // tierDocument fills in a page or an index of the tier.
-func tierDocument[D tiering.Document](ctx context.Context, s shelf, key string, d D) error {
+func tierDocument[D tiering.Document](ctx context.Context, s repository, key string, d D) error {
 	data, err := s.store.Get(ctx, key, tiering.MaxDocumentBytes)
 	if err != nil {
 		return readError(key, err)
@@ -112,7 +112,7 @@ func tierDocument[D tiering.Document](ctx context.Context, s shelf, key string, 
 }
 
 // heads returns the points, the oldest first.
-func (s shelf) heads(ctx context.Context) (all []points.Head, err error) {
+func (s repository) heads(ctx context.Context) (all []points.Head, err error) {
 	err = s.store.List(ctx, s.folder.Heads(), func(o objectstore.Object) error {
 		if head, ok := s.folder.ParseHead(o.Key); ok {
 			all = append(all, head)
@@ -122,7 +122,7 @@ func (s shelf) heads(ctx context.Context) (all []points.Head, err error) {
 	return all, err
 }
 
-func (s shelf) point(ctx context.Context, head points.Head) (*points.Point, error) {
+func (s repository) point(ctx context.Context, head points.Head) (*points.Point, error) {
 	key := s.folder.Key(head)
 	data, err := s.store.Get(ctx, key, tiering.MaxDocumentBytes)
 	if err != nil {
@@ -143,7 +143,7 @@ type stored struct {
 }
 
 // objects returns the objects below a prefix of the folder.
-func (s shelf) objects(ctx context.Context, prefix string) (map[points.Object]stored, error) {
+func (s repository) objects(ctx context.Context, prefix string) (map[points.Object]stored, error) {
 	found := map[points.Object]stored{}
 	err := s.store.List(ctx, prefix, func(o objectstore.Object) error {
 		if name := points.Object(path.Base(o.Key)); name.Point() != 0 {
@@ -155,7 +155,7 @@ func (s shelf) objects(ctx context.Context, prefix string) (map[points.Object]st
 }
 
 // purged returns the topics that the points no longer have.
-func (s shelf) purged(ctx context.Context) (map[points.UUID]bool, error) {
+func (s repository) purged(ctx context.Context) (map[points.UUID]bool, error) {
 	marks, err := s.objects(ctx, s.folder.Purged())
 
 	topics := map[points.UUID]bool{}

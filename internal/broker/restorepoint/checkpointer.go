@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// patience is how long attempts fail for want of a partition before a point is written without it.
-	patience = 5 * time.Second
+	// gapTimeout is how long attempts fail for want of a partition before a point is written without it.
+	gapTimeout = 5 * time.Second
 	// firstRetry is the delay after the first failure. It doubles up to longestRetry.
 	firstRetry   = 100 * time.Millisecond
 	longestRetry = 10 * time.Second
@@ -25,18 +25,18 @@ const (
 	never = time.Duration(-1)
 )
 
-// keeper takes the points and deletes the expired ones, while this broker is backup.Keeper. It does one thing at a time,
+// checkpointer takes the points and deletes the expired ones, while this broker is backup.Writer. It does one thing at a time,
 // so that no point is built on objects that are being deleted.
-type keeper struct {
-	engine *Engine
-	wake   chan struct{}
-	board  board
+type checkpointer struct {
+	engine  *Engine
+	wake    chan struct{}
+	tracker tracker
 
 	// Its goroutine owns the rest.
 	barrier   barrier
 	collector collector
-	stock     stock
-	// latest is the point that was begun last when the stock was read, and owned says that this keeper has begun it.
+	baseline  baseline
+	// latest is the point that was begun last when the baseline was read, and owned says that this checkpointer has begun it.
 	latest      points.ID
 	read, owned bool
 
@@ -45,13 +45,13 @@ type keeper struct {
 	failingSince     time.Time // or when the last incomplete point was written
 }
 
-func newKeeper(e *Engine) *keeper {
-	k := &keeper{engine: e, wake: make(chan struct{}, 1), barrier: barrier{engine: e}}
-	k.collector.keeper = k
+func newCheckpointer(e *Engine) *checkpointer {
+	k := &checkpointer{engine: e, wake: make(chan struct{}, 1), barrier: barrier{engine: e}}
+	k.collector.checkpointer = k
 	return k
 }
 
-func (k *keeper) run(ctx context.Context) {
+func (k *checkpointer) run(ctx context.Context) {
 	for {
 		var due <-chan time.Time
 		if wait := k.work(ctx); wait != never {
@@ -67,29 +67,29 @@ func (k *keeper) run(ctx context.Context) {
 	}
 }
 
-func (k *keeper) keeps(image *metadata.Image) bool {
-	return backup.Keeper(image, k.engine.cfg.NodeID) == k.engine.cfg.NodeID
+func (k *checkpointer) isElected(image *metadata.Image) bool {
+	return backup.Writer(image, k.engine.cfg.NodeID) == k.engine.cfg.NodeID
 }
 
 // work does what is due, and returns the time until more is.
-func (k *keeper) work(ctx context.Context) time.Duration {
+func (k *checkpointer) work(ctx context.Context) time.Duration {
 	e, image := k.engine, k.engine.image()
-	if !k.keeps(image) || image.Backup().Restoring() {
+	if !k.isElected(image) || image.Backup().Restoring() {
 		k.resign()
 		return never
 	}
 
 	o := e.options(image)
-	k.board.begin(o.off == "")
+	k.tracker.begin(o.off == "")
 	if o.off != "" && !image.Backup().Kept {
 		return never
 	}
 	if !e.cfg.InTouch(time.Now()) { // another broker may have taken over
-		k.board.failed(errors.New("the broker that takes them cannot reach the controller"))
+		k.tracker.failed(errors.New("the broker that takes them cannot reach the controller"))
 		return time.Second
 	}
 
-	if o.off == "" && (k.board.takeUrgency() || !time.Now().Before(k.nextAttempt(o))) {
+	if o.off == "" && (k.tracker.takeNewRequest() || !time.Now().Before(k.nextAttempt(o))) {
 		k.triedAt = time.Now()
 		k.conclude(ctx, o, k.attempt(ctx, o))
 	}
@@ -101,34 +101,34 @@ func (k *keeper) work(ctx context.Context) time.Duration {
 	return max(0, time.Until(next))
 }
 
-// resign frees the stock, which another keeper is going to outdate.
-func (k *keeper) resign() {
-	k.forgetStock()
+// resign frees the baseline, which another checkpointer is going to outdate.
+func (k *checkpointer) resign() {
+	k.forgetBaseline()
 	k.triedAt, k.failures = time.Time{}, 0
-	k.board.resign()
+	k.tracker.resign()
 }
 
-func (k *keeper) forgetStock() {
-	k.stock = stock{}
+func (k *checkpointer) forgetBaseline() {
+	k.baseline = baseline{}
 	k.read = false
 	k.owned = false
 }
 
-func (k *keeper) nextAttempt(o options) time.Time {
+func (k *checkpointer) nextAttempt(o options) time.Time {
 	switch {
 	case k.failures > 0:
 		return k.retryAt
-	case k.triedAt.IsZero() || k.board.wish().point:
+	case k.triedAt.IsZero() || k.tracker.pending().point:
 		return time.Time{}
 	}
 	return cadence.Next(k.triedAt, cadence.Round(o.interval))
 }
 
-func (k *keeper) conclude(ctx context.Context, o options, err error) {
+func (k *checkpointer) conclude(ctx context.Context, o options, err error) {
 	log := k.engine.log
 	if err == nil {
 		k.failures = 0
-		if k.board.succeeded() {
+		if k.tracker.succeeded() {
 			log.Info("restore points are taken again", "event", "backup_resumed")
 		}
 		return
@@ -142,21 +142,21 @@ func (k *keeper) conclude(ctx context.Context, o options, err error) {
 	}
 	k.retryAt = time.Now().Add(backoff.Nth(k.failures, firstRetry, min(max(o.interval, time.Second), longestRetry)))
 
-	k.board.failed(err)
-	if k.board.turnsLate(o, time.Now()) {
+	k.tracker.failed(err)
+	if k.tracker.turnsLate(o, time.Now()) {
 		log.Warn("no complete restore point can be taken, so a restore would lose more; trying again",
 			"event", "backup_late", "error", err)
 	}
 }
 
-// readStock finds out what the store has, unless this keeper knows.
-func (k *keeper) readStock(ctx context.Context, image *metadata.Image) error {
+// readBaseline finds out what the store has, unless this checkpointer knows.
+func (k *checkpointer) readBaseline(ctx context.Context, image *metadata.Image) error {
 	latest := image.Backup().Latest
 	if k.read && k.latest == latest {
 		return nil
 	}
 
-	k.forgetStock()
+	k.forgetBaseline()
 	if latest != 0 {
 		if _, err := k.list(ctx); err != nil {
 			return err
@@ -167,14 +167,14 @@ func (k *keeper) readStock(ctx context.Context, image *metadata.Image) error {
 	return nil
 }
 
-// list returns the points in the store, and brings the stock and the board in line with them.
-func (k *keeper) list(ctx context.Context) ([]points.Head, error) {
-	from := k.engine.shelf(k.engine.image().PointsFolder())
+// list returns the points in the store, and brings the baseline and the tracker in line with them.
+func (k *checkpointer) list(ctx context.Context) ([]points.Head, error) {
+	from := k.engine.repository(k.engine.image().PointsFolder())
 	heads, err := from.heads(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := k.stock.follow(ctx, from, heads); err != nil {
+	if err := k.baseline.follow(ctx, from, heads); err != nil {
 		return nil, err
 	}
 
@@ -184,46 +184,46 @@ func (k *keeper) list(ctx context.Context) ([]points.Head, error) {
 			return nil, err
 		}
 		if err == nil && summary.Complete() {
-			k.board.found(summary, k.ageOf(summary))
+			k.tracker.found(summary, k.ageOf(summary))
 			return heads, nil
 		}
 	}
 
-	k.board.found(nil, 0)
+	k.tracker.found(nil, 0)
 	return heads, nil
 }
 
 // ageOf returns the time since a point was taken, or 0 if a clock that was ahead has dated it in the future.
-func (k *keeper) ageOf(point *points.Summary) time.Duration {
+func (k *checkpointer) ageOf(point *points.Summary) time.Duration {
 	return max(0, k.engine.cfg.Clock.Now().Sub(point.TakenAt))
 }
 
 // attempt takes a point if anything has changed, or somebody wants one. An incomplete point is an error too.
-func (k *keeper) attempt(ctx context.Context, o options) error {
+func (k *checkpointer) attempt(ctx context.Context, o options) error {
 	e, image, began := k.engine, k.engine.image(), time.Now()
-	wish := k.board.wish()
-	if image.NumTopics() == 0 && image.Backup().Latest == 0 && !wish.point {
-		k.board.isCurrent(began)
+	request := k.tracker.pending()
+	if image.NumTopics() == 0 && image.Backup().Latest == 0 && !request.point {
+		k.tracker.isCurrent(began)
 		return nil
 	}
-	if err := k.readStock(ctx, image); err != nil {
+	if err := k.readBaseline(ctx, image); err != nil {
 		return err
 	}
 
 	survey := e.askAll(ctx, participants(image), &step{Kind: stepSurvey})
-	queues := k.stock.queues(survey)
+	queues := k.baseline.queues(survey)
 	describe := func(image *metadata.Image) *points.Metadata { return e.describe(image, o.scope, queues) }
 
 	m, now := describe(image), newCensus(image, survey, func(r *result) []part { return r.Parts })
-	k.board.leavesOut(overlooked(m))
-	wanted := wish.point || k.stock.lacks(m, now, o, e.cfg.Clock.Now())
-	lenient := k.failures > 0 && began.Sub(k.failingSince) >= patience
+	k.tracker.leavesOut(overlooked(m))
+	wanted := request.point || k.baseline.lacks(m, now, o, e.cfg.Clock.Now())
+	lenient := k.failures > 0 && began.Sub(k.failingSince) >= gapTimeout
 
 	switch gaps := now.gaps(m); {
 	case len(gaps) > 0 && !(wanted && lenient):
 		return gapError(gaps)
-	case !wanted && k.stock.base.point.Complete():
-		k.board.isCurrent(began)
+	case !wanted && k.baseline.base.point.Complete():
+		k.tracker.isCurrent(began)
 		return nil
 	}
 
@@ -239,15 +239,15 @@ func (k *keeper) attempt(ctx context.Context, o options) error {
 	return k.store(ctx, c, o, lenient)
 }
 
-// begin gets the id of the next point. The controller refuses if another keeper has begun one since the stock was read.
-func (k *keeper) begin(ctx context.Context) error {
+// begin gets the id of the next point. The controller refuses if another checkpointer has begun one since the baseline was read.
+func (k *checkpointer) begin(ctx context.Context) error {
 	id, err := k.engine.alter(ctx, points.Change{Begin: &k.latest})
 	if err != nil {
 		return fmt.Errorf("begin a point with the controller: %w", err)
 	}
 	k.latest = id
 
-	// Until now, the last keeper was free to write another point, and to delete what only the older ones need.
+	// Until now, the last checkpointer was free to write another point, and to delete what only the older ones need.
 	if !k.owned {
 		if _, err := k.list(ctx); err != nil {
 			return err
@@ -255,23 +255,23 @@ func (k *keeper) begin(ctx context.Context) error {
 		k.owned = true
 	}
 
-	if wish := k.board.wish(); wish.full && k.stock.emptiedAt <= wish.ticket {
-		k.stock.discard()
-		k.stock.emptiedAt = id
+	if request := k.tracker.pending(); request.full && k.baseline.emptiedAt <= request.ticket {
+		k.baseline.discard()
+		k.baseline.emptiedAt = id
 	}
 	return nil
 }
 
 // store uploads a cut. Unless lenient is set, it writes no incomplete point.
-func (k *keeper) store(ctx context.Context, c *cut, o options, lenient bool) error {
+func (k *checkpointer) store(ctx context.Context, c *cut, o options, lenient bool) error {
 	d := newDraft(k.engine, c)
-	if err := d.copyManifests(ctx, k.stock.parts); err != nil {
+	if err := d.copyManifests(ctx, k.baseline.parts); err != nil {
 		return err
 	}
 
-	defer k.board.uploading(nil)
-	d.upload(ctx, d.plan(k.stock.parts, o), k.board.uploading)
-	k.stock.parts, k.stock.ahead = d.parts, true
+	defer k.tracker.uploading(nil)
+	d.upload(ctx, d.plan(k.baseline.parts, o), k.tracker.uploading)
+	k.baseline.parts, k.baseline.ahead = d.parts, true
 
 	gaps := d.gaps()
 	if len(gaps) > 0 && !lenient {
@@ -283,16 +283,16 @@ func (k *keeper) store(ctx context.Context, c *cut, o options, lenient bool) err
 
 	if len(gaps) > 0 {
 		k.failingSince = time.Now()
-		if !k.board.wish().point {
-			k.failingSince = k.failingSince.Add(o.interval - patience)
+		if !k.tracker.pending().point {
+			k.failingSince = k.failingSince.Add(o.interval - gapTimeout)
 		}
 		return gapError(gaps)
 	}
 	return nil
 }
 
-func (k *keeper) write(ctx context.Context, d *draft) error {
-	c, err := d.writeIndex(ctx, &k.stock)
+func (k *checkpointer) write(ctx context.Context, d *draft) error {
+	c, err := d.writeIndex(ctx, &k.baseline)
 	if isUnusable(err) {
 		k.distrust(err)
 	}
@@ -314,14 +314,14 @@ func (k *keeper) write(ctx context.Context, d *draft) error {
 	}
 
 	// After a failure the head may exist all the same, or appear later. The next point's base tells which one it shares.
-	if err := d.shelf.put(ctx, d.shelf.folder.Key(c.head), head); err != nil {
+	if err := d.repository.put(ctx, d.repository.folder.Key(c.head), head); err != nil {
 		return err
 	}
 
-	emptiedAt := k.stock.emptiedAt
-	k.stock = stockOf(c)
-	k.stock.emptiedAt = emptiedAt
-	k.board.stored(&c.point.Summary, k.ageOf(&c.point.Summary), emptiedAt)
+	emptiedAt := k.baseline.emptiedAt
+	k.baseline = baselineOf(c)
+	k.baseline.emptiedAt = emptiedAt
+	k.tracker.stored(&c.point.Summary, k.ageOf(&c.point.Summary), emptiedAt)
 
 	k.engine.log.Debug("stored a restore point", "event", "backup_stored", "point", d.point.String(),
 		"uploaded_bytes", c.point.Uploaded, "lacking", c.point.Lacking, "hold_us", c.point.HoldMicros)
@@ -329,14 +329,15 @@ func (k *keeper) write(ctx context.Context, d *draft) error {
 }
 
 // distrust has the next point upload everything, because it would inherit a loss.
-func (k *keeper) distrust(reason error) {
-	k.engine.log.Error("an object of the newest restore point is missing, damaged or archived, so the next one uploads everything",
+func (k *checkpointer) distrust(reason error) {
+	k.engine.log.Error(
+		"an object of the newest restore point is missing, damaged or archived, so the next one uploads everything",
 		"event", "backup_object_lost", "error", reason)
-	k.stock.discard()
+	k.baseline.discard()
 }
 
-// create takes a client's wish for a point, and says what has become of it. Any goroutine may call it.
-func (k *keeper) create(q *points.CreateQuery) (*result, error) {
+// create takes a client's request for a point, and says what has become of it. Any goroutine may call it.
+func (k *checkpointer) create(q *points.CreateQuery) (*result, error) {
 	e, image := k.engine, k.engine.image()
 	switch off := e.options(image).off; {
 	case q == nil:
@@ -345,19 +346,19 @@ func (k *keeper) create(q *points.CreateQuery) (*result, error) {
 		return nil, code.Errorf(code.PolicyViolation, "%s", off)
 	case image.Backup().Restoring():
 		return nil, code.Errorf(code.PolicyViolation, "the cluster is being restored; wait until klamm cluster health passes")
-	case !k.keeps(image):
+	case !k.isElected(image):
 		return nil, code.Errorf(code.NotController, "broker %d no longer takes the points", e.cfg.NodeID)
 	}
 
-	creation, fresh := k.board.ask(q, image.Backup().Latest)
+	creation, fresh := k.tracker.requestPoint(q, image.Backup().Latest)
 	if fresh {
 		cadence.Wake(k.wake)
 	}
 	return &result{Creation: creation}, nil
 }
 
-// noteDeletion has the keeper look at the store soon. Any goroutine may call it.
-func (k *keeper) noteDeletion() {
+// noteDeletion has the checkpointer look at the store soon. Any goroutine may call it.
+func (k *checkpointer) noteDeletion() {
 	k.collector.asked.Store(true)
 	cadence.Wake(k.wake)
 }
