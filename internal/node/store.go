@@ -74,6 +74,7 @@ func newRestorePoints(e environment, data *dataPlane, epoch func() int64) *resto
 		Replicas:   data.replicas,
 		Tiers:      data.tiers,
 		Snapshots:  data.backup,
+		Groups:     data.groups,
 		Queues:     backup.ShareGroups(data.shares),
 		Codecs:     data.codecs,
 		InTouch:    e.cluster.InTouch,

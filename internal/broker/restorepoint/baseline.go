@@ -60,22 +60,15 @@ func (s *baseline) follow(ctx context.Context, from repository, heads []points.H
 // discard has the next point upload everything.
 func (s *baseline) discard() { *s = baseline{newest: s.newest} }
 
-// queues returns the topics that share groups read. If a coordinator is silent, none that the base has drops out.
-func (s *baseline) queues(survey answers) map[points.UUID]bool {
-	all, unsure := map[points.UUID]bool{}, len(survey.errors) > 0
-	for _, r := range survey.results {
-		unsure = unsure || r.Unsure
-		for _, id := range r.Queues {
-			all[id] = true
-		}
+// addIncluded adds the topics that the base includes. While a coordinator does not answer, any of them may be an input.
+func (s *baseline) addIncluded(all inputs) {
+	if s.base == nil {
+		return
 	}
 
-	if unsure && s.base != nil {
-		for _, t := range s.base.metadata.Topics {
-			all[t.KafkaID] = all[t.KafkaID] || !t.LeftOut
-		}
+	for _, t := range s.base.metadata.Topics {
+		all[t.KafkaID] = all[t.KafkaID] || !t.LeftOut
 	}
-	return all
 }
 
 // lacks reports whether a new point would differ from the base, as far as the leaders have answered.

@@ -211,8 +211,11 @@ func (k *checkpointer) attempt(ctx context.Context, o options) error {
 	}
 
 	survey := e.askAll(ctx, participants(image), &step{Kind: stepSurvey})
-	queues := k.baseline.queues(survey)
-	describe := func(image *metadata.Image) *points.Metadata { return e.describe(image, o.scope, queues) }
+	read, allKnown := inputsOf(survey)
+	if !allKnown {
+		k.baseline.addIncluded(read)
+	}
+	describe := func(image *metadata.Image) *points.Metadata { return e.describe(image, o.scope, read) }
 
 	m, now := describe(image), newCensus(image, survey, func(r *result) []part { return r.Parts })
 	k.tracker.leavesOut(overlooked(m))
@@ -236,7 +239,36 @@ func (k *checkpointer) attempt(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
+	if err := k.checkInputs(ctx, c, o, lenient); err != nil {
+		return err
+	}
 	return k.store(ctx, c, o, lenient)
+}
+
+// checkInputs fails if a cut may have the state of a group without that group's input.
+//
+// The survey chooses the topics before the hold. A view that starts between the two has state in the cut, although no
+// coordinator has named its input, and a restore would bring it back unable to continue. A group joins before it writes any
+// state, so a second survey after the hold knows every group that the cut has. The next attempt then includes the input.
+//
+// A coordinator that is loading cannot tell. That fails the attempt too, until lenient says that a point is overdue.
+func (k *checkpointer) checkInputs(ctx context.Context, c *cut, o options, lenient bool) error {
+	if o.scope != points.ScopeState || len(overlooked(c.metadata)) == 0 {
+		return nil
+	}
+
+	survey := k.engine.askAll(ctx, participants(c.held.image), &step{Kind: stepSurvey, InputsOnly: true})
+	read, allKnown := inputsOf(survey)
+	if !allKnown && !lenient {
+		return errors.New("a coordinator has not said which topics its groups read")
+	}
+
+	for i := range c.metadata.Topics {
+		if t := &c.metadata.Topics[i]; t.LeftOut && !overridesScope(t) && read[t.KafkaID] {
+			return fmt.Errorf("a group has just begun to read topic %s", t.Name)
+		}
+	}
+	return nil
 }
 
 // begin gets the id of the next point. The controller refuses if another checkpointer has begun one since the baseline was read.

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/broker/backup"
+	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/tier"
 	"github.com/klamm/klamm/internal/foundation/cadence"
@@ -37,7 +38,8 @@ type Config struct {
 	Replicas  *replica.Set
 	Tiers     *tier.Engine
 	Snapshots *backup.Engine
-	// Queues has the state of the share groups.
+	// Groups coordinates the groups, and Queues has the state of the share groups.
+	Groups *coordinator.Groups
 	Queues backup.Coordinator
 	Codecs *record.Codecs
 

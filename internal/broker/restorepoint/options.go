@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -21,7 +22,8 @@ func ConfigKeys() []config.Key {
 		{Name: points.KeyScope, Scope: config.Broker, Kind: config.String, Default: points.ScopeState, Since: "0.6",
 			Update: config.ClusterWide, Check: config.OneOf(points.ScopeState, points.ScopeAll, points.ScopeNone),
 			Doc: "Which topics' records the restore points of a cluster with a store include: all, none, or state for " +
-				"tiered and compacted topics, queues, delay topics and their targets, and internal ones."},
+				"tiered and compacted topics, queues, delay topics and their targets, internal topics, " +
+				"and the inputs of views, queries and stream applications."},
 		{Name: points.KeyRetention, Scope: config.Broker, Kind: config.Long, Default: "86400000", Since: "0.6",
 			Update: config.ClusterWide, Check: config.NotNegative(),
 			Doc: "How long restore points are kept, in milliseconds. The newest complete one stays in any case. " +
@@ -112,15 +114,16 @@ var internalSuffixes = []string{
 	"-repartition", "-changelog", "-subscription-registration-topic", "-subscription-response-topic",
 }
 
-func isInternal(topic string) bool {
-	hasSuffix := func(suffix string) bool { return strings.HasSuffix(topic, suffix) }
-	return strings.HasPrefix(topic, "_") || slices.ContainsFunc(internalSuffixes, hasSuffix)
+func hasInternalSuffix(topic string) bool {
+	return slices.ContainsFunc(internalSuffixes, func(suffix string) bool { return strings.HasSuffix(topic, suffix) })
 }
+
+func isInternal(topic string) bool { return strings.HasPrefix(topic, "_") || hasInternalSuffix(topic) }
 
 func isCompacted(t *points.Topic) bool { return slices.Contains(config.SplitList(t.Policy), "compact") }
 
-// describe returns the metadata of a point, and decides which topics it includes. queues are read by share groups.
-func (e *Engine) describe(image *metadata.Image, scope string, queues map[points.UUID]bool) *points.Metadata {
+// describe returns the metadata of a point, and decides which topics it includes.
+func (e *Engine) describe(image *metadata.Image, scope string, read inputs) *points.Metadata {
 	layers := e.cfg.Layers(image)
 	m := &points.Metadata{ClusterSnapshot: *backup.Snapshot(image, e.cfg.Keys, layers)}
 	m.Version = points.Version
@@ -134,9 +137,9 @@ func (e *Engine) describe(image *metadata.Image, scope string, queues map[points
 	targets := map[string]bool{}
 	for resource, values := range image.ConfigResources() {
 		if resource.Type == metadata.GroupResource {
-			targets[values[keyDeadLetters]] = true
+			targets[strings.TrimSpace(values[keyDeadLetters])] = true
 		} else {
-			targets[values[delay.KeyTarget]] = true
+			targets[delay.Target(values)] = true
 		}
 	}
 
@@ -153,7 +156,7 @@ func (e *Engine) describe(image *metadata.Image, scope string, queues map[points
 			Policy:  e.cfg.Keys.String(config.Topic, "cleanup.policy", layers),
 			Origin:  topic.Origin.Stored(),
 		}
-		t.LeftOut = !includes(scope, &t, targets[t.Name] || queues[t.KafkaID])
+		t.LeftOut = !includes(scope, &t, targets[t.Name] || read[t.KafkaID])
 		m.Topics = append(m.Topics, t)
 	}
 
@@ -161,7 +164,8 @@ func (e *Engine) describe(image *metadata.Image, scope string, queues map[points
 	return m
 }
 
-func includes(scope string, t *points.Topic, queue bool) bool {
+// includes reports whether a point has a topic's records. needed says that other state depends on them.
+func includes(scope string, t *points.Topic, needed bool) bool {
 	switch {
 	case backup.IsCoordinators(t.Name):
 		return true
@@ -170,7 +174,9 @@ func includes(scope string, t *points.Topic, queue bool) bool {
 	case scope != points.ScopeState:
 		return scope == points.ScopeAll
 	}
-	return queue || tiering.Enabled(t.Configs) || isCompacted(t) || isInternal(t.Name) || t.Configs[delay.KeyTarget] != ""
+
+	hasJobs := queue.IsQueue(t.Configs) || delay.Target(t.Configs) != ""
+	return needed || hasJobs || tiering.Enabled(t.Configs) || isCompacted(t) || isInternal(t.Name)
 }
 
 func overridesScope(t *points.Topic) bool {

@@ -48,6 +48,8 @@ type step struct {
 	LimitMs int64               `json:"limit_ms,omitempty"`
 	Tasks   []task              `json:"tasks,omitempty"`
 	Create  *points.CreateQuery `json:"create,omitempty"`
+	// InputsOnly says that a survey need not describe the partitions.
+	InputsOnly bool `json:"inputs_only,omitempty"`
 }
 
 // result is the answer to a step.
@@ -55,8 +57,9 @@ type result struct {
 	// Parts are the partitions that the broker leads. After a hold, Ends has those that were not held.
 	Parts []part `json:"parts,omitempty"`
 	Ends  []part `json:"ends,omitempty"`
-	// Queues are the topics that share groups read, as far as the broker coordinates them. Unsure says that there may be more.
-	Queues []points.UUID `json:"queues,omitempty"`
+	// Inputs are the topics that groups with state read, as far as the broker coordinates them. Release 0.6 reports only
+	// those of share groups. Unsure says that a coordinator has not answered.
+	Inputs []points.UUID `json:"queues,omitempty"`
 	Unsure bool          `json:"unsure,omitempty"`
 
 	// Lasted says that a hold has lasted until its release.
@@ -120,6 +123,9 @@ func (e *Engine) serve(ctx context.Context, s *step) (*result, error) {
 
 	switch s.Kind {
 	case stepSurvey:
+		if s.InputsOnly {
+			return e.surveyInputs(ctx), nil
+		}
 		return e.survey(ctx), nil
 	case stepPrepare:
 		return &result{}, e.holder.prepare(ctx, s)

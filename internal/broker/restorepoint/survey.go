@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/protocol/metadata"
@@ -12,22 +11,15 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// queuesTimeout limits the question which topics share groups read.
-const queuesTimeout = time.Second
-
 // survey describes the partitions that this broker leads, each at a moment of its own.
 func (e *Engine) survey(ctx context.Context) *result {
-	r := new(result)
+	r := e.surveyInputs(ctx)
 	for _, p := range e.cfg.Replicas.All() {
 		if epoch, leads := p.Leading(); leads {
 			b := p.Log().Bounds()
 			r.Parts = append(r.Parts, partOf(p, epoch, b.Start, b.HighWatermark, p.Tier(), p.Log().EpochAt))
 		}
 	}
-
-	ctx, cancel := context.WithTimeout(ctx, queuesTimeout)
-	defer cancel()
-	r.Queues, r.Unsure = e.queues(ctx)
 	return r
 }
 
@@ -56,30 +48,6 @@ func partOf(p *replica.Partition, epoch int32, start, end int64, tier *metadata.
 		out.CleanedAt = max(0, log.Dirt().Cleaned.UnixMilli())
 	}
 	return out
-}
-
-// queues returns the topics in the share state that this broker coordinates.
-func (e *Engine) queues(ctx context.Context) (topics []points.UUID, unsure bool) {
-	image := e.image()
-	shards := image.Topic(e.cfg.Queues.Topic)
-	if shards == nil {
-		return nil, false
-	}
-
-	for shard, p := range shards.Partitions {
-		if p.Leader != e.cfg.NodeID {
-			continue
-		}
-
-		positions, err := e.cfg.Queues.Read(ctx, image, int32(shard))
-		unsure = unsure || err != nil
-		for _, at := range positions {
-			if topic := image.Topic(at.Topic); topic != nil { // a restored topic may have been deleted again
-				topics = append(topics, points.UUID(topic.ID))
-			}
-		}
-	}
-	return topics, unsure
 }
 
 // census is what all leaders have said about their partitions.
