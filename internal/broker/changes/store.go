@@ -34,6 +34,8 @@ func ofStore(tags *wire.Tags, emit func(Change)) (isQuery bool) {
 	case r == nil || !r.Begin:
 	case r.Topic == "":
 		emit(change("cluster", "*", "restore").whole())
+	case r.Replace:
+		emit(change("topic", r.Topic, "replace from a restore point").whole())
 	default:
 		emit(change("topic", cmp.Or(r.As, r.Topic), "restore "+r.Topic).whole())
 	}

@@ -34,6 +34,11 @@ func FetchOffsets(req *wire.OffsetFetchRequestOffsetFetchRequestGroup, stable bo
 				return
 			}
 		}
+		if r.awaitsOffsets(group, topics) {
+			const retry = int16(code.CoordinatorLoadInProgress)
+			r.reply(&wire.OffsetFetchResponseOffsetFetchResponseGroup{GroupId: group, ErrorCode: retry})
+			return
+		}
 		resp := &wire.OffsetFetchResponseOffsetFetchResponseGroup{GroupId: group, Topics: topics}
 		g := r.m.offsets.groups[group]
 		if topics == nil {

@@ -89,6 +89,15 @@ func (c *contents) partsOf(topics []points.Topic) (all []*points.Partition) {
 	return all
 }
 
+// partsNamed returns the partitions of a topic, or nil if the point lacks it.
+func (c *contents) partsNamed(topic string) []*points.Partition {
+	i := slices.IndexFunc(c.metadata.Topics, func(t points.Topic) bool { return t.Name == topic })
+	if i < 0 {
+		return nil
+	}
+	return c.partsOf(c.metadata.Topics[i : i+1])
+}
+
 // ranges returns the ranges that a partition needs, including those in its pages.
 func (s repository) ranges(ctx context.Context, p *points.Partition) (all []points.Range, err error) {
 	for _, page := range p.Pages {

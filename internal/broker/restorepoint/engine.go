@@ -38,9 +38,10 @@ type Config struct {
 	Replicas  *replica.Set
 	Tiers     *tier.Engine
 	Snapshots *backup.Engine
-	// Groups coordinates the groups, and Queues has the state of the share groups.
+	// Groups and Shares are this broker's coordinators, and Router creates their topics.
 	Groups *coordinator.Groups
-	Queues backup.Coordinator
+	Shares *coordinator.Shares
+	Router *coordinator.Router
 	Codecs *record.Codecs
 
 	// InTouch reports whether the broker's metadata can be trusted to be current.

@@ -241,5 +241,15 @@ func (t *target) finish(outcomes *outcomes) error {
 			return err
 		}
 	}
-	return t.fill.End(t.part.From)
+	if err := t.fill.End(t.part.From); err != nil {
+		return err
+	}
+
+	// Unless the whole cluster comes back, running producers may have the ids that the log knows: those that wrote the records,
+	// or strangers if the point is another cluster's. They count from zero in a new topic. If the log remembered the old
+	// sequence numbers, it would take a new record for a duplicate, and acknowledge it without storing it.
+	if outcomes != nil {
+		t.replica.Log().ForgetProducers(outcomes.clock.Now())
+	}
+	return nil
 }

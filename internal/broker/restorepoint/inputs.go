@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/broker/backup"
 	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/group"
 	"github.com/klamm/klamm/internal/protocol/metadata"
@@ -39,7 +40,7 @@ func inputsOf(survey answers) (all inputs, complete bool) {
 }
 
 // surveyInputs asks the coordinators on this broker which topics their groups read.
-func (e *Engine) surveyInputs(ctx context.Context) *result {
+func (e *Engine) surveyInputs(ctx context.Context, s *step) *result {
 	ctx, cancel := context.WithTimeout(ctx, inputsTimeout)
 	defer cancel()
 
@@ -47,8 +48,9 @@ func (e *Engine) surveyInputs(ctx context.Context) *result {
 	r := new(result)
 	stateful := map[string]bool{}
 
-	for _, shard := range e.ledShards(image, e.cfg.Queues.Topic) {
-		positions, err := e.cfg.Queues.Read(ctx, image, shard)
+	shares := backup.ShareGroups(e.cfg.Shares)
+	for _, shard := range e.ledShards(image, shares.Topic) {
+		positions, err := shares.Read(ctx, image, shard)
 		r.Unsure = r.Unsure || err != nil
 		for _, at := range positions {
 			stateful[at.Topic] = true
@@ -66,7 +68,7 @@ func (e *Engine) surveyInputs(ctx context.Context) *result {
 		for _, g := range reply.([]group.Inputs) {
 			hasState := g.Streams || applications[g.Group] || strings.Contains(g.Group, sqlGroupPrefix)
 			for _, topic := range g.Topics {
-				stateful[topic] = stateful[topic] || hasState
+				stateful[topic] = stateful[topic] || hasState || s.AllGroups
 			}
 		}
 	}

@@ -4,14 +4,17 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/klamm/klamm/internal/broker/backup"
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/copying"
+	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
@@ -43,19 +46,27 @@ func (p *planner) newJob(image *metadata.Image, c *contents, topics []points.Top
 	}
 
 	defaults := p.defaults(c.metadata, here.Retention)
-	for _, t := range topics {
+	for i, t := range topics {
 		planned := points.PlannedTopic{Topic: t.Topic, LeftOut: t.LeftOut, Stored: storedPartitions(c, &t)}
+		planned.WasDelayed = delay.Target(t.Configs) != ""
 		planned.Replicas = int16(max(1, min(int(t.ReplicationFactor), len(image.Brokers()))))
 
 		var err error
 		if planned.Configs, err = p.configsOf(image, &t, defaults); err != nil {
 			return nil, err
 		}
+		if p.skips(t.Name) {
+			planned.Action = points.ActionSkip
+		}
 		if !backup.IsCoordinators(t.Name) {
 			p.plan.Topics = append(p.plan.Topics, planned)
 		}
 
-		t.Name, t.Configs, t.ReplicationFactor = cmp.Or(p.As, t.Name), planned.Configs, planned.Replicas
+		if i == 0 {
+			t.Name = cmp.Or(p.As, t.Name)
+		}
+		t.Configs = planned.Configs
+		t.ReplicationFactor = planned.Replicas
 		job.Topics = append(job.Topics, t)
 	}
 	return job, nil
@@ -122,14 +133,21 @@ func (p *planner) configsOf(image *metadata.Image, t *points.Topic, defaults cop
 	}
 	maps.Copy(configs, t.Configs)
 
-	if p.As != "" && p.As != t.Name { // a mirror knows its topics by their names
+	name, _, _ := strings.Cut(p.Topic, "/")
+	if p.As != "" && p.As != name { // a mirror knows its topics by their names
 		configs = copying.Renamed.Apply(configs)
 	}
-	if !p.whole() {
+
+	// A delay topic delivers again what it has delivered since the point. That is right if the operator has asked to replace
+	// it, and for a queue, which delivers at least once and does not work without it. Any other comes back as a plain topic.
+	feedsQueue := queue.IsQueue(image.Config(metadata.TopicResource, delay.Target(t.Configs)))
+	keepsDelaying := p.plan.Groups && (p.Replace || feedsQueue)
+	isAsked := t.Name == name
+	if isAsked && !keepsDelaying {
 		configs = copying.PointTopic.Apply(configs)
 	}
 
-	if !p.whole() || !t.LeftOut && !isCompacted(t) && !isInternal(t.Name) {
+	if isAsked || p.whole() && !t.LeftOut && !isCompacted(t) && !isInternal(t.Name) {
 		maps.Copy(configs, p.Configs)
 	}
 	delete(configs, tiering.KeyRestoreFrom)

@@ -34,6 +34,9 @@ type loader struct {
 	contents *contents // nil until the job's point is read
 	filler   *filler
 	problems []error
+
+	// groups is nil until the job's groups are read. Only the loader's goroutine uses it.
+	groups *groupRestore
 }
 
 func newLoader(e *Engine) *loader { return &loader{engine: e, wake: make(chan struct{}, 1)} }
@@ -87,6 +90,7 @@ func (l *loader) end(ctx context.Context, job *points.Job) {
 	l.filler = nil
 	l.problems = nil
 	l.mu.Unlock()
+	l.groups = nil
 
 	if ctx.Err() == nil {
 		l.engine.log.Info("a restore from a point is over", "event", "backup_restore_ended", "point", job.Point.String())
@@ -150,7 +154,32 @@ func (l *loader) fill(ctx context.Context, job *points.Job) (problems []error) {
 			}
 		}
 	}
-	return append(problems, l.filler.fill(ctx, targets)...)
+	problems = append(problems, l.filler.fill(ctx, targets)...)
+
+	if job.Groups && len(targets) > 0 {
+		if err := l.restoreGroups(ctx, job, c); err != nil {
+			problems = append(problems, err)
+		}
+	}
+	return problems
+}
+
+func (l *loader) restoreGroups(ctx context.Context, job *points.Job, c *contents) (err error) {
+	if l.groups == nil {
+		l.groups, err = l.engine.newGroupRestore(ctx, l.engine.newPositionReader(job, c, l.filler.outcomes))
+		if err != nil {
+			return err
+		}
+	}
+
+	// A coordinator's topic may be new, or its broker may not know the job yet. That passes, and is no reason for an alarm.
+	pause := backoff.New(20*time.Millisecond, time.Second)
+	for until := time.Now().Add(stepTimeout); ; {
+		err := l.groups.run(ctx)
+		if err == nil || time.Now().After(until) || !pause.Wait(ctx) {
+			return err
+		}
+	}
 }
 
 // open returns the job's point.
@@ -174,7 +203,7 @@ func (l *loader) open(ctx context.Context, job *points.Job) (*contents, error) {
 		return nil, err
 	}
 	if !job.Whole {
-		if l.filler.outcomes, err = readOutcomes(ctx, s, c, l.engine.cfg.Codecs); err != nil {
+		if l.filler.outcomes, err = l.engine.readOutcomes(ctx, s, c); err != nil {
 			return nil, err
 		}
 	}

@@ -2,17 +2,12 @@ package restorepoint
 
 import (
 	"context"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/backup"
-	"github.com/klamm/klamm/internal/foundation/backoff"
-	"github.com/klamm/klamm/internal/foundation/code"
-	"github.com/klamm/klamm/internal/protocol/copying"
-	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
@@ -76,7 +71,8 @@ func (p *planner) run(ctx context.Context) (err error) {
 
 func (p *planner) isBegun(state *points.State) bool {
 	if p.whole() {
-		return state.Restored != nil && state.Restored.Source == p.plan.Source
+		merging := state.Job != nil && state.Job.Merge && state.Job.Source == p.plan.Source
+		return merging || state.Restored != nil && state.Restored.Source == p.plan.Source
 	}
 
 	name, _, _ := strings.Cut(p.Topic, "/")
@@ -84,7 +80,7 @@ func (p *planner) isBegun(state *points.State) bool {
 		name = p.As
 	}
 	topic := p.engine.image().Topic(name)
-	return topic != nil && state.Loading(topic.ID) && !state.Job.Whole && state.Job.Source == p.plan.Source
+	return topic != nil && state.Loading(topic.ID) && !state.Job.OfCluster() && state.Job.Source == p.plan.Source
 }
 
 // describeAbsence says what there is instead of the point that was asked for.
@@ -108,9 +104,15 @@ func (p *planner) describeAbsence(ctx context.Context) error {
 }
 
 func (p *planner) planPoint(ctx context.Context, c *contents) error {
-	image, topics := p.engine.image(), p.topicsOf(c)
+	image := p.engine.image()
 	p.plan.Point = &c.point.Summary
+	p.plan.Groups = p.withGroups(image)
+	if running := image.Backup().Job; p.plan.Begun && running != nil && running.Source == p.plan.Source {
+		p.plan.Merge = running.Merge
+		p.plan.Groups = running.Groups
+	}
 
+	topics := p.topicsOf(c)
 	job, err := p.newJob(image, c, topics)
 	if err != nil || len(topics) == 0 && !p.whole() || p.plan.Begun && image.Backup().Job == nil {
 		return err
@@ -122,13 +124,13 @@ func (p *planner) planPoint(ctx context.Context, c *contents) error {
 	}
 
 	// This comes after the slow part, so that clients have little time to write to a topic that is replaced.
-	if p.whole() && !p.plan.Begun {
-		if job.Unused, p.plan.InUse, err = p.findUnused(ctx); err != nil || p.plan.InUse != "" {
-			return err
-		}
-		if err := checkSize(image, job); err != nil {
-			return err
-		}
+	if p.whole() {
+		err = p.planCluster(ctx, job)
+	} else {
+		err = p.planTopic(p.engine.image(), c, job)
+	}
+	if err != nil || p.plan.InUse != "" || len(p.plan.Conflicts) > 0 {
+		return err
 	}
 
 	p.plan.Damage = damage
@@ -143,15 +145,37 @@ func (p *planner) planPoint(ctx context.Context, c *contents) error {
 
 // topicsOf returns the topics of a point that were asked for.
 func (p *planner) topicsOf(c *contents) []points.Topic {
-	name, id, _ := strings.Cut(p.Topic, "/")
-	return slices.DeleteFunc(c.topicsWithout(p.purged), func(t points.Topic) bool {
-		other := t.Name != name || id != "" && id != t.ID && id != t.KafkaID.String()
-		return !p.whole() && (other || backup.IsCoordinators(t.Name))
-	})
+	if p.whole() {
+		return c.topicsWithout(p.purged)
+	}
+	return p.namedTopics(c)
+}
+
+// skips reports whether the query leaves a topic out of the restore of a whole cluster.
+func (p *planner) skips(topic string) bool {
+	return p.whole() && !backup.IsCoordinators(topic) && slices.Contains(p.Skip, topic)
+}
+
+// dropUnplanned removes the topics from a job that the plan keeps or skips.
+func (p *planner) dropUnplanned(job *points.NewJob) {
+	dropped := map[string]bool{}
+	for _, t := range p.plan.Topics {
+		dropped[t.Name] = !t.ComesBack()
+	}
+	job.Topics = slices.DeleteFunc(job.Topics, func(t points.Topic) bool { return dropped[t.Name] })
 }
 
 func (p *planner) lacking(ctx context.Context, c *contents) ([]points.Damage, error) {
-	all, err := p.series.inventory(ctx, c, p.topicsOf(c))
+	wanted := slices.DeleteFunc(p.topicsOf(c), func(t points.Topic) bool { return p.skips(t.Name) })
+	if p.plan.Groups && !p.whole() { // they are read from the coordinators' logs
+		for _, t := range c.metadata.Topics {
+			if backup.IsCoordinators(t.Name) {
+				wanted = append(wanted, t)
+			}
+		}
+	}
+
+	all, err := p.series.inventory(ctx, c, wanted)
 	if err != nil {
 		return nil, err
 	}
@@ -199,78 +223,9 @@ func firstAffected(point points.ID, damage []points.Damage) points.ID {
 	return point
 }
 
-// surveyTime is how long a plan waits for the leaders of the topics that the cluster has.
-const surveyTime = 5 * time.Second
-
-// findUnused returns the cluster's topics, or what shows that it is in use.
-func (p *planner) findUnused(ctx context.Context) (unused []points.UUID, inUse string, err error) {
-	pause := backoff.New(10*time.Millisecond, time.Second)
-	for until := time.Now().Add(surveyTime); ; {
-		image := p.engine.image()
-		if inUse := p.historyOf(image); inUse != "" {
-			return nil, inUse, nil
-		}
-
-		survey := p.engine.askAll(ctx, participants(image), &step{Kind: stepSurvey})
-		unused, inUse, err = unusedTopics(newCensus(image, survey, func(r *result) []part { return r.Parts }))
-		if err == nil || time.Now().After(until) || !pause.Wait(ctx) {
-			return unused, inUse, err
-		}
-	}
-}
-
-// historyOf returns what the metadata says against restoring a whole cluster, or "".
-func (p *planner) historyOf(image *metadata.Image) string {
-	state := image.Backup()
-	switch {
-	case p.series.own:
-		return "the point is its own"
-	case state.Restoring():
-		return ""
-	case state.Restored != nil:
-		return fmt.Sprintf("it was restored from point %s of cluster %s", state.Restored.Point, state.Restored.Folder.Cluster())
-	case image.Feature(points.Feature) == 0:
-		return fmt.Sprintf("it lacks the feature level %s=1, which klamm cluster upgrade raises", points.Feature)
-	}
-
-	for t := range image.Topics() {
-		if image.NeedsStore(t.Name) {
-			return "it has the tiered topic " + t.Name
-		}
-	}
-	for range image.Tiers() {
-		return "it has had tiered topics"
-	}
-	return ""
-}
-
-func unusedTopics(now *census) (unused []points.UUID, inUse string, unknown error) {
-	for t := range now.image.Topics() {
-		if backup.IsCoordinators(t.Name) || now.image.Backup().Loading(t.ID) {
-			continue
-		}
-
-		unused = append(unused, points.UUID(t.ID))
-		if t.Name == copying.ReportsTopic { // its records are no user's
-			continue
-		}
-
-		for i := range t.Partitions {
-			part, err := now.find(points.PartitionID{Topic: points.UUID(t.ID), Index: int32(i)})
-			if err != nil {
-				unknown = code.Errorf(code.LeaderNotAvailable, "it is unknown whether %s:%d has records, because %v; "+
-					"wait until klamm cluster health passes", t.Name, i, err)
-			} else if part.End > 0 {
-				return nil, fmt.Sprintf("topic %s has records", t.Name), nil
-			}
-		}
-	}
-	return unused, "", unknown
-}
-
 func (p *planner) begin(ctx context.Context, job *points.NewJob) error {
 	e := p.engine
-	if state := e.image().Backup(); p.whole() && state.Restoring() {
+	if state := e.image().Backup(); p.whole() && state.Job != nil && state.Job.OfCluster() {
 		// In a change of its own, because the topics come back with the same ids.
 		if _, err := e.alter(ctx, points.Change{Cancel: state.Job.ID}); err != nil {
 			return err

@@ -103,7 +103,7 @@ func (e *Engine) status(ctx context.Context) *points.Status {
 
 func (e *Engine) restoreStatus(ctx context.Context, image *metadata.Image) *points.RestoreStatus {
 	job := image.Backup().Job
-	s := &points.RestoreStatus{Source: job.Source, Whole: job.Whole, Waiting: []int32{}}
+	s := &points.RestoreStatus{Source: job.Source, Whole: job.Whole, Merge: job.Merge, Topic: job.Topic, Waiting: []int32{}}
 	for id := range job.Topics {
 		if t := image.TopicByID(wire.UUID(id)); t != nil {
 			describeWait(image, t, s)
@@ -134,7 +134,7 @@ func (e *Engine) restoreStatus(ctx context.Context, image *metadata.Image) *poin
 // describeWait adds what the metadata says about a topic that is being restored.
 func describeWait(image *metadata.Image, t *metadata.Topic, s *points.RestoreStatus) {
 	job := image.Backup().Job
-	if !job.Whole {
+	if !job.OfCluster() && job.Topic == "" {
 		s.Topic = t.Name
 	}
 

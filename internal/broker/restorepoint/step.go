@@ -26,6 +26,8 @@ const (
 	stepEnd     = "end"     // give up the point
 	stepLoading = "loading" // say how far your part of a restore is
 
+	stepPositions = "positions" // give your coordinators these positions of restored groups
+
 	stepStatus  = "status"  // checkpointer, say how the points are doing
 	stepCreate  = "create"  // checkpointer, take a point
 	stepDeleted = "deleted" // checkpointer, somebody has deleted points
@@ -48,8 +50,12 @@ type step struct {
 	LimitMs int64               `json:"limit_ms,omitempty"`
 	Tasks   []task              `json:"tasks,omitempty"`
 	Create  *points.CreateQuery `json:"create,omitempty"`
-	// InputsOnly says that a survey need not describe the partitions.
+	// InputsOnly says that a survey need not describe the partitions, and AllGroups that it also names the inputs of
+	// groups without state.
 	InputsOnly bool `json:"inputs_only,omitempty"`
+	AllGroups  bool `json:"all_groups,omitempty"`
+
+	Positions []position `json:"positions,omitempty"`
 }
 
 // result is the answer to a step.
@@ -123,10 +129,7 @@ func (e *Engine) serve(ctx context.Context, s *step) (*result, error) {
 
 	switch s.Kind {
 	case stepSurvey:
-		if s.InputsOnly {
-			return e.surveyInputs(ctx), nil
-		}
-		return e.survey(ctx), nil
+		return e.survey(ctx, s), nil
 	case stepPrepare:
 		return &result{}, e.holder.prepare(ctx, s)
 	case stepHold:
@@ -139,6 +142,8 @@ func (e *Engine) serve(ctx context.Context, s *step) (*result, error) {
 		e.holder.end(s.Point)
 	case stepLoading:
 		return e.loader.report(), nil
+	case stepPositions:
+		return &result{}, e.acceptPositions(ctx, s.Positions)
 	case stepStatus:
 		return &result{Status: e.checkpointer.tracker.status(e, time.Now())}, nil
 	case stepCreate:

@@ -12,8 +12,12 @@ import (
 )
 
 // survey describes the partitions that this broker leads, each at a moment of its own.
-func (e *Engine) survey(ctx context.Context) *result {
-	r := e.surveyInputs(ctx)
+func (e *Engine) survey(ctx context.Context, s *step) *result {
+	r := e.surveyInputs(ctx, s)
+	if s.InputsOnly {
+		return r
+	}
+
 	for _, p := range e.cfg.Replicas.All() {
 		if epoch, leads := p.Leading(); leads {
 			b := p.Log().Bounds()

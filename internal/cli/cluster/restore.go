@@ -27,14 +27,17 @@ func restoreCluster(a *app.App) *cobra.Command {
   klamm cluster restore --from-store 4L6g3nShT-eMCtK--X86sw --at 2026-01-31T15:00:00Z
   klamm cluster restore --from-store 4L6g3nShT-eMCtK--X86sw --take-over`,
 		Long: `Make this cluster what another one was at its newest complete restore point: topics, groups, transactions,
-schemas, connectors, queries, settings, quotas and ACLs. Both need the same rsm.config settings, and this one must
-be new. Keep clients away until the command has finished. Connectors and mirrors come back paused.
+schemas, connectors, queries, settings, quotas and ACLs. Both need the same rsm.config settings.
+Keep clients away until the command has finished. Connectors and mirrors come back paused.
+
+A cluster that is in use keeps its own records and groups, and gets the topics that it lacks. If it has written to
+a topic that has records in the point, the command changes nothing and fails; --skip leaves such a topic out.
 
 Untiered records are copied to the disks. Tiered topics read the old cluster's objects where they are, and delete
 them only with --take-over. Another run continues, and undoes no later change.
 
-With --latest, without any point, or if this cluster is in use, each tiered partition comes back up to its last
-upload instead, and other topics come back empty. The topics then need not agree with each other.
+With --latest, or without any point, each tiered partition comes back up to its last upload instead, and other
+topics come back empty. The topics then need not agree with each other.
 
 --take-over refuses while the old cluster writes to the store, and leaves out topics that lack newer uploads.
 After a complete restore, it changes only who owns the objects.`,
@@ -43,6 +46,8 @@ After a complete restore, it changes only who owns the objects.`,
 	store := planning.AddStoreFlags(a, c)
 	c.Flags().BoolVar(&store.Latest, "latest", false, "restore the newest uploads of tiered topics instead of a point")
 	c.Flags().BoolVar(&store.Again, "again", false, "also restore what was restored before, and changed or deleted since")
+	c.Flags().StringArrayVar(&store.Skip, "skip", nil, "leave this `TOPIC` out of the restore (repeatable)")
+	_ = c.RegisterFlagCompletionFunc("skip", cobra.NoFileCompletions)
 	dry := app.DryRunFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error { return store.Restore(a, c, form, *dry, restore.Cluster) }
 	return c

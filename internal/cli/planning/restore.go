@@ -25,6 +25,9 @@ type StoreFlags struct {
 	Again bool
 	// Latest is the value of --latest, if the command has that flag.
 	Latest bool
+	// Replace and Skip are the values of --replace and --skip, if the command has them.
+	Replace bool
+	Skip    []string
 	// OwnPoints lets --at without --from-store choose a point of the cluster itself.
 	OwnPoints bool
 
@@ -74,7 +77,7 @@ func CompletePoints(a *app.App, cluster *string) app.Completion {
 
 // Used reports whether the command line has any of the flags.
 func (f *StoreFlags) Used(c *cobra.Command) bool {
-	return c.Flags().Changed("from-store") || c.Flags().Changed("at") || f.takeOver || f.settings != nil
+	return c.Flags().Changed("from-store") || c.Flags().Changed("at") || f.takeOver || f.settings != nil || f.Replace
 }
 
 // Restore runs a restore with the flags' options, and prints its result.
@@ -130,11 +133,16 @@ func (f *StoreFlags) options(c *cobra.Command, now time.Time) (restore.Options, 
 		Latest:   f.Latest,
 		TakeOver: f.takeOver,
 		Again:    f.Again,
+		Replace:  f.Replace,
+		Skip:     f.Skip,
 		Configs:  map[string]string{},
 	}
 
 	hasAt := c.Flags().Changed("at")
 	ownPoint := f.OwnPoints && hasAt && !f.takeOver && !c.Flags().Changed("from-store")
+	if f.Replace && f.From == "" && !hasAt {
+		return o, app.Usage(c, "--replace needs a restore point; choose one with --at, which klamm backup list lists")
+	}
 	if f.From == "" && !ownPoint {
 		return o, app.Usage(c, "name the old cluster with --from-store CLUSTER; klamm cluster stored lists the ids")
 	}

@@ -22,7 +22,7 @@ func Noun(a *app.App) *cobra.Command {
   klamm queue work emails --parallel 4 -- ./send-email
   klamm queue list`,
 		list(a), describe(a), create(a), alter(a), send, work(a), pause(a), resume(a),
-		dead(a), retry(a), discard(a), remove(a))
+		dead(a), retry(a), discard(a), remove(a), restoreQueue(a))
 }
 
 func completeQueues(a *app.App) app.Completion {

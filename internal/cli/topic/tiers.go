@@ -69,21 +69,27 @@ func noteDisabling(ctx context.Context, cl *client.Client, t kadm.TopicDetail, p
 func orFromStore(a *app.App, c *cobra.Command, form *app.Form, as *string, dry *bool) *cobra.Command {
 	c.Long += `
 
-With --at, it creates the topic as it was at a restore point instead, without the groups' offsets. One such
-restore runs at a time, and deleting the new topic gives it up.
+With --at, it creates the topic as it was at a restore point instead. Under its own name, it comes back with its
+groups' offsets, and a queue with all its topics. --replace deletes the present topic, which can then be restored
+like any deleted one. One such restore runs at a time, and deleting the new topic gives it up.
 
 With --from-store, the topic is another cluster's, from the store that both use. Without --at, a tiered topic
 then comes back up to its last uploads, and any other from the newest point.`
 	c.Example += `
   klamm topic restore orders --at -1h --as orders-before
+  klamm topic restore orders --at -1h --replace   # stop its consumers first
   klamm topic restore orders --from-store 4L6g3nShT-eMCtK--X86sw --dry-run`
 	store := planning.AddStoreFlags(a, c)
 	store.OwnPoints = true
+	c.Flags().BoolVar(&store.Replace, "replace", false, "with --at, replace the topic if it exists")
 
 	undelete := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if !store.Used(c) {
 			return undelete(c, args)
+		}
+		if store.Replace && *as != "" {
+			return app.Usage(c, "--replace restores a topic under its own name, and --as under another; give one of them")
 		}
 		return store.Restore(a, c, form, *dry,
 			func(ctx context.Context, cl *client.Client, o fromstore.Options) (*fromstore.Result, error) {

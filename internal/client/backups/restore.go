@@ -41,6 +41,8 @@ type Job struct {
 	points.Source
 	// Topic is the name of the new topic, or empty for the whole cluster.
 	Topic string
+	// Merge says that the cluster is in use, and gets only the point's topics and their groups.
+	Merge bool
 }
 
 // Running reports whether a status says that the job is under way.
@@ -76,7 +78,7 @@ func (j Job) Await(ctx context.Context, cl *client.Client, progress Progress) ([
 				problem = DescribeRestore(status.Restore)
 			}
 			progress.show("%s", DescribeRestore(status.Restore))
-		case j.Topic != "", status.Restored != nil && status.Restored.Source == j.Source:
+		case j.Topic != "", j.Merge, status.Restored != nil && status.Restored.Source == j.Source:
 			return nil, nil
 		default: // or this broker has yet to learn of it
 			problem = fmt.Sprintf("the cluster no longer restores point %s; another command may have chosen another one", j.Point)

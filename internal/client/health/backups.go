@@ -75,7 +75,7 @@ func someTopics(n points.Names) string {
 
 func judgeRestore(r *points.RestoreStatus) Result {
 	what := "the cluster"
-	if !r.Whole {
+	if !r.Whole && !r.Merge {
 		what = "topic " + r.Topic
 	}
 

@@ -277,7 +277,9 @@ func (c *creation) planTopics(ctx context.Context) error {
 			}
 			continue
 		case existing.Value(part.Key) != part.Configs[part.Key]:
-			return c.taken(fmt.Sprintf("topic %s exists, and lacks %s=%s", part.Topic, part.Key, part.Configs[part.Key]))
+			refusal := c.taken(fmt.Sprintf("topic %s exists, and lacks %s=%s", part.Topic, part.Key, part.Configs[part.Key]))
+			refusal.Try += "; or, if nothing else uses that topic, klamm topic delete " + humanize.Quote(part.Topic)
+			return refusal
 		default:
 			continue
 		}

@@ -75,7 +75,7 @@ func (p *pointRestore) adopt() {
 // tiered returns the topics whose records stay in the old cluster's objects.
 func (p *pointRestore) tiered() (all []tiering.StoredTopic) {
 	for _, t := range p.plan.Topics {
-		if tiering.Enabled(t.Configs) && !t.LeftOut {
+		if tiering.Enabled(t.Configs) && !t.LeftOut && t.ComesBack() {
 			all = append(all, tiering.StoredTopic{Topic: t.Topic, Stored: t.Stored})
 		}
 	}
@@ -96,6 +96,12 @@ func (p *pointRestore) run(ctx context.Context, job backups.Job) error {
 		if err := p.obstacle(); err != nil {
 			return err
 		}
+	}
+
+	job.Merge = p.plan.Merge
+	if job.Merge {
+		p.journal.add(mergedPrefix + job.Point.String())
+		p.saveJournal(ctx)
 	}
 
 	damage, err := job.Await(ctx, p.cl, p.Progress)
@@ -127,6 +133,8 @@ func (p *pointRestore) obstacle() error {
 			Try: fmt.Sprintf("restore into a new cluster; or one topic: klamm topic restore NAME%s --at %s --as NAME",
 				backups.FromStore(p.From), plan.Point.ID),
 		}
+	case len(plan.Conflicts) > 0:
+		return p.conflicts()
 	case len(plan.Damage) > 0:
 		return p.damaged(plan.Damage, plan.Whole)
 	case plan.Point == nil:
@@ -151,7 +159,9 @@ func (p *pointRestore) stuck(ctx context.Context, job backups.Job, damage []poin
 	}
 
 	if job.Topic != "" {
-		f.Try = fmt.Sprintf("give the restore up with klamm topic delete %s; then %s", job.Topic, f.Try)
+		parts := p.plannedNames(func(t *points.PlannedTopic) bool { return t.ComesBack() && t != &p.plan.Topics[0] })
+		created := append([]string{job.Topic}, parts...)
+		f.Try = fmt.Sprintf("give the restore up with klamm topic delete %s; then %s", strings.Join(created, " "), f.Try)
 	}
 	return f
 }
@@ -199,6 +209,12 @@ func (p *pointRestore) command(id points.ID) string {
 
 	if p.query.As != "" {
 		words = append(words, "--as", p.query.As)
+	}
+	if p.Replace {
+		words = append(words, "--replace")
+	}
+	for _, name := range p.Skip {
+		words = append(words, "--skip", name)
 	}
 	for _, key := range slices.Sorted(maps.Keys(p.Configs)) {
 		words = append(words, "--set", humanize.Quote(key+"="+p.Configs[key]))

@@ -197,13 +197,8 @@ func TestARestoreWithoutAPointSaysWhy(t *testing.T) {
 	_, err = Cluster(t.Context(), c.Client, Options{From: with, At: time.UnixMilli(1)})
 	expectFailure(t, err, failure.CodeNotFound, "its oldest complete one")
 
-	c.create("own", nil)
-	c.produce("own", 1)
-	_, err = Cluster(t.Context(), c.Client, Options{From: with, At: time.Now()})
-	expectFailure(t, err, failure.CodeRefused, "is in use", "own")
-
-	result, got := c.restore(Options{From: with})
-	expectText(t, result.Notes, "is in use", "need not agree")
+	result, got := c.restore(Options{From: with, Latest: true})
+	expectText(t, result.Notes, "--latest", "need not agree")
 	if got != everything {
 		t.Errorf("it says\n%s", got)
 	}

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -30,20 +31,25 @@ func (r *restoration) choosePoint(ctx context.Context) (p *pointRestore, why str
 	// The old cluster may have newer points by now, and another run must not mix them in.
 	earlier := status.Restored
 	continues := earlier != nil && r.isSource(earlier.Source)
+	merged := r.mergedPoints()
 	switch {
 	case r.Latest:
 		return nil, "you have asked for --latest", r.checkLatest(status, continues)
 	case continues && !explicit:
 		choice.Point = earlier.Point
+	case status.Restore != nil && status.Restore.Merge && r.isSource(status.Restore.Source) && !explicit:
+		choice.Point = status.Restore.Point
+	case len(merged) > 0 && !explicit:
+		choice.Point = slices.Max(merged)
 	case r.journal.done[stepBegun] && !explicit:
 		return nil, "an earlier run has begun without a restore point", nil
 	}
 
-	p, err = r.planPoint(ctx, points.RestoreQuery{Choice: choice})
+	p, err = r.planPoint(ctx, points.RestoreQuery{Choice: choice, Merge: true, Skip: r.Skip})
 	if err != nil {
 		return nil, "", err
 	}
-	if earlier != nil && p.plan.Begun || continues && p.query.Point == earlier.Point {
+	if earlier != nil && p.plan.Begun && !p.plan.Merge || continues && p.query.Point == earlier.Point {
 		p.plan.Source = earlier.Source // also if the point has expired
 		p.plan.Begun = true
 		p.ended = status.Restore == nil || !status.Restore.Whole
@@ -51,14 +57,17 @@ func (r *restoration) choosePoint(ctx context.Context) (p *pointRestore, why str
 	}
 
 	switch plan := p.plan; {
+	case !plan.Begun && slices.Contains(merged, p.query.Point):
+		p, err = p.continueMerge(ctx)
+		return p, "", err
 	case explicit:
 	case plan.InUse != "" && plan.Point != nil:
-		return nil, fmt.Sprintf("this cluster is in use (%s), and only a new one can be restored from point %s",
-			plan.InUse, plan.Point.ID), checkIdle(status)
+		return nil, fmt.Sprintf("this cluster is in use (%s), and cannot be restored from point %s",
+			plan.InUse, plan.Point.ID), cmp.Or(checkIdle(status), p.checkFallback())
 	case plan.Point == nil && len(plan.Damage) == 0:
 		return nil, fmt.Sprintf("cluster %s has no restore point", r.Cluster.ID), r.checkNoPoints(ctx, status)
 	}
-	return p, "", p.obstacle()
+	return p, "", cmp.Or(p.obstacle(), p.checkSkipped())
 }
 
 // isSource reports whether a point belongs to the old cluster, and not to another one with its id.
@@ -83,7 +92,7 @@ func (r *restoration) checkLatest(status *points.Status, continues bool) error {
 
 // checkIdle fails while the whole cluster is being restored from a point.
 func checkIdle(status *points.Status) error {
-	if status.Restore == nil || !status.Restore.Whole {
+	if status.Restore == nil || !status.Restore.Whole && !status.Restore.Merge {
 		return nil
 	}
 
@@ -158,6 +167,10 @@ func (p *pointRestore) restoreCluster(ctx context.Context) (*Result, error) {
 	p.describeCluster(ctx)
 	p.takeOverFrom(ctx, tiered)
 	p.nameMissingUsers(ctx)
+	if p.plan.Merge { // last, as they may take rights away from this client
+		p.restoreACLs(ctx)
+		p.saveJournal(ctx)
+	}
 	p.noteSkippedSettings()
 	return &p.Result, ctx.Err()
 }
@@ -190,7 +203,9 @@ func (p *pointRestore) checkOwners() bool {
 func (p *pointRestore) prepare(ctx context.Context) bool {
 	if !p.plan.Begun {
 		for _, t := range p.plan.Topics {
-			delete(p.existing, t.Name) // it is replaced, so it needs no protection from the old defaults
+			if t.ComesBack() {
+				delete(p.existing, t.Name) // it is replaced, so it needs no protection from the old defaults
+			}
 		}
 	}
 
@@ -229,7 +244,9 @@ func (p *pointRestore) settle(ctx context.Context) {
 
 	wanted := map[string]int{}
 	for _, t := range p.plan.Topics {
-		wanted[t.Name] = int(t.Partitions)
+		if t.ComesBack() {
+			wanted[t.Name] = int(t.Partitions)
+		}
 	}
 	topics.Settle(ctx, p.cl, wanted)
 }
@@ -240,16 +257,22 @@ func (p *pointRestore) describeCluster(ctx context.Context) {
 
 	p.describePoint()
 	p.describeTopics()
+	p.describeGroups(ctx)
 	p.Items = append(p.Items, prepared...)
 	if p.ended {
 		return
 	}
 
-	p.describeACLs()
 	p.noteLeftOut()
 	p.noteNewerRecords()
 	p.noteNewerPoints(ctx)
 	p.noteDrills()
+	if p.plan.Merge {
+		p.noteMerge()
+		return
+	}
+
+	p.describeACLs()
 	p.note("connectors and mirrors come back paused, so that a drill touches no other system; " +
 		"klamm connect resume NAME and klamm mirror resume NAME resume one")
 }
@@ -275,6 +298,13 @@ func (p *pointRestore) noteNewerPoints(ctx context.Context) {
 }
 
 func (p *pointRestore) noteSkippedSettings() {
+	if p.plan.Merge {
+		if p.ended {
+			p.noteSkipped()
+		}
+		return
+	}
+
 	if p.ended && (p.Again || slices.ContainsFunc(p.Items, func(i Item) bool { return i.Result == Skipped })) {
 		p.note("a cluster is restored from a point only once, and --again repeats only the settings and quotas; "+
 			"klamm topic restore NAME%s --at %s brings back a topic", backups.FromStore(p.From), p.query.Point)

@@ -28,7 +28,10 @@ func (p *pointRestore) describePoint() {
 	point := backups.PointOf(*p.plan.Point)
 	takenAt := humanize.Time(point.TakenAt.UnixMilli())
 	result, detail := Restored, "topics, groups and transactions as of "+takenAt
-	if p.topic != "" {
+	switch {
+	case p.plan.Groups:
+		detail = "records and groups as of " + takenAt
+	case p.topic != "":
 		detail = "as of " + takenAt + ", without the groups' offsets"
 	}
 
@@ -42,6 +45,12 @@ func (p *pointRestore) describePoint() {
 func (p *pointRestore) describeTopics() {
 	for _, t := range p.plan.Topics {
 		switch {
+		case slices.Contains(p.Skip, t.Name):
+			p.add("topic", t.Name, Skipped, "--skip leaves it out")
+		case (!t.ComesBack() || p.ended && p.plan.Merge) && p.existing.Has(t.Name):
+			p.add("topic", t.Name, Exists, "it keeps its present records and settings")
+		case !t.ComesBack():
+			p.add("topic", t.Name, Skipped, "an earlier run has left it out")
 		case p.ended && p.existing.Has(t.Name):
 			p.add("topic", t.Name, Exists, "it was restored before")
 		case p.ended:
@@ -63,8 +72,15 @@ func (p *pointRestore) describePlanned(t points.PlannedTopic) {
 		details = append(details, "the tier has about "+humanize.Count(newer, "newer record"))
 	}
 
-	result := Restored
-	if slices.ContainsFunc(p.plan.Point.Gaps, func(g points.Gap) bool { return g.Topic == cmp.Or(p.topic, t.Name) }) {
+	if t.Action == points.ActionReplace {
+		details = append(details, "it replaces the present topic")
+	}
+
+	result, oldName := Restored, t.Name
+	if p.query.As != "" && t.Name == p.query.As {
+		oldName = p.topic
+	}
+	if slices.ContainsFunc(p.plan.Point.Gaps, func(g points.Gap) bool { return g.Topic == oldName }) {
 		result = Damaged
 		details = append(details, "the point has older records or none of some partitions")
 	}
@@ -133,7 +149,7 @@ func (p *pointRestore) noteNewerRecords() {
 func (p *pointRestore) noteLeftOut() {
 	var names []string
 	for _, t := range p.plan.Topics {
-		if t.LeftOut {
+		if t.LeftOut && t.ComesBack() {
 			names = append(names, t.Name)
 		}
 	}

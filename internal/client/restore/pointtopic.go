@@ -4,22 +4,26 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/klamm/klamm/internal/client/backups"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
-// topicFromPoint restores one topic from a point. from is NAME or NAME/ID. Unless the options name a point or a time,
-// otherwise is the failure for a cluster without any point.
+// topicFromPoint restores one topic from a point. from is NAME or NAME/ID. Unless it is nil, otherwise is the failure if
+// the newest point lacks the topic.
 func (r *restoration) topicFromPoint(ctx context.Context, from, as string, otherwise *failure.Error) (*Result, error) {
 	name := cmp.Or(as, r.topic)
 	choice := r.choice()
 	explicit := backups.Explicit(choice)
 
 	status, err := backups.Status(ctx, r.cl)
-	if backups.Unsupported(err) && !explicit {
+	if backups.Unsupported(err) && otherwise != nil {
 		return nil, otherwise
 	}
 	if err != nil {
@@ -29,11 +33,11 @@ func (r *restoration) topicFromPoint(ctx context.Context, from, as string, other
 		choice.Point = status.Restore.Point // it may no longer be the newest
 	}
 
-	p, err := r.planPoint(ctx, points.RestoreQuery{Choice: choice, Topic: from, As: as})
+	p, err := r.planPoint(ctx, points.RestoreQuery{Choice: choice, Topic: from, As: as, Groups: true, Replace: r.Replace})
 	if err != nil {
 		return nil, err
 	}
-	if !explicit && len(p.plan.Damage) == 0 && len(p.plan.Topics) == 0 {
+	if otherwise != nil && len(p.plan.Damage) == 0 && len(p.plan.Topics) == 0 {
 		if p.plan.Point != nil {
 			otherwise.Try += "; an earlier point may have it: --at TIME"
 		}
@@ -79,6 +83,19 @@ func (p *pointRestore) checkTopic(status *points.Status) error {
 			What: fmt.Sprintf("point %s has no records of topic %s", p.query.Point, p.query.Topic),
 			Why:  fmt.Sprintf("%s or the topic's %s left it out", points.KeyScope, points.KeyInclude),
 		}
+	case p.queue && !queue.IsQueue(p.plan.Topics[0].Configs):
+		return &failure.Error{
+			Code: failure.CodeNotFound,
+			What: fmt.Sprintf("topic %s is not a queue in point %s", p.topic, p.query.Point),
+			Try:  "klamm topic restore",
+		}
+	case (p.queue || p.Replace) && !p.plan.Groups:
+		return &failure.Error{
+			Code: failure.CodeNotHere,
+			What: fmt.Sprintf("this cluster cannot restore %s with its groups", p.topic),
+			Why:  fmt.Sprintf("that needs the feature level %s=%d", points.Feature, points.GroupsLevel),
+			Try:  "upgrade all nodes, and run klamm cluster upgrade",
+		}
 	}
 	return nil
 }
@@ -88,12 +105,15 @@ func (p *pointRestore) restoreTopic(ctx context.Context, job backups.Job) (*Resu
 	p.contents.Settings = nil
 	tiered := p.tiered()
 
-	if p.existing.Has(job.Topic) && !p.plan.Begun {
+	if p.existing.Has(job.Topic) && !p.plan.Begun && !p.Replace {
 		if err := p.recognizeTopic(ctx, job.Topic, tiered); err != nil {
 			return nil, err
 		}
 	}
 	if err := p.awaitSilence(ctx, tiered); err != nil {
+		return nil, err
+	}
+	if err := p.checkNoMembers(ctx); err != nil {
 		return nil, err
 	}
 
@@ -108,6 +128,9 @@ func (p *pointRestore) restoreTopic(ctx context.Context, job backups.Job) (*Resu
 
 	p.describePoint()
 	p.describeTopics()
+	p.describeGroups(ctx)
+	p.noteReplaced()
+	p.noteJobs(job.Topic)
 	for _, t := range tiered {
 		if owner := p.tier[t.ID].Owner; owner != "" {
 			p.noteOwner(owner, p.topic)
@@ -129,11 +152,52 @@ func (p *pointRestore) recognizeTopic(ctx context.Context, name string, tiered [
 		return nil
 	}
 
-	return &failure.Error{
+	f = &failure.Error{
 		Code: failure.CodeExists,
 		What: fmt.Sprintf("topic %s exists already", name),
-		Why:  "a restore never changes a topic, and creates a new one",
+		Why:  "a restore creates a new topic",
 		Try:  "--as with another name",
+	}
+	if name == p.topic {
+		f.Try = "--replace, which deletes the present topic in a way that it can be restored"
+	}
+	if name == p.topic && !p.queue {
+		f.Try += "; or --as with another name"
+	}
+	return f
+}
+
+// noteReplaced says how to get back what a restore has replaced.
+func (p *pointRestore) noteReplaced() {
+	replaced := p.plannedNames(isReplaced)
+	if replaced == nil {
+		return
+	}
+
+	p.note("what is replaced can be restored like any deleted topic, and klamm topic list --deleted says until when: %s",
+		strings.Join(replaced, ", "))
+	p.note("the topic has a new id, so restart its producers; some fail with UNKNOWN_TOPIC_ID until then")
+	p.note("nothing else goes back in time, so rebuild the views and reset the stream applications that read it")
+}
+
+// noteJobs says so if a queue or a delay topic comes back in a way that it does not simply continue.
+func (p *pointRestore) noteJobs(name string) {
+	if p.ended {
+		return
+	}
+
+	restored := p.plan.Topics[0]
+	whole := fmt.Sprintf("%s%s --at %s --replace", p.topic, backups.FromStore(p.From), p.query.Point)
+	switch {
+	case restored.WasDelayed && delay.Target(restored.Configs) == "":
+		p.note("%s is a plain topic, so that it delivers nothing twice; klamm topic restore %s brings back the delay topic",
+			name, whole)
+	case !queue.IsQueue(restored.Configs):
+	case !p.plan.Groups:
+		p.note("%s has only the queue's records, including finished jobs, which all run after klamm queue create %s; "+
+			"klamm queue restore %s brings back the whole queue instead", name, name, whole)
+	case !p.Replace && slices.ContainsFunc(p.plan.Topics, func(t points.PlannedTopic) bool { return !t.ComesBack() }):
+		p.note("the queue keeps the topics that it still had; klamm queue restore %s takes those back to the point too", whole)
 	}
 }
 

@@ -48,6 +48,10 @@ type Options struct {
 	TakeOver bool
 	// Again also restores what earlier runs have restored.
 	Again bool
+	// Skip are topics that the restore of a cluster leaves out.
+	Skip []string
+	// Replace lets a topic from a point take the place of the present one, which is deleted and can be restored.
+	Replace bool
 	// DryRun changes nothing.
 	DryRun bool
 	// Progress is told what takes time. It may be nil.
@@ -89,6 +93,8 @@ type restoration struct {
 	journal  journal
 	// topic is the old name of the only topic to restore, or empty for a whole cluster.
 	topic string
+	// queue says that it must be a queue.
+	queue bool
 	// brokers and existing describe the new cluster before the run.
 	brokers  int
 	existing kadm.TopicDetails
@@ -96,8 +102,8 @@ type restoration struct {
 	targets map[string]*target
 }
 
-// Cluster restores the topics, settings, offsets, quotas and ACLs of a cluster. It uses a point unless there is none, the
-// cluster is in use, or the options say otherwise; a note then says why.
+// Cluster restores the topics, settings, offsets, quotas and ACLs of a cluster. It uses a point unless there is none, or the
+// options say otherwise; a note then says why. It fails without a change if records of the point cannot come back.
 func Cluster(ctx context.Context, cl *client.Client, o Options) (*Result, error) {
 	r, err := begin(ctx, cl, o, "")
 	if err != nil {
@@ -120,7 +126,9 @@ func Cluster(ctx context.Context, cl *client.Client, o Options) (*Result, error)
 		return p.restoreCluster(ctx)
 	}
 
-	topics := slices.DeleteFunc(r.contents.Topics, func(t tiering.StoredTopic) bool { return t.Deleted })
+	topics := slices.DeleteFunc(r.contents.Topics, func(t tiering.StoredTopic) bool {
+		return t.Deleted || slices.Contains(r.Skip, t.Name)
+	})
 	if err := r.awaitSilence(ctx, topics); err != nil {
 		return nil, err
 	}
@@ -169,9 +177,20 @@ func (r *restoration) restoreAll(ctx context.Context, topics []tiering.StoredTop
 	r.noteSkipped()
 }
 
-// Topic restores one topic, without the groups' offsets. from is NAME or NAME/ID, and as is the new name, or empty.
-// Unless the options name a point or a time, a tiered topic comes back up to its last uploads, and any other from the
-// newest point.
+// Queue restores a queue from a point, with its group and all its topics.
+func Queue(ctx context.Context, cl *client.Client, name string, o Options) (*Result, error) {
+	r, err := begin(ctx, cl, o, name)
+	if err != nil {
+		return nil, err
+	}
+
+	r.queue = true
+	return r.topicFromPoint(ctx, name, "", nil)
+}
+
+// Topic restores one topic. from is NAME or NAME/ID, and as is the new name, or empty. From a point and under its own name,
+// it comes back with its groups, and a queue with all its topics. Unless the options name a point or a time, or replace
+// the topic, a tiered one comes back up to its last uploads, and any other from the newest point.
 func Topic(ctx context.Context, cl *client.Client, from, as string, o Options) (*Result, error) {
 	name, id, _ := strings.Cut(from, "/")
 	r, err := begin(ctx, cl, o, name)
@@ -179,7 +198,7 @@ func Topic(ctx context.Context, cl *client.Client, from, as string, o Options) (
 		return nil, err
 	}
 
-	if backups.Explicit(r.choice()) {
+	if backups.Explicit(r.choice()) || o.Replace {
 		return r.topicFromPoint(ctx, from, as, nil)
 	}
 

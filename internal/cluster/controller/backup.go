@@ -126,6 +126,8 @@ func backupNeeded(img *metadata.Image, level int16) string {
 	switch state := img.Backup(); {
 	case !metadata.BackupFits(withAllLoaded(img, state)):
 		return "more topics are being restored or purged than older releases can track; wait until that has finished"
+	case state.Job != nil && state.Job.Groups:
+		return "topics are being restored with their groups; wait until that has finished"
 	case level > 0:
 	case state.Restored != nil:
 		return "the cluster was restored from a point, and older releases would confuse its objects with the lost cluster's"

@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
@@ -30,12 +31,15 @@ func (b *backupChange) beginJob(asked *points.NewJob, broker int32, brokerEpoch 
 		Source: asked.Source,
 		ID:     points.UUID(b.env.newID()),
 		Whole:  asked.Whole,
+		Merge:  asked.Merge,
+		Groups: asked.Groups,
+		Topic:  asked.Topic,
 		Topics: map[points.UUID]points.UUID{},
 	}
 	b.next.Job = job
 
 	epoch, producerID := asked.LeaderEpoch+epochJump, asked.NextProducerID
-	create := b.createCopy
+	img, create := b.img, b.createCopy
 	if asked.Whole {
 		create = b.createAsItWas
 		producerID = max(producerID+producerIDJump, firstProducerID(b.img, b.env, broker))
@@ -45,11 +49,16 @@ func (b *backupChange) beginJob(asked *points.NewJob, broker int32, brokerEpoch 
 		if err := b.makeRoom(asked); err != nil {
 			return err
 		}
+	} else {
+		var err error
+		if img, err = b.deleteReplaced(asked); err != nil {
+			return err
+		}
 	}
 
 	c := &creation{
-		img: b.img, env: b.env, quota: b.env.mutation(b.img, Asker{}, 0), teams: newTeamGrowth(b.img, b.env),
-		left: math.MaxInt32, folded: map[string]string{}, placer: newPlacer(b.img, b.env.Rand),
+		img: img, env: b.env, quota: b.env.mutation(img, Asker{}, 0), teams: newTeamGrowth(img, b.env),
+		left: math.MaxInt32, folded: map[string]string{}, placer: newPlacer(img, b.env.Rand),
 	}
 	for i := range asked.Topics {
 		id, err := create(c, &asked.Topics[i])
@@ -71,6 +80,9 @@ func (b *backupChange) beginJob(asked *points.NewJob, broker int32, brokerEpoch 
 			&wire.ProducerIdsRecord{BrokerId: broker, BrokerEpoch: brokerEpoch, NextProducerId: producerID})
 	}
 	b.restoreACLs(asked.ACLs)
+	if err := b.restoreGroupConfigs(asked.Topic, asked.GroupConfigs); err != nil {
+		return err
+	}
 
 	// The state grows while the job runs, and a refusal then would leave the topics unusable.
 	_, err := b.img.Admit(b.img.ChangeBackup(withAllLoaded(b.img, &b.next)))
@@ -97,6 +109,9 @@ func (b *backupChange) checkJob(asked *points.NewJob) error {
 	case b.next.Job != nil:
 		return code.Errorf(code.PolicyViolation,
 			"A restore from point %s is under way; wait for it, which klamm cluster health shows.", b.next.Job.Point)
+	case asked.Groups && b.img.Feature(points.Feature) < points.GroupsLevel:
+		return code.Errorf(code.PolicyViolation,
+			"A restore with groups needs the feature level %s=%d; run klamm cluster upgrade.", points.Feature, points.GroupsLevel)
 	case asked.LeaderEpoch < 0 || asked.LeaderEpoch > math.MaxInt32-2*epochJump,
 		asked.NextProducerID < 0 || asked.NextProducerID > math.MaxInt64-2*producerIDJump:
 		return code.Errorf(code.InvalidRequest, "The point's leader epochs or producer ids are used up.")
@@ -155,10 +170,70 @@ func (b *backupChange) makeRoom(asked *points.NewJob) error {
 	return nil
 }
 
-// createAsItWas creates a topic with its old id, which offsets, share state and streams' commits contain. It was valid
-// in its cluster, so limits and defaults that have changed since must not refuse it.
+// ErrNotRestorable returns the refusal to replace a topic that could not be restored afterwards.
+func ErrNotRestorable(topic string) error {
+	return code.Errorf(code.PolicyViolation, "The present topic '%s' could not be restored once it is replaced. "+
+		"Set %s above 0, or delete the topic first.", topic, KeyDeleteRetention)
+}
+
+// deleteReplaced deletes the topics that a job replaces in a running cluster, and returns the image without them.
+//
+// The deletion and the creation are one change. Between two, a producer could create the topic automatically.
+func (b *backupChange) deleteReplaced(asked *points.NewJob) (*metadata.Image, error) {
+	var removals []metadata.Record
+	partitions := 0
+	for i, id := range slices.Concat(asked.Replace, asked.Unused) {
+		t := b.img.TopicByID(wire.UUID(id))
+		if t == nil { // if another one has its name by now, the creation is refused
+			continue
+		}
+
+		removal, until := deletionRecord(b.img, b.env, t, "", false)
+		removals = append(removals, removal)
+		partitions += len(t.Partitions)
+
+		switch hasRecords := i < len(asked.Replace); {
+		case !hasRecords:
+		case !b.env.Defaults.DeleteTopicEnable:
+			return nil, code.Errorf(code.PolicyViolation,
+				"Replacing topic '%s' deletes it; set delete.topic.enable=true on the controllers.", t.Name)
+		case until == 0 || partitions > mostDeleted:
+			return nil, ErrNotRestorable(t.Name)
+		}
+	}
+	if len(removals) == 0 {
+		return b.img, nil
+	}
+
+	b.recs = append(b.recs, removals...)
+	offset, epoch := b.img.Offset()
+	img, _, err := b.img.Apply(removals, offset, epoch)
+	return img, err
+}
+
+// restoreGroupConfigs gives the group of a queue its settings back. It keeps any others.
+func (b *backupChange) restoreGroupConfigs(group string, values map[string]string) error {
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if err := b.env.Keys.Validate(config.Group, key, values[key]); err != nil {
+			return err
+		}
+	}
+	if err := checkQueueFeature(b.img, values); err != nil {
+		return err
+	}
+
+	b.recs = append(b.recs, metadata.ConfigRecords(metadata.ConfigResource{Type: metadata.GroupResource, Name: group}, values)...)
+	return nil
+}
+
+// createAsItWas creates a topic with its old id, which offsets, share state and streams' commits contain.
 func (b *backupChange) createAsItWas(c *creation, t *points.Topic) (wire.UUID, error) {
-	id := wire.UUID(t.KafkaID)
+	return b.createUnchecked(c, t, wire.UUID(t.KafkaID), metadata.OriginFrom(t.Origin))
+}
+
+// createUnchecked creates a topic that was valid in its cluster, so that limits and defaults which have changed since must
+// not refuse it.
+func (b *backupChange) createUnchecked(c *creation, t *points.Topic, id wire.UUID, origin metadata.Origin) (wire.UUID, error) {
 	if err := ValidateTopicName(t.Name); err != nil {
 		return id, err
 	}
@@ -173,7 +248,7 @@ func (b *backupChange) createAsItWas(c *creation, t *points.Topic) (wire.UUID, e
 		return id, err
 	}
 
-	c.recs = append(c.recs, metadata.RestoredTopic(t.Name, id, metadata.OriginFrom(t.Origin)))
+	c.recs = append(c.recs, metadata.RestoredTopic(t.Name, id, origin))
 	resource := metadata.ConfigResource{Type: metadata.TopicResource, Name: t.Name}
 	c.recs = append(c.recs, metadata.ConfigRecords(resource, t.Configs)...)
 	for i := range parts {
@@ -186,6 +261,14 @@ func (b *backupChange) createAsItWas(c *creation, t *points.Topic) (wire.UUID, e
 func (b *backupChange) createCopy(c *creation, t *points.Topic) (wire.UUID, error) {
 	if isGrowing(t.Name) || t.Name == ClusterMetadataTopic {
 		return wire.UUID{}, code.Errorf(code.InvalidRequest, "Topic '%s' is internal; choose another name.", t.Name)
+	}
+
+	// The usual rules want the target of a delay topic to exist, and it may be part of the same job.
+	if delay.Target(t.Configs) != "" && c.img.Topic(t.Name) == nil {
+		if err := checkQueueFeature(c.img, t.Configs); err != nil {
+			return wire.UUID{}, err
+		}
+		return b.createUnchecked(c, t, c.unusedID(), metadata.Origin{})
 	}
 
 	asked := &wire.CreateTopicsRequestCreatableTopic{
@@ -238,19 +321,26 @@ func (b *backupChange) jobTopics() (all []*metadata.Topic) {
 	return all
 }
 
-// cancelJob leaves the cluster as unused as it was before the restore of a whole one.
+// cancelJob gives up the restore of a cluster, and removes the topics that it has created.
 func (b *backupChange) cancelJob(id points.UUID) {
-	if b.same = !b.next.Restoring() || b.next.Job.ID != id; b.same {
+	job := b.next.Job
+	b.same = job == nil || !job.OfCluster() || job.ID != id
+	if b.same {
 		return
 	}
 
 	for _, t := range b.jobTopics() {
 		b.recs = append(b.recs, &wire.RemoveTopicRecord{TopicId: t.ID})
 	}
+	b.next.Job = nil
+	if job.Merge {
+		return
+	}
+
 	for t := range b.img.Tiers() {
 		b.recs = append(b.recs, t.Removal())
 	}
-	b.next.Job, b.next.Restored = nil, nil
+	b.next.Restored = nil
 }
 
 // noteLoaded ends the job once all in-sync replicas have their records. Other replicas catch up like any follower.

@@ -24,7 +24,15 @@ type Change struct {
 // NewJob has what the controller needs of a point to begin its restore.
 type NewJob struct {
 	Source
-	Whole bool `json:"whole,omitempty"`
+	// Whole, Merge, Groups and Topic are those of the [Job].
+	Whole  bool   `json:"whole,omitempty"`
+	Merge  bool   `json:"merge,omitempty"`
+	Groups bool   `json:"groups,omitempty"`
+	Topic  string `json:"topic,omitempty"`
+	// GroupConfigs are set on the group of the queue Topic.
+	GroupConfigs map[string]string `json:"group_configs,omitempty"`
+	// Replace are topics that are deleted with the beginning of the job. It is refused unless they can be restored.
+	Replace []UUID `json:"replace,omitempty"`
 	// Topics have their new names, configurations and replication factors.
 	Topics []Topic `json:"topics"`
 	// NextProducerID and LeaderEpoch are the point's.

@@ -12,6 +12,8 @@ const Feature = "klamm.backup.version"
 const (
 	// PartsLevel allows a [State] that does not fit into one record. Release 0.6 would ignore its parts.
 	PartsLevel int16 = 2
+	// GroupsLevel allows a [Job] that restores groups. Brokers of release 0.6 would end it without them.
+	GroupsLevel int16 = 2
 	// MaxFeature is the level of new clusters.
 	MaxFeature = PartsLevel
 )

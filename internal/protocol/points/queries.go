@@ -1,6 +1,7 @@
 package points
 
 import (
+	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/tiering"
@@ -126,7 +127,9 @@ type Progress struct {
 type RestoreStatus struct {
 	Source
 	Whole bool `json:"whole"`
-	// Topic is the name of the new topic, unless Whole is set.
+	// Merge says that a cluster's topics are being added to this one.
+	Merge bool `json:"merge,omitempty"`
+	// Topic is the name of the new topic, unless Whole or Merge is set.
 	Topic string `json:"topic,omitempty"`
 	// Progress counts the bytes of all replicas.
 	Progress
@@ -206,6 +209,15 @@ type RestoreQuery struct {
 	// Configs override the configuration of that topic. For a whole cluster they apply to the topics whose records
 	// are restored, except for internal and compacted ones.
 	Configs map[string]string `json:"configs,omitempty"`
+	// Groups asks that a topic which keeps its name comes back with its groups, and a queue with all its topics. Replace lets
+	// them take the place of existing ones. Both apply only if Plan.Groups says so.
+	Groups  bool `json:"groups,omitempty"`
+	Replace bool `json:"replace,omitempty"`
+	// Merge asks that a whole cluster is also restored into one that is in use. Skip are topics to leave out of it.
+	Merge bool     `json:"merge,omitempty"`
+	Skip  []string `json:"skip,omitempty"`
+	// KeepExisting says that a topic with records is no conflict, because an earlier run has restored it.
+	KeepExisting bool `json:"keep_existing,omitempty"`
 	// Avoid are objects that are known to be damaged. They count as missing.
 	Avoid []string `json:"avoid,omitempty"`
 	// Begin starts the restore, unless the plan has an obstacle. It replaces the unfinished restore of a whole cluster
@@ -221,15 +233,23 @@ type Plan struct {
 	// Source identifies the point in Status.
 	Source Source `json:"source"`
 
-	// Topics are sorted by name, without the coordinators'. It is empty if the point lacks the topic that was asked for.
+	// Topics are sorted by name, without the coordinators'. If one was asked for, it comes first, and the list is empty if
+	// the point lacks it.
 	Topics []PlannedTopic `json:"topics"`
 	// Contents has the point's settings, ACLs, quotas, users and retention. The restore of a whole cluster creates the
 	// ACLs together with the topics, and leaves the rest to the client.
 	Contents *tiering.Contents `json:"contents,omitempty"`
 
+	// Groups says that the running coordinators get the groups of the topics. Merge says that a cluster's topics are added
+	// to this one in that way, with new ids, and that its ACLs are left to the client too.
+	Groups bool `json:"groups,omitempty"`
+	Merge  bool `json:"merge,omitempty"`
+
+	// Conflicts are an obstacle for a whole cluster: topics whose records cannot come back.
+	Conflicts []Conflict `json:"conflicts,omitempty"`
 	// InUse is an obstacle for a whole cluster: it says what the asked one has that a restore would replace.
 	InUse string `json:"in_use,omitempty"`
-	// Damage is the other obstacle. Whole is then the newest complete point that lacks no object, or nil.
+	// Damage is the last obstacle. Whole is then the newest complete point that lacks no object, or nil.
 	Damage []Damage `json:"damage,omitempty"`
 	Whole  *Summary `json:"whole,omitempty"`
 
@@ -247,4 +267,32 @@ type PlannedTopic struct {
 	LeftOut bool `json:"left_out,omitempty"`
 	// Stored has all its partitions. Their timestamps are -1 if there is none, and WrittenAt is the point's time.
 	Stored []tiering.StoredPartition `json:"stored"`
+	// WasDelayed says that it is a delay topic in the point. It may come back as a plain one.
+	WasDelayed bool `json:"was_delayed,omitempty"`
+	// Action is empty for a topic that is simply created.
+	Action string `json:"action,omitempty"`
+}
+
+// The actions of a [PlannedTopic].
+const (
+	// ActionReplace deletes the cluster's topic with that name, in a way that it can be restored.
+	ActionReplace = "replace"
+	// ActionKeep leaves the cluster's topic with that name as it is.
+	ActionKeep = "keep"
+	// ActionSkip leaves the topic out, because the query says so.
+	ActionSkip = "skip"
+)
+
+// ComesBack reports whether the restore creates the topic.
+func (t *PlannedTopic) ComesBack() bool { return t.Action != ActionKeep && t.Action != ActionSkip }
+
+// HasRecords reports whether the point has records of the topic.
+func (t *PlannedTopic) HasRecords() bool {
+	return slices.ContainsFunc(t.Stored, func(p tiering.StoredPartition) bool { return p.End > p.Start })
+}
+
+// Conflict is a topic whose records a restore cannot bring back.
+type Conflict struct {
+	Topic  string `json:"topic"`
+	Reason string `json:"reason"`
 }

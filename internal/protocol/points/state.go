@@ -47,11 +47,20 @@ type Job struct {
 	ID UUID `json:"id"`
 	// Whole says that it restores the cluster, and not one topic.
 	Whole bool `json:"whole,omitempty"`
+	// Merge says that it adds a cluster's topics to one that is in use, with new ids. Whole is false then.
+	Merge bool `json:"merge,omitempty"`
+	// Groups says that the running coordinators get the groups of its topics.
+	Groups bool `json:"groups,omitempty"`
+	// Topic is the one that was asked for, if Groups is set and Merge is not. The others are parts of that queue.
+	Topic string `json:"topic,omitempty"`
 	// Topics has the id that each new topic has in the point.
 	Topics map[UUID]UUID `json:"topics"`
 	// Loaded are the epochs of the brokers that have copied all their replicas, by their ids.
 	Loaded map[int32]int64 `json:"loaded,omitempty"`
 }
+
+// OfCluster reports whether the job restores a cluster, in either way.
+func (j *Job) OfCluster() bool { return j.Whole || j.Merge }
 
 // Loading reports whether a topic belongs to the restore that is under way.
 func (s *State) Loading(topic wire.UUID) bool {

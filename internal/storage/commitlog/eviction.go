@@ -193,9 +193,17 @@ func (l *Log) evictIdle(now time.Time) {
 // ExpireProducers forgets producers that were silent for longer than
 // Options.ProducerExpirationMs and have no open transaction.
 func (l *Log) ExpireProducers(now time.Time) {
+	if ms := l.opts.Load().ProducerExpirationMs; ms > 0 {
+		l.forgetProducers(now.UnixMilli() - ms)
+	}
+}
+
+// ForgetProducers forgets the producers that have appended until now, unless they have an open transaction.
+func (l *Log) ForgetProducers(now time.Time) { l.forgetProducers(now.UnixMilli() + 1) }
+
+func (l *Log) forgetProducers(before int64) {
 	l.mu.Lock()
-	ms := l.opts.Load().ProducerExpirationMs
-	expired := ms > 0 && !l.deleted() && l.expireProducers(now.UnixMilli()-ms)
+	expired := !l.deleted() && l.expireProducers(before)
 	l.mu.Unlock()
 	if !expired {
 		return
