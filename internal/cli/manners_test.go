@@ -56,7 +56,7 @@ var printNothing = []string{
 	"local up", "local kill", "local pause", "local resume", "local split", "local heal", "local logs", "local down", "user add", "user passwd", "user delete", "token renew", "token delete",
 	"schema delete", "registry serve", "streams reset", "sql serve", "sql test", "console serve", "scheduler serve", "rest serve",
 	"connect run", "connect serve", "connect create", "connect pause", "connect resume", "connect stop", "connect restart", "connect delete",
-	"backup delete", "connect snapshot", "team delete", "cluster balancer pause", "cluster balancer resume",
+	"backup delete", "backup release", "connect snapshot", "team delete", "cluster balancer pause", "cluster balancer resume",
 	"mirror pause", "mirror resume", "mirror delete", "mirror serve", "connect plugins add", "connect plugins remove",
 	"cluster export", "queue create", "queue alter", "queue send", "queue work", "queue retry", "queue delete",
 	"queue pause", "queue resume", "queue discard", "streams accept-failover",

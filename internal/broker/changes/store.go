@@ -29,6 +29,9 @@ func ofStore(tags *wire.Tags, emit func(Change)) (isQuery bool) {
 	for _, id := range q.Delete {
 		emit(change("restore-point", fmt.Sprint(id), "delete").whole())
 	}
+	for _, id := range q.Release {
+		emit(change("restore-point", fmt.Sprint(id), "release").whole())
+	}
 
 	switch r := q.Restore; {
 	case r == nil || !r.Begin:

@@ -2,6 +2,7 @@ package restorepoint
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -153,7 +154,28 @@ func (c *catalog) list(ctx context.Context, cluster string) (*points.Listing, er
 	if listing.Damage, err = c.dropExpired(ctx, s, listing.Damage); err != nil {
 		return nil, err
 	}
+	if err := c.addKept(ctx, s, listing); err != nil {
+		return nil, err
+	}
 	return listing, c.addLeftOut(ctx, s, listing)
+}
+
+// addKept says which points are kept beyond the retention.
+func (c *catalog) addKept(ctx context.Context, s series, listing *points.Listing) error {
+	pins, err := s.pins(ctx)
+	if err != nil {
+		return err
+	}
+	for _, key := range slices.Sorted(maps.Keys(pins)) {
+		if _, exists := findHead(s.heads, pins[key].Point); exists {
+			listing.Pins = append(listing.Pins, pins[key])
+		}
+	}
+
+	if s.own {
+		listing.Scheduled, err = c.scheduled(ctx, s, c.engine.options(c.engine.image()).schedule)
+	}
+	return err
 }
 
 // dropExpired leaves out the heads that were deleted while they were read.
@@ -185,6 +207,16 @@ func (c *catalog) addLeftOut(ctx context.Context, s series, listing *points.List
 		}
 	}
 	return err
+}
+
+// release deletes the pins of some of this cluster's points.
+func (c *catalog) release(ctx context.Context, ids []points.ID) error {
+	s := c.engine.repository(c.engine.image().PointsFolder())
+	pins, err := s.pins(ctx)
+	if err != nil {
+		return err
+	}
+	return s.deletePins(ctx, pins, func(pin points.Pin) bool { return slices.Contains(ids, pin.Point) })
 }
 
 // remove deletes heads of this cluster. The checkpointer deletes the objects that only they need.

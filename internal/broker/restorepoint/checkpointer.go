@@ -28,9 +28,10 @@ const (
 // checkpointer takes the points and deletes the expired ones, while this broker is backup.Writer. It does one thing at a time,
 // so that no point is built on objects that are being deleted.
 type checkpointer struct {
-	engine  *Engine
-	wake    chan struct{}
-	tracker tracker
+	engine      *Engine
+	wake        chan struct{}
+	tracker     tracker
+	pinRequests pinRequests
 
 	// Its goroutine owns the rest.
 	barrier   barrier
@@ -94,6 +95,7 @@ func (k *checkpointer) work(ctx context.Context) time.Duration {
 		k.conclude(ctx, o, k.attempt(ctx, o))
 	}
 
+	k.pinRequested(ctx)
 	next := k.collector.work(ctx, o)
 	if o.off == "" && k.nextAttempt(o).Before(next) {
 		next = k.nextAttempt(o)
@@ -106,6 +108,7 @@ func (k *checkpointer) resign() {
 	k.forgetBaseline()
 	k.triedAt, k.failures = time.Time{}, 0
 	k.tracker.resign()
+	k.pinRequests.clear()
 }
 
 func (k *checkpointer) forgetBaseline() {
@@ -383,10 +386,14 @@ func (k *checkpointer) create(q *points.CreateQuery) (*result, error) {
 	}
 
 	creation, fresh := k.tracker.requestPoint(q, image.Backup().Latest)
+	var err error
+	if q.Pin != nil {
+		err = k.awaitPin(q, creation)
+	}
 	if fresh {
 		cadence.Wake(k.wake)
 	}
-	return &result{Creation: creation}, nil
+	return &result{Creation: creation}, err
 }
 
 // noteDeletion has the checkpointer look at the store soon. Any goroutine may call it.

@@ -27,6 +27,9 @@ type collector struct {
 	failed           bool
 	// scrubbed are the purged topics that the metadata still lists.
 	scrubbed map[points.UUID]bool
+	// scheduleProtected is whether the last round had a schedule to tell the controller of.
+	scheduleProtected bool
+	exemptions        exemptions
 }
 
 // work collects if that is due, and returns when it will be next.
@@ -39,6 +42,7 @@ func (c *collector) work(ctx context.Context, o options) time.Time {
 		return next
 	}
 	c.ranAt = began
+	c.scheduleProtected = o.protectsSchedule()
 	if !e.image().Backup().Kept {
 		c.asked.Store(false)
 		return began.Add(o.housekeeping())
@@ -64,7 +68,7 @@ func (c *collector) next(o options) time.Time {
 	switch {
 	case c.failed:
 		return c.ranAt.Add(min(o.housekeeping(), longestRetry))
-	case state.Kept && (unscrubbed || c.asked.Load()):
+	case state.Kept && (unscrubbed || c.asked.Load() || c.scheduleProtected != o.protectsSchedule()):
 		return c.restUntil
 	case c.restUntil.After(c.ranAt.Add(o.housekeeping())):
 		return c.restUntil
@@ -83,13 +87,15 @@ func (c *collector) collect(ctx context.Context, o options) error {
 	if err := e.cfg.Tiers.MarkPurged(ctx, image); err != nil {
 		return err
 	}
-	heads, err := c.expire(ctx, s.repository, o)
+	left, err := c.expire(ctx, s.repository, o)
 	if err != nil {
 		return err
 	}
+	heads := left.all
 
 	// A checkpointer that begins after this finds only the heads that are left.
-	if _, err := e.alter(ctx, points.Change{Confirm: k.latest}); err != nil {
+	retains := o.pins && left.pinned || o.protectsSchedule() && (o.off == "" || len(heads) > 0)
+	if _, err := e.alter(ctx, points.Change{Confirm: k.latest, Retains: &retains}); err != nil {
 		return fmt.Errorf("confirm with the controller: %w", err)
 	}
 
@@ -99,8 +105,12 @@ func (c *collector) collect(ctx context.Context, o options) error {
 	if k.owned && !k.baseline.ahead || o.off != "" {
 		s.below, oldest = k.latest+1, k.latest+1
 	}
+	oldestRegular := oldest
 	if len(heads) > 0 {
 		oldest = heads[0].ID
+	}
+	if len(left.regular) > 0 {
+		oldestRegular = left.regular[0].ID
 	}
 
 	// The inspection comes first, because the other steps fail for as long as an older point has an archived document.
@@ -117,13 +127,13 @@ func (c *collector) collect(ctx context.Context, o options) error {
 	if err := c.scrub(ctx, s, image.Backup().Purged, oldest); err != nil {
 		return err
 	}
-	switch inherits, err := c.inherits(ctx, s.repository, heads, o); {
+	switch inherits, err := c.inherits(ctx, s.repository, left.regular, o); {
 	case err != nil:
 		return err
 	case inherits:
-		oldest = 0
+		oldestRegular = 0
 	}
-	latestTrash, err := e.cfg.Tiers.EmptyTrash(ctx, s.folder, oldest)
+	latestTrash, err := e.cfg.Tiers.EmptyTrash(ctx, s.folder, oldestRegular, c.exemptions.of(s, left.extended))
 	if err != nil {
 		return err
 	}
@@ -148,41 +158,6 @@ func (c *collector) inherits(ctx context.Context, s repository, heads []points.H
 		return false, nil
 	}
 	return err == nil && !summary.Complete(), err
-}
-
-// expire deletes the heads whose time is over, and returns the others.
-func (c *collector) expire(ctx context.Context, s repository, o options) ([]points.Head, error) {
-	k := c.checkpointer
-	heads, err := k.list(ctx)
-	if err != nil {
-		return nil, err
-	}
-
-	keep := map[points.ID]bool{}
-	if newest := k.tracker.status(k.engine, time.Now()).Newest; newest != nil && o.off == "" {
-		keep[newest.ID] = true
-	}
-	if o.off == "" {
-		keep[k.baseline.newest] = true
-	}
-	if job := k.engine.image().Backup().Job; job != nil && job.Folder == s.folder {
-		keep[job.Point] = true
-	}
-
-	expired := slices.DeleteFunc(slices.Clone(heads), func(h points.Head) bool {
-		return keep[h.ID] || k.engine.cfg.Clock.Now().Sub(time.UnixMilli(int64(h.ID))) < o.retention
-	})
-	if len(expired) == 0 {
-		return heads, nil
-	}
-
-	err = inParallel(ctx, expired, func(ctx context.Context, h points.Head) error {
-		return s.store.Delete(ctx, s.folder.Key(h))
-	})
-	if err != nil {
-		return nil, err
-	}
-	return k.list(ctx)
 }
 
 // scrub overwrites the records of purged topics in the packs. The sweep has deleted their own objects.

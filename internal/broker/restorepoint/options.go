@@ -28,11 +28,21 @@ func ConfigKeys() []config.Key {
 			Update: config.ClusterWide, Check: config.NotNegative(),
 			Doc: "How long restore points are kept, in milliseconds. The newest complete one stays in any case. " +
 				"Deleted records stay in the store for that long."},
+		{Name: points.KeyKeepDaily, Scope: config.Broker, Kind: config.Int, Default: "0", Since: "0.7",
+			Update: config.ClusterWide, Check: config.Range(0, mostScheduled),
+			Doc: "For how many days the last restore point of each day, in UTC, is kept beyond " + points.KeyRetention + "."},
+		{Name: points.KeyKeepWeekly, Scope: config.Broker, Kind: config.Int, Default: "0", Since: "0.7",
+			Update: config.ClusterWide, Check: config.Range(0, mostScheduled),
+			Doc: "For how many weeks the last restore point of each week, which ends with Sunday in UTC, is kept beyond " +
+				points.KeyRetention + "."},
 		{Name: points.KeyInclude, Scope: config.Topic, Kind: config.String, Default: points.IncludeByScope, Since: "0.6",
 			Check: config.OneOf(points.IncludeByScope, "true", "false"),
 			Doc:   "Whether restore points include the topic's records; scope leaves that to " + points.KeyScope + "."},
 	}
 }
+
+// mostScheduled limits the daily points, and the weekly ones. Each cleanup reads the index of all of them.
+const mostScheduled = 1000
 
 // options are the broker's, for one image.
 type options struct {
@@ -41,6 +51,9 @@ type options struct {
 	scope     string
 	interval  time.Duration
 	retention time.Duration
+	schedule  schedule
+	// pins says that the feature level keeps out releases which ignore pins and the schedule.
+	pins bool
 	// scopeIsChosen says that somebody has set the scope, even if to its default.
 	scopeIsChosen bool
 }
@@ -51,6 +64,11 @@ func (e *Engine) options(image *metadata.Image) options {
 		scope:     strings.TrimSpace(keys.String(config.Broker, points.KeyScope, layers)),
 		interval:  millis(keys.Int64(config.Broker, tiering.KeySnapshotInterval, layers)),
 		retention: millis(keys.Int64(config.Broker, points.KeyRetention, layers)),
+		schedule: schedule{
+			daily:  int(keys.Int64(config.Broker, points.KeyKeepDaily, layers)),
+			weekly: int(keys.Int64(config.Broker, points.KeyKeepWeekly, layers)),
+		},
+		pins: image.Feature(points.Feature) >= points.PinsLevel,
 	}
 
 	_, _, source := keys.Value(config.Broker, points.KeyScope, layers)
@@ -79,6 +97,9 @@ func (e *Engine) options(image *metadata.Image) options {
 	}
 	return o
 }
+
+// protectsSchedule reports whether the controller has to know of the schedule, so that it refuses a rollback.
+func (o options) protectsSchedule() bool { return o.pins && o.schedule.isSet() }
 
 // shortestInterval is the least time between two points, whatever a topic's upload interval is.
 const shortestInterval = 100 * time.Millisecond
@@ -128,7 +149,7 @@ func (e *Engine) describe(image *metadata.Image, scope string, read inputs) *poi
 	m := &points.Metadata{ClusterSnapshot: *backup.Snapshot(image, e.cfg.Keys, layers)}
 	m.Version = points.Version
 	m.FileSettings = map[string]string{}
-	for _, key := range []string{points.KeyScope, points.KeyRetention} {
+	for _, key := range []string{points.KeyScope, points.KeyRetention, points.KeyKeepDaily, points.KeyKeepWeekly} {
 		if value, _, source := e.cfg.Keys.Value(config.Broker, key, layers); source == config.StaticBroker {
 			m.FileSettings[key] = value
 		}

@@ -37,6 +37,9 @@ func (e *Engine) Answer(ctx context.Context, q *points.Query) (a *points.Answer,
 	case q.Delete != nil:
 		err = e.catalog.remove(ctx, q.Delete)
 		_, _ = e.askCheckpointer(ctx, &step{Kind: stepDeleted}) // otherwise it notices within an hour
+	case q.Release != nil:
+		err = e.catalog.release(ctx, q.Release)
+		_, _ = e.askCheckpointer(ctx, &step{Kind: stepDeleted})
 	case q.Restore != nil:
 		a.Plan, err = e.catalog.plan(ctx, q.Restore)
 	default:
@@ -57,6 +60,9 @@ func (e *Engine) askCheckpointer(ctx context.Context, s *step) (*result, error) 
 func (e *Engine) create(ctx context.Context, q points.CreateQuery) (*points.Creation, error) {
 	if off := e.options(e.image()).off; off != "" { // the checkpointer may have an older release
 		return nil, code.Errorf(code.PolicyViolation, "%s", off)
+	}
+	if err := checkPinQuery(e.image(), q.Pin); err != nil {
+		return nil, err
 	}
 	if q.Ticket == nil {
 		q.Ticket = new(noTicket)

@@ -148,6 +148,16 @@ func (t *tracker) satisfies(w pointRequest) bool {
 	return t.last != nil && t.last.ID > w.ticket && (!w.full || t.emptiedAt > w.ticket)
 }
 
+// pointFor returns the last point if it satisfies a request, or nil.
+func (t *tracker) pointFor(w pointRequest) (point *points.Summary) {
+	t.change(func() {
+		if t.satisfies(w) {
+			point = t.last
+		}
+	})
+	return point
+}
+
 // noTicket is the ticket of a client that has not reached the checkpointer yet.
 const noTicket points.ID = -1
 
@@ -219,6 +229,8 @@ func (t *tracker) status(e *Engine, now time.Time) *points.Status {
 		Broker:      e.cfg.NodeID,
 		IntervalMs:  o.interval.Milliseconds(),
 		RetentionMs: o.retention.Milliseconds(),
+
+		ScheduleAtRisk: o.schedule.isSet() && !o.pins,
 	}
 
 	t.change(func() {

@@ -94,57 +94,100 @@ func (e *Engine) MarkPurged(ctx context.Context, image *metadata.Image) error {
 	})
 }
 
-// EmptyTrash deletes the objects that were discarded before the oldest restore point was begun. It returns the latest
-// point that the others wait for, or 0.
-func (e *Engine) EmptyTrash(ctx context.Context, folder points.Folder, oldest points.ID) (latest points.ID, err error) {
+// Exemptions keep objects in the trash for restore points that are older than the others.
+type Exemptions struct {
+	// Needed returns the keys of those objects. It is called only if there is a list to check.
+	Needed func(context.Context) (map[string]bool, error)
+	// Checked has the keys of the lists that have only such objects. EmptyTrash skips those, and adds the ones that it leaves.
+	Checked map[string]bool
+}
+
+// EmptyTrash deletes the objects that were discarded before the oldest restore point was begun, unless they are exempt. It
+// returns the latest point that the later lists wait for, or 0.
+func (e *Engine) EmptyTrash(
+	ctx context.Context, folder points.Folder, oldest points.ID, exempt Exemptions,
+) (latest points.ID, err error) {
 	var due []string
 	err = e.store.visit(ctx, folder.Trash(), func(o objectstore.Object) {
 		switch id := points.Object(path.Base(o.Key)).Point(); {
 		case id >= oldest:
 			latest = max(latest, id)
-		case id != 0:
+		case id != 0 && !exempt.Checked[o.Key]:
 			due = append(due, o.Key)
 		}
 	})
+	if err != nil || len(due) == 0 {
+		return latest, err
+	}
+
+	needed, err := exempt.Needed(ctx)
 	if err != nil {
 		return 0, err
 	}
 
+	left := make([]string, len(due))
 	workers, ctx := errgroup.WithContext(ctx)
 	workers.SetLimit(trashWorkers)
-	for _, key := range due {
-		workers.Go(func() error { return e.emptyList(ctx, key) })
+	for i, key := range due {
+		workers.Go(func() (err error) {
+			left[i], err = e.emptyList(ctx, key, needed)
+			return err
+		})
 	}
-	return latest, workers.Wait()
+	err = workers.Wait()
+
+	for _, key := range left {
+		if key != "" {
+			exempt.Checked[key] = true
+		}
+	}
+	return latest, err
 }
 
-func (e *Engine) emptyList(ctx context.Context, key string) error {
+// emptyList deletes the objects of a list that are not needed. It returns the key of the list with the others, or "".
+func (e *Engine) emptyList(ctx context.Context, key string, needed map[string]bool) (left string, err error) {
 	var list points.Trash
 	data, err := e.store.get(ctx, key)
 	if errors.Is(err, objectstore.ErrNotFound) {
-		return nil
+		return "", nil
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
 	if err := points.Decode(data, &list); err != nil {
-		return fmt.Errorf("read %s: %w; delete it, which leaves the objects in it to the next sweep", key, err)
+		return "", fmt.Errorf("read %s: %w; delete it, which leaves the objects in it to the next sweep", key, err)
 	}
 
 	_, err = e.owners.checkHomes(ctx, list.Homes, list.Partition)
 	if _, taken := errors.AsType[*otherOwnerError](err); taken {
-		return nil // the new owner may need them
+		return "", nil // the new owner may need them
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
 
-	for _, object := range append(list.Keys, key) {
-		if err := e.store.delete(ctx, object); err != nil {
-			return err
+	var kept []string
+	for _, object := range list.Keys {
+		if needed[object] {
+			kept = append(kept, object)
+		} else if err := e.store.delete(ctx, object); err != nil {
+			return "", err
 		}
 	}
-	return nil
+	if len(kept) == len(list.Keys) && len(kept) > 0 {
+		return key, nil
+	}
+
+	// The shorter list is written before this one is deleted, so that a crash cannot leave objects that no list has.
+	if len(kept) > 0 {
+		list.Keys = kept
+		id := points.Object(path.Base(key)).Point()
+		left = path.Dir(key) + "/" + string(points.NewObject(id, points.TrashExtension))
+		if err := e.store.put(ctx, left, points.Encode(&list)); err != nil {
+			return "", err
+		}
+	}
+	return left, e.store.delete(ctx, key)
 }
 
 // PaceUpload waits until another upload fits into the broker's rate.

@@ -10,7 +10,6 @@ import (
 	"github.com/klamm/klamm/internal/cli/planning"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/backups"
-	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/protocol/points"
 )
@@ -30,38 +29,32 @@ It needs alter on the cluster.`,
 	_ = c.RegisterFlagCompletionFunc("confirm", c.ValidArgsFunction)
 
 	c.RunE = func(c *cobra.Command, args []string) error {
-		var ids []points.ID
-		for _, name := range args {
-			id, err := parsePoint(c, name)
-			if err != nil {
-				return err
-			}
-			ids = append(ids, id)
+		choices, err := parsePoints(c, args)
+		if err != nil {
+			return err
 		}
-		slices.Sort(ids)
 
 		// Not Run, because its time limit would include the question.
 		return a.RunLong(c, func(ctx context.Context, cl *client.Client) error {
-			return deletePoints(ctx, a, cl, harm, slices.Compact(ids))
+			return deletePoints(ctx, a, cl, harm, choices)
 		})
 	}
 	return c
 }
 
-func deletePoints(ctx context.Context, a *app.App, cl *client.Client, harm *app.Harm, ids []points.ID) error {
+func deletePoints(ctx context.Context, a *app.App, cl *client.Client, harm *app.Harm, choices []points.Choice) error {
 	listing, err := backups.List(ctx, cl, "")
 	if err != nil {
 		return err
 	}
 
-	var found []points.ID
-	var fails []*failure.Error
-	for _, id := range ids {
-		if listing.Has(id) {
-			found = append(found, id)
-			a.Say("%s delete point %s", harm.Will(), id)
+	chosen, fails := findPoints(listing, choices)
+	found := idsOf(chosen)
+	for _, id := range found {
+		if listing.IsPinned(id) {
+			a.Say("%s delete point %s, which was created to be kept", harm.Will(), id)
 		} else {
-			fails = append(fails, backups.NoSuchPoint(points.Choice{Point: id}, nil))
+			a.Say("%s delete point %s", harm.Will(), id)
 		}
 	}
 
@@ -73,7 +66,7 @@ func deletePoints(ctx context.Context, a *app.App, cl *client.Client, harm *app.
 		return app.Partly(a, len(found), fails)
 	}
 
-	if f := harm.AskAll(a, client.Map(found, points.ID.String), "delete this point"); f != nil {
+	if f := harm.AskAll(a, client.Map(chosen, foundPoint.word), "delete this point"); f != nil {
 		return f
 	}
 	if err := backups.Delete(ctx, cl, found); err != nil {

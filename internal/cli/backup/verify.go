@@ -68,8 +68,7 @@ func choose(a *app.App, c *cobra.Command, args []string, at string) (points.Choi
 		}
 		return choice, nil
 	case len(args) > 0:
-		id, err := parsePoint(c, args[0])
-		return points.Choice{Point: id}, err
+		return parsePoint(c, args[0])
 	}
 	return points.Choice{}, nil
 }

@@ -71,7 +71,15 @@ func CompletePoints(a *app.App, cluster *string) app.Completion {
 		if err != nil {
 			return nil
 		}
-		return client.Map(listing.Points, func(p backups.Point) string { return p.Name })
+
+		var words []string
+		for _, p := range listing.Points {
+			words = append(words, p.Name)
+			if p.Label != "" {
+				words = append(words, p.Label)
+			}
+		}
+		return words
 	})
 }
 
@@ -157,6 +165,7 @@ func (f *StoreFlags) options(c *cobra.Command, now time.Time) (restore.Options, 
 		}
 		o.Point = choice.Point
 		o.At = choice.At
+		o.Name = choice.Name
 	}
 
 	for _, setting := range f.settings {

@@ -9,13 +9,16 @@ import (
 	"github.com/klamm/klamm/internal/protocol/points"
 )
 
-// ParseChoice reads the name of a point, or a time as [humanize.ParseTime] does.
+// ParseChoice reads the id of a point, a time as [humanize.ParseTime] does, or else a name, which needs [Resolve].
 func ParseChoice(text string, now time.Time) (points.Choice, error) {
 	if id, ok := points.ParseID(text); ok {
 		return points.Choice{Point: id}, nil
 	}
 
 	at, err := humanize.ParseTime(text, now)
+	if err != nil && points.CheckName(text) == nil {
+		return points.Choice{Name: text}, nil
+	}
 	if err != nil {
 		return points.Choice{}, fmt.Errorf("%w, nor a point such as 20260131-150405.000", err)
 	}
@@ -26,7 +29,7 @@ func ParseChoice(text string, now time.Time) (points.Choice, error) {
 }
 
 // Explicit reports whether a choice names a point or a time.
-func Explicit(c points.Choice) bool { return c.Point != 0 || !c.At.IsZero() }
+func Explicit(c points.Choice) bool { return c.Point != 0 || c.Name != "" || !c.At.IsZero() }
 
 // NoSuchPoint returns the failure for a choice that no point matches. oldest is the oldest complete one, or nil.
 func NoSuchPoint(c points.Choice, oldest *points.Summary) *failure.Error {

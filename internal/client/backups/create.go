@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
@@ -14,14 +15,20 @@ const notCreated = "could not take a restore point"
 // CreateOptions configure [Create].
 type CreateOptions struct {
 	// Full uploads all untiered records again, so that the point shares no damaged object with earlier ones.
-	Full     bool
+	Full bool
+	// Pin names the point, or keeps it beyond the retention. It may be nil. An incomplete point gets none.
+	Pin      *points.PinQuery
 	Progress Progress
 }
 
 // Create has the cluster take a point, and returns when that is stored. The point may be incomplete. Create fails if
 // the cluster's attempts fail, and make no progress for the client's timeout.
 func Create(ctx context.Context, cl *client.Client, o CreateOptions) (Point, error) {
-	q := points.CreateQuery{Full: o.Full}
+	if err := CheckPin(ctx, cl, o.Pin); err != nil {
+		return Point{}, err
+	}
+
+	q := points.CreateQuery{Full: o.Full, Pin: o.Pin}
 	var stalled stall
 	var progress points.Progress
 	var problem string
@@ -30,7 +37,7 @@ func Create(ctx context.Context, cl *client.Client, o CreateOptions) (Point, err
 		answer, err := ask(ctx, cl, points.Query{Create: &q}, notCreated)
 		switch {
 		case err == nil && answer.Creation.Point != nil:
-			return PointOf(*answer.Creation.Point), nil
+			return created(answer.Creation, o)
 		case err == nil:
 			q.Ticket = &answer.Creation.Ticket
 			progress = client.Deref(answer.Creation.Progress)
@@ -53,6 +60,30 @@ func Create(ctx context.Context, cl *client.Client, o CreateOptions) (Point, err
 			return Point{}, failure.Wrap(ctx.Err(), "the restore point is not stored yet, and the cluster goes on")
 		}
 	}
+}
+
+func created(c *points.Creation, o CreateOptions) (Point, error) {
+	point := PointOf(*c.Point)
+	switch {
+	case c.Pin != nil:
+		point.addPin(*c.Pin)
+	case o.Pin != nil && point.Complete:
+		return Point{}, &failure.Error{
+			Code: failure.CodeNotHere,
+			What: fmt.Sprintf("point %s is stored, but has no name, and expires like any other", point.Name),
+			Why:  "a broker runs release 0.6",
+			Try:  "upgrade all nodes, and run klamm cluster upgrade",
+		}
+	}
+	return point, nil
+}
+
+// CheckPin fails if the name of a pin, which may be nil, is taken.
+func CheckPin(ctx context.Context, cl *client.Client, pin *points.PinQuery) error {
+	if pin == nil || pin.Name == "" {
+		return nil
+	}
+	return checkNameIsFree(ctx, cl, pin.Name)
 }
 
 // CheckCreate returns the failure that [Create] would return at once.

@@ -22,6 +22,8 @@ type Listing struct {
 	Points []Point
 	// Damage has the objects without which further points cannot be read.
 	Damage []points.Damage
+
+	pins []points.Pin
 }
 
 // List returns the points of a cluster in the store, which needs alter on the cluster. Given "", it returns the
@@ -39,8 +41,16 @@ func List(ctx context.Context, cl *client.Client, cluster string) (*Listing, err
 	}
 
 	l := &Listing{Cluster: cluster, Store: answer.Store, Points: []Point{}, Damage: answer.Listing.Damage}
+	l.pins = answer.Listing.Pins
 	for _, s := range answer.Listing.Points {
-		l.Points = append(l.Points, PointOf(s))
+		point := PointOf(s)
+		point.KeptBy = answer.Listing.Scheduled[s.ID]
+		for _, pin := range l.pins {
+			if pin.Point == s.ID {
+				point.addPin(pin)
+			}
+		}
+		l.Points = append(l.Points, point)
 	}
 
 	if newest := l.Newest(); newest != nil {
@@ -79,6 +89,11 @@ func (l *Listing) Has(id points.ID) bool {
 	isUnreadable := func(d points.Damage) bool { return strings.Contains(d.Object, fmt.Sprintf("/%015d-", id)) }
 	return slices.ContainsFunc(l.Points, func(p Point) bool { return p.ID == id }) ||
 		slices.ContainsFunc(l.Damage, isUnreadable)
+}
+
+// IsPinned reports whether a point was created with a name or a time to keep it, and has not been released.
+func (l *Listing) IsPinned(id points.ID) bool {
+	return slices.ContainsFunc(l.pins, func(p points.Pin) bool { return p.Point == id })
 }
 
 // Unreadable returns the failure for the points that cannot be read, or nil if there are none.

@@ -29,6 +29,12 @@ type Point struct {
 	Uploaded int64 `json:"uploaded_bytes"`
 	// HoldSeconds is the longest time for which a broker held back acknowledgements for it.
 	HoldSeconds float64 `json:"hold_seconds"`
+	// Label is the name that it was created with, or empty.
+	Label string `json:"name,omitempty"`
+	// KeptBy says what keeps it beyond the retention: KeptByRequest, points.Daily, points.Weekly, or nothing. KeptUntil is
+	// when a request ends, or nil if it lasts until the point is released.
+	KeptBy    string     `json:"kept_by,omitempty"`
+	KeptUntil *time.Time `json:"kept_until,omitempty"`
 	// LeftOutTopics is filled in only for the newest point of a [Listing].
 	LeftOutTopics []LeftOutTopic `json:"left_out_topics,omitempty"`
 }

@@ -31,6 +31,11 @@ type Verdict struct {
 // Verify has a broker read a point and check every checksum, which needs alter on the cluster. If the point is damaged,
 // it reads others until one is whole. Damage is no error; see [Verdict.Err].
 func Verify(ctx context.Context, cl *client.Client, choice points.Choice, progress Progress) (*Verdict, error) {
+	choice, err := Resolve(ctx, cl, choice)
+	if err != nil {
+		return nil, err
+	}
+
 	v, err := verifyOne(ctx, cl, choice, progress)
 	if err != nil || v.Intact {
 		return v, err

@@ -40,6 +40,8 @@ type Options struct {
 	// Point names a restore point, and At chooses the newest complete one of that time or earlier.
 	Point points.ID
 	At    time.Time
+	// Name is the name that a point was created with.
+	Name string
 	// Latest restores a cluster without a point.
 	Latest bool
 	// Configs override the configuration of the topics whose records are restored.
@@ -272,7 +274,12 @@ func begin(ctx context.Context, cl *client.Client, o Options, topic string) (*re
 		r.journal = newJournal(r.contents.Restored)
 	}
 	r.failForDamage(catalog)
-	return r, nil
+
+	choice := r.choice()
+	choice.Name = o.Name
+	choice, err = backups.Resolve(ctx, cl, choice)
+	r.Point = choice.Point
+	return r, err
 }
 
 // checkGeneration refuses an id alone if its newest cluster was restored from another one with that id. Only the operator

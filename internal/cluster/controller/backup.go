@@ -53,7 +53,7 @@ func (b *backupChange) decide(asked *points.Change, broker int32, epoch int64) e
 	case asked.Begin != nil:
 		return b.beginPoint(*asked.Begin)
 	case asked.Confirm != 0:
-		return b.checkLatest(asked.Confirm)
+		return b.confirm(asked.Confirm, asked.Retains)
 	case asked.Emptied != 0:
 		b.next.Kept, b.next.Purged = false, nil
 		return b.checkLatest(asked.Emptied)
@@ -82,6 +82,17 @@ func (b *backupChange) beginPoint(after points.ID) error {
 	b.next.Latest = max(b.next.Latest+1, points.ID(b.env.Now.UnixMilli()))
 	b.next.Kept = true
 	return nil
+}
+
+func (b *backupChange) confirm(latest points.ID, retains *bool) error {
+	if retains != nil {
+		b.next.Retains = *retains
+	}
+	if b.next.Retains && b.img.Feature(points.Feature) < points.PinsLevel {
+		return code.Errorf(code.PolicyViolation, "Keeping a point needs the feature level %s=%d; run klamm cluster upgrade.",
+			points.Feature, points.PinsLevel)
+	}
+	return b.checkLatest(latest)
 }
 
 func (b *backupChange) checkLatest(id points.ID) error {
@@ -128,6 +139,9 @@ func backupNeeded(img *metadata.Image, level int16) string {
 		return "more topics are being restored or purged than older releases can track; wait until that has finished"
 	case state.Job != nil && state.Job.Groups:
 		return "topics are being restored with their groups; wait until that has finished"
+	case state.Retains:
+		return "older releases would delete the named, daily and weekly restore points; release them with klamm backup " +
+			"release, and set " + points.KeyKeepDaily + " and " + points.KeyKeepWeekly + " to 0"
 	case level > 0:
 	case state.Restored != nil:
 		return "the cluster was restored from a point, and older releases would confuse its objects with the lost cluster's"

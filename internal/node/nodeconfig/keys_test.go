@@ -34,6 +34,8 @@ func differences() map[string]string {
 		"broker klamm.remote.s3.sse.kms.key.id":        "ours alone",
 		"broker klamm.drain":                           "ours alone",
 		"broker klamm.remote.snapshot.interval.ms":     "ours alone",
+		"broker klamm.backup.keep.daily":               "ours alone",
+		"broker klamm.backup.keep.weekly":              "ours alone",
 		"broker klamm.backup.retention.ms":             "ours alone",
 		"broker klamm.backup.scope":                    "ours alone",
 		"topic klamm.backup.include":                   "ours alone",

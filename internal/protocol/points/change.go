@@ -8,6 +8,8 @@ type Change struct {
 	Begin *ID `json:"begin,omitempty"`
 	// Confirm commits a record if this is still the latest point. So the broker learns of all earlier elections.
 	Confirm ID `json:"confirm,omitempty"`
+	// Retains may come with Confirm, and sets State.Retains.
+	Retains *bool `json:"retains,omitempty"`
 	// Emptied says that the store has no point left, up to this one, which must be the latest.
 	Emptied ID `json:"emptied,omitempty"`
 	// Scrubbed are purged topics that the points no longer have.

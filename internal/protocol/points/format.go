@@ -39,7 +39,8 @@ type Metadata struct {
 	tiering.ClusterSnapshot
 	// Topics are sorted by name. They take the place of the snapshot's.
 	Topics []Topic `json:"topics"`
-	// FileSettings has KeyScope and KeyRetention if they came from the file of the broker that took the point.
+	// FileSettings has KeyScope, KeyRetention and the keys of the schedule if they came from the file of the broker that took
+	// the point.
 	FileSettings map[string]string `json:"file_settings,omitempty"`
 }
 

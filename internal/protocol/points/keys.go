@@ -14,6 +14,8 @@ const (
 	PartsLevel int16 = 2
 	// GroupsLevel allows a [Job] that restores groups. Brokers of release 0.6 would end it without them.
 	GroupsLevel int16 = 2
+	// PinsLevel allows a [Pin]. Release 0.6 would delete its point after the retention.
+	PinsLevel int16 = 2
 	// MaxFeature is the level of new clusters.
 	MaxFeature = PartsLevel
 )
@@ -24,6 +26,9 @@ const (
 	KeyScope = "klamm.backup.scope"
 	// KeyRetention is the broker key for how long points are kept.
 	KeyRetention = "klamm.backup.retention.ms"
+	// KeyKeepDaily and KeyKeepWeekly are the broker keys for how many daily and weekly points are kept beyond that.
+	KeyKeepDaily  = "klamm.backup.keep.daily"
+	KeyKeepWeekly = "klamm.backup.keep.weekly"
 	// KeyInclude is the topic key that overrides KeyScope. Its values are true, false and IncludeByScope.
 	KeyInclude = "klamm.backup.include"
 )

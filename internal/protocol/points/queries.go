@@ -21,6 +21,8 @@ type Query struct {
 	Verify *VerifyQuery `json:"verify,omitempty"`
 	// Delete deletes points of the asked cluster. One that does not exist is no error. The answer is empty.
 	Delete []ID `json:"delete,omitempty"`
+	// Release deletes the pins of points of the asked cluster. The answer is empty.
+	Release []ID `json:"release,omitempty"`
 	// Restore asks for Answer.Plan.
 	Restore *RestoreQuery `json:"restore,omitempty"`
 }
@@ -44,6 +46,8 @@ type Choice struct {
 	Point ID `json:"point,omitempty"`
 	// At chooses the newest complete point that was taken at that time or earlier.
 	At time.Time `json:"at,omitzero"`
+	// Name is that of a [Pin]. The client looks it up and sends Point, since release 0.6 would choose the newest point.
+	Name string `json:"-"`
 }
 
 // Summary describes a point.
@@ -93,6 +97,8 @@ type Status struct {
 	Taking *Progress `json:"taking,omitempty"`
 	// Cleanup says why expired points cannot be deleted, or is nil.
 	Cleanup *tiering.Failure `json:"cleanup_failure,omitempty"`
+	// ScheduleAtRisk says that the feature level allows nodes of release 0.6, which would delete daily and weekly points.
+	ScheduleAtRisk bool `json:"schedule_at_risk,omitempty"`
 	// Overlooked are the topics whose records the points lack only because nobody has chosen a scope.
 	Overlooked Names `json:"overlooked,omitzero"`
 	// Archived are the tiered topics that cannot be restored, because a lifecycle rule has archived their objects.
@@ -149,7 +155,17 @@ type Listing struct {
 	LeftOut []string `json:"left_out,omitempty"`
 	// Damage has the points that cannot be read.
 	Damage []Damage `json:"damage,omitempty"`
+	// Pins are those of existing points.
+	Pins []Pin `json:"pins,omitempty"`
+	// Scheduled has Daily or Weekly for the points that the asked cluster's own schedule keeps.
+	Scheduled map[ID]string `json:"scheduled,omitempty"`
 }
+
+// The values of Listing.Scheduled.
+const (
+	Daily  = "daily"
+	Weekly = "weekly"
+)
 
 // CreateQuery asks for a new point. The client repeats it with the ticket of each answer, until the point is stored.
 type CreateQuery struct {
@@ -157,6 +173,16 @@ type CreateQuery struct {
 	Ticket *ID `json:"ticket,omitempty"`
 	// Full uploads all untiered records again, so that the point shares no damaged object with earlier ones.
 	Full bool `json:"full,omitempty"`
+	// Pin is nil for a point that expires as usual.
+	Pin *PinQuery `json:"pin,omitempty"`
+}
+
+// PinQuery asks for a [Pin] on a new point.
+type PinQuery struct {
+	// Name may be empty. No other point may have it.
+	Name string `json:"name,omitempty"`
+	// KeepMs is for how long the point is kept, or 0 for until it is released.
+	KeepMs int64 `json:"keep_ms,omitempty"`
 }
 
 // Creation is the answer to a [CreateQuery], which waits up to a second. A cluster that takes no points answers
@@ -165,6 +191,8 @@ type Creation struct {
 	Ticket ID `json:"ticket"`
 	// Point was taken after the first query, and is stored. It may be incomplete. It is nil until then.
 	Point *Summary `json:"point,omitempty"`
+	// Pin comes with Point if it was asked for, unless the point is incomplete.
+	Pin *Pin `json:"pin,omitempty"`
 	// Progress is nil unless records are being uploaded.
 	Progress *Progress `json:"progress,omitempty"`
 	// Failure says why the last attempt since the first query has failed. The cluster tries again.
