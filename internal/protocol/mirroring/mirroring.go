@@ -11,8 +11,11 @@ import (
 )
 
 // Feature is the feature whose level 1 says that all nodes know mirror topics. From level 2 on, another cluster's mirror may
-// store its counterpart here.
+// store its counterpart here, and mirror topics can be those of a standby.
 const Feature = "klamm.mirror.version"
+
+// StandbyLevel is the level of Feature that KeyStandby, KeyEpoch and truncations need.
+const StandbyLevel int16 = 2
 
 // MaxFeature is the level of new clusters.
 const MaxFeature int16 = 2
@@ -25,6 +28,10 @@ const (
 	KeyPromoting = "klamm.mirror.promoting"
 	// KeySourceIDs lists the ids of the topics that this one is a copy of, as Kafka prints them. It outlasts the promotion.
 	KeySourceIDs = "klamm.mirror.source.ids"
+	// KeyStandby says that a failover may truncate the mirror topic, so that it keeps all records from Append.Floor on.
+	KeyStandby = "klamm.mirror.standby"
+	// KeyEpoch is the lowest Append.Epoch that the mirror topic accepts.
+	KeyEpoch = "klamm.mirror.epoch"
 )
 
 // Name returns the mirror among a topic's configs, or "" if it is not a mirror topic.
@@ -37,7 +44,18 @@ const ImportPrefix = "_import-"
 func IsImport(name string) bool { return strings.HasPrefix(name, ImportPrefix) }
 
 // IsKey reports whether a key is one of a mirror topic.
-func IsKey(key string) bool { return key == KeyName || key == KeyPromoting || key == KeySourceIDs }
+func IsKey(key string) bool { return LevelOf(key) > 0 }
+
+// LevelOf returns the level of Feature that a topic's key needs, which is 0 unless it is one of a mirror topic.
+func LevelOf(key string) int16 {
+	switch key {
+	case KeyName, KeyPromoting, KeySourceIDs:
+		return 1
+	case KeyStandby, KeyEpoch:
+		return StandbyLevel
+	}
+	return 0
+}
 
 // ConfigKeys returns the keys of mirror topics.
 func ConfigKeys() []config.Key {
@@ -54,6 +72,15 @@ func ConfigKeys() []config.Key {
 		{
 			Name: KeySourceIDs, Scope: config.Topic, Kind: config.List, Default: "", Since: "0.6",
 			Doc: "The ids of the topics that this one is a copy of, with the same offsets. It stays after a promotion.",
+		},
+		{
+			Name: KeyStandby, Scope: config.Topic, Kind: config.Boolean, Default: "false", Since: "0.7",
+			Doc: "Whether a failover may truncate the mirror topic. Compaction, tiering and the log start then stay below " +
+				"the last cut. klamm mirror sets and removes it.",
+		},
+		{
+			Name: KeyEpoch, Scope: config.Topic, Kind: config.Int, Default: "0", Since: "0.7",
+			Doc: "The lowest epoch of its mirror that may write the topic. klamm mirror raises it before a failover.",
 		},
 	}
 }
@@ -74,37 +101,71 @@ type Append struct {
 	// Start is the source's log start. The log's start moves up to it, but not past the log's end after the append.
 	// Without batches, an empty log continues at Start.
 	Start int64
+	// Floor is the lowest offset that a failover may still truncate the log to, if HasFloor is set. It counts in topics with
+	// KeyStandby, and never moves back.
+	Floor    int64
+	HasFloor bool
+	// Epoch must not be below the topic's KeyEpoch, or the error is POLICY_VIOLATION.
+	Epoch int32
 }
 
-// An Append is its version, End, Start and then the name.
+// An Append is its version, End, Start and then the name. Version 2 has Floor, or -1, and Epoch before the name.
 const (
-	appendVersion = 1
-	appendHead    = 1 + 8 + 8
+	appendHead1 = 1 + 8 + 8
+	appendHead2 = appendHead1 + 8 + 4
 )
 
 // ErrAppend says that a tagged field is not an Append of a known version.
 var ErrAppend = errors.New("the field of a mirrored append is damaged, or has an unknown version")
 
+// version returns the first version that can express a. Brokers below StandbyLevel may know only version 1.
+func (a Append) version() byte {
+	if a.HasFloor || a.Epoch != 0 {
+		return 2
+	}
+	return 1
+}
+
 // Encode appends the field's value to dst.
 func (a Append) Encode(dst []byte) []byte {
-	dst = append(dst, appendVersion)
+	dst = append(dst, a.version())
 	dst = binary.BigEndian.AppendUint64(dst, uint64(a.End))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(a.Start))
+
+	if a.version() == 2 {
+		floor := int64(-1)
+		if a.HasFloor {
+			floor = a.Floor
+		}
+		dst = binary.BigEndian.AppendUint64(dst, uint64(floor))
+		dst = binary.BigEndian.AppendUint32(dst, uint32(a.Epoch))
+	}
 	return append(dst, a.Mirror...)
 }
 
 // DecodeAppend parses the field's value.
 func DecodeAppend(value []byte) (Append, error) {
-	if len(value) <= appendHead || value[0] != appendVersion {
+	head := appendHead1
+	if len(value) > 0 && value[0] == 2 {
+		head = appendHead2
+	}
+	if len(value) <= head {
 		return Append{}, ErrAppend
 	}
 
 	a := Append{
-		Mirror: string(value[appendHead:]),
+		Mirror: string(value[head:]),
 		End:    int64(binary.BigEndian.Uint64(value[1:])),
 		Start:  int64(binary.BigEndian.Uint64(value[9:])),
 	}
-	if a.End < 0 || a.Start < 0 {
+	if head == appendHead2 {
+		if floor := int64(binary.BigEndian.Uint64(value[17:])); floor != -1 {
+			a.Floor, a.HasFloor = floor, true
+		}
+		a.Epoch = int32(binary.BigEndian.Uint32(value[25:]))
+	}
+
+	if value[0] != a.version() || a.End < 0 || a.Start < 0 || a.Floor < 0 || a.Epoch < 0 {
 		return Append{}, ErrAppend
 	}
 	return a, nil
