@@ -103,7 +103,7 @@ func newHandlers(
 		Delays: data.delays, Store: data.storeAPI(), Points: data.pointsAPI(), Saturated: data.saturation.saturated,
 		Services: e.host.Services, Teams: &data.teams.meters, TeamListeners: teamListeners(cfg),
 		Groups: data.groups, Transactions: data.transactions, Shares: data.shares, Router: data.router, Send: data.brokers.send,
-		Lag: data.lag,
+		Lag: data.lag, Cuts: data.cuts,
 
 		Controller: control.link, Quorum: control.balancer, MetadataLog: control.quorum, Feed: control.feed,
 		Meet: discovery.Meet, Raft: control.receive,

@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/api"
 	"github.com/klamm/klamm/internal/broker/backup"
 	"github.com/klamm/klamm/internal/broker/coordinator"
+	"github.com/klamm/klamm/internal/broker/cut"
 	"github.com/klamm/klamm/internal/broker/delivery"
 	"github.com/klamm/klamm/internal/broker/group"
 	"github.com/klamm/klamm/internal/broker/lag"
@@ -50,6 +51,7 @@ type dataPlane struct {
 	teams        *teams
 	backup       *backup.Engine       // nil without a store
 	points       *restorepoint.Engine // likewise
+	cuts         *cut.Engine
 }
 
 // newDataPlane creates the engines. epoch returns the epoch of the broker's registration.
@@ -101,6 +103,7 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 	p.saturation = newSaturationMonitor(dirs)
 	p.backup = newBackup(e, p)
 	p.points = newRestorePoints(e, p, epoch)
+	p.cuts = newCuts(e, p, epoch)
 	p.teams = newTeams(cfg.NodeID, p.replicas, e.log)
 	e.reg.MustRegister(newTeamMetrics(p.teams))
 	return p, nil

@@ -47,6 +47,8 @@ type Deps struct {
 	Store Store
 	// Points is nil if Store is.
 	Points RestorePoints
+	// Cuts may be nil.
+	Cuts Cuts
 	// Balancer returns the balancer's status. It may be nil.
 	Balancer     func(context.Context) *balancing.Status
 	Controller   Controller
@@ -178,7 +180,7 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 		cluster: &clusterAPIs{permissions: p, failures: f, endpoints: e, controller: cc, replicas: d.Replicas, dirs: d.Dirs,
 			nodeID: d.NodeID, clusterID: d.ClusterID, controllerListeners: d.ControllerListeners, services: d.Services,
 			saturated: d.Saturated},
-		operations: &operationAPIs{permissions: p, failures: f, controller: cc},
+		operations: &operationAPIs{permissions: p, failures: f, controller: cc, cuts: d.Cuts},
 		acls:       &aclAPIs{permissions: p, failures: f, controller: cc},
 		quotas:     &quotaAPIs{permissions: p, failures: f, controller: cc},
 		throttles:  t,

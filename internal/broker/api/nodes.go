@@ -8,6 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -56,14 +57,21 @@ func privateTable(d *Deps) []*rpc.API {
 			return d.Transactions.Find(ctx, q)
 		}))
 	}
-	if d.Points != nil {
+	if d.Points != nil || d.Cuts != nil {
 		serve(keyStep, await(func(ctx context.Context, c *rpc.Call, q *wire.BackupStepRequest, _ *rpc.Reply) wire.Message {
 			if err := n.trust(c); err != nil {
 				a := new(wire.BackupStepResponse)
 				a.ErrorCode, a.ErrorMessage = n.failure(err)
 				return a
 			}
-			return d.Points.Serve(ctx, q)
+
+			switch _, isCut := q.Tags.Field(tagged.Cut); {
+			case isCut && d.Cuts != nil:
+				return d.Cuts.Serve(q)
+			case !isCut && d.Points != nil:
+				return d.Points.Serve(ctx, q)
+			}
+			return &wire.BackupStepResponse{ErrorCode: int16(code.InvalidRequest), ErrorMessage: new("the broker has no store")}
 		}))
 	}
 	return table

@@ -17,6 +17,7 @@ type operationAPIs struct {
 	failures
 	controller *controllerClient
 	store      *storeAPI
+	cuts       Cuts
 }
 
 // decide asks the controller, if the client may alter the cluster, and returns its response. failed makes one of an error.
@@ -38,6 +39,9 @@ func (api *operationAPIs) alterPartitionReassignments(ctx context.Context, c *rp
 	}
 	if query, asked := q.Tags.Field(tagged.Store); asked {
 		return api.store.catalog(ctx, c, query, q.TimeoutMs)
+	}
+	if query, asked := q.Tags.Field(tagged.Cut); asked && api.cuts != nil {
+		return api.takeCut(ctx, c, query)
 	}
 	if query, asked := q.Tags.Field(tagged.Points); asked {
 		return api.store.alterPoints(ctx, c, query, q.TimeoutMs)

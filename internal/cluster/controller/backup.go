@@ -16,15 +16,19 @@ func alterBackup(req *wire.AlterBackupRequest) Decision {
 		if err := checkEpoch(img, req.BrokerId, req.BrokerEpoch); err != nil {
 			return nil, nil, err
 		}
-		if img.Feature(points.Feature) == 0 {
-			return nil, nil, code.Errorf(code.PolicyViolation,
-				"Restore points need the feature level %s=1. Once all nodes run this release, run klamm cluster upgrade.",
-				points.Feature)
-		}
 
 		var asked points.Change
 		if err := json.Unmarshal(req.Change, &asked); err != nil {
 			return nil, nil, code.Errorf(code.InvalidRequest, "The change of restore points cannot be read: %v.", err)
+		}
+
+		if asked.Sync {
+			return []metadata.Record{&wire.NoOpRecord{}}, &wire.AlterBackupResponse{}, nil
+		}
+		if img.Feature(points.Feature) == 0 {
+			return nil, nil, code.Errorf(code.PolicyViolation,
+				"Restore points need the feature level %s=1. Once all nodes run this release, run klamm cluster upgrade.",
+				points.Feature)
 		}
 
 		b := &backupChange{img: img, env: env, next: *img.Backup()}

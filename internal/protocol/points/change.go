@@ -10,6 +10,8 @@ type Change struct {
 	Confirm ID `json:"confirm,omitempty"`
 	// Retains may come with Confirm, and sets State.Retains.
 	Retains *bool `json:"retains,omitempty"`
+	// Sync commits a record for the same purpose, without a point. It belongs to the cuts for a standby.
+	Sync bool `json:"sync,omitempty"`
 	// Emptied says that the store has no point left, up to this one, which must be the latest.
 	Emptied ID `json:"emptied,omitempty"`
 	// Scrubbed are purged topics that the points no longer have.

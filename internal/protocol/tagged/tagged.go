@@ -65,6 +65,7 @@ const (
 	DamagedLogs   = 0x6b65 // the replicas with records that cannot be read
 	Store         = 0x6b78 // a query about tiered storage
 	Points        = 0x6b7a // a query about restore points
+	Cut           = 0x6b63 // where all partitions end at one instant; between nodes, it marks a step of such a cut
 	OwnLocks      = 0x6b6c // the member renews its own locks; a queue that keeps them for its next leader answers its max run
 	JobReason     = 0x6b72 // why the jobs of an acknowledgement have failed; it has no answer
 	Incarnation   = 0x6b7a // the restore point that the cluster comes from; no request has to ask for it
@@ -127,6 +128,7 @@ var fields = []Field{
 	{"MeetResponse", Starved, "uint32", 4},
 	{"RaftRequest", SnapshotPart, "uint64 transfer, position and total, then bytes", MaxSnapshotPartBytes},
 	{"RaftResponse", SnapshotPart, "empty", 0},
+	{"BackupStepRequest", Cut, "empty", 0},
 	{"ListOffsetsRequest", Lag, "LagQuery", Unlimited},
 	{"ListOffsetsResponse", Lag, "LagAnswer", Unlimited},
 
@@ -178,6 +180,8 @@ var fields = []Field{
 	{"ListPartitionReassignmentsResponse", Points, "JSON of points.Answer", Unlimited},
 	{"AlterPartitionReassignmentsRequest", Store, "JSON of tiering.CatalogQuery", MaxQueryBytes},
 	{"AlterPartitionReassignmentsRequest", Points, "JSON of points.Query", MaxQueryBytes},
+	{"AlterPartitionReassignmentsRequest", Cut, "cuts.EncodeQuery", 9},
+	{"AlterPartitionReassignmentsResponse", Cut, "cuts.Cut", Unlimited},
 	{"AlterPartitionReassignmentsResponse", Store, "JSON of tiering.Catalog", Unlimited},
 	{"AlterPartitionReassignmentsResponse", Points, "JSON of points.Answer", Unlimited},
 }
