@@ -110,6 +110,7 @@ type fetchPart struct {
 	size         int         // bytes of result
 	toldHigh     int64       // the high watermark and log start in the last response
 	toldStart    int64
+	toldFloor    int64 // of a standby, for a follower
 }
 
 // readResult holds the records of one read until the response is sent.
@@ -573,7 +574,11 @@ func (f *fetch) hopeless() bool {
 // news reports whether a response within a session has to include the partition.
 func (f *fetch) news(p *fetchPart) bool {
 	r := p.result
-	return f.full || p.err != nil || p.nearest >= 0 || r != nil && (p.size > 0 || r.Diverging || r.HighWatermark != p.toldHigh || r.LogStart != p.toldStart)
+	if f.full || p.err != nil || p.nearest >= 0 {
+		return true
+	}
+	return r != nil &&
+		(p.size > 0 || r.Diverging || r.HighWatermark != p.toldHigh || r.LogStart != p.toldStart || r.Floor != p.toldFloor)
 }
 
 // answer writes the response. Partitions that returned records are read again by the next request.
@@ -654,6 +659,19 @@ func (f *fetch) uncompared(p *fetchPart) bool { return f.follower && p.result ==
 // comparedTag marks the entries that a follower could not tell from the unread ones of a leader of release 0.6 or earlier.
 var comparedTag = wire.OneTag(tagged.Compared, nil)
 
+// withFloor returns the tags of a follower's entry with the floor of a standby, if there is one. tags may be shared, or nil.
+func withFloor(tags *wire.Tags, floor int64) *wire.Tags {
+	if floor == 0 {
+		return tags
+	}
+
+	all := wire.OneTag(tagged.MirrorFloor, binary.BigEndian.AppendUint64(nil, uint64(floor)))
+	if tags != nil {
+		all.Fields = slices.Concat(tags.Fields, all.Fields) // in the order of their ids
+	}
+	return all
+}
+
 // copyLimit is the size up to which records are copied into the response. Beyond that it only refers to them, so that its buffer
 // stays small enough to be reused.
 const copyLimit = 8 << 10
@@ -666,7 +684,7 @@ func (f *fetch) write(r *rpc.Reply, p *fetchPart, endpoints []wire.FetchResponse
 	res := p.result
 	if res != nil {
 		d.HighWatermark, d.LastStableOffset, d.LogStartOffset = res.HighWatermark, res.LastStable, res.LogStart
-		p.toldHigh, p.toldStart = res.HighWatermark, res.LogStart
+		p.toldHigh, p.toldStart, p.toldFloor = res.HighWatermark, res.LogStart, res.Floor
 		if res.Seed != nil {
 			d.Records = res.Seed
 		}
@@ -695,6 +713,9 @@ func (f *fetch) write(r *rpc.Reply, p *fetchPart, endpoints []wire.FetchResponse
 		if f.follower && f.full && p.err == nil && !res.Diverging {
 			d.Tags = comparedTag
 		}
+		if res != nil {
+			d.Tags = withFloor(d.Tags, res.Floor)
+		}
 		f.writer.Partition(d)
 		if res != nil {
 			p.result = nil
@@ -708,6 +729,7 @@ func (f *fetch) write(r *rpc.Reply, p *fetchPart, endpoints []wire.FetchResponse
 		if res.CompactedTo != commitlog.AnyGap {
 			d.Tags = wire.OneTag(tagged.CompactedTo, binary.BigEndian.AppendUint64(nil, uint64(res.CompactedTo)))
 		}
+		d.Tags = withFloor(d.Tags, res.Floor)
 	}
 	p.fetched(f.conn)
 	bytes := res.bytes

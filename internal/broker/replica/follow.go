@@ -85,6 +85,9 @@ func (p *Partition) receive(at position, d *wire.FetchResponsePartitionData) (ch
 	}
 	p.tier.trustLog()
 	p.log.repeat(func(l *commitlog.Log) error { return l.AppendCopied(batches, compacted) })
+	if value, _ := d.Tags.Field(tagged.MirrorFloor); len(value) == 8 {
+		p.Log().RaiseFloor(int64(binary.BigEndian.Uint64(value)))
+	}
 	moved := p.state.Follow(d.HighWatermark, p.Log().Bounds().End)
 	if moved {
 		p.setHighWatermark()

@@ -291,7 +291,7 @@ func (p *Partition) Followed(q *ReadQuery, now time.Time) error {
 // changes nothing. Until AwaitStart returns, the records can come back with another leader.
 //
 //	code.NotLeaderOrFollower  another broker leads
-//	code.PolicyViolation      cleanup.policy is compact without delete
+//	code.PolicyViolation      cleanup.policy is compact without delete, or offset is beyond the floor of a standby
 //	code.OffsetOutOfRange     offset is beyond the high watermark
 //	code.KafkaStorageError    the log directory has failed
 func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (start int64, err error) {
@@ -307,6 +307,10 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (start int6
 	}
 	if offset < 0 || offset > hw {
 		return -1, code.Errorf(code.OffsetOutOfRange, "cannot delete records of %s-%d before offset %d: the high watermark is %d; use a smaller offset, or -1 to delete everything up to it", p.topic, p.index, offset, hw)
+	}
+	if limit := max(p.startLimit(), p.Start()); offset > limit {
+		return -1, code.Errorf(code.PolicyViolation, "cannot delete records of %s-%d before offset %d: a failover of the "+
+			"standby may need those from offset %d on; delete them in the source", p.topic, p.index, offset, limit)
 	}
 	if err := p.advanceStart(ctx, offset); err != nil {
 		return -1, err

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 
 	"github.com/klamm/klamm/internal/broker/replica/lifecycle"
@@ -62,7 +63,7 @@ func (p *Partition) abortMirrored() error {
 // log's last offset then, for Committed. If the start has to move, it waits for the disk and the in-sync replicas. Its errors are
 // those of Append, and:
 //
-//	code.PolicyViolation                     the topic does not belong to that mirror
+//	code.PolicyViolation                     the topic does not belong to that mirror, or to that epoch of it
 //	code.OffsetOutOfRange                    the log does not end at a.End
 //	code.CorruptMessage, code.InvalidRecord  the batches are damaged, or their offsets do not fit
 //	code.RequestTimedOut                     ctx has ended; the batches may be written
@@ -80,6 +81,10 @@ func (p *Partition) AppendMirrored(ctx context.Context, e *Produced, a mirroring
 		return err
 	}
 
+	// The floor moves under the lock that has checked the epoch. So a mirror that is fenced cannot raise it any more.
+	raised := a.HasFloor && p.writer.standby && p.Log().RaiseFloor(a.Floor)
+	start := min(a.Start, p.startLimit())
+
 	// An empty log skips to the source's start. It gets a batch in any case, so that the high watermark tells when the
 	// followers have skipped too.
 	end := a.End
@@ -87,7 +92,7 @@ func (p *Partition) AppendMirrored(ctx context.Context, e *Produced, a mirroring
 		if len(batches) == 0 {
 			batches = record.EmptyBatch(a.Start-1, record.NoLeaderEpoch)
 		}
-		end = max(end, min(a.Start, record.Batch(batches).BaseOffset()))
+		end = max(end, min(start, record.Batch(batches).BaseOffset()))
 	}
 	if err := commitlog.CheckGaps(batches, end); err != nil {
 		p.mu.Unlock()
@@ -107,11 +112,21 @@ func (p *Partition) AppendMirrored(ctx context.Context, e *Produced, a mirroring
 	if wrote {
 		opts := p.Log().Options()
 		p.announce(&opts, &o, moved, false)
+	} else if raised {
+		p.wake(OnEnd, nil) // the followers
 	}
 	if err != nil {
 		return err
 	}
-	return p.followStart(ctx, min(a.Start, e.Entry.LastOffset+1), e.Cuts)
+	return p.followStart(ctx, min(start, e.Entry.LastOffset+1), e.Cuts)
+}
+
+// startLimit returns the offset that the start must not pass, because a failover may truncate the log there.
+func (p *Partition) startLimit() int64 {
+	if log := p.Log(); log.Options().Standby {
+		return log.Floor()
+	}
+	return math.MaxInt64
 }
 
 // acceptsMirrored is accepts for a mirror. mu is held.
@@ -120,7 +135,7 @@ func (p *Partition) acceptsMirrored(a mirroring.Append, o *AppendOptions) error 
 		return err
 	}
 
-	if err := p.writer.checkMirror(a.Mirror, p.topic); err != nil {
+	if err := p.writer.checkMirror(a, p.topic); err != nil {
 		return err
 	}
 

@@ -39,6 +39,8 @@ type ReadResult struct {
 	Remote, Loading bool
 	// CompactedTo comes with the records for a follower; see commitlog.Log.CompactedTo.
 	CompactedTo int64
+	// Floor is for the follower of a standby, and otherwise 0; see commitlog.Log.Floor.
+	Floor int64
 	// Seed comes with code.OffsetMovedToTieredStorage.
 	Seed commitlog.Seed
 	// Diverging reports that the reader's log is not a prefix of this one. It must
@@ -60,7 +62,7 @@ type ReadResult struct {
 //	code.OffsetMovedToTieredStorage  the follower has to continue at out.LogStart, with out.Seed
 func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	out.Diverging, out.Remote = false, false
-	out.Loading = false
+	out.Loading, out.Floor = false, 0
 	out.Aborted, out.Seed = nil, nil
 	out.HighWatermark, out.LastStable, out.LogStart = -1, -1, -1
 	leader, epoch := p.Leader()
@@ -136,6 +138,9 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 			l.PinEmpty(q.copy(), q.Offset, p.pinTTL())
 		} else if err := p.pin(l, q, out); err != nil {
 			return err
+		}
+		if l.Mirror() != "" {
+			out.Floor = l.Floor()
 		}
 	}
 	return p.readLog(l, q, b, tier, out)

@@ -12,11 +12,15 @@ import (
 type writer struct {
 	mirror    string // empty if producers may
 	promoting bool
+	standby   bool
+	epoch     int32 // the lowest one of the mirror that may append
 	clean     bool // the log is known to have no open mirrored transaction
 }
 
 // writerOf returns the writer that a topic's options name.
-func writerOf(o *commitlog.Options) writer { return writer{mirror: o.Mirror, promoting: o.Promoting} }
+func writerOf(o *commitlog.Options) writer {
+	return writer{mirror: o.Mirror, promoting: o.Promoting, standby: o.Standby, epoch: o.MirrorEpoch}
+}
 
 // refuseProducer returns why producers cannot append to the topic, or nil.
 func (w *writer) refuseProducer(topic string) error {
@@ -58,14 +62,17 @@ func (w *writer) admit(e *commitlog.Entry, log *commitlog.Log, id commitlog.ID) 
 }
 
 // checkMirror returns why a mirror cannot append to the topic, or nil.
-func (w *writer) checkMirror(mirror, topic string) error {
-	switch {
+func (w *writer) checkMirror(a mirroring.Append, topic string) error {
+	switch mirror := a.Mirror; {
 	case w.mirror == "":
 		return code.Errorf(code.PolicyViolation, "mirror %q cannot write to topic %s, which has no %s; it may have been promoted",
 			mirror, topic, mirroring.KeyName)
 	case w.mirror != mirror:
 		return code.Errorf(code.PolicyViolation, "mirror %q cannot write to topic %s, which belongs to mirror %q",
 			mirror, topic, w.mirror)
+	case a.Epoch < w.epoch:
+		return code.Errorf(code.PolicyViolation, "mirror %q cannot write to topic %s in epoch %d, because %s is %d; "+
+			"a failover has begun since", mirror, topic, a.Epoch, mirroring.KeyEpoch, w.epoch)
 	}
 	return nil
 }

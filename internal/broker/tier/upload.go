@@ -42,7 +42,7 @@ func (u *lastUpload) age(now time.Time, tier *metadata.Tier) time.Duration {
 // uploadDue reports whether stable records have piled up or waited long enough.
 func (l *leader) uploadDue(now time.Time, tier *metadata.Tier) bool {
 	waited := l.lastUpload.age(now, tier)
-	o, stable := l.topicOptions(), l.replica.LastStable()
+	o, stable := l.topicOptions(), l.replica.Log().Final()
 	if stable <= tier.End || o.paused {
 		return false
 	}
@@ -68,7 +68,7 @@ func (l *leader) upload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	began, stable := time.Now(), l.replica.LastStable()
+	began, stable := time.Now(), l.replica.Log().Final()
 
 	b, err := l.beginExtent(ctx, d, buffer.bytes()[:0], stable)
 	if err != nil {

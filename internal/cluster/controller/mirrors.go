@@ -11,10 +11,10 @@ import (
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
-// mirrorKey returns the first of a topic's keys that needs mirroring.Feature, or "".
-func mirrorKey(values map[string]string) string {
+// mirrorKey returns the first of a topic's keys that needs more than a level of mirroring.Feature, or "".
+func mirrorKey(values map[string]string, level int16) string {
 	keys := slices.Sorted(maps.Keys(values))
-	if i := slices.IndexFunc(keys, mirroring.IsKey); i >= 0 {
+	if i := slices.IndexFunc(keys, func(key string) bool { return mirroring.LevelOf(key) > level }); i >= 0 {
 		return keys[i]
 	}
 	return ""
@@ -22,15 +22,14 @@ func mirrorKey(values map[string]string) string {
 
 // checkMirrorTopic checks the configs of any topic that concern mirrors.
 func checkMirrorTopic(img *metadata.Image, name string, values map[string]string) error {
-	switch key := mirrorKey(values); {
-	case key == "":
-		return nil
-	case isGrowing(name):
+	if key := mirrorKey(values, 0); key != "" && isGrowing(name) {
 		return code.Errorf(code.InvalidConfig, "The internal topic '%s' cannot be a mirror; leave %s out.", name, key)
-	case img.Feature(mirroring.Feature) == 0:
+	}
+
+	if key := mirrorKey(values, img.Feature(mirroring.Feature)); key != "" {
 		return code.Errorf(code.InvalidConfig,
-			"%s needs the feature level %s=1. Once all nodes run this release, run klamm cluster upgrade.",
-			key, mirroring.Feature)
+			"%s needs the feature level %s=%d. Once all nodes run this release, run klamm cluster upgrade.",
+			key, mirroring.Feature, mirroring.LevelOf(key))
 	}
 	return nil
 }
@@ -44,19 +43,16 @@ func restoredConfigs(old *metadata.DeletedTopic, name string) map[string]string 
 	return copying.Renamed.Apply(old.Configs)
 }
 
-// mirrorsNeeded returns what keeps mirroring.Feature from being lowered, or "".
+// mirrorsNeeded returns what keeps mirroring.Feature from being lowered, or "". Counterparts do not: other clusters delete
+// theirs once they see the lower level.
 func mirrorsNeeded(img *metadata.Image, level int16) string {
-	if level > 0 { // other clusters delete their counterparts once they see the lower level
-		return ""
-	}
-
 	for resource, values := range img.ConfigResources() {
-		if key := mirrorKey(values); key != "" && resource.Type == metadata.TopicResource {
+		if key := mirrorKey(values, level); key != "" && resource.Type == metadata.TopicResource {
 			return fmt.Sprintf("topic %s has %s; promote it if it is a mirror, and remove that key", resource.Name, key)
 		}
 	}
 	for d := range img.DeletedTopics() {
-		if key := mirrorKey(d.Configs); key != "" {
+		if key := mirrorKey(d.Configs, level); key != "" {
 			return fmt.Sprintf("the deleted topic %s has %s, and can be restored; delete it for good", d.Name, key)
 		}
 	}

@@ -54,9 +54,11 @@ var classes = map[string]Class{
 	"klamm.team.storage_full":                 State,
 	"leader.replication.throttled.replicas":   State,
 
+	"klamm.mirror.epoch":      Mirroring,
 	"klamm.mirror.name":       Mirroring,
 	"klamm.mirror.promoting":  Mirroring,
 	"klamm.mirror.source.ids": Mirroring,
+	"klamm.mirror.standby":    Mirroring,
 
 	"klamm.delay.owner":            Owner,
 	"klamm.share.deadletter.owner": Owner,

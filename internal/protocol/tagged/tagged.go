@@ -39,6 +39,7 @@ const (
 	Starved        = 0x6b7b // for how many more milliseconds a node counts as starved
 	SnapshotPart   = 0x6b7c // a part of a message with a snapshot; the response confirms it
 	CompactedTo    = 0x6b63 // how far the leader of a mirror topic has compacted its log
+	MirrorFloor    = 0x6b66 // the offset below which no failover truncates the partition of a standby
 	Compared       = 0x6b64 // the leader has found the follower's log to be a prefix of its own
 	SlowDisks      = 0x6b7f // the latencies of a broker's disks, and the disks that are set aside; clients ask for these too
 	Lag            = 0x6b6c // how far offsets are behind the partitions that a broker leads
@@ -99,6 +100,7 @@ var fields = []Field{
 	{"ProduceRequest", MirrorAppend, "mirroring.Append", MaxPortableBytes},
 	{"FetchResponse", CompactedTo, "int64", 8},
 	{"FetchResponse", Compared, "empty", 0},
+	{"FetchResponse", MirrorFloor, "int64", 8},
 
 	{"VotersRecord", OldVoters, "VotersRecord", MaxPortableBytes},
 	{"RemoveTopicRecord", Deletion, "metadata.Deletion", MaxPortableBytes},

@@ -18,6 +18,7 @@ type logCompactor struct {
 	// The store's st guards these.
 	txns    *txnIndex
 	cleaned cleanState
+	floor   floor
 }
 
 // cleanState says how far compaction has come in a log.
@@ -110,11 +111,7 @@ func (lc *logCompactor) cleanable(now int64) cleanable {
 	if c.from < lc.store.start || c.from > lc.store.end {
 		c.from = lc.store.start
 	}
-	stable := lc.store.hw
-	if first := lc.txns.firstUnstable(); first >= 0 {
-		stable = min(stable, first)
-	}
-	c.choose(lc.store.segs, stable, o, now)
+	c.choose(lc.store.segs, lc.final(), o, now)
 	return c
 }
 
@@ -123,7 +120,7 @@ func (lc *logCompactor) noteCleaned(to, ms int64, cuts uint32) {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
 
-	if lc.store.cuts == cuts {
+	if lc.store.cuts == cuts && to <= lc.floorLimit() {
 		lc.cleaned.to, lc.cleaned.at = to, ms
 		lc.store.stale = true
 	}
@@ -200,7 +197,8 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 
 // replaceCleaned puts with in the place of old. gone are the markers of transactions that with lacks, and purged is the offset
 // after the last tombstone or marker that it lacks. If the log has changed there since the cleaning began, the error is errDropped.
-func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []int64, purged int64) error {
+// So it is if the log has become a standby, and the cleaning has used records up to an offset, reach, that is no longer final.
+func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []int64, purged, reach int64) error {
 	aborted, err := l.abortedBetween(with.base, with.until, iosched.Bulk)
 	if err != nil {
 		return err
@@ -212,7 +210,7 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 		return err
 	}
 	l.store.st.Lock()
-	same := l.store.cuts == cuts && l.store.segs.hasSealed(old)
+	same := l.store.cuts == cuts && l.store.segs.hasSealed(old) && reach <= l.compactor.floorLimit()
 	l.store.st.Unlock()
 	if !same {
 		return errDropped

@@ -22,7 +22,7 @@ type cleaning struct {
 	store     *segmentStore
 	compactor *logCompactor
 	// commit is Log.replaceCleaned.
-	commit func(old []*segment, with *segment, cuts uint32, gone []int64, purged int64) error
+	commit func(old []*segment, with *segment, cuts uint32, gone []int64, purged, reach int64) error
 
 	dir   partitionDir
 	o     *Options
@@ -176,7 +176,7 @@ func (c *cleaning) rewrite(i, n int) error {
 	if err := out.finish(); err != nil {
 		return err
 	}
-	err := c.commit(old, out.with, c.cuts, c.gone, c.purged)
+	err := c.commit(old, out.with, c.cuts, c.gone, c.purged, max(c.indexed, until))
 	if err != nil {
 		_ = c.dir.d.fs.Remove(out.name())
 	}

@@ -303,6 +303,10 @@ func OptionsFrom(get func(name string) string) (Options, error) {
 	o.Promoting = tiering.IsTrue(get(mirroring.KeyPromoting))
 	if o.Mirror != "" {
 		o.RetentionMs, o.RetentionBytes = -1, -1 // its start follows the source
+		o.Standby = tiering.IsTrue(get(mirroring.KeyStandby))
+		if get(mirroring.KeyEpoch) != "" {
+			o.MirrorEpoch = int32(number(mirroring.KeyEpoch))
+		}
 	}
 	o.FileDeleteDelayMs = number("file.delete.delay.ms")
 	o.FlushBeforeAck, o.Preallocate = get("flush.before.ack") == "true", get("preallocate") == "true"

@@ -127,7 +127,7 @@ func (l *Log) Throttle() {
 
 // SetOptions changes the log's options. They apply immediately.
 func (l *Log) SetOptions(o Options) {
-	l.opts.Store(l.d.intern(o))
+	l.compactor.setOptions(l.d.intern(o))
 	if o.FlushBeforeAck {
 		l.RequestFlush()
 	}
@@ -251,6 +251,9 @@ func (l *Log) raise(hw int64) {
 
 	l.store.hw = hw
 	l.store.stale = true
+	if l.opts.Load().Standby {
+		l.compactor.floor.note(l.txns.ended, hw)
+	}
 	l.txns.advance(hw)
 }
 
@@ -278,6 +281,7 @@ func (l *Log) install(state logState) {
 	l.flusher.direct = state.direct
 	l.txns = state.txns
 	l.compactor.cleaned = state.cleaned
+	l.compactor.floor = floor{knownFrom: state.hw}
 }
 
 // adopt takes the log's state from a unit of the journal, without opening a file.

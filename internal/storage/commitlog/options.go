@@ -58,6 +58,10 @@ type Options struct {
 	// Promoting says that it is about to stop (klamm.mirror.promoting).
 	Mirror    string
 	Promoting bool
+	// Standby says that a failover may truncate the mirror's log down to its floor (klamm.mirror.standby); see floor.go.
+	// MirrorEpoch is the lowest epoch of the mirror that may append (klamm.mirror.epoch).
+	Standby     bool
+	MirrorEpoch int32
 	// DeletedAt is when the topic was deleted, in ms since 1970, and AwayMs for how long, if it was restored. Older records do not age
 	// in that time, or RetentionMs could delete them as soon as they are back.
 	DeletedAt, AwayMs int64

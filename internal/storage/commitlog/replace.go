@@ -117,6 +117,7 @@ func (l *Log) endAt(at int64) {
 
 	l.flusher.truncate(at)
 	l.compactor.cleaned.truncate(at)
+	l.compactor.floor.truncate(at)
 	l.txns.truncate(at, &l.prod)
 	l.reader.hints = nil
 }

@@ -1,0 +1,128 @@
+package commitlog
+
+import (
+	"math"
+	"slices"
+)
+
+// A failover may truncate the log of a standby below its high watermark, down to its floor. Whatever cannot be undone, which
+// is compaction, uploads and moves of the start, must therefore not depend on a record from the floor on.
+//
+// That includes markers. A transaction that begins below the floor and ends above it is open again after the truncation, and
+// may get another outcome. If the cleaner had taken it for committed, it would have removed the values that it replaced. So
+// the limit is the last stable offset that the log would have if it ended at the floor.
+
+// maxSpanning limits floor.spanning.
+const maxSpanning = 256
+
+// floor is the lowest offset at which the log of a standby may be truncated. It is not stored: a log that was just opened has
+// the floor 0, and holds everything back. The store's st guards it.
+type floor struct {
+	offset int64
+	// spanning are the transactions with committed markers from offset on, in the order of their markers. txnIndex has
+	// forgotten them.
+	spanning []endedTxn
+	// knownFrom is the offset before which spanning may lack markers, because they were committed before the log was opened, or
+	// before it became a standby.
+	knownFrom int64
+	// held says that a truncation is due, so that nothing counts as final, even if the log is no standby any more.
+	held bool
+}
+
+// note remembers the transactions of a sorted list that a new high watermark makes stable.
+func (f *floor) note(ended []endedTxn, hw int64) {
+	for _, t := range ended {
+		switch {
+		case t.marker >= hw:
+			return
+		case t.marker < f.offset:
+		case len(f.spanning) < maxSpanning:
+			f.spanning = append(f.spanning, t)
+		default:
+			// The newest are merged, which only lowers the limit. If the oldest were, the floor might never pass them.
+			last := &f.spanning[maxSpanning-1]
+			*last = endedTxn{min(last.start, t.start), t.marker}
+		}
+	}
+}
+
+// raise moves the floor up.
+func (f *floor) raise(offset int64) {
+	f.offset = offset
+	f.spanning = slices.DeleteFunc(f.spanning, func(t endedTxn) bool { return t.marker < offset })
+}
+
+// truncate forgets what is known from offset end on.
+func (f *floor) truncate(end int64) {
+	f.offset, f.knownFrom, f.held = min(f.offset, end), min(f.knownFrom, end), false
+
+	// An entry may stand for several transactions, of which some keep their markers.
+	for i := range f.spanning {
+		f.spanning[i].marker = min(f.spanning[i].marker, end-1)
+	}
+	f.raise(f.offset)
+}
+
+// limit returns the offset below which the floor allows records to count as final.
+func (f *floor) limit(standby bool) int64 {
+	switch {
+	case f.held, standby && f.offset < f.knownFrom:
+		return 0
+	case !standby:
+		return math.MaxInt64
+	}
+
+	limit := f.offset
+	for _, t := range f.spanning {
+		limit = min(limit, t.start)
+	}
+	return limit
+}
+
+// Floor returns the offset below which no failover truncates the log of a standby, as far as this log knows.
+func (l *Log) Floor() int64 {
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+	return l.compactor.floor.offset
+}
+
+// RaiseFloor moves the floor up, and reports whether it has moved.
+func (l *Log) RaiseFloor(offset int64) (moved bool) {
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+
+	if moved = offset > l.compactor.floor.offset; moved {
+		l.compactor.floor.raise(offset)
+	}
+	return moved
+}
+
+// Final returns the offset below which records are stable, and no failover can remove them or change their outcome. Except
+// in a standby, that is the last stable offset.
+func (l *Log) Final() int64 {
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+	return l.compactor.final()
+}
+
+// final implements Log.Final. st is held.
+func (lc *logCompactor) final() int64 {
+	final := min(lc.store.hw, lc.floorLimit())
+	if first := lc.txns.firstUnstable(); first >= 0 {
+		final = min(final, first)
+	}
+	return final
+}
+
+// floorLimit returns the limit that the floor sets. st is held.
+func (lc *logCompactor) floorLimit() int64 { return lc.floor.limit(lc.opts.Load().Standby) }
+
+// setOptions stores new options. The floor begins anew when a log becomes a standby, or stops being one.
+func (lc *logCompactor) setOptions(o *Options) {
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+
+	if lc.opts.Swap(o).Standby != o.Standby {
+		lc.floor = floor{knownFrom: lc.store.hw, held: lc.floor.held}
+	}
+}
