@@ -180,7 +180,7 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 		cluster: &clusterAPIs{permissions: p, failures: f, endpoints: e, controller: cc, replicas: d.Replicas, dirs: d.Dirs,
 			nodeID: d.NodeID, clusterID: d.ClusterID, controllerListeners: d.ControllerListeners, services: d.Services,
 			saturated: d.Saturated},
-		operations: &operationAPIs{permissions: p, failures: f, controller: cc, cuts: d.Cuts},
+		operations: &operationAPIs{permissions: p, failures: f, controller: cc, replicas: d.Replicas, cuts: d.Cuts},
 		acls:       &aclAPIs{permissions: p, failures: f, controller: cc},
 		quotas:     &quotaAPIs{permissions: p, failures: f, controller: cc},
 		throttles:  t,

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/tagged"
@@ -18,6 +19,7 @@ type operationAPIs struct {
 	controller *controllerClient
 	store      *storeAPI
 	cuts       Cuts
+	replicas   *replica.Set
 }
 
 // decide asks the controller, if the client may alter the cluster, and returns its response. failed makes one of an error.
@@ -45,6 +47,9 @@ func (api *operationAPIs) alterPartitionReassignments(ctx context.Context, c *rp
 	}
 	if query, asked := q.Tags.Field(tagged.Points); asked {
 		return api.store.alterPoints(ctx, c, query, q.TimeoutMs)
+	}
+	if query, ok := inspectionOf(q.Tags); ok {
+		return api.inspect(ctx, c, query, q.TimeoutMs)
 	}
 	return api.decide(ctx, c, q, func(e int16, message *string) wire.Message {
 		a := &wire.AlterPartitionReassignmentsResponse{AllowReplicationFactorChange: q.AllowReplicationFactorChange, ErrorCode: e, ErrorMessage: message}

@@ -55,7 +55,7 @@ func (c Cluster) ofTopics(request wire.Message, emit func(Change)) (covered bool
 		}
 
 	case *wire.AlterPartitionReassignmentsRequest:
-		if ofStore(q.Tags, emit) {
+		if ofStore(q.Tags, emit) || ofFailover(q.Tags, emit) {
 			return true
 		}
 		for _, t := range q.Topics {

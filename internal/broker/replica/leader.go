@@ -197,7 +197,7 @@ func (p *Partition) write(entries []*Produced, o *AppendOptions) (wrote bool, er
 	if err := p.accepts(o); err != nil {
 		return false, err
 	}
-	if err := p.abortMirrored(); err != nil {
+	if err := p.completeLog(); err != nil {
 		return false, err
 	}
 

@@ -24,6 +24,14 @@ func (p *Partition) CheckWritable() error {
 	return p.writer.refuseProducer(p.topic)
 }
 
+// completeLog appends what a leader owes its log before any other batch. The caller wakes those who wait. mu is held.
+func (p *Partition) completeLog() error {
+	if err := p.fillTruncatedGap(); err != nil {
+		return err
+	}
+	return p.abortMirrored()
+}
+
 // abortMirrored aborts the transactions that a mirror has left open, if this broker leads and the topic is no mirror any more.
 // The caller wakes those who wait. mu is held.
 func (p *Partition) abortMirrored() error {
@@ -136,6 +144,10 @@ func (p *Partition) acceptsMirrored(a mirroring.Append, o *AppendOptions) error 
 	}
 
 	if err := p.writer.checkMirror(a, p.topic); err != nil {
+		return err
+	}
+
+	if err := p.fillTruncatedGap(); err != nil {
 		return err
 	}
 

@@ -37,6 +37,7 @@ func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 	for _, t := range delta.Deleted {
 		s.deleteTopic(t)
 	}
+	s.observeTruncations(delta)
 	// min.insync.replicas comes before a smaller ISR, or the high watermark could pass what eligible replicas have.
 	if len(delta.Configs) > 0 {
 		s.configure(delta.Configs, image)
@@ -306,6 +307,7 @@ func (s *Set) open(m *metadata.Topic, index int32, home *commitlog.Dir, opts com
 	p.state.Raise(b.Start) // the journal that remembers the high watermark may be lost
 	p.state.SetMinISR(int(opts.MinInsyncReplicas))
 	p.writer = writerOf(&opts)
+	p.truncations = m.Partitions[index].Truncations
 	p.setHighWatermark()
 	p.life.Apply(lifecycle.Open)
 	return p, nil

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/isr"
 	"github.com/klamm/klamm/internal/broker/replica/lifecycle"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
@@ -56,6 +57,7 @@ type Partition struct {
 	flushDeferred bool
 	handover      handover
 	writer        writer
+	truncations   metadata.Truncations
 
 	fetcher *fetcher // copies the partition in the leader epoch fetched; both are guarded by the replicator's mu
 	fetched int32
@@ -153,7 +155,7 @@ func (p *Partition) configure(o commitlog.Options) {
 	p.mu.Lock()
 	p.state.SetMinISR(int(o.MinInsyncReplicas))
 	p.writer = writerOf(&o)
-	_ = p.abortMirrored() // the next append tries again, and reports the error
+	_ = p.completeLog() // the next append tries again, and reports the error
 	p.advance()
 	p.mu.Unlock()
 	p.wakeAll(false)

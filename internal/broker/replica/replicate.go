@@ -116,6 +116,7 @@ func (s *Set) Replicate(ctx context.Context) error {
 	r.mu.Unlock()
 	r.assign(s.unsorted()...)
 	wg.Go(func() { s.mover.run(ctx) })
+	wg.Go(func() { s.truncator.run(ctx) })
 	wg.Go(func() { s.watchOffline(ctx) })
 	s.proposer.run(ctx)
 	r.mu.Lock()

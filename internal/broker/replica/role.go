@@ -39,7 +39,12 @@ func (p *Partition) decide(d isr.Partition, now time.Time) error {
 func (p *Partition) assume(d isr.Partition, now time.Time) error {
 	restoring := p.life.State().Restoring()
 
-	switch {
+	switch to, due := p.dueTruncation(); {
+	case d.LeaderEpoch < p.truncations.Latest().LeaderEpoch:
+		// It was postponed, and the decision with the truncation is about to follow. A log that is already truncated must
+		// not serve an earlier epoch, in which it would seem to have lost committed records.
+	case due && !restoring: // a restore replaces the whole log
+		p.beginTruncation(d, to)
 	case d.Leader != p.self:
 		p.become(d, now)
 		leader := p.state.Leader()
@@ -74,7 +79,7 @@ func (p *Partition) lead(d isr.Partition, now time.Time) (err error) {
 	}
 
 	p.writer.clean = false // as a follower, it may have got mirrored batches
-	_ = p.abortMirrored()  // the next append tries again, and reports the error
+	_ = p.completeLog()    // the next append tries again, and reports the error
 
 	p.advance()
 	if p.Log().Options().FlushBeforeAck { // what this broker got as a follower may not be on disk yet
@@ -130,7 +135,11 @@ func (p *Partition) shortenAndUnlock(e lifecycle.Event, f func(l *commitlog.Log)
 	if failed && p.log.attached == attached {
 		p.log.detach() // the move begins anew
 	}
+	return errors.Join(err, p.resumeAndUnlock())
+}
 
+// resumeAndUnlock ends a busy state after the log has lost records. mu is held, and released.
+func (p *Partition) resumeAndUnlock() (err error) {
 	b := p.Log().Bounds()
 	p.state.Cut(b.End)
 	p.state.Raise(b.Start)
@@ -139,7 +148,7 @@ func (p *Partition) shortenAndUnlock(e lifecycle.Event, f func(l *commitlog.Log)
 
 	// The lock is not released in between, or a later decision could come before the postponed one.
 	if d := p.life.Resume(); d != nil {
-		err = errors.Join(err, p.assume(*d, time.Now()))
+		err = p.assume(*d, time.Now())
 	}
 	p.mu.Unlock()
 

@@ -97,6 +97,7 @@ type Set struct {
 	newTopics  newTopics
 	proposer   *proposer
 	mover      *mover
+	truncator  *truncator
 
 	wentOffline chan struct{} // has a value after a log has failed or could not be opened
 
@@ -125,6 +126,7 @@ func New(cfg Config) *Set {
 	s.contact.origin = time.Now().Add(-24 * time.Hour)
 	s.contact.inTouch = cfg.InTouch
 	s.replicator, s.proposer, s.mover = newReplicator(s), newProposer(s), newMover(s)
+	s.truncator = &truncator{s: s, wake: make(chan struct{}, 1)}
 	s.newTopics.assign, s.newTopics.inTouch = s.replicator.assign, cfg.InTouch
 	s.loads = &loadReporter{s: s, wake: make(chan struct{}, 1)}
 	s.balancedOut.rate.Store(balancing.DefaultThrottle)

@@ -1,32 +1,78 @@
-// Package standby has the requests with which a failover takes the mirror topics of a cluster back to a cut.
+// Package standby has the requests with which a failover takes the mirror topics of a cluster back to a cut. All need alter on
+// the cluster, and the feature level mirroring.StandbyLevel.
 package standby
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
-// Target is a partition, and the offset at which its log is to end.
-type Target struct {
-	Topic     string
-	Partition int32
-	End       int64
+// errUnsupported says that a broker has ignored a query.
+var errUnsupported = fmt.Errorf("%w: the broker is Apache Kafka, or release 0.6 or older", errors.ErrUnsupported)
+
+// ask sends a query to a broker, or to the controller if to is the client itself.
+func ask(ctx context.Context, cl *client.Client, to kmsg.Requestor, q mirroring.Query) ([]mirroring.Result, error) {
+	text, err := json.Marshal(q)
+	if err == nil {
+		err = tagged.CheckQuery(text)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	request.TimeoutMillis = int32(min(patience(cl).Milliseconds()/4, math.MaxInt32))
+	request.UnknownTags.Set(tagged.Standby, text)
+
+	ctx, cancel := context.WithTimeout(ctx, patience(cl)/2)
+	defer cancel()
+
+	response, err := request.RequestWith(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
+		if response.ErrorMessage != nil {
+			err = fmt.Errorf("%s (%w)", *response.ErrorMessage, err)
+		}
+		return nil, err
+	}
+
+	var answer mirroring.Answer
+	err = errUnsupported
+	response.UnknownTags.Each(func(tag uint32, text []byte) {
+		if tag == tagged.Standby {
+			err = json.Unmarshal(text, &answer)
+		}
+	})
+	if asked := len(q.Inspect) + len(q.Truncate); err == nil && len(answer.Results) != asked {
+		err = fmt.Errorf("the broker has answered for %d of %d partitions", len(answer.Results), asked)
+	}
+	return answer.Results, err
 }
 
-// ErrPassed says that compaction, the tier or the log start has passed a target's End.
-var ErrPassed = errors.New("compaction, tiering or the log start has passed that offset")
-
-// Check returns the targets that Truncate would refuse now, and changes nothing.
-func Check(ctx context.Context, cl *client.Client, mirror string, targets []Target) (refused map[Target]error, err error) {
-	return nil, errors.ErrUnsupported
+// isPermanent reports whether asking again would not help.
+func isPermanent(err error) bool {
+	refusal, ok := errors.AsType[*kerr.Error](err)
+	return ok && !refusal.Retriable || errors.Is(err, errors.ErrUnsupported)
 }
 
-// Truncate truncates partitions of a mirror's topics on all replicas. The same id again changes nothing.
-func Truncate(ctx context.Context, cl *client.Client, mirror, id string, targets []Target) (refused map[Target]error, err error) {
-	return nil, errors.ErrUnsupported
-}
+// retryPause is the time between two attempts.
+const retryPause = 100 * time.Millisecond
+
+// patience returns how long a step may go without progress. It outlasts the session of a broker that has died.
+func patience(cl *client.Client) time.Duration { return max(cl.Timeout, time.Minute) }
 
 // BeginIncarnation begins a new incarnation of the cluster. The same id again changes nothing.
 func BeginIncarnation(ctx context.Context, cl *client.Client, id string) error {

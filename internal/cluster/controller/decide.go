@@ -5,6 +5,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -42,6 +43,9 @@ func Decide(q wire.Message, by Asker) (Decision, error) {
 	case *wire.AlterConfigsRequest:
 		return alterConfigs(q, by.Broker), nil
 	case *wire.AlterPartitionReassignmentsRequest:
+		if query, ok := q.Tags.Field(tagged.Standby); ok {
+			return failoverStep(query), nil
+		}
 		return alterPartitionReassignments(q), nil
 	case *wire.AlterPartitionRequest:
 		if reports, ok := q.ReplicaReports(); ok {

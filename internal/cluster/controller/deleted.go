@@ -215,7 +215,7 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 		}
 		list = slices.Delete(list, i, i+1)
 	}
-	r := &wire.PartitionRecord{}
+	r := &wire.PartitionRecord{Tags: was.Truncations.Tags()} // a replica may have been offline since before one
 	for _, k := range list {
 		r.Replicas, r.Directories = append(r.Replicas, k.id), append(r.Directories, k.dir)
 		if k.rank == best {

@@ -56,5 +56,5 @@ func mirrorsNeeded(img *metadata.Image, level int16) string {
 			return fmt.Sprintf("the deleted topic %s has %s, and can be restored; delete it for good", d.Name, key)
 		}
 	}
-	return ""
+	return truncationsNeeded(img)
 }

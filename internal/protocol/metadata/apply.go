@@ -274,6 +274,9 @@ func (b *builder) partition(r *wire.PartitionRecord) error {
 		Placement: b.share(&Placement{Replicas: r.Replicas, Directories: r.Directories, ISR: r.Isr, ELR: r.EligibleLeaderReplicas,
 			LastKnownELR: r.LastKnownElr, Adding: r.AddingReplicas, Removing: r.RemovingReplicas})}
 	p.readTags(r.Tags)
+	if p.Truncations, err = readTruncations(r.Tags); err != nil {
+		return err
+	}
 	if int(r.PartitionId) == have {
 		t.after.Partitions = append(t.after.Partitions, p)
 		b.next.partitions++

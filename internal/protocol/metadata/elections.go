@@ -41,6 +41,9 @@ func (p *Partition) tags() *wire.Tags {
 	if p.PlacedBy != PlacedByController {
 		fields = append(fields, placedField(p.PlacedBy, p.PlacedAt))
 	}
+	if p.Truncations != "" {
+		fields = append(fields, p.Truncations.Tags().Fields...)
+	}
 	if fields == nil {
 		return nil
 	}

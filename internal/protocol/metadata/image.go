@@ -63,6 +63,8 @@ type Topic struct {
 // Partition is the state of a partition, as the controller decides it.
 type Partition struct {
 	*Placement
+	Truncations Truncations // by failovers of a standby
+
 	Leader         int32  // broker id, NoLeader when there is none
 	LeaderEpoch    int32  // one more at each election
 	PartitionEpoch int32  // one more at each change
@@ -374,7 +376,7 @@ func (p *Placement) Equal(q *Placement) bool {
 func (p Partition) Equal(q Partition) bool {
 	return p.Leader == q.Leader && p.LeaderEpoch == q.LeaderEpoch && p.PartitionEpoch == q.PartitionEpoch &&
 		p.UncleanEpoch == q.UncleanEpoch && p.Handover == q.Handover && p.RecoveryState == q.RecoveryState &&
-		p.PlacedAt == q.PlacedAt && p.PlacedBy == q.PlacedBy && p.Placement.Equal(q.Placement)
+		p.PlacedAt == q.PlacedAt && p.PlacedBy == q.PlacedBy && p.Truncations == q.Truncations && p.Placement.Equal(q.Placement)
 }
 
 // allSupport reports whether all brokers and controllers have registered with a feature, up to that level at least.

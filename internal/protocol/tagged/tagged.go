@@ -23,6 +23,7 @@ const (
 	RemovedTier  = 0x6b79 // a partition whose objects are all deleted
 	Backup       = 0x6b7a // the whole state of restore points
 	BackupPart   = 0x6b7b // a part of a change to that state
+	Truncations  = 0x6b7c // where failovers have truncated the partition
 )
 
 // Fields in the messages between nodes.
@@ -67,6 +68,7 @@ const (
 	Store         = 0x6b78 // a query about tiered storage
 	Points        = 0x6b7a // a query about restore points
 	Cut           = 0x6b63 // where all partitions end at one instant; between nodes, it marks a step of such a cut
+	Standby       = 0x6b7d // a step of a failover: a truncation, or a new incarnation
 	OwnLocks      = 0x6b6c // the member renews its own locks; a queue that keeps them for its next leader answers its max run
 	JobReason     = 0x6b72 // why the jobs of an acknowledgement have failed; it has no answer
 	Incarnation   = 0x6b7a // the restore point that the cluster comes from; no request has to ask for it
@@ -108,6 +110,7 @@ var fields = []Field{
 	{"PartitionRecord", UncleanEpoch, "int32", 4},
 	{"PartitionRecord", Handover, "bool", 1},
 	{"PartitionRecord", Placed, "uint32 seconds, metadata.Placer", 5},
+	{"PartitionRecord", Truncations, "metadata.Truncations", MaxPortableBytes},
 	{"PartitionChangeRecord", Handover, "bool", 1},
 	{"PartitionChangeRecord", Placed, "uint32 seconds, metadata.Placer", 5},
 	{"NoOpRecord", Forgotten, "topic ids", MaxPortableBytes},
@@ -184,6 +187,8 @@ var fields = []Field{
 	{"AlterPartitionReassignmentsRequest", Points, "JSON of points.Query", MaxQueryBytes},
 	{"AlterPartitionReassignmentsRequest", Cut, "cuts.EncodeQuery", 9},
 	{"AlterPartitionReassignmentsResponse", Cut, "cuts.Cut", Unlimited},
+	{"AlterPartitionReassignmentsRequest", Standby, "JSON of mirroring.Query", MaxQueryBytes},
+	{"AlterPartitionReassignmentsResponse", Standby, "JSON of mirroring.Answer", Unlimited},
 	{"AlterPartitionReassignmentsResponse", Store, "JSON of tiering.Catalog", Unlimited},
 	{"AlterPartitionReassignmentsResponse", Points, "JSON of points.Answer", Unlimited},
 }

@@ -216,6 +216,10 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 		return errDropped
 	}
 
+	if err := l.storeReach(reach); err != nil {
+		return err
+	}
+
 	// The summary comes first, so that no crash finds the segment without it.
 	l.summarizeCleaned(old, with, withoutMarkers(aborted, gone), purged)
 	err = l.store.replace(old, with, 0, 0, func() {

@@ -22,7 +22,8 @@ type Log struct {
 	// change allows one change of the segment list at a time. It is taken first and held
 	// across fsyncs. Appends and reads do not need it.
 	change   sync.Mutex
-	surveyed bool // see survey; change guards it
+	surveyed bool  // see survey; change guards it
+	reach    int64 // what storeReach has stored since the log was opened; change guards it
 
 	// journaled is the base that the journal has.
 	journaled atomic.Pointer[unitBase]

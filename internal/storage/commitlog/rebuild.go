@@ -81,6 +81,11 @@ func (l *Log) truncatedProducers(to int64) (commit func(), err error) {
 		}
 	}
 
+	return l.rebuiltProducers(to)
+}
+
+// rebuiltProducers is truncatedProducers for all producers, including those that have expired since offset to. mu is held.
+func (l *Log) rebuiltProducers(to int64) (commit func(), err error) {
 	rebuilt, err := l.rebuildProducers(to)
 	return func() { l.replaceProducers(rebuilt) }, err
 }

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"math"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
@@ -8,7 +9,12 @@ import (
 
 // Truncate removes all records from offset to on. If to is inside a batch, the whole batch is
 // removed. Leader epochs and producers are truncated too, epochs even if to is the end of the log.
-func (l *Log) Truncate(to int64) error {
+func (l *Log) Truncate(to int64) error { return l.truncateWith(to, l.truncatedProducers) }
+
+// producersAt returns a function that takes the producers' state back to offset to. mu is held.
+type producersAt func(to int64) (commit func(), err error)
+
+func (l *Log) truncateWith(to int64, producers producersAt) error {
 	if l.opts.Load().FlushBeforeAck {
 		// Commits that are under way tell nobody about the records that are left.
 		defer l.RequestFlush()
@@ -26,12 +32,12 @@ func (l *Log) Truncate(to int64) error {
 		return code.Errorf(code.OffsetOutOfRange,
 			"cannot truncate %s to %d, which is before its start at %d; reset it instead", l.name(), to, l.store.start)
 	}
-	return l.truncate(to)
+	return l.truncate(to, producers)
 }
 
 // truncate implements Truncate. New records go into a segment of a new generation. change, mu and
 // fmu are held.
-func (l *Log) truncate(to int64) error {
+func (l *Log) truncate(to int64, producers producersAt) error {
 	if to >= l.store.end {
 		l.store.st.Lock()
 		l.store.eps = l.store.eps.cut(to)
@@ -50,7 +56,7 @@ func (l *Log) truncate(to int64) error {
 	if first < l.store.start { // the batch that contains the start is removed as a whole, and nothing is left
 		end = first
 	}
-	cutProducers, err := l.truncatedProducers(at)
+	cutProducers, err := producers(at)
 	if err != nil {
 		return err
 	}
@@ -160,6 +166,7 @@ func (l *Log) ResetWith(offset int64, seed Seed) error {
 		l.replaceProducers(&seeded)
 		l.producersChanged()
 		l.dropSeeds(offset, seed)
+		l.dropReaches(math.MaxInt64)
 		l.store.st.Lock()
 		defer l.store.st.Unlock()
 		l.store.segs, l.store.eps = nil, nil
