@@ -110,10 +110,11 @@ type OpenTransaction struct {
 }
 
 // OpenTransactions returns the open transactions in all partitions that this broker leads, in no particular order.
-// It leaves out those that a mirror is copying, which no coordinator of this cluster knows.
+// It leaves out those that a mirror is copying, which no coordinator of this cluster knows, and all in a standby, which
+// only its source can end.
 func (s *Set) OpenTransactions() (all []OpenTransaction) {
 	for _, p := range s.unsorted() {
-		if _, leads := p.Leading(); !leads {
+		if _, leads := p.Leading(); !leads || p.Log().Options().Standby {
 			continue
 		}
 		for _, t := range p.Log().OpenTransactions() {

@@ -176,6 +176,7 @@ func (p *Partition) writeMirrored(e *Produced, batches []byte, a mirroring.Appen
 	}
 
 	log := p.Log()
+	p.writer.continueOwn(batches, log)
 	batches = log.Adopt(batches, p.state.LeaderEpoch())
 	err = log.AppendCopied(batches, 0)
 	end := log.Bounds().End

@@ -40,7 +40,8 @@ func (w *writer) refuseProducer(topic string) error {
 }
 
 // admit reports whether an entry of this cluster is written to a mirror topic, and otherwise sets its result. Only the
-// marker of a transaction from before the topic became a mirror is.
+// marker of a transaction from before the topic became a mirror is, and not even that in a standby: there the source ends
+// the transaction, and a marker of this cluster would take the offset of the source's next batch.
 func (w *writer) admit(e *commitlog.Entry, log *commitlog.Log, id commitlog.ID) bool {
 	if !e.Marker {
 		e.Err = w.refuseProducer(id.Topic)
@@ -55,10 +56,42 @@ func (w *writer) admit(e *commitlog.Entry, log *commitlog.Log, id commitlog.ID) 
 	}
 
 	_, open := log.OpenTransaction(producer)
-	if !open {
+	if !open || w.standby {
 		e.LastOffset = log.Bounds().End - 1 // it may repeat a marker that is not committed yet
+		return false
 	}
-	return open
+	return true
+}
+
+// continueOwn gives mirrored batches the producer ids of this cluster if they continue its open transactions.
+//
+// A primary that has become a standby has the transactions that were open at the cut under their own ids. Its former standby
+// has them with mirroring.ProducerBit, and so have the markers that come back. Readers match a marker to its records by the id,
+// so those would stay open forever. The other cluster may have a producer of its own with the same id, but it has ended all
+// mirrored transactions before it accepted that one's records. So the first marker is the last batch to change.
+func (w *writer) continueOwn(batches []byte, log *commitlog.Log) {
+	if !w.standby {
+		return
+	}
+
+	own := map[int64]bool{} // by the ids that come back
+	for _, t := range log.OpenTransactions() {
+		if !mirroring.IsMirrored(t.Producer) {
+			own[t.Producer|mirroring.ProducerBit] = true
+		}
+	}
+
+	for rest := batches; len(rest) > 0 && len(own) > 0; {
+		var b record.Batch
+		b, rest, _ = record.Next(rest) // prepareMirrored has checked them
+
+		if id := b.ProducerID(); own[id] && b.IsTransactional() {
+			b.SetProducerID(id &^ mirroring.ProducerBit)
+			if b.IsControl() {
+				delete(own, id)
+			}
+		}
+	}
 }
 
 // checkMirror returns why a mirror cannot append to the topic, or nil.
