@@ -154,6 +154,7 @@ func (s *beside) awaitIncarnation(ctx context.Context, known *incarnation.Info) 
 		now = incarnation.Info{} // also after a restore was given up
 		if i != nil {
 			now = incarnation.Info{ID: i.ID.String(), Restoring: i.Restoring, PointMs: int64(i.Point), LeaderEpoch: i.LeaderEpoch}
+			now.Failover = incarnation.Failover(i.Failover)
 		}
 		return known == nil || now != *known
 	})

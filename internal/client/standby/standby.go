@@ -73,8 +73,3 @@ const retryPause = 100 * time.Millisecond
 
 // patience returns how long a step may go without progress. It outlasts the session of a broker that has died.
 func patience(cl *client.Client) time.Duration { return max(cl.Timeout, time.Minute) }
-
-// BeginIncarnation begins a new incarnation of the cluster. The same id again changes nothing.
-func BeginIncarnation(ctx context.Context, cl *client.Client, id string) error {
-	return errors.ErrUnsupported
-}

@@ -173,7 +173,7 @@ func (r *reader) findLeader(ctx context.Context) error {
 		return err
 	}
 
-	r.firstEpoch = r.log.guard.Incarnation().FirstEpoch(topic.Partitions[0].LeaderEpoch)
+	r.firstEpoch = r.log.guard.Incarnation().InheritedBelow(topic.Partitions[0].LeaderEpoch)
 	r.located = true
 	return nil
 }

@@ -37,6 +37,9 @@ func decideFailoverStep(img *metadata.Image, env *Env, text []byte) ([]metadata.
 		return nil, nil, code.Errorf(code.PolicyViolation,
 			"A standby needs the feature level %s=%d. Once all nodes run this release, run klamm cluster upgrade.",
 			mirroring.Feature, mirroring.StandbyLevel)
+	case q.Incarnation != "":
+		recs, err := beginIncarnation(img, env, q.Incarnation)
+		return recs, nil, err
 	case len(q.Truncate) == 0 || len(q.Truncate) > mirroring.MaxTargets || q.Mirror == "":
 		return nil, nil, code.Errorf(code.InvalidRequest, "A truncation needs a mirror, and 1 to %d partitions.",
 			mirroring.MaxTargets)

@@ -46,6 +46,10 @@ func restoredConfigs(old *metadata.DeletedTopic, name string) map[string]string 
 // mirrorsNeeded returns what keeps mirroring.Feature from being lowered, or "". Counterparts do not: other clusters delete
 // theirs once they see the lower level.
 func mirrorsNeeded(img *metadata.Image, level int16) string {
+	if img.Backup().Failover != nil {
+		return "the cluster has taken over as a standby, and older releases would hide that from its clients"
+	}
+
 	for resource, values := range img.ConfigResources() {
 		if key := mirrorKey(values, level); key != "" && resource.Type == metadata.TopicResource {
 			return fmt.Sprintf("topic %s has %s; promote it if it is a mirror, and remove that key", resource.Name, key)

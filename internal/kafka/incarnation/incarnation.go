@@ -1,7 +1,8 @@
-// Package incarnation tells a client whether its cluster comes from a restore point.
+// Package incarnation tells a client whether its cluster comes from a restore point, or has taken over as a standby.
 //
 // A restored cluster has the topics of the lost one, with their ids, but lacks whatever came after the point. So all
 // that a client has kept from another incarnation may be ahead of the cluster, and only the incarnation shows that.
+// The same holds after a failover, which truncates topics.
 package incarnation
 
 import (
@@ -33,6 +34,16 @@ type Info struct {
 	PointMs int64 `json:"point"`
 	// LeaderEpoch is above the epochs of all restored batches, and at most that of any later one in their topics.
 	LeaderEpoch int32 `json:"leader_epoch"`
+	// Failover is zero unless the incarnation has begun with one. PointMs is then its time, and all batches from before it
+	// count as restored.
+	Failover Failover `json:"failover,omitzero"`
+}
+
+// Failover is points.FailoverEpochs as a client reads it.
+type Failover struct {
+	Happened      bool  `json:"happened"`
+	RestoredFrom  int32 `json:"restored_from,omitempty"`
+	RestoredBelow int32 `json:"restored_below,omitempty"`
 }
 
 // Of returns the incarnation that a response names.
@@ -74,4 +85,17 @@ func (i Info) FirstEpoch(current int32) int32 {
 	}
 
 	return i.LeaderEpoch
+}
+
+// InheritedBelow is FirstEpoch for the records that another cluster may still act on, such as its connectors and mirrors. Those
+// are the ones from a restore point. A failover adds none, because the cluster has then taken over.
+func (i Info) InheritedBelow(current int32) int32 {
+	switch {
+	case !i.Failover.Happened:
+		return i.FirstEpoch(current)
+	case current < i.Failover.RestoredFrom:
+		return 0
+	}
+
+	return i.Failover.RestoredBelow
 }

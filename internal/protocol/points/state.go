@@ -24,6 +24,8 @@ type State struct {
 	Restored *Restored `json:"restored,omitempty"`
 	// Job is the restore that is under way, or nil.
 	Job *Job `json:"job,omitempty"`
+	// Failover is nil unless a failover has begun an incarnation.
+	Failover *Failover `json:"failover,omitempty"`
 }
 
 // Source identifies a point in the store.
@@ -114,10 +116,16 @@ type Incarnation struct {
 	Point ID     `json:"point"`
 	// LeaderEpoch is above the epochs of all restored batches, and at most that of any later one in a restored topic.
 	LeaderEpoch int32 `json:"leader_epoch"`
+	// Failover is set if the incarnation has begun with one. Point is then its time.
+	Failover FailoverEpochs `json:"failover,omitzero"`
 }
 
-// Incarnation returns what clients learn about the restore of the cluster, or nil if there was none.
+// Incarnation returns what clients learn about the latest restore or failover of the cluster, or nil if there was none.
 func (s *State) Incarnation() *Incarnation {
+	if f := s.LatestFailover(); f != nil {
+		return f.incarnation(s.Restored)
+	}
+
 	r := s.Restored
 	if r == nil {
 		return nil
