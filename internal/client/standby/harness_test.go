@@ -105,9 +105,13 @@ func (w *world) try(a mirroring.Append, batches ...[]byte) error {
 	return w.AppendMirrored(w.t, w.cl.Client, topic, a, batches...)
 }
 
+// append sends the batches one by one, so that each can begin a segment.
 func (w *world) append(end int64, batches ...[]byte) {
 	w.t.Helper()
-	w.must(w.try(mirroring.Append{End: end}, batches...))
+	for _, b := range batches {
+		w.must(w.try(mirroring.Append{End: end}, b))
+		end = record.Batch(b).NextOffset()
+	}
 }
 
 func (w *world) raiseFloor(end, floor int64) {
