@@ -8,17 +8,14 @@ import (
 	"maps"
 	"time"
 
+	"github.com/klamm/klamm/internal/broker/barrier"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
 )
 
-const (
-	// shortestHold is the limit of the first hold. It doubles whenever it was too short, up to longestHold.
-	shortestHold = 50 * time.Millisecond
-	// tries is how often an attempt holds before it fails.
-	tries = 5
-)
+// tries is how often an attempt holds before it fails.
+const tries = 5
 
 // cut is the cluster at one instant.
 type cut struct {
@@ -31,17 +28,16 @@ type cut struct {
 	holdMicros int64
 }
 
-// barrier takes cuts. Clocks cannot order the events on different brokers. But if each has answered the hold before any
-// was released, and none has released itself, then all high watermarks have stood still at one instant.
-type barrier struct {
-	engine *Engine
-	limit  time.Duration
+// cutter takes the cuts of points.
+type cutter struct {
+	engine  *Engine
+	barrier barrier.Barrier
 }
 
 var errMetadataChanges = errors.New("topics, settings or rights have changed during every try")
 
 // take holds the brokers until a cut counts. describe returns the metadata for an image.
-func (b *barrier) take(
+func (b *cutter) take(
 	ctx context.Context, point points.ID, brokers []int32, describe func(*metadata.Image) *points.Metadata,
 ) (c *cut, err error) {
 	for try := 1; try <= tries; try++ {
@@ -51,14 +47,14 @@ func (b *barrier) take(
 		}
 
 		// Writes get at least as much time as the hold has taken from them.
-		if !backoff.Sleep(ctx, b.limit) {
+		if !backoff.Sleep(ctx, b.barrier.Limit()) {
 			return nil, ctx.Err()
 		}
 	}
 	return c, err
 }
 
-func (b *barrier) try(
+func (b *cutter) try(
 	ctx context.Context, point points.ID, try int, brokers []int32, describe func(*metadata.Image) *points.Metadata,
 ) (c *cut, again bool, err error) {
 	e, image := b.engine, b.engine.image()
@@ -98,29 +94,23 @@ func (b *barrier) try(
 }
 
 // hold returns what the brokers have said at their release, or an error unless all holds have overlapped.
-func (b *barrier) hold(ctx context.Context, point points.ID, try int, brokers []int32) (answers, error) {
-	b.limit = max(b.limit, shortestHold)
-	e, began := b.engine, time.Now()
+func (b *cutter) hold(ctx context.Context, point points.ID, try int, brokers []int32) (answers, error) {
+	e, limit := b.engine, b.barrier.Limit()
+	hold := func(ctx context.Context) error {
+		return e.askAll(ctx, brokers, &step{Kind: stepHold, Point: point, Try: try, LimitMs: limit.Milliseconds()}).firstError()
+	}
 
-	// Finding and freezing many partitions comes before a broker's own limit begins.
-	limited, cancel := context.WithTimeout(ctx, 2*b.limit)
-	defer cancel()
-	held := e.askAll(limited, brokers, &step{Kind: stepHold, Point: point, Try: try, LimitMs: b.limit.Milliseconds()})
-	took := time.Since(began)
-	released := e.askAll(ctx, brokers, &step{Kind: stepRelease, Point: point, Try: try})
-
-	err := errors.Join(held.firstError(), released.firstError())
-	for _, broker := range released.responders() {
-		if err == nil && !released.results[broker].Lasted {
-			err = fmt.Errorf("broker %d has ended its hold after %s, because the brokers answer too slowly", broker, b.limit)
+	var released answers
+	release := func(ctx context.Context) error {
+		released = e.askAll(ctx, brokers, &step{Kind: stepRelease, Point: point, Try: try})
+		for _, broker := range released.responders() {
+			if !released.results[broker].Lasted {
+				return fmt.Errorf("broker %d has ended its hold after %s, because the brokers answer too slowly", broker, limit)
+			}
 		}
+		return released.firstError()
 	}
 
-	switch {
-	case err != nil:
-		b.limit = min(2*b.limit, longestHold)
-	case took < b.limit/8:
-		b.limit /= 2
-	}
+	err := b.barrier.Cross(ctx, hold, release)
 	return released, err
 }

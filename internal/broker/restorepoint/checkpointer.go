@@ -34,7 +34,7 @@ type checkpointer struct {
 	pinRequests pinRequests
 
 	// Its goroutine owns the rest.
-	barrier   barrier
+	barrier   cutter
 	collector collector
 	baseline  baseline
 	// latest is the point that was begun last when the baseline was read, and owned says that this checkpointer has begun it.
@@ -47,7 +47,7 @@ type checkpointer struct {
 }
 
 func newCheckpointer(e *Engine) *checkpointer {
-	k := &checkpointer{engine: e, wake: make(chan struct{}, 1), barrier: barrier{engine: e}}
+	k := &checkpointer{engine: e, wake: make(chan struct{}, 1), barrier: cutter{engine: e}}
 	k.collector.checkpointer = k
 	return k
 }

@@ -6,18 +6,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/klamm/klamm/internal/broker/barrier"
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/protocol/points"
 )
 
-const (
-	// lease is how long a broker keeps a cut without a word from the checkpointer.
-	lease = time.Minute
-	// longestHold limits a hold, whatever the checkpointer asks for.
-	longestHold = 800 * time.Millisecond
-)
+// lease is how long a broker keeps a cut without a word from the checkpointer.
+const lease = time.Minute
 
 // holder is a leader's part in taking a point: it holds the high watermarks, and keeps the cut until it is uploaded.
 type holder struct {
@@ -34,20 +31,20 @@ type round struct {
 	try     int
 	heardAt time.Time
 
-	members []member
-	heldAt  time.Time // zero until the hold
-	held    time.Duration
-	limit   *time.Timer // set while the hold lasts
+	// led are the included partitions that this broker leads. hold is nil until they are held.
+	led  []*replica.Partition
+	hold *barrier.Hold
 
 	uploader *uploader
 	started  bool // the uploader's goroutine
 }
 
-// member is an included partition that this broker leads.
-type member struct {
-	replica *replica.Partition
-	cut     *replica.Cut // nil unless it was held
-	err     error
+// members returns the partitions that are held, or were.
+func (r *round) members() []barrier.Member {
+	if r.hold == nil {
+		return nil
+	}
+	return r.hold.Members
 }
 
 func newHolder(e *Engine) *holder { return &holder{engine: e, wake: make(chan struct{}, 1)} }
@@ -92,9 +89,9 @@ func (h *holder) tend(ctx context.Context, uploads *sync.WaitGroup) bool {
 		r.started = true
 		uploads.Go(func() { r.uploader.run(ctx) })
 	}
-	for _, m := range r.members {
-		if m.cut != nil && m.cut.Crowds() {
-			m.cut.Close()
+	for _, m := range r.members() {
+		if m.Cut != nil && m.Cut.Crowds() {
+			m.Cut.Close()
 		}
 	}
 	return true
@@ -125,7 +122,7 @@ func (h *holder) prepare(ctx context.Context, s *step) error {
 	r := &round{point: s.Point, try: s.Try, heardAt: time.Now()}
 	for _, p := range e.cfg.Replicas.All() {
 		if _, leads := p.Leading(); leads && included[idOf(p).Topic] {
-			r.members = append(r.members, member{replica: p})
+			r.led = append(r.led, p)
 		}
 	}
 	h.replace(r)
@@ -148,46 +145,10 @@ func (h *holder) hold(s *step) error {
 	defer h.mu.Unlock()
 
 	r, err := h.find(s)
-	if err != nil || !r.heldAt.IsZero() {
-		return err
+	if err == nil && r.hold == nil {
+		r.hold = barrier.Begin(r.led, millis(s.LimitMs))
 	}
-
-	r.heldAt = time.Now()
-	for i := range r.members {
-		m := &r.members[i]
-		m.cut, m.err = m.replica.Freeze()
-	}
-
-	r.limit = time.AfterFunc(min(millis(s.LimitMs), longestHold), func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		r.thaw()
-	})
-	return nil
-}
-
-// thaw ends the hold, and reports whether it has lasted until now.
-func (r *round) thaw() (lasted bool) {
-	if r.limit == nil {
-		return false
-	}
-
-	r.limit.Stop()
-	r.limit = nil
-	lasted = true
-	for _, m := range r.members {
-		if m.cut == nil || m.replica.Thaw() {
-			continue
-		}
-
-		// The checkpointer notices a new leader epoch by itself, but not a leader that has stopped and resumed within one.
-		if epoch, leads := m.replica.Leading(); leads && epoch == m.cut.LeaderEpoch {
-			lasted = false
-		}
-	}
-
-	r.held = time.Since(r.heldAt)
-	return lasted
+	return err
 }
 
 func (h *holder) release(s *step) (*result, error) {
@@ -198,17 +159,17 @@ func (h *holder) release(s *step) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !r.thaw() {
+	if r.hold == nil || !r.hold.Release() {
 		r.close() // a hold that is still on its way must not begin
 		h.round = nil
 		return &result{}, nil
 	}
 
-	out := &result{Lasted: true, HoldMicros: r.held.Microseconds()}
+	out := &result{Lasted: true, HoldMicros: r.hold.Duration().Microseconds()}
 	held := map[*replica.Partition]bool{}
-	for _, m := range r.members {
-		held[m.replica] = true
-		out.Parts = append(out.Parts, m.part())
+	for _, m := range r.members() {
+		held[m.Replica] = true
+		out.Parts = append(out.Parts, partOfMember(m))
 	}
 
 	// The others come after the hold, so that no group in the cut is past their ends.
@@ -222,12 +183,12 @@ func (h *holder) release(s *step) (*result, error) {
 	return out, nil
 }
 
-func (m member) part() part {
-	if m.cut == nil {
-		_, epoch := m.replica.Leader()
-		return part{PartitionID: idOf(m.replica), LeaderEpoch: epoch, Error: reasonOf(m.err)}
+func partOfMember(m barrier.Member) part {
+	if m.Cut == nil {
+		_, epoch := m.Replica.Leader()
+		return part{PartitionID: idOf(m.Replica), LeaderEpoch: epoch, Error: reasonOf(m.Err)}
 	}
-	return partOf(m.replica, m.cut.LeaderEpoch, m.cut.Start, m.cut.End, m.cut.Tier, m.cut.EpochAt)
+	return partOf(m.Replica, m.Cut.LeaderEpoch, m.Cut.Start, m.Cut.End, m.Cut.Tier, m.Cut.EpochAt)
 }
 
 func (h *holder) upload(s *step) (*result, error) {
@@ -239,7 +200,7 @@ func (h *holder) upload(s *step) (*result, error) {
 		return nil, err
 	}
 	if r.uploader == nil {
-		r.uploader = newUploader(h.engine, r.point, r.members, s.Tasks)
+		r.uploader = newUploader(h.engine, r.point, r.members(), s.Tasks)
 		cadence.Wake(h.wake)
 	}
 	return r.uploader.report(), nil
@@ -256,14 +217,10 @@ func (h *holder) end(point points.ID) {
 }
 
 func (r *round) close() {
-	r.thaw()
 	if r.uploader != nil {
 		r.uploader.stop()
 	}
-
-	for _, m := range r.members {
-		if m.cut != nil {
-			m.cut.Close()
-		}
+	if r.hold != nil {
+		r.hold.Close()
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/klamm/klamm/internal/broker/barrier"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/tiering"
@@ -55,7 +56,7 @@ type uploader struct {
 	pack       *packer
 
 	tasks   []task
-	members map[points.PartitionID]member
+	members map[points.PartitionID]barrier.Member
 
 	stopped context.Context
 	stop    context.CancelFunc
@@ -65,20 +66,20 @@ type uploader struct {
 }
 
 // newUploader closes the cuts that no task needs.
-func newUploader(e *Engine, point points.ID, members []member, tasks []task) *uploader {
+func newUploader(e *Engine, point points.ID, members []barrier.Member, tasks []task) *uploader {
 	u := &uploader{engine: e, repository: e.repository(e.image().PointsFolder()), point: point, sizes: e.sizes(), tasks: tasks}
 	u.pack = newPacker(u.repository, point, points.PackExtension, u.sizes.full)
 	u.stopped, u.stop = context.WithCancel(context.Background())
 
-	u.members = make(map[points.PartitionID]member, len(tasks))
+	u.members = make(map[points.PartitionID]barrier.Member, len(tasks))
 	for _, t := range tasks {
-		u.members[t.PartitionID] = member{}
+		u.members[t.PartitionID] = barrier.Member{}
 	}
 	for _, m := range members {
-		if _, needed := u.members[idOf(m.replica)]; needed {
-			u.members[idOf(m.replica)] = m
-		} else if m.cut != nil {
-			m.cut.Close()
+		if _, needed := u.members[idOf(m.Replica)]; needed {
+			u.members[idOf(m.Replica)] = m
+		} else if m.Cut != nil {
+			m.Cut.Close()
 		}
 	}
 	return u
@@ -102,7 +103,7 @@ func (u *uploader) run(ctx context.Context) {
 	next := make(chan *copier, len(u.tasks))
 	for i, t := range u.tasks {
 		uploads[i] = upload{PartitionID: t.PartitionID, Error: errLeaderChanges.Error()}
-		if m := u.members[t.PartitionID]; m.cut != nil {
+		if m := u.members[t.PartitionID]; m.Cut != nil {
 			next <- u.plan(t, m, &uploads[i], fail)
 		}
 	}
@@ -136,26 +137,26 @@ func (u *uploader) conclude(ctx context.Context, out *upload) {
 		out.Ranges, out.Error = out.Ranges[:n], fmt.Sprint(context.Cause(ctx))
 	}
 	if n > 0 {
-		out.Epoch = u.members[out.PartitionID].cut.EpochAt(out.Ranges[n-1].End - 1)
+		out.Epoch = u.members[out.PartitionID].Cut.EpochAt(out.Ranges[n-1].End - 1)
 	}
 }
 
 // plan decides from which offset on a partition is uploaded.
-func (u *uploader) plan(t task, m member, out *upload, fail func(error)) *copier {
-	span, log := m.part().Span, m.replica.Log()
+func (u *uploader) plan(t task, m barrier.Member, out *upload, fail func(error)) *copier {
+	span, log := partOfMember(m).Span, m.Replica.Log()
 	sizeFrom := func(offset int64) int64 { return max(0, log.SizeFrom(offset)-log.SizeFrom(span.End)) }
 
 	// The store's copy needs every tombstone and marker after its end, like a follower's.
-	continues := t.End > span.From && t.End <= span.End && m.cut.EpochAt(t.End-1) == t.Epoch && m.cut.Purged <= t.End
+	continues := t.End > span.From && t.End <= span.End && m.Cut.EpochAt(t.End-1) == t.Epoch && m.Cut.Purged <= t.End
 	bloated := log.Options().Compact && t.Bytes > 2*log.Size()+int64(u.sizes.small)
 
 	from := span.From
 	if out.Anew = !continues || bloated; !out.Anew {
-		from = max(from, mergeFrom(t, sizeFrom(t.End), m.cut.Purged, int64(u.sizes.small)))
+		from = max(from, mergeFrom(t, sizeFrom(t.End), m.Cut.Purged, int64(u.sizes.small)))
 	}
 
 	u.total.Add(sizeFrom(from))
-	return &copier{uploader: u, member: m, out: out, fail: fail, next: newRange(from), end: span.End}
+	return &copier{uploader: u, Member: m, out: out, fail: fail, next: newRange(from), end: span.End}
 }
 
 // mergeFrom returns the base of the small ranges that an upload of some fresh bytes takes in, so that few remain.
@@ -179,7 +180,7 @@ func mergeFrom(t task, fresh, purged, small int64) int64 {
 // copier uploads the ranges of one partition.
 type copier struct {
 	*uploader
-	member
+	barrier.Member
 	out  *upload
 	fail func(error)
 
@@ -194,7 +195,7 @@ func newRange(base int64) points.Range {
 
 // run returns the buffer for the next partition.
 func (c *copier) run(ctx context.Context, buffer []byte) []byte {
-	defer c.cut.Close()
+	defer c.Cut.Close()
 
 	c.data = buffer[:0]
 	c.out.Error = ""
@@ -205,7 +206,7 @@ func (c *copier) run(ctx context.Context, buffer []byte) []byte {
 }
 
 func (c *copier) copy(ctx context.Context) error {
-	err := c.cut.Read(c.next.Base, func(b record.Batch) error {
+	err := c.Cut.Read(c.next.Base, func(b record.Batch) error {
 		if len(c.data) > 0 && len(c.data)+b.Size() > c.sizes.full {
 			if err := c.store(ctx, false); err != nil {
 				return err
