@@ -84,9 +84,15 @@ func (p *Partition) AppendMirrored(ctx context.Context, e *Produced, a mirroring
 
 	p.Log().Throttle()
 	p.mu.Lock()
-	if err := p.acceptsMirrored(a, &o); err != nil {
+	anyEnd := a.End == mirroring.AnyEnd && len(batches) == 0
+	if err := p.acceptsMirrored(a, &o); err != nil && (!anyEnd || code.Of(err) != code.OffsetOutOfRange) {
 		p.mu.Unlock()
 		return err
+	}
+
+	if anyEnd { // such an append never skips, because its sender does not know what the log has
+		a.End = p.Log().Bounds().End
+		a.Start = min(a.Start, a.End)
 	}
 
 	// The floor moves under the lock that has checked the epoch. So a mirror that is fenced cannot raise it any more.

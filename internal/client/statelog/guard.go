@@ -66,6 +66,8 @@ type Guard struct {
 	Stakes string
 	// Logger receives each new problem. It is nil if the caller reports them.
 	Logger *slog.Logger
+	// NeverCopied says that no mirror writes the topic, so that a failover has not truncated it.
+	NeverCopied bool
 
 	mu          sync.Mutex // guards what follows
 	seen        bool
@@ -265,6 +267,9 @@ func (g *Guard) checkIncarnation(now incarnation.Info) error {
 	defer g.mu.Unlock()
 
 	if !g.seen {
+		g.incarnation = now
+	}
+	if g.NeverCopied && now.Failover.Happened {
 		g.incarnation = now
 	}
 	if !now.Replaces(g.incarnation.ID) {

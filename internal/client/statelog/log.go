@@ -52,6 +52,8 @@ type Options struct {
 	Topic string
 	// Stakes is for Guard.Stakes.
 	Stakes string
+	// NeverCopied is for Guard.NeverCopied.
+	NeverCopied bool
 	// TransactionalID is the id that all instances write with. Empty means Topic.
 	TransactionalID string
 	// ReplicationFactor is for a new topic. A cluster with fewer brokers gets one replica on each.
@@ -97,7 +99,7 @@ func New(o Options, state State) *Log {
 	o.TransactionalID = cmp.Or(o.TransactionalID, o.Topic)
 	return &Log{
 		o:       o,
-		guard:   &Guard{Topic: o.Topic, Stakes: o.Stakes, Logger: o.Logger},
+		guard:   &Guard{Topic: o.Topic, Stakes: o.Stakes, NeverCopied: o.NeverCopied, Logger: o.Logger},
 		state:   state,
 		syncs:   make(chan syncRequest),
 		turn:    make(chan struct{}, 1),

@@ -92,6 +92,9 @@ const ProducerBit = int64(1) << 62
 // IsMirrored reports whether a producer id comes from another cluster.
 func IsMirrored(producerID int64) bool { return producerID >= 0 && producerID&ProducerBit != 0 }
 
+// AnyEnd is the End of an Append without batches that only moves the floor and the start. It needs StandbyLevel.
+const AnyEnd = -1
+
 // Append asks a leader to store any number of batches at the offsets that they have.
 type Append struct {
 	// Mirror must be the topic's KeyName.
@@ -120,7 +123,7 @@ var ErrAppend = errors.New("the field of a mirrored append is damaged, or has an
 
 // version returns the first version that can express a. Brokers below StandbyLevel may know only version 1.
 func (a Append) version() byte {
-	if a.HasFloor || a.Epoch != 0 {
+	if a.HasFloor || a.Epoch != 0 || a.End == AnyEnd {
 		return 2
 	}
 	return 1
@@ -165,7 +168,7 @@ func DecodeAppend(value []byte) (Append, error) {
 		a.Epoch = int32(binary.BigEndian.Uint32(value[25:]))
 	}
 
-	if value[0] != a.version() || a.End < 0 || a.Start < 0 || a.Floor < 0 || a.Epoch < 0 {
+	if value[0] != a.version() || a.End < AnyEnd || a.Start < 0 || a.Floor < 0 || a.Epoch < 0 {
 		return Append{}, ErrAppend
 	}
 	return a, nil
