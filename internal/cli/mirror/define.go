@@ -27,6 +27,9 @@ The file has the source's client properties, and these keys:
   groups.include, groups.exclude    the same for groups
   klamm.max.bytes.per.second        a limit, such as 50MB
 
+With --standby, a failover returns to one instant of the source, so that transactions are whole and exactly-once jobs stay
+exact. That removes the records of later transactions, and makes the source read-only when it returns.
+
 The configuration is stored in a topic, so write secrets as references to the service's config providers, such as
 ${file:PATH:KEY}. A profile's file:PATH and env:NAME become references to the providers dir and env.
 

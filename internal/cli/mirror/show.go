@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/mirrors"
@@ -132,6 +133,7 @@ func (p page) print(w io.Writer, d *mirrors.Description) {
 		printPartitions(w, d.Topics)
 	}
 	printAborted(w, d.Topics)
+	printSetAside(w, d.Topics)
 	printGroups(w, d.Groups)
 
 	if p.wide {
@@ -180,9 +182,36 @@ func printAborted(w io.Writer, topics []mirrors.TopicDescription) {
 		return
 	}
 
-	fmt.Fprintln(w, "\nThe failover has aborted these open transactions. Other partitions may have committed them.")
+	if slices.ContainsFunc(topics, func(t mirrors.TopicDescription) bool { return len(t.Aborted) > 0 && t.Rewind == nil }) {
+		fmt.Fprintln(w, "\nThe failover has aborted these open transactions. Other partitions may have committed them.")
+	} else {
+		fmt.Fprintln(w, "\nThese transactions were open at the cut, and are aborted in all partitions.")
+	}
 	_ = app.PrintTable(w, false, rows, []app.Column[row]{
 		{Name: "topic"}, {Name: "partition"}, {Name: "producer_id"}, {Name: "first_offset"},
+	})
+}
+
+func printSetAside(w io.Writer, topics []mirrors.TopicDescription) {
+	type row struct {
+		Topic     string `json:"topic"`
+		SideTopic string `json:"side_topic"`
+		mirrors.Range
+	}
+
+	var rows []row
+	for _, t := range topics {
+		for _, removed := range client.Deref(t.Rewind).Removed {
+			rows = append(rows, row{t.Name, t.Rewind.SideTopic, removed})
+		}
+	}
+	if len(rows) == 0 {
+		return
+	}
+
+	fmt.Fprintln(w, "\nThe failover has moved these offsets from after the cut to side topics. Delete those once nobody needs them.")
+	_ = app.PrintTable(w, false, rows, []app.Column[row]{
+		{Name: "topic"}, {Name: "partition"}, {Name: "from"}, {Name: "to"}, {Name: "side_topic"},
 	})
 }
 

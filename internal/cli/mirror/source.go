@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,13 +27,14 @@ const keyBrokers = "bootstrap.servers"
 // ownKeys are completed after --set and --unset.
 var ownKeys = []string{
 	keyBrokers, mirrors.KeyTopicsInclude, mirrors.KeyTopicsExclude, mirrors.KeyGroupsInclude, mirrors.KeyGroupsExclude,
-	mirrors.KeyRate,
+	mirrors.KeyRate, mirrors.KeyStandby,
 }
 
 // source has the flags that a mirror's properties come from. A later one overrides an earlier one.
 type source struct {
 	profile, file string
 	set, topics   []string
+	standby       bool
 }
 
 func addSourceFlags(a *app.App, c *cobra.Command) *source {
@@ -42,6 +44,7 @@ func addSourceFlags(a *app.App, c *cobra.Command) *source {
 	flags.StringVar(&s.file, "config", "", "file with the source's client properties and the mirror's keys")
 	flags.StringArrayVarP(&s.set, "set", "s", nil, "property that overrides the file and the profile, as key=value (repeatable)")
 	flags.StringArrayVar(&s.topics, "topics", nil, "regular expressions for the topics to copy, with commas (topics.include)")
+	flags.BoolVar(&s.standby, "standby", false, "fail over to a cut of all topics and groups; the source must be Klamm (klamm.standby)")
 
 	keys := client.Map(ownKeys, func(key string) string { return key + "=" })
 	const unfinished = cobra.ShellCompDirectiveNoSpace | cobra.ShellCompDirectiveNoFileComp
@@ -80,6 +83,9 @@ func (s *source) read(a *app.App, c *cobra.Command) (map[string]string, error) {
 		maps.Copy(values, layer)
 	}
 	dropProviders(a, values)
+	if c.Flags().Changed("standby") {
+		values[mirrors.KeyStandby] = strconv.FormatBool(s.standby)
+	}
 
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		values[key] = absolutePaths(key, providerReference(key, values[key]))

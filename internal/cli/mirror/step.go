@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/mirrors"
@@ -29,6 +30,8 @@ type step struct {
 	warning string
 	// undo is the flag that takes it back, and after is said once it is done. Both may be empty.
 	undo, after string
+	// plain says that it is a failover without a standby's cut.
+	plain bool
 }
 
 // stepRun is one run of a command that takes a step.
@@ -185,7 +188,7 @@ func (r *stepRun) announce(ctx context.Context, topics []string) error {
 
 	r.app.Say("%s %s %s", app.Verb(r.dry, "will", "would"), r.Verb, nameTopics(topics))
 	if r.Verb == mirrors.Failover.Verb && verdict != nil {
-		r.app.Say("%s", verdict.Summary)
+		r.announceFailover(d, verdict)
 	}
 	if r.dry {
 		return r.print(d.Topics)
@@ -197,6 +200,24 @@ func (r *stepRun) announce(ctx context.Context, topics []string) error {
 		}
 	}
 	return nil
+}
+
+// announceFailover gives the verdict, and says what is special about a standby.
+func (r *stepRun) announceFailover(d *mirrors.Description, verdict *mirrors.Verdict) {
+	age := time.Duration(client.Deref(verdict.CutSeconds)) * time.Second
+	if r.plain && verdict.CutSeconds != nil {
+		r.app.Warn(fmt.Sprintf("--plain ignores the cut of %s ago, so exactly-once jobs may count twice", humanize.Duration(age)))
+	} else {
+		r.app.Say("%s", verdict.Summary)
+	}
+
+	if age > mirrors.OldCut && !r.plain {
+		r.app.Warn(fmt.Sprintf("the cut is old, so all that transactions have written in the last %s moves to side topics; "+
+			"--plain keeps it, but exactly-once jobs may then count twice", humanize.Duration(age)))
+	}
+	if d.Standby {
+		r.app.Say("the source's topics become read-only as soon as the mirror reaches them")
+	}
 }
 
 // loss says what a topic loses by the step, unless the warning says it all.
@@ -248,6 +269,7 @@ func (r *stepRun) print(topics []mirrors.TopicDescription) error {
 	err := app.PrintList(r.app, r.form, topicList(topics))
 	if r.form.Human() {
 		printAborted(r.app.Out, topics)
+		printSetAside(r.app.Out, topics)
 	}
 	return err
 }

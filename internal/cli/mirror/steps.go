@@ -59,10 +59,22 @@ func failover(a *app.App) *cobra.Command {
 		Use: "failover NAME [TOPIC...]", Short: "Make a mirror's topics writable at once, because the source is lost",
 		Long: `Make topics writable at once, by default all of the mirror's. Records that are not copied yet will be missing.
 Transactions that are open here are aborted, and listed, because other partitions may have committed them. If the
-source still works, use klamm mirror promote, which loses nothing.`,
+source still works, use klamm mirror promote, which loses nothing.
+
+A standby returns to its last cut instead. What transactions have written since moves to side topics, which are listed.
+The source's topics become read-only as soon as the mirror reaches them. --plain keeps all records, as a plain mirror does.`,
 		Example: "  klamm mirror failover old --dry-run\n  klamm mirror failover old orders --confirm old",
 	}
-	return attachStep(a, c, func() step { return failingOver })
+	plain := c.Flags().Bool("plain", false, "do not return to a standby's cut, so that exactly-once jobs may count twice")
+
+	return attachStep(a, c, func() step {
+		chosen := failingOver
+		if *plain {
+			chosen.Step = mirrors.PlainFailover
+			chosen.plain = true
+		}
+		return chosen
+	})
 }
 
 func reverse(a *app.App) *cobra.Command {

@@ -23,6 +23,7 @@ const (
 	KeyGroupsInclude = "groups.include"
 	KeyGroupsExclude = "groups.exclude"
 	KeyRate          = "klamm.max.bytes.per.second"
+	KeyStandby       = "klamm.standby"
 )
 
 // keyBrokers names the source.
@@ -63,6 +64,8 @@ type Definition struct {
 	Client, Registry map[string]string
 	// BytesPerSecond limits what all instances copy together. Zero means no limit.
 	BytesPerSecond int64
+	// Standby says that a failover returns to a common cut of all topics and groups.
+	Standby bool
 
 	patterns map[string]*regexp.Regexp
 }
@@ -127,6 +130,8 @@ func (d *Definition) set(key, value string) error {
 		return d.setPatterns(key, value)
 	case key == KeyRate:
 		return d.setRate(value)
+	case key == KeyStandby:
+		return d.setStandby(value)
 	case strings.HasPrefix(key, properties.KeyProviders):
 		return invalidKey(key, "a mirror uses the config providers of the service", "move the key to the service's configuration")
 	case isRegistry:
@@ -208,6 +213,17 @@ func (d *Definition) setRate(value string) error {
 	return nil
 }
 
+func (d *Definition) setStandby(value string) error {
+	switch strings.ToLower(strings.TrimSpace(value)) {
+	case "true":
+		d.Standby = true
+	case "false":
+	default:
+		return invalidKey(KeyStandby, fmt.Sprintf("%q is not a boolean", value), "write true or false")
+	}
+	return nil
+}
+
 func checkName(name string) error {
 	if len(name) <= maxName && regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`).MatchString(name) {
 		return nil
@@ -221,7 +237,7 @@ func checkName(name string) error {
 }
 
 func unknownKey(key string) error {
-	own := append(slices.Sorted(maps.Keys(defaultPatterns)), KeyRate)
+	own := append(slices.Sorted(maps.Keys(defaultPatterns)), KeyRate, KeyStandby)
 	if similar := cmp.Or(mirrorMakerKeys[key], failure.Nearest(key, own)); similar != "" {
 		return invalidKey(key, "a mirror has no such key", "write "+similar)
 	}

@@ -84,6 +84,7 @@ func Describe(m *Stored, now time.Time) *Description {
 	d.addGroups()
 	d.Notes = append(d.Notes, d.status.Notes...)
 	d.deliveries = d.status.Deliveries
+	d.findCut()
 	d.judgeAll(d.status)
 	return d.Description
 }
@@ -135,8 +136,13 @@ func (d *describer) topic(name string) TopicDescription {
 	if record.Refusal != nil {
 		d.Notes = append(d.Notes, *record.Refusal)
 	}
+	if record.SideTopic != "" {
+		what := "the old primary had records that never reached the standby; they are in its topic " + record.SideTopic
+		d.Notes = append(d.Notes, Note{Kind: "topic", Name: name, What: what})
+	}
 	if record.Phase == Promoted {
 		t.Aborted = append(t.Aborted, record.Cut.Aborted...)
+		t.Rewind = record.Cut.Rewind
 		for i, end := range record.Cut.Original {
 			p := PartitionDescription{
 				Partition: int32(i),

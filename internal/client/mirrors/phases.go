@@ -21,20 +21,24 @@ type Step struct {
 	phase, goal Phase
 	// needsSource says that it cannot finish while the mirror is paused.
 	needsSource bool
+	// plain says that a failover does not return to a standby's cut.
+	plain bool
 }
 
 // The steps.
 var (
 	// Promote makes copies writable once nothing is missing.
-	Promote = Step{"promote", []Phase{Copying}, Promoting, Promoted, true}
+	Promote = Step{Verb: "promote", from: []Phase{Copying}, phase: Promoting, goal: Promoted, needsSource: true}
 	// CancelPromotion takes back a Promote that has not finished.
-	CancelPromotion = Step{"cancel the promotion of", []Phase{Promoting}, Copying, Copying, false}
+	CancelPromotion = Step{Verb: "cancel the promotion of", from: []Phase{Promoting}, phase: Copying, goal: Copying}
 	// Failover makes copies writable at once, and aborts the transactions that are open in them.
-	Failover = Step{"fail over", []Phase{Copying, Promoting}, FailingOver, Promoted, false}
+	Failover = Step{Verb: "fail over", from: []Phase{Copying, Promoting}, phase: FailingOver, goal: Promoted}
+	// PlainFailover is Failover without the return to a standby's cut. It can replace one that has removed nothing yet.
+	PlainFailover = Step{Verb: Failover.Verb, from: Failover.from, phase: FailingOver, goal: Promoted, plain: true}
 	// Reverse keeps the originals of promoted topics up to date.
-	Reverse = Step{"reverse", []Phase{Promoted}, Reversing, Copying, true}
+	Reverse = Step{Verb: "reverse", from: []Phase{Promoted}, phase: Reversing, goal: Copying, needsSource: true}
 	// Resync deletes copies, and copies them again. Without names, it takes the topics that have stopped.
-	Resync = Step{"resync", []Phase{Copying, Promoting}, Resyncing, Copying, true}
+	Resync = Step{Verb: "resync", from: []Phase{Copying, Promoting}, phase: Resyncing, goal: Copying, needsSource: true}
 )
 
 // Taken reports whether a topic that Await has described is no longer on its way.
@@ -85,7 +89,10 @@ func (s *Store) Begin(ctx context.Context, mirror string, step Step, names []str
 
 		for _, name := range topics {
 			if t := *m.Topics[name]; step.begins(&t) {
-				t.Phase, t.Command, t.Refusal = step.phase, command, nil
+				t.Phase = step.phase
+				t.Command = command
+				t.Plain = step.plain
+				t.Refusal = nil
 				records = append(records, m.PutTopic(name, &t))
 			}
 		}
@@ -153,6 +160,10 @@ func (step Step) outcome(m *Stored, topics []TopicDescription) (done bool, err e
 func (step Step) begins(t *Topic) bool {
 	if t.Phase == Promoted && step.phase == Resyncing {
 		return t.Refusal != nil // only a reversal that was refused justifies deleting the old original
+	}
+
+	if step.plain && t.Phase == FailingOver {
+		return t.Cut == nil
 	}
 
 	// A promotion with a Cut is decided, because the copy may be writable already.

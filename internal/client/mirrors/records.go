@@ -56,6 +56,10 @@ type Topic struct {
 	Since time.Time `json:"since,omitzero"`
 	// Command is the same for the topics that one command has named. They are promoted together.
 	Command string `json:"command,omitempty"`
+	// Plain says that a failover does not return to a standby's cut.
+	Plain bool `json:"plain,omitempty"`
+	// SideTopic is in the cluster that was failed away from. It has what the reversal has removed from the old original.
+	SideTopic string `json:"side_topic,omitempty"`
 	// Flagged says that a step may have set a key that has to go if the step is taken back.
 	Flagged bool `json:"flagged,omitempty"`
 	// Stop says that the original or the copy is gone, or is empty.
@@ -94,6 +98,26 @@ type Cut struct {
 	// Diverged says that the topic had stopped, so that equal ends prove nothing.
 	Diverged bool          `json:"diverged,omitempty"`
 	Aborted  []Transaction `json:"aborted,omitempty"`
+	// Rewind is set if a failover returns to a standby's common cut.
+	Rewind *Rewind `json:"rewind,omitempty"`
+}
+
+// Rewind is what a failover removes from a topic of a standby.
+type Rewind struct {
+	// To is the time of the common cut.
+	To time.Time `json:"to"`
+	// Removed are the offsets that are in SideTopic instead. Both may be empty.
+	Removed   []Range `json:"removed,omitempty"`
+	SideTopic string  `json:"side_topic,omitempty"`
+	// Done says that the partitions, the transactions and the groups are at the cut.
+	Done bool `json:"done,omitempty"`
+}
+
+// Range is the offsets of a partition from From up to To.
+type Range struct {
+	Partition int32 `json:"partition"`
+	From      int64 `json:"from"`
+	To        int64 `json:"to"`
 }
 
 // PartitionID names a partition.
@@ -123,6 +147,8 @@ type Partition struct {
 	// Skipped counts the offsets that it has skipped, and SkippedTo is the offset after the last of them.
 	Skipped   int64 `json:"skipped,omitempty"`
 	SkippedTo int64 `json:"skipped_to,omitempty"`
+	// CompactedBy is where the original ended when a standby last met a gap in it. The records that caused the gap are before that.
+	CompactedBy int64 `json:"compacted_by,omitempty"`
 	// Finished says that Klamm had deleted them itself, from a queue or a delay topic.
 	Finished bool `json:"finished,omitempty"`
 	// Stop says how the original has lost or changed its history, or is empty.
@@ -186,6 +212,8 @@ type Status struct {
 	Topics map[string]TopicStatus `json:"topics"`
 	Groups []GroupDescription     `json:"groups"`
 	Notes  []Note                 `json:"notes"`
+	// Cut is nil unless the mirror is a standby whose topics flow.
+	Cut *CutStatus `json:"cut,omitempty"`
 	// MissingTopics are the source's topics that the mirror includes, and has no copy of.
 	MissingTopics []string `json:"missing_topics,omitempty"`
 	// SourceLacks are the home's topics that the mirror includes, and the source lacks. It is set only while topics are reversed.

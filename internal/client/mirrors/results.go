@@ -81,6 +81,8 @@ type Description struct {
 	Groups []GroupDescription `json:"groups"`
 	// Notes include every problem of the mirror, its topics, partitions and groups.
 	Notes []Note `json:"notes"`
+	// Standby says that a failover returns to a common cut.
+	Standby bool `json:"standby"`
 	// Failover says what a failover would cost now. It is nil if no topic is left to fail over.
 	Failover *Verdict `json:"failover"`
 
@@ -88,6 +90,9 @@ type Description struct {
 	overdueSeconds int64
 	// deliveries are those of the status.
 	deliveries map[string]string
+	// cutSeconds is the age of a standby's common cut, or nil. cutOverdue says that there should be one by now.
+	cutSeconds *int64
+	cutOverdue bool
 }
 
 // Lag says how far a copy is behind.
@@ -110,6 +115,8 @@ type TopicDescription struct {
 	Partitions []PartitionDescription `json:"partitions"`
 	// Aborted are the transactions that were open at a failover.
 	Aborted []Transaction `json:"aborted"`
+	// Rewind says what a standby's failover has removed, or is nil.
+	Rewind *Rewind `json:"rewind,omitempty"`
 
 	// isCopy says that it has an original, and incomplete that it has never had all of that one's records.
 	isCopy, incomplete bool

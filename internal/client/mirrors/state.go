@@ -26,6 +26,7 @@ const (
 	kindWaits     = "waits"
 	kindStatus    = "status"
 	kindCheck     = "check"
+	kindCut       = "cut"
 )
 
 // State is what StateTopic adds up to. Its maps change, but the records in them never do. Use it within Log.View or Log.Update.
@@ -34,7 +35,7 @@ type State struct {
 	Checks map[string]*Check
 
 	mirrors map[string]*Stored
-	// withoutGroups leaves Stored.Groups empty. They have every offset of every group, and only the service needs them.
+	// withoutGroups leaves Stored.Groups and Stored.CutGroups empty. They have every offset of every group, and only the service needs them.
 	withoutGroups bool
 }
 
@@ -50,6 +51,10 @@ type Stored struct {
 	Waits  map[string]*Waits
 	// ACLs may be nil.
 	ACLs *ACLs
+	// CommonCut is nil unless the mirror is a standby. CutTopics and CutGroups are the rest of that cut.
+	CommonCut *CommonCut
+	CutTopics map[string]*CutTopic
+	CutGroups map[string]*CutGroup
 
 	partitions map[PartitionID]*Partition
 	shifts     map[PartitionID]map[int64]*Shifts
@@ -97,7 +102,7 @@ func (s *State) Apply(key, value []byte) error {
 	}
 
 	var err error
-	if kind == kindGroup && s.withoutGroups {
+	if s.withoutGroups && (kind == kindGroup || kind == kindCut && strings.HasPrefix(rest, cutOfGroup+"/")) {
 		_, err = decode[struct{}](value)
 	} else {
 		err = m.apply(kind, rest, value)
@@ -131,6 +136,8 @@ func newStored(name string) *Stored {
 		Topics:     map[string]*Topic{},
 		Groups:     map[string]*Group{},
 		Waits:      map[string]*Waits{},
+		CutTopics:  map[string]*CutTopic{},
+		CutGroups:  map[string]*CutGroup{},
 		partitions: map[PartitionID]*Partition{},
 		shifts:     map[PartitionID]map[int64]*Shifts{},
 		keys:       map[string]error{},
@@ -154,6 +161,8 @@ func (m *Stored) apply(kind, rest string, value []byte) (err error) {
 		err = set(m.Groups, rest, value)
 	case kindWaits:
 		err = set(m.Waits, rest, value)
+	case kindCut:
+		err = m.applyToCut(rest, value)
 	case kindPartition, kindShifts:
 		err = m.applyToPartition(kind, rest, value)
 	default:

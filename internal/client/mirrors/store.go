@@ -26,6 +26,7 @@ func NewLog(config *client.Config, logger *slog.Logger) (*statelog.Log, *State) 
 		Client:            config,
 		Topic:             StateTopic,
 		Stakes:            "all mirrors would be gone, and their topics would stay read-only",
+		NeverCopied:       true,
 		ReplicationFactor: replicas,
 		MaxRecordBytes:    maxWrite,
 		SegmentBytes:      segmentBytes,
@@ -44,11 +45,21 @@ type Store struct {
 }
 
 // Open returns the store of a cluster. It creates nothing, and the caller must close it.
-func Open(cl *client.Client) *Store {
+func Open(cl *client.Client) *Store { return open(cl, withoutGroups) }
+
+// OpenLedger returns the ledger of a mirror's counterpart in the cluster of cl, and its store, which the caller must close.
+func OpenLedger(cl *client.Client, home Ledger) (*Store, Ledger) {
+	s := open(cl, func(*State) {})
+	return s, Ledger{Log: s.log, State: s.state, Name: home.Name, ID: home.ID}
+}
+
+func withoutGroups(s *State) { s.withoutGroups = true }
+
+func open(cl *client.Client, configure func(*State)) *Store {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Store{cl: cl, stop: stop}
 	s.log, s.state = NewLog(cl.Config, slog.New(slog.DiscardHandler))
-	s.state.withoutGroups = true
+	configure(s.state)
 	s.running.Go(func() { s.log.Run(ctx) })
 	return s
 }

@@ -31,8 +31,11 @@ type Verdict struct {
 	// UsersCompared says that MissingUsers is known.
 	UsersCompared bool `json:"users_compared"`
 
-	// AtRisk says that records or offsets are more than MaxLag behind, or that users are missing. Topics and groups are missing
-	// for a moment whenever they are new, so they count only by their age.
+	// CutSeconds is the age of the cut to which a standby returns. It is nil if a failover would be a plain mirror's.
+	CutSeconds *int64 `json:"cut_seconds"`
+
+	// AtRisk says that records, offsets or a standby's cut are more than MaxLag behind, or that users are missing. Topics and
+	// groups are missing for a moment whenever they are new, so they count only by their age.
 	AtRisk bool `json:"at_risk"`
 	// Summary says all this in one sentence.
 	Summary string `json:"summary"`
@@ -121,9 +124,28 @@ func (d *Description) judge(topics []TopicDescription, known Verdict) *Verdict {
 
 	v.Loses = Amount{Seconds: loses.Seconds, Offsets: loses.Offsets}
 	v.Repeats = Amount{Seconds: repeats.Seconds, Offsets: repeats.Offsets}
-	v.AtRisk = oldest > int64(MaxLag.Seconds()) || len(v.MissingUsers) > 0
+	if d.cutSeconds != nil {
+		v.returnToCut(*d.cutSeconds)
+		oldest = v.Loses.Seconds
+	}
+
+	lacksCut := d.Standby && d.cutSeconds == nil
+	v.AtRisk = oldest > int64(MaxLag.Seconds()) || len(v.MissingUsers) > 0 || lacksCut && d.cutOverdue
 	v.Summary = v.summarize()
+	if lacksCut {
+		v.Summary += "; the standby has no cut yet, so exactly-once jobs may count twice"
+	}
 	return v
+}
+
+// returnToCut replaces what depends on the copied offsets, because a standby's groups get those of its cut instead. Whatever
+// transactions have written since is set aside, and nobody knows beforehand how much that is.
+func (v *Verdict) returnToCut(seconds int64) {
+	v.CutSeconds = &seconds
+	v.Loses = Amount{Seconds: max(v.Loses.Seconds, seconds)}
+	v.Repeats = Amount{Seconds: seconds}
+	v.RepeatingGroups = []string{}
+	v.MissingGroups = []string{}
 }
 
 // groupsMovingWith returns the groups that still run where the original of one of some topics is, the oldest offsets first.
@@ -156,6 +178,11 @@ func (v *Verdict) summarize() string {
 
 	summary := fmt.Sprintf("a failover now loses %s, repeats %s, and lacks %s",
 		v.Loses.text("records"), repeats, cmp.Or(strings.Join(lacks, "; "), "nothing"))
+	if v.CutSeconds != nil {
+		summary = fmt.Sprintf("a failover now returns to the cut of %s ago: it loses or sets aside %s, "+
+			"repeats only work that is not exactly-once, and lacks %s",
+			humanize.Seconds(float64(*v.CutSeconds)), v.Loses.text("records"), cmp.Or(strings.Join(lacks, "; "), "nothing"))
+	}
 	if !v.UsersCompared {
 		summary += ", but logins could not be compared"
 	}

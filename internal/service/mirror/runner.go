@@ -225,6 +225,7 @@ func (s *session) startCopier(ctx context.Context, from, to *client.Client, reve
 		To:            to,
 		Reversed:      reversed,
 		SourceCluster: s.mirror.SourceCluster,
+		Standby:       s.definition.Standby,
 		Codecs:        s.service.codecs,
 		Memory:        s.service.env.Memory,
 		Pace:          &s.pace,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/service/mirror/rewind"
 	"github.com/klamm/klamm/internal/service/mirror/shift"
 )
 
@@ -34,6 +35,8 @@ func (l *load) behind() bool { return l.lag > 0 }
 
 // contents is what a partition's answer holds.
 type contents struct {
+	// compactedBy is the new value of mirrors.Partition.CompactedBy, or 0.
+	compactedBy int64
 	data        []byte // whole batches in format 2
 	first, next int64  // the offset that was asked for, and the one after data
 	records     int
@@ -92,7 +95,14 @@ func (l *lane) prepareOne(ctx context.Context, a answer, at time.Time) (*load, c
 
 	end := a.HighWatermark
 	load := &load{partition: p, leader: p.to.Broker, topic: p.copyID, start: max(a.LogStartOffset, 0)}
+	if l.Standby && p.start < p.end { // only an empty copy skips to the original's start
+		load.start = p.start
+	}
+
 	skipped := l.noteSkip(p)
+	if l.Standby && c.gap >= 0 && p.record.CompactedBy < end {
+		c.compactedBy = end
+	}
 
 	var shifts *shift.Run
 	if p.rewrites() {
@@ -176,7 +186,7 @@ func (p *partition) keep(load *load, c contents) {
 		c.data = record.EmptyBatch(c.next-1, record.NoLeaderEpoch)
 	}
 	if len(p.cutOff) > 0 {
-		c.data, p.cutOff = append(aborts(p.cutOff, p.end), c.data...), nil
+		c.data, p.cutOff = append(rewind.Markers(record.ControlAbort, p.cutOff, p.end), c.data...), nil
 	}
 
 	// An append without records moves the copy's start up to its end. The next one then finds an empty log, which begins anew
@@ -215,7 +225,7 @@ func (p *partition) advance(at time.Time, end int64) {
 func (p *partition) edit(c contents, skipped int64, at time.Time) func(*mirrors.Partition) {
 	whole, finished := p.whole, p.skipsFinished
 	begins := p.record.Began.IsZero() && len(c.data) > 0
-	if len(c.epochs) == 0 && skipped == 0 && !begins && (p.record.Whole || !whole) {
+	if len(c.epochs) == 0 && skipped == 0 && c.compactedBy == 0 && !begins && (p.record.Whole || !whole) {
 		return nil
 	}
 
@@ -224,6 +234,7 @@ func (p *partition) edit(c contents, skipped int64, at time.Time) func(*mirrors.
 			r.Skipped, r.SkippedTo = r.Skipped+skipped, c.first
 			r.Finished = finished
 		}
+		r.CompactedBy = max(r.CompactedBy, c.compactedBy)
 		if len(c.epochs) > 0 {
 			r.Epochs = withEpochs(r.Epochs, c.epochs)
 		}

@@ -92,8 +92,11 @@ func (l *lane) produceRequest(loads map[mirrors.PartitionID]*load, turn int) (*k
 		part := load.parts[turn]
 		data := kmsg.ProduceRequestTopicPartition{Partition: id.Index, Records: part.data}
 		if !load.partition.rewrites() {
-			data.UnknownTags.Set(tagged.MirrorAppend,
-				mirroring.Append{Mirror: l.Ledger.Name, End: part.end, Start: load.start}.Encode(nil))
+			field := mirroring.Append{Mirror: l.Ledger.Name, End: part.end, Start: load.start}
+			if l.Standby {
+				field.Epoch = int32(load.partition.topic.Round)
+			}
+			data.UnknownTags.Set(tagged.MirrorAppend, field.Encode(nil))
 		}
 		request.Topics[place].Partitions = append(request.Topics[place].Partitions, data)
 	}

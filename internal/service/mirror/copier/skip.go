@@ -2,10 +2,8 @@ package copier
 
 import (
 	"context"
-	"time"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
-	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
@@ -62,6 +60,9 @@ func (l *locator) findCutOff(ctx context.Context, starts layout.Answers[int64]) 
 			p.fail(writing(open.Err))
 		case len(open.Value) > 0 && p.end+int64(len(open.Value)) > start: // the markers would not fit
 			p.resets = true
+			if l.Standby { // emptying the copy would take it past the cut
+				p.fail(trimmedPast(p.next, start))
+			}
 		default:
 			p.cutOff = open.Value
 		}
@@ -70,22 +71,4 @@ func (l *locator) findCutOff(ctx context.Context, starts layout.Answers[int64]) 
 
 func trimmedPast(next, start int64) error {
 	return stopBehind("the original has deleted offsets %d to %d before they were copied", next, start-1)
-}
-
-// aborts returns the markers that abort some transactions, from an offset on.
-func aborts(transactions []mirrors.Transaction, offset int64) (markers []byte) {
-	for i, t := range transactions {
-		builder := record.NewBuilder(nil, record.BuilderOptions{
-			BaseOffset:    offset + int64(i),
-			LeaderEpoch:   record.NoLeaderEpoch,
-			Producer:      &record.Producer{ID: t.ProducerID, Epoch: t.ProducerEpoch, Sequence: record.NoSequence},
-			Transactional: true,
-			Control:       true,
-		})
-		builder.AppendEndTxn(time.Now().UnixMilli(), record.ControlAbort, 0)
-
-		marker, _ := builder.Finish() // only compression can fail
-		markers = append(markers, marker...)
-	}
-	return markers
 }

@@ -31,6 +31,9 @@ const (
 func (l Link) Check(ctx context.Context, d *mirrors.Definition, registries Registries) mirrors.Plan {
 	c := check{Link: l, definition: d, notes: notes{}, items: []mirrors.Item{}}
 	id, f := l.identify(ctx)
+	if f == nil && d.Standby {
+		f = l.checkStandby(ctx)
+	}
 	if f != nil {
 		refusal := &mirrors.Note{Kind: string(kindMirror), Name: l.Name, What: f.Error(), Try: f.Try, Problem: true}
 		return mirrors.Plan{SourceCluster: id, Items: c.items, Notes: c.notes, Refusal: refusal}

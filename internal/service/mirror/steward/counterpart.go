@@ -98,7 +98,7 @@ func (s *Steward) adoptTakeovers(ctx context.Context, v *survey) (complete bool)
 	for name, t := range taken {
 		switch old := v.topics[name]; {
 		case old == nil:
-		case t.Cut == nil:
+		case t.Cut == nil || t.Cut.Rewind != nil && !t.Cut.Rewind.Done:
 			complete = false
 		case old.Adopting(t) != old:
 			adopted[name] = old.Adopting(t)

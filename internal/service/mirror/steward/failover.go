@@ -46,15 +46,19 @@ func (s *Steward) failOver(ctx context.Context, topics map[string]*mirrors.Topic
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
-	defer cancel()
-
 	cl := s.Home
 	if reversed {
-		if cl, err = s.Source(ctx); err != nil {
+		if cl, err = s.connectWithin(ctx, roundTimeout); err != nil {
 			return err
 		}
 	}
+
+	if err := s.returnToCut(ctx, cl, topics, names); err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
 
 	// The cut comes first, because the leaders abort the open transactions as soon as the topics are writable.
 	uncut := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return topics[name].Cut != nil })
@@ -70,7 +74,7 @@ func (s *Steward) failOver(ctx context.Context, topics map[string]*mirrors.Topic
 		return err
 	}
 	keeping := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return topics[name].Producer != nil })
-	if err := unlock(ctx, cl, keeping); err != nil {
+	if err := s.unlock(ctx, cl, keeping); err != nil {
 		return err
 	}
 	for _, name := range names {
@@ -91,6 +95,13 @@ func (s *Steward) failOver(ctx context.Context, topics map[string]*mirrors.Topic
 		s.Logger.Info("a mirror has promoted a topic", "event", "mirror_promoted", "topic", name, "failover", true)
 	}
 	return nil
+}
+
+func (s *Steward) connectWithin(ctx context.Context, timeout time.Duration) (*client.Client, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	return s.Source(ctx)
 }
 
 // fence keeps an append that is still on its way out of a copy that has no key to remove. It would follow the records of the

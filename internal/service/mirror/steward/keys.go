@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,9 +21,10 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
-// mendKeys undoes a lock or an unlock that has arrived after a later step, as from an instance that was frozen.
+// mendKeys undoes a lock or an unlock that has arrived after a later step, as from an instance that was frozen. It also
+// locks the old originals of a standby that has failed over, once they can be reached.
 func (s *Steward) mendKeys(ctx context.Context, v *survey) {
-	names := where(v.topics, mayHaveWrongKeys)
+	names := where(v.topics, func(t *mirrors.Topic) bool { return mayHaveWrongKeys(t) || s.fencesOriginal(t) })
 	names = slices.DeleteFunc(names, func(name string) bool {
 		original, copied := v.sides(name)
 		return !original.has(name) || !copied.has(name)
@@ -42,6 +44,11 @@ func (s *Steward) mendKeys(ctx context.Context, v *survey) {
 			}
 		}
 	}
+}
+
+// fencesOriginal reports whether a topic's old original has to be read-only, because a standby has taken over from it.
+func (s *Steward) fencesOriginal(t *mirrors.Topic) bool {
+	return s.Definition.Standby && t.Phase == mirrors.Promoted && t.Cut.Failover
 }
 
 // mayHaveWrongKeys reports whether a late request can have changed a topic. In its first round, that is only an adoption, which
@@ -73,19 +80,19 @@ func (s *Steward) mendKeysOf(ctx context.Context, v *survey, in *layout.Layout, 
 	ids := config.SplitList(values[mirroring.KeySourceIDs])
 	own := append(client.Map(t.FormerIDs, mirrors.TopicID.String), other.id.String())
 	paired := len(ids) > 0 && slices.Contains(own, ids[len(ids)-1])
-	wanted := isCopy && t.Flows() && t.Producer == nil
+	wanted := isCopy && t.Flows() && t.Producer == nil || !isCopy && s.fencesOriginal(t)
 
 	var mend func() error
 	switch owner := mirroring.Name(values); {
 	case wanted && owner == "":
 		mend = func() error {
-			if err := s.confirmNoTakeover(ctx, topic.Name); err != nil {
+			if err := s.confirmNoTakeover(ctx, topic.Name); err != nil && isCopy {
 				return err
 			}
-			return lock(ctx, in.Client, topic.Name, s.Ledger.Name, other.id.String())
+			return s.lock(ctx, in.Client, topic.Name, other.id.String())
 		}
 	case !wanted && owner == s.Ledger.Name && paired:
-		mend = func() error { return unlock(ctx, in.Client, []string{topic.Name}) }
+		mend = func() error { return s.unlock(ctx, in.Client, []string{topic.Name}) }
 	default:
 		return
 	}
@@ -107,15 +114,40 @@ func unflag(ctx context.Context, cl *client.Client, names []string) error {
 }
 
 // unlock makes some mirror topics writable.
-func unlock(ctx context.Context, cl *client.Client, names []string) error {
-	return alter(ctx, cl, names, removal(mirroring.KeyName), removal(mirroring.KeyPromoting))
+func (s *Steward) unlock(ctx context.Context, cl *client.Client, names []string) error {
+	changes := []settings.Change{removal(mirroring.KeyName), removal(mirroring.KeyPromoting)}
+	if s.isStandby() { // any other cluster may not know these keys
+		changes = append(changes, standbyRemovals()...)
+	}
+	return alter(ctx, cl, names, changes...)
+}
+
+// markStandby makes some mirror topics keep what a failover may have to truncate.
+func markStandby(ctx context.Context, cl *client.Client, names []string) error {
+	return alter(ctx, cl, names, settings.Change{Key: mirroring.KeyStandby, Value: new("true")})
+}
+
+// raiseEpoch is markStandby that also makes the topics refuse the appends of earlier epochs. A mirror's epoch is its round.
+func raiseEpoch(ctx context.Context, cl *client.Client, names []string, epoch int32) error {
+	return alter(ctx, cl, names,
+		settings.Change{Key: mirroring.KeyStandby, Value: new("true")},
+		settings.Change{Key: mirroring.KeyEpoch, Value: new(strconv.Itoa(int(epoch)))})
+}
+
+func standbyRemovals() []settings.Change {
+	return []settings.Change{removal(mirroring.KeyStandby), removal(mirroring.KeyEpoch)}
 }
 
 // lock turns a topic into a mirror topic. sourceID is the id of its new original.
-func lock(ctx context.Context, cl *client.Client, name, mirror, sourceID string) error {
-	return alter(ctx, cl, []string{name},
-		settings.Change{Key: mirroring.KeyName, Value: &mirror},
-		settings.Change{Key: mirroring.KeySourceIDs, Op: kmsg.IncrementalAlterConfigOpAppend, Value: &sourceID})
+func (s *Steward) lock(ctx context.Context, cl *client.Client, name, sourceID string) error {
+	changes := []settings.Change{
+		{Key: mirroring.KeyName, Value: &s.Ledger.Name},
+		{Key: mirroring.KeySourceIDs, Op: kmsg.IncrementalAlterConfigOpAppend, Value: &sourceID},
+	}
+	if s.Definition.Standby { // from now on, its cleaner leaves the way back open
+		changes = append(changes, settings.Change{Key: mirroring.KeyStandby, Value: new("true")})
+	}
+	return alter(ctx, cl, []string{name}, changes...)
 }
 
 func removal(key string) settings.Change {

@@ -86,7 +86,7 @@ func (p promotion) advance(ctx context.Context) error {
 		return err
 	}
 	_, copied := p.sides(p.names[0])
-	if err := unlock(ctx, copied.Client, p.keeping()); err != nil {
+	if err := p.unlock(ctx, copied.Client, p.keeping()); err != nil {
 		return err
 	}
 
@@ -233,7 +233,7 @@ func (p promotion) verify(ctx context.Context, ids []mirrors.PartitionID) error 
 // copyTheRest copies the settings and the offsets of groups for the last time before the topics' clients move.
 func (p promotion) copyTheRest(ctx context.Context) error {
 	p.syncTopics(ctx, p.names) // what cannot be copied has been reported all along
-	if !p.reversed {
+	if !p.reversed || p.Definition.Standby {
 		p.syncCluster(ctx, p.survey)
 	}
 

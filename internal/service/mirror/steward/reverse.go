@@ -28,10 +28,20 @@ func (s *Steward) reverse(ctx context.Context, v *survey) {
 
 	names := where(v.topics, in(mirrors.Reversing))
 	stable := v.offsets(ctx, v.partitions(names...), false, layout.Stable)
+	rewinding := s.rewindOldOriginals(ctx, v, names)
+
 	for _, name := range names {
-		s.conclude(ctx, v, name, s.reverseOne(ctx, v, name, stable))
+		err := rewinding[name]
+		if err == nil {
+			err = s.reverseOne(ctx, v, name, stable)
+		}
+		s.conclude(ctx, v, name, err)
 	}
 }
+
+// isFailback reports whether a reversal follows a standby's failover. The old original then stays read-only in any case, and may
+// end with open transactions, whose markers come from its successor.
+func (s *Steward) isFailback(t *mirrors.Topic) bool { return s.Definition.Standby && t.Cut.Failover }
 
 // conclude notes what a reversal or a resync waits for, or takes it back if it is refused.
 func (s *Steward) conclude(ctx context.Context, v *survey, name string, err error) {
@@ -61,12 +71,12 @@ func (s *Steward) reverseOne(ctx context.Context, v *survey, name string, stable
 	}
 
 	if err := s.checkReversal(v, name, stable, keeps); err != nil {
-		if _, refused := errors.AsType[refusedError](err); refused && keeps && t.Flagged {
+		if _, refused := errors.AsType[refusedError](err); refused && keeps && t.Flagged && !s.isFailback(t) {
 			// The old topic also grows once another instance has reversed it.
 			if err := s.confirm(ctx, v.topics, name); err != nil {
 				return err
 			}
-			if err := unlock(ctx, old.Client, []string{name}); err != nil {
+			if err := s.unlock(ctx, old.Client, []string{name}); err != nil {
 				return err
 			}
 		}
@@ -78,7 +88,7 @@ func (s *Steward) reverseOne(ctx context.Context, v *survey, name string, stable
 		if !s.edit(ctx, v.topics, []string{name}, func(_ string, t *mirrors.Topic) { t.Flagged = true }) {
 			return errNotStored
 		}
-		if err := lock(ctx, old.Client, name, s.Ledger.Name, current.id.String()); err != nil {
+		if err := s.lock(ctx, old.Client, name, current.id.String()); err != nil {
 			return err
 		}
 		s.locked[name] = time.Now()
@@ -95,6 +105,7 @@ func (s *Steward) reverseOne(ctx context.Context, v *survey, name string, stable
 		HomeID:    t.HomeID,
 		FormerIDs: t.FormerIDs,
 		Since:     t.Cut.At,
+		SideTopic: t.SideTopic,
 	}
 	if !keeps {
 		if next.Producer, err = newProducer(ctx, old.Client, t.Cut.Original, t.Cut.Copy); err != nil {
@@ -136,7 +147,7 @@ func (s *Steward) checkReversal(v *survey, name string, stable layout.Answers[in
 			return fmt.Errorf("partition %d of the old topic does not answer", id.Index)
 		case end.Value != promoted:
 			return refuse("partition %d ends at offset %d, but was promoted at %d", id.Index, end.Value, promoted)
-		case stable[id].Value < end.Value:
+		case stable[id].Value < end.Value && !s.isFailback(v.topics[name]):
 			return refuse("partition %d has an open transaction from offset %d", id.Index, stable[id].Value)
 		case keeps && promoted != cut.Copy[id.Index]:
 			return refuse("partition %d was promoted at offset %d, which is %d in the other cluster", id.Index, promoted,

@@ -42,10 +42,10 @@ func (s *Steward) runSettings(ctx context.Context) {
 }
 
 // syncCluster copies ACLs, quotas, schemas and the settings of groups. It leaves them alone once every topic has moved, because
-// whoever then tidies up the source does not mean this cluster.
+// whoever then tidies up the source does not mean this cluster. A standby copies them in its present direction.
 func (s *Steward) syncCluster(ctx context.Context, v *survey) []mirrors.Note {
-	arriving := where(v.topics, func(t *mirrors.Topic) bool { return t.Flows() && !t.Reversed })
-	if len(v.topics) > 0 && len(arriving) == 0 {
+	reversed, flows := direction(v.topics)
+	if !flows || reversed && !s.Definition.Standby {
 		return nil
 	}
 
@@ -62,12 +62,16 @@ func (s *Steward) syncCluster(ctx context.Context, v *survey) []mirrors.Note {
 		notes = append(notes, mirrors.Note{Kind: "schema", What: "no schemas are copied: " + err.Error(), Problem: true})
 	}
 
+	if reversed { // the schemas of two Klamm clusters are in a topic
+		registries = setup.Registries{}
+	}
+
 	remember := func(entries []acl.Entry) error {
 		return s.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
 			return []statelog.Record{m.PutACLs(&mirrors.ACLs{Created: entries})}
 		})
 	}
-	return append(notes, v.link(false, true).SyncCluster(ctx, s.Definition, registries, s.createdACLs(), remember)...)
+	return append(notes, v.link(reversed, true).SyncCluster(ctx, s.Definition, registries, s.createdACLs(), remember)...)
 }
 
 // compareWayBack says what the source lacks, if clients are to return there or have just done so.

@@ -95,6 +95,7 @@ func (s *Steward) status() *mirrors.Status {
 	status.Groups, status.Notes = s.describeGroups()
 	status.Notes = slices.Concat(s.lateWrites(topics), s.stalledSteps(status), s.startNotes, s.refusedNotes(), status.Notes)
 	status.Notes = append(status.Notes, s.counterpartNotes()...)
+	status.Notes = append(status.Notes, s.cutNotes(status, topics)...)
 	status.Notes = append(status.Notes, s.missing.notes()...)
 	if back := s.wayBack.Load(); back != nil && len(back.Notes) > 0 {
 		status.Notes = append(status.Notes, back.Notes...)
@@ -225,6 +226,9 @@ func (s *Steward) lateWrites(topics map[string]*mirrors.Topic) (notes []mirrors.
 			"klamm mirror describe shows where it was promoted"
 		if cut.Failover {
 			note.What = fmt.Sprintf("the old topic has %s beyond what was copied before the failover", count)
+		}
+		if cut.Failover && s.Definition.Standby {
+			note.Try = "klamm mirror reverse " + s.Ledger.Name + " moves them to a side topic"
 		}
 		notes = append(notes, note)
 	}

@@ -68,6 +68,8 @@ type Steward struct {
 	settingsNotes atomic.Pointer[[]mirrors.Note]
 	// wayBack is the result of the latest comparison with the source of reversed topics.
 	wayBack atomic.Pointer[setup.WayBack]
+	// cutReport is nil until a standby's steward has tried to take a cut.
+	cutReport atomic.Pointer[cutReport]
 	// failoverWaiting is what the latest failover has waited for.
 	failoverWaiting atomic.Pointer[string]
 	copyingCluster  chan struct{} // full during syncCluster, which reads and writes the list of created ACLs
@@ -121,6 +123,12 @@ func (s *Steward) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	running.Go(func() { s.RunFailovers(ctx) })
 	running.Go(func() { s.runSettings(ctx) })
+	if s.Definition.Standby {
+		running.Go(func() { s.runCuts(ctx) })
+	} else {
+		running.Go(func() { s.leaveStandby(ctx) })
+	}
+
 	s.runSurveys(ctx)
 	running.Wait()
 }

@@ -94,6 +94,14 @@ func (v *survey) sides(name string) (original, copied side) {
 	return source, home
 }
 
+// clusters returns the clusters that have the originals and the copies of topics that are reversed or not.
+func (v *survey) clusters(reversed bool) (originals, copies *layout.Layout) {
+	if reversed {
+		return v.home, v.source
+	}
+	return v.source, v.home
+}
+
 // has reports whether the side has the topic that the record names.
 func (s side) has(name string) bool {
 	t, ok := s.Topics[name]

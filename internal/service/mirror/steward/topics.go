@@ -22,20 +22,12 @@ type refusal struct {
 
 // discover creates the copies of new topics, and adds partitions to the others.
 func (s *Steward) discover(ctx context.Context, v *survey) {
-	maps.DeleteFunc(s.refused, func(name string, _ refusal) bool { _, ok := v.source.Topics[name]; return !ok })
-
-	var fresh []string
-	for _, name := range slices.Sorted(maps.Keys(v.source.Topics)) {
-		t := v.source.Topics[name]
-		wanted := v.topics[name] == nil && !t.Internal && t.Err == nil && s.Definition.CopiesTopic(name)
-		if wanted && time.Since(s.refused[name].at) >= patience {
-			fresh = append(fresh, name)
-		}
-	}
-
-	complete := len(fresh) <= topicsPerRound
-	if s.adopt(ctx, v, fresh[:min(len(fresh), topicsPerRound)]) && complete {
-		s.listed = true
+	// A plain mirror finds new topics only in its source. A standby finds them where its clients are.
+	switch reversed, flows := direction(v.topics); {
+	case !s.Definition.Standby || flows && !reversed:
+		s.adoptNew(ctx, v, false)
+	case reversed:
+		s.discoverAtHome(ctx, v)
 	}
 
 	grown := slices.DeleteFunc(where(v.topics, (*mirrors.Topic).Flows), func(name string) bool {
@@ -45,8 +37,28 @@ func (s *Steward) discover(ctx context.Context, v *survey) {
 	v.syncTopics(ctx, grown) // the next copy of all settings reports what fails
 }
 
+// adoptNew adopts the included topics that the source has, or else the home, and that have no record.
+func (s *Steward) adoptNew(ctx context.Context, v *survey, reversed bool) {
+	originals, _ := v.clusters(reversed)
+	maps.DeleteFunc(s.refused, func(name string, _ refusal) bool { _, ok := originals.Topics[name]; return !ok })
+
+	var fresh []string
+	for _, name := range slices.Sorted(maps.Keys(originals.Topics)) {
+		t := originals.Topics[name]
+		wanted := v.topics[name] == nil && !t.Internal && t.Err == nil && s.Definition.CopiesTopic(name)
+		if wanted && time.Since(s.refused[name].at) >= patience {
+			fresh = append(fresh, name)
+		}
+	}
+
+	complete := len(fresh) <= topicsPerRound
+	if s.adopt(ctx, v, fresh[:min(len(fresh), topicsPerRound)], reversed) && complete {
+		s.listed = true
+	}
+}
+
 // adopt creates the copies of some topics, and stores their records. It reports false if it has to try again.
-func (s *Steward) adopt(ctx context.Context, v *survey, names []string) bool {
+func (s *Steward) adopt(ctx context.Context, v *survey, names []string, reversed bool) bool {
 	if len(names) == 0 {
 		return true
 	}
@@ -56,7 +68,7 @@ func (s *Steward) adopt(ctx context.Context, v *survey, names []string) bool {
 	}
 
 	var created []string
-	for name, err := range v.link(false, true).CreateTopics(ctx, names) {
+	for name, err := range v.link(reversed, true).CreateTopics(ctx, names) {
 		delete(s.refused, name)
 		if err != nil {
 			s.refused[name] = refusal{err, time.Now()}
@@ -65,22 +77,29 @@ func (s *Steward) adopt(ctx context.Context, v *survey, names []string) bool {
 		}
 	}
 
-	copies, err := layout.Of(ctx, s.Home, created)
+	originals, destination := v.clusters(reversed)
+	copies, err := layout.Of(ctx, destination.Client, created)
 	if err != nil {
 		return false
 	}
 
 	records := map[string]*mirrors.Topic{}
 	for name, t := range copies.Topics {
-		if t.Err == nil {
-			records[name] = &mirrors.Topic{Phase: mirrors.Copying, SourceID: v.source.Topics[name].ID, HomeID: t.ID}
+		if t.Err != nil {
+			continue
 		}
+
+		record := &mirrors.Topic{Phase: mirrors.Copying, Reversed: reversed, SourceID: originals.Topics[name].ID, HomeID: t.ID}
+		if reversed {
+			record.SourceID, record.HomeID = record.HomeID, record.SourceID
+		}
+		records[name] = record
 	}
 	if !s.replace(ctx, v.topics, records) {
 		return false
 	}
 
-	maps.Copy(v.home.Topics, copies.Topics)
+	maps.Copy(destination.Topics, copies.Topics)
 	return len(records) == len(created)
 }
 

@@ -1,0 +1,130 @@
+package mirrors
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/statelog"
+)
+
+// OldCut is the age from which a common cut counts as old. A standby that keeps up has one of about five seconds.
+const OldCut = time.Minute
+
+// CommonCut is the head of the newest cut that a standby has copied whole. A cut is the cluster of the originals at one instant.
+// Its records are in the cluster that has the copies, because a failover needs them when the other one is lost.
+type CommonCut struct {
+	// At is shortly before the instant. It is zero while there is no whole cut.
+	At time.Time `json:"at,omitzero"`
+	// Committing are the producers whose commit was decided, although some partitions may lack its marker.
+	Committing []int64 `json:"committing,omitempty"`
+}
+
+// CutTopic has where the partitions of a topic ended at the common cut. A partition that it lacks was added later.
+type CutTopic struct {
+	// Round is the topic's. A record of another round means nothing.
+	Round int     `json:"round"`
+	Ends  []int64 `json:"ends"`
+}
+
+// CutGroup has the offsets of a group at the common cut.
+type CutGroup struct {
+	// Share says that they are the start offsets of a share group.
+	Share bool `json:"share,omitempty"`
+	// Offsets are sorted by topic and partition.
+	Offsets []CutOffset `json:"offsets"`
+}
+
+// CutOffset is a committed offset.
+type CutOffset struct {
+	Topic     string `json:"t"`
+	Partition int32  `json:"p"`
+	Offset    int64  `json:"o"`
+	Metadata  string `json:"m,omitempty"`
+}
+
+// CutStatus is what the service has last reported of a standby's cuts.
+type CutStatus struct {
+	// At is that of the common cut, or zero.
+	At time.Time `json:"at,omitzero"`
+	// Overdue says that the service has tried for more than MaxLag to get a newer one.
+	Overdue bool `json:"overdue,omitempty"`
+}
+
+// The parts of a key after cut/MIRROR.
+const (
+	cutOfTopic = "topic"
+	cutOfGroup = "group"
+)
+
+func (m *Stored) applyToCut(rest string, value []byte) (err error) {
+	switch part, name, _ := strings.Cut(rest, "/"); part {
+	case "":
+		m.CommonCut, err = decode[CommonCut](value)
+	case cutOfTopic:
+		err = set(m.CutTopics, name, value)
+	case cutOfGroup:
+		err = set(m.CutGroups, name, value)
+	default:
+		err = fmt.Errorf("%q is not a part of a cut that this release knows", part)
+	}
+	return err
+}
+
+// PutCommonCut returns the record that stores the head of the common cut. As for the methods that follow, nil deletes it.
+func (m *Stored) PutCommonCut(c *CommonCut) statelog.Record { return encode(c, kindCut, m.Name) }
+
+// PutCutTopic returns the record that stores a topic of the common cut.
+func (m *Stored) PutCutTopic(name string, t *CutTopic) statelog.Record {
+	return encode(t, kindCut, m.Name, cutOfTopic, name)
+}
+
+// PutCutGroup returns the record that stores a group of the common cut.
+func (m *Stored) PutCutGroup(name string, g *CutGroup) statelog.Record {
+	return encode(g, kindCut, m.Name, cutOfGroup, name)
+}
+
+// HasCutFor reports whether a failover of some topics can return to the common cut. It cannot if the cut is from an earlier
+// round of one of them. A topic that the cut lacks was created later, and so was empty.
+func (m *Stored) HasCutFor(topics map[string]*Topic) bool {
+	if m.CommonCut == nil || m.CommonCut.At.IsZero() {
+		return false
+	}
+
+	for name, t := range topics {
+		switch cut := m.CutTopics[name]; {
+		case cut == nil && t.Round == 0:
+		case cut == nil || cut.Round != t.Round:
+			return false
+		}
+	}
+	return true
+}
+
+// findCut finds the age of a standby's common cut. The stored one is newer than the status, but it may be in the other cluster.
+func (d *describer) findCut() {
+	definition, _ := d.stored.Definition()
+	d.Standby = d.status.Cut != nil || definition != nil && definition.Standby
+	d.cutOverdue = d.status.Cut != nil && d.status.Cut.Overdue
+
+	copies := map[string]*Topic{}
+	for name, t := range d.stored.Topics {
+		if t.Flows() && !t.Reversed {
+			copies[name] = t
+		}
+	}
+
+	var at time.Time
+	switch {
+	case !d.Standby:
+	case len(copies) > 0 && d.stored.HasCutFor(copies):
+		at = d.stored.CommonCut.At
+	case len(copies) == 0 && d.status.Cut != nil:
+		at = d.status.Cut.At
+	}
+
+	if !at.IsZero() {
+		d.cutSeconds = new(max(int64(math.Ceil(d.now.Sub(at).Seconds())), 0))
+	}
+}

@@ -1,0 +1,57 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/service/mirror/cutsource"
+)
+
+// checkStandby returns why the destination cannot be a standby of the source, or nil.
+func (l Link) checkStandby(ctx context.Context) *failure.Error {
+	alter := auth.Right{Operation: auth.Alter, Resource: auth.Cluster, Name: auth.ClusterName}
+	read := func(topic string) auth.Right {
+		return auth.Right{Operation: auth.Read, Resource: auth.Topic, Name: topic}
+	}
+
+	if f := checkStandbySide(ctx, l.From, source, alter, read(cutsource.OffsetsTopic), read(cutsource.TransactionsTopic)); f != nil {
+		return f
+	}
+	return checkStandbySide(ctx, l.To, destination, alter)
+}
+
+func checkStandbySide(ctx context.Context, cl *client.Client, cluster string, rights ...auth.Right) *failure.Error {
+	level, err := mirrors.FeatureLevel(ctx, cl)
+	if err != nil {
+		return failure.Wrap(err, "could not read the features of %s", cluster)
+	}
+	if level < mirroring.StandbyLevel {
+		return &failure.Error{
+			Code: failure.CodeNotHere,
+			What: fmt.Sprintf("a standby needs Klamm with the feature level %s=%d, which %s lacks",
+				mirroring.Feature, mirroring.StandbyLevel, cluster),
+			Try: "upgrade all its nodes, and run klamm cluster upgrade; or create a plain mirror, without --standby",
+		}
+	}
+
+	lacking, err := acls.Lacking(ctx, cl, rights)
+	if err != nil {
+		return failure.Wrap(err, "could not check the mirror's rights in %s", cluster)
+	}
+	if len(lacking) == 0 {
+		return nil
+	}
+
+	on := resource{lacking[0].Resource, lacking[0].Name}
+	return &failure.Error{
+		Code: failure.CodeAuth,
+		What: fmt.Sprintf("a standby needs the right %s on %s in %s", lacking[0].Operation, on, cluster),
+		Try:  "grant it to the mirror's user; or create a plain mirror, without --standby",
+	}
+}

@@ -1,0 +1,402 @@
+package steward
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/service/mirror/cutsource"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
+)
+
+const (
+	// cutInterval is the least time between two cuts.
+	cutInterval = 5 * time.Second
+	// cutTimeout limits one attempt to take a cut or to store it. A first reading of the groups continues in the next.
+	cutTimeout = 2 * time.Minute
+	// floorsInterval is how often all floors are sent again, because a leader forgets them when it restarts.
+	floorsInterval = time.Minute
+)
+
+// errOutdated marks a reason for which a cut can never be stored.
+var errOutdated = errors.New("it was given up")
+
+// cutReport is what the goroutine that takes cuts tells the one that reports.
+type cutReport struct {
+	// at is that of the common cut, and since is when this steward began to work in the present direction.
+	at, since time.Time
+	// waiting says why no newer cut is stored, or is nil.
+	waiting error
+}
+
+// cutter keeps the common cut of a standby up to date, in one direction.
+type cutter struct {
+	*Steward
+	reversed bool
+	from, to *client.Client
+	source   *cutsource.Source
+	// ledger is that of the cluster that has the copies. store is nil unless that is the source.
+	ledger mirrors.Ledger
+	store  *mirrors.Store
+
+	// topics are those that flow in this direction, and others the rest of the mirror's.
+	topics, others map[string]*mirrors.Topic
+	// marked has the round in which each copy has got its keys.
+	marked map[string]int
+	// pending is being copied, and rounds has the rounds that its topics had at its instant.
+	pending *cutsource.Cut
+	rounds  map[string]int
+	takenAt time.Time
+	// floors were last sent at floorsAt, in full.
+	floors   map[mirrors.PartitionID]mirroring.Append
+	floorsAt time.Time
+}
+
+// runCuts takes a cut whenever the previous one is copied, until ctx ends. It does nothing while no topic flows.
+func (s *Steward) runCuts(ctx context.Context) {
+	var c *cutter
+	defer func() { c.close() }()
+
+	var report cutReport
+	for backoff.Sleep(ctx, hurriedInterval) {
+		topics, paused := s.topics()
+		reversed, flows := direction(topics)
+		if paused || !flows {
+			continue
+		}
+
+		var err error
+		if c == nil || c.reversed != reversed {
+			c.close()
+			c, err = s.newCutter(ctx, reversed)
+			report = cutReport{since: time.Now()}
+		}
+		if err == nil {
+			err = c.advance(ctx, topics)
+			report.at = c.storedAt()
+		}
+
+		report.waiting = err
+		s.cutReport.Store(new(report))
+	}
+}
+
+// direction reports whether a standby's records flow from the home to the source, and whether they flow at all. While only some
+// topics are reversed, the direction is still the first one.
+func direction(topics map[string]*mirrors.Topic) (reversed, flows bool) {
+	flowing := where(topics, (*mirrors.Topic).Flows)
+	forward := slices.ContainsFunc(flowing, func(name string) bool { return !topics[name].Reversed })
+
+	return len(flowing) > 0 && !forward, len(flowing) > 0 || len(topics) == 0
+}
+
+func (s *Steward) newCutter(ctx context.Context, reversed bool) (*cutter, error) {
+	source, err := s.Source(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	c := &cutter{Steward: s, reversed: reversed, from: source, to: s.Home, ledger: s.Ledger, marked: map[string]int{}}
+	if reversed {
+		c.from, c.to = s.Home, source
+		c.store, c.ledger = mirrors.OpenLedger(source, s.Ledger)
+	}
+
+	c.source = &cutsource.Source{Client: c.from, Includes: c.includes, IncludesGroup: s.Definition.CopiesGroup, Codecs: s.Codecs}
+	return c, nil
+}
+
+func (c *cutter) close() {
+	if c != nil && c.store != nil {
+		c.store.Close()
+	}
+}
+
+// includes reports whether a cut needs a topic. That may be one that the mirror has yet to find.
+func (c *cutter) includes(topic string) bool {
+	return c.topics[topic] != nil || c.others[topic] == nil && c.Definition.CopiesTopic(topic)
+}
+
+// storedAt returns the time of the common cut, or zero if a failover could not use it.
+func (c *cutter) storedAt() (at time.Time) {
+	c.ledger.View(func(m *mirrors.Stored) {
+		if m.HasCutFor(c.topics) {
+			at = m.CommonCut.At
+		}
+	})
+	return at
+}
+
+// lacksCut reports whether it is certain that no failover could use the stored cut.
+func (c *cutter) lacksCut(ctx context.Context) (lacks bool) {
+	err := c.ledger.Read(ctx, func(m *mirrors.Stored) {
+		lacks = (m.CommonCut == nil || m.CommonCut.At.IsZero()) && len(where(m.Topics, in(mirrors.FailingOver))) == 0
+	})
+	return lacks && err == nil
+}
+
+// advance takes a cut or stores the pending one, and returns what that waits for.
+func (c *cutter) advance(ctx context.Context, topics map[string]*mirrors.Topic) error {
+	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
+	defer cancel()
+
+	c.topics, c.others = map[string]*mirrors.Topic{}, map[string]*mirrors.Topic{}
+	for name, t := range topics {
+		if t.Flows() && t.Reversed == c.reversed {
+			c.topics[name] = t
+		} else {
+			c.others[name] = t
+		}
+	}
+
+	// The keys come before the cut. Whatever the copies have compacted without them is then below it.
+	if err := c.markCopies(ctx); err != nil {
+		return err
+	}
+
+	if c.pending == nil && time.Since(c.takenAt) < cutInterval {
+		return c.cutReport.Load().waitingOrNil()
+	}
+	if c.pending == nil {
+		if err := c.take(ctx); err != nil {
+			return fmt.Errorf("cannot take a cut: %w", err)
+		}
+	}
+
+	copies, err := c.awaitCopied(ctx)
+	if err == nil {
+		err = c.storeCut(ctx)
+	}
+
+	// Without a common cut there is nothing to return to, and later cuts end no earlier than this one. So a first copy can be
+	// compacted and uploaded meanwhile, instead of filling the disks.
+	if copies != nil && (err == nil || c.lacksCut(ctx)) {
+		c.sendFloors(ctx, copies)
+	}
+
+	if err == nil || errors.Is(err, errOutdated) {
+		c.pending = nil
+	}
+	return err
+}
+
+func (r *cutReport) waitingOrNil() error {
+	if r == nil {
+		return nil
+	}
+	return r.waiting
+}
+
+// markCopies makes the copies keep what a failover needs.
+func (c *cutter) markCopies(ctx context.Context) error {
+	var fresh []string
+	for name, t := range c.topics {
+		if round, ok := c.marked[name]; !ok || round != t.Round {
+			fresh = append(fresh, name)
+		}
+	}
+	if len(fresh) == 0 {
+		return nil
+	}
+
+	if err := c.noteStandby(ctx); err != nil {
+		return err
+	}
+	if err := c.confirm(ctx, c.topics, fresh...); err != nil {
+		return err
+	}
+	if err := markStandby(ctx, c.to, fresh); err != nil {
+		return err
+	}
+
+	for _, name := range fresh {
+		c.marked[name] = c.topics[name].Round
+	}
+	return nil
+}
+
+func (c *cutter) take(ctx context.Context) (err error) {
+	c.takenAt = time.Now()
+	c.rounds = map[string]int{}
+	for name, t := range c.topics {
+		c.rounds[name] = t.Round
+	}
+
+	c.pending, err = c.source.Take(ctx)
+	return err
+}
+
+// awaitCopied returns an error unless the copies have all that the originals had at the pending cut. It returns the copies
+// if they are those of the cut's topics.
+func (c *cutter) awaitCopied(ctx context.Context) (*layout.Layout, error) {
+	names := slices.Sorted(maps.Keys(c.pending.Topics))
+	for _, name := range names {
+		if err := c.checkTopic(name); err != nil {
+			return nil, err
+		}
+	}
+
+	copies, err := layout.Of(ctx, c.to, names)
+	if err != nil {
+		return nil, err
+	}
+
+	ids := c.pendingPartitions()
+	ends := copies.Offsets(ctx, ids, layout.End)
+	for _, id := range ids {
+		switch end := c.pending.Topics[id.Topic].Ends[id.Index]; {
+		case ends[id].Err != nil:
+			return copies, c.unlessStopped(id.Topic, fmt.Errorf("the copy of %s does not answer: %w", id, ends[id].Err))
+		case ends[id].Value < end:
+			return copies, c.unlessStopped(id.Topic, fmt.Errorf("%s lacks %s", id, humanize.Count(end-ends[id].Value, "offset")))
+		}
+	}
+
+	return copies, c.checkWhole(ctx, ids, copies.Offsets(ctx, ids, layout.Start))
+}
+
+func (c *cutter) pendingPartitions() (ids []mirrors.PartitionID) {
+	for _, name := range slices.Sorted(maps.Keys(c.pending.Topics)) {
+		for index := range c.pending.Topics[name].Ends {
+			ids = append(ids, mirrors.PartitionID{Topic: name, Index: int32(index)})
+		}
+	}
+	return ids
+}
+
+// checkTopic returns an error unless the mirror copies the very topic that the pending cut has.
+func (c *cutter) checkTopic(name string) error {
+	t := c.topics[name]
+	if t == nil { // it may never get one, and the next cut has it too
+		return fmt.Errorf("the cut has topic %s, which has no copy, so %w", name, errOutdated)
+	}
+
+	original := t.SourceID
+	if c.reversed {
+		original = t.HomeID
+	}
+
+	if t.Round != c.rounds[name] || original != c.pending.Topics[name].ID {
+		return fmt.Errorf("topic %s has changed since the cut, so %w", name, errOutdated)
+	}
+	return nil
+}
+
+// unlessStopped returns a reason to wait, or gives the cut up if a topic will not be copied any further.
+func (c *cutter) unlessStopped(name string, waiting error) error {
+	c.Ledger.View(func(m *mirrors.Stored) {
+		if m.Stopped()[name] {
+			waiting = fmt.Errorf("the cut has topic %s, which has stopped, so %w", name, errOutdated)
+		}
+	})
+	return waiting
+}
+
+// checkWhole gives up a cut that the copies reach, but with fewer records than the originals had at its instant.
+//
+// An original may compact or trim a record below the cut because of one above it, before the copy gets there. Truncating to the cut
+// would then lose both. A copier stores that it has met such a gap before it appends the records after it. So once the copies
+// reach the cut, a reading of the ledger has every gap below it.
+func (c *cutter) checkWhole(ctx context.Context, ids []mirrors.PartitionID, starts layout.Answers[int64]) (err error) {
+	if err := starts.FirstError(); err != nil {
+		return err
+	}
+
+	readErr := c.Ledger.Read(ctx, func(m *mirrors.Stored) {
+		stopped := m.Stopped()
+		for _, id := range ids {
+			if m.Topics[id.Topic] == nil || stopped[id.Topic] {
+				err = fmt.Errorf("the cut has topic %s, which has stopped, so %w", id.Topic, errOutdated)
+				return
+			}
+
+			// A topic that was reversed has always had its own old records, so only a skip can have taken any.
+			cut, p := c.pending.Topics[id.Topic], m.Partition(id)
+			first := p.SkippedTo
+			if m.Topics[id.Topic].Since.IsZero() {
+				first = max(first, starts[id].Value)
+			}
+
+			if first > cut.Starts[id.Index] || p.CompactedBy > cut.Ends[id.Index] {
+				err = fmt.Errorf("%s has lost records of the cut before they were copied, so %w", id, errOutdated)
+				return
+			}
+		}
+	})
+	return errors.Join(readErr, err)
+}
+
+// sendFloors lets the copies compact and upload up to the pending cut, and delete what the originals lacked then. A
+// floor that does not arrive only holds more back.
+func (c *cutter) sendFloors(ctx context.Context, copies *layout.Layout) {
+	if time.Since(c.floorsAt) >= floorsInterval {
+		c.floors, c.floorsAt = map[mirrors.PartitionID]mirroring.Append{}, time.Now()
+	}
+
+	appends := map[mirrors.PartitionID]layout.Append{}
+	for _, id := range c.pendingPartitions() {
+		cut := c.pending.Topics[id.Topic]
+		floor := mirroring.Append{
+			Mirror:   c.Ledger.Name,
+			End:      mirroring.AnyEnd,
+			Start:    cut.Starts[id.Index],
+			Floor:    cut.Ends[id.Index],
+			HasFloor: true,
+			Epoch:    int32(c.rounds[id.Topic]),
+		}
+		if floor != c.floors[id] {
+			appends[id] = layout.Append{Append: floor}
+		}
+	}
+
+	for id, answer := range copies.Append(ctx, appends) {
+		if answer.Err == nil {
+			c.floors[id] = appends[id].Append
+		}
+	}
+}
+
+// cutNotes adds a standby's common cut to the status, and says why it is old.
+func (s *Steward) cutNotes(status *mirrors.Status, topics map[string]*mirrors.Topic) []mirrors.Note {
+	report := s.cutReport.Load()
+	if err := report.waitingOrNil(); !s.Definition.Standby && err != nil {
+		what := "its copies are not compacted or trimmed until it has stopped being a standby: " + failure.Text(err)
+		return []mirrors.Note{{Kind: "mirror", Name: s.Ledger.Name, What: what, Problem: true}}
+	}
+	if _, flows := direction(topics); !s.Definition.Standby || !flows {
+		return nil
+	}
+
+	if report == nil { // the previous steward's cut is still the stored one
+		status.Cut = new(client.Deref(s.reported.Cut))
+		return nil
+	}
+
+	status.Cut = &mirrors.CutStatus{At: report.at}
+	age := time.Since(report.since)
+	if !report.at.IsZero() {
+		age = time.Since(report.at)
+	}
+
+	status.Cut.Overdue = age > mirrors.MaxLag
+	if report.waiting == nil || age < mirrors.OldCut || s.failure != nil {
+		return nil
+	}
+
+	return []mirrors.Note{{
+		Kind:    "mirror",
+		Name:    s.Ledger.Name,
+		What:    "the standby has no recent cut: " + failure.Text(report.waiting),
+		Try:     failure.From(report.waiting).Try,
+		Problem: status.Cut.Overdue && !report.at.IsZero(), // a first copy may take days
+	}}
+}

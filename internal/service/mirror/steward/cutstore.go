@@ -1,0 +1,196 @@
+package steward
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+)
+
+// maxCutBytes is how much of a cut one transaction stores. It is half of what the ledger accepts.
+const maxCutBytes = 8 << 20
+
+// noteStandby stores an empty common cut in the home, unless it has one. That record says that topics may have a standby's keys,
+// so it comes before them.
+func (s *Steward) noteStandby(ctx context.Context) error {
+	var noted bool
+	s.Ledger.View(func(m *mirrors.Stored) { noted = m.CommonCut != nil })
+	if noted {
+		return nil
+	}
+
+	return s.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+		if m.CommonCut != nil {
+			return nil
+		}
+		return []statelog.Record{m.PutCommonCut(&mirrors.CommonCut{})}
+	})
+}
+
+// storeCut makes the pending cut the common one. It writes only what differs, usually in one transaction. If that is too much, the
+// standby has no cut from the first transaction until the last.
+func (c *cutter) storeCut(ctx context.Context) error {
+	for stored := false; !stored; {
+		var refusal error
+		err := c.ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+			if refusal = c.mayReplace(m); refusal != nil {
+				return nil
+			}
+
+			var records []statelog.Record
+			records, stored = limitBytes(c.differences(m), maxCutBytes)
+			if !stored {
+				return append(records, m.PutCommonCut(&mirrors.CommonCut{}))
+			}
+			return append(records, m.PutCommonCut(&c.pending.CommonCut))
+		})
+
+		if errors.Is(err, mirrors.ErrGone) && c.reversed {
+			return errors.New("the source has no counterpart of the mirror, in which to store the cut")
+		}
+		if err := errors.Join(err, refusal); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayReplace returns an error unless the pending cut may replace the one in a ledger.
+//
+// A failover reads the common cut in several steps, and again after a crash, so that must stay from its command on. The floors
+// follow the stored cut, and never move back. So an instance that was frozen must not store a cut that is before a newer one.
+func (c *cutter) mayReplace(m *mirrors.Stored) error {
+	if len(where(m.Topics, in(mirrors.FailingOver))) > 0 {
+		return fmt.Errorf("a failover has begun, so %w", errOutdated)
+	}
+
+	for name, cut := range c.pending.Topics {
+		if t := m.Topics[name]; t == nil || !t.Flows() || t.Round != c.rounds[name] {
+			return fmt.Errorf("topic %s has changed since the cut, so %w", name, errOutdated)
+		}
+
+		stored := m.CutTopics[name]
+		if stored == nil || stored.Round != c.rounds[name] {
+			continue
+		}
+		for i, end := range stored.Ends {
+			if i >= len(cut.Ends) || cut.Ends[i] < end {
+				return fmt.Errorf("topic %s ends before the stored cut, so %w", name, errOutdated)
+			}
+		}
+	}
+
+	// Offsets can move without a record, so an older cut may have the same ends.
+	if m.CommonCut != nil && m.CommonCut.At.After(c.pending.At) && m.CommonCut.At.Before(time.Now()) {
+		return fmt.Errorf("another instance has stored a newer cut, so %w", errOutdated)
+	}
+	return nil
+}
+
+// differences returns the records that turn the topics and groups of the common cut into the pending one's.
+func (c *cutter) differences(m *mirrors.Stored) (records []statelog.Record) {
+	for name := range m.CutTopics {
+		if _, stays := c.pending.Topics[name]; !stays {
+			records = append(records, m.PutCutTopic(name, nil))
+		}
+	}
+	for name, t := range c.pending.Topics {
+		if old := m.CutTopics[name]; old == nil || old.Round != c.rounds[name] || !slices.Equal(old.Ends, t.Ends) {
+			records = append(records, m.PutCutTopic(name, &mirrors.CutTopic{Round: c.rounds[name], Ends: t.Ends}))
+		}
+	}
+
+	for name := range m.CutGroups {
+		if c.pending.Groups[name] == nil {
+			records = append(records, m.PutCutGroup(name, nil))
+		}
+	}
+	for name, g := range c.pending.Groups {
+		if old := m.CutGroups[name]; old == nil || old.Share != g.Share || !slices.Equal(old.Offsets, g.Offsets) {
+			records = append(records, m.PutCutGroup(name, g))
+		}
+	}
+	return records
+}
+
+// limitBytes returns the first records that fit into some bytes, at least one, and reports whether those are all.
+func limitBytes(records []statelog.Record, bytes int) (first []statelog.Record, all bool) {
+	for i, r := range records {
+		if bytes -= len(r.Key) + len(r.Value); bytes < 0 && i > 0 {
+			return records[:i], false
+		}
+	}
+	return records, true
+}
+
+// leaveStandby removes what a mirror has left that is no longer a standby. Its copies would otherwise never be compacted.
+func (s *Steward) leaveStandby(ctx context.Context) {
+	for {
+		var wasStandby bool
+		s.Ledger.View(func(m *mirrors.Stored) { wasStandby = m.CommonCut != nil })
+		if !wasStandby {
+			return
+		}
+
+		round, cancel := context.WithTimeout(ctx, cutTimeout)
+		err := s.removeCuts(round)
+		cancel()
+
+		s.cutReport.Store(&cutReport{waiting: err})
+		if err == nil || !backoff.Sleep(ctx, surveyInterval) {
+			return
+		}
+	}
+}
+
+// removeCuts empties each cluster's cut before it removes the keys that protect it. The home's head goes last, because it says
+// that something may be left.
+func (s *Steward) removeCuts(ctx context.Context) error {
+	topics, _ := s.topics()
+	names := slices.Sorted(maps.Keys(topics))
+	if err := removeCut(ctx, s.Ledger, s.Home, names); err != nil {
+		return err
+	}
+
+	// The source has keys only from a failover or a reversal on.
+	if len(where(topics, func(t *mirrors.Topic) bool { return t.Round > 0 || t.Reversed || t.Cut != nil })) > 0 {
+		source, err := s.Source(ctx)
+		if err != nil {
+			return err
+		}
+
+		store, ledger := mirrors.OpenLedger(source, s.Ledger)
+		defer store.Close()
+
+		if err := removeCut(ctx, ledger, source, names); err != nil {
+			return err
+		}
+	}
+
+	return s.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record { return []statelog.Record{m.PutCommonCut(nil)} })
+}
+
+func removeCut(ctx context.Context, ledger mirrors.Ledger, cl *client.Client, topics []string) error {
+	err := ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+		records := []statelog.Record{m.PutCommonCut(&mirrors.CommonCut{})}
+		for name := range m.CutTopics {
+			records = append(records, m.PutCutTopic(name, nil))
+		}
+		for name := range m.CutGroups {
+			records = append(records, m.PutCutGroup(name, nil))
+		}
+		return records
+	})
+	if err != nil && !errors.Is(err, mirrors.ErrGone) {
+		return err
+	}
+
+	return alter(ctx, cl, topics, standbyRemovals()...)
+}
