@@ -197,6 +197,7 @@ func (s *Set) setRoles(m *metadata.Topic, changed []int32, image *metadata.Image
 				}
 				return
 			}
+			p.setTruncations(d.Truncations)
 			if t.partitions[i] = p; retried {
 				s.logOnline(m.Name, i)
 			}
@@ -307,7 +308,6 @@ func (s *Set) open(m *metadata.Topic, index int32, home *commitlog.Dir, opts com
 	p.state.Raise(b.Start) // the journal that remembers the high watermark may be lost
 	p.state.SetMinISR(int(opts.MinInsyncReplicas))
 	p.writer = writerOf(&opts)
-	p.truncations = m.Partitions[index].Truncations
 	p.setHighWatermark()
 	p.life.Apply(lifecycle.Open)
 	return p, nil

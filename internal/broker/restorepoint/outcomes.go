@@ -106,7 +106,8 @@ func (o *outcomes) end(log *commitlog.Log, fill *replica.Fill) error {
 	slices.SortFunc(open, func(a, b commitlog.OpenTransaction) int { return cmp.Compare(a.Producer, b.Producer) })
 
 	for _, t := range open {
-		if mirroring.IsMirrored(t.Producer) { // the mirror brings its marker, or else the leader aborts it
+		// The mirror brings the marker, or else the leader aborts the transaction.
+		if mirroring.IsMirrored(t.Producer) || log.Options().Standby {
 			continue
 		}
 
