@@ -183,7 +183,9 @@ func (w *world) read(ctx context.Context, broker int32) (string, error) {
 		part.FetchOffset, part.PartitionMaxBytes = offset, 1<<20
 		q := kmsg.NewPtrFetchRequest()
 		q.IsolationLevel = 1
-		q.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: known[topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+		q.Topics = []kmsg.FetchRequestTopic{
+			{Topic: topic, TopicID: known[topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{part}},
+		}
 
 		a, err := q.RequestWith(ctx, w.cl.Broker(int(broker)))
 		if err != nil {

@@ -102,7 +102,8 @@ func distinct(targets []Target) (list []Target, err error) {
 			ends[partition] = target.End
 			list = append(list, target)
 		case end != target.End:
-			return nil, fmt.Errorf("%s-%d cannot end at both offset %d and offset %d", target.Topic, target.Partition, end, target.End)
+			return nil, fmt.Errorf("%s-%d cannot end at both offset %d and offset %d",
+				target.Topic, target.Partition, end, target.End)
 		}
 	}
 	return list, nil

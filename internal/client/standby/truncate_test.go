@@ -32,7 +32,8 @@ var marker = testcluster.Marker
 func TestTransactionsThatWereOpenAtTheEndAreOpenAgain(t *testing.T) {
 	run(t, 3, func(w *world) {
 		w.create([]int32{2, 3, 1}, isMirror, isStandby)
-		w.append(0, keyed(-1, 0, "a"), keyed(7, 1, "b"), keyed(8, 2, "c"), marker(7, 3, commit), marker(8, 4, abort), keyed(-1, 5, "d"))
+		w.append(0, keyed(-1, 0, "a"), keyed(7, 1, "b"), keyed(8, 2, "c"))
+		w.append(3, marker(7, 3, commit), marker(8, 4, abort), keyed(-1, 5, "d"))
 		w.expect("[0a 1b 5d] 0/6/6", 1, 2, 3)
 
 		refused, err := standby.Check(w.t.Context(), w.cl, mirror, []standby.Target{at(3)})

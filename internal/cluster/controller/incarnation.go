@@ -20,7 +20,8 @@ func beginIncarnation(img *metadata.Image, env *Env, id string) (recs []metadata
 		return nil, nil
 	}
 	if next.Restoring() {
-		return nil, code.Errorf(code.PolicyViolation, "The cluster is being restored; wait for that, which klamm cluster health shows.")
+		return nil, code.Errorf(code.PolicyViolation,
+			"The cluster is being restored; wait for that, which klamm cluster health shows.")
 	}
 
 	highest := highestLeaderEpoch(img)
