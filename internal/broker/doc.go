@@ -24,6 +24,8 @@
 //     clients what a lost cluster has there (engine.go, catalog.go)
 //   - tier: tiered storage: leaders upload and commit manifests, replicas delete what is uploaded, and consumers read
 //     through a cache; marks and claims say who owns the objects (DESIGN.md, leader.go)
+//   - barrier: finds an instant at which the high watermarks of all brokers stood still (barrier.go)
+//   - cut: tells a standby where all partitions ended at such an instant (engine.go)
 //   - restorepoint: takes restore points, the whole cluster at one instant, and restores from them (DESIGN.md,
 //     checkpointer.go)
 //   - telemetry: clients' own metrics (KIP-714): subscriptions, and what was pushed last (manager.go)

@@ -11,6 +11,8 @@
 //   - steward: finds topics, carries out promotions and the other steps, and reports the status (steward.go, promote.go)
 //   - offsets: copies the offsets of groups (mover.go, owner.go)
 //   - setup: copies settings, ACLs, quotas and schemas, and makes dry runs
+//   - cutsource: gets the cuts of a standby's source, with its groups' offsets (source.go)
+//   - rewind: takes topics back to a cut, and sets the rest aside (rewind.go)
 //   - shift: translates offsets for a copy that cannot keep them (shift.go)
 //   - pipe: sends the requests with records through buffers that are used again (pipe.go)
 //   - layout: asks for the leaders and the bounds of partitions (layout.go)
