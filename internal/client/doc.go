@@ -34,6 +34,7 @@
 //   - settings: reads and changes the settings of topics, brokers and loggers
 //   - queues: sets up job queues, counts their jobs, and works on them
 //   - shares: describes share groups
+//   - standby: truncates mirror topics for a failover, and begins a new incarnation of the cluster
 //   - statelog: keeps a service's state in a compacted topic, which any instance writes after fencing the others
 //   - subjects: manages a schema registry, and converts records to and from JSON
 //   - table: converts between CSV rows and JSON objects

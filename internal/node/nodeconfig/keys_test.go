@@ -19,6 +19,8 @@ func differences() map[string]string {
 		"topic klamm.mirror.name":                      "ours alone",
 		"topic klamm.mirror.promoting":                 "ours alone",
 		"topic klamm.mirror.source.ids":                "ours alone",
+		"topic klamm.mirror.standby":                   "ours alone",
+		"topic klamm.mirror.epoch":                     "ours alone",
 		"topic klamm.delay.max.ms":                     "ours alone",
 		"topic klamm.delay.owner":                      "ours alone",
 		"topic klamm.queue.enable":                     "ours alone",

@@ -14,7 +14,8 @@ import (
 
 func TestTheStepsOfAFailoverNeedAlterOnTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cl := startTeamCluster(t, team.Limits{}).as("payments")
+		cl := startTeamCluster(t, team.Limits{}, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"super.users=User:admin;User:ANONYMOUS").as("payments")
 		target := `[{"topic":"` + teamTopic + `"}]`
 
 		for _, query := range []string{`{"inspect":` + target + `}`, `{"truncate":` + target + `}`, `{"incarnation":"x"}`} {
