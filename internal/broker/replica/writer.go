@@ -14,7 +14,7 @@ type writer struct {
 	promoting bool
 	standby   bool
 	epoch     int32 // the lowest one of the mirror that may append
-	clean     bool // the log is known to have no open mirrored transaction
+	clean     bool  // the log is known to have no open mirrored transaction
 }
 
 // writerOf returns the writer that a topic's options name.
