@@ -144,7 +144,6 @@ func (v *Verdict) returnToCut(seconds int64) {
 	v.CutSeconds = &seconds
 	v.Loses = Amount{Seconds: max(v.Loses.Seconds, seconds)}
 	v.Repeats = Amount{Seconds: seconds}
-	v.RepeatingGroups = []string{}
 	v.MissingGroups = []string{}
 }
 
@@ -169,6 +168,9 @@ func (d *Description) groupsMovingWith(reversed map[string]bool) (groups []Group
 
 func (v *Verdict) summarize() string {
 	repeats := v.Repeats.text("work")
+	if v.CutSeconds != nil {
+		repeats = "only work that is not exactly-once"
+	}
 	if len(v.RepeatingGroups) > 0 {
 		repeats += " in " + nameAll("group", v.RepeatingGroups)
 	}
@@ -176,13 +178,13 @@ func (v *Verdict) summarize() string {
 	lacks := []string{nameAll("topic", v.MissingTopics), nameAll("group", v.MissingGroups), nameAll("login", v.MissingUsers)}
 	lacks = slices.DeleteFunc(lacks, func(part string) bool { return part == "" })
 
-	summary := fmt.Sprintf("a failover now loses %s, repeats %s, and lacks %s",
-		v.Loses.text("records"), repeats, cmp.Or(strings.Join(lacks, "; "), "nothing"))
+	loses := "loses"
 	if v.CutSeconds != nil {
-		summary = fmt.Sprintf("a failover now returns to the cut of %s ago: it loses or sets aside %s, "+
-			"repeats only work that is not exactly-once, and lacks %s",
-			humanize.Seconds(float64(*v.CutSeconds)), v.Loses.text("records"), cmp.Or(strings.Join(lacks, "; "), "nothing"))
+		loses = "returns to the cut of " + humanize.Seconds(float64(*v.CutSeconds)) + " ago, loses or sets aside"
 	}
+
+	summary := fmt.Sprintf("a failover now %s %s, repeats %s, and lacks %s",
+		loses, v.Loses.text("records"), repeats, cmp.Or(strings.Join(lacks, "; "), "nothing"))
 	if !v.UsersCompared {
 		summary += ", but logins could not be compared"
 	}
