@@ -261,7 +261,10 @@ func TestTheTableNamesEveryCheckThatHandlersMake(t *testing.T) {
 			}})
 		}
 		if row.Key == keyShareGroupDescribe {
-			call(&row, row.Max, &wire.ShareGroupDescribeRequest{GroupIds: []string{"shared"}, Tags: wire.OneTag(tagged.Heartbeats, nil)})
+			call(&row, row.Max, &wire.ShareGroupDescribeRequest{
+				GroupIds: []string{"shared"},
+				Tags:     wire.OneTag(tagged.Heartbeats, nil),
+			})
 		}
 		if row.Key == keyDescribeCluster {
 			listener = "CONTROLLER"

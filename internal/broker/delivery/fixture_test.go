@@ -53,7 +53,8 @@ func withQueue(t *testing.T, nodes int, partitions int32, configs []string, test
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{T: t, partitions: partitions, runs: map[string][]run{}}
-		f.cluster = testcluster.Start(t, nodes, "offsets.topic.num.partitions=3", "share.coordinator.state.topic.num.partitions=3")
+		f.cluster = testcluster.Start(t, nodes, "offsets.topic.num.partitions=3",
+			"share.coordinator.state.topic.num.partitions=3")
 		f.cl = f.connect()
 
 		_, err := queues.Create(t.Context(), f.cl, "q", queues.Spec{Partitions: partitions, Replicas: int16(nodes)})

@@ -24,7 +24,8 @@ func (r *run) checkNotQueue(id string, refusal code.Error) error {
 // could wait behind a slow one while other workers are idle.
 func (g *shareGroup) commonPartitions(r *run) (all topicPartitions, ok bool) {
 	image := r.env.Image
-	if queue.MaxRun(image.Config(metadata.GroupResource, g.id)) <= 0 || !queue.IsQueue(image.Config(metadata.TopicResource, g.id)) {
+	maxRun := queue.MaxRun(image.Config(metadata.GroupResource, g.id))
+	if maxRun <= 0 || !queue.IsQueue(image.Config(metadata.TopicResource, g.id)) {
 		return all, false
 	}
 

@@ -22,7 +22,7 @@ func (s *Set) Inspect(ctx context.Context, mirror string, targets []mirroring.Ta
 		some.Go(func() error {
 			switch p, err := s.Partition(target.Topic, target.Partition); {
 			case err != nil || ctx.Err() != nil:
-				results[i] = mirroring.NotYet.Because("broker %d has no such replica online, or has run out of time", s.cfg.NodeID)
+				results[i] = mirroring.NotYet.Because("broker %d has no such replica online, or no time left", s.cfg.NodeID)
 			case target.Truncated:
 				results[i] = p.confirmTruncation(target)
 			default:

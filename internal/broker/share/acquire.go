@@ -177,7 +177,7 @@ func (a *acquisition) suspect(r *run, n *int64) bool {
 	return true
 }
 
-// goesAlone reports whether a worker with leases must get nothing else with a run, because it is the jobs' last attempt. If one job
+// goesAlone reports whether a worker with leases must get nothing else with a run, because it is their last attempt. If one job
 // ends its worker, all that the worker has prefetched fail with it, and would be dead without ever having run.
 func (a *acquisition) goesAlone(r *run) bool {
 	return a.w.Leased && r.deliveries > 0 && r.deliveries >= a.o.MaxDeliveries-1

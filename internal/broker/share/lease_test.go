@@ -9,7 +9,8 @@ func TestAJobThatEndsItsWorkersTakesNoOtherWithIt(t *testing.T) {
 	const jobs, poison = 20, 7
 
 	for _, ordered := range []bool{false, true} {
-		o := Options{MaxDeliveries: 2, Lock: time.Minute, MaxLocks: 100, MaxWaiting: 100, Ordered: ordered, Queue: true, MaxRun: time.Hour}
+		o := Options{MaxDeliveries: 2, Lock: time.Minute, MaxLocks: 100, MaxWaiting: 100, Ordered: ordered}
+		o.Queue, o.MaxRun = true, time.Hour
 		now := time.Unix(1_800_000_000, 0)
 		p := New(0)
 

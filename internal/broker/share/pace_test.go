@@ -20,7 +20,9 @@ func rounds(p *Pace, now *time.Time, job time.Duration, count int) (got []int) {
 }
 
 func TestAWorkerGetsAboutAsManyJobsAsItFinishesInASecond(t *testing.T) {
-	for _, job := range []time.Duration{time.Millisecond, 20 * time.Millisecond, 200 * time.Millisecond, 2 * time.Second, time.Hour} {
+	for _, job := range []time.Duration{
+		time.Millisecond, 20 * time.Millisecond, 200 * time.Millisecond, 2 * time.Second, time.Hour,
+	} {
 		var p Pace
 		now := time.Unix(1_800_000_000, 0)
 		got := rounds(&p, &now, job, 40)

@@ -110,7 +110,8 @@ func (d *driver) extend() {
 }
 
 func (d *driver) extendEntry(e *entry, w *worker) {
-	if limit := w.finished.At.Add(d.o.MaxRun); w.finished.Jobs > 0 && !w.finished.Acquired.After(e.acquired) && limit.After(e.limit) {
+	limit := w.finished.At.Add(d.o.MaxRun)
+	if w.finished.Jobs > 0 && !w.finished.Acquired.After(e.acquired) && limit.After(e.limit) {
 		d.seen["progress"]++
 		e.limit = limit
 	}

@@ -67,7 +67,8 @@ func appendBatch(batches []storedBatch, next storedBatch) []storedBatch {
 	last := &batches[len(batches)-1]
 	lastNote, _ := last.Tags.Field(tagged.JobNote)
 	nextNote, _ := next.Tags.Field(tagged.JobNote)
-	isLike := last.DeliveryState == next.DeliveryState && last.DeliveryCount == next.DeliveryCount && bytes.Equal(lastNote, nextNote)
+	isLike := last.DeliveryState == next.DeliveryState && last.DeliveryCount == next.DeliveryCount &&
+		bytes.Equal(lastNote, nextNote)
 	if last.LastOffset+1 != next.FirstOffset || !isLike {
 		return append(batches, next)
 	}

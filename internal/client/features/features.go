@@ -142,7 +142,12 @@ func Downgrade(all []Feature) []Change {
 
 // DowngradeTo05 returns the changes that release 0.5 needs. The result is never nil.
 func DowngradeTo05(all []Feature) []Change {
-	return lowerTo(all, map[string]int16{points.Feature: 0, mirroring.Feature: 0, metadata.TeamsFeature: 1, metadata.QueueFeature: 1})
+	return lowerTo(all, map[string]int16{
+		points.Feature:        0,
+		mirroring.Feature:     0,
+		metadata.TeamsFeature: 1,
+		metadata.QueueFeature: 1,
+	})
 }
 
 // DowngradeTo06 returns the changes that release 0.6 needs. The result is never nil.

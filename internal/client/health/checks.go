@@ -61,7 +61,9 @@ var definitions = []Definition{
 	{Name: Services, Alerts: []string{"KlammServiceDown", "KlammServiceUnhealthy"}},
 	{Name: Connectors, Alerts: []string{"KlammConnectorFailed"}},
 	{Name: Queries, Alerts: []string{"KlammQueryFailed", "KlammQueryStalled", "KlammRecordsDropped"}},
-	{Name: StuckGroups, Alerts: []string{"KlammGroupStuck", "KlammGroupAbandoned", "KlammGroupNeverCommits", "KlammShareGroupStuck"}},
+	{Name: StuckGroups, Alerts: []string{
+		"KlammGroupStuck", "KlammGroupAbandoned", "KlammGroupNeverCommits", "KlammShareGroupStuck",
+	}},
 	{Name: DeadJobs, Alerts: []string{"KlammQueueHasDeadJobs"}},
 }
 

@@ -147,7 +147,7 @@ type Partition struct {
 	// Skipped counts the offsets that it has skipped, and SkippedTo is the offset after the last of them.
 	Skipped   int64 `json:"skipped,omitempty"`
 	SkippedTo int64 `json:"skipped_to,omitempty"`
-	// CompactedBy is where the original ended when a standby last met a gap in it. The records that caused the gap are before that.
+	// CompactedBy is where the original ended when a standby last met a gap in it. What caused the gap is before that.
 	CompactedBy int64 `json:"compacted_by,omitempty"`
 	// Finished says that Klamm had deleted them itself, from a queue or a delay topic.
 	Finished bool `json:"finished,omitempty"`

@@ -35,7 +35,8 @@ type State struct {
 	Checks map[string]*Check
 
 	mirrors map[string]*Stored
-	// withoutGroups leaves Stored.Groups and Stored.CutGroups empty. They have every offset of every group, and only the service needs them.
+	// withoutGroups leaves Stored.Groups and Stored.CutGroups empty. They have every offset of every group, and only the
+	// service needs them.
 	withoutGroups bool
 }
 

@@ -97,7 +97,8 @@ func Work(ctx context.Context, cl *client.Client, name string, o WorkOptions) (T
 	joining, cancel := context.WithTimeout(ctx, cl.Timeout)
 	defer cancel()
 
-	member, err := sharemember.Join(joining, cl.Client, sharemember.Options{Group: name, Topics: []string{name}, AnswersAll: true})
+	options := sharemember.Options{Group: name, Topics: []string{name}, AnswersAll: true}
+	member, err := sharemember.Join(joining, cl.Client, options)
 	if err != nil {
 		return Tally{}, failure.Wrap(err, "could not join the workers of queue %s", name)
 	}
@@ -238,7 +239,8 @@ func (w *worker) settle(working context.Context) {
 		for more := true; more && (len(events) > 0 || len(verdicts) > 0 && len(verdicts) < len(w.held)); {
 			select {
 			case e, open := <-events:
-				if more = open; open {
+				more = open
+				if open {
 					note(e)
 				}
 			case <-gathered:

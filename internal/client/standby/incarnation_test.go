@@ -26,7 +26,8 @@ func TestAnIncarnationTellsWhereThePartitionsEndedAndPausesNothing(t *testing.T)
 
 		first := w.beginIncarnation("first")
 		w.append(3, keyed(-1, 3, "b"))
-		if again := w.beginIncarnation("first"); again != first || !first.Replaces("") || first.Restoring || first.PointMs == 0 {
+		again := w.beginIncarnation("first")
+		if again != first || !first.Replaces("") || first.Restoring || first.PointMs == 0 {
 			w.t.Fatalf("got %+v, and then %+v", first, again)
 		}
 
