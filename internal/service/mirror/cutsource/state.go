@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/broker/txn"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/protocol/record"
 )
@@ -112,13 +111,20 @@ func (l *coordinatorLog) applyTransaction(batch record.Batch, r record.Record) e
 		return nil
 	}
 
-	producer, commits, err := txn.Committing(r.Value)
-	if commits {
-		l.committing[string(r.Key)] = producer
-	} else {
-		delete(l.committing, string(r.Key))
+	delete(l.committing, string(r.Key))
+	if r.Value == nil {
+		return nil
 	}
-	return err
+
+	var v kmsg.TxnMetadataValue
+	if err := v.ReadFrom(r.Value); err != nil {
+		return err
+	}
+
+	if v.State == kmsg.TransactionStatePrepareCommit {
+		l.committing[string(r.Key)] = v.ProducerID
+	}
+	return nil
 }
 
 // committing returns the sorted producers whose commit is decided.
