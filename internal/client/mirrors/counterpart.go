@@ -49,6 +49,11 @@ func CounterpartOf(m *Stored, homeCluster string) Counterpart {
 	if len(c.topics) > 0 {
 		c.status = c.narrow(m.Status())
 	}
+
+	if c.status != nil { // the counterpart does not know the topics that were never reversed
+		stranded := topicsWhere(m, func(t *Topic) bool { return t.Phase == Promoted && !t.Reversed })
+		c.status.MissingTopics = append(c.status.MissingTopics, stranded...)
+	}
 	return c
 }
 

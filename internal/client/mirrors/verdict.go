@@ -52,15 +52,24 @@ type Amount struct {
 // judgeAll sets the verdict for a failover that names no topics. Like that, it leaves out the reversed ones if there are others.
 func (d *Description) judgeAll(status *Status) {
 	topics := slices.DeleteFunc(slices.Clone(d.Topics), func(t TopicDescription) bool { return !t.isCopy })
-	missing := status.MissingTopics
+	missing := slices.Clone(status.MissingTopics)
 
 	switch forward := slices.DeleteFunc(slices.Clone(topics), func(t TopicDescription) bool { return t.Reversed }); {
 	case len(forward) > 0:
 		topics = forward
 	case len(topics) > 0:
-		missing = status.SourceLacks
+		missing = slices.Clone(status.SourceLacks)
 	case len(d.Topics) > 0:
 		return
+	}
+
+	// A topic that was promoted to the cluster of these originals, and not reversed, has no copy that follows it.
+	var stranded bool
+	for _, t := range d.Topics {
+		if len(topics) > 0 && t.State == StatePromoted && t.Reversed != topics[0].Reversed {
+			missing = append(missing, t.Name)
+			stranded = true
+		}
 	}
 
 	d.Failover = d.judge(topics, Verdict{
@@ -68,6 +77,7 @@ func (d *Description) judgeAll(status *Status) {
 		MissingUsers:  status.MissingUsers,
 		UsersCompared: status.UsersCompared,
 	})
+	d.Failover.AtRisk = d.Failover.AtRisk || stranded && d.Standby
 }
 
 // judgeNarrowed replaces the verdict with one for the topics that Narrow has left.

@@ -153,3 +153,21 @@ func TestTheWayBackNamesATopicThatTheSourceLacks(t *testing.T) {
 		}
 	})
 }
+
+func TestTheVerdictLacksAPromotedTopicThatIsNotReversed(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "orders", 1, 1)
+		f.old.CreateTopic(t, "stranded", 1, 1)
+		f.start()
+		f.create()
+		f.caughtUp()
+		f.take(mirrors.Promote)
+		f.take(mirrors.Reverse, "orders")
+
+		for _, side := range []*fixture{f, f.inOld()} {
+			side.await("the verdict has it", func(d *mirrors.Description) bool {
+				return slices.Equal(d.Failover.MissingTopics, []string{"stranded"})
+			})
+		}
+	})
+}

@@ -37,8 +37,10 @@ func (l Link) CompareWayBack(ctx context.Context, d *mirrors.Definition, created
 	}
 
 	topics := l.lackingTopics(ctx, d)
-	tell(reconcile.KindTopic, topics, "before clients return, copy those that they need with klamm topic replay",
-		"the source lacks topics of this cluster, which are not copied back")
+	if !d.Standby { // a standby copies them, or says why it cannot
+		tell(reconcile.KindTopic, topics, "before clients return, copy those that they need with klamm topic replay",
+			"the source lacks topics of this cluster, which are not copied back")
+	}
 
 	// Only an ACL that came from the source can have been revoked here.
 	ours := setOf(created)

@@ -97,7 +97,7 @@ func (s *Steward) status() *mirrors.Status {
 	status.Notes = append(status.Notes, s.counterpartNotes()...)
 	status.Notes = append(status.Notes, s.cutNotes(status, topics)...)
 	status.Notes = append(status.Notes, s.missing.notes()...)
-	if back := s.wayBack.Load(); back != nil && len(back.Notes) > 0 {
+	if back := s.wayBack.Load(); back != nil {
 		status.Notes = append(status.Notes, back.Notes...)
 		status.SourceLacks = append(status.SourceLacks, back.Topics...)
 	}
