@@ -29,6 +29,7 @@ type options struct {
 	duration       time.Duration
 	patience       time.Duration
 	steps          *regexp.Regexp
+	plain          bool
 }
 
 func main() {
@@ -41,6 +42,7 @@ func main() {
 	flag.DurationVar(&o.duration, "duration", 0, "after each step has run once, choose more until this time has passed")
 	flag.DurationVar(&o.patience, "patience", 2*time.Minute, "how long an answer or the cluster's health may take")
 	flag.TextVar(o.steps, "steps", o.steps, "run only the steps that match this regular expression")
+	flag.BoolVar(&o.plain, "plain", false, "leave out --standby, so that the step failover must fail")
 	program := flag.String("program", "", "become one of the shop's programs, which the suite starts by itself")
 	flag.Parse()
 

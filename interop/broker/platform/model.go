@@ -25,6 +25,8 @@ type purchase struct {
 	confirmed time.Time
 	// copies is how often its topic may have it. Each restore may lead to another snapshot of the database.
 	copies int
+	// cutOff says that a failover may have lost it after its job was done.
+	cutOff bool
 }
 
 // model knows all orders. Money and jobs are conserved, so every answer follows from them. It is safe for concurrent use.
@@ -86,6 +88,19 @@ func (m *model) rewind(to time.Time) {
 		case p.confirmed.After(to):
 			p.confirmed = time.Time{}
 		}
+	}
+}
+
+// failOver makes it the model of a standby that has everything up to some time. A standby keeps all records of a topic without
+// transactions, and those topics end at different moments. So it may have the receipt of a later order, but not the order.
+func (m *model) failOver(safe time.Time) {
+	m.rewind(safe)
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	for i := range m.purchases {
+		m.purchases[i].cutOff = m.purchases[i].confirmed.IsZero()
 	}
 }
 

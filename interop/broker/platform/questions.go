@@ -176,6 +176,12 @@ func (a *audit) askWaitingJobs(ctx context.Context) error {
 // askReceipts wants each job done at least once.
 func (a *audit) askReceipts(ctx context.Context) error {
 	copies, err := a.countIDs(ctx, business.Receipts, func(int64, time.Time) error { return nil })
+	for _, p := range a.model.all() {
+		if p.cutOff && p.confirmed.IsZero() {
+			delete(copies, p.ID)
+		}
+	}
+
 	return cmp.Or(err, sameIDs(business.Receipts, copies, a.dueOrders()))
 }
 

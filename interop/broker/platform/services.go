@@ -20,7 +20,7 @@ const (
 	scheduler service = "scheduler"
 	rest      service = "rest"
 	console   service = "console"
-	// mirror runs only at a site that the business moves to, so it is not among allServices.
+	// mirror runs only for a move or a failover, so it is not among allServices.
 	mirror service = "mirror"
 )
 

@@ -26,4 +26,5 @@ var steps = []step{
 	{"drill", (*run).drill},
 	{"disaster", (*run).disaster},
 	{"move", (*run).move},
+	{"failover", (*run).failOver},
 }

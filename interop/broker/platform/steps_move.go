@@ -15,7 +15,7 @@ import (
 	"github.com/klamm/klamm/interop/internal/rig"
 )
 
-// mirrorName is the name of the mirror of a move.
+// mirrorName is the name of the mirror of a move, and of a standby.
 const mirrorName = "old"
 
 // move moves the whole business to a second site through a mirror, and shuts the first one down. Customers order until the
@@ -27,7 +27,11 @@ func (r *run) move(ctx context.Context) error {
 		return err
 	}
 
-	if err := r.follow(ctx, old, s); err != nil {
+	err = r.follow(ctx, old, s, rig.From("migrate.md", "mirror create", mirrorName, "--config", "old.properties"))
+	if err == nil {
+		err = errors.Join(r.crashNode(ctx), s.addServices(ctx), r.awaitWellEnough(ctx, s))
+	}
+	if err != nil {
 		s.kill()
 		return err
 	}
@@ -48,8 +52,8 @@ func (r *run) move(ctx context.Context) error {
 	return errors.Join(s.startPrograms(), r.startCapture(ctx), r.startSink(ctx), s.tier(ctx))
 }
 
-// follow starts a site that mirrors another. Its other services start once the mirror has copied their rights and their topics.
-func (r *run) follow(ctx context.Context, old, s *site) (err error) {
+// follow starts a site that mirrors another. It returns once the mirror has copied the rights and the topics of the services.
+func (r *run) follow(ctx context.Context, old, s *site, create rig.Command) (err error) {
 	metadata := filepath.Join(old.DataDir(old.IDs()[0]), "__cluster_metadata-0")
 	if s.Users, err = s.Output(ctx, rig.From("migrate.md", "config users", metadata)); err != nil {
 		return err
@@ -60,23 +64,21 @@ func (r *run) follow(ctx context.Context, old, s *site) (err error) {
 		return err
 	}
 
-	err = s.Do(ctx,
-		rig.From("migrate.md", "mirror create", mirrorName, "--config", "old.properties", "--dry-run"),
-		rig.From("migrate.md", "mirror create", mirrorName, "--config", "old.properties"),
-	)
-	if err != nil {
+	dryRun := create
+	dryRun.Args = append(slices.Clone(create.Args), "--dry-run")
+	if err := s.Do(ctx, dryRun, create); err != nil {
 		return err
 	}
 
-	err = r.awaitMirror(ctx, s, func(d *mirrors.Description) bool {
+	return r.awaitMirror(ctx, s, func(d *mirrors.Description) bool {
 		return d.State == mirrors.StateCopying && len(d.Groups) > 0
 	})
-	if err != nil {
-		return err
-	}
+}
 
+// addServices starts all services at a site that has only the mirror service.
+func (s *site) addServices(ctx context.Context) error {
 	s.services = append(slices.Clone(allServices), mirror)
-	return errors.Join(r.crashNode(ctx), s.restartNodes(ctx, hosts...), r.awaitWellEnough(ctx, s))
+	return s.restartNodes(ctx, hosts...)
 }
 
 // awaitWellEnough waits until health warns of nothing at a site that only follows another.
@@ -90,13 +92,13 @@ func (r *run) awaitWellEnough(ctx context.Context, s *site) error {
 	})
 }
 
-// stopWork stops everything that reads or writes the site's topics.
-func (s *site) stopWork(ctx context.Context) error {
+// stopWork stops everything that reads or writes the site's topics, except for some services.
+func (s *site) stopWork(ctx context.Context, except ...service) error {
 	for _, p := range s.programs {
 		p.Stop()
 	}
 
-	s.services = nil
+	s.services = except
 	for _, id := range hosts {
 		s.Nodes[id].Stop()
 		if err := errors.Join(s.startNode(id), s.checkRuns(ctx)); err != nil {
