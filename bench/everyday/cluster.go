@@ -32,6 +32,9 @@ const (
 	// controllerPorts is where the launchers put the controllers, and relayPorts how far a relay is from its listener.
 	controllerPorts = 100
 	relayPorts      = 200
+
+	// farRoundTrip is what a relay adds to each round trip.
+	farRoundTrip = 20 * time.Millisecond
 )
 
 // cluster is the nodes of one broker, each in a process of its own.
@@ -42,7 +45,7 @@ type cluster struct {
 	keys      *keys
 
 	nodes  []*launcher.Process
-	relays []*relay
+	relays []*launcher.Relay
 	client *kgo.Client // of the super user
 	admin  *kadm.Client
 }
@@ -105,7 +108,7 @@ func (c *cluster) openPorts(node int) error {
 			continue
 		}
 
-		r, err := startRelay(c.address(l, node), loopback(c.port(l, node)))
+		r, err := launcher.StartRelay(c.address(l, node), loopback(c.port(l, node)), farRoundTrip)
 		if err != nil {
 			return fmt.Errorf("choose another -port: %w", err)
 		}
@@ -182,7 +185,7 @@ func (c *cluster) stop() {
 	}
 
 	for _, r := range c.relays {
-		r.close()
+		r.Close()
 	}
 }
 

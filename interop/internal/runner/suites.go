@@ -188,7 +188,8 @@ var suites = []suite{
 	{
 		name: "platform", folder: "broker/platform", seconds: 120, klammOnly: true, aloneWhenLong: true,
 		needs: []*need{postgres},
-		long:  []string{"DURATION=30m", "LAST=a393710e"},
+		wants: []want{optional(streamsJars)},
+		long:  []string{"DURATION=30m", "LAST=a393710e", "FAILOVERS=3"},
 	},
 	{
 		name: "aged", folder: "broker/aged", seconds: 110, klammOnly: true, alone: true,

@@ -1,19 +1,17 @@
-//go:build linux
-
-package main
+package launcher
 
 import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// oneWayDelay is how long a relay holds bytes in each direction.
-const oneWayDelay = 10 * time.Millisecond
-
-// relay forwards connections with a delay. Unlike a real link, it does not limit TCP's window.
-type relay struct {
+// Relay forwards connections with a delay. Unlike a real link, it does not limit TCP's window.
+type Relay struct {
+	delay   time.Duration // in each direction
+	bytes   atomic.Int64
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
@@ -24,7 +22,8 @@ type delayed struct {
 	due   time.Time
 }
 
-func startRelay(address, target string) (*relay, error) {
+// StartRelay listens at an address, and adds roundTrip to each exchange with the target. The caller must close it.
+func StartRelay(address, target string, roundTrip time.Duration) (*Relay, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, err
@@ -33,25 +32,29 @@ func startRelay(address, target string) (*relay, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	context.AfterFunc(ctx, func() { _ = l.Close() })
 
-	r := &relay{stop: stop}
+	r := &Relay{delay: roundTrip / 2, stop: stop}
 	r.running.Go(func() {
 		for {
 			client, err := l.Accept()
 			if err != nil {
 				return
 			}
-			r.running.Go(func() { connect(ctx, client, target) })
+			r.running.Go(func() { r.connect(ctx, client, target) })
 		}
 	})
 	return r, nil
 }
 
-func (r *relay) close() {
+// Bytes returns how much it has forwarded, in both directions together.
+func (r *Relay) Bytes() int64 { return r.bytes.Load() }
+
+// Close ends all connections.
+func (r *Relay) Close() {
 	r.stop()
 	r.running.Wait()
 }
 
-func connect(ctx context.Context, client net.Conn, target string) {
+func (r *Relay) connect(ctx context.Context, client net.Conn, target string) {
 	defer client.Close()
 	defer context.AfterFunc(ctx, func() { _ = client.Close() })()
 
@@ -61,13 +64,13 @@ func connect(ctx context.Context, client net.Conn, target string) {
 	}
 
 	var both sync.WaitGroup
-	both.Go(func() { forward(broker, client) })
-	forward(client, broker)
+	both.Go(func() { r.forward(broker, client) })
+	r.forward(client, broker)
 	both.Wait()
 }
 
 // forward copies until from ends, and then closes to, which ends the other direction.
-func forward(to, from net.Conn) {
+func (r *Relay) forward(to, from net.Conn) {
 	underWay := make(chan delayed, 1024)
 
 	var writer sync.WaitGroup
@@ -84,7 +87,8 @@ func forward(to, from net.Conn) {
 		if err != nil {
 			break
 		}
-		underWay <- delayed{bytes: append([]byte(nil), buffer[:n]...), due: time.Now().Add(oneWayDelay)}
+		r.bytes.Add(int64(n))
+		underWay <- delayed{bytes: append([]byte(nil), buffer[:n]...), due: time.Now().Add(r.delay)}
 	}
 
 	close(underWay)
