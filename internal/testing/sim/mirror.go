@@ -47,6 +47,9 @@ type mirrorRun struct {
 	steady    bool
 	instances int
 	rate      int // in bytes per second, or 0
+	standby   bool
+	// turns has a value for a cluster while a fault happens to it.
+	turns map[*run]chan struct{}
 
 	// faults ends with the faults, and late once the rest has taken too long or a problem is found.
 	faults, late context.Context
@@ -58,19 +61,24 @@ type mirrorRun struct {
 	done     map[string]int // how often each step was taken
 }
 
-func newMirrorRun(seed uint64) *mirrorRun {
+// newPair returns a run without applications.
+func newPair(seed uint64) *mirrorRun {
 	m := &mirrorRun{
 		seed:      seed,
-		likeKafka: seed%3 == 1,
-		hasty:     seed%5 == 3,
-		uncleaned: seed%5 == 4,
 		instances: [...]int{1, 2, 3, 2}[seed/2%4],
-		rate:      [...]int{0, 0, 0, 4000}[seed/3%4],
 		notes:     &run{load: &load{began: time.Now()}},
 		journals:  map[string]*journal{},
 		done:      map[string]int{},
 	}
 	m.old, m.home = newSide(2*seed+1<<20, oldPrefix, seed%7 < 2), newSide(2*seed+1<<20+1, "", seed%7%3 == 1)
+	m.turns = map[*run]chan struct{}{m.old: make(chan struct{}, 1), m.home: make(chan struct{}, 1)}
+	return m
+}
+
+func newMirrorRun(seed uint64) *mirrorRun {
+	m := newPair(seed)
+	m.likeKafka, m.hasty, m.uncleaned = seed%3 == 1, seed%5 == 3, seed%5 == 4
+	m.rate = [...]int{0, 0, 0, 4000}[seed/3%4]
 	m.apps = newApplications(m)
 
 	if seed%2 == 0 {
@@ -134,6 +142,21 @@ func (m *mirrorRun) count(step string) {
 
 // run returns what went wrong.
 func (m *mirrorRun) run(length time.Duration) []string {
+	return m.withClusters(func() {
+		if err := m.prepare(); err != nil {
+			m.problem("no backlog: %v", err)
+		}
+
+		var operators []func()
+		for _, a := range m.apps {
+			operators = append(operators, a.operate)
+		}
+		m.operate(length, m.reportStuck, operators...)
+	})
+}
+
+// withClusters calls f while both clusters run, and returns what went wrong.
+func (m *mirrorRun) withClusters(f func()) []string {
 	m.late, m.giveUp = context.WithCancel(context.Background())
 	for _, side := range []*run{m.old, m.home} {
 		defer side.c.Net.Wait()
@@ -145,10 +168,7 @@ func (m *mirrorRun) run(length time.Duration) []string {
 	m.say("seed %d: likeKafka=%t hasty=%t uncleaned=%t instances=%d rate=%d",
 		m.seed, m.likeKafka, m.hasty, m.uncleaned, m.instances, m.rate)
 
-	if err := m.prepare(); err != nil {
-		m.problem("no backlog: %v", err)
-	}
-	m.operate(length)
+	f()
 	m.giveUp()
 	m.closeClients()
 	return m.notes.problems
@@ -183,8 +203,8 @@ func (m *mirrorRun) prepare() error {
 	return nil
 }
 
-// operate runs the service, the applications and the faults, until each topic is promoted for the last time.
-func (m *mirrorRun) operate(length time.Duration) {
+// operate runs the service, the applications and the faults, until the operators are done.
+func (m *mirrorRun) operate(length time.Duration, reportStuck func(), operators ...func()) {
 	var cancel context.CancelFunc
 	m.faults, cancel = context.WithTimeout(m.late, length)
 	defer cancel()
@@ -193,7 +213,10 @@ func (m *mirrorRun) operate(length time.Duration) {
 	defer serving.Wait()
 	defer m.giveUp()
 	for i := range m.instances {
-		serving.Go(func() { m.serve(i) })
+		serving.Go(func() { m.serve(i, m.home) })
+	}
+	if m.standby { // the source fails over by itself
+		serving.Go(func() { m.serve(m.instances, m.old) })
 	}
 
 	closeStore, err := m.create()
@@ -203,16 +226,19 @@ func (m *mirrorRun) operate(length time.Duration) {
 	}
 	defer closeStore()
 
-	serving.Go(m.followLedger)
+	serving.Go(func() { m.followLedger(m.home) })
+	if m.standby {
+		serving.Go(func() { m.followLedger(m.old) })
+	}
 	failing.Go(func() { m.disturb(m.old) })
 	failing.Go(func() { m.disturb(m.home) })
 	failing.Go(m.pauseNowAndThen)
-	for _, a := range m.apps {
-		operating.Go(a.operate)
+	for _, operator := range operators {
+		operating.Go(operator)
 	}
 
 	<-m.faults.Done()
-	stuck := time.AfterFunc(3*patience, m.reportStuck)
+	stuck := time.AfterFunc(3*patience, reportStuck)
 	defer stuck.Stop()
 	defer context.AfterFunc(m.late, m.closeClients)()
 	failing.Wait()
@@ -230,29 +256,20 @@ func (m *mirrorRun) create() (closeStore func(), err error) {
 	if m.rate > 0 {
 		values[mirrors.KeyRate] = fmt.Sprint(m.rate)
 	}
+	if m.standby {
+		values[mirrors.KeyStandby] = "true"
+	}
 	definition, err := mirrors.Parse(mirrorName, values)
 	if err != nil {
 		return nil, err
 	}
 
-	config, err := client.NewConfig(bootstrap(m.home), nil)
-	if err != nil {
-		return nil, err
-	}
-	config.UseDialer(m.spawn("commands"))
-
 	ctx, cancel := context.WithTimeout(m.late, patience)
 	defer cancel()
-	cl, err := config.Connect(ctx)
-	if err != nil {
+	if m.store, closeStore, err = m.openStore(ctx, m.home); err != nil {
 		return nil, err
 	}
 
-	m.store = mirrors.Open(cl)
-	closeStore = func() {
-		m.store.Close()
-		cl.Close()
-	}
 	for {
 		_, err := m.store.Create(ctx, definition)
 		if _, missing := m.store.Describe(ctx, mirrorName); missing == nil {
@@ -263,6 +280,26 @@ func (m *mirrorRun) create() (closeStore func(), err error) {
 			return nil, err
 		}
 	}
+}
+
+// openStore opens the mirrors of a cluster, as a command does.
+func (m *mirrorRun) openStore(ctx context.Context, side *run) (store *mirrors.Store, closeStore func(), err error) {
+	config, err := client.NewConfig(bootstrap(side), nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	config.UseDialer(m.spawn("commands-" + side.c.Machines[0].Name))
+
+	cl, err := config.Connect(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	store = mirrors.Open(cl)
+	return store, func() {
+		store.Close()
+		cl.Close()
+	}, nil
 }
 
 func bootstrap(side *run) map[string]string {
@@ -294,11 +331,16 @@ func (m *mirrorRun) disturb(side *run) {
 	// A fault that reads records waits for the store, so a lasting trouble of the store cannot wait for that fault.
 	defer context.AfterFunc(m.faults, mendStore)()
 	for len(side.problems) == 0 && backoff.Sleep(m.faults, side.upTo(10*time.Second)) {
+		m.turns[side] <- struct{}{}
 		if side.careful {
 			side.recover()
 		}
 		side.disturb()
+		<-m.turns[side]
 	}
+
+	m.turns[side] <- struct{}{}
+	defer func() { <-m.turns[side] }()
 
 	mendStore()
 	if m.late.Err() == nil {
@@ -310,15 +352,16 @@ func (m *mirrorRun) disturb(side *run) {
 }
 
 // followLedger puts the mirror's records among the steps, to explain a failure. The oracle does not use them.
-func (m *mirrorRun) followLedger() {
-	cl := m.home.load.client("ledger", kgo.ConsumeTopics(mirrors.StateTopic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+func (m *mirrorRun) followLedger(side *run) {
+	cl := side.load.client("ledger", kgo.ConsumeTopics(mirrors.StateTopic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.FetchMinBytes(1<<20))
 	defer cl.Close()
 
 	for m.late.Err() == nil {
 		cl.PollFetches(m.late).EachRecord(func(r *kgo.Record) {
 			if !bytes.HasPrefix(r.Key, []byte("status/")) {
-				m.say("    %s at %s: %.400s", r.Key, r.Timestamp.Sub(m.notes.load.began), r.Value)
+				at := r.Timestamp.Sub(m.notes.load.began)
+				m.say("    %s in %s at %s: %.600s", r.Key, side.c.Machines[0].Name, at, r.Value)
 			}
 		})
 	}
@@ -341,7 +384,12 @@ func (m *mirrorRun) reportStuck() {
 
 // save writes down what happened, and returns where.
 func (m *mirrorRun) save() (dir string, err error) {
-	dir = filepath.Join(os.TempDir(), fmt.Sprintf("klamm-sim-mirror-%d", m.seed))
+	kind := "mirror"
+	if m.standby {
+		kind = "standby"
+	}
+
+	dir = filepath.Join(os.TempDir(), fmt.Sprintf("klamm-sim-%s-%d", kind, m.seed))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}

@@ -26,7 +26,12 @@ var realtime = flag.Duration("for", 0, "begin new mirrored runs for this long in
 // TestMirrorsCopyWhatTheirSourcesKeep runs pairs of clusters with a mirror between them. Each pair lasts twice as long as -each,
 // and counts five times as much towards -simtime.
 func TestMirrorsCopyWhatTheirSourcesKeep(t *testing.T) {
-	count, deadline := int64((*simtime+5**eachTime-1)/(5**eachTime)), time.Now().Add(*realtime)
+	runPairs(t, int64((*simtime+5**eachTime-1)/(5**eachTime)), simulateMirror)
+}
+
+// runPairs simulates at least count seeds, and more until the time of -for has passed.
+func runPairs(t *testing.T, count int64, simulate func(t *testing.T, seed uint64) (steps map[string]int)) {
+	deadline := time.Now().Add(*realtime)
 	var begun, ended atomic.Int64
 	var failed atomic.Bool
 	var mu sync.Mutex
@@ -40,7 +45,7 @@ func TestMirrorsCopyWhatTheirSourcesKeep(t *testing.T) {
 
 				for n := begun.Add(1); (n <= count || time.Now().Before(deadline)) && !failed.Load(); n = begun.Add(1) {
 					synctest.Test(t, func(t *testing.T) {
-						done := simulateMirror(t, *firstSeed+uint64(n)-1)
+						done := simulate(t, *firstSeed+uint64(n)-1)
 
 						mu.Lock()
 						defer mu.Unlock()
@@ -60,14 +65,20 @@ func TestMirrorsCopyWhatTheirSourcesKeep(t *testing.T) {
 // simulateMirror runs one pair, and returns how often each step was taken.
 func simulateMirror(t *testing.T, seed uint64) map[string]int {
 	m := newMirrorRun(seed)
+	return reportPair(t, m, "MirrorsCopy", m.run)
+}
+
+// reportPair calls run, and says how the test with a name can repeat a failure.
+func reportPair(t *testing.T, m *mirrorRun, name string, run func(time.Duration) []string) map[string]int {
+	seed := m.seed
 	if *verbose {
 		m.notes.tell, m.old.tell, m.home.tell = os.Stderr, os.Stderr, os.Stderr
 	}
 
-	problems := m.run(2 * *eachTime)
+	problems := run(2 * *eachTime)
 	for _, p := range problems {
 		t.Errorf("seed %d: %s", seed, p)
-		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-run MirrorsCopy -each=%[1]s'", *eachTime, seed)
+		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-run %s -each=%[1]s'", *eachTime, seed, name)
 	}
 	if len(problems) > 0 || *keep {
 		dir, err := m.save()

@@ -66,13 +66,19 @@ func (a *application) check(look func() error) {
 }
 
 // read returns the records of a partition from an offset on, or from its start. Markers are among the uncommitted ones.
-func (a *application) read(side *run, partition int32, from int64, level int8) (v view, err error) {
-	ctx, cancel := context.WithTimeout(a.m.late, 10*time.Second)
+func (a *application) read(side *run, partition int32, from int64, level int8) (view, error) {
+	return readPartition(a.m.late, a.clients[side], a.topic, partition, from, level, a.trimmed || a.compacted)
+}
+
+// readPartition is application.read for any topic. trimmed says that it may begin after offset 0.
+func readPartition(ctx context.Context, cl *kgo.Client, name string, partition int32, from int64, level int8, trimmed bool) (
+	v view, err error,
+) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 
-	cl := a.clients[side]
 	metadata := kmsg.NewPtrMetadataRequest()
-	metadata.Topics = []kmsg.MetadataRequestTopic{{Topic: &a.topic}}
+	metadata.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
 	described, err := metadata.RequestWith(ctx, cl)
 	if err != nil {
 		return v, err
@@ -81,20 +87,20 @@ func (a *application) read(side *run, partition int32, from int64, level int8) (
 	topic := described.Topics[0]
 	i := slices.IndexFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Partition == partition })
 	if i < 0 || topic.Partitions[i].Leader < 0 {
-		return v, fmt.Errorf("%s has no leader", keyOf(a.topic, partition))
+		return v, fmt.Errorf("%s has no leader", keyOf(name, partition))
 	}
 	v.broker = topic.Partitions[i].Leader
 
-	if a.trimmed || a.compacted {
-		starts, err := kadm.NewClient(cl).ListStartOffsets(ctx, a.topic)
-		start, _ := starts.Lookup(a.topic, partition)
+	if trimmed {
+		starts, err := kadm.NewClient(cl).ListStartOffsets(ctx, name)
+		start, _ := starts.Lookup(name, partition)
 		if err = errors.Join(err, start.Err); err != nil {
 			return v, err
 		}
 		v.start = start.Offset
 	}
 
-	options := kgo.ProcessFetchPartitionOpts{Offset: max(from, v.start), Topic: a.topic, Partition: partition}
+	options := kgo.ProcessFetchPartitionOpts{Offset: max(from, v.start), Topic: name, Partition: partition}
 	options.KeepControlRecords = level == uncommittedLevel
 	if level == committedLevel {
 		options.IsolationLevel = kgo.ReadCommitted()

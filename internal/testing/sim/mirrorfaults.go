@@ -27,8 +27,8 @@ import (
 
 func instanceHost(index int) string { return fmt.Sprint("mirror", index) }
 
-// serve runs one instance of the service after another on a host, until the run ends.
-func (m *mirrorRun) serve(index int) {
+// serve runs one instance of the service after another on a host, for one of the clusters, until the run ends.
+func (m *mirrorRun) serve(index int, side *run) {
 	dice := rand.New(rand.NewPCG(m.seed, uint64(300+index)))
 	host := instanceHost(index)
 	said := &journal{began: m.notes.load.began}
@@ -39,7 +39,7 @@ func (m *mirrorRun) serve(index int) {
 	for m.late.Err() == nil {
 		ambush := &ambush{dial: m.spawn(host)}
 		env := service.Env{
-			Client:  bootstrap(m.home),
+			Client:  bootstrap(side),
 			Logger:  slog.New(said),
 			Metrics: prometheus.NewRegistry(),
 			Dial:    ambush.connect,
