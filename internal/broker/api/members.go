@@ -9,6 +9,8 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -150,6 +152,12 @@ func (api *groupAPIs) refuseMember(err error) wire.Message {
 	return a
 }
 
+// fenceHolds reports whether the mirroring.Fence of a mirror's commit holds.
+func (api *groupAPIs) fenceHolds(fence []byte) bool {
+	image := api.feed.Image()
+	return mirroring.FenceHolds(fence, func(topic string) map[string]string { return image.Config(metadata.TopicResource, topic) })
+}
+
 // offsetCommit stores a group's offsets. Partitions that the client may not read or that do not exist fail individually.
 func (api *groupAPIs) offsetCommit(_ context.Context, c *rpc.Call, r *rpc.Reply) wire.Message {
 	p := api.memberCall(c)
@@ -163,6 +171,9 @@ func (api *groupAPIs) offsetCommit(_ context.Context, c *rpc.Call, r *rpc.Reply)
 	}
 	if !api.allowed(c, auth.Read, auth.Group, q.GroupId) {
 		return group.CommitError(q, code.GroupAuthorizationFailed)
+	}
+	if fence, ok := q.Tags.Field(tagged.MirrorCommit); ok && !api.fenceHolds(fence) {
+		return group.CommitError(q, code.PolicyViolation)
 	}
 	c.Conn.Did.Member(q.GroupId)
 	if part, refused := api.checkCommit(c, q, c.Header.Version >= 10); part != q {

@@ -53,6 +53,7 @@ const (
 	Balancer      = 0x6b62 // the status of the balancer
 	Identity      = 0x6b69 // who the caller is, and whether it has some rights
 	MirrorAppend  = 0x6b6d // stores batches at the offsets that they have
+	MirrorCommit  = 0x6b6d // commits offsets only while their topics are mirror topics of some epochs; it has no answer
 	GroupHistory  = 0x6b70 // the last rebalances of each group
 	Unfinished    = 0x6b71 // what share groups have not finished in the partitions that the broker leads
 	Dirt          = 0x6b71 // how much of each partition is not compacted yet

@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
 const (
@@ -454,7 +455,7 @@ func (a *applying) step(ctx context.Context, cl *client.Client, r *Reading, name
 		}
 	}
 
-	a.commitAll(ctx, cl, due)
+	a.commitAll(ctx, cl, due, a.fence(r))
 
 	for name := range due {
 		if a.failures[name] == nil {
@@ -473,7 +474,18 @@ func (a *applying) withNewTopics(r *Reading) *Reading {
 	return extended
 }
 
-func (a *applying) commitAll(ctx context.Context, cl *client.Client, due map[string]commits) {
+// fence keeps offsets out of a standby's copies once their failover has begun.
+func (a *applying) fence(r *Reading) mirroring.Fence {
+	fence := mirroring.Fence{Epochs: map[string]int32{}}
+	for name, t := range r.topics {
+		if a.Definition.Standby && t.Flows() && t.Reversed != a.toHome {
+			fence.Epochs[name] = int32(t.Round)
+		}
+	}
+	return fence
+}
+
+func (a *applying) commitAll(ctx context.Context, cl *client.Client, due map[string]commits, fence mirroring.Fence) {
 	_, shown := a.latest.sides(a.toHome)
 
 	var mu sync.Mutex
@@ -487,7 +499,7 @@ func (a *applying) commitAll(ctx context.Context, cl *client.Client, due map[str
 		turns <- struct{}{}
 		committing.Go(func() {
 			defer func() { <-turns }()
-			err := commit(ctx, cl, name, a.types[name], offsets)
+			err := commit(ctx, cl, name, a.types[name], offsets, fence)
 
 			mu.Lock()
 			defer mu.Unlock()

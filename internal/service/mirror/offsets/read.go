@@ -14,6 +14,8 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
 // The types of groups. A streams group commits as a consumer group does.
@@ -126,8 +128,11 @@ func readStarts(ctx context.Context, cl *client.Client, names []string, into map
 }
 
 // commit sets offsets of a group without members.
-func commit(ctx context.Context, cl *client.Client, name, kind string, wanted commits) error {
+func commit(ctx context.Context, cl *client.Client, name, kind string, wanted commits, fence mirroring.Fence) error {
 	offsets := wanted.request()
+	if kind == typeConsumer && len(fence.Epochs) > 0 {
+		return layout.CommitFenced(ctx, cl, name, offsets, fence)
+	}
 	if kind == typeConsumer {
 		return cl.Admin.CommitAllOffsets(ctx, name, offsets)
 	}

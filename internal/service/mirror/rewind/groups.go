@@ -15,6 +15,8 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
 // SetGroups gives groups exactly some offsets in the topics, and leaves their other topics alone. A group with members keeps its
@@ -75,11 +77,8 @@ func (t Topics) LimitGroups(ctx context.Context, ends Offsets) error {
 				limited.AddOffset(c.Topic, c.Partition, end, -1)
 			}
 		}
-		if len(limited) == 0 {
-			continue
-		}
 
-		if err := t.Client.Admin.CommitAllOffsets(ctx, name, limited); err != nil && !hasMembers(err) {
+		if err := t.commit(ctx, name, limited); err != nil && !hasMembers(err) {
 			return wrapGroup(name, err)
 		}
 	}
@@ -116,28 +115,23 @@ func (t Topics) setGroup(ctx context.Context, name string, g *mirrors.CutGroup, 
 		return t.setShareGroup(ctx, name, wanted)
 	}
 
-	var surplus kadm.TopicsSet
+	// An offset of -1 is none. Unlike a deletion, its commit has a fence.
 	for _, c := range present {
-		switch o, ok := wanted.Lookup(c.Topic, c.Partition); {
-		case !ok:
-			surplus.Add(c.Topic, c.Partition)
-		case o.At == c.Offset && o.Metadata == c.Metadata:
-			wanted.Delete(c.Topic, c.Partition)
+		if _, ok := wanted.Lookup(c.Topic, c.Partition); !ok {
+			wanted.AddOffset(c.Topic, c.Partition, -1, -1)
 		}
 	}
 
-	if len(wanted) > 0 {
-		if err := t.Client.Admin.CommitAllOffsets(ctx, name, wanted); err != nil {
-			return err
-		}
-	}
-	if len(surplus) == 0 {
+	// Offsets that the group has already are committed too, so that its coordinator is known to refuse the mirror's late ones.
+	return t.commit(ctx, name, wanted)
+}
+
+// commit changes nothing once the topics are writable, or have gone on to a later epoch.
+func (t Topics) commit(ctx context.Context, group string, offsets kadm.Offsets) error {
+	if len(offsets) == 0 {
 		return nil
 	}
-
-	deleted, err := t.Client.Admin.DeleteOffsets(ctx, name, surplus)
-	deleted.EachError(func(_ string, _ int32, refusal error) { err = cmp.Or(err, refusal) })
-	return err
+	return layout.CommitFenced(ctx, t.Client, group, offsets, mirroring.Fence{Epochs: t.Epochs, Exact: true})
 }
 
 func (t Topics) setShareGroup(ctx context.Context, name string, wanted kadm.Offsets) error {
@@ -154,7 +148,7 @@ func (t Topics) setShareGroup(ctx context.Context, name string, wanted kadm.Offs
 }
 
 func hasMembers(err error) bool {
-	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) || errors.Is(err, kerr.GroupSubscribedToTopic)
+	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup)
 }
 
 func wrapGroup(name string, err error) error {
