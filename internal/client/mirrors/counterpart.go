@@ -207,6 +207,9 @@ func (c Counterpart) changes(m *Stored) (records []statelog.Record, err error) {
 		if c.topics[name] == nil {
 			records = append(records, m.PutTopic(name, nil))
 		}
+		if c.topics[name] == nil && m.CutTopics[name] != nil { // a new topic with this name begins in the same round
+			records = append(records, m.PutCutTopic(name, nil))
+		}
 	}
 
 	for name, want := range c.topics {

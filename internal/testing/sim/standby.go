@@ -40,6 +40,8 @@ type standbyRun struct {
 	clients map[*run]*kgo.Client
 	load    routine
 	changer routine
+	// dropped are the topics that were deleted, because they were too new to take part in a failover.
+	dropped []string
 
 	factsMu sync.Mutex // guards what follows
 	// inputs and results have when the primary has acknowledged each number in the input, and the commit of its results.
@@ -277,7 +279,7 @@ func (s *standbyRun) reverse() {
 		}
 
 		for _, t := range d.Topics {
-			if t.State != mirrors.StatePromoted {
+			if t.State != mirrors.StatePromoted || slices.Contains(s.dropped, t.Name) {
 				return fmt.Errorf("topic %s is %s", t.Name, t.State)
 			}
 		}
@@ -375,6 +377,7 @@ func (s *standbyRun) dropUnlisted(side *run, listed []string) {
 				continue
 			}
 
+			s.dropped = append(s.dropped, name)
 			s.say("%s is deleted in the cluster of %s", name, side.c.Machines[0].Name)
 			if _, err = kadm.NewClient(s.clients[side]).DeleteTopic(s.late, name); errors.Is(err, kerr.UnknownTopicOrPartition) {
 				err = nil

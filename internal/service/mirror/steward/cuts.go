@@ -50,8 +50,8 @@ type cutter struct {
 
 	// topics are those that flow in this direction, and others the rest of the mirror's.
 	topics, others map[string]*mirrors.Topic
-	// marked has the round in which each copy has got its keys.
-	marked map[string]int
+	// marked has the copies that have got their keys.
+	marked map[string]copyID
 	// pending is being copied, and rounds has the rounds that its topics had at its instant.
 	pending *cutsource.Cut
 	rounds  map[string]int
@@ -60,6 +60,14 @@ type cutter struct {
 	floors   map[mirrors.PartitionID]mirroring.Append
 	floorsAt time.Time
 }
+
+// copyID tells the copies with one name apart. A topic that was deleted and created again has the same round.
+type copyID struct {
+	round        int
+	source, home mirrors.TopicID
+}
+
+func copyOf(t *mirrors.Topic) copyID { return copyID{t.Round, t.SourceID, t.HomeID} }
 
 // runCuts takes a cut whenever the previous one is copied, until ctx ends. It does nothing while no topic flows.
 func (s *Steward) runCuts(ctx context.Context) {
@@ -105,7 +113,7 @@ func (s *Steward) newCutter(ctx context.Context, reversed bool) (*cutter, error)
 		return nil, err
 	}
 
-	c := &cutter{Steward: s, reversed: reversed, from: source, to: s.Home, ledger: s.Ledger, marked: map[string]int{}}
+	c := &cutter{Steward: s, reversed: reversed, from: source, to: s.Home, ledger: s.Ledger, marked: map[string]copyID{}}
 	if reversed {
 		c.from, c.to = s.Home, source
 		c.store, c.ledger = mirrors.OpenLedger(source, s.Ledger)
@@ -200,7 +208,7 @@ func (r *cutReport) waitingOrNil() error {
 func (c *cutter) markCopies(ctx context.Context) error {
 	var fresh []string
 	for name, t := range c.topics {
-		if round, ok := c.marked[name]; !ok || round != t.Round {
+		if c.marked[name] != copyOf(t) {
 			fresh = append(fresh, name)
 		}
 	}
@@ -219,7 +227,7 @@ func (c *cutter) markCopies(ctx context.Context) error {
 	}
 
 	for _, name := range fresh {
-		c.marked[name] = c.topics[name].Round
+		c.marked[name] = copyOf(c.topics[name])
 	}
 	return nil
 }

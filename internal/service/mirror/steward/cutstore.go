@@ -67,7 +67,7 @@ func (c *cutter) storeCut(ctx context.Context) error {
 // A failover reads the common cut in several steps, and again after a crash, so that must stay from its command on. The floors
 // follow the stored cut, and never move back. So an instance that was frozen must not store a cut that is before a newer one.
 func (c *cutter) mayReplace(m *mirrors.Stored) error {
-	if len(where(m.Topics, in(mirrors.FailingOver))) > 0 {
+	if late, _ := latecomers(m); len(late) > 0 || len(where(m.Topics, in(mirrors.FailingOver))) > 0 {
 		return fmt.Errorf("a failover has begun, so %w", errOutdated)
 	}
 

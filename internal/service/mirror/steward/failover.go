@@ -20,6 +20,7 @@ import (
 // RunFailovers makes copies writable without a look at their originals, until ctx ends. It is a part of Run.
 func (s *Steward) RunFailovers(ctx context.Context) {
 	for backoff.Sleep(ctx, tick) {
+		s.includeLatecomers(ctx)
 		topics, _ := s.topics()
 		if len(where(topics, in(mirrors.FailingOver))) == 0 {
 			continue
@@ -27,6 +28,9 @@ func (s *Steward) RunFailovers(ctx context.Context) {
 
 		// The instances stop copying meanwhile, so that the cut is where the copies end.
 		backoff.Sleep(ctx, mirrors.NoticeTime)
+
+		s.includeLatecomers(ctx)
+		topics, _ = s.topics()
 
 		var waiting string
 		for _, reversed := range []bool{false, true} {

@@ -226,6 +226,9 @@ func (s *Steward) replace(ctx context.Context, old, next map[string]*mirrors.Top
 			}
 
 			records = append(records, m.PutTopic(name, t))
+			if t == nil && m.CutTopics[name] != nil { // a new topic with this name begins in the same round
+				records = append(records, m.PutCutTopic(name, nil))
+			}
 			if before := old[name]; before != nil && (t == nil || t.Round != before.Round) {
 				records = append(records, endOfRound(m, name, before)...)
 			}
