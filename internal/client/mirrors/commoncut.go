@@ -26,6 +26,8 @@ type CutTopic struct {
 	// Round is the topic's. A record of another round means nothing.
 	Round int     `json:"round"`
 	Ends  []int64 `json:"ends"`
+	// Claimed says that the home has begun a failover of the topic, which the records of a counterpart do not show.
+	Claimed bool `json:"claimed,omitempty"`
 }
 
 // CutGroup has the offsets of a group at the common cut.

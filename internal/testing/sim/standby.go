@@ -301,7 +301,7 @@ func (s *standbyRun) reverse() {
 
 			for _, t := range d.Topics {
 				if t.State == mirrors.StatePromoted {
-					s.resync(t.Name, t.Reason)
+					s.resync(t.Name, d.Notes)
 					maps.DeleteFunc(had, func(p place, _ *kgo.Record) bool { return p.topic == t.Name })
 				}
 			}
@@ -311,11 +311,10 @@ func (s *standbyRun) reverse() {
 	s.check(func() error { return s.checkKept(old, had) })
 }
 
-// resync copies a topic again. Only the job's own topics without a second reason must be able to go back.
-func (s *standbyRun) resync(topic, reason string) {
-	s.say("%s cannot go back: %s", topic, reason)
+// resync copies a topic again. That must not be necessary for one that has no reason.
+func (s *standbyRun) resync(topic string, notes any) {
 	if topic == auditTopic && s.other(s.primary).tiers == nil {
-		s.problem("false-refusal: %s was neither compacted, trimmed nor extended, but cannot go back: %s", topic, reason)
+		s.problem("false-refusal: %s was neither compacted, trimmed nor extended, but cannot go back: %v", topic, notes)
 	}
 
 	s.retry("a resync that is not refused", func() error { return s.take(s.home, mirrors.Resync, topic) })
@@ -340,11 +339,11 @@ func (s *standbyRun) take(side *run, step mirrors.Step, names ...string) (outcom
 
 	s.retry("the end of "+step.Verb, func() error {
 		_, outcome = s.stores[side].Await(s.late, mirrorName, step, topics, nil)
-		if f, _ := errors.AsType[*failure.Error](outcome); f == nil || f.Code != failure.CodeUnhealthy ||
-			strings.HasPrefix(f.Why, "it is "+mirrors.StatePaused) {
-			return outcome
+		f, _ := errors.AsType[*failure.Error](outcome)
+		if f != nil && f.Code == failure.CodeUnhealthy && !strings.HasPrefix(f.Why, "it is ") { // as while the mirror is paused
+			return nil
 		}
-		return nil
+		return outcome
 	})
 
 	s.say("the end of %s %v: %v", step.Verb, topics, outcome)

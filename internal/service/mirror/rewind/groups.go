@@ -65,7 +65,12 @@ func (t Topics) LimitGroups(ctx context.Context, ends Offsets) error {
 	}
 
 	maps.DeleteFunc(listed, func(_ string, g kadm.ListedGroup) bool { return g.ProtocolType == "share" })
-	present, err := t.committed(ctx, listed.Groups())
+	return t.LimitOffsets(ctx, listed.Groups(), ends)
+}
+
+// LimitOffsets is LimitGroups for some consumer groups. They would otherwise skip the records that take the place of removed ones.
+func (t Topics) LimitOffsets(ctx context.Context, groups []string, ends Offsets) error {
+	present, err := t.committed(ctx, groups)
 	if err != nil {
 		return err
 	}

@@ -78,7 +78,7 @@ func (s *Steward) runCuts(ctx context.Context) {
 	for backoff.Sleep(ctx, hurriedInterval) {
 		topics, paused := s.topics()
 		reversed, flows := direction(topics)
-		if paused || !flows {
+		if paused || !flows || len(where(topics, in(mirrors.FailingOver))) > 0 {
 			continue
 		}
 

@@ -80,6 +80,10 @@ func (c *cutter) mayReplace(m *mirrors.Stored) error {
 		if stored == nil || stored.Round != c.rounds[name] {
 			continue
 		}
+		if stored.Claimed {
+			return fmt.Errorf("a failover of topic %s has begun, so %w", name, errOutdated)
+		}
+
 		for i, end := range stored.Ends {
 			if i >= len(cut.Ends) || cut.Ends[i] < end {
 				return fmt.Errorf("topic %s ends before the stored cut, so %w", name, errOutdated)
@@ -92,6 +96,19 @@ func (c *cutter) mayReplace(m *mirrors.Stored) error {
 		return fmt.Errorf("another instance has stored a newer cut, so %w", errOutdated)
 	}
 	return nil
+}
+
+// claimCut keeps a counterpart's cut from being replaced while the home fails some of its topics over. An instance that has not
+// noticed the command has these topics in its pending cut. One that has noticed it takes no cut.
+func claimCut(ctx context.Context, ledger mirrors.Ledger, topics map[string]*mirrors.Topic) error {
+	return ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
+		for name, t := range topics {
+			if cut := m.CutTopics[name]; cut != nil && cut.Round == t.Round && !cut.Claimed {
+				records = append(records, m.PutCutTopic(name, &mirrors.CutTopic{Round: cut.Round, Ends: cut.Ends, Claimed: true}))
+			}
+		}
+		return records
+	})
 }
 
 // differences returns the records that turn the topics and groups of the common cut into the pending one's.

@@ -83,16 +83,20 @@ func (s *Steward) isStandby() bool { return s.Definition == nil || s.Definition.
 
 // readCut returns the common cut of the cluster that has some copies, or nil if there is none for them.
 func (s *Steward) readCut(ctx context.Context, cl *client.Client, topics map[string]*mirrors.Topic, names []string) (*storedCut, error) {
+	wanted := map[string]*mirrors.Topic{}
+	for _, name := range names {
+		wanted[name] = topics[name]
+	}
+
 	ledger := s.Ledger
 	if cl != s.Home {
 		var store *mirrors.Store
 		store, ledger = mirrors.OpenLedger(cl, s.Ledger)
 		defer store.Close()
-	}
 
-	wanted := map[string]*mirrors.Topic{}
-	for _, name := range names {
-		wanted[name] = topics[name]
+		if err := claimCut(ctx, ledger, wanted); err != nil && !errors.Is(err, mirrors.ErrGone) {
+			return nil, err
+		}
 	}
 
 	var cut *storedCut
@@ -248,9 +252,15 @@ func (s *Steward) carryOut(ctx context.Context, copies rewind.Topics, cut *store
 		return nil, fmt.Errorf("cannot end the cut's transactions: %w", err)
 	}
 
-	running, err := copies.SetGroups(ctx, s.groupsToReturn(cut))
+	groups, moved := s.groupsToReturn(cut, copies.Client == s.Home)
+	running, err := copies.SetGroups(ctx, groups)
 	if err != nil {
 		return nil, fmt.Errorf("cannot give the groups the cut's offsets: %w", err)
+	}
+	for _, targets := range commands {
+		if err := copies.LimitOffsets(ctx, moved, targets); err != nil {
+			return nil, fmt.Errorf("cannot take back the groups that run in the standby: %w", err)
+		}
 	}
 	for _, group := range running {
 		s.Logger.Warn("a group has members in the standby, so it keeps its own offsets instead of the cut's",
@@ -266,9 +276,10 @@ func (s *Steward) carryOut(ctx context.Context, copies rewind.Topics, cut *store
 }
 
 // groupsToReturn returns the offsets that the groups get at a failover. A group that the mirror has copied since the cut gets none,
-// and one that has moved here earlier is left alone.
-func (s *Steward) groupsToReturn(cut *storedCut) map[string]*mirrors.CutGroup {
-	groups := maps.Clone(cut.groups)
+// and one that has moved here earlier keeps its own. moved are the consumer groups among those. Groups move only to the home, so in
+// a failover to the source, a status that says so is from before the reversal.
+func (s *Steward) groupsToReturn(cut *storedCut, toHome bool) (groups map[string]*mirrors.CutGroup, moved []string) {
+	groups = maps.Clone(cut.groups)
 	s.Ledger.View(func(m *mirrors.Stored) {
 		for name, g := range m.Groups {
 			if groups[name] == nil && len(g.Sent) > 0 {
@@ -278,12 +289,15 @@ func (s *Steward) groupsToReturn(cut *storedCut) map[string]*mirrors.CutGroup {
 
 		for _, g := range client.Deref(m.Status()).Groups {
 			switch {
-			case g.State == mirrors.GroupMoved && !g.Missing:
+			case toHome && g.State == mirrors.GroupMoved && !g.Missing:
 				delete(groups, g.Name)
+				if g.Type != "share" {
+					moved = append(moved, g.Name)
+				}
 			case groups[g.Name] == nil || len(groups[g.Name].Offsets) == 0:
 				groups[g.Name] = &mirrors.CutGroup{Share: g.Type == "share"}
 			}
 		}
 	})
-	return groups
+	return groups, moved
 }

@@ -1,0 +1,162 @@
+package mirror
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/service/mirror/layout"
+	"github.com/klamm/klamm/internal/service/mirror/offsets"
+	"github.com/klamm/klamm/internal/service/mirror/rewind"
+)
+
+// billedStandby returns once a standby's cut has the group billing at offset 2 of the nine records in the topic orders.
+func (f *fixture) billedStandby() *instance {
+	f.old.CreateTopic(f.t, "orders", 1, 1)
+	f.old.mustWrite("orders", 0, numbered("a", 9)...)
+	f.old.commit("billing", "orders", 2)
+
+	s := f.start()
+	f.create(standby)
+	f.awaitGroup("billing", mirrors.GroupReady)
+	f.awaitCut()
+	return s
+}
+
+// failOverWithCut kills an instance and the source, replaces a topic of the stored cut, and fails the named topics over.
+func (f *fixture) failOverWithCut(s *instance, topic string, cut *mirrors.CutTopic, names ...string) {
+	ledger, _ := f.ledger(s)
+	s.kill()
+	f.old.KillAll()
+
+	// The leaders forget the floors of the real cut.
+	f.new.KillAll()
+	f.new.Start()
+
+	store, ledger := mirrors.OpenLedger(f.new.cl, ledger)
+	defer store.Close()
+	f.check(ledger.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record { return []statelog.Record{m.PutCutTopic(topic, cut)} }))
+
+	f.start()
+	f.take(mirrors.Failover, names...)
+}
+
+func TestLateCommitsDoNotMoveAGroupAfterAFailover(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		s := f.billedStandby()
+		ledger, topics := f.ledger(s)
+		s.kill()
+
+		store, ledger := mirrors.OpenLedger(f.new.cl, ledger)
+		defer store.Close()
+
+		f.old.commit("billing", "orders", 7)
+		frozen := &offsets.Mover{Ledger: ledger, Definition: f.definition(standby), Source: f.old.cl, Home: f.new.cl}
+		reading, err := frozen.Read(f.ctx, topics)
+		f.check(err)
+
+		f.old.KillAll()
+		f.start()
+		f.take(mirrors.Failover)
+
+		unchanged := func(_ mirrors.PartitionID, offset int64, _ bool) (int64, error) { return offset, nil }
+		if err := frozen.Apply(f.ctx, reading, true, unchanged); err == nil || f.new.offset("billing", "orders") != 2 {
+			t.Errorf("a late copy has moved the group to offset %d: %v", f.new.offset("billing", "orders"), err)
+		}
+
+		// Another instance is still carrying out the failover, while the group goes on.
+		f.new.commit("billing", "orders", 8)
+		copies, err := layout.Of(f.ctx, f.new.cl, []string{"orders"})
+		f.check(err)
+
+		late := rewind.Topics{Layout: copies, Mirror: name, Epochs: map[string]int32{"orders": 1}}
+		for _, cut := range []*mirrors.CutGroup{{Offsets: []mirrors.CutOffset{{Topic: "orders", Offset: 2}}}, {}} {
+			_, err := late.SetGroups(f.ctx, map[string]*mirrors.CutGroup{"billing": cut})
+			if at := f.new.offset("billing", "orders"); !errors.Is(err, kerr.PolicyViolation) || at != 8 {
+				t.Errorf("a late step has moved the group to offset %d: %v", at, err)
+			}
+		}
+	})
+}
+
+func TestATopicThatIsTooNewForTheCommandFailsOverToo(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		s := f.billedStandby()
+		f.old.CreateTopic(t, "refunds", 1, 1)
+		f.old.begin("payer", "refunds", "r")(true)
+		f.awaitCut()
+
+		f.failOverWithCut(s, "refunds", nil, "orders")
+		if left := f.new.read("refunds", 0, true); len(left) > 0 {
+			t.Errorf("the topic has %v, which is after the cut", left)
+		}
+		f.new.mustWrite("refunds", 0, "new=")
+	})
+}
+
+func TestAGroupThatRunsInTheStandbyDoesNotSkipWhatReplacesTruncatedRecords(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		s := f.billedStandby()
+		f.old.begin("payer", "orders", "b", "c")(true)
+		f.awaitCut()
+		f.new.commit("billing", "orders", 11)
+		f.awaitGroup("billing", mirrors.GroupMoved)
+
+		f.failOverWithCut(s, "orders", &mirrors.CutTopic{Ends: []int64{9}})
+		if at := f.new.offset("billing", "orders"); at != 9 {
+			t.Errorf("the group is at offset %d, and the topic ends at 9", at)
+		}
+	})
+}
+
+func TestATopicThatLeavesTheMirrorLeavesItsCut(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "doomed", 1, 1)
+		f.old.mustWrite("doomed", 0, "d=1")
+		s := f.billedStandby()
+
+		// A topic that has stopped keeps the cut where it is.
+		f.check(f.store.Pause(f.ctx, name))
+		f.old.mustWrite("doomed", 0, "d=2", "d=3")
+		f.old.trim("doomed", 3)
+		for _, c := range []*cluster{f.old, f.new} {
+			_, err := c.cl.Admin.DeleteTopic(f.ctx, "orders")
+			f.check(err)
+		}
+		f.check(f.store.Resume(f.ctx, name))
+
+		f.await("the topic has left", func(d *mirrors.Description) bool {
+			return !slices.ContainsFunc(d.Topics, func(t mirrors.TopicDescription) bool { return t.Name == "orders" })
+		})
+		ledger, _ := f.ledger(s)
+		ledger.View(func(m *mirrors.Stored) {
+			if cut := m.CutTopics["orders"]; cut != nil {
+				t.Errorf("a new topic with its name would return to %+v", cut)
+			}
+		})
+	})
+}
+
+func TestTheHomeClaimsTheCutOfTheSourceForAFailover(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		s := f.billedStandby()
+		f.take(mirrors.Promote)
+		f.take(mirrors.Reverse)
+		f.inOld().awaitCut()
+		f.take(mirrors.Failover)
+
+		ledger, _ := f.ledger(s)
+		store, ledger := mirrors.OpenLedger(f.old.cl, ledger)
+		defer store.Close()
+
+		f.check(ledger.Read(f.ctx, func(m *mirrors.Stored) {
+			if cut := m.CutTopics["orders"]; cut == nil || !cut.Claimed {
+				t.Errorf("an instance that was frozen could replace %+v", cut)
+			}
+		}))
+	})
+}

@@ -1,0 +1,26 @@
+package steward
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/service/mirror/cutsource"
+)
+
+func TestNoCutReplacesOneThatTheHomeHasClaimed(t *testing.T) {
+	c := &cutter{
+		pending: &cutsource.Cut{Topics: map[string]cutsource.Topic{"orders": {Ends: []int64{7}}}},
+		rounds:  map[string]int{"orders": 1},
+	}
+
+	for _, claimed := range []bool{false, true} {
+		err := c.mayReplace(&mirrors.Stored{
+			Topics:    map[string]*mirrors.Topic{"orders": {Phase: mirrors.Copying, Round: 1}},
+			CutTopics: map[string]*mirrors.CutTopic{"orders": {Round: 1, Ends: []int64{3}, Claimed: claimed}},
+		})
+		if errors.Is(err, errOutdated) != claimed {
+			t.Errorf("claimed=%t: got %v", claimed, err)
+		}
+	}
+}
