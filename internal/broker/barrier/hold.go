@@ -13,6 +13,8 @@ type Member struct {
 	// Cut is nil if the partition could not be held, and Err then says why.
 	Cut *replica.Cut
 	Err error
+	// Stable is the last stable offset at the cut.
+	Stable int64
 }
 
 // Hold is a broker's part: it keeps the high watermarks of some partitions where they are. It is safe for concurrent use.
@@ -32,6 +34,9 @@ func Begin(partitions []*replica.Partition, limit time.Duration) *Hold {
 	for i, p := range partitions {
 		cut, err := p.Freeze()
 		h.Members[i] = Member{Replica: p, Cut: cut, Err: err}
+		if err == nil {
+			h.Members[i].Stable = p.LastStable()
+		}
 	}
 
 	h.mu.Lock()

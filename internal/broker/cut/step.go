@@ -170,7 +170,12 @@ func (h *holder) release(id uint64) ([]byte, error) {
 	for _, m := range r.hold.Members {
 		if m.Cut != nil {
 			p := cuts.Partition{Topic: m.Replica.TopicID(), Index: m.Replica.Index()}
-			own.Partitions[p] = cuts.Bounds{Start: startOf(m.Cut), End: m.Cut.End, LeaderEpoch: m.Cut.LeaderEpoch}
+			own.Partitions[p] = cuts.Bounds{
+				Start:       startOf(m.Cut),
+				End:         m.Cut.End,
+				LeaderEpoch: m.Cut.LeaderEpoch,
+				Unstable:    max(m.Cut.End-m.Stable, 0),
+			}
 		}
 	}
 	return own.Encode(), nil

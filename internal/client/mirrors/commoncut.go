@@ -26,6 +26,8 @@ type CutTopic struct {
 	// Round is the topic's. A record of another round means nothing.
 	Round int     `json:"round"`
 	Ends  []int64 `json:"ends"`
+	// Open has where the oldest open transaction began, for the partitions that had one.
+	Open map[int32]int64 `json:"open,omitempty"`
 	// Claimed says that the home has begun a failover of the topic, which the records of a counterpart do not show.
 	Claimed bool `json:"claimed,omitempty"`
 }

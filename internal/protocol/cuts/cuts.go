@@ -19,6 +19,8 @@ type Bounds struct {
 	// Start is the log start, and End the high watermark or Unknown.
 	Start, End  int64
 	LeaderEpoch int32
+	// Unstable is how far before End the oldest open transaction begins, or 0.
+	Unstable int64
 }
 
 const (
@@ -78,7 +80,7 @@ func (c *Cut) Whole(base *Cut) (*Cut, error) {
 const (
 	version    = 1
 	headBytes  = 1 + 8 + 8
-	entryBytes = 16 + 4 + 8 + 8 + 4
+	entryBytes = 16 + 4 + 8 + 8 + 4 + 8
 )
 
 // ErrFormat says that some bytes are no cut of a known version.
@@ -97,6 +99,7 @@ func (c *Cut) Encode() []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(bounds.Start))
 		b = binary.BigEndian.AppendUint64(b, uint64(bounds.End))
 		b = binary.BigEndian.AppendUint32(b, uint32(bounds.LeaderEpoch))
+		b = binary.BigEndian.AppendUint64(b, uint64(bounds.Unstable))
 	}
 	return b
 }
@@ -118,6 +121,7 @@ func Decode(b []byte) (*Cut, error) {
 			Start:       int64(binary.BigEndian.Uint64(b[20:])),
 			End:         int64(binary.BigEndian.Uint64(b[28:])),
 			LeaderEpoch: int32(binary.BigEndian.Uint32(b[36:])),
+			Unstable:    int64(binary.BigEndian.Uint64(b[40:])),
 		}
 	}
 	return c, nil

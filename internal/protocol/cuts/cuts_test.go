@@ -8,8 +8,8 @@ import (
 
 func TestADifferenceHasOnlyWhatHasChanged(t *testing.T) {
 	same, grown, deleted, added := Partition{Index: 0}, Partition{Index: 1}, Partition{Index: 2}, Partition{Topic: [16]byte{7}}
-	base := &Cut{ID: 1, Partitions: map[Partition]Bounds{same: {1, 2, 3}, grown: {0, 5, 0}, deleted: {}}}
-	next := &Cut{ID: 2, Partitions: map[Partition]Bounds{same: {1, 2, 3}, grown: {0, 9, 0}, added: {End: Unknown}}}
+	base := &Cut{ID: 1, Partitions: map[Partition]Bounds{same: {1, 2, 3, 1}, grown: {0, 5, 0, 0}, deleted: {}}}
+	next := &Cut{ID: 2, Partitions: map[Partition]Bounds{same: {1, 2, 3, 1}, grown: {0, 9, 0, 4}, added: {End: Unknown}}}
 
 	difference, err := Decode(next.Since(base).Encode())
 	if err != nil || len(difference.Partitions) != 3 {
@@ -24,7 +24,7 @@ func TestADifferenceHasOnlyWhatHasChanged(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add((&Cut{ID: 1, Partitions: map[Partition]Bounds{{Index: 1}: {1, 2, 3}}}).Encode())
+	f.Add((&Cut{ID: 1, Partitions: map[Partition]Bounds{{Index: 1}: {1, 2, 3, 1}}}).Encode())
 	f.Add(EncodeQuery(5))
 
 	f.Fuzz(func(t *testing.T, b []byte) {

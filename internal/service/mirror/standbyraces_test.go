@@ -3,6 +3,7 @@ package mirror
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -158,5 +159,40 @@ func TestTheHomeClaimsTheCutOfTheSourceForAFailover(t *testing.T) {
 				t.Errorf("an instance that was frozen could replace %+v", cut)
 			}
 		}))
+	})
+}
+
+func TestATransactionThatIsOpenAtTheCutIsSetAsideWhole(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		s := f.billedStandby()
+		end := f.old.begin("payer", "orders", "b", "c")
+		f.awaitCut()
+
+		// The standby copies the marker, and stores no later cut.
+		ledger, _ := f.ledger(s)
+		var cut mirrors.CutTopic
+		ledger.View(func(m *mirrors.Stored) { cut = *m.CutTopics["orders"] })
+		end(true)
+		f.awaitCut()
+		f.failOverWithCut(s, "orders", &cut)
+
+		f.old.Start()
+		f.take(mirrors.Reverse)
+
+		// A cleaner may now remove these records from the topics, because they are aborted there.
+		for _, c := range []*cluster{f.new, f.old} {
+			listed, err := c.cl.Admin.ListTopics(f.ctx)
+			f.check(err)
+
+			var aside []string
+			for _, side := range listed.Names() {
+				if strings.HasPrefix(side, rewind.SidePrefix) {
+					aside = texts(c.read(side, 0, true))
+				}
+			}
+			if len(aside) != 2 {
+				t.Errorf("the side topic has %v", aside)
+			}
+		}
 	})
 }

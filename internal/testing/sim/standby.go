@@ -292,22 +292,24 @@ func (s *standbyRun) reverse() {
 		return err
 	})
 
-	if s.take(s.home, mirrors.Reverse) != nil {
-		s.retry("the refused topics", func() error {
-			d, err := s.describe(s.home)
-			if err != nil {
-				return err
-			}
+	_ = s.take(s.home, mirrors.Reverse) // the topics that it has refused stay promoted
+	s.retry("all topics to be reversed", func() error {
+		d, err := s.describe(s.home)
+		if err != nil {
+			return err
+		}
 
-			for _, t := range d.Topics {
-				if t.State == mirrors.StatePromoted {
-					s.resync(t.Name, d.Notes)
-					maps.DeleteFunc(had, func(p place, _ *kgo.Record) bool { return p.topic == t.Name })
-				}
+		for _, t := range d.Topics {
+			switch t.State {
+			case string(mirrors.Reversing), mirrors.StatePaused:
+				err = fmt.Errorf("topic %s is %s", t.Name, t.State)
+			case mirrors.StatePromoted:
+				s.resync(t.Name, d.Notes)
+				maps.DeleteFunc(had, func(p place, _ *kgo.Record) bool { return p.topic == t.Name })
 			}
-			return nil
-		})
-	}
+		}
+		return err
+	})
 	s.check(func() error { return s.checkKept(old, had) })
 }
 

@@ -32,6 +32,8 @@ type Cut struct {
 type Topic struct {
 	ID           mirrors.TopicID
 	Starts, Ends []int64
+	// Open is as in mirrors.CutTopic.
+	Open map[int32]int64
 }
 
 // Source takes the cuts of one cluster. One goroutine may use it.
@@ -131,7 +133,7 @@ func (s *Source) boundsOf(name string, t layout.Topic) (Topic, error) {
 		return Topic{}, fmt.Errorf("topic %s cannot be described: %w", name, t.Err)
 	}
 
-	topic := Topic{ID: t.ID}
+	topic := Topic{ID: t.ID, Open: map[int32]int64{}}
 	for index := int32(0); ; index++ {
 		bounds, existed := s.latest.Partitions[cuts.Partition{Topic: t.ID, Index: index}]
 		switch {
@@ -143,5 +145,8 @@ func (s *Source) boundsOf(name string, t layout.Topic) (Topic, error) {
 
 		topic.Starts = append(topic.Starts, bounds.Start)
 		topic.Ends = append(topic.Ends, bounds.End)
+		if bounds.Unstable > 0 {
+			topic.Open[index] = bounds.End - bounds.Unstable
+		}
 	}
 }

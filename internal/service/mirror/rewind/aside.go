@@ -44,8 +44,11 @@ func SideTopic(topic string, at time.Time) string {
 // SetAside copies the records of a topic's partitions from some offsets on into a side topic, where they keep their partitions
 // and offsets. from may have other topics too.
 //
+// open has where the transactions begin that are open at those offsets, by partition. The copy begins there instead. Readers may
+// have seen such a transaction committed, but the truncation removes its marker. It is then aborted, and a cleaner drops its records.
+//
 // The side topic is a mirror topic until it is complete. So a repeated call continues at its ends, or else copies nothing.
-func (t Topics) SetAside(ctx context.Context, topic, side string, from Offsets) error {
+func (t Topics) SetAside(ctx context.Context, topic, side string, from Offsets, open map[int32]int64) error {
 	if err := t.createSideTopic(ctx, topic, side); err != nil {
 		return fmt.Errorf("cannot create topic %s: %w", side, err)
 	}
@@ -71,8 +74,18 @@ func (t Topics) SetAside(ctx context.Context, topic, side string, from Offsets) 
 		return err
 	}
 
+	starts := t.Offsets(ctx, ids, layout.Start)
+	if err := starts.FirstError(); err != nil {
+		return err
+	}
+
 	for _, id := range ids {
-		if err := t.copyTail(ctx, id, from[id], ends[id], sides, side); err != nil {
+		first := from[id]
+		if begins, ok := open[id.Index]; ok {
+			first = min(first, max(begins, starts[id].Value))
+		}
+
+		if err := t.copyTail(ctx, id, first, ends[id], sides, side); err != nil {
 			return fmt.Errorf("cannot set the records of %s aside: %w", id, err)
 		}
 	}

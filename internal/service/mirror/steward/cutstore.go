@@ -104,7 +104,9 @@ func claimCut(ctx context.Context, ledger mirrors.Ledger, topics map[string]*mir
 	return ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
 		for name, t := range topics {
 			if cut := m.CutTopics[name]; cut != nil && cut.Round == t.Round && !cut.Claimed {
-				records = append(records, m.PutCutTopic(name, &mirrors.CutTopic{Round: cut.Round, Ends: cut.Ends, Claimed: true}))
+				claimed := *cut
+				claimed.Claimed = true
+				records = append(records, m.PutCutTopic(name, &claimed))
 			}
 		}
 		return records
@@ -119,8 +121,9 @@ func (c *cutter) differences(m *mirrors.Stored) (records []statelog.Record) {
 		}
 	}
 	for name, t := range c.pending.Topics {
-		if old := m.CutTopics[name]; old == nil || old.Round != c.rounds[name] || !slices.Equal(old.Ends, t.Ends) {
-			records = append(records, m.PutCutTopic(name, &mirrors.CutTopic{Round: c.rounds[name], Ends: t.Ends}))
+		old := m.CutTopics[name]
+		if old == nil || old.Round != c.rounds[name] || !slices.Equal(old.Ends, t.Ends) || !maps.Equal(old.Open, t.Open) {
+			records = append(records, m.PutCutTopic(name, &mirrors.CutTopic{Round: c.rounds[name], Ends: t.Ends, Open: t.Open}))
 		}
 	}
 

@@ -232,7 +232,7 @@ func (s *Steward) carryOut(ctx context.Context, copies rewind.Topics, cut *store
 			commands[t.Command][mirrors.PartitionID{Topic: name, Index: r.Partition}] = r.From
 		}
 		if side := t.Cut.Rewind.SideTopic; side != "" {
-			if err := copies.SetAside(ctx, name, side, commands[t.Command]); err != nil {
+			if err := copies.SetAside(ctx, name, side, commands[t.Command], client.Deref(cut.topics[name]).Open); err != nil {
 				return nil, err
 			}
 		}

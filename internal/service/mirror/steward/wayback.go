@@ -121,7 +121,7 @@ func (s *Steward) truncateOld(ctx context.Context, v *survey, topics rewind.Topi
 
 	for _, name := range slices.Sorted(maps.Keys(topics.Epochs)) {
 		side := rewind.SideTopic(name, v.topics[name].Cut.At)
-		if err := topics.SetAside(ctx, name, side, targets); err != nil {
+		if err := topics.SetAside(ctx, name, side, targets, firstOffsets(v.topics[name].Cut.Aborted)); err != nil {
 			return err
 		}
 
@@ -141,6 +141,17 @@ func (s *Steward) truncateOld(ctx context.Context, v *survey, topics rewind.Topi
 		}
 	}
 	return nil
+}
+
+// firstOffsets returns where the oldest of some transactions begins in each partition.
+func firstOffsets(transactions []mirrors.Transaction) map[int32]int64 {
+	first := map[int32]int64{}
+	for _, t := range transactions {
+		if offset, ok := first[t.Partition]; !ok || t.FirstOffset < offset {
+			first[t.Partition] = t.FirstOffset
+		}
+	}
+	return first
 }
 
 // discoverAtHome is the part of discover that finds new topics, for a standby whose records flow to the source.
