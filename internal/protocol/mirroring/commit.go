@@ -9,13 +9,14 @@ import (
 // Fence is a condition in an OffsetCommit of a standby's mirror. The coordinator refuses the whole request with POLICY_VIOLATION
 // unless it holds.
 //
-// A request can arrive long after it was sent, as from an instance that was frozen. By then a failover may have given the group the
-// offsets of its cut, and the group may have gone on from there. Any other offset would make an exactly-once job skip or repeat work.
+// A request can arrive long after it was sent, as from an instance that was frozen. By then a failover may have given the group
+// the offsets of its cut, and the group may have gone on from there. Any other offset would make an exactly-once job skip or
+// repeat work.
 type Fence struct {
 	// Epochs has topics that must be mirror topics, each with a KeyEpoch of at most this.
 	Epochs map[string]int32 `json:"epochs"`
-	// Exact says that KeyEpoch must not be lower either. A coordinator that accepts such a commit has learned of the failover, and so
-	// refuses all later ones of earlier epochs.
+	// Exact says that KeyEpoch must not be lower either. A coordinator that accepts such a commit has learned of the failover,
+	// and so refuses all later ones of earlier epochs.
 	Exact bool `json:"exact,omitempty"`
 }
 

@@ -40,7 +40,9 @@ func (f *fixture) failOverWithCut(s *instance, topic string, cut *mirrors.CutTop
 
 	store, ledger := mirrors.OpenLedger(f.new.cl, ledger)
 	defer store.Close()
-	f.check(ledger.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record { return []statelog.Record{m.PutCutTopic(topic, cut)} }))
+	f.check(ledger.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record {
+		return []statelog.Record{m.PutCutTopic(topic, cut)}
+	}))
 
 	f.start()
 	f.take(mirrors.Failover, names...)
@@ -193,6 +195,20 @@ func TestATransactionThatIsOpenAtTheCutIsSetAsideWhole(t *testing.T) {
 			if len(aside) != 2 {
 				t.Errorf("the side topic has %v", aside)
 			}
+		}
+	})
+}
+
+func TestARefusedWayBackSaysWhyTheOldTopicCannotBeTruncated(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.billedStandby().kill()
+		f.old.mustWrite("orders", 0, "b=1", "b=2")
+		f.old.trim("orders", 10)
+
+		f.start()
+		f.take(mirrors.Failover)
+		if _, err := f.try(mirrors.Reverse); err == nil || !strings.Contains(err.Error(), "cannot go back that far") {
+			t.Errorf("got %v", err)
 		}
 	})
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
-// A standby's run is a mirrored run in which one exactly-once job moves between the clusters with all of its topics. This file has
-// the operator, standbyload.go the job, and standbycheck.go the oracle.
+// A standby's run is a mirrored run in which one exactly-once job moves between the clusters with all of its topics. This file
+// has the operator, standbyload.go the job, and standbycheck.go the oracle.
 
 // standbyRun is a primary and its standby, which change their roles.
 type standbyRun struct {

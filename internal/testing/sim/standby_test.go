@@ -13,8 +13,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// TestStandbysTakeOverExactly runs pairs of clusters that fail over to each other. Each pair lasts twice as long as -each, and counts
-// ten times as much towards -simtime.
+// TestStandbysTakeOverExactly runs pairs of clusters that fail over to each other. Each pair lasts twice as long as -each, and
+// counts ten times as much towards -simtime.
 func TestStandbysTakeOverExactly(t *testing.T) {
 	runPairs(t, int64((*simtime+10**eachTime-1)/(10**eachTime)), func(t *testing.T, seed uint64) map[string]int {
 		s := newStandbyRun(seed)

@@ -111,8 +111,8 @@ func (s *standbyRun) checkJob(safe time.Time, moved bool) error {
 	})
 }
 
-// checkExact checks that each topic has the batch's answer over the input below the job's offsets. So every transaction is whole or
-// absent, together with its offsets. It returns whether each number of the input is processed.
+// checkExact checks that each topic has the batch's answer over the input below the job's offsets. So every transaction is whole
+// or absent, together with its offsets. It returns whether each number of the input is processed.
 func (j *jobState) checkExact(trims map[int64]bool) (processed map[int64]bool, err error) {
 	processed = map[int64]bool{}
 	counts := map[string]int64{}
@@ -181,8 +181,8 @@ type place struct {
 // holdings are the records that a cluster has.
 type holdings map[place]*kgo.Record
 
-// holdingsOf returns the job's records in a cluster, committed or not. The cleaner may remove aborted counts, so it leaves out those
-// that are not committed. With an error, it returns the records that it could read.
+// holdingsOf returns the job's records in a cluster, committed or not. The cleaner may remove aborted counts, so it leaves out
+// those that are not committed. With an error, it returns the records that it could read.
 func (s *standbyRun) holdingsOf(side *run) (holdings, error) {
 	all, err := s.readAll(side, func(name string) bool { return isJobTopic(name) && name != countsTopic }, uncommittedLevel)
 	counts, countsErr := s.readAll(side, func(name string) bool { return name == countsTopic }, committedLevel)

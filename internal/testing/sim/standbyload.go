@@ -21,7 +21,8 @@ import (
 	"github.com/klamm/klamm/internal/kafka/produce"
 )
 
-// The job of a standby's run reads numbers from inputTopic. In one transaction with its offsets, it writes each to the other topics.
+// The job of a standby's run reads numbers from inputTopic. In one transaction with its offsets, it writes each to the other
+// topics.
 const (
 	inputTopic   = "input"   // gets more partitions
 	resultTopic  = "results" // likewise
@@ -153,7 +154,8 @@ type worker struct {
 func (w *worker) run(ctx context.Context) (err error) {
 	name := fmt.Sprint("worker", w.index)
 	connect := func(more ...kgo.Opt) (*kgo.Client, error) { return w.side.load.client(name, more...), nil }
-	if w.producer, err = produce.Open(ctx, produce.Options{Connect: connect, TransactionalID: name, Timeout: txnTimeout}); err != nil {
+	w.producer, err = produce.Open(ctx, produce.Options{Connect: connect, TransactionalID: name, Timeout: txnTimeout})
+	if err != nil {
 		return err
 	}
 	defer w.producer.Close()

@@ -45,7 +45,8 @@ func SideTopic(topic string, at time.Time) string {
 // and offsets. from may have other topics too.
 //
 // open has where the transactions begin that are open at those offsets, by partition. The copy begins there instead. Readers may
-// have seen such a transaction committed, but the truncation removes its marker. It is then aborted, and a cleaner drops its records.
+// have seen such a transaction committed, but the truncation removes its marker. It is then aborted, and a cleaner drops its
+// records.
 //
 // The side topic is a mirror topic until it is complete. So a repeated call continues at its ends, or else copies nothing.
 func (t Topics) SetAside(ctx context.Context, topic, side string, from Offsets, open map[int32]int64) error {

@@ -68,7 +68,8 @@ func (t Topics) LimitGroups(ctx context.Context, ends Offsets) error {
 	return t.LimitOffsets(ctx, listed.Groups(), ends)
 }
 
-// LimitOffsets is LimitGroups for some consumer groups. They would otherwise skip the records that take the place of removed ones.
+// LimitOffsets is LimitGroups for some consumer groups. They would otherwise skip the records that take the place of removed
+// ones.
 func (t Topics) LimitOffsets(ctx context.Context, groups []string, ends Offsets) error {
 	present, err := t.committed(ctx, groups)
 	if err != nil {

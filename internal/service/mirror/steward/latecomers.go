@@ -11,7 +11,8 @@ import (
 // latecomers returns the topics that got their copies just too late for a failover of all others, and that failover's command.
 //
 // The mirror may store a new topic's record after the command has chosen its topics. Its copy then has parts of transactions that
-// are after the cut, whose other parts the failover removes. It would also stay read-only, and keep the mirror from being reversed.
+// are after the cut, whose other parts the failover removes. It would also stay read-only, and keep the mirror from being
+// reversed.
 func latecomers(m *mirrors.Stored) (names []string, command string) {
 	if m.CommonCut == nil || m.CommonCut.At.IsZero() {
 		return nil, ""
@@ -37,7 +38,8 @@ func latecomers(m *mirrors.Stored) (names []string, command string) {
 	return names, command
 }
 
-// includeLatecomers begins the failover of the latecomers among this cluster's copies. The source's counterpart does that for its own.
+// includeLatecomers begins the failover of the latecomers among this cluster's copies. The source's counterpart does that for its
+// own.
 func (s *Steward) includeLatecomers(ctx context.Context) {
 	begin := func(m *mirrors.Stored) (records []statelog.Record) {
 		names, command := latecomers(m)

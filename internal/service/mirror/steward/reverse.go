@@ -124,10 +124,7 @@ func (s *Steward) reverseOne(ctx context.Context, v *survey, name string, stable
 func (s *Steward) checkReversal(v *survey, name string, stable layout.Answers[int64], keeps bool) error {
 	cut := v.topics[name].Cut
 	old, current := v.sides(name)
-	refuse := func(format string, args ...any) error {
-		try := fmt.Sprintf("save what it has beyond that, then run klamm mirror resync %s %s to replace it", s.Ledger.Name, name)
-		return refusedError{"the old topic cannot follow: " + fmt.Sprintf(format, args...), try}
-	}
+	refuse := func(format string, args ...any) error { return s.cannotFollow(name, format, args...) }
 
 	switch {
 	case current.lost(name):
@@ -159,6 +156,12 @@ func (s *Steward) checkReversal(v *survey, name string, stable layout.Answers[in
 		return refuse("it had changed its history before the failover")
 	}
 	return nil
+}
+
+// cannotFollow refuses the reversal of a topic.
+func (s *Steward) cannotFollow(name, format string, args ...any) error {
+	try := fmt.Sprintf("save what it has beyond that, then run klamm mirror resync %s %s to replace it", s.Ledger.Name, name)
+	return refusedError{"the old topic cannot follow: " + fmt.Sprintf(format, args...), try}
 }
 
 // newProducer gets an id for the writes to a cluster that cannot keep offsets.

@@ -276,8 +276,8 @@ func (s *Steward) carryOut(ctx context.Context, copies rewind.Topics, cut *store
 }
 
 // groupsToReturn returns the offsets that the groups get at a failover. A group that the mirror has copied since the cut gets none,
-// and one that has moved here earlier keeps its own. moved are the consumer groups among those. Groups move only to the home, so in
-// a failover to the source, a status that says so is from before the reversal.
+// and one that has moved here earlier keeps its own. moved are the consumer groups among those. Groups move only to the home, so
+// in a failover to the source, a status that says so is from before the reversal.
 func (s *Steward) groupsToReturn(cut *storedCut, toHome bool) (groups map[string]*mirrors.CutGroup, moved []string) {
 	groups = maps.Clone(cut.groups)
 	s.Ledger.View(func(m *mirrors.Stored) {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 	"github.com/klamm/klamm/internal/service/mirror/rewind"
@@ -16,7 +17,7 @@ import (
 var errRewinding = errors.New("the old topic is being truncated to where it was copied")
 
 // rewindOldOriginals truncates the old originals of a standby to where their copies took over, so that they need no new copy. It
-// returns what each topic waits for that is not there yet. Topics that cannot go back are left to checkReversal, which refuses them.
+// returns what each topic waits for that is not there yet. That is a refusedError if it cannot go back.
 func (s *Steward) rewindOldOriginals(ctx context.Context, v *survey, names []string) (waiting map[string]error) {
 	waiting = map[string]error{}
 	if !s.Definition.Standby {
@@ -33,8 +34,9 @@ func (s *Steward) rewindOldOriginals(ctx context.Context, v *survey, names []str
 
 		impossible, err := s.rewindOld(ctx, v, ahead)
 		for _, name := range ahead {
-			if !impossible[name] {
-				waiting[name] = cmp.Or(err, errRewinding) // the next survey sees the new ends
+			waiting[name] = cmp.Or(err, errRewinding) // the next survey sees the new ends
+			if why := impossible[name]; why != nil {
+				waiting[name] = s.cannotFollow(name, "it goes on after the failover: %s", failure.Text(why))
 			}
 		}
 	}
@@ -62,8 +64,9 @@ func (v *survey) surplus(name string) rewind.Offsets {
 	return targets
 }
 
-// rewindOld is rewindOldOriginals for the topics of one cluster. It returns those that cannot go back far enough.
-func (s *Steward) rewindOld(ctx context.Context, v *survey, names []string) (impossible map[string]bool, err error) {
+// rewindOld is rewindOldOriginals for the topics of one cluster. It returns those that cannot go back far enough, with the
+// reasons.
+func (s *Steward) rewindOld(ctx context.Context, v *survey, names []string) (impossible map[string]error, err error) {
 	old, _ := v.sides(names[0])
 	if err := s.confirm(ctx, v.topics, names...); err != nil {
 		return nil, err
@@ -99,12 +102,12 @@ func (s *Steward) rewindOld(ctx context.Context, v *survey, names []string) (imp
 		return nil, err
 	}
 
-	impossible = map[string]bool{}
-	for target := range refused {
-		impossible[target.Topic] = true
+	impossible = map[string]error{}
+	for target, why := range refused {
+		impossible[target.Topic] = why
 	}
-	maps.DeleteFunc(targets, func(id mirrors.PartitionID, _ int64) bool { return impossible[id.Topic] })
-	maps.DeleteFunc(topics.Epochs, func(name string, _ int32) bool { return impossible[name] })
+	maps.DeleteFunc(targets, func(id mirrors.PartitionID, _ int64) bool { return impossible[id.Topic] != nil })
+	maps.DeleteFunc(topics.Epochs, func(name string, _ int32) bool { return impossible[name] != nil })
 
 	return impossible, s.truncateOld(ctx, v, topics, targets)
 }
