@@ -155,7 +155,9 @@ func (api *groupAPIs) refuseMember(err error) wire.Message {
 // fenceHolds reports whether the mirroring.Fence of a mirror's commit holds.
 func (api *groupAPIs) fenceHolds(fence []byte) bool {
 	image := api.feed.Image()
-	return mirroring.FenceHolds(fence, func(topic string) map[string]string { return image.Config(metadata.TopicResource, topic) })
+	configs := func(topic string) map[string]string { return image.Config(metadata.TopicResource, topic) }
+
+	return mirroring.FenceHolds(fence, configs)
 }
 
 // offsetCommit stores a group's offsets. Partitions that the client may not read or that do not exist fail individually.

@@ -209,7 +209,7 @@ func printSetAside(w io.Writer, topics []mirrors.TopicDescription) {
 		return
 	}
 
-	fmt.Fprintln(w, "\nThe failover has moved these offsets from after the cut to side topics. Delete those once nobody needs them.")
+	fmt.Fprintln(w, "\nThese offsets from after the cut are now in side topics, which stay until you delete them.")
 	_ = app.PrintTable(w, false, rows, []app.Column[row]{
 		{Name: "topic"}, {Name: "partition"}, {Name: "from"}, {Name: "to"}, {Name: "side_topic"},
 	})

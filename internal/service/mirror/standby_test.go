@@ -20,7 +20,8 @@ import (
 
 const standby = mirrors.KeyStandby + "=true"
 
-// runJob writes numbers to the topic input, and copies each exactly once to the topics left and right. It aborts some transactions.
+// runJob writes numbers to the topic input, and copies each exactly once to the topics left and right. It aborts some
+// transactions.
 func (c *cluster) runJob(seed uint64, first int) (stop func()) {
 	ctx, cancel := context.WithCancel(c.f.ctx)
 	session, err := kgo.NewGroupTransactSession(append(c.Options(),
@@ -187,7 +188,9 @@ func TestAJobIsExactAfterAFailoverAndAfterTheWayBack(t *testing.T) {
 
 				f.old.Start()
 				f.awaitProblem("beyond what was copied before the failover")
-				f.old.Until(t, "the old primary is read-only", func(context.Context) bool { return f.old.write("left", 0, "late=") != nil })
+				f.old.Until(t, "the old primary is read-only", func(context.Context) bool {
+					return f.old.write("left", 0, "late=") != nil
+				})
 
 				f.take(mirrors.Reverse)
 				f.caughtUp()
@@ -274,7 +277,9 @@ func TestAStandbyKeepsWhatItsCutNeedsUntilItIsTurnedOff(t *testing.T) {
 		f.awaitCut()
 
 		awaitRecords := func(n int) {
-			f.await(fmt.Sprint("the copy has ", n), func(*mirrors.Description) bool { return len(f.new.read("orders", 0, true)) == n })
+			f.await(fmt.Sprint("the copy has ", n), func(*mirrors.Description) bool {
+				return len(f.new.read("orders", 0, true)) == n
+			})
 		}
 		f.old.trim("orders", 2)
 		awaitRecords(4)

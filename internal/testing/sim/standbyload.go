@@ -297,7 +297,8 @@ func (w *worker) transact(ctx context.Context) (committed bool, err error) {
 
 func (w *worker) process(ctx context.Context, partition int32, number int64) {
 	write := func(topic string, partition int32, key string, value int64) {
-		w.producer.Append(ctx, w.producer.Topic(topic, produce.MaxBatchBytes, nil), numbered(topic, partition, key, number, value))
+		w.producer.Append(ctx, w.producer.Topic(topic, produce.MaxBatchBytes, nil),
+			numbered(topic, partition, key, number, value))
 	}
 
 	branches := slices.DeleteFunc(slices.Sorted(maps.Keys(w.topics)), func(name string) bool {

@@ -96,7 +96,9 @@ func (s *Source) readCoordinators(ctx context.Context, cl *client.Client) error 
 }
 
 // read applies the batches below end. After an error, the next call continues.
-func (l *coordinatorLog) read(ctx context.Context, in *layout.Layout, id mirrors.PartitionID, end int64, codecs *record.Codecs) error {
+func (l *coordinatorLog) read(
+	ctx context.Context, in *layout.Layout, id mirrors.PartitionID, end int64, codecs *record.Codecs,
+) error {
 	for l.position < end {
 		fetched, err := in.Fetch(ctx, id, l.position)
 		if err != nil {

@@ -99,8 +99,8 @@ func (t Topics) SetAside(ctx context.Context, topic, side string, from Offsets, 
 	return nil
 }
 
-// createSideTopic denies everybody to read the topic before it exists. No rule could give it exactly the original's readers, since
-// prefixes and the setting allow.everyone.if.no.acl.found depend on the name.
+// createSideTopic denies everybody to read the topic before it exists. No rule could give it exactly the original's readers,
+// since prefixes and the setting allow.everyone.if.no.acl.found depend on the name.
 func (t Topics) createSideTopic(ctx context.Context, topic, side string) error {
 	denial := acl.Entry{
 		ResourceType:   int8(kmsg.ACLResourceTypeTopic),

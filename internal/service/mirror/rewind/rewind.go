@@ -1,5 +1,5 @@
-// Package rewind takes the mirror topics of a cluster back to earlier offsets, and keeps what it removes in side topics. A standby's
-// failover uses it on the copies, and the way back on the old originals.
+// Package rewind takes the mirror topics of a cluster back to earlier offsets, and keeps what it removes in side topics. A
+// standby's failover uses it on the copies, and the way back on the old originals.
 //
 // Each method can be repeated after a crash, also by another instance at the same time.
 package rewind
@@ -57,7 +57,9 @@ func (t Topics) FinalEnds(ctx context.Context) (Offsets, error) {
 
 	probes := map[mirrors.PartitionID]layout.Append{}
 	for _, id := range t.all() {
-		probes[id] = layout.Append{Append: mirroring.Append{Mirror: t.Mirror, End: mirroring.AnyEnd, Epoch: t.Epochs[id.Topic] - 1}}
+		late := t.appendAt(id, mirroring.AnyEnd, nil)
+		late.Epoch--
+		probes[id] = late
 	}
 	for id, answer := range t.Append(ctx, probes) {
 		switch {

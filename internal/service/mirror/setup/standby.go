@@ -20,7 +20,8 @@ func (l Link) checkStandby(ctx context.Context) *failure.Error {
 		return auth.Right{Operation: auth.Read, Resource: auth.Topic, Name: topic}
 	}
 
-	if f := checkStandbySide(ctx, l.From, source, alter, read(cutsource.OffsetsTopic), read(cutsource.TransactionsTopic)); f != nil {
+	f := checkStandbySide(ctx, l.From, source, alter, read(cutsource.OffsetsTopic), read(cutsource.TransactionsTopic))
+	if f != nil {
 		return f
 	}
 	return checkStandbySide(ctx, l.To, destination, alter)

@@ -311,9 +311,9 @@ func (c *cutter) unlessStopped(name string, waiting error) error {
 
 // checkWhole gives up a cut that the copies reach, but with fewer records than the originals had at its instant.
 //
-// An original may compact or trim a record below the cut because of one above it, before the copy gets there. Truncating to the cut
-// would then lose both. A copier stores that it has met such a gap before it appends the records after it. So once the copies
-// reach the cut, a reading of the ledger has every gap below it.
+// An original may compact or trim a record below the cut because of one above it, before the copy gets there. Truncating to the
+// cut would then lose both. A copier stores that it has met such a gap before it appends the records after it. So once the
+// copies reach the cut, a reading of the ledger has every gap below it.
 func (c *cutter) checkWhole(ctx context.Context, ids []mirrors.PartitionID, starts layout.Answers[int64]) (err error) {
 	if err := starts.FirstError(); err != nil {
 		return err

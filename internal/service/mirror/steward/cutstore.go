@@ -34,8 +34,8 @@ func (s *Steward) noteStandby(ctx context.Context) error {
 	})
 }
 
-// storeCut makes the pending cut the common one. It writes only what differs, usually in one transaction. If that is too much, the
-// standby has no cut from the first transaction until the last.
+// storeCut makes the pending cut the common one. It writes only what differs, usually in one transaction. If that is too much,
+// the standby has no cut from the first transaction until the last.
 func (c *cutter) storeCut(ctx context.Context) error {
 	for stored := false; !stored; {
 		var refusal error

@@ -82,7 +82,9 @@ func (s *Steward) returnToCut(ctx context.Context, cl *client.Client, topics map
 func (s *Steward) isStandby() bool { return s.Definition == nil || s.Definition.Standby }
 
 // readCut returns the common cut of the cluster that has some copies, or nil if there is none for them.
-func (s *Steward) readCut(ctx context.Context, cl *client.Client, topics map[string]*mirrors.Topic, names []string) (*storedCut, error) {
+func (s *Steward) readCut(ctx context.Context, cl *client.Client, topics map[string]*mirrors.Topic, names []string) (
+	*storedCut, error,
+) {
 	wanted := map[string]*mirrors.Topic{}
 	for _, name := range names {
 		wanted[name] = topics[name]
@@ -152,7 +154,9 @@ func (s *Steward) fenceCopies(ctx context.Context, cl *client.Client, topics map
 //
 // A partition returns to the cut if a transaction has touched it since. Any other keeps its records, because input that is ahead
 // of its readers is merely unread.
-func (s *Steward) planRewind(ctx context.Context, copies rewind.Topics, cut *storedCut, names []string) (map[string]*mirrors.Cut, error) {
+func (s *Steward) planRewind(ctx context.Context, copies rewind.Topics, cut *storedCut, names []string) (
+	map[string]*mirrors.Cut, error,
+) {
 	if len(names) == 0 {
 		return nil, nil
 	}
@@ -275,9 +279,9 @@ func (s *Steward) carryOut(ctx context.Context, copies rewind.Topics, cut *store
 	return aborted, nil
 }
 
-// groupsToReturn returns the offsets that the groups get at a failover. A group that the mirror has copied since the cut gets none,
-// and one that has moved here earlier keeps its own. moved are the consumer groups among those. Groups move only to the home, so
-// in a failover to the source, a status that says so is from before the reversal.
+// groupsToReturn returns the offsets that the groups get at a failover. A group that the mirror has copied since the cut gets
+// none, and one that has moved here earlier keeps its own. moved are the consumer groups among those. Groups move only to the
+// home, so in a failover to the source, a status that says so is from before the reversal.
 func (s *Steward) groupsToReturn(cut *storedCut, toHome bool) (groups map[string]*mirrors.CutGroup, moved []string) {
 	groups = maps.Clone(cut.groups)
 	s.Ledger.View(func(m *mirrors.Stored) {

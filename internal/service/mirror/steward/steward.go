@@ -221,7 +221,8 @@ func (s *Steward) replace(ctx context.Context, old, next map[string]*mirrors.Top
 	var raced bool
 	err := s.Ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
 		for name, t := range next {
-			if raced = m.Topics[name] != old[name]; raced {
+			raced = m.Topics[name] != old[name] || old[name] == nil && t != nil && !s.mayJoin(m, t)
+			if raced {
 				return nil
 			}
 
@@ -253,6 +254,22 @@ func (s *Steward) replace(ctx context.Context, old, next map[string]*mirrors.Top
 		}
 	})
 	return true
+}
+
+// mayJoin reports whether a mirror takes the record of a new topic. An instance that was frozen may have found the topic before a
+// standby failed over. A single topic that flows the old way would keep that direction, and so leave all others without cuts.
+func (s *Steward) mayJoin(m *mirrors.Stored, t *mirrors.Topic) bool {
+	if s.Definition == nil || !s.Definition.Standby {
+		return true
+	}
+
+	// Until the way back begins, a late topic is still failed over with the others.
+	reversed, flows := direction(m.Topics)
+	if !flows {
+		hasTurned := func(other *mirrors.Topic) bool { return other.Reversed || other.Phase == mirrors.Reversing }
+		return t.Reversed || len(where(m.Topics, hasTurned)) == 0
+	}
+	return t.Reversed == reversed
 }
 
 // confirm fails unless the mirror exists, and the records of some topics are still those in old. Nothing makes a change of a

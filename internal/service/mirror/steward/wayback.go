@@ -43,8 +43,8 @@ func (s *Steward) rewindOldOriginals(ctx context.Context, v *survey, names []str
 	return waiting
 }
 
-// surplus returns the partitions of an old original that go on after its failover, with the offsets at which that was. It is empty
-// unless a truncation can make the topic a prefix of its successor.
+// surplus returns the partitions of an old original that go on after its failover, with the offsets at which that was. It is
+// empty unless a truncation can make the topic a prefix of its successor.
 func (v *survey) surplus(name string) rewind.Offsets {
 	cut := v.topics[name].Cut
 	ids := v.partitions(name)
