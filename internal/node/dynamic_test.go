@@ -67,6 +67,9 @@ func TestEveryKeyThatMayChangeWhileANodeRunsIsObeyed(t *testing.T) {
 		if k.Name == mirroring.KeySourceIDs { // only clients read it
 			return
 		}
+		if mirroring.LevelOf(k.Name) == mirroring.StandbyLevel { // they count only in a mirror topic; package standby tests them
+			return
+		}
 		value := other(keys, k)
 		if value == "" {
 			t.Errorf("%s %s: no other value than %q was found; add one to the candidates", k.Scope, k.Name, k.Default)

@@ -71,7 +71,7 @@ func TestTheVerdictSaysWhatAStatusOfFormat1DoesNotTell(t *testing.T) {
 	}
 
 	const want = "a failover now loses up to 1 min of records (2 offsets), repeats an unknown amount of work, " +
-		"and lacks nothing, but logins could not be compared"
+		"and lacks topic stock, but logins could not be compared"
 	if got := Describe(m, reported).Failover.Summary; got != want {
 		t.Error(got)
 	}

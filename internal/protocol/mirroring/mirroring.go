@@ -80,7 +80,7 @@ func ConfigKeys() []config.Key {
 		},
 		{
 			Name: KeyEpoch, Scope: config.Topic, Kind: config.Int, Default: "0", Since: "0.7",
-			Doc: "The lowest epoch of its mirror that may write the topic. klamm mirror raises it before a failover.",
+			Doc: "The lowest epoch of its mirror that may write the topic. klamm mirror sets it at a failover.",
 		},
 	}
 }
