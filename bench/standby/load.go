@@ -68,7 +68,9 @@ func (b *bench) close() {
 			cl.Close()
 		}
 	}
-	b.pair.Close()
+	if b.pair != nil {
+		b.pair.Close()
+	}
 }
 
 // record returns the record with some number. Each partition gets a batch in turn.

@@ -26,8 +26,18 @@ type Pair struct {
 	relays []*Relay
 }
 
-// StartPair starts a pair without a mirror, on 18 ports. The caller must close it, also after an error.
+// StartPair starts a pair without a mirror, on 18 ports. The caller must close it.
 func StartPair(ctx context.Context, klamm, dir string, port int, roundTrip time.Duration, properties ...string) (*Pair, error) {
+	p, err := startPair(ctx, klamm, dir, port, roundTrip, properties)
+	if err != nil {
+		p.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+// startPair returns what it has started, also with an error.
+func startPair(ctx context.Context, klamm, dir string, port int, roundTrip time.Duration, properties []string) (*Pair, error) {
 	const nodes = 3
 	cluster := func(name string, port int) Cluster {
 		dir := filepath.Join(dir, name)

@@ -78,10 +78,10 @@ func main() {
 func (t *trial) run(ctx context.Context) (results int, err error) {
 	pair, err := launcher.StartPair(ctx, t.klamm, t.dir, t.port, roundTrip,
 		"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0")
-	defer pair.Close()
 	if err != nil {
 		return 0, err
 	}
+	defer pair.Close()
 
 	if err := t.losePrimary(ctx, pair); err != nil {
 		return 0, err
