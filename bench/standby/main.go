@@ -85,7 +85,13 @@ func measureRow(ctx context.Context, partitions int32) error {
 		return err
 	}
 
-	rates, p99s, err := b.compareCuts(ctx)
+	// The latencies come first. After gigabytes at the full rate, the disk would decide them.
+	p99s, err := b.compareCuts(ctx, b.measureP99)
+	if err != nil {
+		return err
+	}
+
+	rates, err := b.compareCuts(ctx, b.measureRate)
 	if err != nil {
 		return err
 	}
@@ -95,6 +101,7 @@ func measureRow(ctx context.Context, partitions int32) error {
 		return fmt.Errorf("the way back: %w", err)
 	}
 
+	fmt.Fprintf(os.Stderr, "records/s %s\np99 %s\n", rates, p99s)
 	fmt.Printf("| %d | %s | %s | %.1f | %.1f | %.2f |\n",
 		partitions, rates.cells(0), p99s.cells(1), differ, copied, copied/differ)
 	return nil
@@ -102,6 +109,11 @@ func measureRow(ctx context.Context, partitions int32) error {
 
 // samples has the results with cuts, and without.
 type samples map[bool][]float64
+
+// String returns all results, so that a reader sees their spread.
+func (s samples) String() string {
+	return fmt.Sprintf("without cuts %.1f, with cuts %.1f", s[false], s[true])
+}
 
 // cells returns the medians with some decimals, and their ratio.
 func (s samples) cells(decimals int) string {
@@ -114,30 +126,24 @@ func quantile(values []float64, q float64) float64 {
 }
 
 // compareCuts turns the cuts on and off. The mirror copies in both cases, so that only the cuts differ.
-func (b *bench) compareCuts(ctx context.Context) (rates, p99s samples, err error) {
-	rates, p99s = samples{}, samples{}
+func (b *bench) compareCuts(ctx context.Context, measure func(context.Context) (float64, error)) (samples, error) {
+	results := samples{}
 	for round := range *rounds {
 		// The order alternates, because the logs grow.
 		for _, cuts := range []bool{round%2 == 1, round%2 == 0} {
 			if err := b.setCuts(ctx, cuts); err != nil {
-				return nil, nil, err
+				return nil, err
 			}
 
-			p99, err := b.measureP99(ctx)
+			result, err := measure(ctx)
 			if err != nil {
-				return nil, nil, err
+				return nil, err
 			}
-			rate, err := b.measureRate(ctx)
-			if err != nil {
-				return nil, nil, err
-			}
-
-			p99s[cuts] = append(p99s[cuts], p99)
-			rates[cuts] = append(rates[cuts], rate)
+			results[cuts] = append(results[cuts], result)
 		}
 	}
 
-	return rates, p99s, nil
+	return results, nil
 }
 
 // setCuts returns when the mirror has caught up, and takes cuts or not.

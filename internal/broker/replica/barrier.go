@@ -41,16 +41,14 @@ func (p *Partition) Freeze() (*Cut, error) {
 	return cut, nil
 }
 
-// Thaw lets the high watermark move again. It reports whether that has stood still since Freeze, which it may not have
-// if this broker has stopped leading in between.
-func (p *Partition) Thaw() (lasted bool) {
+// Thaw lets the high watermark move again, unless this broker has stopped leading since Freeze.
+func (p *Partition) Thaw() {
 	p.mu.Lock()
-	lasted = p.life.Try(lifecycle.Thaw)
+	p.life.Try(lifecycle.Thaw)
 	moved := p.advance()
 	p.mu.Unlock()
 
 	if moved {
 		p.wake(OnWatermark, nil)
 	}
-	return lasted
 }

@@ -52,7 +52,7 @@ func TestAnOlderDecisionChangesNoRole(t *testing.T) {
 	equal(t, p.leads(), false)
 }
 
-func TestThawTellsWhetherTheHighWatermarkHasStoodStill(t *testing.T) {
+func TestTheHighWatermarkStandsStillUntilThawOrANewLeader(t *testing.T) {
 	b := startBroker(t)
 	b.topic("t", 1, 1, sole)
 	p := b.get("t", 0)
@@ -67,13 +67,14 @@ func TestThawTellsWhetherTheHighWatermarkHasStoodStill(t *testing.T) {
 	b.lead(1, self, nil)
 	mustAppend(t, p, "a")
 	equal(t, p.HighWatermark(), 0)
-	equal(t, p.Thaw(), true)
+	p.Thaw()
 	equal(t, p.HighWatermark(), 1)
 
 	freeze()
 	b.lead(1, -1, nil)
 	b.lead(1, self, nil)
-	equal(t, p.Thaw(), false)
+	mustAppend(t, p, "b")
+	equal(t, p.HighWatermark(), 2)
 }
 
 func TestAFillEndsWithTheRestoreOrTheNextAttempt(t *testing.T) {

@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -19,7 +20,14 @@ type CommonCut struct {
 	At time.Time `json:"at,omitzero"`
 	// Committing are the producers whose commit was decided, although some partitions may lack its marker.
 	Committing []int64 `json:"committing,omitempty"`
+	// Lacks are the sorted topics without transactions whose copies do not reach the cut. If there are any, the groups without
+	// transactions have the offsets of LastWhole.
+	Lacks     []string  `json:"lacks,omitempty"`
+	LastWhole time.Time `json:"last_whole,omitzero"`
 }
+
+// WholeAt returns the time of the last cut that lacked no topic.
+func (c *CommonCut) WholeAt() time.Time { return cmp.Or(c.LastWhole, c.At) }
 
 // CutTopic has where the partitions of a topic ended at the common cut. A partition that it lacks was added later.
 type CutTopic struct {
@@ -36,6 +44,8 @@ type CutTopic struct {
 type CutGroup struct {
 	// Share says that they are the start offsets of a share group.
 	Share bool `json:"share,omitempty"`
+	// Transactional says that the group has committed offsets in a transaction.
+	Transactional bool `json:"transactional,omitempty"`
 	// Offsets are sorted by topic and partition.
 	Offsets []CutOffset `json:"offsets"`
 }
@@ -50,8 +60,10 @@ type CutOffset struct {
 
 // CutStatus is what the service has last reported of a standby's cuts.
 type CutStatus struct {
-	// At is that of the common cut, or zero.
+	// At is the time of the common cut, or zero.
 	At time.Time `json:"at,omitzero"`
+	// LastWhole is as in CommonCut.
+	LastWhole time.Time `json:"last_whole,omitzero"`
 	// Overdue says that the service has tried for more than MaxLag to get a newer one.
 	Overdue bool `json:"overdue,omitempty"`
 }
@@ -119,16 +131,18 @@ func (d *describer) findCut() {
 		}
 	}
 
-	var at time.Time
+	var cut CommonCut
 	switch {
 	case !d.Standby:
 	case len(copies) > 0 && d.stored.HasCutFor(copies):
-		at = d.stored.CommonCut.At
+		cut = *d.stored.CommonCut
 	case len(copies) == 0 && d.status.Cut != nil:
-		at = d.status.Cut.At
+		cut = CommonCut{At: d.status.Cut.At, LastWhole: d.status.Cut.LastWhole}
 	}
 
-	if !at.IsZero() {
-		d.cutSeconds = new(max(int64(math.Ceil(d.now.Sub(at).Seconds())), 0))
+	age := func(at time.Time) int64 { return max(int64(math.Ceil(d.now.Sub(at).Seconds())), 0) }
+	if !cut.At.IsZero() {
+		d.cutSeconds = new(age(cut.At))
+		d.wholeCutSeconds = age(cut.WholeAt())
 	}
 }

@@ -10,9 +10,6 @@ import (
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
-// CounterpartLevel is the level of mirroring.Feature from which a cluster can have a Counterpart.
-const CounterpartLevel = 2
-
 // KeepsOffsets reports whether a cluster has mirror topics. Any other would ignore the field that asks it to keep offsets.
 func KeepsOffsets(ctx context.Context, cl *client.Client) (bool, error) {
 	level, err := FeatureLevel(ctx, cl)

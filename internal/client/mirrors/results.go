@@ -93,6 +93,8 @@ type Description struct {
 	// cutSeconds is the age of a standby's common cut, or nil. cutOverdue says that there should be one by now.
 	cutSeconds *int64
 	cutOverdue bool
+	// wholeCutSeconds is the age of the last cut that lacked no topic.
+	wholeCutSeconds int64
 }
 
 // Lag says how far a copy is behind.

@@ -135,8 +135,8 @@ func (d *Description) judge(topics []TopicDescription, known Verdict) *Verdict {
 	v.Loses = Amount{Seconds: loses.Seconds, Offsets: loses.Offsets}
 	v.Repeats = Amount{Seconds: repeats.Seconds, Offsets: repeats.Offsets}
 	if d.cutSeconds != nil {
-		v.returnToCut(*d.cutSeconds)
-		oldest = v.Loses.Seconds
+		v.returnToCut(*d.cutSeconds, d.wholeCutSeconds)
+		oldest = max(v.Loses.Seconds, v.Repeats.Seconds)
 	}
 
 	lacksCut := d.Standby && d.cutSeconds == nil
@@ -149,11 +149,12 @@ func (d *Description) judge(topics []TopicDescription, known Verdict) *Verdict {
 }
 
 // returnToCut replaces what depends on the copied offsets, because a standby's groups get those of its cut instead. Whatever
-// transactions have written since is set aside, and nobody knows beforehand how much that is.
-func (v *Verdict) returnToCut(seconds int64) {
+// transactions have written since is set aside, and nobody knows beforehand how much that is. Groups without transactions go
+// back to the last whole cut.
+func (v *Verdict) returnToCut(seconds, wholeSeconds int64) {
 	v.CutSeconds = &seconds
 	v.Loses = Amount{Seconds: max(v.Loses.Seconds, seconds)}
-	v.Repeats = Amount{Seconds: seconds}
+	v.Repeats = Amount{Seconds: wholeSeconds}
 	v.MissingGroups = []string{}
 }
 
@@ -178,7 +179,11 @@ func (d *Description) groupsMovingWith(reversed map[string]bool) (groups []Group
 
 func (v *Verdict) summarize() string {
 	repeats := v.Repeats.text("work")
-	if v.CutSeconds != nil {
+	switch {
+	case v.CutSeconds == nil:
+	case v.Repeats.Seconds > *v.CutSeconds:
+		repeats += " that is not exactly-once"
+	default:
 		repeats = "only work that is not exactly-once"
 	}
 	if len(v.RepeatingGroups) > 0 {

@@ -178,6 +178,7 @@ func (p *pointRestore) noteReplaced() {
 		strings.Join(replaced, ", "))
 	p.note("the topic has a new id, so restart its producers; some fail with UNKNOWN_TOPIC_ID until then")
 	p.note("nothing else goes back in time, so rebuild the views and reset the stream applications that read it")
+	p.note("a mirror that copies it stops, and continues after klamm mirror resync")
 }
 
 // noteJobs says so if a queue or a delay topic comes back in a way that it does not simply continue.

@@ -27,7 +27,7 @@ func (s *Service) answerChecks(ctx context.Context, home *client.Client) {
 		maps.DeleteFunc(begun, func(id string, _ bool) bool { return checks[id] == nil })
 
 		for id, c := range checks {
-			if !begun[id] && s.share.Load().stewards(c.Name) {
+			if !begun[id] && s.share.Load().reconciles(c.Name) {
 				begun[id] = true
 				answering.Go(func() { s.answer(ctx, home, id, c) })
 			}

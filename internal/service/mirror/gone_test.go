@@ -17,12 +17,12 @@ import (
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/service/mirror/reconciler"
 	"github.com/klamm/klamm/internal/service/mirror/setup"
-	"github.com/klamm/klamm/internal/service/mirror/steward"
 )
 
-// loneSteward returns the ledger of a steward that no service would stop, and a function that runs it for a virtual minute.
-func (f *fixture) loneSteward() (ledger mirrors.Ledger, run func()) {
+// loneReconciler returns the ledger of a reconciler that no service would stop, and a function that runs it for a virtual minute.
+func (f *fixture) loneReconciler(more ...string) (ledger mirrors.Ledger, run func()) {
 	connection, err := client.NewConfig(f.new.properties(), nil)
 	f.check(err)
 	connection.UseDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -47,9 +47,9 @@ func (f *fixture) loneSteward() (ledger mirrors.Ledger, run func()) {
 	f.check(ledger.Log.Sync(f.ctx))
 	ledger.Log.View(func() { ledger.ID = ledger.State.Mirror(name).Mirror.ID })
 
-	o := steward.Options{
+	o := reconciler.Options{
 		Ledger:        ledger,
-		Definition:    f.definition(),
+		Definition:    f.definition(more...),
 		SourceCluster: f.describe().SourceCluster,
 		Home:          home,
 		Source:        func(context.Context) (*client.Client, error) { return f.old.cl, nil },
@@ -64,7 +64,7 @@ func (f *fixture) loneSteward() (ledger mirrors.Ledger, run func()) {
 		ctx, cancel := context.WithTimeout(f.ctx, time.Minute)
 		defer cancel()
 
-		steward.New(o).Run(ctx)
+		reconciler.New(o).Run(ctx)
 	}
 }
 
@@ -93,7 +93,7 @@ func TestAMirrorThatIsGoneChangesNothing(t *testing.T) {
 				f.old.CreateTopic(t, "letters", 1, 1)
 				f.old.CreateTopic(t, "unwanted", 1, 1)
 				f.billed()
-				ledger, linger := f.loneSteward()
+				ledger, linger := f.loneReconciler()
 				f.take(mirrors.Promote)
 
 				// The operator tidies up, and slows down the clients that are left in the old cluster.
@@ -123,7 +123,7 @@ func TestAMirrorThatIsGoneChangesNothing(t *testing.T) {
 	}
 }
 
-func TestASurveyFromBeforeTheDeletionCreatesAndDeletesNoTopic(t *testing.T) {
+func TestAPollFromBeforeTheDeletionCreatesAndDeletesNoTopic(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
 		s := f.billed()
 		f.caughtUp()
@@ -133,9 +133,9 @@ func TestASurveyFromBeforeTheDeletionCreatesAndDeletesNoTopic(t *testing.T) {
 		_, err := f.store.Begin(f.ctx, name, mirrors.Resync, []string{"orders"})
 		f.check(err)
 
-		// The steward has read the ledger, and is describing the clusters.
+		// The reconciler has read the ledger, and is describing the clusters.
 		reached, release := f.new.hold(kmsg.Metadata, []byte("orders"))
-		_, linger := f.loneSteward()
+		_, linger := f.loneReconciler()
 
 		var running sync.WaitGroup
 		running.Go(linger)

@@ -8,7 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/client/mirrors"
 )
 
-// metrics count what this instance copies, and show the status of the mirrors whose steward it has.
+// metrics count what this instance copies, and show the status of the mirrors whose reconciler it has.
 type metrics struct {
 	bytes, records, skipped *prometheus.CounterVec
 

@@ -15,7 +15,7 @@ var jobStates = map[string]reports.State{
 	mirrors.StateStopped:  reports.Failed,
 }
 
-// Report returns a job for each mirror whose steward this instance has.
+// Report returns a job for each mirror whose reconciler this instance has.
 func (s *Service) Report() (report reports.Report, used bool) {
 	return reports.Report{StateTopic: mirrors.StateTopic, Jobs: client.Map(s.describeOwn(), jobOf)}, s.log.Used()
 }

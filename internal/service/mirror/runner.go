@@ -18,7 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/service/mirror/copier"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
-	"github.com/klamm/klamm/internal/service/mirror/steward"
+	"github.com/klamm/klamm/internal/service/mirror/reconciler"
 )
 
 const (
@@ -76,9 +76,9 @@ func (r *runner) stop() {
 
 // awaitFailovers carries out the failovers of a counterpart until ctx ends. Everything else is done by the other cluster.
 func (r *runner) awaitFailovers(ctx context.Context) {
-	for r.share.stewards(r.ledger.Name) && ctx.Err() == nil {
+	for r.share.reconciles(r.ledger.Name) && ctx.Err() == nil {
 		if home, err := r.service.config.Connect(ctx); err == nil { // otherwise Health says what is wrong
-			steward.New(steward.Options{Ledger: r.ledger, Home: home, Logger: r.logger}).RunFailovers(ctx)
+			reconciler.New(reconciler.Options{Ledger: r.ledger, Home: home, Logger: r.logger}).RunFailovers(ctx)
 			home.Close()
 		}
 
@@ -101,8 +101,8 @@ func (r *runner) session(ctx context.Context, definition *mirrors.Definition) {
 	defer s.working.Wait()
 	defer cancel()
 
-	if r.share.stewards(r.ledger.Name) {
-		s.working.Go(func() { s.newSteward().Run(ctx) })
+	if r.share.reconciles(r.ledger.Name) {
+		s.working.Go(func() { s.newReconciler().Run(ctx) })
 	}
 	s.working.Go(func() { s.storeWaits(ctx) })
 	s.working.Go(func() { s.copyRecords(ctx) })
@@ -128,8 +128,8 @@ type session struct {
 	own         []mirrors.PartitionID
 }
 
-func (s *session) newSteward() *steward.Steward {
-	return steward.New(steward.Options{
+func (s *session) newReconciler() *reconciler.Reconciler {
+	return reconciler.New(reconciler.Options{
 		Ledger:        s.ledger,
 		Definition:    s.definition,
 		SourceCluster: s.mirror.SourceCluster,

@@ -8,7 +8,8 @@
 // Start reading each package at the files in parentheses:
 //
 //   - copier: copies records, and notices when the original changes its history (copier.go, locate.go, lane.go)
-//   - steward: finds topics, carries out promotions and the other steps, and reports the status (steward.go, promote.go)
+//   - reconciler: finds topics, carries out the steps, and reports the status (reconciler.go, steps.go)
+//   - handover: decides promotions, failovers and reversals, without a clock or I/O (handover.go, action.go)
 //   - offsets: copies the offsets of groups (mover.go, owner.go)
 //   - setup: copies settings, ACLs, quotas and schemas, and makes dry runs
 //   - cutsource: gets the cuts of a standby's source, with its groups' offsets (source.go)
@@ -212,11 +213,11 @@ func (s *Service) usable() map[string]*mirrors.Mirror {
 	return all
 }
 
-// describeOwn describes the mirrors whose steward this instance has.
+// describeOwn describes the mirrors whose reconciler this instance has.
 func (s *Service) describeOwn() (own []*mirrors.Description) {
 	s.log.View(func() {
 		for _, name := range s.state.Names() {
-			if s.share.Load().stewards(name) {
+			if s.share.Load().reconciles(name) {
 				own = append(own, mirrors.Describe(s.state.Mirror(name), time.Now()))
 			}
 		}

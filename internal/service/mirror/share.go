@@ -41,5 +41,5 @@ func (s share) has(mirror string, id mirrors.PartitionID) bool {
 	return s.count > 0 && (first+int64(id.Index))%int64(s.count) == int64(s.index)
 }
 
-// stewards reports whether the instance looks after a mirror as a whole.
-func (s share) stewards(mirror string) bool { return s.has(mirror, mirrors.PartitionID{}) }
+// reconciles reports whether the instance runs a mirror's reconciler.
+func (s share) reconciles(mirror string) bool { return s.has(mirror, mirrors.PartitionID{}) }

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
-	"github.com/klamm/klamm/internal/service/mirror/rewind"
 )
 
 const standby = mirrors.KeyStandby + "=true"
@@ -123,7 +122,7 @@ func (c *cluster) expectKept(before map[string]string) (setAside int) {
 
 	sides := map[string]string{}
 	for _, side := range listed.Names() {
-		if strings.HasPrefix(side, rewind.SidePrefix) {
+		if strings.HasPrefix(side, mirrors.SidePrefix) {
 			sides[side[strings.LastIndex(side, ".")+1:]] = side
 		}
 	}
@@ -284,9 +283,9 @@ func TestAStandbyKeepsWhatItsCutNeedsUntilItIsTurnedOff(t *testing.T) {
 		f.old.trim("orders", 2)
 		awaitRecords(4)
 
-		// A topic that has stopped keeps the cut where it is.
+		// A topic with transactions that has stopped keeps the cut where it is.
 		f.check(f.store.Pause(f.ctx, name))
-		f.old.mustWrite("doomed", 0, "d=2", "d=3")
+		f.old.begin("payer", "doomed", "d2", "d3")(true)
 		f.old.trim("doomed", 3)
 		f.old.trim("orders", 5)
 		f.check(f.store.Resume(f.ctx, name))

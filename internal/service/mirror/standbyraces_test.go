@@ -122,9 +122,9 @@ func TestATopicThatLeavesTheMirrorLeavesItsCut(t *testing.T) {
 		f.old.mustWrite("doomed", 0, "d=1")
 		s := f.billedStandby()
 
-		// A topic that has stopped keeps the cut where it is.
+		// A topic with transactions that has stopped keeps the cut where it is.
 		f.check(f.store.Pause(f.ctx, name))
-		f.old.mustWrite("doomed", 0, "d=2", "d=3")
+		f.old.begin("payer", "doomed", "d2", "d3")(true)
 		f.old.trim("doomed", 3)
 		for _, c := range []*cluster{f.old, f.new} {
 			_, err := c.cl.Admin.DeleteTopic(f.ctx, "orders")
@@ -188,7 +188,7 @@ func TestATransactionThatIsOpenAtTheCutIsSetAsideWhole(t *testing.T) {
 
 			var aside []string
 			for _, side := range listed.Names() {
-				if strings.HasPrefix(side, rewind.SidePrefix) {
+				if strings.HasPrefix(side, mirrors.SidePrefix) {
 					aside = texts(c.read(side, 0, true))
 				}
 			}

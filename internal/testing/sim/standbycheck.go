@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/service/mirror/rewind"
+	"github.com/klamm/klamm/internal/client/mirrors"
 )
 
 // The oracle of a standby's run reads the clusters as a consumer does, and knows what the primary has acknowledged. It takes the
@@ -53,7 +53,7 @@ func (s *standbyRun) readAll(side *run, wanted func(topic string) bool, level in
 }
 
 func isJobTopic(name string) bool  { return !strings.HasPrefix(name, "_") }
-func isSideTopic(name string) bool { return strings.HasPrefix(name, rewind.SidePrefix) }
+func isSideTopic(name string) bool { return strings.HasPrefix(name, mirrors.SidePrefix) }
 
 // jobState is what a reader of committed records finds in a cluster.
 type jobState struct {

@@ -44,7 +44,7 @@ type Options struct {
 	// Reversed says that To is the mirror's source, whose id SourceCluster is.
 	Reversed      bool
 	SourceCluster string
-	// Standby says that the mirror is one. Its steward then moves the copies' starts, because they must not pass the cut's.
+	// Standby says that the mirror is one. Its reconciler then moves the copies' starts, because they must not pass the cut's.
 	Standby bool
 	// Codecs decompress what has to be converted or compared.
 	Codecs *record.Codecs

@@ -145,7 +145,7 @@ func (l *locator) findLeaders(ctx context.Context) (err error) {
 	return nil
 }
 
-// leaderOf does not stop a partition whose topic has another id, because a broker's metadata may be old. The steward decides
+// leaderOf does not stop a partition whose topic has another id, because a broker's metadata may be old. The reconciler decides
 // that.
 func leaderOf(l *layout.Layout, id mirrors.PartitionID, topic mirrors.TopicID) (layout.Leader, error) {
 	leader, err := l.Leader(id)

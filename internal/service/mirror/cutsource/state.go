@@ -21,6 +21,8 @@ type offsetsState struct {
 	committed offsets
 	// pending are those of open transactions, by producer.
 	pending map[int64]offsets
+	// transactional has the groups that have committed in a transaction.
+	transactional map[string]bool
 }
 
 type offsets map[offsetKey]offsetValue
@@ -42,7 +44,7 @@ var errShortKey = errors.New("a record's key is too short")
 
 func (s *offsetsState) apply(batch record.Batch, r record.Record) error {
 	if s.committed == nil {
-		s.committed, s.pending = offsets{}, map[int64]offsets{}
+		*s = offsetsState{committed: offsets{}, pending: map[int64]offsets{}, transactional: map[string]bool{}}
 	}
 
 	switch {
@@ -79,6 +81,7 @@ func (s *offsetsState) apply(batch record.Batch, r record.Record) error {
 			s.pending[batch.ProducerID()] = offsets{}
 		}
 		into = s.pending[batch.ProducerID()]
+		s.transactional[key.group] = true
 	}
 
 	into[key] = offsetValue{offset: v.Offset, metadata: v.Metadata, topicID: v.TopicID, position: r.Offset}
@@ -161,6 +164,11 @@ func (logs coordinatorLogs) groups(cut *Cut, includes func(group string) bool) m
 
 	for _, l := range logs {
 		l.offsets.each(cut.Committing, add)
+		for name := range l.offsets.transactional {
+			if groups[name] != nil {
+				groups[name].Transactional = true
+			}
+		}
 	}
 
 	maps.DeleteFunc(groups, func(name string, _ *mirrors.CutGroup) bool { return !includes(name) })

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -46,4 +47,18 @@ func CommitFenced(ctx context.Context, cl *client.Client, group string, offsets 
 		}
 	}
 	return nil
+}
+
+// SetShareStarts sets the start offsets of a share group without members.
+func SetShareStarts(ctx context.Context, cl *client.Client, group string, offsets kadm.Offsets) error {
+	if len(offsets) == 0 {
+		return nil
+	}
+
+	results, err := cl.Admin.AlterShareGroupOffsets(ctx, group, offsets)
+	offsets.Each(func(o kadm.Offset) {
+		refusal, _ := results.Lookup(o.Topic, o.Partition)
+		err = cmp.Or(err, refusal)
+	})
+	return err
 }

@@ -2,6 +2,7 @@ package layout
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -97,9 +98,23 @@ func (l *Layout) EpochEnds(ctx context.Context, epochs map[mirrors.PartitionID]i
 
 // OpenTransactions returns the mirrored transactions that are open in some partitions.
 func (l *Layout) OpenTransactions(ctx context.Context, ids []mirrors.PartitionID) Answers[[]mirrors.Transaction] {
-	type answers = Answers[[]mirrors.Transaction]
+	return describeProducers(ctx, l, ids, openIn)
+}
 
-	return Ask(ctx, l, ids, func(ctx context.Context, leader *kgo.Broker, partitions map[string][]int32) (answers, error) {
+// HasTransactions reports for some partitions whether they know a transactional producer. They forget one after
+// producer.id.expiration.ms.
+func (l *Layout) HasTransactions(ctx context.Context, ids []mirrors.PartitionID) Answers[bool] {
+	return describeProducers(ctx, l, ids, func(p kmsg.DescribeProducersResponseTopicPartition) bool {
+		return slices.ContainsFunc(p.ActiveProducers, func(producer kmsg.DescribeProducersResponseTopicPartitionActiveProducer) bool {
+			return producer.CurrentTxnStartOffset >= 0 || producer.CoordinatorEpoch >= 0
+		})
+	})
+}
+
+func describeProducers[T any](ctx context.Context, l *Layout, ids []mirrors.PartitionID,
+	summarize func(kmsg.DescribeProducersResponseTopicPartition) T,
+) Answers[T] {
+	return Ask(ctx, l, ids, func(ctx context.Context, leader *kgo.Broker, partitions map[string][]int32) (Answers[T], error) {
 		request := kmsg.NewPtrDescribeProducersRequest()
 		for name, indexes := range partitions {
 			request.Topics = append(request.Topics, kmsg.DescribeProducersRequestTopic{Topic: name, Partitions: indexes})
@@ -110,11 +125,11 @@ func (l *Layout) OpenTransactions(ctx context.Context, ids []mirrors.PartitionID
 			return nil, err
 		}
 
-		found := answers{}
+		found := Answers[T]{}
 		for _, t := range response.Topics {
 			for _, p := range t.Partitions {
 				id := mirrors.PartitionID{Topic: t.Topic, Index: p.Partition}
-				found[id] = Answer[[]mirrors.Transaction]{openIn(p), kerr.ErrorForCode(p.ErrorCode)}
+				found[id] = Answer[T]{summarize(p), kerr.ErrorForCode(p.ErrorCode)}
 			}
 		}
 		return found, nil

@@ -11,7 +11,7 @@ import (
 )
 
 // maxRunningAge is how old the copied offsets of a group with members may be before it counts as waiting. In a mirror that keeps
-// up, they are at most two surveys old.
+// up, they are at most two polls old.
 const maxRunningAge = 20 * time.Second
 
 // Held returns why the offsets of a group are not applied in a direction now, or "".

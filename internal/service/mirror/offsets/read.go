@@ -137,10 +137,5 @@ func commit(ctx context.Context, cl *client.Client, name, kind string, wanted co
 		return cl.Admin.CommitAllOffsets(ctx, name, offsets)
 	}
 
-	results, err := cl.Admin.AlterShareGroupOffsets(ctx, name, offsets)
-	offsets.Each(func(o kadm.Offset) {
-		refusal, _ := results.Lookup(o.Topic, o.Partition)
-		err = cmp.Or(err, refusal)
-	})
-	return err
+	return layout.SetShareStarts(ctx, cl, name, offsets)
 }

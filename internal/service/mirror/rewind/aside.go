@@ -4,17 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/security/acl"
@@ -22,132 +24,213 @@ import (
 )
 
 const (
-	// SidePrefix begins the name of every side topic. Mirrors leave out such names by default.
-	SidePrefix = "__klamm_set_aside."
 	// sideWriter is the mirroring.KeyName of a side topic until it is complete.
 	sideWriter = mirroring.ImportPrefix + "set-aside"
-	// maxTopicName is the length of the longest name of a topic.
-	maxTopicName = 249
+	// creationPause is the time between two questions whether new side topics have leaders.
+	creationPause = 100 * time.Millisecond
 )
 
-// SideTopic returns the name of the topic for what a failover at some time has removed from another.
-func SideTopic(topic string, at time.Time) string {
-	name := SidePrefix + at.UTC().Format("20060102-150405") + "." + topic
-	if len(name) <= maxTopicName {
-		return name
-	}
-
-	sum := fmt.Sprintf("-%08x", crc32.ChecksumIEEE([]byte(topic)))
-	return name[:maxTopicName-len(sum)] + sum
-}
-
-// SetAside copies the records of a topic's partitions from some offsets on into a side topic, where they keep their partitions
-// and offsets. from may have other topics too.
+// SetAside copies the records of some partitions from some offsets on into side topics, where they keep their partitions and
+// offsets. sides has the side topic of each topic.
 //
-// open has where the transactions begin that are open at those offsets, by partition. The copy begins there instead. Readers may
-// have seen such a transaction committed, but the truncation removes its marker. It is then aborted, and a cleaner drops its
-// records.
+// open has where the transactions begin that are open at those offsets. The copy begins there instead. Readers may have seen
+// such a transaction committed, but the truncation removes its marker. It is then aborted, and a cleaner drops its records.
 //
-// The side topic is a mirror topic until it is complete. So a repeated call continues at its ends, or else copies nothing.
-func (t Topics) SetAside(ctx context.Context, topic, side string, from Offsets, open map[int32]int64) error {
-	if err := t.createSideTopic(ctx, topic, side); err != nil {
-		return fmt.Errorf("cannot create topic %s: %w", side, err)
-	}
-
-	described, err := mirrored.Describe(ctx, t.Client, side)
-	switch {
-	case err != nil:
-		return err
-	case len(described) == 0:
-		return fmt.Errorf("topic %s cannot be described yet", side)
-	case described[0].Mirror == "":
+// A side topic is a mirror topic until it is complete. So a repeated call continues at its ends, or else copies nothing.
+func (t Topics) SetAside(ctx context.Context, sides map[string]string, from, open Offsets) error {
+	sides = maps.Clone(sides)
+	maps.DeleteFunc(sides, func(topic, _ string) bool { return !t.has(topic) })
+	if len(sides) == 0 {
 		return nil
 	}
 
-	sides, err := layout.Of(ctx, t.Client, []string{side})
+	if err := t.createSideTopics(ctx, sides); err != nil {
+		return err
+	}
+
+	incomplete, ends, err := t.awaitSideTopics(ctx, slices.Sorted(maps.Values(sides)))
 	if err != nil {
 		return err
 	}
 
-	ids := slices.DeleteFunc(t.Partitions(topic), func(id mirrors.PartitionID) bool { _, ok := from[id]; return !ok })
-	ends, err := t.ends(ctx, ids)
+	ids := slices.DeleteFunc(sortedIDs(from), func(id mirrors.PartitionID) bool {
+		_, isIncomplete := incomplete.Topics[sides[id.Topic]]
+		return !isIncomplete
+	})
+	tails, err := t.tails(ctx, ids, from, open)
 	if err != nil {
 		return err
 	}
 
-	starts := t.Offsets(ctx, ids, layout.Start)
-	if err := starts.FirstError(); err != nil {
+	var copying errgroup.Group
+	copying.SetLimit(parallelRequests)
+	for _, tail := range tails {
+		side := mirrors.PartitionID{Topic: sides[tail.id.Topic], Index: tail.id.Index}
+		copying.Go(func() error {
+			if err := t.copyTail(ctx, tail, incomplete, side, ends[side]); err != nil {
+				return fmt.Errorf("cannot set the records of %s aside: %w", tail.id, err)
+			}
+			return nil
+		})
+	}
+	if err := copying.Wait(); err != nil {
 		return err
 	}
 
-	for _, id := range ids {
-		first := from[id]
-		if begins, ok := open[id.Index]; ok {
-			first = min(first, max(begins, starts[id].Value))
-		}
-
-		if err := t.copyTail(ctx, id, first, ends[id], sides, side); err != nil {
-			return fmt.Errorf("cannot set the records of %s aside: %w", id, err)
-		}
-	}
-
-	complete := []settings.Change{{Key: mirroring.KeyName, Op: kmsg.IncrementalAlterConfigOpDelete}}
-	outcome := settings.Alter(ctx, t.Client, kmsg.ConfigResourceTypeTopic, []string{side}, complete, false)[0]
-	if outcome.Err != nil {
-		return fmt.Errorf("cannot complete topic %s: %w", side, failure.WithMessage(outcome.Err, outcome.Message))
-	}
-	return nil
+	return t.completeSideTopics(ctx, slices.Sorted(maps.Keys(incomplete.Topics)))
 }
 
-// createSideTopic denies everybody to read the topic before it exists. No rule could give it exactly the original's readers,
+// createSideTopics denies everybody to read the topics before they exist. No rule could give one exactly its original's readers,
 // since prefixes and the setting allow.everyone.if.no.acl.found depend on the name.
-func (t Topics) createSideTopic(ctx context.Context, topic, side string) error {
-	denial := acl.Entry{
-		ResourceType:   int8(kmsg.ACLResourceTypeTopic),
-		ResourceName:   side,
-		PatternType:    acl.Literal,
-		Principal:      "User:*",
-		Host:           "*",
-		Operation:      int8(kmsg.ACLOperationRead),
-		PermissionType: acl.Deny,
+func (t Topics) createSideTopics(ctx context.Context, sides map[string]string) error {
+	var denials []acl.Entry
+	for _, side := range sides {
+		denials = append(denials, acl.Entry{
+			ResourceType:   int8(kmsg.ACLResourceTypeTopic),
+			ResourceName:   side,
+			PatternType:    acl.Literal,
+			Principal:      "User:*",
+			Host:           "*",
+			Operation:      int8(kmsg.ACLOperationRead),
+			PermissionType: acl.Deny,
+		})
 	}
-	if err := acls.Create(ctx, t.Client, []acl.Entry{denial}); err != nil && !errors.Is(err, kerr.SecurityDisabled) {
-		return err
+	for _, err := range acls.CreateEach(ctx, t.Client, denials) {
+		if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
+			return fmt.Errorf("cannot protect the side topics: %w", err)
+		}
 	}
 
+	var creating errgroup.Group
+	creating.SetLimit(parallelRequests)
+	for topic, side := range sides {
+		creating.Go(func() error {
+			if err := t.createSideTopic(ctx, t.Topics[topic], side); err != nil {
+				return fmt.Errorf("cannot create topic %s: %w", side, err)
+			}
+			return nil
+		})
+	}
+	return creating.Wait()
+}
+
+// createSideTopic gives the topic as many replicas as its original has, because it holds the only copy of its records. If too few
+// brokers run for that, it takes fewer, so that they do not hold up the failover.
+func (t Topics) createSideTopic(ctx context.Context, original layout.Topic, side string) (err error) {
 	configs := map[string]*string{
 		mirroring.KeyName: new(sideWriter),
 		"cleanup.policy":  new("delete"),
 		"retention.ms":    new("-1"),
 		"retention.bytes": new("-1"),
 	}
-	_, err := t.Client.Admin.CreateTopic(ctx, int32(len(t.Topics[topic].Leaders)), -1, configs, side)
+
+	for replicas := max(original.Replicas, 1); replicas > 0; replicas-- {
+		_, err = t.Client.Admin.CreateTopic(ctx, int32(len(original.Leaders)), int16(replicas), configs, side)
+		if !errors.Is(err, kerr.InvalidReplicationFactor) {
+			break
+		}
+	}
+
 	if errors.Is(err, kerr.TopicAlreadyExists) {
 		return nil
 	}
 	return err
 }
 
-// copyTail copies the offsets of a partition from from up to end, as far as the side topic lacks them.
-func (t Topics) copyTail(ctx context.Context, id mirrors.PartitionID, from, end int64, sides *layout.Layout, side string) error {
-	target := mirrors.PartitionID{Topic: side, Index: id.Index}
-	has := sides.Offsets(ctx, []mirrors.PartitionID{target}, layout.End)[target]
-	if has.Err != nil {
-		return has.Err
+// awaitSideTopics returns those of some new side topics that are incomplete, with their ends, once their leaders answer.
+func (t Topics) awaitSideTopics(ctx context.Context, names []string) (incomplete *layout.Layout, ends Offsets, err error) {
+	for began := time.Now(); ; {
+		incomplete, ends, err = t.describeSideTopics(ctx, names)
+		if err == nil || time.Since(began) > layout.Timeout || !backoff.Sleep(ctx, creationPause) {
+			return incomplete, ends, err
+		}
+	}
+}
+
+func (t Topics) describeSideTopics(ctx context.Context, names []string) (incomplete *layout.Layout, ends Offsets, err error) {
+	described, err := mirrored.Describe(ctx, t.Client, names...)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(described) < len(names) {
+		return nil, nil, fmt.Errorf("the mirror cannot describe the settings of the topics %s*", mirrors.SidePrefix)
 	}
 
-	for copied := has.Value; max(copied, from) < end; {
-		fetched, err := t.Fetch(ctx, id, max(copied, from))
+	var writable []string
+	for _, side := range described {
+		if side.Mirror != "" {
+			writable = append(writable, side.Name)
+		}
+	}
+
+	if incomplete, err = layout.Of(ctx, t.Client, writable); err != nil {
+		return nil, nil, err
+	}
+	for name, side := range incomplete.Topics {
+		if side.Err != nil {
+			return nil, nil, fmt.Errorf("topic %s: %w", name, side.Err)
+		}
+	}
+
+	ends, err = offsetsOf(ctx, incomplete, incomplete.Partitions(writable...), layout.End)
+	return incomplete, ends, err
+}
+
+// tail is the offsets of a partition from first up to end.
+type tail struct {
+	id         mirrors.PartitionID
+	first, end int64
+}
+
+func (t Topics) tails(ctx context.Context, ids []mirrors.PartitionID, from, open Offsets) (tails []tail, err error) {
+	ends, err := offsetsOf(ctx, t.Layout, ids, layout.End)
+	if err != nil {
+		return nil, err
+	}
+
+	starts, err := offsetsOf(ctx, t.Layout, ids, layout.Start)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, id := range ids {
+		first := from[id]
+		if begins, ok := open[id]; ok {
+			first = min(first, max(begins, starts[id]))
+		}
+		tails = append(tails, tail{id: id, first: first, end: ends[id]})
+	}
+	return tails, nil
+}
+
+// copyTail appends what the partition of a side topic lacks, which ends at copied.
+func (t Topics) copyTail(ctx context.Context, tail tail, sides *layout.Layout, side mirrors.PartitionID, copied int64) error {
+	for max(copied, tail.first) < tail.end {
+		fetched, err := t.Fetch(ctx, tail.id, max(copied, tail.first))
 		if err != nil {
 			return err
 		}
 
-		a := layout.Append{Append: mirroring.Append{Mirror: sideWriter, End: copied, Start: from}}
+		a := layout.Append{Append: mirroring.Append{Mirror: sideWriter, End: copied, Start: tail.first}}
 		a.Batches = slices.Concat(fetched.Batches...)
-		if err := sides.Append(ctx, map[mirrors.PartitionID]layout.Append{target: a}).FirstError(); err != nil {
+		if err := sides.Append(ctx, map[mirrors.PartitionID]layout.Append{side: a}).FirstError(); err != nil {
 			return err
 		}
 		copied = fetched.Batches[len(fetched.Batches)-1].NextOffset()
+	}
+	return nil
+}
+
+func (t Topics) completeSideTopics(ctx context.Context, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+
+	changes := []settings.Change{{Key: mirroring.KeyName, Op: kmsg.IncrementalAlterConfigOpDelete}}
+	for i, outcome := range settings.Alter(ctx, t.Client, kmsg.ConfigResourceTypeTopic, names, changes, false) {
+		if outcome.Err != nil {
+			return fmt.Errorf("cannot complete topic %s: %w", names[i], failure.WithMessage(outcome.Err, outcome.Message))
+		}
 	}
 	return nil
 }

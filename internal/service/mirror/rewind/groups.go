@@ -118,7 +118,7 @@ func (t Topics) setGroup(ctx context.Context, name string, g *mirrors.CutGroup, 
 	}
 
 	if g.Share {
-		return t.setShareGroup(ctx, name, wanted)
+		return layout.SetShareStarts(ctx, t.Client, name, wanted)
 	}
 
 	// An offset of -1 is none. Unlike a deletion, its commit has a fence.
@@ -138,19 +138,6 @@ func (t Topics) commit(ctx context.Context, group string, offsets kadm.Offsets) 
 		return nil
 	}
 	return layout.CommitFenced(ctx, t.Client, group, offsets, mirroring.Fence{Epochs: t.Epochs, Exact: true})
-}
-
-func (t Topics) setShareGroup(ctx context.Context, name string, wanted kadm.Offsets) error {
-	if len(wanted) == 0 {
-		return nil
-	}
-
-	results, err := t.Client.Admin.AlterShareGroupOffsets(ctx, name, wanted)
-	wanted.Each(func(o kadm.Offset) {
-		refusal, _ := results.Lookup(o.Topic, o.Partition)
-		err = cmp.Or(err, refusal)
-	})
-	return err
 }
 
 func hasMembers(err error) bool {

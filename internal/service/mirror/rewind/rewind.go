@@ -27,7 +27,7 @@ import (
 const parallelRequests = 16
 
 // Offsets has an offset for each of some partitions.
-type Offsets map[mirrors.PartitionID]int64
+type Offsets = map[mirrors.PartitionID]int64
 
 // Topics are the mirror topics to take back.
 type Topics struct {
@@ -43,12 +43,12 @@ func (t Topics) all() []mirrors.PartitionID {
 	return t.Partitions(slices.Sorted(maps.Keys(t.Epochs))...)
 }
 
-// FinalEnds returns where the partitions end, and fails unless that is for good.
+// FinalEnds returns where the partitions of each topic end, and fails unless that is for good.
 //
 // The topics' keys take a moment to reach the leaders, and an append that a leader has accepted before may not be committed yet.
 // Such records would be truncated without having been set aside, or would stay although they belong to a later transaction. So
 // each leader must first refuse an append of the previous epoch, and then accept an empty one at the high watermark.
-func (t Topics) FinalEnds(ctx context.Context) (Offsets, error) {
+func (t Topics) FinalEnds(ctx context.Context) (map[string][]int64, error) {
 	for name := range t.Epochs {
 		if err := t.Topics[name].Err; err != nil {
 			return nil, fmt.Errorf("topic %s: %w", name, err)
@@ -70,25 +70,28 @@ func (t Topics) FinalEnds(ctx context.Context) (Offsets, error) {
 		}
 	}
 
-	ends, err := t.ends(ctx, t.all())
+	ends, err := offsetsOf(ctx, t.Layout, t.all(), layout.End)
 	if err != nil {
 		return nil, err
 	}
 
-	for id, end := range ends {
-		probes[id] = t.appendAt(id, end, nil)
+	byTopic := map[string][]int64{}
+	for _, id := range t.all() {
+		probes[id] = t.appendAt(id, ends[id], nil)
+		byTopic[id.Topic] = append(byTopic[id.Topic], ends[id])
 	}
-	return ends, t.Append(ctx, probes).FirstError()
+	return byTopic, t.Append(ctx, probes).FirstError()
 }
 
-func (t Topics) ends(ctx context.Context, ids []mirrors.PartitionID) (Offsets, error) {
-	answers := t.Offsets(ctx, ids, layout.End)
+// offsetsOf returns a bound of some partitions, and fails unless all leaders answer.
+func offsetsOf(ctx context.Context, l *layout.Layout, ids []mirrors.PartitionID, bound layout.Bound) (Offsets, error) {
+	answers := l.Offsets(ctx, ids, bound)
 
-	ends := Offsets{}
+	offsets := Offsets{}
 	for id, answer := range answers {
-		ends[id] = answer.Value
+		offsets[id] = answer.Value
 	}
-	return ends, answers.FirstError()
+	return offsets, answers.FirstError()
 }
 
 func (t Topics) appendAt(id mirrors.PartitionID, end int64, batches []byte) layout.Append {
@@ -96,7 +99,7 @@ func (t Topics) appendAt(id mirrors.PartitionID, end int64, batches []byte) layo
 }
 
 // WithTransactions returns the part of from whose partitions have a transaction's record or marker from there up to their ends.
-func (t Topics) WithTransactions(ctx context.Context, from, ends Offsets) (Offsets, error) {
+func (t Topics) WithTransactions(ctx context.Context, from Offsets, ends map[string][]int64) (Offsets, error) {
 	var mu sync.Mutex // guards found
 	found := Offsets{}
 
@@ -104,7 +107,7 @@ func (t Topics) WithTransactions(ctx context.Context, from, ends Offsets) (Offse
 	reading.SetLimit(parallelRequests)
 	for id, offset := range from {
 		reading.Go(func() error {
-			has, err := t.hasTransaction(ctx, id, offset, ends[id])
+			has, err := t.hasTransaction(ctx, id, offset, ends[id.Topic][id.Index])
 			if has {
 				mu.Lock()
 				defer mu.Unlock()
@@ -114,7 +117,8 @@ func (t Topics) WithTransactions(ctx context.Context, from, ends Offsets) (Offse
 		})
 	}
 
-	return found, reading.Wait()
+	err := reading.Wait()
+	return found, err
 }
 
 func (t Topics) hasTransaction(ctx context.Context, id mirrors.PartitionID, from, to int64) (bool, error) {
@@ -132,49 +136,62 @@ func (t Topics) hasTransaction(ctx context.Context, id mirrors.PartitionID, from
 	return false, nil
 }
 
-// Check returns the partitions that cannot be truncated to some offsets, with the reasons.
-func (t Topics) Check(ctx context.Context, to Offsets) (map[standby.Target]error, error) {
-	if len(to) == 0 {
+// Check returns the topics with a partition that cannot be truncated to its offset, and the reason of the first.
+func (t Topics) Check(ctx context.Context, to Offsets) (map[string]error, error) {
+	targets := t.targetsOf(to)
+	if len(targets) == 0 {
 		return nil, nil
 	}
-	return standby.Check(ctx, t.Client, t.Mirror, targetsOf(to))
+
+	refused, err := standby.Check(ctx, t.Client, t.Mirror, targets)
+
+	byTopic := map[string]error{}
+	for _, target := range slices.Backward(targets) {
+		if why := refused[target]; why != nil {
+			byTopic[target.Topic] = why
+		}
+	}
+	return byTopic, err
 }
 
 // Truncate truncates partitions. The same id again changes nothing.
 func (t Topics) Truncate(ctx context.Context, id string, to Offsets) error {
-	if len(to) == 0 {
+	targets := t.targetsOf(to)
+	if len(targets) == 0 {
 		return nil
 	}
 
-	refused, err := standby.Truncate(ctx, t.Client, t.Mirror, id, targetsOf(to))
+	refused, err := standby.Truncate(ctx, t.Client, t.Mirror, id, targets)
 	if err != nil {
 		return fmt.Errorf("cannot truncate the partitions: %w", err)
 	}
-	return FirstRefusal(refused)
-}
 
-// FirstRefusal returns an error that names one of the partitions that cannot be truncated, or nil if there are none.
-func FirstRefusal(refused map[standby.Target]error) error {
-	all := layout.Answers[bool]{}
-	for target, err := range refused {
-		err = fmt.Errorf("cannot truncate it to offset %d: %w", target.End, err)
-		all[mirrors.PartitionID{Topic: target.Topic, Index: target.Partition}] = layout.Answer[bool]{Err: err}
+	for _, target := range targets {
+		if why := refused[target]; why != nil {
+			return why
+		}
 	}
-	return all.FirstError()
+	return nil
 }
 
-func targetsOf(to Offsets) (targets []standby.Target) {
-	for _, id := range slices.SortedFunc(maps.Keys(to), mirrors.PartitionID.Compare) {
-		targets = append(targets, standby.Target{Topic: id.Topic, Partition: id.Index, End: to[id]})
+func (t Topics) targetsOf(to Offsets) (targets []standby.Target) {
+	for _, id := range sortedIDs(to) {
+		if t.has(id.Topic) {
+			targets = append(targets, standby.Target{Topic: id.Topic, Partition: id.Index, End: to[id]})
+		}
 	}
 	return targets
+}
+
+func sortedIDs(offsets Offsets) []mirrors.PartitionID {
+	return slices.SortedFunc(maps.Keys(offsets), mirrors.PartitionID.Compare)
 }
 
 // Commit appends a marker for each open transaction of some producers, and returns the other open transactions by topic. The
 // leaders abort those once the topics are writable.
 func (t Topics) Commit(ctx context.Context, producers []int64) (others map[string][]mirrors.Transaction, err error) {
 	// The ends come first. If another instance appends the markers in between, these appends are refused.
-	ends, err := t.ends(ctx, t.all())
+	ends, err := offsetsOf(ctx, t.Layout, t.all(), layout.End)
 	if err != nil {
 		return nil, err
 	}

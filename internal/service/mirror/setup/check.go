@@ -42,6 +42,9 @@ func (l Link) Check(ctx context.Context, d *mirrors.Definition, registries Regis
 	c.topics(ctx)
 	c.cluster(ctx)
 	c.leftBehind(ctx)
+	if d.Standby {
+		c.standbyRights(ctx)
+	}
 
 	if inTopic, _ := l.copiesSchemasTopic(ctx, d, registries); inTopic {
 		c.inform(kindSchema, "", "if that registry keeps its schemas elsewhere, add "+schemasTopic+" to "+

@@ -447,3 +447,14 @@ func TestADryRunNamesTheTopicsWhoseTombstonesMayNotOutlastTheFirstCopy(t *testin
 	expectNotes(t, link(from, to).Check(t.Context(), slow, Registries{}).Notes,
 		"brief: it is compacted", "hourly: it is compacted")
 }
+
+func TestADryRunOfAStandbyNamesTheRightsForTheFailoverAndTheWayBack(t *testing.T) {
+	t.Parallel()
+	from, to := start(t, open...), start(t, open...)
+	from.topic("orders", 1)
+	from.grant(entry(t, "ANONYMOUS", "all", "topic:orders"), entry(t, "ANONYMOUS", "!write", "topic:orders"))
+	to.grant(entry(t, "ANONYMOUS", "describe", "topic:"+mirrors.SidePrefix+"*"))
+
+	expectNotes(t, link(from, to).Check(t.Context(), define(t, mirrors.KeyStandby+"=true"), Registries{}).Notes,
+		"!no ACL is created", "!a failover could set nothing aside", "in the source: write on topic:orders")
+}

@@ -65,7 +65,7 @@ func (l Link) CompareWayBack(ctx context.Context, d *mirrors.Definition, created
 	return WayBack{Topics: topics, Notes: n}
 }
 
-// lackingTopics returns the included topics that only From has. It returns none without both lists, which the survey reports.
+// lackingTopics returns the included topics that only From has. It returns none without both lists, which the reconciler reports.
 func (l Link) lackingTopics(ctx context.Context, d *mirrors.Definition) []string {
 	from, fromErr := l.From.Admin.ListTopics(ctx)
 	to, toErr := l.To.Admin.ListTopics(ctx)

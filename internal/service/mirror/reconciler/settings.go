@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"context"
@@ -15,12 +15,12 @@ import (
 // settingsTimeout limits one copy of the settings, which may include thousands of schemas. The next one continues it.
 const settingsTimeout = 5 * time.Minute
 
-func (s *Steward) runSettings(ctx context.Context) {
+func (r *Reconciler) runSettings(ctx context.Context) {
 	var due time.Time
 	var known map[string]*mirrors.Topic
-	for pause := tick; backoff.Sleep(ctx, pause); pause = hurriedInterval {
-		topics, paused := s.topics()
-		notes := s.settingsNotes.Load()
+	for pause := tick; backoff.Sleep(ctx, pause); pause = stepInterval {
+		topics, paused := r.topics()
+		notes := r.settingsNotes.Load()
 
 		// A step may have been the remedy of a note. And a step of reversed topics has to know what the source lacks now.
 		reversed := func(t *mirrors.Topic) bool { return t.Reversed }
@@ -31,10 +31,10 @@ func (s *Steward) runSettings(ctx context.Context) {
 		}
 
 		round, cancel := context.WithTimeout(ctx, settingsTimeout)
-		if v, err := s.look(round); err == nil && !v.paused { // the survey reports a failure
+		if v, err := r.describe(round); err == nil && !v.paused { // the poll reports a failure
 			notes := v.syncTopics(round, where(v.topics, (*mirrors.Topic).Flows))
-			s.settingsNotes.Store(new(append(notes, s.syncCluster(round, v)...)))
-			s.wayBack.Store(new(s.compareWayBack(round, v)))
+			r.settingsNotes.Store(new(append(notes, r.syncCluster(round, v)...)))
+			r.wayBack.Store(new(r.compareWayBack(round, v)))
 			known, due = topics, time.Now().Add(settingsInterval)
 		}
 		cancel()
@@ -43,21 +43,21 @@ func (s *Steward) runSettings(ctx context.Context) {
 
 // syncCluster copies ACLs, quotas, schemas and the settings of groups. It leaves them alone once every topic has moved, because
 // whoever then tidies up the source does not mean this cluster. A standby copies them in its present direction.
-func (s *Steward) syncCluster(ctx context.Context, v *survey) []mirrors.Note {
+func (r *Reconciler) syncCluster(ctx context.Context, v *clusterView) []mirrors.Note {
 	reversed, flows := direction(v.topics)
-	if !flows || reversed && !s.Definition.Standby {
+	if !flows || reversed && !r.Definition.Standby {
 		return nil
 	}
 
 	select {
-	case s.copyingCluster <- struct{}{}:
-		defer func() { <-s.copyingCluster }()
+	case r.copyingCluster <- struct{}{}:
+		defer func() { <-r.copyingCluster }()
 	case <-ctx.Done():
 		return nil
 	}
 
 	var notes []mirrors.Note
-	registries, err := s.Registries()
+	registries, err := r.Registries()
 	if err != nil {
 		notes = append(notes, mirrors.Note{Kind: "schema", What: "no schemas are copied: " + err.Error(), Problem: true})
 	}
@@ -67,24 +67,24 @@ func (s *Steward) syncCluster(ctx context.Context, v *survey) []mirrors.Note {
 	}
 
 	remember := func(entries []acl.Entry) error {
-		return s.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+		return r.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
 			return []statelog.Record{m.PutACLs(&mirrors.ACLs{Created: entries})}
 		})
 	}
-	return append(notes, v.link(reversed, true).SyncCluster(ctx, s.Definition, registries, s.createdACLs(), remember)...)
+	return append(notes, v.link(reversed, true).SyncCluster(ctx, r.Definition, registries, r.createdACLs(), remember)...)
 }
 
 // compareWayBack says what the source lacks, if clients are to return there or have just done so.
-func (s *Steward) compareWayBack(ctx context.Context, v *survey) setup.WayBack {
+func (r *Reconciler) compareWayBack(ctx context.Context, v *clusterView) setup.WayBack {
 	if len(where(v.topics, func(t *mirrors.Topic) bool { return t.Reversed })) == 0 {
 		return setup.WayBack{}
 	}
 
-	return v.link(true, false).CompareWayBack(ctx, s.Definition, s.createdACLs())
+	return v.link(true, false).CompareWayBack(ctx, r.Definition, r.createdACLs())
 }
 
-func (s *Steward) createdACLs() (created []acl.Entry) {
-	s.Ledger.View(func(m *mirrors.Stored) {
+func (r *Reconciler) createdACLs() (created []acl.Entry) {
+	r.Ledger.View(func(m *mirrors.Stored) {
 		if m.ACLs != nil {
 			created = m.ACLs.Created
 		}

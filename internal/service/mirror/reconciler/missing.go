@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"context"
@@ -24,11 +24,11 @@ type missing struct {
 }
 
 // findMissing finds the topics that have no copy, and the users that cannot log in where the copies are.
-func (s *Steward) findMissing(ctx context.Context, v *survey) {
-	m := &s.missing
+func (r *Reconciler) findMissing(ctx context.Context, v *clusterView) {
+	m := &r.missing
 	m.topics = nil
 	for name, t := range v.source.Topics {
-		if v.topics[name] == nil && !t.Internal && !t.Missing() && s.Definition.CopiesTopic(name) {
+		if v.topics[name] == nil && !t.Internal && !t.Missing() && r.Definition.CopiesTopic(name) {
 			m.topics = append(m.topics, name)
 		}
 	}

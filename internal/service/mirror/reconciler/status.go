@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"context"
@@ -25,131 +25,131 @@ type progress struct {
 	end          int64
 }
 
-// recall takes over what the previous steward has reported.
-func (s *Steward) recall() {
-	s.reported = &mirrors.Status{}
-	s.Ledger.View(func(m *mirrors.Stored) {
+// loadStatus takes over what the previous reconciler has reported.
+func (r *Reconciler) loadStatus() {
+	r.reported = &mirrors.Status{}
+	r.Ledger.View(func(m *mirrors.Stored) {
 		if status := m.Status(); status != nil {
-			s.reported = status
+			r.reported = status
 		}
 	})
 
-	s.listed = s.reported.Listed
-	s.groupsReadAt = s.reported.At
-	s.missing = missing{topics: s.reported.MissingTopics, users: s.reported.MissingUsers, usersCompared: s.reported.UsersCompared}
-	for name, t := range s.reported.Topics {
+	r.listed = r.reported.Listed
+	r.groupsReadAt = r.reported.At
+	r.missing = missing{topics: r.reported.MissingTopics, users: r.reported.MissingUsers, usersCompared: r.reported.UsersCompared}
+	for name, t := range r.reported.Topics {
 		for i, seconds := range t.Complete {
-			p := &progress{round: t.Round, complete: s.reported.At}
+			p := &progress{round: t.Round, complete: r.reported.At}
 			if seconds > 0 {
 				p.complete = time.Unix(seconds, 0)
 			}
-			s.marks[mirrors.PartitionID{Topic: name, Index: int32(i)}] = p
+			r.marks[mirrors.PartitionID{Topic: name, Index: int32(i)}] = p
 		}
 	}
 }
 
 // report stores the status if it has changed, or is about to look old.
-func (s *Steward) report(ctx context.Context) {
-	status := s.status()
-	status.At = s.reported.At
-	if reflect.DeepEqual(status, s.reported) && time.Since(status.At) < mirrors.ReportInterval {
+func (r *Reconciler) report(ctx context.Context) {
+	status := r.status()
+	status.At = r.reported.At
+	if reflect.DeepEqual(status, r.reported) && time.Since(status.At) < mirrors.ReportInterval {
 		return
 	}
 
 	// A partition without a lag was complete when its end was read, not now.
 	status.At = time.Now().UTC()
-	if s.latest != nil {
-		status.At = s.latest.at.UTC()
+	if r.latest != nil {
+		status.At = r.latest.at.UTC()
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
 	defer cancel()
 
-	err := s.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+	err := r.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
 		records := []statelog.Record{m.PutStatus(status)}
 		for instance := range m.Waits {
-			if index, err := strconv.Atoi(instance); err != nil || index >= s.Instances {
+			if index, err := strconv.Atoi(instance); err != nil || index >= r.Instances {
 				records = append(records, m.PutWaits(instance, nil))
 			}
 		}
 		return records
 	})
 	if err == nil { // otherwise readers see that the status is old
-		s.reported = status
+		r.reported = status
 	}
 }
 
-func (s *Steward) status() *mirrors.Status {
-	topics, _ := s.topics()
-	if s.latest != nil {
-		topics = s.latest.topics
+func (r *Reconciler) status() *mirrors.Status {
+	topics, _ := r.topics()
+	if r.latest != nil {
+		topics = r.latest.topics
 	}
 
-	status := &mirrors.Status{Listed: s.listed, Problem: s.problem(topics), Topics: map[string]mirrors.TopicStatus{}}
+	status := &mirrors.Status{Listed: r.listed, Problem: r.problem(topics), Topics: map[string]mirrors.TopicStatus{}}
 	marks := map[mirrors.PartitionID]*progress{}
 	for _, name := range where(topics, func(t *mirrors.Topic) bool { return t.Phase != mirrors.Promoted }) {
-		status.Topics[name] = s.topicStatus(name, topics[name], marks)
+		status.Topics[name] = r.topicStatus(name, topics[name], marks)
 	}
-	s.marks = marks
+	r.marks = marks
 
-	status.Groups, status.Notes = s.describeGroups()
-	status.Notes = slices.Concat(s.lateWrites(topics), s.stalledSteps(status), s.startNotes, s.refusedNotes(), status.Notes)
-	status.Notes = append(status.Notes, s.counterpartNotes()...)
-	status.Notes = append(status.Notes, s.cutNotes(status, topics)...)
-	status.Notes = append(status.Notes, s.missing.notes()...)
-	if back := s.wayBack.Load(); back != nil {
+	status.Groups, status.Notes = r.describeGroups()
+	status.Notes = slices.Concat(r.lateWrites(topics), r.stalledSteps(status), r.startNotes, r.refusedNotes(), status.Notes)
+	status.Notes = append(status.Notes, r.counterpartNotes()...)
+	status.Notes = append(status.Notes, r.cutNotes(status, topics)...)
+	status.Notes = append(status.Notes, r.missing.notes()...)
+	if back := r.wayBack.Load(); back != nil {
 		status.Notes = append(status.Notes, back.Notes...)
 		status.SourceLacks = append(status.SourceLacks, back.Topics...)
 	}
-	if notes := s.settingsNotes.Load(); notes != nil {
+	if notes := r.settingsNotes.Load(); notes != nil {
 		status.Notes = append(status.Notes, *notes...)
 	}
 
-	status.MissingTopics = s.missing.topics
-	status.MissingUsers = s.missing.users
-	status.UsersCompared = s.missing.usersCompared
-	status.Deliveries = s.deliveries(topics)
+	status.MissingTopics = r.missing.topics
+	status.MissingUsers = r.missing.users
+	status.UsersCompared = r.missing.usersCompared
+	status.Deliveries = r.deliveries(topics)
 
-	s.scrub(status)
+	r.scrub(status)
 	return status
 }
 
-// problem returns why the survey fails. That is no reason to act for a moment, or once every topic has moved.
-func (s *Steward) problem(topics map[string]*mirrors.Topic) *mirrors.Note {
-	lasts := s.doubts.lasts("survey", s.failure != nil)
-	if s.failure == nil {
+// problem returns why the poll fails. That is no reason to act for a moment, or once every topic has moved.
+func (r *Reconciler) problem(topics map[string]*mirrors.Topic) *mirrors.Note {
+	lasts := r.failing.persists("poll", r.failure != nil)
+	if r.failure == nil {
 		return nil
 	}
 
-	note := &mirrors.Note{Kind: "mirror", Name: s.Ledger.Name, What: failure.Text(s.failure), Try: failure.From(s.failure).Try}
-	if !errors.Is(s.failure, errHome) {
-		note.Try = mirrors.SourceRemedy(s.failure)
+	note := &mirrors.Note{Kind: "mirror", Name: r.Ledger.Name, What: failure.Text(r.failure), Try: failure.From(r.failure).Try}
+	if !errors.Is(r.failure, errHome) {
+		note.Try = mirrors.SourceRemedy(r.failure)
 	}
 	note.Problem = lasts && (len(topics) == 0 || len(where(topics, in(mirrors.Promoted))) < len(topics))
 	return note
 }
 
 // topicStatus also puts the progress of the topic's partitions into marks.
-func (s *Steward) topicStatus(name string, t *mirrors.Topic, marks map[mirrors.PartitionID]*progress) mirrors.TopicStatus {
-	status := mirrors.TopicStatus{Phase: t.Phase, Round: t.Round, Waiting: s.waiting[name]}
-	if waiting := s.failoverWaiting.Load(); waiting != nil && t.Phase == mirrors.FailingOver {
-		status.Waiting = *waiting
-	} else if s.failure != nil && onItsWay(t) {
-		status.Waiting = failure.Text(s.failure)
+func (r *Reconciler) topicStatus(name string, t *mirrors.Topic, marks map[mirrors.PartitionID]*progress) mirrors.TopicStatus {
+	status := mirrors.TopicStatus{Phase: t.Phase, Round: t.Round, Waiting: r.waiting[name]}
+	if waiting := r.failoverWaiting.Load(); waiting != nil && t.Phase == mirrors.FailingOver {
+		status.Waiting = (*waiting)[name]
+	} else if r.failure != nil && isInStep(t) {
+		status.Waiting = failure.Text(r.failure)
 	}
 	if !t.Flows() {
 		return status
 	}
 
-	v := s.latest
+	v := r.latest
 	if v == nil {
-		v = &survey{}
+		v = &clusterView{}
 	}
 
-	ids := s.partitionsOf(name, t)
+	ids := r.partitionsOf(name, t)
 	status.Ends, status.Copied = values(v.ends, ids), values(v.copied, ids)
 	for i, id := range ids {
-		p := s.marks[id]
+		p := r.marks[id]
 		if p == nil || p.round != t.Round {
 			p = &progress{round: t.Round, complete: t.Since}
 		}
@@ -161,12 +161,12 @@ func (s *Steward) topicStatus(name string, t *mirrors.Topic, marks map[mirrors.P
 }
 
 // partitionsOf returns the partitions of a topic, also while its original cannot be described.
-func (s *Steward) partitionsOf(name string, t *mirrors.Topic) (ids []mirrors.PartitionID) {
-	if s.latest != nil {
-		ids = s.latest.partitions(name)
+func (r *Reconciler) partitionsOf(name string, t *mirrors.Topic) (ids []mirrors.PartitionID) {
+	if r.latest != nil {
+		ids = r.latest.partitions(name)
 	}
 
-	if old := s.reported.Topics[name]; len(ids) == 0 && old.Round == t.Round {
+	if old := r.reported.Topics[name]; len(ids) == 0 && old.Round == t.Round {
 		for i := range old.Ends {
 			ids = append(ids, mirrors.PartitionID{Topic: name, Index: int32(i)})
 		}
@@ -196,10 +196,10 @@ func (p *progress) advance(at time.Time, end, copied int64) int64 {
 }
 
 // stalledSteps returns a note for each step that has failed for a while. A promotion is left out: it waits for the operator.
-func (s *Steward) stalledSteps(status *mirrors.Status) (notes []mirrors.Note) {
+func (r *Reconciler) stalledSteps(status *mirrors.Status) (notes []mirrors.Note) {
 	for _, name := range slices.Sorted(maps.Keys(status.Topics)) {
 		t := status.Topics[name]
-		if s.doubts.lasts("step "+name, t.Waiting != "" && t.Phase != mirrors.Promoting) {
+		if r.failing.persists("step "+name, t.Waiting != "" && t.Phase != mirrors.Promoting) {
 			what := fmt.Sprintf("it is still %s: %s", t.Phase, t.Waiting)
 			try := "remove the cause; the step continues by itself"
 			notes = append(notes, mirrors.Note{Kind: "topic", Name: name, What: what, Try: try, Problem: true})
@@ -209,17 +209,17 @@ func (s *Steward) stalledSteps(status *mirrors.Status) (notes []mirrors.Note) {
 }
 
 // lateWrites returns a note for each promoted topic whose original has more than was copied.
-func (s *Steward) lateWrites(topics map[string]*mirrors.Topic) (notes []mirrors.Note) {
+func (r *Reconciler) lateWrites(topics map[string]*mirrors.Topic) (notes []mirrors.Note) {
 	for _, name := range where(topics, in(mirrors.Promoted)) {
 		cut := topics[name].Cut
-		if more, known := s.beyond(name, cut); known {
-			s.late[name] = more
+		if more, known := r.beyond(name, cut); known {
+			r.late[name] = more
 		}
-		if s.late[name] == 0 {
+		if r.late[name] == 0 {
 			continue
 		}
 
-		count := humanize.Count(s.late[name], "offset")
+		count := humanize.Count(r.late[name], "offset")
 		note := mirrors.Note{Kind: "topic", Name: name, Problem: true}
 		note.What = fmt.Sprintf("the old topic has %s from after the promotion, which the mirror does not copy", count)
 		note.Try = "move its producers, and copy those records with klamm topic replay; " +
@@ -227,17 +227,17 @@ func (s *Steward) lateWrites(topics map[string]*mirrors.Topic) (notes []mirrors.
 		if cut.Failover {
 			note.What = fmt.Sprintf("the old topic has %s beyond what was copied before the failover", count)
 		}
-		if cut.Failover && s.Definition.Standby {
-			note.Try = "klamm mirror reverse " + s.Ledger.Name + " moves them to a side topic"
+		if cut.Failover && r.Definition.Standby {
+			note.Try = "klamm mirror reverse " + r.Ledger.Name + " moves them to a side topic"
 		}
 		notes = append(notes, note)
 	}
 	return notes
 }
 
-// beyond returns how many offsets an original has after a cut, if the survey tells.
-func (s *Steward) beyond(name string, cut *mirrors.Cut) (more int64, known bool) {
-	v := s.latest
+// beyond returns how many offsets an original has after a cut, if the poll tells.
+func (r *Reconciler) beyond(name string, cut *mirrors.Cut) (more int64, known bool) {
+	v := r.latest
 	if v == nil {
 		return 0, false
 	}
@@ -259,18 +259,18 @@ func (s *Steward) beyond(name string, cut *mirrors.Cut) (more int64, known bool)
 }
 
 // scrub removes secrets, which the errors of a login may repeat.
-func (s *Steward) scrub(status *mirrors.Status) {
+func (r *Reconciler) scrub(status *mirrors.Status) {
 	if status.Problem != nil {
-		status.Problem.What = s.Scrub(status.Problem.What)
+		status.Problem.What = r.Scrub(status.Problem.What)
 	}
 	for i := range status.Notes {
-		status.Notes[i].What = s.Scrub(status.Notes[i].What)
+		status.Notes[i].What = r.Scrub(status.Notes[i].What)
 	}
 	for i := range status.Groups {
-		status.Groups[i].Reason = s.Scrub(status.Groups[i].Reason)
+		status.Groups[i].Reason = r.Scrub(status.Groups[i].Reason)
 	}
 	for name, t := range status.Topics {
-		t.Waiting = s.Scrub(t.Waiting)
+		t.Waiting = r.Scrub(t.Waiting)
 		status.Topics[name] = t
 	}
 }

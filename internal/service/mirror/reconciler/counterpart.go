@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"context"
@@ -10,9 +10,10 @@ import (
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
-// counterpart is the steward's access to the records that let the source fail over by itself; see mirrors.Counterpart.
+// counterpart is the reconciler's access to the records that let the source fail over by itself; see mirrors.Counterpart.
 type counterpart struct {
 	// store is the source's. It is open while the source has copies of reversed topics, and until their records are deleted.
 	store *mirrors.Store
@@ -34,29 +35,29 @@ func (c *counterpart) close() {
 	}
 }
 
-// hasNews reports whether the source has begun a failover that this steward has not adopted.
-func (s *Steward) hasNews() bool {
-	return s.counterpart.store != nil && s.counterpart.store.HasTakeovers(s.Ledger)
+// hasTakeovers reports whether the source has begun a failover that this reconciler has not adopted.
+func (r *Reconciler) hasTakeovers() bool {
+	return r.counterpart.store != nil && r.counterpart.store.HasTakeovers(r.Ledger)
 }
 
-func (s *Steward) wantedCounterpart() (c mirrors.Counterpart, exists bool) {
-	s.Ledger.View(func(m *mirrors.Stored) {
-		c = mirrors.CounterpartOf(m, s.counterpart.home)
+func (r *Reconciler) wantedCounterpart() (c mirrors.Counterpart, exists bool) {
+	r.Ledger.View(func(m *mirrors.Stored) {
+		c = mirrors.CounterpartOf(m, r.counterpart.home)
 		exists = true
 	})
 	return c, exists
 }
 
 // openCounterpart reads the source's feature level, and opens its store, if the mirror has a use for them.
-func (s *Steward) openCounterpart(ctx context.Context, v *survey) (err error) {
-	c := &s.counterpart
+func (r *Reconciler) openCounterpart(ctx context.Context, v *clusterView) (err error) {
+	c := &r.counterpart
 	c.home = v.home.Cluster
 	if time.Since(c.refusedAt) < refusedInterval {
 		return nil
 	}
 
-	// An earlier steward may have ended before it could delete the counterpart.
-	wanted, _ := s.wantedCounterpart()
+	// An earlier reconciler may have ended before it could delete the counterpart.
+	wanted, _ := r.wantedCounterpart()
 	mayBeLeft := !c.isClean && len(where(v.topics, func(t *mirrors.Topic) bool { return t.Round > 0 })) > 0
 	c.refusal = nil
 	if wanted.IsEmpty() && !mayBeLeft {
@@ -68,11 +69,11 @@ func (s *Steward) openCounterpart(ctx context.Context, v *survey) (err error) {
 	}
 
 	switch {
-	case c.level >= mirrors.CounterpartLevel && c.store == nil:
+	case c.level >= mirroring.StandbyLevel && c.store == nil:
 		c.store = mirrors.Open(v.source.Client)
-	case c.level >= mirrors.CounterpartLevel:
+	case c.level >= mirroring.StandbyLevel:
 	case !wanted.IsEmpty():
-		c.refusal = s.cannotTakeOver("its feature levels are too low", "upgrade it, and run klamm cluster upgrade there")
+		c.refusal = r.cannotTakeOver("its feature levels are too low", "upgrade it, and run klamm cluster upgrade there")
 	case c.store == nil:
 		c.isClean = true
 	}
@@ -81,14 +82,14 @@ func (s *Steward) openCounterpart(ctx context.Context, v *survey) (err error) {
 
 // adoptTakeovers stores the failovers that the source has carried out by itself. It reports false if there may be others. The
 // source's topics may then have records of their own producers, so their ends say nothing about what is copied.
-func (s *Steward) adoptTakeovers(ctx context.Context, v *survey) (complete bool) {
+func (r *Reconciler) adoptTakeovers(ctx context.Context, v *clusterView) (complete bool) {
 	var taken map[string]*mirrors.Topic
-	err := s.openCounterpart(ctx, v)
+	err := r.openCounterpart(ctx, v)
 	if err == nil {
-		taken, err = s.takeovers(ctx)
+		taken, err = r.takeovers(ctx)
 	}
 
-	s.counterpart.failure = err
+	r.counterpart.failure = err
 	if err != nil {
 		return false
 	}
@@ -105,33 +106,33 @@ func (s *Steward) adoptTakeovers(ctx context.Context, v *survey) (complete bool)
 		}
 	}
 
-	if !s.replace(ctx, v.topics, adopted) {
+	if !r.replace(ctx, v.topics, adopted) {
 		return false
 	}
 	for _, name := range slices.Sorted(maps.Keys(adopted)) {
-		s.Logger.Info("a mirror has promoted a topic", "event", "mirror_promoted", "topic", name, "failover", true)
+		r.Logger.Info("a mirror has promoted a topic", "event", "mirror_promoted", "topic", name, "failover", true)
 	}
 	return complete
 }
 
 // takeovers returns the topics that the source has begun to fail over. A source that cannot have a counterpart has none.
-func (s *Steward) takeovers(ctx context.Context) (map[string]*mirrors.Topic, error) {
-	if s.counterpart.store == nil {
+func (r *Reconciler) takeovers(ctx context.Context) (map[string]*mirrors.Topic, error) {
+	if r.counterpart.store == nil {
 		return nil, nil
 	}
 
-	taken, err := s.counterpart.store.Takeovers(ctx, s.Ledger)
-	return taken, s.unlessRefused(err)
+	taken, err := r.counterpart.store.Takeovers(ctx, r.Ledger)
+	return taken, r.unlessRefused(err)
 }
 
 // confirmNoTakeover fails if the source may have made a topic writable on purpose. A failover stores its record before it
 // removes the key. So if this follows the reading in which the key was missing, it finds that record.
-func (s *Steward) confirmNoTakeover(ctx context.Context, name string) error {
-	if s.counterpart.failure != nil {
-		return s.counterpart.failure
+func (r *Reconciler) confirmNoTakeover(ctx context.Context, name string) error {
+	if r.counterpart.failure != nil {
+		return r.counterpart.failure
 	}
 
-	taken, err := s.takeovers(ctx)
+	taken, err := r.takeovers(ctx)
 	if taken[name] != nil {
 		return fmt.Errorf("the source has failed topic %s over", name)
 	}
@@ -139,18 +140,18 @@ func (s *Steward) confirmNoTakeover(ctx context.Context, name string) error {
 }
 
 // updateCounterpart brings the source's records up to date. No step waits for it, because the source may refuse it for good.
-func (s *Steward) updateCounterpart(ctx context.Context) {
-	c := &s.counterpart
+func (r *Reconciler) updateCounterpart(ctx context.Context) {
+	c := &r.counterpart
 	if c.store == nil {
 		return
 	}
 
-	wanted, exists := s.wantedCounterpart()
+	wanted, exists := r.wantedCounterpart()
 	if !exists {
 		return
 	}
 
-	if c.level < mirrors.CounterpartLevel { // the source is about to return to a release that has none
+	if c.level < mirroring.StandbyLevel { // the source is about to return to a release that has none
 		wanted = wanted.WithoutTopics()
 	}
 
@@ -160,13 +161,13 @@ func (s *Steward) updateCounterpart(ctx context.Context) {
 		c.close()
 	}
 
-	if err := s.unlessRefused(err); err != nil {
+	if err := r.unlessRefused(err); err != nil {
 		c.failure = err
 	}
 }
 
 // unlessRefused returns an error unless trying again soon cannot help. It then notes the reason, and closes the store.
-func (s *Steward) unlessRefused(err error) error {
+func (r *Reconciler) unlessRefused(err error) error {
 	var try string
 	switch {
 	case err == nil:
@@ -179,32 +180,32 @@ func (s *Steward) unlessRefused(err error) error {
 		return err
 	}
 
-	c := &s.counterpart
+	c := &r.counterpart
 	c.close()
-	if wanted, _ := s.wantedCounterpart(); wanted.IsEmpty() {
+	if wanted, _ := r.wantedCounterpart(); wanted.IsEmpty() {
 		c.isClean = true // or else nobody can clean it
 		return nil
 	}
 
-	c.refusal = s.cannotTakeOver(failure.Text(err), try)
+	c.refusal = r.cannotTakeOver(failure.Text(err), try)
 	c.refusedAt = time.Now()
 	return nil
 }
 
-func (s *Steward) cannotTakeOver(why, try string) *mirrors.Note {
+func (r *Reconciler) cannotTakeOver(why, try string) *mirrors.Note {
 	what := "if this cluster is lost, the source cannot fail over: " + why
-	return &mirrors.Note{Kind: "mirror", Name: s.Ledger.Name, What: what, Try: try}
+	return &mirrors.Note{Kind: "mirror", Name: r.Ledger.Name, What: what, Try: try}
 }
 
 // counterpartNotes says why the source could not fail over now.
-func (s *Steward) counterpartNotes() (notes []mirrors.Note) {
-	c := &s.counterpart
+func (r *Reconciler) counterpartNotes() (notes []mirrors.Note) {
+	c := &r.counterpart
 	if c.refusal != nil {
 		notes = append(notes, *c.refusal)
 	}
 
-	if s.doubts.lasts("counterpart", c.failure != nil && s.failure == nil) {
-		note := s.cannotTakeOver(failure.Text(c.failure), "remove the cause; the mirror tries again by itself")
+	if r.failing.persists("counterpart", c.failure != nil && r.failure == nil) {
+		note := r.cannotTakeOver(failure.Text(c.failure), "remove the cause; the mirror tries again by itself")
 		note.Problem = true
 		notes = append(notes, *note)
 	}

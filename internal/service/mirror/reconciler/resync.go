@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/mirrors"
+	"github.com/klamm/klamm/internal/service/mirror/handover"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
@@ -18,13 +19,25 @@ import (
 const keptIDs = 8
 
 // resync replaces copies with empty ones.
-func (s *Steward) resync(ctx context.Context, v *survey) {
+func (r *Reconciler) resync(ctx context.Context, v *clusterView) {
 	for _, name := range where(v.topics, in(mirrors.Resyncing)) {
-		s.conclude(ctx, v, name, s.resyncOne(ctx, v, name))
+		err := r.resyncOne(ctx, v, name)
+		if refused, isRefused := errors.AsType[refusedError](err); isRefused {
+			t := *v.topics[name]
+			handover.Refuse(name, &t, refused.what, refused.try)
+			r.replace(ctx, v.topics, map[string]*mirrors.Topic{name: &t})
+		} else if err != nil {
+			r.waiting[name] = failure.Text(err)
+		}
 	}
 }
 
-func (s *Steward) resyncOne(ctx context.Context, v *survey, name string) error {
+// refusedError says why a resync is taken back. Any other error is waited out.
+type refusedError struct{ what, try string }
+
+func (e refusedError) Error() string { return e.what }
+
+func (r *Reconciler) resyncOne(ctx context.Context, v *clusterView, name string) error {
 	t := v.topics[name]
 	next := &mirrors.Topic{Phase: mirrors.Copying, Reversed: t.Reversed, Round: t.Round + 1}
 	original, copied := v.sides(name)
@@ -36,7 +49,7 @@ func (s *Steward) resyncOne(ctx context.Context, v *survey, name string) error {
 
 	if err := original.Topics[name].Err; original.Topics[name].Missing() {
 		return refusedError{"the original does not exist, so the copy was kept",
-			fmt.Sprintf("klamm mirror failover %s %s", s.Ledger.Name, name)}
+			fmt.Sprintf("klamm mirror failover %s %s", r.Ledger.Name, name)}
 	} else if err != nil {
 		return fmt.Errorf("the original cannot be described: %w", err)
 	}
@@ -46,7 +59,7 @@ func (s *Steward) resyncOne(ctx context.Context, v *survey, name string) error {
 		return err
 	}
 
-	if err := s.confirm(ctx, v.topics, name); err != nil {
+	if err := r.confirm(ctx, v.topics, name); err != nil {
 		return err
 	}
 	if err := deleteCopy(ctx, copied, name, keeps); err != nil {
@@ -72,15 +85,16 @@ func (s *Steward) resyncOne(ctx context.Context, v *survey, name string) error {
 		next.SourceID, next.HomeID = next.HomeID, next.SourceID
 	}
 	if !keeps {
-		if next.Producer, err = newProducer(ctx, copied.Client, nil, nil); err != nil {
+		next.Producer = &mirrors.Producer{}
+		if next.Producer.ID, err = newProducerID(ctx, copied.Client); err != nil {
 			return err
 		}
 	}
 
-	if !s.replace(ctx, v.topics, map[string]*mirrors.Topic{name: next}) {
+	if !r.replace(ctx, v.topics, map[string]*mirrors.Topic{name: next}) {
 		return errNotStored
 	}
-	s.Logger.Info("a mirror copies a topic again", "event", "mirror_resynced", "topic", name)
+	r.Logger.Info("a mirror copies a topic again", "event", "mirror_resynced", "topic", name)
 	return nil
 }
 

@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"context"
@@ -21,10 +21,10 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
-// mendKeys undoes a lock or an unlock that has arrived after a later step, as from an instance that was frozen. It also
+// correctKeys undoes a lock or an unlock that has arrived after a later step, as from an instance that was frozen. It also
 // locks the old originals of a standby that has failed over, once they can be reached.
-func (s *Steward) mendKeys(ctx context.Context, v *survey) {
-	names := where(v.topics, func(t *mirrors.Topic) bool { return mayHaveWrongKeys(t) || s.fencesOriginal(t) })
+func (r *Reconciler) correctKeys(ctx context.Context, v *clusterView) {
+	names := where(v.topics, func(t *mirrors.Topic) bool { return mayHaveWrongKeys(t) || r.fencesOriginal(t) })
 	names = slices.DeleteFunc(names, func(name string) bool {
 		original, copied := v.sides(name)
 		return !original.has(name) || !copied.has(name)
@@ -37,18 +37,18 @@ func (s *Steward) mendKeys(ctx context.Context, v *survey) {
 	defer cancel()
 
 	for _, l := range []*layout.Layout{v.source, v.home} {
-		described, _ := l.Client.Admin.DescribeTopicConfigs(ctx, names...) // the next round tries again
+		described, _ := l.Client.Admin.DescribeTopicConfigs(ctx, names...) // the next poll tries again
 		for _, topic := range described {
 			if topic.Err == nil {
-				s.mendKeysOf(ctx, v, l, topic)
+				r.correctKeysOf(ctx, v, l, topic)
 			}
 		}
 	}
 }
 
 // fencesOriginal reports whether a topic's old original has to be read-only, because a standby has taken over from it.
-func (s *Steward) fencesOriginal(t *mirrors.Topic) bool {
-	return s.Definition.Standby && t.Phase == mirrors.Promoted && t.Cut.Failover
+func (r *Reconciler) fencesOriginal(t *mirrors.Topic) bool {
+	return t.Phase == mirrors.Promoted && r.steps.FencesOriginal(t)
 }
 
 // mayHaveWrongKeys reports whether a late request can have changed a topic. In its first round, that is only an adoption, which
@@ -57,13 +57,13 @@ func mayHaveWrongKeys(t *mirrors.Topic) bool {
 	switch {
 	case t.Round > 0:
 		return t.Flows() || t.Phase == mirrors.Promoted
-	case t.Phase != mirrors.Promoted, time.Since(t.Cut.At) < patience: // a broker may not know of the unlock yet
+	case t.Phase != mirrors.Promoted, time.Since(t.Cut.At) < gracePeriod: // a broker may not know of the unlock yet
 		return false
 	}
 	return !slices.ContainsFunc(t.Cut.Copy, func(end int64) bool { return end > 0 })
 }
 
-func (s *Steward) mendKeysOf(ctx context.Context, v *survey, in *layout.Layout, topic kadm.ResourceConfig) {
+func (r *Reconciler) correctKeysOf(ctx context.Context, v *clusterView, in *layout.Layout, topic kadm.ResourceConfig) {
 	values := map[string]string{}
 	for _, c := range topic.Configs {
 		values[c.Key] = c.MaybeValue()
@@ -80,43 +80,38 @@ func (s *Steward) mendKeysOf(ctx context.Context, v *survey, in *layout.Layout, 
 	ids := config.SplitList(values[mirroring.KeySourceIDs])
 	own := append(client.Map(t.FormerIDs, mirrors.TopicID.String), other.id.String())
 	paired := len(ids) > 0 && slices.Contains(own, ids[len(ids)-1])
-	wanted := isCopy && t.Flows() && t.Producer == nil || !isCopy && s.fencesOriginal(t)
+	wanted := isCopy && t.Flows() && t.Producer == nil || !isCopy && r.fencesOriginal(t)
 
-	var mend func() error
+	var correct func() error
 	switch owner := mirroring.Name(values); {
 	case wanted && owner == "":
-		mend = func() error {
-			if err := s.confirmNoTakeover(ctx, topic.Name); err != nil && isCopy {
+		correct = func() error {
+			if err := r.confirmNoTakeover(ctx, topic.Name); err != nil && isCopy {
 				return err
 			}
-			return s.lock(ctx, in.Client, topic.Name, other.id.String())
+			return r.lock(ctx, in.Client, topic.Name, other.id.String())
 		}
-	case !wanted && owner == s.Ledger.Name && paired:
-		mend = func() error { return s.unlock(ctx, in.Client, []string{topic.Name}) }
+	case !wanted && owner == r.Ledger.Name && paired:
+		correct = func() error { return r.unlock(ctx, in.Client, []string{topic.Name}) }
 	default:
 		return
 	}
 
-	if s.confirm(ctx, v.topics, topic.Name) == nil && mend() == nil {
-		s.Logger.Warn("a mirror has corrected whether a topic is read-only", "event", "mirror_key_corrected",
+	switch {
+	case r.confirm(ctx, v.topics, topic.Name) != nil || correct() != nil: // the next poll tries again
+	case wanted && !isCopy:
+		r.Logger.Info("a standby has made a topic of its old primary read-only", "event", "mirror_primary_fenced",
+			"topic", topic.Name, "cluster", in.Cluster)
+	default:
+		r.Logger.Warn("a mirror has corrected whether a topic is read-only", "event", "mirror_key_corrected",
 			"topic", topic.Name, "cluster", in.Cluster, "read_only", wanted)
 	}
 }
 
-// flag makes the producers of some mirror topics retry.
-func flag(ctx context.Context, cl *client.Client, names []string) error {
-	return alter(ctx, cl, names, settings.Change{Key: mirroring.KeyPromoting, Value: new("true")})
-}
-
-// unflag takes flag back.
-func unflag(ctx context.Context, cl *client.Client, names []string) error {
-	return alter(ctx, cl, names, removal(mirroring.KeyPromoting))
-}
-
 // unlock makes some mirror topics writable.
-func (s *Steward) unlock(ctx context.Context, cl *client.Client, names []string) error {
+func (r *Reconciler) unlock(ctx context.Context, cl *client.Client, names []string) error {
 	changes := []settings.Change{removal(mirroring.KeyName), removal(mirroring.KeyPromoting)}
-	if s.isStandby() { // any other cluster may not know these keys
+	if r.isStandby() { // any other cluster may not know these keys
 		changes = append(changes, standbyRemovals()...)
 	}
 	return alter(ctx, cl, names, changes...)
@@ -139,12 +134,12 @@ func standbyRemovals() []settings.Change {
 }
 
 // lock turns a topic into a mirror topic. sourceID is the id of its new original.
-func (s *Steward) lock(ctx context.Context, cl *client.Client, name, sourceID string) error {
+func (r *Reconciler) lock(ctx context.Context, cl *client.Client, name, sourceID string) error {
 	changes := []settings.Change{
-		{Key: mirroring.KeyName, Value: &s.Ledger.Name},
+		{Key: mirroring.KeyName, Value: &r.Ledger.Name},
 		{Key: mirroring.KeySourceIDs, Op: kmsg.IncrementalAlterConfigOpAppend, Value: &sourceID},
 	}
-	if s.Definition.Standby { // from now on, its cleaner leaves the way back open
+	if r.Definition.Standby { // from now on, its cleaner leaves the way back open
 		changes = append(changes, settings.Change{Key: mirroring.KeyStandby, Value: new("true")})
 	}
 	return alter(ctx, cl, []string{name}, changes...)

@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"context"
@@ -9,11 +9,9 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/foundation/backoff"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/service/mirror/cutsource"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
@@ -23,24 +21,14 @@ const (
 	cutInterval = 5 * time.Second
 	// cutTimeout limits one attempt to take a cut or to store it. A first reading of the groups continues in the next.
 	cutTimeout = 2 * time.Minute
-	// floorsInterval is how often all floors are sent again, because a leader forgets them when it restarts.
-	floorsInterval = time.Minute
 )
 
 // errOutdated marks a reason for which a cut can never be stored.
 var errOutdated = errors.New("it was given up")
 
-// cutReport is what the goroutine that takes cuts tells the one that reports.
-type cutReport struct {
-	// at is that of the common cut, and since is when this steward began to work in the present direction.
-	at, since time.Time
-	// waiting says why no newer cut is stored, or is nil.
-	waiting error
-}
-
-// cutter keeps the common cut of a standby up to date, in one direction.
-type cutter struct {
-	*Steward
+// cutTaker keeps the common cut of a standby up to date, in one direction.
+type cutTaker struct {
+	*Reconciler
 	reversed bool
 	from, to *client.Client
 	source   *cutsource.Source
@@ -56,9 +44,8 @@ type cutter struct {
 	pending *cutsource.Cut
 	rounds  map[string]int
 	takenAt time.Time
-	// floors were last sent at floorsAt, in full.
-	floors   map[mirrors.PartitionID]mirroring.Append
-	floorsAt time.Time
+	// nextFloor counts the floors that were sent.
+	nextFloor int
 }
 
 // copyID tells the copies with one name apart. A topic that was deleted and created again has the same round.
@@ -70,13 +57,13 @@ type copyID struct {
 func copyOf(t *mirrors.Topic) copyID { return copyID{t.Round, t.SourceID, t.HomeID} }
 
 // runCuts takes a cut whenever the previous one is copied, until ctx ends. It does nothing while no topic flows.
-func (s *Steward) runCuts(ctx context.Context) {
-	var c *cutter
+func (r *Reconciler) runCuts(ctx context.Context) {
+	var c *cutTaker
 	defer func() { c.close() }()
 
 	var report cutReport
-	for backoff.Sleep(ctx, hurriedInterval) {
-		topics, paused := s.topics()
+	for backoff.Sleep(ctx, stepInterval) {
+		topics, paused := r.topics()
 		reversed, flows := direction(topics)
 		if paused || !flows || len(where(topics, in(mirrors.FailingOver))) > 0 {
 			continue
@@ -85,16 +72,16 @@ func (s *Steward) runCuts(ctx context.Context) {
 		var err error
 		if c == nil || c.reversed != reversed {
 			c.close()
-			c, err = s.newCutter(ctx, reversed)
+			c, err = r.newCutTaker(ctx, reversed)
 			report = cutReport{since: time.Now()}
 		}
 		if err == nil {
 			err = c.advance(ctx, topics)
-			report.at = c.storedAt()
+			report.cut = c.storedCut()
 		}
 
 		report.waiting = err
-		s.cutReport.Store(new(report))
+		r.cutReport.Store(new(report))
 	}
 }
 
@@ -107,45 +94,45 @@ func direction(topics map[string]*mirrors.Topic) (reversed, flows bool) {
 	return len(flowing) > 0 && !forward, len(flowing) > 0 || len(topics) == 0
 }
 
-func (s *Steward) newCutter(ctx context.Context, reversed bool) (*cutter, error) {
-	source, err := s.Source(ctx)
+func (r *Reconciler) newCutTaker(ctx context.Context, reversed bool) (*cutTaker, error) {
+	source, err := r.Source(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	c := &cutter{Steward: s, reversed: reversed, from: source, to: s.Home, ledger: s.Ledger, marked: map[string]copyID{}}
+	c := &cutTaker{Reconciler: r, reversed: reversed, from: source, to: r.Home, ledger: r.Ledger, marked: map[string]copyID{}}
 	if reversed {
-		c.from, c.to = s.Home, source
-		c.store, c.ledger = mirrors.OpenLedger(source, s.Ledger)
+		c.from, c.to = r.Home, source
+		c.store, c.ledger = mirrors.OpenLedger(source, r.Ledger)
 	}
 
-	c.source = &cutsource.Source{Client: c.from, Includes: c.includes, IncludesGroup: s.Definition.CopiesGroup, Codecs: s.Codecs}
+	c.source = &cutsource.Source{Client: c.from, Includes: c.includes, IncludesGroup: r.Definition.CopiesGroup, Codecs: r.Codecs}
 	return c, nil
 }
 
-func (c *cutter) close() {
+func (c *cutTaker) close() {
 	if c != nil && c.store != nil {
 		c.store.Close()
 	}
 }
 
 // includes reports whether a cut needs a topic. That may be one that the mirror has yet to find.
-func (c *cutter) includes(topic string) bool {
+func (c *cutTaker) includes(topic string) bool {
 	return c.topics[topic] != nil || c.others[topic] == nil && c.Definition.CopiesTopic(topic)
 }
 
-// storedAt returns the time of the common cut, or zero if a failover could not use it.
-func (c *cutter) storedAt() (at time.Time) {
+// storedCut returns the head of the common cut, or zero if a failover could not use that.
+func (c *cutTaker) storedCut() (cut mirrors.CommonCut) {
 	c.ledger.View(func(m *mirrors.Stored) {
 		if m.HasCutFor(c.topics) {
-			at = m.CommonCut.At
+			cut = *m.CommonCut
 		}
 	})
-	return at
+	return cut
 }
 
 // lacksCut reports whether it is certain that no failover could use the stored cut.
-func (c *cutter) lacksCut(ctx context.Context) (lacks bool) {
+func (c *cutTaker) lacksCut(ctx context.Context) (lacks bool) {
 	err := c.ledger.Read(ctx, func(m *mirrors.Stored) {
 		lacks = (m.CommonCut == nil || m.CommonCut.At.IsZero()) && len(where(m.Topics, in(mirrors.FailingOver))) == 0
 	})
@@ -153,7 +140,7 @@ func (c *cutter) lacksCut(ctx context.Context) (lacks bool) {
 }
 
 // advance takes a cut or stores the pending one, and returns what that waits for.
-func (c *cutter) advance(ctx context.Context, topics map[string]*mirrors.Topic) error {
+func (c *cutTaker) advance(ctx context.Context, topics map[string]*mirrors.Topic) error {
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()
 
@@ -180,6 +167,11 @@ func (c *cutter) advance(ctx context.Context, topics map[string]*mirrors.Topic) 
 		}
 	}
 
+	if err := c.leaveOutLagging(ctx); err != nil {
+		c.pending = nil // its topics may be gone
+		return fmt.Errorf("cannot leave the lagging topics out of the cut: %w", err)
+	}
+
 	copies, err := c.awaitCopied(ctx)
 	if err == nil {
 		err = c.storeCut(ctx)
@@ -197,15 +189,8 @@ func (c *cutter) advance(ctx context.Context, topics map[string]*mirrors.Topic) 
 	return err
 }
 
-func (r *cutReport) waitingOrNil() error {
-	if r == nil {
-		return nil
-	}
-	return r.waiting
-}
-
 // markCopies makes the copies keep what a failover needs.
-func (c *cutter) markCopies(ctx context.Context) error {
+func (c *cutTaker) markCopies(ctx context.Context) error {
 	var fresh []string
 	for name, t := range c.topics {
 		if c.marked[name] != copyOf(t) {
@@ -232,7 +217,7 @@ func (c *cutter) markCopies(ctx context.Context) error {
 	return nil
 }
 
-func (c *cutter) take(ctx context.Context) (err error) {
+func (c *cutTaker) take(ctx context.Context) (err error) {
 	c.takenAt = time.Now()
 	c.rounds = map[string]int{}
 	for name, t := range c.topics {
@@ -245,7 +230,7 @@ func (c *cutter) take(ctx context.Context) (err error) {
 
 // awaitCopied returns an error unless the copies have all that the originals had at the pending cut. It returns the copies
 // if they are those of the cut's topics.
-func (c *cutter) awaitCopied(ctx context.Context) (*layout.Layout, error) {
+func (c *cutTaker) awaitCopied(ctx context.Context) (*layout.Layout, error) {
 	names := slices.Sorted(maps.Keys(c.pending.Topics))
 	for _, name := range names {
 		if err := c.checkTopic(name); err != nil {
@@ -272,7 +257,7 @@ func (c *cutter) awaitCopied(ctx context.Context) (*layout.Layout, error) {
 	return copies, c.checkWhole(ctx, ids, copies.Offsets(ctx, ids, layout.Start))
 }
 
-func (c *cutter) pendingPartitions() (ids []mirrors.PartitionID) {
+func (c *cutTaker) pendingPartitions() (ids []mirrors.PartitionID) {
 	for _, name := range slices.Sorted(maps.Keys(c.pending.Topics)) {
 		for index := range c.pending.Topics[name].Ends {
 			ids = append(ids, mirrors.PartitionID{Topic: name, Index: int32(index)})
@@ -282,25 +267,27 @@ func (c *cutter) pendingPartitions() (ids []mirrors.PartitionID) {
 }
 
 // checkTopic returns an error unless the mirror copies the very topic that the pending cut has.
-func (c *cutter) checkTopic(name string) error {
+func (c *cutTaker) checkTopic(name string) error {
 	t := c.topics[name]
 	if t == nil { // it may never get one, and the next cut has it too
 		return fmt.Errorf("the cut has topic %s, which has no copy, so %w", name, errOutdated)
 	}
 
-	original := t.SourceID
-	if c.reversed {
-		original = t.HomeID
-	}
-
-	if t.Round != c.rounds[name] || original != c.pending.Topics[name].ID {
+	if t.Round != c.rounds[name] || !c.isLeftOut(name) && c.originalID(t) != c.pending.Topics[name].ID {
 		return fmt.Errorf("topic %s has changed since the cut, so %w", name, errOutdated)
 	}
 	return nil
 }
 
+func (c *cutTaker) originalID(t *mirrors.Topic) mirrors.TopicID {
+	if c.reversed {
+		return t.HomeID
+	}
+	return t.SourceID
+}
+
 // unlessStopped returns a reason to wait, or gives the cut up if a topic will not be copied any further.
-func (c *cutter) unlessStopped(name string, waiting error) error {
+func (c *cutTaker) unlessStopped(name string, waiting error) error {
 	c.Ledger.View(func(m *mirrors.Stored) {
 		if m.Stopped()[name] {
 			waiting = fmt.Errorf("the cut has topic %s, which has stopped, so %w", name, errOutdated)
@@ -314,7 +301,7 @@ func (c *cutter) unlessStopped(name string, waiting error) error {
 // An original may compact or trim a record below the cut because of one above it, before the copy gets there. Truncating to the
 // cut would then lose both. A copier stores that it has met such a gap before it appends the records after it. So once the
 // copies reach the cut, a reading of the ledger has every gap below it.
-func (c *cutter) checkWhole(ctx context.Context, ids []mirrors.PartitionID, starts layout.Answers[int64]) (err error) {
+func (c *cutTaker) checkWhole(ctx context.Context, ids []mirrors.PartitionID, starts layout.Answers[int64]) (err error) {
 	if err := starts.FirstError(); err != nil {
 		return err
 	}
@@ -322,6 +309,10 @@ func (c *cutter) checkWhole(ctx context.Context, ids []mirrors.PartitionID, star
 	readErr := c.Ledger.Read(ctx, func(m *mirrors.Stored) {
 		stopped := m.Stopped()
 		for _, id := range ids {
+			if c.isLeftOut(id.Topic) {
+				continue
+			}
+
 			if m.Topics[id.Topic] == nil || stopped[id.Topic] {
 				err = fmt.Errorf("the cut has topic %s, which has stopped, so %w", id.Topic, errOutdated)
 				return
@@ -341,70 +332,4 @@ func (c *cutter) checkWhole(ctx context.Context, ids []mirrors.PartitionID, star
 		}
 	})
 	return errors.Join(readErr, err)
-}
-
-// sendFloors lets the copies compact and upload up to the pending cut, and delete what the originals lacked then. A
-// floor that does not arrive only holds more back.
-func (c *cutter) sendFloors(ctx context.Context, copies *layout.Layout) {
-	if time.Since(c.floorsAt) >= floorsInterval {
-		c.floors, c.floorsAt = map[mirrors.PartitionID]mirroring.Append{}, time.Now()
-	}
-
-	appends := map[mirrors.PartitionID]layout.Append{}
-	for _, id := range c.pendingPartitions() {
-		cut := c.pending.Topics[id.Topic]
-		floor := mirroring.Append{
-			Mirror:   c.Ledger.Name,
-			End:      mirroring.AnyEnd,
-			Start:    cut.Starts[id.Index],
-			Floor:    cut.Ends[id.Index],
-			HasFloor: true,
-			Epoch:    int32(c.rounds[id.Topic]),
-		}
-		if floor != c.floors[id] {
-			appends[id] = layout.Append{Append: floor}
-		}
-	}
-
-	for id, answer := range copies.Append(ctx, appends) {
-		if answer.Err == nil {
-			c.floors[id] = appends[id].Append
-		}
-	}
-}
-
-// cutNotes adds a standby's common cut to the status, and says why it is old.
-func (s *Steward) cutNotes(status *mirrors.Status, topics map[string]*mirrors.Topic) []mirrors.Note {
-	report := s.cutReport.Load()
-	if err := report.waitingOrNil(); !s.Definition.Standby && err != nil {
-		what := "its copies are not compacted or trimmed until it has stopped being a standby: " + failure.Text(err)
-		return []mirrors.Note{{Kind: "mirror", Name: s.Ledger.Name, What: what, Problem: true}}
-	}
-	if _, flows := direction(topics); !s.Definition.Standby || !flows {
-		return nil
-	}
-
-	if report == nil { // the previous steward's cut is still the stored one
-		status.Cut = new(client.Deref(s.reported.Cut))
-		return nil
-	}
-
-	status.Cut = &mirrors.CutStatus{At: report.at}
-	age := time.Since(report.since)
-	if !report.at.IsZero() {
-		age = time.Since(report.at)
-	}
-
-	status.Cut.Overdue = age > mirrors.MaxLag
-	if report.waiting == nil || age < mirrors.OldCut || s.failure != nil {
-		return nil
-	}
-
-	return []mirrors.Note{{
-		Kind:    "mirror",
-		Name:    s.Ledger.Name,
-		What:    "the standby has no recent cut: " + failure.Text(report.waiting),
-		Try:     failure.From(report.waiting).Try,
-		Problem: status.Cut.Overdue && !report.at.IsZero(), // a first copy may take days
-	}}
 }

@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"context"
@@ -11,8 +11,8 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 )
 
-// topicsPerRound limits the new topics of one round, so that a large source shows progress.
-const topicsPerRound = 500
+// topicsPerPoll limits the new topics of one poll, so that a large source shows progress.
+const topicsPerPoll = 500
 
 // refusal says why a topic of the source is not mirrored.
 type refusal struct {
@@ -21,13 +21,13 @@ type refusal struct {
 }
 
 // discover creates the copies of new topics, and adds partitions to the others.
-func (s *Steward) discover(ctx context.Context, v *survey) {
+func (r *Reconciler) discover(ctx context.Context, v *clusterView) {
 	// A plain mirror finds new topics only in its source. A standby finds them where its clients are.
 	switch reversed, flows := direction(v.topics); {
-	case !s.Definition.Standby || flows && !reversed:
-		s.adoptNew(ctx, v, false)
+	case !r.Definition.Standby || flows && !reversed:
+		r.adoptNew(ctx, v, false)
 	case reversed:
-		s.discoverAtHome(ctx, v)
+		r.discoverAtHome(ctx, v)
 	}
 
 	grown := slices.DeleteFunc(where(v.topics, (*mirrors.Topic).Flows), func(name string) bool {
@@ -37,41 +37,56 @@ func (s *Steward) discover(ctx context.Context, v *survey) {
 	v.syncTopics(ctx, grown) // the next copy of all settings reports what fails
 }
 
+// discoverAtHome is the part of discover that finds new topics, for a standby whose records flow to the source.
+func (r *Reconciler) discoverAtHome(ctx context.Context, v *clusterView) {
+	all, err := layout.All(ctx, r.Home)
+	if err != nil {
+		return // the next poll reports that
+	}
+
+	for name, t := range all.Topics {
+		if v.topics[name] == nil {
+			v.home.Topics[name] = t
+		}
+	}
+	r.adoptNew(ctx, v, true)
+}
+
 // adoptNew adopts the included topics that the source has, or else the home, and that have no record.
-func (s *Steward) adoptNew(ctx context.Context, v *survey, reversed bool) {
+func (r *Reconciler) adoptNew(ctx context.Context, v *clusterView, reversed bool) {
 	originals, _ := v.clusters(reversed)
-	maps.DeleteFunc(s.refused, func(name string, _ refusal) bool { _, ok := originals.Topics[name]; return !ok })
+	maps.DeleteFunc(r.refused, func(name string, _ refusal) bool { _, ok := originals.Topics[name]; return !ok })
 
 	var fresh []string
 	for _, name := range slices.Sorted(maps.Keys(originals.Topics)) {
 		t := originals.Topics[name]
-		wanted := v.topics[name] == nil && !t.Internal && t.Err == nil && s.Definition.CopiesTopic(name)
-		if wanted && time.Since(s.refused[name].at) >= patience {
+		wanted := v.topics[name] == nil && !t.Internal && t.Err == nil && r.Definition.CopiesTopic(name)
+		if wanted && time.Since(r.refused[name].at) >= gracePeriod {
 			fresh = append(fresh, name)
 		}
 	}
 
-	complete := len(fresh) <= topicsPerRound
-	if s.adopt(ctx, v, fresh[:min(len(fresh), topicsPerRound)], reversed) && complete {
-		s.listed = true
+	complete := len(fresh) <= topicsPerPoll
+	if r.adopt(ctx, v, fresh[:min(len(fresh), topicsPerPoll)], reversed) && complete {
+		r.listed = true
 	}
 }
 
 // adopt creates the copies of some topics, and stores their records. It reports false if it has to try again.
-func (s *Steward) adopt(ctx context.Context, v *survey, names []string, reversed bool) bool {
+func (r *Reconciler) adopt(ctx context.Context, v *clusterView, names []string, reversed bool) bool {
 	if len(names) == 0 {
 		return true
 	}
 
-	if s.confirm(ctx, v.topics, names...) != nil {
+	if r.confirm(ctx, v.topics, names...) != nil {
 		return false
 	}
 
 	var created []string
 	for name, err := range v.link(reversed, true).CreateTopics(ctx, names) {
-		delete(s.refused, name)
+		delete(r.refused, name)
 		if err != nil {
-			s.refused[name] = refusal{err, time.Now()}
+			r.refused[name] = refusal{err, time.Now()}
 		} else {
 			created = append(created, name)
 		}
@@ -95,7 +110,8 @@ func (s *Steward) adopt(ctx context.Context, v *survey, names []string, reversed
 		}
 		records[name] = record
 	}
-	if !s.replace(ctx, v.topics, records) {
+	if !r.replace(ctx, v.topics, records) {
+		r.releaseOrphans(ctx, destination.Client, records)
 		return false
 	}
 
@@ -104,19 +120,19 @@ func (s *Steward) adopt(ctx context.Context, v *survey, names []string, reversed
 }
 
 // watchTopics stops the topics whose original or copy is gone, and forgets those that have neither.
-func (s *Steward) watchTopics(ctx context.Context, v *survey) {
+func (r *Reconciler) watchTopics(ctx context.Context, v *clusterView) {
 	for name, t := range maps.Clone(v.topics) {
 		original, copied := v.sides(name)
 
 		// A broker's metadata may be old, so a topic must be missing for a while.
-		noOriginal := s.doubts.lasts("original "+name, original.lost(name))
-		noCopy := s.doubts.lasts("copy "+name, copied.lost(name))
+		noOriginal := r.failing.persists("original "+name, original.lost(name))
+		noCopy := r.failing.persists("copy "+name, copied.lost(name))
 
 		next := *t
 		switch {
-		case onItsWay(t) && !t.Flows():
-		case noCopy && (noOriginal || !s.Definition.CopiesTopic(name)):
-			s.replace(ctx, v.topics, map[string]*mirrors.Topic{name: nil})
+		case isInStep(t) && !t.Flows():
+		case noCopy && (noOriginal || !r.Definition.CopiesTopic(name)):
+			r.replace(ctx, v.topics, map[string]*mirrors.Topic{name: nil})
 		case !t.Flows():
 		case noOriginal:
 			next.Stop = "the original " + lossOf(original, name)
@@ -126,8 +142,8 @@ func (s *Steward) watchTopics(ctx context.Context, v *survey) {
 			next.Stop = "" // it was restored
 		}
 
-		if next.Stop != t.Stop && s.replace(ctx, v.topics, map[string]*mirrors.Topic{name: &next}) && next.Stop != "" {
-			s.Logger.Error("a topic of a mirror has stopped", "event", "mirror_stopped", "topic", name, "error", next.Stop)
+		if next.Stop != t.Stop && r.replace(ctx, v.topics, map[string]*mirrors.Topic{name: &next}) && next.Stop != "" {
+			r.Logger.Error("a topic of a mirror has stopped", "event", "mirror_stopped", "topic", name, "error", next.Stop)
 		}
 	}
 }
@@ -140,9 +156,9 @@ func lossOf(s side, name string) string {
 }
 
 // refusedNotes returns a note for each topic that cannot be mirrored.
-func (s *Steward) refusedNotes() (notes []mirrors.Note) {
-	for _, name := range slices.Sorted(maps.Keys(s.refused)) {
-		f := failure.From(s.refused[name].err)
+func (r *Reconciler) refusedNotes() (notes []mirrors.Note) {
+	for _, name := range slices.Sorted(maps.Keys(r.refused)) {
+		f := failure.From(r.refused[name].err)
 		notes = append(notes, mirrors.Note{Kind: "topic", Name: name, What: f.Error(), Try: f.Try, Problem: true})
 	}
 	return notes

@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"context"
@@ -19,14 +19,14 @@ const maxCutBytes = 8 << 20
 
 // noteStandby stores an empty common cut in the home, unless it has one. That record says that topics may have a standby's keys,
 // so it comes before them.
-func (s *Steward) noteStandby(ctx context.Context) error {
+func (r *Reconciler) noteStandby(ctx context.Context) error {
 	var noted bool
-	s.Ledger.View(func(m *mirrors.Stored) { noted = m.CommonCut != nil })
+	r.Ledger.View(func(m *mirrors.Stored) { noted = m.CommonCut != nil })
 	if noted {
 		return nil
 	}
 
-	return s.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+	return r.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
 		if m.CommonCut != nil {
 			return nil
 		}
@@ -36,7 +36,7 @@ func (s *Steward) noteStandby(ctx context.Context) error {
 
 // storeCut makes the pending cut the common one. It writes only what differs, usually in one transaction. If that is too much,
 // the standby has no cut from the first transaction until the last.
-func (c *cutter) storeCut(ctx context.Context) error {
+func (c *cutTaker) storeCut(ctx context.Context) error {
 	for stored := false; !stored; {
 		var refusal error
 		err := c.ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
@@ -66,8 +66,8 @@ func (c *cutter) storeCut(ctx context.Context) error {
 //
 // A failover reads the common cut in several steps, and again after a crash, so that must stay from its command on. The floors
 // follow the stored cut, and never move back. So an instance that was frozen must not store a cut that is before a newer one.
-func (c *cutter) mayReplace(m *mirrors.Stored) error {
-	if late, _ := latecomers(m); len(late) > 0 || len(where(m.Topics, in(mirrors.FailingOver))) > 0 {
+func (c *cutTaker) mayReplace(m *mirrors.Stored) error {
+	if late, _ := lateTopics(m); len(late) > 0 || len(where(m.Topics, in(mirrors.FailingOver))) > 0 {
 		return fmt.Errorf("a failover has begun, so %w", errOutdated)
 	}
 
@@ -114,7 +114,7 @@ func claimCut(ctx context.Context, ledger mirrors.Ledger, topics map[string]*mir
 }
 
 // differences returns the records that turn the topics and groups of the common cut into the pending one's.
-func (c *cutter) differences(m *mirrors.Stored) (records []statelog.Record) {
+func (c *cutTaker) differences(m *mirrors.Stored) (records []statelog.Record) {
 	for name := range m.CutTopics {
 		if _, stays := c.pending.Topics[name]; !stays {
 			records = append(records, m.PutCutTopic(name, nil))
@@ -127,13 +127,15 @@ func (c *cutter) differences(m *mirrors.Stored) (records []statelog.Record) {
 		}
 	}
 
+	groups := c.groupsToStore(m)
 	for name := range m.CutGroups {
-		if c.pending.Groups[name] == nil {
+		if groups[name] == nil {
 			records = append(records, m.PutCutGroup(name, nil))
 		}
 	}
-	for name, g := range c.pending.Groups {
-		if old := m.CutGroups[name]; old == nil || old.Share != g.Share || !slices.Equal(old.Offsets, g.Offsets) {
+	for name, g := range groups {
+		old := m.CutGroups[name]
+		if old == nil || old.Share != g.Share || old.Transactional != g.Transactional || !slices.Equal(old.Offsets, g.Offsets) {
 			records = append(records, m.PutCutGroup(name, g))
 		}
 	}
@@ -151,20 +153,20 @@ func limitBytes(records []statelog.Record, bytes int) (first []statelog.Record, 
 }
 
 // leaveStandby removes what a mirror has left that is no longer a standby. Its copies would otherwise never be compacted.
-func (s *Steward) leaveStandby(ctx context.Context) {
+func (r *Reconciler) leaveStandby(ctx context.Context) {
 	for {
 		var wasStandby bool
-		s.Ledger.View(func(m *mirrors.Stored) { wasStandby = m.CommonCut != nil })
+		r.Ledger.View(func(m *mirrors.Stored) { wasStandby = m.CommonCut != nil })
 		if !wasStandby {
 			return
 		}
 
 		round, cancel := context.WithTimeout(ctx, cutTimeout)
-		err := s.removeCuts(round)
+		err := r.removeCuts(round)
 		cancel()
 
-		s.cutReport.Store(&cutReport{waiting: err})
-		if err == nil || !backoff.Sleep(ctx, surveyInterval) {
+		r.cutReport.Store(&cutReport{waiting: err})
+		if err == nil || !backoff.Sleep(ctx, pollInterval) {
 			return
 		}
 	}
@@ -172,21 +174,21 @@ func (s *Steward) leaveStandby(ctx context.Context) {
 
 // removeCuts empties each cluster's cut before it removes the keys that protect it. The home's head goes last, because it says
 // that something may be left.
-func (s *Steward) removeCuts(ctx context.Context) error {
-	topics, _ := s.topics()
+func (r *Reconciler) removeCuts(ctx context.Context) error {
+	topics, _ := r.topics()
 	names := slices.Sorted(maps.Keys(topics))
-	if err := removeCut(ctx, s.Ledger, s.Home, names); err != nil {
+	if err := removeCut(ctx, r.Ledger, r.Home, names); err != nil {
 		return err
 	}
 
 	// The source has keys only from a failover or a reversal on.
 	if len(where(topics, func(t *mirrors.Topic) bool { return t.Round > 0 || t.Reversed || t.Cut != nil })) > 0 {
-		source, err := s.Source(ctx)
+		source, err := r.Source(ctx)
 		if err != nil {
 			return err
 		}
 
-		store, ledger := mirrors.OpenLedger(source, s.Ledger)
+		store, ledger := mirrors.OpenLedger(source, r.Ledger)
 		defer store.Close()
 
 		if err := removeCut(ctx, ledger, source, names); err != nil {
@@ -194,7 +196,7 @@ func (s *Steward) removeCuts(ctx context.Context) error {
 		}
 	}
 
-	return s.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record { return []statelog.Record{m.PutCommonCut(nil)} })
+	return r.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record { return []statelog.Record{m.PutCommonCut(nil)} })
 }
 
 func removeCut(ctx context.Context, ledger mirrors.Ledger, cl *client.Client, topics []string) error {

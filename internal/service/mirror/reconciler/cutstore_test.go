@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"errors"
@@ -9,7 +9,7 @@ import (
 )
 
 func TestNoCutReplacesOneThatTheHomeHasClaimed(t *testing.T) {
-	c := &cutter{
+	c := &cutTaker{
 		pending: &cutsource.Cut{Topics: map[string]cutsource.Topic{"orders": {Ends: []int64{7}}}},
 		rounds:  map[string]int{"orders": 1},
 	}

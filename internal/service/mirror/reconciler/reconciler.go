@@ -1,11 +1,11 @@
-// Package steward does for a mirror everything but copy records: it finds topics, copies settings and the offsets of groups,
-// carries out the steps that commands ask for, and reports the status.
+// Package reconciler does for a mirror everything but copy records: it finds topics, copies settings and the offsets of groups,
+// carries out the steps that package handover decides, and reports the status.
 //
-// One instance has a mirror's steward, but two may overlap. So a steward changes a topic's record only if that is still the one
+// One instance has a mirror's reconciler, but two may overlap. So a reconciler changes a topic's record only if that is still the one
 // that it has acted on, and each step can be repeated.
 //
-// Start reading at steward.go, survey.go and promote.go.
-package steward
+// Start reading at reconciler.go, view.go and steps.go.
+package reconciler
 
 import (
 	"context"
@@ -22,26 +22,27 @@ import (
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/service/mirror/handover"
 	"github.com/klamm/klamm/internal/service/mirror/offsets"
 	"github.com/klamm/klamm/internal/service/mirror/setup"
 )
 
 const (
-	// tick is how often a steward looks whether anything is due.
+	// tick is how often a reconciler looks whether anything is due.
 	tick = 250 * time.Millisecond
-	// surveyInterval is the pause between two looks at both clusters, and hurriedInterval the one during a step.
-	surveyInterval  = 5 * time.Second
-	hurriedInterval = time.Second
+	// pollInterval is the pause between two looks at both clusters, and stepInterval the one during a step.
+	pollInterval = 5 * time.Second
+	stepInterval = time.Second
 	// settingsInterval is the pause between two copies of the settings.
 	settingsInterval = 30 * time.Second
-	// roundTimeout limits a survey with all that follows from it. The status is then stored before it counts as old. Thousands of
+	// pollTimeout limits a poll with all that follows from it. The status is then stored before it counts as old. Thousands of
 	// groups add time for a reading, and for a copy in each direction or a promotion's.
-	roundTimeout = 30 * time.Second
-	// patience is how long something may fail or be missing before it is reported. An election takes less.
-	patience = 10 * time.Second
+	pollTimeout = 30 * time.Second
+	// gracePeriod is how long something may fail or be missing before it is reported. An election takes less.
+	gracePeriod = 10 * time.Second
 )
 
-// Options configure a Steward.
+// Options configure a Reconciler.
 type Options struct {
 	Ledger     mirrors.Ledger
 	Definition *mirrors.Definition
@@ -60,100 +61,98 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Steward looks after one mirror.
-type Steward struct {
+// Reconciler looks after one mirror.
+type Reconciler struct {
 	Options
 
 	// settingsNotes are those of the latest copy of the settings.
 	settingsNotes atomic.Pointer[[]mirrors.Note]
 	// wayBack is the result of the latest comparison with the source of reversed topics.
 	wayBack atomic.Pointer[setup.WayBack]
-	// cutReport is nil until a standby's steward has tried to take a cut.
+	// cutReport is nil until a standby's reconciler has tried to take a cut.
 	cutReport atomic.Pointer[cutReport]
-	// failoverWaiting is what the latest failover has waited for.
-	failoverWaiting atomic.Pointer[string]
+	// failoverWaiting is what each topic has waited for in the latest attempt at a failover.
+	failoverWaiting atomic.Pointer[map[string]string]
 	copyingCluster  chan struct{} // full during syncCluster, which reads and writes the list of created ACLs
 
-	// The rest belongs to the goroutine that surveys.
+	// The rest belongs to the goroutine that polls.
 	mover         *offsets.Mover
-	pending       map[bool][]*cutOfGroups // by whether the offsets go to the home, the newest first
-	jobs          map[bool]*knownJobs     // by whether they run in the source
+	pending       map[bool][]*groupCheckpoint // by whether the offsets go to the home, the newest first
+	jobs          map[bool]*knownJobs         // by whether they run in the source
 	missing       missing
 	groupsReadAt  time.Time
-	latest        *survey
-	failure       error // of the latest survey
+	latest        *clusterView
+	failure       error // of the latest poll
 	groupsFailure error
 	groupsTopics  map[string]*mirrors.Topic // as of the latest reading of the groups; nil after a pause
-	doubts        doubts
+	failing       failingSince
 	refused       map[string]refusal // the source's topics that cannot be mirrored
 	listed        bool
 	startNotes    []mirrors.Note
-	still         map[string]standstill
-	waiting       map[string]string    // what the step of each topic waits for
-	locked        map[string]time.Time // when a reversal has made each old original read-only
+	steps         *handover.Machine
+	waiting       map[string]string // what the step of each topic waits for
 	marks         map[mirrors.PartitionID]*progress
 	late          map[string]int64 // the offsets that the old original of each promoted topic has beyond its cut
 	reported      *mirrors.Status
 	counterpart   counterpart
 }
 
-// New returns a steward, which needs Run.
-func New(o Options) *Steward {
-	return &Steward{
+// New returns a reconciler, which needs Run.
+func New(o Options) *Reconciler {
+	return &Reconciler{
 		Options:        o,
 		copyingCluster: make(chan struct{}, 1),
-		pending:        map[bool][]*cutOfGroups{},
+		pending:        map[bool][]*groupCheckpoint{},
 		jobs:           map[bool]*knownJobs{true: {}, false: {}},
-		doubts:         doubts{},
+		failing:        failingSince{},
 		refused:        map[string]refusal{},
-		still:          map[string]standstill{},
+		steps:          handover.New(o.Ledger.Name, o.Definition != nil && o.Definition.Standby),
 		waiting:        map[string]string{},
-		locked:         map[string]time.Time{},
 		late:           map[string]int64{},
 		marks:          map[mirrors.PartitionID]*progress{},
 	}
 }
 
 // Run looks after the mirror until ctx ends.
-func (s *Steward) Run(ctx context.Context) {
-	s.recall()
-	defer s.counterpart.close()
+func (r *Reconciler) Run(ctx context.Context) {
+	r.loadStatus()
+	defer r.counterpart.close()
 
-	// A failover must not wait for a survey of a source that does not answer.
+	// A failover must not wait for a poll of a source that does not answer.
 	var running sync.WaitGroup
-	running.Go(func() { s.RunFailovers(ctx) })
-	running.Go(func() { s.runSettings(ctx) })
-	if s.Definition.Standby {
-		running.Go(func() { s.runCuts(ctx) })
+	running.Go(func() { r.RunFailovers(ctx) })
+	running.Go(func() { r.runSettings(ctx) })
+	if r.Definition.Standby {
+		running.Go(func() { r.runCuts(ctx) })
 	} else {
-		running.Go(func() { s.leaveStandby(ctx) })
+		running.Go(func() { r.leaveStandby(ctx) })
 	}
 
-	s.runSurveys(ctx)
+	r.runPolls(ctx)
 	running.Wait()
 }
 
-func (s *Steward) runSurveys(ctx context.Context) {
-	var surveyed, looked time.Time
+func (r *Reconciler) runPolls(ctx context.Context) {
+	var polled, looked time.Time
 	var known map[string]*mirrors.Topic
 	for backoff.Sleep(ctx, tick) {
-		topics, paused := s.topics()
-		interval := surveyInterval
-		if len(where(topics, onItsWay)) > 0 || s.failure != nil || s.hasNews() {
-			interval = hurriedInterval
+		topics, paused := r.topics()
+		interval := pollInterval
+		if len(where(topics, isInStep)) > 0 || r.failure != nil || r.hasTakeovers() {
+			interval = stepInterval
 		}
 
-		round, cancel := context.WithTimeout(ctx, roundTimeout+3*s.mover.ExtraTime())
+		round, cancel := context.WithTimeout(ctx, pollTimeout+3*r.mover.ExtraTime())
 		switch {
-		case time.Since(surveyed) >= interval, !maps.Equal(topics, known):
-			known, surveyed = topics, time.Now()
-			s.failure = s.round(round)
-			s.report(ctx)
-			s.updateCounterpart(round)
+		case time.Since(polled) >= interval, !maps.Equal(topics, known):
+			known, polled = topics, time.Now()
+			r.failure = r.poll(round)
+			r.report(ctx)
+			r.updateCounterpart(round)
 			looked = time.Now()
-		case len(s.pending) > 0 && !paused && !s.hasNews() && time.Since(looked) >= hurriedInterval:
-			if s.retryPending(round) {
-				s.report(ctx)
+		case len(r.pending) > 0 && !paused && !r.hasTakeovers() && time.Since(looked) >= stepInterval:
+			if r.retryPending(round) {
+				r.report(ctx)
 			}
 			looked = time.Now()
 		}
@@ -161,67 +160,67 @@ func (s *Steward) runSurveys(ctx context.Context) {
 	}
 }
 
-// round looks at both clusters, and does what follows from it.
-func (s *Steward) round(ctx context.Context) error {
-	v, err := s.look(ctx)
+// poll describes both clusters, and does what follows from that.
+func (r *Reconciler) poll(ctx context.Context) error {
+	v, err := r.describe(ctx)
 	if err != nil {
-		s.latest = nil
+		r.latest = nil
 		return err
 	}
 
-	knowsTakeovers := s.adoptTakeovers(ctx, v)
+	knowsTakeovers := r.adoptTakeovers(ctx, v)
 
 	var groups *offsets.Reading
 	if !v.paused {
-		s.discover(ctx, v)
-		groups = s.readGroups(ctx, v)
+		r.discover(ctx, v)
+		groups = r.readGroups(ctx, v)
 	}
 
 	// The ends come after the groups, so that they are behind everything that those offsets stand for.
 	v.readEnds(ctx)
 	v.readCopies(ctx)
-	s.latest = v
-	s.findMissing(ctx, v)
+	r.latest = v
+	r.findMissing(ctx, v)
 	if v.paused {
-		clear(s.pending)
-		s.groupsTopics = nil
+		clear(r.pending)
+		r.groupsTopics = nil
 		return nil
 	}
 
-	s.watchTopics(ctx, v)
-	s.startNotes = s.compareStarts(ctx, v)
+	r.watchTopics(ctx, v)
+	r.startNotes = r.compareStarts(ctx, v)
 	if knowsTakeovers {
-		s.moveGroups(ctx, v, groups)
+		r.moveGroups(ctx, v, groups)
 	} else {
-		clear(s.pending)
+		clear(r.pending)
 	}
 
-	clear(s.waiting)
-	s.promote(ctx, v)
-	s.updateCounterpart(ctx) // before a reversal locks the source's topics
-	s.reverse(ctx, v)
-	s.resync(ctx, v)
-	s.mendKeys(ctx, v)
+	clear(r.waiting)
+	r.advanceSteps(ctx, v, isPromotingOrCancelled)
+	r.updateCounterpart(ctx) // before a reversal locks the source's topics
+	r.advanceSteps(ctx, v, in(mirrors.Reversing))
+	r.resync(ctx, v)
+	r.correctKeys(ctx, v)
 	return nil
 }
 
 // topics returns the records of the topics, and whether the mirror is paused.
-func (s *Steward) topics() (topics map[string]*mirrors.Topic, paused bool) {
-	s.Ledger.View(func(m *mirrors.Stored) { topics, paused = maps.Clone(m.Topics), m.Mirror.Paused })
+func (r *Reconciler) topics() (topics map[string]*mirrors.Topic, paused bool) {
+	r.Ledger.View(func(m *mirrors.Stored) { topics, paused = maps.Clone(m.Topics), m.Mirror.Paused })
 	return topics, paused
 }
 
 // replace stores the records of some topics, where nil deletes one, unless any of them is no longer as in old. It then also puts
 // them into old, and reports true.
-func (s *Steward) replace(ctx context.Context, old, next map[string]*mirrors.Topic) bool {
+func (r *Reconciler) replace(ctx context.Context, old, next map[string]*mirrors.Topic) bool {
 	if len(next) == 0 {
 		return true
 	}
 
 	var raced bool
-	err := s.Ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
+	err := r.Ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
 		for name, t := range next {
-			raced = m.Topics[name] != old[name] || old[name] == nil && t != nil && !s.mayJoin(m, t)
+			raced = m.Topics[name] != old[name] || old[name] == nil && t != nil && !r.mayJoin(m, t)
 			if raced {
 				return nil
 			}
@@ -241,7 +240,7 @@ func (s *Steward) replace(ctx context.Context, old, next map[string]*mirrors.Top
 	}
 
 	// The ledger has decoded its own copies. A command may have changed one since, so only an equal one counts.
-	s.Ledger.View(func(m *mirrors.Stored) {
+	r.Ledger.View(func(m *mirrors.Stored) {
 		for name, t := range next {
 			switch stored := m.Topics[name]; {
 			case t == nil:
@@ -258,8 +257,8 @@ func (s *Steward) replace(ctx context.Context, old, next map[string]*mirrors.Top
 
 // mayJoin reports whether a mirror takes the record of a new topic. An instance that was frozen may have found the topic before a
 // standby failed over. A single topic that flows the old way would keep that direction, and so leave all others without cuts.
-func (s *Steward) mayJoin(m *mirrors.Stored, t *mirrors.Topic) bool {
-	if s.Definition == nil || !s.Definition.Standby {
+func (r *Reconciler) mayJoin(m *mirrors.Stored, t *mirrors.Topic) bool {
+	if r.Definition == nil || !r.Definition.Standby {
 		return true
 	}
 
@@ -274,9 +273,9 @@ func (s *Steward) mayJoin(m *mirrors.Stored, t *mirrors.Topic) bool {
 
 // confirm fails unless the mirror exists, and the records of some topics are still those in old. Nothing makes a change of a
 // topic depend on its record, so this comes just before each.
-func (s *Steward) confirm(ctx context.Context, old map[string]*mirrors.Topic, names ...string) error {
+func (r *Reconciler) confirm(ctx context.Context, old map[string]*mirrors.Topic, names ...string) error {
 	var changed bool
-	err := s.Ledger.Read(ctx, func(m *mirrors.Stored) {
+	err := r.Ledger.Read(ctx, func(m *mirrors.Stored) {
 		changed = slices.ContainsFunc(names, func(name string) bool { return m.Topics[name] != old[name] })
 	})
 	if changed {
@@ -292,17 +291,6 @@ func endOfRound(m *mirrors.Stored, name string, t *mirrors.Topic) []statelog.Rec
 		records = append(records, offsets.Disown(m, name, !t.Reversed)...)
 	}
 	return records
-}
-
-// edit is replace for the same change of several topics.
-func (s *Steward) edit(ctx context.Context, old map[string]*mirrors.Topic, names []string,
-	change func(string, *mirrors.Topic)) bool {
-	next := map[string]*mirrors.Topic{}
-	for _, name := range names {
-		next[name] = new(*old[name])
-		change(name, next[name])
-	}
-	return s.replace(ctx, old, next)
 }
 
 // where returns the sorted names of the topics that meet a condition.
@@ -321,15 +309,15 @@ func in(phase mirrors.Phase) func(*mirrors.Topic) bool {
 	return func(t *mirrors.Topic) bool { return t.Phase == phase }
 }
 
-func onItsWay(t *mirrors.Topic) bool {
+func isInStep(t *mirrors.Topic) bool {
 	return t.Phase != mirrors.Copying && t.Phase != mirrors.Promoted
 }
 
-// doubts remember since when something has been wrong.
-type doubts map[string]time.Time
+// failingSince is when each check first failed.
+type failingSince map[string]time.Time
 
-// lasts notes whether something is wrong now, and reports whether it has been so for a while.
-func (d doubts) lasts(what string, wrong bool) bool {
+// persists records whether a check fails now, and reports whether it has failed for the grace period.
+func (d failingSince) persists(what string, wrong bool) bool {
 	if !wrong {
 		delete(d, what)
 		return false
@@ -338,5 +326,5 @@ func (d doubts) lasts(what string, wrong bool) bool {
 	if d[what].IsZero() {
 		d[what] = time.Now()
 	}
-	return time.Since(d[what]) >= patience
+	return time.Since(d[what]) >= gracePeriod
 }

@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"cmp"
@@ -8,12 +8,12 @@ import (
 	"github.com/klamm/klamm/internal/client/statelog"
 )
 
-// latecomers returns the topics that got their copies just too late for a failover of all others, and that failover's command.
+// lateTopics returns the topics that got their copies just too late for a failover of all others, and that failover's command.
 //
 // The mirror may store a new topic's record after the command has chosen its topics. Its copy then has parts of transactions that
 // are after the cut, whose other parts the failover removes. It would also stay read-only, and keep the mirror from being
 // reversed.
-func latecomers(m *mirrors.Stored) (names []string, command string) {
+func lateTopics(m *mirrors.Stored) (names []string, command string) {
 	if m.CommonCut == nil || m.CommonCut.At.IsZero() {
 		return nil, ""
 	}
@@ -38,11 +38,11 @@ func latecomers(m *mirrors.Stored) (names []string, command string) {
 	return names, command
 }
 
-// includeLatecomers begins the failover of the latecomers among this cluster's copies. The source's counterpart does that for its
+// includeLateTopics begins the failover of the late topics among this cluster's copies. The source's counterpart does that for its
 // own.
-func (s *Steward) includeLatecomers(ctx context.Context) {
+func (r *Reconciler) includeLateTopics(ctx context.Context) {
 	begin := func(m *mirrors.Stored) (records []statelog.Record) {
-		names, command := latecomers(m)
+		names, command := lateTopics(m)
 		for _, name := range names {
 			t := *m.Topics[name]
 			t.Phase, t.Command, t.Plain = mirrors.FailingOver, command, false
@@ -52,8 +52,8 @@ func (s *Steward) includeLatecomers(ctx context.Context) {
 	}
 
 	var due bool
-	s.Ledger.View(func(m *mirrors.Stored) { due = len(begin(m)) > 0 })
+	r.Ledger.View(func(m *mirrors.Stored) { due = len(begin(m)) > 0 })
 	if due {
-		_ = s.Ledger.Update(ctx, begin) // the next tick tries again
+		_ = r.Ledger.Update(ctx, begin) // the next tick tries again
 	}
 }

@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"cmp"
@@ -17,10 +17,10 @@ import (
 // errTooOld says that the shifts for an offset are no longer kept.
 var errTooOld = errors.New("it is too far behind for its offsets to be translated; let it catch up")
 
-// cutOfGroups is the offsets of some groups, and where the originals ended just after. A group's offsets are copied once
+// groupCheckpoint is the offsets of some groups, and where the originals ended just after. A group's offsets are copied once
 // everything that it can depend on is copied up to those ends. So a group that moves after a failover may repeat work, but skips
 // none whose results were lost.
-type cutOfGroups struct {
+type groupCheckpoint struct {
 	groups *offsets.Reading
 	topics map[string]*mirrors.Topic
 	ends   layout.Answers[int64]
@@ -33,7 +33,7 @@ type cutOfGroups struct {
 // otherGroups is the class of the groups that may depend on any topic.
 const otherGroups = ""
 
-func (c *cutOfGroups) classOf(group string) string {
+func (c *groupCheckpoint) classOf(group string) string {
 	if c.dependencies[group] == nil {
 		return otherGroups
 	}
@@ -41,7 +41,7 @@ func (c *cutOfGroups) classOf(group string) string {
 }
 
 // groupsOf returns the offsets of the classes that are the keys of a map.
-func (c *cutOfGroups) groupsOf(classes map[string]string) *offsets.Reading {
+func (c *groupCheckpoint) groupsOf(classes map[string]string) *offsets.Reading {
 	return c.groups.Only(func(group string) bool {
 		_, ok := classes[c.classOf(group)]
 		return ok
@@ -49,37 +49,37 @@ func (c *cutOfGroups) groupsOf(classes map[string]string) *offsets.Reading {
 }
 
 // readGroups returns nil if it cannot read the groups.
-func (s *Steward) readGroups(ctx context.Context, v *survey) *offsets.Reading {
-	if s.mover == nil {
-		s.mover = &offsets.Mover{Ledger: s.Ledger, Definition: s.Definition, Source: v.source.Client, Home: s.Home}
-		s.mover.AsOf = map[string]time.Time{}
-		for _, g := range s.reported.Groups {
-			s.mover.AsOf[g.Name] = cmp.Or(g.AsOf, s.groupsReadAt)
+func (r *Reconciler) readGroups(ctx context.Context, v *clusterView) *offsets.Reading {
+	if r.mover == nil {
+		r.mover = &offsets.Mover{Ledger: r.Ledger, Definition: r.Definition, Source: v.source.Client, Home: r.Home}
+		r.mover.AsOf = map[string]time.Time{}
+		for _, g := range r.reported.Groups {
+			r.mover.AsOf[g.Name] = cmp.Or(g.AsOf, r.groupsReadAt)
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, layout.Timeout+s.mover.ExtraTime())
+	ctx, cancel := context.WithTimeout(ctx, layout.Timeout+r.mover.ExtraTime())
 	defer cancel()
 
 	began := time.Now().UTC()
-	s.groupsTopics = maps.Clone(v.topics)
-	groups, err := s.mover.Read(ctx, s.groupsTopics)
-	s.groupsFailure = err
+	r.groupsTopics = maps.Clone(v.topics)
+	groups, err := r.mover.Read(ctx, r.groupsTopics)
+	r.groupsFailure = err
 	if err != nil {
 		return nil
 	}
 
-	s.groupsReadAt = began
+	r.groupsReadAt = began
 	return groups
 }
 
 // moveGroups copies for each group the newest offsets whose records are copied. groups may be nil. It reports whether it has
 // copied any.
-func (s *Steward) moveGroups(ctx context.Context, v *survey, groups *offsets.Reading) (copied bool) {
+func (r *Reconciler) moveGroups(ctx context.Context, v *clusterView, groups *offsets.Reading) (copied bool) {
 	for _, toHome := range []bool{true, false} {
-		cuts := s.pending[toHome]
+		cuts := r.pending[toHome]
 		if groups != nil {
-			cuts = slices.Insert(cuts, 0, s.newCut(ctx, v, groups, toHome))
+			cuts = slices.Insert(cuts, 0, r.newCut(ctx, v, groups, toHome))
 		}
 
 		done := map[string]string{}
@@ -89,27 +89,27 @@ func (s *Steward) moveGroups(ctx context.Context, v *survey, groups *offsets.Rea
 				cut.dropOutdated(v)
 			}
 
-			if ready := s.takeReady(cut, v, toHome); len(ready) > 0 {
-				s.apply(ctx, cut.groupsOf(ready), v.translator(cut.ends), toHome)
+			if ready := r.takeReady(cut, v, toHome); len(ready) > 0 {
+				r.apply(ctx, cut.groupsOf(ready), v.translator(cut.ends), toHome)
 				maps.Copy(done, ready)
 				copied = true
 			}
 		}
 
-		delete(s.pending, toHome)
+		delete(r.pending, toHome)
 		if cuts = keepOldest(cuts); len(cuts) > 0 {
-			s.pending[toHome] = cuts
+			r.pending[toHome] = cuts
 		}
 	}
 	return copied
 }
 
-func (s *Steward) newCut(ctx context.Context, v *survey, groups *offsets.Reading, toHome bool) *cutOfGroups {
-	cut := &cutOfGroups{
+func (r *Reconciler) newCut(ctx context.Context, v *clusterView, groups *offsets.Reading, toHome bool) *groupCheckpoint {
+	cut := &groupCheckpoint{
 		groups:       groups,
 		topics:       maps.Clone(v.topics),
 		ends:         v.ends,
-		dependencies: s.jobs[toHome].dependencies(ctx, v, groups, toHome),
+		dependencies: r.jobs[toHome].dependencies(ctx, v, groups, toHome),
 		held:         map[string]string{otherGroups: ""},
 	}
 
@@ -121,14 +121,14 @@ func (s *Steward) newCut(ctx context.Context, v *survey, groups *offsets.Reading
 
 // keepOldest leaves each class only in the oldest cut that has it, and returns the cuts that are still needed. Under load, the
 // newest cut is never complete, so the oldest has to be kept until it is.
-func keepOldest(cuts []*cutOfGroups) []*cutOfGroups {
+func keepOldest(cuts []*groupCheckpoint) []*groupCheckpoint {
 	older := map[string]string{}
 	for _, cut := range slices.Backward(cuts) {
 		maps.DeleteFunc(cut.held, func(class, _ string) bool { _, ok := older[class]; return ok })
 		maps.Copy(older, cut.held)
 	}
 
-	cuts = slices.DeleteFunc(cuts, func(cut *cutOfGroups) bool { return len(cut.held) == 0 })
+	cuts = slices.DeleteFunc(cuts, func(cut *groupCheckpoint) bool { return len(cut.held) == 0 })
 	for _, cut := range cuts {
 		cut.groups = cut.groupsOf(cut.held) // so all cuts together have each group once
 	}
@@ -136,19 +136,19 @@ func keepOldest(cuts []*cutOfGroups) []*cutOfGroups {
 }
 
 // retryPending copies the offsets that wait, if their records are copied by now. It reports whether it has copied any.
-func (s *Steward) retryPending(ctx context.Context) bool {
-	v := s.latest
-	if topics, _ := s.topics(); v == nil || !maps.Equal(topics, v.topics) {
+func (r *Reconciler) retryPending(ctx context.Context) bool {
+	v := r.latest
+	if topics, _ := r.topics(); v == nil || !maps.Equal(topics, v.topics) {
 		return false
 	}
 
 	v.readCopies(ctx)
-	return s.moveGroups(ctx, v, nil)
+	return r.moveGroups(ctx, v, nil)
 }
 
 // dropOutdated drops the classes for which a cut can no longer become complete. After a step, what they wait for may never be
 // copied.
-func (c *cutOfGroups) dropOutdated(v *survey) {
+func (c *groupCheckpoint) dropOutdated(v *clusterView) {
 	var changed []string
 	for name, t := range c.topics {
 		if now := v.topics[name]; now == nil || now.Round != t.Round || now.Flows() != t.Flows() {
@@ -167,12 +167,12 @@ func (c *cutOfGroups) dropOutdated(v *survey) {
 }
 
 // takeReady removes and returns the classes of a cut that wait for nothing, and notes what the others wait for.
-func (s *Steward) takeReady(cut *cutOfGroups, v *survey, toHome bool) (ready map[string]string) {
+func (r *Reconciler) takeReady(cut *groupCheckpoint, v *clusterView, toHome bool) (ready map[string]string) {
 	if len(cut.held) == 0 {
 		return nil
 	}
 
-	reasons := s.incomplete(cut, v, toHome)
+	reasons := r.incomplete(cut, v, toHome)
 	topics := slices.Sorted(maps.Keys(reasons))
 
 	ready = map[string]string{}
@@ -188,9 +188,9 @@ func (s *Steward) takeReady(cut *cutOfGroups, v *survey, toHome bool) (ready map
 }
 
 // incomplete returns the topics that are not copied and committed up to a cut, each with the reason that a group shows.
-func (s *Steward) incomplete(cut *cutOfGroups, v *survey, toHome bool) map[string]string {
+func (r *Reconciler) incomplete(cut *groupCheckpoint, v *clusterView, toHome bool) map[string]string {
 	var stopped map[string]bool
-	s.Ledger.View(func(m *mirrors.Stored) { stopped = m.Stopped() })
+	r.Ledger.View(func(m *mirrors.Stored) { stopped = m.Stopped() })
 
 	reasons := map[string]string{}
 	for name, t := range cut.topics {
@@ -215,7 +215,7 @@ func (s *Steward) incomplete(cut *cutOfGroups, v *survey, toHome bool) map[strin
 }
 
 // waitsFor says which of some partitions is not copied and committed up to a cut, or returns "".
-func (c *cutOfGroups) waitsFor(v *survey, ids []mirrors.PartitionID) string {
+func (c *groupCheckpoint) waitsFor(v *clusterView, ids []mirrors.PartitionID) string {
 	for _, id := range ids {
 		end, asked := c.ends[id]
 		copied, decided := v.copied[id], v.decided[id]
@@ -232,8 +232,8 @@ func (c *cutOfGroups) waitsFor(v *survey, ids []mirrors.PartitionID) string {
 }
 
 // heldBy returns what the offsets of a group wait for, or "".
-func (s *Steward) heldBy(group string, toHome bool) string {
-	for _, cut := range s.pending[toHome] {
+func (r *Reconciler) heldBy(group string, toHome bool) string {
+	for _, cut := range r.pending[toHome] {
 		if reason := cut.held[cut.classOf(group)]; reason != "" {
 			return reason
 		}
@@ -241,15 +241,15 @@ func (s *Steward) heldBy(group string, toHome bool) string {
 	return ""
 }
 
-func (s *Steward) apply(ctx context.Context, groups *offsets.Reading, translate offsets.Translate, toHome bool) {
-	ctx, cancel := context.WithTimeout(ctx, layout.Timeout+s.mover.ExtraTime())
+func (r *Reconciler) apply(ctx context.Context, groups *offsets.Reading, translate offsets.Translate, toHome bool) {
+	ctx, cancel := context.WithTimeout(ctx, layout.Timeout+r.mover.ExtraTime())
 	defer cancel()
 
-	_ = s.mover.Apply(ctx, groups, toHome, translate) // the groups' states show what has failed
+	_ = r.mover.Apply(ctx, groups, toHome, translate) // the groups' states show what has failed
 }
 
 // translator returns how offsets are translated once the originals are copied up to some ends.
-func (v *survey) translator(ends layout.Answers[int64]) offsets.Translate {
+func (v *clusterView) translator(ends layout.Answers[int64]) offsets.Translate {
 	return func(id mirrors.PartitionID, offset int64, toHome bool) (int64, error) {
 		t := v.topics[id.Topic]
 		if t == nil {
@@ -271,7 +271,7 @@ func (v *survey) translator(ends layout.Answers[int64]) offsets.Translate {
 	}
 }
 
-func (v *survey) toCopy(id mirrors.PartitionID, offset int64, ends layout.Answers[int64]) (int64, error) {
+func (v *clusterView) toCopy(id mirrors.PartitionID, offset int64, ends layout.Answers[int64]) (int64, error) {
 	t := v.topics[id.Topic]
 	end, known := ends[id]
 	switch {
@@ -288,7 +288,7 @@ func (v *survey) toCopy(id mirrors.PartitionID, offset int64, ends layout.Answer
 }
 
 // toOriginal is for a group that has read the copy, and is to continue in the original.
-func (v *survey) toOriginal(id mirrors.PartitionID, offset int64) (int64, error) {
+func (v *clusterView) toOriginal(id mirrors.PartitionID, offset int64) (int64, error) {
 	var stopped bool
 	v.ledger.View(func(m *mirrors.Stored) { stopped = m.Topics[id.Topic] != nil && m.Partition(id).Stop != "" })
 
@@ -303,7 +303,7 @@ func (v *survey) toOriginal(id mirrors.PartitionID, offset int64) (int64, error)
 	return v.shifted(id, offset, false)
 }
 
-func (v *survey) shifted(id mirrors.PartitionID, offset int64, toCopy bool) (int64, error) {
+func (v *clusterView) shifted(id mirrors.PartitionID, offset int64, toCopy bool) (int64, error) {
 	if v.topics[id.Topic].Producer == nil {
 		return offset, nil
 	}
@@ -325,36 +325,36 @@ func (v *survey) shifted(id mirrors.PartitionID, offset int64, toCopy bool) (int
 }
 
 // describeGroups returns the states of the groups, and a note for each that has failed for a while.
-func (s *Steward) describeGroups() (groups []mirrors.GroupDescription, notes []mirrors.Note) {
-	groups = slices.Clone(s.reported.Groups)
-	if s.mover != nil && s.latest != nil {
-		groups = s.mover.Describe(s.latest.translator(s.latest.ends), s.heldBy)
+func (r *Reconciler) describeGroups() (groups []mirrors.GroupDescription, notes []mirrors.Note) {
+	groups = slices.Clone(r.reported.Groups)
+	if r.mover != nil && r.latest != nil {
+		groups = r.mover.Describe(r.latest.translator(r.latest.ends), r.heldBy)
 	}
 
 	for i, g := range groups {
-		if reason := s.doubtAbout(g); reason != "" && g.State != mirrors.GroupMoved {
+		if reason := r.whyUnknown(g); reason != "" && g.State != mirrors.GroupMoved {
 			groups[i].State, groups[i].Reason = mirrors.GroupWaiting, reason
-			groups[i].AsOf = cmp.Or(g.AsOf, s.groupsReadAt) // it may have committed since
+			groups[i].AsOf = cmp.Or(g.AsOf, r.groupsReadAt) // it may have committed since
 		}
 	}
-	if s.mover == nil || s.latest == nil {
+	if r.mover == nil || r.latest == nil {
 		return groups, nil
 	}
 
-	if s.doubts.lasts("groups", s.groupsFailure != nil) {
+	if r.failing.persists("groups", r.groupsFailure != nil) {
 		notes = append(notes, mirrors.Note{
 			Kind:    "group",
-			What:    "cannot read the groups: " + s.groupsFailure.Error(),
+			What:    "cannot read the groups: " + r.groupsFailure.Error(),
 			Problem: true,
 		})
 	}
 
-	failing := s.mover.Failing()
+	failing := r.mover.Failing()
 	for _, g := range groups {
-		if s.doubts.lasts("returned "+g.Name, g.State == mirrors.GroupMoved && g.Missing) {
+		if r.failing.persists("returned "+g.Name, g.State == mirrors.GroupMoved && g.Missing) {
 			notes = append(notes, offsets.ReturnedNote(g))
 		}
-		if s.doubts.lasts("group "+g.Name, failing[g.Name] != nil && g.State == mirrors.GroupWaiting) {
+		if r.failing.persists("group "+g.Name, failing[g.Name] != nil && g.State == mirrors.GroupWaiting) {
 			try := "mend the cause, or add the group to " + mirrors.KeyGroupsExclude
 			notes = append(notes, mirrors.Note{Kind: "group", Name: g.Name, What: g.Reason, Try: try, Problem: true})
 		}
@@ -362,17 +362,17 @@ func (s *Steward) describeGroups() (groups []mirrors.GroupDescription, notes []m
 	return groups, notes
 }
 
-// doubtAbout returns why the latest reading cannot tell whether a group can move, or "".
-func (s *Steward) doubtAbout(g mirrors.GroupDescription) string {
+// whyUnknown returns why the latest reading cannot tell whether a group can move, or "".
+func (r *Reconciler) whyUnknown(g mirrors.GroupDescription) string {
 	switch {
-	case s.groupsTopics == nil || s.latest == nil:
+	case r.groupsTopics == nil || r.latest == nil:
 		return "its offsets have not been read again yet"
-	case s.groupsFailure != nil:
-		return "cannot read the groups: " + s.groupsFailure.Error()
+	case r.groupsFailure != nil:
+		return "cannot read the groups: " + r.groupsFailure.Error()
 	}
 
 	for _, name := range g.Topics {
-		then, now := s.groupsTopics[name], s.latest.topics[name]
+		then, now := r.groupsTopics[name], r.latest.topics[name]
 		if then != nil && now != nil && now.Round != then.Round {
 			return "its offsets in topic " + name + " have not been read again yet"
 		}

@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"context"
@@ -64,7 +64,7 @@ type knownJobs struct {
 }
 
 // dependencies returns those of the groups of the source, or else of the home, as far as they are known.
-func (k *knownJobs) dependencies(ctx context.Context, v *survey, groups *offsets.Reading, inSource bool,
+func (k *knownJobs) dependencies(ctx context.Context, v *clusterView, groups *offsets.Reading, inSource bool,
 ) map[string]*dependencies {
 	if len(where(v.topics, func(t *mirrors.Topic) bool { return t.Flows() && t.Reversed != inSource })) == 0 {
 		*k = knownJobs{}
@@ -171,8 +171,8 @@ func addJob(known map[string]*dependencies, job reports.Job) {
 }
 
 // deliveries returns the delay topics that a scheduler delivers in the cluster of the originals, with their targets.
-func (s *Steward) deliveries(topics map[string]*mirrors.Topic) (all map[string]string) {
-	for inSource, k := range s.jobs {
+func (r *Reconciler) deliveries(topics map[string]*mirrors.Topic) (all map[string]string) {
+	for inSource, k := range r.jobs {
 		isOriginal := func(name string) bool {
 			return topics[name] != nil && topics[name].Flows() && topics[name].Reversed != inSource
 		}

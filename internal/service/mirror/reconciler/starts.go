@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 
 // compareStarts returns a note for each topic whose copy lacks old records that the original has. A restore of this cluster can
 // leave it so, and no lag would show that. A reversed topic is left out, because its old records expire on their own.
-func (s *Steward) compareStarts(ctx context.Context, v *survey) (notes []mirrors.Note) {
+func (r *Reconciler) compareStarts(ctx context.Context, v *clusterView) (notes []mirrors.Note) {
 	names := where(v.topics, func(t *mirrors.Topic) bool { return t.Flows() && t.Since.IsZero() && t.Producer == nil })
 
 	// The copies come first, because their starts follow the originals'.
@@ -29,8 +29,8 @@ func (s *Steward) compareStarts(ctx context.Context, v *survey) (notes []mirrors
 		}
 
 		v.lacking[name] = what
-		if s.doubts.lasts("start "+name, what != "") {
-			try := fmt.Sprintf("klamm mirror resync %s %s", s.Ledger.Name, name)
+		if r.failing.persists("start "+name, what != "") {
+			try := fmt.Sprintf("klamm mirror resync %s %s", r.Ledger.Name, name)
 			notes = append(notes, mirrors.Note{Kind: "topic", Name: name, What: what, Try: try, Problem: true})
 		}
 	}

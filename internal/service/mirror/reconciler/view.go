@@ -1,4 +1,4 @@
-package steward
+package reconciler
 
 import (
 	"context"
@@ -15,11 +15,11 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/shift"
 )
 
-// errHome marks the only failure of a survey that is not the source's.
+// errHome marks the only failure of a poll that is not the source's.
 var errHome = errors.New("cannot describe this cluster")
 
-// survey is one look at both clusters.
-type survey struct {
+// clusterView is what one poll has found in both clusters.
+type clusterView struct {
 	ledger       mirrors.Ledger
 	topics       map[string]*mirrors.Topic
 	paused       bool
@@ -35,16 +35,16 @@ type survey struct {
 	lacking map[string]string
 }
 
-// look describes the source's topics, and the home's that are mirrored. It fails for a mirror that is gone, which would
+// describe describes the source's topics, and the home's that are mirrored. It fails for a mirror that is gone, which would
 // otherwise find all of its topics anew.
-func (s *Steward) look(ctx context.Context) (v *survey, err error) {
-	source, err := s.Source(ctx)
+func (r *Reconciler) describe(ctx context.Context) (v *clusterView, err error) {
+	source, err := r.Source(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	v = &survey{ledger: s.Ledger}
-	err = s.Ledger.Read(ctx, func(m *mirrors.Stored) { v.topics, v.paused = maps.Clone(m.Topics), m.Mirror.Paused })
+	v = &clusterView{ledger: r.Ledger}
+	err = r.Ledger.Read(ctx, func(m *mirrors.Stored) { v.topics, v.paused = maps.Clone(m.Topics), m.Mirror.Paused })
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errHome, err)
 	}
@@ -53,11 +53,11 @@ func (s *Steward) look(ctx context.Context) (v *survey, err error) {
 	if v.source, err = layout.All(ctx, source); err != nil {
 		return nil, fmt.Errorf("cannot describe the source: %w", err)
 	}
-	if v.source.Cluster != s.SourceCluster {
+	if v.source.Cluster != r.SourceCluster {
 		return nil, &failure.Error{
 			Code: failure.CodeConfig,
-			What: fmt.Sprintf("the source's address leads to cluster %s instead of %s", v.source.Cluster, s.SourceCluster),
-			Try:  "correct bootstrap.servers; or, if the source was restored or replaced, klamm mirror failover " + s.Ledger.Name,
+			What: fmt.Sprintf("the source's address leads to cluster %s instead of %s", v.source.Cluster, r.SourceCluster),
+			Try:  "correct bootstrap.servers; or, if the source was restored or replaced, klamm mirror failover " + r.Ledger.Name,
 		}
 	}
 
@@ -71,7 +71,7 @@ func (s *Steward) look(ctx context.Context) (v *survey, err error) {
 		maps.Copy(v.source.Topics, asked.Topics)
 	}
 
-	if v.home, err = layout.Of(ctx, s.Home, names); err != nil {
+	if v.home, err = layout.Of(ctx, r.Home, names); err != nil {
 		return nil, fmt.Errorf("%w: %w", errHome, err)
 	}
 	return v, nil
@@ -85,7 +85,7 @@ type side struct {
 }
 
 // sides returns where a topic has its original, and where its copy.
-func (v *survey) sides(name string) (original, copied side) {
+func (v *clusterView) sides(name string) (original, copied side) {
 	t := v.topics[name]
 	source, home := side{v.source, t.SourceID}, side{v.home, t.HomeID}
 	if t.Reversed {
@@ -95,7 +95,7 @@ func (v *survey) sides(name string) (original, copied side) {
 }
 
 // clusters returns the clusters that have the originals and the copies of topics that are reversed or not.
-func (v *survey) clusters(reversed bool) (originals, copies *layout.Layout) {
+func (v *clusterView) clusters(reversed bool) (originals, copies *layout.Layout) {
 	if reversed {
 		return v.home, v.source
 	}
@@ -115,7 +115,7 @@ func (s side) lost(name string) bool {
 }
 
 // partitions returns the partitions that the originals of some topics have.
-func (v *survey) partitions(names ...string) (ids []mirrors.PartitionID) {
+func (v *clusterView) partitions(names ...string) (ids []mirrors.PartitionID) {
 	for _, name := range names {
 		if original, _ := v.sides(name); original.has(name) {
 			ids = append(ids, original.Partitions(name)...)
@@ -125,7 +125,7 @@ func (v *survey) partitions(names ...string) (ids []mirrors.PartitionID) {
 }
 
 // offsets returns a bound of some partitions of the originals, or of the copies.
-func (v *survey) offsets(ctx context.Context, ids []mirrors.PartitionID, ofCopies bool,
+func (v *clusterView) offsets(ctx context.Context, ids []mirrors.PartitionID, ofCopies bool,
 	bound layout.Bound) layout.Answers[int64] {
 	all := layout.Answers[int64]{}
 	bySide := map[*layout.Layout][]mirrors.PartitionID{}
@@ -147,12 +147,12 @@ func (v *survey) offsets(ctx context.Context, ids []mirrors.PartitionID, ofCopie
 	return all
 }
 
-func (v *survey) readEnds(ctx context.Context) {
+func (v *clusterView) readEnds(ctx context.Context) {
 	v.at = time.Now()
 	v.ends = v.offsets(ctx, v.partitions(slices.Collect(maps.Keys(v.topics))...), false, layout.End)
 }
 
-func (v *survey) readCopies(ctx context.Context) {
+func (v *clusterView) readCopies(ctx context.Context) {
 	ids := v.partitions(where(v.topics, (*mirrors.Topic).Flows)...)
 	v.copied, v.decided = v.offsets(ctx, ids, true, layout.End), v.offsets(ctx, ids, true, layout.Stable)
 
@@ -175,7 +175,7 @@ func (v *survey) readCopies(ctx context.Context) {
 }
 
 // shifts returns the shifts of a partition that is rewritten, unless its round has ended.
-func (v *survey) shifts(id mirrors.PartitionID) (shifts shift.Map, ok bool) {
+func (v *clusterView) shifts(id mirrors.PartitionID) (shifts shift.Map, ok bool) {
 	v.ledger.View(func(m *mirrors.Stored) {
 		if t := m.Topics[id.Topic]; t != nil && t.Round == v.topics[id.Topic].Round {
 			shifts, ok = shift.Of(m, id), true
@@ -185,7 +185,7 @@ func (v *survey) shifts(id mirrors.PartitionID) (shifts shift.Map, ok bool) {
 }
 
 // link returns the way of the settings of topics that are reversed or not. keeps says that the copies keep offsets.
-func (v *survey) link(reversed, keeps bool) setup.Link {
+func (v *clusterView) link(reversed, keeps bool) setup.Link {
 	if reversed {
 		return setup.Link{Name: v.ledger.Name, From: v.home.Client, To: v.source.Client, Keeps: keeps}
 	}
@@ -193,7 +193,7 @@ func (v *survey) link(reversed, keeps bool) setup.Link {
 }
 
 // syncTopics copies the settings of those of some topics that exist on both sides.
-func (v *survey) syncTopics(ctx context.Context, names []string) (notes []mirrors.Note) {
+func (v *clusterView) syncTopics(ctx context.Context, names []string) (notes []mirrors.Note) {
 	byLink := map[setup.Link][]string{}
 	for _, name := range names {
 		if original, copied := v.sides(name); original.has(name) && copied.has(name) {
@@ -212,10 +212,15 @@ func (v *survey) syncTopics(ctx context.Context, names []string) (notes []mirror
 func values(answers layout.Answers[int64], ids []mirrors.PartitionID) []int64 {
 	all := make([]int64, len(ids))
 	for i, id := range ids {
-		all[i] = -1
-		if answer, ok := answers[id]; ok && answer.Err == nil {
-			all[i] = answer.Value
-		}
+		all[i] = value(answers, id)
 	}
 	return all
+}
+
+// value returns the offset of a partition, or -1 if it is unknown.
+func value(answers layout.Answers[int64], id mirrors.PartitionID) int64 {
+	if answer, ok := answers[id]; ok && answer.Err == nil {
+		return answer.Value
+	}
+	return -1
 }
