@@ -127,6 +127,24 @@ func (c *Context[K, V]) BeforeCommit(f func() error) {
 // after a later one. A stream that joins those results with [AsOf] then reports the records that may have needed that update.
 func (c *Context[K, V]) MissedUpdate(before time.Time) { c.task.Time.NoteLack(before.UnixMilli()) }
 
+// TrackTime returns a function that takes the time of each record, and returns the latest one before it, or zero. That includes
+// the task's earlier runs, so a processor can tell a record that is out of order after a restart too. Call TrackTime while the
+// processor is created. name must be unique in the topology, and stable like the name of a store.
+func (c *Context[K, V]) TrackTime(name string) func(time.Time) (latest time.Time) {
+	t, node := c.operator()
+	register := t.NewClock(node, name+"/latest", task.Register, nil)
+	register.StartsAtSeen = true
+
+	return func(next time.Time) (latest time.Time) {
+		if register.Now != task.NoTime {
+			latest = time.UnixMilli(register.Now)
+		}
+
+		register.Now = max(register.Now, next.UnixMilli())
+		return latest
+	}
+}
+
 // Context returns a context that ends when the application is stopped.
 func (c *Context[K, V]) Context() context.Context { return c.task.Env.Context }
 

@@ -120,6 +120,8 @@ func (c compacting) ReadWithMarkers(ctx context.Context, spans []records.Span, e
 	return c.Read(ctx, spans, each)
 }
 
+func (compacting) IsCompacted(context.Context, records.Span) (bool, error) { return true, nil }
+
 func TestAPushQueryReportsTheRowsThatNeedCompactedUpdates(t *testing.T) {
 	cluster := compacting{&sqltest.Cluster{}}
 	s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(cluster)

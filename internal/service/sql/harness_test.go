@@ -43,9 +43,14 @@ type cluster struct {
 	client map[string]string
 }
 
-func newCluster(t *testing.T) *cluster {
+func newCluster(t *testing.T, settings ...string) *cluster {
 	t.Parallel()
 	config := map[string]string{noRebalanceDelay: "0", compaction: "false"}
+	for _, setting := range settings {
+		key, value, _ := strings.Cut(setting, "=")
+		config[key] = value
+	}
+
 	b, err := klamm.Start(context.Background(), klamm.Options{Config: config})
 	if err != nil {
 		t.Fatal(err)

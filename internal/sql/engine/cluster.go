@@ -65,6 +65,8 @@ type Cluster interface {
 	Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
 	// ReadWithMarkers is Read that also passes the records that end transactions, so that each can tell how far it has come.
 	ReadWithMarkers(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
+	// IsCompacted reports whether compaction has removed records of a span.
+	IsCompacted(ctx context.Context, span records.Span) (bool, error)
 	// ReadBatches is Read as exec.Topics describes it.
 	ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error
 	// Produce writes records, and waits until they are acknowledged.
@@ -262,6 +264,24 @@ func (r remote) read(ctx context.Context, spans []records.Span, o records.ReadOp
 		return stopped
 	})
 	return readError(ctx, spans, stopped, err)
+}
+
+// IsCompacted implements Cluster. It reads aborted records too, so any gap that remains is the cleaner's.
+func (r remote) IsCompacted(ctx context.Context, span records.Span) (hasGap bool, err error) {
+	if policy, _ := r.TopicConfig(ctx, span.Topic, "cleanup.policy"); policy == "delete" {
+		return false, nil
+	}
+
+	next := span.Start
+	err = records.Read(ctx, r.client, []records.Span{span}, records.ReadOptions{Control: true}, func(record *kgo.Record) error {
+		if record.Offset > next {
+			return records.ErrStop
+		}
+
+		next++
+		return nil
+	})
+	return next < span.End, explain(err, "read", span.Topic)
 }
 
 // ReadBatches implements Cluster.

@@ -102,10 +102,10 @@ func (p *pusher) run(env exec.Env) (err error) {
 	return p.follow()
 }
 
-// process processes a record that is not of a joined table. onWait is as in joinedTables.await.
-func (p *pusher) process(r *kgo.Record, onWait func() error) error {
+// process processes a record that is not of a joined table. onGrace is as in joinedTables.await.
+func (p *pusher) process(r *kgo.Record, onGrace func() error) error {
 	if p.joined != nil {
-		if err := p.joined.await(r, onWait); err != nil {
+		if err := p.joined.await(r, onGrace); err != nil {
 			return err
 		}
 	}

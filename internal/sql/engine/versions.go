@@ -91,9 +91,14 @@ func (x *execution) warnAboutVersions(p *plan.Plan) {
 		writers := writersBehind(table, x.catalog.Queries)
 		switch {
 		case slices.ContainsFunc(writers, func(q *catalog.Query) bool { return q.Plan.ReordersUpdates() }):
-			x.warn(outdatedRows(table) + "; join in a persistent query, which reports the rows that are affected")
+			x.warn(outdatedRows(table) + "; the query reports the rows that are affected")
 		case slices.ContainsFunc(writers, func(q *catalog.Query) bool { return q.Plan.LosesVersions() }):
 			x.warn(outdatedRows(table) + "; replace that query with " + keepVersions)
+		}
+
+		if i := slices.IndexFunc(writers, func(q *catalog.Query) bool { return q.Paused }); i >= 0 {
+			x.warn(fmt.Sprintf("query %s leads to %s and is paused, so rows wait while it has unread input",
+				writers[i].ID, table.Noun()))
 		}
 	}
 }

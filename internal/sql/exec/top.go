@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sort"
-	"time"
 
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/meter"
@@ -50,17 +49,14 @@ func (b *builder) top(s *plan.Step, op *plan.Top, in pipeline) pipeline {
 	store := streams.NewStore[Key, types.Row](b.b, s.Name, keys, rows)
 	return pipelineOf(streams.ProcessValues(entries, func(c *taskContext) streams.Processor[Key, types.Row] {
 		states := store.In(c)
-		var latest time.Time
+		latestBefore := c.TrackTime(s.Name)
 		return func(r record) error {
+			latest := latestBefore(r.Time)
 			state, _ := states.Get(r.Key)
 			if changed := update(c, r, state); changed != nil {
 				states.Put(r.Key, changed)
 			} else if r.Time.Before(latest) { // it may have had a place until a later row came
 				c.MissedUpdate(latest)
-			}
-
-			if r.Time.After(latest) {
-				latest = r.Time
 			}
 			return nil
 		}

@@ -157,6 +157,9 @@ func (c *Cluster) ReadWithMarkers(ctx context.Context, spans []records.Span, eac
 	return c.Read(ctx, spans, each)
 }
 
+// IsCompacted implements engine.Cluster. It has no cleaner.
+func (c *Cluster) IsCompacted(context.Context, records.Span) (bool, error) { return false, nil }
+
 // ReadBatches implements engine.Cluster.
 func (c *Cluster) ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error {
 	const batchSize = 4096

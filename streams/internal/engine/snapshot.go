@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/streams/internal/eventtime"
+	"github.com/klamm/klamm/streams/internal/task"
 )
 
 // readSnapshot reads what a plan polls: first the groups, and then the ends of the topics.
@@ -49,12 +50,7 @@ func readGroup(ctx context.Context, admin *kadm.Client, name string) eventtime.G
 	if err = cmp.Or(err, fetched.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return eventtime.Group{Err: pollError("read the offsets of group "+name, err)}
 	}
-
-	g := eventtime.Group{Offsets: map[eventtime.Partition]eventtime.Offset{}}
-	fetched.Each(func(o kadm.OffsetResponse) {
-		g.Offsets[eventtime.Partition{Topic: o.Topic, Index: o.Partition}] = eventtime.Offset{Offset: o.At, Metadata: o.Metadata}
-	})
-	return g
+	return task.GroupOf(fetched)
 }
 
 // endsOf returns the ends of one topic in an answer.

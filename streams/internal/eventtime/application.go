@@ -33,6 +33,8 @@ type Lookup struct {
 	AsOf bool
 	// Grace is how long a record waits for updates at the end of such a table.
 	Grace int64
+	// Unfetched says that the caller fetches no further records of the stream while one waits.
+	Unfetched bool
 }
 
 // Feeder is an input of an application whose records can reach a certain topic without passing through another.

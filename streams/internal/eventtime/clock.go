@@ -27,6 +27,8 @@ type Clock struct {
 	Hold Hold
 	// Impatient may be set then too. The clock does not wait for what other operators hold once their input has run out.
 	Impatient bool
+	// StartsAtSeen may be set then for a register. If the task has run without it, it starts at the highest timestamp of that run.
+	StartsAtSeen bool
 	// Late counts the late records, also of earlier runs.
 	Late int64
 
@@ -103,8 +105,11 @@ func (c *Clock) Resumed() int64 {
 
 // NoteLack says that an operator's results up to a time lack some updates, because it has got their records too late.
 func (t *Task) NoteLack(until int64) {
-	if t.current != nil {
-		t.current.lacks = max(t.current.lacks, until)
+	// Without a current record, the operator has got one that was held since before the task started.
+	for _, in := range t.inputs {
+		if in == t.current || t.current == nil {
+			in.lacks = max(in.lacks, until)
+		}
 	}
 }
 

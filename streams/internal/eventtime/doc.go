@@ -1,5 +1,5 @@
 // Package eventtime decides which record a task processes next, and how far its clocks may move. It is a machine: it has no
-// goroutine, clock or I/O, so the engine, package streamstest and the seeded driver all run the same code.
+// goroutine, clock or I/O, so the engine, the packages streamstest and local, and the seeded driver all run the same code.
 //
 //   - A [Plan] works out once which inputs and clocks wait for which writers.
 //   - Each [Input] has a frontier: a queue of offsets, and what is proved once the task has reached each.

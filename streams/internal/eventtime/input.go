@@ -17,6 +17,7 @@ type Input struct {
 	// Position is the next offset to process, or negative if that is not known yet.
 	Position int64
 
+	partition  int32
 	rule       *rule
 	watermarks Watermarks
 	active     bool // it has watermarks
@@ -74,7 +75,13 @@ func (in *Input) Pass(offset int64) {
 }
 
 // NoteGap says that compaction has removed some of the records that were fetched last.
-func (in *Input) NoteGap() { in.gapEnd = in.end }
+func (in *Input) NoteGap() { in.NoteGapBelow(in.end) }
+
+// NoteGapBelow says that compaction may have removed any record below an offset.
+func (in *Input) NoteGapBelow(end int64) { in.gapEnd = end }
+
+// Lacks returns the time up to which the input may lack updates, because they were merged or compacted.
+func (in *Input) Lacks() int64 { return in.lacks }
 
 // Rewind continues at an offset, because the partition has lost the records from there on.
 func (in *Input) Rewind(offset int64) {

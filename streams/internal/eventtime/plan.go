@@ -96,7 +96,7 @@ func (p *Plan) Written() (topics []string) {
 // Polled returns what a Snapshot needs: the groups of some applications, and the ends of some topics. Both are sorted.
 func (p *Plan) Polled() (groups, topics []string) {
 	for topic, r := range p.rules {
-		if r.written || r.awaited || r.grace() > 0 {
+		if r.written || r.awaited || r.pollsEnd() {
 			topics = append(topics, topic)
 		}
 	}
@@ -209,6 +209,11 @@ func (p *Plan) findStreams() (inOrder []string) {
 		}
 	}
 	return inOrder
+}
+
+// pollsEnd reports whether only a poll can tell how many of the input's records wait. They can then share one wait.
+func (r *rule) pollsEnd() bool {
+	return slices.ContainsFunc(r.lookups, func(l lookupRule) bool { return l.Grace > 0 || l.Unfetched })
 }
 
 // grace returns the longest grace period of the input's records.

@@ -147,7 +147,7 @@ func (p *Poller) End(now int64, tasks []*Task, current *Plan, snapshot *Snapshot
 	for _, t := range tasks {
 		for _, in := range t.inputs {
 			if seen, began := p.last.seen[in]; began {
-				p.prove(in, t.o.Partition, seen)
+				p.prove(in, seen)
 			}
 		}
 	}
@@ -210,12 +210,12 @@ func (p *Poller) followProbes(s *survey) {
 }
 
 // prove gives an input what the latest poll has found.
-func (p *Poller) prove(in *Input, partition int32, seen int64) {
-	ends := p.ends[in.Topic].Ends
+func (p *Poller) prove(in *Input, seen int64) {
+	ends, partition := p.ends[in.Topic].Ends, in.partition
 	if int(partition) >= len(ends) {
 		return
 	}
-	if in.rule.grace() > 0 {
+	if in.rule.pollsEnd() {
 		in.polledEnd = ends[partition] // the caller fetches no more while a record waits
 	}
 

@@ -155,6 +155,9 @@ func (c *Clock) resume(m *taskmeta.Metadata) {
 	c.Late = max(c.Late, late)
 
 	now, ok := m.Get(taskmeta.ClockPrefix + c.name)
+	if !ok && c.StartsAtSeen {
+		now, ok = m.Progress().Seen, true
+	}
 	if !ok && c.kind != EventTime {
 		return
 	}

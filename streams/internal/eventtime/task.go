@@ -81,13 +81,14 @@ func NewTask(o Options) *Task {
 // AddInput adds a partition of a source. watermarks is nil for stream time.
 func (t *Task) AddInput(topic string, watermarks *Watermarks, now int64) *Input {
 	in := &Input{
-		Topic:    topic,
-		Position: -1,
-		rule:     t.o.Plan.rules[topic],
-		time:     NoTime,
-		resumed:  NoTime,
-		lastSeen: now,
-		frontier: newFrontier(),
+		Topic:     topic,
+		Position:  -1,
+		partition: t.o.Partition,
+		rule:      t.o.Plan.rules[topic],
+		time:      NoTime,
+		resumed:   NoTime,
+		lastSeen:  now,
+		frontier:  newFrontier(),
 	}
 	if watermarks != nil {
 		in.watermarks, in.active = *watermarks, true
@@ -97,18 +98,25 @@ func (t *Task) AddInput(topic string, watermarks *Watermarks, now int64) *Input 
 	return in
 }
 
+// AddPartition is AddInput for a task that reads all partitions of its sources, by stream time.
+func (t *Task) AddPartition(topic string, partition int32) *Input {
+	in := t.AddInput(topic, nil, 0)
+	in.partition = partition
+	in.Position = 0
+	return in
+}
+
 // Connect applies the plan to the inputs and clocks.
 func (t *Task) Connect() {
 	slices.SortStableFunc(t.clocks, func(a, b *Clock) int { return a.operator - b.operator })
 
+	lookups := map[*rule][]lookup{} // the partitions of a topic share them
 	for _, in := range t.inputs {
-		for _, r := range in.rule.lookups {
-			if table := t.input(r.topic); table != nil {
-				holders := holdersOfRecords(t.holdersOf(r.tables...))
-				in.lookups = append(in.lookups, lookup{r.Lookup, table, holders, len(r.tables) == 0})
-			}
+		if lookups[in.rule] == nil {
+			lookups[in.rule] = t.lookupsOf(in.rule)
 		}
 
+		in.lookups = lookups[in.rule]
 		t.reorders = t.reorders || len(in.lookups) > 0
 		t.polls = t.polls || t.reorders || in.rule.written
 	}
@@ -129,6 +137,19 @@ func (t *Task) Connect() {
 
 	t.connectSinks()
 	t.updateLimits()
+}
+
+// lookupsOf returns a lookup for each input that the records of a source wait for.
+func (t *Task) lookupsOf(source *rule) (lookups []lookup) {
+	for _, r := range source.lookups {
+		holders := holdersOfRecords(t.holdersOf(r.tables...))
+		for _, table := range t.inputs {
+			if table.Topic == r.topic {
+				lookups = append(lookups, lookup{r.Lookup, table, holders, len(r.tables) == 0})
+			}
+		}
+	}
+	return lookups
 }
 
 // connectClock gives a clock what holds it back. Besides the inputs that reach it, those are the ones that are read in step with

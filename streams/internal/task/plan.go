@@ -3,6 +3,8 @@ package task
 import (
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/klamm/klamm/streams/internal/eventtime"
 )
 
@@ -10,13 +12,13 @@ import (
 func (t *Topology) Plan(sizes Sizes, others []*Topology) *eventtime.Plan {
 	var applications []*eventtime.Application
 	for _, other := range others {
-		applications = append(applications, other.application())
+		applications = append(applications, other.Application())
 	}
-	return eventtime.NewPlan(t.application(), applications, sizes)
+	return eventtime.NewPlan(t.Application(), applications, sizes)
 }
 
 // SerialPlan is Plan for a caller that passes each record through all subtopologies before the next.
-func (t *Topology) SerialPlan() *eventtime.Plan { return eventtime.NewSerialPlan(t.application()) }
+func (t *Topology) SerialPlan() *eventtime.Plan { return eventtime.NewSerialPlan(t.Application()) }
 
 // NewSent returns a Sent for each repartition topic.
 func (t *Topology) NewSent(sizes Sizes, spanRecords int64) (all []*eventtime.Sent) {
@@ -26,7 +28,17 @@ func (t *Topology) NewSent(sizes Sizes, spanRecords int64) (all []*eventtime.Sen
 	return all
 }
 
-func (t *Topology) application() *eventtime.Application {
+// GroupOf returns the committed offsets of an application for a snapshot.
+func GroupOf(committed kadm.OffsetResponses) eventtime.Group {
+	g := eventtime.Group{Offsets: map[eventtime.Partition]eventtime.Offset{}}
+	committed.Each(func(o kadm.OffsetResponse) {
+		g.Offsets[eventtime.Partition{Topic: o.Topic, Index: o.Partition}] = eventtime.Offset{Offset: o.At, Metadata: o.Metadata}
+	})
+	return g
+}
+
+// Application returns the topology as far as event time depends on it.
+func (t *Topology) Application() *eventtime.Application {
 	count := 0
 	for _, sub := range t.Subtopologies {
 		count += len(sub.Nodes)
