@@ -25,7 +25,7 @@ func BeginIncarnation(ctx context.Context, cl *client.Client, id string) error {
 		if err == nil {
 			return nil
 		}
-		if isPermanent(err) || time.Since(began) > patience(cl) || !client.Sleep(ctx, retryPause) {
+		if isPermanent(err) || time.Since(began) > stallTimeout(cl) || !client.Sleep(ctx, retryPause) {
 			return fmt.Errorf("begin a new incarnation of the cluster: %w", err)
 		}
 	}

@@ -32,10 +32,10 @@ func ask(ctx context.Context, cl *client.Client, to kmsg.Requestor, q mirroring.
 	}
 
 	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	request.TimeoutMillis = int32(min(patience(cl).Milliseconds()/4, math.MaxInt32))
+	request.TimeoutMillis = int32(min(stallTimeout(cl).Milliseconds()/4, math.MaxInt32))
 	request.UnknownTags.Set(tagged.Standby, text)
 
-	ctx, cancel := context.WithTimeout(ctx, patience(cl)/2)
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout(cl)/2)
 	defer cancel()
 
 	response, err := request.RequestWith(ctx, to)
@@ -71,5 +71,5 @@ func isPermanent(err error) bool {
 // retryPause is the time between two attempts.
 const retryPause = 100 * time.Millisecond
 
-// patience returns how long a step may go without progress. It outlasts the session of a broker that has died.
-func patience(cl *client.Client) time.Duration { return max(cl.Timeout, time.Minute) }
+// stallTimeout returns how long a step may go without progress. It outlasts the session of a broker that has died.
+func stallTimeout(cl *client.Client) time.Duration { return max(cl.Timeout, time.Minute) }

@@ -23,6 +23,12 @@ type Target struct {
 // transaction that is open there.
 var ErrPassed = errors.New("the partition cannot go back that far")
 
+// The pause between two rounds grows by pausePerTarget with each partition that is left, up to longestPause.
+const (
+	pausePerTarget = time.Millisecond
+	longestPause   = 5 * time.Second
+)
+
 // Check returns the targets that Truncate would refuse now, and changes nothing.
 func Check(ctx context.Context, cl *client.Client, mirror string, targets []Target) (refused map[Target]error, err error) {
 	return (&truncation{cl: cl, mirror: mirror}).run(ctx, targets)
@@ -84,7 +90,10 @@ func (t *truncation) run(ctx context.Context, targets []Target) (map[Target]erro
 		if pending = left; len(pending) == 0 {
 			break
 		}
-		if time.Since(progressed) > patience(t.cl) || !client.Sleep(ctx, retryPause) {
+
+		// Each round names all partitions that are left, to each of their replicas.
+		pause := max(retryPause, time.Duration(len(pending))*pausePerTarget)
+		if time.Since(progressed) > stallTimeout(t.cl) || !client.Sleep(ctx, min(pause, longestPause)) {
 			return t.refused, fmt.Errorf("truncate the topics of mirror %s: %d partitions are left: %w",
 				t.mirror, len(pending), errors.Join(obstacle, ctx.Err()))
 		}
