@@ -79,3 +79,20 @@ func TestTheStartStaysBelowTheFloor(t *testing.T) {
 		w.expect("[11b] 11/12/12", 1, 2, 3)
 	})
 }
+
+func TestASourcesGapAfterTheCutIsNoCompactionAfterACrash(t *testing.T) {
+	run(t, 3, func(w *world) {
+		w.create([]int32{2, 3, 1}, "cleanup.policy=compact", isMirror, isStandby)
+		w.append(0, plain(0, 3, "k")...)
+		w.append(3, keyed(-1, 20, "x"), keyed(-1, 21, "y"))
+		w.expect("[0k 1k 2k 20x 21y] 0/22/22", 1, 2, 3)
+
+		w.KillAll()
+		w.Start()
+		w.idle()
+
+		w.truncate("first", 2)
+		w.expect("[0k 1k] 0/2/2", 1, 2, 3)
+		w.quiet()
+	})
+}

@@ -667,7 +667,7 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 		l.id.TopicID = id.TopicID
 	}
 	l.store.st.Unlock()
-	l.compactor.setOptions(opts)
+	l.compactor.setFirstOptions(opts)
 	l.flusher.onFlush = onFlush
 	d.mu.Lock()
 	l.store.gen = max(l.store.gen, d.former[name].gen)

@@ -25,6 +25,8 @@ type floor struct {
 	// knownFrom is the offset before which spanning may lack markers, because they were committed before the log was opened, or
 	// before it became a standby.
 	knownFrom int64
+	// purged is purges.end as of when the open log became a standby; see compactedBefore.
+	purged int64
 	// held says that a truncation is due, so that nothing counts as final, even if the log is no standby any more.
 	held bool
 }
@@ -54,7 +56,10 @@ func (f *floor) raise(offset int64) {
 
 // truncate forgets what is known from offset end on.
 func (f *floor) truncate(end int64) {
-	f.offset, f.knownFrom, f.held = min(f.offset, end), min(f.knownFrom, end), false
+	f.offset = min(f.offset, end)
+	f.knownFrom = min(f.knownFrom, end)
+	f.purged = min(f.purged, end)
+	f.held = false
 
 	// An entry may stand for several transactions, of which some keep their markers.
 	for i := range f.spanning {
@@ -123,6 +128,27 @@ func (lc *logCompactor) setOptions(o *Options) {
 	defer lc.store.st.Unlock()
 
 	if lc.opts.Swap(o).Standby != o.Standby {
-		lc.floor = floor{knownFrom: lc.store.hw, held: lc.floor.held}
+		lc.floor = floor{knownFrom: lc.store.hw, purged: lc.cleaned.purges.end, held: lc.floor.held}
 	}
+}
+
+// setFirstOptions is setOptions for a log that was recovered before its options were known. It may have been a standby all along.
+func (lc *logCompactor) setFirstOptions(o *Options) {
+	lc.setOptions(o)
+
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+	lc.floor.purged = 0
+}
+
+// compactedBefore returns the offset before which a cleaner is known to have used records, apart from the stored reach. st is held.
+//
+// A copy of a compacted log has no reach of its own, and only its purges tell. But recovery takes every gap that the journal does
+// not know for a purge, and a standby also has its source's gaps, which may be after the cut. One crash would then rule out the
+// failover. So the purges of a standby do not count. Those that are real are below a floor, where nothing is truncated.
+func (lc *logCompactor) compactedBefore() int64 {
+	if lc.opts.Load().Standby {
+		return max(lc.cleaned.to, lc.floor.purged)
+	}
+	return max(lc.cleaned.to, lc.cleaned.purges.end)
 }

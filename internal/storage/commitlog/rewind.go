@@ -34,9 +34,8 @@ func (l *Log) Prefix(to int64) (Prefix, error) {
 		return Prefix{}, l.readError(err)
 	}
 
-	// Release 0.6 has stored no reach, and neither does a copy of a compacted log.
 	l.store.st.Lock()
-	p := Prefix{End: min(to, l.store.end), Compacted: max(l.compactor.cleaned.to, l.compactor.cleaned.purges.end)}
+	p := Prefix{End: min(to, l.store.end), Compacted: l.compactor.compactedBefore()}
 	l.store.st.Unlock()
 	p.Compacted = slices.Max(append(reaches, p.Compacted))
 
