@@ -10,8 +10,8 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"github.com/klamm/klamm/internal/security/aws"
 	"github.com/klamm/klamm/internal/storage/objectstore"
-	"github.com/klamm/klamm/internal/storage/s3"
 	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
@@ -44,7 +44,7 @@ func (s *store) startMinIO(ctx context.Context, root string) (err error) {
 		Region:      launcher.Region,
 		Endpoint:    fmt.Sprint("http://127.0.0.1:", *port),
 		PathStyle:   true,
-		Credentials: s3.Credentials{AccessKeyID: launcher.AccessKey, SecretAccessKey: launcher.SecretKey},
+		Credentials: aws.Credentials{AccessKeyID: launcher.AccessKey, SecretAccessKey: launcher.SecretKey},
 	}
 	s.properties = launcher.StoreProperties(o.Endpoint)
 	if s.Store, err = objectstore.Open(o); err != nil {

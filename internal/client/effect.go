@@ -43,7 +43,8 @@ const loginProperties = `sasl.jaas.config sasl.username sasl.kerberos.keytab sas
 
 // weakensIfIgnored reports whether a property has no effect, and a connection may be less secure as a result.
 func weakensIfIgnored(name, value string) bool {
-	ownWork := strings.HasPrefix(value, "org.apache.kafka.") // what Kafka's own classes do is built in
+	// What Kafka's own classes do is built in, and so is Amazon's login.
+	ownWork := strings.HasPrefix(value, "org.apache.kafka.") || strings.HasPrefix(value, iamPackage)
 	return value != "" && !ownWork && slices.Contains(strings.Fields(securityWithoutEffect), name)
 }
 

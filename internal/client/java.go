@@ -98,6 +98,9 @@ func (c *Config) addJavaLogin(java map[string]string) (err error) {
 	options := map[string]string{}
 
 	switch mechanism {
+	case mechanismIAM:
+		c.addJavaIAM(java)
+		return nil
 	case logins.GSSAPI:
 		c.addJavaKerberos(java, options)
 	case logins.OAuthBearer:

@@ -77,6 +77,9 @@ func (c *Config) sasl() (sasl.Mechanism, error) {
 	if mechanism == logins.OAuthBearer {
 		return c.oauth()
 	}
+	if mechanism == mechanismIAM {
+		return c.iam()
+	}
 	if mechanism == logins.GSSAPI || mechanism == "" && c.module.Class == jaas.Class(logins.GSSAPI) { // it is Java's default
 		return c.kerberos(), nil
 	}
@@ -96,9 +99,9 @@ func (c *Config) sasl() (sasl.Mechanism, error) {
 	case "SCRAM-SHA-512":
 		return salted.AsSha512Mechanism(), nil
 	case "":
-		return nil, errors.New("SASL needs sasl.mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI")
+		return nil, errors.New("SASL needs sasl.mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM")
 	}
-	return nil, fmt.Errorf("sasl.mechanism: %q is not PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI", mechanism)
+	return nil, fmt.Errorf("sasl.mechanism: %q is not PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM", mechanism)
 }
 
 // account returns the name and the password to log in with, or "" if they are not set.
@@ -164,7 +167,7 @@ func (c *Config) User() string {
 	switch {
 	case !strings.HasPrefix(strings.ToUpper(c.values["security.protocol"]), "SASL_"):
 		return c.certifiedUser()
-	case mechanism == logins.OAuthBearer || strings.EqualFold(c.module.Options["tokenauth"], "true"):
+	case mechanism == logins.OAuthBearer || mechanism == mechanismIAM || strings.EqualFold(c.module.Options["tokenauth"], "true"):
 		return ""
 	case mechanism == logins.GSSAPI || mechanism == "":
 		principal, _, _ := strings.Cut(cmp.Or(c.module.Options["principal"], c.values["sasl.kerberos.principal"]), "@")

@@ -63,6 +63,7 @@ func NewConfig(properties map[string]string, secret func(string) (string, error)
 		}
 	}
 	c.combine(properties)
+	c.chooseIAM(properties)
 	if err := c.secure(); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@
 //
 //   - jaas: the one reader of JAAS configuration, as a property and as a file (jaas.go)
 //   - keystore: the one reader of private keys and certificates: PEM, PKCS12 and JKS (keystore.go)
+//   - aws: the credentials of a process on AWS, and how requests to its services are retried (credentials.go)
 //   - auth: principals and permissions
 //   - scram: the salted keys that a server stores for a password
 //   - sasl: authentication mechanisms as machines, and the exchange that runs one for a connection (exchange.go)

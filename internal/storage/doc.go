@@ -11,7 +11,7 @@
 //   - offheap: memory that the garbage collector does not count, for caches and direct writes (offheap.go)
 //   - commitlog: one partition's log on disk: append, read, flush, retention, compaction, recovery (DESIGN.md,
 //     log.go)
-//   - s3: one bucket through minio-go, one policy for retries, and AWS's settings and credentials, for tiered storage
+//   - s3: one bucket through minio-go, for tiered storage
 //     and the S3 sink (client.go, object.go)
 //   - objectstore: the objects of tiered storage behind one interface: in S3, in a directory or in memory; its keys,
 //     and a check of credentials and permissions (store.go)

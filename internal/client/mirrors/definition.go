@@ -37,6 +37,13 @@ var defaultPatterns = map[string]string{
 	KeyGroupsExclude: `console-consumer-.*`,
 }
 
+// vendorPatterns match what a vendor's brokers and tools keep for themselves. A mirror leaves that out unless its file has the key.
+var vendorPatterns = map[string]*regexp.Regexp{
+	KeyTopicsInclude: regexp.MustCompile(`^(_redpanda[._]|_confluent-(metrics|telemetry|monitoring|command|controlcenter|license|` +
+		`link-|tier-|quotas|durability)|_confluent_balancer)`),
+	KeyGroupsInclude: regexp.MustCompile(`^(amazon\.msk\.canary\.|_confluent-controlcenter)`),
+}
+
 // mirrorMakerKeys are MirrorMaker's names for the patterns. The nearest spelling may mean the opposite.
 var mirrorMakerKeys = map[string]string{
 	"topics":           KeyTopicsInclude,
@@ -68,6 +75,8 @@ type Definition struct {
 	Standby bool
 
 	patterns map[string]*regexp.Regexp
+	// overrides are by topic, with "" for all.
+	overrides map[string]map[string]string
 }
 
 // Parse checks the name and the properties of a mirror.
@@ -82,6 +91,7 @@ func Parse(name string, values map[string]string) (*Definition, error) {
 		Client:     map[string]string{},
 		Registry:   map[string]string{},
 		patterns:   map[string]*regexp.Regexp{},
+		overrides:  map[string]map[string]string{},
 	}
 
 	all := maps.Clone(defaultPatterns)
@@ -115,6 +125,9 @@ func (d *Definition) CopiesGroup(name string) bool {
 }
 
 func (d *Definition) includes(include, exclude, name string) bool {
+	if _, isChosen := d.Properties[include]; !isChosen && vendorPatterns[include].MatchString(name) {
+		return false
+	}
 	return d.patterns[include].MatchString(name) && !d.patterns[exclude].MatchString(name)
 }
 
@@ -128,6 +141,8 @@ func (d *Definition) set(key, value string) error {
 	switch {
 	case isPattern:
 		return d.setPatterns(key, value)
+	case strings.HasPrefix(key, KeyTopicConfig):
+		return d.setOverride(key, value)
 	case key == KeyRate:
 		return d.setRate(value)
 	case key == KeyStandby:
@@ -237,7 +252,7 @@ func checkName(name string) error {
 }
 
 func unknownKey(key string) error {
-	own := append(slices.Sorted(maps.Keys(defaultPatterns)), KeyRate, KeyStandby)
+	own := append(slices.Sorted(maps.Keys(defaultPatterns)), KeyRate, KeyStandby, KeyTopicConfig+"KEY")
 	if similar := cmp.Or(mirrorMakerKeys[key], failure.Nearest(key, own)); similar != "" {
 		return invalidKey(key, "a mirror has no such key", "write "+similar)
 	}

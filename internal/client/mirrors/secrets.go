@@ -9,7 +9,7 @@ import (
 // secretPatterns find the secrets among client properties.
 var secretPatterns = sync.OnceValue(func() (p struct{ key, option, login, reference *regexp.Regexp }) {
 	p.key = regexp.MustCompile(`(?i)(password|passphrase|secret|token|user\.info|keystore\.key|key\.pem|private\.key)$`)
-	p.option = regexp.MustCompile(`(?i)(?:password|secret|token)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s;]*))`)
+	p.option = regexp.MustCompile(`(?i)(?:password|secret|secretaccesskey|token)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s;]*))`)
 	p.login = regexp.MustCompile(`://[^/@:]*:([^/@]*)@`)
 	p.reference = regexp.MustCompile(`\$\{[^}:]+:[^}]*\}`)
 	return p

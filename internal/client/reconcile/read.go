@@ -22,6 +22,8 @@ import (
 type Scope struct {
 	// Topics selects among the topics that are not internal. Nil selects none.
 	Topics func(name string) bool
+	// Undescribed includes the topics of a cluster that has no request for their settings. Otherwise they are Unread.
+	Undescribed bool
 	// Groups selects among the groups that exist or have a configuration. Nil selects none.
 	Groups func(name string) bool
 	// GroupNames are read too, because not every cluster lists a group that has only a configuration.
@@ -62,6 +64,8 @@ type Detail struct {
 	// Inherited has the value that each key has unless the topic sets it. It may lack keys that the topic does set.
 	// Topics may share one map.
 	Inherited Values
+	// Undescribed says that the cluster has no request for the settings of topics, as Azure Event Hubs.
+	Undescribed bool
 }
 
 // Effective returns the value that applies to a topic. ok is false if the cluster does not have the key.
@@ -83,11 +87,11 @@ type Unread struct {
 // Absent reports whether the cluster cannot have the part, because it is too old or has no authorizer.
 func (u Unread) Absent() bool {
 	oldGroups := u.Kind == KindGroup && errors.Is(u.Err, kerr.InvalidRequest) // before Kafka 4.0
-	return oldGroups || errors.Is(u.Err, kerr.SecurityDisabled) || isTooOld(u.Err)
+	return oldGroups || errors.Is(u.Err, kerr.SecurityDisabled) || IsTooOld(u.Err)
 }
 
-// isTooOld reports whether a broker lacks a request. The library does not export its own error for that.
-func isTooOld(err error) bool {
+// IsTooOld reports whether a broker lacks a request. The library does not export its own error for that.
+func IsTooOld(err error) bool {
 	return errors.Is(err, kerr.UnsupportedVersion) || err != nil && strings.Contains(err.Error(), "broker is too old")
 }
 
@@ -112,7 +116,7 @@ func (s *State) Failed(kind Kind) *Unread {
 func Read(ctx context.Context, cl *client.Client, scope Scope) *State {
 	s := &State{Settings: Settings{Topics: map[string]Topic{}}, Details: map[string]Detail{}}
 	if scope.Topics != nil {
-		s.readTopics(ctx, cl, scope.Topics)
+		s.readTopics(ctx, cl, scope)
 	}
 	if scope.Brokers {
 		s.Brokers = s.readConfigs(ctx, cl, KindBrokers, []string{""})[""]
@@ -143,7 +147,7 @@ func (s *State) failed(kind Kind, name string, err error) bool {
 	return err != nil
 }
 
-func (s *State) readTopics(ctx context.Context, cl *client.Client, selected func(string) bool) {
+func (s *State) readTopics(ctx context.Context, cl *client.Client, scope Scope) {
 	cluster, err := cl.CurrentMetadata(ctx)
 	if s.failed(KindTopic, "", err) {
 		return
@@ -152,7 +156,7 @@ func (s *State) readTopics(ctx context.Context, cl *client.Client, selected func
 
 	names := slices.DeleteFunc(cluster.Topics.Names(), func(name string) bool {
 		t := cluster.Topics[name]
-		return t.IsInternal || !selected(name) || s.failed(KindTopic, name, t.Err)
+		return t.IsInternal || !scope.Topics(name) || s.failed(KindTopic, name, t.Err)
 	})
 
 	var shared Values
@@ -162,14 +166,15 @@ func (s *State) readTopics(ctx context.Context, cl *client.Client, selected func
 
 		for _, name := range part {
 			t, r := cluster.Topics[name], described[name]
-			if s.failed(KindTopic, name, failure.WithMessage(r.Err, r.Message)) {
+			undescribed := scope.Undescribed && IsTooOld(r.Err)
+			if !undescribed && s.failed(KindTopic, name, failure.WithMessage(r.Err, r.Message)) {
 				continue
 			}
 
 			if values := inherited(r); !maps.Equal(values, shared) {
 				shared = values
 			}
-			s.Details[name] = Detail{ID: t.ID, Inherited: shared}
+			s.Details[name] = Detail{ID: t.ID, Inherited: shared, Undescribed: undescribed}
 			s.Topics[name] = Topic{
 				Partitions: int32(len(t.Partitions)),
 				Replicas:   replicationFactor(t.Partitions),

@@ -35,6 +35,12 @@ type State interface {
 	Reset()
 }
 
+// OffsetReader is a State whose records can depend on their offsets.
+type OffsetReader interface {
+	// ApplyAt is called instead of Apply.
+	ApplyAt(offset int64, key, value []byte) error
+}
+
 // Heir is a State that treats the records from a restore point differently.
 type Heir interface {
 	// Inherit is called instead of Apply for a record that was written before the cluster was restored.

@@ -239,6 +239,9 @@ func (r *reader) applyRecord(record *kgo.Record) error {
 		return heir.Inherit(record.Key, record.Value)
 	}
 
+	if state, needsOffset := r.log.state.(OffsetReader); needsOffset {
+		return state.ApplyAt(record.Offset, record.Key, record.Value)
+	}
 	return r.log.state.Apply(record.Key, record.Value)
 }
 

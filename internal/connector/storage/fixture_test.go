@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/storage/s3"
+	"github.com/klamm/klamm/internal/security/aws"
 )
 
 var orders = connect.TopicPartition{Topic: "orders"}
@@ -156,7 +156,7 @@ func (f *fixture) files() map[string]string {
 	for path := range f.targets {
 		if data, err := readFile(f.t.Context(), reader, path); err == nil {
 			files[strings.TrimPrefix(path, f.config["topics.dir"]+"/")] = string(data)
-		} else if !errors.Is(err, fs.ErrNotExist) && !s3.HasCode(err, "NoSuchKey") {
+		} else if !errors.Is(err, fs.ErrNotExist) && !aws.HasCode(err, "NoSuchKey") {
 			f.t.Fatal(err)
 		}
 	}

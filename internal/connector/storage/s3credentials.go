@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/storage/s3"
+	"github.com/klamm/klamm/internal/security/aws"
 )
 
 const (
@@ -37,7 +37,7 @@ func credentialKeys() []connect.Key {
 func providerName(class string) string { return class[strings.LastIndexByte(class, '.')+1:] }
 
 func checkProvider(class string) error {
-	if _, known := s3.SourceOf(class); !known && providerName(class) != roleProvider {
+	if _, known := aws.SourceOf(class); !known && providerName(class) != roleProvider {
 		return errors.New("not supported: use " + roleProvider + ", set " + keyAccessKey + ", or give the worker credentials")
 	}
 	return nil
@@ -61,40 +61,40 @@ func validateCredentials(config connect.Config) error {
 
 // s3Credentials returns the source of a sink's credentials. The store's client also asks for a role, so that its trust store
 // applies.
-func s3Credentials(config connect.Config, env s3.Environment, client *http.Client) (s3.Provider, error) {
+func s3Credentials(config connect.Config, env aws.Environment, client *http.Client) (aws.Provider, error) {
 	base, err := ownCredentials(config, env)
 	if err != nil || config.String(keyRole) == "" {
 		return base, err
 	}
 
-	role := s3.Role{
+	role := aws.Role{
 		ARN:         config.String(keyRole),
 		SessionName: config.String(keySession),
 		ExternalID:  config.String(keyExternal),
 	}
-	viaStoreClient := &s3.Chain{Getenv: env, Remote: client, Region: config.String("s3.region")}
+	viaStoreClient := &aws.Chain{Getenv: env, Remote: client, Region: config.String("s3.region")}
 	return viaStoreClient.Assume(role, base), nil
 }
 
 // ownCredentials returns the connector's key, or else the worker's credentials.
-func ownCredentials(config connect.Config, env s3.Environment) (s3.Provider, error) {
+func ownCredentials(config connect.Config, env aws.Environment) (aws.Provider, error) {
 	if id := config.String(keyAccessKey); id != "" {
-		return s3.Static(s3.Credentials{AccessKeyID: id, SecretAccessKey: config.String(keySecretKey)}), nil
+		return aws.Static(aws.Credentials{AccessKeyID: id, SecretAccessKey: config.String(keySecretKey)}), nil
 	}
 
 	roots, err := env.Roots()
 	if err != nil {
 		return nil, err
 	}
-	chain := s3.NewChain(env, config.String("s3.region"), roots)
+	chain := aws.NewChain(env, config.String("s3.region"), roots)
 	if proxy, _ := proxyOf(config); proxy != nil { // validateS3 has checked it
-		chain.Remote = s3.NewHTTPClient(&http.Transport{
+		chain.Remote = aws.NewHTTPClient(&http.Transport{
 			Proxy:             http.ProxyURL(proxy),
 			TLSClientConfig:   &tls.Config{RootCAs: roots},
 			DisableKeepAlives: true,
 		})
 	}
 
-	chain.Only, _ = s3.SourceOf(config.String(keyProvider))
+	chain.Only, _ = aws.SourceOf(config.String(keyProvider))
 	return chain.Credentials, nil
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/storage/s3"
+	"github.com/klamm/klamm/internal/security/aws"
 )
 
 const (
@@ -52,7 +52,7 @@ func proxyOf(config connect.Config) (*url.URL, error) {
 
 // isProxyRefusal reports whether a proxy wants other credentials. For a tunnel, only the error's text tells.
 func isProxyRefusal(err error) bool {
-	if refusal, ok := errors.AsType[*s3.Error](err); ok {
+	if refusal, ok := errors.AsType[*aws.Error](err); ok {
 		return refusal.Status == http.StatusProxyAuthRequired
 	}
 	return err != nil && strings.Contains(err.Error(), http.StatusText(http.StatusProxyAuthRequired))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connecttls"
+	"github.com/klamm/klamm/internal/security/aws"
 	"github.com/klamm/klamm/internal/storage/s3"
 )
 
@@ -88,7 +89,7 @@ type s3Store struct {
 func newS3Transport(env connect.Env) (http.RoundTripper, error) {
 	tlsConfig, err := tlsNames().Config(env)
 	if err == nil && tlsConfig.RootCAs == nil {
-		tlsConfig.RootCAs, err = s3.Environment(os.Getenv).Roots()
+		tlsConfig.RootCAs, err = aws.Environment(os.Getenv).Roots()
 	}
 
 	transport := transportWith(tlsConfig)
@@ -103,7 +104,7 @@ func openS3(env connect.Env, httpClient *http.Client) (store, error) {
 	config := env.Config
 	bucket, region := config.String("s3.bucket.name"), config.String("s3.region")
 	configured, _, _ := strings.Cut(config.String(keyStoreURL), "?") // checkEndpoint allows a query without effect
-	endpoint, _, err := s3.Environment(os.Getenv).StoreEndpoint(configured, region)
+	endpoint, _, err := aws.Environment(os.Getenv).StoreEndpoint(configured, region)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +137,7 @@ func (s s3Store) check(ctx context.Context, directory, home string) error {
 	}
 	for _, key := range []string{path.Join(directory, "check"), home} {
 		_, err := s.client.UploadPart(ctx, key, "bm8tc3VjaC11cGxvYWQ", 1, []byte("check"))
-		if err != nil && !s3.HasCode(err, "NoSuchUpload", "InvalidArgument") {
+		if err != nil && !aws.HasCode(err, "NoSuchUpload", "InvalidArgument") {
 			return fmt.Errorf("write to bucket %s under %s: %w", s.bucket, key, explainS3(err))
 		}
 	}
@@ -145,7 +146,7 @@ func (s s3Store) check(ctx context.Context, directory, home string) error {
 
 func (s s3Store) load(ctx context.Context, home string) ([]byte, string, error) {
 	data, etag, err := s.client.Get(ctx, home)
-	if s3.HasCode(err, "NoSuchKey") {
+	if aws.HasCode(err, "NoSuchKey") {
 		return nil, "", nil
 	}
 	return data, etag, explainS3(err)
@@ -153,7 +154,7 @@ func (s s3Store) load(ctx context.Context, home string) ([]byte, string, error) 
 
 func (s s3Store) save(ctx context.Context, home string, _ int64, version string, data []byte) (string, error) {
 	etag, err := s.client.Replace(ctx, home, version, data)
-	if s3.HasCode(err, "PreconditionFailed", "NoSuchKey") {
+	if aws.HasCode(err, "PreconditionFailed", "NoSuchKey") {
 		return "", errConflict
 	}
 	return etag, explainS3(err)
@@ -177,7 +178,7 @@ func (s s3Store) stage(ctx context.Context, _ string, _ int64, path string, data
 
 func (s s3Store) publish(ctx context.Context, _ string, f stagedFile) error {
 	err := s.client.CompleteUpload(ctx, f.Path, f.ID, f.Parts)
-	if s3.HasCode(err, "NoSuchUpload", "InvalidPart") {
+	if aws.HasCode(err, "NoSuchUpload", "InvalidPart") {
 		return errNotStaged
 	}
 	return explainS3(err)
@@ -198,20 +199,20 @@ func (s s3Store) sweep(ctx context.Context, path string) {
 
 // explainS3 marks an outage as retriable, and adds a remedy to a refusal.
 func explainS3(err error) error {
-	if errors.Is(err, s3.ErrNoCredentials) {
+	if errors.Is(err, aws.ErrNoCredentials) {
 		err = fmt.Errorf("%w; set %s and %s, or give the worker a role", err, keyAccessKey, keySecretKey)
 	}
 	if isProxyRefusal(err) {
 		err = fmt.Errorf("%w; check %s and %s", err, keyProxyUser, keyProxyPassword)
 	}
-	if s3.IsTransient(err) {
+	if aws.IsTransient(err) {
 		return connect.Retriable(err)
 	}
 	if errors.Is(err, s3.ErrNotS3) {
 		return fmt.Errorf("%w; check %s", err, keyStoreURL)
 	}
 
-	switch refusal, ok := errors.AsType[*s3.Error](err); {
+	switch refusal, ok := errors.AsType[*aws.Error](err); {
 	case !ok:
 		return err
 	case refusal.Status == http.StatusNotImplemented:

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/storage/s3"
+	"github.com/klamm/klamm/internal/security/aws"
 )
 
 func TestKeysThatWouldChangeTheDataAreRefusedByName(t *testing.T) {
@@ -171,5 +171,5 @@ func TestAStoredETagIsSentAsItIs(t *testing.T) {
 }
 
 func TestMissingCredentialsNameTheKeys(t *testing.T) {
-	wantError(t, explainS3(s3.ErrNoCredentials), "set aws.access.key.id")
+	wantError(t, explainS3(aws.ErrNoCredentials), "set aws.access.key.id")
 }

@@ -42,6 +42,8 @@ type Options struct {
 	Transport http.RoundTripper
 	// Timeout limits one request; 0 means 30 seconds.
 	Timeout time.Duration
+	// RateLimitWait is how much longer a request may take while the registry asks it to wait. With 0, it fails at once.
+	RateLimitWait time.Duration
 }
 
 // Client has the requests of the REST API. It is safe for concurrent use.
@@ -62,12 +64,15 @@ func New(o Options) (*Client, error) {
 	if o.Transport == nil {
 		o.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: o.TLS, IdleConnTimeout: 30 * time.Second}
 	}
+	if o.RateLimitWait > 0 {
+		o.Transport = &limitedTransport{next: o.Transport, maxWait: o.RateLimitWait}
+	}
 	opts := []sr.ClientOpt{
 		sr.URLs(urls...),
 		sr.UserAgent("klamm"),
 		sr.HTTPClient(&http.Client{
 			Transport:     chargingTransport{o.Transport},
-			Timeout:       cmp.Or(o.Timeout, 30*time.Second),
+			Timeout:       cmp.Or(o.Timeout, 30*time.Second) + o.RateLimitWait,
 			CheckRedirect: keepTLS,
 		}),
 	}

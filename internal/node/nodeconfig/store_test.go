@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/internal/storage/objectstore"
+	"github.com/klamm/klamm/internal/security/aws"
 	"github.com/klamm/klamm/internal/storage/s3"
 )
 
@@ -41,7 +42,7 @@ func TestAFileForAivensPluginDescribesTheStore(t *testing.T) {
 		Region:      "us-east-1",
 		Endpoint:    "http://127.0.0.1:9000",
 		PathStyle:   true,
-		Credentials: s3.Credentials{AccessKeyID: "id", SecretAccessKey: "hunter2"},
+		Credentials: aws.Credentials{AccessKeyID: "id", SecretAccessKey: "hunter2"},
 	}
 	if *cfg.Store != want || len(cfg.Warnings) > 0 || !slices.Contains(cfg.NoEffect, "rsm.config.chunk.size") {
 		t.Errorf("got %+v with warnings %q", *cfg.Store, cfg.Warnings)

@@ -135,7 +135,10 @@ var classes = map[string]Class{
 }
 
 // storagePrefixes begin the Storage keys that only other brokers or later releases have.
-var storagePrefixes = []string{"remote.", "klamm.remote.", "klamm.backup.", "confluent.tier.", "confluent.placement."}
+var storagePrefixes = []string{
+	"remote.", "klamm.remote.", "klamm.backup.", "confluent.tier.", "confluent.placement.",
+	"redpanda.remote.", "redpanda.leaders.", "retention.local.", "initial.retention.", "write.caching", "flush.bytes",
+}
 
 // Lookup returns the class that was chosen for a key.
 func Lookup(key string) (Class, bool) {

@@ -41,6 +41,7 @@ type fixture struct {
 	log      testcluster.Log
 	memory   *budget.Pool
 	held     atomic.Pointer[hold]
+	vendor   *vendorMock // stands before the old cluster, or is nil
 	// losesAppends breaks each connection on which the service sends the record with the key doomed record.
 	losesAppends atomic.Bool
 }
@@ -54,6 +55,11 @@ type cluster struct {
 
 func inBubble(t *testing.T, oldNodes int, test func(*testing.T, *fixture), config ...string) {
 	t.Parallel()
+	aloneInBubble(t, oldNodes, test, config...)
+}
+
+// aloneInBubble is inBubble for a test that sets variables of the process.
+func aloneInBubble(t *testing.T, oldNodes int, test func(*testing.T, *fixture), config ...string) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{t: t, ctx: t.Context(), memory: budget.New(64 << 20)}
 		config = append(config, "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
@@ -133,6 +139,9 @@ func (f *fixture) startIn(home *cluster) *instance {
 		conn, err := in.Dial(ctx, network, addr)
 		if err != nil {
 			return nil, err
+		}
+		if in == f.old && f.vendor != nil {
+			conn = f.vendor.serve(conn)
 		}
 
 		s.mu.Lock()

@@ -5,12 +5,16 @@ import (
 	"errors"
 	"maps"
 	"sync/atomic"
+	"time"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/service/mirror/setup"
 )
+
+// rateLimitWait is how long a request to a registry may wait for its rate limit. Hosted ones count requests by the minute.
+const rateLimitWait = 90 * time.Second
 
 // source connects to a mirror's source and its registry on demand. It is safe for concurrent use.
 type source struct {
@@ -131,6 +135,8 @@ func registryOf(config *client.Config, properties map[string]string, sameCluster
 	if err != nil {
 		return nil, err
 	}
+
+	o.RateLimitWait = rateLimitWait
 	return registryclient.New(o)
 }
 

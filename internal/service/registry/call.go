@@ -111,7 +111,7 @@ func update[T any](c *call, decide func(*catalog.Catalog) (T, []statelog.Record,
 	err = c.registry.log.Update(ctx, func() (records []statelog.Record, err error) {
 		result, records, err = decide(c.registry.catalog)
 		written = len(records) > 0
-		return records, err
+		return c.registry.catalog.WithAliases(records), err
 	})
 	c.stale = nil
 	if errors.Is(err, context.DeadlineExceeded) {

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/security/aws"
 	"github.com/klamm/klamm/internal/storage/s3"
 )
 
@@ -33,7 +34,7 @@ type bucket struct {
 	prefix string
 }
 
-func openBucket(o Options, env s3.Environment) (*bucket, error) {
+func openBucket(o Options, env aws.Environment) (*bucket, error) {
 	endpoint, custom, err := env.StoreEndpoint(o.Endpoint, o.Region)
 	if err != nil {
 		return nil, err
@@ -48,8 +49,8 @@ func openBucket(o Options, env s3.Environment) (*bucket, error) {
 		Bucket:       o.Bucket,
 		Region:       o.Region,
 		VirtualHost:  o.HostStyle || !o.PathStyle && !custom,
-		HTTP:         s3.NewHTTPClient(newTransport(o, roots)),
-		Credentials:  credentials(o, s3.NewChain(env, o.Region, roots)),
+		HTTP:         aws.NewHTTPClient(newTransport(o, roots)),
+		Credentials:  credentials(o, aws.NewChain(env, o.Region, roots)),
 		Encryption:   o.Encryption,
 		KMSKeyID:     o.KMSKeyID,
 		StorageClass: o.StorageClass,
@@ -74,13 +75,13 @@ func newTransport(o Options, roots *x509.CertPool) *http.Transport {
 	}
 }
 
-func credentials(o Options, chain *s3.Chain) s3.Provider {
+func credentials(o Options, chain *aws.Chain) aws.Provider {
 	chain.Only = o.CredentialSource
 	chain.TokenService = o.TokenService
 
 	own := chain.Credentials
 	if o.Credentials.AccessKeyID != "" {
-		own = s3.Static(o.Credentials)
+		own = aws.Static(o.Credentials)
 	}
 	if o.Role.ARN == "" {
 		return own
@@ -154,30 +155,30 @@ func (b *bucket) fail(ctx context.Context, op Operation, key string, err error) 
 		e.Remedy = remedy
 	}
 
-	response, _ := errors.AsType[*s3.Error](err)
+	response, _ := errors.AsType[*aws.Error](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
-	case s3.HasCode(err, "NoSuchKey"): // a bare 404 may be a proxy's
+	case aws.HasCode(err, "NoSuchKey"): // a bare 404 may be a proxy's
 		e.Reason = ErrNotFound
 		e.Remedy = objectRemedy(ErrNotFound)
-	case s3.HasCode(err, "NoSuchBucket"):
+	case aws.HasCode(err, "NoSuchBucket"):
 		e.Reason = ErrNoBucket
 		e.Remedy = "create it, or correct " + keyBucket
-	case errors.Is(err, s3.ErrNoCredentials):
+	case errors.Is(err, aws.ErrNoCredentials):
 		because(ErrCredentials, "set "+keyAccessKey+" and "+keySecretKey+", or give the server a role")
-	case errors.Is(err, s3.ErrRole):
+	case errors.Is(err, aws.ErrRole):
 		because(ErrCredentials, "check "+keyRole+", and that the role's trust policy allows sts:AssumeRole")
 	case untrusted:
 		e.Remedy = "if a private authority has signed the certificate, name its file in the variable AWS_CA_BUNDLE"
-	case response != nil && strings.HasPrefix(response.Code, "KMS.") && !s3.IsTransient(err):
+	case response != nil && strings.HasPrefix(response.Code, "KMS.") && !aws.IsTransient(err):
 		e.Remedy = "check " + keyKMSKey + ", and that the server may use that key"
-	case s3.HasCode(err, "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken"):
+	case aws.HasCode(err, "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken"):
 		because(ErrCredentials, "check "+keyAccessKey+" and "+keySecretKey)
-	case s3.HasCode(err, "RequestTimeTooSkewed"):
+	case aws.HasCode(err, "RequestTimeTooSkewed"):
 		e.Remedy = "set this machine's clock"
-	case s3.HasCode(err, "AuthorizationHeaderMalformed", "PermanentRedirect", "IllegalLocationConstraintException"):
+	case aws.HasCode(err, "AuthorizationHeaderMalformed", "PermanentRedirect", "IllegalLocationConstraintException"):
 		e.Remedy = "set " + keyRegion + " to " + cmp.Or(response.Region, "the bucket's region")
-	case s3.HasCode(err, "InvalidObjectState"):
+	case aws.HasCode(err, "InvalidObjectState"):
 		because(ErrArchived, "restore the object from the archive, and keep the bucket's lifecycle rules away from these objects")
 	case response != nil && response.Status == http.StatusForbidden:
 		because(ErrDenied, "allow "+rightFor(op)+" for the server's credentials")
@@ -186,7 +187,7 @@ func (b *bucket) fail(ctx context.Context, op Operation, key string, err error) 
 	case ctx.Err() != nil:
 		e.Reason = fmt.Errorf("the store did not answer in time: %w", ctx.Err())
 		e.Remedy = "check the store, and the network to it"
-	case s3.IsTransient(err), errors.Is(err, s3.ErrNotS3), response != nil && response.Code == "":
+	case aws.IsTransient(err), errors.Is(err, s3.ErrNotS3), response != nil && response.Code == "":
 		e.Remedy = "check that the store runs, and " + keyEndpoint
 	}
 	return e

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/klamm/klamm/internal/security/aws"
 	"github.com/klamm/klamm/internal/storage/s3"
 )
 
@@ -41,7 +42,7 @@ func (f *fakeS3) open(t *testing.T) Store {
 		Region:      "us-east-1",
 		Endpoint:    server.URL,
 		PathStyle:   true,
-		Credentials: s3.Credentials{AccessKeyID: "id", SecretAccessKey: "secret"},
+		Credentials: aws.Credentials{AccessKeyID: "id", SecretAccessKey: "secret"},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/klamm/klamm/internal/security/aws"
 	"github.com/klamm/klamm/internal/storage/s3"
 )
 
@@ -40,11 +41,11 @@ type Options struct {
 	// SkipCertificateCheck accepts any certificate.
 	SkipCertificateCheck bool
 	// Credentials sign requests. If they are empty, the process's own are looked up.
-	Credentials s3.Credentials
+	Credentials aws.Credentials
 	// CredentialSource limits that lookup to one source, unless it is empty.
-	CredentialSource s3.Source
+	CredentialSource aws.Source
 	// Role is assumed with those credentials, unless it is empty.
-	Role s3.Role
+	Role aws.Role
 	// TokenService is the URL of a token service other than AWS's or the environment's.
 	TokenService string
 }
@@ -212,7 +213,7 @@ func (r *optionReader) readBucket(o *Options) {
 }
 
 func (r *optionReader) readCredentials(o *Options) {
-	o.Credentials = s3.Credentials{
+	o.Credentials = aws.Credentials{
 		AccessKeyID:     r.value(keyAccessKey),
 		SecretAccessKey: r.value(keySecretKey),
 		SessionToken:    r.value(keySessionToken),
@@ -226,7 +227,7 @@ func (r *optionReader) readCredentials(o *Options) {
 	}
 
 	class := r.value(keyProvider)
-	source, known := s3.SourceOf(class)
+	source, known := aws.SourceOf(class)
 	if class != "" && !known {
 		r.object(Invalid, keyProvider, "this provider is not supported",
 			"set "+keyAccessKey+" and "+keySecretKey+", or give the server a role")
@@ -236,14 +237,14 @@ func (r *optionReader) readCredentials(o *Options) {
 
 // endpoint returns the value of a key that may have the URL of a host.
 func (r *optionReader) endpoint(key string) string {
-	if _, ok := s3.ParseEndpoint(r.value(key)); !ok && r.value(key) != "" {
+	if _, ok := aws.ParseEndpoint(r.value(key)); !ok && r.value(key) != "" {
 		r.object(Invalid, key, "it is not the URL of a host", "write https://HOST:PORT, and nothing else")
 	}
 	return r.value(key)
 }
 
 func (r *optionReader) readRole(o *Options) {
-	o.Role = s3.Role{ARN: r.value(keyRole), SessionName: r.value(keySession), ExternalID: r.value(keyExternalID)}
+	o.Role = aws.Role{ARN: r.value(keyRole), SessionName: r.value(keySession), ExternalID: r.value(keyExternalID)}
 	o.TokenService = r.endpoint(keyTokenService)
 	if o.Role.ARN == "" {
 		r.refuse("it needs "+keyRole, keySession, keyExternalID)

@@ -1,5 +1,5 @@
 // Package s3 works on one bucket through minio-go. It sends requests only to the configured endpoint, and retries each
-// for a few seconds. After that, callers decide with [IsTransient] whether to try again later.
+// for a few seconds. After that, callers decide with [aws.IsTransient] whether to try again later.
 //
 // A retry may follow an attempt that has succeeded unnoticed. [Client.Replace] then fails its condition, and
 // [Client.CompleteUpload] may find no upload.
@@ -22,6 +22,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/klamm/klamm/internal/security/aws"
 )
 
 // Options says which bucket a client uses, and how. The fields from ACL on are optional.
@@ -37,7 +39,7 @@ type Options struct {
 	// HTTP sends the requests. It must follow no redirect.
 	HTTP *http.Client
 	// Credentials is called for each request.
-	Credentials Provider
+	Credentials aws.Provider
 	// ACL is the canned ACL of new objects.
 	ACL string
 	// Encryption is AES256 or aws:kms, and KMSKeyID the key for the latter.
@@ -107,7 +109,7 @@ func (c *Client) Get(ctx context.Context, key string) (data []byte, etag string,
 	if err := checkKey(key); err != nil {
 		return nil, "", err
 	}
-	etag, err = retry(ctx, func(ctx context.Context) (string, error) {
+	etag, err = aws.Retry(ctx, func(ctx context.Context) (string, error) {
 		body, info, _, err := c.core.GetObject(ctx, c.bucket, key, minio.GetObjectOptions{})
 		if err != nil {
 			return "", translate(err)
@@ -125,7 +127,7 @@ func (c *Client) Size(ctx context.Context, key string) (int64, error) {
 	if err := checkKey(key); err != nil {
 		return 0, err
 	}
-	return retry(ctx, func(ctx context.Context) (int64, error) {
+	return aws.Retry(ctx, func(ctx context.Context) (int64, error) {
 		info, err := c.core.StatObject(ctx, c.bucket, key, minio.StatObjectOptions{})
 		if minio.ToErrorResponse(err).StatusCode == http.StatusNotFound {
 			return -1, nil
@@ -149,7 +151,7 @@ func (c *Client) Replace(ctx context.Context, key, etag string, data []byte) (st
 		options.SetMatchETag(strings.Trim(etag, `"`))
 	}
 
-	return retry(ctx, func(ctx context.Context) (string, error) {
+	return aws.Retry(ctx, func(ctx context.Context) (string, error) {
 		info, err := c.core.PutObject(ctx, c.bucket, key, bytes.NewReader(data), int64(len(data)), checksum(data), "", options)
 		return quoteETag(info.ETag, err)
 	})
@@ -160,10 +162,10 @@ func (c *Client) CreateUpload(ctx context.Context, key string) (string, error) {
 	if err := checkKey(key); err != nil {
 		return "", err
 	}
-	return retry(ctx, func(ctx context.Context) (string, error) {
+	return aws.Retry(ctx, func(ctx context.Context) (string, error) {
 		id, err := c.core.NewMultipartUpload(ctx, c.bucket, key, minio.PutObjectOptions{UserMetadata: c.objectHeaders})
 		if err == nil && id == "" {
-			return "", &Error{Status: http.StatusOK}
+			return "", &aws.Error{Status: http.StatusOK}
 		}
 		return id, translate(err)
 	})
@@ -175,7 +177,7 @@ func (c *Client) UploadPart(ctx context.Context, key, upload string, number int,
 		return "", err
 	}
 	options := minio.PutObjectPartOptions{Md5Base64: checksum(data)}
-	return retry(ctx, func(ctx context.Context) (string, error) {
+	return aws.Retry(ctx, func(ctx context.Context) (string, error) {
 		part, err := c.core.PutObjectPart(ctx, c.bucket, key, upload, number, bytes.NewReader(data), int64(len(data)), options)
 		return quoteETag(part.ETag, err)
 	})
@@ -187,7 +189,7 @@ func (c *Client) CompleteUpload(ctx context.Context, key, upload string, etags [
 	for i, etag := range etags {
 		parts[i] = minio.CompletePart{PartNumber: i + 1, ETag: etag}
 	}
-	return retryCall(ctx, func(ctx context.Context) error {
+	return aws.RetryCall(ctx, func(ctx context.Context) error {
 		_, err := c.core.CompleteMultipartUpload(ctx, c.bucket, key, upload, parts, minio.PutObjectOptions{})
 		return translate(err)
 	})
@@ -195,14 +197,14 @@ func (c *Client) CompleteUpload(ctx context.Context, key, upload string, etags [
 
 // AbortUpload removes an upload and its parts.
 func (c *Client) AbortUpload(ctx context.Context, key, upload string) error {
-	return retryCall(ctx, func(ctx context.Context) error {
+	return aws.RetryCall(ctx, func(ctx context.Context) error {
 		return translate(c.core.AbortMultipartUpload(ctx, c.bucket, key, upload))
 	})
 }
 
 // Uploads returns the ids of the first thousand unfinished uploads of an object.
 func (c *Client) Uploads(ctx context.Context, key string) ([]string, error) {
-	return retry(ctx, func(ctx context.Context) ([]string, error) {
+	return aws.Retry(ctx, func(ctx context.Context) ([]string, error) {
 		result, err := c.core.ListMultipartUploads(ctx, c.bucket, key, "", "", "", 0)
 
 		var ids []string

@@ -1,106 +1,15 @@
 package s3
 
 import (
-	"cmp"
-	"encoding/xml"
 	"errors"
-	"io"
-	"net/http"
-	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/klamm/klamm/internal/security/aws"
 )
 
 // ErrNotS3 means that a successful response lacks what S3 always sends.
 var ErrNotS3 = errors.New("the response is not S3's")
-
-// Error is an error in a response.
-type Error struct {
-	// Status is the HTTP status.
-	Status int `xml:"-"`
-	// Code, such as NoSuchKey, and Message are empty if the response has no body from S3.
-	Code, Message string
-	// Region is the bucket's region, if the response names it.
-	Region string
-}
-
-// Error returns the code and the message.
-func (e *Error) Error() string {
-	return cmp.Or(e.Code, "HTTP status "+strconv.Itoa(e.Status)) + ": " + cmp.Or(e.Message, "no details")
-}
-
-// HasCode reports whether err is an [*Error] with one of the codes.
-func HasCode(err error, codes ...string) bool {
-	e, ok := errors.AsType[*Error](err)
-	return ok && slices.Contains(codes, e.Code)
-}
-
-// IsTransient reports whether the same request may succeed later.
-func IsTransient(err error) bool {
-	if _, ok := errors.AsType[outage](err); ok {
-		return true
-	}
-	e, ok := errors.AsType[*Error](err)
-	if !ok {
-		return false
-	}
-
-	switch e.Status {
-	case http.StatusNotImplemented:
-		return false
-	case http.StatusOK: // S3 may send this status before it has done the work, and then an error or nothing
-		return true
-	case http.StatusRequestTimeout, http.StatusConflict, http.StatusTooManyRequests:
-		return true
-	}
-	return e.Status >= 500 || e.lingers() || isTransientCode(e.Code)
-}
-
-// isTransientCode reports whether a code asks for a retry whatever its status, which is often 400. These are the codes
-// that AWS's SDKs retry, and the codes for a body that was damaged in transit.
-func isTransientCode(code string) bool {
-	switch strings.TrimPrefix(code, "KMS.") { // S3 passes on the errors of the key service
-	case "SlowDown", "Throttling", "ThrottlingException", "ThrottledException", "EC2ThrottledException",
-		"RequestThrottled", "RequestThrottledException", "TooManyRequestsException", "RequestLimitExceeded",
-		"LimitExceededException", "BandwidthLimitExceeded", "ProvisionedThroughputExceededException",
-		"PriorRequestNotComplete", "TransactionInProgressException",
-		"RequestTimeout", "RequestTimeoutException", "InternalError", "IDPCommunicationError", "InvalidIdentityToken",
-		"BadDigest", "IncompleteBody":
-		return true
-	}
-	return false
-}
-
-// lingers reports whether the error passes, but takes longer than a request's retries: it waits for DNS, for new
-// credentials or for the clock.
-func (e *Error) lingers() bool {
-	return e.Status == http.StatusTemporaryRedirect || HasCode(e, "ExpiredToken", "RequestTimeTooSkewed")
-}
-
-// readResponse reads and closes the body of a response. It returns an [*Error] unless the status is 200.
-func readResponse(response *http.Response) ([]byte, error) {
-	defer response.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
-	if err != nil {
-		return nil, outage{err}
-	}
-	if response.StatusCode == http.StatusOK {
-		return data, nil
-	}
-
-	// S3's error is the whole document, the token service's is one level down, and other services give no reason.
-	e := &Error{Status: response.StatusCode, Region: response.Header.Get("X-Amz-Bucket-Region")}
-	_ = xml.Unmarshal(data, e)
-	_ = xml.Unmarshal(data, &struct{ Error *Error }{e})
-	return nil, e
-}
-
-// outage is a failure to get a whole response.
-type outage struct{ error }
-
-func (o outage) Unwrap() error { return o.error }
 
 // translate turns an error of minio-go into one of this package.
 func translate(err error) error {
@@ -113,14 +22,14 @@ func translate(err error) error {
 
 	response, ok := errors.AsType[minio.ErrorResponse](err)
 	if !ok {
-		return outage{err}
+		return aws.Outage{Err: err}
 	}
 	if response.StatusCode == 0 && response.Code == minio.InternalError { // headers that it cannot parse
 		return ErrNotS3
 	}
 
 	// For a proxy's response it guesses a code, and quotes the body, which may repeat the request's credentials.
-	e := &Error{Status: response.StatusCode, Region: response.Region}
+	e := &aws.Error{Status: response.StatusCode, Region: response.Region}
 	if response.XMLName.Local != "" || response.StatusCode == 0 {
 		e.Code = response.Code
 		e.Message = response.Message

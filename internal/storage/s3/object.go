@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/klamm/klamm/internal/security/aws"
 )
 
 // hashBufferBytes is small enough to stay in the processor's cache.
@@ -61,7 +63,7 @@ func (c *Client) GetRange(ctx context.Context, key string, offset int64, into []
 	if err := checkKey(key); err != nil || len(into) == 0 {
 		return err
 	}
-	return retryCall(ctx, func(ctx context.Context) error { return c.getRange(ctx, key, offset, into) })
+	return aws.RetryCall(ctx, func(ctx context.Context) error { return c.getRange(ctx, key, offset, into) })
 }
 
 func (c *Client) getRange(ctx context.Context, key string, offset int64, into []byte) error {
@@ -85,7 +87,7 @@ func (c *Client) getRange(ctx context.Context, key string, offset int64, into []
 		return fmt.Errorf("%w: it ignores the range", ErrNotS3)
 	}
 	if _, err := io.ReadFull(body, into); err != nil {
-		return outage{err}
+		return aws.Outage{Err: err}
 	}
 	return nil
 }
@@ -95,7 +97,7 @@ func (c *Client) GetStart(ctx context.Context, key string, limit int64) ([]byte,
 	if err := checkKey(key); err != nil {
 		return nil, err
 	}
-	return retry(ctx, func(ctx context.Context) ([]byte, error) { return c.getStart(ctx, key, limit) })
+	return aws.Retry(ctx, func(ctx context.Context) ([]byte, error) { return c.getStart(ctx, key, limit) })
 }
 
 func (c *Client) getStart(ctx context.Context, key string, limit int64) ([]byte, error) {
@@ -107,10 +109,10 @@ func (c *Client) getStart(ctx context.Context, key string, limit int64) ([]byte,
 
 	data, err := io.ReadAll(io.LimitReader(body, limit))
 	if err != nil {
-		return nil, outage{err}
+		return nil, aws.Outage{Err: err}
 	}
 	if int64(len(data)) < min(info.Size, limit) {
-		return nil, fmt.Errorf("it has %d bytes, and a response may have %d", info.Size, maxResponseBytes)
+		return nil, fmt.Errorf("it has %d bytes, and a response may have %d", info.Size, aws.MaxResponseBytes)
 	}
 	return data, nil
 }
@@ -146,10 +148,10 @@ func (c *Client) Delete(ctx context.Context, key string) error {
 	if err := checkKey(key); err != nil {
 		return err
 	}
-	err := retryCall(ctx, func(ctx context.Context) error {
+	err := aws.RetryCall(ctx, func(ctx context.Context) error {
 		return translate(c.core.RemoveObject(ctx, c.bucket, key, minio.RemoveObjectOptions{}))
 	})
-	if HasCode(err, "NoSuchKey") { // Google's answer
+	if aws.HasCode(err, "NoSuchKey") { // Google's answer
 		return nil
 	}
 	return err
@@ -171,7 +173,7 @@ func (c *Client) putWithCRC(ctx context.Context, key string, body io.ReaderAt, s
 func (c *Client) put(
 	ctx context.Context, key string, body io.ReaderAt, size int64, md5Sum string, headers map[string]string,
 ) (minio.UploadInfo, error) {
-	return retry(ctx, func(ctx context.Context) (minio.UploadInfo, error) {
+	return aws.Retry(ctx, func(ctx context.Context) (minio.UploadInfo, error) {
 		content := &requestBody{reader: io.NewSectionReader(body, 0, size)}
 		options := minio.PutObjectOptions{UserMetadata: headers}
 		info, err := c.core.PutObject(ctx, c.bucket, key, content, size, md5Sum, "", options)
@@ -186,11 +188,11 @@ func (c *Client) put(
 
 // mayRefuseCRC reports whether an error is one with which some store refuses a checksum that it does not know.
 func mayRefuseCRC(err error) bool {
-	e, ok := errors.AsType[*Error](err)
+	e, ok := errors.AsType[*aws.Error](err)
 	if !ok {
 		return false
 	}
-	refused := e.Status == http.StatusBadRequest && !IsTransient(e)
+	refused := e.Status == http.StatusBadRequest && !aws.IsTransient(e)
 	return refused || e.Status == http.StatusNotImplemented || e.Code == "SignatureDoesNotMatch"
 }
 

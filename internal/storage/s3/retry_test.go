@@ -9,6 +9,8 @@ import (
 	"testing/iotest"
 	"testing/synctest"
 	"time"
+
+	"github.com/klamm/klamm/internal/security/aws"
 )
 
 // network answers requests without a socket.
@@ -130,7 +132,7 @@ func TestRetriesEndWithTheStoresErrorAndSpareRefusals(t *testing.T) {
 			return refusing(403, "AccessDenied")(q)
 		}))
 		for i, err := range errs {
-			if !HasCode(err, "AccessDenied") || sent != len(errs) {
+			if !aws.HasCode(err, "AccessDenied") || sent != len(errs) {
 				t.Errorf("call %d: %v, with %d requests in all", i, err, sent)
 			}
 		}
@@ -139,7 +141,7 @@ func TestRetriesEndWithTheStoresErrorAndSpareRefusals(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		err := clientOn(t, refusing(503, "SlowDown")).Delete(ctx, "k")
-		if !HasCode(err, "SlowDown") || time.Since(began) > time.Second {
+		if !aws.HasCode(err, "SlowDown") || time.Since(began) > time.Second {
 			t.Errorf("%v after %s", err, time.Since(began))
 		}
 	})
@@ -165,15 +167,17 @@ func TestAStoreThatIgnoresCRC32CGetsItOnlyOnce(t *testing.T) {
 
 func TestTheTokenServiceIsRetriedByTheSamePolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for code, want := range map[string]int{"Throttling": maxAttempts, "AccessDenied": 1} {
+		for code, want := range map[string]int{"Throttling": aws.MaxAttempts, "AccessDenied": 1} {
 			asked := 0
-			chain := newChain(t, "AWS_WEB_IDENTITY_TOKEN_FILE=~/token", func(*http.Request) (int, string) {
+			tokens := aws.NewHTTPClient(responder(func(*http.Request) (int, string) {
 				asked++
 				return 400, "<ErrorResponse><Error><Code>" + code + "</Code></Error></ErrorResponse>"
-			})
+			}))
 
-			err := newClient(t, Options{Credentials: chain.Credentials}, nil).Delete(t.Context(), "k")
-			if asked != want || !IsTransient(err) {
+			chain := &aws.Chain{Getenv: func(string) string { return "" }, Remote: tokens, Region: "eu-west-1"}
+			role := chain.Assume(aws.Role{ARN: "reader"}, aws.Static(aws.Credentials{AccessKeyID: "id", SecretAccessKey: "s"}))
+			err := newClient(t, Options{Credentials: role}, nil).Delete(t.Context(), "k")
+			if asked != want || !aws.IsTransient(err) {
 				t.Errorf("%s: asked %d times: %v", code, asked, err)
 			}
 		}

@@ -8,24 +8,15 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7/pkg/signer"
+
+	"github.com/klamm/klamm/internal/security/aws"
 )
-
-// maxResponseBytes limits a response, and so an object that is read.
-const maxResponseBytes = 256 << 20
-
-// NewHTTPClient returns a client that follows no redirect. Only a request's context limits its time.
-func NewHTTPClient(transport http.RoundTripper) *http.Client {
-	return &http.Client{
-		Transport:     transport,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
-}
 
 // transport addresses and signs the requests of minio-go. Left to itself, the library replaces a host of AWS with one from its
 // table, which is us-east-1 for every region that is newer than the table. A signature covers the host, so it has to come second.
 type transport struct {
 	host, region string
-	credentials  Provider
+	credentials  aws.Provider
 	http         *http.Client
 }
 
@@ -53,13 +44,13 @@ func (t transport) RoundTrip(q *http.Request) (*http.Response, error) {
 
 // sendPage retries the request for one page of a list. Above minio-go, a retry would have to start the list again.
 func (t transport) sendPage(q *http.Request) (*http.Response, error) {
-	return retry(q.Context(), func(ctx context.Context) (*http.Response, error) {
+	return aws.Retry(q.Context(), func(ctx context.Context) (*http.Response, error) {
 		response, err := t.send(q.WithContext(ctx))
 		if err != nil {
 			return nil, err
 		}
 
-		page, err := readResponse(response)
+		page, err := aws.ReadResponse(response)
 		response.Body = io.NopCloser(bytes.NewReader(page))
 		return response, err
 	})
@@ -68,7 +59,7 @@ func (t transport) sendPage(q *http.Request) (*http.Response, error) {
 func (t transport) send(q *http.Request) (*http.Response, error) {
 	key, err := t.credentials(q.Context())
 	if err != nil {
-		return nil, retried{err}
+		return nil, aws.Retried{Err: err}
 	}
 
 	q = q.Clone(q.Context())
@@ -76,15 +67,15 @@ func (t transport) send(q *http.Request) (*http.Response, error) {
 	q.Host = t.host
 	q.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD") // the signature covers the checksum instead
 	q = signer.SignV4(*q, key.AccessKeyID, key.SecretAccessKey, key.SessionToken, t.region)
-	response, err := doOrAbandon(t.http, q)
+	response, err := aws.DoOrAbandon(t.http, q)
 	if err != nil {
-		return nil, outage{err}
+		return nil, aws.Outage{Err: err}
 	}
 
 	response.Body = struct {
 		io.Reader
 		io.Closer
-	}{io.LimitReader(response.Body, maxResponseBytes), response.Body}
+	}{io.LimitReader(response.Body, aws.MaxResponseBytes), response.Body}
 	return response, nil
 }
 

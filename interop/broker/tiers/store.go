@@ -14,8 +14,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/klamm/klamm/internal/security/aws"
 	"github.com/klamm/klamm/internal/storage/objectstore"
-	"github.com/klamm/klamm/internal/storage/s3"
 	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
@@ -40,7 +40,7 @@ func newStore(name, dir string, port int) (s *store, err error) {
 		Region:      launcher.Region,
 		Endpoint:    "http://" + s.address,
 		PathStyle:   true,
-		Credentials: s3.Credentials{AccessKeyID: launcher.AccessKey, SecretAccessKey: launcher.SecretKey},
+		Credentials: aws.Credentials{AccessKeyID: launcher.AccessKey, SecretAccessKey: launcher.SecretKey},
 	}
 	s.Store, err = objectstore.Open(s.options)
 	return s, err

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/reconcile"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
@@ -68,6 +70,10 @@ func readConfig(ctx context.Context, cl *client.Client, topic string) (topicConf
 
 	config := topicConfig{tombstones: 24 * time.Hour, maxBatch: 1_000_000, readAt: time.Now()}
 	all, err := cl.Admin.DescribeTopicConfigs(ctx, topic)
+	if reconcile.IsTooOld(err) { // the topic may be compacted, which is the case that needs care
+		config.compacted = true
+		return config, nil
+	}
 	if err != nil {
 		return config, err
 	}
@@ -80,10 +86,10 @@ func readConfig(ctx context.Context, cl *client.Client, topic string) (topicConf
 	values := map[string]string{}
 	for _, entry := range described.Configs {
 		values[entry.Key] = entry.MaybeValue()
-		number, notNumber := strconv.ParseInt(entry.MaybeValue(), 10, 64)
+		number, notNumber := strconv.ParseInt(copying.TranslateValue(entry.Key, entry.MaybeValue()), 10, 64)
 		switch {
 		case entry.Key == "cleanup.policy":
-			config.compacted = strings.Contains(entry.MaybeValue(), "compact")
+			config.compacted = strings.Contains(strings.ToLower(entry.MaybeValue()), "compact")
 		case notNumber != nil:
 		case entry.Key == "delete.retention.ms":
 			config.tombstones = time.Duration(min(number, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond

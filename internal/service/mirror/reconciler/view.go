@@ -21,6 +21,7 @@ var errHome = errors.New("cannot describe this cluster")
 // clusterView is what one poll has found in both clusters.
 type clusterView struct {
 	ledger       mirrors.Ledger
+	definition   *mirrors.Definition
 	topics       map[string]*mirrors.Topic
 	paused       bool
 	source, home *layout.Layout
@@ -43,7 +44,7 @@ func (r *Reconciler) describe(ctx context.Context) (v *clusterView, err error) {
 		return nil, err
 	}
 
-	v = &clusterView{ledger: r.Ledger}
+	v = &clusterView{ledger: r.Ledger, definition: r.Definition}
 	err = r.Ledger.Read(ctx, func(m *mirrors.Stored) { v.topics, v.paused = maps.Clone(m.Topics), m.Mirror.Paused })
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errHome, err)
@@ -186,10 +187,15 @@ func (v *clusterView) shifts(id mirrors.PartitionID) (shifts shift.Map, ok bool)
 
 // link returns the way of the settings of topics that are reversed or not. keeps says that the copies keep offsets.
 func (v *clusterView) link(reversed, keeps bool) setup.Link {
-	if reversed {
-		return setup.Link{Name: v.ledger.Name, From: v.home.Client, To: v.source.Client, Keeps: keeps}
+	from, to := v.clusters(reversed)
+	return setup.Link{
+		Name:       v.ledger.Name,
+		From:       from.Client,
+		To:         to.Client,
+		Definition: v.definition,
+		Reversed:   reversed,
+		Keeps:      keeps,
 	}
-	return setup.Link{Name: v.ledger.Name, From: v.source.Client, To: v.home.Client, Keeps: keeps}
 }
 
 // syncTopics copies the settings of those of some topics that exist on both sides.

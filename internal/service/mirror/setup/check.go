@@ -29,6 +29,7 @@ const (
 // Check is the dry run of a new mirror. It says what will be copied, what cannot be, and which rights are missing on either
 // side. It changes nothing.
 func (l Link) Check(ctx context.Context, d *mirrors.Definition, registries Registries) mirrors.Plan {
+	l.Definition = d
 	c := check{Link: l, definition: d, notes: notes{}, items: []mirrors.Item{}}
 	id, f := l.identify(ctx)
 	if f == nil && d.Standby {
@@ -104,6 +105,7 @@ func (c *check) topics(ctx context.Context) {
 	c.unread(p.from, source)
 	names := slices.Sorted(maps.Keys(p.from.Topics))
 	c.noteUnmatched(p.from)
+	p.noteUndescribed(&c.notes)
 
 	done, fails := p.create(ctx, names, true)
 	results := map[string]reconcile.Result{}

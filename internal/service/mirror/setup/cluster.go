@@ -54,7 +54,7 @@ func (l Link) readCluster(ctx context.Context, d *mirrors.Definition, hasACLs bo
 		Quotas:     len(c.from.Quotas) > 0,
 	})
 	c.want = c.from.For(c.to)
-	c.unread(c.from, source)
+	c.unread(&reconcile.State{Unread: c.noteForeignRights(ctx)}, source)
 
 	lacked := func(u reconcile.Unread) bool {
 		if u.Absent() {

@@ -25,6 +25,10 @@ type Link struct {
 	// Name is the mirror's name.
 	Name     string
 	From, To *client.Client
+	// Definition has the settings that override the originals'. It may be nil.
+	Definition *mirrors.Definition
+	// Reversed says that To is the mirror's source.
+	Reversed bool
 	// Keeps says that To has mirror topics, which keep offsets.
 	Keeps bool
 	// Resyncs says that the former copies have just been deleted. An empty topic that looks promoted has then lost its key to a

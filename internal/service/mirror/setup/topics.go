@@ -30,8 +30,9 @@ type pair struct {
 }
 
 func (l Link) readTopics(ctx context.Context, selected func(string) bool) pair {
-	from := reconcile.Read(ctx, l.From, reconcile.Scope{Topics: selected})
+	from := reconcile.Read(ctx, l.From, reconcile.Scope{Topics: selected, Undescribed: true})
 	to := reconcile.Read(ctx, l.To, reconcile.Scope{Topics: reconcile.Named(slices.Collect(maps.Keys(from.Topics)))})
+	translateTopics(from)
 	return pair{Link: l, from: from, to: to, suited: from.For(to).Topics}
 }
 
@@ -39,12 +40,17 @@ func (l Link) readTopics(ctx context.Context, selected func(string) bool) pair {
 func (p pair) want(name string, inherited reconcile.Values) reconcile.Topic {
 	t := p.suited[name]
 	t.Configs = wantedConfigs(p.from, name, inherited)
+	p.override(name, t.Configs)
 	return t
 }
 
 // prune removes the keys that a topic no longer sets in the source. A key that the source does not know is the operator's.
 func (p pair) prune() *reconcile.Prune {
 	return &reconcile.Prune{Key: func(_ reconcile.Kind, name, key string) bool {
+		if _, isOverridden := p.overridden(name)[key]; isOverridden {
+			return !p.Reversed
+		}
+
 		_, known := p.from.Effective(name, key)
 		return known && !copying.Mirror.Drops(key) && key != keyMaxDifference
 	}}
@@ -101,7 +107,7 @@ func (p pair) create(ctx context.Context, names []string, dry bool) (done []reco
 
 	var taken []reconcile.Result
 	changes := reconcile.Compare(want, p.to, p.prune())
-	for _, r := range p.applyWithReplicas(ctx, changes, reconcile.Options{DryRun: dry, Optional: isOptional}) {
+	for _, r := range p.applyWithReplicas(ctx, changes, reconcile.Options{DryRun: dry, Optional: p.isOptional}) {
 		if r.Err != nil {
 			fails[r.Name] = r.Failure(destination)
 			continue
@@ -277,6 +283,7 @@ func (l Link) SyncTopics(ctx context.Context, names []string) []mirrors.Note {
 	p := l.readTopics(ctx, reconcile.Named(names))
 	n.unread(p.from, source)
 	n.unread(p.to, destination)
+	p.noteUndescribed(&n)
 
 	want := reconcile.Settings{Topics: map[string]reconcile.Topic{}}
 	for _, name := range slices.Sorted(maps.Keys(p.to.Topics)) {
@@ -292,7 +299,7 @@ func (l Link) SyncTopics(ctx context.Context, names []string) []mirrors.Note {
 	}
 
 	changes := reconcile.Compare(want, p.to, p.prune())
-	for _, r := range reconcile.Apply(ctx, l.To, changes, reconcile.Options{Optional: isOptional}) {
+	for _, r := range reconcile.Apply(ctx, l.To, changes, reconcile.Options{Optional: l.isOptional}) {
 		if r.Err != nil {
 			n.fail(r.Kind, r.Name, r.Failure(destination))
 		}

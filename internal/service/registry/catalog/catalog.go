@@ -26,6 +26,7 @@ type Catalog struct {
 	contexts  map[string]bool          // except the default context
 	configs   map[string]Config        // by scope
 	modes     map[string]Mode          // by scope
+	aliases   map[string][]string      // by our key: Redpanda's keys of the same thing
 	versions  int                      // in all subjects
 	bytes     int64                    // about the memory that all of that takes
 }
@@ -67,6 +68,7 @@ func (c *Catalog) Reset() {
 		contexts:     map[string]bool{},
 		configs:      map[string]Config{},
 		modes:        map[string]Mode{},
+		aliases:      map[string][]string{},
 	}
 }
 

@@ -37,6 +37,8 @@ type recordKey struct {
 	Version int32  `json:"version"`
 	Context string `json:"context"`
 	Magic   int    `json:"magic"` // the version of the format
+	// Seq is set only by Redpanda; see redpanda.go.
+	Seq *int64 `json:"seq"`
 }
 
 type schemaValue struct {

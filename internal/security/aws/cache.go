@@ -1,4 +1,4 @@
-package s3
+package aws
 
 import (
 	"context"
@@ -55,7 +55,7 @@ func (c *cache) get(ctx context.Context, lookUp Provider) (Credentials, error) {
 		select {
 		case <-running:
 		case <-ctx.Done():
-			return Credentials{}, outage{ctx.Err()}
+			return Credentials{}, Outage{Err: ctx.Err()}
 		}
 	}
 }

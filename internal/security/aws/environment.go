@@ -1,4 +1,4 @@
-package s3
+package aws
 
 import (
 	"cmp"
@@ -15,6 +15,19 @@ import (
 // Environment reads a variable of the process. Its methods return the settings that AWS's tools share, which come from
 // variables, and otherwise from the profile in AWS's configuration file.
 type Environment func(name string) string
+
+// ProcessEnvironment returns the variables of this process.
+func ProcessEnvironment() Environment { return os.Getenv }
+
+// With returns an environment in which a variable has a value, unless that is empty.
+func (env Environment) With(name, value string) Environment {
+	return func(asked string) string {
+		if asked == name && value != "" {
+			return value
+		}
+		return env(asked)
+	}
+}
 
 // StoreEndpoint returns the scheme and the host of the store: the configured URL unless that is empty, or else the
 // environment's, or else AWS's for the region. custom is false for the last.

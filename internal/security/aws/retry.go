@@ -1,4 +1,4 @@
-package s3
+package aws
 
 import (
 	"context"
@@ -15,7 +15,8 @@ import (
 // The policy for all requests to the store and to the services that issue credentials. It rides out throttling and
 // single failures. An outage becomes an error within seconds, so that callers can report it.
 const (
-	maxAttempts = 8
+	// MaxAttempts is how often a request is sent at most.
+	MaxAttempts = 8
 	// maxDialAttempts applies if no connection can be made, which is no sign of throttling.
 	maxDialAttempts = 4
 	// The pauses double from firstPause up to maxPause, and each is shortened by up to half at random. Together they
@@ -29,10 +30,10 @@ const (
 	silenceTimeout = 10 * time.Second
 )
 
-var errSilent = outage{errors.New("the store did not answer")}
+var errSilent = Outage{Err: errors.New("the store did not answer")}
 
-// retry calls attempt until it succeeds or the policy gives up, and returns its last result.
-func retry[T any](ctx context.Context, attempt func(context.Context) (T, error)) (T, error) {
+// Retry calls attempt until it succeeds or the policy gives up, and returns its last result.
+func Retry[T any](ctx context.Context, attempt func(context.Context) (T, error)) (T, error) {
 	end := time.Now().Add(retryWindow)
 	if deadline, ok := ctx.Deadline(); ok && deadline.Before(end) {
 		end = deadline
@@ -55,15 +56,15 @@ func retry[T any](ctx context.Context, attempt func(context.Context) (T, error))
 	return result, err
 }
 
-// retryCall is retry for a request without a result.
-func retryCall(ctx context.Context, attempt func(context.Context) error) error {
-	_, err := retry(ctx, func(ctx context.Context) (any, error) { return nil, attempt(ctx) })
+// RetryCall is Retry for a request without a result.
+func RetryCall(ctx context.Context, attempt func(context.Context) error) error {
+	_, err := Retry(ctx, func(ctx context.Context) (any, error) { return nil, attempt(ctx) })
 	return err
 }
 
 // attemptsFor returns how often a request that fails with err is sent in all.
 func attemptsFor(err error) int {
-	if _, ok := errors.AsType[retried](err); ok {
+	if _, ok := errors.AsType[Retried](err); ok {
 		return 1
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
@@ -75,14 +76,18 @@ func attemptsFor(err error) int {
 	if e, ok := errors.AsType[*Error](err); ok && e.lingers() || !IsTransient(err) {
 		return 1
 	}
-	return maxAttempts
+	return MaxAttempts
 }
 
-// retried marks the error of a request that has had its attempts, so that one which depends on it does not multiply
+// Retried marks the error of a request that has had its attempts, so that one which depends on it does not multiply
 // them.
-type retried struct{ error }
+type Retried struct{ Err error }
 
-func (r retried) Unwrap() error { return r.error }
+// Error returns the message of Err.
+func (r Retried) Error() string { return r.Err.Error() }
+
+// Unwrap returns Err.
+func (r Retried) Unwrap() error { return r.Err }
 
 // abandonKey is the context key of the function that ends a first attempt.
 type abandonKey struct{}
@@ -98,8 +103,8 @@ func firstAttempt[T any](ctx context.Context, attempt func(context.Context) (T, 
 	return result, err
 }
 
-// doOrAbandon sends a request, and applies silenceTimeout.
-func doOrAbandon(client *http.Client, q *http.Request) (*http.Response, error) {
+// DoOrAbandon sends a request, and applies silenceTimeout.
+func DoOrAbandon(client *http.Client, q *http.Request) (*http.Response, error) {
 	if abandon, first := q.Context().Value(abandonKey{}).(func()); first && q.Method == http.MethodGet {
 		defer time.AfterFunc(silenceTimeout, abandon).Stop()
 	}

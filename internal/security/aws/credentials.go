@@ -1,4 +1,4 @@
-package s3
+package aws
 
 import (
 	"cmp"
@@ -195,7 +195,7 @@ func fetch(
 		return nil, err
 	}
 
-	data, err := retry(ctx, func(ctx context.Context) ([]byte, error) {
+	data, err := Retry(ctx, func(ctx context.Context) ([]byte, error) {
 		q, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(body))
 		if err != nil {
 			return nil, err
@@ -204,7 +204,7 @@ func fetch(
 		return send(client, q)
 	})
 	if refusal, ok := errors.AsType[*Error](err); ok { // not wrapped, or it would pass for the store's
-		return nil, outage{fmt.Errorf("ask %s: %v", service.Host, refusal)}
+		return nil, Outage{Err: fmt.Errorf("ask %s: %v", service.Host, refusal)}
 	}
 	return data, err
 }
@@ -212,7 +212,7 @@ func fetch(
 func send(client *http.Client, q *http.Request) ([]byte, error) {
 	response, err := client.Do(q)
 	if err != nil {
-		return nil, outage{err}
+		return nil, Outage{Err: err}
 	}
-	return readResponse(response)
+	return ReadResponse(response)
 }
