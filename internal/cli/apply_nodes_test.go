@@ -72,3 +72,55 @@ func TestApplyShowsWhatAWorkerWouldIgnore(t *testing.T) {
 
 	startDeclaredCluster(t).apply(0, file, "", "totals: .*batch.sise", "add mask to the key", "config provider vault")
 }
+
+func TestApplyChangesTheReplicationFactor(t *testing.T) {
+	t.Parallel()
+	brokers, _, _ := apptest.Cluster(t, 3)
+	c := declaredAt(t, brokers[0])
+
+	apply := func(exit int, topic, flags string, patterns ...string) {
+		t.Helper()
+		c.expect(exit, "version: 1\ntopics: {orders: "+topic+"}", "apply -f - "+flags, patterns...)
+	}
+	hasReplicas := func(factor string) {
+		t.Helper()
+		c.run("partition move orders --dry-run -r "+factor, "nothing to move|already moving")
+		c.run("partition move orders --wait -r " + factor)
+		c.run("consume orders -o start:end -q", "kept")
+	}
+
+	apply(0, "{partitions: 2, replicas: 1}", "")
+	c.expect(0, "kept\n", "produce orders")
+
+	apply(app.ExitUsage, "{replicas: 4}", "", "cannot have 4 replicas, because 3 brokers")
+	apply(app.ExitUnhealthy, "{replicas: 3}", "--check", "replicas: 1 -> 3")
+	apply(0, "{partitions: 4, replicas: 3}", "", "made 1 change", "min.insync.replicas: 2", "replicas: 1 -> 3, which copies")
+	hasReplicas("3")
+
+	apply(app.ExitRefused, "{replicas: 2}", "", "DELETES 1 replica of each partition")
+	apply(0, "{replicas: 2}", "--confirm orders", `min.insync.replicas: 2 -> \(not set\)`, "replicas: 3 -> 2")
+	hasReplicas("2")
+}
+
+func TestApplyRevokesOnlyTheRightsOfThoseInTheFiles(t *testing.T) {
+	t.Parallel()
+	c := startDeclaredCluster(t)
+
+	const kept = `acls:
+  - {principal: bob, operations: [read], resources: ["topic:orders"]}
+  - {principal: "*", operations: [describe], resources: ["topic:orders"]}`
+
+	c.apply(0, kept+`
+  - {principal: bob, operations: [write], resources: ["topic:payments"]}
+  - {principal: bob, operations: [read], resources: ["topic:salaries"], deny: true}
+  - {principal: "*", operations: [describe], resources: ["topic:news"]}
+  - {principal: eve, operations: [read], resources: ["topic:audits"]}`, "")
+
+	c.apply(0, kept, "", "nothing to change", "--revoke: .*payments")
+	c.apply(app.ExitRefused, kept, "--revoke", "DELETES a right")
+	c.apply(0, kept, "--revoke -y", "made 1 change", "stay unless they are pruned: .*salaries")
+
+	if left := c.run("acl list", "orders", "salaries", "news", "audits"); strings.Contains(left, "payments") {
+		t.Errorf("the right has stayed:\n%s", left)
+	}
+}

@@ -66,6 +66,7 @@ before the first change. A change that can delete records needs confirmation. An
 	flags.BoolVar(&r.options.CompareOnly, "check", false, "change nothing, and exit with 6 if the cluster differs")
 	flags.BoolVar(&r.prune, "prune", false, "delete what begins with --prefix and is not in the files")
 	flags.StringArrayVar((*[]string)(&r.options.Prune), "prefix", nil, "beginning of the names to prune (repeatable)")
+	flags.BoolVar(&r.options.Revoke, "revoke", false, "revoke the other rights of the users and groups in the files")
 	flags.StringVar(&r.secretsDir, "secrets", "", "directory with secrets in files called NAME/KEY")
 	flags.BoolVar(&r.options.RewriteSecrets, "rewrite-secrets", false, "set the passwords that cannot be compared")
 
@@ -160,7 +161,7 @@ func (r *run) watchConnectors(ctx context.Context, changes []*converge.Change) {
 
 // verify makes sure that a second run would change nothing.
 func (r *run) verify(ctx context.Context) error {
-	left, err := converge.Await(ctx, r.cluster, r.files, r.options.Prune)
+	left, err := converge.Await(ctx, r.cluster, r.files, r.options)
 	if err != nil { // the files may have changed this user's own password or rights
 		f := failure.From(err)
 		warn(r.app, []string{"could not read the changes back: " + cmp.Or(f.Why, f.What)})

@@ -42,7 +42,7 @@ func Image(a *app.App) *cobra.Command {
 		Use: "random-uuid", Short: "Print an id for a cluster", Args: app.Exactly(),
 		Run: func(*cobra.Command, []string) { fmt.Fprintln(a.Out, wire.UUID(commitlog.NewDirectoryID())) },
 	}
-	c.AddCommand(i.runCommand(), i.formatCommand(), i.rackCommand(), randomID)
+	c.AddCommand(i.runCommand(), i.formatCommand(), i.rackCommand(), i.checkRestartCommand(), randomID)
 	return c
 }
 
@@ -151,10 +151,7 @@ func (i *image) rackCommand() *cobra.Command {
 		Use: "rack MACHINE LABEL", Short: "Print a label of a machine in Kubernetes", Args: app.Exactly("MACHINE", "LABEL"),
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		address := net.JoinHostPort(i.app.Env("KUBERNETES_SERVICE_HOST"), i.app.Env("KUBERNETES_SERVICE_PORT"))
-		credentials := filepath.Join(i.root(), "etc/klamm/kubernetes")
-
-		rack, err := container.MachineLabel(c.Context(), address, credentials, args[0], args[1])
+		rack, err := i.kubernetes().MachineLabel(c.Context(), args[0], args[1])
 		if err != nil {
 			return &failure.Error{Code: failure.CodeStart, What: "could not find the node's rack", Why: err.Error()}
 		}
@@ -162,6 +159,32 @@ func (i *image) rackCommand() *cobra.Command {
 		return err
 	}
 	return c
+}
+
+func (i *image) checkRestartCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "check-restart NAMESPACE NAME CHECKSUM", Short: "Fail if an upgrade would stop a node while another one is down",
+		Args: app.Exactly("NAMESPACE", "NAME", "CHECKSUM"),
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := i.kubernetes().CheckRestart(c.Context(), args[0], args[1], args[2]); err != nil {
+			return &failure.Error{
+				Code: failure.CodeUnhealthy,
+				What: "the nodes cannot restart safely",
+				Why:  err.Error(),
+				Try:  "wait until all nodes are ready, or accept an outage with the value upgradeCheck=false",
+			}
+		}
+		return nil
+	}
+	return c
+}
+
+func (i *image) kubernetes() container.Kubernetes {
+	return container.Kubernetes{
+		Address:     net.JoinHostPort(i.app.Env("KUBERNETES_SERVICE_HOST"), i.app.Env("KUBERNETES_SERVICE_PORT")),
+		Credentials: filepath.Join(i.root(), "etc/klamm/kubernetes"),
+	}
 }
 
 func (i *image) root() string { return filepath.Join(i.home, "..", "..") }

@@ -161,6 +161,7 @@ func TestAConsoleThatWouldShareRightsDoesNotStart(t *testing.T) {
 		"readonly: the console has no such key": {"readonly": "true"},
 		"these brokers check no logins":         {"oidc.issuer.url": "https://localhost:1", "oidc.client.id": "console"},
 		"needs both oidc.issuer.url":            {"security.protocol": "SASL_PLAINTEXT", "oidc.client.id": "console"},
+		"login by OpenID Connect needs both":    {"security.protocol": "SASL_PLAINTEXT", "oidc.required": "true"},
 		"chooses this parameter itself":         {"oidc.parameter.state": "fixed"},
 		`read.only: "yes" is not`:               {"read.only": "yes"},
 		"sql.url: expected a URL":               {"sql.url": "http://me:secret@localhost"},
@@ -169,5 +170,23 @@ func TestAConsoleThatWouldShareRightsDoesNotStart(t *testing.T) {
 		if _, err := newConsole(properties); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v", properties, err)
 		}
+	}
+}
+
+func TestARequiredProviderIsTheOnlyWayIn(t *testing.T) {
+	s := start(t, map[string]string{
+		"bootstrap.servers": "localhost:1", "security.protocol": "SASL_PLAINTEXT",
+		"oidc.issuer.url": "https://localhost:1", "oidc.client.id": "console", "oidc.required": "true",
+	})
+
+	for _, body := range []string{`{"user": "ann", "password": "secret"}`, `{"token": "a.b.c"}`} {
+		w := call(s, "POST /login", body)
+		if w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "oidc.required is true") {
+			t.Errorf("%s: %d %s", body, w.Code, w.Body)
+		}
+	}
+
+	if w := call(s, "GET /session", ""); !strings.Contains(w.Body.String(), `"openid_required":true`) {
+		t.Errorf("the page is told %s", w.Body)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/process/version"
 	"github.com/klamm/klamm/internal/service/access"
+	"github.com/klamm/klamm/internal/service/console/openid"
 )
 
 // failedLoginDelay slows down the guessing of passwords.
@@ -52,6 +53,8 @@ type sessionInfo struct {
 	// OpenID says that users can log in at a provider, and Ended that this browser's session is over.
 	OpenID bool `json:"openid"`
 	Ended  bool `json:"ended"`
+	// OpenIDRequired says that they cannot log in otherwise.
+	OpenIDRequired bool `json:"openid_required"`
 	// Clusters are all that the console has, if there are several.
 	Clusters []clusterLink `json:"clusters"`
 
@@ -89,7 +92,7 @@ func describeSession(q *request) (any, error) {
 	s := q.console
 	info := sessionInfo{Cluster: cmp.Or(s.o.Name, "the cluster"), Colour: s.o.Colour, RequiresLogin: s.requiresLogin()}
 	info.Clusters = s.service.clusterLinks()
-	info.OpenID = s.provider != nil
+	info.OpenID, info.OpenIDRequired = s.provider != nil, s.o.OpenID.Required
 
 	found := s.sessions.find(q.http)
 	if found == nil {
@@ -127,6 +130,15 @@ func logIn(q *request) (any, error) {
 	fresh.authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(body.User+":"+body.Password))
 	if body.Token != "" {
 		fresh = &session{method: byToken, authorization: "Bearer " + strings.TrimSpace(body.Token)}
+	}
+
+	if q.console.o.OpenID.Required {
+		return nil, q.concludeLogin(fresh, &failure.Error{
+			Code: failure.CodeAuth,
+			What: "this console takes no passwords or tokens",
+			Why:  openid.KeyRequired + " is true",
+			Try:  "log in with single sign-on",
+		})
 	}
 
 	if strings.Contains(fresh.user, ":") { // the rest of the name would become a part of the password

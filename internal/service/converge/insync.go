@@ -14,9 +14,14 @@ const (
 
 // protection returns that config if an existing topic needs it. Without it, one replica could confirm a record.
 func protection(state *reconcile.State, topic string) reconcile.Values {
+	return protectionWith(state.Topics[topic].Replicas, state, topic)
+}
+
+// protectionWith is protection for a topic that will have this replication factor.
+func protectionWith(replicas int16, state *reconcile.State, topic string) reconcile.Values {
 	_, isKlamm := state.Effective(topic, keyOfKlamm)
 	inherited, isKnown := state.Details[topic].Inherited[keyMinISR]
-	if !isKlamm || state.Topics[topic].Replicas < safeReplicas || isKnown && inherited != "1" {
+	if !isKlamm || replicas < safeReplicas || isKnown && inherited != "1" {
 		return nil
 	}
 

@@ -36,6 +36,8 @@ type Cluster struct {
 type Options struct {
 	// Prune has the prefixes of the names to delete unless the manifest has them.
 	Prune Prefixes
+	// Revoke deletes the rights that the manifest does not have, of the principals that it names.
+	Revoke bool
 	// RewriteSecrets sets the secrets that cannot be compared.
 	RewriteSecrets bool
 	// CompareOnly does not ask whether the cluster would accept the changes, which needs the right to make them.
@@ -117,6 +119,7 @@ func NewPlan(ctx context.Context, c Cluster, files *manifest.Manifest, o Options
 		p.readPointsRetention,
 		p.planTeamLimits,
 		p.planSettings,
+		p.planReplicas,
 		p.planTeamRights,
 		p.planUsers,
 		p.planSchemas,
@@ -156,13 +159,13 @@ func (p *Plan) Apply(ctx context.Context) (fails []*failure.Error) {
 
 // Await waits until a cluster shows what Apply has done, since brokers learn of a change after they have confirmed it.
 // It returns the changes that are still needed after the client's timeout.
-func Await(ctx context.Context, c Cluster, files *manifest.Manifest, prune Prefixes) ([]*Change, error) {
+func Await(ctx context.Context, c Cluster, files *manifest.Manifest, o Options) ([]*Change, error) {
 	waiting, cancel := context.WithTimeout(ctx, c.Client.Timeout)
 	defer cancel()
 
 	delays := backoff.New(50*time.Millisecond, 2*time.Second)
 	for {
-		plan, err := NewPlan(ctx, c, files, Options{Prune: prune, CompareOnly: true})
+		plan, err := NewPlan(ctx, c, files, Options{Prune: o.Prune, Revoke: o.Revoke, CompareOnly: true})
 		if err == nil && len(plan.Changes) == 0 {
 			return nil, nil
 		}

@@ -32,7 +32,7 @@ func deletion(kind, name, loss string) *Change {
 }
 
 func (p *planner) planPruning(ctx context.Context) error {
-	if len(p.Prune) > 0 && len(p.files.Incomplete) > 0 {
+	if (len(p.Prune) > 0 || p.Revoke) && len(p.files.Incomplete) > 0 {
 		p.refuse(manifest.Place{}, "the files are an incomplete export, so pruning could delete what it has missed; "+
 			"complete them, and remove the key incomplete")
 	}
@@ -53,7 +53,7 @@ func (p *planner) planPruning(ctx context.Context) error {
 		{manifest.ACLs, p.pruneACLs},
 		{manifest.Quotas, p.pruneQuotas},
 	} {
-		if p.prunes(part.section) {
+		if p.prunes(part.section) || part.section == manifest.ACLs && p.Revoke {
 			if err := part.plan(ctx); err != nil {
 				return err
 			}

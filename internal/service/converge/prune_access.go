@@ -77,25 +77,46 @@ func (p *planner) extraACLs() []acl.Entry {
 	})
 }
 
-func (p *planner) isPrunedACL(e acl.Entry) bool {
-	return p.prunes(manifest.ACLs) && p.Prune.matchACL(e) && e.Principal != "User:"+p.self
-}
-
-// warnOfExtraACLs tells a user who has removed a line from a file that the right is still in force.
-func (p *planner) warnOfExtraACLs() {
+// namedPrincipals returns a test for the ACLs whose principal has others in the files, or is a user of the files. Files
+// without ACLs say nothing about rights.
+func (p *planner) namedPrincipals() func(acl.Entry) bool {
 	named := map[string]bool{}
 	for _, e := range p.files.ACLs {
 		named[e.Principal] = true
 	}
 
-	staying := slices.DeleteFunc(p.extraACLs(), func(e acl.Entry) bool {
-		isNamed := named[e.Principal] || p.files.Mentions(manifest.Users, strings.TrimPrefix(e.Principal, "User:"))
-		return !isNamed || p.prunes(manifest.ACLs) && p.Prune.matchACL(e)
-	})
-	if len(staying) > 0 && p.files.Has[manifest.ACLs] {
-		p.warn("these ACLs are not in the files, and stay unless they are pruned: %s",
-			humanize.List(client.Map(staying, acls.Sentence)))
+	return func(e acl.Entry) bool {
+		isUser := p.files.Mentions(manifest.Users, strings.TrimPrefix(e.Principal, "User:"))
+		return p.files.Has[manifest.ACLs] && (named[e.Principal] || isUser)
 	}
+}
+
+// unwantedACLs returns a test for the extra ACLs that the options ask to delete. Revoking never widens access, so it
+// leaves denials. It also leaves the rights of everybody, which the files of others may grant.
+func (p *planner) unwantedACLs() func(acl.Entry) bool {
+	isNamed := p.namedPrincipals()
+
+	return func(e acl.Entry) bool {
+		isRevoked := p.Revoke && isNamed(e) && e.PermissionType != acl.Deny && e.Principal != "User:*"
+		return isRevoked || p.prunes(manifest.ACLs) && p.Prune.matchACL(e)
+	}
+}
+
+// warnOfExtraACLs tells a user who has removed a line from a file that the right is still in force.
+func (p *planner) warnOfExtraACLs() {
+	isNamed, isUnwanted := p.namedPrincipals(), p.unwantedACLs()
+
+	staying := slices.DeleteFunc(p.extraACLs(), func(e acl.Entry) bool { return !isNamed(e) || isUnwanted(e) })
+	if len(staying) == 0 {
+		return
+	}
+
+	means := "pruned"
+	if !p.Revoke {
+		means += ", or revoked with --revoke"
+	}
+	p.warn("these ACLs are not in the files, and stay unless they are %s: %s",
+		means, humanize.List(client.Map(staying, acls.Sentence)))
 }
 
 // warnOfNamesakes names those who lose something although the files say nothing about them, only because their names
@@ -129,11 +150,14 @@ func (p *planner) mentionsUser(name string) bool {
 }
 
 func (p *planner) pruneACLs(context.Context) error {
+	isUnwanted := p.unwantedACLs()
+	isPruned := func(e acl.Entry) bool { return isUnwanted(e) && e.Principal != "User:"+p.self }
+
 	extra := &reconcile.State{Settings: reconcile.Settings{ACLs: p.extraACLs()}}
-	changes := reconcile.Compare(reconcile.Settings{}, extra, &reconcile.Prune{ACL: p.isPrunedACL})
+	changes := reconcile.Compare(reconcile.Settings{}, extra, &reconcile.Prune{ACL: isPruned})
 
 	for _, e := range extra.ACLs {
-		if p.Prune.matchACL(e) && !p.isPrunedACL(e) {
+		if isUnwanted(e) && !isPruned(e) {
 			p.warn("an ACL is not pruned, because this command logs in with its user: %s", acls.Sentence(e))
 		}
 	}

@@ -27,7 +27,7 @@ func (p *planner) read(ctx context.Context) (err error) {
 	}
 
 	// Without the list of teams, their ACLs and users would look like any others.
-	prunesAccess := p.prunes(manifest.ACLs) || p.prunes(manifest.Users) || p.prunes(manifest.Teams)
+	prunesAccess := p.Revoke || p.prunes(manifest.ACLs) || p.prunes(manifest.Users) || p.prunes(manifest.Teams)
 	isHarmless := isCode(err, failure.CodeNotHere) || isCode(err, failure.CodeAuth) && !prunesAccess
 	if err != nil && (len(p.files.Teams) > 0 || !isHarmless) {
 		return err
@@ -114,7 +114,7 @@ func readState(ctx context.Context, cl *client.Client, scope reconcile.Scope) *r
 // checkRights covers the changes for which the protocol has no dry run.
 func (p *planner) checkRights(ctx context.Context) error {
 	needsAlter := slices.ContainsFunc(p.Changes, func(c *Change) bool {
-		return c.Kind == "acl" || c.Kind == "user" || c.Kind == "team"
+		return c.Kind == "acl" || c.Kind == "user" || c.Kind == "team" || c.Kind == "topic" && p.changesReplicas(c.Name)
 	})
 	if !needsAlter || p.CompareOnly {
 		return nil
@@ -126,7 +126,7 @@ func (p *planner) checkRights(ctx context.Context) error {
 
 	// Brokers before Kafka 2.8 cannot tell.
 	if err == nil && cluster.ClusterAuthorizedOperations&(1<<kadm.OpAlter) == 0 {
-		p.refuse(manifest.Place{}, "changing ACLs, users or teams needs the right alter on the cluster")
+		p.refuse(manifest.Place{}, "changing ACLs, users, teams or replication factors needs the right alter on the cluster")
 	}
 	return nil
 }

@@ -56,7 +56,16 @@ func (p *planner) completeTopic(name string) {
 
 	added := implied(want, p.want.Topics, p.state.Topics)
 	if !has(p.want.Brokers, keyMinISR) {
-		maps.Copy(added, protection(p.state, name))
+		replicas := p.state.Topics[name].Replicas
+		if p.changesReplicas(name) {
+			replicas = p.want.Topics[name].Replicas
+		}
+
+		guard := protectionWith(replicas, p.state, name)
+		maps.Copy(added, guard)
+		if guard != nil && p.changesReplicas(name) && !has(want, keyMinISR) && mirrorOf(p.state.Topics[name]) == "" {
+			maps.Copy(want, guard) // as a new topic with these replicas would have it
+		}
 	}
 	if topics.OfService(name) {
 		added = have // the service depends on them
@@ -94,7 +103,8 @@ func (p *planner) completeTopic(name string) {
 func (p *planner) checkTopic(name string) {
 	want := p.want.Topics[name]
 	have, exists := p.state.Topics[name]
-	at := p.placeOf(reconcile.Change{Kind: reconcile.KindTopic, Name: name}, "")
+	owner, _ := p.teamOf(name)
+	at := p.placeOfTopic(name)
 
 	switch {
 	case !exists:
@@ -103,10 +113,13 @@ func (p *planner) checkTopic(name string) {
 	case want.Partitions > 0 && want.Partitions < have.Partitions:
 		p.refuse(at, "topic %s has %d partitions, and partitions cannot be removed; declare it with %[2]d",
 			name, have.Partitions)
-	case want.Replicas > 0 && want.Replicas != have.Replicas:
-		p.refuse(at, "topic %s has the replication factor %d, not %d; correct the file, or first change the replicas "+
-			"with klamm partition move", name, have.Replicas, want.Replicas)
+	case p.changesReplicas(name) && int64(want.Replicas) < owner.Replicas:
+		p.refuse(at, "topic %s needs the %d replicas of team %s", name, owner.Replicas, owner.Name)
 	}
+}
+
+func (p *planner) placeOfTopic(name string) manifest.Place {
+	return p.placeOf(reconcile.Change{Kind: reconcile.KindTopic, Name: name}, "")
 }
 
 // checkCollisions covers pairs of new topics, which a broker's dry run judges one by one.
@@ -115,7 +128,7 @@ func (p *planner) checkCollisions() {
 	for _, name := range sortedKeys(p.want.Topics) {
 		key := strings.ReplaceAll(name, ".", "_")
 		if other, ok := seen[key]; ok && !has(p.state.Topics, name) {
-			p.refuse(p.placeOf(reconcile.Change{Kind: reconcile.KindTopic, Name: name}, ""),
+			p.refuse(p.placeOfTopic(name),
 				"topics %s and %s differ only in . and _, which brokers refuse; rename one", other, name)
 		}
 		seen[key] = name

@@ -27,6 +27,7 @@ rack:
 
 # Refuses an upgrade that would stop a node while another one is down.
 upgradeCheck: true
+upgradeHook: false # also checks that in a Job before each sync or rollback. Set it under Argo CD; creates a Role
 
 storage:
   size: 20Gi
@@ -49,6 +50,7 @@ tls:
   # A secret with the same two files for the services below. Its certificate must have another subject, or they would be nodes.
   servicesSecret: ""
   clientAuth: "" # whether clients need a certificate: required, requested or none. Without a value, only if they do not log in
+  issuer: {} # of cert-manager, such as {name: klamm-ca, kind: Issuer}. It then writes tls.secret and tls.servicesSecret
 
 sasl:
   # A secret with a key "password". Clients then log in with SCRAM-SHA-512, and a new cluster has this user from the beginning.
@@ -85,7 +87,7 @@ external:
 
 # The services. Each is a Deployment with a Service of the same name, such as klamm-registry, and they find each other.
 # With sasl.secret, their users log in as users of the cluster. With tls.secret, they serve HTTPS.
-# Each also takes serviceAccount, volumes, volumeMounts and pod, for its own pods.
+# Each also takes serviceAccount, volumes, volumeMounts, pod and podLabels, for its own pods.
 registry: # port 8081
   enabled: false
   replicas: 1
@@ -167,6 +169,13 @@ networkPolicy:
   external: [] # who may connect to the external listener; empty for everybody
   metrics: [] # who may read the admin listener, such as Prometheus; empty for nobody
 
+# ServiceMonitors and alerts for the Prometheus Operator. Also list Prometheus in networkPolicy.metrics.
+monitoring:
+  enabled: false
+  labels: {} # by which your Prometheus selects them, such as release: kube-prometheus-stack
+  alerts: true
+  secret: "" # with sasl.secret and services: the keys username and password of a user who may describe the cluster
+
 # required: nodes never share a machine, so the cluster needs as many machines as nodes. preferred: they may, for tests.
 antiAffinity: required
 
@@ -174,3 +183,4 @@ antiAffinity: required
 # volumes, initContainers and containers are added to the chart's. The fields of affinity and securityContext replace the chart's one by one.
 pod: {}
 podAnnotations: {}
+podLabels: {} # of all pods

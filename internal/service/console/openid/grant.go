@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/url"
 	"strings"
@@ -35,6 +36,8 @@ type Grant struct {
 
 	provider *Provider
 	current  atomic.Pointer[tokens]
+	// scopes are those that a refresh names. They are nil once the provider has shown that it wants none.
+	scopes []string
 }
 
 type tokens struct {
@@ -51,10 +54,23 @@ func newGrant(p *Provider, id *oidc.IDToken, response *oauth2.Token) (*Grant, er
 	_ = id.Claims(&profile) // the subject will do
 
 	g := &Grant{Subject: id.Subject, Name: cmp.Or(profile.Name, profile.Email, id.Subject), provider: p}
+	g.scopes = grantedScopes(response, p.known.Load().config.Scopes)
+
 	if err := g.accept(response); err != nil {
 		return nil, err
 	}
 	return g, nil
+}
+
+// grantedScopes returns the scopes of a response, which may leave them out if they are those that were asked for. Some
+// providers list only those of the access token, and renew the ID token only for a request with openid.
+func grantedScopes(response *oauth2.Token, asked []string) []string {
+	text, _ := response.Extra("scope").(string)
+	if strings.TrimSpace(text) == "" {
+		return asked
+	}
+
+	return withOpenID(strings.Fields(text))
 }
 
 // Token returns the latest token for the brokers.
@@ -127,29 +143,67 @@ func (g *Grant) untilRefresh() time.Duration {
 	return min(max(time.Until(g.current.Load().expires)/2, minRefreshInterval), maxRefreshInterval)
 }
 
+// refresh names the granted scopes, without which Entra ID refuses and Okta leaves out groups. Other providers refuse
+// any scope there, so a refusal that is not about the refresh token is followed by a request without one.
 func (g *Grant) refresh(ctx context.Context) error {
-	p, old := g.provider, g.current.Load().refresh
+	old := g.current.Load()
+
+	response, err := g.exchange(ctx, old.refresh, g.scopes)
+	if g.scopes != nil && mayRefuseScopes(err) {
+		if response, err = g.exchange(ctx, old.refresh, nil); err == nil {
+			g.scopes = nil
+		}
+	}
+	if err != nil {
+		return classify(err)
+	}
+
+	// OpenID Connect Core, section 12.2: the ID token is optional, and must be about the same user.
+	id := idTokenOf(response)
+	if id != "" && claimsOf(id).Sub != g.Subject {
+		return invalid("the provider has sent another user's ID token", tryAgain)
+	}
+
+	response.RefreshToken = cmp.Or(response.RefreshToken, old.refresh)
+	if id == "" && g.provider.o.SendIDToken {
+		return g.keepIDToken(old, response.RefreshToken)
+	}
+	return g.accept(response)
+}
+
+func (g *Grant) exchange(ctx context.Context, refreshToken string, scopes []string) (*oauth2.Token, error) {
+	p := g.provider
 	endpoint := p.known.Load().config.Endpoint
 
-	// The library's own refresh cannot name a resource, and this type allows any grant.
+	// The library's own refresh cannot name a resource or scopes, and this type allows any grant.
 	request := clientcredentials.Config{
 		ClientID:       p.o.ClientID,
 		ClientSecret:   p.o.ClientSecret,
 		TokenURL:       endpoint.TokenURL,
 		AuthStyle:      endpoint.AuthStyle,
-		EndpointParams: url.Values{"grant_type": {"refresh_token"}, "refresh_token": {old}},
+		Scopes:         scopes,
+		EndpointParams: url.Values{"grant_type": {"refresh_token"}, "refresh_token": {refreshToken}},
 	}
 	if resource, ok := p.o.Parameters["resource"]; ok {
 		request.EndpointParams.Set("resource", resource)
 	}
 
-	response, err := request.Token(oidc.ClientContext(ctx, p.web))
-	if err != nil {
-		return classify(err)
+	return request.Token(oidc.ClientContext(ctx, p.web))
+}
+
+func mayRefuseScopes(err error) bool {
+	e, answered := errors.AsType[*oauth2.RetrieveError](err)
+	return answered && (e.ErrorCode == "invalid_scope" || e.ErrorCode == "invalid_request")
+}
+
+// keepIDToken goes on with the old ID token for as long as it is valid.
+func (g *Grant) keepIDToken(old *tokens, refreshToken string) error {
+	if g.Expired() {
+		return invalid("the ID token has expired, and the provider does not renew it", "set "+keyToken+"=access")
 	}
 
-	response.RefreshToken = cmp.Or(response.RefreshToken, old)
-	return g.accept(response)
+	g.current.Store(&tokens{bearer: old.bearer, refresh: refreshToken, expires: old.expires})
+	return nil
 }
 
 func (g *Grant) accept(response *oauth2.Token) error {
@@ -157,12 +211,9 @@ func (g *Grant) accept(response *oauth2.Token) error {
 	if g.provider.o.SendIDToken {
 		t.bearer = idTokenOf(response)
 	}
-	t.expires = cmp.Or(expiryOf(t.bearer), response.Expiry, time.Now().Add(assumedLifetime))
 
-	switch {
-	case t.bearer == "":
-		return invalid("the provider has sent no ID token", "set "+keyToken+"=access")
-	case time.Now().After(t.expires):
+	t.expires = cmp.Or(claimsOf(t.bearer).expiry(), response.Expiry, time.Now().Add(assumedLifetime))
+	if time.Now().After(t.expires) {
 		return invalid("the provider has sent a token that has expired", "check the clocks of the provider and the console")
 	}
 
@@ -175,15 +226,30 @@ func idTokenOf(response *oauth2.Token) string {
 	return text
 }
 
-// expiryOf returns the expiry of a JWT, or zero. It only schedules the refresh; the brokers check the signature.
-func expiryOf(token string) time.Time {
+// claims are what the console reads of a token that the provider has just sent to it. The brokers check the signature.
+type claims struct {
+	Sub string
+	Exp float64
+}
+
+// claimsOf returns the claims of a JWT, and none of another token.
+func claimsOf(token string) claims {
 	_, rest, _ := strings.Cut(token, ".")
 	encoded, _, _ := strings.Cut(rest, ".")
 	payload, err := base64.RawURLEncoding.DecodeString(encoded)
 
-	var claims struct{ Exp int64 }
-	if err != nil || json.Unmarshal(payload, &claims) != nil || claims.Exp == 0 {
+	var c claims
+	if err != nil || json.Unmarshal(payload, &c) != nil {
+		return claims{}
+	}
+	return c
+}
+
+// expiry is zero if the token does not tell it.
+func (c claims) expiry() time.Time {
+	if c.Exp == 0 {
 		return time.Time{}
 	}
-	return time.Unix(claims.Exp, 0)
+
+	return time.Unix(int64(c.Exp), 0)
 }

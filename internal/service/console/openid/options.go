@@ -16,9 +16,14 @@ const (
 	// KeyIssuer is the key that turns the login on.
 	KeyIssuer = "oidc.issuer.url"
 
+	// KeyRequired is the key that turns the other ways to log in off.
+	KeyRequired = "oidc.required"
+
 	keyClientID   = "oidc.client.id"
 	keyToken      = "oidc.token"
 	keyParameters = "oidc.parameter."
+
+	offlineAccess = "offline_access"
 )
 
 // Options say how the console is registered at a provider.
@@ -28,7 +33,10 @@ type Options struct {
 	ClientID string
 	// ClientSecret is empty for a public client.
 	ClientSecret string
-	Scopes       []string
+	// Scopes are asked for as they are. Without any, the scopes depend on the provider.
+	Scopes []string
+	// Required refuses passwords and pasted tokens.
+	Required bool
 	// SendIDToken gives the brokers the ID token instead of the access token.
 	SendIDToken bool
 	// Parameters are added to the authorization request.
@@ -63,9 +71,14 @@ func (o *Options) Keys() service.Keys {
 			Set: service.SetText(&o.ClientSecret),
 		},
 		{
-			Name: "oidc.scopes", Kind: config.List, Default: "openid,profile,offline_access", Since: "0.6",
-			Doc: "The scopes to ask for. Most providers need offline_access to let the console refresh a session.",
+			Name: "oidc.scopes", Kind: config.List, Default: "openid,profile,offline_access", ImplicitDefault: true, Since: "0.6",
+			Doc: "The scopes to ask for. The default leaves out offline_access if the provider's list of scopes lacks it.",
 			Set: service.SetParsed(&o.Scopes, parseScopes),
+		},
+		{
+			Name: KeyRequired, Kind: config.Boolean, Default: "false", Since: "0.7",
+			Doc: "Whether everybody must log in at the provider. The console then refuses passwords and pasted tokens.",
+			Set: service.SetParsed(&o.Required, service.ParseBool),
 		},
 		{
 			Name: keyToken, Default: "access", Allowed: "access or id", Since: "0.6",
@@ -87,7 +100,20 @@ func (o *Options) Keys() service.Keys {
 
 // IsSet reports whether any option names a provider or a client.
 func (o *Options) IsSet() bool {
-	return o.Issuer+o.ClientID+o.ClientSecret != "" || len(o.Parameters)+len(o.SSL) > 0
+	return o.Issuer+o.ClientID+o.ClientSecret != "" || len(o.Parameters)+len(o.SSL) > 0 || o.Required
+}
+
+// scopesFor returns the scopes to ask of a provider that has published these. Google refuses a login that asks for
+// offline_access, and most others send no refresh token without it.
+func (o *Options) scopesFor(published []string) []string {
+	switch {
+	case len(o.Scopes) > 0:
+		return o.Scopes
+	case len(published) > 0 && !slices.Contains(published, offlineAccess):
+		return []string{"openid", "profile"}
+	default:
+		return []string{"openid", "profile", offlineAccess}
+	}
 }
 
 func (o *Options) setParameter(key, value string) error {
@@ -117,12 +143,15 @@ func parseIssuer(text string) (string, error) {
 
 // parseScopes also splits at spaces, as providers' manuals write scopes.
 func parseScopes(text string) ([]string, error) {
-	scopes := strings.Fields(strings.ReplaceAll(text, ",", " "))
-	if !slices.Contains(scopes, "openid") {
-		scopes = slices.Insert(scopes, 0, "openid")
+	return withOpenID(strings.Fields(strings.ReplaceAll(text, ",", " "))), nil
+}
+
+func withOpenID(scopes []string) []string {
+	if slices.Contains(scopes, "openid") {
+		return scopes
 	}
 
-	return scopes, nil
+	return slices.Insert(scopes, 0, "openid")
 }
 
 func isIDToken(text string) (bool, error) {

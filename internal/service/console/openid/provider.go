@@ -114,6 +114,7 @@ func (p *Provider) Finish(ctx context.Context, secret, callback string, response
 func (p *Provider) discover(ctx context.Context) (*discovery, error) {
 	var more struct {
 		Methods       []string `json:"token_endpoint_auth_methods_supported"`
+		Scopes        []string `json:"scopes_supported"`
 		RevocationURL string   `json:"revocation_endpoint"`
 	}
 	found, err := oidc.NewProvider(ctx, p.o.Issuer)
@@ -136,7 +137,7 @@ func (p *Provider) discover(ctx context.Context) (*discovery, error) {
 			ClientID:     p.o.ClientID,
 			ClientSecret: p.o.ClientSecret,
 			Endpoint:     endpoint,
-			Scopes:       p.o.Scopes,
+			Scopes:       p.o.scopesFor(more.Scopes),
 		},
 		verifier:      found.Verifier(&oidc.Config{ClientID: p.o.ClientID}),
 		revocationURL: more.RevocationURL,

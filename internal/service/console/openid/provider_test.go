@@ -35,8 +35,11 @@ type fakeProvider struct {
 	idClaims  map[string]any
 	lifetime  time.Duration
 	noRefresh bool
-	issued    atomic.Int64
-	fault     atomic.Pointer[fault] // of the token endpoint
+	published string // its scopes, as JSON
+	// edit changes a response of the token endpoint, or returns the code of an error.
+	edit   func(request url.Values, response map[string]any) string
+	issued atomic.Int64
+	fault  atomic.Pointer[fault] // of the token endpoint
 }
 
 type fault struct {
@@ -45,7 +48,7 @@ type fault struct {
 }
 
 func newFakeProvider(t *testing.T) *fakeProvider {
-	f := &fakeProvider{Issuer: issuer.New(t), idClaims: map[string]any{}, lifetime: lifetime}
+	f := &fakeProvider{Issuer: issuer.New(t), idClaims: map[string]any{}, lifetime: lifetime, published: "null"}
 	o := NewOptions()
 	o.Issuer, o.ClientID = f.Name, "console"
 
@@ -69,7 +72,8 @@ func (f *fakeProvider) RoundTrip(r *http.Request) (*http.Response, error) {
 		f.issue(w, r)
 	default:
 		fmt.Fprintf(w, `{"issuer": "%s", "authorization_endpoint": "%[1]s/auth", "token_endpoint": "%[1]s/token",
-			"jwks_uri": "%[1]s/keys", "id_token_signing_alg_values_supported": ["ES256"]}`, f.Name)
+			"jwks_uri": "%[1]s/keys", "id_token_signing_alg_values_supported": ["ES256"], "scopes_supported": %s}`,
+			f.Name, f.published)
 	}
 	return w.Result(), nil
 }
@@ -93,7 +97,17 @@ func (f *fakeProvider) issue(w http.ResponseWriter, r *http.Request) {
 		"id_token":     f.Sign(id),
 	}
 	if !f.noRefresh {
-		response["refresh_token"] = fmt.Sprint(f.issued.Add(1))
+		response["refresh_token"] = fmt.Sprint(f.issued.Load() + 1)
+	}
+
+	if f.edit != nil {
+		if code := f.edit(r.Form, response); code != "" {
+			w.WriteHeader(http.StatusBadRequest)
+			response = map[string]any{"error": code}
+		}
+	}
+	if response["refresh_token"] != nil {
+		f.issued.Add(1)
 	}
 	_ = json.NewEncoder(w).Encode(response)
 }
@@ -200,6 +214,84 @@ func TestAGrantWithoutARefreshTokenEndsWithTheTokenForTheBrokers(t *testing.T) {
 			err := f.logIn(t).Keep(context.Background(), nil)
 			if time.Since(began) != want || !strings.Contains(failure.From(err).Why, "no refresh token") {
 				t.Errorf("after %v: %v", time.Since(began), err)
+			}
+		})
+	}
+}
+
+func TestOfflineAccessIsAskedForUnlessTheProviderLacksIt(t *testing.T) {
+	for _, c := range []struct{ published, set, want string }{
+		{`null`, "", "openid profile offline_access"},
+		{`["openid", "offline_access"]`, "", "openid profile offline_access"},
+		{`["openid", "email", "profile"]`, "", "openid profile"},
+		{`["openid"]`, "offline_access", "openid offline_access"},
+	} {
+		f := newFakeProvider(t)
+		f.published = c.published
+		if c.set != "" {
+			f.client.o.Scopes, _ = parseScopes(c.set)
+		}
+
+		f.begin(t, "browser")
+		if got := f.asked.Get("scope"); got != c.want {
+			t.Errorf("%v: the console asks for %q", c, got)
+		}
+	}
+}
+
+func TestARefreshFollowsTheOptionalFields(t *testing.T) {
+	type edit = func(request url.Values, response map[string]any) string
+
+	needs := func(scope, code string) edit {
+		return func(request url.Values, _ map[string]any) string {
+			if request.Get("scope") != scope {
+				return code
+			}
+			return ""
+		}
+	}
+	sets := func(field string, value any) edit {
+		return func(_ url.Values, response map[string]any) string {
+			response[field] = value
+			return ""
+		}
+	}
+	stranger := issuer.New(t).Sign(map[string]any{"sub": "18"})
+
+	for name, c := range map[string]struct {
+		granted string
+		sendID  bool
+		refresh edit
+		lasts   time.Duration // or for good
+		why     string
+	}{
+		"the scopes that were asked for": {refresh: needs("openid profile offline_access", "invalid_grant")},
+		"fewer scopes":                   {granted: "kafka", refresh: needs("openid kafka", "invalid_grant")},
+		"no scope":                       {refresh: needs("", "invalid_scope")},
+		"no such parameter":              {refresh: needs("", "invalid_request")},
+		"no new refresh token":           {refresh: sets("refresh_token", nil)},
+		"no ID token":                    {refresh: sets("id_token", nil)},
+		"no ID token for the brokers":    {sendID: true, refresh: sets("id_token", nil), lasts: time.Hour, why: "does not renew"},
+		"another user":                   {refresh: sets("id_token", stranger), lasts: lifetime / 2, why: "another user"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFakeProvider(t)
+			f.client.o.SendIDToken, f.edit = c.sendID, sets("scope", c.granted)
+			g := f.logIn(t)
+
+			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Hour)
+			defer cancel()
+
+			f.edit = c.refresh
+			began := time.Now()
+			err := g.Keep(ctx, func(error) {})
+
+			lasted := time.Since(began).Truncate(time.Minute)
+			if c.lasts == 0 && (ctx.Err() == nil || g.Expired()) {
+				t.Errorf("%s: the grant ends after %v: %v", name, lasted, err)
+			}
+			if c.lasts > 0 && (lasted != c.lasts || !strings.Contains(failure.From(err).Why, c.why)) {
+				t.Errorf("%s: the grant ends after %v: %v", name, lasted, err)
 			}
 		})
 	}

@@ -120,14 +120,53 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ (.Values.storage.wal | default dict).size | default "" }}
 {{- end }}
 
+{{- /* The volumes of each node by name, as YAML: their size, their class, and the value that sets them. */}}
+{{- define "klamm.claims" -}}
+{{- with .Values.storage }}
+data: {value: storage, size: {{ quote .size }}, className: {{ .className | default "" | quote }}}
+{{- if include "klamm.walSize" $ }}
+wal: {value: storage.wal, size: {{ quote .wal.size }}, className: {{ .wal.className | default .className | default "" | quote }}}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* The bytes of a quantity. Kubernetes stores 1024Gi as 1Ti. */}}
+{{- define "klamm.bytes" -}}
+{{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15
+  "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 }}
+{{- $unit := regexFind "[a-zA-Z]*$" (toString .) }}
+{{- printf "%.0f" (mulf (trimSuffix $unit (toString .)) (get $units $unit | default 1)) }}
+{{- end }}
+
 {{- /* Kubernetes would refuse other claims only after Helm has changed the nodes' configuration. */}}
 {{- define "klamm.checkClaims" -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
-{{- $has := false }}
-{{- range .spec.volumeClaimTemplates }}{{ $has = or $has (eq .metadata.name "wal") }}{{ end }}
-{{- if ne $has (ne (include "klamm.walSize" $) "") }}
-{{- $command := printf "kubectl delete statefulset %s --namespace %s --cascade=orphan" $.Release.Name $.Release.Namespace }}
-{{- fail (printf "storage.wal changes the volumes of a StatefulSet; first run `%s`, which keeps the nodes running" $command) }}
+{{- $wanted := include "klamm.claims" $ | fromYaml }}
+{{- $orphan := printf "`kubectl delete statefulset %s --namespace %s --cascade=orphan`, which keeps the nodes running"
+  $.Release.Name $.Release.Namespace }}
+{{- if ne (len .spec.volumeClaimTemplates) (len $wanted) }}
+{{- fail (printf "storage.wal changes the volumes of a StatefulSet; first run %s" $orphan) }}
+{{- end }}
+{{- $replicas := int .spec.replicas }}
+{{- range .spec.volumeClaimTemplates }}
+  {{- $name := .metadata.name }}
+  {{- $want := get $wanted $name }}
+  {{- $size := .spec.resources.requests.storage }}
+  {{- $class := .spec.storageClassName | default "" }}
+  {{- $growth := subf (include "klamm.bytes" $want.size) (include "klamm.bytes" $size) }}
+  {{- if ne $class $want.className }}
+    {{- fail (printf "%s.className is %q, and a volume cannot change its class; keep it, or for new volumes only, first run %s"
+      $want.value $class $orphan) }}
+  {{- else if lt $growth 0.0 }}
+    {{- fail (printf "%s.size is %v, and a volume cannot shrink; keep it, or for new volumes only, first run %s"
+      $want.value $size $orphan) }}
+  {{- else if gt $growth 0.0 }}
+    {{- $claims := list }}
+    {{- range until $replicas }}{{ $claims = append $claims (printf "%s-%s-%d" $name $.Release.Name (add1 .)) }}{{ end }}
+    {{- $patch := dict "spec" (dict "resources" (dict "requests" (dict "storage" $want.size))) | toJson }}
+    {{- fail (printf "%s.size changes the volumes of a StatefulSet; first run `kubectl patch pvc %s --namespace %s -p '%s'`, then %s"
+      $want.value (join " " $claims) $.Release.Namespace $patch $orphan) }}
+  {{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -30,6 +30,19 @@
 {{- toYaml $spec }}
 {{- end }}
 
+{{- /* The labels of a pod. Takes a list: its selector as YAML, and then users' labels, of which later ones win. */}}
+{{- define "klamm.podLabels" -}}
+{{- $own := dict }}
+{{- range rest . }}{{ $own = mergeOverwrite $own (. | default dict) }}{{ end }}
+{{- range list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" }}
+{{- if hasKey $own . }}{{ fail (printf "the chart selects its pods by the label %s; remove it from podLabels" .) }}{{ end }}
+{{- end }}
+{{- first . }}
+{{- with $own }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
 {{- /* Prefers other zones for the pods with these labels. It cannot insist, because volumes tie pods to their zones. */}}
 {{- define "klamm.spread" -}}
 topologySpreadConstraints:

@@ -108,7 +108,7 @@ spec:
     matchLabels: {{- $selector | nindent 6 }}
   template:
     metadata:
-      labels: {{- $selector | nindent 8 }}
+      labels: {{- include "klamm.podLabels" (list $selector $.Values.podLabels $values.podLabels) | nindent 8 }}
       annotations:
         checksum/config: {{ sha256sum $properties }}
     {{- $spec := include "klamm.servicePod" (dict "root" $ "account" $account "selector" $selector

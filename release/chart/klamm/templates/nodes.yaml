@@ -17,31 +17,22 @@ spec:
     matchLabels: {{- include "klamm.selector" . | nindent 6 }}
   template: {{- $template | nindent 4 }}
   volumeClaimTemplates:
+    {{- range $name, $claim := include "klamm.claims" . | fromYaml }}
     - metadata:
-        name: data
+        name: {{ $name }}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
+        {{- with $claim.className }}
         storageClassName: {{ . }}
         {{- end }}
         resources:
-          requests: {storage: {{ .Values.storage.size }}}
-    {{- if include "klamm.walSize" . }}
-    - metadata:
-        name: wal
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.wal.className | default .Values.storage.className }}
-        storageClassName: {{ . }}
-        {{- end }}
-        resources:
-          requests: {storage: {{ include "klamm.walSize" . }}}
+          requests: {storage: {{ $claim.size }}}
     {{- end }}
 
 {{- define "klamm.nodeTemplate" -}}
 {{- $external := include "klamm.external.enabled" . -}}
 metadata:
-  labels: {{- include "klamm.selector" . | nindent 4 }}
+  labels: {{- include "klamm.podLabels" (list (include "klamm.selector" .) .Values.podLabels) | nindent 4 }}
   annotations:
     # Restarts the nodes when their configuration changes. Running ones need no new list of the others.
     checksum/config: {{ regexReplaceAll "controller.quorum.bootstrap.servers=.*" (include "klamm.properties" .) "" | sha256sum }}

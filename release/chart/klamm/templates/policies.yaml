@@ -59,6 +59,10 @@ spec:
             matchLabels: {{- include "klamm.selector" $ | nindent 14 }}
         - podSelector:
             matchLabels: {{- include "klamm.anyService" $ | nindent 14 }}
+    {{- if and ($.Values.monitoring | default dict).enabled .metrics }}
+    - ports: [{port: api}]
+      from: {{- toYaml .metrics | nindent 8 }}
+    {{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

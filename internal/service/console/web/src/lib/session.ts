@@ -8,6 +8,8 @@ export interface Session {
   logged_in: boolean;
   /** Whether users can log in at an OpenID Connect provider. */
   openid: boolean;
+  /** Whether they cannot log in otherwise. */
+  openid_required: boolean;
   /** Whether this browser had a session that is over. */
   ended: boolean;
   user: string;

@@ -10,7 +10,7 @@ import { beginLogin } from './openid';
 
 /** Asks for credentials, or leads to the provider. The URL stays, so the view that was asked for follows. */
 export function Login({ failed }: { failed: unknown }): ReactNode {
-  const { cluster, openid, ended } = useSession();
+  const { cluster, openid, openid_required: required, ended } = useSession();
   const [atProvider, setAtProvider] = useState(openid);
   const [user, setUser] = useState('');
   const [password, setPassword] = useState('');
@@ -57,7 +57,9 @@ export function Login({ failed }: { failed: unknown }): ReactNode {
         {!atProvider && fields}
         {error !== undefined && <Failure error={error} />}
         <button type="submit" className="primary">{atProvider ? 'Log in with single sign-on' : 'Log in'}</button>
-        {openid && <button type="button" onClick={switchMethod}>{atProvider ? 'Use a password' : 'Use single sign-on'}</button>}
+        {openid && !required && (
+          <button type="button" onClick={switchMethod}>{atProvider ? 'Use a password' : 'Use single sign-on'}</button>
+        )}
       </form>
     </main>
   );

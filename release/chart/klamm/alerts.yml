@@ -1,0 +1,1 @@
+../../../internal/cli/generate/klamm-alerts.yml
