@@ -92,7 +92,7 @@ func TestApplyChangesTheReplicationFactor(t *testing.T) {
 	apply(0, "{partitions: 2, replicas: 1}", "")
 	c.expect(0, "kept\n", "produce orders")
 
-	apply(app.ExitUsage, "{replicas: 4}", "", "cannot have 4 replicas, because 3 brokers")
+	apply(app.ExitFailed, "{replicas: 4}", "", "cannot have 4 replicas, because 3 brokers")
 	apply(app.ExitUnhealthy, "{replicas: 3}", "--check", "replicas: 1 -> 3")
 	apply(0, "{partitions: 4, replicas: 3}", "", "made 1 change", "min.insync.replicas: 2", "replicas: 1 -> 3, which copies")
 	hasReplicas("3")

@@ -140,7 +140,7 @@ func TestApplyChangesNothingUnlessAllIsAccepted(t *testing.T) {
 		"topics:\n  a:\n    config:\n      retension.ms: 1":            "input:5: .*retension.ms",
 		"topics: {a: {replicas: 3}}":                                   "input:2: could not create topic a",
 		"topics: {shop.orders: {partitions: 2}}":                       "cannot be removed",
-		"topics: {shop.orders: {replicas: 2}}":                         "klamm partition move",
+		"topics: {shop.orders: {replicas: 2}}":                         "cannot have 2 replicas",
 		"topics: {copy: {partitions: 2}}":                              "mirror old",
 		"topics: {a.b: , a_b: }":                                       "differ only in",
 		"topics: {emails: }":                                           "is a queue",

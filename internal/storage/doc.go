@@ -15,4 +15,5 @@
 //     and the S3 sink (client.go, object.go)
 //   - objectstore: the objects of tiered storage behind one interface: in S3, in a directory or in memory; its keys,
 //     and a check of credentials and permissions (store.go)
+//   - objectstore/azure, objectstore/google: the stores of those clouds, which only the command links
 package storage

@@ -181,7 +181,7 @@ func TestARequiredProviderIsTheOnlyWayIn(t *testing.T) {
 
 	for _, body := range []string{`{"user": "ann", "password": "secret"}`, `{"token": "a.b.c"}`} {
 		w := call(s, "POST /login", body)
-		if w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "oidc.required is true") {
+		if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "oidc.required is true") {
 			t.Errorf("%s: %d %s", body, w.Code, w.Body)
 		}
 	}

@@ -4,37 +4,34 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
-	"math"
-	"net"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/klamm/klamm/internal/security/aws"
 	"github.com/klamm/klamm/internal/storage/s3"
 )
 
-const (
-	// connectTimeout limits each of connecting and the handshake of TLS.
-	connectTimeout = 10 * time.Second
-	// idleTimeout is below the 20 s after which AWS closes a connection.
-	idleTimeout = 15 * time.Second
-	// maxIdleConnections covers the uploads and reads that a broker runs at once.
-	maxIdleConnections = 64
-)
+// S3 is the [Requests] of a bucket that speaks the protocol of S3.
+type S3 struct{ *s3.Client }
 
-// bucket is a [Store] in S3.
-type bucket struct {
-	client *s3.Client
-	name   string // for messages
-	prefix string
+// GetRange implements Requests.
+func (b S3) GetRange(ctx context.Context, key string, offset int64, into []byte) error {
+	err := b.Client.GetRange(ctx, key, offset, into)
+	if errors.Is(err, s3.ErrShortObject) {
+		return ErrTooShort
+	}
+
+	return err
 }
 
-func openBucket(o Options, env aws.Environment) (*bucket, error) {
+// List implements Requests.
+func (b S3) List(ctx context.Context, prefix string, visit func(Object) bool) error {
+	return b.Client.List(ctx, prefix, func(o s3.Listed) bool { return visit(Object(o)) })
+}
+
+func openBucket(o Options, env aws.Environment) (*Remote, error) {
 	endpoint, custom, err := env.StoreEndpoint(o.Endpoint, o.Region)
 	if err != nil {
 		return nil, err
@@ -49,7 +46,7 @@ func openBucket(o Options, env aws.Environment) (*bucket, error) {
 		Bucket:       o.Bucket,
 		Region:       o.Region,
 		VirtualHost:  o.HostStyle || !o.PathStyle && !custom,
-		HTTP:         aws.NewHTTPClient(newTransport(o, roots)),
+		HTTP:         NewHTTPClient(o, roots),
 		Credentials:  credentials(o, aws.NewChain(env, o.Region, roots)),
 		Encryption:   o.Encryption,
 		KMSKeyID:     o.KMSKeyID,
@@ -60,19 +57,7 @@ func openBucket(o Options, env aws.Environment) (*bucket, error) {
 		return nil, err
 	}
 	name := fmt.Sprintf("s3://%s/%s at %s", o.Bucket, o.Prefix, endpoint.Host)
-	return &bucket{client: client, name: name, prefix: o.Prefix}, nil
-}
-
-func newTransport(o Options, roots *x509.CertPool) *http.Transport {
-	return &http.Transport{
-		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         (&net.Dialer{Timeout: connectTimeout}).DialContext,
-		TLSClientConfig:     &tls.Config{RootCAs: roots, InsecureSkipVerify: o.SkipCertificateCheck},
-		TLSHandshakeTimeout: connectTimeout,
-		IdleConnTimeout:     idleTimeout,
-		MaxIdleConnsPerHost: maxIdleConnections,
-		DisableCompression:  true,
-	}
+	return &Remote{Name: name, Prefix: o.Prefix, Requests: S3{client}, Explain: explainS3}, nil
 }
 
 func credentials(o Options, chain *aws.Chain) aws.Provider {
@@ -89,108 +74,37 @@ func credentials(o Options, chain *aws.Chain) aws.Provider {
 	return chain.Assume(o.Role, own)
 }
 
-// String names the store.
-func (b *bucket) String() string { return b.name }
-
-func (b *bucket) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
-	if err := checkKey(key); err != nil {
-		return b.fail(ctx, Write, key, err)
-	}
-	return b.fail(ctx, Write, key, b.client.Put(ctx, b.prefix+key, body, size))
-}
-
-func (b *bucket) GetRange(ctx context.Context, key string, offset int64, into []byte) error {
-	if err := checkRange(key, offset); err != nil {
-		return b.fail(ctx, Read, key, err)
-	}
-	err := b.client.GetRange(ctx, b.prefix+key, offset, into)
-	if errors.Is(err, s3.ErrShortObject) {
-		err = tooShort(offset, len(into))
-	}
-	return b.fail(ctx, Read, key, err)
-}
-
-func (b *bucket) Get(ctx context.Context, key string, limit int64) ([]byte, error) {
-	if err := checkKey(key); err != nil {
-		return nil, b.fail(ctx, Read, key, err)
-	}
-	data, err := b.client.GetStart(ctx, b.prefix+key, min(limit, math.MaxInt64-1)+1)
-	if int64(len(data)) > limit {
-		return nil, b.fail(ctx, Read, key, tooLarge(limit))
-	}
-	return data, b.fail(ctx, Read, key, err)
-}
-
-func (b *bucket) List(ctx context.Context, prefix string, visit func(Object) error) error {
-	if err := checkPrefix(prefix); err != nil {
-		return b.fail(ctx, List, prefix, err)
-	}
-
-	var stopped error
-	err := b.client.List(ctx, b.prefix+prefix, func(o s3.Listed) bool {
-		key := strings.TrimPrefix(o.Key, b.prefix)
-		if checkKey(key) == nil { // some stores and tools add entries for folders
-			stopped = visit(Object{Key: key, Size: o.Size, Modified: o.Modified, Archived: o.Archived})
-		}
-		return stopped == nil
-	})
-	return cmp.Or(stopped, b.fail(ctx, List, prefix, err))
-}
-
-func (b *bucket) Delete(ctx context.Context, key string) error {
-	if err := checkKey(key); err != nil {
-		return b.fail(ctx, Delete, key, err)
-	}
-	return b.fail(ctx, Delete, key, b.client.Delete(ctx, b.prefix+key))
-}
-
-// fail explains an error, and returns nil for none.
-func (b *bucket) fail(ctx context.Context, op Operation, key string, err error) error {
-	if err == nil {
-		return nil
-	}
-	e := &Error{Store: b.name, Operation: op, Key: key, Reason: err, Remedy: objectRemedy(err)}
-	because := func(reason error, remedy string) {
-		e.Reason = fmt.Errorf("%w (%w)", reason, err)
-		e.Remedy = remedy
-	}
-
+func explainS3(op Operation, err error) (remedy string, reason error) {
 	response, _ := errors.AsType[*aws.Error](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+
 	switch {
 	case aws.HasCode(err, "NoSuchKey"): // a bare 404 may be a proxy's
-		e.Reason = ErrNotFound
-		e.Remedy = objectRemedy(ErrNotFound)
+		return "", ErrNotFound
 	case aws.HasCode(err, "NoSuchBucket"):
-		e.Reason = ErrNoBucket
-		e.Remedy = "create it, or correct " + keyBucket
+		return "create it, or correct " + keyBucket, ErrNoBucket
 	case errors.Is(err, aws.ErrNoCredentials):
-		because(ErrCredentials, "set "+keyAccessKey+" and "+keySecretKey+", or give the server a role")
+		return "set " + keyAccessKey + " and " + keySecretKey + ", or give the server a role", ErrCredentials
 	case errors.Is(err, aws.ErrRole):
-		because(ErrCredentials, "check "+keyRole+", and that the role's trust policy allows sts:AssumeRole")
+		return "check " + keyRole + ", and that the role's trust policy allows sts:AssumeRole", ErrCredentials
 	case untrusted:
-		e.Remedy = "if a private authority has signed the certificate, name its file in the variable AWS_CA_BUNDLE"
+		return "if a private authority has signed the certificate, name its file in the variable AWS_CA_BUNDLE", nil
 	case response != nil && strings.HasPrefix(response.Code, "KMS.") && !aws.IsTransient(err):
-		e.Remedy = "check " + keyKMSKey + ", and that the server may use that key"
+		return "check " + keyKMSKey + ", and that the server may use that key", nil
 	case aws.HasCode(err, "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken"):
-		because(ErrCredentials, "check "+keyAccessKey+" and "+keySecretKey)
+		return "check " + keyAccessKey + " and " + keySecretKey, ErrCredentials
 	case aws.HasCode(err, "RequestTimeTooSkewed"):
-		e.Remedy = "set this machine's clock"
+		return "set this machine's clock", nil
 	case aws.HasCode(err, "AuthorizationHeaderMalformed", "PermanentRedirect", "IllegalLocationConstraintException"):
-		e.Remedy = "set " + keyRegion + " to " + cmp.Or(response.Region, "the bucket's region")
+		return "set " + keyRegion + " to " + cmp.Or(response.Region, "the bucket's region"), nil
 	case aws.HasCode(err, "InvalidObjectState"):
-		because(ErrArchived, "restore the object from the archive, and keep the bucket's lifecycle rules away from these objects")
+		return RemedyArchived, ErrArchived
 	case response != nil && response.Status == http.StatusForbidden:
-		because(ErrDenied, "allow "+rightFor(op)+" for the server's credentials")
-	case errors.Is(ctx.Err(), context.Canceled):
-		e.Reason = ctx.Err()
-	case ctx.Err() != nil:
-		e.Reason = fmt.Errorf("the store did not answer in time: %w", ctx.Err())
-		e.Remedy = "check the store, and the network to it"
+		return "allow " + rightFor(op) + " for the server's credentials", ErrDenied
 	case aws.IsTransient(err), errors.Is(err, s3.ErrNotS3), response != nil && response.Code == "":
-		e.Remedy = "check that the store runs, and " + keyEndpoint
+		return "check that the store runs, and " + keyEndpoint, nil
 	}
-	return e
+	return "", nil
 }
 
 // rightFor returns the action that a policy has to allow for an operation.

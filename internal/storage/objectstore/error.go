@@ -26,6 +26,9 @@ var (
 	ErrDenied = errors.New("access is denied")
 )
 
+// RemedyArchived is the remedy for [ErrArchived].
+const RemedyArchived = "restore the object from the archive, and keep the bucket's lifecycle rules away from these objects"
+
 // Operation is what a caller asked of a store.
 type Operation string
 

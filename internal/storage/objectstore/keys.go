@@ -56,7 +56,7 @@ func ConfigKeys() []config.Key {
 		return key
 	}
 
-	return []config.Key{
+	return append([]config.Key{
 		preset(KeyEnable, config.Boolean, "false",
 			"Whether topics may use tiered storage. All brokers need it, and the same store."),
 		optional(KeyRoot, config.String,
@@ -71,7 +71,8 @@ func ConfigKeys() []config.Key {
 		optional(keyCacheClass, config.Class,
 			"The cache is always in memory. If this names DiskChunkCache, "+keyCacheSize+" is ignored."),
 		optional(keyBackend, config.Class,
-			"The kind of store, S3Storage or FileSystemStorage. It is not needed, as the other keys show it."),
+			"The kind of store: S3Storage, AzureBlobStorage, GcsStorage or FileSystemStorage. "+
+				"It is not needed, as the other keys show it."),
 		optional(keyBucket, config.String, "The bucket of tiered storage. It must exist."),
 		optional(keyRegion, config.String, "The bucket's region. Stores without regions usually expect us-east-1."),
 		optional(keyEndpoint, config.String, "The URL of a store other than AWS, such as https://minio.example:9000."),
@@ -99,5 +100,5 @@ func ConfigKeys() []config.Key {
 		own(keySSE, config.String,
 			"How the store encrypts new objects: AES256, aws:kms or aws:kms:dsse. If not set, the bucket decides."),
 		own(keyKMSKey, config.String, "The id, alias or ARN of the key for aws:kms and aws:kms:dsse."),
-	}
+	}, cloudKeys()...)
 }

@@ -26,6 +26,11 @@ type Options struct {
 	// Root is the directory.
 	Root string
 
+	// Cloud is empty for S3. Of the fields below its logins, a cloud has only Bucket and Endpoint.
+	Cloud  Cloud
+	Azure  AzureLogin
+	Google GoogleLogin
+
 	// Bucket and Region are required for S3.
 	Bucket, Region string
 	// Endpoint is the URL of a store other than AWS. If it is empty, the environment may name one.
@@ -55,11 +60,20 @@ func Open(o Options) (Store, error) {
 	if o.Root != "" {
 		return NewDirectory(o.Root, o.Prefix), nil
 	}
-	b, err := openBucket(o, os.Getenv)
+
+	open := drivers[o.Cloud]
+	if o.Cloud == "" {
+		open = func(o Options) (*Remote, error) { return openBucket(o, os.Getenv) }
+	}
+	if open == nil {
+		return nil, errors.New("this program lacks " + string(o.Cloud))
+	}
+
+	remote, err := open(o)
 	if err != nil {
 		return nil, err
 	}
-	return b, nil
+	return remote, nil
 }
 
 // Objection says what is wrong with the value of a key.
@@ -101,10 +115,12 @@ func ReadOptions(value func(key string) string) (*Options, []Objection) {
 		r.readCredentials(o)
 		r.readRole(o)
 		r.readEncryption(o)
+	case string(Azure), string(Google):
+		r.readCloud(Cloud(backend), o)
 	case "":
 		r.object(NoStore, KeyEnable, "no store is configured", "set "+keyBucket+" or "+KeyRoot)
 	default:
-		r.object(NoStore, keyBackend, backend+" is not supported", "use a store that speaks S3, or a directory")
+		r.object(NoStore, keyBackend, backend+" is not supported", "use S3Storage, AzureBlobStorage, GcsStorage or a directory")
 	}
 
 	for _, objection := range r.objections {
@@ -147,7 +163,9 @@ func (r *optionReader) backend() string {
 	case r.value(keyBucket) != "":
 		return "S3Storage"
 	}
-	return ""
+
+	clouds := map[string]Cloud{KeyAzureContainer: Azure, KeyGoogleBucket: Google}
+	return string(clouds[r.atMostOne(KeyAzureContainer, KeyGoogleBucket)])
 }
 
 func (r *optionReader) cacheBytes() int64 {
@@ -187,11 +205,7 @@ func (r *optionReader) checkObjects(prefix string) {
 func (r *optionReader) readBucket(o *Options) {
 	o.Bucket = r.required(keyBucket, "name the bucket")
 	o.Region = r.required(keyRegion, "name the bucket's region, or us-east-1 for a store without regions")
-	for _, key := range []string{keyBucket, keyRegion} {
-		if err := s3.CheckHostPart(r.value(key)); err != nil {
-			r.object(Invalid, key, err.Error(), "write the name alone")
-		}
-	}
+	r.checkNames(keyBucket, keyRegion)
 
 	o.Endpoint = r.endpoint(keyEndpoint)
 	o.PathStyle = r.isTrue(keyPathStyle)

@@ -62,7 +62,7 @@ func TestARoleWritesEncryptedObjectsToTheEnvironmentsStore(t *testing.T) {
 	// Whatever breaks, no request may leave this machine.
 	env["AWS_ENDPOINT_URL_STS"], env["AWS_EC2_METADATA_DISABLED"] = "http://127.0.0.1:1", "true"
 	store, err := openBucket(*o, getenv)
-	if err != nil || !strings.HasSuffix(store.name, server.Listener.Addr().String()) {
+	if err != nil || !strings.HasSuffix(store.Name, server.Listener.Addr().String()) {
 		t.Fatalf("opened %v: %v", store, err)
 	}
 	if failures := Check(t.Context(), store, "check"); failures != nil {

@@ -1,4 +1,5 @@
 // Package objectstore keeps the immutable objects of tiered storage: in a bucket of S3, in a directory, or in memory.
+// The packages below it add Azure's and Google's stores to the programs that import them.
 //
 // A bucket retries each request for a few seconds. Callers give each call a deadline, and decide whether to try again
 // later.

@@ -40,6 +40,8 @@ type Options struct {
 	HTTP *http.Client
 	// Credentials is called for each request.
 	Credentials aws.Provider
+	// Token replaces Credentials with an OAuth token for each request, as Google's store takes it.
+	Token func(context.Context) (string, error)
 	// ACL is the canned ACL of new objects.
 	ACL string
 	// Encryption is AES256 or aws:kms, and KMSKeyID the key for the latter.

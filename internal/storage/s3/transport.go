@@ -17,6 +17,7 @@ import (
 type transport struct {
 	host, region string
 	credentials  aws.Provider
+	token        func(context.Context) (string, error) // nil with credentials
 	http         *http.Client
 }
 
@@ -26,7 +27,7 @@ func newTransport(o Options) transport {
 	if o.VirtualHost {
 		host = o.Bucket + "." + host
 	}
-	return transport{host: host, region: o.Region, credentials: o.Credentials, http: o.HTTP}
+	return transport{host: host, region: o.Region, credentials: o.Credentials, token: o.Token, http: o.HTTP}
 }
 
 func (t transport) RoundTrip(q *http.Request) (*http.Response, error) {
@@ -57,16 +58,15 @@ func (t transport) sendPage(q *http.Request) (*http.Response, error) {
 }
 
 func (t transport) send(q *http.Request) (*http.Response, error) {
-	key, err := t.credentials(q.Context())
+	q = q.Clone(q.Context())
+	q.URL.Host = t.host
+	q.Host = t.host
+
+	q, err := t.authorize(q)
 	if err != nil {
 		return nil, aws.Retried{Err: err}
 	}
 
-	q = q.Clone(q.Context())
-	q.URL.Host = t.host
-	q.Host = t.host
-	q.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD") // the signature covers the checksum instead
-	q = signer.SignV4(*q, key.AccessKeyID, key.SecretAccessKey, key.SessionToken, t.region)
 	response, err := aws.DoOrAbandon(t.http, q)
 	if err != nil {
 		return nil, aws.Outage{Err: err}
@@ -77,6 +77,22 @@ func (t transport) send(q *http.Request) (*http.Response, error) {
 		io.Closer
 	}{io.LimitReader(response.Body, aws.MaxResponseBytes), response.Body}
 	return response, nil
+}
+
+func (t transport) authorize(q *http.Request) (*http.Request, error) {
+	if t.token != nil {
+		token, err := t.token(q.Context())
+		q.Header.Set("Authorization", "Bearer "+token)
+		return q, err
+	}
+
+	key, err := t.credentials(q.Context())
+	if err != nil {
+		return nil, err
+	}
+
+	q.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD") // the signature covers the checksum instead
+	return signer.SignV4(*q, key.AccessKeyID, key.SecretAccessKey, key.SessionToken, t.region), nil
 }
 
 // sendError carries an error through minio-go, which replaces every error whose text contains "EOF".

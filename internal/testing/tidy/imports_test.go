@@ -190,7 +190,8 @@ func TestTheEmbeddedBrokerLinksOnlyTheNode(t *testing.T) {
 		}
 	}
 	for _, d := range all[i].Deps {
-		if slices.Index(layers, layerOf(d)) > slices.Index(layers, "node") || d == "database/sql" || strings.Contains(d, "/pebble") {
+		isCloud := strings.Contains(d, "/Azure") || strings.HasPrefix(d, "cloud.google.com/")
+		if slices.Index(layers, layerOf(d)) > slices.Index(layers, "node") || d == "database/sql" || strings.Contains(d, "/pebble") || isCloud {
 			t.Errorf("%s depends on %s, which every program that embeds the broker would link", module, d)
 		}
 	}

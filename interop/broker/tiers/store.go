@@ -19,7 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
-// store is MinIO or SeaweedFS on this machine.
+// store is MinIO, SeaweedFS or Azurite on this machine.
 type store struct {
 	objectstore.Store
 	process *launcher.Process
@@ -42,17 +42,29 @@ func newStore(name, dir string, port int) (s *store, err error) {
 		PathStyle:   true,
 		Credentials: aws.Credentials{AccessKeyID: launcher.AccessKey, SecretAccessKey: launcher.SecretKey},
 	}
+	if name == azurite {
+		s.options = azuriteOptions(s.address)
+	}
+
 	s.Store, err = objectstore.Open(s.options)
 	return s, err
 }
 
 // properties returns the lines with which brokers use the store.
 func (s *store) properties() []string {
+	if s.options.Cloud == objectstore.Azure {
+		return azuriteProperties(s.options)
+	}
+
 	return append(launcher.StoreProperties(s.options.Endpoint), "rsm.config.key.prefix="+s.options.Prefix)
 }
 
 // awaitBucket creates the bucket if necessary, and waits until it works.
 func (s *store) awaitBucket(ctx context.Context) error {
+	if s.options.Cloud == objectstore.Azure {
+		return s.awaitContainer(ctx)
+	}
+
 	admin, err := minio.New(s.address, &minio.Options{
 		Creds:        credentials.NewStaticV4(launcher.AccessKey, launcher.SecretKey, ""),
 		Region:       launcher.Region,
@@ -89,15 +101,19 @@ func (s *store) checkAnswers(ctx context.Context, objects int) error {
 		{s.GetRange(ctx, keys[0], 9, make([]byte, 1)), objectstore.ErrTooShort},
 		{s.GetRange(ctx, "answers/none", 0, make([]byte, 1)), objectstore.ErrNotFound},
 		{s.Delete(ctx, "answers/none"), nil},
-		{s.checkWith(ctx, func(o *objectstore.Options) { o.Credentials.AccessKeyID = "other" }),
+		{s.checkWith(ctx, func(o *objectstore.Options) { o.Credentials.AccessKeyID, o.Azure.Account = "other", "other" }),
 			objectstore.ErrCredentials},
-		{s.checkWith(ctx, func(o *objectstore.Options) { o.Credentials.SecretAccessKey = "other" }),
+		{s.checkWith(ctx, func(o *objectstore.Options) { o.Credentials.SecretAccessKey, o.Azure.Key = "other", "b3RoZXI=" }),
 			objectstore.ErrCredentials},
 		{s.readOtherBucket(ctx), objectstore.ErrNoBucket},
 	} {
 		if !errors.Is(c.got, c.want) {
 			return fmt.Errorf("got the error %v instead of %v", c.got, c.want)
 		}
+	}
+
+	if s.options.Cloud == objectstore.Azure {
+		return s.checkSignatures(ctx)
 	}
 	return nil
 }

@@ -41,6 +41,17 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- if or (not .Values.tls.secret) (and (not .Values.sasl.secret) (ne (include "klamm.clientAuth" .) "required")) }}open{{ end }}
 {{- end }}
 
+{{- /* Not empty if an authorizer would refuse the nodes, which are anonymous without TLS, and the user has not seen to that. */}}
+{{- define "klamm.nodesLackRights" -}}
+{{- $config := .Values.config | default dict }}
+{{- $handled := or .Values.tls.secret (hasKey $config "super.users") (hasKey $config "listener.security.protocol.map")
+  (eq (get $config "allow.everyone.if.no.acl.found" | toString | lower) "true") }}
+{{- range .Values.env }}
+{{- if regexMatch "SUPER_USERS|SECURITY_PROTOCOL_MAP|ALLOW_EVERYONE" .name }}{{ $handled = true }}{{ end }}
+{{- end }}
+{{- if and (get $config "authorizer.class.name") (not $handled) }}anonymous{{ end }}
+{{- end }}
+
 {{- /* server.properties without node.id and advertised.listeners, which differ from pod to pod. */}}
 {{- define "klamm.properties" -}}
 {{- $nodes := ternary "SSL" "PLAINTEXT" (ne .Values.tls.secret "") }}
@@ -90,6 +101,13 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- /* The network policy says who reads the metrics. The other pages need a certificate. */}}
 {{- $_ := set $c "admin.listener" "SSL://0.0.0.0:9644" }}
 {{- $_ := set $c "klamm.admin.open.pages" "/livez,/readyz,/metrics,/metrics/detail" }}
+{{- end }}
+{{- if and (include "klamm.nodesLackRights" .) (not (has "User:ANONYMOUS" $super)) }}
+{{- if not .Values.sasl.secret }}
+{{- fail "config has an authorizer, but all clients and nodes would be the same anonymous user; set tls.secret or sasl.secret" }}
+{{- end }}
+{{- /* Clients must log in, so only what reaches the ports for nodes is anonymous. */}}
+{{- $super = append $super "User:ANONYMOUS" }}
 {{- end }}
 {{- if $super }}{{ $_ := set $c "super.users" (join ";" $super) }}{{ end }}
 {{- include "klamm.keys" (dict "root" . "configMap" .Release.Name "keys" (mergeOverwrite $c .Values.config)) }}
