@@ -141,6 +141,7 @@ func (x *execution) createMaterialized(s *syntax.CreateView, v *catalog.View, us
 	if err != nil {
 		return nil, err
 	}
+	p.View.Pool = viewOptions(s).String("POOL")
 	p.Sink.Derived = true
 	p.Sink.Materialized = true
 	p.Sink.Statement = x.sql

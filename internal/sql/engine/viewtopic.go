@@ -23,7 +23,7 @@ import (
 // viewTopic chooses the topic of a new materialized view. The default has a random part, because a view that was
 // renamed keeps its topic.
 func (x *execution) viewTopic(s *syntax.CreateView, teamPrefix string) (string, plan.TopicSpec, error) {
-	with := plan.ReadWith(s.With, "KAFKA_TOPIC", "REPLICAS")
+	with := viewOptions(s)
 	spec := plan.TopicSpec{
 		Partitions: 1,
 		Replicas:   int16(with.Number("REPLICAS", -1, math.MaxInt16)),

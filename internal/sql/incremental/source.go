@@ -17,6 +17,7 @@ type Record struct {
 	// Key identifies the row of a table. It is nil if it is missing or unreadable.
 	Key       types.Row
 	Partition int32
+	Offset    int64
 	Timestamp int64
 	// Row is nil for a deletion.
 	Row types.Row

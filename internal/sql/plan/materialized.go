@@ -20,6 +20,11 @@ type ViewLayout struct {
 	Key []int `json:"key,omitempty"`
 	// Numbered says that the copies of a row count from 1. Key then has all columns, or none if there is only one row.
 	Numbered bool `json:"numbered,omitempty"`
+
+	// Pool is the name that the statement has chosen with POOL, or empty.
+	Pool string `json:"pool,omitempty"`
+	// Withheld says that another view still writes the topic, so this one computes its cuts without publishing them.
+	Withheld bool `json:"withheld,omitempty"`
 }
 
 // Clock has no input, and is only for a materialized view. It has one row, with the time of the cut.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/data/timeformat"
@@ -59,6 +60,18 @@ func (w *With) Number(name string, lowest, highest int64) int64 {
 		w.fail(name, "use a whole number from %d to %d", lowest, highest)
 	}
 	return n
+}
+
+// Identifier returns a property that can be a part of a group's name, or "".
+func (w *With) Identifier(name string) string {
+	const maxBytes = 64
+
+	value := w.String(name)
+	isInvalid := func(r rune) bool { return r > unicode.MaxASCII || r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	if w.has(name) && (value == "" || len(value) > maxBytes || strings.ContainsFunc(value, isInvalid)) {
+		w.fail(name, "use 1 to %d ASCII letters, digits and underscores", maxBytes)
+	}
+	return value
 }
 
 // oneOf returns a property in upper case, or "".
