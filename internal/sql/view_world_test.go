@@ -163,6 +163,18 @@ func (h *memoryHost) Scan(from, to []byte, each func(key, value []byte) bool) {
 	}
 }
 
+func (h *memoryHost) ScanBackward(from, to []byte, each func(key, value []byte) bool) {
+	i, _ := slices.BinarySearch(h.sorted, string(to))
+	for i--; i >= 0 && h.sorted[i] >= string(from); i-- {
+		key := []byte(h.sorted[i])
+		if value := h.Get(key); value == nil {
+			h.work--
+		} else if !each(key, value) {
+			return
+		}
+	}
+}
+
 func (h *memoryHost) Load() float64                      { return float64(len(h.changed)) / float64(h.capacity) }
 func (h *memoryHost) Committed(key []byte) []byte        { return bytes.Clone(h.committed[string(key)]) }
 func (h *memoryHost) IsRestored() bool                   { return true }

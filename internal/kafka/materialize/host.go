@@ -26,6 +26,11 @@ type Options struct {
 	Tick time.Duration
 	// Rules names all that decides what the program computes. State from other rules is refused.
 	Rules string
+	// Withholds stores each cut without publishing it, because another writer still has the result's topic.
+	Withholds bool
+	// Bound moves the ends of the inputs, in place, to where a cut may be. It may lower an end, or raise it to a committed
+	// offset. Its error is a failure of the host. It may be nil.
+	Bound func(ends map[Partition]int64) (Bound, error)
 	// Respell returns the program's own bytes for a key that somebody else has written to the result, or nil.
 	Respell func(key []byte) []byte
 	// Open returns the program for a run.
@@ -100,6 +105,8 @@ type Store interface {
 	Insert(key, value []byte)
 	// Scan passes the keys from one up to before another, until each returns false. each must not use the store.
 	Scan(from, to []byte, each func(key, value []byte) bool)
+	// ScanBackward is Scan in descending order.
+	ScanBackward(from, to []byte, each func(key, value []byte) bool)
 
 	// Load returns the size of the uncommitted changes. At 1, they are due for a commit.
 	Load() float64

@@ -26,6 +26,8 @@ type head struct {
 	Status
 	Version int    `json:"version"`
 	Rules   string `json:"rules"`
+	// Mark is State.Mark.
+	Mark string `json:"mark,omitempty"`
 	// Clock is State.Time in ms.
 	Clock int64 `json:"clock"`
 	// CaughtUp is a time, in ms, from before all unread records that can delete something from the state.
@@ -149,6 +151,17 @@ type page struct {
 
 // scan is Store.Scan for a caller that uses the store meanwhile, and may commit. It must not change keys that are yet to come.
 func (l *ledger) scan(from, to []byte, each func(key, value []byte) bool) {
+	l.scanPages(func(fill func(key, value []byte) bool) { l.Scan(from, to, fill) }, func(last []byte) { from = append(last, 0) }, each)
+}
+
+// scanBackward is scan in descending order.
+func (l *ledger) scanBackward(from, to []byte, each func(key, value []byte) bool) {
+	read := func(fill func(key, value []byte) bool) { l.ScanBackward(from, to, fill) }
+	l.scanPages(read, func(last []byte) { to = slices.Clone(last) }, each)
+}
+
+// scanPages calls read for one page at a time. Between two pages, narrow gets the last key so far.
+func (l *ledger) scanPages(read func(fill func(key, value []byte) bool), narrow func(last []byte), each func(key, value []byte) bool) {
 	const firstEntries, mostEntries, mostBytes = 16, 1024, 256 << 10
 
 	p := new(page)
@@ -160,7 +173,7 @@ func (l *ledger) scan(from, to []byte, each func(key, value []byte) bool) {
 	for entries := firstEntries; ; entries = min(4*entries, mostEntries) {
 		hasRoom := true
 		p.data, p.ends = p.data[:0], append(p.ends[:0], 0)
-		l.Scan(from, to, func(key, value []byte) bool {
+		read(func(key, value []byte) bool {
 			p.data = append(append(p.data, key...), value...)
 			p.ends = append(p.ends, len(p.data)-len(value), len(p.data))
 			hasRoom = len(p.ends) < 2*entries && len(p.data) < mostBytes
@@ -178,7 +191,7 @@ func (l *ledger) scan(from, to []byte, each func(key, value []byte) bool) {
 			return
 		}
 
-		from = append(key, 0)
+		narrow(key)
 		must(l.Wait(0, nil))
 	}
 }

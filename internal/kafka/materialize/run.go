@@ -33,6 +33,8 @@ type run struct {
 	result  *result
 	state   *State
 	program Program
+	// cutBound belongs to the last cut of this run.
+	cutBound Bound
 
 	checkpointInterval time.Duration
 	// These are zero until this run has done such a thing.
@@ -80,7 +82,8 @@ func (r *run) start() error {
 		r.head = head{Version: version, Rules: r.o.Rules, CaughtUp: r.Now().UnixMilli()}
 	}
 	if r.Rules != r.o.Rules {
-		return lost("the state was computed with other functions or time zones than this server has")
+		return lost("the state was computed with other functions or time zones than this server has: "+
+			"it was computed with %s, and this server has %s", r.Rules, r.o.Rules)
 	}
 
 	readers := []*reader{r.result.topic}
@@ -182,10 +185,11 @@ func (r *run) advance() error {
 		r.result.checkStart()
 	}
 
-	isDue := r.o.Tick > 0 || r.Now().Sub(r.lastCut).Abs() >= heartbeatInterval || !r.Ready && r.Errors == 0
+	isDue := r.o.Tick > 0 || r.Now().Sub(r.lastCut).Abs() >= heartbeatInterval || !r.Ready && r.Errors == 0 && !r.o.Withholds
 	for round := 1; ; round++ {
 		asked := r.Now()
 		ends := r.stableEnds()
+		r.bind(ends)
 		r.Clock = max(r.Clock, r.Now().UnixMilli()) // another server's clock may have been ahead
 
 		if round == 1 && r.result.reconcile(ends[r.result.topic.Partition]) {
@@ -203,11 +207,27 @@ func (r *run) advance() error {
 			continue
 		}
 
+		if reason := r.state.bound.unready(r.o.Inputs); reason != "" && r.Time == 0 {
+			return r.Wait(stallCheck, errors.New(reason))
+		}
+
+		isDue = isDue || !r.state.bound.isSame(r.cutBound, r.o.Inputs)
 		if isDue || slices.ContainsFunc(r.inputs, func(in *input) bool { return in.Next != in.current.Cut }) {
 			return r.cut()
 		}
 		return nil
 	}
+}
+
+// bind moves some ends to where a cut may be.
+func (r *run) bind(ends map[Partition]int64) {
+	if r.o.Bound == nil {
+		return
+	}
+
+	var err error
+	r.state.bound, err = r.o.Bound(ends)
+	must(err)
 }
 
 // stableEnds asks until two answers agree, because brokers answer at different moments.
@@ -252,7 +272,8 @@ func (r *run) cut() error {
 	}
 
 	r.Time, r.Faults = r.Clock, faults
-	if r.Errors == 0 {
+	r.SourceTime, r.cutBound = r.state.bound.sourceTime(r.o.Inputs), r.state.bound
+	if r.Errors == 0 && !r.o.Withholds {
 		r.result.publish()
 	} else {
 		r.result.store()

@@ -6,6 +6,7 @@ import "time"
 type State struct {
 	ledger *ledger
 	result *result
+	bound  Bound
 	key    []byte
 }
 
@@ -29,6 +30,22 @@ func (s *State) Scan(from, to []byte, each func(key, value []byte) bool) {
 		return each(key[1:], value)
 	})
 }
+
+// ScanBackward is Scan in descending order.
+func (s *State) ScanBackward(from, to []byte, each func(key, value []byte) bool) {
+	s.ledger.scanBackward(keyIn(programSpace, from), keyIn(programSpace, to), func(key, value []byte) bool {
+		return each(key[1:], value)
+	})
+}
+
+// Mark returns the program's note about its state. It is empty if release 0.6 has written the last checkpoint.
+func (s *State) Mark() string { return s.ledger.Mark }
+
+// SetMark changes that note, with the next checkpoint.
+func (s *State) SetMark(mark string) { s.ledger.Mark = mark }
+
+// Bound returns what is known about the cut that the program is working toward.
+func (s *State) Bound() Bound { return s.bound }
 
 // SetResult changes a record of the result, for the next cut. A nil value deletes it.
 func (s *State) SetResult(key, value []byte) { s.result.set(key, value) }

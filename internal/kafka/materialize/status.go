@@ -50,6 +50,8 @@ type Status struct {
 	Start   int64 `json:"start,omitempty"`
 	// Time is the time of the last cut, in ms since 1970.
 	Time int64 `json:"time,omitempty"`
+	// SourceTime is the earliest TopicBound.SourceTime of that cut, or 0.
+	SourceTime int64 `json:"sourceTime,omitempty"`
 	// StateBytes is the size of the keys and values in the program's state and in the index of the result.
 	StateBytes int64 `json:"stateBytes,omitempty"`
 	// Failure says why the last run has ended, or is empty. Lost says that it was a *LostError.

@@ -51,6 +51,8 @@ type Query struct {
 	Plan      *plan.Plan `json:"plan"`
 	// Application is its group, and the prefix of its internal topics.
 	Application string `json:"application"`
+	// Pool is set for a materialized view that runs in the group of a pool, instead of its own.
+	Pool *Pool `json:"pool,omitempty"`
 	// Creates says that the query came with its sink, and ends when that is dropped.
 	Creates bool `json:"creates,omitempty"`
 	Paused  bool `json:"paused,omitempty"`

@@ -35,12 +35,13 @@ type ViewEnv struct {
 func View(ctx context.Context, p *plan.Plan, env ViewEnv) materialize.Options {
 	keys := NewKeyCodec(p.Sink, nil)
 	o := materialize.Options{
-		Inputs:   p.Topics(),
-		Result:   p.Sink.Topic,
-		Interval: time.Duration(p.Settings.Int(settings.CommitInterval)) * time.Millisecond,
-		Rules:    incremental.Rules(p),
-		Respell:  func(key []byte) []byte { return respellViewKey(ctx, keys, key) },
-		Open:     func(state *materialize.State) (materialize.Program, error) { return openView(ctx, p, env, state) },
+		Inputs:    p.Topics(),
+		Result:    p.Sink.Topic,
+		Interval:  time.Duration(p.Settings.Int(settings.CommitInterval)) * time.Millisecond,
+		Withholds: p.View.Withheld,
+		Rules:     incremental.Rules(p),
+		Respell:   func(key []byte) []byte { return respellViewKey(ctx, keys, key) },
+		Open:      func(state *materialize.State) (materialize.Program, error) { return openView(ctx, p, env, state) },
 	}
 
 	for _, source := range p.Sources() {

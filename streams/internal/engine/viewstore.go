@@ -38,6 +38,14 @@ func (v *viewStore) Scan(from, to []byte, each func(key, value []byte) bool) {
 	}
 }
 
+func (v *viewStore) ScanBackward(from, to []byte, each func(key, value []byte) bool) {
+	for e := range v.store.ScanBackward(from, to) {
+		if !each(e.Key, e.Value) {
+			return
+		}
+	}
+}
+
 func (v *viewStore) Load() float64 { return v.Txn.Load() }
 
 func (v *viewStore) Committed(key []byte) []byte {
