@@ -15,6 +15,8 @@
 //   - sharemember: a member of a share group that fetches while it holds records (member.go, lease.go)
 //   - materialize: keeps a topic equal to a function of others: the cuts, commits and repairs of a materialized view
 //     (host.go, run.go)
+//   - frontier: where the topics of a captured database have only whole transactions, and what their connector knows
+//     about them (frontier.go, bound.go)
 //   - incarnation: whether a cluster comes from a restore point, so that a client's own state may be ahead
 //     (incarnation.go)
 //   - mirrored: which topics are read-only copies, so that a program leaves its work to the source cluster (mirrored.go)

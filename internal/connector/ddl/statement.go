@@ -52,6 +52,10 @@ type Statement struct {
 	Conditional bool
 	// Reshapes is set for an AlterTable that may give the existing rows other values, or other names for them.
 	Reshapes bool
+	// Rekeys is set for an AlterTable that drops or adds the primary key.
+	Rekeys bool
+	// Dropped and Added are the columns that an AlterTable drops and adds.
+	Dropped, Added []string
 	// Index is set for CREATE INDEX and DROP INDEX.
 	Index bool
 	// Replaces is set by OR REPLACE.
@@ -205,6 +209,8 @@ func (p *parser) parseOther(databaseKind Kind) {
 		}
 		p.Targets = []Target{{Name: name}}
 	case p.accept("INDEX"):
+		p.acceptCondition()
+		p.Rekeys = strings.EqualFold(p.peek().text, "PRIMARY")
 		p.tokens = p.tokens[p.index("ON"):]
 		p.next()
 		p.Kind = AlterTable
@@ -279,7 +285,43 @@ func (p *parser) parseAlter() {
 	}
 	for _, clause := range p.split() {
 		p.parseClause(clause)
+		p.parseColumns(clause)
 		p.Reshapes = p.Reshapes || reshapes(clause)
+	}
+}
+
+// parseColumns finds the clauses of ALTER TABLE that drop or add a column or the primary key.
+func (p *parser) parseColumns(clause tokens) {
+	isPrimary := func(t token) bool { return t.is("PRIMARY") }
+
+	switch {
+	case clause.accept("DROP"):
+		if clause.isConstraint() { // the index of the primary key has that name
+			clause.skip("INDEX", "KEY", "CONSTRAINT")
+			clause.acceptCondition()
+			p.Rekeys = p.Rekeys || strings.EqualFold(clause.peek().text, "PRIMARY")
+			return
+		}
+
+		clause.accept("COLUMN")
+		clause.acceptCondition()
+		p.Dropped = append(p.Dropped, clause.peek().text)
+	case clause.accept("ADD"):
+		p.Rekeys = p.Rekeys || slices.ContainsFunc(clause, isPrimary)
+		clause.accept("COLUMN")
+		clause.acceptCondition()
+
+		elements := []tokens{clause}
+		if several := clause.group(); several != nil {
+			elements = several.split()
+		}
+		for _, element := range elements {
+			if !element.isConstraint() {
+				p.Added = append(p.Added, element.peek().text)
+			}
+		}
+	case clause.peek().is("MODIFY", "CHANGE"):
+		p.Rekeys = p.Rekeys || slices.ContainsFunc(clause, isPrimary)
 	}
 }
 

@@ -74,6 +74,9 @@ type window struct {
 	truncated, stale bool
 	// requests is that field of [Incremental] when the chunk was read.
 	requests int
+	// hasChanges is set once the log has had an event for the table's topic.
+	topic      string
+	hasChanges bool
 }
 
 func newWindow(c *Chunk) *window {
@@ -101,6 +104,7 @@ func newWindow(c *Chunk) *window {
 
 // observe notes which of the chunk's rows a record from the log changes.
 func (w *window) observe(r connect.Record) {
+	w.hasChanges = w.hasChanges || r.Topic == w.topic
 	if len(w.Records) == 0 || r.Topic != w.Records[0].Topic || r.Value == nil {
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/klamm/klamm/connect"
 )
@@ -22,8 +23,9 @@ const mayDiffer = "the topics may differ from the tables"
 // Differences are the past events after which topics may differ from their tables. A restart repairs nothing, so they are part of
 // the offset, and each task shows them in its status until a signal starts or stops a snapshot of their table.
 type Differences struct {
-	env  connect.Env
-	list []difference
+	env    connect.Env
+	events *Events
+	list   []difference
 	// known also has the reasons that have fallen off the list, so that they do not flood the log.
 	known map[string]bool
 }
@@ -32,7 +34,9 @@ type difference struct {
 	// Table is zero if the difference is not about one table.
 	Table  TableName `json:"table,omitzero"`
 	Reason string    `json:"reason"`
-	shown  bool
+	// At is when it was noticed, in microseconds since 1970. Older offsets lack it.
+	At    int64 `json:"at,omitempty"`
+	shown bool
 }
 
 // SkippedTruncate is the reason why a topic keeps the rows that a TRUNCATE has removed.
@@ -52,10 +56,22 @@ func Swapped(table TableName, copied bool) string {
 
 // Warn logs a reason with further attributes, and shows it in the status, unless it is known. The table may be zero.
 func (d *Differences) Warn(table TableName, reason string, attributes ...any) {
-	if d.add(difference{Table: table, Reason: reason}) {
+	// The frontier also gets a reason that is known, because a copy may have repaired the table since.
+	now := time.Now()
+	if last := d.events.journal.events; len(last) == 0 || last[len(last)-1].Reason != reason {
+		d.events.note(connect.TableDiffers, table, now, reason)
+	}
+
+	if d.add(difference{Table: table, Reason: reason, At: now.UnixMicro()}) {
 		d.env.Logger.Warn(mayDiffer, append(attributes, "reason", reason)...)
 		d.show(&d.list[len(d.list)-1])
 	}
+}
+
+// Rekeyed is the reason why a topic differs after a table has got another key.
+func Rekeyed(table TableName) string {
+	return fmt.Sprintf("the key of %s has changed, and the topic has the old rows under their old keys; "+
+		"klamm connect snapshot copies them again, and SQL then has to declare the table again", table)
 }
 
 func (d *Differences) add(next difference) (isNew bool) {
@@ -106,6 +122,7 @@ func (d *Differences) restore(offset map[string]any) error {
 
 	for _, one := range stored {
 		d.add(one)
+		d.events.note(connect.TableDiffers, one.Table, time.UnixMicro(max(one.At, 1)), one.Reason)
 	}
 	return nil
 }

@@ -35,6 +35,7 @@ type Events struct {
 	// Differences takes the warnings that must outlast the task.
 	Differences Differences
 
+	journal           journal
 	config            connect.Config
 	warned            map[string]bool // by column
 	prefix, connector string
@@ -71,6 +72,7 @@ func (f Flavor) NewEvents(env connect.Env) (e *Events, err error) {
 		source: sourceSchema(f.Name, f.Fields), skipped: env.Config.List(keySkipped), tombstones: env.Config.Bool(keyTombstones),
 		heartbeatValue: Named(connect.TypeStruct, "connector.common.Heartbeat"),
 	}
+	e.Differences.events = e
 	e.heartbeatValue.Fields = []connect.Field{Required("ts_ms", connect.TypeInt64)}
 	e.heartbeatKey = &connect.Struct{Schema: Named(connect.TypeStruct, "connector.common.ServerNameKey"), Values: []any{prefix}}
 	e.heartbeatKey.Schema.Fields = []connect.Field{Required("serverName", connect.TypeString)}

@@ -23,6 +23,7 @@ type Incremental struct {
 	env         connect.SourceEnv
 	reader      ChunkReader
 	partition   map[string]any
+	events      *Events
 	differences *Differences
 	// signalTopics are the topics of the signal tables.
 	signalTopics []string
@@ -53,10 +54,15 @@ func NewIncremental(env connect.SourceEnv, events *Events, reader ChunkReader, o
 		env:         env,
 		reader:      reader,
 		partition:   events.Partition,
+		events:      events,
 		differences: &events.Differences,
 		requests:    1,
 		limit:       int(env.Config.Int(keyChunkSize)),
 	}
+	for _, c := range n.tables {
+		events.note(connect.TableReloading, c.table(), time.Now(), "")
+	}
+
 	for _, name := range SignalTables(env.Config) {
 		if events.Skips(Create) {
 			return nil, fmt.Errorf("%s has c, so inserts into the signal table would be ignored; remove it or %s",
@@ -134,17 +140,24 @@ func (n *Incremental) Copy(ctx context.Context, b *Batch) error {
 	}
 
 	if n.window == nil && len(n.tables) > 0 && !n.Paused {
-		chunk, err := n.reader.ReadChunk(ctx, n.tables[0].request(n.Cursor, n.limit))
+		first, began := n.tables[0], time.Now()
+		chunk, err := n.reader.ReadChunk(ctx, first.request(n.Cursor, n.limit))
 		n.delayed = chunk == nil && err == nil
 		switch {
 		case connect.IsRetriable(err) || err != nil && ctx.Err() != nil:
 			return err
 		case err != nil:
-			n.fail("the incremental snapshot of "+n.tables[0].ID, err)
+			n.fail("the incremental snapshot of "+first.ID, err)
+			n.events.note(connect.TableDiffers, first.table(), began, "its last incremental snapshot has failed")
 			n.next()
 		case chunk != nil:
+			if first.Filter == "" && n.Cursor.After == nil {
+				n.events.note(connect.TableCopyBegan, first.table(), began, "")
+			}
+
 			n.window = newWindow(chunk)
 			n.window.requests = n.requests
+			n.window.topic = topicName(n.events.baseName(first.table()))
 			n.total = chunk.Total
 		}
 	}
@@ -212,6 +225,7 @@ func (n *Incremental) handle(ctx context.Context, s signal, invalid error) error
 	case signalStop:
 		n.stop(s.Data.Collections)
 		n.differences.dismiss(s.Data.Collections)
+		n.events.accept(s.Data.Collections)
 	case signalPause:
 		n.Paused = len(n.tables) > 0
 		n.window = nil
@@ -226,6 +240,7 @@ func (n *Incremental) handle(ctx context.Context, s signal, invalid error) error
 // add queues a table, unless it already waits. One that has begun is queued again, because its first rows are wanted too.
 func (n *Incremental) add(c collection) {
 	n.requests++
+	n.events.note(connect.TableReloading, c.table(), time.Now(), "")
 
 	waiting := n.tables
 	if n.Cursor.After != nil || n.window != nil {
@@ -244,6 +259,12 @@ func (n *Incremental) stop(patterns []string) {
 	if len(n.tables) > 0 && stopped(n.tables[0]) {
 		n.next()
 	}
+	for _, c := range n.tables {
+		if stopped(c) {
+			n.events.note(connect.TableCopyEnded, c.table(), time.Now(), "")
+		}
+	}
+
 	n.tables = slices.DeleteFunc(n.tables, stopped)
 	n.Paused = n.Paused && len(n.tables) > 0
 	n.Failure = ""
@@ -258,7 +279,8 @@ func (n *Incremental) release(b *Batch) {
 	n.window = nil
 
 	// A change from before the request cannot stand in for its row, which DDL may have rewritten since. The chunk is read again.
-	if early && len(records) < rows {
+	// Its row may also be gone without an event, so the copy that replaces the table must begin after it.
+	if early && (len(records) < rows || w.hasChanges && n.Cursor.After == nil) {
 		return
 	}
 
@@ -272,13 +294,21 @@ func (n *Incremental) release(b *Batch) {
 	if w.Last {
 		n.env.Logger.Info("finished an incremental snapshot", "event", "connect_snapshot_finished",
 			"table", n.tables[0].ID, "rows", n.Done)
+		if n.tables[0].Filter == "" {
+			n.events.noteCopied(n.tables[0].table())
+		}
 		n.next()
 	}
 }
 
 // next leaves the first table.
 func (n *Incremental) next() {
+	left := n.tables[0].table()
 	n.tables = n.tables[1:]
+	if !n.Copies(left) {
+		n.events.note(connect.TableCopyEnded, left, time.Now(), "")
+	}
+
 	n.rewind()
 	n.window = nil
 	n.limit = int(n.env.Config.Int(keyChunkSize))

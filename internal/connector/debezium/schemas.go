@@ -3,7 +3,6 @@ package debezium
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/klamm/klamm/connect"
 )
@@ -59,7 +58,11 @@ type projection struct {
 
 // NewTable describes a table. A column without a schema is left out, and key holds the indexes of the key's columns.
 func (e *Events) NewTable(name TableName, columns []connect.Field, key []int) (*Table, error) {
-	base := strings.Join([]string{e.prefix, name.Schema, name.Table}, e.config.String(keyDelimiter))
+	if columns != nil {
+		e.Declare(name)
+	}
+
+	base := e.baseName(name)
 	t := &Table{name: name.String(), topic: topicName(base)}
 	if e.config.String(keySchemaNames) == "avro" {
 		base = avroName(base, ".")

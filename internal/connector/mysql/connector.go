@@ -151,6 +151,9 @@ func (s Source) validate(config connect.Config) error {
 // CanReplay reports true, because the server keeps its log for some time.
 func (Source) CanReplay(connect.Config) bool { return true }
 
+// Captures reports true, because each task reports its frontier.
+func (Source) Captures(connect.Config) bool { return true }
+
 // CheckOffset refuses an offset without a position in the log.
 func (Source) CheckOffset(_ connect.Config, _, offset map[string]any) error {
 	_, err := parsePosition(offset)

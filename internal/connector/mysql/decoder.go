@@ -218,6 +218,12 @@ func (d *decoder) commit(e binlog.Event, b *debezium.Batch) error {
 		}
 	}
 
+	if d.group.Explicit && p.isAtBoundary() {
+		b.MarkBoundary(d.group.time(e))
+	} else if p.isAtBoundary() {
+		b.MarkBoundary(time.Time{})
+	}
+
 	d.group = group{}
 	d.transaction = transaction{savepoints: d.savepoints}
 	clear(d.savepoints)
@@ -237,8 +243,14 @@ func (d *decoder) mapTable(ctx context.Context, e binlog.Event) error {
 		return nil
 	}
 	if !known || t.definition != string(definition) || t.checked != d.changes {
+		old := t
 		if t, err = d.readTable(ctx, name, definition); err != nil {
 			return err
+		}
+
+		// Without a primary key, DDL on any unique index or column can change the key.
+		if known && !t.hasKeyOf(old.table) {
+			d.warn(e, name, debezium.Rekeyed(name))
 		}
 		d.tables[name] = t
 	}

@@ -1,7 +1,11 @@
 package mysql
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/klamm/klamm/internal/connector/binlog"
+	"github.com/klamm/klamm/internal/connector/ddl"
 	"github.com/klamm/klamm/internal/connector/debezium"
 )
 
@@ -23,6 +27,8 @@ type history struct {
 	Unlogged *string `json:"unlogged,omitempty"`
 	// Vacated has the last captured tables that were dropped or renamed. Their topics still have their rows.
 	Vacated []debezium.TableName `json:"vacated,omitempty"`
+	// Dropped has the last columns that were dropped from captured tables. Their topics still have their values.
+	Dropped []string `json:"dropped,omitempty"`
 	// Prepared has the ids of the undecided XA transactions whose changes were written.
 	Prepared []string `json:"prepared,omitempty"`
 }
@@ -72,6 +78,20 @@ func (h *history) commit(g *group) {
 	if h.Moved.GTID == g.GTID {
 		h.Moved = part{}
 	}
+}
+
+// replacesColumn notes the columns that a statement drops from a table, and reports whether it adds one of a dropped name.
+func (h *history) replacesColumn(table debezium.TableName, s ddl.Statement) (replaces bool) {
+	id := func(column string) string { return table.String() + "." + strings.ToLower(column) }
+
+	for _, column := range s.Dropped {
+		h.Dropped = append(h.Dropped[max(0, len(h.Dropped)+1-maxVacated):], id(column))
+	}
+	for _, column := range s.Added {
+		replaces = replaces || slices.Contains(h.Dropped, id(column))
+	}
+
+	return replaces
 }
 
 func (h *history) vacate(name debezium.TableName) {

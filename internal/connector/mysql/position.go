@@ -136,3 +136,9 @@ func parsePosition(offset map[string]any) (p *position, err error) {
 	}
 	return p, nil
 }
+
+// isAtBoundary reports whether the topics have only whole transactions. After a restart or a failover, they may have a part
+// of one that the server has yet to send again.
+func (p *position) isAtBoundary() bool {
+	return p.events == 0 && p.rows == 0 && p.history.unfinished().Rows == 0
+}

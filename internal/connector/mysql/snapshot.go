@@ -45,6 +45,10 @@ func (s *server) openSnapshot(ctx context.Context, from *cursor) (*snapshot, err
 		n.end()
 		return nil, err
 	}
+
+	for _, name := range n.waiting {
+		s.events.AwaitSnapshot(name)
+	}
 	return n, nil
 }
 
@@ -246,6 +250,7 @@ func (n *snapshot) advance(ctx context.Context) error {
 				return wrap("read "+n.table.name.String(), err)
 			}
 			n.rows = nil
+			n.events.EndSnapshot(n.table.name)
 		}
 		if len(n.waiting) == 0 {
 			return nil
@@ -270,6 +275,7 @@ func (n *snapshot) openTable(ctx context.Context, name debezium.TableName) error
 	if n.order = n.resumed; n.order == nil || n.order.table != name {
 		n.order, _ = newOrder(name, d, nil)
 		n.progress.Total = n.estimateRows(ctx, name)
+		n.events.BeginSnapshot(name)
 	}
 	selected := n.table.selected()
 	condition := cmp.Or(n.events.SnapshotCondition(name), "TRUE")

@@ -106,6 +106,7 @@ func (d *decoder) checkDefinition(e binlog.Event, s ddl.Statement) error {
 	// The position must stay as it is if the statement stops the task.
 	h := d.position.history
 	h.Vacated = slices.Clone(h.Vacated)
+	h.Dropped = slices.Clone(h.Dropped)
 
 	for i, t := range s.Targets {
 		name, newName := debezium.TableName(t.Name), debezium.TableName(t.NewName)
@@ -128,6 +129,16 @@ func (d *decoder) checkDefinition(e binlog.Event, s ddl.Statement) error {
 				fmt.Sprintf("after a rename, the topic of %s lacks the rows of %s; klamm connect snapshot copies them", newName, name))
 		}
 
+		replacesColumn := d.affects(t.Name) && h.replacesColumn(name, s)
+		if d.affects(t.Name) && s.Rekeys && !d.events.HasCustomKey(name) {
+			d.warn(e, name, debezium.Rekeyed(name))
+		}
+
+		// These have their own warnings, and a copy may have repaired the table by the time of its next change.
+		if s.Rekeys || s.Reshapes || s.Kind != ddl.AlterTable {
+			delete(d.tables, name)
+		}
+
 		switch {
 		case s.Kind == ddl.DropDatabase && d.mayCaptureIn(name.Schema):
 			d.warn(e, debezium.TableName{},
@@ -137,7 +148,7 @@ func (d *decoder) checkDefinition(e binlog.Event, s ddl.Statement) error {
 				d.warn(e, name, fmt.Sprintf("the table %s was dropped or renamed, and its topic keeps its rows", name))
 			}
 			h.vacate(name)
-		case d.affects(t.Name) && s.Reshapes:
+		case d.affects(t.Name) && s.Reshapes, replacesColumn:
 			d.warn(e, name, fmt.Sprintf("ALTER TABLE may have changed the existing rows of %s; "+
 				"klamm connect snapshot copies them again, but does not delete old keys", name))
 		case d.affects(t.Name) && s.Replaces:

@@ -71,7 +71,7 @@ func (s *stream) read(ctx context.Context, b *debezium.Batch, incremental *debez
 		if !s.group.open && incremental.Ready() {
 			break
 		}
-		if !filling && len(b.Records) > 0 {
+		if !filling && b.HasNews() {
 			end, filling, wait = time.Now().Add(maxLinger), true, linger
 		}
 		if len(s.rows.images) > 0 {

@@ -54,6 +54,18 @@ func (s *server) newTable(ctx context.Context, name debezium.TableName, d *descr
 	return t, err
 }
 
+// hasKeyOf reports whether the events of another version of the table have the same columns in their keys.
+func (t *table) hasKeyOf(other *table) bool {
+	names := func(t *table) (names []string) {
+		for _, i := range t.keyColumns {
+			names = append(names, t.columns[i].Name)
+		}
+		return slices.Sorted(slices.Values(names))
+	}
+
+	return slices.Equal(names(t), names(other))
+}
+
 // selected returns the expressions that give a row's cells.
 func (t *table) selected() (expressions []string) {
 	for i, a := range t.columns {

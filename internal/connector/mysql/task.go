@@ -46,6 +46,9 @@ func (t *task) start(ctx context.Context, offset map[string]any) error {
 		if err := t.checkCoverage(ctx); err != nil {
 			return err
 		}
+		if err := t.declareTables(ctx); err != nil {
+			return err
+		}
 	}
 	if stored == nil || t.DryRun {
 		return t.startAfresh(ctx)
@@ -87,6 +90,16 @@ func (t *task) start(ctx context.Context, offset map[string]any) error {
 		}
 	}
 	t.schemas, err = t.loadDefinitions(ctx)
+	return err
+}
+
+// declareTables also names the tables that never change, so that their readers learn of a failure.
+func (t *task) declareTables(ctx context.Context) error {
+	tables, err := t.listTables(ctx, t.captures)
+	for _, name := range tables {
+		t.events.Declare(name)
+	}
+
 	return err
 }
 
@@ -150,8 +163,13 @@ func (t *task) Poll(ctx context.Context) ([]connect.Record, error) {
 		t.batch.Records[n-1].SourceOffset = offset
 		t.stored = t.position.place
 	}
+
+	t.batch.Finish(t.position.isAtBoundary())
 	return t.batch.Records, nil
 }
+
+// Frontier describes the last result of Poll.
+func (t *task) Frontier() connect.Frontier { return t.events.Frontier(&t.batch) }
 
 func (t *task) fill(ctx context.Context) error {
 	if t.announce {
@@ -178,6 +196,7 @@ func (t *task) copyRows(ctx context.Context) (err error) {
 	if t.position.cursor, err = t.snapshot.read(ctx, &t.batch); err != nil {
 		return err
 	}
+	t.batch.MarkBoundary(t.snapshot.time)
 	t.progress(t.snapshot.progress)
 	if t.position.cursor == nil {
 		t.closeSnapshot()

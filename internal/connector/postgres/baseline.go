@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"slices"
 
 	"github.com/jackc/pglogrepl"
@@ -30,6 +31,7 @@ const (
 type baseline struct {
 	baselineHeader
 	tables []tracked
+	shapes shapes
 }
 
 type baselineHeader struct {
@@ -89,11 +91,14 @@ func parseBaseline(offset map[string]any) (*baseline, error) {
 		return nil, fmt.Errorf("the offset's field %s is damaged; remove it", offsetBaseline)
 	}
 
+	shapes, _ := offset[offsetShapes].(string)
+	b.shapes = parseShapes(shapes)
 	b.tables = make([]tracked, (len(data)-n)/size)
 	_, err = binary.Decode(data[n:], binary.BigEndian, b.tables)
 	return b, err
 }
 
 func (b *baseline) equal(other *baseline) bool {
-	return other != nil && b.baselineHeader == other.baselineHeader && slices.Equal(b.tables, other.tables)
+	return other != nil && b.baselineHeader == other.baselineHeader && slices.Equal(b.tables, other.tables) &&
+		maps.EqualFunc(b.shapes, other.shapes, shape.equal)
 }

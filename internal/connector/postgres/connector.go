@@ -118,6 +118,9 @@ func validateSlot(name string) error {
 // CanReplay reports true, because the slot keeps all changes after the committed offset.
 func (Source) CanReplay(connect.Config) bool { return true }
 
+// Captures reports true, because each task reports its frontier.
+func (Source) Captures(connect.Config) bool { return true }
+
 // CheckOffset refuses an offset without a position in the log.
 func (Source) CheckOffset(_ connect.Config, partition, offset map[string]any) error {
 	if _, err := parseBaseline(offset); err != nil || partition[offsetBaseline] != nil {

@@ -51,6 +51,11 @@ type member struct {
 	Altered bool
 	// Types has the OIDs of the user-defined types that its columns use.
 	Types []uint32
+	// ColumnNumbers and ColumnNames are in the same order. These and the next two fields are for its shape.
+	ColumnNumbers []int16
+	ColumnNames   []uint32
+	KeyNumbers    uint32
+	HidesKey      bool
 	// Entry and SchemaEntry are the OIDs of the publication's entries for the table and for its schema, or 0.
 	Entry, SchemaEntry uint32
 	// Filtered is set if the entry has a row filter, and Omitted has the columns that its column list lacks.

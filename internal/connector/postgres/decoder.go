@@ -68,7 +68,10 @@ func (d *decoder) decode(ctx context.Context, data pglogrepl.XLogData, b *debezi
 	case *pglogrepl.CommitMessage:
 		d.endTransaction(m, b)
 	case *pglogrepl.RelationMessage:
-		d.tables[m.RelationID], err = d.describe(ctx, m)
+		old := d.tables[m.RelationID]
+		if d.tables[m.RelationID], err = d.describe(ctx, m); d.tables[m.RelationID] != nil {
+			d.watcher.prompt(old, d.tables[m.RelationID])
+		}
 	case *pglogrepl.InsertMessage:
 		if d.isNew(data.WALStart, "INSERT") {
 			err = d.change(ctx, b, d.tables[m.RelationID], nil, m.Tuple)
@@ -127,6 +130,10 @@ func (d *decoder) endTransaction(m *pglogrepl.CommitMessage, b *debezium.Batch) 
 	d.begin = nil
 	d.position.commit = m.TransactionEndLSN
 	d.reach(m.TransactionEndLSN)
+
+	if d.position.isAtBoundary() {
+		b.MarkBoundary(m.CommitTime)
+	}
 }
 
 // locate sets the LSN that Debezium adds to the id of a transaction in each event.

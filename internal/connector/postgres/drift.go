@@ -25,6 +25,7 @@ type drift struct {
 	emptied []notice
 
 	before map[trackedKey]tracked
+	shapes shapes // of the baseline
 	// files has the file that each table of the baseline had, by its OID.
 	files map[uint32]uint32
 }
@@ -46,13 +47,14 @@ type incomplete struct {
 func (c *coverage) compare(old *baseline) *drift {
 	d := &drift{
 		coverage: c,
-		next:     &baseline{baselineHeader: c.header()},
+		next:     &baseline{baselineHeader: c.header(), shapes: shapes{}},
 		before:   map[trackedKey]tracked{},
 		files:    map[uint32]uint32{},
 	}
 	if old == nil || old.Name != d.next.Name {
 		old = &baseline{}
 	}
+	d.shapes = old.shapes
 	for _, t := range old.tables {
 		d.before[t.trackedKey] = t
 		d.files[t.OID] = t.Layout.File
@@ -137,6 +139,7 @@ func (d *drift) compareTable(m *member, sameFilters, allLost bool) (intact bool)
 		now.Route = routes[0].id
 	}
 	old, known := d.track(now, m)
+	d.next.shapes[m.OID] = m.shapeAfter(d.shapes[m.OID])
 
 	switch {
 	case allLost:
@@ -160,6 +163,7 @@ func (d *drift) compareTable(m *member, sameFilters, allLost bool) (intact bool)
 		d.lose(m, "the table %s has left the publication, at least for a time, or its row filter or column list has changed")
 	default:
 		d.compareLayout(old, incomplete{member: m}, m)
+		d.compareKey(m)
 		return true
 	}
 	return false
@@ -231,9 +235,27 @@ func (d *drift) compareLayout(old tracked, table incomplete, m *member) {
 		d.copyAgain(table)
 	case m.Filled > old.Layout.Filled:
 		d.warn(table.member, valuesChanged)
-	case m.renamed(old.Layout):
+	case m.renamed(old.Layout), d.movesName(m):
 		d.warn(table.member, "a column of %s was renamed or replaced, and the old rows get no events; "+
 			"klamm connect snapshot copies them")
+	}
+}
+
+func (d *drift) movesName(m *member) bool {
+	old, known := d.shapes[m.OID]
+	return known && d.next.shapes[m.OID].movesName(old)
+}
+
+// compareKey looks for another key or replica identity. An identity that still has the key changes nothing in the topic.
+func (d *drift) compareKey(m *member) {
+	old, known := d.shapes[m.OID]
+	switch {
+	case !known || d.events.HasCustomKey(m.name()):
+	case m.KeyNumbers != old.Key:
+		d.altered = append(d.altered, notice{m, debezium.Rekeyed(m.name())})
+	case m.HidesKey && !old.HidesKey:
+		d.warn(m, "the replica identity of %s no longer has its key, so the log cannot show which row has changed; "+
+			"set REPLICA IDENTITY DEFAULT or FULL")
 	}
 }
 

@@ -21,7 +21,7 @@ type layout struct {
 }
 
 // layoutQuery returns the fields of a layout after File, for the table c whose key has the index k. It also says whether a column
-// has changed since the table's birth, and lists the columns' types.
+// has changed since the table's birth, lists the columns' types, and returns what a shape needs.
 func layoutQuery() string {
 	sum := func(value, condition string) string {
 		return "coalesce(sum(hashtext(" + value + ")) FILTER (WHERE " + condition + ") & 2147483647, 0)"
@@ -35,7 +35,11 @@ func layoutQuery() string {
 				THEN sum(attlen) FILTER (WHERE ` + inKey + `) ELSE 0 END,
 			coalesce(max(attnum) FILTER (WHERE atthasmissing), 0::int2),
 			coalesce(bool_or(NOT (xmin = birth.xmin AND cmin = birth.cmin)), false),
-			array_agg(DISTINCT atttypid) FILTER (WHERE atttypid >= ` + firstUserOID + `)
+			array_agg(DISTINCT atttypid) FILTER (WHERE atttypid >= ` + firstUserOID + `),
+			array_agg(attnum ORDER BY attnum), array_agg((hashtext(attname) & 2147483647 | 1)::oid ORDER BY attnum),
+			` + sum("attnum::text", inKey) + `,
+			coalesce(bool_or(NOT ` + logsOldValue("c", "pg_attribute") + `)
+				FILTER (WHERE c.relreplident IN ('i', 'n') AND ` + inKey + `), false)
 		FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped`
 }
 

@@ -65,6 +65,10 @@ func (p *position) covers(xid uint32, lsn pglogrepl.LSN, count int64) bool {
 	return xid == p.xid && (lsn < p.lsn || lsn == p.lsn && count <= p.count)
 }
 
+// isAtBoundary reports whether the topics have only whole transactions. After a restart, they may have a part of one that the
+// server has yet to send again.
+func (p *position) isAtBoundary() bool { return p.resume > p.anchor.lsn }
+
 func (p *position) offset() map[string]any {
 	offset := map[string]any{offsetResume: int64(p.resume), "lsn": int64(p.resume), "ts_usec": p.micros}
 	if p.timeline != "" {

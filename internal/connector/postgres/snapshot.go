@@ -48,6 +48,10 @@ func (s *server) openSnapshot(ctx context.Context, name string, lsn pglogrepl.LS
 		hangUp(tx.PgConn())
 		return nil, err
 	}
+
+	for _, r := range n.waiting {
+		s.events.AwaitSnapshot(r.name())
+	}
 	return n, nil
 }
 
@@ -140,6 +144,7 @@ func (n *snapshot) advance(ctx context.Context) error {
 				return wrap("read "+n.table.name.String(), err)
 			}
 			n.rows = nil
+			n.events.EndSnapshot(n.table.name)
 		}
 		if len(n.waiting) == 0 {
 			return nil
@@ -179,6 +184,7 @@ func (n *snapshot) openTable(ctx context.Context, r relation) error {
 	n.progress = connect.Progress{Step: "snapshot of " + r.name().String()}
 	if from == nil {
 		n.progress.Total = r.Rows
+		n.events.BeginSnapshot(r.name())
 	}
 	return nil
 }

@@ -110,7 +110,7 @@ func (s *stream) read(ctx context.Context, b *debezium.Batch, maxWait time.Durat
 	}
 	for !b.Full() && !urgent && !s.caughtUp() && (!waiting || s.incremental.Waiting()) {
 		now := time.Now()
-		if !filling && len(b.Records) > 0 {
+		if !filling && b.HasNews() {
 			end, filling = now.Add(maxLinger), true
 		}
 		deadline := end

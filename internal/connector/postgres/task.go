@@ -277,16 +277,23 @@ func (t *task) Poll(ctx context.Context) ([]connect.Record, error) {
 	default:
 		err = t.recoverFrom(ctx, t.readLog(ctx))
 	}
-	if err != nil || len(t.batch.Records) == 0 {
+	if err != nil {
 		return nil, err
 	}
 
-	offset := t.incremental.AddToOffset(t.position.offset())
-	t.events.StoreTransaction(offset)
-	t.batch.Records[len(t.batch.Records)-1].SourceOffset = offset
-	t.batch.Records = t.watcher.store(t.batch.Records)
+	if n := len(t.batch.Records); n > 0 {
+		offset := t.incremental.AddToOffset(t.position.offset())
+		t.events.StoreTransaction(offset)
+		t.batch.Records[n-1].SourceOffset = offset
+		t.batch.Records = t.watcher.store(t.batch.Records)
+	}
+
+	t.batch.Finish(t.position.isAtBoundary())
 	return t.batch.Records, nil
 }
+
+// Frontier describes the last result of Poll.
+func (t *task) Frontier() connect.Frontier { return t.events.Frontier(&t.batch) }
 
 func (t *task) copyRows(ctx context.Context) (err error) {
 	t.closeStream() // the server would give up on a client that does not read
@@ -295,6 +302,7 @@ func (t *task) copyRows(ctx context.Context) (err error) {
 	if t.position.cursor, err = t.snapshot.read(ctx, &t.batch); err != nil {
 		return err
 	}
+	t.batch.MarkBoundary(t.snapshot.time)
 	t.progress(t.snapshot.progress)
 	if t.position.cursor == nil {
 		t.closeSnapshot()
@@ -341,6 +349,7 @@ func (t *task) readLog(ctx context.Context) (err error) {
 	if err := t.stream.read(ctx, &t.batch, min(time.Until(t.watcher.next), t.incremental.MaxWait())); err != nil {
 		return err
 	}
+	t.watcher.lookIfPrompted(ctx)
 	if err := t.incremental.Observe(ctx, &t.batch); err != nil || t.snapshot != nil || !t.stream.verified() {
 		return err
 	}

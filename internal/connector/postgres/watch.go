@@ -31,9 +31,13 @@ type watcher struct {
 	// baseline is nil before the first look. stored is its form in the last offset.
 	baseline *baseline
 	stored   string
+	// storedShapes is empty if they do not fit.
+	storedShapes string
 	// changed is set until the offset has the new baseline.
 	changed bool
 	next    time.Time
+	// isPrompted asks for a look before the batch ends. isQuick is set if the last one did not lengthen the pause.
+	isPrompted, isQuick bool
 	// unlisted are the tables that the last attempt to extend the publication has considered.
 	unlisted []uint32
 }
@@ -45,6 +49,7 @@ func (w *watcher) restore(env connect.SourceEnv, offset map[string]any) (err err
 	}
 
 	w.stored, _ = offset[offsetBaseline].(string)
+	w.storedShapes, _ = offset[offsetShapes].(string)
 	w.baseline, err = parseBaseline(offset)
 	return err
 }
@@ -53,17 +58,22 @@ func (w *watcher) restore(env connect.SourceEnv, offset map[string]any) (err err
 func (w *watcher) store(records []connect.Record) []connect.Record {
 	if w.changed {
 		w.stored = w.baseline.encode()
+		w.storedShapes = w.baseline.shapes.encode()
+		if len(w.stored)+len(w.storedShapes) > maxOffsetBytes {
+			w.storedShapes = ""
+		}
 	}
 
 	offset := records[len(records)-1].SourceOffset
-	if len(w.stored) > maxInlineBytes {
+	if len(w.stored)+len(w.storedShapes) > maxInlineBytes {
 		offset[offsetBaseline] = storedApart
 		if w.changed {
-			apart := map[string]any{offsetBaseline: w.stored}
+			apart := map[string]any{offsetBaseline: w.stored, offsetShapes: w.storedShapes}
 			records = append(records, connect.Record{SourcePartition: w.partition(), SourceOffset: apart})
 		}
 	} else if w.stored != "" {
 		offset[offsetBaseline] = w.stored
+		offset[offsetShapes] = w.storedShapes
 	}
 
 	w.changed = false
@@ -93,6 +103,21 @@ func (w *watcher) noteName(oid uint32, name debezium.TableName, commit pglogrepl
 	}
 }
 
+// prompt takes a table as the log has just described it, and as it did before, which may be nil. Readers should learn what
+// DDL has done together with the first change after it.
+func (w *watcher) prompt(old, next *table) {
+	isSame := func(a, b column) bool { return a.Name == b.Name && a.identity == b.identity }
+	w.isPrompted = w.isPrompted || w.isQuick && (old == nil || !slices.EqualFunc(old.columns, next.columns, isSame))
+}
+
+// lookIfPrompted leaves an error to the next look, so that the changes before its cause are written.
+func (w *watcher) lookIfPrompted(ctx context.Context) {
+	if w.isPrompted && w.look(ctx) != nil {
+		w.next = time.Time{}
+	}
+	w.isPrompted = false
+}
+
 // verify fails if changes have been lost since the baseline, or if a publication that must exist does not. It changes nothing.
 func (w *watcher) verify(ctx context.Context, mustExist bool) error {
 	c, err := w.readCoverage(ctx)
@@ -114,6 +139,7 @@ func (w *watcher) look(ctx context.Context) error {
 	}
 	pause := max(min(watchInterval, w.Config.Millis(keyStatusInterval)), watchShare*time.Since(began))
 	w.next = time.Now().Add(pause)
+	w.isQuick = pause <= watchInterval
 
 	// A loss comes first, so that a table that someone has removed on purpose is not published again.
 	if err := c.compare(w.baseline).refuseLosses(); err != nil {
@@ -191,6 +217,14 @@ func (w *watcher) accept(ctx context.Context, d *drift) error {
 	if err := d.refuseLosses(); err != nil {
 		return err
 	}
+
+	var captured []debezium.TableName
+	for _, m := range d.tables {
+		if d.hasTopic(m) {
+			captured = append(captured, m.name())
+		}
+	}
+	w.events.DeclareOnly(captured)
 
 	if err := w.report(ctx, d); err != nil {
 		return err

@@ -40,6 +40,7 @@ type Topic struct {
 	name          string
 	maxBatchBytes int
 	onWritten     OnWritten
+	mustExist     bool
 
 	id         [16]byte
 	partitions []*partition // it never shrinks, because a broker's metadata may be behind
@@ -102,6 +103,22 @@ func ByKey(r *kgo.Record, partitions int32) int32 {
 
 // End returns the offset after the writer's last record in a partition. A Flush must have succeeded since that record.
 func (t *Topic) End(partition int32) int64 { return t.partitions[partition].end }
+
+// Ends is End for each partition. It has 0 for those without a record of this writer.
+func (w *Writer) Ends(t *Topic) []int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	ends := make([]int64, len(t.partitions))
+	for i, p := range t.partitions {
+		ends[i] = p.end
+	}
+
+	return ends
+}
+
+// ForbidCreation keeps brokers from creating the topic, even if the client allows that. Call it before the topic's first use.
+func (t *Topic) ForbidCreation() { t.mustExist = true }
 
 // Partitions returns the size of a topic, for callers that choose partitions themselves. An error is a *WriteError.
 func (w *Writer) Partitions(ctx context.Context, t *Topic) (int32, error) {
@@ -169,7 +186,7 @@ func (w *Writer) awaitPartition(ctx context.Context, t *Topic, index int) error 
 // describe updates the partitions of a topic and their leaders, and returns how many it has.
 func (w *Writer) describe(ctx context.Context, t *Topic) (partitions int, err error) {
 	q := kmsg.NewPtrMetadataRequest()
-	q.AllowAutoTopicCreation = w.createsTopics
+	q.AllowAutoTopicCreation = w.createsTopics && !t.mustExist
 	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &t.name}}
 
 	resp, err := q.RequestWith(ctx, w.cl)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
 
@@ -114,6 +115,14 @@ func CheckTopic(name string) error {
 		return errors.New("a topic's name has 1 to 249 letters, digits, dots, underscores and dashes")
 	}
 	return nil
+}
+
+// CheckTarget is CheckTopic for a topic that a connector writes. The worker's own right must not let it forge a frontier.
+func CheckTarget(name string) error {
+	if name == frontier.TopicName {
+		return errors.New("only the worker writes the connectors' frontiers; choose another topic")
+	}
+	return CheckTopic(name)
 }
 
 func checkTopics(list string) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
 
@@ -30,6 +31,9 @@ func openDeadLetters(ctx context.Context, t *Task) (*deadLetters, error) {
 	}
 	if topic.Name == "" || config.String("errors.tolerance") != "all" {
 		return nil, nil
+	}
+	if err := spec.CheckTarget(topic.Name); err != nil {
+		return nil, fmt.Errorf("%sname %q: %w", prefix, topic.Name, err)
 	}
 	if err := WithClient(ctx, t.Spec, "admin", func(cl *client.Client) error { return topic.Create(ctx, cl) }); err != nil {
 		return nil, err

@@ -119,7 +119,11 @@ func (p *producer) transact(ctx context.Context, batch []kgo.Record, offsets []*
 	if err := p.prepareTopics(ctx, batch); err != nil {
 		return err
 	}
-	err := p.produce(ctx, batch, offsets)
+	return p.finish(ctx, p.produce(ctx, batch, offsets))
+}
+
+// finish commits the open transaction, or aborts it if err says that a record has failed.
+func (p *producer) finish(ctx context.Context, err error) error {
 	if err == nil {
 		// The task shows no failure while it waits.
 		ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
@@ -137,14 +141,19 @@ func (p *producer) transact(ctx context.Context, batch []kgo.Record, offsets []*
 
 func (p *producer) produce(ctx context.Context, batch []kgo.Record, offsets []*kgo.Record) error {
 	for i := range batch {
-		p.writer.Append(ctx, p.writer.Topic(batch[i].Topic, p.maxBytes, nil), &batch[i])
+		p.writer.Append(ctx, p.topic(batch[i].Topic), &batch[i])
 	}
 	for _, r := range offsets {
 		r.Partition = byKeyAlways
 		p.writer.Append(ctx, p.writer.Topic(r.Topic, max(p.maxBytes, defaultMaxBytes), nil), r)
 	}
 
-	err := p.writer.Flush(ctx)
+	return writeError(p.writer.Flush(ctx))
+}
+
+func (p *producer) topic(name string) *produce.Topic { return p.writer.Topic(name, p.maxBytes, nil) }
+
+func writeError(err error) error {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		err = fmt.Errorf("%w; create the topic, or set topic.creation.default.partitions and .replication.factor", err)
 	}

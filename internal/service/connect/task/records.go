@@ -81,7 +81,7 @@ func applyTransforms(c *spec.Connector, r *connect.Record) (kept bool, err error
 
 // encode converts a source's record into out.
 func encode(ctx context.Context, c *spec.Connector, r *connect.Record, out *kgo.Record) (err error) {
-	if err := spec.CheckTopic(r.Topic); err != nil {
+	if err := spec.CheckTarget(r.Topic); err != nil {
 		return &recordError{stageProduce, "producer", fmt.Errorf("topic %q: %w", r.Topic, err)}
 	}
 	*out = kgo.Record{Topic: r.Topic, Partition: anyPartition, Timestamp: r.Timestamp}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/internal/kafka/produce"
 )
 
@@ -25,6 +26,9 @@ type Session struct {
 	held   []connect.Record // polled from a Holder, and not copied yet
 	singly bool             // the brokers have refused the held records together
 	noted  bool             // the offsets of Hold are stored
+
+	// unpublished is how the last attempt has ended, until the frontier says so. It outlasts Close.
+	unpublished frontier.State
 }
 
 // open starts the plugin's task, unless it is still open.
@@ -45,7 +49,7 @@ func (s *Session) open(stop context.Context, plugin connect.Source, env connect.
 // Close closes the plugin's task, if it is open.
 func (s *Session) Close() error {
 	open := *s
-	*s = Session{}
+	*s = Session{unpublished: open.unpublished}
 
 	if open.cancel != nil {
 		defer open.cancel()
@@ -83,7 +87,7 @@ func (s *source) copyNextHeld() (count int, err error) {
 		records = records[:1]
 	}
 
-	err = s.copy(records)
+	err = s.copy(records, nil)
 	if _, refused := errors.AsType[*produce.WriteError](err); !refused {
 		return len(records), err
 	}
@@ -109,7 +113,7 @@ func (s *source) copyNextHeld() (count int, err error) {
 	skipped := records[0]
 	s.skipped(position, bad, skipped.Key, skipped.Value)
 	skipped.Topic = "" // only its offset remains
-	return 1, s.copy([]connect.Record{skipped})
+	return 1, s.copy([]connect.Record{skipped}, nil)
 }
 
 // blamesRecord reports whether a broker has refused a batch because of its content.

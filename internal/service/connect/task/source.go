@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -19,6 +20,7 @@ type source struct {
 	stop, work    context.Context
 	producer      *producer
 	closeProducer func()
+	publisher     *publisher // nil without a frontier
 	offsets       *SourceOffsets
 	positions     *store.Positions
 	signals       *signals
@@ -53,6 +55,13 @@ func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err
 		return err
 	}
 	defer s.signals.close()
+
+	if s.publisher, err = openPublisher(stop, s.producer); err != nil {
+		return err
+	}
+	if s.publisher != nil {
+		defer func() { s.publisher.close(stop, work, err) }()
+	}
 
 	defer func() {
 		if len(t.Session.held) == 0 {
@@ -96,12 +105,29 @@ func (s *source) replaceProducer() error {
 
 // step copies and acknowledges one result of Poll, or what an earlier attempt has left of one.
 func (s *source) step() (err error) {
-	task, records := s.Session.task, s.Session.held
+	task, records, began := s.Session.task, s.Session.held, time.Now()
 	if len(records) == 0 {
 		records, err = task.Poll(s.Session.ctx)
 	}
-	if err != nil || len(records) == 0 {
+	if err != nil {
 		return err
+	}
+
+	// The task is asked even without a publisher, so that it can forget its events.
+	var reported *report
+	if reporter, ok := task.(connect.FrontierReporter); ok {
+		reported = &report{Frontier: reporter.Frontier(), polledAt: began}
+	}
+	if s.publisher == nil {
+		reported = nil
+	}
+
+	if len(records) == 0 && reported != nil {
+		reported.Boundary = 0
+		return s.publisher.commit(s.work, nil, nil, reported)
+	}
+	if len(records) == 0 {
+		return nil
 	}
 
 	holder, holds := task.(connect.Holder)
@@ -110,7 +136,7 @@ func (s *source) step() (err error) {
 		s.Session.held = records
 		err = s.copyHeld(holder)
 	} else {
-		err = s.copy(records)
+		err = s.copy(records, reported)
 	}
 
 	if acknowledger, ok := task.(connect.Acknowledger); ok && err == nil {
@@ -120,9 +146,10 @@ func (s *source) step() (err error) {
 }
 
 // copy converts all records first, so that a bad one or an outage of the registry leaves no transaction open.
-func (s *source) copy(records []connect.Record) error {
+// reported is nil without a frontier.
+func (s *source) copy(records []connect.Record, reported *report) error {
 	s.batch = slices.Grow(s.batch[:0], len(records))
-	batch := s.batch
+	batch, boundary := s.batch, 0
 	for i := range records {
 		r := &records[i]
 		if r.Topic == "" {
@@ -130,6 +157,7 @@ func (s *source) copy(records []connect.Record) error {
 		}
 		out := &batch[:len(batch)+1][len(batch)]
 		kept, err := s.convert(*r, out)
+		reported.note(r, kept, err)
 		if bad := badRecord(err); bad != nil {
 			position := sourcePosition(records, i)
 			if err = tolerate(s.Spec, position, bad); err == nil {
@@ -143,6 +171,9 @@ func (s *source) copy(records []connect.Record) error {
 		if err != nil {
 			return err
 		}
+		if reported != nil && i < reported.Boundary {
+			boundary = len(batch)
+		}
 	}
 	commits, err := s.positions.Records(s.signals.markHandled(offsetsOf(records)))
 	if err != nil {
@@ -151,7 +182,10 @@ func (s *source) copy(records []connect.Record) error {
 	if err := s.offsets.Verify(s.work); err != nil {
 		return err
 	}
-	if s.Spec.ExactlyOnce {
+	if reported != nil {
+		reported.Boundary = boundary
+		err = s.publisher.commit(s.work, batch, commits, reported)
+	} else if s.Spec.ExactlyOnce {
 		err = s.producer.transact(s.work, batch, commits)
 	} else if err = s.producer.write(s.work, batch); err == nil {
 		err = KafkaError(s.offsets.primary.Write(s.work, commits))

@@ -1,0 +1,107 @@
+package debezium
+
+import (
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/connect"
+)
+
+// journal collects what has happened to the copies of the tables, until the worker asks for the frontier.
+type journal struct {
+	events []connect.TableEvent
+	// captured has the tables that the worker knows.
+	captured map[TableName]bool
+}
+
+// Frontier returns the frontier after a batch, and forgets the events that it has.
+func (e *Events) Frontier(b *Batch) connect.Frontier {
+	f := connect.Frontier{HasBoundary: b.hasBoundary, Boundary: b.boundary, Time: b.committed, Events: e.journal.events}
+	e.journal.events = nil
+
+	return f
+}
+
+// Declare tells the worker that a table is captured.
+func (e *Events) Declare(table TableName) {
+	if !e.journal.captured[table] {
+		e.note(connect.TableCaptured, table, time.Now(), "")
+	}
+}
+
+// DeclareOnly is Declare for all captured tables. The topic of any other that was declared is left with its rows.
+func (e *Events) DeclareOnly(tables []TableName) {
+	present := make(map[TableName]bool, len(tables))
+	for _, table := range tables {
+		e.Declare(table)
+		present[table] = true
+	}
+
+	for table := range e.journal.captured {
+		if !present[table] {
+			e.note(connect.TableDiffers, table, time.Now(), "the table was dropped or renamed, and its topic keeps its rows")
+			delete(e.journal.captured, table)
+		}
+	}
+}
+
+// AwaitSnapshot says that a snapshot has yet to finish a table, while the log waits.
+func (e *Events) AwaitSnapshot(table TableName) { e.note(connect.TableLoading, table, time.Now(), "") }
+
+// BeginSnapshot says that such a snapshot is about to read the first row of a table.
+func (e *Events) BeginSnapshot(table TableName) {
+	if e.SnapshotCondition(table) == "" {
+		e.note(connect.TableCopyBegan, table, time.Now(), "")
+	}
+}
+
+// EndSnapshot says that it has read the last row.
+func (e *Events) EndSnapshot(table TableName) {
+	if e.SnapshotCondition(table) == "" {
+		e.noteCopied(table)
+	}
+	e.note(connect.TableCopyEnded, table, time.Now(), "")
+}
+
+// noteCopied says that all rows of a table were copied. A user who skips deletes wants the old ones too.
+func (e *Events) noteCopied(table TableName) {
+	kind := connect.TableReplaced
+	if e.Skips(Delete) {
+		kind = connect.TableCopied
+	}
+
+	e.note(kind, table, time.Now(), "")
+}
+
+// accept says that the user accepts the differences of the tables that match a signal's patterns.
+func (e *Events) accept(patterns []string) {
+	for table := range e.journal.captured {
+		if matchesAny(patterns, table) {
+			e.note(connect.TableAccepted, table, time.Now(), "")
+		}
+	}
+	if len(patterns) == 0 {
+		e.note(connect.TableAccepted, TableName{}, time.Now(), "")
+	}
+}
+
+// note adds an event. The table is zero if that is about all.
+func (e *Events) note(kind connect.TableEventKind, table TableName, at time.Time, reason string) {
+	event := connect.TableEvent{Kind: kind, Time: at, Reason: reason}
+	if table != (TableName{}) {
+		topic := topicName(e.baseName(table))
+		event.Table = connect.CapturedTable{Topic: topic, Server: e.prefix, Schema: table.Schema, Name: table.Table}
+
+		if e.journal.captured == nil {
+			e.journal.captured = map[TableName]bool{}
+		}
+		e.journal.captured[table] = true
+	}
+
+	e.journal.events = append(e.journal.events, event)
+}
+
+// baseName is the name of a table's topic and schemas, before any character is replaced.
+func (e *Events) baseName(table TableName) string {
+	return strings.Join([]string{e.prefix, table.Schema, table.Table}, e.config.String(keyDelimiter))
+}
