@@ -9,16 +9,70 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/function"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-// functionsVersion must rise when a release changes the result or the error of an expression, because a view could no longer
-// take its old rows back.
-const functionsVersion = 1
+// baseRules is how the rules of every view begin. Its number must only rise with a change that concerns all views, such as
+// another encoding of their results. Any other change has an entry in function.CurrentVersions.
+const baseRules = "functions 1"
 
 // Rules returns a text that changes if this process would compute other results for a plan than another one has.
-func Rules(p *plan.Plan) string {
+func Rules(p *plan.Plan) string { return RulesWith(p, function.CurrentVersions()) }
+
+// RulesWith is Rules for a process with some versions. It leaves out version 1, so that the text is that of release 0.6 until
+// an operation of the plan changes.
+func RulesWith(p *plan.Plan, versions function.Versions) string {
+	rules := baseRules
+	for _, name := range zonesOf(p) {
+		if zone, err := types.FindZone(name); err == nil && !zone.IsUTC() {
+			rules += fmt.Sprintf(", %s %08x", name, offsetsOf(zone))
+		}
+	}
+
+	for _, operation := range Operations(p) {
+		if version := versions.Of(operation); version > 1 {
+			rules += fmt.Sprintf(", %s version %d", operation, version)
+		}
+	}
+
+	return rules
+}
+
+// Operations returns the sorted functions, operators and casts of a plan, as function.Versions names them.
+func Operations(p *plan.Plan) []string {
+	operations := map[string]bool{}
+	add := func(e *check.Expr) {
+		switch e.Op {
+		case check.OpColumn, check.OpConstant:
+		case check.OpCall, check.OpAggregate, check.OpExplode:
+			operations[e.Name] = true
+		case check.OpCast:
+			operations["CAST AS "+string(e.Type.Kind)] = true
+		default:
+			operations[string(e.Op)] = true
+		}
+	}
+
+	p.Root.Walk(func(s *plan.Step) {
+		for _, root := range s.Exprs() {
+			root.Walk(add)
+		}
+
+		if over, ok := s.Op.(*plan.Over); ok {
+			for _, call := range over.Calls {
+				operations[string(call.Function)] = true
+			}
+		}
+	})
+
+	delete(operations, "") // the Function of an aggregate with OVER
+	return slices.Sorted(maps.Keys(operations))
+}
+
+// zonesOf returns the sorted names in a plan that may be time zones.
+func zonesOf(p *plan.Plan) []string {
 	zones := map[string]bool{}
 	p.Root.Walk(func(s *plan.Step) {
 		if op, ok := s.Op.(*plan.Aggregate); ok && op.Window != nil {
@@ -35,14 +89,7 @@ func Rules(p *plan.Plan) string {
 		}
 	})
 
-	rules := fmt.Sprint("functions ", functionsVersion)
-	for _, name := range slices.Sorted(maps.Keys(zones)) {
-		if zone, err := types.FindZone(name); err == nil && !zone.IsUTC() {
-			rules += fmt.Sprintf(", %s %08x", name, offsetsOf(zone))
-		}
-	}
-
-	return rules
+	return slices.Sorted(maps.Keys(zones))
 }
 
 // offsetsOf returns a checksum of a zone's offset on each day from 1970 to 2100.

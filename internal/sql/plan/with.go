@@ -67,7 +67,9 @@ func (w *With) Identifier(name string) string {
 	const maxBytes = 64
 
 	value := w.String(name)
-	isInvalid := func(r rune) bool { return r > unicode.MaxASCII || r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	isInvalid := func(r rune) bool {
+		return r > unicode.MaxASCII || r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	}
 	if w.has(name) && (value == "" || len(value) > maxBytes || strings.ContainsFunc(value, isInvalid)) {
 		w.fail(name, "use 1 to %d ASCII letters, digits and underscores", maxBytes)
 	}
