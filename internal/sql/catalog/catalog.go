@@ -67,6 +67,10 @@ type Query struct {
 	Owner string `json:"owner,omitempty"`
 	// OwnerGroups are the groups that the owner had when it created the query.
 	OwnerGroups []string `json:"ownerGroups,omitempty"`
+	// Replacement is set for a materialized view while another query is being built for it.
+	Replacement *Replacement `json:"replacement,omitempty"`
+	// Succeeds is the group of the query that this one has replaced, which must have stopped before this one writes.
+	Succeeds string `json:"succeeds,omitempty"`
 }
 
 // Status is the outcome of a statement that has changed the catalog.

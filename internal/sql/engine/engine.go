@@ -323,6 +323,8 @@ func (x *execution) execute(statement syntax.Statement) (Result, error) {
 		return x.rename(s)
 	case *syntax.Rebuild:
 		return x.rebuild(s)
+	case *syntax.SkipErrors:
+		return x.skipErrors(s)
 	case *syntax.Refresh:
 		return x.refresh(s)
 	case *syntax.Insert:

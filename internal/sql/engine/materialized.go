@@ -3,11 +3,10 @@ package engine
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"github.com/klamm/klamm/internal/foundation/backoff"
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/eval"
@@ -92,12 +91,15 @@ func (q *Query) awaitViews(ctx context.Context) (map[string]*materialize.Lookups
 		if err != nil {
 			return nil, err
 		}
+		if err := q.watcher.checkUnreplaced(q.Plan, view); err != nil {
+			return nil, err
+		}
 
 		if err := q.watcher.obstacle(view, p); err != nil {
 			notes = append(notes, "the rows may be old, because "+err.Error())
 		}
-		if n := p.Skipped; n > 0 {
-			notes = append(notes, fmt.Sprintf("%s has skipped %d unreadable %s", view.Plan.Sink.Noun(), n, plural(n, "record")))
+		if note := skippedNote(view, p.Faults); note != "" {
+			notes = append(notes, note)
 		}
 		if note := differingNote(view, p.Faults); note != "" {
 			notes = append(notes, note)
@@ -119,6 +121,13 @@ func (p *pusher) watchViews() {
 		backoff.Sleep(p.ctx, interval)
 
 		for _, view := range p.views {
+			if err := p.watcher.checkUnreplaced(p.Plan, view); err != nil {
+				p.cancel(err)
+			}
+
+			current, _ := p.watcher.Store.Current()
+			view = cmp.Or(current.Queries[view.ID], view) // it has another application after a rebuild or a replacement
+
 			progress, _ := p.watcher.progress(p.ctx, view) // the query outlasts an outage
 			if progress.Lost {
 				p.cancel(p.watcher.obstacle(view, progress))

@@ -132,6 +132,9 @@ func (x *execution) localized(statement syntax.Statement) (_ syntax.Statement, e
 	case *syntax.Rebuild:
 		s = new(*s)
 		return s, x.localize(&s.Name)
+	case *syntax.SkipErrors:
+		s = new(*s)
+		return s, x.localize(&s.Name)
 	case *syntax.Refresh:
 		s = new(*s)
 		return s, x.localize(&s.Name)

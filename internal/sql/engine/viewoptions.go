@@ -1,6 +1,9 @@
 package engine
 
 import (
+	"cmp"
+	"fmt"
+
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
@@ -11,3 +14,33 @@ func viewOptions(s *syntax.CreateView) *plan.With {
 	with.Identifier("POOL")
 	return with
 }
+
+// inheritOptions gives the plan of a replacement what belongs to the view's topic and pool, and refuses options that differ.
+func (x *execution) inheritOptions(s *syntax.CreateView, old, next *plan.Plan) error {
+	if _, _, err := x.viewTopic(s, ""); err != nil {
+		return err
+	}
+
+	with := viewOptions(s)
+	keep := func(option, present string) error {
+		if value := with.String(option); value != "" && value != present {
+			return s.Name.Pos.Errorf("a replacement cannot change the %s of %s; leave that option out, or create another view",
+				option, old.Sink.Noun())
+		}
+		return nil
+	}
+
+	t, err := x.Cluster.Topic(x.ctx, old.Sink.Topic)
+	if err != nil {
+		return fmt.Errorf("topic %s of %s: %w", old.Sink.Topic, old.Sink.Noun(), err)
+	}
+	if replicas := with.String("REPLICAS"); replicas != "" && replicas != "-1" && replicas != fmt.Sprint(t.Replicas) {
+		x.warn(fmt.Sprintf("REPLICAS has no effect, because topic %s exists, with %d", old.Sink.Topic, t.Replicas))
+	}
+
+	next.View.Pool = old.View.Pool
+	return cmp.Or(keep("KAFKA_TOPIC", old.Sink.Topic), keep("POOL", old.View.Pool))
+}
+
+// registerView registers the schemas of a view's topic, if its format has any.
+func (x *execution) registerView(*plan.Plan) error { return nil }

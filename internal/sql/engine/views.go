@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -33,7 +32,7 @@ func (x *execution) createView(s *syntax.CreateView) (Result, error) {
 	case existing == "":
 	case s.IfNotExists:
 		return unchanged("%s exists already", x.nounOf(name))
-	case !s.OrReplace || existing != syntax.View:
+	case !s.OrReplace || existing != s.Kind:
 		return nil, x.errTaken(s.Name)
 	}
 
@@ -47,6 +46,9 @@ func (x *execution) createView(s *syntax.CreateView) (Result, error) {
 	}
 
 	v.Owner = user.Principal
+	if s.Kind == syntax.MaterializedView && x.catalog.Views[name] != nil {
+		return x.replaceMaterialized(s, v, user)
+	}
 	if s.Kind == syntax.MaterializedView {
 		return x.createMaterialized(s, v, user)
 	}
@@ -137,14 +139,42 @@ func (x *execution) createMaterialized(s *syntax.CreateView, v *catalog.View, us
 		return nil, err
 	}
 
+	q, err := x.newViewQuery(s, v, user, topic)
+	if err != nil {
+		return nil, err
+	}
+
+	// Brokers count topics for a team by their names, so the changelog gets the prefix too.
+	q.Application = teamPrefix(user, topic) + x.applicationOf(q)
+
+	if err := cmp.Or(x.choosePool(q), x.admitView(q.ID, v, q)); err != nil {
+		return nil, err
+	}
+	if err := x.createViewTopic(topic, spec); err != nil {
+		return nil, err
+	}
+	if err := x.registerView(q.Plan); err != nil {
+		return nil, err
+	}
+
+	status := catalog.Status{Message: "Materialized view created with topic " + topic, QueryID: q.ID}
+	return x.commit(entityOf(v.Kind), v.Name, "create", status,
+		catalog.Put(catalog.ViewRecord, v.Name, v),
+		catalog.Put(catalog.SourceRecord, v.Name, q.Plan.Sink),
+		catalog.Put(catalog.QueryRecord, q.ID, q))
+}
+
+// newViewQuery plans the query of a materialized view. The caller sets its Application.
+func (x *execution) newViewQuery(s *syntax.CreateView, v *catalog.View, user auth.Identity, topic string) (*catalog.Query, error) {
 	p, err := x.planView(s.Query, s.Columns, v.Name, topic)
 	if err != nil {
 		return nil, err
 	}
+
 	p.View.Pool = viewOptions(s).String("POOL")
-	p.Sink.Derived = true
-	p.Sink.Materialized = true
+	p.View.Began = x.logStarts(p)
 	p.Sink.Statement = x.sql
+	delete(p.Settings, settings.RemovedRows) // it is about this statement
 
 	q := &catalog.Query{
 		ID:          fmt.Sprintf("VIEW_%s_%d", localName(v.Name), x.catalog.Head.Sequence),
@@ -160,27 +190,36 @@ func (x *execution) createMaterialized(s *syntax.CreateView, v *catalog.View, us
 		q.ID += "_"
 	}
 
-	// Brokers count topics for a team by their names, so the changelog gets the prefix too.
-	q.Application = teamPrefix(user, topic) + x.applicationOf(q)
+	return q, nil
+}
 
-	size := viewSize(v) + planSize(p) + sourceSize(p.Sink)
-	if err := cmp.Or(x.checkChangeable(), x.growCatalog(size), x.checkQueryLimit(q.ID, p)); err != nil {
-		return nil, err
-	}
-	if x.CheckOwner != nil {
-		if err := x.CheckOwner(x.ctx, q); err != nil {
-			return nil, err
-		}
-	}
-	if err := x.createViewTopic(topic, spec); err != nil {
-		return nil, err
+// admitView checks that the catalog has room for the query of a materialized view, and that its owner may run it. id is the one
+// that the query will have.
+func (x *execution) admitView(id string, v *catalog.View, q *catalog.Query) error {
+	size := viewSize(v) + planSize(q.Plan) + sourceSize(q.Plan.Sink)
+	if err := cmp.Or(x.checkChangeable(), x.growCatalog(size), x.checkQueryLimit(id, q.Plan)); err != nil {
+		return err
 	}
 
-	status := catalog.Status{Message: "Materialized view created with topic " + topic, QueryID: q.ID}
-	return x.commit(entityOf(v.Kind), v.Name, "create", status,
-		catalog.Put(catalog.ViewRecord, v.Name, v),
-		catalog.Put(catalog.SourceRecord, v.Name, p.Sink),
-		catalog.Put(catalog.QueryRecord, q.ID, q))
+	if x.CheckOwner == nil {
+		return nil
+	}
+	return x.CheckOwner(x.ctx, q)
+}
+
+// changeableView returns the query of a materialized view, if the user may change that.
+func (x *execution) changeableView(name syntax.Name) (*catalog.Query, error) {
+	name = x.stored(name)
+	if err := x.checkChange(name, syntax.MaterializedView); err != nil {
+		return nil, err
+	}
+
+	q := x.catalog.CreatorOf(name.Value)
+	if q == nil || q.Plan.Version > plan.Version {
+		return nil, errIncomplete(x.catalog.Views[name.Value])
+	}
+
+	return q, nil
 }
 
 // explainedView returns the plan that a statement would give a view.
@@ -197,7 +236,13 @@ func (x *execution) explainedView(s *syntax.CreateView) (*plan.Plan, error) {
 	}
 
 	topic := cmp.Or(plan.ReadWith(s.With).String("KAFKA_TOPIC"), "view-…")
-	return x.planView(s.Query, s.Columns, s.Name.Value, topic)
+	p, err := x.planView(s.Query, s.Columns, s.Name.Value, topic)
+	if old := x.catalog.CreatorOf(s.Name.Value); err == nil && s.OrReplace && old != nil && old.Plan.View != nil {
+		p.View.Began = x.logStarts(p)
+		err = x.checkRemovedRows(old, p, warnByDefault)
+	}
+
+	return p, err
 }
 
 func (x *execution) refresh(s *syntax.Refresh) (Result, error) {
@@ -226,27 +271,25 @@ func (x *execution) refresh(s *syntax.Refresh) (Result, error) {
 
 // rebuild gives the query of a materialized view a new application, so that it starts without state and offsets.
 func (x *execution) rebuild(s *syntax.Rebuild) (Result, error) {
-	name := x.stored(s.Name)
-	if err := x.checkChange(name, syntax.MaterializedView); err != nil {
+	old, err := x.changeableView(s.Name)
+	if err != nil {
 		return nil, err
-	}
-
-	old := x.catalog.CreatorOf(name.Value)
-	if old == nil || old.Plan.Version > plan.Version {
-		return nil, errIncomplete(x.catalog.Views[name.Value])
 	}
 
 	q := *old
 	q.Revision = x.catalog.Head.Sequence + 1
-	teamPrefix, _, _ := strings.Cut(old.Application, ApplicationPrefix(x.ServiceID))
-	q.Application = teamPrefix + x.applicationOf(&q)
+	q.Application = x.teamPrefixOf(old) + x.applicationOf(&q)
+	q.Plan = old.Plan.WithView(func(layout *plan.ViewLayout) { layout.Began = x.logStarts(old.Plan) })
+	if err := x.checkRemovedRows(old, q.Plan, warnByDefault); err != nil {
+		return nil, err
+	}
 	if q.Paused {
 		x.warn("the view is paused, so the rebuild begins after RESUME " + syntax.Spell(q.ID))
 	}
 
-	status := catalog.Status{Message: "Materialized view " + syntax.Spell(name.Value) + " is being rebuilt.", QueryID: q.ID}
-	record := catalog.Put(catalog.QueryRecord, q.ID, &q)
-	return x.commit(entityOf(syntax.MaterializedView), name.Value, "alter", status, record)
+	name := q.Plan.Sink.Name
+	status := catalog.Status{Message: "Materialized view " + syntax.Spell(name) + " is being rebuilt.", QueryID: q.ID}
+	return x.commit(entityOf(syntax.MaterializedView), name, "alter", status, catalog.Put(catalog.QueryRecord, q.ID, &q))
 }
 
 // errIncomplete is for a materialized view whose source or query is missing from the catalog.

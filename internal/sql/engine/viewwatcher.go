@@ -106,9 +106,8 @@ func rowFailure(q *catalog.Query, f materialize.Faults) error {
 		return nil
 	}
 
-	return sqlstate.Code(f.Code).Errorf("%s has no result, because its query fails for %d %s: %s; it recovers when a "+
-		"table's row is corrected or deleted. For any other remedy to apply, drop the view and create it again",
-		q.Plan.Sink.Noun(), f.Errors, plural(f.Errors, "row"), f.Error)
+	return sqlstate.Code(f.Code).Errorf("%s has no result, because its query fails for %d %s: %s; %s",
+		q.Plan.Sink.Noun(), f.Errors, plural(f.Errors, "row"), f.Error, adviseOnRows(q))
 }
 
 func differingNote(q *catalog.Query, f materialize.Faults) string {

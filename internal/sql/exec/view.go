@@ -33,7 +33,7 @@ type ViewEnv struct {
 
 // View describes a materialized view for package materialize. Its expressions are aborted when ctx ends.
 func View(ctx context.Context, p *plan.Plan, env ViewEnv) materialize.Options {
-	keys := NewKeyCodec(p.Sink, nil)
+	keys := NewKeyCodec(p.Sink, env.Registry)
 	o := materialize.Options{
 		Inputs:    p.Topics(),
 		Result:    p.Sink.Topic,
@@ -102,7 +102,7 @@ func openView(ctx context.Context, p *plan.Plan, env ViewEnv, state *materialize
 	v.circuit, err = incremental.New(ctx, p, incremental.Env{
 		Env:    bounded.Env{Compiler: q.Compiler, Aggregator: q.aggregatorOf, Windows: hoppingWindows, Spill: env.Spill},
 		State:  state,
-		Encode: newViewEncoder(ctx, p).encode,
+		Encode: newViewEncoder(ctx, p, env.Registry).encode,
 	})
 	if err != nil {
 		return nil, err
@@ -176,6 +176,7 @@ func (v *view) add(s *viewSource, record *kgo.Record) (skipped bool, err error) 
 
 	r := incremental.Record{
 		Partition: record.Partition,
+		Offset:    record.Offset,
 		Timestamp: record.Timestamp.UnixMilli(),
 		Row:       d.row,
 		Fault:     v.report(s.reader, &d),

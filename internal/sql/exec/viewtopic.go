@@ -33,14 +33,14 @@ type viewEncoder struct {
 	key, value []byte
 }
 
-func newViewEncoder(ctx context.Context, p *plan.Plan) *viewEncoder {
-	values := p.Sink.FormatOptions(plan.ValueRole, nil)
+func newViewEncoder(ctx context.Context, p *plan.Plan, registry format.Registry) *viewEncoder {
+	values := p.Sink.FormatOptions(plan.ValueRole, registry)
 	values.Columns = p.Fields()
 
 	return &viewEncoder{
 		ctx:    ctx,
 		layout: p.View,
-		keys:   format.New(p.Sink.FormatOptions(plan.KeyRole, nil)),
+		keys:   format.New(p.Sink.FormatOptions(plan.KeyRole, registry)),
 		values: format.New(values),
 	}
 }

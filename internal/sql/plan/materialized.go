@@ -25,6 +25,10 @@ type ViewLayout struct {
 	Pool string `json:"pool,omitempty"`
 	// Withheld says that another view still writes the topic, so this one computes its cuts without publishing them.
 	Withheld bool `json:"withheld,omitempty"`
+	// Began has the starts of the inputs' logs when the state was begun. A view of release 0.6 has none.
+	Began Offsets `json:"began,omitempty"`
+	// Skip is nil unless a statement has skipped errors.
+	Skip *Skip `json:"skip,omitempty"`
 }
 
 // Clock has no input, and is only for a materialized view. It has one row, with the time of the cut.

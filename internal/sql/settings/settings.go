@@ -38,6 +38,7 @@ const (
 	SampleRecords         = "klamm.sample.records"
 	Dialect               = "klamm.dialect"
 	TimeZone              = "klamm.time.zone"
+	RemovedRows           = "klamm.view.removed.rows"
 )
 
 // Standard is the value of Dialect that gives statements the meaning that they have in Postgres.
@@ -95,6 +96,9 @@ func Keys() []Key {
 			Doc: "Whether NULL, arithmetic, casts, functions and names follow ksqlDB or Postgres."},
 		{Name: TimeZone, Default: "UTC", Since: "0.6",
 			Doc: "The time zone of the standard dialect, such as Europe/Berlin."},
+		{Name: RemovedRows, Default: "auto", Values: []string{"auto", "warn", "refuse"}, Since: "0.7",
+			Doc: "What happens if a materialized view would lose rows that retention has removed. With auto, REBUILD warns " +
+				"and CREATE OR REPLACE refuses."},
 	}
 }
 

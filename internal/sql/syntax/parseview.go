@@ -65,8 +65,6 @@ func (p *parser) createView(s *CreateView) Statement {
 	case p.params > 0:
 		p.fail(s.Query.Pos, "the query of a view cannot have parameters; write their values")
 	case s.Kind == View:
-	case s.OrReplace:
-		p.fail(s.Name.Pos, "a materialized view cannot be replaced; drop it first, or create another and rename that")
 	case p.accept("WITH", "NO", "DATA"):
 		p.refuse(pos, sqlstate.FeatureNotSupported,
 			"WITH NO DATA is not supported, because a materialized view is always kept up to date; remove it")
@@ -107,14 +105,17 @@ func (p *parser) endsWithRename() bool {
 	return last[0].upper == "RENAME" && last[1].upper == "TO"
 }
 
-// alterView reads what follows the kind in ALTER … RENAME TO or REBUILD. As in Postgres, the kind can be TABLE for a
-// view, so it reads all names as the statements about views do.
+// alterView reads what follows the kind in ALTER … RENAME TO, REBUILD or SKIP ERRORS. As in Postgres, the kind can be TABLE
+// for a view, so it reads all names as the statements about views do.
 func (p *parser) alterView(kind SourceKind) Statement {
 	p.useStandard()
 
 	s := &Rename{Kind: kind, IfExists: p.accept("IF", "EXISTS"), Name: p.objectName(kind)}
 	if kind == MaterializedView && !s.IfExists && p.accept("REBUILD") {
 		return &Rebuild{Name: s.Name}
+	}
+	if kind == MaterializedView && !s.IfExists && p.acceptClause("SKIP", "ERRORS") {
+		return &SkipErrors{Name: s.Name}
 	}
 
 	p.expect("RENAME", "TO")

@@ -181,6 +181,12 @@ type Rebuild struct {
 	Name Name
 }
 
+// SkipErrors is ALTER MATERIALIZED VIEW … SKIP ERRORS.
+type SkipErrors struct {
+	isStatement
+	Name Name
+}
+
 // Refresh is REFRESH MATERIALIZED VIEW.
 type Refresh struct {
 	isStatement

@@ -216,6 +216,9 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 	if err := j.awaitInputs(ctx); err != nil {
 		return err
 	}
+	if err := j.awaitPredecessor(ctx); err != nil {
+		return err
+	}
 
 	// A row that takes long must not keep the query from ending, but the others get time to commit.
 	account := j.engine.Memory.Open()

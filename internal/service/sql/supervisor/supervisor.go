@@ -117,6 +117,7 @@ func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { s.sweepOnRequest(ctx) })
+	running.Go(func() { s.finishReplacements(ctx) })
 	ended := make(chan struct{}, 1)
 	var known map[string]*catalog.Query
 	var announced *catalog.Catalog
@@ -128,7 +129,7 @@ func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
 		if c, err := e.Store.Read(ctx); err == nil {
 			s.updateWriters(c)
 			wanted := map[string]*catalog.Query{}
-			for _, q := range c.Queries {
+			for _, q := range c.Running() {
 				wanted[q.Application] = q
 			}
 			if wasMirror || e.Store.Mirror() != nil {

@@ -56,7 +56,7 @@ func newLeftovers(c *catalog.Catalog, serviceID string) *leftovers {
 		pattern:  regexp.MustCompile(`^(` + prefix + `\w+\.(\d+))(-.+)?$`),
 		sequence: c.Head.Sequence, inUse: map[string]bool{},
 	}
-	for _, q := range c.Queries {
+	for _, q := range c.Running() {
 		l.inUse[q.Application] = true
 	}
 	for _, source := range c.Sources {

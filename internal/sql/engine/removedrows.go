@@ -1,0 +1,82 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/kafka/materialize"
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
+	"github.com/klamm/klamm/internal/sql/syntax"
+)
+
+// What a statement does about removed rows while settings.RemovedRows is "auto". REBUILD has always gone ahead, and is the
+// remedy for a view whose input is gone.
+const (
+	warnByDefault   = "warn"
+	refuseByDefault = "refuse"
+)
+
+// logStarts returns plan.ViewLayout.Began for a view that starts now.
+func (x *execution) logStarts(p *plan.Plan) plan.Offsets {
+	var starts plan.Offsets
+	for _, topic := range p.Topics() {
+		spans, _ := x.Cluster.Spans(x.ctx, topic, exec.Everything()) // without them, a later warning is only more cautious
+		for _, s := range spans {
+			starts.Set(topic, s.Partition, s.First)
+		}
+	}
+
+	return starts
+}
+
+// checkRemovedRows warns or refuses if a view has read records that a plan which starts now can no longer read.
+func (x *execution) checkRemovedRows(old *catalog.Query, next *plan.Plan, byDefault string) error {
+	action := x.planner.Settings.String(settings.RemovedRows)
+	if action == "auto" {
+		action = byDefault
+	}
+
+	progress, err := x.viewWatcher().progress(x.ctx, old)
+	isKnown := err == nil
+
+	for _, topic := range old.Plan.Topics() {
+		var removed int64
+		for partition, start := range next.View.Began[topic] {
+			if isKnown {
+				start = min(start, progress.Read[materialize.Partition{Topic: topic, Number: partition}])
+			}
+			removed += max(start-old.Plan.View.Began[topic][partition], 0)
+		}
+		if removed == 0 || !x.deletesRecords(old.Plan, topic) {
+			continue
+		}
+
+		loss := fmt.Sprintf("retention has removed %d %s from topic %s, so %s may contain rows that cannot be computed again",
+			removed, plural(removed, "offset"), topic, old.Plan.Sink.Noun())
+		switch {
+		case old.Plan.Expires(topic):
+			x.warn(loss + "; its new result lacks those that its bound in time has not passed yet")
+		case action == refuseByDefault:
+			return sqlstate.ObjectNotInPrerequisiteState.Errorf("%s; nothing has changed. To go on without them, first run: SET '%s'='warn'",
+				loss, settings.RemovedRows)
+		default:
+			x.warn(loss + "; its new result lacks them")
+		}
+	}
+
+	return nil
+}
+
+// deletesRecords reports whether an input of a plan can lose rows. Compaction moves the start of a log too, but only past the
+// rows of a table that have been replaced.
+func (x *execution) deletesRecords(p *plan.Plan, topic string) bool {
+	isStream := slices.ContainsFunc(p.Sources(), func(s *plan.Source) bool { return s.Topic == topic && s.Kind == syntax.Stream })
+	policy, _ := x.Cluster.TopicConfig(x.ctx, topic, "cleanup.policy")
+
+	return isStream || policy == "" || strings.Contains(policy, "delete")
+}

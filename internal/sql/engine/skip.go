@@ -1,0 +1,92 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/kafka/materialize"
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/syntax"
+)
+
+// adviseOnRows returns the remedies for a materialized view whose query fails for some rows.
+func adviseOnRows(q *catalog.Query) string {
+	return "it recovers when a table's row is corrected or deleted. To leave these rows out and keep the rest, run: " +
+		"ALTER MATERIALIZED VIEW " + syntax.Spell(q.Plan.Sink.Name) + " SKIP ERRORS;"
+}
+
+// skippedNote tells a reader how many records a view has left out, or returns "".
+func skippedNote(q *catalog.Query, f materialize.Faults) string {
+	switch noun := q.Plan.Sink.Noun(); {
+	case f.Skipped == 0:
+		return ""
+	case q.Plan.View.Skip != nil:
+		return fmt.Sprintf("%s has skipped %d unreadable or failing %s", noun, f.Skipped, plural(f.Skipped, "record"))
+	default:
+		return fmt.Sprintf("%s has skipped %d unreadable %s", noun, f.Skipped, plural(f.Skipped, "record"))
+	}
+}
+
+// skipErrors lets a materialized view leave out the rows that fail at its last cut. The view restarts on its state.
+func (x *execution) skipErrors(s *syntax.SkipErrors) (Result, error) {
+	old, err := x.changeableView(s.Name)
+	if err != nil {
+		return nil, err
+	}
+
+	w, sink := x.viewWatcher(), old.Plan.Sink
+	before, err := w.progress(x.ctx, old)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("find out how %s is doing: %w", sink.Noun(), err)
+	case before.Lost:
+		return nil, w.obstacle(old, before)
+	case before.Errors == 0:
+		return unchanged("%s has no errors to skip", sink.Noun())
+	}
+
+	q := *old
+	q.Revision = x.catalog.Head.Sequence + 1
+
+	skip := &plan.Skip{Revision: q.Revision}
+	for partition, offset := range before.Cut {
+		skip.Before.Set(partition.Topic, partition.Number, offset)
+	}
+	q.Plan = old.Plan.WithView(func(layout *plan.ViewLayout) { layout.Skip = skip })
+
+	message := fmt.Sprintf("Materialized view %s skips %d %s.", syntax.Spell(sink.Name), before.Errors, plural(before.Errors, "row"))
+	status := catalog.Status{Message: message, QueryID: q.ID}
+	result, err := x.commit(entityOf(syntax.MaterializedView), sink.Name, "alter", status, catalog.Put(catalog.QueryRecord, q.ID, &q))
+	if err != nil {
+		return nil, err
+	}
+
+	if obstacle := x.awaitSkip(&q, before.Faults); obstacle != nil {
+		result.(*Status).Warnings = append(x.planner.Warnings, "the rows are not skipped yet, because "+obstacle.Error())
+	}
+	return result, nil
+}
+
+// awaitSkip returns when the status of a view no longer has some faults, so that the next statement does not fail for them.
+// Otherwise it returns what keeps the view from getting there.
+func (x *execution) awaitSkip(q *catalog.Query, before materialize.Faults) error {
+	w, pauses := x.viewWatcher(), backoff.New(shortestViewPause, longestViewPause)
+
+	for began := time.Now(); x.ctx.Err() == nil; pauses.Wait(x.ctx) {
+		p, err := w.progress(x.ctx, q)
+		if err != nil || p.Errors == 0 || p.Skipped > before.Skipped && p.Error != before.Error {
+			return err
+		}
+
+		if q.Paused || time.Since(began) > viewPatience {
+			return cmp.Or(w.obstacle(q, p), w.checkServer(x.ctx, q), errors.New("the view is still restarting"))
+		}
+	}
+
+	return context.Cause(x.ctx)
+}
