@@ -2,6 +2,7 @@ package streams
 
 import (
 	"github.com/klamm/klamm/internal/kafka/materialize"
+	"github.com/klamm/klamm/streams/internal/engine"
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -22,13 +23,20 @@ func Materialize(o materialize.Options) *Builder {
 		sources = append(sources, source)
 	}
 
-	// An entry may hold the rows of several inputs.
-	configs := map[string]string{"max.message.bytes": "8388608"}
+	configs := map[string]string{"max.message.bytes": engine.ViewEntryBytes}
 	store := &task.Store{Spec: state.Spec{Name: "view"}, Format: "a view", ChangelogConfigs: configs}
 
 	view := g.AddNode("view", sources...)
 	view.View = &o
 	view.Sink = &task.Topic{Name: o.Result}
 	view.Stores = []*task.Store{g.AddStore(store)}
+	return b
+}
+
+// MaterializePool returns the topology of a pool of materialized views: one task that runs the views of a roster. Only Klamm's
+// SQL server can call it, because the roster is internal.
+func MaterializePool(views *materialize.Roster) *Builder {
+	b := NewBuilder()
+	b.graph().AddNode("pool").Pool = views
 	return b
 }

@@ -290,33 +290,45 @@ func (c *countedTopics) ReadBatches(ctx context.Context, spans []records.Span, e
 	return c.world.ReadBatches(ctx, spans, each)
 }
 
-func TestALookupInAViewIsRightAtEveryCommitAndReadsNoRecordAtRest(t *testing.T) {
+func TestAReadOfAViewIsRightAtEveryCommitAndReadsNoRecordAtRest(t *testing.T) {
+	queries := []string{"SELECT * FROM v WHERE s IN ('a', '', 'ab') AND a IN (0, 1, 2)", "SELECT * FROM v WHERE a > 0"}
+
 	for seed := range uint64(10) {
 		r := newViewRun(t, rand.New(rand.NewPCG(seed, 0)), "SELECT s, a, count(*) FROM t0 GROUP BY s, a")
-		r.options.Lookups = new(materialize.Lookups)
-		env := exec.Env{Functions: r.session.Functions, Views: map[string]*materialize.Lookups{r.result.Topic: r.options.Lookups}}
-		p := r.execute("SELECT * FROM v WHERE s IN ('a', '', 'ab') AND a IN (0, 1, 2)").(*engine.Query).Plan
+		r.options.Index = new(materialize.Index)
+		p := r.execute(queries[seed%2]).(*engine.Query).Plan
 
-		lookUp := func() (offsets int64) {
+		// Nothing else runs while the view commits, so a wait for its snapshot would be in vain.
+		noWait, cancel := context.WithCancel(t.Context())
+		cancel()
+
+		read := func() (offsets int64) {
+			env := exec.Env{Functions: r.session.Functions}
+			reading, err := materialize.OpenReading(noWait, map[*materialize.Index]int64{r.options.Index: r.progress.Written})
+			if err == nil {
+				defer reading.Close()
+				env.Views = map[string]exec.ViewIndex{r.result.Topic: engine.LocalIndex(reading, r.options.Index)}
+			}
+
 			var got []string
 			topics := &countedTopics{world: r.world}
 			unlimited := spill.Options{Reserve: func(int) error { return nil }}
-			err := exec.Pull(t.Context(), p, env, topics, unlimited, func(row types.Row) error {
+			err = exec.Pull(t.Context(), p, env, topics, unlimited, func(row types.Row) error {
 				got = append(got, string(types.TimesAsText.AppendArray(nil, row, p.Fields())))
 				return nil
 			})
 
 			slices.Sort(got)
 			if want, _ := r.pull(p); err != nil || !slices.Equal(got, want) {
-				t.Fatalf("seed=%d: the lookup gives %v (%v), and a scan %v", seed, got, err, want)
+				t.Fatalf("seed=%d: the index gives %v (%v), and the topic %v", seed, got, err, want)
 			}
 			return topics.offsets
 		}
 
-		r.onCommit = func([]kgo.Record) { lookUp() }
+		r.onCommit = func([]kgo.Record) { read() }
 		r.runWith(20, func() {
-			if offsets := lookUp(); offsets > 0 {
-				t.Fatalf("seed=%d: the lookup has read %d offsets", seed, offsets)
+			if offsets := read(); offsets > 0 {
+				t.Fatalf("seed=%d: the query has read %d offsets", seed, offsets)
 			}
 			for range 5 {
 				r.change()

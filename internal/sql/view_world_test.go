@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -200,7 +201,7 @@ func (h *memoryHost) Wait(longest time.Duration, _ error) error {
 	return nil
 }
 
-func (h *memoryHost) Send(key, value []byte) {
+func (h *memoryHost) Send(key, value []byte, _ time.Time) {
 	h.sent = append(h.sent, kgo.Record{Key: bytes.Clone(key), Value: bytes.Clone(value)})
 }
 
@@ -208,10 +209,24 @@ func (h *memoryHost) Flush() (int64, error) { return int64(len(h.logs[h.result])
 
 func (h *memoryHost) Commit(offsets []materialize.Offset) error {
 	if err := h.mayCrash(); err != nil {
-		h.logs[h.result] = append(h.logs[h.result], make([]*kgo.Record, len(h.sent))...)
+		h.abort()
 		return err
 	}
 
+	sent := h.apply()
+	h.progress = materialize.ProgressOf(offsets)
+	h.onCommit(sent)
+	return h.mayCrash()
+}
+
+// abort leaves the offsets that the records of a transaction have used up.
+func (h *memoryHost) abort() {
+	h.logs[h.result] = append(h.logs[h.result], make([]*kgo.Record, len(h.sent))...)
+	h.changed, h.sent = map[string][]byte{}, nil
+}
+
+// apply commits the records and the changes of the store, and returns the records.
+func (h *memoryHost) apply() (sent []kgo.Record) {
 	for _, r := range h.sent {
 		h.append(h.result, r.Key, r.Value)
 	}
@@ -226,10 +241,30 @@ func (h *memoryHost) Commit(offsets []materialize.Offset) error {
 		}
 	}
 
-	h.progress = materialize.ProgressOf(offsets)
-	h.onCommit(h.sent)
-	h.changed, h.sent = map[string][]byte{}, nil
-	return h.mayCrash()
+	sent, h.changed, h.sent = h.sent, map[string][]byte{}, nil
+	return sent
+}
+
+func (h *memoryHost) Snapshot() materialize.Snapshot {
+	return memorySnapshot{"": maps.Clone(h.committed)}
+}
+
+// memorySnapshot has the entries of each store.
+type memorySnapshot map[string]map[string][]byte
+
+func (s memorySnapshot) Get(store string, key []byte) ([]byte, error) {
+	return s[store][string(key)], nil
+}
+func (s memorySnapshot) Close() { clear(s) }
+
+func (s memorySnapshot) Scan(store string, from, to []byte, each func(key, value []byte) bool) error {
+	for _, key := range slices.Sorted(maps.Keys(s[store])) {
+		if key >= string(from) && key < string(to) && !each([]byte(key), s[store][key]) {
+			break
+		}
+	}
+
+	return nil
 }
 
 func (h *memoryHost) Report(offsets []materialize.Offset) error {

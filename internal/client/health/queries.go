@@ -112,7 +112,14 @@ func QueryStateOf(job reports.Job) QueryState {
 	}
 
 	if v := job.View; v != nil {
-		state.View = &View{Name: v.Name, Building: v.Building, Lag: job.Lag, StateBytes: v.StateBytes, RowErrors: v.RowErrors}
+		state.View = &View{
+			Name:       v.Name,
+			Building:   v.Building,
+			Lag:        job.Lag,
+			StateBytes: v.StateBytes,
+			RowErrors:  v.RowErrors,
+			AgeMs:      v.AgeMs,
+		}
 	}
 	return state
 }

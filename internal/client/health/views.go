@@ -4,12 +4,16 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 )
+
+// notableAge is the age from which a check mentions the cut of a view. That of a captured table is often a few seconds old.
+const notableAge = 10 * time.Second
 
 // View is how the query of a materialized view is doing. It has nothing from the view's rows.
 type View struct {
@@ -21,6 +25,8 @@ type View struct {
 	StateBytes int64 `json:"stateBytes"`
 	// RowErrors counts the rows whose expressions fail. The view cannot be read while it has any.
 	RowErrors int64 `json:"rowErrors"`
+	// AgeMs is for how long its last cut has lacked changes of its inputs, or of their databases.
+	AgeMs int64 `json:"ageMs"`
 }
 
 // viewState reads the state of a view from the offsets of its group, if no server reports it.
@@ -29,10 +35,16 @@ func viewState(ctx context.Context, cl *client.Client, stored reports.Stored) (Q
 	defer cancel()
 
 	query := Query{ID: stored.Name, State: running}
-	progress, err := materialize.FetchProgress(ctx, cl.Admin, stored.Groups[0])
+	offsets, err := materialize.FetchOffsets(ctx, cl.Admin, stored.Groups[0])
 	if err != nil {
 		return query.Summary(), err
 	}
+
+	member := materialize.Member{Result: stored.Writes[0], Inputs: stored.Reads}
+	if isPooled := stored.Groups[0]+"-" != stored.OwnsPrefix; isPooled {
+		member.Changelog = stored.OwnsPrefix + "view-changelog"
+	}
+	progress := member.Progress(offsets)
 
 	query.Faults.UnreadableRecords = progress.Skipped
 	query.View = &View{
@@ -79,6 +91,8 @@ type Views struct {
 	Lag        int64 `json:"lag"`
 	StateBytes int64 `json:"stateBytes"`
 	RowErrors  int64 `json:"rowErrors"`
+	// AgeMs is that of the view with the oldest cut.
+	AgeMs int64 `json:"ageMs"`
 }
 
 // ViewsOf sums up the views among some queries, except paused ones. One that several servers report counts once.
@@ -93,6 +107,7 @@ func ViewsOf(states []QueryState) (sum Views) {
 		sum.Count++
 		sum.StateBytes += s.View.StateBytes
 		sum.RowErrors += s.View.RowErrors
+		sum.AgeMs = max(sum.AgeMs, s.View.AgeMs)
 
 		if sum.Lag < 0 || s.View.Lag < 0 {
 			sum.Lag = -1
@@ -122,6 +137,9 @@ func (v Views) clause() string {
 	text := fmt.Sprintf("; %s with %s of state", humanize.Count(v.Count, "materialized view"), humanize.Bytes(v.StateBytes))
 	if v.Lag >= 0 {
 		text += fmt.Sprintf(" and lag %d", v.Lag)
+	}
+	if age := (time.Duration(v.AgeMs) * time.Millisecond).Truncate(time.Second); age >= notableAge {
+		text += fmt.Sprintf(", the oldest cut %s old", age)
 	}
 	if v.Building > 0 {
 		text += fmt.Sprintf(", %d still building", v.Building)

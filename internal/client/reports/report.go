@@ -39,6 +39,8 @@ type Report struct {
 	Cluster string `json:"cluster"`
 	// StateTopic has the definitions of its jobs. Instances with the same one share their jobs.
 	StateTopic string `json:"state_topic,omitempty"`
+	// URL is where the other instances with that topic reach it, or empty.
+	URL string `json:"url,omitempty"`
 	// OtherTopics have the rest of its state, such as the offsets of connectors.
 	OtherTopics []string `json:"other_topics,omitempty"`
 	// StartedMs and SentMs are by the instance's own clock, so they cannot be compared with another machine's.
@@ -141,6 +143,8 @@ type ViewState struct {
 	Building   bool   `json:"building,omitempty"`
 	StateBytes int64  `json:"state_bytes"`
 	RowErrors  int64  `json:"row_errors,omitempty"`
+	// AgeMs is for how long its last cut has lacked changes.
+	AgeMs int64 `json:"age_ms,omitempty"`
 }
 
 // Uses are the topics and groups of a job.

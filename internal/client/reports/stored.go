@@ -129,6 +129,7 @@ func ReadState(ctx context.Context, cl *client.Client, topic string, apply func(
 type storedQuery struct {
 	ID, Application string
 	Paused          bool
+	Pool            struct{ Application string }
 	Plan            struct {
 		Root storedStep
 		Sink struct {
@@ -143,7 +144,7 @@ func (q storedQuery) job() Job {
 	job := Job{Kind: Query, Name: q.ID, State: Unknown}
 	job.Reads = q.Plan.Root.appendTopics(nil)
 	job.Writes = []string{sink.Topic}
-	job.Groups = []string{q.Application}
+	job.Groups = []string{cmp.Or(q.Pool.Application, q.Application)}
 
 	if q.Paused {
 		job.State = Paused

@@ -3,10 +3,11 @@
 //
 // A cut is an offset for each input partition, and a time. The result only ever moves from one cut to a later one, in one
 // transaction. The state may be committed many times in between, so neither a backlog nor a large change has to fit in
-// memory.
+// memory. A Pool steps several views to the same cuts.
 package materialize
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,8 +36,34 @@ type Options struct {
 	Respell func(key []byte) []byte
 	// Open returns the program for a run.
 	Open func(*State) (Program, error)
-	// Lookups gets the index of the result for the time of a run. It may be nil.
-	Lookups *Lookups
+	// Index gets the result at each cut. It may be nil.
+	Index *Index
+	// Server is the URL at which other processes can read that index, or empty.
+	Server string
+	// Placement says whether this process should run a view that has a group of its own. It may be nil.
+	Placement func() Placement
+
+	// Changelog is the topic with the state of a view in a pool. It is empty for a view that has a group of its own.
+	Changelog string
+	// Below are the inputs that other views of its pool write.
+	Below []string
+}
+
+// Placement is what a process tells the group of a pool about its wish to run it.
+type Placement int
+
+// The placements. The task goes to the process with the highest one, but only Ready takes it from another.
+const (
+	Elsewhere Placement = iota
+	// Preparing asks for a standby.
+	Preparing
+	// Ready says that the process has the state.
+	Ready
+)
+
+// Member returns the names of the view in the offsets of its group.
+func (o *Options) Member() Member {
+	return Member{Changelog: o.Changelog, Result: o.Result, Inputs: o.Inputs}
 }
 
 // Topics returns the topics for which offsets are committed. The group can only fence a transaction that has an offset, so
@@ -67,6 +94,22 @@ type Partition struct {
 	Number int32
 }
 
+func (p Partition) compare(other Partition) int {
+	return cmp.Or(cmp.Compare(p.Topic, other.Topic), cmp.Compare(p.Number, other.Number))
+}
+
+// TopicError is a failure of the host that concerns only the views which use one topic.
+type TopicError struct {
+	Topic string
+	Err   error
+}
+
+// Error returns the text of the cause, which names the topic.
+func (e *TopicError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e *TopicError) Unwrap() error { return e.Err }
+
 // Cursor reads a partition, as a *fetch.Cursor does.
 type Cursor interface {
 	Take(limit int) fetch.Batch
@@ -86,13 +129,15 @@ type Host interface {
 	Wait(longest time.Duration, stall error) error
 
 	// Send adds a record of the result to the transaction. A nil value is a tombstone.
-	Send(key, value []byte)
+	Send(key, value []byte, timestamp time.Time)
 	// Flush waits for those records, and returns the offset after the last.
 	Flush() (end int64, err error)
 	// Commit commits them with the changes of the store, and some offsets.
 	Commit([]Offset) error
 	// Report commits only offsets.
 	Report([]Offset) error
+	// Snapshot returns what the store has committed.
+	Snapshot() Snapshot
 }
 
 // Store has ordered keys, and no empty values. It copies its arguments.
@@ -110,8 +155,6 @@ type Store interface {
 
 	// Load returns the size of the uncommitted changes. At 1, they are due for a commit.
 	Load() float64
-	// Committed is Get without them. It returns a copy, and any goroutine may call it.
-	Committed(key []byte) []byte
 }
 
 // Cluster reads the topics.

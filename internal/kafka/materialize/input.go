@@ -3,19 +3,19 @@ package materialize
 import (
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/klamm/klamm/internal/kafka/fetch"
 )
 
 // input is a partition that the program reads.
 type input struct {
-	reader
+	Partition
+	topic           *inputTopic
 	current, stored inputHead
+	// settled is an offset before which no record is left to read, if another view of the pool writes the partition.
+	settled int64
 }
 
 type inputHead struct {
@@ -42,9 +42,7 @@ type inputTopic struct {
 func loadTopic(h Host, name string) (t *inputTopic, err error) {
 	t = &inputTopic{name: name}
 	for number := range h.Partitions(name) {
-		in := &input{}
-		in.reader = reader{Partition: Partition{name, number}, position: &in.current.position, hasTimes: true}
-		t.partitions = append(t.partitions, in)
+		t.partitions = append(t.partitions, &input{Partition: Partition{name, number}, topic: t})
 	}
 
 	h.Scan(positionKey(Partition{name, 0}), positionKey(Partition{name, math.MaxInt32}), func(key, value []byte) bool {
@@ -77,35 +75,28 @@ func (in *input) save(s Store) {
 	in.stored = in.current
 }
 
-// fetch is reader.fill for an input. Before the first cut, one begins at whatever its first record is by then.
-func (in *input) fetch(r *run) error {
-	err := in.fill(r)
-	for r.Time == 0 && in.After == 0 && in.skipTrimmed(err) {
-		err = in.fill(r)
+// reached returns its offset in the next cut.
+func (in *input) reached() int64 { return max(in.current.Next, in.settled) }
+
+func (in *input) noteGap(v *View) {
+	t := in.topic
+	if !t.hadGap {
+		t.hadGap = true
+		t.tombstoneLife = v.TombstoneLife(t.name)
 	}
 
-	_, isTrimmed := errors.AsType[*fetch.TrimmedError](err)
-	_, isTruncated := errors.AsType[*fetch.TruncatedError](err)
-	if isTrimmed || isTruncated || errors.Is(err, fetch.ErrRecreated) {
-		return lost("%v", err)
+	if in.current.Records > 0 && v.Now().Sub(time.UnixMilli(v.CaughtUp)) > t.tombstoneLife {
+		in.current.InDoubt = true
 	}
-
-	must(err)
-	return nil
 }
 
-// checkTombstones reads the partition again if it is in doubt. Compaction removes a row before its tombstone, so none is
+// checkTombstones reads a partition that is in doubt again. Compaction removes a row before its tombstone, so none is
 // missing if all records that were read still exist.
 func (in *input) checkTombstones(h Host) error {
-	if !in.current.InDoubt {
-		return nil
-	}
-
-	in.close() // a fetcher has one cursor for a partition
 	again := reader{Partition: in.Partition, position: &position{}}
 
 	var count int64
-	must(again.readAll(h, in.After, func(records []*kgo.Record) { count += int64(len(records)) }))
+	must(again.readAll(h, in.current.After, func(records []*kgo.Record) { count += int64(len(records)) }))
 	if count != in.current.Records {
 		return lost("topic %s was compacted while it was unread for longer than its delete.retention.ms, so deletions may be "+
 			"missing", in.Topic)
@@ -113,13 +104,4 @@ func (in *input) checkTombstones(h Host) error {
 
 	in.current.InDoubt = false
 	return nil
-}
-
-// backlog returns how many offsets are unread before some ends.
-func (t *inputTopic) backlog(ends map[Partition]int64) (offsets int64) {
-	for _, in := range t.partitions {
-		offsets += max(ends[in.Partition]-in.Next, 0)
-	}
-
-	return offsets
 }

@@ -28,6 +28,8 @@ type head struct {
 	Rules   string `json:"rules"`
 	// Mark is State.Mark.
 	Mark string `json:"mark,omitempty"`
+	// Hidden says that the result is from before the view has joined its pool, so the status does not call it ready.
+	Hidden bool `json:"hidden,omitempty"`
 	// Clock is State.Time in ms.
 	Clock int64 `json:"clock"`
 	// CaughtUp is a time, in ms, from before all unread records that can delete something from the state.
@@ -54,6 +56,17 @@ type hostFailure struct{ err error }
 func must(err error) {
 	if err != nil {
 		panic(hostFailure{err})
+	}
+}
+
+// recoverHostFailure returns the error of such a panic, and passes others on. It must be deferred.
+func recoverHostFailure(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case hostFailure:
+		*err = p.err
+	default:
+		panic(p)
 	}
 }
 
@@ -91,6 +104,13 @@ func (l *ledger) checkSize() error {
 
 // checkpoint commits a store that agrees with the head and the positions.
 func (l *ledger) checkpoint() {
+	l.beginCheckpoint()
+	l.commit()
+	l.endCheckpoint()
+}
+
+// beginCheckpoint makes the next commit a checkpoint. endCheckpoint must follow that commit.
+func (l *ledger) beginCheckpoint() {
 	l.offsets = l.describe()
 	l.block, l.blocks = nil, 0
 
@@ -99,8 +119,10 @@ func (l *ledger) checkpoint() {
 	if l.isUnfinished {
 		l.Set([]byte{unfinishedSpace}, nil)
 	}
-	l.commit()
+}
 
+// endCheckpoint deletes the undo log.
+func (l *ledger) endCheckpoint() {
 	if l.isUnfinished {
 		l.isUnfinished = false
 		l.drain(undoSpace, l.commit, func(_, _ []byte) {})
@@ -149,6 +171,21 @@ type page struct {
 	ends []int // of each key and each value
 }
 
+func (p *page) reset() { p.data, p.ends = p.data[:0], append(p.ends[:0], 0) }
+
+func (p *page) add(key, value []byte) {
+	p.data = append(append(p.data, key...), value...)
+	p.ends = append(p.ends, len(p.data)-len(value), len(p.data))
+}
+
+func (p *page) entries(yield func(key, value []byte) bool) {
+	for at := p.ends; len(at) > 1; at = at[2:] {
+		if !yield(slices.Clip(p.data[at[0]:at[1]]), slices.Clip(p.data[at[1]:at[2]])) {
+			return
+		}
+	}
+}
+
 // scan is Store.Scan for a caller that uses the store meanwhile, and may commit. It must not change keys that are yet to come.
 func (l *ledger) scan(from, to []byte, each func(key, value []byte) bool) {
 	l.scanPages(func(fill func(key, value []byte) bool) { l.Scan(from, to, fill) }, func(last []byte) { from = append(last, 0) }, each)
@@ -172,18 +209,17 @@ func (l *ledger) scanPages(read func(fill func(key, value []byte) bool), narrow 
 
 	for entries := firstEntries; ; entries = min(4*entries, mostEntries) {
 		hasRoom := true
-		p.data, p.ends = p.data[:0], append(p.ends[:0], 0)
+		p.reset()
 		read(func(key, value []byte) bool {
-			p.data = append(append(p.data, key...), value...)
-			p.ends = append(p.ends, len(p.data)-len(value), len(p.data))
+			p.add(key, value)
 			hasRoom = len(p.ends) < 2*entries && len(p.data) < mostBytes
 			return hasRoom
 		})
 
-		var key []byte
-		for at := p.ends; len(at) > 1; at = at[2:] {
-			key = slices.Clip(p.data[at[0]:at[1]])
-			if !each(key, slices.Clip(p.data[at[1]:at[2]])) {
+		var last []byte
+		for key, value := range p.entries {
+			last = key
+			if !each(key, value) {
 				return
 			}
 		}
@@ -191,7 +227,7 @@ func (l *ledger) scanPages(read func(fill func(key, value []byte) bool), narrow 
 			return
 		}
 
-		narrow(key)
+		narrow(last)
 		must(l.Wait(0, nil))
 	}
 }

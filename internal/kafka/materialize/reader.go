@@ -23,7 +23,8 @@ const (
 type position struct {
 	Next int64 `json:"next"`
 	// After is the offset after the last record, or 0, and Sum its checksum. A topic's id changes when it is restored or
-	// mirrored, and stays when it loses records, so only these tell whether it is still the same log.
+	// mirrored, and stays when it loses records, so only these tell whether it is still the same log. The checksum includes the
+	// timestamp only if the record came from the brokers, because its writer does not know the one that they give it.
 	After int64  `json:"after,omitempty"`
 	Sum   uint32 `json:"sum,omitempty"`
 }
@@ -36,20 +37,27 @@ func sumOf(key, value []byte) uint32 {
 type reader struct {
 	Partition
 	*position
-	// hasTimes includes the timestamp in the checksum. The writer of a topic does not know the one that the brokers give it.
-	hasTimes bool
 
 	cursor Cursor      // nil until it is needed
 	batch  fetch.Batch // with the records that were not taken yet
 }
 
-func (r *reader) sumOf(record *kgo.Record) uint32 {
-	sum := sumOf(record.Key, record.Value)
-	if r.hasTimes {
-		sum += uint32(record.Timestamp.UnixMilli())
-	}
+func timedSumOf(record *kgo.Record) uint32 {
+	return sumOf(record.Key, record.Value) + uint32(record.Timestamp.UnixMilli())
+}
 
-	return sum
+// isLast reports whether a record has the checksum of the position.
+func (r *reader) isLast(record *kgo.Record) bool {
+	return r.Sum == sumOf(record.Key, record.Value) || r.Sum == timedSumOf(record)
+}
+
+// countBefore returns how many records are before an offset.
+func countBefore(records []*kgo.Record, offset int64) int {
+	n, _ := slices.BinarySearchFunc(records, offset, func(record *kgo.Record, offset int64) int {
+		return cmp.Compare(record.Offset, offset)
+	})
+
+	return n
 }
 
 // fill fetches more, unless records are left. It does not wait.
@@ -68,16 +76,14 @@ func (r *reader) fill(c Cluster) error {
 
 // take returns the fetched records before an offset, and whether compaction has removed some near them.
 func (r *reader) take(end int64) (records []*kgo.Record, hasGap bool) {
-	n, _ := slices.BinarySearchFunc(r.batch.Records, end, func(record *kgo.Record, end int64) int {
-		return cmp.Compare(record.Offset, end)
-	})
+	n := countBefore(r.batch.Records, end)
 	records, r.batch.Records = r.batch.Records[:n], r.batch.Records[n:]
 	hasGap, r.batch.Gap = r.batch.Gap, false
 
 	r.Next = max(r.Next, min(r.batch.Next, end))
 	if n > 0 && records[n-1].Offset >= r.After {
 		last := records[n-1]
-		r.After, r.Sum = last.Offset+1, r.sumOf(last)
+		r.After, r.Sum = last.Offset+1, sumOf(last.Key, last.Value)
 	}
 
 	return records, hasGap
@@ -164,7 +170,7 @@ func (r *reader) isReplaced(h Host) bool {
 		isExplained = isExplained || hasRecord || batch.Gap
 
 		switch {
-		case hasRecord && (batch.Records[0].Offset >= r.After || r.sumOf(batch.Records[0]) != r.Sum):
+		case hasRecord && (batch.Records[0].Offset >= r.After || !r.isLast(batch.Records[0])):
 			return true
 		case batch.Next >= end:
 			return !isExplained

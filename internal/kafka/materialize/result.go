@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -78,22 +79,12 @@ func (r *result) forget() {
 	r.heldBytes = 0
 }
 
-// publish sends all changes. The next commit must be a checkpoint, and finish must follow that.
-func (r *result) publish() {
-	var sent int64
-	var sum uint32
-	send := func(key, value []byte) (differs bool) {
-		if differs = !bytes.Equal(r.indexed(key), value); differs {
-			r.Send(key, value)
-			sent++
-			sum = sumOf(key, value)
+// changes passes the records that differ from the topic's. If some are in the store, all must be.
+func (r *result) changes(each func(key, value []byte)) {
+	pass := func(key, value []byte, deletes bool) {
+		if (value == nil) == deletes && !bytes.Equal(r.indexed(key), value) {
+			each(key, value)
 		}
-		return differs
-	}
-
-	if r.Result.Pending {
-		r.store()
-		r.Result.Sent = true
 	}
 
 	// Tombstones go first, because readers can take different bytes for the same key.
@@ -101,28 +92,42 @@ func (r *result) publish() {
 	for _, deletes := range []bool{true, false} {
 		if r.Result.Pending {
 			r.scan([]byte{pendingSpace}, []byte{pendingSpace + 1}, func(key, value []byte) bool {
-				if value = unwrap(value); (value == nil) == deletes {
-					send(key[1:], value)
-				}
+				pass(key[1:], unwrap(value), deletes)
 				return true
 			})
 		}
 
 		for _, key := range held {
-			if value := r.held[key]; (value == nil) == deletes && send([]byte(key), value) {
-				r.index([]byte(key), value)
-			}
+			pass([]byte(key), r.held[key], deletes)
 		}
-	}
-	r.forget()
-
-	r.Ready = true
-	if sent > 0 {
-		r.noteSent(sent, sum)
 	}
 }
 
-func (r *result) noteSent(count int64, lastSum uint32) {
+// sentRecords are the records of a cut.
+type sentRecords struct {
+	count   int64
+	lastSum uint32
+}
+
+// publish sends the changes. noteSent must follow if there are any, then a checkpoint, and then finish.
+func (r *result) publish(now time.Time) (sent sentRecords) {
+	r.Result.Sent = r.Result.Pending
+	r.changes(func(key, value []byte) {
+		r.Send(key, value, now)
+		sent = sentRecords{count: sent.count + 1, lastSum: sumOf(key, value)}
+
+		if !r.Result.Pending {
+			r.index(key, value)
+		}
+	})
+
+	r.forget()
+	r.Ready = true
+	return sent
+}
+
+func (r *result) noteSent(sent sentRecords) {
+	count, lastSum := sent.count, sent.lastSum
 	end, err := r.Flush()
 	must(err)
 
@@ -222,10 +227,7 @@ func (r *result) indexForeign(records []*kgo.Record) {
 }
 
 // checkStart calls reset if the beginning of the topic was deleted.
-func (r *result) checkStart() {
-	start, err := r.LogStart(r.topic.Partition)
-	must(err)
-
+func (r *result) checkStart(start int64) {
 	if start > r.Start {
 		r.reset()
 	}

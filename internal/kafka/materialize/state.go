@@ -8,6 +8,9 @@ type State struct {
 	result *result
 	bound  Bound
 	key    []byte
+	// peers counts the views of its pool, and batch is set while some of them get the same records.
+	peers int
+	batch *batch
 }
 
 // Get returns the value of a key, or nil. It is valid until the key is set.
@@ -46,6 +49,19 @@ func (s *State) SetMark(mark string) { s.ledger.Mark = mark }
 
 // Bound returns what is known about the cut that the program is working toward.
 func (s *State) Bound() Bound { return s.bound }
+
+// Peers returns how many views step together with this one and share their memory, including itself.
+func (s *State) Peers() int { return s.peers }
+
+// Shared returns what derive makes of the records of the current Program.Add, if other views get the same ones. Only one of
+// the views that pass the same key calls it. Otherwise Shared returns nil.
+func (s *State) Shared(key any, derive func() any) any {
+	if s.batch == nil {
+		return nil
+	}
+
+	return s.batch.once(key, derive)
+}
 
 // SetResult changes a record of the result, for the next cut. A nil value deletes it.
 func (s *State) SetResult(key, value []byte) { s.result.set(key, value) }

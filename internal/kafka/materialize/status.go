@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,6 +55,8 @@ type Status struct {
 	SourceTime int64 `json:"sourceTime,omitempty"`
 	// StateBytes is the size of the keys and values in the program's state and in the index of the result.
 	StateBytes int64 `json:"stateBytes,omitempty"`
+	// Server is the Options.Server of the owner.
+	Server string `json:"server,omitempty"`
 	// Failure says why the last run has ended, or is empty. Lost says that it was a *LostError.
 	Failure string `json:"failure,omitempty"`
 	Lost    bool   `json:"lost,omitempty"`
@@ -80,11 +83,41 @@ type Offset struct {
 	Entries []taskmeta.Entry
 }
 
+// WithFailure returns the offset with a failure in its status.
+func (o Offset) WithFailure(failure error) Offset {
+	status := ProgressOf([]Offset{o}).Status
+	status.Failure = failure.Error()
+	_, status.Lost = errors.AsType[*LostError](failure)
+
+	isStatus := func(e taskmeta.Entry) bool { return strings.HasPrefix(e.Name, statusPrefix) }
+	o.Entries = append(slices.DeleteFunc(slices.Clone(o.Entries), isStatus), status.entry())
+	return o
+}
+
+func (o Offset) entry(name string) (value int64, exists bool) {
+	m := taskmeta.Metadata{Entries: o.Entries}
+	return m.Get(name)
+}
+
 // Progress is what the offsets of a group say. It is zero before the first commit.
 type Progress struct {
 	Status
 	// Read has the offsets that the state covers, and Cut the offsets of the last cut.
 	Read, Cut map[Partition]int64
+	// A view in a pool has only the sum of Read. IsBehind says that its last cut is not its pool's, and then it has no Cut.
+	ReadSum  int64
+	IsBehind bool
+}
+
+// Lag returns how many offsets the view has not read, if its inputs have some first offsets and ends.
+func (p Progress) Lag(starts, ends map[Partition]int64) (lag int64) {
+	var sum int64
+	for partition, end := range ends {
+		lag += max(end-max(starts[partition], p.Read[partition]), 0)
+		sum += end
+	}
+
+	return min(lag, max(sum-p.ReadSum, 0))
 }
 
 // ProgressOf interprets some offsets.
@@ -105,8 +138,8 @@ func ProgressOf(offsets []Offset) Progress {
 	return p
 }
 
-// FetchProgress reads the offsets of a group. It repeats the request after a transient error, until ctx ends.
-func FetchProgress(ctx context.Context, admin *kadm.Client, group string) (Progress, error) {
+// FetchOffsets reads the offsets of a group. It repeats the request after a transient error, until ctx ends.
+func FetchOffsets(ctx context.Context, admin *kadm.Client, group string) ([]Offset, error) {
 	fetch := func() (kadm.OffsetResponses, error) {
 		committed, err := admin.FetchOffsets(ctx, group)
 		return committed, cmp.Or(err, committed.Error())
@@ -118,16 +151,20 @@ func FetchProgress(ctx context.Context, admin *kadm.Client, group string) (Progr
 		committed, err = fetch()
 	}
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return Progress{}, fmt.Errorf("read the offsets of group %s: %w", group, err)
+		return nil, fmt.Errorf("read the offsets of group %s: %w", group, err)
 	}
 
-	var offsets []Offset
+	return OffsetsOf(committed), nil
+}
+
+// OffsetsOf decodes the offsets of a group.
+func OffsetsOf(committed kadm.OffsetResponses) (offsets []Offset) {
 	committed.Each(func(o kadm.OffsetResponse) {
 		m, _ := taskmeta.Parse(o.Metadata)
 		offsets = append(offsets, Offset{Partition{o.Topic, o.Partition}, o.At, m.Entries})
 	})
 
-	return ProgressOf(offsets), nil
+	return offsets
 }
 
 // LostError says that the state no longer follows from the inputs. A run without state recovers from that: it computes the

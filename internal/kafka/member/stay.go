@@ -30,6 +30,8 @@ type Stay struct {
 	Name string
 	// Metadata returns what the member tells the leader. It may be nil.
 	Metadata func() []byte
+	// HasChanged reports whether the member should join again, to tell the leader something new. It may be nil.
+	HasChanged func() bool
 	// Assigned gets each assignment, and nil when the member has lost its own.
 	Assigned func(assignment []byte)
 	// Report gets the reason why this is not a member, or nil.
@@ -49,6 +51,9 @@ func (s Stay) Run(ctx context.Context, cl *kgo.Client) {
 			retry.Reset()
 			s.Report(nil)
 			err = heartbeat(ctx, m)
+			if err == nil && s.HasChanged != nil && s.HasChanged() {
+				err = kerr.RebalanceInProgress
+			}
 		}
 
 		switch {

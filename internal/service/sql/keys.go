@@ -45,6 +45,12 @@ func (o *Options) keys() service.Keys {
 func (o *Options) serverKeys() service.Keys {
 	return service.Keys{
 		o.HTTP.ListenersKey(DefaultURL),
+		{
+			Name: "ksql.advertised.listener", Allowed: "a URL such as https://sql-1.example.com:8088",
+			Doc: "Where other SQL servers reach this one, to read the materialized views that it runs. " +
+				"By default the first listener, with the machine's name if that listens on all interfaces.",
+			Set: service.SetParsed(&o.AdvertisedURL, parseAdvertisedURL),
+		},
 		o.HTTP.LoginKeys(),
 		o.HTTP.SSLKeys("One of Kafka's ssl settings, for the certificate of the https listeners. By default, ssl.*."),
 		{

@@ -32,6 +32,8 @@ type Options struct {
 	Client map[string]string
 	// Registry holds the URL, the login and the ssl keys of the schema registry, as client.Config.Registry takes them.
 	Registry map[string]string
+	// AdvertisedURL is where other servers reach this one, or "" to derive it from the first listener.
+	AdvertisedURL string
 	// ConnectURL is the URL of a Connect worker, or "".
 	ConnectURL string
 	// Engine has the service id, the settings and the limits.

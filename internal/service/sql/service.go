@@ -64,6 +64,7 @@ func New(o Options, env service.Env) (s *Service, err error) {
 	o.Engine.Store, s.log = catalog.Open(s.config, o.Engine.ServiceID, cmp.Or(o.ReplicationFactor, defaultReplicas), env.Logger)
 	s.o, s.engine = o, sync.OnceValue(func() *engine.Engine {
 		s.supervisor.Serve(&o.Engine)
+		o.Engine.Peers = &peers{service: s, known: map[string]peer{}}
 		o.Engine.OnFault = s.faults.add
 		o.Engine.SpillDir = cmp.Or(o.Engine.SpillDir, s.stateDir())
 		o.Engine.ProcessingLog.Topic, o.Engine.ProcessingLog.CreateTopic = o.ProcessingLog, s.faults.createTopic
@@ -84,7 +85,7 @@ func New(o Options, env service.Env) (s *Service, err error) {
 	s.supervisor = supervisor.New(supervisor.Options{
 		Client: s.config, Registry: registryOf(registry), StateDir: s.stateDir(), MemoryBytes: o.PersistentMemoryBytes,
 		Store: o.Engine.Store, ReplicationFactor: o.ReplicationFactor, Logger: env.Logger, Metrics: env.Metrics,
-		OnChange: env.Health.JobsChanged,
+		OnChange: env.Health.JobsChanged, URL: s.AdvertisedURL(),
 	})
 	return s, nil
 }

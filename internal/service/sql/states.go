@@ -27,7 +27,7 @@ func (s *Service) QueryStates() (states []health.QueryState) {
 
 // Report returns a job for each persistent query, because every server runs every query.
 func (s *Service) Report() (report reports.Report, used bool) {
-	return reports.Report{StateTopic: s.CommandTopic(), Jobs: s.jobs()}, s.log.Used()
+	return reports.Report{StateTopic: s.CommandTopic(), URL: s.AdvertisedURL(), Jobs: s.jobs()}, s.log.Used()
 }
 
 func (s *Service) jobs() (jobs []reports.Job) {
@@ -53,7 +53,7 @@ func jobOf(q *catalog.Query, state engine.QueryState, delay time.Duration) repor
 			Reads:      supervisor.InputsOf(q),
 			Writes:     []string{sink.Topic},
 			OwnsPrefix: q.Application + "-",
-			Groups:     []string{q.Application},
+			Groups:     []string{q.Group()},
 		},
 	}
 
@@ -72,11 +72,15 @@ func jobOf(q *catalog.Query, state engine.QueryState, delay time.Duration) repor
 			Building:   state.Building,
 			StateBytes: state.StateBytes,
 			RowErrors:  state.RowErrors,
+			AgeMs:      state.Age.Milliseconds(),
 		}
 
 		query.View = health.QueryStateOf(job).View
 		if !state.Building && delay > maxViewDelay+commitInterval(q) {
 			query.Behind = delay
+		}
+		if engine.IsOld(q, state.Age) {
+			query.Behind = max(query.Behind, state.Age)
 		}
 	}
 

@@ -28,8 +28,13 @@ func (c *Catalog) writerOf(source *plan.Source) *Query {
 		return nil
 	}
 
+	return c.ViewOfTopic(source.Topic)
+}
+
+// ViewOfTopic returns the query of the materialized view that writes a topic, or nil.
+func (c *Catalog) ViewOfTopic(topic string) *Query {
 	for _, q := range c.Queries {
-		if q.Plan.View != nil && q.Plan.Sink.Topic == source.Topic {
+		if q.Plan.View != nil && q.Plan.Sink.Topic == topic {
 			return q
 		}
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // Version is the latest version of records. A record has the lowest one with which a server reads it correctly.
-const Version = 2
+const Version = 3
 
 // Catalog is the state after some records. It does not change once it is shared.
 type Catalog struct {
@@ -147,7 +147,7 @@ func Put(kind Kind, name string, entry any) statelog.Record {
 }
 
 // versionOf returns the version of the record for an entry. Version 1 would take a materialized view for a table,
-// drop microseconds and time zones, and ignore a query's owner.
+// drop microseconds and time zones, and ignore a query's owner. Version 2 would run a view beside its pool.
 func versionOf(entry any) int {
 	version := 1
 	switch entry := entry.(type) {
@@ -164,6 +164,9 @@ func versionOf(entry any) int {
 	case *Query:
 		if entry.Plan.HasExtendedTypes() || entry.Owner != "" {
 			version = 2
+		}
+		if entry.Pool != nil {
+			version = 3
 		}
 		for _, source := range append(entry.Plan.Sources(), entry.Plan.Sink) {
 			version = max(version, versionOf(source))

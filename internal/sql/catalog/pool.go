@@ -1,9 +1,15 @@
 package catalog
 
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
 // Pool identifies the materialized views that step together, in one task. Each of their queries has a copy, so a pool exists
 // for as long as it has a view.
 type Pool struct {
-	// Name is unique within a team.
+	// Name is unique within a team, whatever its case.
 	Name string `json:"name"`
 	// Application is its group.
 	Application string `json:"application"`
@@ -16,4 +22,37 @@ func (q *Query) Group() string {
 	}
 
 	return q.Application
+}
+
+// PooledChangelog returns the topic with the state of a view in a pool, or "" for any other query.
+func (q *Query) PooledChangelog() string {
+	if q.Pool == nil {
+		return ""
+	}
+
+	return q.Application + "-view-changelog"
+}
+
+// PooledViews returns the queries of the views that are in pools, the oldest first.
+func (c *Catalog) PooledViews() (views []*Query) {
+	for _, q := range c.Queries {
+		if q.Pool != nil {
+			views = append(views, q)
+		}
+	}
+
+	slices.SortFunc(views, func(a, b *Query) int { return cmp.Or(cmp.Compare(a.Revision, b.Revision), strings.Compare(a.ID, b.ID)) })
+	return views
+}
+
+// Origins returns the topics that the result of a view depends on, also through other views.
+func (c *Catalog) Origins(q *Query) map[string]bool {
+	topics := map[string]bool{}
+	for _, view := range append(c.ViewsBelow(q.Plan), q) {
+		for _, topic := range view.Plan.Topics() {
+			topics[topic] = true
+		}
+	}
+
+	return topics
 }

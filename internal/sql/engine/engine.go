@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/client"
@@ -67,10 +68,12 @@ type Options struct {
 	MissingRight func(ctx context.Context, application string) (string, error)
 	// CheckOwner returns why a new query could not run with the rights of its owner. It may be nil.
 	CheckOwner func(context.Context, *catalog.Query) error
-	// OwnClient returns a client with the server's login, and LookupsOf the index of a materialized view or nil. They are
+	// OwnClient returns a client with the server's login, and IndexOf the index of a materialized view or nil. They are
 	// set with StateOf.
 	OwnClient func(context.Context) (*client.Client, error)
-	LookupsOf func(*catalog.Query) *materialize.Lookups
+	IndexOf   func(*catalog.Query) *materialize.Index
+	// Peers is nil unless this process is a server.
+	Peers Peers
 }
 
 // Engine is what the sessions of one process share. It is safe for concurrent use.
@@ -81,6 +84,8 @@ type Engine struct {
 	tables   *exec.TableCache
 	disk     *spill.Disk  // may be nil
 	reserved atomic.Int64 // bytes of all queries
+	// heldReadings has a servedReading for each snapshot that another server holds, by its id.
+	heldReadings sync.Map
 }
 
 // New returns an engine.

@@ -71,7 +71,7 @@ func (x *execution) explained(s *syntax.Explain) (_ object, err error) {
 // queryEntity returns the long form of a persistent query.
 func (x *execution) queryEntity(q *catalog.Query) object {
 	entity, state := x.planEntity(q.Plan, q.Statement), x.stateOf(q)
-	entity["id"], entity["state"], entity["consumerGroupId"] = q.ID, state.State, q.Application
+	entity["id"], entity["state"], entity["consumerGroupId"] = q.ID, state.State, q.Group()
 	entity["statistics"] = q.ID + ": " + state.String()
 	entity["queryWarnings"] = append([]string{}, state.Warnings...)
 	entity["queryWaits"] = append([]string{}, state.Waits...)

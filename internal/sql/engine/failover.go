@@ -62,7 +62,7 @@ func (x *execution) acceptFailover(q *catalog.Query) error {
 }
 
 func tryAcceptFailover(ctx context.Context, cl *client.Client, q *catalog.Query) (changed bool, err error) {
-	found, fails, err := applications.Describe(ctx, cl, []string{q.Application}, groups.WithOffsets)
+	found, fails, err := applications.Describe(ctx, cl, []string{q.Group()}, groups.WithOffsets)
 	if err != nil {
 		return false, err
 	}

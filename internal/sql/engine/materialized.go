@@ -81,9 +81,8 @@ func (x *execution) refreshView(q *catalog.Query) error {
 	return nil
 }
 
-// awaitViews returns when all materialized views below a query can be read. It returns the indexes of those that run here.
-func (q *Query) awaitViews(ctx context.Context) (map[string]*materialize.Lookups, error) {
-	indexes := map[string]*materialize.Lookups{}
+// awaitViews returns when all materialized views below a query can be read.
+func (q *Query) awaitViews(ctx context.Context) (views []awaitedView, _ error) {
 	var notes []string
 
 	for _, view := range q.views {
@@ -95,8 +94,14 @@ func (q *Query) awaitViews(ctx context.Context) (map[string]*materialize.Lookups
 			return nil, err
 		}
 
+		current, _ := q.watcher.Store.Current()
+		now := cmp.Or(current.Queries[view.ID], view) // it has another application after a rebuild or a replacement
+		views = append(views, awaitedView{Query: now, progress: p, hasStopped: now.Paused || p.Failure != ""})
+
 		if err := q.watcher.obstacle(view, p); err != nil {
 			notes = append(notes, "the rows may be old, because "+err.Error())
+		} else if note := q.watcher.ageNote(now, p); note != "" {
+			notes = append(notes, note)
 		}
 		if note := skippedNote(view, p.Faults); note != "" {
 			notes = append(notes, note)
@@ -104,13 +109,10 @@ func (q *Query) awaitViews(ctx context.Context) (map[string]*materialize.Lookups
 		if note := differingNote(view, p.Faults); note != "" {
 			notes = append(notes, note)
 		}
-		if q.engine.LookupsOf != nil {
-			indexes[view.Plan.Sink.Topic] = q.engine.LookupsOf(view)
-		}
 	}
 
 	q.viewNotes.Store(&notes)
-	return indexes, nil
+	return views, nil
 }
 
 // watchViews ends a push query when a view below it has no result any more. Its topic would just fall silent.

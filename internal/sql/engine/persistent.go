@@ -24,6 +24,9 @@ import (
 // ApplicationPrefix returns how the groups and internal topics of a service's persistent queries begin.
 func ApplicationPrefix(serviceID string) string { return "_klamm-sql-" + serviceID + "query_" }
 
+// ServersGroup returns the group in which the servers of a service share out its materialized views.
+func ServersGroup(serviceID string) string { return "_klamm-sql-" + serviceID + "servers" }
+
 func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, error) {
 	replaced := x.catalog.CreatorOf(s.Name.Value)
 	if replaced != nil {

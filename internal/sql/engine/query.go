@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -47,6 +48,8 @@ type Query struct {
 	views     []*catalog.Query
 	watcher   ViewWatcher
 	viewNotes atomic.Pointer[[]string]
+	// web logs in to other servers as the user. It may be nil.
+	web *http.Client
 
 	faults   exec.Faults
 	first    atomic.Pointer[exec.Fault]
@@ -93,6 +96,11 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 	q.topicIDs, q.functions = x.topicIDs, x.Functions
 	q.views, q.watcher = x.catalog.ViewsBelow(p), x.viewWatcher()
 	if p.Mode == plan.Pull {
+		q.web = x.Connect.Client
+		if note := differentCutsNote(x.catalog, p, nil); note != "" {
+			q.Warnings = append(q.Warnings, note)
+		}
+
 		x.allowWidening(q, s)
 		if s.Analysis != nil {
 			q.explainAfterRunning(*s.Analysis, time.Since(start))
@@ -130,9 +138,13 @@ func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func
 		OnFault:   q.onFault,
 		Meter:     meter.New(ctx, "a row of the query"),
 	}
-	if env.Views, err = q.awaitViews(ctx); err != nil {
+	views, closeViews, err := q.openViews(ctx)
+	if err != nil {
 		return false, err
 	}
+	defer closeViews()
+
+	env.Views = views
 	each = q.weighed(env.Meter, each)
 
 	eachRow := func(row types.Row) error { return each(exec.Change{Row: row}) }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/sql/catalog"
@@ -43,8 +44,14 @@ type QueryState struct {
 	RowError  string
 	// Building says that it has not reached its first cut.
 	Building bool
+	// Age is that of its last cut; see ViewReport.Age. Delay is how long this server has seen unread records, or nil.
+	Age   time.Duration
+	Delay *time.Duration
+	// Server is the URL of the server that has committed that cut, or empty.
+	Server string
 
 	isView bool
+	pool   string
 }
 
 // UnknownLag is the lag of a query that has failed, if the brokers cannot tell it.
@@ -68,6 +75,7 @@ func (x *execution) stateOf(q *catalog.Query) QueryState {
 
 	if q.Plan.View != nil {
 		state.isView = x.StateOf != nil
+		state.pool = client.Deref(q.Pool).Name
 		if report, err := x.viewWatcher().Report(x.ctx, q); err == nil {
 			report.AddTo(&state, q)
 			state.isView = true
@@ -207,7 +215,7 @@ func (x *execution) runningQuery(q *catalog.Query) object {
 		"id": q.ID, "queryString": q.Statement, "sinks": []string{q.Plan.Sink.Name}, "sinkKafkaTopics": []string{q.Plan.Sink.Topic},
 		"queryType": "PERSISTENT", "state": state.State, "statusCount": object{state.State: 1},
 		"sourceKafkaTopics": client.Map(q.Plan.Sources(), func(s *plan.Source) string { return s.Topic }),
-		"consumerGroupId":   q.Application,
+		"consumerGroupId":   q.Group(),
 		"queryStalled":      state.Stall != "",
 		"queryWarnings":     append([]string{}, state.Warnings...),
 		"queryFaults": object{

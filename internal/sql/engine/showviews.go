@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/sql/catalog"
@@ -66,6 +67,10 @@ func (x *execution) viewEntity(visible *catalog.Catalog, v *catalog.View) object
 	maps.Copy(entity, state.viewEntity(v.Name))
 	entity["topic"] = q.Plan.Sink.Topic
 	entity["queryId"] = q.ID
+	entity["server"] = state.Server
+	if q.Pool != nil {
+		entity["pool"] = q.Pool.Name
+	}
 	entity["state"] = state.State
 	entity["status"] = state.String()
 	entity["error"] = state.RowError
@@ -78,7 +83,14 @@ func (x *execution) viewEntity(visible *catalog.Catalog, v *catalog.View) object
 
 // viewEntity returns the numbers of a materialized view.
 func (s QueryState) viewEntity(name string) object {
-	return object{"name": name, "building": s.Building, "lag": s.Lag, "stateBytes": s.StateBytes, "rowErrors": s.RowErrors}
+	return object{
+		"name":       name,
+		"building":   s.Building,
+		"lag":        s.Lag,
+		"ageMs":      s.Age.Milliseconds(),
+		"stateBytes": s.StateBytes,
+		"rowErrors":  s.RowErrors,
+	}
 }
 
 // withoutDetails returns the state for a user who may not see the query's inputs. Messages can have their values.
@@ -107,6 +119,12 @@ func (s QueryState) viewProgress() string {
 	}
 	if s.Skipped > 0 {
 		text += fmt.Sprintf(", unreadable records %d", s.Skipped)
+	}
+	if s.Age >= time.Second {
+		text += fmt.Sprintf(", age %s", s.Age.Truncate(time.Second))
+	}
+	if s.pool != "" {
+		text += ", pool " + s.pool
 	}
 
 	return text

@@ -283,6 +283,9 @@ func (x *execution) rebuild(s *syntax.Rebuild) (Result, error) {
 	if err := x.checkRemovedRows(old, q.Plan, warnByDefault); err != nil {
 		return nil, err
 	}
+	if err := x.choosePool(&q); err != nil {
+		return nil, err
+	}
 	if q.Paused {
 		x.warn("the view is paused, so the rebuild begins after RESUME " + syntax.Spell(q.ID))
 	}

@@ -27,12 +27,24 @@ func (x *execution) viewTopic(s *syntax.CreateView, teamPrefix string) (string, 
 	spec := plan.TopicSpec{
 		Partitions: 1,
 		Replicas:   int16(with.Number("REPLICAS", -1, math.MaxInt16)),
-		Configs:    map[string]string{"cleanup.policy": "compact", "max.message.bytes": strconv.Itoa(exec.ViewBatchBytes)},
+		Configs:    viewTopicConfigs(),
 	}
 
 	prefix := teamPrefix + strings.TrimPrefix(x.planner.Settings.String(settings.TopicPrefix), teamPrefix)
 	generated := prefix + strings.ToLower("view-"+safeName(s.Name.Value)+"-"+rand.Text()[:8])
 	return cmp.Or(x.createdTopic, with.String("KAFKA_TOPIC"), generated), spec, with.Err
+}
+
+// viewTopicConfigs let the brokers compact a view's topic soon, because a query reads it whenever it cannot get the index. They
+// keep the latest minutes, so that a read which has fixed its end still finds the rows that were current there.
+func viewTopicConfigs() map[string]string {
+	return map[string]string{
+		"cleanup.policy":        "compact",
+		"max.message.bytes":     strconv.Itoa(exec.ViewBatchBytes),
+		"segment.bytes":         "67108864",
+		"segment.ms":            "600000",
+		"min.compaction.lag.ms": "300000",
+	}
 }
 
 // createViewTopic creates the topic of a materialized view, unless an earlier attempt at the statement has.

@@ -5,12 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/klamm/klamm/internal/client/failure"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/materialize"
@@ -34,6 +35,8 @@ type ViewWatcher struct {
 	*Engine
 	// Connect returns a client that stays open. It is nil for a cluster in memory.
 	Connect func(context.Context) (*client.Client, error)
+	// Cache may be nil. With it, what the watcher says can be a second old.
+	Cache *ReportCache
 }
 
 // ViewReport is what the brokers know about a view.
@@ -62,18 +65,20 @@ func (w ViewWatcher) Report(ctx context.Context, q *catalog.Query) (ViewReport, 
 
 	report := ViewReport{Status: p.Status, Holds: map[Hold]int64{}}
 	spans, err := w.spans(ctx, q.Plan.Topics(), committedOnly)
-	if err != nil {
-		report.Lag = UnknownLag
-	}
+	starts, ends := map[materialize.Partition]int64{}, map[materialize.Partition]int64{}
 	for _, s := range spans {
 		report.End += s.Next
-		report.Lag += max(s.Next-max(s.First, p.Read[partitionOf(s)]), 0)
+		starts[partitionOf(s)], ends[partitionOf(s)] = s.First, s.Next
 
 		if s.Held > 0 {
 			report.Holds[Hold{partitionOf(s), s.Next}] = s.Held
 		}
 	}
 
+	report.Lag = p.Lag(starts, ends)
+	if err != nil {
+		report.Lag = UnknownLag
+	}
 	return report, nil
 }
 
@@ -84,6 +89,8 @@ func (r ViewReport) AddTo(s *QueryState, q *catalog.Query) {
 		s.Lag += offsets
 	}
 
+	s.Age = r.Age(time.Now(), s.Delay)
+	s.Server = r.Server
 	s.Skipped = r.Skipped
 	s.StateBytes = r.StateBytes
 	s.RowErrors, s.RowError = r.Errors, r.Error
@@ -267,8 +274,8 @@ func (w ViewWatcher) checkServer(ctx context.Context, q *catalog.Query) error {
 		return err
 	}
 
-	groups, err := cl.Admin.DescribeGroups(ctx, q.Application)
-	if err == nil && len(groups[q.Application].Members) == 0 {
+	groups, err := cl.Admin.DescribeGroups(ctx, q.Group())
+	if err == nil && len(groups[q.Group()].Members) == 0 {
 		return fmt.Errorf("%s is not up to date, because %w", q.Plan.Sink.Noun(), errNoViewServer)
 	}
 
@@ -284,15 +291,35 @@ func (w ViewWatcher) client(ctx context.Context) (*client.Client, error) {
 }
 
 func (w ViewWatcher) progress(ctx context.Context, q *catalog.Query) (materialize.Progress, error) {
-	cl, err := w.client(ctx)
+	offsets, err := w.offsets(ctx, q.Group())
 	if err != nil {
 		return materialize.Progress{}, err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
-	defer cancel()
+	return MemberOf(q).Progress(offsets), nil
+}
 
-	return materialize.FetchProgress(ctx, cl.Admin, q.Application)
+// MemberOf returns the names of a view in the offsets of its group.
+func MemberOf(q *catalog.Query) materialize.Member {
+	return materialize.Member{Changelog: q.PooledChangelog(), Result: q.Plan.Sink.Topic, Inputs: q.Plan.Topics()}
+}
+
+func (w ViewWatcher) offsets(ctx context.Context, group string) ([]materialize.Offset, error) {
+	cl, err := w.client(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	fetch := func() ([]materialize.Offset, error) {
+		ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
+		defer cancel()
+
+		return materialize.FetchOffsets(ctx, cl.Admin, group)
+	}
+	if w.Cache == nil {
+		return fetch()
+	}
+	return w.Cache.offsets.get(group, fetch)
 }
 
 const committedOnly = true
@@ -303,7 +330,13 @@ func (w ViewWatcher) spans(ctx context.Context, topics []string, committed bool)
 		return nil, err
 	}
 
-	return records.Resolve(ctx, cl, topics, nil, records.Whole(), committed)
+	resolve := func() ([]records.Span, error) {
+		return records.Resolve(ctx, cl, topics, nil, records.Whole(), committed)
+	}
+	if w.Cache == nil || !committed {
+		return resolve()
+	}
+	return w.Cache.spans.get(strings.Join(topics, " "), resolve)
 }
 
 func partitionOf(s records.Span) materialize.Partition {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/sql/bounded"
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/format"
@@ -26,8 +25,8 @@ type Env struct {
 	Registry format.Registry
 	// Tables makes lookups by key fast. It may be nil.
 	Tables *TableCache
-	// Views has the indexes of the materialized views that may run in this process, by their topics.
-	Views map[string]*materialize.Lookups
+	// Views has the indexes of the materialized views that a pull query reads, by their topics. It may lack some.
+	Views map[string]ViewIndex
 	// OnFault is told about each record that the query skips, drops or changes, and each expression that fails and gives NULL.
 	OnFault func(Fault)
 	// Meter is charged for rows, and can abort the query with a panic. If it is nil, only the limits for one row apply.

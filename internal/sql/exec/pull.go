@@ -173,11 +173,15 @@ func (p *puller) read(scan bounded.Scan, space *spill.Space, next consumer) erro
 
 	// A lookup compares bytes, and would miss '24 hours' for '1 day'.
 	isAmbiguous := func(key types.Row) bool { return types.HasOtherSpellings(types.Struct(key)) }
-	if isLookup && !slices.ContainsFunc(keys, isAmbiguous) {
-		rows, err := p.lookUpInView(op, keys)
-		if errors.Is(err, errNeedsScan) && p.Tables != nil {
-			rows, err = p.lookUp(op.Source, keys)
-		}
+	if !isLookup || slices.ContainsFunc(keys, isAmbiguous) {
+		isLookup, keys = false, nil
+	}
+
+	if err := p.readView(op, keys, condition, next); !errors.Is(err, errNeedsScan) {
+		return err
+	}
+	if isLookup && p.Tables != nil {
+		rows, err := p.lookUp(op.Source, keys)
 		if err == nil {
 			return p.each(rows, p.filter(condition, next))
 		}

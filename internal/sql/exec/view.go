@@ -29,6 +29,8 @@ type ViewEnv struct {
 	Spill spill.Options
 	// StepBytes is how many changes are collected for a step at most.
 	StepBytes int
+	// Decoders are those of the view's pool, or nil.
+	Decoders *Decoders
 }
 
 // View describes a materialized view for package materialize. Its expressions are aborted when ctx ends.
@@ -59,16 +61,20 @@ func View(ctx context.Context, p *plan.Plan, env ViewEnv) materialize.Options {
 // view decodes records as a pull query does, and passes them to the operators. It implements materialize.Program.
 type view struct {
 	*puller
-	circuit   *incremental.Circuit
-	sources   map[string][]*viewSource // by topic
-	close     func()
-	stepBytes int
+	circuit *incremental.Circuit
+	sources map[string][]*viewSource // by topic
+	close   func()
+	env     ViewEnv
+	state   *materialize.State
 }
 
 type viewSource struct {
 	*incremental.Source
 	reader   *reader
 	key, row types.Row
+	// decoder may be nil. shared is what it has made of the current records, or nil.
+	decoder *sharedDecoder
+	shared  []sharedRecord
 }
 
 func openView(ctx context.Context, p *plan.Plan, env ViewEnv, state *materialize.State) (_ materialize.Program, err error) {
@@ -94,10 +100,11 @@ func openView(ctx context.Context, p *plan.Plan, env ViewEnv, state *materialize
 	}
 
 	v := &view{
-		puller:    &puller{query: q, ctx: ctx},
-		sources:   map[string][]*viewSource{},
-		close:     account.Close,
-		stepBytes: env.StepBytes,
+		puller:  &puller{query: q, ctx: ctx},
+		sources: map[string][]*viewSource{},
+		close:   account.Close,
+		env:     env,
+		state:   state,
 	}
 	v.circuit, err = incremental.New(ctx, p, incremental.Env{
 		Env:    bounded.Env{Compiler: q.Compiler, Aggregator: q.aggregatorOf, Windows: hoppingWindows, Spill: env.Spill},
@@ -119,10 +126,11 @@ func (v *view) addSource(s *incremental.Source) {
 
 	r := v.newReader(s.Read)
 	v.sources[r.Topic] = append(v.sources[r.Topic], &viewSource{
-		Source: s,
-		reader: r,
-		key:    make(types.Row, len(r.keyIndexes)),
-		row:    make(types.Row, r.width),
+		Source:  s,
+		reader:  r,
+		key:     make(types.Row, len(r.keyIndexes)),
+		row:     make(types.Row, r.width),
+		decoder: v.env.Decoders.join(v.plan, s.Read),
 	})
 }
 
@@ -142,10 +150,15 @@ func (v *view) Add(records []*kgo.Record) (err error) {
 	defer recoverAbort(&err)
 
 	sources := v.sources[records[0].Topic]
-	for _, record := range records {
+	for _, s := range sources {
+		s.shared = v.sharedRecords(s, records)
+		defer func() { s.shared = nil }()
+	}
+
+	for i, record := range records {
 		isSkipped, differs := false, false
 		for _, s := range sources {
-			skipped, err := v.add(s, record)
+			skipped, err := v.add(s, record, i)
 			if err != nil {
 				return err
 			}
@@ -160,17 +173,51 @@ func (v *view) Add(records []*kgo.Record) (err error) {
 		}
 	}
 
-	if v.circuit.Collected() >= v.stepBytes {
+	if v.circuit.Collected() >= v.stepBytes() {
 		v.circuit.Step()
 	}
 	return nil
 }
 
-func (v *view) add(s *viewSource, record *kgo.Record) (skipped bool, err error) {
+// stepBytes returns how many changes the view may collect. The views of a pool collect theirs at the same time, so a large pool
+// divides the memory of a few.
+func (v *view) stepBytes() int {
+	const shares = 2
+
+	peers := v.state.Peers()
+	if peers <= shares {
+		return v.env.StepBytes
+	}
+	return min(v.env.StepBytes, shares*v.env.Spill.MemoryBytes/peers)
+}
+
+// sharedRecords returns the records as the pool has decoded them, or nil.
+func (v *view) sharedRecords(s *viewSource, records []*kgo.Record) []sharedRecord {
+	if s.decoder == nil {
+		return nil
+	}
+
+	shared, _ := v.state.Shared(s.decoder, func() any { return s.decoder.decode(v.ctx, v.Env, records) }).([]sharedRecord)
+	return shared
+}
+
+// decode returns the record with some index among the current ones.
+func (v *view) decode(s *viewSource, record *kgo.Record, index int) (d decoded, err error) {
+	if s.shared != nil && s.shared[index].isSound {
+		v.position, s.reader.mismatch = Position{record.Topic, record.Partition, record.Offset}, nil
+		return s.shared[index].decoded, nil
+	}
+
 	clear(s.key)
 	clear(s.row)
-	d := decoded{key: Key{Values: s.key}}
-	if err := v.decodeInto(s.reader, record, s.row, &d); err != nil {
+	d.key.Values = s.key
+	err = v.decodeInto(s.reader, record, s.row, &d)
+	return d, err
+}
+
+func (v *view) add(s *viewSource, record *kgo.Record, index int) (skipped bool, err error) {
+	d, err := v.decode(s, record, index)
+	if err != nil {
 		return false, err
 	}
 
@@ -219,6 +266,12 @@ func (v *view) Cut() (_ materialize.Faults, err error) {
 
 // Close implements materialize.Program.
 func (v *view) Close() {
+	for _, sources := range v.sources {
+		for _, s := range sources {
+			s.decoder.leave(s.Read)
+		}
+	}
+
 	v.circuit.Close()
 	v.close()
 }

@@ -3,12 +3,7 @@ package exec
 import (
 	"context"
 	"fmt"
-	"slices"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/klamm/klamm/internal/client/records"
-	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/types"
@@ -79,85 +74,4 @@ func respellViewKey(ctx context.Context, keys *KeyCodec, data []byte) []byte {
 	}
 
 	return own
-}
-
-// lookUpInView is lookUp for a view that runs in this process. It reads the view's index, and the records that this lacks.
-func (p *puller) lookUpInView(op *plan.Read, keys []types.Row) (rows []types.Row, err error) {
-	index := p.Views[op.Source.Topic]
-	if index == nil || !op.Source.Materialized {
-		return nil, errNeedsScan
-	}
-
-	r := p.newReader(op)
-	encoded, ok := encodeViewKeys(p.ctx, op.Source, keys)
-	if !ok || r.usesMetadata {
-		return nil, errNeedsScan
-	}
-
-	found, ok := index.Find(encoded)
-	if !ok {
-		return nil, errNeedsScan
-	}
-
-	values, err := p.completeLookup(op.Source.Topic, encoded, found)
-	if err != nil {
-		return nil, err
-	}
-
-	for _, key := range encoded {
-		d, err := p.decodeQuietly(r, &kgo.Record{Topic: r.Topic, Key: key, Value: values[string(key)]})
-		if err != nil || d.fault != nil {
-			return nil, errNeedsScan
-		}
-		if d.row != nil {
-			rows = append(rows, d.row)
-		}
-	}
-
-	return rows, nil
-}
-
-func encodeViewKeys(ctx context.Context, s *plan.Source, keys []types.Row) (encoded [][]byte, ok bool) {
-	codec := format.New(s.FormatOptions(plan.KeyRole, nil))
-	for _, key := range keys {
-		data, err := codec.Append(ctx, nil, key)
-		if err != nil {
-			return nil, false
-		}
-		encoded = append(encoded, data)
-	}
-
-	return encoded, true
-}
-
-// completeLookup returns the values that some keys have at the query's cut.
-func (p *puller) completeLookup(topic string, keys [][]byte, found materialize.Found) (map[string][]byte, error) {
-	spans, err := p.topics.Spans(p.ctx, topic, Everything())
-	if err != nil {
-		return nil, err
-	}
-
-	// The index can be ahead of the brokers' markers. The only read of a query may take the later cut.
-	isOnlyRead := len(p.topics.reads) == 1 && p.topics.reads[topic] == 1
-	if len(spans) != 1 || spans[0].End < found.To && !isOnlyRead {
-		return nil, errNeedsScan
-	}
-
-	values := map[string][]byte{}
-	for i, key := range keys {
-		values[string(key)] = found.Values[i]
-	}
-
-	rest := spans[0]
-	rest.Start, rest.End = max(rest.Start, found.From), max(rest.End, found.To)
-	if rest.Start >= rest.End {
-		return values, nil
-	}
-
-	return values, p.topics.Read(p.ctx, []records.Span{rest}, func(record *kgo.Record) error {
-		if _, isWanted := values[string(record.Key)]; isWanted {
-			values[string(record.Key)] = slices.Clone(record.Value)
-		}
-		return nil
-	})
 }

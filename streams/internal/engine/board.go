@@ -149,7 +149,7 @@ func (b *board) status(t *task.Topology) (all []TaskStatus) {
 			status.Stall = cmp.Or(status.Stall, b.commitFailures[id])
 		}
 		for c, remaining := range b.restoring {
-			if c.partition == id.Partition && slices.Contains(t.Subtopologies[id.Subtopology].Stores, c.store) {
+			if t.IsPool() || c.partition == id.Partition && slices.Contains(t.Subtopologies[id.Subtopology].Stores, c.store) {
 				status.Restoring += remaining
 			}
 		}

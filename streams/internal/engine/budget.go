@@ -44,7 +44,7 @@ func divideBudget(o Options) budget {
 
 	batches := min(joinBatchBytes*o.Threads, live/3)
 	switch {
-	case len(o.Topology.Stores()) == 0:
+	case !o.Topology.HasState():
 		b.fetched, b.produced = perThread/2, perThread/4
 		b.heapFloor = 0
 	case o.Topology.IsView(): // it needs a batch of only one input to go on

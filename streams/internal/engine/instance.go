@@ -183,7 +183,7 @@ func (in *Instance) runOnState(ctx context.Context) (err error) {
 		Dir:         in.o.Dir,
 		MemoryBytes: int64(in.budget.database),
 		Logger:      in.o.Logger,
-		NoStores:    len(in.declared.Stores()) == 0,
+		NoStores:    !in.declared.HasState(),
 	})
 	switch {
 	case errors.Is(err, state.ErrDamaged):
@@ -253,7 +253,7 @@ func (in *Instance) run(ctx context.Context) error {
 	}
 	in.findOrphans(ctx)
 
-	if len(in.o.Topology.Stores()) == 0 {
+	if !in.o.Topology.HasState() {
 		in.board.open(in.db)
 		return in.runThreads(ctx)
 	}
@@ -321,6 +321,11 @@ func (in *Instance) maintain(ctx context.Context) error {
 	for {
 		select {
 		case <-checkpoint:
+			if in.o.Topology.IsPool() {
+				if err := in.clearDroppedViews(in.o.Topology.Subtopologies[0].Pool); err != nil {
+					return err
+				}
+			}
 			if err := in.db.Checkpoint(); err != nil {
 				return err
 			}
@@ -377,7 +382,11 @@ func NewClient(id string, opts []kgo.Opt) (*kgo.Client, error) {
 
 // newFetcher returns a fetcher that reports its stalls, and charges the memory budget of ctx if there is one.
 func (in *Instance) newFetcher(ctx context.Context, cl *kgo.Client, partitionBytes int32, memoryBytes int) *fetch.Fetcher {
-	return fetch.New(cl, fetch.Options{
+	return fetch.New(cl, in.fetcherOptions(ctx, partitionBytes, memoryBytes))
+}
+
+func (in *Instance) fetcherOptions(ctx context.Context, partitionBytes int32, memoryBytes int) fetch.Options {
+	return fetch.Options{
 		PartitionBytes: partitionBytes,
 		MemoryBytes:    memoryBytes,
 		Memory:         shared.PoolOf(ctx).Lease(shared.ReadAhead),
@@ -388,7 +397,7 @@ func (in *Instance) newFetcher(ctx context.Context, cl *kgo.Client, partitionByt
 			in.metrics.stalls.Inc()
 			in.o.Logger.Warn("cannot fetch records, and keeps trying", "event", "streams_fetch_stalled", "error", err)
 		},
-	})
+	}
 }
 
 // retry calls f until it succeeds, fails for good, or ctx ends. It logs once if that takes a while.

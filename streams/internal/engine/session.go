@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/backlog"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/streams/internal/group"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -57,6 +58,8 @@ type session struct {
 	lastCommit time.Time
 	processed  int // records since then
 	ticks      int
+	// poolFailures are the offsets of the views that have ended the last run of a pool.
+	poolFailures []materialize.Offset
 }
 
 func (t *thread) runSession(ctx context.Context) (err error) {

@@ -167,6 +167,9 @@ func (s *session) startRestoredTasks(ctx context.Context) (err error) {
 		if sl.task, err = task.New(s.env, sl.id); err != nil {
 			return err
 		}
+		if s.env.Topology.IsPool() {
+			return s.runPool(ctx, sl)
+		}
 		if s.env.Topology.IsView() {
 			return s.runView(ctx, sl)
 		}

@@ -12,6 +12,10 @@ import (
 
 // runStandby keeps the local copies of a task's stores up to date, until ctx ends.
 func (s *session) runStandby(ctx context.Context, id task.ID) error {
+	if roster := s.subtopology(id).Pool; roster != nil {
+		return s.runPoolStandby(ctx, roster)
+	}
+
 	following, ctx := errgroup.WithContext(ctx)
 	for _, store := range s.subtopology(id).Stores {
 		following.Go(func() (err error) {

@@ -83,6 +83,10 @@ func (t *thread) run(ctx context.Context) error {
 			return restartError{fmt.Errorf("%w: %v", errSameID, err)}
 		}
 
+		if errors.Is(err, errMoved) { // that is no failure
+			continue
+		}
+
 		t.in.metrics.restarts.Inc()
 		t.log.Warn("going back to the last commit", "event", "streams_session_restarted", "error", err)
 		if time.Since(began) > maxRestartDelay {

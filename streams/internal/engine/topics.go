@@ -93,8 +93,13 @@ const (
 
 // awaitTopics is listTopics, but waits a moment if one of the names is missing.
 func (in *Instance) awaitTopics(ctx context.Context, names []string) (*topics, error) {
+	return in.awaitNamedTopics(ctx, names, nil)
+}
+
+// awaitNamedTopics is awaitTopics that lists only some topics, unless listed is nil.
+func (in *Instance) awaitNamedTopics(ctx context.Context, names, listed []string) (*topics, error) {
 	for lookup := 1; ; lookup++ {
-		all, err := in.listTopics(ctx)
+		all, err := in.listTopics(ctx, listed...)
 		name := all.firstMissing(names)
 		if err != nil || name == "" || lookup == topicLookups {
 			return all, err

@@ -48,7 +48,27 @@ func (v *viewStore) ScanBackward(from, to []byte, each func(key, value []byte) b
 
 func (v *viewStore) Load() float64 { return v.Txn.Load() }
 
-func (v *viewStore) Committed(key []byte) []byte {
-	e, _ := v.DB.Committed(v.store.Spec, v.store.Partition).Get(key)
-	return e.Value
+// viewSnapshot implements materialize.Snapshot.
+type viewSnapshot struct {
+	*state.Snapshot
+	specOf func(store string) *state.Spec
+}
+
+func (s viewSnapshot) Get(store string, key []byte) (value []byte, err error) {
+	err = s.Read(s.specOf(store), 0, func(r state.Reader) {
+		e, _ := r.Get(key)
+		value = e.Value
+	})
+
+	return value, err
+}
+
+func (s viewSnapshot) Scan(store string, from, to []byte, each func(key, value []byte) bool) error {
+	return s.Read(s.specOf(store), 0, func(r state.Reader) {
+		for e := range r.Scan(from, to) {
+			if !each(e.Key, e.Value) {
+				return
+			}
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -19,8 +20,8 @@ func assign(members []subscription, tasks []task.ID, hasState func(task.ID) bool
 		}
 	}
 	for _, id := range tasks {
-		owner := owners[id]
 		claimant := slices.IndexFunc(members, func(m subscription) bool { return slices.Contains(m.Claimed, id) })
+		owner, preparing := place(members, owners[id], claimant)
 		switch {
 		case claimant < 0 || claimant == owner:
 			assignments[owner].Active = append(assignments[owner].Active, id)
@@ -32,6 +33,10 @@ func assign(members []subscription, tasks []task.ID, hasState func(task.ID) bool
 		}
 		// A standby in the same process would share the local state, and its fate.
 		used := []string{members[owner].Process}
+		if preparing >= 0 && members[preparing].Process != members[owner].Process {
+			assignments[preparing].Standby = append(assignments[preparing].Standby, id)
+			used = append(used, members[preparing].Process)
+		}
 		for range standbys {
 			best := pick(members, func(i int) (ok bool, cost int) {
 				if cost = 2 * len(assignments[i].Standby); !members[i].has(id) {
@@ -48,6 +53,32 @@ func assign(members []subscription, tasks []task.ID, hasState func(task.ID) bool
 		assignments[i].Endpoints = endpoints
 	}
 	return assignments
+}
+
+// place returns the member that should run the task of a view or a pool, and one that prepares to, or -1. It returns the
+// balanced choice unless a member asks for the task. claimant may be -1.
+func place(members []subscription, balanced, claimant int) (owner, preparing int) {
+	placementOf := func(i int) materialize.Placement {
+		if members[i].Placement == nil {
+			return materialize.Elsewhere
+		}
+		return *members[i].Placement
+	}
+
+	// Servers learn of a new placement one by one, so two may ask at once.
+	keenest := pick(members, func(i int) (bool, int) { return placementOf(i) != materialize.Elsewhere, -int(placementOf(i)) })
+	switch {
+	case keenest < 0:
+		return balanced, -1
+	case claimant < 0:
+		return keenest, -1
+	case placementOf(claimant) != materialize.Elsewhere:
+		return claimant, -1
+	case placementOf(keenest) == materialize.Ready:
+		return keenest, -1
+	}
+
+	return claimant, keenest
 }
 
 // balance returns the member that should run each task. The members' numbers of tasks differ by at most one.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/kafka/errclass"
+	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -32,6 +33,8 @@ type subscription struct {
 	// Claimed are the active tasks that the member may be running. No other member gets them before it has joined without them.
 	Claimed []task.ID
 	Standby []task.ID
+	// Placement is what the member wants to do with the task of a view or a pool. It is nil from release 0.6.
+	Placement *materialize.Placement
 }
 
 // runClassic is Run for a classic group.
@@ -98,9 +101,10 @@ func (m *Member) join(ctx context.Context) error {
 	return nil
 }
 
-// heartbeatUntilRebalance returns nil when the member has released a task, which another one can only get in a rebalance.
+// heartbeatUntilRebalance returns nil when the member has released a task, which another one can only get in a rebalance,
+// or has changed its placement.
 func (m *Member) heartbeatUntilRebalance(ctx context.Context) error {
-	for !m.pause(ctx, m.o.SessionTimeout/20) && ctx.Err() == nil {
+	for !m.pause(ctx, m.o.SessionTimeout/20) && ctx.Err() == nil && m.o.Topology.Placement() == m.placement {
 		requestCtx, cancel := context.WithTimeout(ctx, requestTimeout)
 		err := m.classic.Heartbeat(requestCtx)
 		cancel()
@@ -149,7 +153,15 @@ func (m *Member) subscription() []byte {
 			wire.Topics = append(wire.Topics, m.o.Topology.TopicName(source.Topic))
 		}
 	}
-	wire.UserData, _ = json.Marshal(subscription{m.o.Process, m.o.Endpoint, m.claims(), m.Assignment().Standby}) // plain data
+
+	m.placement = m.o.Topology.Placement()
+	wire.UserData, _ = json.Marshal(subscription{ // plain data
+		Process:   m.o.Process,
+		Endpoint:  m.o.Endpoint,
+		Claimed:   m.claims(),
+		Standby:   m.Assignment().Standby,
+		Placement: &m.placement,
+	})
 	return wire.AppendTo(nil)
 }
 
@@ -164,7 +176,7 @@ func (m *Member) assignAll(_ context.Context, members []member.Peer) (map[string
 
 	all := map[string][]byte{}
 	t := m.o.Topology
-	hasState := func(id task.ID) bool { return len(t.Subtopologies[id.Subtopology].Stores) > 0 }
+	hasState := func(id task.ID) bool { return t.IsPool() || len(t.Subtopologies[id.Subtopology].Stores) > 0 }
 	for i, a := range assign(subscriptions, m.o.Sizes.AllTasks(t), hasState, m.o.Standbys) {
 		var wire kmsg.ConsumerMemberAssignment
 		for _, id := range a.Active {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -65,8 +66,9 @@ type Assignment struct {
 // Member is a member of the group. Its methods are safe for concurrent use.
 type Member struct {
 	o           Options
-	released    chan struct{}       // signals that claimed has shrunk
-	coordinator *member.Coordinator // only Run uses it
+	released    chan struct{}         // signals that claimed has shrunk
+	coordinator *member.Coordinator   // only Run uses it
+	placement   materialize.Placement // as of the last join; only Run uses it
 
 	mu         sync.Mutex      // guards what follows
 	classic    *member.Classic // nil in a streams group; otherwise it replaces id and epoch

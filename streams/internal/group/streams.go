@@ -16,6 +16,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/kafka/errclass"
+	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -134,6 +135,7 @@ func (m *Member) heartbeat(endpointEpoch int32, warmups []kmsg.TaskIDs) *kmsg.St
 	}
 	if q.MemberEpoch == 0 {
 		q.RebalanceTimeoutMillis, q.ProcessID, q.Topology = int32(rebalanceTimeout.Milliseconds()), &m.o.Process, m.wireTopology()
+		q.ClientTags = []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: materialize.PoolsTag, Value: "1"}}
 	}
 	return q
 }

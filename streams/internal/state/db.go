@@ -59,7 +59,8 @@ type DB struct {
 	tableOptions sstable.WriterOptions // for a Loader
 	loadFiles    atomic.Int64          // counts the files of all Loaders
 
-	runFiles *runFiles
+	snapshots snapshots
+	runFiles  *runFiles
 	// garbage has the run files that the last checkpoint has found. They can be removed once checkpointed is closed.
 	garbage      []uint64
 	checkpointed <-chan struct{}
@@ -182,6 +183,7 @@ func (db *DB) Close() error {
 		return db.lock.Close()
 	}
 
+	db.snapshots.close()
 	db.health.unlessFailed(db.pebble.Flush)
 	db.health.unlessFailed(func() error {
 		garbage, err := db.runFiles.garbage(db.pebble)

@@ -46,6 +46,9 @@ func (db *DB) Begin(memoryBytes int) *Txn {
 // LimitChanges makes the transaction Full once its changes take some bytes, unless it would be before.
 func (t *Txn) LimitChanges(bytes int) { t.dirtyLimit = min(t.dirtyLimit, bytes) }
 
+// LimitCaches replaces the memoryBytes of Begin for the caches. They shrink as they are used.
+func (t *Txn) LimitCaches(memoryBytes int) { t.cacheLimit = memoryBytes / 2 }
+
 // Open adds a partition of a store. Only this transaction may change it from then on.
 func (t *Txn) Open(spec *Spec, partition int32) *Store {
 	prefix := spec.dataPrefix(partition)

@@ -49,6 +49,8 @@ type Node struct {
 	Holds bool
 	// View is set if the node is a materialized view. It and its sources are then the whole topology.
 	View *materialize.Options
+	// Pool is set if the node is a pool of such views. It is then the whole topology.
+	Pool *materialize.Roster
 
 	index int // nodes come after their parents
 }
@@ -90,6 +92,8 @@ type Store struct {
 	state.Spec
 	// GlobalTopic is the topic that fills a global store. Other stores have a changelog.
 	GlobalTopic string
+	// ChangelogTopic replaces the usual name of the changelog, for the store of a view in a pool.
+	ChangelogTopic string
 	// Format says in a few words what the changelog's records are. An operator cannot continue a changelog with another format.
 	Format string
 	// IsBuffer says that it only has records that wait, so an application that gains it lacks nothing.

@@ -32,6 +32,8 @@ type Subtopology struct {
 	Copartitioned [][]*Topic
 	// View is set for a materialized view, whose only task has all partitions.
 	View *materialize.Options
+	// Pool is set for a pool of such views. Its only task finds its topics and its stores there.
+	Pool *materialize.Roster
 }
 
 // ID identifies a task.
@@ -59,6 +61,7 @@ func newSubtopology(id int, nodes []*Node) *Subtopology {
 			upstream[n] = []*Topic{n.Source.Topic}
 		}
 		sub.View = cmp.Or(sub.View, n.View)
+		sub.Pool = cmp.Or(sub.Pool, n.Pool)
 		if n.Sink != nil {
 			sub.Sinks = append(sub.Sinks, n.Sink)
 		}
@@ -86,8 +89,31 @@ func appendNew[T comparable](list []T, items ...T) []T {
 	return list
 }
 
-// IsView reports whether it is the topology of a materialized view.
-func (t *Topology) IsView() bool { return len(t.Subtopologies) == 1 && t.Subtopologies[0].View != nil }
+// IsView reports whether it is the topology of a materialized view, or of a pool of them.
+func (t *Topology) IsView() bool {
+	return t.IsPool() || len(t.Subtopologies) == 1 && t.Subtopologies[0].View != nil
+}
+
+// IsPool reports whether it is the topology of a pool of materialized views.
+func (t *Topology) IsPool() bool { return len(t.Subtopologies) == 1 && t.Subtopologies[0].Pool != nil }
+
+// HasState reports whether it has stores, or may get some.
+func (t *Topology) HasState() bool { return t.IsPool() || len(t.Stores()) > 0 }
+
+// Placement returns whether this process should run the task of a view or a pool.
+func (t *Topology) Placement() materialize.Placement {
+	var placement func() materialize.Placement
+	if t.IsPool() {
+		placement = t.Subtopologies[0].Pool.Placement
+	} else if t.IsView() {
+		placement = t.Subtopologies[0].View.Placement
+	}
+
+	if placement == nil {
+		return materialize.Elsewhere
+	}
+	return placement()
+}
 
 // TopicName returns the name of a topic in the cluster.
 func (t *Topology) TopicName(topic *Topic) string {
@@ -102,7 +128,7 @@ func (t *Topology) Changelog(s *Store) string {
 	if s.Global {
 		return s.GlobalTopic
 	}
-	return t.changelogOf(s.Name)
+	return cmp.Or(s.ChangelogTopic, t.changelogOf(s.Name))
 }
 
 func (t *Topology) changelogOf(store string) string {
@@ -197,7 +223,7 @@ type Sizes map[string]int32
 
 // Tasks returns the number of tasks of a subtopology.
 func (s Sizes) Tasks(t *Topology, sub *Subtopology) (n int32) {
-	if sub.View != nil {
+	if sub.View != nil || sub.Pool != nil {
 		return 1
 	}
 

@@ -82,6 +82,7 @@ func New(server Server, serviceID string, metrics prometheus.Registerer) http.Ha
 		"POST /query-stream":            func(c *call) error { return a.query(c, mediaDelimited) },
 		"POST /close-query":             a.closeQuery,
 		"POST /inserts-stream":          a.inserts,
+		"POST " + engine.IndexPath:      a.viewIndex,
 		"GET /{$}":                      a.info,
 		"GET /info":                     a.info,
 		"GET /v1/metadata":              a.metadata,

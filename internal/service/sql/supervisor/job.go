@@ -55,6 +55,12 @@ type job struct {
 	stop   func()
 	ended  atomic.Bool
 
+	// pool is nil unless the query is a view in one, and below then has the inputs that the pool writes. withdraw tells the pool
+	// not to wait for the view.
+	pool     *pool
+	below    []string
+	withdraw func()
+
 	// colocations outlives a restart, so that a key in the wrong partition stops the query again. Only run uses the field.
 	colocations *exec.Colocations
 
@@ -133,6 +139,9 @@ func (j *job) state() engine.QueryState {
 		s.Warnings = append(s.Warnings, j.nameQueries(exec.Advice(w)))
 	}
 
+	if j.pool != nil {
+		j.pool.addState(&s, j.query.PooledChangelog())
+	}
 	j.addViewState(&s)
 	return s
 }
@@ -176,6 +185,7 @@ func (j *job) run(ctx context.Context) {
 	for {
 		began := time.Now()
 		err := j.runAsOwner(ctx)
+		j.withdraw()
 		if ctx.Err() != nil {
 			return
 		}
@@ -227,6 +237,10 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 	defer abort()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(abortDelay, abort) })()
 
+	if j.pool != nil {
+		return j.runInPool(ctx, rows, limits)
+	}
+
 	a := &attempt{began: time.Now(), threads: make([]*streams.App, j.query.Plan.Settings.Int(settings.Threads))}
 	for i := range a.threads {
 		if a.threads[i], err = j.newThread(rows, i, limits); err != nil {
@@ -253,37 +267,55 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 func (j *job) newThread(rows context.Context, number int, limits exec.TopicLimits) (_ *streams.App, err error) {
 	defer recoverPlan(&err)
 
-	b, err := j.topology(rows, exec.Env{
+	b, err := j.topology(rows, j.env(rows, limits))
+	if err != nil {
+		return nil, err
+	}
+
+	c, err := j.streamsConfig(j.query.Application, number, j.logger)
+	if err != nil {
+		return nil, err
+	}
+
+	c.Upstream = j.upstream
+	c.OnLate = func(r streams.LateRecord) { j.onFault(exec.LateFault(r)) }
+	exec.Configure(&c, j.query.Plan.Settings)
+	return streams.New(b, c)
+}
+
+func (j *job) env(rows context.Context, limits exec.TopicLimits) exec.Env {
+	return exec.Env{
 		Functions:   j.engine.Functions,
 		Registry:    j.o.Registry,
 		OnFault:     j.onFault,
 		Meter:       meter.New(rows, "a row of the query"),
 		Limits:      limits,
 		Colocations: j.colocations,
-	})
-	if err != nil {
-		return nil, err
 	}
-	name := strconv.Itoa(number)
-	c := streams.Config{
-		ApplicationID: j.query.Application, Brokers: j.o.Client.Brokers, InMemory: j.o.StateDir == "", MemoryBytes: j.o.MemoryBytes,
-		ReplicationFactor: int(j.o.ReplicationFactor),
-		Logger:            j.logger, Registerer: prometheus.WrapRegistererWith(prometheus.Labels{"thread": name}, j.o.Metrics),
+}
+
+// streamsConfig returns what the server decides about one thread of an application.
+func (s *Supervisor) streamsConfig(application string, thread int, logger *slog.Logger) (c streams.Config, err error) {
+	name := strconv.Itoa(thread)
+	c = streams.Config{
+		ApplicationID:     application,
+		Brokers:           s.o.Client.Brokers,
+		InMemory:          s.o.StateDir == "",
+		MemoryBytes:       s.o.MemoryBytes,
+		ReplicationFactor: int(s.o.ReplicationFactor),
+		Logger:            logger,
+		Registerer:        prometheus.WrapRegistererWith(prometheus.Labels{"thread": name}, s.o.Metrics),
+		RequireOutputs:    true, // the brokers' defaults lack the partitions and the compaction that the plan relies on
 	}
-	c.Upstream = j.upstream
-	c.RequireOutputs = true // the brokers' defaults lack the partitions and the compaction that the plan relies on
-	c.OnLate = func(r streams.LateRecord) { j.onFault(exec.LateFault(r)) }
-	exec.Configure(&c, j.query.Plan.Settings)
 	if !c.InMemory {
-		c.StateDir = filepath.Join(j.o.StateDir, j.query.Application, name)
+		c.StateDir = filepath.Join(s.o.StateDir, application, name)
 	}
-	if c.Dial, c.SASL, err = j.o.Client.Transport(); err != nil {
-		return nil, err
+
+	if c.Dial, c.SASL, err = s.o.Client.Transport(); err != nil {
+		return c, err
 	}
-	if c.AdminClient, err = j.admin.get(); err != nil {
-		return nil, err
-	}
-	return streams.New(b, c)
+	c.AdminClient, err = s.admin.get()
+	return c, err
 }
 
 // recoverPlan keeps a damaged plan from ending the server.

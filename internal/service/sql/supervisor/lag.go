@@ -14,6 +14,10 @@ import (
 // committedLag returns how far the query's group is behind in all partitions, or engine.UnknownLag. A query that has failed
 // has no tasks to ask.
 func (j *job) committedLag(ctx context.Context) (lag int64) {
+	if j.pool != nil { // the report of the view has its lag
+		return engine.UnknownLag
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, lagTimeout)
 	defer cancel()
 

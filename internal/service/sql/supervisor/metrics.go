@@ -8,10 +8,10 @@ import (
 
 // collector reports the metrics of each query that is not paused.
 type collector struct {
-	supervisor                         *Supervisor
-	up, lag, skipped, failed, restarts *prometheus.Desc
-	late, dropped, warned              *prometheus.Desc
-	stateBytes, rowErrors, building    *prometheus.Desc
+	supervisor                           *Supervisor
+	up, lag, skipped, failed, restarts   *prometheus.Desc
+	late, dropped, warned                *prometheus.Desc
+	stateBytes, rowErrors, building, age *prometheus.Desc
 }
 
 func newCollector(s *Supervisor) collector {
@@ -30,6 +30,7 @@ func newCollector(s *Supervisor) collector {
 		warned:     desc("klamm_sql_query_warnings_total", "Records that a persistent query has processed with a warning."),
 		stateBytes: desc("klamm_sql_view_state_bytes", "The size of a materialized view's state."),
 		rowErrors:  desc("klamm_sql_view_row_errors", "Rows with errors, which keep a materialized view from being read."),
+		age:        desc("klamm_sql_view_age_seconds", "For how long a materialized view has lacked changes of its inputs."),
 		building:   desc("klamm_sql_view_building", "1 until a materialized view has its first result."),
 	}
 }
@@ -38,7 +39,7 @@ func newCollector(s *Supervisor) collector {
 func (c collector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		c.up, c.lag, c.skipped, c.failed, c.restarts, c.late, c.dropped, c.warned,
-		c.stateBytes, c.rowErrors, c.building,
+		c.stateBytes, c.rowErrors, c.building, c.age,
 	} {
 		out <- d
 	}
@@ -82,4 +83,5 @@ func (c collector) collectView(out chan<- prometheus.Metric, id string, state en
 	out <- prometheus.MustNewConstMetric(c.stateBytes, prometheus.GaugeValue, float64(state.StateBytes), id)
 	out <- prometheus.MustNewConstMetric(c.rowErrors, prometheus.GaugeValue, float64(state.RowErrors), id)
 	out <- prometheus.MustNewConstMetric(c.building, prometheus.GaugeValue, building, id)
+	out <- prometheus.MustNewConstMetric(c.age, prometheus.GaugeValue, state.Age.Seconds(), id)
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,8 @@ type Options struct {
 	ReplicationFactor int16
 	Logger            *slog.Logger
 	Metrics           prometheus.Registerer
+	// URL is where other servers can read the views that run here.
+	URL string
 	// OnChange is called when a query may have come, gone or failed. It must not wait, and may be nil.
 	OnChange func()
 }
@@ -51,13 +54,17 @@ type Supervisor struct {
 	admin   sharedAdmin
 	rights  sharedRights
 
-	mu   sync.Mutex      // guards jobs, which only Run changes
-	jobs map[string]*job // by application, until a job has stopped
+	placer  placer
+	reports engine.ReportCache
+
+	mu    sync.Mutex       // guards jobs and pools, which only Run changes
+	jobs  map[string]*job  // by application, until a job has stopped
+	pools map[string]*pool // likewise
 }
 
 // New returns a supervisor that does nothing until Run.
 func New(o Options) *Supervisor {
-	s := &Supervisor{o: o, sweeps: make(chan struct{}, 1), jobs: map[string]*job{}}
+	s := &Supervisor{o: o, sweeps: make(chan struct{}, 1), jobs: map[string]*job{}, pools: map[string]*pool{}}
 	s.writers.Store(&writers{})
 	s.admin.config = o.Client
 	o.Metrics.MustRegister(newCollector(s))
@@ -70,7 +77,7 @@ func (s *Supervisor) Serve(o *engine.Options) {
 	o.MissingRight = s.missingRight
 	o.CheckOwner = s.CheckOwner
 	o.OwnClient = s.OwnClient
-	o.LookupsOf = s.lookupsOf
+	o.IndexOf = s.indexOf
 }
 
 // StateOf returns how a query is doing. One that is about to start counts as running.
@@ -87,8 +94,7 @@ func (s *Supervisor) StateOf(q *catalog.Query) engine.QueryState {
 // DelayOf returns how long the oldest record that a materialized view has not read has waited. It is 0 for other queries.
 func (s *Supervisor) DelayOf(q *catalog.Query) time.Duration {
 	if j := s.jobOf(q); j != nil {
-		_, held := j.view.holds.overdue(time.Now())
-		return max(j.view.backlog.age(time.Now()), held)
+		return j.view.delay()
 	}
 	return 0
 }
@@ -110,6 +116,14 @@ func (s *Supervisor) snapshot() map[string]*job {
 	return maps.Clone(s.jobs)
 }
 
+// applications returns those of the jobs and the pools that have not stopped.
+func (s *Supervisor) applications() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return slices.AppendSeq(slices.Collect(maps.Keys(s.jobs)), maps.Keys(s.pools))
+}
+
 // Run follows the catalog of an engine until ctx ends, and returns when all queries have committed and stopped.
 func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
 	s.engine = e
@@ -118,6 +132,7 @@ func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
 	defer running.Wait()
 	running.Go(func() { s.sweepOnRequest(ctx) })
 	running.Go(func() { s.finishReplacements(ctx) })
+	startPlacer := sync.OnceFunc(func() { running.Go(func() { s.runPlacer(ctx) }) })
 	ended := make(chan struct{}, 1)
 	var known map[string]*catalog.Query
 	var announced *catalog.Catalog
@@ -134,6 +149,10 @@ func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
 			}
 			if wasMirror || e.Store.Mirror() != nil {
 				wanted = nil
+			}
+
+			if s.placer.setLoads(wanted) {
+				startPlacer()
 			}
 
 			gone := s.reconcile(ctx, wanted, &running, ended)
@@ -178,21 +197,30 @@ func hasLost(before, now map[string]*catalog.Query) bool {
 func (s *Supervisor) reconcile(ctx context.Context, wanted map[string]*catalog.Query, running *sync.WaitGroup, ended chan<- struct{}) (gone bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	pools, writers := wantedPools(wanted), newPoolOfTopic(wanted)
 	for application, j := range s.jobs {
 		q := wanted[application]
 		if j.ended.Load() {
 			delete(s.jobs, application)
 			gone = gone || q == nil
-		} else if q == nil || q.Paused || q.Revision != j.query.Revision {
+		} else if q == nil || q.Paused || q.Revision != j.query.Revision || !slices.Equal(writers.below(q), j.below) {
 			j.stop()
 		}
 	}
+	gone = s.reconcilePools(pools) || gone
+
 	for application, q := range wanted {
 		if s.jobs[application] != nil || q.Paused {
 			continue
 		}
 		jobCtx, stop := context.WithCancel(ctx)
 		j := &job{Supervisor: s, query: q, stop: stop, logger: s.o.Logger.With("query", q.ID)}
+		j.pool, j.below, j.withdraw = s.poolOf(q), writers.below(q), func() {}
+		if j.pool != nil {
+			j.withdraw = j.pool.roster.Expect(q.PooledChangelog())
+		}
+
 		s.jobs[application] = j
 		running.Go(func() { j.watchView(jobCtx) })
 		running.Go(func() {
@@ -201,5 +229,7 @@ func (s *Supervisor) reconcile(ctx context.Context, wanted map[string]*catalog.Q
 			cadence.Wake(ended)
 		})
 	}
+
+	s.startPools(ctx, pools, running, ended)
 	return gone
 }

@@ -57,7 +57,7 @@ func newLeftovers(c *catalog.Catalog, serviceID string) *leftovers {
 		sequence: c.Head.Sequence, inUse: map[string]bool{},
 	}
 	for _, q := range c.Running() {
-		l.inUse[q.Application] = true
+		l.inUse[q.Application], l.inUse[q.Group()] = true, true
 	}
 	for _, source := range c.Sources {
 		l.inUse[source.Topic] = true
@@ -90,8 +90,8 @@ func (s *Supervisor) sweep(ctx context.Context) error {
 		return err
 	}
 	l := newLeftovers(c, s.engine.ServiceID)
-	for application := range s.snapshot() {
-		l.inUse[application] = true // a job asks for another sweep when it has stopped
+	for _, application := range s.applications() {
+		l.inUse[application] = true // each asks for another sweep when it has stopped
 	}
 	return errors.Join(s.sweepDirectories(l), s.sweepCluster(ctx, l))
 }

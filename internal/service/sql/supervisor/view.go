@@ -26,7 +26,7 @@ const (
 
 // viewJob is what a job knows about a materialized view. Only one server runs that at a time.
 type viewJob struct {
-	lookups materialize.Lookups
+	index   materialize.Index
 	report  atomic.Pointer[engine.ViewReport]
 	backlog backlog
 	holds   holds
@@ -34,10 +34,16 @@ type viewJob struct {
 	awaited atomic.Pointer[catalog.Query]
 }
 
-// lookupsOf returns the index of a view, or nil.
-func (s *Supervisor) lookupsOf(q *catalog.Query) *materialize.Lookups {
-	if j := s.snapshot()[q.Application]; j != nil {
-		return &j.view.lookups
+// delay returns how long the oldest record that the view has not read has waited.
+func (v *viewJob) delay() time.Duration {
+	_, held := v.holds.overdue(time.Now())
+	return max(v.backlog.age(time.Now()), held)
+}
+
+// indexOf returns the index of a view, or nil.
+func (s *Supervisor) indexOf(q *catalog.Query) *materialize.Index {
+	if j := s.jobOf(q); j != nil {
+		return &j.view.index
 	}
 
 	return nil
@@ -53,9 +59,20 @@ func (j *job) topology(rows context.Context, env exec.Env) (*streams.Builder, er
 		return exec.Persistent(j.query.Plan, env)
 	}
 
-	o := exec.View(rows, j.query.Plan, j.engine.ViewEnv(env, cmp.Or(j.o.MemoryBytes, defaultViewBytes)))
-	o.Lookups = &j.view.lookups
+	o := j.viewOptions(rows, env)
+	o.Placement = j.placementOf(j.query.Application, j.tasks)
 	return streams.Materialize(o), nil
+}
+
+func (j *job) viewOptions(rows context.Context, env exec.Env) materialize.Options {
+	viewEnv := j.engine.ViewEnv(env, cmp.Or(j.o.MemoryBytes, defaultViewBytes))
+	if j.pool != nil {
+		viewEnv.Decoders = &j.pool.decoders
+	}
+
+	o := exec.View(rows, j.query.Plan, viewEnv)
+	o.Index, o.Server = &j.view.index, j.o.URL
+	return o
 }
 
 // awaitInputs waits for the first results of the views that the query reads. Their empty topics would pass for results.
@@ -77,6 +94,9 @@ func (j *job) awaitInputs(ctx context.Context) (err error) {
 func (j *job) firstWithoutResult(ctx context.Context) (*catalog.Query, error) {
 	current, _ := j.o.Store.Current()
 	for _, q := range current.ViewsBelow(j.query.Plan) {
+		if j.pool != nil && q.Group() == j.query.Group() { // the pool keeps them in order
+			continue
+		}
 		if ready, err := j.watcher().HasResult(ctx, q); !ready {
 			return q, err
 		}
@@ -89,8 +109,11 @@ func (j *job) firstWithoutResult(ctx context.Context) (*catalog.Query, error) {
 func (j *job) watchView(ctx context.Context) {
 	defer recoverPlan(new(error)) // the query's failure reports a damaged plan
 
+	watcher := j.watcher()
+	watcher.Cache = &j.reports
+
 	for j.query.Plan.View != nil && ctx.Err() == nil {
-		if report, err := j.watcher().Report(ctx, j.query); err == nil {
+		if report, err := watcher.Report(ctx, j.query); err == nil {
 			j.view.report.Store(&report)
 			if report.Lag != engine.UnknownLag {
 				j.view.backlog.observe(report.End-report.Lag, report.End, time.Now())
@@ -117,6 +140,7 @@ func (j *job) addViewState(s *engine.QueryState) {
 	}
 	s.Stall = cmp.Or(s.Stall, j.stallBelow())
 	if j.query.Plan.View != nil {
+		s.Delay = new(j.view.delay())
 		client.Deref(j.view.report.Load()).AddTo(s, j.renamed())
 	}
 }
@@ -127,13 +151,21 @@ func (j *job) stallBelow() string {
 
 	current, _ := j.o.Store.Current()
 	for _, q := range current.ViewsBelow(j.query.Plan) {
-		below := j.snapshot()[q.Application]
+		// A view in a pool stays behind with those below it.
+		staysWith := j.pool != nil && q.Group() == j.query.Group()
+		if staysWith && q.Paused {
+			return "it depends on " + q.Plan.Sink.Noun() + ", which is paused"
+		}
+
+		below := j.jobOf(q)
 		if below == nil {
 			continue
 		}
 
 		if report := client.Deref(below.view.report.Load()); report.Errors > 0 || report.Lost {
 			return "it depends on " + q.Plan.Sink.Noun() + ", which has no result"
+		} else if staysWith && (report.Failure != "" || below.failure.Load() != nil && below.attempt.Load() == nil) {
+			return "it depends on " + q.Plan.Sink.Noun() + ", which has stopped"
 		}
 	}
 
