@@ -74,11 +74,12 @@ func TestAResultChangesOnlyWithTheVersionOfItsFunction(t *testing.T) {
 	}
 }
 
+// isVolatile reports whether a function is random or reads the clock. A view computes neither.
 func isVolatile(signature string) bool {
 	name, params, _ := strings.Cut(signature, "(")
 	call := check.Expr{Op: check.OpCall, Name: name}
 
-	return call.IsVolatile() || strings.HasPrefix(name, "UNIX_") && strings.HasPrefix(params, ")")
+	return call.IsVolatile() || strings.HasPrefix(params, ") → TIMESTAMP") || strings.HasPrefix(signature, "UNIX_") && params[0] == ')'
 }
 
 func TestAChangedFunctionIsNoticedUntilItHasANewVersion(t *testing.T) {

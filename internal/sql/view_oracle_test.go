@@ -1,6 +1,8 @@
 package sql_test
 
 import (
+	"encoding/binary"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"maps"
@@ -44,28 +46,35 @@ type viewRun struct {
 	query   string
 	plan    *plan.Plan
 	options materialize.Options
+	env     exec.ViewEnv
+	// warnings are those of CREATE.
+	warnings []string
 
 	checked materialize.Progress
 	cuts    int
 }
 
-func newViewRun(t *testing.T, random *rand.Rand, query string) *viewRun {
+// newViewRun creates the view after some more statements.
+func newViewRun(t *testing.T, random *rand.Rand, query string, statements ...string) *viewRun {
 	w := &world{Rand: random, now: time.Date(2026, 3, 31, 23, 59, 50, 0, time.UTC), logs: map[partition][]*kgo.Record{}}
 	r := &viewRun{fixture: &fixture{t, engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(w)}, query: query}
 	for _, text := range syntax.Split(viewSources) {
 		r.execute(text.SQL)
 	}
+	for _, statement := range statements {
+		r.execute(statement)
+	}
 
 	// The catalog has read the plan back from its stored form.
-	r.execute("CREATE MATERIALIZED VIEW v AS " + query)
+	r.warnings = r.execute("CREATE MATERIALIZED VIEW v AS " + query).(*engine.Status).Warnings
 	current, _ := r.session.Store.Current()
-	r.plan = current.CreatorOf("V").Plan
 
-	r.options = exec.View(t.Context(), r.plan, exec.ViewEnv{
+	r.env = exec.ViewEnv{
 		Env:       exec.Env{Functions: r.session.Functions, OnFault: func(exec.Fault) {}},
 		Spill:     spill.Options{MemoryBytes: oneOf(random, 4<<10, 1<<24, 1<<24, 1<<24), Disk: spill.NewDisk(t.TempDir(), 1<<30)},
 		StepBytes: oneOf(random, 1, 300, 1<<20),
-	})
+	}
+	r.usePlan(current.CreatorOf("V").Plan)
 	r.memoryHost = &memoryHost{
 		world:     w,
 		result:    partition{Topic: r.plan.Sink.Topic},
@@ -74,6 +83,11 @@ func newViewRun(t *testing.T, random *rand.Rand, query string) *viewRun {
 		onCommit:  r.checkCommit,
 	}
 	return r
+}
+
+// usePlan sets the plan of the next run.
+func (r *viewRun) usePlan(p *plan.Plan) {
+	r.plan, r.options = p, exec.View(r.Context(), p, r.env)
 }
 
 func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
@@ -175,7 +189,8 @@ func (r *viewRun) checkCommit(sent []kgo.Record) {
 
 func (r *viewRun) checkResult(sent []kgo.Record) {
 	now := time.UnixMilli(r.progress.Time).UTC().Format("timestamptz '2006-01-02 15:04:05.000Z'")
-	want, err := r.pull(r.execute(strings.ReplaceAll(r.query, "now()", now)).(*engine.Query).Plan)
+	query := strings.NewReplacer("now()", now, "current_date", "("+now+")::date").Replace(r.query)
+	want, err := r.pull(r.execute(query).(*engine.Query).Plan)
 	if (err != nil) != (r.progress.Errors > 0) || err != nil && sent != nil {
 		r.failf("the query's error is %v, and the view has %+v", err, r.progress.Faults)
 	}
@@ -202,6 +217,32 @@ func (r *viewRun) dropState() {
 	r.checked, r.progress = materialize.Progress{}, materialize.Progress{}
 }
 
+// forgetDerivedState leaves the state as release 0.6 would have it. Some derived keys may stay, as after a rollback.
+func (r *viewRun) forgetDerivedState() {
+	var head map[string]any
+	if json.Unmarshal(r.committed["h"], &head) != nil {
+		return
+	}
+
+	prefixes := []string{"s\x00\x03"}
+	r.plan.Root.Walk(func(s *plan.Step) {
+		if plan.Is[*plan.Over](s) {
+			id := binary.AppendUvarint([]byte("s"), uint64(s.State.ID))
+			prefixes = append(prefixes, string(id)+"\x02", string(id)+"\x03")
+		}
+	})
+
+	for _, key := range slices.Sorted(maps.Keys(r.committed)) {
+		if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) && r.IntN(4) > 0 {
+			head["stateBytes"] = head["stateBytes"].(float64) - float64(len(key)+len(r.committed[key]))
+			delete(r.committed, key)
+		}
+	}
+
+	delete(head, "mark")
+	r.committed["h"], _ = json.Marshal(head)
+}
+
 // exercise changes the input under crashes, rebuilds the view, and deletes the rows of all tables.
 func (r *viewRun) exercise() {
 	changes := func() {
@@ -217,6 +258,9 @@ func (r *viewRun) exercise() {
 	if r.IntN(4) == 0 {
 		r.dropState()
 		changes()
+	}
+	if r.IntN(4) == 0 {
+		r.forgetDerivedState()
 	}
 	r.runWith(3, changes)
 

@@ -109,6 +109,9 @@ func TestAChangeTouchesNoMoreStateWithTenTimesTheRows(t *testing.T) {
 		"SELECT k FROM t0 WHERE b > (SELECT avg(b) FROM t0)",
 		"SELECT k FROM t0 WHERE a NOT IN (SELECT b FROM t1)",
 		"SELECT k, lag(b) OVER (PARTITION BY a ORDER BY b) FROM t0",
+		"SELECT k, lag(b) OVER (ORDER BY b), lead(b, 2) OVER (ORDER BY b) FROM t0",
+		"SELECT k, sum(b) OVER (ORDER BY k ROWS BETWEEN 5 PRECEDING AND 5 FOLLOWING) FROM t0",
+		"SELECT k, max(b) OVER (ORDER BY b RANGE 10 PRECEDING), count(*) OVER (ORDER BY b GROUPS 2 PRECEDING) FROM t0",
 		"SELECT count(*) FROM t0 WHERE at > now() - interval '1 hour'",
 	} {
 		if few, many := work(query, 200), work(query, 2000); many > few*5/4 {

@@ -46,6 +46,8 @@ type Env struct {
 	Spill spill.Options
 	// Profile may be nil.
 	Profile *Profile
+	// FirstRow, unless it is nil, says how many rows of its partition come before the input of an Over. See RoundsByPosition.
+	FirstRow *int
 }
 
 // source passes the rows of a step to next, and stops at its first error. It can run again once it has returned.

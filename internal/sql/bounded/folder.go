@@ -1,6 +1,10 @@
 package bounded
 
-import "github.com/klamm/klamm/internal/sql/types"
+import (
+	"github.com/klamm/klamm/internal/sql/function"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/types"
+)
 
 const (
 	// fanOut is how many children a node of a folder's tree has.
@@ -26,6 +30,19 @@ type folder struct {
 
 	// nodes has the states of the spans that were needed so far. The size of each is a power of fanOut.
 	nodes map[span]any
+}
+
+// RoundsByPosition reports whether the last digits of a call's result can depend on where its frame is in the partition, because
+// that decides in which order the tree adds the rows. f may be nil.
+func RoundsByPosition(f *function.Aggregator, call plan.WindowCall) bool {
+	frame := call.Frame
+	isSmall := frame.Unit == plan.RowsFrame && frame.Start.Offset+frame.End.Offset < smallFrame
+
+	return f != nil && !isSmall && !f.Commutative && usesTree(f, call.Aggregate.Expr.Distinct)
+}
+
+func usesTree(f *function.Aggregator, isDistinct bool) bool {
+	return !f.Grows && !isDistinct && f.Merge != nil
 }
 
 func (f *folder) result(current frame) (any, error) {
@@ -68,13 +85,18 @@ func (f *folder) charge() error {
 }
 
 func (f *folder) addSpan(s span) error {
-	if s.rows() <= smallFrame || f.call.Grows || f.call.distinct || f.call.Merge == nil {
+	if s.rows() <= smallFrame || !usesTree(f.call.Aggregator, f.call.distinct) {
 		return f.addRows(&f.state, s)
+	}
+
+	first := 0
+	if f.partition.FirstRow != nil {
+		first = *f.partition.FirstRow
 	}
 
 	for s.start < s.end {
 		size := 1
-		for s.start%(size*fanOut) == 0 && s.start+size*fanOut <= s.end {
+		for (first+s.start)%(size*fanOut) == 0 && s.start+size*fanOut <= s.end {
 			size *= fanOut
 		}
 

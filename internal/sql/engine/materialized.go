@@ -41,6 +41,7 @@ func (x *execution) planView(query *syntax.Select, columns []syntax.Name, name, 
 	for _, warning := range warnings {
 		x.warn(warning)
 	}
+	x.warnAboutViewSettings()
 
 	p.Materialize(name, topic, columns)
 	return p, nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -13,6 +14,23 @@ func viewOptions(s *syntax.CreateView) *plan.With {
 	with := plan.ReadWith(s.With, "KAFKA_TOPIC", "REPLICAS", "POOL")
 	with.Identifier("POOL")
 	return with
+}
+
+// warnAboutViewSettings warns about the session's settings that change other queries, but no materialized view.
+func (x *execution) warnAboutViewSettings() {
+	ignore := func(name, reason string) {
+		x.warn(fmt.Sprintf("a materialized view ignores %s=%s, because %s", name, x.Overrides[name], reason))
+	}
+
+	if x.Overrides[settings.OffsetReset] == "latest" {
+		ignore(settings.OffsetReset, "it begins with all existing rows")
+	}
+	if x.Overrides[settings.Guarantee] == "at_least_once" {
+		ignore(settings.Guarantee, "it always uses transactions")
+	}
+	if x.Overrides.Int(settings.Threads) > 1 {
+		ignore(settings.Threads, "it runs in one task")
+	}
 }
 
 // inheritOptions gives the plan of a replacement what belongs to the view's topic and pool, and refuses options that differ.

@@ -72,7 +72,7 @@ func (a *aggregation) collect(row types.Row, weight int64) {
 			call.compute(a.row, row)
 		}
 	}
-	if !a.try(weight, compute) {
+	if !a.try(row, weight, compute) {
 		return
 	}
 

@@ -77,34 +77,6 @@ func inline(e *check.Expr, columns []*check.Expr) *check.Expr {
 	})
 }
 
-// neverFalls reports whether an expression is certain not to fall while its column, a time, rises. A month ago does fall at
-// the end of March, and so does a local time in autumn.
-func neverFalls(e *check.Expr) bool {
-	if e.Op == check.OpCall && e.Name == "UNIX_TIMESTAMP" && len(e.Args) == 1 { // for a comparison with ROWTIME
-		return neverFalls(e.Args[0])
-	}
-	if e.Type.Kind != types.KindTimestamp && e.Type.Kind != types.KindDate {
-		return false
-	}
-
-	isUTC := e.Zone == "" || e.Zone == "UTC" || e.Zone == "Etc/UTC"
-	switch e.Op {
-	case check.OpColumn:
-		return true
-	case check.OpCast:
-		return isUTC && neverFalls(e.Args[0])
-	case check.OpCall:
-		truncates := e.Name == "DATE_TRUNC" && len(e.Args) == 2 && e.Args[0].Op == check.OpConstant
-		return truncates && isUTC && neverFalls(e.Args[1])
-	case syntax.Add, syntax.Subtract:
-		span, _ := e.Args[1].Value.V.(types.Interval)
-		isFixed := e.Args[1].Op == check.OpConstant && span.Months == 0 && (span.Days == 0 || isUTC)
-		return isFixed && neverFalls(e.Args[0])
-	}
-
-	return false
-}
-
 // topOf returns a function of an Over that only ranks, and the highest value of it that a condition, which may be nil, allows.
 func topOf(s *plan.Step, op *plan.Over, condition *check.Expr) (plan.WindowFunction, int64) {
 	needsAll := func(c plan.WindowCall) bool {

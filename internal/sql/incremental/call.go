@@ -130,7 +130,7 @@ func (k *call) changeOf(group []byte, input types.Row, weight int64) change {
 	if k.method != plan.Subtracting {
 		k.buffer = types.AppendRow(data, args)
 	}
-	return change{k.buffer, len(group), len(data), weight}
+	return change{data: k.buffer, keyEnd: len(group), orderEnd: len(data), weight: weight}
 }
 
 func (k *call) addCopies(state *any, args types.Row, weight int64) {
@@ -244,7 +244,7 @@ func (k *call) repeat(group []byte) any {
 // result returns the value for a state. If there is none, it counts the error with a weight.
 func (k *call) result(state any, weight int64) (value any, ok bool) {
 	if state == nil || k.method == plan.Subtracting {
-		ok = k.try(weight, func() { value = k.f.Result(state) })
+		ok = k.try(nil, weight, func() { value = k.f.Result(state) })
 		return value, ok
 	}
 
@@ -254,7 +254,7 @@ func (k *call) result(state any, weight int64) (value any, ok bool) {
 	}
 
 	if kept[1] != nil {
-		k.newErrors.add(nil, nil, kept[1].(types.Row), weight)
+		k.failures.add(kept[1].(types.Row), nil, weight)
 	}
 	return kept[0], kept[1] == nil
 }

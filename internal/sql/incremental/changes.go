@@ -17,6 +17,7 @@ type change struct {
 	data             []byte
 	keyEnd, orderEnd int
 	weight           int64
+	origin           origin
 }
 
 func (c change) key() []byte   { return c.data[:c.keyEnd:c.keyEnd] }
@@ -33,6 +34,8 @@ type changes struct {
 	runs    runs
 	// waiting, unless it is nil, keeps the changes until a cut.
 	waiting *index
+	// isAnonymous says that the operator's results come from several rows, so that they have no origin.
+	isAnonymous bool
 }
 
 // place is a change within changes.data.
@@ -41,6 +44,7 @@ type place struct {
 	first                         uint64
 	start, size, keyEnd, orderEnd uint32
 	weight                        int64
+	origin                        origin
 }
 
 // waitingPart is the part of a step's state for changes.waiting.
@@ -50,9 +54,10 @@ func (c *Circuit) newChanges() *changes {
 	return &changes{circuit: c, memory: c.space.NewHolder(), runs: runs{space: c.space}}
 }
 
-// inputOf returns the changes for a step with one input.
+// inputOf returns the changes for a step that combines rows.
 func (c *Circuit) inputOf(s *plan.Step) *changes {
 	input := c.newChanges()
+	input.isAnonymous = true
 	if s.State.AtCuts {
 		input.waiting = c.newIndex(s.State.ID, waitingPart)
 	}
@@ -63,7 +68,7 @@ func (c *Circuit) inputOf(s *plan.Step) *changes {
 func (b *changes) add(key, order []byte, row types.Row, weight int64) {
 	start := len(b.data)
 	b.data = types.AppendRow(append(append(b.data, key...), order...), row)
-	b.note(change{b.data[start:], len(key), len(key) + len(order), weight})
+	b.note(change{data: b.data[start:], keyEnd: len(key), orderEnd: len(key) + len(order), weight: weight})
 }
 
 func (b *changes) addEncoded(c change) {
@@ -73,8 +78,11 @@ func (b *changes) addEncoded(c change) {
 
 // note adds the change at the end of the data.
 func (b *changes) note(c change) {
-	const placeBytes = 32
+	const placeBytes = 40
 
+	if !b.isAnonymous {
+		c.origin = b.circuit.origin
+	}
 	b.circuit.collected += len(c.data) + placeBytes
 
 	var first [8]byte
@@ -86,6 +94,7 @@ func (b *changes) note(c change) {
 		keyEnd:   uint32(c.keyEnd),
 		orderEnd: uint32(c.orderEnd),
 		weight:   c.weight,
+		origin:   c.origin,
 	})
 
 	size := cap(b.data) + placeBytes*cap(b.places)
@@ -113,9 +122,15 @@ func (b *changes) release() {
 
 // drain passes the sum of each row's changes in the order of their bytes, unless it is 0. So a row that has come and gone
 // has no effect. The bytes stay valid until the next add.
-func (b *changes) drain(each func(change)) {
+func (b *changes) drain(visit func(change)) {
 	// Small buffers are kept for the next step.
 	const keptBytes = 64 << 10
+
+	each := func(c change) {
+		b.circuit.origin = c.origin
+		visit(c)
+	}
+	b.circuit.origin = 0
 
 	switch {
 	case b.waiting == nil:
@@ -138,24 +153,29 @@ func (b *changes) drain(each func(change)) {
 	}
 }
 
-// drainGroups is drain that calls begin with the first change of each key, and end after the last.
+// drainGroups is drain that calls begin with the first change of each key, and end after the last, with its origin.
 func (b *changes) drainGroups(begin, each func(change), end func(key []byte)) {
 	var key []byte
+	var last origin
 	b.drain(func(c change) {
 		if key == nil || !bytes.Equal(key, c.key()) {
 			if key != nil {
+				b.circuit.origin = last
 				end(key)
 			}
 
-			key = c.key()
+			key, b.circuit.origin = c.key(), c.origin
 			begin(c)
 		}
+
+		last = c.origin
 		each(c)
 	})
 
 	if key != nil {
 		end(key)
 	}
+	b.circuit.origin = 0
 }
 
 func (b *changes) sortMemory(each func(change)) {
@@ -168,7 +188,7 @@ func (b *changes) sortMemory(each func(change)) {
 	})
 
 	for _, p := range b.places {
-		each(change{data(p), int(p.keyEnd), int(p.orderEnd), p.weight})
+		each(change{data(p), int(p.keyEnd), int(p.orderEnd), p.weight, p.origin})
 	}
 }
 
@@ -183,7 +203,7 @@ func (b *changes) postpone(c change) {
 func (b *changes) resume() {
 	b.waiting.scan(nil, func(e *entry) bool {
 		data := e.key[len(b.waiting.prefix):]
-		b.addEncoded(change{data, int(e.matches), len(data) - len(e.row), e.weight})
+		b.addEncoded(change{data: data, keyEnd: int(e.matches), orderEnd: len(data) - len(e.row), weight: e.weight})
 
 		e.weight = 0
 		b.waiting.save(e)

@@ -18,7 +18,6 @@ import (
 	"github.com/klamm/klamm/internal/sql/meter"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/spill"
-	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -30,7 +29,12 @@ const (
 	headPart = iota
 	errorsPart
 	copiesPart
+	causesPart
+	skipPart
 )
+
+// derivedMark is the mark of a state whose derived parts are up to date. Release 0.6 ignores those parts, and drops the mark.
+const derivedMark = "derived 1"
 
 // Env is what the operators get from their caller.
 type Env struct {
@@ -62,15 +66,23 @@ type Circuit struct {
 	shared    map[int]*flow
 	clock     flow
 
-	newErrors *changes
-	errors    *index
+	failures *failures
+	// origin is that of the changes that are being passed on.
+	origin  origin
+	origins origins
+
+	// adoptions derive the parts of the state that release 0.6 does not keep. hasStepped says that this is done.
+	adoptions  []func()
+	hasStepped bool
 }
 
 // head is what a circuit remembers besides rows.
 type head struct {
 	// Time is the row of the Clock, in ms since 1970. It is 0 before the first step.
-	Time      int64 `json:"time"`
+	Time int64 `json:"time"`
+	// Errors counts the rows that fail, and Ignored those among them that a statement has skipped.
 	Errors    int64 `json:"errors,omitempty"`
+	Ignored   int64 `json:"ignored,omitempty"`
 	Skipped   int64 `json:"skipped,omitempty"`
 	Differing int64 `json:"differing,omitempty"`
 }
@@ -108,7 +120,9 @@ func New(ctx context.Context, p *plan.Plan, env Env) (*Circuit, error) {
 	env.Spill.Reserve = c.reserve
 	c.space = spill.NewSpace(ctx, env.Spill, holders)
 
-	c.newErrors, c.errors = c.newChanges(), c.newIndex(0, errorsPart)
+	c.origins.numbers = map[materialize.Partition]origin{}
+	c.failures = c.newFailures(p.View.Skip)
+	c.adoptions = append(c.adoptions, c.failures.adopt)
 	c.output(p, c.compile(p.Root))
 	return c, env.Compiler.Err()
 }
@@ -127,6 +141,12 @@ func (c *Circuit) Collected() int { return c.collected }
 
 // Step writes all changes so far to the state. The result may lack some of them until the next Cut.
 func (c *Circuit) Step() {
+	c.origin = 0
+	if !c.hasStepped {
+		c.hasStepped = true
+		c.adoptState()
+	}
+
 	now := c.env.State.Time().UnixMilli()
 	if before := c.head.Time; before != now {
 		if before != 0 {
@@ -138,11 +158,7 @@ func (c *Circuit) Step() {
 	for _, step := range c.steps {
 		step()
 	}
-
-	c.newErrors.drain(func(e change) {
-		c.errors.add(e)
-		c.head.Errors += e.weight
-	})
+	c.failures.step()
 
 	if c.isFirstStep() || c.clock.consumers != nil {
 		c.head.Time = now
@@ -157,16 +173,25 @@ func (c *Circuit) Cut() materialize.Faults {
 	c.Step()
 	c.atCut = false
 
-	faults := materialize.Faults{Errors: c.head.Errors, Skipped: c.head.Skipped, Differing: c.head.Differing}
+	faults := materialize.Faults{Errors: c.head.Errors - c.head.Ignored, Skipped: c.head.Skipped, Differing: c.head.Differing}
 	if faults.Errors > 0 {
-		c.errors.scan(nil, func(e *entry) bool {
-			row := decode(e.row)
-			faults.Code, faults.Error = row[0].(string), row[1].(string)
-			return false
-		})
+		faults.Code, faults.Error = c.failures.example()
 	}
 
 	return faults
+}
+
+// adoptState brings a stored state in line with this release and this plan. It is a part of the first step, so that a crash
+// undoes it together with the mark.
+func (c *Circuit) adoptState() {
+	if c.env.State.Mark() != derivedMark {
+		for _, adopt := range c.adoptions {
+			adopt()
+		}
+		c.env.State.SetMark(derivedMark)
+	}
+
+	c.failures.applySkip()
 }
 
 func clockRow(ms int64) types.Row {
@@ -242,16 +267,16 @@ func (c *Circuit) compile(s *plan.Step) *flow {
 	panic(&meter.Abort{Err: errors.New("the view has an operator that this server lacks; upgrade it")})
 }
 
-// fail keeps the error of a row with its weight, so that it is taken back with the row.
-func (c *Circuit) fail(err error, weight int64) { c.newErrors.add(nil, nil, errorRow(err), weight) }
-
-func errorRow(err error) types.Row { return types.Row{string(sqlstate.Of(err)), err.Error()} }
+// fail keeps the error of a row with its weight, so that it is taken back with the row. The row may be nil.
+func (c *Circuit) fail(err error, row types.Row, weight int64) {
+	c.failures.add(errorRow(err), row, weight)
+}
 
 // try runs expressions for a change, and reports whether they have succeeded.
-func (c *Circuit) try(weight int64, compute func()) bool {
+func (c *Circuit) try(row types.Row, weight int64, compute func()) bool {
 	err := catch(compute)
 	if err != nil {
-		c.fail(err, weight)
+		c.fail(err, row, weight)
 	}
 
 	return err == nil

@@ -72,6 +72,16 @@ func (p *part) each(first, last []byte, visit func(key, value []byte) bool) {
 	}
 }
 
+// clear deletes all keys.
+func (p *part) clear() {
+	p.each(nil, nil, func(key, value []byte) bool {
+		p.write(key, value, nil)
+		return true
+	})
+
+	p.limit = nil
+}
+
 // after returns the lowest full key above all that begin with a key.
 func (p *part) after(key []byte) []byte {
 	end := slices.Concat(p.prefix, key)

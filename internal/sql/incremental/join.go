@@ -127,7 +127,7 @@ func (j *join) collect(side *joinSide, row types.Row, weight int64) {
 		side.keys.of(row)
 		side.order.of(row)
 	}
-	if !j.try(weight, compute) {
+	if !j.try(row, weight, compute) {
 		return
 	}
 
@@ -210,6 +210,7 @@ func (j *join) apply(side, other *joinSide) {
 
 	for i := 0; side.tallies && i < len(j.batch); i++ {
 		if p := j.batch[i]; p.matches > 0 || !j.state.Expires {
+			j.origin = p.origin
 			side.rows.addWith(p.change, p.tally)
 			j.emitOwn(side, j.rowOf(side, i), p.tally, p.weight)
 		}
@@ -283,6 +284,7 @@ func (j *join) meet(side, other *joinSide, e *entry) {
 	for i := range j.batch {
 		p := &j.batch[i]
 		copy(side.inPair, j.rowOf(side, i))
+		j.origin = p.origin
 
 		pairs := product(p.effect, weight)
 		switch j.evaluate(pairs) {
@@ -304,6 +306,7 @@ func (j *join) meet(side, other *joinSide, e *entry) {
 
 	verify(e.matches >= 0 && e.unknowns >= 0)
 	if j.outcome(before) != j.outcome(e.tally) {
+		j.origin = 0 // the row is from an earlier record
 		j.emitOwn(other, other.inPair, before, -e.weight)
 		j.emitOwn(other, other.inPair, e.tally, e.weight)
 	}
@@ -318,7 +321,7 @@ func (j *join) evaluate(weight int64) (result any) {
 	if j.condition == nil && j.test == nil && !j.hasUnknowns {
 		return true
 	}
-	if !j.try(weight, func() { result = j.testPair() }) {
+	if !j.try(j.pair, weight, func() { result = j.testPair() }) {
 		return false
 	}
 
@@ -380,7 +383,7 @@ func (j *join) emitOwn(side *joinSide, row types.Row, t tally, weight int64) {
 		}
 		j.out.emit(j.padded, weight)
 	case kind == plan.SingleJoin && t.matches > 1:
-		j.fail(bounded.ErrSeveralRows, weight)
+		j.fail(bounded.ErrSeveralRows, row, weight)
 	case t.matches == 0:
 		clear(j.padded)
 		if side == j.left {

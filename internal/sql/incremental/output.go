@@ -46,7 +46,7 @@ func (o *output) encode(row []byte, number, weight int64) (key, value []byte) {
 
 	key, value, err := o.env.Encode(o.decode(row), number)
 	if err != nil {
-		o.fail(err, weight)
+		o.fail(err, o.decode(row), weight)
 		return nil, nil
 	}
 

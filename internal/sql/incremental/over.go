@@ -9,35 +9,59 @@ import (
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-// over keeps the rows of each partition. It takes back all results of a partition that changes, and gives the new ones. Those
-// that are the same cancel out in the next operator.
+// partitions keeps the rows of an Over by partition, and computes the functions for a whole one.
+type partitions struct {
+	*Circuit
+	decoder
+	rows *index
+	out  flow
+	// key is that of the current partition.
+	key []byte
+	run func(types.Row, int64) bool
+}
+
+// over takes back all results of a partition that changes, and gives the new ones, unless it knows a cheaper way. Those that are
+// the same cancel out in the next operator.
 func (c *Circuit) over(s *plan.Step, op *plan.Over, in *flow) *flow {
 	if s.State.Ranking != "" {
 		return c.top(s, op, in)
 	}
 
-	var partition []byte
-	var d decoder
-	out, rows := new(flow), c.newIndex(s.State.ID, 1)
-	run := c.pullOperator(s, out, func(next bounded.Consumer) (err error) {
-		rows.scan(partition, func(e *entry) bool {
-			row := d.decode(e.row)
-			for n := int64(0); n < e.weight && err == nil; n++ {
-				err = next(row)
-			}
-			return err == nil
-		})
-		return err
-	})
+	p := &partitions{Circuit: c, rows: c.newIndex(s.State.ID, 1)}
+	p.run = c.pullOperator(s, &p.out, p.read)
+	input := c.partitioned(s, op.PartitionBy, nil, in)
 
-	begin := func(first change) {
-		partition = first.key()
-		run(-1)
+	if o := c.newSliding(s, op, p); o != nil {
+		c.steps = append(c.steps, func() { o.step(input) })
+	} else {
+		c.steps = append(c.steps, func() { p.step(input) })
 	}
 
-	input := c.partitioned(s, op.PartitionBy, nil, in)
-	c.steps = append(c.steps, func() { input.drainGroups(begin, func(c change) { rows.add(c) }, func([]byte) { run(1) }) })
-	return out
+	return &p.out
+}
+
+func (p *partitions) step(input *changes) {
+	begin := func(first change) {
+		p.key = first.key()
+		p.emitAll(-1)
+	}
+
+	input.drainGroups(begin, func(c change) { p.rows.add(c) }, func([]byte) { p.emitAll(1) })
+}
+
+// emitAll gives the results of the current partition, and reports false if it has an error.
+func (p *partitions) emitAll(weight int64) bool { return p.run(nil, weight) }
+
+func (p *partitions) read(next bounded.Consumer) (err error) {
+	p.rows.scan(p.key, func(e *entry) bool {
+		row := p.decode(e.row)
+		for n := int64(0); n < e.weight && err == nil; n++ {
+			err = next(row)
+		}
+		return err == nil
+	})
+
+	return err
 }
 
 // partitioned collects the input of a step by some keys, and in an order.
@@ -51,7 +75,7 @@ func (c *Circuit) partitioned(s *plan.Step, keys []*check.Expr, order []plan.Sor
 			key = types.AppendOrderedRow(key[:0], keyColumns.of(row))
 			place = appendOrder(place[:0], order, orderColumns.of(row))
 		}
-		if c.try(weight, compute) {
+		if c.try(row, weight, compute) {
 			input.add(key, place, row, weight)
 		}
 	})

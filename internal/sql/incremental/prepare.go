@@ -33,6 +33,7 @@ func Prepare(p *plan.Plan, compiler *eval.Compiler) (warnings []string, err erro
 	key, isUnique := x.prepare(p.Root, nil).key(len(p.Columns))
 
 	p.View = &plan.ViewLayout{Version: Version, Key: key, Numbered: !isUnique || len(key) == 0}
+	slices.Sort(x.warnings)
 	return slices.Compact(x.warnings), x.err
 }
 
@@ -132,7 +133,7 @@ func (x *preparer) prepareJoin(s *plan.Step, op *plan.Join, sides [2]*facts) *fa
 	time := timeOf(s.Inputs[1])
 
 	isLowerBound := comparison == syntax.Greater || comparison == syntax.GreaterOrEqual
-	if op.Kind == plan.SemiJoin && op.Keys == nil && isLowerBound && time != nil && neverFalls(inline(bounds.Right, time)) {
+	if op.Kind == plan.SemiJoin && op.Keys == nil && isLowerBound && time != nil && plan.NeverFalls(inline(bounds.Right, time)) {
 		x.keep(s, "the rows until the time passes them").Expires = true
 	} else {
 		x.keep(s, "both inputs", sides[:]...)
@@ -142,6 +143,12 @@ func (x *preparer) prepareJoin(s *plan.Step, op *plan.Join, sides [2]*facts) *fa
 	if time != nil && bounds == nil && op.Keys == nil && cmp.Or(op.Condition, op.Test) != nil {
 		x.warnings = append(x.warnings, "a condition on now() is tested for all rows whenever the time in it changes; to "+
 			"avoid that, compare a column with a time, as in: created > now() - interval '1 hour'")
+	}
+
+	isUpperBound := comparison == syntax.Less || comparison == syntax.LessOrEqual
+	if time != nil && sides[0].grows && !s.State.Expires && !isUpperBound {
+		x.warnings = append(x.warnings, "a condition on now() frees no state, so the view keeps every row of its stream; to "+
+			"free old rows, add a lower bound to WHERE, as in: AND created > now() - interval '1 day'")
 	}
 
 	var keys [2][]variable
@@ -199,7 +206,11 @@ func (x *preparer) methodOf(call plan.AggregateCall) plan.Method {
 func (x *preparer) prepareOver(s *plan.Step, op *plan.Over, f *facts, wanted *check.Expr) *facts {
 	ranking, top := topOf(s, op, wanted)
 	if ranking == "" {
-		x.keep(s, "all rows, and computes a changed partition again", f).AtCuts = true
+		note := "all rows, and computes a changed partition again"
+		if _, isBounded := reachOf(op); isBounded {
+			note = "all rows in order, and computes those near a change again"
+		}
+		x.keep(s, note, f).AtCuts = true
 	} else {
 		x.keepTop(s, f, ranking, top)
 	}

@@ -58,7 +58,7 @@ func (c *Circuit) filter(condition *check.Expr, in *flow) *flow {
 	out, holds := new(flow), c.condition(condition)
 	in.to(func(row types.Row, weight int64) {
 		var result any
-		if c.try(weight, func() { result = holds(row) }) && result == true {
+		if c.try(row, weight, func() { result = holds(row) }) && result == true {
 			out.emit(row, weight)
 		}
 	})
@@ -69,7 +69,7 @@ func (c *Circuit) filter(condition *check.Expr, in *flow) *flow {
 func (c *Circuit) project(exprs []*check.Expr, in *flow) *flow {
 	out, computed := new(flow), c.columns(exprs...)
 	in.to(func(row types.Row, weight int64) {
-		if c.try(weight, func() { computed.of(row) }) {
+		if c.try(row, weight, func() { computed.of(row) }) {
 			out.emit(computed.values, weight)
 		}
 	})
@@ -109,34 +109,44 @@ func (c *Circuit) explode(s *plan.Step, in *flow) *flow {
 
 	in.to(func(row types.Row, weight int64) {
 		current = row
-		run(weight)
+		run(row, weight)
 	})
 	return out
 }
 
-// pullOperator returns a function that runs a step as a pull query does, and gives all its rows one weight.
-func (c *Circuit) pullOperator(s *plan.Step, out *flow, input func(bounded.Consumer) error) func(weight int64) {
-	alone := *s
-	alone.Inputs = []*plan.Step{{Op: &plan.Read{}, Width: s.Inputs[0].Width}}
+// pullOperator returns a function that runs a step as a pull query does, gives all its rows one weight, and reports whether that
+// has succeeded. Its row is the one that an error belongs to, and may be nil.
+func (c *Circuit) pullOperator(s *plan.Step, out *flow, input func(bounded.Consumer) error) func(types.Row, int64) bool {
+	rows := c.compilePull(s, nil, input)
 
-	env := c.env.Env
-	env.Read = func(_ bounded.Scan, _ *spill.Space, next bounded.Consumer) error { return input(next) }
-	rows, err := bounded.Compile(c.ctx, &alone, env, c.space)
-	must(err)
-
-	return func(weight int64) {
+	return func(row types.Row, weight int64) bool {
 		var err error
 		emit := func(row types.Row) error {
 			out.emit(row, weight)
 			return nil
 		}
-		if !c.try(weight, func() { err = rows(emit) }) || err == nil {
-			return
+		if ok := c.try(row, weight, func() { err = rows(emit) }); err == nil {
+			return ok
 		}
 
 		if c.outOfMemory != nil || c.ctx.Err() != nil || errors.Is(err, spill.ErrDisk) {
 			must(err)
 		}
-		c.fail(err, weight)
+		c.fail(err, row, weight)
+		return false
 	}
+}
+
+// compilePull returns the operator of package bounded for a step. firstRow is for bounded.Env.
+func (c *Circuit) compilePull(s *plan.Step, firstRow *int, input func(bounded.Consumer) error) func(bounded.Consumer) error {
+	alone := *s
+	alone.Inputs = []*plan.Step{{Op: &plan.Read{}, Width: s.Inputs[0].Width}}
+
+	env := c.env.Env
+	env.FirstRow = firstRow
+	env.Read = func(_ bounded.Scan, _ *spill.Space, next bounded.Consumer) error { return input(next) }
+	rows, err := bounded.Compile(c.ctx, &alone, env, c.space)
+	must(err)
+
+	return rows
 }

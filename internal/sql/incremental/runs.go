@@ -49,7 +49,7 @@ func (r *runs) write(sorted sortedChanges) *spill.Run {
 		}
 
 		block = appendField(block, c.data)
-		for _, n := range [...]int64{int64(c.keyEnd), int64(c.orderEnd), c.weight} {
+		for _, n := range [...]int64{int64(c.keyEnd), int64(c.orderEnd), c.weight, int64(c.origin)} {
 			block = binary.AppendVarint(block, n)
 		}
 	})
@@ -111,15 +111,19 @@ func (r *runReader) next() bool {
 	}
 
 	f := &r.unread
-	r.change = change{data: f.bytes(), keyEnd: int(f.int()), orderEnd: int(f.int()), weight: f.int()}
+	r.change = change{data: f.bytes(), keyEnd: int(f.int()), orderEnd: int(f.int()), weight: f.int(), origin: origin(f.int())}
 	return true
 }
 
-// consolidate adds up the changes of each row, and passes the sums that are not 0.
+// consolidate adds up the changes of each row, and passes the sums that are not 0. A sum has the origin of the latest
+// record that has added the row.
 func consolidate(sorted sortedChanges, each func(change)) {
 	var last change
 	sorted(func(c change) {
 		if bytes.Equal(c.data, last.data) {
+			if c.weight > 0 && (last.weight <= 0 || c.origin > last.origin) {
+				last.origin = c.origin
+			}
 			last.weight = sum(last.weight, c.weight)
 			return
 		}

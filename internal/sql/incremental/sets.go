@@ -26,7 +26,7 @@ func (c *Circuit) setOperator(s *plan.Step, inputs []*flow) *flow {
 	o := &setOperator{op: s.Op, rows: c.newPart(s.State.ID, 1), spellings: spellings{index: c.newIndex(s.State.ID, 2)}}
 
 	var key []byte
-	input := c.newChanges()
+	input := c.inputOf(s)
 	for i, in := range inputs {
 		in.to(func(row types.Row, weight int64) {
 			key = types.AppendOrderedRow(key[:0], row)

@@ -2,8 +2,10 @@ package incremental
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 
+	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/format"
@@ -63,6 +65,9 @@ func (s *Source) adopt(condition *check.Expr) bool {
 
 // Add takes the next record of a partition.
 func (s *Source) Add(r *Record) {
+	c := s.circuit
+	c.origin = c.origins.of(materialize.Partition{Topic: s.Source.Topic, Number: r.Partition}, r.Offset)
+
 	switch {
 	case r.Ignore:
 	case r.Truncates:
@@ -70,7 +75,7 @@ func (s *Source) Add(r *Record) {
 	case s.table != nil && r.Key != nil:
 		s.table.add(r.Key, s.versionOf(r))
 	case r.Fault != nil:
-		s.circuit.fail(r.Fault, 1)
+		c.fail(r.Fault, nil, 1)
 	case s.table == nil && r.Row != nil:
 		s.emit(s.pick(r.Row), 1)
 	}
@@ -100,7 +105,10 @@ func (s *Source) versionOf(r *Record) version {
 	var holds any = true
 	fault := r.Fault
 	if r.Row != nil && fault == nil && s.condition != nil {
-		fault = catch(func() { holds = s.condition(r.Row) })
+		// The table keeps the error, and takes it back from there, so it can name its record.
+		if err := catch(func() { holds = s.condition(r.Row) }); err != nil {
+			fault = fmt.Errorf("topic %s, partition %d, offset %d: %w", s.Source.Topic, r.Partition, r.Offset, err)
+		}
 	}
 	if fault != nil {
 		v.fault = types.AppendRow(nil, errorRow(fault))

@@ -204,7 +204,7 @@ func (t *table) save(key []byte) {
 
 func (t *table) emit(v version, weight int64) {
 	if len(v.fault) > 0 {
-		t.newErrors.add(nil, nil, decode(v.fault), weight)
+		t.failures.add(decode(v.fault), nil, weight)
 	} else if v.hasRow() {
 		t.source.emit(t.decode(v.row), weight)
 	}

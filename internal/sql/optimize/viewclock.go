@@ -37,7 +37,12 @@ func (o *optimizer) withClock(n *node) *node {
 		return e
 	}
 
-	op := rewritten(n.op, attach)
+	op := n.op
+	if filter, ok := op.(*plan.Filter); ok && usesNow(filter.Condition) {
+		op = &plan.Filter{Condition: withExpiry(filter.Condition, inputs[0])}
+	}
+
+	op = rewritten(op, attach)
 	if join, ok := op.(*plan.Join); ok && join.Kind == plan.InnerJoin {
 		if ofPairs, rest := split(conjuncts(join.Condition), usesNow); ofPairs != nil {
 			return o.withClock(o.filter(o.join(plan.InnerJoin, inputs[0], inputs[1], rest), ofPairs...))

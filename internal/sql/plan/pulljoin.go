@@ -142,6 +142,7 @@ func (p *Planner) joinCondition(scope check.Scope, width int, shared []sharedCol
 		conditions = append(conditions, equal)
 	}
 
+	p.warnAboutViewJoin(j)
 	if j.Within != nil {
 		if !scope[RowTime].IsStored || !scope[width+RowTime].IsStored {
 			return nil, j.Pos.Errorf("WITHIN compares the times of records, which an inner query lacks; " +

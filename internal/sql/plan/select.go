@@ -81,6 +81,7 @@ func (l *selection) fields() []types.Field {
 func (p *Planner) selectList(r relation, s *syntax.Select) (_ *selection, err error) {
 	l := &selection{scope: r.scope, names: newNamer(r.scope)}
 	if s.Window != nil {
+		p.warnAboutViewWindow(s.Window)
 		if l.scope, err = p.windowScope(r, s.Window); err != nil {
 			return nil, err
 		}

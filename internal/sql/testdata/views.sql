@@ -35,6 +35,15 @@ SELECT * FROM (SELECT b, rank() OVER w AS r, dense_rank() OVER w AS n FROM t0 WI
 SELECT * FROM (SELECT b, dense_rank() OVER (ORDER BY b DESC) AS n FROM s0) x WHERE 2 >= n;
 SELECT k, lag(s) OVER w, ntile(2) OVER w, sum(e) OVER (w ROWS 1 PRECEDING), cume_dist() OVER w FROM t0 WINDOW w AS (PARTITION BY a ORDER BY k);
 SELECT a, lead(b) OVER (ORDER BY a) FROM s0;
+SELECT rowoffset, lag(b, 2, -1) OVER w, lead(s) OVER w, lag(c, -1) OVER w AS next FROM s0 WINDOW w AS (PARTITION BY a % 2 ORDER BY at DESC);
+SELECT k, lag(k) OVER w, lead(k, 3) OVER w, lag(k, NULL) OVER w AS nothing FROM t0 WINDOW w AS (ORDER BY b NULLS FIRST, s DESC, k);
+SELECT k, sum(c) OVER w, array_agg(k) OVER w, nth_value(k, 2) OVER w FROM t0 WINDOW w AS (ORDER BY b, k ROWS BETWEEN 2 PRECEDING AND 1 FOLLOWING);
+SELECT k, first_value(k) OVER (ORDER BY a, k ROWS BETWEEN 1 FOLLOWING AND 2 FOLLOWING), max(k) OVER (ORDER BY a, k ROWS BETWEEN 3 PRECEDING AND 2 PRECEDING) FROM t0;
+SELECT k, count(*) OVER (ORDER BY b GROUPS BETWEEN 1 PRECEDING AND 1 FOLLOWING EXCLUDE TIES) FROM t0;
+SELECT b, count(*) OVER (ORDER BY b DESC GROUPS BETWEEN 2 FOLLOWING AND 2 FOLLOWING) FROM t0;
+SELECT k, sum(k) OVER (ORDER BY c DESC RANGE BETWEEN 1 PRECEDING AND 1 FOLLOWING), min(k) OVER (ORDER BY e RANGE 0.5 PRECEDING) FROM t0;
+SELECT at, count(*) OVER (ORDER BY at RANGE interval '2 seconds' PRECEDING), sum(a) OVER (ORDER BY at RANGE CURRENT ROW) FROM s0;
+SELECT k, avg(d) OVER (ORDER BY at RANGE interval '1 month' PRECEDING), sum(d) OVER (ORDER BY k ROWS 40 PRECEDING) FROM t0;
 SELECT a, ARRAY(SELECT k FROM t0 WHERE t0.b <= t1.a ORDER BY k DESC) FROM t1;
 SELECT k, ARRAY(SELECT n + 1 FROM unnest(ARRAY[b, a, k]) n WHERE n > 0) FROM t0;
 
@@ -58,6 +67,11 @@ SELECT k FROM t0 WHERE at - interval '1 month' > now() - interval '1 month';
 SELECT count(*) FILTER (WHERE at < now()), sum(CASE WHEN at NOT BETWEEN now() AND now() + interval '2 seconds' THEN a END) FROM t0;
 SELECT t1.a, k FROM t1 FULL JOIN t0 ON t0.a = t1.a AND at <= now();
 SELECT k, t1.a FROM t0 JOIN t1 ON at + t1.b * interval '1 second' > now();
+SELECT a, at FROM s0 WHERE at - interval '1 month' > now() - interval '1 month';
+SELECT a, at FROM s0 WHERE at <= now() AND current_date = at::date;
+SELECT a, at FROM s0 WHERE date_trunc('minute', at) = date_trunc('minute', now() - interval '3 seconds');
+SELECT a, at FROM s0 WHERE at AT TIME ZONE 'Asia/Tokyo' >= date_trunc('month', now() AT TIME ZONE 'Asia/Tokyo');
+SELECT a, at FROM s0 WHERE extract(epoch FROM at) * 1000 > extract(epoch FROM now()) * 1000 - 3 * 1000;
 SELECT a FROM t1 WHERE now() < timestamptz '2026-04-01 00:00:00Z';
 
 -- Errors, which come and go with their rows.
@@ -68,3 +82,6 @@ SELECT sum(s::int) FILTER (WHERE k = 1) FROM t0;
 SELECT k, t1.a FROM t0 LEFT JOIN t1 ON t0.a = t1.a AND 4 / (t0.b + t1.b) > 1;
 SELECT a, (SELECT k FROM t0 WHERE t0.a = t1.a AND t0.b = t1.b) FROM t1;
 SELECT k, nth_value(b, a) OVER (ORDER BY k) FROM t0;
+SELECT k, lag(6 / a) OVER (PARTITION BY k % 2 ORDER BY k) FROM t0 WHERE k < 5;
+SELECT k, lead(k) OVER (ORDER BY 6 / (a + b + c), k) FROM t0;
+SELECT k, nth_value(b, a + c) OVER (ORDER BY k ROWS 2 PRECEDING) FROM t0;
