@@ -36,6 +36,10 @@ type TableEvent struct {
 	Time time.Time
 	// Reason says how the copy differs, for TableDiffers.
 	Reason string
+	// Types is for TableDescribed. It has the database's type of each column that compares otherwise than its values in the
+	// events do. SQL knows "enum", "char", "citext", "json", and "interval" for a number without months. It takes any
+	// other name for a type with another order than its text.
+	Types map[string]string
 }
 
 // CapturedTable names a table.
@@ -53,6 +57,8 @@ type TableEventKind int
 const (
 	// TableCaptured only names a table.
 	TableCaptured TableEventKind = iota
+	// TableDescribed has the types of its columns.
+	TableDescribed
 	// TableLoading says that a snapshot has yet to finish the table, and that the log waits for that.
 	TableLoading
 	// TableReloading says that the table is copied between the changes from the log, or waits for that.

@@ -29,6 +29,12 @@ func (e *Events) Declare(table TableName) {
 	}
 }
 
+// Describe is Declare with the types of some columns; see [connect.TableEvent].
+func (e *Events) Describe(table TableName, types map[string]string) {
+	e.note(connect.TableDescribed, table, time.Now(), "")
+	e.journal.events[len(e.journal.events)-1].Types = types
+}
+
 // DeclareOnly is Declare for all captured tables. The topic of any other that was declared is left with its rows.
 func (e *Events) DeclareOnly(tables []TableName) {
 	present := make(map[TableName]bool, len(tables))

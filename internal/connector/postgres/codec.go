@@ -28,6 +28,8 @@ type codec struct {
 	// zero fills a required field whose value is unknown, and computed is the default of a column that a function fills.
 	zero, computed any
 	isBinary       bool
+	// deviant names the type if it compares otherwise than its values in events do; see connect.TableEvent.
+	deviant string
 }
 
 func newCodec(schema *connect.Schema, zero string, parse func(string) (any, error)) *codec {
@@ -48,15 +50,20 @@ func (s *server) codecOf(ctx context.Context, oid uint32, modifier int32) (*code
 	case t.Base != 0:
 		return s.codecOf(ctx, t.Base, t.Modifier)
 	case t.Labels != nil:
-		return textCodec(debezium.Enum(*t.Labels), ""), nil
+		c := textCodec(debezium.Enum(*t.Labels), "")
+		c.deviant = "enum"
+		return c, nil
 	case t.Element != 0 && t.Name != "_box": // semicolons separate boxes
 		element, err := s.codecOf(ctx, t.Element, modifier)
 		if element == nil {
 			return nil, err
 		}
-		return arrayCodec(element), nil
+		c := arrayCodec(element)
+		c.deviant = element.deviant
+		return c, nil
 	}
 	if c := builtinCodec(s.Config, t.Name, int(modifier)); c != nil {
+		c.deviant = deviantType(s.Config, t.Name)
 		return c, nil
 	}
 	if s.Config.Bool(debezium.KeyUnknownTypes) {
@@ -66,6 +73,22 @@ func (s *server) codecOf(ctx context.Context, oid uint32, modifier int32) (*code
 		return nil, fmt.Errorf("the type %s is not supported; exclude the column, or set %s=true", t.Name, debezium.KeyUnknownTypes)
 	}
 	return nil, nil
+}
+
+func deviantType(config connect.Config, name string) string {
+	switch name {
+	case "bpchar":
+		return "char"
+	case "json", "jsonb":
+		return "json"
+	case "citext", "inet", "cidr", "ltree", "int4range", "int8range", "numrange", "daterange", "tsrange", "tstzrange":
+		return name
+	case "interval":
+		if config.String(keyIntervalMode) == "numeric" {
+			return name
+		}
+	}
+	return ""
 }
 
 func builtinCodec(config connect.Config, name string, modifier int) *codec {

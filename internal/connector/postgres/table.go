@@ -74,6 +74,15 @@ func (s *server) newTable(ctx context.Context, oid uint32, name debezium.TableNa
 	for _, name := range key {
 		t.key = append(t.key, t.find(name))
 	}
+
+	types := map[string]string{}
+	for _, c := range t.columns {
+		if c.codec != nil && c.codec.deviant != "" {
+			types[c.Name] = c.codec.deviant
+		}
+	}
+	s.events.Describe(name, types)
+
 	return t, t.buildSchemas()
 }
 

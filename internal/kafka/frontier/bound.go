@@ -15,12 +15,26 @@ type Bound struct {
 	Status
 	// Ends has an offset for each partition. One may be beyond the last stable offset, until a marker arrives.
 	Ends []int64
+	// Written has the offsets after the connector's last records, which may be within a transaction of the database.
+	// It is nil unless IsConsistent.
+	Written []int64
 	// IsConsistent is false if Ends are only the last stable offsets.
 	IsConsistent bool
 	// IsEmpty says that the first snapshot is unfinished, so the frontier has no state of the table yet.
 	IsEmpty bool
 	// Replaced has, by origin, the time from which rows count that were captured. It is in microseconds since 1970.
 	Replaced map[Origin]int64
+}
+
+// IsBefore reports whether the frontier has yet to reach some offsets.
+func (b Bound) IsBefore(offsets []int64) bool {
+	for i, offset := range offsets {
+		if i < len(b.Written) && b.Ends[i] < min(offset, b.Written[i]) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // observation is a topic as a reader has found it.
@@ -112,6 +126,7 @@ func (b *Bound) cutAt(t *Topic) {
 	for i, stable := range b.Ends {
 		p := t.At(i)
 		b.Ends[i] = p.End
+		b.Written = append(b.Written, p.Written)
 		b.IsEmpty = b.IsEmpty && p.End == 0
 
 		// A reader that waits for the end of the partition needs the marker too.

@@ -107,10 +107,15 @@ type Table struct {
 	// Excluded says that the task no longer captures the table.
 	Excluded bool `json:"excluded,omitempty"`
 
+	// Types has the database's type of each column whose events do not show how it compares. It is nil if that is unknown.
+	Types map[string]string `json:"types,omitzero"`
+
 	// Copying is empty unless a copy is unfinished at the frontier.
 	Copying Copy `json:"copying,omitempty"`
 	// Replaced is when the last complete snapshot began. Rows that were captured earlier are no longer in the table.
 	Replaced int64 `json:"replaced,omitempty"`
+	// CopiedAt is when the frontier reached the end of the last complete copy.
+	CopiedAt int64 `json:"copiedAt,omitempty"`
 	// Differences count only if they were noticed after the time Repaired. That also holds for those in the head.
 	Differences []Difference `json:"differences,omitempty"`
 	Repaired    int64        `json:"repaired,omitempty"`

@@ -2,6 +2,7 @@ package frontier
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,10 @@ type Status struct {
 	Connector string
 	// SourceTime is the time of the database at the frontier. It is zero before the first complete transaction.
 	SourceTime time.Time
+	// CopiedAt is when the frontier last reached the end of a complete copy of a table.
+	CopiedAt time.Time
+	// Types is Table.Types for all tables in the topic.
+	Types map[string]string
 	// Notices say how the records up to the frontier may differ from the tables, each with its remedy.
 	Notices []string
 	// Snapshot says which snapshot is unfinished, or is empty. It is one of the Notices.
@@ -54,6 +59,14 @@ func statusOf(writers []writer, now time.Time) Status {
 }
 
 func (s *Status) addTable(f *Frontier, t *Table) {
+	if copied := time.UnixMicro(t.CopiedAt); t.CopiedAt != 0 && copied.After(s.CopiedAt) {
+		s.CopiedAt = copied
+	}
+	if t.Types != nil && s.Types == nil {
+		s.Types = map[string]string{}
+	}
+	maps.Copy(s.Types, t.Types)
+
 	switch t.Copying {
 	case Snapshot:
 		s.Snapshot = fmt.Sprintf("connector %s has not finished its snapshot of %s", f.Connector, t.Name)

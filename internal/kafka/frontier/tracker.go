@@ -298,6 +298,29 @@ func HighWatermarks(ctx context.Context, cl *kgo.Client, topics []string) (map[s
 		return nil, fmt.Errorf("list the end offsets: %w", errors.Join(err, listed.Error()))
 	}
 
+	return offsetsOf(listed), nil
+}
+
+// StableOffsets returns the last stable offset of each partition of some topics. It leaves out the topics that are missing
+// or forbidden, and repeats the request after a transient error.
+func StableOffsets(ctx context.Context, cl *kgo.Client, topics []string) (ends map[string][]int64, err error) {
+	err = retry(ctx, func() error {
+		listed, err := kadm.NewClient(cl).ListCommittedOffsets(ctx, topics...)
+		if errors.Is(err, kerr.TopicAuthorizationFailed) {
+			return nil
+		}
+
+		maps.DeleteFunc(listed, func(_ string, partitions map[int32]kadm.ListedOffset) bool {
+			return errors.Is(partitions[-1].Err, kerr.UnknownTopicOrPartition)
+		})
+		ends = offsetsOf(listed)
+		return errors.Join(err, listed.Error())
+	})
+
+	return ends, err
+}
+
+func offsetsOf(listed kadm.ListedOffsets) map[string][]int64 {
 	ends := map[string][]int64{}
 	for topic, partitions := range listed {
 		for number := range int32(len(partitions)) {
@@ -305,5 +328,5 @@ func HighWatermarks(ctx context.Context, cl *kgo.Client, topics []string) (map[s
 		}
 	}
 
-	return ends, nil
+	return ends
 }

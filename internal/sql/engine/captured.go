@@ -20,6 +20,12 @@ func (x *execution) describeCaptured(topic string) (format.Captured, error) {
 		return format.Captured{}, err
 	}
 
+	x.warnAboutRetention(topic)
+	return x.sampleCaptured(topic)
+}
+
+// sampleCaptured finds the table behind a topic from some of its events.
+func (x *execution) sampleCaptured(topic string) (format.Captured, error) {
 	scratch := budget.FromContext(x.ctx).Child()
 	defer scratch.Close()
 
@@ -42,7 +48,6 @@ func (x *execution) describeCaptured(topic string) (format.Captured, error) {
 		return format.Captured{}, err
 	}
 
-	x.warnAboutRetention(topic)
 	keys, events := partsOf(append(sampled, latest...))
 	return format.DescribeCaptured(x.ctx, x.Cluster.Registry(), topic, keys, events)
 }

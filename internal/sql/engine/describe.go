@@ -40,6 +40,11 @@ func (x *execution) describeSource(s *syntax.Describe) (Result, error) {
 		entity["owner"] = v.Owner
 	}
 
+	var frontier string
+	if source.HasChangeEvents() {
+		entity["frontier"], frontier = x.describeFrontier(source)
+	}
+
 	if !s.Extended {
 		l := x.newListing("sourceDescription", "column", "type", "role")
 		for _, column := range source.ShownColumns() {
@@ -47,6 +52,9 @@ func (x *execution) describeSource(s *syntax.Describe) (Result, error) {
 		}
 		if status != nil {
 			l.add("", "", status)
+		}
+		if frontier != "" {
+			l.add("", "", frontier)
 		}
 		return l.with("sourceDescription", entity)
 	}
@@ -63,6 +71,9 @@ func (x *execution) describeSource(s *syntax.Describe) (Result, error) {
 	}
 	for _, column := range source.ShownColumns() {
 		l.add("column", column.String())
+	}
+	if frontier != "" {
+		l.add("capture", frontier)
 	}
 	readers, writers := c.QueriesOf(source.Name)
 	for _, q := range writers {

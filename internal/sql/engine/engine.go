@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/process/budget"
@@ -79,6 +80,7 @@ type Engine struct {
 	Functions *function.Library
 
 	tables   *exec.TableCache
+	captures captures
 	disk     *spill.Disk  // may be nil
 	reserved atomic.Int64 // bytes of all queries
 }
@@ -88,6 +90,8 @@ func New(o Options) *Engine {
 	o.ServiceID, o.QueryMemoryBytes = cmp.Or(o.ServiceID, DefaultServiceID), cmp.Or(o.QueryMemoryBytes, DefaultQueryMemoryBytes)
 	o.TotalMemoryBytes = cmp.Or(o.TotalMemoryBytes, 4*o.QueryMemoryBytes)
 	e := &Engine{Options: o, Functions: function.NewLibrary()}
+	e.captures.tracker = frontier.NewTracker()
+	e.captures.types = map[string]knownTypes{}
 	if o.SpillBytes >= 0 {
 		e.disk = spill.NewDisk(o.SpillDir, cmp.Or(o.SpillBytes, DefaultSpillBytes))
 	}

@@ -29,6 +29,8 @@ func (x *execution) planView(query *syntax.Select, columns []syntax.Name, name, 
 		return nil, err
 	}
 
+	x.warnAboutCapturedTypes(p)
+
 	options := optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords, View: true}
 	if err := optimize.Plan(p, options); err != nil {
 		return nil, err
@@ -76,6 +78,9 @@ func (x *execution) refreshView(q *catalog.Query) error {
 		if err := w.refresh(x.ctx, view, began); err != nil {
 			return err
 		}
+		for _, notice := range w.captureNotices(x.ctx, view, materialize.Progress{}) {
+			x.warn(notice)
+		}
 	}
 
 	return nil
@@ -104,6 +109,7 @@ func (q *Query) awaitViews(ctx context.Context) (map[string]*materialize.Lookups
 		if note := differingNote(view, p.Faults); note != "" {
 			notes = append(notes, note)
 		}
+		notes = append(notes, q.watcher.captureNotices(ctx, view, p)...)
 		if q.engine.LookupsOf != nil {
 			indexes[view.Plan.Sink.Topic] = q.engine.LookupsOf(view)
 		}

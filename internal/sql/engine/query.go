@@ -47,6 +47,8 @@ type Query struct {
 	views     []*catalog.Query
 	watcher   ViewWatcher
 	viewNotes atomic.Pointer[[]string]
+	// captureNotes has what the connectors say about the captured tables that it reads itself.
+	captureNotes atomic.Pointer[[]string]
 
 	faults   exec.Faults
 	first    atomic.Pointer[exec.Fault]
@@ -67,6 +69,7 @@ func (x *execution) plan(s *syntax.Select) (*plan.Plan, error) {
 	err = optimize.Plan(p, optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords})
 	if err == nil {
 		x.planner.WarnAboutTimes(p)
+		x.warnAboutCapturedTypes(p)
 	}
 	return p, err
 }
@@ -173,7 +176,12 @@ func (q *Query) weighed(m *meter.Meter, each func(exec.Change) error) func(exec.
 // Faults returns a sentence about the records that were skipped, dropped or changed and the expressions that have failed so far,
 // or "" if there are none. Any goroutine may call it.
 func (q *Query) Faults() string {
-	notes := slices.Clone(client.Deref(q.viewNotes.Load()))
+	var notes []string
+	for _, note := range slices.Concat(client.Deref(q.viewNotes.Load()), client.Deref(q.captureNotes.Load())) {
+		if !slices.Contains(notes, note) { // several views may have one connector
+			notes = append(notes, note)
+		}
+	}
 	if own := q.ownFaults(); own != "" {
 		notes = append(notes, own)
 	}
@@ -229,15 +237,6 @@ func (q *Query) onFault(f exec.Fault) {
 		q.engine.OnFault(q.ID, f)
 	}
 }
-
-// topics implements exec.Topics.
-type topics struct {
-	Cluster
-	ids map[string][16]byte
-}
-
-// ID implements exec.Topics.
-func (t topics) ID(name string) [16]byte { return t.ids[name] }
 
 // spillOptions makes a query spill before it exhausts the process's budget too, which its reading needs as well.
 func (q *Query) spillOptions(account *budget.Account) spill.Options {

@@ -266,7 +266,7 @@ func (x *execution) refresh(s *syntax.Refresh) (Result, error) {
 		return nil, err
 	}
 
-	return &Status{Message: "Materialized view " + syntax.Spell(name.Value) + " is up to date."}, nil
+	return &Status{Message: "Materialized view " + syntax.Spell(name.Value) + " is up to date.", Warnings: x.planner.Warnings}, nil
 }
 
 // rebuild gives the query of a materialized view a new application, so that it starts without state and offsets.

@@ -165,6 +165,9 @@ func (w ViewWatcher) isVisible(ctx context.Context, q *catalog.Query, p material
 func (w ViewWatcher) refresh(ctx context.Context, q *catalog.Query, at time.Time) error {
 	// Asking for rights bypasses the client's cache, which may lack a partition that was just added.
 	spans, err := w.spans(kadm.WithAuthorizedOps(ctx), q.Plan.Topics(), !committedOnly)
+	if err == nil {
+		err = w.awaitFrontiers(ctx, q, spans)
+	}
 	if err != nil {
 		return fmt.Errorf("refresh %s: %w", q.Plan.Sink.Noun(), err)
 	}

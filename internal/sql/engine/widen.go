@@ -70,7 +70,7 @@ func (q *Query) pull(
 	}
 
 	for widenings := 0; ; widenings++ {
-		err := exec.Pull(ctx, current, env, topics{q.cluster, q.topicIDs}, o, send)
+		err := exec.Pull(ctx, current, env, q.newTopics(current), o, send)
 		if hasRows || widenings == maxWidenings || q.replan == nil || !errors.As(err, &unfit) {
 			return current, err
 		}

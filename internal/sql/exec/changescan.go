@@ -1,12 +1,12 @@
 package exec
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/sql/current"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/spill"
 	"github.com/klamm/klamm/internal/sql/types"
@@ -18,12 +18,11 @@ import (
 // It merges the events of each key and partition in memory, and hands the results to a sorter whenever memory is full.
 type changeScan struct {
 	*puller
-	reader *reader
-	memory spill.Holder
-	recent map[keyInPartition]*rowEvent
-	sorted *spill.Sorter
-	// truncated is the position of the latest TRUNCATE.
-	truncated format.LogPosition
+	reader   *reader
+	memory   spill.Holder
+	recent   map[keyInPartition]*rowEvent
+	sorted   *spill.Sorter
+	removals current.Removals
 }
 
 type keyInPartition struct {
@@ -51,12 +50,14 @@ func (p *puller) readChanges(r *reader, space *spill.Space, next consumer) error
 		return err
 	}
 
+	r.removals.Replaced = p.topics.Replaced(r.Topic)
 	s := &changeScan{
-		puller: p,
-		reader: r,
-		memory: space.NewHolder(),
-		recent: map[keyInPartition]*rowEvent{},
-		sorted: space.NewSorter(byColumns(eventKey, eventPartition), 0),
+		removals: r.removals,
+		puller:   p,
+		reader:   r,
+		memory:   space.NewHolder(),
+		recent:   map[keyInPartition]*rowEvent{},
+		sorted:   space.NewSorter(byColumns(eventKey, eventPartition), 0),
 	}
 	defer s.memory.Release()
 	defer s.sorted.Close()
@@ -84,9 +85,7 @@ func (s *changeScan) add(record *kgo.Record) error {
 	case err != nil || d.fault != nil || d.Ignore:
 		return err
 	case d.Truncates:
-		if d.Position.IsAfter(s.truncated) {
-			s.truncated = d.Position
-		}
+		s.removals.Truncate(d.Position)
 		return nil
 	default:
 		e.row = d.row
@@ -144,18 +143,21 @@ func (s *changeScan) finish(next consumer) error {
 
 // emit passes the row of a key, if it has one.
 func (s *changeScan) emit(events []*rowEvent, next consumer) error {
-	slices.SortStableFunc(events, func(a, b *rowEvent) int { return cmp.Compare(a.timestamp, b.timestamp) })
+	slices.SortFunc(events, func(a, b *rowEvent) int { return current.Compare(a.version(), b.version()) })
 	for i := 1; i < len(events); i++ {
 		events[i].follow(events[i-1])
 	}
 
-	e := events[len(events)-1]
+	i := current.Row(events, (*rowEvent).version, s.removals)
+	if i < 0 {
+		return nil
+	}
+
+	e := events[i]
 	s.position = Position{s.reader.Topic, e.partition, e.offset}
 	missing := slices.Concat(e.lost, e.unchanged)
 
 	switch {
-	case e.position != "" && !e.position.IsAfter(s.truncated):
-		return nil
 	case e.fault != "":
 		return &UnfitError{Fault{s.position, Unreadable, errors.New(e.fault)}, s.reader.Source, e.setting}
 	case len(missing) > 0:
@@ -165,6 +167,10 @@ func (s *changeScan) emit(events []*rowEvent, next consumer) error {
 	}
 
 	return next(e.row)
+}
+
+func (e *rowEvent) version() current.Version {
+	return current.Version{Partition: e.partition, Timestamp: e.timestamp, Position: e.position}
 }
 
 // follow fills in the values that an event leaves out from the event before it.

@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/current"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
@@ -193,7 +195,7 @@ func (p *puller) lookUp(s *plan.Source, keys []types.Row) (found []types.Row, er
 		return nil, errNeedsScan
 	}
 	for _, key := range keys {
-		if found, err = t.appendRows(found, key, spans); err != nil {
+		if found, err = t.appendRows(found, key, spans, p.topics.Replaced(s.Topic)); err != nil {
 			return nil, err
 		}
 	}
@@ -204,7 +206,9 @@ func (p *puller) lookUp(s *plan.Source, keys []types.Row) (found []types.Row, er
 }
 
 // appendRows appends the row of a key, or one for each of its windows.
-func (t *cachedTable) appendRows(found []types.Row, key types.Row, spans []records.Span) ([]types.Row, error) {
+func (t *cachedTable) appendRows(
+	found []types.Row, key types.Row, spans []records.Span, replaced map[frontier.Origin]int64,
+) ([]types.Row, error) {
 	// Retention deletes old windows without a tombstone.
 	exists := func(r cachedRow) bool {
 		return !slices.ContainsFunc(spans, func(s records.Span) bool { return s.Partition == r.partition && s.First > r.offset })
@@ -215,13 +219,18 @@ func (t *cachedTable) appendRows(found []types.Row, key types.Row, spans []recor
 		return nil, errNeedsScan
 	}
 
+	removals := current.Removals{Truncated: t.truncated, Replaced: replaced}
 	for _, r := range rows {
-		overtakes := func(other cachedRow) bool { return r.isInWindowOf(other) && r.isBefore(other.origin) && exists(other) }
-		switch {
-		case !exists(r), r.position != "" && !r.position.IsAfter(t.truncated):
+		versions := []cachedRow{r}
+		if t.candidates == 0 {
+			versions = slices.DeleteFunc(slices.Clone(rows), func(other cachedRow) bool { return !r.isInWindowOf(other) || !exists(other) })
+		}
+
+		switch i := current.Row(versions, cachedRow.version, removals); {
+		case !exists(r), i < 0:
 		case r.unreadable:
 			return nil, errNeedsScan
-		case r.Row != nil && (t.candidates != 0 || !slices.ContainsFunc(rows, overtakes)):
+		case r.Row != nil && versions[i].partition == r.partition:
 			found = append(found, r.Row)
 		}
 	}
@@ -238,6 +247,10 @@ func (t *cachedTable) mayHaveChanged(rows []cachedRow, spans []records.Span) boo
 
 		return isTruncated || slices.ContainsFunc(rows, isLater) || mayLackRows && t.deleted[s.Partition] > s.End
 	})
+}
+
+func (r cachedRow) version() current.Version {
+	return current.Version{Partition: r.partition, Timestamp: r.timestamp, Position: r.position}
 }
 
 func (r cachedRow) isInWindowOf(other cachedRow) bool {

@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/sql/current"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/types"
 	"github.com/klamm/klamm/streams"
@@ -29,8 +29,10 @@ type origin struct {
 func originOf(r *kgo.Record) origin { return origin{r.Partition, r.Timestamp.UnixMilli()} }
 
 // isBefore compares the last records of two partitions.
-func (o origin) isBefore(other origin) bool {
-	return cmp.Or(cmp.Compare(o.timestamp, other.timestamp), cmp.Compare(o.partition, other.partition)) < 0
+func (o origin) isBefore(other origin) bool { return current.Compare(o.version(), other.version()) < 0 }
+
+func (o origin) version() current.Version {
+	return current.Version{Partition: o.partition, Timestamp: o.timestamp}
 }
 
 // withOrigins gives each record of a source a header with its origin.

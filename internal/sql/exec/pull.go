@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/internal/sql/bounded"
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/format"
@@ -37,6 +38,8 @@ type Topics interface {
 	Spans(ctx context.Context, topic string, b Bounds) ([]records.Span, error)
 	// Cut returns the committed records of all partitions of some topics, as of one moment; see records.ResolveCut.
 	Cut(ctx context.Context, topics []string) ([]records.Span, error)
+	// Replaced returns current.Removals.Replaced for a topic at that cut.
+	Replaced(topic string) map[frontier.Origin]int64
 	// ReadBatches passes the records of spans to each, in order within each partition, until each returns an error. A
 	// batch has records of one partition. They and their bytes are valid until each returns nil.
 	ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error
@@ -63,6 +66,7 @@ func Pull(
 	}
 
 	sources := &puller{q, ctx, newSnapshot(topics, bounded.Reads(p.Root))}
+	sources.topics.hasFrontiers = slices.ContainsFunc(p.Sources(), (*plan.Source).HasChangeEvents)
 	operators := bounded.Env{
 		Compiler:   q.Compiler,
 		Read:       sources.read,
@@ -135,6 +139,10 @@ func (p *puller) decodeInto(r *reader, record *kgo.Record, row types.Row, d *dec
 		d.Change, d.partial = r.change, nil
 		if present {
 			d.partial = row
+		}
+		if d.fault != nil && !d.hasKey() && r.isReplaced(record) {
+			*d = decoded{Change: format.Change{Ignore: true}}
+			return nil
 		}
 	}
 	if d.fault != nil || !present {

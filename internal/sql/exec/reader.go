@@ -12,7 +12,9 @@ import (
 
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/timeformat"
+	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/sql/current"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/types"
@@ -47,6 +49,8 @@ type reader struct {
 	mismatch error
 	// change is what the last record means, if it is a change event.
 	change format.Change
+	// removals has the snapshots that have replaced the rows of such events.
+	removals current.Removals
 	// wantsKey says that the query would select the key, if the sample had had one.
 	wantsKey bool
 
@@ -240,6 +244,16 @@ func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row typ
 		err = errors.Join(err, fmt.Errorf("the value is not readable as %s: %w", r.Value.Format, valueErr))
 	}
 	return present, err
+}
+
+// isReplaced reports whether the last record is older than a complete snapshot of its table. It may then have an earlier key of
+// the table. A tombstone names no table, and has only the time of its record.
+func (r *reader) isReplaced(record *kgo.Record) bool {
+	if record.Value == nil {
+		return record.Timestamp.UnixMicro() < r.removals.Replaced[frontier.AnyOrigin]
+	}
+
+	return r.removals.Removes(r.change.Position)
 }
 
 // setMetadata fills the pseudocolumns and the columns for headers.

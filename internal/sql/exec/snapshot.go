@@ -15,6 +15,8 @@ type snapshot struct {
 	Topics
 	reads map[string]int            // how many steps read each topic
 	cut   map[string][]records.Span // nil until it is fixed
+	// hasFrontiers says that only Topics.Cut may choose the cut.
+	hasFrontiers bool
 }
 
 func newSnapshot(topics Topics, reads map[string]int) *snapshot {
@@ -22,7 +24,7 @@ func newSnapshot(topics Topics, reads map[string]int) *snapshot {
 }
 
 // isOpen reports whether the reader of a topic may choose the cut, because no other read has to agree with it yet.
-func (s *snapshot) isOpen() bool { return s.cut == nil && len(s.reads) == 1 }
+func (s *snapshot) isOpen() bool { return s.cut == nil && len(s.reads) == 1 && !s.hasFrontiers }
 
 func (s *snapshot) fix(spans []records.Span) {
 	s.cut = map[string][]records.Span{}

@@ -60,6 +60,7 @@ func View(ctx context.Context, p *plan.Plan, env ViewEnv) materialize.Options {
 type view struct {
 	*puller
 	circuit   *incremental.Circuit
+	state     *materialize.State
 	sources   map[string][]*viewSource // by topic
 	close     func()
 	stepBytes int
@@ -95,6 +96,7 @@ func openView(ctx context.Context, p *plan.Plan, env ViewEnv, state *materialize
 
 	v := &view{
 		puller:    &puller{query: q, ctx: ctx},
+		state:     state,
 		sources:   map[string][]*viewSource{},
 		close:     account.Close,
 		stepBytes: env.StepBytes,
@@ -142,6 +144,7 @@ func (v *view) Add(records []*kgo.Record) (err error) {
 	defer recoverAbort(&err)
 
 	sources := v.sources[records[0].Topic]
+	v.applyBound(sources)
 	for _, record := range records {
 		isSkipped, differs := false, false
 		for _, s := range sources {
@@ -214,7 +217,18 @@ func (v *view) Flush() (err error) {
 func (v *view) Cut() (_ materialize.Faults, err error) {
 	defer recoverAbort(&err)
 
+	for _, sources := range v.sources {
+		v.applyBound(sources)
+	}
 	return v.circuit.Cut(), nil
+}
+
+// applyBound tells the sources of a topic which snapshots are complete at the next cut.
+func (v *view) applyBound(sources []*viewSource) {
+	for _, s := range sources {
+		s.reader.removals.Replaced = v.state.Bound()[s.reader.Topic].Replaced
+		s.Replace(s.reader.removals.Replaced)
+	}
 }
 
 // Close implements materialize.Program.

@@ -21,6 +21,39 @@ type Captured struct {
 	Required []string
 	// IsGuessed says that the events have no schema.
 	IsGuessed bool
+	// DatabaseTypes has the types below, by the names of the fields, as far as the schema shows them.
+	DatabaseTypes map[string]string
+}
+
+// The types of a database that compare otherwise than the columns that they become. Connectors use the same names.
+const (
+	EnumType     = "enum"
+	PaddedType   = "char"
+	CaselessType = "citext"
+	JSONType     = "json"
+	DurationType = "interval"
+)
+
+func databaseType(s *connect.Schema) string {
+	switch {
+	case s.Type == connect.TypeArray:
+		return databaseType(s.Value)
+	case s.Name == "io.debezium.data.Enum":
+		return EnumType
+	case s.Name == "io.debezium.data.Json":
+		return JSONType
+	case s.Name == microDuration:
+		return DurationType
+	}
+
+	// Debezium adds this with column.propagate.source.type.
+	switch strings.ToLower(s.Parameters["__debezium.source.column.type"]) {
+	case "bpchar":
+		return PaddedType
+	case "citext":
+		return CaselessType
+	}
+	return ""
 }
 
 // DescribeCaptured finds the table of a topic from some keys and values, the latest last, or else from its subjects.
@@ -107,7 +140,9 @@ func (c *Captured) setColumns(events []eventPart) error {
 }
 
 func (c *Captured) setSchema(row *connect.Schema, events []eventPart) error {
+	c.DatabaseTypes = map[string]string{}
 	for _, f := range row.Fields {
+		c.DatabaseTypes[f.Name] = databaseType(f.Schema)
 		t, err := capturedType(f.Schema)
 		if err != nil {
 			return inField(f.Name, err)

@@ -3,6 +3,9 @@ package format
 import (
 	"cmp"
 	"encoding/binary"
+	"strings"
+
+	"github.com/klamm/klamm/internal/kafka/frontier"
 )
 
 // Change is what a change event means besides its row. The zero value replaces or deletes the row of the event's key.
@@ -18,24 +21,47 @@ type Change struct {
 }
 
 // LogPosition says when a change has happened. Views store it. It has four numbers of eight bytes that sort as bytes:
-// the file and the offset in the database's log, the database's time, and the connector's time.
+// the file and the offset in the database's log, the database's time, and the connector's time. Four bytes
+// with the event's frontier.Origin follow, except in a position that release 0.6 has stored.
 type LogPosition string
 
-func newLogPosition(file, offset, changedAt, capturedAt int64) LogPosition {
+func newLogPosition(file, offset, changedAt, capturedAt int64, origin frontier.Origin) LogPosition {
 	data := make([]byte, 0, positionBytes)
 	for _, n := range [...]int64{file, offset, changedAt, capturedAt} {
 		data = binary.BigEndian.AppendUint64(data, uint64(max(n, 0)))
 	}
 
-	return LogPosition(data)
+	return LogPosition(binary.BigEndian.AppendUint32(data, origin))
 }
 
 // Where the parts of a LogPosition end.
 const (
 	placeEnd      = 16
 	changedAtEnd  = 24
-	positionBytes = 32
+	capturedAtEnd = 32
+	positionBytes = 36
 )
+
+// CapturedAt returns the connector's time in microseconds since 1970, or 0 if the event lacks it.
+func (p LogPosition) CapturedAt() int64 {
+	if len(p) < capturedAtEnd {
+		return 0
+	}
+
+	return int64(binary.BigEndian.Uint64([]byte(p[changedAtEnd:capturedAtEnd])))
+}
+
+// Origin returns the connector and the table of the event, or frontier.AnyOrigin.
+func (p LogPosition) Origin() frontier.Origin {
+	if len(p) < positionBytes {
+		return frontier.AnyOrigin
+	}
+
+	return binary.BigEndian.Uint32([]byte(p[capturedAtEnd:positionBytes]))
+}
+
+// isUnknown reports whether the event has neither a place in the log nor a time.
+func (p LogPosition) isUnknown() bool { return strings.Trim(string(p[:capturedAtEnd]), "\x00") == "" }
 
 // IsAfter reports whether a change has happened after another. Every position is after the empty one.
 //
@@ -48,10 +74,10 @@ func (p LogPosition) IsAfter(other LogPosition) bool {
 	}
 
 	changed := cmp.Compare(p[placeEnd:changedAtEnd], other[placeEnd:changedAtEnd])
-	captured := cmp.Compare(p[changedAtEnd:], other[changedAtEnd:])
+	captured := cmp.Compare(p[changedAtEnd:capturedAtEnd], other[changedAtEnd:capturedAtEnd])
 	if changed != 0 && changed == captured {
 		return changed > 0
 	}
 
-	return p > other
+	return p[:capturedAtEnd] > other[:capturedAtEnd]
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/data/convert"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
 	"github.com/klamm/klamm/internal/data/unavailable"
+	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -56,7 +57,7 @@ func (c *ChangeCodec) Decode(ctx context.Context, header, data []byte, into type
 	c.match(key)
 	if key.size() != len(c.Columns) || slices.Contains(c.fields, -1) {
 		return false, errors.New("its fields are not the columns of the primary key; if the key has changed, " +
-			"capture the table into a new topic")
+			"declare the table again after klamm connect snapshot has copied it, or capture the table into a new topic")
 	}
 
 	_, err = c.readRow(key, unavailable.Gaps{}, into)
@@ -80,7 +81,7 @@ func (c *ChangeCodec) DecodeChange(
 	change.Position = positionOf(event)
 	switch op, after := event.field("op").text(), event.field("after"); {
 	case op == "d":
-	case op == "t" && change.Position == newLogPosition(0, 0, 0, 0):
+	case op == "t" && change.Position.isUnknown():
 		err = errNoPosition
 	case op == "t":
 		change.Truncates = true
@@ -177,7 +178,13 @@ func positionOf(event eventPart) LogPosition {
 		offset = lastNumber(source.field("sequence").text())
 	}
 
-	return newLogPosition(lastNumber(source.field("file").text()), offset, microsOf(source), microsOf(event))
+	schema := source.field("schema").text()
+	if schema == "" {
+		schema = source.field("db").text()
+	}
+
+	origin := frontier.OriginOf(source.field("name").text(), schema, source.field("table").text())
+	return newLogPosition(lastNumber(source.field("file").text()), offset, microsOf(source), microsOf(event), origin)
 }
 
 func microsOf(p eventPart) int64 {

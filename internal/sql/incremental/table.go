@@ -2,11 +2,12 @@ package incremental
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"slices"
 	"time"
 
+	"github.com/klamm/klamm/internal/kafka/frontier"
+	"github.com/klamm/klamm/internal/sql/current"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -25,8 +26,10 @@ type table struct {
 
 	rows, deletions, truncation part
 	truncated                   format.LogPosition
-	hasPartitions               bool
-	expiredAt                   int64 // the hour
+	// replaced has the snapshots that are complete at the next cut.
+	replaced      map[frontier.Origin]int64
+	hasPartitions bool
+	expiredAt     int64 // the hour
 
 	// These are about the current key.
 	stored   []byte
@@ -37,8 +40,7 @@ type table struct {
 	decoder
 }
 
-// version is the last record of a key in one partition. A key is only in several after its topic or its partitioner has
-// changed. The latest of them counts, as in a pull query.
+// version is a current.Version with its row.
 type version struct {
 	partition, timestamp int64
 	position             format.LogPosition
@@ -67,6 +69,13 @@ func (v *version) append(dst []byte) []byte {
 	dst = appendField(appendField(dst, v.position), v.row)
 	return appendField(appendField(dst, v.fault), v.missing)
 }
+
+func (v version) describe() current.Version {
+	return current.Version{Partition: int32(v.partition), Timestamp: v.timestamp, Position: v.position}
+}
+
+// deleted returns the deletion that takes the place of a removed version. It still outweighs those of other partitions.
+func (v *version) deleted() version { return version{partition: v.partition, timestamp: v.timestamp} }
 
 func (v *version) isDeletion() bool { return len(v.row) == 0 && len(v.fault) == 0 }
 
@@ -123,6 +132,10 @@ func (t *table) step() {
 	t.records = 0
 	t.input.drainGroups(func(first change) { t.load(t.rows.get(first.key())) }, t.replace, t.save)
 
+	if t.atCut {
+		t.removeReplaced()
+	}
+
 	// Until a cut, another partition's backlog may have an older row.
 	if t.atCut && t.hour() != t.expiredAt {
 		t.expireDeletions()
@@ -141,8 +154,8 @@ func (t *table) load(stored fields) {
 func (t *table) replace(c change) {
 	data := fields(c.row())
 	v := readVersion(&data)
-	if v.position != "" && !v.position.IsAfter(t.truncated) {
-		v = version{partition: v.partition, timestamp: v.timestamp}
+	if (current.Removals{Truncated: t.truncated}).Removes(v.position) {
+		v = v.deleted()
 	}
 
 	// Only the same partition is certain to have been read up to this record.
@@ -162,11 +175,10 @@ func (t *table) current() version {
 		return version{}
 	}
 
-	slices.SortFunc(t.versions, func(a, b version) int {
-		return cmp.Or(cmp.Compare(b.timestamp, a.timestamp), cmp.Compare(b.partition, a.partition))
-	})
+	// The state has no removed versions, and the older ones follow in the order in which they can supply values.
+	slices.SortFunc(t.versions, func(a, b version) int { return current.Compare(b.describe(), a.describe()) })
 
-	v := t.versions[0]
+	v := t.versions[current.Row(t.versions, version.describe, current.Removals{})]
 	for i := 1; i < len(t.versions) && t.versions[i].hasRow(); i++ {
 		v.inherit(t.versions[i])
 	}
@@ -219,10 +231,54 @@ func (t *table) truncate(at format.LogPosition) {
 	t.truncated = at
 	t.truncation.set(nil, t.truncation.get(nil), []byte(at))
 
-	isGone := func(v version) bool { return !v.isDeletion() && !v.position.IsAfter(at) }
+	isGone := func(v version) bool { return !v.isDeletion() && (current.Removals{Truncated: at}).Removes(v.position) }
 	t.rows.each(nil, nil, func(key, stored []byte) bool {
 		t.load(stored)
 		t.versions = slices.DeleteFunc(t.versions, isGone)
+		t.save(key[len(t.rows.prefix):])
+		return true
+	})
+}
+
+// Replace says which snapshots of a table are complete at the next cut; see current.Removals. Other sources ignore it.
+func (s *Source) Replace(replaced map[frontier.Origin]int64) {
+	if s.table != nil {
+		s.table.replaced = replaced
+	}
+}
+
+// removeReplaced takes back the rows that a new snapshot lacks. That waits for a cut, because until then the snapshot's own
+// rows may be unread, and an event may need the large values of the row that it replaces.
+func (t *table) removeReplaced() {
+	isNew := false
+	for origin, began := range t.replaced {
+		key, value := binary.BigEndian.AppendUint32(nil, origin), binary.AppendVarint(nil, began)
+		if stored := t.truncation.get(key); !bytes.Equal(stored, value) {
+			t.truncation.set(key, stored, value)
+			isNew = true
+		}
+	}
+	if !isNew {
+		return
+	}
+
+	removals := current.Removals{Replaced: t.replaced}
+	isGone := func(v version) bool { return !v.isDeletion() && removals.Removes(v.position) }
+	t.rows.each(nil, nil, func(key, stored []byte) bool {
+		t.load(stored)
+		if !slices.ContainsFunc(t.versions, isGone) {
+			return true
+		}
+
+		for i, v := range t.versions {
+			if isGone(v) {
+				t.versions[i] = v.deleted()
+			}
+		}
+		if !t.hasPartitions {
+			t.versions = t.versions[:0]
+		}
+
 		t.save(key[len(t.rows.prefix):])
 		return true
 	})

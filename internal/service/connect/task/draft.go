@@ -130,8 +130,12 @@ func (d *draft) declare(events []connect.TableEvent) {
 			t.Excluded = false
 		}
 
-		if e.Kind == connect.TableLoading {
+		switch known := d.Tables[name].Types; {
+		case e.Kind == connect.TableLoading:
 			d.setCopying(name, frontier.Snapshot)
+		case e.Kind == connect.TableDescribed && (known == nil || !maps.Equal(known, e.Types)):
+			d.change(name).Types = map[string]string{}
+			maps.Copy(d.Tables[name].Types, e.Types)
 		}
 	}
 }
@@ -257,7 +261,7 @@ func (d *draft) wrote(topic string, ends []int64) {
 }
 
 // advance moves the frontier to what is written, which is the end of a transaction of the database.
-func (d *draft) advance(sourceTime time.Time) {
+func (d *draft) advance(sourceTime, now time.Time) {
 	loading, isRepeated := d.loading()
 	if isRepeated {
 		return // readers keep the state from before the snapshot
@@ -278,7 +282,7 @@ func (d *draft) advance(sourceTime time.Time) {
 	}
 
 	for name := range d.unsettled {
-		d.settle(name, loading)
+		d.settle(name, loading, now)
 	}
 	if !sourceTime.IsZero() {
 		d.SourceTime = max(d.SourceTime, sourceTime.UnixMicro())
@@ -307,7 +311,7 @@ func (d *draft) loading() (topics map[string]bool, isRepeated bool) {
 }
 
 // settle makes a table's progress visible, unless its topic stays behind for another table.
-func (d *draft) settle(name string, loading map[string]bool) {
+func (d *draft) settle(name string, loading map[string]bool, now time.Time) {
 	t := d.Tables[name]
 	if slices.ContainsFunc(t.Topics, func(topic string) bool { return loading[topic] }) {
 		return
@@ -317,6 +321,9 @@ func (d *draft) settle(name string, loading map[string]bool) {
 		d.change(name).Progress = frontier.CopyProgress{Began: p.Began, Lossy: p.Lossy}
 		t.Repaired = max(t.Repaired, p.Repaired)
 		t.Replaced = max(t.Replaced, p.Replaced)
+		if p.Repaired != 0 {
+			t.CopiedAt = now.UnixMicro()
+		}
 		if p.Ended {
 			t.Copying = ""
 		}

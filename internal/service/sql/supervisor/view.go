@@ -54,6 +54,7 @@ func (j *job) topology(rows context.Context, env exec.Env) (*streams.Builder, er
 	}
 
 	o := exec.View(rows, j.query.Plan, j.engine.ViewEnv(env, cmp.Or(j.o.MemoryBytes, defaultViewBytes)))
+	o.Bound = j.engine.ViewBound(rows)
 	o.Lookups = &j.view.lookups
 	return streams.Materialize(o), nil
 }

@@ -1,0 +1,339 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/kafka/frontier"
+	"github.com/klamm/klamm/internal/kafka/materialize"
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
+)
+
+// noticeTimeout is how long the reader of a view waits to learn about its connectors. The view does not need them.
+const noticeTimeout = 3 * time.Second
+
+// captures is what an engine knows about captured databases.
+type captures struct {
+	tracker *frontier.Tracker
+
+	mu sync.Mutex // guards what follows
+	// topics are those of the tables with change events in a catalog.
+	topics  map[string]bool
+	catalog *catalog.Catalog
+	types   map[string]knownTypes // by topic
+}
+
+// isCaptured returns the topics that views cut at a frontier. The views of a pool share their cuts, so that goes by the
+// catalog, and not by how one of them reads a topic.
+func (e *Engine) isCaptured() map[string]bool {
+	current, _ := e.Store.Current()
+	c := &e.captures
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if current != nil && current != c.catalog {
+		c.catalog = current
+		c.topics = map[string]bool{}
+		for _, source := range current.Sources {
+			if source.HasChangeEvents() {
+				c.topics[source.Topic] = true
+			}
+		}
+	}
+
+	return c.topics
+}
+
+// capturedTopics returns the captured inputs of some views.
+func (e *Engine) capturedTopics(views ...*catalog.Query) (topics []string) {
+	isCaptured := e.isCaptured()
+	for _, view := range views {
+		for _, topic := range view.Plan.Topics() {
+			if isCaptured[topic] && !slices.Contains(topics, topic) {
+				topics = append(topics, topic)
+			}
+		}
+	}
+
+	return topics
+}
+
+// ViewBound returns materialize.Options.Bound for a server's views. Its requests end with ctx.
+func (e *Engine) ViewBound(ctx context.Context) func(map[materialize.Partition]int64) (materialize.Bound, error) {
+	w := ViewWatcher{Engine: e, Connect: e.OwnClient}
+
+	return func(ends map[materialize.Partition]int64) (materialize.Bound, error) {
+		isCaptured, stable := e.isCaptured(), map[string][]int64{}
+		for p, end := range ends {
+			if isCaptured[p.Topic] {
+				stable[p.Topic] = withEnd(stable[p.Topic], p.Number, end)
+			}
+		}
+
+		bounds, err := w.bounds(ctx, stable)
+		result := materialize.Bound{}
+		for topic, b := range bounds {
+			for number, end := range b.Ends {
+				ends[materialize.Partition{Topic: topic, Number: int32(number)}] = end
+			}
+			result[topic] = topicBound(b)
+		}
+		return result, err
+	}
+}
+
+func topicBound(b frontier.Bound) materialize.TopicBound {
+	t := materialize.TopicBound{Notices: b.Notices, Replaced: b.Replaced}
+	if b.IsConsistent && !b.SourceTime.IsZero() {
+		t.SourceTime = b.SourceTime.UnixMilli()
+	}
+	if b.IsEmpty {
+		t.Unready = b.Snapshot
+	}
+
+	return t
+}
+
+func withEnd(ends []int64, partition int32, end int64) []int64 {
+	for len(ends) <= int(partition) {
+		ends = append(ends, 0)
+	}
+
+	ends[partition] = end
+	return ends
+}
+
+// bounds reads the frontiers with the server's login, so that a user needs no right on them.
+func (w ViewWatcher) bounds(ctx context.Context, stable map[string][]int64) (map[string]frontier.Bound, error) {
+	if w.Connect == nil || len(stable) == 0 {
+		return nil, nil
+	}
+
+	cl, err := w.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return w.captures.tracker.Bounds(ctx, cl.Client, stable)
+}
+
+func (w ViewWatcher) statuses(ctx context.Context, topics []string) (map[string]frontier.Status, error) {
+	if w.Connect == nil {
+		return nil, nil
+	}
+
+	cl, err := w.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return w.captures.tracker.Statuses(ctx, cl.Client, topics)
+}
+
+// currentBounds is bounds for the present ends of some topics. It leaves out those that are missing or forbidden.
+func (w ViewWatcher) currentBounds(ctx context.Context, topics []string) (map[string]frontier.Bound, error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+
+	statuses, err := w.statuses(ctx, topics)
+	if err != nil || len(statuses) == 0 {
+		return nil, err
+	}
+
+	cl, err := w.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	stable, err := frontier.StableOffsets(ctx, cl.Client, slices.Collect(maps.Keys(statuses)))
+	if err != nil {
+		return nil, err
+	}
+	return w.bounds(ctx, stable)
+}
+
+// noticesOf returns what the readers of some topics should know.
+func noticesOf(bounds map[string]frontier.Bound) (notices []string) {
+	for _, topic := range slices.Sorted(maps.Keys(bounds)) {
+		b := bounds[topic]
+		if b.Outage != "" {
+			b.Notices = append(slices.Clip(b.Notices), "the rows may be old, because "+b.Outage)
+		}
+
+		for _, notice := range b.Notices {
+			if !slices.Contains(notices, notice) {
+				notices = append(notices, notice)
+			}
+		}
+	}
+
+	return notices
+}
+
+// captureNotices returns what the readers of a view should know about its connectors.
+func (w ViewWatcher) captureNotices(ctx context.Context, view *catalog.Query, p materialize.Progress) []string {
+	ctx, cancel := context.WithTimeout(ctx, noticeTimeout)
+	defer cancel()
+
+	bounds, err := w.currentBounds(ctx, w.capturedTopics(view))
+	if err != nil {
+		return []string{fmt.Sprintf("it is unknown whether the connectors of %s are up to date: %v", view.Plan.Sink.Noun(), err)}
+	}
+
+	// A copy ends the notices of its table, but the view still has the rows from before it.
+	notices := noticesOf(bounds)
+	for _, topic := range slices.Sorted(maps.Keys(bounds)) {
+		b := bounds[topic]
+		if p.Time != 0 && p.Time < b.CopiedAt.UnixMilli() && isBefore(p, topic, b.Ends) {
+			notices = append(notices, fmt.Sprintf("%s has yet to read the new copy in topic %s", view.Plan.Sink.Noun(), topic))
+		}
+	}
+
+	return notices
+}
+
+func isBefore(p materialize.Progress, topic string, ends []int64) bool {
+	for number, end := range ends {
+		if p.Cut[materialize.Partition{Topic: topic, Number: int32(number)}] < end {
+			return true
+		}
+	}
+
+	return false
+}
+
+// awaitFrontiers moves the ends of a view's captured inputs to their frontiers. It first waits for the snapshots and the
+// transactions that the connectors have begun to write, and fails if one of them has failed.
+func (w ViewWatcher) awaitFrontiers(ctx context.Context, view *catalog.Query, spans []records.Span) error {
+	var first map[string]frontier.Bound
+	pauses := backoff.New(shortestViewPause, longestViewPause)
+
+	for hoped := time.Now(); ; {
+		bounds, err := w.currentBounds(ctx, w.capturedTopics(view))
+		if err != nil {
+			return err
+		}
+		if first == nil {
+			first = bounds
+		}
+
+		isWaiting, obstacle := false, ""
+		for topic, b := range bounds {
+			switch {
+			case b.HasFailed:
+				return sqlstate.ObjectNotInPrerequisiteState.Errorf("%s", b.Outage)
+			case b.Snapshot != "" && b.Outage != "":
+				obstacle = b.Snapshot + ", and " + b.Outage
+			}
+			isWaiting = isWaiting || b.Snapshot != "" || b.Outage == "" && b.IsBefore(first[topic].Written)
+		}
+
+		switch {
+		case !isWaiting:
+			limitSpans(spans, bounds)
+			return nil
+		case obstacle == "":
+			hoped = time.Now()
+		case time.Since(hoped) > viewPatience:
+			return sqlstate.ObjectNotInPrerequisiteState.Errorf("%s", obstacle)
+		}
+
+		if !pauses.Wait(ctx) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// limitSpans ends the spans of the topics that are cut at their frontiers.
+func limitSpans(spans []records.Span, bounds map[string]frontier.Bound) {
+	for i, s := range spans {
+		if b := bounds[s.Topic]; b.IsConsistent && !b.IsEmpty && int(s.Partition) < len(b.Ends) {
+			spans[i].Next = b.Ends[s.Partition]
+			spans[i].End = max(spans[i].Next, s.Start)
+		}
+	}
+}
+
+// pullTopics implements exec.Topics. It cuts the topics of captured tables at their frontiers.
+type pullTopics struct {
+	Cluster
+	query    *Query
+	captured []string
+	bounds   map[string]frontier.Bound // nil before Cut
+}
+
+func (q *Query) newTopics(p *plan.Plan) *pullTopics {
+	t := &pullTopics{Cluster: q.cluster, query: q}
+	for _, source := range p.Sources() {
+		if source.HasChangeEvents() {
+			t.captured = append(t.captured, source.Topic)
+		}
+	}
+
+	return t
+}
+
+// ID implements exec.Topics.
+func (t *pullTopics) ID(name string) [16]byte { return t.query.topicIDs[name] }
+
+// Replaced implements exec.Topics.
+func (t *pullTopics) Replaced(topic string) map[frontier.Origin]int64 {
+	return t.bounds[topic].Replaced
+}
+
+// Cut implements exec.Topics. During a table's first snapshot there is no frontier to read, so it has the rows so far.
+func (t *pullTopics) Cut(ctx context.Context, topics []string) ([]records.Span, error) {
+	spans, err := t.Cluster.Cut(ctx, topics)
+	if err != nil {
+		return nil, err
+	}
+
+	stable := map[string][]int64{}
+	for _, s := range spans {
+		if slices.Contains(t.captured, s.Topic) {
+			stable[s.Topic] = withEnd(stable[s.Topic], s.Partition, s.Next)
+		}
+	}
+	if t.bounds, err = t.query.watcher.bounds(ctx, stable); err != nil {
+		return nil, err
+	}
+
+	limitSpans(spans, t.bounds)
+	t.query.captureNotes.Store(new(noticesOf(t.bounds)))
+	return spans, nil
+}
+
+// describeFrontier says whether a captured table has a frontier, and what its readers are told.
+func (x *execution) describeFrontier(s *plan.Source) (entity object, text string) {
+	ctx, cancel := context.WithTimeout(x.ctx, noticeTimeout)
+	defer cancel()
+
+	bounds, err := x.viewWatcher().currentBounds(ctx, []string{s.Topic})
+	b, notices := bounds[s.Topic], noticesOf(bounds)
+	entity = object{"present": b.Connector != "", "connector": b.Connector, "notices": append([]string{}, notices...)}
+
+	switch {
+	case err != nil:
+		text = "frontier unknown: " + err.Error()
+	case b.Connector == "":
+		text = "no frontier, so queries may see a part of a transaction, and get no notice of the connector's state"
+	case b.SourceTime.IsZero():
+		text = "frontier of connector " + b.Connector
+	default:
+		entity["time"] = b.SourceTime.UnixMilli()
+		text = "frontier of connector " + b.Connector + " at " + b.SourceTime.UTC().Format(time.RFC3339)
+	}
+
+	for _, notice := range notices {
+		text += "; warning: " + notice
+	}
+	return entity, text
+}
