@@ -13,6 +13,7 @@
 //   - convert: converters between Connect's values and bytes; avrovalue is the mapping to Avro alone (convert.go)
 //   - unavailable: finds the large values that change data capture has left out, so that no sink stores their
 //     placeholders (detector.go)
+//   - columntype: the SQL types that a materialized view names in its schemas, for sinks (columntype.go)
 //   - jsonscan: a JSON scanner that builds no values, for schemas, converters and SQL (scanner.go)
 //   - otlpdata: decodes OpenTelemetry's protocol an item at a time, for its connector and for clients' metrics
 //     (decoder.go)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connectjson"
+	"github.com/klamm/klamm/internal/data/columntype"
 )
 
 // Debezium's logical types, apart from those for time.
@@ -46,6 +47,9 @@ func (db *DB) Parameter(s *connect.Schema, v any, c Column) (any, error) {
 	columnType := baseType(c.Type)
 	switch value := v.(type) {
 	case *connect.Struct:
+		if s.Parameters[columntype.Parameter] == columntype.JSON {
+			return jsonText(s, value)
+		}
 		return db.structParameter(value, columnType)
 	case []any:
 		return db.arrayParameter(s, value, columnType)
@@ -217,6 +221,10 @@ func hstoreText(object string) (string, error) {
 
 // NewColumnType returns the type of a new column for values of a schema, or "" if there is none.
 func (db *DB) NewColumnType(s *connect.Schema, isKey bool) string {
+	if named := db.logicalTypes[namedKind(s)]; named != "" {
+		return named
+	}
+
 	switch s.Type {
 	case connect.TypeStruct:
 		return db.logicalTypes[s.Name]
@@ -242,9 +250,23 @@ func (db *DB) NewColumnType(s *connect.Schema, isKey bool) string {
 	return db.ColumnType(s, isKey)
 }
 
+// namedKind is logicalKind for a schema that names the type of its column, as a materialized view does. It returns "" for others.
+func namedKind(s *connect.Schema) string {
+	switch name := s.Parameters[columntype.Parameter]; name {
+	case "", columntype.Interval:
+		return name
+	case columntype.JSON:
+		return jsonName
+	case columntype.Numeric:
+		return anyScaleName
+	}
+
+	return logicalKind(s)
+}
+
 // logicalKind returns the key of a schema in Dialect.logicalTypes.
 func logicalKind(s *connect.Schema) string {
-	if t, ok := timeTypeOf(s.Name); ok {
+	if t, ok := timeTypeOf(s); ok {
 		return string(t.kind)
 	}
 	if !strings.Contains(s.Name, ".") {

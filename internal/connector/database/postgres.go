@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/columntype"
 )
 
 // applicationName is what the connectors' sessions are called by default.
@@ -36,7 +37,7 @@ func postgres() *Dialect {
 			string(kindDate): "DATE", string(kindTime): "TIME", string(kindZonedTime): "TIMETZ", string(kindDuration): "INTERVAL",
 			string(kindTimestamp): "TIMESTAMP", string(kindZonedTimestamp): "TIMESTAMPTZ",
 			bitsName: "VARBIT", jsonName: "JSON", uuidName: "UUID", xmlName: "XML", anyScaleName: "DECIMAL",
-			pointName: "POINT", geometryName: "GEOMETRY", geographyName: "GEOGRAPHY",
+			columntype.Interval: "INTERVAL", pointName: "POINT", geometryName: "GEOMETRY", geographyName: "GEOGRAPHY",
 		},
 		keys:     postgresKeys(),
 		verbatim: "%s::text",

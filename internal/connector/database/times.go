@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connectvalue"
+	"github.com/klamm/klamm/internal/data/columntype"
 	"github.com/klamm/klamm/internal/data/timeformat"
 )
 
@@ -38,8 +39,12 @@ type timeType struct {
 	unit time.Duration
 }
 
-func timeTypeOf(schemaName string) (t timeType, ok bool) {
-	name, ok := strings.CutPrefix(schemaName, "io.debezium.time.")
+func timeTypeOf(s *connect.Schema) (t timeType, ok bool) {
+	if s.Parameters[columntype.Parameter] == columntype.TimestampTZ {
+		return timeType{kindZonedTimestamp, time.Microsecond}, true
+	}
+
+	name, ok := strings.CutPrefix(s.Name, "io.debezium.time.")
 	if !ok {
 		return t, false
 	}
@@ -80,7 +85,7 @@ func (db *DB) timeParameter(s *connect.Schema, v any, columnType string) (text s
 	holdsDays := columnType == "date" || columnType == "datetime" || strings.HasPrefix(columnType, "timestamp")
 	holdsClock := columnType == "time" || columnType == "timetz"
 
-	t, known := timeTypeOf(s.Name)
+	t, known := timeTypeOf(s)
 	n, isNumber := connectvalue.Int(v)
 	iso, isISO := v.(string)
 	switch {

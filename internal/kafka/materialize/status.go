@@ -38,6 +38,8 @@ type Faults struct {
 	Skipped int64 `json:"skipped,omitempty"`
 	// Differing counts the records that it may have read only in part, because their columns were guessed from others.
 	Differing int64 `json:"differing,omitempty"`
+	// FarTimes counts the rows with a time that seems to come from a number in another unit.
+	FarTimes int64 `json:"farTimes,omitempty"`
 }
 
 // Status is what the owner of a result tells everybody else, with each commit.

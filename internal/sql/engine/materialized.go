@@ -107,6 +107,9 @@ func (q *Query) awaitViews(ctx context.Context) (map[string]*materialize.Lookups
 		if note := skippedNote(view, p.Faults); note != "" {
 			notes = append(notes, note)
 		}
+		if note := farTimesNote(view, p.Faults); note != "" {
+			notes = append(notes, note)
+		}
 		if note := differingNote(view, p.Faults); note != "" {
 			notes = append(notes, note)
 		}

@@ -41,14 +41,13 @@ func (x *execution) checkRemovedRows(old *catalog.Query, next *plan.Plan, byDefa
 		action = byDefault
 	}
 
-	progress, err := x.viewWatcher().progress(x.ctx, old)
-	isKnown := err == nil
+	progress, _ := x.viewWatcher().progress(x.ctx, old) // without it, all that is removed counts
 
 	for _, topic := range old.Plan.Topics() {
 		var removed int64
 		for partition, start := range next.View.Began[topic] {
-			if isKnown {
-				start = min(start, progress.Read[materialize.Partition{Topic: topic, Number: partition}])
+			if read, isKnown := progress.Read[materialize.Partition{Topic: topic, Number: partition}]; isKnown {
+				start = min(start, read)
 			}
 			removed += max(start-old.Plan.View.Began[topic][partition], 0)
 		}

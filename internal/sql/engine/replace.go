@@ -116,7 +116,7 @@ func (x *execution) isUnchanged(old, next *catalog.Query, v *catalog.View) bool 
 	}
 
 	progress, _ := x.viewWatcher().progress(x.ctx, old)
-	return !progress.Lost
+	return progress.Failure == ""
 }
 
 // teamPrefixOf returns what comes before the server's part in the name of a query's application.

@@ -32,6 +32,16 @@ func skippedNote(q *catalog.Query, f materialize.Faults) string {
 	}
 }
 
+// farTimesNote tells a reader that a view may have misread some numbers as times, or returns "".
+func farTimesNote(q *catalog.Query, f materialize.Faults) string {
+	if f.FarTimes == 0 {
+		return ""
+	}
+
+	return q.Plan.Sink.Noun() + " has used a time after the year 9999 or in January 1970, so its number may count another unit; " +
+		"a timestamp column and from_unixtime() take milliseconds, and to_timestamp() takes seconds"
+}
+
 // skipErrors lets a materialized view leave out the rows that fail at its last cut. The view restarts on its state.
 func (x *execution) skipErrors(s *syntax.SkipErrors) (Result, error) {
 	old, err := x.changeableView(s.Name)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/syntax"
@@ -11,8 +12,9 @@ import (
 
 // viewOptions reads the WITH clause of a materialized view.
 func viewOptions(s *syntax.CreateView) *plan.With {
-	with := plan.ReadWith(s.With, "KAFKA_TOPIC", "REPLICAS", "POOL")
+	with := plan.ReadWith(s.With, "KAFKA_TOPIC", "REPLICAS", "POOL", "FORMAT", "KEY_FORMAT", "VALUE_FORMAT")
 	with.Identifier("POOL")
+	with.ViewFormats()
 	return with
 }
 
@@ -42,8 +44,7 @@ func (x *execution) inheritOptions(s *syntax.CreateView, old, next *plan.Plan) e
 	with := viewOptions(s)
 	keep := func(option, present string) error {
 		if value := with.String(option); value != "" && value != present {
-			return s.Name.Pos.Errorf("a replacement cannot change the %s of %s; leave that option out, or create another view",
-				option, old.Sink.Noun())
+			return errFixedOption(s, option)
 		}
 		return nil
 	}
@@ -56,9 +57,39 @@ func (x *execution) inheritOptions(s *syntax.CreateView, old, next *plan.Plan) e
 		x.warn(fmt.Sprintf("REPLICAS has no effect, because topic %s exists, with %d", old.Sink.Topic, t.Replicas))
 	}
 
+	key, value := with.ViewFormats()
+	if cmp.Or(key, old.Sink.Key.Format) != old.Sink.Key.Format || cmp.Or(value, old.Sink.Value.Format) != old.Sink.Value.Format {
+		return errFixedOption(s, "format")
+	}
+
 	next.View.Pool = old.View.Pool
-	return cmp.Or(keep("KAFKA_TOPIC", old.Sink.Topic), keep("POOL", old.View.Pool))
+	return cmp.Or(keep("KAFKA_TOPIC", old.Sink.Topic), keep("POOL", old.View.Pool),
+		x.useViewFormats(next, old.Sink.Key.Format, old.Sink.Value.Format))
 }
 
-// registerView registers the schemas of a view's topic, if its format has any.
-func (x *execution) registerView(*plan.Plan) error { return nil }
+func errFixedOption(s *syntax.CreateView, option string) error {
+	return s.Name.Pos.Errorf("a replacement cannot change the %s of a materialized view; leave that option out, or create "+
+		"another view", option)
+}
+
+// useViewFormats gives a view some formats. "" means JSON.
+func (x *execution) useViewFormats(p *plan.Plan, key, value format.Format) error {
+	if (key.UsesRegistry() || value.UsesRegistry()) && x.Cluster.Registry() == nil {
+		return format.ErrNoRegistry
+	}
+
+	return p.UseViewFormats(key, value)
+}
+
+// registerView registers the schemas of a view's topic, if its formats have any, and stores their ids in its plan.
+func (x *execution) registerView(p *plan.Plan) (err error) {
+	registry := x.Cluster.Registry()
+	if p.Sink.Value.Format.UsesRegistry() {
+		p.Sink.Value, err = p.ViewValues(registry).RegisterForView(x.ctx)
+	}
+	if err == nil && p.Sink.Key.Format.UsesRegistry() {
+		p.Sink.Key, err = p.Sink.FormatOptions(plan.KeyRole, registry).RegisterForView(x.ctx)
+	}
+
+	return err
+}

@@ -171,7 +171,13 @@ func (x *execution) newViewQuery(s *syntax.CreateView, v *catalog.View, user aut
 		return nil, err
 	}
 
-	p.View.Pool = viewOptions(s).String("POOL")
+	with := viewOptions(s)
+	key, value := with.ViewFormats()
+	if err := cmp.Or(with.Err, x.useViewFormats(p, key, value)); err != nil {
+		return nil, err
+	}
+
+	p.View.Pool = with.String("POOL")
 	p.View.Began = x.logStarts(p)
 	p.Sink.Statement = x.sql
 	delete(p.Settings, settings.RemovedRows) // it is about this statement
@@ -237,6 +243,9 @@ func (x *execution) explainedView(s *syntax.CreateView) (*plan.Plan, error) {
 
 	topic := cmp.Or(plan.ReadWith(s.With).String("KAFKA_TOPIC"), "view-…")
 	p, err := x.planView(s.Query, s.Columns, s.Name.Value, topic)
+	if err == nil {
+		err = p.UseViewFormats(viewOptions(s).ViewFormats())
+	}
 	if old := x.catalog.CreatorOf(s.Name.Value); err == nil && s.OrReplace && old != nil && old.Plan.View != nil {
 		p.View.Began = x.logStarts(p)
 		err = x.checkRemovedRows(old, p, warnByDefault)

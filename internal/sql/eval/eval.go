@@ -24,7 +24,7 @@ type Compiler struct {
 	Functions *function.Library
 	// OnError is told why an expression has failed. The expression is NULL then.
 	OnError func(error)
-	// OnWarning, which may be nil, is told about each integer that overflows in ksqlDB's dialect.
+	// OnWarning, which may be nil, is told about each integer that overflows in ksqlDB's dialect, and each types.ErrFarTime.
 	OnWarning func(error)
 	// Meter is charged for the expressions. It can abort them, so their caller has to recover a *meter.Abort.
 	Meter *meter.Meter
@@ -91,9 +91,9 @@ func (c *Compiler) compile(e *check.Expr) Func {
 		return c.counted(c.operator(e))
 	}
 	if e.Op != check.OpConstant && e.Type.HasFixedSize() && isFoldable(e) {
-		return c.folded(c.operator(e))
+		return c.folded(c.watchUnit(e, c.operator(e)))
 	}
-	return c.operator(e)
+	return c.watchUnit(e, c.operator(e))
 }
 
 func (c *Compiler) operator(e *check.Expr) Func {

@@ -22,6 +22,8 @@ type chunkDecoder struct {
 	// used has the columns that the query uses. A chunk keeps only these, so less memory moves between processors.
 	used           []int
 	needsOnlyValue bool
+	// times are the used columns that can have a timestamp.
+	times []int
 
 	cutoff *bounded.Cutoff // may be nil
 	// skimmer is nil unless a few columns can show that a row is not needed. It is used while most rows are not.
@@ -48,6 +50,7 @@ func (s *streamScan) newDecoder() *chunkDecoder {
 	d.reader = d.newReader(s.Read, deciding...)
 	d.reader.skipUnusedKey()
 	d.needsOnlyValue = d.reader.needsOnlyValue()
+	d.times = d.reader.timeColumns()
 	if d.needsOnlyValue && deciding != nil && len(deciding) < len(d.reader.valueIndexes) {
 		d.skimmer, _ = d.reader.values.(format.Skimmer)
 	}
@@ -127,7 +130,7 @@ func (d *chunkDecoder) decode(c *chunk) {
 // skim fills the deciding columns. If it reports true, decodeValue would too.
 func (d *chunkDecoder) skim(record *kgo.Record) bool {
 	d.clearValues()
-	if d.skimmer.Skim(record.Value, d.row) {
+	if d.skimmer.Skim(record.Value, d.row) && d.farTime() == nil {
 		return true
 	}
 
@@ -149,11 +152,21 @@ func (d *chunkDecoder) decodeValue(record *kgo.Record) bool {
 		return false
 	}
 
-	if d.reader.mismatch != nil {
-		d.position = Position{record.Topic, record.Partition, record.Offset}
-		d.warn(d.reader.mismatch)
+	for _, warning := range [...]error{d.reader.mismatch, d.farTime()} {
+		if warning != nil {
+			d.position = Position{record.Topic, record.Partition, record.Offset}
+			d.warn(warning)
+		}
 	}
 	return true
+}
+
+func (d *chunkDecoder) farTime() error {
+	if d.times == nil {
+		return nil
+	}
+
+	return farTimeWarning(d.reader, d.row, d.times)
 }
 
 func (d *chunkDecoder) clearValues() {

@@ -124,6 +124,7 @@ func (s *source) Process(headers []streams.Header) error {
 	if r.usesMetadata {
 		r.setMetadata(s.row, out.Time.UnixMilli(), s.position, headers)
 	}
+	s.warnAboutFarTime(r, s.row, r.valueIndexes)
 	if len(s.raw.Value) > s.measureFrom && !s.fits(out) {
 		return s.dropLarge()
 	}

@@ -68,6 +68,9 @@ func (p *puller) report(r *reader, d *decoded) error {
 		if d.row != nil && r.mismatch != nil {
 			p.warn(r.mismatch)
 		}
+		if d.row != nil {
+			p.warnAboutFarTime(r, d.row, r.valueIndexes)
+		}
 		return nil
 	}
 

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,11 +11,12 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/sql/format"
+	"github.com/klamm/klamm/internal/sql/meter"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-// maxViewRowBytes limits a row of a view as JSON. It is fixed, because a row has to be taken back as it was added, and a
+// maxViewRowBytes limits a row of a view as it is written. It is fixed, because a row has to be taken back as it was added, and a
 // record with it as both key and value fits into ViewBatchBytes.
 const maxViewRowBytes = 3 << 20
 
@@ -23,7 +25,7 @@ const ViewBatchBytes = 8 << 20
 
 var errLargeViewRow = fmt.Errorf("a row has more than %d MiB, which is the limit in a materialized view", maxViewRowBytes>>20)
 
-// viewEncoder writes the records of a view. A value has all columns, so that a consumer can ignore the key.
+// viewEncoder writes the records of a view.
 type viewEncoder struct {
 	ctx          context.Context
 	layout       *plan.ViewLayout
@@ -34,21 +36,18 @@ type viewEncoder struct {
 }
 
 func newViewEncoder(ctx context.Context, p *plan.Plan, registry format.Registry) *viewEncoder {
-	values := p.Sink.FormatOptions(plan.ValueRole, registry)
-	values.Columns = p.Fields()
-
 	return &viewEncoder{
 		ctx:    ctx,
 		layout: p.View,
 		keys:   format.New(p.Sink.FormatOptions(plan.KeyRole, registry)),
-		values: format.New(values),
+		values: format.New(p.ViewValues(registry)),
 	}
 }
 
 // encode implements incremental.Env.Encode.
 func (e *viewEncoder) encode(row types.Row, number int64) (_, _ []byte, err error) {
 	if e.value, err = e.values.Append(e.ctx, e.value[:0], row); err != nil {
-		return nil, nil, err
+		return nil, nil, rowFault(err)
 	}
 	if len(e.value) > maxViewRowBytes {
 		return nil, nil, errLargeViewRow
@@ -63,7 +62,17 @@ func (e *viewEncoder) encode(row types.Row, number int64) (_, _ []byte, err erro
 	}
 
 	e.key, err = e.keys.Append(e.ctx, e.key[:0], e.keyRow)
-	return e.key, e.value, err
+	return e.key, e.value, rowFault(err)
+}
+
+// rowFault returns the error of a codec if the row has caused it. Any other ends the run, because the view would store it as the
+// row's error, and could not take that back later.
+func rowFault(err error) error {
+	if format.IsOutage(err) || errors.As(err, new(*format.SubjectError)) {
+		panic(&meter.Abort{Err: err})
+	}
+
+	return err
 }
 
 // respellViewKey implements materialize.Options.Respell.
@@ -89,7 +98,7 @@ func (p *puller) lookUpInView(op *plan.Read, keys []types.Row) (rows []types.Row
 	}
 
 	r := p.newReader(op)
-	encoded, ok := encodeViewKeys(p.ctx, op.Source, keys)
+	encoded, ok := encodeViewKeys(p.ctx, op.Source, keys, p.Registry)
 	if !ok || r.usesMetadata {
 		return nil, errNeedsScan
 	}
@@ -117,8 +126,8 @@ func (p *puller) lookUpInView(op *plan.Read, keys []types.Row) (rows []types.Row
 	return rows, nil
 }
 
-func encodeViewKeys(ctx context.Context, s *plan.Source, keys []types.Row) (encoded [][]byte, ok bool) {
-	codec := format.New(s.FormatOptions(plan.KeyRole, nil))
+func encodeViewKeys(ctx context.Context, s *plan.Source, keys []types.Row, registry format.Registry) (encoded [][]byte, ok bool) {
+	codec := format.New(s.FormatOptions(plan.KeyRole, registry))
 	for _, key := range keys {
 		data, err := codec.Append(ctx, nil, key)
 		if err != nil {

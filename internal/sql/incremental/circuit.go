@@ -21,8 +21,8 @@ import (
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-// Version is the version of the operators' plans and state.
-const Version = 1
+// Version is the latest version of the operators' plans and state. A plan has the lowest one that runs it correctly.
+const Version = plan.ViewWithSchemas
 
 // The indexes that belong to no step.
 const (
@@ -70,6 +70,8 @@ type Circuit struct {
 	// origin is that of the changes that are being passed on.
 	origin  origin
 	origins origins
+	// sawFarTime says that an expression of the current row has given one.
+	sawFarTime bool
 
 	// adoptions derive the parts of the state that release 0.6 does not keep. hasStepped says that this is done.
 	adoptions  []func()
@@ -85,6 +87,7 @@ type head struct {
 	Ignored   int64 `json:"ignored,omitempty"`
 	Skipped   int64 `json:"skipped,omitempty"`
 	Differing int64 `json:"differing,omitempty"`
+	FarTimes  int64 `json:"farTimes,omitempty"`
 }
 
 // consumer takes a change. It must not change the row, and may keep only its values.
@@ -121,6 +124,7 @@ func New(ctx context.Context, p *plan.Plan, env Env) (*Circuit, error) {
 	c.space = spill.NewSpace(ctx, env.Spill, holders)
 
 	c.origins.numbers = map[materialize.Partition]origin{}
+	c.watchFarTimes()
 	c.failures = c.newFailures(p.View.Skip)
 	c.adoptions = append(c.adoptions, c.failures.adopt)
 	c.output(p, c.compile(p.Root))
@@ -159,6 +163,7 @@ func (c *Circuit) Step() {
 		step()
 	}
 	c.failures.step()
+	c.head.FarTimes = max(c.head.FarTimes, 0) // release 0.6 has not counted the rows that it added
 
 	if c.isFirstStep() || c.clock.consumers != nil {
 		c.head.Time = now
@@ -173,7 +178,12 @@ func (c *Circuit) Cut() materialize.Faults {
 	c.Step()
 	c.atCut = false
 
-	faults := materialize.Faults{Errors: c.head.Errors - c.head.Ignored, Skipped: c.head.Skipped, Differing: c.head.Differing}
+	faults := materialize.Faults{
+		Errors:    c.head.Errors - c.head.Ignored,
+		Skipped:   c.head.Skipped,
+		Differing: c.head.Differing,
+		FarTimes:  c.head.FarTimes,
+	}
 	if faults.Errors > 0 {
 		faults.Code, faults.Error = c.failures.example()
 	}
@@ -274,7 +284,7 @@ func (c *Circuit) fail(err error, row types.Row, weight int64) {
 
 // try runs expressions for a change, and reports whether they have succeeded.
 func (c *Circuit) try(row types.Row, weight int64, compute func()) bool {
-	err := catch(compute)
+	err := c.catchCounting(weight, compute)
 	if err != nil {
 		c.fail(err, row, weight)
 	}

@@ -32,7 +32,7 @@ func Prepare(p *plan.Plan, compiler *eval.Compiler) (warnings []string, err erro
 	x := &preparer{compiler: compiler, shared: map[int]*facts{}}
 	key, isUnique := x.prepare(p.Root, nil).key(len(p.Columns))
 
-	p.View = &plan.ViewLayout{Version: Version, Key: key, Numbered: !isUnique || len(key) == 0}
+	p.View = &plan.ViewLayout{Version: 1, Key: key, Numbered: !isUnique || len(key) == 0}
 	slices.Sort(x.warnings)
 	return slices.Compact(x.warnings), x.err
 }

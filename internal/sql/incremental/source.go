@@ -40,12 +40,15 @@ type Source struct {
 	// condition may be nil. The table does not keep the rows that fail it.
 	condition eval.Func
 
+	// times are the positions in used that can have a timestamp.
+	times      []int
 	used, full types.Row
 	encoded    []byte
 }
 
 func (c *Circuit) source(step *plan.Step, op *plan.Read) *flow {
 	s := &Source{Read: op, circuit: c, used: make(types.Row, len(op.Used)), full: make(types.Row, step.Width)}
+	s.times = timeColumns(op)
 	if op.Source.Kind == syntax.Table {
 		s.table = c.newTable(s, step.State.ID)
 	}
@@ -95,6 +98,7 @@ func (s *Source) emit(used types.Row, weight int64) {
 		s.full[column] = used[i]
 	}
 
+	s.countFarTime(used, weight)
 	s.out.emit(s.full, weight)
 }
 
@@ -106,7 +110,7 @@ func (s *Source) versionOf(r *Record) version {
 	fault := r.Fault
 	if r.Row != nil && fault == nil && s.condition != nil {
 		// The table keeps the error, and takes it back from there, so it can name its record.
-		if err := catch(func() { holds = s.condition(r.Row) }); err != nil {
+		if err := s.circuit.catchCounting(1, func() { holds = s.condition(r.Row) }); err != nil {
 			fault = fmt.Errorf("topic %s, partition %d, offset %d: %w", s.Source.Topic, r.Partition, r.Offset, err)
 		}
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -30,6 +31,9 @@ type ViewLayout struct {
 	// Skip is nil unless a statement has skipped errors.
 	Skip *Skip `json:"skip,omitempty"`
 }
+
+// ViewWithSchemas is the ViewLayout.Version of a view whose records name schemas. Release 0.6 has no registry to write them with.
+const ViewWithSchemas = 2
 
 // Clock has no input, and is only for a materialized view. It has one row, with the time of the cut.
 type Clock struct{}
@@ -108,6 +112,28 @@ func (p *Plan) Materialize(name, topic string, columns []syntax.Name) {
 		}
 		p.Sink.Columns = append(p.Sink.Columns, Column{Field: number, Role: KeyRole, Hidden: true})
 	}
+}
+
+// UseViewFormats chooses JSON or Avro for the keys and the values of a materialized view's Sink. It returns an error if one of
+// them cannot hold its columns.
+func (p *Plan) UseViewFormats(key, value format.Format) error {
+	if key == format.Avro {
+		p.Sink.Key, p.View.Version = format.Spec{Format: key}, ViewWithSchemas
+	}
+	if value == format.Avro {
+		p.Sink.Value, p.View.Version = format.Spec{Format: value}, ViewWithSchemas
+	}
+
+	keyColumns, _ := p.Sink.Part(KeyRole)
+	return cmp.Or(p.Sink.Key.Check(keyColumns), p.Sink.Value.Check(p.Fields()))
+}
+
+// ViewValues describes the values of a materialized view's topic. They have all columns, so that a consumer can ignore the key.
+func (p *Plan) ViewValues(r format.Registry) format.Options {
+	o := p.Sink.FormatOptions(ValueRole, r)
+	o.Columns = p.Fields()
+
+	return o
 }
 
 // Topics returns the sorted names of the topics that the query reads.

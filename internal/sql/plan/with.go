@@ -76,6 +76,18 @@ func (w *With) Identifier(name string) string {
 	return value
 }
 
+// ViewFormats returns the formats that the properties choose for a materialized view, or "". The keys follow the values, because a
+// sink that needs a schema needs it for both.
+func (w *With) ViewFormats() (key, value format.Format) {
+	read := func(name string) string { return w.oneOf(name, string(format.JSON), string(format.Avro)) }
+	if w.has("FORMAT") && (w.has("KEY_FORMAT") || w.has("VALUE_FORMAT")) {
+		w.fail("FORMAT", "it sets both KEY_FORMAT and VALUE_FORMAT; remove it, or remove those")
+	}
+
+	value = format.Format(cmp.Or(read("VALUE_FORMAT"), read("FORMAT")))
+	return cmp.Or(format.Format(read("KEY_FORMAT")), value), value
+}
+
 // oneOf returns a property in upper case, or "".
 func (w *With) oneOf(name string, values ...string) string {
 	value := strings.ToUpper(w.String(name))

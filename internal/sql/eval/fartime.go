@@ -1,0 +1,44 @@
+package eval
+
+import (
+	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/syntax"
+	"github.com/klamm/klamm/internal/sql/types"
+)
+
+// watchUnit makes an operation that turns a number into a time tell OnWarning if the number seems to have another unit.
+func (c *Compiler) watchUnit(e *check.Expr, f Func) Func {
+	what, remedy := conversionOf(e)
+	if what == "" || f == nil {
+		return f
+	}
+
+	return func(row types.Row) any {
+		v := f(row)
+		if ms := types.FarTimeIn(v); ms != 0 && c.OnWarning != nil {
+			c.OnWarning(types.FarTimeWarning(what+" gives", ms, remedy))
+		}
+		return v
+	}
+}
+
+// conversionOf names an operation that turns a number into a time, and says what it needs. It returns "" for any other.
+func conversionOf(e *check.Expr) (what, remedy string) {
+	if e.Type.Kind != types.KindTimestamp || len(e.Args) == 0 {
+		return "", ""
+	}
+
+	first := e.Args[0]
+	switch {
+	case e.Op == check.OpCall && e.Name == "TO_TIMESTAMP" && first.Type.IsNumber():
+		return e.Name, "it takes seconds, so divide milliseconds by 1000.0"
+	case e.Op == check.OpCall && e.Name == "FROM_UNIXTIME":
+		return e.Name, "it takes milliseconds, so multiply seconds or divide microseconds by 1000"
+	case e.Op == check.OpCast && first.Type.IsNumber():
+		return "a CAST of a number", "it takes milliseconds, so multiply seconds or divide microseconds by 1000"
+	case e.Op == syntax.Add && first.Op == check.OpConstant && e.Args[1].Op == syntax.Multiply: // 'epoch' + n * interval '1 second'
+		return "the operator +", "check the unit of the interval"
+	}
+
+	return "", ""
+}
