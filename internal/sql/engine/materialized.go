@@ -29,6 +29,8 @@ func (x *execution) planView(query *syntax.Select, columns []syntax.Name, name, 
 		return nil, err
 	}
 
+	x.warnAboutCapturedTypes(p)
+
 	options := optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords, View: true}
 	if err := optimize.Plan(p, options); err != nil {
 		return nil, err
@@ -41,6 +43,7 @@ func (x *execution) planView(query *syntax.Select, columns []syntax.Name, name, 
 	for _, warning := range warnings {
 		x.warn(warning)
 	}
+	x.warnAboutViewSettings()
 
 	p.Materialize(name, topic, columns)
 	return p, nil
@@ -76,6 +79,9 @@ func (x *execution) refreshView(q *catalog.Query) error {
 		if err := w.refresh(x.ctx, view, began); err != nil {
 			return err
 		}
+		for _, notice := range w.captureNotices(x.ctx, view, materialize.Progress{}) {
+			x.warn(notice)
+		}
 	}
 
 	return nil
@@ -106,9 +112,13 @@ func (q *Query) awaitViews(ctx context.Context) (views []awaitedView, _ error) {
 		if note := skippedNote(view, p.Faults); note != "" {
 			notes = append(notes, note)
 		}
+		if note := farTimesNote(view, p.Faults); note != "" {
+			notes = append(notes, note)
+		}
 		if note := differingNote(view, p.Faults); note != "" {
 			notes = append(notes, note)
 		}
+		notes = append(notes, q.watcher.captureNotices(ctx, view, p)...)
 	}
 
 	q.viewNotes.Store(&notes)

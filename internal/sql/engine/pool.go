@@ -40,8 +40,8 @@ func (x *execution) choosePool(q *catalog.Query) (err error) {
 	case name != "":
 		q.Pool, err = x.namedPool(q, name, mates)
 	default:
-		q.Pool = x.relatedPool(q, mates)
-		if q.Pool == nil && support.isAutomatic {
+		q.Pool, err = x.relatedPool(q, mates)
+		if err == nil && q.Pool == nil && support.isAutomatic {
 			q.Pool = x.newPool(q, freePoolName(q, mates))
 		}
 	}
@@ -74,43 +74,41 @@ func (x *execution) namedPool(q *catalog.Query, name string, mates []*catalog.Qu
 }
 
 // relatedPool returns the pool of a view that a new one reads, or else shares an input or a connector with, or nil.
-func (x *execution) relatedPool(q *catalog.Query, mates []*catalog.Query) *catalog.Pool {
+func (x *execution) relatedPool(q *catalog.Query, mates []*catalog.Query) (*catalog.Pool, error) {
 	inputs := q.Plan.Topics()
 	isInput := func(topic string) bool { return slices.Contains(inputs, topic) }
 
 	for _, other := range mates {
 		if isInput(other.Plan.Sink.Topic) {
-			return other.Pool
+			return other.Pool, nil
 		}
 	}
 
-	var theirs []string
 	for _, other := range mates {
 		if slices.ContainsFunc(other.Plan.Topics(), isInput) {
-			return other.Pool
+			return other.Pool, nil
 		}
-		theirs = append(theirs, other.Plan.Topics()...)
 	}
-	if theirs == nil {
-		return nil
+	if len(mates) == 0 || len(x.capturedTopics(q)) == 0 {
+		return nil, nil
 	}
 
-	connectors := x.connectorsOf(slices.Concat(inputs, theirs))
+	statuses, err := x.viewWatcher().statuses(x.ctx, x.capturedTopics(append(mates, q)...))
+	if err != nil {
+		return nil, fmt.Errorf("find the connectors of the view's tables: %w", err)
+	}
+
 	hasOwnConnector := func(topic string) bool {
-		return connectors[topic] != "" && slices.ContainsFunc(inputs, func(own string) bool { return connectors[own] == connectors[topic] })
+		name := statuses[topic].Connector
+		return name != "" && slices.ContainsFunc(inputs, func(own string) bool { return statuses[own].Connector == name })
 	}
 	for _, other := range mates {
 		if slices.ContainsFunc(other.Plan.Topics(), hasOwnConnector) {
-			return other.Pool
+			return other.Pool, nil
 		}
 	}
 
-	return nil
-}
-
-// connectorsOf returns the connector that writes each of some topics, as far as their frontiers tell.
-func (x *execution) connectorsOf(topics []string) map[string]string {
-	return nil
+	return nil, nil
 }
 
 func (x *execution) newPool(first *catalog.Query, name string) *catalog.Pool {

@@ -150,6 +150,7 @@ func (v *view) Add(records []*kgo.Record) (err error) {
 	defer recoverAbort(&err)
 
 	sources := v.sources[records[0].Topic]
+	v.applyBound(sources)
 	for _, s := range sources {
 		s.shared = v.sharedRecords(s, records)
 		defer func() { s.shared = nil }()
@@ -261,7 +262,18 @@ func (v *view) Flush() (err error) {
 func (v *view) Cut() (_ materialize.Faults, err error) {
 	defer recoverAbort(&err)
 
+	for _, sources := range v.sources {
+		v.applyBound(sources)
+	}
 	return v.circuit.Cut(), nil
+}
+
+// applyBound tells the sources of a topic which snapshots are complete at the next cut.
+func (v *view) applyBound(sources []*viewSource) {
+	for _, s := range sources {
+		s.reader.removals.Replaced = v.state.Bound()[s.reader.Topic].Replaced
+		s.Replace(s.reader.removals.Replaced)
+	}
 }
 
 // Close implements materialize.Program.

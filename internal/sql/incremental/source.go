@@ -2,8 +2,10 @@ package incremental
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 
+	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/format"
@@ -38,12 +40,15 @@ type Source struct {
 	// condition may be nil. The table does not keep the rows that fail it.
 	condition eval.Func
 
+	// times are the positions in used that can have a timestamp.
+	times      []int
 	used, full types.Row
 	encoded    []byte
 }
 
 func (c *Circuit) source(step *plan.Step, op *plan.Read) *flow {
 	s := &Source{Read: op, circuit: c, used: make(types.Row, len(op.Used)), full: make(types.Row, step.Width)}
+	s.times = timeColumns(op)
 	if op.Source.Kind == syntax.Table {
 		s.table = c.newTable(s, step.State.ID)
 	}
@@ -63,6 +68,9 @@ func (s *Source) adopt(condition *check.Expr) bool {
 
 // Add takes the next record of a partition.
 func (s *Source) Add(r *Record) {
+	c := s.circuit
+	c.origin = c.origins.of(materialize.Partition{Topic: s.Source.Topic, Number: r.Partition}, r.Offset)
+
 	switch {
 	case r.Ignore:
 	case r.Truncates:
@@ -70,7 +78,7 @@ func (s *Source) Add(r *Record) {
 	case s.table != nil && r.Key != nil:
 		s.table.add(r.Key, s.versionOf(r))
 	case r.Fault != nil:
-		s.circuit.fail(r.Fault, 1)
+		c.fail(r.Fault, nil, 1)
 	case s.table == nil && r.Row != nil:
 		s.emit(s.pick(r.Row), 1)
 	}
@@ -90,6 +98,7 @@ func (s *Source) emit(used types.Row, weight int64) {
 		s.full[column] = used[i]
 	}
 
+	s.countFarTime(used, weight)
 	s.out.emit(s.full, weight)
 }
 
@@ -100,7 +109,10 @@ func (s *Source) versionOf(r *Record) version {
 	var holds any = true
 	fault := r.Fault
 	if r.Row != nil && fault == nil && s.condition != nil {
-		fault = catch(func() { holds = s.condition(r.Row) })
+		// The table keeps the error, and takes it back from there, so it can name its record.
+		if err := s.circuit.catchCounting(1, func() { holds = s.condition(r.Row) }); err != nil {
+			fault = fmt.Errorf("topic %s, partition %d, offset %d: %w", s.Source.Topic, r.Partition, r.Offset, err)
+		}
 	}
 	if fault != nil {
 		v.fault = types.AppendRow(nil, errorRow(fault))

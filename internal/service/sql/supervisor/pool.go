@@ -32,8 +32,10 @@ type pool struct {
 	standbys int
 	ended    atomic.Bool
 
-	app     atomic.Pointer[streams.App] // nil while it does not run
-	failure atomic.Pointer[failure]     // the latest, or nil
+	app atomic.Pointer[streams.App] // nil while it does not run
+	// running ends with that application.
+	running atomic.Pointer[context.Context]
+	failure atomic.Pointer[failure] // the latest, or nil
 }
 
 // wantedPool is a pool with views that are not paused.
@@ -151,10 +153,16 @@ func (p *pool) runOnce(ctx context.Context, standbys int) error {
 		return err
 	}
 
+	p.running.Store(&ctx)
 	p.app.Store(app)
 	defer p.app.Store(nil)
 
 	return app.Run(budget.WithPool(ctx, p.engine.Memory))
+}
+
+// bound implements materialize.Options.Bound. One view asks for all, so the request must not end with that view.
+func (p *pool) bound(ends map[materialize.Partition]int64) (materialize.Bound, error) {
+	return p.engine.ViewBound(*p.running.Load())(ends)
 }
 
 func (p *pool) tasks() []streams.TaskStatus {
@@ -206,6 +214,7 @@ func (j *job) runInPool(ctx, rows context.Context, limits exec.TopicLimits) (err
 
 	o := j.viewOptions(rows, j.env(rows, limits))
 	o.Changelog, o.Below = j.query.PooledChangelog(), j.below
+	o.Bound = j.pool.bound
 
 	j.attempt.Store(&attempt{began: time.Now()})
 	defer j.attempt.Store(nil)

@@ -61,6 +61,7 @@ func (j *job) topology(rows context.Context, env exec.Env) (*streams.Builder, er
 
 	o := j.viewOptions(rows, env)
 	o.Placement = j.placementOf(j.query.Application, j.tasks)
+	o.Bound = j.engine.ViewBound(rows)
 	return streams.Materialize(o), nil
 }
 
