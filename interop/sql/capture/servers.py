@@ -1,7 +1,9 @@
 """The processes of the suite: PostgreSQL, a node with a registry and Connect, and a SQL server."""
 import os
+import shutil
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -50,6 +52,50 @@ def until(check: Callable[[], object]) -> None:
             time.sleep(0.1)
 
 
+def check(name: str, *steps: Callable[[], None]) -> None:
+    """Prints the result of some steps, and ends the run after a failure."""
+    began = time.monotonic()
+    try:
+        for step in steps:
+            step()
+    except Failure as failure:
+        print(f"FAIL {name}:", *str(failure).split())
+        sys.exit(1)
+
+    print(f"ok {name} {time.monotonic() - began:.1f} s")
+
+
+def new_work_dir(name: str) -> Path:
+    """Returns an empty directory for the files of one program."""
+    work = Path(os.environ["WORK"]).absolute() / name
+    shutil.rmtree(work, ignore_errors=True)
+    work.mkdir()
+    return work
+
+
+def create_connector(work: Path, settings: list[str]) -> None:
+    """Adds a connector to the worker."""
+    file = work / "connector.properties"
+    file.write_text("\n".join(settings))
+    run(KLAMM, "connect", "create", str(file))
+
+
+def postgres_settings(name: str) -> list[str]:
+    """Returns what each connector for the suite's PostgreSQL needs."""
+    return [
+        f"name={name}",
+        "connector.class=io.debezium.connector.postgresql.PostgresConnector",
+        "database.hostname=127.0.0.1",
+        f"database.port={POSTGRES}",
+        "database.user=klamm",
+        "database.password=klamm-test",
+        "database.dbname=klamm",
+        f"topic.prefix={name}",
+        f"slot.name={name}",
+        f"publication.name={name}",
+    ]
+
+
 class Server:
     """A program that can be started again."""
 
@@ -61,9 +107,13 @@ class Server:
 
     def start(self) -> None:
         """Returns once the program answers."""
+        self.launch()
+        until(self.probe)
+
+    def launch(self) -> None:
+        """Starts the program without waiting for it."""
         with self.log.open("a") as log:
             self.process = subprocess.Popen(self.args, stdout=log, stderr=log)
-        until(self.probe)
 
     def end(self, how: signal.Signals = signal.SIGKILL) -> None:
         """Ends the program, if it runs."""

@@ -2,26 +2,26 @@
 import os
 import random
 import shutil
-import sys
 import tempfile
-import time
 from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
-from pathlib import Path
 
 from guide import follow_guide
 from servers import (
     DATABASE,
     KLAMM,
-    POSTGRES,
     REGISTRY,
     VIEWS,
     Failure,
     Server,
     Servers,
+    check,
+    create_connector,
+    new_work_dir,
+    postgres_settings,
     psql,
     run,
     until,
@@ -95,24 +95,13 @@ class Shop:
 
         for encoding, converters in ENCODINGS.items():
             settings = [
-                f"name={encoding}",
-                "connector.class=io.debezium.connector.postgresql.PostgresConnector",
-                "database.hostname=127.0.0.1",
-                f"database.port={POSTGRES}",
-                "database.user=klamm",
-                "database.password=klamm-test",
-                "database.dbname=klamm",
-                f"topic.prefix={encoding}",
-                f"slot.name={encoding}",
-                f"publication.name={encoding}",
+                *postgres_settings(encoding),
                 "table.include.list=public.buyers,public.sales,public.progress",
                 "skipped.operations=none",
                 "topic.creation.default.partitions=3",
                 "topic.creation.default.replication.factor=1",
             ]
-            file = self.servers.work / f"{encoding}.properties"
-            file.write_text("\n".join(settings + converters))
-            run(KLAMM, "connect", "create", str(file))
+            create_connector(self.servers.work, settings + converters)
 
         for table in [*TABLES, "progress"]:
             until(partial(self._declare, table))
@@ -212,24 +201,9 @@ def answers(url: str, prefix: str, queries: list[str]) -> list[Counter[str]]:
     return [Counter(rows.splitlines()) for rows in output.split("====\n")]
 
 
-def check(name: str, *steps: Callable[[], None]) -> None:
-    """Prints the result of some steps, and ends the run after a failure."""
-    began = time.monotonic()
-    try:
-        for step in steps:
-            step()
-    except Failure as failure:
-        print(f"FAIL {name}:", *str(failure).split())
-        sys.exit(1)
-
-    print(f"ok {name} {time.monotonic() - began:.1f} s")
-
-
 def main() -> None:
     """Runs all checks."""
-    work = Path(os.environ["WORK"]).absolute() / "run"
-    shutil.rmtree(work, ignore_errors=True)
-    work.mkdir()
+    work = new_work_dir("run")
 
     # PostgreSQL runs as another user, who cannot enter the suite's directory.
     with tempfile.TemporaryDirectory() as database_dir, closing(Servers(work, database_dir)) as servers:
