@@ -88,7 +88,7 @@ func TestHealthFindsAViewWhoseTopicWasDeleted(t *testing.T) {
 	if _, err := c.cl.Admin.DeleteTopic(t.Context(), "n"); err != nil {
 		t.Fatal(err)
 	}
-	c.awaitHealth("{queries warning query VIEW_N_1 has stalled ")
+	c.awaitHealth("{queries bad query VIEW_N_1 has failed")
 }
 
 func TestARebuildForgetsAnUnreadableRecordThatIsGone(t *testing.T) {
