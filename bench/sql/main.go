@@ -25,7 +25,7 @@ import (
 
 var (
 	scale = flag.Float64("scale", 1, "factor for the number of events of each query")
-	rows  = flag.String("rows", "q1,q2,q3,q5,q7,q8,q11,memory", "what to measure; also orders, tpch, budget, views and changing")
+	rows  = flag.String("rows", "q1,q2,q3,q5,q7,q8,q11,memory", "what to measure; also orders, tpch, budget, views, windows and changing")
 	warm  = flag.Duration("warm", 110*time.Second,
 		"how much CPU time Flink spends on warming up for each row")
 	passes    = flag.Int("passes", 1, "how often each side runs a row at least")

@@ -46,6 +46,9 @@ func (b *bench) measure(ctx context.Context, name string) error {
 	case "views":
 		b.startTable(viewHeader)
 		return b.measureViews(ctx)
+	case "windows":
+		b.startTable(windowHeader)
+		return b.measureWindows(ctx)
 	case "changing":
 		b.startTable(changingHeader)
 		return b.measureChanging(ctx)

@@ -56,6 +56,11 @@ type viewRun struct {
 
 // newViewRun creates the view after some more statements.
 func newViewRun(t *testing.T, random *rand.Rand, query string, statements ...string) *viewRun {
+	return newViewRunWith(t, random, "", query, statements...)
+}
+
+// newViewRunWith is newViewRun for a view with a WITH clause.
+func newViewRunWith(t *testing.T, random *rand.Rand, with, query string, statements ...string) *viewRun {
 	w := &world{Rand: random, now: time.Date(2026, 3, 31, 23, 59, 50, 0, time.UTC), logs: map[partition][]*kgo.Record{}}
 	r := &viewRun{fixture: &fixture{t, engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(w)}, query: query}
 	for _, text := range syntax.Split(viewSources) {
@@ -66,11 +71,11 @@ func newViewRun(t *testing.T, random *rand.Rand, query string, statements ...str
 	}
 
 	// The catalog has read the plan back from its stored form.
-	r.warnings = r.execute("CREATE MATERIALIZED VIEW v AS " + query).(*engine.Status).Warnings
+	r.warnings = r.execute("CREATE MATERIALIZED VIEW v " + with + " AS " + query).(*engine.Status).Warnings
 	current, _ := r.session.Store.Current()
 
 	r.env = exec.ViewEnv{
-		Env:       exec.Env{Functions: r.session.Functions, OnFault: func(exec.Fault) {}},
+		Env:       exec.Env{Functions: r.session.Functions, Registry: w.Registry(), OnFault: func(exec.Fault) {}},
 		Spill:     spill.Options{MemoryBytes: oneOf(random, 4<<10, 1<<24, 1<<24, 1<<24), Disk: spill.NewDisk(t.TempDir(), 1<<30)},
 		StepBytes: oneOf(random, 1, 300, 1<<20),
 	}

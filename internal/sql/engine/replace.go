@@ -80,7 +80,19 @@ func (x *execution) planReplacement(s *syntax.CreateView, v *catalog.View, user 
 	next.Plan.View.Skip = old.Plan.View.Skip
 	next.Application = x.teamPrefixOf(old) + x.applicationOf(next)
 	next.Pool = old.Pool
-	return old, next, nil
+	return old, next, x.checkTeamMayRead(old, next, user)
+}
+
+// checkTeamMayRead keeps a user from outside a view's team from giving it inputs that its owner may not read. Their rows would be
+// in a changelog with the team's prefix.
+func (x *execution) checkTeamMayRead(old, next *catalog.Query, user auth.Identity) error {
+	if prefix := x.teamPrefixOf(old); x.CheckOwner == nil || prefix == "" || prefix == teamPrefix(user, old.Plan.Sink.Topic) {
+		return nil
+	}
+
+	asOwner := *next
+	asOwner.Owner, asOwner.OwnerGroups = old.Owner, old.OwnerGroups
+	return x.CheckOwner(x.ctx, &asOwner)
 }
 
 // checkAcyclic refuses a plan that reads its own topic, directly or through other queries.

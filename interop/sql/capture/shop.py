@@ -26,6 +26,7 @@ from servers import (
     run,
     until,
 )
+from sink import copy_view
 
 TABLES = ["buyers", "sales"]
 SCHEMA = """
@@ -236,6 +237,7 @@ def main() -> None:
         shop = Shop(servers, int(os.environ.get("SEED", "1")))
         check("tables", servers.start, shop.capture, shop.compare, shop.truncate, shop.compare)
         check("guide", partial(follow_guide, work))
+        check("sink", partial(copy_view, work))
         check("views", shop.create_views, shop.compare)
 
         steps: dict[str, Callable[[], None]] = {
