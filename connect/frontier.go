@@ -36,9 +36,12 @@ type TableEvent struct {
 	Time time.Time
 	// Reason says how the copy differs, for TableDiffers.
 	Reason string
-	// Types is for TableDescribed. It has the database's type of each column that compares otherwise than its values in the
-	// events do. SQL knows "enum", "char", "citext", "json", and "interval" for a number without months. It takes any
-	// other name for a type with another order than its text.
+	// Key is for TableDescribed, and names the columns in the keys of the table's records. If they are not the same as before,
+	// the copy differs.
+	Key []string
+	// Types is for TableDescribed too, and is nil if the task does not tell. It has the database's type of each column that
+	// compares otherwise than its values in the events do. SQL knows "enum", "char", "citext", "json", and "interval" for a
+	// number without months. It takes any other name for a type with another order than its text.
 	Types map[string]string
 }
 
@@ -57,7 +60,10 @@ type TableEventKind int
 const (
 	// TableCaptured only names a table.
 	TableCaptured TableEventKind = iota
-	// TableDescribed has the types of its columns.
+	// TableSelected names a table that has rows, after the user has changed which tables are captured. If the table was not
+	// captured before, its topic lacks those rows.
+	TableSelected
+	// TableDescribed has its key and the types of its columns.
 	TableDescribed
 	// TableLoading says that a snapshot has yet to finish the table, and that the log waits for that.
 	TableLoading

@@ -3,6 +3,7 @@ package debezium
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +19,9 @@ func (n TableName) String() string { return n.Schema + "." + n.Table }
 
 // Filters choose the tables and columns to capture, and their keys.
 type Filters struct {
+	// Checksum changes with the keys that choose the tables. It is never 0.
+	Checksum uint32
+
 	schemas, tables, columns filter
 	snapshot                 patterns
 	keys                     []customKey
@@ -52,6 +56,10 @@ func parseFilters(config connect.Config, namespace string) (f Filters, err error
 		return filter{compile(include, config.List(include)), compile(exclude, config.List(exclude))}
 	}
 	f.schemas, f.tables, f.columns = pair(namespace), pair("table"), pair("column")
+	for _, kind := range []string{namespace, "table"} {
+		lists := config.String(kind+".include.list") + "\x00" + config.String(kind+".exclude.list") + "\x00"
+		f.Checksum = max(1, crc32.Update(f.Checksum, crc32.IEEETable, []byte(lists)))
+	}
 	f.signals = SignalTables(config)
 	f.snapshot = compile(KeySnapshotTables, config.List(KeySnapshotTables))
 	for entry := range strings.SplitSeq(config.String(keyKeyColumns), ";") {

@@ -29,10 +29,26 @@ func (e *Events) Declare(table TableName) {
 	}
 }
 
-// Describe is Declare with the types of some columns; see [connect.TableEvent].
-func (e *Events) Describe(table TableName, types map[string]string) {
+// Select is Declare for a table that has rows, and that new filters may have added. It must be the table's first event.
+func (e *Events) Select(table TableName) { e.note(connect.TableSelected, table, time.Now(), "") }
+
+// Describe is Declare with the key and the types of some columns; see [connect.TableEvent].
+func (e *Events) Describe(table TableName, key []string, types map[string]string) {
 	e.note(connect.TableDescribed, table, time.Now(), "")
-	e.journal.events[len(e.journal.events)-1].Types = types
+
+	event := &e.journal.events[len(e.journal.events)-1]
+	event.Key = key
+	event.Types = types
+}
+
+// beginCopy says that a copy began at a time, when the journal had some events. What the copy has found out since then, such
+// as a new key, is no reason for another.
+func (e *Events) beginCopy(table TableName, began time.Time, events int) {
+	for i := range e.journal.events[events:] {
+		e.journal.events[events+i].Time = began
+	}
+
+	e.note(connect.TableCopyBegan, table, began, "")
 }
 
 // DeclareOnly is Declare for all captured tables. The topic of any other that was declared is left with its rows.

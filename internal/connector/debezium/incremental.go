@@ -140,7 +140,7 @@ func (n *Incremental) Copy(ctx context.Context, b *Batch) error {
 	}
 
 	if n.window == nil && len(n.tables) > 0 && !n.Paused {
-		first, began := n.tables[0], time.Now()
+		first, began, events := n.tables[0], time.Now(), len(n.events.journal.events)
 		chunk, err := n.reader.ReadChunk(ctx, first.request(n.Cursor, n.limit))
 		n.delayed = chunk == nil && err == nil
 		switch {
@@ -152,7 +152,7 @@ func (n *Incremental) Copy(ctx context.Context, b *Batch) error {
 			n.next()
 		case chunk != nil:
 			if first.Filter == "" && n.Cursor.After == nil {
-				n.events.note(connect.TableCopyBegan, first.table(), began, "")
+				n.events.beginCopy(first.table(), began, events)
 			}
 
 			n.window = newWindow(chunk)

@@ -58,10 +58,6 @@ type projection struct {
 
 // NewTable describes a table. A column without a schema is left out, and key holds the indexes of the key's columns.
 func (e *Events) NewTable(name TableName, columns []connect.Field, key []int) (*Table, error) {
-	if columns != nil {
-		e.Declare(name)
-	}
-
 	base := e.baseName(name)
 	t := &Table{name: name.String(), topic: topicName(base)}
 	if e.config.String(keySchemaNames) == "avro" {

@@ -243,14 +243,8 @@ func (d *decoder) mapTable(ctx context.Context, e binlog.Event) error {
 		return nil
 	}
 	if !known || t.definition != string(definition) || t.checked != d.changes {
-		old := t
 		if t, err = d.readTable(ctx, name, definition); err != nil {
 			return err
-		}
-
-		// Without a primary key, DDL on any unique index or column can change the key.
-		if known && !t.hasKeyOf(old.table) {
-			d.warn(e, name, debezium.Rekeyed(name))
 		}
 		d.tables[name] = t
 	}

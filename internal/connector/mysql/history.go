@@ -29,6 +29,8 @@ type history struct {
 	Vacated []debezium.TableName `json:"vacated,omitempty"`
 	// Dropped has the last columns that were dropped from captured tables. Their topics still have their values.
 	Dropped []string `json:"dropped,omitempty"`
+	// Filters is the checksum of the filters with which the log was read. Older offsets lack it.
+	Filters uint32 `json:"filters,omitempty"`
 	// Prepared has the ids of the undecided XA transactions whose changes were written.
 	Prepared []string `json:"prepared,omitempty"`
 }

@@ -49,6 +49,11 @@ func (d *decoder) decodeStatement(ctx context.Context, e binlog.Event, logged bi
 	if s.Kind == ddl.Truncate && len(s.Targets) > 0 {
 		return d.truncate(ctx, e, debezium.TableName(s.Targets[0].Name), b)
 	}
+	if s.Kind == ddl.AlterTable && len(s.Targets) > 0 && d.affects(s.Targets[0].Name) {
+		if err := d.reportKey(ctx, debezium.TableName(s.Targets[0].Name)); err != nil {
+			return err
+		}
+	}
 	if s.Mentions("REFERENCES") {
 		if err := d.warnOfCascades(ctx); err != nil {
 			return err
@@ -59,6 +64,18 @@ func (d *decoder) decodeStatement(ctx context.Context, e binlog.Event, logged bi
 		return nil
 	}
 	return d.appendSchemaChanges(ctx, e, s, sql, b)
+}
+
+// reportKey tells the worker the key that a table has now. A statement need not name the key to change it: it may drop one of
+// its columns, or the unique index that stands in for a primary key.
+func (d *decoder) reportKey(ctx context.Context, name debezium.TableName) error {
+	catalog, err := d.describe(ctx, name)
+	if err != nil || len(catalog.columns) == 0 {
+		return err
+	}
+
+	d.events.Describe(name, d.eventKey(name, catalog), nil)
+	return nil
 }
 
 // affects reports whether a table's topic has or will have rows that only the log can keep current.
@@ -132,11 +149,6 @@ func (d *decoder) checkDefinition(e binlog.Event, s ddl.Statement) error {
 		replacesColumn := d.affects(t.Name) && h.replacesColumn(name, s)
 		if d.affects(t.Name) && s.Rekeys && !d.events.HasCustomKey(name) {
 			d.warn(e, name, debezium.Rekeyed(name))
-		}
-
-		// These have their own warnings, and a copy may have repaired the table by the time of its next change.
-		if s.Rekeys || s.Reshapes || s.Kind != ddl.AlterTable {
-			delete(d.tables, name)
 		}
 
 		switch {

@@ -24,11 +24,7 @@ type table struct {
 
 func (s *server) newTable(ctx context.Context, name debezium.TableName, d *description) (t *table, err error) {
 	t = &table{description: d, events: s.events, name: name, codecs: make([]codec, len(d.columns))}
-	var names []string
-	for _, a := range d.columns {
-		names = append(names, a.Name)
-	}
-	key := s.events.KeyColumns(name, names, d.key)
+	key := s.eventKey(name, d)
 	fields := make([]connect.Field, len(d.columns))
 	for i, a := range d.columns {
 		// The servers add hidden columns for some indexes.
@@ -50,20 +46,22 @@ func (s *server) newTable(ctx context.Context, name debezium.TableName, d *descr
 	for _, column := range key {
 		t.keyColumns = append(t.keyColumns, d.find(column))
 	}
+	if len(d.columns) > 0 { // otherwise the table is gone
+		s.events.Describe(name, key, nil)
+	}
+
 	t.schemas, err = s.events.NewTable(name, fields, t.keyColumns)
 	return t, err
 }
 
-// hasKeyOf reports whether the events of another version of the table have the same columns in their keys.
-func (t *table) hasKeyOf(other *table) bool {
-	names := func(t *table) (names []string) {
-		for _, i := range t.keyColumns {
-			names = append(names, t.columns[i].Name)
-		}
-		return slices.Sorted(slices.Values(names))
+// eventKey returns the columns in the keys of a table's events.
+func (s *server) eventKey(name debezium.TableName, d *description) []string {
+	var names []string
+	for _, a := range d.columns {
+		names = append(names, a.Name)
 	}
 
-	return slices.Equal(names(t), names(other))
+	return s.events.KeyColumns(name, names, d.key)
 }
 
 // selected returns the expressions that give a row's cells.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/binlog"
@@ -46,7 +47,7 @@ func (t *task) start(ctx context.Context, offset map[string]any) error {
 		if err := t.checkCoverage(ctx); err != nil {
 			return err
 		}
-		if err := t.declareTables(ctx); err != nil {
+		if err := t.declareTables(ctx, stored); err != nil {
 			return err
 		}
 	}
@@ -93,14 +94,30 @@ func (t *task) start(ctx context.Context, offset map[string]any) error {
 	return err
 }
 
-// declareTables also names the tables that never change, so that their readers learn of a failure.
-func (t *task) declareTables(ctx context.Context) error {
+// declareTables also names the tables that never change, so that their readers learn of a failure. stored may be nil.
+func (t *task) declareTables(ctx context.Context, stored *position) error {
+	hasNewFilters := stored != nil && stored.history.Filters != 0 && stored.history.Filters != t.events.Checksum
+
 	tables, err := t.listTables(ctx, t.captures)
 	for _, name := range tables {
+		if hasNewFilters && t.copiesRows() && t.snapshots(name) && t.mayHaveRows(ctx, name) {
+			t.events.Select(name)
+		}
 		t.events.Declare(name)
 	}
 
 	return err
+}
+
+// mayHaveRows is also true for a table that is locked, or that the user may not read.
+func (s *server) mayHaveRows(ctx context.Context, name debezium.TableName) bool {
+	const lockTimeout = 2 * time.Second
+
+	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
+	defer cancel()
+
+	rows, err := query(ctx, s.db, name.String(), "SELECT 1 FROM "+quoteTable(name)+" LIMIT 1")
+	return err != nil || len(rows) > 0
 }
 
 // copiesRows reports whether the first start takes a snapshot.
@@ -158,6 +175,7 @@ func (t *task) Poll(ctx context.Context) ([]connect.Record, error) {
 		t.batch.Records = append(t.batch.Records, connect.Record{SourcePartition: t.events.Partition})
 	}
 	if n := len(t.batch.Records); n > 0 {
+		t.position.history.Filters = t.events.Checksum
 		offset := t.incremental.AddToOffset(t.position.offset())
 		t.events.StoreTransaction(offset)
 		t.batch.Records[n-1].SourceOffset = offset

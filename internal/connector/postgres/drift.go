@@ -23,6 +23,8 @@ type drift struct {
 	altered []notice
 	// emptied is like altered for tables that may have lost rows, which matters even if they have none now.
 	emptied []notice
+	// selected has the tables that the user has added to the filters.
+	selected []*member
 
 	before map[trackedKey]tracked
 	shapes shapes // of the baseline
@@ -65,6 +67,11 @@ func (c *coverage) compare(old *baseline) *drift {
 	all := d.comparePublication(old)
 	roots := map[uint64]*member{} // the tables that were there before, and are intact
 	for _, m := range c.tables {
+		_, known := d.before[trackedKey{Name: nameKey(m)}]
+		if c.hasTopic(m) && !known && !sameFilters && old.Filters != 0 {
+			d.selected = append(d.selected, m)
+		}
+
 		if c.hasTopic(m) && d.compareTable(m, sameFilters, all) {
 			roots[nameKey(m)] = m
 		}

@@ -81,7 +81,7 @@ func (s *server) newTable(ctx context.Context, oid uint32, name debezium.TableNa
 			types[c.Name] = c.codec.deviant
 		}
 	}
-	s.events.Describe(name, types)
+	s.events.Describe(name, key, types)
 
 	return t, t.buildSchemas()
 }

@@ -218,14 +218,9 @@ func (w *watcher) accept(ctx context.Context, d *drift) error {
 		return err
 	}
 
-	var captured []debezium.TableName
-	for _, m := range d.tables {
-		if d.hasTopic(m) {
-			captured = append(captured, m.name())
-		}
+	if err := w.declare(ctx, d); err != nil {
+		return err
 	}
-	w.events.DeclareOnly(captured)
-
 	if err := w.report(ctx, d); err != nil {
 		return err
 	}
@@ -246,6 +241,29 @@ func (w *watcher) accept(ctx context.Context, d *drift) error {
 	return nil
 }
 
+// declare tells the worker which tables are captured.
+func (w *watcher) declare(ctx context.Context, d *drift) error {
+	for _, m := range d.selected {
+		hasRows, err := w.mayHaveRows(ctx, m)
+		if err != nil {
+			return err
+		}
+		if hasRows && w.wantsSnapshot() && w.events.Snapshots(m.name()) {
+			w.events.Select(m.name())
+		}
+	}
+
+	var captured []debezium.TableName
+	for _, m := range d.tables {
+		if d.hasTopic(m) {
+			captured = append(captured, m.name())
+		}
+	}
+
+	w.events.DeclareOnly(captured)
+	return nil
+}
+
 // report warns of what the task continues after.
 func (w *watcher) report(ctx context.Context, d *drift) error {
 	for _, loss := range d.losses {
@@ -261,19 +279,29 @@ func (w *watcher) report(ctx context.Context, d *drift) error {
 	}
 
 	for _, n := range d.altered {
-		var empty bool
-		err := w.withLockTimeout(ctx, func() (err error) {
-			empty, err = w.isEmpty(ctx, incomplete{member: n.table})
-			return err
-		})
-		if err != nil && !isLockTimeout(err) {
+		hasRows, err := w.mayHaveRows(ctx, n.table)
+		if err != nil {
 			return err
 		}
-		if !empty {
+		if hasRows {
 			w.events.Differences.Warn(n.table.name(), n.reason, "event", "connect_rows_altered")
 		}
 	}
 	return nil
+}
+
+// mayHaveRows is also true for a table that is locked.
+func (w *watcher) mayHaveRows(ctx context.Context, m *member) (bool, error) {
+	var empty bool
+	err := w.withLockTimeout(ctx, func() (err error) {
+		empty, err = w.isEmpty(ctx, incomplete{member: m})
+		return err
+	})
+	if isLockTimeout(err) {
+		return true, nil
+	}
+
+	return !empty, err
 }
 
 // isEmpty also counts the rows of open transactions.

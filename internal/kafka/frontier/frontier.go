@@ -107,6 +107,8 @@ type Table struct {
 	// Excluded says that the task no longer captures the table.
 	Excluded bool `json:"excluded,omitempty"`
 
+	// Key has the columns of its events' keys, in the order of their names. It is nil if that is unknown.
+	Key []string `json:"key,omitzero"`
 	// Types has the database's type of each column whose events do not show how it compares. It is nil if that is unknown.
 	Types map[string]string `json:"types,omitzero"`
 

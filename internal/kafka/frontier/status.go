@@ -98,7 +98,7 @@ func (f *Frontier) outage(t *Table, now time.Time) string {
 	case f.State == Waiting:
 		return fmt.Sprintf("connector %s is waiting for an outage to end%s", name, details)
 	case f.State == Stopped:
-		return fmt.Sprintf("connector %s was paused, stopped or deleted at %s", name, since)
+		return fmt.Sprintf("connector %s was paused, stopped, restarted or deleted at %s", name, since)
 	case !f.isAlive(now):
 		return fmt.Sprintf("connector %s has not reported since %s%s", name, since, details)
 	case t.Excluded:

@@ -232,7 +232,7 @@ func (l *Lineage) expr(e *check.Expr, in [][]SourceColumn) []SourceColumn {
 
 func (l *Lineage) function(e *check.Expr, args [][]SourceColumn) []SourceColumn {
 	switch e.Name {
-	case "COUNT":
+	case "COUNT", "LOWER", "UPPER", "RTRIM", "TRIM", "BTRIM": // these are the remedies for a case and for padding
 		return nil
 	case "MIN", "MAX", "PERCENTILE_DISC":
 		l.use(Sorts, args...)

@@ -42,7 +42,11 @@ type Worker struct {
 	Messages strings.Builder
 	// Warnings has what the last task has shown in its status.
 	Warnings []string
+	// Boundaries has the number of records so far at each committed frontier, and TableEvents what the tasks have reported.
+	Boundaries  []int
+	TableEvents []connect.TableEvent
 
+	written int
 	// others has the offsets of the source partitions that are not the server's own.
 	others map[string]map[string]any
 	// signals wait for a commit. The task has got the first taken of them.
@@ -144,6 +148,7 @@ func (w *Worker) Read() []connect.Record {
 func (w *Worker) Poll() (written []connect.Record) {
 	w.Helper()
 	records := w.Read()
+	w.commitFrontier(records)
 	for _, r := range records {
 		if r.SourceOffset != nil {
 			w.commit(r.SourcePartition, r.SourceOffset)

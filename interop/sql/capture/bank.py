@@ -241,7 +241,7 @@ class Bank:
         ]))
 
         probe = partial(run, KLAMM, "topic", "list", f"--brokers={address}")
-        return Server(self.work / f"broker-{node}.log", [KLAMM, "server", str(file)], probe)
+        return Server(self.work / f"broker-{node}.log", [KLAMM, "server", f"--config={file}"], probe)
 
 
 def main() -> None:

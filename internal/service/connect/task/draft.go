@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -120,6 +121,7 @@ func (d *draft) declare(events []connect.TableEvent) {
 		}
 
 		origin := frontier.OriginOf(e.Table.Server, e.Table.Schema, e.Table.Name)
+		isNew := d.Tables[name] == nil || d.Tables[name].Excluded
 		if d.Tables[name] == nil {
 			// What has happened to all tables before this one was captured does not concern it.
 			d.Tables[name] = &frontier.Table{Repaired: latest(d.Differences)}
@@ -130,14 +132,35 @@ func (d *draft) declare(events []connect.TableEvent) {
 			t.Excluded = false
 		}
 
-		switch known := d.Tables[name].Types; {
+		switch {
 		case e.Kind == connect.TableLoading:
 			d.setCopying(name, frontier.Snapshot)
-		case e.Kind == connect.TableDescribed && (known == nil || !maps.Equal(known, e.Types)):
-			d.change(name).Types = map[string]string{}
-			maps.Copy(d.Tables[name].Types, e.Types)
+		case e.Kind == connect.TableSelected && isNew && d.State != "": // a first frontier knows no table
+			d.differ(name, e.Time, "the table was added to the connector's filters, and its earlier rows were not copied")
+		case e.Kind == connect.TableDescribed:
+			d.describe(name, e)
 		}
 	}
+}
+
+// describe compares a table's key with the stored one, so it also notices what has changed while no task was running, and
+// a new setting for the key.
+func (d *draft) describe(name string, e connect.TableEvent) {
+	t := d.Tables[name]
+	if e.Types != nil && (t.Types == nil || !maps.Equal(t.Types, e.Types)) {
+		d.change(name).Types = e.Types
+	}
+
+	key := append([]string{}, slices.Sorted(slices.Values(e.Key))...)
+	if t.Key != nil && slices.Equal(t.Key, key) {
+		return
+	}
+
+	if t.Key != nil && t.Topics != nil {
+		const reason = "its key was (%s) and is now (%s), so the table has to be declared again after the copy"
+		d.differ(name, e.Time, fmt.Sprintf(reason, strings.Join(t.Key, ", "), strings.Join(key, ", ")))
+	}
+	d.change(name).Key = key
 }
 
 func latest(differences []frontier.Difference) int64 {

@@ -1,0 +1,121 @@
+package mysql_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+const ledger = "CREATE TABLE ledger (id int PRIMARY KEY, amount int, other int NOT NULL); INSERT INTO ledger VALUES (1, 1, 1)"
+
+// ledgerChange is some DDL, with a new task after each step.
+type ledgerChange struct {
+	want  string
+	steps []string
+}
+
+func ledgerChanges() map[string]ledgerChange {
+	const alter = "ALTER TABLE ledger "
+
+	return map[string]ledgerChange{
+		"new column":   {"", []string{alter + "ADD note text"}},
+		"other column": {"", []string{alter + "DROP amount", alter + "ADD note text"}},
+		"same name":    {"differs", []string{alter + "DROP amount", alter + "ADD amount int"}},
+		"at once":      {"differs", []string{alter + "DROP amount, ADD amount int"}},
+		"swapped":      {"differs", []string{alter + "DROP amount;" + alter + "RENAME COLUMN other TO amount"}},
+		"truncated":    {"differs", []string{"TRUNCATE ledger"}},
+		"new index":    {"", []string{"CREATE UNIQUE INDEX i ON ledger (other)"}},
+		"other key":    {"differs", []string{alter + "DROP PRIMARY KEY, ADD PRIMARY KEY (other)"}},
+		"no key":       {"differs", []string{"DROP INDEX `PRIMARY` ON ledger"}},
+		"dropped":      {"differs", []string{"DROP TABLE ledger"}},
+	}
+}
+
+func TestTheFrontierMovesOnlyAfterAWholeTransaction(t *testing.T) {
+	for name, crashes := range map[string]bool{"running": false, "crashing": true} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, "max.batch.size=2")
+			f.exec(ledger)
+			f.Drain()
+			f.exec("BEGIN; INSERT INTO ledger VALUES (2, 0, 2), (3, 0, 3); INSERT INTO ledger VALUES (4, 0, 4); COMMIT",
+				"INSERT INTO ledger VALUES (5, 0, 5), (6, 0, 6), (7, 0, 7), (8, 0, 8)")
+
+			for count := 0; count < 7; {
+				written := len(f.Poll())
+				count += written
+				if crashes && written > 0 {
+					f.Crash()
+				}
+			}
+			f.Drain()
+
+			if got := fmt.Sprint(slices.DeleteFunc(f.Boundaries, func(n int) bool { return n == 0 })); got != "[1 4 8]" {
+				t.Errorf("the frontier was after the records %s", got)
+			}
+		})
+	}
+}
+
+func TestOnlyASnapshotOfAllRowsReplacesATable(t *testing.T) {
+	const signal = `{"id": "1", "type": "execute-snapshot", "data": {"data-collections": [".*ledger"], "additional-condition": %q}}`
+
+	for _, c := range []struct{ skipped, condition, first, second string }{
+		{"t", "", "loading began replaced ended", "reloading began replaced ended"},
+		{"t", "id > 0", "loading began replaced ended", "reloading ended"},
+		{"d", "", "loading began copied ended", "reloading began copied ended"},
+	} {
+		t.Run(c.second, func(t *testing.T) {
+			f := newFixture(t, "skipped.operations="+c.skipped)
+			f.exec(ledger)
+			f.Drain()
+			f.Reports("ledger", c.first)
+
+			f.Signal(fmt.Sprintf(signal, c.condition))
+			f.DrainSnapshots()
+			f.Reports("ledger", c.second)
+		})
+	}
+}
+
+func TestReadersLearnOfATableThatJoinsWithRows(t *testing.T) {
+	f := newFixture(t, "table.include.list=.*first")
+	f.exec("CREATE TABLE first (id int PRIMARY KEY); INSERT INTO first VALUES (1); CREATE TABLE vacant (id int PRIMARY KEY)", ledger)
+	f.Drain()
+	f.Crash()
+
+	f.Set("table.include.list=.*first,.*ledger,.*vacant")
+	f.Poll()
+	f.Reports("ledger", "selected")
+	f.Reports("vacant", "")
+}
+
+func TestReadersLearnOfDDLThatChangesTheCopy(t *testing.T) {
+	for name, c := range ledgerChanges() {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.exec(ledger)
+			f.Drain()
+			f.TableEvents = nil
+
+			for _, step := range c.steps {
+				f.Crash()
+				f.exec(step)
+				f.Poll()
+				f.Drain()
+			}
+			f.Reports("ledger", c.want)
+		})
+	}
+}
+
+func TestAKeyIsReportedAfterDDLThatDoesNotNameIt(t *testing.T) {
+	f := newFixture(t)
+	f.exec("CREATE TABLE ledger (a int NOT NULL, b int NOT NULL, UNIQUE INDEX i (a)); INSERT INTO ledger VALUES (1, 1)")
+	f.Drain()
+	f.exec("ALTER TABLE ledger DROP INDEX i, ADD UNIQUE (b)")
+	f.Drain()
+
+	if got := fmt.Sprint(f.TableEvents[len(f.TableEvents)-1].Key); got != "[b]" {
+		t.Errorf("the last key is %s", got)
+	}
+}
