@@ -61,9 +61,10 @@ func TestATimeFromANumberInAnotherUnitGetsANotice(t *testing.T) {
 		{"SELECT max(at) FROM t0", millis, micros, "the column AT has a time in the year 58133"},
 		{"SELECT count(*) FROM t0 WHERE at < '2030-01-01'", `"9999-12-31T23:59:59Z"`, micros, "year 58133"},
 		{"SELECT count(*) FROM t0 WHERE at > '2020-01-01'", `"1970-01-20T12:30:00Z"`, seconds, "year 1970"},
-		{"SELECT max(to_timestamp(c)) FROM t0", seconds, millis, "TO_TIMESTAMP gives a time in the year 58133"},
+		{"SELECT max(to_timestamp(c)) FROM t0", seconds, seconds / 1000, "TO_TIMESTAMP gives a time in the year 1970"},
+		{"SELECT count(*) FROM t0 WHERE from_unixtime(c) < '2030-01-01'", millis, micros, "year 58133"},
 		{"SELECT max(from_unixtime(c)) FROM t0", millis, micros, "FROM_UNIXTIME gives"},
-		{"SELECT max(timestamptz 'epoch' + c * interval '1 second') FROM t0", seconds, millis, "year 58133"},
+		{"SELECT max(timestamptz 'epoch' + c * interval '1 millisecond') FROM t0", millis, seconds, "year 1970"},
 	} {
 		r := newView(t, c.query)
 

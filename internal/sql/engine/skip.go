@@ -58,6 +58,8 @@ func (x *execution) skipErrors(s *syntax.SkipErrors) (Result, error) {
 		return nil, w.obstacle(old, before)
 	case before.Errors == 0:
 		return unchanged("%s has no errors to skip", sink.Noun())
+	case before.IsBehind: // the offsets of its last cut are unknown
+		return nil, cmp.Or(w.obstacle(old, before), fmt.Errorf("%s is catching up with its pool; try again", sink.Noun()))
 	}
 
 	q := *old

@@ -105,6 +105,12 @@ func (r ViewReport) AddTo(s *QueryState, q *catalog.Query) {
 	if note := differingNote(q, r.Faults); note != "" {
 		s.Warnings = append(s.Warnings, note)
 	}
+	if note := farTimesNote(q, r.Faults); note != "" {
+		s.Warnings = append(s.Warnings, note)
+	}
+	if q.Replacement != nil {
+		s.Waits = append(s.Waits, "a replacement is being built")
+	}
 }
 
 // rowFailure explains why a view with faults has no result, or returns nil.

@@ -31,7 +31,7 @@ func conversionOf(e *check.Expr) (what, remedy string) {
 	first := e.Args[0]
 	switch {
 	case e.Op == check.OpCall && e.Name == "TO_TIMESTAMP" && first.Type.IsNumber():
-		return e.Name, "it takes seconds, so divide milliseconds by 1000.0"
+		return e.Name, "it takes seconds since 1970"
 	case e.Op == check.OpCall && e.Name == "FROM_UNIXTIME":
 		return e.Name, "it takes milliseconds, so multiply seconds or divide microseconds by 1000"
 	case e.Op == check.OpCast && first.Type.IsNumber():

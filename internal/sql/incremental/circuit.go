@@ -284,7 +284,10 @@ func (c *Circuit) fail(err error, row types.Row, weight int64) {
 
 // try runs expressions for a change, and reports whether they have succeeded.
 func (c *Circuit) try(row types.Row, weight int64, compute func()) bool {
-	err := c.catchCounting(weight, compute)
+	isFar, err := c.catchWatching(compute)
+	if isFar {
+		c.head.FarTimes += weight
+	}
 	if err != nil {
 		c.fail(err, row, weight)
 	}

@@ -39,6 +39,7 @@ type Source struct {
 	table   *table // nil for a stream
 	// condition may be nil. The table does not keep the rows that fail it.
 	condition eval.Func
+	farKeys   part
 
 	// times are the positions in used that can have a timestamp.
 	times      []int
@@ -51,6 +52,7 @@ func (c *Circuit) source(step *plan.Step, op *plan.Read) *flow {
 	s.times = timeColumns(op)
 	if op.Source.Kind == syntax.Table {
 		s.table = c.newTable(s, step.State.ID)
+		s.farKeys = c.newPart(step.State.ID, farKeysPart)
 	}
 
 	c.Sources = append(c.Sources, s)
@@ -98,7 +100,9 @@ func (s *Source) emit(used types.Row, weight int64) {
 		s.full[column] = used[i]
 	}
 
-	s.countFarTime(used, weight)
+	if s.hasFarTime(used) {
+		s.circuit.head.FarTimes += weight
+	}
 	s.out.emit(s.full, weight)
 }
 
@@ -106,13 +110,9 @@ func (s *Source) emit(used types.Row, weight int64) {
 func (s *Source) versionOf(r *Record) version {
 	v := version{partition: int64(r.Partition), timestamp: r.Timestamp, position: r.Position}
 
-	var holds any = true
-	fault := r.Fault
-	if r.Row != nil && fault == nil && s.condition != nil {
-		// The table keeps the error, and takes it back from there, so it can name its record.
-		if err := s.circuit.catchCounting(1, func() { holds = s.condition(r.Row) }); err != nil {
-			fault = fmt.Errorf("topic %s, partition %d, offset %d: %w", s.Source.Topic, r.Partition, r.Offset, err)
-		}
+	holds, fault := true, r.Fault
+	if s.condition != nil {
+		holds, fault = s.test(r)
 	}
 	if fault != nil {
 		v.fault = types.AppendRow(nil, errorRow(fault))
@@ -121,7 +121,7 @@ func (s *Source) versionOf(r *Record) version {
 		return v
 	}
 
-	if holds == true {
+	if holds {
 		s.encoded = types.AppendRow(s.encoded[:0], s.pick(r.Row))
 	} else {
 		s.encoded = append(s.encoded[:0], rejected...)
@@ -135,4 +135,22 @@ func (s *Source) versionOf(r *Record) version {
 	}
 
 	return v
+}
+
+// test applies the condition to the row of a record, if that has one. Its error is the record's fault.
+func (s *Source) test(r *Record) (holds bool, fault error) {
+	if r.Row == nil || r.Fault != nil {
+		s.noteFarKey(r.Key, false)
+		return true, r.Fault
+	}
+
+	holds = true
+	isFar, err := s.circuit.catchWatching(func() { holds = s.condition(r.Row) == true })
+	s.noteFarKey(r.Key, isFar || !holds && s.hasFarTime(s.pick(r.Row)))
+
+	// The table keeps the error, and takes it back from there, so it can name its record.
+	if err != nil {
+		return holds, fmt.Errorf("topic %s, partition %d, offset %d: %w", s.Source.Topic, r.Partition, r.Offset, err)
+	}
+	return holds, nil
 }
