@@ -26,6 +26,8 @@ type partitionedTopic [3][]*kgo.Record
 
 func (*partitionedTopic) ID(string) [16]byte { return [16]byte{} }
 
+func (*partitionedTopic) Replaced(string) map[uint32]int64 { return nil }
+
 func (p *partitionedTopic) Spans(_ context.Context, topic string, _ exec.Bounds) (spans []records.Span, _ error) {
 	for i, all := range p {
 		end := int64(len(all))

@@ -285,6 +285,8 @@ type countedTopics struct {
 
 func (*countedTopics) ID(string) [16]byte { return [16]byte{} }
 
+func (*countedTopics) Replaced(string) map[uint32]int64 { return nil }
+
 func (c *countedTopics) ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error {
 	for _, s := range spans {
 		c.offsets += s.End - s.Start

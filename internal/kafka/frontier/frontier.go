@@ -116,8 +116,6 @@ type Table struct {
 	Copying Copy `json:"copying,omitempty"`
 	// Replaced is when the last complete snapshot began. Rows that were captured earlier are no longer in the table.
 	Replaced int64 `json:"replaced,omitempty"`
-	// CopiedAt is when the frontier reached the end of the last complete copy.
-	CopiedAt int64 `json:"copiedAt,omitempty"`
 	// Differences count only if they were noticed after the time Repaired. That also holds for those in the head.
 	Differences []Difference `json:"differences,omitempty"`
 	Repaired    int64        `json:"repaired,omitempty"`

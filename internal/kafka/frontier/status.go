@@ -18,8 +18,6 @@ type Status struct {
 	Connector string
 	// SourceTime is the time of the database at the frontier. It is zero before the first complete transaction.
 	SourceTime time.Time
-	// CopiedAt is when the frontier last reached the end of a complete copy of a table.
-	CopiedAt time.Time
 	// Types is Table.Types for all tables in the topic.
 	Types map[string]string
 	// Notices say how the records up to the frontier may differ from the tables, each with its remedy.
@@ -59,9 +57,6 @@ func statusOf(writers []writer, now time.Time) Status {
 }
 
 func (s *Status) addTable(f *Frontier, t *Table) {
-	if copied := time.UnixMicro(t.CopiedAt); t.CopiedAt != 0 && copied.After(s.CopiedAt) {
-		s.CopiedAt = copied
-	}
 	if t.Types != nil && s.Types == nil {
 		s.Types = map[string]string{}
 	}

@@ -59,9 +59,11 @@ func NewTracker() *Tracker {
 	return &Tracker{turn: make(chan struct{}, 1), tails: map[partition]*tail{}}
 }
 
-// Statuses returns the status of each topic that has a frontier.
-func (t *Tracker) Statuses(ctx context.Context, cl *kgo.Client, topics []string) (statuses map[string]Status, err error) {
-	err = t.withFrontiers(ctx, cl, func() error {
+// Statuses returns the status of each topic that has a frontier. They may be as old as maxAge.
+func (t *Tracker) Statuses(
+	ctx context.Context, cl *kgo.Client, topics []string, maxAge time.Duration,
+) (statuses map[string]Status, err error) {
+	err = t.withFrontiers(ctx, cl, maxAge, func() error {
 		statuses = map[string]Status{}
 		for _, topic := range topics {
 			if writers := t.log.writersOf(topic); writers != nil {
@@ -77,7 +79,7 @@ func (t *Tracker) Statuses(ctx context.Context, cl *kgo.Client, topics []string)
 // Bounds returns the bound of each topic that has a frontier. stable has the last stable offset of each partition, from
 // before the call. The bounds of one connector's topics are at the same transaction.
 func (t *Tracker) Bounds(ctx context.Context, cl *kgo.Client, stable map[string][]int64) (bounds map[string]Bound, err error) {
-	err = t.withFrontiers(ctx, cl, func() error {
+	err = t.withFrontiers(ctx, cl, 0, func() error {
 		observations, err := t.observe(ctx, cl, stable)
 		if err != nil {
 			return err
@@ -93,8 +95,8 @@ func (t *Tracker) Bounds(ctx context.Context, cl *kgo.Client, stable map[string]
 	return bounds, err
 }
 
-// withFrontiers calls f with frontiers that were read after the call began, and again after a transient error.
-func (t *Tracker) withFrontiers(ctx context.Context, cl *kgo.Client, f func() error) error {
+// withFrontiers calls f with frontiers that were read at most maxAge before the call, and again after a transient error.
+func (t *Tracker) withFrontiers(ctx context.Context, cl *kgo.Client, maxAge time.Duration, f func() error) error {
 	asked := time.Now()
 
 	// The turn is free between the attempts, so that one topic's outage does not hold up the readers of others.
@@ -106,10 +108,16 @@ func (t *Tracker) withFrontiers(ctx context.Context, cl *kgo.Client, f func() er
 			return context.Cause(ctx)
 		}
 
-		if err := t.sync(ctx, cl, asked); err != nil {
+		if err := t.sync(ctx, cl, asked, maxAge); err != nil {
 			return err
 		}
-		return f()
+
+		// It may have read on, and lost the frontiers to a truncation.
+		err := f()
+		if err != nil {
+			t.syncedAt = time.Time{}
+		}
+		return err
 	})
 	if err != nil {
 		return fmt.Errorf("read the connectors' frontiers in topic %s: %w", TopicName, err)
@@ -118,9 +126,9 @@ func (t *Tracker) withFrontiers(ctx context.Context, cl *kgo.Client, f func() er
 	return nil
 }
 
-func (t *Tracker) sync(ctx context.Context, cl *kgo.Client, asked time.Time) error {
+func (t *Tracker) sync(ctx context.Context, cl *kgo.Client, asked time.Time, maxAge time.Duration) error {
 	began := time.Now()
-	if t.syncedAt.After(asked) && t.log.isLocated || began.Before(t.deniedUntil) {
+	if t.syncedAt.After(asked.Add(-maxAge)) || began.Before(t.deniedUntil) {
 		return nil
 	}
 
@@ -137,10 +145,12 @@ func (t *Tracker) sync(ctx context.Context, cl *kgo.Client, asked time.Time) err
 		t.deniedUntil = began.Add(deniedPause)
 	case errors.Is(err, kerr.UnknownTopicOrPartition) && (t.log.reader == nil || time.Since(asked) > missingLimit):
 	default:
+		t.syncedAt = time.Time{}
 		return err
 	}
 
 	t.log = log{}
+	t.syncedAt = began
 	clear(t.tails)
 	return nil
 }

@@ -1,6 +1,8 @@
 package materialize
 
 import (
+	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 )
@@ -18,6 +20,21 @@ type TopicBound struct {
 	Unready string
 	// Replaced is for the program.
 	Replaced map[uint32]int64
+}
+
+// Snapshots returns a checksum of Replaced for some topics, which can change while their offsets do not. It is 0 only if the
+// bound has none of them.
+func (b Bound) Snapshots(topics []string) (sum uint32) {
+	for _, topic := range topics {
+		if _, ok := b[topic]; ok {
+			sum |= 1
+		}
+		for origin, began := range b[topic].Replaced {
+			sum += crc32.ChecksumIEEE(fmt.Append(nil, topic, origin, began)) << 1
+		}
+	}
+
+	return sum
 }
 
 // isSame reports whether two bounds give the same result for the same records of some topics.

@@ -81,6 +81,7 @@ func (p *Pool) step(v *View) error {
 
 	v.Time, v.Faults = v.Clock, faults
 	v.SourceTime, v.cutBound = v.sourceTime(), v.state.bound
+	v.Snapshots = v.state.bound.Snapshots(v.o.Inputs)
 	v.Hidden = p.mode == apart
 	v.commits, v.publishes = true, v.Errors == 0 && !v.o.Withholds
 

@@ -55,6 +55,8 @@ type Status struct {
 	Time int64 `json:"time,omitempty"`
 	// SourceTime is the earliest TopicBound.SourceTime of that cut, or 0.
 	SourceTime int64 `json:"sourceTime,omitempty"`
+	// Snapshots is Bound.Snapshots for that cut.
+	Snapshots uint32 `json:"snapshots,omitempty"`
 	// StateBytes is the size of the keys and values in the program's state and in the index of the result.
 	StateBytes int64 `json:"stateBytes,omitempty"`
 	// Server is the Options.Server of the owner.

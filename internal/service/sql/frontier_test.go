@@ -302,7 +302,8 @@ func TestAFinishedSnapshotReplacesOnlyTheRowsOfItsTable(t *testing.T) {
 	s.poll("a:reloading a:began a1=3 a:copied a:ended |")
 	s.await("[[1103 1103]]", "")
 	s.poll("a:reloading a:began a:replaced a:ended |")
-	s.await("[[100 100]]", "")
+	s.eventually("the query has no row of a", func() bool { return s.ask(sums) == "[[100 100]]" })
+	s.want(s.ask("REFRESH MATERIALIZED VIEW sums; SELECT * FROM sums"), "[[100 100]]", "!snapshot")
 }
 
 func TestForeignRecordsFreezeNobody(t *testing.T) {
@@ -328,6 +329,7 @@ func TestRefreshFailsWithItsConnector(t *testing.T) {
 	s.database.results <- result{err: errors.New("the slot is gone")}
 	s.await("[[1 1]]", "connector shop has failed")
 	s.want(s.ask("REFRESH MATERIALIZED VIEW sums"), "error", "klamm connect status shop")
+	s.eventually("the status says so", func() bool { return strings.Contains(s.ask("SHOW MATERIALIZED VIEWS"), "shop has failed") })
 
 	s.isFirst = true
 	s.poll("a1=2 b1=2 |")

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/frontier"
@@ -80,27 +81,29 @@ func (e *Engine) ViewBound(ctx context.Context) func(map[materialize.Partition]i
 		}
 
 		bounds, err := w.bounds(ctx, stable)
-		result := materialize.Bound{}
 		for topic, b := range bounds {
 			for number, end := range b.Ends {
 				ends[materialize.Partition{Topic: topic, Number: int32(number)}] = end
 			}
-			result[topic] = topicBound(b)
 		}
-		return result, err
+		return viewBound(bounds), err
 	}
 }
 
-func topicBound(b frontier.Bound) materialize.TopicBound {
-	t := materialize.TopicBound{Notices: b.Notices, Replaced: b.Replaced}
-	if b.IsConsistent && !b.SourceTime.IsZero() {
-		t.SourceTime = b.SourceTime.UnixMilli()
-	}
-	if b.IsEmpty {
-		t.Unready = b.Snapshot
+func viewBound(bounds map[string]frontier.Bound) materialize.Bound {
+	result := materialize.Bound{}
+	for topic, b := range bounds {
+		t := materialize.TopicBound{Notices: b.Notices, Replaced: b.Replaced}
+		if b.IsConsistent && !b.SourceTime.IsZero() {
+			t.SourceTime = b.SourceTime.UnixMilli()
+		}
+		if b.IsEmpty {
+			t.Unready = b.Snapshot
+		}
+		result[topic] = t
 	}
 
-	return t
+	return result
 }
 
 func withEnd(ends []int64, partition int32, end int64) []int64 {
@@ -126,7 +129,11 @@ func (w ViewWatcher) bounds(ctx context.Context, stable map[string][]int64) (map
 }
 
 func (w ViewWatcher) statuses(ctx context.Context, topics []string) (map[string]frontier.Status, error) {
-	if w.Connect == nil {
+	return w.recentStatuses(ctx, topics, 0)
+}
+
+func (w ViewWatcher) recentStatuses(ctx context.Context, topics []string, maxAge time.Duration) (map[string]frontier.Status, error) {
+	if w.Connect == nil || len(topics) == 0 {
 		return nil, nil
 	}
 
@@ -134,18 +141,13 @@ func (w ViewWatcher) statuses(ctx context.Context, topics []string) (map[string]
 	if err != nil {
 		return nil, err
 	}
-	return w.captures.tracker.Statuses(ctx, cl.Client, topics)
+	return w.captures.tracker.Statuses(ctx, cl.Client, topics, maxAge)
 }
 
 // currentBounds is bounds for the present ends of some topics. It leaves out those that are missing or forbidden.
 func (w ViewWatcher) currentBounds(ctx context.Context, topics []string) (map[string]frontier.Bound, error) {
-	if len(topics) == 0 {
+	if w.Connect == nil || len(topics) == 0 {
 		return nil, nil
-	}
-
-	statuses, err := w.statuses(ctx, topics)
-	if err != nil || len(statuses) == 0 {
-		return nil, err
 	}
 
 	cl, err := w.Connect(ctx)
@@ -153,7 +155,7 @@ func (w ViewWatcher) currentBounds(ctx context.Context, topics []string) (map[st
 		return nil, err
 	}
 
-	stable, err := frontier.StableOffsets(ctx, cl.Client, slices.Collect(maps.Keys(statuses)))
+	stable, err := frontier.StableOffsets(ctx, cl.Client, topics)
 	if err != nil {
 		return nil, err
 	}
@@ -178,36 +180,51 @@ func noticesOf(bounds map[string]frontier.Bound) (notices []string) {
 	return notices
 }
 
-// captureNotices returns what the readers of a view should know about its connectors.
-func (w ViewWatcher) captureNotices(ctx context.Context, view *catalog.Query, p materialize.Progress) []string {
+// captureNotices returns what the readers of some views should know about their connectors.
+func (w ViewWatcher) captureNotices(ctx context.Context, views ...awaitedView) []string {
 	ctx, cancel := context.WithTimeout(ctx, noticeTimeout)
 	defer cancel()
 
-	bounds, err := w.currentBounds(ctx, w.capturedTopics(view))
+	queries := client.Map(views, func(v awaitedView) *catalog.Query { return v.Query })
+	bounds, err := w.currentBounds(ctx, w.capturedTopics(queries...))
 	if err != nil {
-		return []string{fmt.Sprintf("it is unknown whether the connectors of %s are up to date: %v", view.Plan.Sink.Noun(), err)}
+		return []string{fmt.Sprintf("it is unknown whether the connectors are up to date: %v", err)}
 	}
 
-	// A copy ends the notices of its table, but the view still has the rows from before it.
 	notices := noticesOf(bounds)
-	for _, topic := range slices.Sorted(maps.Keys(bounds)) {
-		b := bounds[topic]
-		if p.Time != 0 && p.Time < b.CopiedAt.UnixMilli() && isBefore(p, topic, b.Ends) {
-			notices = append(notices, fmt.Sprintf("%s has yet to read the new copy in topic %s", view.Plan.Sink.Noun(), topic))
+	for _, v := range views {
+		if lacksSnapshot(v.Query, v.progress, bounds) {
+			notices = append(notices, v.Plan.Sink.Noun()+" has yet to read the latest snapshot of its tables")
 		}
 	}
-
 	return notices
 }
 
-func isBefore(p materialize.Progress, topic string, ends []int64) bool {
-	for number, end := range ends {
-		if p.Cut[materialize.Partition{Topic: topic, Number: int32(number)}] < end {
-			return true
-		}
+// lacksSnapshot reports whether a view still has the rows from before a snapshot, which has ended the notices about them.
+// A view on a server without frontiers never learns of one.
+func lacksSnapshot(view *catalog.Query, p materialize.Progress, bounds map[string]frontier.Bound) bool {
+	latest := viewBound(bounds).Snapshots(view.Plan.Topics())
+	return p.Snapshots != 0 && latest != 0 && p.Snapshots != latest
+}
+
+// hasSnapshots reports whether a view has read all finished snapshots, as far as that can be found out.
+func (w ViewWatcher) hasSnapshots(ctx context.Context, view *catalog.Query, p materialize.Progress) bool {
+	bounds, _ := w.currentBounds(ctx, w.capturedTopics(view))
+	return !lacksSnapshot(view, p, bounds)
+}
+
+// captureWarnings is captureNotices for the status of a view. All views of a server share one request.
+func (w ViewWatcher) captureWarnings(ctx context.Context, view *catalog.Query) []string {
+	ctx, cancel := context.WithTimeout(ctx, noticeTimeout)
+	defer cancel()
+
+	statuses, _ := w.recentStatuses(ctx, w.capturedTopics(view), time.Second) // after an error, the view stalls and says so
+	bounds := map[string]frontier.Bound{}
+	for topic, status := range statuses {
+		bounds[topic] = frontier.Bound{Status: status}
 	}
 
-	return false
+	return noticesOf(bounds)
 }
 
 // awaitFrontiers moves the ends of a view's captured inputs to their frontiers. It first waits for the snapshots and the

@@ -75,15 +75,18 @@ func (x *execution) viewWatcher() ViewWatcher {
 // refreshView waits until a materialized view covers what was written before.
 func (x *execution) refreshView(q *catalog.Query) error {
 	w, began := x.viewWatcher(), time.Now()
+
+	var refreshed []awaitedView
 	for _, view := range append(x.catalog.ViewsBelow(q.Plan), q) {
 		if err := w.refresh(x.ctx, view, began); err != nil {
 			return err
 		}
-		for _, notice := range w.captureNotices(x.ctx, view, materialize.Progress{}) {
-			x.warn(notice)
-		}
+		refreshed = append(refreshed, awaitedView{Query: view})
 	}
 
+	for _, notice := range w.captureNotices(x.ctx, refreshed...) {
+		x.warn(notice)
+	}
 	return nil
 }
 
@@ -118,9 +121,9 @@ func (q *Query) awaitViews(ctx context.Context) (views []awaitedView, _ error) {
 		if note := differingNote(view, p.Faults); note != "" {
 			notes = append(notes, note)
 		}
-		notes = append(notes, q.watcher.captureNotices(ctx, view, p)...)
 	}
 
+	notes = append(notes, q.watcher.captureNotices(ctx, views...)...)
 	q.viewNotes.Store(&notes)
 	return views, nil
 }

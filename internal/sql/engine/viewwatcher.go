@@ -48,6 +48,8 @@ type ViewReport struct {
 	End int64
 	// Holds counts the offsets that open transactions keep from it. Lag and End do not include them.
 	Holds map[Hold]int64
+	// Notices are what the connectors of its captured tables say.
+	Notices []string
 }
 
 // Hold is the first offset of an open transaction, which a view cannot read past.
@@ -63,7 +65,7 @@ func (w ViewWatcher) Report(ctx context.Context, q *catalog.Query) (ViewReport, 
 		return ViewReport{}, err
 	}
 
-	report := ViewReport{Status: p.Status, Holds: map[Hold]int64{}}
+	report := ViewReport{Status: p.Status, Holds: map[Hold]int64{}, Notices: w.captureWarnings(ctx, q)}
 	spans, err := w.spans(ctx, q.Plan.Topics(), committedOnly)
 	starts, ends := map[materialize.Partition]int64{}, map[materialize.Partition]int64{}
 	for _, s := range spans {
@@ -102,6 +104,7 @@ func (r ViewReport) AddTo(s *QueryState, q *catalog.Query) {
 	if r.Errors > 0 && s.State == QueryRunning {
 		s.Stall = "its topic stays at the last cut without errors"
 	}
+	s.Warnings = append(s.Warnings, r.Notices...)
 	if note := differingNote(q, r.Faults); note != "" {
 		s.Warnings = append(s.Warnings, note)
 	}
@@ -185,7 +188,7 @@ func (w ViewWatcher) refresh(ctx context.Context, q *catalog.Query, at time.Time
 				return false
 			}
 		}
-		return p.Time >= at.UnixMilli() || !q.Plan.UsesClock()
+		return (p.Time >= at.UnixMilli() || !q.Plan.UsesClock()) && w.hasSnapshots(ctx, q, p)
 	})
 	return err
 }

@@ -354,10 +354,11 @@ var suites = []suite{
 		long:  []string{"ROUNDS=2"},
 	},
 	{
-		name: "sql-capture", folder: "sql/capture", seconds: 40, klammOnly: true,
-		needs: []*need{postgres, psql},
+		name: "sql-capture", folder: "sql/capture", seconds: 130, klammOnly: true,
+		needs: []*need{postgres, psql, mariaDB},
+		wants: []want{optional(mySQL, "mysql")},
 		short: []string{"ROUNDS=1"},
-		long:  []string{"ROUNDS=10"},
+		long:  []string{"ROUNDS=10", "DATABASES=postgres mariadb mysql"},
 	},
 	{
 		name: "sql-duckdb", folder: "sql/duckdb", seconds: 20, broker: givenBroker, klammOnly: true,

@@ -284,7 +284,7 @@ func (d *draft) wrote(topic string, ends []int64) {
 }
 
 // advance moves the frontier to what is written, which is the end of a transaction of the database.
-func (d *draft) advance(sourceTime, now time.Time) {
+func (d *draft) advance(sourceTime time.Time) {
 	loading, isRepeated := d.loading()
 	if isRepeated {
 		return // readers keep the state from before the snapshot
@@ -305,7 +305,7 @@ func (d *draft) advance(sourceTime, now time.Time) {
 	}
 
 	for name := range d.unsettled {
-		d.settle(name, loading, now)
+		d.settle(name, loading)
 	}
 	if !sourceTime.IsZero() {
 		d.SourceTime = max(d.SourceTime, sourceTime.UnixMicro())
@@ -334,7 +334,7 @@ func (d *draft) loading() (topics map[string]bool, isRepeated bool) {
 }
 
 // settle makes a table's progress visible, unless its topic stays behind for another table.
-func (d *draft) settle(name string, loading map[string]bool, now time.Time) {
+func (d *draft) settle(name string, loading map[string]bool) {
 	t := d.Tables[name]
 	if slices.ContainsFunc(t.Topics, func(topic string) bool { return loading[topic] }) {
 		return
@@ -344,9 +344,6 @@ func (d *draft) settle(name string, loading map[string]bool, now time.Time) {
 		d.change(name).Progress = frontier.CopyProgress{Began: p.Began, Lossy: p.Lossy}
 		t.Repaired = max(t.Repaired, p.Repaired)
 		t.Replaced = max(t.Replaced, p.Replaced)
-		if p.Repaired != 0 {
-			t.CopiedAt = now.UnixMicro()
-		}
 		if p.Ended {
 			t.Copying = ""
 		}

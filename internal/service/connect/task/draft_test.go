@@ -44,7 +44,7 @@ func TestACopyReplacesATableOnlyIfNoRowCanBeMissing(t *testing.T) {
 			t.Errorf("%s: the table is replaced within a transaction", name)
 		}
 
-		d.advance(time.Time{}, time.Unix(103, 0))
+		d.advance(time.Time{})
 		if got := d.Tables["t"].Replaced; got != c.want*1e6 {
 			t.Errorf("%s: the table is replaced from %d, want second %d", name, got, c.want)
 		}
@@ -56,7 +56,7 @@ func TestACopyRepairsOnlyWhatHappenedBeforeIt(t *testing.T) {
 		d, report := copying()
 		report(connect.TableDiffers, second)
 		report(connect.TableReplaced, 102)
-		d.advance(time.Time{}, time.Unix(103, 0))
+		d.advance(time.Time{})
 
 		if table := d.Tables["t"]; table.Differences[0].At > table.Repaired != want {
 			t.Errorf("after a difference at second %d, got %+v", second, table)
@@ -89,10 +89,10 @@ func TestANewTaskKeepsTheEndOfTheLastTransaction(t *testing.T) {
 
 func TestACommitHasOnlyWhatHasChanged(t *testing.T) {
 	d, _ := copying()
-	d.advance(time.Time{}, time.Unix(101, 0))
+	d.advance(time.Time{})
 	d.take(time.Unix(101, 0))
 
-	d.advance(time.Unix(102, 0), time.Unix(102, 0))
+	d.advance(time.Unix(102, 0))
 	if records := d.take(time.Unix(102, 0)); len(records) != 1 {
 		t.Errorf("an idle task writes %d records", len(records))
 	}

@@ -289,7 +289,7 @@ func (p *publisher) append(ctx context.Context, batch []kgo.Record, offsets []*k
 		rest = batch[r.Boundary:]
 	}
 	if r.HasBoundary && !isComplete {
-		p.draft.advance(r.Time, time.Now())
+		p.draft.advance(r.Time)
 	}
 
 	if err := p.appendRecords(ctx, rest); err != nil {
@@ -297,7 +297,7 @@ func (p *publisher) append(ctx context.Context, batch []kgo.Record, offsets []*k
 	}
 	p.applyEvents(r)
 	if isComplete {
-		p.draft.advance(sourceTime, time.Now())
+		p.draft.advance(sourceTime)
 	}
 
 	isDue := p.updateState(len(offsets) > 0) || len(r.Events) > 0 ||
