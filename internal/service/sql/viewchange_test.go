@@ -200,7 +200,7 @@ func TestAViewSkipsABadEventAndKeepsItsState(t *testing.T) {
 		"topic sales, partition 0, offset 3", "ALTER MATERIALIZED VIEW TOTAL SKIP ERRORS;", "!SET ")
 
 	first.run("ALTER MATERIALIZED VIEW total SKIP ERRORS", "skips 1 row")
-	first.want(first.rows("TABLE total"), "[1251]")
+	first.want(first.do("/query", script("TABLE total")), "[1251]", "!may be old")
 
 	// The skip holds for another query, and on another server.
 	first.run("CREATE OR REPLACE MATERIALIZED VIEW total AS SELECT sum(amount), count(*) FROM sales; REFRESH MATERIALIZED VIEW total")

@@ -258,6 +258,7 @@ func (w ViewWatcher) obstacle(q *catalog.Query, p materialize.Progress) error {
 	switch failure := cmp.Or(failureOf(q, p.Status), local.Stopped); {
 	case failure != nil:
 		return fmt.Errorf("%s has stopped: %w", noun, failure)
+	case local.RowErrors > 0 && p.Errors == 0: // the local state is from before the errors have ended
 	case local.Stall != "":
 		return fmt.Errorf("%s is waiting: %s", noun, local.Stall)
 	}

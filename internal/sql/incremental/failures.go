@@ -61,6 +61,12 @@ func (f *failures) add(failure, row types.Row, weight int64) {
 
 // adopt gives each error one cause without a position. Release 0.6 does not keep the causes up to date.
 func (f *failures) adopt() {
+	// Skipped rows fail again, and are counted if another statement skips them.
+	f.causes.each(nil, nil, func(_, value []byte) bool {
+		f.circuit.head.Skipped -= decodeCause(value).skipped
+		return true
+	})
+
 	f.causes.clear()
 	f.circuit.head.Ignored = 0
 
