@@ -25,6 +25,7 @@ var (
 	cuts     = flag.Int("cuts", 10_000, "how many cuts lie between the first and the last reads")
 	views    = flag.Int("views", 100, "how many views run under pgbench")
 	rate     = flag.Int("rate", 100, "the transactions of pgbench in a second")
+	settings = flag.String("settings", "", "settings of the node under pgbench, as key=value with spaces between")
 	duration = flag.Duration("duration", 30*time.Second, "how long pgbench runs")
 )
 

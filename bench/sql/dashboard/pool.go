@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/klamm/klamm/bench/internal/usage"
@@ -14,11 +15,16 @@ const poolHeader = "| release | build, CPU-s | pgbench without views, CPU-s | wi
 
 // bankViews are the kinds of views. Each takes a number, so that no two views are the same. All balances add up to the same sum.
 var bankViews = []string{
-	"SELECT sum(abalance) AS total, count(*) + %d AS n FROM accounts",
 	"SELECT sum(tbalance) AS total, max(tbalance) + %d AS highest FROM tellers",
 	"SELECT tid, sum(delta) AS total, count(*) + %d AS n FROM history GROUP BY tid",
-	"SELECT aid, abalance + %d AS balance FROM accounts WHERE abalance > 4000",
 	"SELECT b.bid, max(bbalance) AS total, count(*) + %d AS tellers FROM branches b JOIN tellers t ON t.bid = b.bid GROUP BY 1",
+	"SELECT sum(delta) AS total, avg(abs(delta)) + %d AS mean FROM history",
+	"SELECT bid, bbalance AS total, %d AS number FROM branches",
+	"SELECT tid, tbalance AS total, %d AS number FROM tellers",
+	"SELECT date_trunc('minute', mtime) AS minute, sum(delta) AS total, count(*) + %d AS n FROM history GROUP BY 1",
+	"SELECT aid %% 100 AS bucket, sum(delta) AS total, count(*) + %d AS n FROM history GROUP BY 1",
+	"SELECT tbalance > %d AS is_rich, sum(tbalance) AS total FROM tellers GROUP BY 1",
+	"SELECT sum(abalance) AS total, count(*) + %d AS n FROM accounts",
 }
 
 // measurePool prints what many views over pgbench's tables cost a process that also has the broker and the connector.
@@ -33,7 +39,7 @@ func measurePool(ctx context.Context, s side, dir string) error {
 	if err != nil {
 		return err
 	}
-	node, err := startServer(ctx, dir, launcher.DevCommand(s.binary, broker)...)
+	node, err := startServer(ctx, dir, launcher.DevCommand(s.binary, broker, strings.Fields(*settings)...)...)
 	if err != nil {
 		return err
 	}
@@ -126,10 +132,6 @@ func (b *bank) refresh() error {
 func (b *bank) checkBalances() error {
 	want, err := b.node.query("SELECT sum(delta) FROM history")
 	for number := 0; err == nil && number < b.views; number++ {
-		if number%len(bankViews) == 3 { // it has no total
-			continue
-		}
-
 		var got string
 		if got, err = b.node.query("SELECT sum(total) FROM v%d", number); err == nil && got != want {
 			err = fmt.Errorf("view v%d has the total %s instead of %s", number, got, want)

@@ -100,6 +100,16 @@ func (v *View) Stall() string {
 	return v.state.bound.unready(v.o.Inputs)
 }
 
+// Backlog returns how many offsets the view has yet to read at most.
+func (v *View) Backlog() (offsets int64, err error) {
+	ends, err := v.Ends()
+	for _, in := range v.inputs {
+		offsets += max(ends[in.Partition]-in.current.Next, 0)
+	}
+
+	return offsets, err
+}
+
 // Close frees the view, which must not be in a pool. The host has to drop what is not committed.
 func (v *View) Close() {
 	v.result.topic.close()

@@ -18,6 +18,9 @@ import (
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
+// shortBacklog is how many offsets a view reads within moments.
+const shortBacklog = 10_000
+
 // pooledView is the materialize.Host of a view in a pool. It has its own store and its own uncommitted changes, so it can
 // step beside the others, and fail without them.
 type pooledView struct {
@@ -109,28 +112,44 @@ func (v *pooledView) restoreAndStart(ctx context.Context, offsets []materialize.
 		return err
 	}
 
+	// Views with little to do have readers of their own, so that they need not wait for long builds.
+	var backlog int64
+	err = v.withReader(ctx, h.starters, func() (err error) {
+		if v.running, err = materialize.Start(v, *v.view); err != nil || hasLastCut {
+			return err
+		}
+		if backlog, err = v.running.Backlog(); err != nil || backlog > shortBacklog {
+			return err
+		}
+		return v.running.CatchUp()
+	})
+	if err != nil || backlog <= shortBacklog {
+		return err
+	}
+
+	return v.withReader(ctx, h.builders, v.running.CatchUp)
+}
+
+// withReader calls work when it is the view's turn to have one of some readers.
+func (v *pooledView) withReader(ctx context.Context, readers *spareReaders, work func() error) (err error) {
 	v.entry.SetActivity(materialize.Activity{Wait: "it waits for other views of its pool to catch up"})
-	reader, err := h.builders.acquire(ctx)
+	reader, err := readers.acquire(ctx)
 	if err != nil {
 		return err
 	}
-	defer h.builders.release(reader)
+	defer readers.release(reader)
 
-	const catchingUp = "it catches up with its pool"
-	v.entry.SetActivity(materialize.Activity{Wait: catchingUp})
 	v.viewReader = reader.forView(ctx, func(stall error) {
-		a := materialize.Activity{Wait: catchingUp}
+		a := materialize.Activity{Wait: "it catches up with its pool"}
 		if stall != nil {
 			a.Stall = stall.Error()
 		}
 		v.entry.SetActivity(a)
 	})
-	defer h.writer.unlockFor(v.viewReader, &err)
+	defer v.host.writer.unlockFor(v.viewReader, &err)
 
-	if v.running, err = materialize.Start(v, *v.view); err != nil || hasLastCut {
-		return err
-	}
-	return v.running.CatchUp()
+	v.setStall(nil)
+	return work()
 }
 
 // restore checks the view's topics, and opens its store.

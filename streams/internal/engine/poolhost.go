@@ -38,9 +38,9 @@ type poolHost struct {
 	fail    context.CancelCauseFunc
 	running sync.WaitGroup
 
-	writer   poolWriter
-	memory   poolMemory
-	builders *builders
+	writer             poolWriter
+	memory             poolMemory
+	starters, builders *spareReaders
 	// known has the topics that views have used in this run. It is replaced, never changed, while the writer is locked.
 	known atomic.Pointer[topics]
 	// inUse has the names of those that they use now.
@@ -106,7 +106,7 @@ func (s *session) runPoolOnce(application context.Context, sl *slot) (isAboutTop
 	h.memory.budget = s.in.budget.transaction
 	h.known.Store(&topics{sizes: map[string]int32{}, ids: map[string][16]byte{}})
 	h.inUse.Store(new([]string))
-	h.builders = newBuilders(h)
+	h.starters, h.builders = newSpareReaders(h), newSpareReaders(h)
 
 	if h.viewReader, err = h.newReader(ctx, 0); err != nil {
 		return false, err
