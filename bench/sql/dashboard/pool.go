@@ -39,7 +39,7 @@ func measurePool(ctx context.Context, s side, dir string) error {
 	if err != nil {
 		return err
 	}
-	node, err := startServer(ctx, dir, launcher.DevCommand(s.binary, broker, strings.Fields(*settings)...)...)
+	node, err := startNode(ctx, dir, s.binary, broker, strings.Fields(*settings)...)
 	if err != nil {
 		return err
 	}

@@ -6,8 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
-
-	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 const readsHeader = "| release | server | first reads, CPU-ms | after the cuts | ratio |\n|---|---|--:|--:|--:|"
@@ -34,7 +32,7 @@ func measureReads(ctx context.Context, s side, dir string) error {
 		return err
 	}
 
-	owner, err := startServer(ctx, filepath.Join(dir, "owner"), launcher.DevCommand(s.binary, broker)...)
+	owner, err := startNode(ctx, filepath.Join(dir, "owner"), s.binary, broker)
 	if err != nil {
 		return err
 	}

@@ -46,6 +46,12 @@ func startServer(ctx context.Context, dir string, command ...string) (_ *server,
 	return s, err
 }
 
+// startNode is startServer for klamm dev, with a broker at an address.
+func startNode(ctx context.Context, dir, binary, broker string, settings ...string) (*server, error) {
+	settings = append(settings, "log.dirs="+filepath.Join(dir, "data"))
+	return startServer(ctx, dir, launcher.DevCommand(binary, broker, settings...)...)
+}
+
 // address returns the host and port of a listener in the event ready.
 func (s *server) address(name string) string {
 	log, _ := os.ReadFile(s.Log) // the address is missing then
