@@ -24,6 +24,7 @@
 //     as a topology of package streams (pull.go, view.go, topology.go)
 //   - optimize: rewrites a pull query's plan: turns subqueries into joins, moves filters down, drops unused columns
 //     and orders joins (optimize.go, node.go)
+//   - current: which record gives a table's key its row (current.go)
 //   - catalog: streams, tables, types and queries, and the format of the command topic (catalog.go)
 //   - engine: carries out a user's statements with that user's permissions (engine.go, query.go)
 //   - sqltest: runs test cases on a cluster in memory (run.go)

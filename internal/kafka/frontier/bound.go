@@ -20,6 +20,8 @@ type Bound struct {
 	Written []int64
 	// IsConsistent is false if Ends are only the last stable offsets.
 	IsConsistent bool
+	// IsCopy says that the frontier's offsets are about another topic of this name.
+	IsCopy bool
 	// IsEmpty says that the first snapshot is unfinished, so the frontier has no state of the table yet.
 	IsEmpty bool
 	// Replaced has, by origin, the time from which rows count that were captured. It is in microseconds since 1970.
@@ -49,10 +51,14 @@ type observation struct {
 }
 
 // ownerOf returns the writer that has the latest records of a topic, or nil if no offsets are about this topic.
-func ownerOf(writers []writer, id [16]byte) (owner *writer) {
+//
+// A restore or a failover gives a topic a new id, and keeps its offsets. Until the connector runs again, the old frontier
+// still tells where the last whole transaction ends. It counts if the topic has all its records, and boundOf drops it unless
+// the topic ends there too.
+func ownerOf(writers []writer, o observation) (owner *writer) {
 	var most int64
 	for i, w := range writers {
-		if w.offsets == nil || !bytes.Equal(w.offsets.ID, id[:]) {
+		if w.offsets == nil || !o.isSame(w) && !w.offsets.isWithin(o.stable) {
 			continue
 		}
 
@@ -60,12 +66,28 @@ func ownerOf(writers []writer, id [16]byte) (owner *writer) {
 		for _, p := range w.offsets.Partitions {
 			written += p.Written
 		}
-		if owner == nil || written > most {
+		if owner == nil || o.isSame(w) && !o.isSame(*owner) || o.isSame(w) == o.isSame(*owner) && written > most {
 			owner, most = &writers[i], written
 		}
 	}
 
 	return owner
+}
+
+// isSame reports whether a writer has offsets for the topic with this id.
+func (o observation) isSame(w writer) bool {
+	return w.offsets != nil && bytes.Equal(w.offsets.ID, o.id[:])
+}
+
+// isWithin reports whether all records that the task has written are before some ends.
+func (t *Topic) isWithin(ends []int64) bool {
+	for i, p := range t.Partitions {
+		if i >= len(ends) || p.Written > ends[i] {
+			return false
+		}
+	}
+
+	return true
 }
 
 // At returns the offsets of a partition. They are zero for one that was added later.
@@ -94,15 +116,20 @@ func (t *Topic) isAheadOf(ends []int64) bool {
 // boundOf decides how far a topic is read. It needs at least one writer.
 func boundOf(writers []writer, o observation, now time.Time) Bound {
 	b := Bound{Status: statusOf(writers, now), Ends: o.stable, Replaced: replacements(writers, o)}
-	owner := ownerOf(writers, o.id)
+	owner := ownerOf(writers, o)
 	isRival := func(w writer) bool { return w.offsets != nil && w.ID != owner.ID && w.isAlive(now) }
 
 	switch {
 	case owner == nil && slices.ContainsFunc(writers, o.lacksRecordsOf), owner != nil && o.lacksRecordsOf(*owner):
 		b.Notices = append(b.Notices, fmt.Sprintf("topic %s lacks records that connector %s has written; unless a mirror "+
 			"is still copying them, %s", o.name, b.Connector, writers[0].remedy(writers[0].tables[0])))
-	case owner == nil:
-		// The connector has not written to the topic yet, or only in the cluster that this one was copied from.
+	case owner == nil, o.hasForeign && !o.isSame(*owner):
+		// The connector has not written to the topic yet, or only in the cluster that this one is copied from.
+		// Nothing shows whether another has finished a snapshot that it has left, so nobody waits for that.
+		if b.Outage != "" && slices.ContainsFunc(o.stable, func(end int64) bool { return end > 0 }) {
+			b.Snapshot = ""
+		}
+		b.IsCopy = slices.ContainsFunc(writers, func(w writer) bool { return w.offsets != nil })
 	case o.hasForeign && now.Sub(time.UnixMicro(writers[0].WrittenAt)) > abandonedAfter:
 		b.Status = Status{}
 	case o.hasForeign || slices.ContainsFunc(writers, isRival):
@@ -147,7 +174,7 @@ func replacements(writers []writer, o observation) (replaced map[Origin]int64) {
 	origins := map[Origin]bool{}
 	for _, w := range writers {
 		isComplete := !w.offsets.isAheadOf(o.stable)
-		if w.offsets != nil && bytes.Equal(w.offsets.ID, o.id[:]) {
+		if o.isSame(w) {
 			isComplete = !o.lacksRecordsOf(w)
 		}
 

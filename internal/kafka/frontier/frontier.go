@@ -71,7 +71,7 @@ type Head struct {
 
 // Topic has the offsets of one topic.
 type Topic struct {
-	// ID is the topic's id. The offsets mean nothing in another topic of the same name.
+	// ID is the topic's id. Another topic of the same name may have other records at these offsets.
 	ID         []byte    `json:"id"`
 	Partitions []Offsets `json:"partitions"`
 }

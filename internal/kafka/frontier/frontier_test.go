@@ -54,7 +54,13 @@ func TestBoundOf(t *testing.T) {
 		"lost records": {
 			func(_, _ *Frontier, o *observation) { o.stable, o.high = []int64{5}, []int64{5} }, "[5] false map[]", "lacks records",
 		},
-		"a restored topic": {func(_, _ *Frontier, o *observation) { o.id[0] = 2 }, "[21] false map[0:99 7:99]", ""},
+		"a restored topic": {func(_, _ *Frontier, o *observation) { o.id[0] = 2 }, "[10] true map[0:99 7:99]", ""},
+		"another topic with more records": {
+			func(_, _ *Frontier, o *observation) { o.id[0], o.hasForeign = 2, true }, "[21] false map[0:99 7:99]", "",
+		},
+		"another topic with fewer": {
+			func(_, _ *Frontier, o *observation) { o.id[0], o.stable = 2, []int64{15} }, "[15] false map[0:99 7:99]", "",
+		},
 		"a mirror that is behind": {
 			func(_, _ *Frontier, o *observation) { *o = observation{stable: []int64{5}, high: []int64{5}} }, "[5] false map[]", "mirror",
 		},

@@ -8,9 +8,14 @@ import (
 	"time"
 )
 
-// silenceLimit is how long a running connector may go without a heartbeat. It includes a margin for the clocks of two
-// machines.
-const silenceLimit = 6 * HeartbeatInterval
+// Both limits include a margin for the clocks of two machines.
+const (
+	// silenceLimit is how long a running connector may go without a heartbeat.
+	silenceLimit = 6 * HeartbeatInterval
+	// failureLimit is how long a failure counts. A failed task tries again each minute, so after that it is gone, and something
+	// without a frontier may have taken its place.
+	failureLimit = 3 * time.Minute
+)
 
 // Status is what the frontiers say about a topic.
 type Status struct {
@@ -48,7 +53,7 @@ func statusOf(writers []writer, now time.Time) Status {
 			s.addTable(w.Frontier, t)
 			if s.Outage == "" {
 				s.Outage = w.outage(t, now)
-				s.HasFailed = w.State == Failed
+				s.HasFailed = w.State == Failed && now.Sub(time.UnixMicro(w.WrittenAt)) <= failureLimit
 			}
 		}
 	}

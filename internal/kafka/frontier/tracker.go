@@ -39,6 +39,7 @@ type Tracker struct {
 
 type partition struct {
 	topic  string
+	id     [16]byte
 	number int32
 }
 
@@ -173,7 +174,7 @@ func (t *Tracker) observe(ctx context.Context, cl *kgo.Client, stable map[string
 
 	// This may read more frontiers, so it comes before anything that depends on them.
 	for _, name := range names {
-		if err := t.scanTails(ctx, cl, name, details[name].ID, stable[name]); err != nil {
+		if err := t.scanTails(ctx, cl, observation{name: name, id: details[name].ID, stable: stable[name]}); err != nil {
 			return nil, fmt.Errorf("topic %s: %w", name, err)
 		}
 	}
@@ -193,14 +194,14 @@ func (t *Tracker) observe(ctx context.Context, cl *kgo.Client, stable map[string
 }
 
 // scanTails looks for records that the frontier of a topic does not explain. Markers and aborted records are none.
-func (t *Tracker) scanTails(ctx context.Context, cl *kgo.Client, topic string, id [16]byte, stable []int64) error {
-	for number, end := range stable {
-		owner := ownerOf(t.log.writersOf(topic), id)
+func (t *Tracker) scanTails(ctx context.Context, cl *kgo.Client, o observation) error {
+	for number, end := range o.stable {
+		owner := ownerOf(t.log.writersOf(o.name), o)
 		if owner == nil {
 			return nil
 		}
 
-		p, offsets := partition{topic, int32(number)}, owner.offsets.At(number)
+		p, offsets := partition{o.name, o.id, int32(number)}, owner.offsets.At(number)
 		if end <= offsets.Written+offsets.Markers {
 			delete(t.tails, p)
 			continue
@@ -265,14 +266,14 @@ func (t *tail) scan(ctx context.Context, cl *kgo.Client, p partition, end int64)
 // hasForeign reports whether a topic is known to have a record that its owner did not write. While that is in doubt, the
 // reader stays at the frontier.
 func (t *Tracker) hasForeign(o observation) bool {
-	owner := ownerOf(t.log.writersOf(o.name), o.id)
+	owner := ownerOf(t.log.writersOf(o.name), o)
 	if owner == nil {
 		return false
 	}
 
 	read := t.log.reader.Offset(owner.Partition(t.log.reader.Partitions()))
 	for number := range o.stable {
-		known := t.tails[partition{o.name, int32(number)}]
+		known := t.tails[partition{o.name, o.id, int32(number)}]
 		isCurrent := known != nil && known.owner == owner.ID && known.from == owner.offsets.At(number).Written
 		if isCurrent && known.hasRecord && read >= known.explainedBy {
 			return true

@@ -23,6 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect"
+	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
 // database is a connector that writes what a test tells it to. Its tables have the columns id and v.
@@ -147,6 +148,14 @@ func (s *shop) event(change string) sdk.Record {
 		SourcePartition: map[string]any{"server": "db"},
 		SourceOffset:    map[string]any{"lsn": s.lsn},
 	}
+}
+
+// produceEvent writes a change as a worker without frontiers would.
+func (s *shop) produceEvent(change string) {
+	s.t.Helper()
+	e := s.event(change)
+	record := &kgo.Record{Topic: e.Topic, Key: []byte(e.Key.(string)), Value: []byte(e.Value.(string))}
+	s.ok(s.cl.ProduceSync(s.t.Context(), record).FirstErr())
 }
 
 // poll gives the task a result, and returns once it is committed. A word is a change, "|" for the end of a transaction, or
@@ -312,13 +321,29 @@ func TestForeignRecordsFreezeNobody(t *testing.T) {
 	s.declare("a", "b")
 	s.await("[[1 1]]", "")
 
-	foreign := s.event("a2=5")
-	record := &kgo.Record{Topic: "a", Key: []byte(foreign.Key.(string)), Value: []byte(foreign.Value.(string))}
-	s.ok(s.cl.ProduceSync(t.Context(), record).FirstErr())
+	s.produceEvent("a2=5")
 	s.await("[[6 1]]", "topic a has records that connector shop did not write")
 
 	s.poll("a2=7 b1=8 |")
 	s.await("[[8 8]]", "")
+}
+
+func TestAFrontierTakesOverTheTopicsOfAnEarlierWorker(t *testing.T) {
+	s := newShop(newCluster(t), "")
+	_, err := s.cl.Admin.CreateTopic(t.Context(), 1, 1, nil, "b")
+	s.ok(err)
+	s.produceEvent("b1=1")
+
+	s.poll("c:captured a1=1 |")
+	s.declare("a", "b")
+	s.await("[[1 1]]", "")
+	s.want(" "+s.topics()+" ", "! c ")
+
+	// Neither table shows its new snapshot before the other.
+	s.poll("a:loading b:loading a:began a2=2 a:replaced a:ended |")
+	s.await("[[1 1]]", "has not finished")
+	s.poll("b:began b2=2 b:replaced b:ended |")
+	s.await("[[2 2]]", "")
 }
 
 func TestRefreshFailsWithItsConnector(t *testing.T) {
@@ -431,5 +456,34 @@ func TestAQueryWarnsIfItComparesACapturedTypeOtherwise(t *testing.T) {
 		if strings.HasPrefix(got, "error") || strings.Contains(got, "may differ") != (want != "") || !strings.Contains(got, want) {
 			t.Errorf("%s gives %s, want a warning about %q", query, got, want)
 		}
+	}
+}
+
+func TestAConnectorOutlivesTheTopicOfTheFrontiers(t *testing.T) {
+	for name, c := range map[string]struct {
+		damage func(*shop)
+		notice string
+	}{
+		"deleted": {damage: func(s *shop) {
+			_, err := s.cl.Admin.DeleteTopic(s.t.Context(), frontier.TopicName)
+			s.ok(err)
+		}},
+		"read-only": {func(s *shop) { testclient.MakeMirror(s.t, s.cl.Admin, frontier.TopicName) }, "did not write"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newShop(newCluster(t), "")
+			s.poll("a1=1 b1=1 |")
+			s.declare("a", "b")
+			s.await("[[1 1]]", "")
+
+			// This connector forgets a result that has failed.
+			c.damage(s)
+			s.eventually("the task writes again", func() bool {
+				s.isFirst = true
+				s.poll("a1=2 b1=2 |")
+				return strings.HasPrefix(s.ask(sums), "[[2 2]]")
+			})
+			s.await("[[2 2]]", c.notice)
+		})
 	}
 }

@@ -335,13 +335,15 @@ func (x *execution) describeFrontier(s *plan.Source) (entity object, text string
 
 	bounds, err := x.viewWatcher().currentBounds(ctx, []string{s.Topic})
 	b, notices := bounds[s.Topic], noticesOf(bounds)
-	entity = object{"present": b.Connector != "", "connector": b.Connector, "notices": append([]string{}, notices...)}
+	entity = object{"present": b.Connector != "" && !b.IsCopy, "connector": b.Connector, "notices": append([]string{}, notices...)}
 
 	switch {
 	case err != nil:
 		text = "frontier unknown: " + err.Error()
 	case b.Connector == "":
 		text = "no frontier, so queries may see a part of a transaction, and get no notice of the connector's state"
+	case b.IsCopy:
+		text = "no frontier for this copy of connector " + b.Connector + "'s topic, so queries may see a part of a transaction"
 	case b.SourceTime.IsZero():
 		text = "frontier of connector " + b.Connector
 	default:

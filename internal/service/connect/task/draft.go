@@ -47,6 +47,10 @@ func newDraft(f *frontier.Frontier) *draft {
 // an earlier task may have written them without a frontier. A topic that no longer exists has no ends.
 func (d *draft) adopt(name string, id [16]byte, ends []int64, now time.Time) {
 	old, t := d.Topics[name], &frontier.Topic{ID: id[:]}
+	if old == nil && ends == nil {
+		return
+	}
+
 	for _, end := range ends {
 		t.Partitions = append(t.Partitions, frontier.Offsets{End: end, Written: end})
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/frontier"
+	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/kafka/produce"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
@@ -29,6 +30,8 @@ const (
 	recoveryTime = 10 * time.Second
 	// farewellTimeout limits the wait for the last head of an attempt. Without it, readers notice the missing heartbeats.
 	farewellTimeout = 2 * time.Second
+	// frontierCheckInterval is how often a task that goes without its frontier looks whether it still has to.
+	frontierCheckInterval = time.Minute
 	// A new topic is looked up adoptAttempts times, with adoptPause in between.
 	adoptAttempts = 50
 	adoptPause    = 50 * time.Millisecond
@@ -45,6 +48,8 @@ type publisher struct {
 	started   time.Time
 	// hasReport is set once the task has reported its frontier.
 	hasReport bool
+	// mustAnnounce is set while the draft has topics that no commit has named.
+	mustAnnounce bool
 	// isBroken is set while a transaction is open, and stays set if that fails.
 	isBroken bool
 }
@@ -81,17 +86,22 @@ func appendOnce(names []string, name string) []string {
 	return append(names, name)
 }
 
+// hasFrontier reports whether a task should publish a frontier.
+func (t *Task) hasFrontier() bool {
+	capturer, ok := t.Spec.Plugin.(connect.Capturer)
+	return ok && t.Spec.ExactlyOnce && capturer.Captures(t.Spec.Config)
+}
+
 // openPublisher returns nil for a task without a frontier. The producer must have fenced the task's predecessors.
 func openPublisher(ctx context.Context, p *producer) (*publisher, error) {
 	t := p.task
-	capturer, ok := t.Spec.Plugin.(connect.Capturer)
-	if !ok || !t.Spec.ExactlyOnce || !capturer.Captures(t.Spec.Config) {
+	if !t.hasFrontier() {
 		return nil, nil
 	}
 
 	pub := &publisher{producer: p, started: time.Now()}
 	err := pub.load(ctx)
-	if errors.Is(err, errNoFrontier) || errclass.IsPermanent(err) {
+	if errors.Is(err, errNoFrontier) || errclass.IsPermanent(err) || mirrored.IsError(err) {
 		t.Logger.Warn("publishes no frontier, so SQL may show parts of transactions", "event", "connect_frontier_off",
 			"topic", frontier.TopicName, "reason", t.Spec.Scrub(err.Error()))
 		return nil, nil
@@ -111,8 +121,7 @@ func (p *publisher) load(ctx context.Context) error {
 	spec := p.task.Spec
 	id := frontier.ID{Group: spec.Worker.Config.String("group.id"), Connector: spec.Name, Task: p.task.ID}
 
-	err := WithClient(ctx, spec, "producer", func(cl *client.Client) error { return p.prepareTopic(ctx, cl) })
-	if err != nil {
+	if err := p.task.checkFrontierTopic(ctx); err != nil {
 		return err
 	}
 
@@ -133,12 +142,20 @@ func (p *publisher) load(ctx context.Context) error {
 	return p.adopt(ctx, slices.Sorted(maps.Keys(stored.Topics)))
 }
 
-// prepareTopic creates the topic of the frontiers, and checks that the task can use it.
-func (p *publisher) prepareTopic(ctx context.Context, cl *client.Client) error {
+// checkFrontierTopic creates the topic of the frontiers, and returns an error unless the task can use it.
+func (t *Task) checkFrontierTopic(ctx context.Context) error {
+	if refusal := t.Session.frontierRefusal; refusal != nil {
+		return refusal
+	}
+
+	return WithClient(ctx, t.Spec, "producer", func(cl *client.Client) error { return t.prepareFrontierTopic(ctx, cl) })
+}
+
+func (t *Task) prepareFrontierTopic(ctx context.Context, cl *client.Client) error {
 	topic := store.Topic{
 		Name:              frontier.TopicName,
 		Partitions:        frontier.Partitions,
-		ReplicationFactor: p.task.Spec.Worker.Topic("offset").ReplicationFactor,
+		ReplicationFactor: t.Spec.Worker.Topic("offset").ReplicationFactor,
 		Configs:           map[string]string{"cleanup.policy": "compact", "segment.bytes": frontierSegmentBytes},
 	}
 	if err := topic.Create(ctx, cl); err != nil {
@@ -151,8 +168,13 @@ func (p *publisher) prepareTopic(ctx context.Context, cl *client.Client) error {
 		return err
 	}
 	allowed := details[topic.Name].AuthorizedOperations
-	if len(allowed) > 0 && !slices.Contains(allowed, kmsg.ACLOperationWrite) {
-		return fmt.Errorf("the task may not write it: %w", kerr.TopicAuthorizationFailed)
+	for _, needed := range []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationWrite} {
+		if len(allowed) > 0 && !slices.Contains(allowed, needed) {
+			return fmt.Errorf("the task needs the right %s: %w", needed, kerr.TopicAuthorizationFailed)
+		}
+	}
+	if err := mirrored.Check(ctx, cl, topic.Name); err != nil {
+		return err
 	}
 
 	// Like the worker's other topics, it needs no right to describe the configuration.
@@ -209,6 +231,9 @@ func (p *publisher) commit(ctx context.Context, batch []kgo.Record, offsets []*k
 		p.draft.restate(r.Events, r.polledAt)
 	}
 	p.draft.declare(r.Events)
+	if err := p.adoptDeclared(ctx, r); err != nil {
+		return KafkaError(err)
+	}
 
 	if err := p.prepareTopics(ctx, batch); err != nil {
 		return err
@@ -221,12 +246,48 @@ func (p *publisher) commit(ctx context.Context, batch []kgo.Record, offsets []*k
 	err := p.finish(ctx, p.append(ctx, batch, offsets, r))
 	p.isBroken = err != nil
 	p.hasReport = true
+	return p.tolerate(err)
+}
 
-	// The next attempt goes without a frontier, or creates its topic again.
-	if failed, ok := errors.AsType[*produce.WriteError](err); ok && failed.Topic == frontier.TopicName {
-		return connect.Retriable(failed)
+// tolerate keeps a problem of the frontiers' topic from failing the task. The next attempt creates the topic again, or goes
+// without a frontier.
+func (p *publisher) tolerate(err error) error {
+	failed, ok := errors.AsType[*produce.WriteError](err)
+	if !ok || failed.Topic != frontier.TopicName {
+		return err
 	}
-	return err
+
+	// A missing right shows in the check of the topic, which also notices when it is back.
+	if errclass.IsPermanent(failed) && !errors.Is(failed, kerr.TopicAuthorizationFailed) {
+		p.task.Session.frontierRefusal = failed
+	}
+	return connect.Retriable(failed)
+}
+
+// adoptDeclared gives offsets to the topics that earlier workers have written for a task's tables, so that a snapshot or
+// foreign records show in them before the task's first record. Only that record shows where transforms send a table.
+func (p *publisher) adoptDeclared(ctx context.Context, r *report) error {
+	if p.hasReport || p.task.Spec.Config.String("transforms") != "" {
+		return nil
+	}
+
+	var unknown []string
+	for name, t := range p.draft.Tables {
+		if !t.Excluded && p.draft.Topics[name] == nil {
+			unknown = append(unknown, name)
+		}
+	}
+	if err := p.adopt(ctx, unknown); err != nil {
+		return err
+	}
+
+	for _, name := range unknown {
+		if p.draft.Topics[name] != nil {
+			p.draft.route(name, name, r.polledAt)
+			p.mustAnnounce = true
+		}
+	}
+	return nil
 }
 
 // announce commits a frontier with the topics that the task is about to write for the first time. A reader who sees their
@@ -244,9 +305,10 @@ func (p *publisher) announce(ctx context.Context, batch []kgo.Record, r *report)
 			unknown = appendOnce(unknown, topic)
 		}
 	}
-	if unknown == nil {
+	if unknown == nil && !p.mustAnnounce {
 		return nil
 	}
+	p.mustAnnounce = false
 
 	for _, name := range unknown { // the broker may have to create it
 		if _, err := p.writer.Partitions(ctx, p.topic(name)); err != nil {
@@ -401,7 +463,7 @@ func (p *publisher) publish(ctx context.Context, records []*kgo.Record) error {
 	err := p.finish(ctx, p.produce(ctx, nil, nil))
 	p.isBroken = err != nil
 
-	return connect.Retriable(err)
+	return p.tolerate(err)
 }
 
 func (p *publisher) appendFrontier(ctx context.Context, records []*kgo.Record) {

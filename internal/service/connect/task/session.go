@@ -27,8 +27,10 @@ type Session struct {
 	singly bool             // the brokers have refused the held records together
 	noted  bool             // the offsets of Hold are stored
 
-	// unpublished is how the last attempt has ended, until the frontier says so. It outlasts Close.
-	unpublished frontier.State
+	// These outlast Close. unpublished is how the last attempt has ended, until the frontier says so. frontierRefusal is why the
+	// brokers have refused the frontier for good, or nil.
+	unpublished     frontier.State
+	frontierRefusal error
 }
 
 // open starts the plugin's task, unless it is still open.
@@ -49,7 +51,7 @@ func (s *Session) open(stop context.Context, plugin connect.Source, env connect.
 // Close closes the plugin's task, if it is open.
 func (s *Session) Close() error {
 	open := *s
-	*s = Session{unpublished: open.unpublished}
+	*s = Session{unpublished: open.unpublished, frontierRefusal: open.frontierRefusal}
 
 	if open.cancel != nil {
 		defer open.cancel()

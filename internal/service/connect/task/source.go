@@ -21,6 +21,7 @@ type source struct {
 	producer      *producer
 	closeProducer func()
 	publisher     *publisher // nil without a frontier
+	checkedAt     time.Time  // when it last looked whether it can have one
 	offsets       *SourceOffsets
 	positions     *store.Positions
 	signals       *signals
@@ -59,6 +60,7 @@ func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err
 	if s.publisher, err = openPublisher(stop, s.producer); err != nil {
 		return err
 	}
+	s.checkedAt = time.Now()
 	if s.publisher != nil {
 		defer func() { s.publisher.close(stop, work, err) }()
 	}
@@ -81,9 +83,24 @@ func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err
 
 	t.Observer.Started()
 	for err == nil && stop.Err() == nil {
-		err = s.step()
+		if err = s.step(); err == nil {
+			err = s.checkFrontier()
+		}
 	}
 	return err
+}
+
+// checkFrontier ends an attempt without a frontier once the next can have one. Only a new task names all its tables.
+func (s *source) checkFrontier() error {
+	if s.publisher != nil || time.Since(s.checkedAt) < frontierCheckInterval {
+		return nil
+	}
+
+	s.checkedAt = time.Now()
+	if !s.hasFrontier() || s.checkFrontierTopic(s.stop) != nil {
+		return nil
+	}
+	return connect.Retriable(errors.New("the task starts again, because it can now publish its frontier"))
 }
 
 // replaceProducer opens a new producer. One that has failed a record is of no further use.
