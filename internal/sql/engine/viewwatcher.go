@@ -108,6 +108,12 @@ func (r ViewReport) AddTo(s *QueryState, q *catalog.Query) {
 	if note := differingNote(q, r.Faults); note != "" {
 		s.Warnings = append(s.Warnings, note)
 	}
+	if note := farTimesNote(q, r.Faults); note != "" {
+		s.Warnings = append(s.Warnings, note)
+	}
+	if q.Replacement != nil {
+		s.Waits = append(s.Waits, "a replacement is being built")
+	}
 }
 
 // rowFailure explains why a view with faults has no result, or returns nil.
@@ -252,6 +258,7 @@ func (w ViewWatcher) obstacle(q *catalog.Query, p materialize.Progress) error {
 	switch failure := cmp.Or(failureOf(q, p.Status), local.Stopped); {
 	case failure != nil:
 		return fmt.Errorf("%s has stopped: %w", noun, failure)
+	case local.RowErrors > 0 && p.Errors == 0: // the local state is from before the errors have ended
 	case local.Stall != "":
 		return fmt.Errorf("%s is waiting: %s", noun, local.Stall)
 	}
