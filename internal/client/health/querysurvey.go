@@ -131,7 +131,7 @@ func (q *querySurvey) readCommands(ctx context.Context, cl *client.Client, topic
 	}
 
 	var unreported []string
-	due := map[string]string{} // the ids of the queries that should run by now, by their groups
+	due := map[string][]string{} // the ids of the queries that should run by now, by their groups
 	for _, query := range stored {
 		if query.State == reports.Paused {
 			q.states = append(q.states, QueryState{ID: query.Name, State: Paused})
@@ -139,7 +139,7 @@ func (q *querySurvey) readCommands(ctx context.Context, cl *client.Client, topic
 		}
 
 		if cl.Now().Sub(query.Written) > queryStartTime {
-			due[query.Groups[0]] = query.Name
+			due[query.Groups[0]] = append(due[query.Groups[0]], query.Name)
 		}
 		if !slices.ContainsFunc(q.states, func(s QueryState) bool { return s.ID == query.Name }) {
 			unreported = append(unreported, query.Name)
@@ -162,7 +162,7 @@ func (q *querySurvey) readCommands(ctx context.Context, cl *client.Client, topic
 }
 
 // addUnrun adds the queries whose groups have no members. A query that has failed leaves its group too.
-func (q *querySurvey) addUnrun(ctx context.Context, cl *client.Client, byGroup map[string]string) {
+func (q *querySurvey) addUnrun(ctx context.Context, cl *client.Client, byGroup map[string][]string) {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 
@@ -179,7 +179,9 @@ func (q *querySurvey) addUnrun(ctx context.Context, cl *client.Client, byGroup m
 			delete(byGroup, g.Group)
 		}
 	}
-	q.unrun = slices.AppendSeq(q.unrun, maps.Values(byGroup))
+	for _, names := range byGroup {
+		q.unrun = append(q.unrun, names...)
+	}
 }
 
 // check looks for queries that have failed, have no server, or lose rows. It returns nothing if there are no queries.

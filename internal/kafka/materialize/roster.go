@@ -20,8 +20,8 @@ const PoolsTag = "klamm.pools"
 type Roster struct {
 	// Placement says whether this process should run the pool.
 	Placement func() Placement
-	// Changelogs returns those of all views of the pool, also of paused ones. The local state of any other is deleted.
-	Changelogs func() []string
+	// Members returns all views of the pool, also the paused ones.
+	Members func() []Member
 
 	mu       sync.Mutex // guards what follows, and the entries
 	entries  map[string]*Entry
@@ -109,6 +109,17 @@ func (r *Roster) Entries() (listed []*Entry, expected []string) {
 
 	byChangelog := func(a, b *Entry) int { return strings.Compare(a.Changelog, b.Changelog) }
 	return slices.SortedFunc(maps.Values(r.entries), byChangelog), slices.Collect(maps.Keys(r.expected))
+}
+
+// AllMembers returns the Members, and the listed views that are no longer among them. What none of these uses is a leftover.
+func (r *Roster) AllMembers() []Member {
+	members := r.Members()
+	listed, _ := r.Entries()
+	for _, e := range listed {
+		members = append(members, e.Member())
+	}
+
+	return members
 }
 
 func (r *Roster) change(f func()) {

@@ -238,6 +238,15 @@ func pooledChangelogConfigs() map[string]string {
 	}
 }
 
+// ownFailure returns why the view could not be prepared, unless that was the end of the run.
+func (v *pooledView) ownFailure() error {
+	if v.hasFailedAlone {
+		return v.failure
+	}
+
+	return nil
+}
+
 // close drops what is not committed.
 func (v *pooledView) close() {
 	if v.running != nil {

@@ -230,7 +230,7 @@ func (h *poolHost) admit() {
 	}
 
 	for _, v := range arrived {
-		h.release(v, v.failure)
+		h.release(v, v.ownFailure())
 	}
 	h.shareMemory()
 }
@@ -322,12 +322,10 @@ func (h *poolHost) close(cause error) (isAboutTopic bool) {
 	}
 
 	for _, v := range h.views {
-		var failure error
+		failure := v.ownFailure()
 		if slices.Contains(v.topicNames(), blamed) {
 			failure = cause
 			h.s.poolFailures = append(h.s.poolFailures, v.last.WithFailure(cause))
-		} else if v.hasFailedAlone {
-			failure = v.failure
 		}
 		h.release(v, failure)
 	}
@@ -346,6 +344,7 @@ func (h *poolHost) Wait(longest time.Duration, stall error) error {
 	select {
 	case <-h.chores.C:
 		h.checkTopicsInUse()
+		h.forgetUnusedTopics()
 	default:
 	}
 
@@ -433,6 +432,31 @@ func (h *poolHost) checkTopicsInUse() {
 			if _, isKnown := known.ids[name]; err == nil && isKnown && !known.agreesOn(name, now) {
 				h.fail(fmt.Errorf("topic %s: %w", name, errTopicChanged))
 			}
+		}
+	})
+}
+
+// forgetUnusedTopics deletes the offsets of the inputs of dropped views, a little later. Tools would show a growing lag for them.
+func (h *poolHost) forgetUnusedTopics() {
+	h.running.Go(func() {
+		ctx, cancel := context.WithTimeout(h.ctx, choreInterval)
+		defer cancel()
+
+		// First the offsets, so that those of a view which is created meanwhile are not taken for leftovers.
+		committed, err := h.in.fetchOffsets(ctx)
+		if err != nil {
+			return
+		}
+
+		unused := committed.Partitions()
+		for _, m := range h.roster.AllMembers() {
+			for _, topic := range append(slices.Clip(m.Inputs), m.Result, m.Changelog) {
+				delete(unused, topic)
+			}
+		}
+
+		if len(unused) > 0 {
+			_, _ = kadm.NewClient(h.in.admin).DeleteOffsets(ctx, h.in.declared.ApplicationID, unused) // or the next time
 		}
 	})
 }

@@ -76,13 +76,8 @@ func (in *Instance) clearDroppedViews(roster *materialize.Roster) error {
 		return err
 	}
 
-	kept := roster.Changelogs()
-	listed, _ := roster.Entries()
-	for _, e := range listed {
-		kept = append(kept, e.Changelog)
-	}
-	for _, topic := range kept {
-		own := specOfChangelog(topic).Name
+	for _, m := range roster.AllMembers() {
+		own := specOfChangelog(m.Changelog).Name
 		names = slices.DeleteFunc(names, func(name string) bool { return name == own })
 	}
 

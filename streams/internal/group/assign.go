@@ -70,6 +70,8 @@ func place(members []subscription, balanced, claimant int) (owner, preparing int
 	switch {
 	case keenest < 0:
 		return balanced, -1
+	case claimant < 0 && placementOf(keenest) == materialize.Preparing && len(members[balanced].Standby) > 0:
+		return balanced, keenest // it has the state already
 	case claimant < 0:
 		return keenest, -1
 	case placementOf(claimant) != materialize.Elsewhere:

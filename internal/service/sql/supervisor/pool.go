@@ -90,7 +90,7 @@ func (s *Supervisor) poolOf(q *catalog.Query) *pool {
 
 	if s.pools[q.Group()] == nil {
 		p := &pool{Supervisor: s, Pool: *q.Pool}
-		p.roster.Changelogs = p.changelogs
+		p.roster.Members = p.members
 		p.roster.Placement = s.placementOf(p.Application, p.tasks)
 		s.pools[q.Group()] = p
 	}
@@ -173,15 +173,15 @@ func (p *pool) tasks() []streams.TaskStatus {
 	return nil
 }
 
-func (p *pool) changelogs() (topics []string) {
+func (p *pool) members() (members []materialize.Member) {
 	current, _ := p.o.Store.Current()
 	for _, q := range current.Running() {
 		if q.Group() == p.Application {
-			topics = append(topics, q.PooledChangelog())
+			members = append(members, materialize.Member{Changelog: q.PooledChangelog(), Result: q.Plan.Sink.Topic, Inputs: InputsOf(q)})
 		}
 	}
 
-	return topics
+	return members
 }
 
 // addState adds what concerns the whole pool, and what one of its views waits for.
