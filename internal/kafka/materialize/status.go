@@ -158,17 +158,13 @@ func FetchOffsets(ctx context.Context, admin *kadm.Client, group string) ([]Offs
 		return nil, fmt.Errorf("read the offsets of group %s: %w", group, err)
 	}
 
-	return OffsetsOf(committed), nil
-}
-
-// OffsetsOf decodes the offsets of a group.
-func OffsetsOf(committed kadm.OffsetResponses) (offsets []Offset) {
+	var offsets []Offset
 	committed.Each(func(o kadm.OffsetResponse) {
 		m, _ := taskmeta.Parse(o.Metadata)
 		offsets = append(offsets, Offset{Partition{o.Topic, o.Partition}, o.At, m.Entries})
 	})
 
-	return offsets
+	return offsets, nil
 }
 
 // LostError says that the state no longer follows from the inputs. A run without state recovers from that: it computes the

@@ -177,13 +177,13 @@ func (h *poolHost) resume() error {
 	}
 }
 
-func (h *poolHost) fetchOffsets(ctx context.Context) ([]materialize.Offset, error) {
-	committed, err := h.in.fetchOffsets(ctx)
-	if err == nil && committed.Error() != nil {
-		err = restartError{wrap("read the offsets of the pool", committed.Error())}
-	}
+func (h *poolHost) fetchOffsets(ctx context.Context) (offsets []materialize.Offset, err error) {
+	err = h.in.retry(ctx, "read the offsets of the pool", func(ctx context.Context) (err error) {
+		offsets, err = materialize.FetchOffsets(ctx, kadm.NewClient(h.in.admin), h.in.declared.ApplicationID)
+		return err
+	})
 
-	return materialize.OffsetsOf(committed), err
+	return offsets, err
 }
 
 // update makes the pool's views those of the roster, as far as they are ready.
@@ -443,12 +443,15 @@ func (h *poolHost) forgetUnusedTopics() {
 		defer cancel()
 
 		// First the offsets, so that those of a view which is created meanwhile are not taken for leftovers.
-		committed, err := h.in.fetchOffsets(ctx)
+		committed, err := h.fetchOffsets(ctx)
 		if err != nil {
 			return
 		}
 
-		unused := committed.Partitions()
+		var unused kadm.TopicsSet
+		for _, o := range committed {
+			unused.Add(o.Topic, o.Number)
+		}
 		for _, m := range h.roster.AllMembers() {
 			for _, topic := range append(slices.Clip(m.Inputs), m.Result, m.Changelog) {
 				delete(unused, topic)
