@@ -16,6 +16,18 @@ import (
 	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
+// transaction is pgbench's own, for any number of accounts.
+const transaction = `\set aid random(1, %d)
+\set tid random(1, 10)
+\set delta random(-5000, 5000)
+BEGIN;
+UPDATE pgbench_accounts SET abalance = abalance + :delta WHERE aid = :aid;
+UPDATE pgbench_tellers SET tbalance = tbalance + :delta WHERE tid = :tid;
+UPDATE pgbench_branches SET bbalance = bbalance + :delta WHERE bid = 1;
+INSERT INTO pgbench_history (tid, bid, aid, delta, mtime) VALUES (:tid, 1, :aid, :delta, CURRENT_TIMESTAMP);
+END;
+`
+
 // database is a PostgreSQL server on loopback, with pgbench's tables.
 type database struct {
 	process        *launcher.Process
@@ -77,8 +89,16 @@ func (db *database) start(ctx context.Context) error {
 	return errors.Join(
 		db.run(ctx, "pgbench", "-i", "postgres"),
 		db.run(ctx, "psql", "-c", "ALTER TABLE pgbench_history ADD id bigserial PRIMARY KEY", "postgres"),
-		db.run(ctx, "pgbench", "-n", "-t", "1", "postgres"), // a table needs a row before it can be declared
+		db.run(ctx, "psql", "-c", fmt.Sprint("DELETE FROM pgbench_accounts WHERE aid > ", *accounts), "postgres"),
+		os.WriteFile(filepath.Join(db.dir, "transaction"), fmt.Appendf(nil, transaction, *accounts), 0o600),
+		db.trade(ctx, 1), // a table needs a row before it can be declared
 	)
+}
+
+// trade runs some transactions at the chosen rate.
+func (db *database) trade(ctx context.Context, count int) error {
+	script := filepath.Join(db.dir, "transaction")
+	return db.run(ctx, "pgbench", "-n", "-f", script, "-R", fmt.Sprint(*rate), "-t", fmt.Sprint(count), "postgres")
 }
 
 func (db *database) run(ctx context.Context, program string, args ...string) error {

@@ -24,6 +24,7 @@ var (
 	rows     = flag.String("rows", "reads,pool", "what to measure")
 	cuts     = flag.Int("cuts", 10_000, "how many cuts lie between the first and the last reads")
 	views    = flag.Int("views", 100, "how many views run under pgbench")
+	accounts = flag.Int("accounts", 100_000, "how many accounts pgbench has, up to 100,000")
 	rate     = flag.Int("rate", 100, "the transactions of pgbench in a second")
 	settings = flag.String("settings", "", "settings of the node under pgbench, as key=value with spaces between")
 	duration = flag.Duration("duration", 30*time.Second, "how long pgbench runs")

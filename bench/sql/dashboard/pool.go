@@ -98,7 +98,7 @@ func (b *bank) createViews() error {
 func (b *bank) trade() error {
 	count := *rate * int(duration.Seconds())
 	b.transactions += count
-	if err := b.db.run(b.ctx, "pgbench", "-n", "-R", strconv.Itoa(*rate), "-t", strconv.Itoa(count), "postgres"); err != nil {
+	if err := b.db.trade(b.ctx, count); err != nil {
 		return err
 	}
 

@@ -18,6 +18,8 @@ const joinBatchBytes = 8 << 20
 type budget struct {
 	database, restoring            int // for the process
 	transaction, fetched, produced int // for each thread
+	// spareCache is what the database of a pool gets besides, once that has enough views.
+	spareCache int
 	// changes is the most of a transaction that may be uncommitted.
 	changes int
 	// ballast is the first size of the ballast. It shrinks when the live heap exceeds heapFloor, unless that is 0.
@@ -47,6 +49,8 @@ func divideBudget(o Options) budget {
 	case !o.Topology.HasState():
 		b.fetched, b.produced = perThread/2, perThread/4
 		b.heapFloor = 0
+	case o.Topology.IsPool():
+		b.spareCache = (maxMemoryShares - 1) * b.database
 	case o.Topology.IsView(): // it needs a batch of only one input to go on
 	case slices.ContainsFunc(o.Topology.Subtopologies, joinsTable):
 		// Lookups keep the caches full. The peak comes with a commit, which copies the changes for the producer

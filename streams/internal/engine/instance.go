@@ -180,10 +180,11 @@ func (in *Instance) setStateAside(damage error) error {
 // runOnState opens the local state, and processes records until ctx ends or something fails.
 func (in *Instance) runOnState(ctx context.Context) (err error) {
 	in.db, err = state.Open(state.Options{
-		Dir:         in.o.Dir,
-		MemoryBytes: int64(in.budget.database),
-		Logger:      in.o.Logger,
-		NoStores:    !in.declared.HasState(),
+		Dir:             in.o.Dir,
+		MemoryBytes:     int64(in.budget.database),
+		SpareCacheBytes: int64(in.budget.spareCache),
+		Logger:          in.o.Logger,
+		NoStores:        !in.declared.HasState(),
 	})
 	switch {
 	case errors.Is(err, state.ErrDamaged):

@@ -213,6 +213,7 @@ func (h *poolHost) update() {
 			h.open(e, nil)
 		}
 	}
+	h.shareMemory()
 }
 
 // admit adds the views that have caught up to the pool, each after those that it reads.
@@ -232,7 +233,6 @@ func (h *poolHost) admit() {
 	for _, v := range arrived {
 		h.release(v, v.ownFailure())
 	}
-	h.shareMemory()
 }
 
 func (h *poolHost) join(v *pooledView) (hasJoined bool) {
@@ -304,6 +304,7 @@ func (h *poolHost) shareMemory() {
 	}
 
 	h.memory.views.Store(int64(len(h.views)))
+	h.in.db.UseSpareCache(int64(max(len(h.views)-1, 0) * h.in.budget.database))
 }
 
 // close releases all views, and fails those that are to blame for the end of the run. It reports whether the others can go on.

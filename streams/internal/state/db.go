@@ -34,6 +34,8 @@ type Options struct {
 	Dir string
 	// MemoryBytes is for Pebble's block cache and memtables together.
 	MemoryBytes int64
+	// SpareCacheBytes is how much UseSpareCache can add to the block cache.
+	SpareCacheBytes int64
 	// Logger receives Pebble's errors.
 	Logger *slog.Logger
 	// NoStores only locks the directory, which saves Pebble's memory and files. No store may then be used.
@@ -59,6 +61,7 @@ type DB struct {
 	tableOptions sstable.WriterOptions // for a Loader
 	loadFiles    atomic.Int64          // counts the files of all Loaders
 
+	spare     spareCache
 	snapshots snapshots
 	runFiles  *runFiles
 	// garbage has the run files that the last checkpoint has found. They can be removed once checkpointed is closed.
@@ -100,10 +103,13 @@ func open(o Options, fs vfs.FS) (*DB, error) {
 	names, _ := fs.List(o.Dir) // Pebble reports the errors that matter
 	guarded := guardedFS{fs, h}
 	files := newRunFiles(guarded, o.Dir)
+	cache := pebble.NewCache(o.MemoryBytes + o.SpareCacheBytes)
+	defer cache.Unref()
+
 	options := &pebble.Options{
 		DisableWAL: true,
 		// Pebble charges its memtables to the cache.
-		CacheSize:                   o.MemoryBytes,
+		Cache:                       cache,
 		MemTableSize:                uint64(min(max(o.MemoryBytes/3, 512<<10), 64<<20)),
 		MemTableStopWritesThreshold: 2,
 		L0CompactionThreshold:       16,            // fewer rewrites; the Bloom filters keep reads cheap
@@ -140,6 +146,7 @@ func open(o Options, fs vfs.FS) (*DB, error) {
 	// These are not the options of the lowest level, whose tables hide their deletions.
 	tableOptions := options.MakeWriterOptions(1, db.TableFormat())
 	return &DB{
+		spare:        spareCache{cache: cache, bytes: o.SpareCacheBytes, release: cache.Reserve(int(o.SpareCacheBytes))},
 		pebble:       db,
 		health:       h,
 		turn:         make(chan struct{}, 1),
@@ -148,6 +155,21 @@ func open(o Options, fs vfs.FS) (*DB, error) {
 		tableOptions: tableOptions,
 		runFiles:     files,
 	}, nil
+}
+
+// spareCache is the part of the block cache that is only used on request.
+type spareCache struct {
+	cache *pebble.Cache
+	bytes int64
+	// release ends the reservation of what is unused.
+	release func()
+}
+
+// UseSpareCache makes the block cache larger than Options.MemoryBytes by some bytes. Only one goroutine may call it.
+func (db *DB) UseSpareCache(bytes int64) {
+	s := &db.spare
+	s.release()
+	s.release = s.cache.Reserve(int(max(s.bytes-bytes, 0)))
 }
 
 // Failed returns a channel that is closed when the database fails, in a call or in the background.
