@@ -61,7 +61,8 @@ func TestTheFrontierMovesOnlyAfterAWholeTransaction(t *testing.T) {
 }
 
 func TestOnlyASnapshotOfAllRowsReplacesATable(t *testing.T) {
-	const signal = `{"id": "1", "type": "execute-snapshot", "data": {"data-collections": [".*ledger"], "additional-condition": %q}}`
+	const signal = `{"id": "1", "type": "execute-snapshot", "data": {` +
+		`"data-collections": [".*ledger"], "additional-condition": %q}}`
 
 	for _, c := range []struct{ skipped, condition, first, second string }{
 		{"t", "", "loading began replaced ended", "reloading began replaced ended"},
@@ -83,7 +84,8 @@ func TestOnlyASnapshotOfAllRowsReplacesATable(t *testing.T) {
 
 func TestReadersLearnOfATableThatJoinsWithRows(t *testing.T) {
 	f := newFixture(t, "table.include.list=.*first")
-	f.exec("CREATE TABLE first (id int PRIMARY KEY); INSERT INTO first VALUES (1); CREATE TABLE vacant (id int PRIMARY KEY)", ledger)
+	f.exec("CREATE TABLE first (id int PRIMARY KEY); INSERT INTO first VALUES (1)")
+	f.exec("CREATE TABLE vacant (id int PRIMARY KEY)", ledger)
 	f.Drain()
 	f.Crash()
 

@@ -52,7 +52,8 @@ func TestBoundOf(t *testing.T) {
 			func(_, _ *Frontier, o *observation) { o.stable = []int64{21, 0} }, "[10 0] true map[0:99 7:99]", "",
 		},
 		"lost records": {
-			func(_, _ *Frontier, o *observation) { o.stable, o.high = []int64{5}, []int64{5} }, "[5] false map[]", "lacks records",
+			func(_, _ *Frontier, o *observation) { o.stable, o.high = []int64{5}, []int64{5} },
+			"[5] false map[]", "lacks records",
 		},
 		"a restored topic": {func(_, _ *Frontier, o *observation) { o.id[0] = 2 }, "[10] true map[0:99 7:99]", ""},
 		"another topic with more records": {
@@ -62,16 +63,24 @@ func TestBoundOf(t *testing.T) {
 			func(_, _ *Frontier, o *observation) { o.id[0], o.stable = 2, []int64{15} }, "[15] false map[0:99 7:99]", "",
 		},
 		"a mirror that is behind": {
-			func(_, _ *Frontier, o *observation) { *o = observation{stable: []int64{5}, high: []int64{5}} }, "[5] false map[]", "mirror",
+			func(_, _ *Frontier, o *observation) { *o = observation{stable: []int64{5}, high: []int64{5}} },
+			"[5] false map[]", "mirror",
 		},
-		"foreign records": {func(_, _ *Frontier, o *observation) { o.hasForeign = true }, "[21] false map[0:99 7:99]", "did not write"},
+		"foreign records": {
+			func(_, _ *Frontier, o *observation) { o.hasForeign = true },
+			"[21] false map[0:99 7:99]", "did not write",
+		},
 		"abandoned long ago": {
 			func(f, _ *Frontier, o *observation) { f.WrittenAt, o.hasForeign = 1, true }, "[21] false map[0:99 7:99]", "",
 		},
 		"silent": {
-			func(f, _ *Frontier, _ *observation) { f.WrittenAt -= time.Minute.Microseconds() }, "[10] true map[0:99 7:99]", "not reported",
+			func(f, _ *Frontier, _ *observation) { f.WrittenAt -= time.Minute.Microseconds() },
+			"[10] true map[0:99 7:99]", "not reported",
 		},
-		"excluded": {func(f, _ *Frontier, _ *observation) { f.Tables["t"].Excluded = true }, "[10] true map[0:99 7:99]", "no longer"},
+		"excluded": {
+			func(f, _ *Frontier, _ *observation) { f.Tables["t"].Excluded = true },
+			"[10] true map[0:99 7:99]", "no longer",
+		},
 		"repaired": {
 			func(f, _ *Frontier, _ *observation) { f.Differences, f.Tables["t"].Repaired = []Difference{{At: 5}}, 5 },
 			"[10] true map[0:99 7:99]", "",

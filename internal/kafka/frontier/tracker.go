@@ -79,9 +79,13 @@ func (t *Tracker) Statuses(
 
 // Bounds returns the bound of each topic that has a frontier. stable has the last stable offset of each partition, from
 // before the call. The bounds of one connector's topics are at the same transaction.
-func (t *Tracker) Bounds(ctx context.Context, cl *kgo.Client, stable map[string][]int64) (bounds map[string]Bound, err error) {
+//
+// cl reads the frontiers, and reader looks at the topics, which cl may have no right to.
+func (t *Tracker) Bounds(
+	ctx context.Context, cl, reader *kgo.Client, stable map[string][]int64,
+) (bounds map[string]Bound, err error) {
 	err = t.withFrontiers(ctx, cl, 0, func() error {
-		observations, err := t.observe(ctx, cl, stable)
+		observations, err := t.observe(ctx, cl, reader, stable)
 		if err != nil {
 			return err
 		}
@@ -157,7 +161,7 @@ func (t *Tracker) sync(ctx context.Context, cl *kgo.Client, asked time.Time, max
 }
 
 // observe looks at those of some topics that have a frontier.
-func (t *Tracker) observe(ctx context.Context, cl *kgo.Client, stable map[string][]int64) ([]observation, error) {
+func (t *Tracker) observe(ctx context.Context, cl, reader *kgo.Client, stable map[string][]int64) ([]observation, error) {
 	hasNoFrontier := func(topic string) bool { return t.log.writersOf(topic) == nil }
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(stable)), hasNoFrontier)
 	if len(names) == 0 {
@@ -167,14 +171,15 @@ func (t *Tracker) observe(ctx context.Context, cl *kgo.Client, stable map[string
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 
-	details, err := kadm.NewClient(cl).ListTopics(ctx, names...)
+	details, err := kadm.NewClient(reader).ListTopics(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
 
 	// This may read more frontiers, so it comes before anything that depends on them.
 	for _, name := range names {
-		if err := t.scanTails(ctx, cl, observation{name: name, id: details[name].ID, stable: stable[name]}); err != nil {
+		o := observation{name: name, id: details[name].ID, stable: stable[name]}
+		if err := t.scanTails(ctx, cl, reader, o); err != nil {
 			return nil, fmt.Errorf("topic %s: %w", name, err)
 		}
 	}
@@ -190,11 +195,11 @@ func (t *Tracker) observe(ctx context.Context, cl *kgo.Client, stable map[string
 		observations = append(observations, o)
 	}
 
-	return observations, t.addHighWatermarks(ctx, cl, observations)
+	return observations, t.addHighWatermarks(ctx, reader, observations)
 }
 
 // scanTails looks for records that the frontier of a topic does not explain. Markers and aborted records are none.
-func (t *Tracker) scanTails(ctx context.Context, cl *kgo.Client, o observation) error {
+func (t *Tracker) scanTails(ctx context.Context, cl, reader *kgo.Client, o observation) error {
 	for number, end := range o.stable {
 		owner := ownerOf(t.log.writersOf(o.name), o)
 		if owner == nil {
@@ -215,7 +220,7 @@ func (t *Tracker) scanTails(ctx context.Context, cl *kgo.Client, o observation) 
 		if known.hasRecord || known.scanned >= end {
 			continue
 		}
-		if err := known.scan(ctx, cl, p, end); err != nil {
+		if err := known.scan(ctx, reader, p, end); err != nil {
 			return err
 		}
 		if !known.hasRecord {

@@ -72,7 +72,8 @@ type shop struct {
 }
 
 func newShop(c *cluster, login string, settings ...string) *shop {
-	s := &shop{cluster: c, server: c.start(), t: c.t, database: &database{results: make(chan result)}, login: login, isFirst: true}
+	s := &shop{cluster: c, server: c.start(), t: c.t, login: login, isFirst: true}
+	s.database = &database{results: make(chan result)}
 
 	properties := map[string]string{
 		"listeners": "http://127.0.0.1:0", "key.converter": "StringConverter", "value.converter": "StringConverter",
@@ -99,8 +100,8 @@ func newShop(c *cluster, login string, settings ...string) *shop {
 	})
 
 	s.url = worker.URL()
-	config := `{"connector.class": "Database", "topic.creation.default.partitions": "2", "topic.creation.default.replication.factor": "1"`
-	for _, setting := range settings {
+	config := `{"connector.class": "Database", "topic.creation.default.partitions": "2"`
+	for _, setting := range append(settings, "topic.creation.default.replication.factor=1") {
 		key, value, _ := strings.Cut(setting, "=")
 		config += fmt.Sprintf(", %q: %q", key, value)
 	}
@@ -244,9 +245,8 @@ func (s *shop) await(rows, notice string) {
 // awaitRecords waits until all records of the topic a are visible.
 func (s *shop) awaitRecords(count int) {
 	s.t.Helper()
-	s.eventually("the records arrive", func() bool {
-		return strings.HasPrefix(s.ask(`SELECT count(*) FROM events`), fmt.Sprintf("[[%d]]", count))
-	})
+	want := fmt.Sprintf("[[%d]]", count)
+	s.eventually("the records arrive", func() bool { return strings.HasPrefix(s.ask("SELECT count(*) FROM events"), want) })
 }
 
 func TestReadersSeeOnlyWholeTransactionsOfTheDatabase(t *testing.T) {
@@ -397,14 +397,14 @@ func TestFrontiersNeedRightsOnlyForTheServices(t *testing.T) {
 				c.allow("bob", frontier.TopicName, kadm.OpAll)
 			}
 
-			ids := kadm.NewACLs().Allow("User:bob").TransactionalIDs("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll)
-			if _, err := c.cl.Admin.CreateACLs(t.Context(), ids); err != nil {
+			ids := kadm.NewACLs().Allow("User:bob").TransactionalIDs("*").ResourcePatternType(kadm.ACLPatternLiteral)
+			if _, err := c.cl.Admin.CreateACLs(t.Context(), ids.Operations(kadm.OpAll)); err != nil {
 				t.Fatal(err)
 			}
 
 			s := newShop(c, "alice:alice-secret@", `producer.override.sasl.jaas.config=org.apache.kafka.common.security.plain.`+
 				`PlainLoginModule required username="bob" password="bob-secret";`)
-			s.poll("a1=1 | a2=1")
+			s.poll("secret:captured a1=1 | a2=1") // the task may not even describe that topic
 			s.ask("CREATE TABLE a (id int PRIMARY KEY, v int) WITH (kafka_topic='a', format='DEBEZIUM')")
 
 			rows, description := "[[1]]", "frontier of connector shop"

@@ -80,7 +80,7 @@ func (e *Engine) ViewBound(ctx context.Context) func(map[materialize.Partition]i
 			}
 		}
 
-		bounds, err := w.bounds(ctx, stable)
+		bounds, err := w.bounds(ctx, nil, stable)
 		for topic, b := range bounds {
 			for number, end := range b.Ends {
 				ends[materialize.Partition{Topic: topic, Number: int32(number)}] = end
@@ -115,8 +115,9 @@ func withEnd(ends []int64, partition int32, end int64) []int64 {
 	return ends
 }
 
-// bounds reads the frontiers with the server's login, so that a user needs no right on them.
-func (w ViewWatcher) bounds(ctx context.Context, stable map[string][]int64) (map[string]frontier.Bound, error) {
+// bounds reads the frontiers with the server's login, so that a user needs no right on them. It looks at the topics with a
+// user's login, unless user is nil.
+func (w ViewWatcher) bounds(ctx context.Context, user Cluster, stable map[string][]int64) (map[string]frontier.Bound, error) {
 	if w.Connect == nil || len(stable) == 0 {
 		return nil, nil
 	}
@@ -125,14 +126,21 @@ func (w ViewWatcher) bounds(ctx context.Context, stable map[string][]int64) (map
 	if err != nil {
 		return nil, err
 	}
-	return w.captures.tracker.Bounds(ctx, cl.Client, stable)
+
+	reader := cl
+	if user, ok := user.(remote); ok {
+		reader = user.client
+	}
+	return w.captures.tracker.Bounds(ctx, cl.Client, reader.Client, stable)
 }
 
 func (w ViewWatcher) statuses(ctx context.Context, topics []string) (map[string]frontier.Status, error) {
 	return w.recentStatuses(ctx, topics, 0)
 }
 
-func (w ViewWatcher) recentStatuses(ctx context.Context, topics []string, maxAge time.Duration) (map[string]frontier.Status, error) {
+func (w ViewWatcher) recentStatuses(
+	ctx context.Context, topics []string, maxAge time.Duration,
+) (map[string]frontier.Status, error) {
 	if w.Connect == nil || len(topics) == 0 {
 		return nil, nil
 	}
@@ -159,7 +167,7 @@ func (w ViewWatcher) currentBounds(ctx context.Context, topics []string) (map[st
 	if err != nil {
 		return nil, err
 	}
-	return w.bounds(ctx, stable)
+	return w.bounds(ctx, nil, stable)
 }
 
 // noticesOf returns what the readers of some topics should know.
@@ -213,12 +221,17 @@ func (w ViewWatcher) hasSnapshots(ctx context.Context, view *catalog.Query, p ma
 	return !lacksSnapshot(view, p, bounds)
 }
 
-// captureWarnings is captureNotices for the status of a view. All views of a server share one request.
+// captureWarnings is captureNotices for the status of a view. Watchers with a Cache share their requests.
 func (w ViewWatcher) captureWarnings(ctx context.Context, view *catalog.Query) []string {
 	ctx, cancel := context.WithTimeout(ctx, noticeTimeout)
 	defer cancel()
 
-	statuses, _ := w.recentStatuses(ctx, w.capturedTopics(view), time.Second) // after an error, the view stalls and says so
+	var maxAge time.Duration
+	if w.Cache != nil {
+		maxAge = time.Second
+	}
+
+	statuses, _ := w.recentStatuses(ctx, w.capturedTopics(view), maxAge) // after an error, the view stalls and says so
 	bounds := map[string]frontier.Bound{}
 	for topic, status := range statuses {
 		bounds[topic] = frontier.Bound{Status: status}
@@ -319,7 +332,7 @@ func (t *pullTopics) Cut(ctx context.Context, topics []string) ([]records.Span, 
 			stable[s.Topic] = withEnd(stable[s.Topic], s.Partition, s.Next)
 		}
 	}
-	if t.bounds, err = t.query.watcher.bounds(ctx, stable); err != nil {
+	if t.bounds, err = t.query.watcher.bounds(ctx, t.Cluster, stable); err != nil {
 		return nil, err
 	}
 
@@ -343,7 +356,7 @@ func (x *execution) describeFrontier(s *plan.Source) (entity object, text string
 	case b.Connector == "":
 		text = "no frontier, so queries may see a part of a transaction, and get no notice of the connector's state"
 	case b.IsCopy:
-		text = "no frontier for this copy of connector " + b.Connector + "'s topic, so queries may see a part of a transaction"
+		text = "no frontier, because the topic is a copy, so queries may see a part of a transaction"
 	case b.SourceTime.IsZero():
 		text = "frontier of connector " + b.Connector
 	default:

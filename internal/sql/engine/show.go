@@ -52,6 +52,8 @@ type QueryState struct {
 
 	isView bool
 	pool   string
+	// notices are those of the Warnings that come from connectors.
+	notices []string
 }
 
 // UnknownLag is the lag of a query that has failed, if the brokers cannot tell it.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -104,7 +105,11 @@ func (r ViewReport) AddTo(s *QueryState, q *catalog.Query) {
 	if r.Errors > 0 && s.State == QueryRunning {
 		s.Stall = "its topic stays at the last cut without errors"
 	}
-	s.Warnings = append(s.Warnings, r.Notices...)
+
+	// A later report replaces the notices of an earlier one.
+	isNotice := func(warning string) bool { return slices.Contains(s.notices, warning) }
+	s.Warnings = append(slices.DeleteFunc(slices.Clone(s.Warnings), isNotice), r.Notices...)
+	s.notices = r.Notices
 	if note := differingNote(q, r.Faults); note != "" {
 		s.Warnings = append(s.Warnings, note)
 	}

@@ -223,7 +223,8 @@ func (t *cachedTable) appendRows(
 	for _, r := range rows {
 		versions := []cachedRow{r}
 		if t.candidates == 0 {
-			versions = slices.DeleteFunc(slices.Clone(rows), func(other cachedRow) bool { return !r.isInWindowOf(other) || !exists(other) })
+			isOther := func(other cachedRow) bool { return !r.isInWindowOf(other) || !exists(other) }
+			versions = slices.DeleteFunc(slices.Clone(rows), isOther)
 		}
 
 		switch i := current.Row(versions, cachedRow.version, removals); {

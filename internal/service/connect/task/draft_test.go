@@ -30,10 +30,16 @@ func TestACopyReplacesATableOnlyIfNoRowCanBeMissing(t *testing.T) {
 		meanwhile func(*draft, func(connect.TableEventKind, int64))
 		want      int64 // in seconds
 	}{
-		"complete":          {func(*draft, func(connect.TableEventKind, int64)) {}, 100},
-		"a dropped event":   {func(d *draft, _ func(connect.TableEventKind, int64)) { d.drop("t") }, 0},
-		"stopped":           {func(_ *draft, report func(connect.TableEventKind, int64)) { report(connect.TableCopyEnded, 101) }, 0},
-		"begun again":       {func(_ *draft, report func(connect.TableEventKind, int64)) { report(connect.TableCopyBegan, 101) }, 101},
+		"complete":        {func(*draft, func(connect.TableEventKind, int64)) {}, 100},
+		"a dropped event": {func(d *draft, _ func(connect.TableEventKind, int64)) { d.drop("t") }, 0},
+		"stopped": {
+			func(_ *draft, report func(connect.TableEventKind, int64)) { report(connect.TableCopyEnded, 101) },
+			0,
+		},
+		"begun again": {
+			func(_ *draft, report func(connect.TableEventKind, int64)) { report(connect.TableCopyBegan, 101) },
+			101,
+		},
 		"a clock is behind": {func(d *draft, _ func(connect.TableEventKind, int64)) { d.route("t", "t", time.Unix(90, 0)) }, 90},
 		"a task without it": {func(d *draft, _ func(connect.TableEventKind, int64)) { d.restate(nil, time.Unix(101, 0)) }, 0},
 	} {

@@ -196,31 +196,36 @@ func (p *publisher) adopt(ctx context.Context, topics []string) error {
 		return nil
 	}
 
-	// With the rights, the request bypasses the client's cache.
-	details, err := kadm.NewClient(p.writer.Client()).ListTopics(kadm.WithAuthorizedOps(ctx), topics...)
+	request := kmsg.NewPtrMetadataRequest()
+	for _, name := range topics {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	response, err := request.RequestWith(ctx, p.writer.Client())
 	if err != nil {
 		return err
 	}
 
-	var existing []string
-	for _, name := range topics {
-		switch err := details[name].Err; {
-		case err == nil:
-			existing = append(existing, name)
-		case !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.TopicAuthorizationFailed):
+	// A forbidden topic fails the task only if that writes to it.
+	ids := map[string][16]byte{}
+	for _, t := range response.Topics {
+		switch name, err := client.Deref(t.Topic), kerr.ErrorForCode(t.ErrorCode); err {
+		case nil:
+			ids[name] = t.TopicID
+		case kerr.UnknownTopicOrPartition, kerr.TopicAuthorizationFailed, kerr.InvalidTopicException:
+		default:
 			return fmt.Errorf("topic %s: %w", name, err)
 		}
 	}
 
 	var ends map[string][]int64
-	if existing != nil {
-		if ends, err = frontier.HighWatermarks(ctx, p.writer.Client(), existing); err != nil {
+	if len(ids) > 0 {
+		if ends, err = frontier.HighWatermarks(ctx, p.writer.Client(), slices.Collect(maps.Keys(ids))); err != nil {
 			return err
 		}
 	}
 
 	for _, name := range topics {
-		p.draft.adopt(name, details[name].ID, ends[name], time.Now())
+		p.draft.adopt(name, ids[name], ends[name], time.Now())
 	}
 	return nil
 }
