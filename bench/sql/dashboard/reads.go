@@ -47,7 +47,8 @@ func measureReads(ctx context.Context, s side, dir string) error {
 	}
 
 	// A server that joins takes no view from one that has only one.
-	other, err := startServer(ctx, filepath.Join(dir, "other"), s.binary, "sql", "serve", "-b", broker, "--listen", "http://127.0.0.1:0")
+	serve := []string{s.binary, "sql", "serve", "-b", broker, "--listen", "http://127.0.0.1:0"}
+	other, err := startServer(ctx, filepath.Join(dir, "other"), serve...)
 	if err != nil {
 		return err
 	}

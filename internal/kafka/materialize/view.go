@@ -208,7 +208,8 @@ func (v *View) saveInputs() (offsets []Offset) {
 	}
 
 	for _, in := range v.inputs {
-		offsets = append(offsets, Offset{in.Partition, in.current.Next, []taskmeta.Entry{{Name: cutEntry, Value: in.current.Cut}}})
+		entries := []taskmeta.Entry{{Name: cutEntry, Value: in.current.Cut}}
+		offsets = append(offsets, Offset{in.Partition, in.current.Next, entries})
 	}
 	if offsets == nil {
 		offsets = []Offset{{Partition: v.result.topic.Partition, Next: v.Result.Next + v.Result.Markers}}

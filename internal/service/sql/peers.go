@@ -73,7 +73,8 @@ func (p *peers) confirm(ctx context.Context, url string) error {
 		return err
 	}
 
-	if !slices.ContainsFunc(all, func(r reports.Report) bool { return r.URL == url && r.StateTopic == p.service.CommandTopic() }) {
+	isPeer := func(r reports.Report) bool { return r.URL == url && r.StateTopic == p.service.CommandTopic() }
+	if !slices.ContainsFunc(all, isPeer) {
 		return errUnreportedPeer
 	}
 

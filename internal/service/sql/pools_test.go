@@ -22,7 +22,8 @@ const shares = `CREATE STREAM sales (region INT, amount INT) WITH (KAFKA_TOPIC='
 	CREATE MATERIALIZED VIEW audit AS SELECT (SELECT sum(s) FROM parts) - (SELECT sum(amount) FROM sales) AS gap;
 	REFRESH MATERIALIZED VIEW audit; REFRESH MATERIALIZED VIEW total;`
 
-const gapQuery = "SET 'klamm.dialect'='standard'; SELECT (SELECT sum(s) FROM parts) - (SELECT s FROM total), (SELECT gap FROM audit);"
+const gapQuery = `SET 'klamm.dialect'='standard';
+	SELECT (SELECT sum(s) FROM parts) - (SELECT s FROM total), (SELECT gap FROM audit);`
 
 type listedView struct{ Name, Pool, Server string }
 
@@ -112,13 +113,15 @@ func TestAnIndexIsReadWithTheRightsOfTheReader(t *testing.T) {
 	c := newSecureCluster(t)
 	s := c.start()
 	alice, bob := s.as("alice"), s.as("bob")
-	alice.run(createPay + `CREATE MATERIALIZED VIEW total WITH (KAFKA_TOPIC='alice.total') AS SELECT sum(amount) AS secret FROM pay;
+	alice.run(createPay + `CREATE MATERIALIZED VIEW total WITH (KAFKA_TOPIC='alice.total')
+		AS SELECT sum(amount) AS secret FROM pay;
 		REFRESH MATERIALIZED VIEW total;`)
 
 	topic, err := engine.NewCluster(c.cl, nil).Topic(t.Context(), "alice.total")
 	c.check(nil, err)
 
-	wanted := engine.WantedView{Application: "_klamm-sql-default_query_VIEW_TOTAL_1.2", Topic: "alice.total", TopicID: topic.ID[:]}
+	const application = "_klamm-sql-default_query_VIEW_TOTAL_1.2"
+	wanted := engine.WantedView{Application: application, Topic: "alice.total", TopicID: topic.ID[:]}
 	ask := func(s server) string {
 		body, _ := json.Marshal(engine.IndexRequest{Views: []engine.WantedView{wanted}, Topic: wanted.Topic})
 		return s.do(engine.IndexPath, strings.NewReader(string(body)))
@@ -144,7 +147,7 @@ func TestAPausedViewStaysBehindWithThoseAboveIt(t *testing.T) {
 	s := c.start()
 	s.run(shares + "PAUSE VIEW_PARTS_1;")
 	c.eventually("the view above stalls", s.shows("DESCRIBE audit", "depends on materialized view PARTS, which is paused"))
-	c.eventually("it has left the pool", s.shows("SHOW QUERIES EXTENDED", "it waits until the views that it reads are in their pool"))
+	c.eventually("it has left the pool", s.shows("SHOW QUERIES EXTENDED", "the views that it reads are in their pool"))
 
 	s.run("INSERT INTO sales VALUES (2, 5);")
 	s.wantFresh("total", "[6]")
@@ -192,7 +195,11 @@ func TestAViewJoinsThePoolOfItsInputsUnlessItNamesAnother(t *testing.T) {
 		"CREATE MATERIALIZED VIEW beside WITH (POOL='slow') AS SELECT count(*) AS n FROM accounts;")
 	s.run("CREATE MATERIALIZED VIEW mixed AS SELECT n, s FROM apart, total;", "are read from different pools")
 
-	want := map[string]string{"total": "parts", "audit": "parts", "owned": "owned", "apart": "Slow", "beside": "Slow", "mixed": "parts"}
+	want := map[string]string{
+		"total": "parts", "audit": "parts", "mixed": "parts",
+		"owned": "owned",
+		"apart": "Slow", "beside": "Slow",
+	}
 	views := s.views()
 	for name, pool := range want {
 		if views[name].Pool != pool {

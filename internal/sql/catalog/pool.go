@@ -41,7 +41,9 @@ func (c *Catalog) PooledViews() (views []*Query) {
 		}
 	}
 
-	slices.SortFunc(views, func(a, b *Query) int { return cmp.Or(cmp.Compare(a.Revision, b.Revision), strings.Compare(a.ID, b.ID)) })
+	slices.SortFunc(views, func(a, b *Query) int {
+		return cmp.Or(cmp.Compare(a.Revision, b.Revision), strings.Compare(a.ID, b.ID))
+	})
 	return views
 }
 

@@ -31,8 +31,8 @@ type servedReading struct {
 	indexes map[string]*materialize.Index // by topic
 }
 
-// ServeIndex answers the request of another server, with the rights of the session's user. It writes nothing before it has checked
-// those. It returns materialize.ErrNoIndex unless this process has the cut. flush sends what was written to w.
+// ServeIndex answers the request of another server, with the rights of the session's user. It writes nothing before it has
+// checked those. It returns materialize.ErrNoIndex unless this process has the cut. flush sends what was written to w.
 func (s *Session) ServeIndex(ctx context.Context, request IndexRequest, w io.Writer, flush func() error) error {
 	if err := s.authorizeIndex(ctx, request); err != nil {
 		return err
@@ -134,7 +134,9 @@ func (s *Session) servedReading(ctx context.Context, request IndexRequest) (serv
 }
 
 // holdReading lets other requests read a snapshot until the client leaves.
-func (s *Session) holdReading(ctx context.Context, r servedReading, header indexHeader, out *bufio.Writer, flush func() error) error {
+func (s *Session) holdReading(
+	ctx context.Context, r servedReading, header indexHeader, out *bufio.Writer, flush func() error,
+) error {
 	header.Snapshot = rand.Text()
 	s.heldReadings.Store(header.Snapshot, r)
 	defer s.heldReadings.Delete(header.Snapshot)

@@ -49,7 +49,8 @@ func (x *execution) choosePool(q *catalog.Query) (err error) {
 	return err
 }
 
-// namedPool returns the pool with a name. A view can delay the others in its pool, so the user must be able to change one of them.
+// namedPool returns the pool with a name. A view can delay the others in its pool, so the user must be able to change one of
+// them.
 func (x *execution) namedPool(q *catalog.Query, name string, mates []*catalog.Query) (*catalog.Pool, error) {
 	members := slices.DeleteFunc(mates, func(other *catalog.Query) bool { return !strings.EqualFold(other.Pool.Name, name) })
 	if len(members) == 0 {
@@ -145,7 +146,8 @@ func (x *execution) warnOfMissingPool(q *catalog.Query, obstacle error) {
 // if it belongs to a view, and otherwise nil.
 func differentCutsNote(c *catalog.Catalog, p *plan.Plan, own *catalog.Query) string {
 	inputs := p.Topics()
-	views := slices.DeleteFunc(c.ViewsBelow(p), func(q *catalog.Query) bool { return !slices.Contains(inputs, q.Plan.Sink.Topic) })
+	isIndirect := func(q *catalog.Query) bool { return !slices.Contains(inputs, q.Plan.Sink.Topic) }
+	views := slices.DeleteFunc(c.ViewsBelow(p), isIndirect)
 
 	origins := make([]map[string]bool, len(views))
 	for i, view := range views {
@@ -160,15 +162,16 @@ func differentCutsNote(c *catalog.Catalog, p *plan.Plan, own *catalog.Query) str
 			// Only within its pool does a view get the changes of two others at once.
 			isTogether := view.Group() == other.Group() && (own == nil || own.Group() == view.Group())
 			if !isTogether && overlap(origins[i], origins[j]) {
-				return fmt.Sprintf("materialized views %s and %s have a common input, but are read from different pools, so they "+
-					"may show it at different moments; %s", syntax.Spell(other.Plan.Sink.Name), syntax.Spell(view.Plan.Sink.Name), remedy)
+				return fmt.Sprintf("materialized views %s and %s have a common input, but are read from different pools, "+
+					"so they may show it at different moments; %s",
+					syntax.Spell(other.Plan.Sink.Name), syntax.Spell(view.Plan.Sink.Name), remedy)
 			}
 		}
 
 		readsToo := func(topic string) bool { return topic != view.Plan.Sink.Topic && origins[i][topic] }
 		if own != nil && own.Group() != view.Group() && slices.ContainsFunc(inputs, readsToo) {
-			return fmt.Sprintf("the view has a common input with %s, which is in another pool and may show it at another moment; %s",
-				view.Plan.Sink.Noun(), remedy)
+			return fmt.Sprintf("the view has a common input with %s, which is in another pool and may show it at "+
+				"another moment; %s", view.Plan.Sink.Noun(), remedy)
 		}
 	}
 

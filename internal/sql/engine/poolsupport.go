@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -59,7 +60,8 @@ func (x *execution) poolSupport() (support poolSupport, err error) {
 	if isKlamm && !support.isAutomatic {
 		support.obstacle = errRollbackPossible
 	} else if host := x.findOldServer(ctx, cl); host != "" {
-		support.obstacle = fmt.Errorf("the SQL server at %s has release 0.6 or older, which has no pools; upgrade it", host)
+		support.obstacle = fmt.Errorf("the SQL server at %s has release 0.6 or older, which has no pools; upgrade it",
+			strings.TrimPrefix(host, "/"))
 	}
 	return support, nil
 }

@@ -78,7 +78,8 @@ func (q *Query) newRemoteReading(ctx context.Context, views []awaitedView) *remo
 	for _, v := range views {
 		topic := v.Plan.Sink.Topic
 		id := q.topicIDs[topic]
-		r.views = append(r.views, WantedView{Application: v.Application, Topic: topic, TopicID: id[:], Written: v.progress.Written})
+		wanted := WantedView{Application: v.Application, Topic: topic, TopicID: id[:], Written: v.progress.Written}
+		r.views = append(r.views, wanted)
 	}
 	return r
 }

@@ -51,5 +51,6 @@ func (w ViewWatcher) ageNote(q *catalog.Query, p materialize.Progress) string {
 		return ""
 	}
 
-	return fmt.Sprintf("%s is %s behind its inputs; to wait for it, use REFRESH MATERIALIZED VIEW", q.Plan.Sink.Noun(), age.Round(time.Second))
+	return fmt.Sprintf("%s is %s behind its inputs; to wait for it, use REFRESH MATERIALIZED VIEW",
+		q.Plan.Sink.Noun(), age.Round(time.Second))
 }

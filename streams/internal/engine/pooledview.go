@@ -177,7 +177,11 @@ func (v *pooledView) restore(ctx context.Context, hadState bool) (err error) {
 	}
 
 	txn := in.db.Begin(in.budget.transaction)
-	v.viewStore = viewStore{Storage: task.Storage{DB: in.db, Txn: txn}, store: txn.Open(&store.Spec, 0), now: time.Now().UnixMilli()}
+	v.viewStore = viewStore{
+		Storage: task.Storage{DB: in.db, Txn: txn},
+		store:   txn.Open(&store.Spec, 0),
+		now:     time.Now().UnixMilli(),
+	}
 	v.fromStart, v.changelogEnd = c.fromStart, c.position.Offset-1
 	return nil
 }

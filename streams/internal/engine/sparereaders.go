@@ -12,7 +12,8 @@ const (
 	spareMaxWait = 10 * time.Millisecond
 )
 
-// spareReaders lends readers to the views that have not joined their pool, and so limits their number. It is safe for concurrent use.
+// spareReaders lends readers to the views that have not joined their pool, and so limits their number. It is
+// safe for concurrent use.
 type spareReaders struct {
 	host *poolHost
 	// turns has a token for each reader in use, and idle has the others.

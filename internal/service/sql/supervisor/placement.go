@@ -20,9 +20,9 @@ import (
 // warmTime is how long a standby must have had nothing to restore before it takes over a pool.
 const warmTime = time.Second
 
-// placer spreads the pools over the servers. Those are the members of one group, whose leader decides. The decision is only a wish
-// that each server passes on to the groups of its pools, so two servers may disagree for a moment. A view with a group of its own
-// counts as a pool. It is safe for concurrent use.
+// placer spreads the pools over the servers. Those are the members of one group, whose leader decides. The decision is only a
+// wish that each server passes on to the groups of its pools, so two servers may disagree for a moment. A view with a group of
+// its own counts as a pool. It is safe for concurrent use.
 type placer struct {
 	mu sync.Mutex // guards what follows
 	// loads counts the views of each pool that are not paused. announced is what it was at the last join.
@@ -138,7 +138,8 @@ func assignPools(_ context.Context, members []member.Peer) (map[string][]byte, e
 	// A pool that is on its way to a server counts for that one.
 	owned := map[string][]string{}
 	for i, peer := range members {
-		owned[peer.ID] = append(all[i].Assigned, slices.DeleteFunc(all[i].Running, func(pool string) bool { return isAssigned[pool] })...)
+		unassigned := slices.DeleteFunc(all[i].Running, func(pool string) bool { return isAssigned[pool] })
+		owned[peer.ID] = append(all[i].Assigned, unassigned...)
 	}
 
 	poolsOf := map[string][]string{}
@@ -164,7 +165,7 @@ func (s *Supervisor) placementOf(group string, tasks func() []streams.TaskStatus
 		mu.Lock()
 		defer mu.Unlock()
 
-		isWarm := slices.ContainsFunc(current, func(t streams.TaskStatus) bool { return t.State == "standby" && t.Restoring == 0 })
+		isWarm := slices.ContainsFunc(current, isWarmStandby)
 		wasReady := !warmSince.IsZero() && time.Since(warmSince) >= warmTime
 
 		switch {
@@ -181,6 +182,8 @@ func (s *Supervisor) placementOf(group string, tasks func() []streams.TaskStatus
 		return materialize.Preparing
 	}
 }
+
+func isWarmStandby(t streams.TaskStatus) bool { return t.State == "standby" && t.Restoring == 0 }
 
 func isActive(tasks []streams.TaskStatus) bool {
 	return slices.ContainsFunc(tasks, func(t streams.TaskStatus) bool { return t.State != "standby" })

@@ -98,7 +98,9 @@ func (s *Supervisor) poolOf(q *catalog.Query) *pool {
 }
 
 // startPools must be called with mu held, after the jobs of the views have been created, so that each pool expects its views.
-func (s *Supervisor) startPools(ctx context.Context, wanted map[string]wantedPool, running *sync.WaitGroup, ended chan<- struct{}) {
+func (s *Supervisor) startPools(
+	ctx context.Context, wanted map[string]wantedPool, running *sync.WaitGroup, ended chan<- struct{},
+) {
 	for application, w := range wanted {
 		p := s.pools[application]
 		if p == nil || p.stop != nil {
@@ -133,7 +135,8 @@ func (p *pool) run(ctx context.Context, standbys int) {
 
 		p.failure.Store(&failure{time.Now(), err, engine.UnknownLag})
 		p.announce()
-		logger.Error("a pool of views has failed, and will start again", "event", "query_failed", "error", err, "in", delay.String())
+		logger.Error("a pool of views has failed, and will start again",
+			"event", "query_failed", "error", err, "in", delay.String())
 
 		if !backoff.Sleep(ctx, delay) {
 			return
@@ -177,7 +180,8 @@ func (p *pool) members() (members []materialize.Member) {
 	current, _ := p.o.Store.Current()
 	for _, q := range current.Running() {
 		if q.Group() == p.Application {
-			members = append(members, materialize.Member{Changelog: q.PooledChangelog(), Result: q.Plan.Sink.Topic, Inputs: InputsOf(q)})
+			m := materialize.Member{Changelog: q.PooledChangelog(), Result: q.Plan.Sink.Topic, Inputs: InputsOf(q)}
+			members = append(members, m)
 		}
 	}
 
