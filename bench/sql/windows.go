@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-const windowHeader = "| view | rows in the partition | one more row, CPU-ms | with ten times the rows | ratio |\n|---|--:|--:|--:|--:|"
+const windowHeader = "| view | rows in the partition | one more row, CPU-ms " +
+	"| with ten times the rows | ratio |\n|---|--:|--:|--:|--:|"
 
 // windowCalls are the window functions that are measured as views, each over one partition.
 var windowCalls = []string{

@@ -79,12 +79,14 @@ func isVolatile(signature string) bool {
 	name, params, _ := strings.Cut(signature, "(")
 	call := check.Expr{Op: check.OpCall, Name: name}
 
-	return call.IsVolatile() || strings.HasPrefix(params, ") → TIMESTAMP") || strings.HasPrefix(signature, "UNIX_") && params[0] == ')'
+	return call.IsVolatile() || strings.HasPrefix(params, ") → TIMESTAMP") ||
+		strings.HasPrefix(signature, "UNIX_") && params[0] == ')'
 }
 
 func TestAChangedFunctionIsNoticedUntilItHasANewVersion(t *testing.T) {
 	same := func(args []any) (any, error) { return args[0], nil }
-	changed := function.NewLibrary().With([]function.Definition{{Name: "INITCAP", Signature: "text STRING -> STRING", Body: same}})
+	definition := function.Definition{Name: "INITCAP", Signature: "text STRING -> STRING", Body: same}
+	changed := function.NewLibrary().With([]function.Definition{definition})
 
 	f := newSampleFixture(t, changed)
 	initcap := changed.LookupStandard("INITCAP")
@@ -176,7 +178,7 @@ func (f *fixture) runSample(query string) sampleResult {
 	return sampleResult{query, fmt.Sprintf("%03x", sum.Sum32()&0xfff), incremental.Operations(q.Plan)}
 }
 
-// compare returns a problem for each signature with a result that has changed, although all its operations have their old versions.
+// compare returns a problem for each signature with a result that has changed while its operations have kept their versions.
 func (r recordedResults) compare(results map[string][]sampleResult, versions function.Versions) (problems []string) {
 	for operation, version := range r.versions {
 		if versions.Of(operation) < version {

@@ -69,7 +69,11 @@ func TestATimeFromANumberInAnotherUnitGetsANotice(t *testing.T) {
 		r := newView(t, c.query)
 
 		for _, value := range []any{c.right, c.odd, c.right} {
-			column := map[bool]string{true: "at", false: "c"}[strings.Contains(c.query, "(at)") || strings.Contains(c.query, " at ")]
+			column := "c"
+			if strings.Contains(c.query, "(at)") || strings.Contains(c.query, " at ") {
+				column = "at"
+			}
+
 			r.put("t0", 1, `{%q:%v}`, column, value)
 			r.runWith(0, nil)
 			if isOdd := value == c.odd; (r.progress.FarTimes > 0) != isOdd {

@@ -22,7 +22,8 @@ func randomFrame(random *rand.Rand, distances ...string) string {
 func randomWindowQuery(random *rand.Rand) string {
 	order, frames := "b", []string{"RANGE " + randomFrame(random, "0", "2", "30")}
 	if random.IntN(3) == 0 {
-		order, frames = "at", []string{"RANGE " + randomFrame(random, "interval '20 hours'", "interval '1 day'", "interval '1 month'")}
+		order = "at"
+		frames[0] = "RANGE " + randomFrame(random, "interval '20 hours'", "interval '1 day'", "interval '1 month'")
 	}
 	frames = append(frames, "ROWS "+randomFrame(random, "0", "1", "3", "45"), "GROUPS "+randomFrame(random, "0", "1", "4"))
 

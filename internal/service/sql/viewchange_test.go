@@ -203,7 +203,8 @@ func TestAViewSkipsABadEventAndKeepsItsState(t *testing.T) {
 	first.want(first.do("/query", script("TABLE total")), "[1251]", "!may be old")
 
 	// The skip holds for another query, and on another server.
-	first.run("CREATE OR REPLACE MATERIALIZED VIEW total AS SELECT sum(amount), count(*) FROM sales; REFRESH MATERIALIZED VIEW total")
+	first.run("CREATE OR REPLACE MATERIALIZED VIEW total AS SELECT sum(amount), count(*) FROM sales")
+	first.run("REFRESH MATERIALIZED VIEW total")
 	c.deleteRecords("sales")
 	second := c.start()
 	first.stop()
@@ -228,7 +229,8 @@ func TestRebuildingAViewSaysFirstThatRetentionHasRemovedItsRows(t *testing.T) {
 	s.run("INSERT INTO sales VALUES (1, 7)")
 	s.run("EXPLAIN "+replace, removed)
 	s.want(s.do("/ksql", script(replace)), "!200 [", removed, "nothing has changed")
-	s.want(s.do("/ksql", script("SET 'klamm.view.removed.rows'='refuse'; ALTER MATERIALIZED VIEW total REBUILD")), "!200 [", removed)
+	s.want(s.do("/ksql", script("SET 'klamm.view.removed.rows'='refuse'; ALTER MATERIALIZED VIEW total REBUILD")),
+		"!200 [", removed)
 	s.wantFresh("total", "[1257]")
 
 	// A view that has begun after the removal contains none of those rows.

@@ -142,7 +142,10 @@ func AbandonReplacement(q *Query, reason error) []statelog.Record {
 	kept.Replacement = nil
 
 	status := Status{Message: reason.Error(), QueryID: q.Replacement.Query.ID}
-	return []statelog.Record{Put(QueryRecord, q.ID, &kept), Put(StatusRecord, ReplacementCommand(q.Replacement.View.Name), status)}
+	return []statelog.Record{
+		Put(QueryRecord, q.ID, &kept),
+		Put(StatusRecord, ReplacementCommand(q.Replacement.View.Name), status),
+	}
 }
 
 // ReplacementCommand returns the id of the Status that has the outcome of a view's last replacement.

@@ -61,8 +61,8 @@ func (x *execution) checkRemovedRows(old *catalog.Query, next *plan.Plan, byDefa
 		case old.Plan.Expires(topic):
 			x.warn(loss + "; its new result lacks those that its bound in time has not passed yet")
 		case action == refuseByDefault:
-			return sqlstate.ObjectNotInPrerequisiteState.Errorf("%s; nothing has changed. To go on without them, first run: SET '%s'='warn'",
-				loss, settings.RemovedRows)
+			return sqlstate.ObjectNotInPrerequisiteState.Errorf(
+				"%s; nothing has changed. To go on without them, first run: SET '%s'='warn'", loss, settings.RemovedRows)
 		default:
 			x.warn(loss + "; its new result lacks them")
 		}

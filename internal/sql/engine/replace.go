@@ -30,7 +30,8 @@ func (x *execution) replaceMaterialized(s *syntax.CreateView, v *catalog.View, u
 		return unchanged("%s has this query already", v.Noun())
 	}
 	if old.Paused {
-		return nil, fmt.Errorf("%s is paused, so no replacement could take over; first run: RESUME %s", v.Noun(), syntax.Spell(old.ID))
+		return nil, fmt.Errorf("%s is paused, so no replacement could take over; first run: RESUME %s",
+			v.Noun(), syntax.Spell(old.ID))
 	}
 
 	q := *old
@@ -46,7 +47,8 @@ func (x *execution) replaceMaterialized(s *syntax.CreateView, v *catalog.View, u
 	}
 
 	if change := old.Plan.Sink.ChangeTo(next.Plan.Sink); change != "" {
-		x.warn(fmt.Sprintf("the new query %s, so consumers of topic %s get other records than before", change, old.Plan.Sink.Topic))
+		x.warn(fmt.Sprintf("the new query %s, so consumers of topic %s get other records than before",
+			change, old.Plan.Sink.Topic))
 	}
 
 	status := catalog.Status{Message: "Materialized view is being replaced", QueryID: q.ID}
@@ -64,7 +66,9 @@ func (x *execution) replaceMaterialized(s *syntax.CreateView, v *catalog.View, u
 }
 
 // planReplacement returns the present query of a materialized view, and the one that a statement would give it.
-func (x *execution) planReplacement(s *syntax.CreateView, v *catalog.View, user auth.Identity) (old, next *catalog.Query, err error) {
+func (x *execution) planReplacement(
+	s *syntax.CreateView, v *catalog.View, user auth.Identity,
+) (old, next *catalog.Query, err error) {
 	if old, err = x.changeableView(s.Name); err != nil {
 		return nil, nil, err
 	}

@@ -38,8 +38,8 @@ func farTimesNote(q *catalog.Query, f materialize.Faults) string {
 		return ""
 	}
 
-	return q.Plan.Sink.Noun() + " has used a time after the year 9999 or in January 1970, so its number may count another unit; " +
-		"a timestamp column and from_unixtime() take milliseconds, and to_timestamp() takes seconds"
+	return q.Plan.Sink.Noun() + " has used a time after the year 9999 or in January 1970, so its number may count " +
+		"another unit; a timestamp column and from_unixtime() take milliseconds, and to_timestamp() takes seconds"
 }
 
 // skipErrors lets a materialized view leave out the rows that fail at its last cut. The view restarts on its state.
@@ -71,9 +71,10 @@ func (x *execution) skipErrors(s *syntax.SkipErrors) (Result, error) {
 	}
 	q.Plan = old.Plan.WithView(func(layout *plan.ViewLayout) { layout.Skip = skip })
 
-	message := fmt.Sprintf("Materialized view %s skips %d %s.", syntax.Spell(sink.Name), before.Errors, plural(before.Errors, "row"))
-	status := catalog.Status{Message: message, QueryID: q.ID}
-	result, err := x.commit(entityOf(syntax.MaterializedView), sink.Name, "alter", status, catalog.Put(catalog.QueryRecord, q.ID, &q))
+	rows := fmt.Sprint(before.Errors, " ", plural(before.Errors, "row"))
+	status := catalog.Status{Message: "Materialized view " + syntax.Spell(sink.Name) + " skips " + rows + ".", QueryID: q.ID}
+	record := catalog.Put(catalog.QueryRecord, q.ID, &q)
+	result, err := x.commit(entityOf(syntax.MaterializedView), sink.Name, "alter", status, record)
 	if err != nil {
 		return nil, err
 	}

@@ -36,7 +36,8 @@ func conversionOf(e *check.Expr) (what, remedy string) {
 		return e.Name, "it takes milliseconds, so multiply seconds or divide microseconds by 1000"
 	case e.Op == check.OpCast && first.Type.IsNumber():
 		return "a CAST of a number", "it takes milliseconds, so multiply seconds or divide microseconds by 1000"
-	case e.Op == syntax.Add && first.Op == check.OpConstant && e.Args[1].Op == syntax.Multiply: // 'epoch' + n * interval '1 second'
+	case e.Op == syntax.Add && first.Op == check.OpConstant && e.Args[1].Op == syntax.Multiply:
+		// As in: timestamp 'epoch' + n * interval '1 second'.
 		return "the operator +", "check the unit of the interval"
 	}
 

@@ -10,8 +10,8 @@ import (
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-// RegisterForView registers the schema for the keys or the values of a materialized view, and returns the format that always writes
-// with it. The view compares the bytes of its records, so those must not depend on the subject's latest version.
+// RegisterForView registers the schema for the keys or the values of a materialized view, and returns the format that always
+// writes with it. The view compares the bytes of its records, so those must not depend on the subject's latest version.
 func (o Options) RegisterForView(ctx context.Context) (Spec, error) {
 	if o.Registry == nil {
 		return o.Spec, ErrNoRegistry

@@ -17,8 +17,8 @@ const day = 24 * time.Hour
 
 // unitLengths has how much DATE_TRUNC can take from a time.
 var unitLengths = map[string]time.Duration{
-	"microseconds": time.Second, "milliseconds": time.Second, "second": time.Second, "minute": time.Minute, "hour": time.Hour,
-	"day": day, "week": 7 * day, "month": 31 * day, "quarter": 92 * day, "year": 366 * day,
+	"microseconds": time.Second, "milliseconds": time.Second, "second": time.Second, "minute": time.Minute,
+	"hour": time.Hour, "day": day, "week": 7 * day, "month": 31 * day, "quarter": 92 * day, "year": 366 * day,
 }
 
 // NeverFalls reports whether an expression is certain not to fall while its time rises. A month ago does fall at the end of March,

@@ -17,7 +17,8 @@ func (p *Planner) warnAboutViewWindow(w *syntax.Window) {
 		p.Warnf("a materialized view ignores RETENTION, and keeps every window; %s", boundInTime)
 	}
 	if w.Grace != nil {
-		p.Warnf("a materialized view ignores the GRACE PERIOD of a window, and counts late rows too; to drop them, use CREATE TABLE AS")
+		p.Warnf("a materialized view ignores the GRACE PERIOD of a window, and counts late rows too; " +
+			"to drop them, use CREATE TABLE AS")
 	}
 }
 
