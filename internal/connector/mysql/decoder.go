@@ -218,6 +218,12 @@ func (d *decoder) commit(e binlog.Event, b *debezium.Batch) error {
 		}
 	}
 
+	if d.group.Explicit && p.isAtBoundary() {
+		b.MarkBoundary(d.group.time(e))
+	} else if p.isAtBoundary() {
+		b.MarkBoundary(time.Time{})
+	}
+
 	d.group = group{}
 	d.transaction = transaction{savepoints: d.savepoints}
 	clear(d.savepoints)

@@ -23,8 +23,11 @@ type drift struct {
 	altered []notice
 	// emptied is like altered for tables that may have lost rows, which matters even if they have none now.
 	emptied []notice
+	// selected has the tables that the user has added to the filters.
+	selected []*member
 
 	before map[trackedKey]tracked
+	shapes shapes // of the baseline
 	// files has the file that each table of the baseline had, by its OID.
 	files map[uint32]uint32
 }
@@ -46,13 +49,14 @@ type incomplete struct {
 func (c *coverage) compare(old *baseline) *drift {
 	d := &drift{
 		coverage: c,
-		next:     &baseline{baselineHeader: c.header()},
+		next:     &baseline{baselineHeader: c.header(), shapes: shapes{}},
 		before:   map[trackedKey]tracked{},
 		files:    map[uint32]uint32{},
 	}
 	if old == nil || old.Name != d.next.Name {
 		old = &baseline{}
 	}
+	d.shapes = old.shapes
 	for _, t := range old.tables {
 		d.before[t.trackedKey] = t
 		d.files[t.OID] = t.Layout.File
@@ -63,6 +67,11 @@ func (c *coverage) compare(old *baseline) *drift {
 	all := d.comparePublication(old)
 	roots := map[uint64]*member{} // the tables that were there before, and are intact
 	for _, m := range c.tables {
+		_, known := d.before[trackedKey{Name: nameKey(m)}]
+		if c.hasTopic(m) && !known && !sameFilters && old.Filters != 0 {
+			d.selected = append(d.selected, m)
+		}
+
 		if c.hasTopic(m) && d.compareTable(m, sameFilters, all) {
 			roots[nameKey(m)] = m
 		}
@@ -137,6 +146,7 @@ func (d *drift) compareTable(m *member, sameFilters, allLost bool) (intact bool)
 		now.Route = routes[0].id
 	}
 	old, known := d.track(now, m)
+	d.next.shapes[m.OID] = m.shapeAfter(d.shapes[m.OID])
 
 	switch {
 	case allLost:
@@ -160,6 +170,7 @@ func (d *drift) compareTable(m *member, sameFilters, allLost bool) (intact bool)
 		d.lose(m, "the table %s has left the publication, at least for a time, or its row filter or column list has changed")
 	default:
 		d.compareLayout(old, incomplete{member: m}, m)
+		d.compareKey(m)
 		return true
 	}
 	return false
@@ -231,9 +242,27 @@ func (d *drift) compareLayout(old tracked, table incomplete, m *member) {
 		d.copyAgain(table)
 	case m.Filled > old.Layout.Filled:
 		d.warn(table.member, valuesChanged)
-	case m.renamed(old.Layout):
+	case m.renamed(old.Layout), d.movesName(m):
 		d.warn(table.member, "a column of %s was renamed or replaced, and the old rows get no events; "+
 			"klamm connect snapshot copies them")
+	}
+}
+
+func (d *drift) movesName(m *member) bool {
+	old, known := d.shapes[m.OID]
+	return known && d.next.shapes[m.OID].movesName(old)
+}
+
+// compareKey looks for another key or replica identity. An identity that still has the key changes nothing in the topic.
+func (d *drift) compareKey(m *member) {
+	old, known := d.shapes[m.OID]
+	switch {
+	case !known || d.events.HasCustomKey(m.name()):
+	case m.KeyNumbers != old.Key:
+		d.altered = append(d.altered, notice{m, debezium.Rekeyed(m.name())})
+	case m.HidesKey && !old.HidesKey:
+		d.warn(m, "the replica identity of %s no longer has its key, so the log cannot show which row has changed; "+
+			"set REPLICA IDENTITY DEFAULT or FULL")
 	}
 }
 

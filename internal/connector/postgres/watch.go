@@ -31,9 +31,13 @@ type watcher struct {
 	// baseline is nil before the first look. stored is its form in the last offset.
 	baseline *baseline
 	stored   string
+	// storedShapes is empty if they do not fit.
+	storedShapes string
 	// changed is set until the offset has the new baseline.
 	changed bool
 	next    time.Time
+	// isPrompted asks for a look before the batch ends. isQuick is set if the last one did not lengthen the pause.
+	isPrompted, isQuick bool
 	// unlisted are the tables that the last attempt to extend the publication has considered.
 	unlisted []uint32
 }
@@ -45,6 +49,7 @@ func (w *watcher) restore(env connect.SourceEnv, offset map[string]any) (err err
 	}
 
 	w.stored, _ = offset[offsetBaseline].(string)
+	w.storedShapes, _ = offset[offsetShapes].(string)
 	w.baseline, err = parseBaseline(offset)
 	return err
 }
@@ -53,17 +58,22 @@ func (w *watcher) restore(env connect.SourceEnv, offset map[string]any) (err err
 func (w *watcher) store(records []connect.Record) []connect.Record {
 	if w.changed {
 		w.stored = w.baseline.encode()
+		w.storedShapes = w.baseline.shapes.encode()
+		if len(w.stored)+len(w.storedShapes) > maxOffsetBytes {
+			w.storedShapes = ""
+		}
 	}
 
 	offset := records[len(records)-1].SourceOffset
-	if len(w.stored) > maxInlineBytes {
+	if len(w.stored)+len(w.storedShapes) > maxInlineBytes {
 		offset[offsetBaseline] = storedApart
 		if w.changed {
-			apart := map[string]any{offsetBaseline: w.stored}
+			apart := map[string]any{offsetBaseline: w.stored, offsetShapes: w.storedShapes}
 			records = append(records, connect.Record{SourcePartition: w.partition(), SourceOffset: apart})
 		}
 	} else if w.stored != "" {
 		offset[offsetBaseline] = w.stored
+		offset[offsetShapes] = w.storedShapes
 	}
 
 	w.changed = false
@@ -93,6 +103,21 @@ func (w *watcher) noteName(oid uint32, name debezium.TableName, commit pglogrepl
 	}
 }
 
+// prompt takes a table as the log has just described it, and as it did before, which may be nil. Readers should learn what
+// DDL has done together with the first change after it.
+func (w *watcher) prompt(old, next *table) {
+	isSame := func(a, b column) bool { return a.Name == b.Name && a.identity == b.identity }
+	w.isPrompted = w.isPrompted || w.isQuick && (old == nil || !slices.EqualFunc(old.columns, next.columns, isSame))
+}
+
+// lookIfPrompted leaves an error to the next look, so that the changes before its cause are written.
+func (w *watcher) lookIfPrompted(ctx context.Context) {
+	if w.isPrompted && w.look(ctx) != nil {
+		w.next = time.Time{}
+	}
+	w.isPrompted = false
+}
+
 // verify fails if changes have been lost since the baseline, or if a publication that must exist does not. It changes nothing.
 func (w *watcher) verify(ctx context.Context, mustExist bool) error {
 	c, err := w.readCoverage(ctx)
@@ -114,6 +139,7 @@ func (w *watcher) look(ctx context.Context) error {
 	}
 	pause := max(min(watchInterval, w.Config.Millis(keyStatusInterval)), watchShare*time.Since(began))
 	w.next = time.Now().Add(pause)
+	w.isQuick = pause <= watchInterval
 
 	// A loss comes first, so that a table that someone has removed on purpose is not published again.
 	if err := c.compare(w.baseline).refuseLosses(); err != nil {
@@ -192,6 +218,9 @@ func (w *watcher) accept(ctx context.Context, d *drift) error {
 		return err
 	}
 
+	if err := w.declare(ctx, d); err != nil {
+		return err
+	}
 	if err := w.report(ctx, d); err != nil {
 		return err
 	}
@@ -212,6 +241,29 @@ func (w *watcher) accept(ctx context.Context, d *drift) error {
 	return nil
 }
 
+// declare tells the worker which tables are captured.
+func (w *watcher) declare(ctx context.Context, d *drift) error {
+	for _, m := range d.selected {
+		hasRows, err := w.mayHaveRows(ctx, m)
+		if err != nil {
+			return err
+		}
+		if hasRows && w.wantsSnapshot() && w.events.Snapshots(m.name()) {
+			w.events.Select(m.name())
+		}
+	}
+
+	var captured []debezium.TableName
+	for _, m := range d.tables {
+		if d.hasTopic(m) {
+			captured = append(captured, m.name())
+		}
+	}
+
+	w.events.DeclareOnly(captured)
+	return nil
+}
+
 // report warns of what the task continues after.
 func (w *watcher) report(ctx context.Context, d *drift) error {
 	for _, loss := range d.losses {
@@ -227,19 +279,29 @@ func (w *watcher) report(ctx context.Context, d *drift) error {
 	}
 
 	for _, n := range d.altered {
-		var empty bool
-		err := w.withLockTimeout(ctx, func() (err error) {
-			empty, err = w.isEmpty(ctx, incomplete{member: n.table})
-			return err
-		})
-		if err != nil && !isLockTimeout(err) {
+		hasRows, err := w.mayHaveRows(ctx, n.table)
+		if err != nil {
 			return err
 		}
-		if !empty {
+		if hasRows {
 			w.events.Differences.Warn(n.table.name(), n.reason, "event", "connect_rows_altered")
 		}
 	}
 	return nil
+}
+
+// mayHaveRows is also true for a table that is locked.
+func (w *watcher) mayHaveRows(ctx context.Context, m *member) (bool, error) {
+	var empty bool
+	err := w.withLockTimeout(ctx, func() (err error) {
+		empty, err = w.isEmpty(ctx, incomplete{member: m})
+		return err
+	})
+	if isLockTimeout(err) {
+		return true, nil
+	}
+
+	return !empty, err
 }
 
 // isEmpty also counts the rows of open transactions.

@@ -6,7 +6,11 @@ import "time"
 type State struct {
 	ledger *ledger
 	result *result
+	bound  Bound
 	key    []byte
+	// peers counts the views of its pool, and batch is set while some of them get the same records.
+	peers int
+	batch *batch
 }
 
 // Get returns the value of a key, or nil. It is valid until the key is set.
@@ -28,6 +32,35 @@ func (s *State) Scan(from, to []byte, each func(key, value []byte) bool) {
 	s.ledger.scan(keyIn(programSpace, from), keyIn(programSpace, to), func(key, value []byte) bool {
 		return each(key[1:], value)
 	})
+}
+
+// ScanBackward is Scan in descending order.
+func (s *State) ScanBackward(from, to []byte, each func(key, value []byte) bool) {
+	s.ledger.scanBackward(keyIn(programSpace, from), keyIn(programSpace, to), func(key, value []byte) bool {
+		return each(key[1:], value)
+	})
+}
+
+// Mark returns the program's note about its state. It is empty if release 0.6 has written the last checkpoint.
+func (s *State) Mark() string { return s.ledger.Mark }
+
+// SetMark changes that note, with the next checkpoint.
+func (s *State) SetMark(mark string) { s.ledger.Mark = mark }
+
+// Bound returns what is known about the cut that the program is working toward.
+func (s *State) Bound() Bound { return s.bound }
+
+// Peers returns how many views step together with this one and share their memory, including itself.
+func (s *State) Peers() int { return s.peers }
+
+// Shared returns what derive makes of the records of the current Program.Add, if other views get the same ones. Only one of
+// the views that pass the same key calls it. Otherwise Shared returns nil.
+func (s *State) Shared(key any, derive func() any) any {
+	if s.batch == nil {
+		return nil
+	}
+
+	return s.batch.once(key, derive)
 }
 
 // SetResult changes a record of the result, for the next cut. A nil value deletes it.

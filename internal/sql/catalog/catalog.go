@@ -19,7 +19,7 @@ import (
 )
 
 // Version is the latest version of records. A record has the lowest one with which a server reads it correctly.
-const Version = 2
+const Version = 3
 
 // Catalog is the state after some records. It does not change once it is shared.
 type Catalog struct {
@@ -51,6 +51,8 @@ type Query struct {
 	Plan      *plan.Plan `json:"plan"`
 	// Application is its group, and the prefix of its internal topics.
 	Application string `json:"application"`
+	// Pool is set for a materialized view that runs in the group of a pool, instead of its own.
+	Pool *Pool `json:"pool,omitempty"`
 	// Creates says that the query came with its sink, and ends when that is dropped.
 	Creates bool `json:"creates,omitempty"`
 	Paused  bool `json:"paused,omitempty"`
@@ -65,6 +67,10 @@ type Query struct {
 	Owner string `json:"owner,omitempty"`
 	// OwnerGroups are the groups that the owner had when it created the query.
 	OwnerGroups []string `json:"ownerGroups,omitempty"`
+	// Replacement is set for a materialized view while another query is being built for it.
+	Replacement *Replacement `json:"replacement,omitempty"`
+	// Succeeds is the group of the query that this one has replaced, which must have stopped before this one writes.
+	Succeeds string `json:"succeeds,omitempty"`
 }
 
 // Status is the outcome of a statement that has changed the catalog.
@@ -141,7 +147,7 @@ func Put(kind Kind, name string, entry any) statelog.Record {
 }
 
 // versionOf returns the version of the record for an entry. Version 1 would take a materialized view for a table,
-// drop microseconds and time zones, and ignore a query's owner.
+// drop microseconds and time zones, and ignore a query's owner. Version 2 would run a view beside its pool.
 func versionOf(entry any) int {
 	version := 1
 	switch entry := entry.(type) {
@@ -158,6 +164,9 @@ func versionOf(entry any) int {
 	case *Query:
 		if entry.Plan.HasExtendedTypes() || entry.Owner != "" {
 			version = 2
+		}
+		if entry.Pool != nil {
+			version = 3
 		}
 		for _, source := range append(entry.Plan.Sources(), entry.Plan.Sink) {
 			version = max(version, versionOf(source))

@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/process/budget"
@@ -67,10 +69,12 @@ type Options struct {
 	MissingRight func(ctx context.Context, application string) (string, error)
 	// CheckOwner returns why a new query could not run with the rights of its owner. It may be nil.
 	CheckOwner func(context.Context, *catalog.Query) error
-	// OwnClient returns a client with the server's login, and LookupsOf the index of a materialized view or nil. They are
+	// OwnClient returns a client with the server's login, and IndexOf the index of a materialized view or nil. They are
 	// set with StateOf.
 	OwnClient func(context.Context) (*client.Client, error)
-	LookupsOf func(*catalog.Query) *materialize.Lookups
+	IndexOf   func(*catalog.Query) *materialize.Index
+	// Peers is nil unless this process is a server.
+	Peers Peers
 }
 
 // Engine is what the sessions of one process share. It is safe for concurrent use.
@@ -79,8 +83,11 @@ type Engine struct {
 	Functions *function.Library
 
 	tables   *exec.TableCache
+	captures captures
 	disk     *spill.Disk  // may be nil
 	reserved atomic.Int64 // bytes of all queries
+	// heldReadings has a servedReading for each snapshot that another server holds, by its id.
+	heldReadings sync.Map
 }
 
 // New returns an engine.
@@ -88,6 +95,8 @@ func New(o Options) *Engine {
 	o.ServiceID, o.QueryMemoryBytes = cmp.Or(o.ServiceID, DefaultServiceID), cmp.Or(o.QueryMemoryBytes, DefaultQueryMemoryBytes)
 	o.TotalMemoryBytes = cmp.Or(o.TotalMemoryBytes, 4*o.QueryMemoryBytes)
 	e := &Engine{Options: o, Functions: function.NewLibrary()}
+	e.captures.tracker = frontier.NewTracker()
+	e.captures.types = map[string]knownTypes{}
 	if o.SpillBytes >= 0 {
 		e.disk = spill.NewDisk(o.SpillDir, cmp.Or(o.SpillBytes, DefaultSpillBytes))
 	}
@@ -323,6 +332,8 @@ func (x *execution) execute(statement syntax.Statement) (Result, error) {
 		return x.rename(s)
 	case *syntax.Rebuild:
 		return x.rebuild(s)
+	case *syntax.SkipErrors:
+		return x.skipErrors(s)
 	case *syntax.Refresh:
 		return x.refresh(s)
 	case *syntax.Insert:

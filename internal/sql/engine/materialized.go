@@ -3,11 +3,10 @@ package engine
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"github.com/klamm/klamm/internal/foundation/backoff"
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/eval"
@@ -30,6 +29,8 @@ func (x *execution) planView(query *syntax.Select, columns []syntax.Name, name, 
 		return nil, err
 	}
 
+	x.warnAboutCapturedTypes(p)
+
 	options := optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords, View: true}
 	if err := optimize.Plan(p, options); err != nil {
 		return nil, err
@@ -42,6 +43,7 @@ func (x *execution) planView(query *syntax.Select, columns []syntax.Name, name, 
 	for _, warning := range warnings {
 		x.warn(warning)
 	}
+	x.warnAboutViewSettings()
 
 	p.Materialize(name, topic, columns)
 	return p, nil
@@ -73,18 +75,23 @@ func (x *execution) viewWatcher() ViewWatcher {
 // refreshView waits until a materialized view covers what was written before.
 func (x *execution) refreshView(q *catalog.Query) error {
 	w, began := x.viewWatcher(), time.Now()
+
+	var refreshed []awaitedView
 	for _, view := range append(x.catalog.ViewsBelow(q.Plan), q) {
 		if err := w.refresh(x.ctx, view, began); err != nil {
 			return err
 		}
+		refreshed = append(refreshed, awaitedView{Query: view})
 	}
 
+	for _, notice := range w.captureNotices(x.ctx, refreshed...) {
+		x.warn(notice)
+	}
 	return nil
 }
 
-// awaitViews returns when all materialized views below a query can be read. It returns the indexes of those that run here.
-func (q *Query) awaitViews(ctx context.Context) (map[string]*materialize.Lookups, error) {
-	indexes := map[string]*materialize.Lookups{}
+// awaitViews returns when all materialized views below a query can be read.
+func (q *Query) awaitViews(ctx context.Context) (views []awaitedView, _ error) {
 	var notes []string
 
 	for _, view := range q.views {
@@ -92,23 +99,33 @@ func (q *Query) awaitViews(ctx context.Context) (map[string]*materialize.Lookups
 		if err != nil {
 			return nil, err
 		}
+		if err := q.watcher.checkUnreplaced(q.Plan, view); err != nil {
+			return nil, err
+		}
+
+		current, _ := q.watcher.Store.Current()
+		now := cmp.Or(current.Queries[view.ID], view) // it has another application after a rebuild or a replacement
+		views = append(views, awaitedView{Query: now, progress: p, hasStopped: now.Paused || p.Failure != ""})
 
 		if err := q.watcher.obstacle(view, p); err != nil {
 			notes = append(notes, "the rows may be old, because "+err.Error())
+		} else if note := q.watcher.ageNote(now, p); note != "" {
+			notes = append(notes, note)
 		}
-		if n := p.Skipped; n > 0 {
-			notes = append(notes, fmt.Sprintf("%s has skipped %d unreadable %s", view.Plan.Sink.Noun(), n, plural(n, "record")))
+		if note := skippedNote(view, p.Faults); note != "" {
+			notes = append(notes, note)
+		}
+		if note := farTimesNote(view, p.Faults); note != "" {
+			notes = append(notes, note)
 		}
 		if note := differingNote(view, p.Faults); note != "" {
 			notes = append(notes, note)
 		}
-		if q.engine.LookupsOf != nil {
-			indexes[view.Plan.Sink.Topic] = q.engine.LookupsOf(view)
-		}
 	}
 
+	notes = append(notes, q.watcher.captureNotices(ctx, views...)...)
 	q.viewNotes.Store(&notes)
-	return indexes, nil
+	return views, nil
 }
 
 // watchViews ends a push query when a view below it has no result any more. Its topic would just fall silent.
@@ -119,6 +136,13 @@ func (p *pusher) watchViews() {
 		backoff.Sleep(p.ctx, interval)
 
 		for _, view := range p.views {
+			if err := p.watcher.checkUnreplaced(p.Plan, view); err != nil {
+				p.cancel(err)
+			}
+
+			current, _ := p.watcher.Store.Current()
+			view = cmp.Or(current.Queries[view.ID], view) // it has another application after a rebuild or a replacement
+
 			progress, _ := p.watcher.progress(p.ctx, view) // the query outlasts an outage
 			if progress.Lost {
 				p.cancel(p.watcher.obstacle(view, progress))

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/klamm/klamm/internal/client/failure"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/materialize"
@@ -34,6 +36,8 @@ type ViewWatcher struct {
 	*Engine
 	// Connect returns a client that stays open. It is nil for a cluster in memory.
 	Connect func(context.Context) (*client.Client, error)
+	// Cache may be nil. With it, what the watcher says can be a second old.
+	Cache *ReportCache
 }
 
 // ViewReport is what the brokers know about a view.
@@ -45,6 +49,8 @@ type ViewReport struct {
 	End int64
 	// Holds counts the offsets that open transactions keep from it. Lag and End do not include them.
 	Holds map[Hold]int64
+	// Notices are what the connectors of its captured tables say.
+	Notices []string
 }
 
 // Hold is the first offset of an open transaction, which a view cannot read past.
@@ -60,20 +66,22 @@ func (w ViewWatcher) Report(ctx context.Context, q *catalog.Query) (ViewReport, 
 		return ViewReport{}, err
 	}
 
-	report := ViewReport{Status: p.Status, Holds: map[Hold]int64{}}
+	report := ViewReport{Status: p.Status, Holds: map[Hold]int64{}, Notices: w.captureWarnings(ctx, q)}
 	spans, err := w.spans(ctx, q.Plan.Topics(), committedOnly)
-	if err != nil {
-		report.Lag = UnknownLag
-	}
+	starts, ends := map[materialize.Partition]int64{}, map[materialize.Partition]int64{}
 	for _, s := range spans {
 		report.End += s.Next
-		report.Lag += max(s.Next-max(s.First, p.Read[partitionOf(s)]), 0)
+		starts[partitionOf(s)], ends[partitionOf(s)] = s.First, s.Next
 
 		if s.Held > 0 {
 			report.Holds[Hold{partitionOf(s), s.Next}] = s.Held
 		}
 	}
 
+	report.Lag = p.Lag(starts, ends)
+	if err != nil {
+		report.Lag = UnknownLag
+	}
 	return report, nil
 }
 
@@ -84,6 +92,8 @@ func (r ViewReport) AddTo(s *QueryState, q *catalog.Query) {
 		s.Lag += offsets
 	}
 
+	s.Age = r.Age(time.Now(), s.Delay)
+	s.Server = r.Server
 	s.Skipped = r.Skipped
 	s.StateBytes = r.StateBytes
 	s.RowErrors, s.RowError = r.Errors, r.Error
@@ -95,8 +105,19 @@ func (r ViewReport) AddTo(s *QueryState, q *catalog.Query) {
 	if r.Errors > 0 && s.State == QueryRunning {
 		s.Stall = "its topic stays at the last cut without errors"
 	}
+
+	// A later report replaces the notices of an earlier one.
+	isNotice := func(warning string) bool { return slices.Contains(s.notices, warning) }
+	s.Warnings = append(slices.DeleteFunc(slices.Clone(s.Warnings), isNotice), r.Notices...)
+	s.notices = r.Notices
 	if note := differingNote(q, r.Faults); note != "" {
 		s.Warnings = append(s.Warnings, note)
+	}
+	if note := farTimesNote(q, r.Faults); note != "" {
+		s.Warnings = append(s.Warnings, note)
+	}
+	if q.Replacement != nil {
+		s.Waits = append(s.Waits, "a replacement is being built")
 	}
 }
 
@@ -106,9 +127,8 @@ func rowFailure(q *catalog.Query, f materialize.Faults) error {
 		return nil
 	}
 
-	return sqlstate.Code(f.Code).Errorf("%s has no result, because its query fails for %d %s: %s; it recovers when a "+
-		"table's row is corrected or deleted. For any other remedy to apply, drop the view and create it again",
-		q.Plan.Sink.Noun(), f.Errors, plural(f.Errors, "row"), f.Error)
+	return sqlstate.Code(f.Code).Errorf("%s has no result, because its query fails for %d %s: %s; %s",
+		q.Plan.Sink.Noun(), f.Errors, plural(f.Errors, "row"), f.Error, adviseOnRows(q))
 }
 
 func differingNote(q *catalog.Query, f materialize.Faults) string {
@@ -166,6 +186,9 @@ func (w ViewWatcher) isVisible(ctx context.Context, q *catalog.Query, p material
 func (w ViewWatcher) refresh(ctx context.Context, q *catalog.Query, at time.Time) error {
 	// Asking for rights bypasses the client's cache, which may lack a partition that was just added.
 	spans, err := w.spans(kadm.WithAuthorizedOps(ctx), q.Plan.Topics(), !committedOnly)
+	if err == nil {
+		err = w.awaitFrontiers(ctx, q, spans)
+	}
 	if err != nil {
 		return fmt.Errorf("refresh %s: %w", q.Plan.Sink.Noun(), err)
 	}
@@ -176,7 +199,7 @@ func (w ViewWatcher) refresh(ctx context.Context, q *catalog.Query, at time.Time
 				return false
 			}
 		}
-		return p.Time >= at.UnixMilli() || !q.Plan.UsesClock()
+		return (p.Time >= at.UnixMilli() || !q.Plan.UsesClock()) && w.hasSnapshots(ctx, q, p)
 	})
 	return err
 }
@@ -240,6 +263,7 @@ func (w ViewWatcher) obstacle(q *catalog.Query, p materialize.Progress) error {
 	switch failure := cmp.Or(failureOf(q, p.Status), local.Stopped); {
 	case failure != nil:
 		return fmt.Errorf("%s has stopped: %w", noun, failure)
+	case local.RowErrors > 0 && p.Errors == 0: // the local state is from before the errors have ended
 	case local.Stall != "":
 		return fmt.Errorf("%s is waiting: %s", noun, local.Stall)
 	}
@@ -268,8 +292,8 @@ func (w ViewWatcher) checkServer(ctx context.Context, q *catalog.Query) error {
 		return err
 	}
 
-	groups, err := cl.Admin.DescribeGroups(ctx, q.Application)
-	if err == nil && len(groups[q.Application].Members) == 0 {
+	groups, err := cl.Admin.DescribeGroups(ctx, q.Group())
+	if err == nil && len(groups[q.Group()].Members) == 0 {
 		return fmt.Errorf("%s is not up to date, because %w", q.Plan.Sink.Noun(), errNoViewServer)
 	}
 
@@ -285,15 +309,35 @@ func (w ViewWatcher) client(ctx context.Context) (*client.Client, error) {
 }
 
 func (w ViewWatcher) progress(ctx context.Context, q *catalog.Query) (materialize.Progress, error) {
-	cl, err := w.client(ctx)
+	offsets, err := w.offsets(ctx, q.Group())
 	if err != nil {
 		return materialize.Progress{}, err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
-	defer cancel()
+	return MemberOf(q).Progress(offsets), nil
+}
 
-	return materialize.FetchProgress(ctx, cl.Admin, q.Application)
+// MemberOf returns the names of a view in the offsets of its group.
+func MemberOf(q *catalog.Query) materialize.Member {
+	return materialize.Member{Changelog: q.PooledChangelog(), Result: q.Plan.Sink.Topic, Inputs: q.Plan.Topics()}
+}
+
+func (w ViewWatcher) offsets(ctx context.Context, group string) ([]materialize.Offset, error) {
+	cl, err := w.client(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	fetch := func() ([]materialize.Offset, error) {
+		ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
+		defer cancel()
+
+		return materialize.FetchOffsets(ctx, cl.Admin, group)
+	}
+	if w.Cache == nil {
+		return fetch()
+	}
+	return w.Cache.offsets.get(group, fetch)
 }
 
 const committedOnly = true
@@ -304,7 +348,13 @@ func (w ViewWatcher) spans(ctx context.Context, topics []string, committed bool)
 		return nil, err
 	}
 
-	return records.Resolve(ctx, cl, topics, nil, records.Whole(), committed)
+	resolve := func() ([]records.Span, error) {
+		return records.Resolve(ctx, cl, topics, nil, records.Whole(), committed)
+	}
+	if w.Cache == nil || !committed {
+		return resolve()
+	}
+	return w.Cache.spans.get(strings.Join(topics, " "), resolve)
 }
 
 func partitionOf(s records.Span) materialize.Partition {

@@ -2,8 +2,10 @@ package incremental
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 
+	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/format"
@@ -17,6 +19,7 @@ type Record struct {
 	// Key identifies the row of a table. It is nil if it is missing or unreadable.
 	Key       types.Row
 	Partition int32
+	Offset    int64
 	Timestamp int64
 	// Row is nil for a deletion.
 	Row types.Row
@@ -36,15 +39,20 @@ type Source struct {
 	table   *table // nil for a stream
 	// condition may be nil. The table does not keep the rows that fail it.
 	condition eval.Func
+	farKeys   part
 
+	// times are the positions in used that can have a timestamp.
+	times      []int
 	used, full types.Row
 	encoded    []byte
 }
 
 func (c *Circuit) source(step *plan.Step, op *plan.Read) *flow {
 	s := &Source{Read: op, circuit: c, used: make(types.Row, len(op.Used)), full: make(types.Row, step.Width)}
+	s.times = timeColumns(op)
 	if op.Source.Kind == syntax.Table {
 		s.table = c.newTable(s, step.State.ID)
+		s.farKeys = c.newPart(step.State.ID, farKeysPart)
 	}
 
 	c.Sources = append(c.Sources, s)
@@ -62,6 +70,9 @@ func (s *Source) adopt(condition *check.Expr) bool {
 
 // Add takes the next record of a partition.
 func (s *Source) Add(r *Record) {
+	c := s.circuit
+	c.origin = c.origins.of(materialize.Partition{Topic: s.Source.Topic, Number: r.Partition}, r.Offset)
+
 	switch {
 	case r.Ignore:
 	case r.Truncates:
@@ -69,7 +80,7 @@ func (s *Source) Add(r *Record) {
 	case s.table != nil && r.Key != nil:
 		s.table.add(r.Key, s.versionOf(r))
 	case r.Fault != nil:
-		s.circuit.fail(r.Fault, 1)
+		c.fail(r.Fault, nil, 1)
 	case s.table == nil && r.Row != nil:
 		s.emit(s.pick(r.Row), 1)
 	}
@@ -89,6 +100,9 @@ func (s *Source) emit(used types.Row, weight int64) {
 		s.full[column] = used[i]
 	}
 
+	if s.hasFarTime(used) {
+		s.circuit.head.FarTimes += weight
+	}
 	s.out.emit(s.full, weight)
 }
 
@@ -96,10 +110,9 @@ func (s *Source) emit(used types.Row, weight int64) {
 func (s *Source) versionOf(r *Record) version {
 	v := version{partition: int64(r.Partition), timestamp: r.Timestamp, position: r.Position}
 
-	var holds any = true
-	fault := r.Fault
-	if r.Row != nil && fault == nil && s.condition != nil {
-		fault = catch(func() { holds = s.condition(r.Row) })
+	holds, fault := true, r.Fault
+	if s.condition != nil {
+		holds, fault = s.test(r)
 	}
 	if fault != nil {
 		v.fault = types.AppendRow(nil, errorRow(fault))
@@ -108,7 +121,7 @@ func (s *Source) versionOf(r *Record) version {
 		return v
 	}
 
-	if holds == true {
+	if holds {
 		s.encoded = types.AppendRow(s.encoded[:0], s.pick(r.Row))
 	} else {
 		s.encoded = append(s.encoded[:0], rejected...)
@@ -122,4 +135,22 @@ func (s *Source) versionOf(r *Record) version {
 	}
 
 	return v
+}
+
+// test applies the condition to the row of a record, if that has one. Its error is the record's fault.
+func (s *Source) test(r *Record) (holds bool, fault error) {
+	if r.Row == nil || r.Fault != nil {
+		s.noteFarKey(r.Key, false)
+		return true, r.Fault
+	}
+
+	holds = true
+	isFar, err := s.circuit.catchWatching(func() { holds = s.condition(r.Row) == true })
+	s.noteFarKey(r.Key, isFar || !holds && s.hasFarTime(s.pick(r.Row)))
+
+	// The table keeps the error, and takes it back from there, so it can name its record.
+	if err != nil {
+		return holds, fmt.Errorf("topic %s, partition %d, offset %d: %w", s.Source.Topic, r.Partition, r.Offset, err)
+	}
+	return holds, nil
 }
