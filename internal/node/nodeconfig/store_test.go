@@ -5,9 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/storage/objectstore"
 	"github.com/klamm/klamm/internal/security/aws"
-	"github.com/klamm/klamm/internal/storage/s3"
+	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
 // pluginFile configures a node as the users of Aiven's plugin do.

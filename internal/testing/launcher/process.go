@@ -32,6 +32,8 @@ type Process struct {
 	Log         string
 	Output      io.Writer
 	SysProcAttr *syscall.SysProcAttr
+	// IsFragile makes Kill ask the process to end. It is for an emulator that loses what it has confirmed otherwise.
+	IsFragile bool
 
 	extraFiles []*os.File
 	logStart   int64     // the size of the log at the last start
@@ -125,7 +127,13 @@ func (p *Process) Signal(signal os.Signal) error {
 }
 
 // Kill ends the process at once, if it runs.
-func (p *Process) Kill() { p.end(syscall.SIGKILL) }
+func (p *Process) Kill() {
+	if p.IsFragile {
+		p.Stop()
+	}
+
+	p.end(syscall.SIGKILL)
+}
 
 // Stop asks the process to end, if it runs, and waits for that.
 func (p *Process) Stop() { p.end(syscall.SIGTERM) }

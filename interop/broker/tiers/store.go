@@ -44,6 +44,7 @@ func newStore(name, dir string, port int) (s *store, err error) {
 	}
 	if name == azurite {
 		s.options = azuriteOptions(s.address)
+		s.process.IsFragile = true // it saves its list of blobs only every five seconds
 	}
 
 	s.Store, err = objectstore.Open(s.options)

@@ -169,7 +169,7 @@ var suites = []suite{
 		name: "tiers", folder: "broker/tiers", seconds: 80, klammOnly: true,
 		needs: []*need{newClients, brokerJars, streamsJars},
 		wants: []want{optional(minIO, "minio", "seaweedfs")},
-		long:  []string{"STORES=minio seaweedfs", "ROUNDS=4", "OUTAGE=8s", "OBJECTS=2100", "POINTS=5"},
+		long:  []string{"STORES=minio seaweedfs azurite", "ROUNDS=4", "OUTAGE=8s", "OBJECTS=2100", "POINTS=5"},
 	},
 	{
 		name: "many-topics", folder: "broker/many-topics", seconds: 20, klammOnly: true, aloneWhenLong: true,
