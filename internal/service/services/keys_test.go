@@ -37,6 +37,7 @@ var examples = map[string]string{
 	"listeners":                   "http://localhost:1",
 	"num.standby.replicas":        "2",
 	"num.stream.threads":          "2",
+	"ksql.advertised.listener":    "https://localhost:1",
 	"oidc.issuer.url":             "https://localhost:1",
 	"oidc.token":                  "id",
 	"rest.extension.classes":      "org.apache.kafka.connect.rest.basic.auth.extension.BasicAuthSecurityRestExtension",

@@ -121,10 +121,27 @@ func (s *Service) AdvertisedURL() string {
 	u, _ := url.Parse(s.URL()) // it was made from a URL
 	if host := s.o.HTTP.Listeners[0].Hostname(); host == "" || net.ParseIP(host).IsUnspecified() {
 		name, _ := os.Hostname()
+		if u.Scheme == "http" { // with https, the certificate has the name
+			name = cmp.Or(machineAddress(), name)
+		}
 		u.Host = net.JoinHostPort(cmp.Or(name, u.Hostname()), u.Port())
 	}
 	return u.String()
 }
+
+// machineAddress returns the address that this machine has for its own name, or "" if that is a local one. Other machines
+// may not know the name of a container or a pod.
+var machineAddress = sync.OnceValue(func() string {
+	ctx, cancel := context.WithTimeout(context.Background(), peerCheckTimeout)
+	defer cancel()
+
+	name, _ := os.Hostname()
+	addresses, _ := net.DefaultResolver.LookupIP(ctx, "ip", name)
+	if i := slices.IndexFunc(addresses, net.IP.IsGlobalUnicast); i >= 0 {
+		return addresses[i].String()
+	}
+	return ""
+})
 
 func parseAdvertisedURL(text string) (string, error) {
 	if text == "" {

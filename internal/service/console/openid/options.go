@@ -71,8 +71,9 @@ func (o *Options) Keys() service.Keys {
 			Set: service.SetText(&o.ClientSecret),
 		},
 		{
-			Name: "oidc.scopes", Kind: config.List, Default: "openid,profile,offline_access", ImplicitDefault: true, Since: "0.6",
-			Doc: "The scopes to ask for. The default leaves out offline_access if the provider's list of scopes lacks it.",
+			Name: "oidc.scopes", Kind: config.List, Since: "0.6",
+			Doc: "The scopes to ask for. If not set, they are openid, profile and offline_access, " +
+				"which is left out if the provider's list of scopes lacks it.",
 			Set: service.SetParsed(&o.Scopes, parseScopes),
 		},
 		{
