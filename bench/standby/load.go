@@ -20,6 +20,8 @@ const (
 	recordSize = 1024
 	// recordsPerBatch fill a batch of the size that Java's producer has by default.
 	recordsPerBatch = 15
+	// keptBytes is the size from which a partition is emptied between two measurements.
+	keptBytes = 16 << 20
 )
 
 // bench is a pair with one topic, and a producer for each cluster.
@@ -119,6 +121,28 @@ func (b *bench) measureP99(ctx context.Context) (float64, error) {
 
 	err := failure.Err()
 	return quantile(latencies, 0.99), err
+}
+
+// freeDisk deletes the records of large partitions once they are copied. Each record is stored six times, so a fast disk would
+// be full before the last round.
+func (b *bench) freeDisk(ctx context.Context) error {
+	if err := b.awaitEqual(ctx); err != nil {
+		return err
+	}
+
+	admin := kadm.NewClient(b.primary)
+	starts, startsErr := admin.ListStartOffsets(ctx, topic)
+	ends, endsErr := admin.ListEndOffsets(ctx, topic)
+	if err := cmp.Or(startsErr, starts.Error(), endsErr, ends.Error()); err != nil {
+		return err
+	}
+
+	if (ends[topic][0].Offset-starts[topic][0].Offset)*recordSize < keptBytes {
+		return nil
+	}
+
+	deleted, err := admin.DeleteRecords(ctx, ends.Offsets())
+	return cmp.Or(err, deleted.Error())
 }
 
 // awaitEqual waits until the topic has as many records in both clusters.

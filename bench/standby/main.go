@@ -131,6 +131,9 @@ func (b *bench) compareCuts(ctx context.Context, measure func(context.Context) (
 	for round := range *rounds {
 		// The order alternates, because the logs grow.
 		for _, cuts := range []bool{round%2 == 1, round%2 == 0} {
+			if err := b.freeDisk(ctx); err != nil {
+				return nil, err
+			}
 			if err := b.setCuts(ctx, cuts); err != nil {
 				return nil, err
 			}

@@ -19,8 +19,12 @@ const (
 	silence = 4 * ReportInterval
 )
 
-// tryService is the remedy if no instance runs.
-const tryService = "start the service with klamm mirror serve, or add mirror to klamm.services on a node"
+const (
+	// tryService is the remedy if no instance runs.
+	tryService = "start the service with klamm mirror serve, or add mirror to klamm.services on a node"
+	// trySilent also covers an instance that cannot store its status, as when the disks are full.
+	trySilent = tryService + "; if it runs, see klamm cluster health"
+)
 
 // severity orders states from the best to the worst.
 var severity = []string{
@@ -36,7 +40,9 @@ type describer struct {
 	now    time.Time
 	// held is the state and the reason of everything that would otherwise be copying, or empty.
 	held, heldReason string
-	waits            map[PartitionID]string
+	// silent says for how long the service has not reported, or is empty.
+	silent string
+	waits  map[PartitionID]string
 }
 
 // Describe describes a mirror as of now.
@@ -93,7 +99,9 @@ func Describe(m *Stored, now time.Time) *Description {
 func (d *describer) findHold() {
 	m := d.stored.Mirror
 	_, unusable := d.stored.Definition()
-	quiet := d.now.Sub(cmp.Or(d.status.At, m.Created))
+	if quiet := d.now.Sub(cmp.Or(d.status.At, m.Created)); quiet > silence {
+		d.silent = "the mirror service has not reported for " + humanize.Duration(quiet.Round(time.Second))
+	}
 
 	switch {
 	case unusable != nil:
@@ -103,9 +111,8 @@ func (d *describer) findHold() {
 		d.hold(StatePaused, "the cluster was restored", try, true)
 	case m.Paused:
 		d.hold(StatePaused, "an operator has paused it", "klamm mirror resume "+d.Name, false)
-	case quiet > silence:
-		reason := "the mirror service has not reported for " + humanize.Duration(quiet.Round(time.Second))
-		d.hold(StateWaiting, reason, tryService, true)
+	case d.silent != "":
+		d.hold(StateWaiting, d.silent, trySilent, true)
 	case d.status.Problem != nil:
 		d.hold(StateWaiting, d.status.Problem.What, d.status.Problem.Try, d.status.Problem.Problem)
 	case !d.status.Listed:
@@ -162,6 +169,12 @@ func (d *describer) topic(name string) TopicDescription {
 	}
 	if status.Phase == record.Phase {
 		t.Reason = status.Waiting
+	}
+	if d.silent != "" && record.Phase != Copying {
+		t.Reason = d.silent
+		if d.heldReason != d.silent { // a pause explains why nothing is copied, but not why a step stalls
+			d.problem("topic", name, "it is still "+t.State+": "+d.silent, trySilent)
+		}
 	}
 
 	t.incomplete = record.Phase == Resyncing || record.Since.IsZero() && len(status.Ends) == 0

@@ -186,3 +186,27 @@ func FuzzApply(f *testing.F) {
 		}
 	})
 }
+
+// A service that cannot write, as on full disks, cannot store why a step waits.
+func TestAStepSaysThatTheServiceIsSilent(t *testing.T) {
+	for _, paused := range []bool{false, true} {
+		for _, phase := range []Phase{FailingOver, Reversing, Resyncing} {
+			s := NewState()
+			load(t, s.Apply)
+
+			m := s.Mirror("move")
+			m.Mirror.Paused = paused
+			m.Topics["orders"].Phase = phase
+			isSilent := func(n Note) bool { return strings.Contains(n.What, "has not reported") }
+
+			if d := Describe(m, reported); d.Topics[0].Reason != "" || slices.ContainsFunc(d.Problems(), isSilent) {
+				t.Errorf("paused %v, with a new status: %+v", paused, d)
+			}
+
+			d := Describe(m, reported.Add(2*silence))
+			if !strings.Contains(d.Topics[0].Reason, "has not reported") || !slices.ContainsFunc(d.Problems(), isSilent) {
+				t.Errorf("paused %v, with an old status: %+v", paused, d)
+			}
+		}
+	}
+}
