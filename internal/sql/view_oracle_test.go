@@ -47,7 +47,7 @@ type viewRun struct {
 	plan    *plan.Plan
 	options materialize.Options
 	env     exec.ViewEnv
-	// warnings are those of CREATE.
+	// warnings come from CREATE.
 	warnings []string
 
 	checked materialize.Progress

@@ -79,7 +79,7 @@ type bank struct {
 	db    *database
 	node  *server
 	views int
-	// transactions counts those of pgbench, after the one that gives its history a row.
+	// transactions counts pgbench's transactions, after the one that gives its history a row.
 	transactions int
 }
 

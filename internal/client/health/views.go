@@ -91,7 +91,7 @@ type Views struct {
 	Lag        int64 `json:"lag"`
 	StateBytes int64 `json:"stateBytes"`
 	RowErrors  int64 `json:"rowErrors"`
-	// AgeMs is that of the view with the oldest cut.
+	// AgeMs is the age of the oldest cut among the views.
 	AgeMs int64 `json:"ageMs"`
 }
 

@@ -37,7 +37,8 @@ var defaultPatterns = map[string]string{
 	KeyGroupsExclude: `console-consumer-.*`,
 }
 
-// vendorPatterns match what a vendor's brokers and tools keep for themselves. A mirror leaves that out unless its file has the key.
+// vendorPatterns match what a vendor's brokers and tools keep for themselves. A mirror leaves that out unless its file has the
+// key.
 var vendorPatterns = map[string]*regexp.Regexp{
 	KeyTopicsInclude: regexp.MustCompile(`^(_redpanda[._]|_confluent-(metrics|telemetry|monitoring|command|controlcenter|license|` +
 		`link-|tier-|quotas|durability)|_confluent_balancer)`),

@@ -7,8 +7,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/copying"
 )
 
-// KeyTopicConfig begins the keys that replace a setting of the copies. It is followed by the setting's key, and for a single topic
-// by @ and its name.
+// KeyTopicConfig begins the keys that replace a setting of the copies. It is followed by the setting's key, and for a single
+// topic by @ and its name.
 const KeyTopicConfig = "klamm.topic.config."
 
 // Overrides returns the settings that the copy of a topic gets whatever its original has. An empty value stands for the default

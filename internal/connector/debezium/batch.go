@@ -19,7 +19,7 @@ type Batch struct {
 	hasBoundary bool
 	boundary    int
 	committed   time.Time
-	// isWithin says that the records so far, also those of earlier batches, end within a transaction. wasWithin is the same for
+	// isWithin says that the records so far, including earlier batches, end within a transaction. wasWithin is the same for
 	// the earlier ones alone.
 	isWithin, wasWithin bool
 }

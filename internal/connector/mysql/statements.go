@@ -67,7 +67,7 @@ func (d *decoder) decodeStatement(ctx context.Context, e binlog.Event, logged bi
 }
 
 // reportKey tells the worker the key that a table has now. A statement need not name the key to change it: it may drop one of
-// its columns, or the unique index that stands in for a primary key.
+// its columns, or the unique index that serves as its primary key.
 func (d *decoder) reportKey(ctx context.Context, name debezium.TableName) error {
 	catalog, err := d.describe(ctx, name)
 	if err != nil || len(catalog.columns) == 0 {

@@ -2,7 +2,8 @@
 // had in a materialized view.
 package columntype
 
-// Parameter is the parameter of a schema that has one of the names below. Readers that do not know it go by the schema's own type.
+// Parameter is the parameter of a schema that has one of the names below. Readers that do not know it go by the schema's own
+// type.
 const Parameter = "klamm.column.type"
 
 // The types, with what holds their values.

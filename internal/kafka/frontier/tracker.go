@@ -160,7 +160,7 @@ func (t *Tracker) sync(ctx context.Context, cl *kgo.Client, asked time.Time, max
 	return nil
 }
 
-// observe looks at those of some topics that have a frontier.
+// observe looks at the given topics that have a frontier.
 func (t *Tracker) observe(ctx context.Context, cl, reader *kgo.Client, stable map[string][]int64) ([]observation, error) {
 	hasNoFrontier := func(topic string) bool { return t.log.writersOf(topic) == nil }
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(stable)), hasNoFrontier)

@@ -34,7 +34,8 @@ func (p *Pool) connect() {
 	}
 
 	for _, f := range p.feeds {
-		f.views, f.inputs, f.writer = nil, map[*View]*input{}, nil
+		f.views, f.writer = nil, nil
+		f.inputs = map[*View]*input{}
 	}
 
 	for _, v := range p.views {

@@ -188,7 +188,8 @@ func (p *page) entries(yield func(key, value []byte) bool) {
 
 // scan is Store.Scan for a caller that uses the store meanwhile, and may commit. It must not change keys that are yet to come.
 func (l *ledger) scan(from, to []byte, each func(key, value []byte) bool) {
-	l.scanPages(func(fill func(key, value []byte) bool) { l.Scan(from, to, fill) }, func(last []byte) { from = append(last, 0) }, each)
+	read := func(fill func(key, value []byte) bool) { l.Scan(from, to, fill) }
+	l.scanPages(read, func(last []byte) { from = append(last, 0) }, each)
 }
 
 // scanBackward is scan in descending order.

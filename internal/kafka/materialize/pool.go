@@ -30,7 +30,7 @@ var ErrBelowLeft = errors.New("a view that it reads has left their pool")
 
 // PoolHost is what the views of a pool share. Any error from it ends the run of them all.
 type PoolHost interface {
-	// Now and Wait are those of a Host.
+	// Now and Wait work as in a Host.
 	Now() time.Time
 	Wait(longest time.Duration, stall error) error
 	// HasChanges reports whether a view wants to join or leave.
@@ -331,7 +331,7 @@ func (p *Pool) stableEnds() map[Partition]int64 {
 	return ends
 }
 
-// each calls f for those of some views that have not failed, on several threads. An error becomes the view's failure.
+// each calls f for each given view that has not failed, on several threads. An error becomes the view's failure.
 func (p *Pool) each(views []*View, f func(*View) error) {
 	threads := min(len(views), runtime.GOMAXPROCS(0))
 	if threads <= 1 {

@@ -1,5 +1,5 @@
-// Package aws finds the credentials of a process on AWS, and has the policy by which requests to AWS's services are retried. Object
-// stores, connectors and the IAM login of Kafka clients share it.
+// Package aws finds the credentials of a process on AWS, and has the policy by which requests to AWS's services are retried.
+// Object stores, connectors and the IAM login of Kafka clients share it.
 //
 // Start reading at credentials.go.
 package aws

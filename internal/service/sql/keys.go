@@ -48,7 +48,8 @@ func (o *Options) serverKeys() service.Keys {
 		{
 			Name: "ksql.advertised.listener", Allowed: "a URL such as https://sql-1.example.com:8088",
 			Doc: "Where other SQL servers reach this one, to read the materialized views that it runs. " +
-				"By default the first listener, with the machine's address, or for https its name, if that listens on all interfaces.",
+				"By default the first listener, with the machine's address, or for https its name, " +
+				"if that listens on all interfaces.",
 			Set: service.SetParsed(&o.AdvertisedURL, parseAdvertisedURL),
 		},
 		o.HTTP.LoginKeys(),

@@ -24,7 +24,7 @@ type Replacement struct {
 	Basis string `json:"basis"`
 }
 
-// Running returns all queries, and those of their replacements.
+// Running returns all queries, including the queries of their replacements.
 func (c *Catalog) Running() (queries []*Query) {
 	for _, q := range c.Queries {
 		queries = append(queries, q)

@@ -26,7 +26,7 @@ type captures struct {
 	tracker *frontier.Tracker
 
 	mu sync.Mutex // guards what follows
-	// topics are those of the tables with change events in a catalog.
+	// topics are a catalog's topics with change events.
 	topics  map[string]bool
 	catalog *catalog.Catalog
 	types   map[string]knownTypes // by topic

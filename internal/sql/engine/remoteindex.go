@@ -88,7 +88,8 @@ func (q *Query) newRemoteReading(ctx context.Context, views []awaitedView) *remo
 func (r *remoteReading) hold(ctx context.Context) error {
 	answer, header, err := r.ask(ctx, IndexRequest{Views: r.views})
 	if err == nil {
-		r.snapshot, r.written, r.close = header.Snapshot, header.Written, answer.close
+		r.snapshot, r.written = header.Snapshot, header.Written
+		r.close = answer.close
 	}
 
 	return err

@@ -52,7 +52,7 @@ type QueryState struct {
 
 	isView bool
 	pool   string
-	// notices are those of the Warnings that come from connectors.
+	// notices are the Warnings that come from connectors.
 	notices []string
 }
 

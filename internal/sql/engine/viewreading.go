@@ -30,7 +30,7 @@ type viewReadings struct {
 	closers []func()
 }
 
-// openViews waits until the views below the query can be read. For a pull query, it fixes one cut for those of each pool, and
+// openViews waits until the views below the query can be read. For a pull query, it fixes one cut for the views of each pool, and
 // returns their indexes. The caller must call done.
 func (q *Query) openViews(ctx context.Context) (indexes map[string]exec.ViewIndex, done func(), err error) {
 	views, err := q.awaitViews(ctx)

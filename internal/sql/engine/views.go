@@ -275,7 +275,8 @@ func (x *execution) refresh(s *syntax.Refresh) (Result, error) {
 		return nil, err
 	}
 
-	return &Status{Message: "Materialized view " + syntax.Spell(name.Value) + " is up to date.", Warnings: x.planner.Warnings}, nil
+	message := "Materialized view " + syntax.Spell(name.Value) + " is up to date."
+	return &Status{Message: message, Warnings: x.planner.Warnings}, nil
 }
 
 // rebuild gives the query of a materialized view a new application, so that it starts without state and offsets.

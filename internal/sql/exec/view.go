@@ -29,7 +29,7 @@ type ViewEnv struct {
 	Spill spill.Options
 	// StepBytes is how many changes are collected for a step at most.
 	StepBytes int
-	// Decoders are those of the view's pool, or nil.
+	// Decoders belong to the view's pool, or are nil.
 	Decoders *Decoders
 }
 

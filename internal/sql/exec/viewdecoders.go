@@ -139,7 +139,8 @@ func (d *sharedDecoder) prepare(env Env) bool {
 	var union plan.Read
 	var somePlan *plan.Plan
 	for read, p := range d.users {
-		union.Source, union.Star, somePlan = read.Source, read.Star, p
+		union.Source, union.Star = read.Source, read.Star
+		somePlan = p
 		union.Used = append(union.Used, read.Used...)
 	}
 	slices.Sort(union.Used)

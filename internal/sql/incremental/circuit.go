@@ -67,7 +67,7 @@ type Circuit struct {
 	clock     flow
 
 	failures *failures
-	// origin is that of the changes that are being passed on.
+	// origin is where the changes that are being passed on came from.
 	origin  origin
 	origins origins
 	// sawFarTime says that an expression of the current row has given one.

@@ -9,7 +9,7 @@ import (
 )
 
 // This file counts the rows with a time that seems to come from a number in another unit. The count has the weights of the rows,
-// so the notice ends when those of a table are corrected.
+// so the notice ends when a table's rows are corrected.
 
 // farKeysPart is the part of a table's state for Source.farKeys. The lower ones are the table's own.
 const farKeysPart = 16

@@ -15,7 +15,7 @@ type partitions struct {
 	decoder
 	rows *index
 	out  flow
-	// key is that of the current partition.
+	// key identifies the current partition.
 	key []byte
 	run func(types.Row, int64) bool
 }

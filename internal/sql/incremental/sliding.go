@@ -33,7 +33,7 @@ type sliding struct {
 	*partitions
 	op      *plan.Over
 	reaches [2]reach
-	// keys are the sort keys, and bounds those of each reach.
+	// keys are the sort keys, and bounds are the sort keys of each reach.
 	keys   *columns
 	bounds [2]*columns
 

@@ -74,7 +74,7 @@ func (v version) describe() current.Version {
 	return current.Version{Partition: int32(v.partition), Timestamp: v.timestamp, Position: v.position}
 }
 
-// deleted returns the deletion that takes the place of a removed version. It still outweighs those of other partitions.
+// deleted returns the deletion that takes the place of a removed version. It still outweighs the versions in other partitions.
 func (v *version) deleted() version { return version{partition: v.partition, timestamp: v.timestamp} }
 
 func (v *version) isDeletion() bool { return len(v.row) == 0 && len(v.fault) == 0 }

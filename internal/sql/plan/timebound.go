@@ -21,8 +21,8 @@ var unitLengths = map[string]time.Duration{
 	"hour": time.Hour, "day": day, "week": 7 * day, "month": 31 * day, "quarter": 92 * day, "year": 366 * day,
 }
 
-// NeverFalls reports whether an expression is certain not to fall while its time rises. A month ago does fall at the end of March,
-// and so does a local time in autumn.
+// NeverFalls reports whether an expression is certain not to fall while its time rises. A month ago does fall at the end of
+// March, and so does a local time in autumn.
 func NeverFalls(e *check.Expr) bool {
 	if inner := timeInNumber(e); inner != nil {
 		return NeverFalls(inner)

@@ -76,8 +76,8 @@ func (w *With) Identifier(name string) string {
 	return value
 }
 
-// ViewFormats returns the formats that the properties choose for a materialized view, or "". The keys follow the values, because a
-// sink that needs a schema needs it for both.
+// ViewFormats returns the formats that the properties choose for a materialized view, or "". The keys follow the values, because
+// a sink that needs a schema needs it for both.
 func (w *With) ViewFormats() (key, value format.Format) {
 	read := func(name string) string { return w.oneOf(name, string(format.JSON), string(format.Avro)) }
 	if w.has("FORMAT") && (w.has("KEY_FORMAT") || w.has("VALUE_FORMAT")) {

@@ -141,7 +141,8 @@ func (lc *logCompactor) setFirstOptions(o *Options) {
 	lc.floor.purged = 0
 }
 
-// compactedBefore returns the offset before which a cleaner is known to have used records, apart from the stored reach. st is held.
+// compactedBefore returns the offset before which a cleaner is known to have used records, apart from the stored reach. st is
+// held.
 //
 // A copy of a compacted log has no reach of its own, and only its purges tell. But recovery takes every gap that the journal does
 // not know for a purge, and a standby also has its source's gaps, which may be after the cut. One crash would then rule out the

@@ -30,7 +30,7 @@ import (
 
 const secret = "s3cret"
 
-// cloud is a store with the server that stands in for its cloud: the bucket, the token service and their faults.
+// cloud is a store with the server that mocks its cloud: the bucket, the token service and their faults.
 type cloud struct {
 	objectstore.Store
 	bucket  http.Handler

@@ -26,7 +26,7 @@ const (
 	maxIdleConnections = 64
 )
 
-// Requests are those of a cloud's bucket. Keys are valid, and have the store's prefix. Each request is retried for a few
+// Requests are the calls to a cloud's bucket. Keys are valid, and have the store's prefix. Each request is retried for a few
 // seconds, and otherwise keeps the promises of the method of [Store] with its name.
 type Requests interface {
 	Put(ctx context.Context, key string, body io.ReaderAt, size int64) error

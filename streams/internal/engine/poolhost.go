@@ -186,7 +186,7 @@ func (h *poolHost) fetchOffsets(ctx context.Context) (offsets []materialize.Offs
 	return offsets, err
 }
 
-// update makes the pool's views those of the roster, as far as they are ready.
+// update gives the pool the roster's views, as far as they are ready.
 func (h *poolHost) update() {
 	h.collectFailed()
 	if !h.HasChanges() {
@@ -383,7 +383,7 @@ func (h *poolHost) Snapshot() materialize.Snapshot {
 	return viewSnapshot{Snapshot: h.in.db.Snapshot(), specOf: specOfChangelog}
 }
 
-// learnTopics adds the topics of a view to those of the session. Views that share a cursor must agree on their topic, so the
+// learnTopics adds a view's topics to the session. Views that share a cursor must agree on their topic, so the
 // run ends if one has changed.
 func (h *poolHost) learnTopics(found *topics) error {
 	h.writer.mu.Lock()
@@ -443,7 +443,7 @@ func (h *poolHost) forgetUnusedTopics() {
 		ctx, cancel := context.WithTimeout(h.ctx, choreInterval)
 		defer cancel()
 
-		// First the offsets, so that those of a view which is created meanwhile are not taken for leftovers.
+		// The offsets are read first, so that a new view's offsets are not taken for leftovers.
 		committed, err := h.fetchOffsets(ctx)
 		if err != nil {
 			return

@@ -33,7 +33,7 @@ func (s *session) runPoolStandby(ctx context.Context, roster *materialize.Roster
 	}
 }
 
-// followView returns only the errors that concern all views. The owner of the pool reports those of one.
+// followView returns only the errors that concern all views. The owner of the pool reports the errors of a single view.
 func (s *session) followView(standby context.Context, e *materialize.Entry) (err error) {
 	defer e.Release(nil)
 	defer catchFailure(&err)

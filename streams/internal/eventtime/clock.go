@@ -27,7 +27,8 @@ type Clock struct {
 	Hold Hold
 	// Impatient may be set then too. The clock does not wait for what other operators hold once their input has run out.
 	Impatient bool
-	// StartsAtSeen may be set then for a register. If the task has run without it, it starts at the highest timestamp of that run.
+	// StartsAtSeen may be set then for a register. If the task has run without it, it starts at the highest timestamp of that
+	// run.
 	StartsAtSeen bool
 	// Late counts the late records, also of earlier runs.
 	Late int64

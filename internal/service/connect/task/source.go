@@ -122,7 +122,8 @@ func (s *source) replaceProducer() error {
 
 // step copies and acknowledges one result of Poll, or what an earlier attempt has left of one.
 func (s *source) step() (err error) {
-	task, records, began := s.Session.task, s.Session.held, time.Now()
+	task, records := s.Session.task, s.Session.held
+	began := time.Now()
 	if len(records) == 0 {
 		records, err = task.Poll(s.Session.ctx)
 	}

@@ -63,7 +63,7 @@ func newGrant(p *Provider, id *oidc.IDToken, response *oauth2.Token) (*Grant, er
 }
 
 // grantedScopes returns the scopes of a response, which may leave them out if they are those that were asked for. Some
-// providers list only those of the access token, and renew the ID token only for a request with openid.
+// providers list only the access token's scopes, and renew the ID token only for a request with openid.
 func grantedScopes(response *oauth2.Token, asked []string) []string {
 	text, _ := response.Extra("scope").(string)
 	if strings.TrimSpace(text) == "" {

@@ -197,7 +197,7 @@ func (a *Attempt) isDue(verb Verb) bool {
 	return !wasIssued
 }
 
-// where returns those of the attempt's topics that meet a condition.
+// where returns the attempt's topics that meet a condition.
 func (a *Attempt) where(wanted func(name string, t *mirrors.Topic) bool) []string {
 	return slices.DeleteFunc(slices.Clone(a.names), func(name string) bool { return !wanted(name, a.topics[name]) })
 }

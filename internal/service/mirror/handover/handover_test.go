@@ -12,7 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/client/mirrors"
 )
 
-// modelTopic has one partition in each cluster. The flags are those of the cluster that a step changes.
+// modelTopic has one partition in each cluster. The flags belong to the cluster that a step changes.
 type modelTopic struct {
 	original, copied, atCut int64
 	transactional           bool
@@ -121,7 +121,8 @@ func (w *world) apply(a *Attempt, action Action) {
 	}
 
 	for _, name := range action.Topics {
-		m, record, id := w.topics[name], w.records[name], partitionID(name, 0)
+		m, record := w.topics[name], w.records[name]
+		id := partitionID(name, 0)
 		end := &m.copied
 		if a.ChangesSource() {
 			end = &m.original

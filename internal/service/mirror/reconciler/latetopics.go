@@ -38,8 +38,8 @@ func lateTopics(m *mirrors.Stored) (names []string, command string) {
 	return names, command
 }
 
-// includeLateTopics begins the failover of the late topics among this cluster's copies. The source's counterpart does that for its
-// own.
+// includeLateTopics begins the failover of the late topics among this cluster's copies. The source's counterpart does that for
+// its own.
 func (r *Reconciler) includeLateTopics(ctx context.Context) {
 	begin := func(m *mirrors.Stored) (records []statelog.Record) {
 		names, command := lateTopics(m)

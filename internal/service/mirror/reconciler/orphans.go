@@ -54,7 +54,7 @@ func isEmpty(ctx context.Context, l *layout.Layout, name string) bool {
 	return !slices.ContainsFunc(ends, func(end int64) bool { return end != 0 })
 }
 
-// releaseOrphans makes those of some new copies writable that can never get their records, because a standby has changed its
+// releaseOrphans makes new copies writable if they can never get their records, because a standby has changed its
 // direction since they were found. They are then new topics of the cluster that has the clients.
 func (r *Reconciler) releaseOrphans(ctx context.Context, cl *client.Client, records map[string]*mirrors.Topic) {
 	var orphans []string

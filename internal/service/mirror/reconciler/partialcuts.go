@@ -171,7 +171,8 @@ func copiedPart(cut cutsource.Topic, why lag, ends, stored []int64) cutsource.To
 		return part
 	}
 
-	// The topic's first transaction may come after the cut, and be copied already. The ends never move back, as the floors do not.
+	// The topic's first transaction may come after the cut, and be copied already. The ends never move back, as the floors do
+	// not.
 	for index := range ends {
 		ends[index] = min(ends[index], max(offsetAt(cut.Ends, index), offsetAt(stored, index)))
 	}

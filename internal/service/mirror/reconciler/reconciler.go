@@ -1,8 +1,8 @@
 // Package reconciler does for a mirror everything but copy records: it finds topics, copies settings and the offsets of groups,
 // carries out the steps that package handover decides, and reports the status.
 //
-// One instance has a mirror's reconciler, but two may overlap. So a reconciler changes a topic's record only if that is still the one
-// that it has acted on, and each step can be repeated.
+// One instance has a mirror's reconciler, but two may overlap. So a reconciler changes a topic's record only if that is still the
+// one that it has acted on, and each step can be repeated.
 //
 // Start reading at reconciler.go, view.go and steps.go.
 package reconciler

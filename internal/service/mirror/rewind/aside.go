@@ -137,7 +137,7 @@ func (t Topics) createSideTopic(ctx context.Context, original layout.Topic, side
 	return err
 }
 
-// awaitSideTopics returns those of some new side topics that are incomplete, with their ends, once their leaders answer.
+// awaitSideTopics returns the new side topics that are incomplete, with their ends, once their leaders answer.
 func (t Topics) awaitSideTopics(ctx context.Context, names []string) (incomplete *layout.Layout, ends Offsets, err error) {
 	for began := time.Now(); ; {
 		incomplete, ends, err = t.describeSideTopics(ctx, names)

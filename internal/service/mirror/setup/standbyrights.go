@@ -33,7 +33,8 @@ func (c *check) standbyRights(ctx context.Context) {
 		}
 	}
 
-	const what = "after a failover, the mirror could not lock and reverse the old primary, because it lacks these rights in %s: %s"
+	const what = "after a failover, the mirror could not lock and reverse the old primary, " +
+		"because it lacks these rights in %s: %s"
 	const try = "grant them to the mirror's user; see the rights of a standby in the manual"
 	if lacking := c.lacking(ctx, c.From, source, inSource); lacking != "" {
 		c.inform(kindRight, "way back", try, what, source, lacking)
@@ -55,7 +56,7 @@ func topicRights(operations []auth.Operation, topics ...string) (rights []auth.R
 	return rights
 }
 
-// lacking names those of some rights that a client lacks, or returns "".
+// lacking names the given rights that a client lacks, or returns "".
 func (c *check) lacking(ctx context.Context, cl *client.Client, cluster string, rights []auth.Right) string {
 	lacking, err := acls.Lacking(ctx, cl, rights)
 	if err != nil {

@@ -119,8 +119,10 @@ func (l Link) overridden(topic string) map[string]string {
 // back the source keeps its own.
 func (l Link) override(topic string, wanted reconcile.Values) {
 	for key, value := range l.overridden(topic) {
-		if wanted[key] = value; value == "" || l.Reversed {
+		if value == "" || l.Reversed {
 			delete(wanted, key)
+		} else {
+			wanted[key] = value
 		}
 	}
 }

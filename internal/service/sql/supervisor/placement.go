@@ -189,7 +189,7 @@ func isActive(tasks []streams.TaskStatus) bool {
 	return slices.ContainsFunc(tasks, func(t streams.TaskStatus) bool { return t.State != "standby" })
 }
 
-// tasks returns those of the query's application in this process, or of its pool's.
+// tasks returns this process's tasks of the query's application, or of its pool's.
 func (j *job) tasks() (tasks []streams.TaskStatus) {
 	if j.pool != nil {
 		return j.pool.tasks()

@@ -192,7 +192,8 @@ func (p *pool) members() (members []materialize.Member) {
 func (p *pool) addState(s *engine.QueryState, changelog string) {
 	app := p.app.Load()
 	if f := p.failure.Load(); f != nil && app == nil {
-		s.State, s.Failure, s.FailedAt, s.Stopped = engine.QueryError, f.err, f.at.UnixMilli(), f.err
+		s.State, s.FailedAt = engine.QueryError, f.at.UnixMilli()
+		s.Failure, s.Stopped = f.err, f.err
 	}
 
 	activity := p.roster.Activity(changelog)

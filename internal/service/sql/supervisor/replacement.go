@@ -42,7 +42,7 @@ func (s *Supervisor) finishReplacements(ctx context.Context) {
 }
 
 // awaitPredecessor waits until no server runs the query that has written the view's topic before. A server learns of a
-// replacement on its own, and a late cut of the old query would mix its rows with those of the new one.
+// replacement on its own, and a late cut of the old query would mix its rows with the new query's.
 func (j *job) awaitPredecessor(ctx context.Context) error {
 	group := j.query.Succeeds
 	if group == "" {

@@ -116,7 +116,7 @@ func (s *Supervisor) snapshot() map[string]*job {
 	return maps.Clone(s.jobs)
 }
 
-// applications returns those of the jobs and the pools that have not stopped.
+// applications returns the applications of the jobs and the pools that have not stopped.
 func (s *Supervisor) applications() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
