@@ -56,7 +56,7 @@ var (
 	clients = []string{"java", "librdkafka", "sarama"}
 	// The workloads besides producing.
 	everydayWorkloads = []string{"replay", "round-trip", "transactions", "commits", "jobs"}
-	otherWorkloads    = []string{"aborts", "cold", "group", "group-848"}
+	otherWorkloads    = []string{"pipelined", "aborts", "cold", "group", "group-848"}
 )
 
 // variations returns all variations, in the order of the sweep.
@@ -115,13 +115,17 @@ func compact(c *cell) {
 	c.brokerProperties = append(c.brokerProperties, "log.cleaner.backoff.ms=100")
 }
 
-// parseCells returns the cells with these names. "everyday", "sweep" and "pairs" name sets of cells.
+// parseCells returns the cells with these names. "everyday", "intake", "sweep" and "pairs" name sets of cells.
 func parseCells(names []string) ([]cell, error) {
 	var expanded []string
 	for _, name := range names {
 		switch name {
 		case "everyday":
 			expanded = slices.Concat(expanded, codecs, everydayWorkloads)
+		case "intake":
+			for _, codec := range codecs {
+				expanded = append(expanded, "pipelined+"+codec)
+			}
 		case "sweep":
 			expanded = append(expanded, sweep()...)
 		case "pairs":
@@ -154,7 +158,7 @@ func parseCell(name string) (cell, error) {
 	for part := range strings.SplitSeq(name, "+") {
 		i := slices.IndexFunc(all, func(v variation) bool { return v.name == part })
 		if i < 0 {
-			return c, fmt.Errorf("unknown variation %q; choose everyday, sweep, pairs, or some of these joined with +: %s",
+			return c, fmt.Errorf("unknown variation %q; choose everyday, sweep, pairs, intake, or some of these joined with +: %s",
 				part, strings.Join(namesOf(all), " "))
 		}
 
@@ -178,6 +182,8 @@ func (c *cell) check() error {
 	switch {
 	case c.client != franzGo && c.workload != "produce":
 		return fmt.Errorf("%s: only franz-go runs the workload %s; leave out %s", c.name, c.workload, c.client)
+	case c.workload == "pipelined" && c.security == scramOverTLS:
+		return fmt.Errorf("%s: the producers of pipelined cannot log in; leave out scram", c.name)
 	case c.keys && strings.HasPrefix(c.workload, "group"):
 		return fmt.Errorf("%s: the members' fetches would count as compaction; leave out compacted", c.name)
 	case c.keys && c.workload == "cold", c.keys && !workloads[c.workload].writes:

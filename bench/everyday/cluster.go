@@ -72,6 +72,10 @@ func (c *cluster) start(ctx context.Context, properties []string) (err error) {
 		return err
 	}
 
+	if c.isLimit() {
+		return c.startLimit(ctx)
+	}
+
 	for node := range *nodes {
 		if err := c.openPorts(node); err != nil {
 			return err
@@ -131,6 +135,11 @@ func (c *cluster) startNode(ctx context.Context, node int, properties []string) 
 		return err
 	}
 
+	return c.run(args, dir)
+}
+
+// run starts the process of the node with some directory.
+func (c *cluster) run(args []string, dir string) error {
 	process := &launcher.Process{Args: args, Log: dir + ".log"}
 	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := process.Start(); err != nil {

@@ -83,6 +83,19 @@ func (l *load) prepare(ctx context.Context) (err error) {
 	defer cancel()
 
 	before := l.cluster.cpuTime()
+	if !l.cluster.isLimit() {
+		if err := l.createResources(ctx); err != nil {
+			return err
+		}
+	}
+
+	l.steps, err = workloads[l.workload].prepare(ctx, l)
+	l.setUp = l.cluster.cpuTime() - before
+	return err
+}
+
+// createResources creates the cell's ACLs, quotas and topic.
+func (l *load) createResources(ctx context.Context) error {
 	if l.acls {
 		if err := addACLs(ctx, l.cluster.admin); err != nil {
 			return err
@@ -97,10 +110,7 @@ func (l *load) prepare(ctx context.Context) (err error) {
 	if err := l.createTopic(ctx); err != nil {
 		return fmt.Errorf("create the topic: %w", err)
 	}
-
-	l.steps, err = workloads[l.workload].prepare(ctx, l)
-	l.setUp = l.cluster.cpuTime() - before
-	return err
+	return nil
 }
 
 // createTopic creates the topic, and writes a record to each partition, so that its files exist.
@@ -151,6 +161,7 @@ func (l *load) storedRecords(ctx context.Context) (sum int64, err error) {
 // warmUp runs the workload until its CPU time for a unit has not fallen in two passes, in which a JVM has hardly compiled.
 func (l *load) warmUp(ctx context.Context) error {
 	const pass, gain = 2 * time.Second, 0.97
+	const mostBytes = 25e9 // so that a fast machine does not fill its disk
 
 	if l.cluster.launcher != "kafka" && l.client != "java" {
 		_, err := l.takeTurn(ctx, pass/2)
@@ -171,6 +182,10 @@ func (l *load) warmUp(ctx context.Context) error {
 			flat = -1
 		}
 		best = min(best, r.cpuPerUnit())
+
+		if l.codec == "none" && l.written.Load()*int64(l.recordBytes) > mostBytes {
+			break
+		}
 	}
 	return nil
 }
@@ -241,6 +256,10 @@ func (l *load) close(ctx context.Context) error {
 		closing.Go(closeClient)
 	}
 	closing.Wait()
+
+	if l.cluster.isLimit() {
+		return nil
+	}
 
 	stored, err := l.storedRecords(ctx)
 	if written := l.written.Load(); err == nil && stored != written {

@@ -7,6 +7,7 @@
 //	go run ./bench/everyday -klamm ./klamm                       the everyday rows
 //	go run ./bench/everyday -klamm ./klamm sweep pairs           one thing varied at a time, and then seeded pairs
 //	go run ./bench/everyday -klamm ./klamm java+lz4 jobs+far     only these cells
+//	go run ./bench/everyday -klamm ./klamm intake                five requests in flight, with each codec
 //	go run ./bench/everyday -klamm ./klamm -steady 5m            end-to-end latencies at a fixed rate
 package main
 
@@ -25,7 +26,7 @@ import (
 
 var (
 	klamm     = flag.String("klamm", "./klamm", "the klamm binary")
-	launchers = flag.String("brokers", "klamm,kafka", "one or two launchers of bench/brokers; ratios are first/second")
+	launchers = flag.String("brokers", "klamm,kafka", "launchers of bench/brokers, or limit; ratios are first/other")
 	nodes     = flag.Int("nodes", 1, "the nodes of each cluster; partitions have up to three replicas")
 	rounds    = flag.Int("rounds", 3, "how many turns of each broker are measured")
 	turn      = flag.Duration("turn", 3*time.Second, "how long a turn lasts")
@@ -36,6 +37,7 @@ var (
 	rate      = flag.Int("rate", 20_000, "the records a second with -steady")
 	port      = flag.Int("port", 26100, "the first port; each cluster takes 300")
 	keep      = flag.Bool("keep", false, "keep the brokers' data and logs also when nothing fails")
+	asLimit   = flag.Bool("serve-limit", false, "run as the stub that -brokers limit starts")
 )
 
 func main() {
@@ -47,6 +49,10 @@ func main() {
 }
 
 func run() (err error) {
+	if *asLimit {
+		return serveLimit(flag.Arg(0), flag.Arg(1), flag.Arg(2))
+	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
@@ -72,9 +78,6 @@ func chosenCells() ([]cell, error) {
 	if *nodes < 1 || *nodes > maxNodes || *rounds < 1 || *rate < 1 {
 		return nil, fmt.Errorf("-nodes must be 1 to %d, and -rounds and -rate at least 1", maxNodes)
 	}
-	if strings.Count(*launchers, ",") > 1 {
-		return nil, errors.New("-brokers has more than two launchers; name one or two")
-	}
 
 	names := flag.Args()
 	switch {
@@ -86,6 +89,20 @@ func chosenCells() ([]cell, error) {
 	}
 
 	cells, err := parseCells(names)
+	if err != nil {
+		return nil, err
+	}
+
+	hasLimit := slices.Contains(strings.Split(*launchers, ","), limitName)
+	for _, c := range cells {
+		switch {
+		case c.workload == "pipelined" && (*nodes > 1 || *steady > 0):
+			return nil, errors.New("pipelined measures the rate of one node; leave out -nodes and -steady")
+		case hasLimit && (c.workload != "pipelined" || c.security != mutualTLS || c.far):
+			return nil, fmt.Errorf("%s: the limit only takes pipelined over TLS; leave it out of -brokers", c.name)
+		}
+	}
+
 	slices.SortStableFunc(cells, func(a, b cell) int { return slices.Compare(a.brokerProperties, b.brokerProperties) })
-	return cells, err
+	return cells, nil
 }

@@ -21,15 +21,16 @@ func column[R any](results [][]R, of func(R) float64) figures {
 	return all
 }
 
-// printHeader begins a table in Markdown, in which each measure has a column for each cluster, and one for their ratio.
+// printHeader begins a table in Markdown, in which each measure has a column for each cluster, and the ratios of the first
+// to each other one.
 func printHeader(measures ...string) {
 	brokers := strings.Split(*launchers, ",")
 
 	cells := []string{"cell"}
 	for _, measure := range measures {
 		cells = append(cells, measure+", "+brokers[0])
-		if len(brokers) == 2 {
-			cells = append(cells, brokers[1], "ratio")
+		for _, other := range brokers[1:] {
+			cells = append(cells, other, "ratio")
 		}
 	}
 
@@ -40,11 +41,9 @@ func printHeader(measures ...string) {
 func printRow(name string, measures ...figures) {
 	fmt.Printf("| %-22s |", name)
 	for _, measure := range measures {
-		for _, turns := range measure {
-			fmt.Printf(" %9s |", format(median(turns)))
-		}
-		if len(measure) == 2 {
-			fmt.Printf(" %.2f |", medianRatio(measure))
+		fmt.Printf(" %9s |", format(median(measure[0])))
+		for _, other := range measure[1:] {
+			fmt.Printf(" %9s | %.2f |", format(median(other)), medianRatio(figures{measure[0], other}))
 		}
 	}
 	fmt.Println()

@@ -28,6 +28,7 @@ type workload struct {
 
 var workloads = map[string]workload{
 	"produce":      {prepare: produce, writes: true, largestRecord: largestBatch},
+	"pipelined":    {prepare: pipelined, writes: true, largestRecord: 10_000},
 	"replay":       {prepare: replay, largestRecord: largestBatch},
 	"round-trip":   {prepare: roundTrip, writes: true, largestRecord: largestBatch},
 	"transactions": {prepare: transactions, writes: true, largestRecord: stepBytes},
