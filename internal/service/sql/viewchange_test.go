@@ -202,6 +202,11 @@ func TestAViewSkipsABadEventAndKeepsItsState(t *testing.T) {
 	first.run("ALTER MATERIALIZED VIEW total SKIP ERRORS", "skips 1 row")
 	first.want(first.do("/query", script("TABLE total")), "[1251]", "!may be old")
 
+	// It is no consent to lose the other rows.
+	const mistake = "CREATE OR REPLACE MATERIALIZED VIEW total AS SELECT sum(amount / (amount - amount)) AS sum FROM sales"
+	first.want(first.do("/ksql", script(mistake)), "SKIP ERRORS has covered only 1")
+	first.wantFresh("total", "[1251]")
+
 	// The skip holds for another query, and on another server.
 	first.run("CREATE OR REPLACE MATERIALIZED VIEW total AS SELECT sum(amount), count(*) FROM sales")
 	first.run("REFRESH MATERIALIZED VIEW total")
@@ -292,4 +297,21 @@ func TestAReplacementStaysInItsTeam(t *testing.T) {
 	bob.run("CREATE STREAM secret (amount INT) WITH (kafka_topic='bob.secret', partitions=1, value_format='JSON')")
 	s.want(bob.do("/ksql", script("CREATE OR REPLACE MATERIALIZED VIEW total AS SELECT sum(amount) FROM secret")),
 		"403 ", "User:alice, who may not read topic bob.secret")
+}
+
+func TestAQueryOfAViewsTopicIsToldThatItHasOldRows(t *testing.T) {
+	s := newCluster(t).start()
+	s.run(createSales + "CREATE MATERIALIZED VIEW total WITH (kafka_topic='sums') AS SELECT sum(amount) AS euros FROM sales")
+	s.wantFresh("total", "[1250]")
+
+	s.run("CREATE MATERIALIZED VIEW above AS SELECT sum(euros) FROM sums", "its old rows count too")
+	s.run("CREATE MATERIALIZED VIEW named AS SELECT sum(euros) FROM total", "!old rows")
+}
+
+func TestAReplacementNamesAnotherKeyBesideItsOtherChanges(t *testing.T) {
+	s := newCluster(t).start()
+	s.run(createSales + "CREATE MATERIALIZED VIEW total AS SELECT amount, count(*) AS n FROM sales GROUP BY amount")
+
+	s.run("CREATE OR REPLACE MATERIALIZED VIEW total AS SELECT amount, customer, count(*) AS n FROM sales GROUP BY 1, 2",
+		"moves the column `n`", "changes the key from")
 }

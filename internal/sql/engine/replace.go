@@ -153,7 +153,21 @@ func (w ViewWatcher) SettleReplacement(ctx context.Context, c *catalog.Catalog, 
 		return err
 	}
 
-	switch reason := cmp.Or(c.CheckReplacement(q), failureOfReplacement(p.Status)); {
+	reason := cmp.Or(c.CheckReplacement(q), failureOfReplacement(p.Status))
+	if reason == nil && q.Plan.View.Skip != nil && p.Skipped > 0 {
+		old, err := w.progress(ctx, q)
+		if err != nil || old.Time == 0 && old.Errors == 0 && !old.Lost {
+			return err
+		}
+
+		// The new query inherits the offsets of the skip, but not the user's consent to lose other rows before them.
+		if p.Skipped > old.Skipped {
+			reason = fmt.Errorf("the new query fails for %d records, and SKIP ERRORS has covered only %d; "+
+				"run its SELECT to see why", p.Skipped, old.Skipped)
+		}
+	}
+
+	switch {
 	case reason != nil:
 		return w.Store.Commit(ctx, c, catalog.AbandonReplacement(q, reason))
 	case p.Time > 0 && p.Failure == "":

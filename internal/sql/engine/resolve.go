@@ -144,6 +144,11 @@ func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
 			x.inferred = map[string]*plan.Source{}
 		}
 		x.inferred[topic] = source
+
+		if x.catalog.ViewOfTopic(topic) != nil {
+			x.warn("topic " + topic + " has the changes of a materialized view, so its old rows count too; " +
+				"read the view by its name, or declare a table with its key on the topic")
+		}
 	}
 
 	return x.inferred[topic], t.Partitions, nil

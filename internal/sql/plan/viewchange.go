@@ -61,17 +61,18 @@ func (p *Plan) Expires(topic string) bool {
 // ChangeTo says how the table of a materialized view differs from a later one for a reader that knows only its columns, as in
 // "drops the column A". It returns "" if the later one has the same key, and only adds columns at the end.
 func (s *Source) ChangeTo(later *Source) string {
-	if change := s.ColumnChangeTo(later); change != "" {
-		return change
-	}
-
 	key, _ := s.Part(KeyRole)
 	laterKey, _ := later.Part(KeyRole)
-	if !slices.EqualFunc(key, laterKey, isSameField) {
-		return fmt.Sprintf("changes the key from (%s) to (%s)", namesOf(key), namesOf(laterKey))
-	}
+	keyChange := fmt.Sprintf("changes the key from (%s) to (%s)", namesOf(key), namesOf(laterKey))
 
-	return ""
+	switch change := s.ColumnChangeTo(later); {
+	case change != "" && namesOf(key) != namesOf(laterKey):
+		return change + " and " + keyChange
+	case change == "" && !slices.EqualFunc(key, laterKey, isSameField):
+		return keyChange
+	default:
+		return change
+	}
 }
 
 // ColumnChangeTo is ChangeTo for a reader that does not depend on the key.
