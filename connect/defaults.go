@@ -39,6 +39,9 @@ func (d *Defaults) For(f Field) any {
 	return f.Schema.Default
 }
 
+// Count returns how many nulls it has replaced.
+func (d *Defaults) Count() uint64 { return d.tally.counts[struct{}{}] }
+
 func (d *Defaults) report(field string) {
 	count, warn := d.tally.Add(struct{}{})
 	if !warn || d.Warn == nil {

@@ -43,6 +43,9 @@ type TableEvent struct {
 	// compares otherwise than its values in the events do. SQL knows "enum", "char", "citext", "json", and "interval" for a
 	// number without months. It takes any other name for a type with another order than its text.
 	Types map[string]string
+	// Families is for TableTyped. It has a word such as "text" or "number" for each column. If that changes, readers who have
+	// declared the old type would convert or compare the new values wrongly.
+	Families map[string]string
 }
 
 // CapturedTable names a table.
@@ -81,4 +84,6 @@ const (
 	TableDiffers
 	// TableAccepted says that the user accepts the differences so far.
 	TableAccepted
+	// TableTyped has the Families of its columns.
+	TableTyped
 )

@@ -37,7 +37,7 @@ type Events struct {
 
 	journal           journal
 	config            connect.Config
-	warned            map[string]bool // by column
+	dropped           map[string]difference // the columns that have lost a value since the last copy began
 	prefix, connector string
 	source            *connect.Schema
 	skipped           []string
@@ -68,7 +68,7 @@ func (f Flavor) NewEvents(env connect.Env) (e *Events, err error) {
 	prefix := env.Config.String(keyPrefix)
 	e = &Events{
 		Partition: map[string]any{"server": prefix}, config: env.Config, prefix: prefix, connector: f.Name,
-		Differences: Differences{env: env}, warned: map[string]bool{},
+		Differences: Differences{env: env}, dropped: map[string]difference{},
 		source: sourceSchema(f.Name, f.Fields), skipped: env.Config.List(keySkipped), tombstones: env.Config.Bool(keyTombstones),
 		heartbeatValue: Named(connect.TypeStruct, "connector.common.Heartbeat"),
 	}

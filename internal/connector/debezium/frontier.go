@@ -12,10 +12,19 @@ type journal struct {
 	events []connect.TableEvent
 	// captured has the tables that the worker knows.
 	captured map[TableName]bool
+	// lasting has the reasons that no copy removes, and whether the worker has heard of each since the table's last copy.
+	lasting map[difference]bool
 }
 
 // Frontier returns the frontier after a batch, and forgets the events that it has.
 func (e *Events) Frontier(b *Batch) connect.Frontier {
+	for d, isNoted := range e.journal.lasting {
+		if !isNoted && e.journal.captured[d.Table] {
+			e.note(connect.TableDiffers, d.Table, time.Now(), d.Reason)
+			e.journal.lasting[d] = true
+		}
+	}
+
 	f := connect.Frontier{HasBoundary: b.hasBoundary, Boundary: b.boundary, Time: b.committed, Events: e.journal.events}
 	e.journal.events = nil
 
@@ -41,14 +50,76 @@ func (e *Events) Describe(table TableName, key []string, types map[string]string
 	event.Types = types
 }
 
+// noteFamilies tells the worker what kind of values each column of a table has.
+func (e *Events) noteFamilies(table TableName, columns []connect.Field) {
+	if len(columns) == 0 { // the table is gone
+		return
+	}
+
+	families := make(map[string]string, len(columns))
+	for _, c := range columns {
+		families[c.Name] = familyOf(c.Schema)
+	}
+
+	e.note(connect.TableTyped, table, time.Now(), "")
+	e.journal.events[len(e.journal.events)-1].Families = families
+}
+
+// familyOf gives all numbers one family, because a reader fails for a number that its column cannot hold.
+func familyOf(s *connect.Schema) string {
+	switch {
+	case strings.HasSuffix(s.Name, "Timestamp"):
+		return "timestamp"
+	case strings.HasSuffix(s.Name, "Date"):
+		return "date"
+	case strings.HasSuffix(s.Name, "Time"):
+		return "time"
+	case strings.HasSuffix(s.Name, "Decimal"):
+		return "number"
+	}
+
+	switch s.Type {
+	case connect.TypeString:
+		return "text"
+	case connect.TypeInt8, connect.TypeInt16, connect.TypeInt32, connect.TypeInt64, connect.TypeFloat32, connect.TypeFloat64:
+		return "number"
+	}
+	return string(s.Type)
+}
+
+// KeepsDiffering tells readers of a reason why a topic differs from its table even after a copy. It holds until the task ends.
+func (e *Events) KeepsDiffering(table TableName, reason string) {
+	if e.journal.lasting == nil {
+		e.journal.lasting = map[difference]bool{}
+	}
+
+	d := difference{Table: table, Reason: reason}
+	if _, isKnown := e.journal.lasting[d]; !isKnown {
+		e.journal.lasting[d] = false
+	}
+}
+
+// forgetDropped must precede the first read of a copy. A finished copy ends the notices from before its start, so a value that
+// it cannot hold either has to be reported again.
+func (e *Events) forgetDropped() { clear(e.dropped) }
+
 // beginCopy says that a copy began at a time, when the journal had some events. What the copy has found out since then, such
-// as a new key, is no reason for another.
+// as a new key, is no reason for another. Only the values that it has dropped still count.
 func (e *Events) beginCopy(table TableName, began time.Time, events int) {
 	for i := range e.journal.events[events:] {
 		e.journal.events[events+i].Time = began
 	}
 
 	e.note(connect.TableCopyBegan, table, began, "")
+
+	for _, d := range e.dropped {
+		e.note(connect.TableDiffers, d.Table, laterThan(began), d.Reason)
+	}
+}
+
+// laterThan returns the present, but at least a microsecond after a time, because frontiers keep no finer times.
+func laterThan(t time.Time) time.Time {
+	return t.Add(max(time.Since(t), time.Microsecond))
 }
 
 // DeclareOnly is Declare for all captured tables. The topic of any other that was declared is left with its rows.
@@ -73,6 +144,7 @@ func (e *Events) AwaitSnapshot(table TableName) { e.note(connect.TableLoading, t
 // BeginSnapshot says that such a snapshot is about to read the first row of a table.
 func (e *Events) BeginSnapshot(table TableName) {
 	if e.SnapshotCondition(table) == "" {
+		e.forgetDropped()
 		e.note(connect.TableCopyBegan, table, time.Now(), "")
 	}
 }
@@ -93,10 +165,18 @@ func (e *Events) noteCopied(table TableName) {
 	}
 
 	e.note(kind, table, time.Now(), "")
+
+	for d := range e.journal.lasting {
+		if d.Table == table {
+			e.journal.lasting[d] = false
+		}
+	}
 }
 
 // accept says that the user accepts the differences of the tables that match a signal's patterns.
 func (e *Events) accept(patterns []string) {
+	e.forgetDropped()
+
 	for table := range e.journal.captured {
 		if matchesAny(patterns, table) {
 			e.note(connect.TableAccepted, table, time.Now(), "")

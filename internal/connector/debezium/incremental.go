@@ -140,7 +140,13 @@ func (n *Incremental) Copy(ctx context.Context, b *Batch) error {
 	}
 
 	if n.window == nil && len(n.tables) > 0 && !n.Paused {
-		first, began, events := n.tables[0], time.Now(), len(n.events.journal.events)
+		first := n.tables[0]
+		beginsCopy := first.Filter == "" && n.Cursor.After == nil
+		if beginsCopy {
+			n.events.forgetDropped()
+		}
+
+		began, events := time.Now(), len(n.events.journal.events)
 		chunk, err := n.reader.ReadChunk(ctx, first.request(n.Cursor, n.limit))
 		n.delayed = chunk == nil && err == nil
 		switch {
@@ -151,7 +157,7 @@ func (n *Incremental) Copy(ctx context.Context, b *Batch) error {
 			n.events.note(connect.TableDiffers, first.table(), began, "its last incremental snapshot has failed")
 			n.next()
 		case chunk != nil:
-			if first.Filter == "" && n.Cursor.After == nil {
+			if beginsCopy {
 				n.events.beginCopy(first.table(), began, events)
 			}
 

@@ -79,6 +79,8 @@ func (e *Events) NewTable(name TableName, columns []connect.Field, key []int) (*
 	if err != nil {
 		return nil, fmt.Errorf("table %s: %w", name, err)
 	}
+	e.noteFamilies(name, t.value.schema.Fields)
+
 	t.value.schema.Optional = true
 	t.transaction = &connect.Schema{Type: connect.TypeStruct, Optional: true, Name: "event.block", Version: 1, Fields: []connect.Field{
 		Required("id", connect.TypeString), Required("total_order", connect.TypeInt64), Required("data_collection_order", connect.TypeInt64),

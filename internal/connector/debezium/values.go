@@ -36,10 +36,10 @@ func (e *Events) Tolerate(table TableName, column string, reason error) error {
 	if mode == "fail" {
 		return fmt.Errorf("column %s: %w; exclude the column, or set %s=warn to get null", name, reason, keyFailureMode)
 	}
-	if mode == "warn" && !e.warned[name] {
-		e.warned[name] = true
-		e.Differences.Warn(table, fmt.Sprintf("the column %s has values that become null: %v", name, reason),
-			"event", "connect_value_dropped", "table", table.String(), "column", column)
+	if _, isKnown := e.dropped[name]; mode == "warn" && !isKnown {
+		text := fmt.Sprintf("the column %s has values that become null: %v", name, reason)
+		e.dropped[name] = difference{Table: table, Reason: text}
+		e.Differences.Warn(table, text, "event", "connect_value_dropped", "table", table.String(), "column", column)
 	}
 	return nil
 }

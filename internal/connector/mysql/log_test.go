@@ -84,6 +84,10 @@ func TestCascadesGiveAWarningUnlessTheServerLogsThem(t *testing.T) {
 	if warnings := strings.Count(f.Messages.String(), "CASCADE"); logged && warnings != 0 || !logged && warnings != 2 {
 		t.Errorf("the cascade was logged: %v; the warnings are %s", logged, &f.Messages)
 	}
+
+	if !logged {
+		f.Reports("notes", "loading began replaced ended differs")
+	}
 }
 
 func TestCompressedTransactionsAreReadAndResumed(t *testing.T) {

@@ -138,6 +138,7 @@ func (s *server) warnOfCascades(ctx context.Context) error {
 	for _, row := range rows {
 		if name := (debezium.TableName{Schema: row[0], Table: row[1]}); s.captures(name) {
 			tables = append(tables, name.String())
+			s.events.KeepsDiffering(name, "the log lacks the rows that its foreign key with CASCADE or SET NULL changes")
 		}
 	}
 

@@ -36,6 +36,8 @@ type member struct {
 	OID                   uint32
 	Schema, Table         string
 	Partitioned, Unlogged bool
+	// HasChildren is set if other tables inherit from it, and are no partitions.
+	HasChildren bool
 	// Version changes with the name, the schema and the owner. Renamed is set if it has since the table was created.
 	Version, Owner uint32
 	Renamed        bool
@@ -100,6 +102,7 @@ func (s *server) readCoverage(ctx context.Context) (*coverage, error) {
 	// the table's row type, and ATTACH PARTITION updates all its columns.
 	tables, err := query[member](ctx, s.conn, "the publication's tables", `
 		SELECT c.oid, n.nspname, c.relname, c.relkind = 'p', c.relpersistence = 'u',
+			c.relkind = 'r' AND c.relhassubclass AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid),
 			t.xmin, c.relowner, NOT (t.xmin = birth.xmin AND t.cmin = birth.cmin), age(n.xmin) BETWEEN 0 AND age(birth.xmin) - 1,
 			coalesce(i.inhparent, 0), coalesce(i.xmin, '0'),
 			c.relispartition AND NOT EXISTS (SELECT FROM pg_attribute a

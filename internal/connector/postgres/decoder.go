@@ -215,6 +215,7 @@ func (d *decoder) describe(ctx context.Context, m *pglogrepl.RelationMessage) (*
 		if a.Generated && t.find(a.Name) < 0 && d.events.CapturesColumn(name, a.Name) {
 			d.warnOnce("the log lacks a generated column, so only snapshots have it; add it to column.exclude.list",
 				"event", "connect_column_unlogged", "column", name.String()+"."+a.Name)
+			d.events.KeepsDiffering(name, "the log lacks its generated column "+a.Name+", which belongs in column.exclude.list")
 		}
 	}
 	if d.resumesSnapshot() && d.pending.from.Table == t.oid && len(current) > 0 {

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
+
+	"github.com/klamm/klamm/connect"
 )
 
 const ledger = "CREATE TABLE ledger (id int PRIMARY KEY, amount int, other int NOT NULL); INSERT INTO ledger VALUES (1, 1, 1)"
@@ -111,5 +114,72 @@ func TestReadersLearnOfDDLThatChangesTheCopy(t *testing.T) {
 			}
 			f.Reports("ledger", c.want)
 		})
+	}
+}
+
+func TestASnapshotDoesNotEndANoticeWhoseCauseRemains(t *testing.T) {
+	const (
+		signal = `{"id": "1", "type": "execute-snapshot", "data": {"data-collections": [".*ledger"]}}`
+		nan    = "ALTER TABLE ledger ADD price numeric(9, 2); UPDATE ledger SET price = 'NaN'"
+	)
+
+	for name, c := range map[string]struct {
+		cause, change string
+		remains       bool
+	}{
+		"NaN":              {nan, "UPDATE ledger SET amount = 2", true},
+		"corrected NaN":    {nan, "UPDATE ledger SET price = 2", false},
+		"generated column": {"ALTER TABLE ledger ADD twice int GENERATED ALWAYS AS (2 * id) STORED", "UPDATE ledger SET amount = 2", true},
+		"child table":      {"CREATE TABLE child (PRIMARY KEY (id)) INHERITS (ledger)", "UPDATE ledger SET amount = 2", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, "event.converting.failure.handling.mode=warn")
+			f.exec(ledger, c.cause)
+			f.Drain()
+			f.exec(c.change)
+			f.Drain()
+
+			f.Signal(signal)
+			f.DrainSnapshots()
+
+			var began, differs time.Time
+			for _, e := range f.TableEvents {
+				switch {
+				case e.Table.Name != "ledger":
+				case e.Kind == connect.TableCopyBegan:
+					began = e.Time
+				case e.Kind == connect.TableDiffers:
+					differs = e.Time
+				}
+			}
+
+			if differs.IsZero() || differs.After(began) != c.remains {
+				t.Errorf("the last copy began at %v, and the table last differed at %v", began, differs)
+			}
+		})
+	}
+}
+
+func TestTheWorkerLearnsOfAnotherFamilyOfTypes(t *testing.T) {
+	f := newFixture(t)
+	f.exec(ledger, "ALTER TABLE ledger ADD day date")
+	families := func() (last map[string]string) {
+		f.exec("UPDATE ledger SET other = other + 1")
+		f.Drain()
+		for _, e := range f.TableEvents {
+			if e.Kind == connect.TableTyped && e.Table.Name == "ledger" {
+				last = e.Families
+			}
+		}
+		return last
+	}
+
+	if got := fmt.Sprint(families()); got != "map[amount:number day:date id:number other:number]" {
+		t.Error(got)
+	}
+
+	f.exec("ALTER TABLE ledger ALTER day TYPE timestamp, ALTER amount TYPE text, ALTER other TYPE numeric")
+	if got := fmt.Sprint(families()); got != "map[amount:text day:timestamp id:number other:number]" {
+		t.Error(got)
 	}
 }

@@ -258,6 +258,9 @@ func (w *watcher) declare(ctx context.Context, d *drift) error {
 		if d.hasTopic(m) {
 			captured = append(captured, m.name())
 		}
+		if m.HasChildren && d.hasTopic(m) {
+			w.events.KeepsDiffering(m.name(), "its topic lacks the rows of the tables that inherit from it, as SELECT with ONLY does")
+		}
 	}
 
 	w.events.DeclareOnly(captured)

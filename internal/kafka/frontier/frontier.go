@@ -111,6 +111,10 @@ type Table struct {
 	Key []string `json:"key,omitzero"`
 	// Types has the database's type of each column whose events do not show how it compares. It is nil if that is unknown.
 	Types map[string]string `json:"types,omitzero"`
+	// Families has a word such as "text" for each column. Retyped says which of them has changed last, until the user accepts
+	// that. A copy does not help, because readers have declared the old type.
+	Families map[string]string `json:"families,omitempty"`
+	Retyped  string            `json:"retyped,omitempty"`
 
 	// Copying is empty unless a copy is unfinished at the frontier.
 	Copying Copy `json:"copying,omitempty"`

@@ -77,6 +77,11 @@ func (s *Status) addTable(f *Frontier, t *Table) {
 			f.Connector, t.Name))
 	}
 
+	if t.Retyped != "" {
+		s.Notices = append(s.Notices, fmt.Sprintf("the rows may differ from %s: %s; drop the table in SQL and declare it again, "+
+			"and then run: klamm connect snapshot %s %s --stop", t.Name, t.Retyped, shellWord(f.Connector), shellWord(t.Name)))
+	}
+
 	for _, d := range slices.Concat(f.Differences, t.Differences) {
 		if d.At > t.Repaired {
 			s.Notices = append(s.Notices, fmt.Sprintf("the rows may differ from %s: %s; %s", t.Name, d.Reason, f.remedy(t)))

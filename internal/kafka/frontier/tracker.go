@@ -34,8 +34,13 @@ type Tracker struct {
 	// syncedAt is when the last successful read began. It also serves the callers that were waiting by then.
 	syncedAt    time.Time
 	deniedUntil time.Time
+	isDenied    bool // the last read was
 	tails       map[partition]*tail
 }
+
+// deniedNotice is for a reader that cannot even know whether a topic has a frontier.
+const deniedNotice = "the rows may include parts of transactions, and rows that a snapshot has removed, because SQL lacks " +
+	"the right to read topic " + TopicName
 
 type partition struct {
 	topic  string
@@ -91,6 +96,11 @@ func (t *Tracker) Bounds(
 		}
 
 		bounds = map[string]Bound{}
+		if t.isDenied {
+			for topic := range stable {
+				bounds[topic] = Bound{Status: Status{Notices: []string{deniedNotice}}}
+			}
+		}
 		for _, o := range observations {
 			bounds[o.name] = boundOf(t.log.writersOf(o.name), o, time.Now())
 		}
@@ -142,11 +152,12 @@ func (t *Tracker) sync(ctx context.Context, cl *kgo.Client, asked time.Time, max
 		err = t.log.catchUp(ctx, cl, nil)
 	}
 
+	t.isDenied = errors.Is(err, kerr.TopicAuthorizationFailed)
 	switch {
 	case err == nil:
 		t.syncedAt = began
 		return nil
-	case errors.Is(err, kerr.TopicAuthorizationFailed):
+	case t.isDenied:
 		t.deniedUntil = began.Add(deniedPause)
 	case errors.Is(err, kerr.UnknownTopicOrPartition) && (t.log.reader == nil || time.Since(asked) > missingLimit):
 	default:

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	sdk "github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/kafka/frontier"
@@ -485,5 +486,68 @@ func TestAConnectorOutlivesTheTopicOfTheFrontiers(t *testing.T) {
 			})
 			s.await("[[2 2]]", c.notice)
 		})
+	}
+}
+
+func TestNewReadersLearnThatACapturedTopicHasLostEvents(t *testing.T) {
+	const lost = "topic a has lost its oldest events"
+
+	s := newShop(newCluster(t), "")
+	s.poll("a1=1 b1=1 |")
+	s.declare("a", "b")
+	s.await("[[1 1]]", "")
+
+	s.deleteRecords("a")
+	s.poll("a2=2 |")
+	s.eventually("the query has a notice", func() bool { return strings.HasPrefix(s.ask(sums), "[[2 1]] "+lost) })
+	s.eventually("the view has all rows", func() bool { return s.ask("SELECT * FROM sums") == "[[3 1]]" })
+	s.want(s.ask("CREATE MATERIALIZED VIEW later AS "+sums), lost)
+}
+
+func TestReadersLearnThatAConverterHasReplacedANull(t *testing.T) {
+	s := newShop(newCluster(t), "", "value.converter=JsonConverter")
+	s.poll("|")
+
+	column := &sdk.Schema{Type: sdk.TypeInt32, Optional: true, Default: int32(7)}
+	row := &sdk.Schema{Type: sdk.TypeStruct, Optional: true, Fields: []sdk.Field{
+		{Name: "id", Schema: &sdk.Schema{Type: sdk.TypeInt32}}, {Name: "v", Schema: column},
+	}}
+	envelope := &sdk.Schema{Type: sdk.TypeStruct, Fields: []sdk.Field{
+		{Name: "op", Schema: &sdk.Schema{Type: sdk.TypeString}}, {Name: "before", Schema: row}, {Name: "after", Schema: row},
+	}}
+	write := func(values ...any) {
+		record := s.event("a1=0")
+		record.ValueSchema, record.Value = envelope, &sdk.Struct{Schema: envelope, Values: values}
+
+		s.database.results <- result{records: []sdk.Record{record}, Frontier: sdk.Frontier{HasBoundary: true, Boundary: 1}}
+		s.database.results <- result{}
+	}
+	withNull := &sdk.Struct{Schema: row, Values: []any{int32(1), nil}}
+
+	write("d", withNull, nil)
+	write("c", nil, &sdk.Struct{Schema: row, Values: []any{int32(1), int32(2)}})
+	s.ask("CREATE TABLE a (id int PRIMARY KEY, v int) WITH (kafka_topic='a', format='DEBEZIUM')")
+	s.eventually("a deletion gives no notice", func() bool { return s.ask("SELECT v FROM a") == "[[2]]" })
+
+	write("u", nil, withNull)
+	s.eventually("an update gives one", func() bool { return strings.Contains(s.ask("SELECT v FROM a"), "replaces nulls") })
+}
+
+func TestReadersLearnThatTheyMayNotReadTheFrontiers(t *testing.T) {
+	c := newSecureCluster(t)
+	login := kgo.SASL(plain.Auth{User: "alice", Pass: "alice-secret"}.AsMechanism())
+	alice := testclient.Connect(t, c.client["bootstrap.servers"], login).Client
+	notices := func() string {
+		bounds, err := frontier.NewTracker().Bounds(t.Context(), alice, alice, map[string][]int64{"a": {0}})
+		return fmt.Sprint(bounds["a"].Notices, err)
+	}
+
+	if got := notices(); !strings.Contains(got, "lacks the right to read topic _klamm-frontiers") {
+		t.Errorf("without the right: %s", got)
+	}
+
+	c.allow("alice", frontier.TopicName, kadm.OpRead)
+	if got := notices(); got != "[] <nil>" {
+		t.Errorf("with the right: %s", got)
 	}
 }

@@ -326,18 +326,17 @@ func (t *pullTopics) Cut(ctx context.Context, topics []string) ([]records.Span, 
 		return nil, err
 	}
 
+	captured := slices.DeleteFunc(slices.Clone(spans), func(s records.Span) bool { return !slices.Contains(t.captured, s.Topic) })
 	stable := map[string][]int64{}
-	for _, s := range spans {
-		if slices.Contains(t.captured, s.Topic) {
-			stable[s.Topic] = withEnd(stable[s.Topic], s.Partition, s.Next)
-		}
+	for _, s := range captured {
+		stable[s.Topic] = withEnd(stable[s.Topic], s.Partition, s.Next)
 	}
 	if t.bounds, err = t.query.watcher.bounds(ctx, t.Cluster, stable); err != nil {
 		return nil, err
 	}
 
 	limitSpans(spans, t.bounds)
-	t.query.captureNotes.Store(new(noticesOf(t.bounds)))
+	t.query.captureNotes.Store(new(append(noticesOf(t.bounds), lostEventNotices(ctx, t.Cluster, captured)...)))
 	return spans, nil
 }
 

@@ -30,6 +30,7 @@ func (x *execution) planView(query *syntax.Select, columns []syntax.Name, name, 
 	}
 
 	x.warnAboutCapturedTypes(p)
+	x.warnAboutLostEvents(p)
 
 	options := optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords, View: true}
 	if err := optimize.Plan(p, options); err != nil {

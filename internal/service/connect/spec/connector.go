@@ -105,6 +105,15 @@ func (c *Connector) WarnOfDefaults(env connect.Env) {
 	}
 }
 
+// ReplacedNulls returns how many nulls the converters have replaced with defaults.
+func (c *Connector) ReplacedNulls() (count uint64) {
+	for _, d := range c.defaults {
+		count += d.Count()
+	}
+
+	return count
+}
+
 // Version returns the version of a plugin.
 func Version(d connect.Definition) string { return cmp.Or(d.Version, version.Current) }
 

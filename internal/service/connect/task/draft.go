@@ -143,8 +143,25 @@ func (d *draft) declare(events []connect.TableEvent) {
 			d.differ(name, e.Time, "the table was added to the connector's filters, and its earlier rows were not copied")
 		case e.Kind == connect.TableDescribed:
 			d.describe(name, e)
+		case e.Kind == connect.TableTyped:
+			d.retype(name, e.Families)
 		}
 	}
+}
+
+// retype compares the families of a table's columns with the stored ones.
+func (d *draft) retype(name string, families map[string]string) {
+	t := d.Tables[name]
+	if maps.Equal(t.Families, families) {
+		return
+	}
+
+	for _, column := range slices.Sorted(maps.Keys(families)) {
+		if old := t.Families[column]; old != "" && old != families[column] && t.Topics != nil {
+			t.Retyped = fmt.Sprintf("the type of its column %s has changed from %s to %s", column, old, families[column])
+		}
+	}
+	d.change(name).Families = families
 }
 
 // describe compares a table's key with the stored one, so it also notices what has changed while no task was running, and
@@ -216,6 +233,7 @@ func (d *draft) applyToTable(name string, e connect.TableEvent) {
 		d.differ(name, e.Time, e.Reason)
 	case connect.TableAccepted:
 		d.change(name).Repaired = max(d.Tables[name].Repaired, e.Time.UnixMicro())
+		d.Tables[name].Retyped = ""
 	}
 }
 

@@ -118,3 +118,30 @@ func TestAnotherKeyIsADifference(t *testing.T) {
 		}
 	}
 }
+
+func TestAnotherTypeOutlastsACopyUntilItIsAccepted(t *testing.T) {
+	d, _ := copying()
+	table := connect.CapturedTable{Topic: "t"}
+	retype := func(families map[string]string) string {
+		d.declare([]connect.TableEvent{{Kind: connect.TableTyped, Table: table, Families: families}})
+		return d.Tables["t"].Retyped
+	}
+
+	if got := retype(map[string]string{"a": "date"}) + retype(map[string]string{"a": "date", "b": "text"}); got != "" {
+		t.Errorf("a new column gives %q", got)
+	}
+	retype(map[string]string{"a": "timestamp", "b": "text"})
+
+	for _, kind := range []connect.TableEventKind{connect.TableCopyBegan, connect.TableReplaced, connect.TableCopyEnded} {
+		d.apply(connect.TableEvent{Kind: kind, Table: table, Time: time.Now()})
+	}
+	d.advance(time.Now())
+	if got := d.Tables["t"].Retyped; !strings.Contains(got, "column a has changed from date to timestamp") {
+		t.Errorf("after a copy, the notice is %q", got)
+	}
+
+	d.apply(connect.TableEvent{Kind: connect.TableAccepted, Table: table, Time: time.Now()})
+	if got := d.Tables["t"].Retyped; got != "" {
+		t.Errorf("after it was accepted, the notice is %q", got)
+	}
+}

@@ -63,6 +63,8 @@ type report struct {
 	tables []string
 	// dropped has such topics for the events that transforms have dropped, and skipped for bad records.
 	dropped, skipped []string
+	// defaulted has such topics for the rows in which a converter has replaced a null.
+	defaulted []string
 }
 
 // note takes what has become of the next record that has a topic. A nil report ignores it.
@@ -75,6 +77,18 @@ func (r *report) note(record *connect.Record, isKept bool, err error) {
 		r.tables = append(r.tables, record.Topic)
 	case record.Value != nil:
 		r.dropped = appendOnce(r.dropped, record.Topic)
+	}
+}
+
+// noteReplacedNull ignores a deletion, whose old row may have nulls only because the log lacks its values.
+func (r *report) noteReplacedNull(record *connect.Record) {
+	event, isStruct := record.Value.(*connect.Struct)
+	if r == nil || !isStruct {
+		return
+	}
+
+	if i := event.Schema.FieldIndex("after"); i >= 0 && event.Values[i] != nil {
+		r.defaulted = appendOnce(r.defaulted, record.Topic)
 	}
 }
 
@@ -413,6 +427,12 @@ func (p *publisher) applyEvents(r *report) {
 	for _, table := range r.skipped {
 		if p.draft.Tables[table] != nil {
 			p.draft.differ(table, time.Now(), "the connector has skipped a bad record, as errors.tolerance allows")
+		}
+	}
+	for _, table := range r.defaulted {
+		if p.draft.Tables[table] != nil {
+			p.draft.differ(table, time.Now(), "the connector's converter replaces nulls with their columns' defaults, "+
+				"until you set what the task's status names")
 		}
 	}
 }

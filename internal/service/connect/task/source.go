@@ -174,8 +174,12 @@ func (s *source) copy(records []connect.Record, reported *report) error {
 			continue
 		}
 		out := &batch[:len(batch)+1][len(batch)]
+		replaced := s.Spec.ReplacedNulls()
 		kept, err := s.convert(*r, out)
 		reported.note(r, kept, err)
+		if s.Spec.ReplacedNulls() > replaced {
+			reported.noteReplacedNull(r)
+		}
 		if bad := badRecord(err); bad != nil {
 			position := sourcePosition(records, i)
 			if err = tolerate(s.Spec, position, bad); err == nil {
