@@ -93,6 +93,15 @@ func fakeValidation(w http.ResponseWriter, r *http.Request) {
 		fmt.Printf("ERROR\tcom.vendor\tlogin with %s failed\n", pin)
 		problems = fmt.Sprintf(`"%s is wrong"`, pin)
 	}
+
+	// Apache Iceberg's sink finds the brokers like this.
+	if key := config["worker.key"]; key != "" {
+		path := strings.Fields(os.Args[len(os.Args)-1])[0]
+		if file, err := properties.ReadFile(path); err != nil || file.Map()[key] == "" {
+			problems = fmt.Sprintf(`"%s lacks %s"`, path, key)
+		}
+	}
+
 	fmt.Fprintf(w, `{"configs": [{"value": {"name": "pin", "value": %q, "errors": [%s]}}]}`, config["pin"], problems)
 }
 

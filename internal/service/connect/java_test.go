@@ -5,8 +5,10 @@ package connect_test
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -128,6 +130,37 @@ func TestOnlyAdministratorsConfigureJavaConnectors(t *testing.T) {
 	w.as("reader", "pw").want("GET /connectors/q/status", `"runtime":"java"`)
 	operator.want("PUT /connectors/q/pause", "202")
 	operator.want("DELETE /connectors/q", "204")
+}
+
+func TestAPluginFindsTheBrokersAndTheLoginInTheWorkersFile(t *testing.T) {
+	w := newClusterWithLogins(t).startWithVendor().as("admin", "pw")
+
+	for _, key := range []string{"bootstrap.servers", "security.protocol", "sasl.jaas.config"} {
+		w.put("q", vendorClass, "pin=open-sesame", "worker.key="+key)
+	}
+}
+
+func TestTheFilesOfAJVMAreOutOfReach(t *testing.T) {
+	c := newCluster(t, numbers{events: &syncBuffer{}})
+	w := c.startWithVendor("config.providers=dir", "config.providers.dir.class=DirectoryConfigProvider",
+		"config.providers.dir.param.allowed.paths="+os.TempDir()+",/proc")
+	w.put("q", vendorClass, "pin=open-sesame")
+
+	if runtime.GOOS != "linux" {
+		t.Skip("it finds the JVM's directory in /proc")
+	}
+	proc := fmt.Sprint("/proc/", w.awaitJVM(1))
+	dir := regexp.MustCompile(`@([^\x00]+)/classpath`).FindStringSubmatch(string(check(os.ReadFile(proc + "/cmdline"))))[1]
+
+	for _, file := range check(os.ReadDir(dir)) {
+		if strings.Contains(string(check(os.ReadFile(filepath.Join(dir, file.Name())))), "bootstrap.servers") {
+			t.Errorf("the worker's connection is on the disk, in %s", file.Name())
+		}
+	}
+
+	for _, file := range []string{dir + ":identity.jks", proc + "/fd:3"} {
+		w.want(configRequest("own", "Numbers", "topic=${dir:"+file+"}"), "400", "the keys of a node or the worker")
+	}
 }
 
 func TestTheJVMIsReplacedAndEndsWithItsWorker(t *testing.T) {

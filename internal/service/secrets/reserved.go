@@ -16,6 +16,7 @@ var (
 	dataMarks  = []string{"meta.properties"}                   // of a log or metadata directory
 	keysMarks  = []string{"ca.key", "node.password"}           // of klamm init --secure
 	localMarks = []string{"cluster.json", "node-1.properties"} // of klamm local
+	javaMarks  = []string{"identity.jks", "classpath"}         // of a Connect worker's JVM
 )
 
 // Reserved has the files and directories that stored configurations may not use, even below an allowed path. Fill it before the
@@ -64,7 +65,7 @@ func (r *Reserved) ReserveOwn(configuration map[string]string, environ []string)
 // holds reports whether a path belongs to the configuration or the keys of the service or of a node.
 func (r Reserved) holds(path string) bool {
 	isReserved := slices.ContainsFunc(r.files, func(f client.File) bool { return contains(f.Path, path) })
-	return isReserved || isBelow(keysMarks, path) || isBelow(localMarks, path)
+	return isReserved || isBelow(keysMarks, path) || isBelow(localMarks, path) || isBelow(javaMarks, path)
 }
 
 // shares reports whether a path is one of the service's own trust stores, which are not secret.

@@ -24,8 +24,10 @@ const (
 	startPause   = 200 * time.Millisecond
 
 	fileProperties = "worker.properties"
-	fileStore      = "identity.jks"
-	fileClassPath  = "classpath"
+
+	// By these two files, package secrets recognizes the directory of a JVM, which Klamm's connectors may not use.
+	fileStore     = "identity.jks"
+	fileClassPath = "classpath"
 )
 
 // launch describes a JVM.
@@ -64,21 +66,23 @@ func (l launch) start(ctx context.Context) (*process, error) {
 		return nil, err
 	}
 
-	// Klamm's connectors may not use hidden directories, even below an allowed path.
 	dir, err := os.MkdirTemp("", ".klamm-java-")
 	if err != nil {
 		return nil, fmt.Errorf("%w; name a writable directory in TMPDIR", err)
 	}
-	arguments, err := l.prepare(dir, id)
+	cmd, err := l.prepare(java, dir, id)
 	if err != nil {
 		_ = os.RemoveAll(dir) // the first error says more
 		return nil, err
+	}
+	for _, file := range cmd.ExtraFiles {
+		defer file.Close() // once the JVM has inherited it
 	}
 
 	p := &process{
 		api:    newAPI(l, id.tls),
 		dir:    dir,
-		cmd:    exec.Command(java, arguments...),
+		cmd:    cmd,
 		output: &output{log: l.log, secrets: l.secrets},
 		exited: make(chan struct{}),
 	}
@@ -91,8 +95,8 @@ func (l launch) start(ctx context.Context) (*process, error) {
 	return p, <-started
 }
 
-// prepare writes the files of a JVM, and returns its arguments. Those hold no secret, because all users can read them.
-func (l launch) prepare(dir string, id *identity) ([]string, error) {
+// prepare writes the files of a JVM, and returns its command. The arguments hold no secret, because all users can read them.
+func (l launch) prepare(java, dir string, id *identity) (*exec.Cmd, error) {
 	values, err := workerProperties(l.spec, l.installed)
 	if err != nil {
 		return nil, err
@@ -111,7 +115,6 @@ func (l launch) prepare(dir string, id *identity) ([]string, error) {
 	classPath := strings.Join(append([]string{dir}, l.installed.ClassPath...), string(os.PathListSeparator))
 	files := logConfigurations(l.log)
 	files[fileClassPath] = `-cp "` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(classPath) + `"`
-	files[fileProperties] = formatProperties(values)
 	files[fileStore] = string(id.store)
 
 	for name, content := range files {
@@ -120,14 +123,33 @@ func (l launch) prepare(dir string, id *identity) ([]string, error) {
 		}
 	}
 
-	return slices.Concat(
+	cmd := exec.Command(java)
+	cmd.Args = slices.Concat(
+		cmd.Args,
 		// A JVM that has run out of memory may have lost any of its threads. The user's options come later, and win.
 		[]string{"-Xms32m", "-XX:+ExitOnOutOfMemoryError", "-Djava.awt.headless=true", "-Dfile.encoding=UTF-8"},
 		[]string{"-Djava.io.tmpdir=" + os.TempDir()}, // the JVM ignores TMPDIR
 		tokenOptions(values),
 		l.spec.JavaOptions(),
-		[]string{"@" + filepath.Join(dir, fileClassPath), main, filepath.Join(dir, fileProperties)},
-	), nil
+		[]string{"@" + filepath.Join(dir, fileClassPath), main},
+	)
+
+	return cmd, addProperties(cmd, dir, formatProperties(values))
+}
+
+// addProperties names the worker's file as the last argument. It has to stay readable for as long as the JVM runs: plugins
+// such as Apache Iceberg's sink find it on the command line, and take the brokers and the login from it whenever a task
+// starts. Because of that login, it is on a disk only if the system cannot keep it in memory.
+func addProperties(cmd *exec.Cmd, dir, content string) error {
+	if file, path := memoryFile(fileProperties, content); file != nil {
+		cmd.ExtraFiles = []*os.File{file}
+		cmd.Args = append(cmd.Args, path)
+		return nil
+	}
+
+	path := filepath.Join(dir, fileProperties)
+	cmd.Args = append(cmd.Args, path)
+	return os.WriteFile(path, []byte(content), 0o600)
 }
 
 func (p *process) run(started chan<- error) {
@@ -153,7 +175,7 @@ func (p *process) awaitAPI(ctx context.Context) error {
 		}
 	}
 
-	return os.Remove(filepath.Join(p.dir, fileProperties)) // it has the worker's login
+	return nil
 }
 
 // exitError says why the JVM has ended.
