@@ -47,7 +47,7 @@ func check[T any](value T, err error) T {
 	return value
 }
 
-// fakeJava describes and validates one connector, whose key "pin" is a password. It runs nothing.
+// fakeJava describes and validates one connector, whose key "pin" is a password. It runs nothing without runJobs.
 func fakeJava(arguments []string) {
 	if arguments[0] == "-version" {
 		fmt.Println(`openjdk version "21.0.1"`)
@@ -71,6 +71,10 @@ func fakeJava(arguments []string) {
 		config.ClientCAs.AddCert(authority)
 	}
 
+	if slices.Contains(arguments, runJobs) {
+		go fakeJobs(keys)
+	}
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("PUT /connector-plugins/{class}/config/validate", fakeValidation)
 	for pattern, answer := range map[string]string{
@@ -87,6 +91,10 @@ func fakeJava(arguments []string) {
 func fakeValidation(w http.ResponseWriter, r *http.Request) {
 	var config map[string]string
 	check(0, json.NewDecoder(r.Body).Decode(&config))
+
+	if config["fault"] == "validation" {
+		os.Exit(0)
+	}
 
 	var problems string
 	if pin := config["pin"]; pin != "open-sesame" {

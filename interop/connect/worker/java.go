@@ -28,6 +28,7 @@ func (s *suite) javaTests() []test {
 		{"java-take-over", true, s.takeOverBothKinds},
 		{"java-operate", true, s.operate},
 		{"java-standalone", true, s.standalone},
+		{"java-guilty", true, s.guilty},
 		{"java-rival", true, s.rival},
 		{"java-plugins-one-node", true, func(ctx context.Context) error { return s.realPlugins(ctx, 1) }},
 		{"java-plugins-two-nodes", true, func(ctx context.Context) error { return s.realPlugins(ctx, 2) }},

@@ -307,7 +307,7 @@ func (h *Herder) RestartTask(ctx context.Context, job store.Job) error {
 	if worker, err := h.javaOf(ctx, job.Connector); err != nil {
 		return err
 	} else if worker != nil {
-		return worker.Call(patient(ctx), http.MethodPost, job.Connector, fmt.Sprintf("/tasks/%d/restart", job.Task), nil, nil)
+		return worker.RestartTask(patient(ctx), job)
 	}
 
 	return h.changeConnector(ctx, job.Connector, func(c store.Connector) ([]store.Record, error) {

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
@@ -44,6 +45,9 @@ type API struct {
 	spec      *spec.Worker
 	installed *spec.Installation // what the JVM has loaded
 	secrets   *secretSet
+
+	// validations counts the configurations that a plugin has been shown, and that have got no verdict.
+	validations atomic.Int32
 }
 
 func newAPI(l launch, config *tls.Config) *API {

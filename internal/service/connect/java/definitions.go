@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 
 	"github.com/klamm/klamm/internal/client"
@@ -65,7 +66,11 @@ func (w *Worker) Align(ctx context.Context, name string) error {
 			w.secrets.addConfig(c.Config, c.Runtime.Passwords)
 			err = w.prepareOffsets(ctx, t, c)
 		}
-		return differences(w.translate(wanted[name]), copies[name]), err
+
+		c := w.translate(wanted[name])
+		before := t.isolation()
+		next := before.afterChange(name, c, copies)
+		return append(next.recordsAfter(before), differences(next.apply(c), copies[name])...), err
 	})
 	if err != nil {
 		return err
@@ -93,11 +98,16 @@ func (w *Worker) prepareOffsets(ctx context.Context, t *topics, c store.Connecto
 
 // IsAligned reports whether Align had nothing to do for a connector when the topics were last read.
 func (w *Worker) IsAligned(c store.Connector) bool {
-	return len(differences(w.translate(c), w.current().connectors[c.Name])) == 0
+	v := w.current()
+	return len(differences(v.isolation.apply(w.translate(c)), v.connectors[c.Name])) == 0
 }
 
 // Restart asks Java's workers to restart a connector.
 func (w *Worker) Restart(ctx context.Context, name string, r store.Restart) error {
+	if released, err := w.release(ctx, name); released || err != nil {
+		return err
+	}
+
 	v, err := w.refresh(ctx)
 	if err != nil {
 		return err
@@ -109,6 +119,15 @@ func (w *Worker) Restart(ctx context.Context, name string, r store.Restart) erro
 		}
 		return []store.Record{store.RestartRecord(name, r)}, nil
 	})
+}
+
+// RestartTask asks Java's workers to restart a task. If its connector has ended the JVMs, all its tasks start again.
+func (w *Worker) RestartTask(ctx context.Context, job store.Job) error {
+	if released, err := w.release(ctx, job.Connector); released || err != nil {
+		return err
+	}
+
+	return w.Call(ctx, http.MethodPost, job.Connector, fmt.Sprintf("/tasks/%d/restart", job.Task), nil, nil)
 }
 
 // AwaitStop waits until Java's workers run no task of a connector that is stopped, or is no longer theirs.

@@ -8,6 +8,8 @@
 // paused and deleted while no JVM runs, and the copy is corrected before a JVM starts, for example after a restore.
 // The REST API is used only for what needs a plugin's code (api.go).
 //
+// A connector that keeps ending the JVMs is found by trials, and stopped in the copy (isolation.go, trials.go, evidence.go).
+//
 // Both kinds of workers use the same offset topic. A takeover, a return to Java's workers and a connector that changes
 // its runtime therefore copy no offsets. The exception is a standalone worker with a file for offsets (offsetfile.go).
 package java

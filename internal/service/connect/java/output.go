@@ -27,17 +27,21 @@ appender.out.layout.alwaysWriteExceptions=false
 appender.out.layout.pattern=%%p\t%%c\t%%enc{%%X{connector.context}%%m %%ex}{CRLF}%%n
 rootLogger.level=%s
 rootLogger.appenderRef.out.ref=out
+logger.jobs.name=` + workerLogger + `
+logger.jobs.level=INFO
 `
 	log4jConfiguration = `log4j.appender.out=org.apache.log4j.ConsoleAppender
 log4j.appender.out.layout=org.apache.log4j.PatternLayout
 log4j.appender.out.layout.ConversionPattern=%%p\t%%c\t%%X{connector.context}%%m%%n
 log4j.rootLogger=%s,out
+log4j.logger.` + workerLogger + `=INFO
 `
 )
 
 // harmless are parts of errors that a healthy JVM logs.
 var harmless = []string{
 	"invalid key: " + store.KeyAuthority,
+	"invalid key: " + store.KeyIsolation,
 	"because it is unexpectedly null", // Klamm deletes the configurations of tasks
 	"Uncaught exception in REST call", // the caller gets the error, or repeats the request
 }
@@ -60,6 +64,8 @@ type output struct {
 	log     *slog.Logger
 	secrets *secretSet
 
+	evidence evidence
+
 	line []byte
 	// lastError is the best guess at why the JVM ends.
 	lastError string
@@ -80,6 +86,8 @@ func (o *output) Write(data []byte) (int, error) {
 
 // emit logs a line one level lower than Java has, whose healthy worker warns of many things.
 func (o *output) emit(line string) {
+	o.evidence.note(line)
+
 	// A secret may have a line break, or the two characters that stand for one.
 	text := strings.NewReplacer(`\n`, "\n", `\r`, "").Replace(o.secrets.scrub(line))
 	text = o.secrets.scrub(text)
@@ -110,7 +118,7 @@ func (o *output) emit(line string) {
 func isFatal(line string) bool {
 	starts := []string{
 		"Unrecognized ", "Invalid ", "Error: Could not find", "Error occurred", "Error opening", "Initial heap", "Too small",
-		"Exception in thread", "Terminating due to",
+		"Exception in thread", "Terminating due to", "Aborting due to",
 	}
 	return slices.ContainsFunc(starts, func(start string) bool { return strings.HasPrefix(line, start) })
 }

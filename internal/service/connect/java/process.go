@@ -23,6 +23,8 @@ const (
 	startTimeout = 5 * time.Minute
 	startPause   = 200 * time.Millisecond
 
+	crashOption = "-XX:+CrashOnOutOfMemoryError"
+
 	fileProperties = "worker.properties"
 
 	// By these two files, package secrets recognizes the directory of a JVM, which Klamm's connectors may not use.
@@ -44,11 +46,21 @@ type launch struct {
 
 // process is a running JVM.
 type process struct {
-	api    *API
-	dir    string
-	cmd    *exec.Cmd
-	output *output
-	exited chan struct{} // closed once the JVM and its files are gone
+	id       string
+	api      *API
+	dir      string
+	cmd      *exec.Cmd
+	output   *output
+	evidence *evidence // that of output
+	started  time.Time
+	answered bool          // set by awaitAPI
+	exited   chan struct{} // closed once the JVM and its files are gone
+}
+
+// fault says why a JVM has ended or has to end, if a connector may be the reason.
+type fault struct {
+	error
+	process *process
 }
 
 // start starts a JVM, which ends with this process at the latest. The caller must call kill.
@@ -80,18 +92,21 @@ func (l launch) start(ctx context.Context) (*process, error) {
 	}
 
 	p := &process{
-		api:    newAPI(l, id.tls),
-		dir:    dir,
-		cmd:    cmd,
-		output: &output{log: l.log, secrets: l.secrets},
-		exited: make(chan struct{}),
+		id:      l.address.id(),
+		started: time.Now(),
+		api:     newAPI(l, id.tls),
+		dir:     dir,
+		cmd:     cmd,
+		output:  &output{log: l.log, secrets: l.secrets},
+		exited:  make(chan struct{}),
 	}
+	p.evidence = &p.output.evidence
 	p.cmd.Env = l.spec.Environ
 	p.cmd.Stdout, p.cmd.Stderr = p.output, p.output
 	p.cmd.WaitDelay = time.Second // a child of the JVM may hold its output open
 
 	started := make(chan error, 1)
-	go p.run(started)
+	go p.run(started, slices.Contains(l.spec.JavaOptions(), crashOption))
 	return p, <-started
 }
 
@@ -126,8 +141,9 @@ func (l launch) prepare(java, dir string, id *identity) (*exec.Cmd, error) {
 	cmd := exec.Command(java)
 	cmd.Args = slices.Concat(
 		cmd.Args,
-		// A JVM that has run out of memory may have lost any of its threads. The user's options come later, and win.
-		[]string{"-Xms32m", "-XX:+ExitOnOutOfMemoryError", "-Djava.awt.headless=true", "-Dfile.encoding=UTF-8"},
+		// The user's options come later, and win.
+		memoryOptions(l.spec.JavaOptions()),
+		[]string{"-Xms32m", "-Djava.awt.headless=true", "-Dfile.encoding=UTF-8"},
 		[]string{"-Djava.io.tmpdir=" + os.TempDir()}, // the JVM ignores TMPDIR
 		tokenOptions(values),
 		l.spec.JavaOptions(),
@@ -135,6 +151,16 @@ func (l launch) prepare(java, dir string, id *identity) (*exec.Cmd, error) {
 	)
 
 	return cmd, addProperties(cmd, dir, formatProperties(values))
+}
+
+// memoryOptions ends a JVM that has run out of memory, because it may have lost any of its threads. Unlike an exit, a
+// crash leaves a report that names the thread.
+func memoryOptions(users []string) []string {
+	if slices.Contains(users, "-XX:-ExitOnOutOfMemoryError") {
+		return nil
+	}
+
+	return []string{"-XX:+ExitOnOutOfMemoryError", "-XX:-CreateCoredumpOnCrash", crashOption}
 }
 
 // addProperties names the worker's file as the last argument. It has to stay readable for as long as the JVM runs: plugins
@@ -152,12 +178,18 @@ func addProperties(cmd *exec.Cmd, dir, content string) error {
 	return os.WriteFile(path, []byte(content), 0o600)
 }
 
-func (p *process) run(started chan<- error) {
+func (p *process) run(started chan<- error, keepsReport bool) {
 	defer close(p.exited)
 	defer p.api.http.CloseIdleConnections()
 
 	// start takes only the first result. Once the JVM has begun, exitError reads its state.
 	started <- child.Run(p.cmd, p.dir, func() { started <- nil })
+
+	if p.cmd.Process != nil {
+		if report := p.evidence.readReport(p.cmd.Process.Pid); report != "" && !keepsReport {
+			_ = os.Remove(report) // at worst it stays, as after other crashes
+		}
+	}
 }
 
 // awaitAPI waits until the JVM answers requests.
@@ -175,16 +207,39 @@ func (p *process) awaitAPI(ctx context.Context) error {
 		}
 	}
 
+	p.answered = true
 	return nil
 }
 
-// exitError says why the JVM has ended.
+// exitError says why the JVM has ended. It is a *fault unless the reason lies outside.
 func (p *process) exitError() error {
-	if reason := p.output.lastError; reason != "" && p.cmd.ProcessState.Exited() {
-		return fmt.Errorf("it has ended (%s): %s", p.cmd.ProcessState, reason)
+	state := p.cmd.ProcessState
+	reason, isExternal := p.evidence.ending()
+	if reason == "" && state.Exited() {
+		reason = p.output.lastError
 	}
 
-	return fmt.Errorf("it has ended (%s)", p.cmd.ProcessState)
+	err := fmt.Errorf("it has ended (%s)", state)
+	if reason != "" {
+		err = fmt.Errorf("%w: %s", err, p.output.secrets.scrub(reason))
+	}
+
+	if isExternal || wasTerminated(state) {
+		return err
+	}
+	return &fault{err, p}
+}
+
+// wasTerminated reports whether a JVM has ended by a signal that only others send. It handles most of them, and then
+// exits with 128 plus the signal's number.
+func wasTerminated(state *os.ProcessState) bool {
+	status, _ := state.Sys().(syscall.WaitStatus)
+	signal := syscall.Signal(state.ExitCode() - 128)
+	if status.Signaled() {
+		signal = status.Signal()
+	}
+
+	return slices.Contains([]syscall.Signal{syscall.SIGKILL, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP}, signal)
 }
 
 // stop gives the JVM some time to commit its offsets and to leave its group. Windows has no such signal.

@@ -30,12 +30,16 @@ func (w *Worker) Report(c store.Connector) Report {
 
 	status := func(task int) store.Status {
 		s := v.judge(c, task, jvm)
-		s.Trace = w.describe(s.Trace)
+		s.Trace = w.describe(c.Name, s.Trace)
 		return s
 	}
 
 	r := Report{Connector: status(-1)}
-	for task := range v.connectors[c.Name].Tasks {
+	tasks := len(v.connectors[c.Name].Tasks)
+	if verdict, isGuilty := v.isolation.Guilty[c.Name]; isGuilty {
+		tasks = verdict.Tasks
+	}
+	for task := range tasks {
 		r.Tasks = append(r.Tasks, status(task))
 	}
 
@@ -79,6 +83,10 @@ func (v view) judge(c store.Connector, task int, jvm jvmState) store.Status {
 		s.State, s.Trace = store.StateFailed, v.err.Error()
 	case v.err != nil:
 		s.State, s.Trace = store.StateUnassigned, "its state is unknown: "+v.err.Error()
+	case v.isolation.holds(c.Name) && c.Target == cmp.Or(v.isolation.Guilty[c.Name].Target, store.Started):
+		s.State, s.Trace = v.isolation.explain(c.Name)
+	case v.isolation.holds(c.Name) && c.Target != store.Started:
+		s.State, s.Trace = store.State(c.Target), ""
 	case s.State != store.StateUnassigned:
 	case c.Target != store.Started: // which needs no JVM
 		s.State = store.State(c.Target)
@@ -93,7 +101,7 @@ func (v view) judge(c store.Connector, task int, jvm jvmState) store.Status {
 }
 
 // describe returns a stack trace without secrets. Its first line, which lists show, gets the root cause.
-func (w *Worker) describe(trace string) string {
+func (w *Worker) describe(name, trace string) string {
 	trace = w.secrets.scrub(trace)
 	if _, rest, found := strings.Cut(trace, "\n"); found {
 		trace = summarize(trace) + "\n" + rest
@@ -102,6 +110,11 @@ func (w *Worker) describe(trace string) string {
 	// Java's own words for this name neither the cause nor the remedy.
 	if strings.Contains(trace, "not a recognizable type") || strings.Contains(trace, "Failed to find any class") {
 		trace = "the machine of this worker lacks the plugin; run klamm connect plugins add there\n" + trace
+	}
+
+	if first, _, isJavas := strings.Cut(trace, "\n"); isJavas && strings.Contains(first, outOfMemory) {
+		trace = fmt.Sprintf("connector %s has run out of memory. %s. Then run: klamm connect restart %[1]s. %[3]s",
+			name, memoryRemedy, trace)
 	}
 
 	return strings.ToValidUTF8(trace[:min(len(trace), maxShownBytes)], "")

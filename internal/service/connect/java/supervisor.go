@@ -66,6 +66,10 @@ func (s *supervisor) run(ctx context.Context) {
 			delay = backoff.After(delay, minBackoff, maxBackoff)
 			pause = delay
 			s.fail(err, delay)
+
+			if f, isFault := errors.AsType[*fault](err); isFault && s.blame(ctx, f) {
+				delay = 0
+			}
 		}
 
 		select {
@@ -74,6 +78,17 @@ func (s *supervisor) run(ctx context.Context) {
 		case <-time.After(pause):
 		}
 	}
+}
+
+// blame tells the search for a guilty connector about a crash. It reports whether that has helped, in which case the next
+// JVM runs other connectors.
+func (s *supervisor) blame(ctx context.Context, f *fault) bool {
+	next := s.w.noteCrash(ctx, f)
+	if len(next.Guilty) > 0 && next.Probation == 0 && !s.isNeeded() {
+		s.update(func(state *jvmState) { state.problem = nil }) // no JVM starts that would clear it
+	}
+
+	return next.Step > 0
 }
 
 // runOnce runs one JVM. It returns nil if that has stopped in order.
@@ -87,7 +102,7 @@ func (s *supervisor) runOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer s.update(func(state *jvmState) { state.api, state.lost = nil, l.address.id() })
+	defer s.update(func(state *jvmState) { state.api, state.lost = nil, p.id })
 	defer p.kill()
 
 	// The guard does not wait for the JVM's answers, so a slow JVM cannot delay its own end.
@@ -95,12 +110,12 @@ func (s *supervisor) runOnce(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel(nil)
-	wg.Go(func() { cancel(s.guard(guarded, t)) })
+	wg.Go(func() { cancel(s.guard(guarded, p, t)) })
 
 	if err := p.awaitAPI(guarded); err != nil {
 		return err
 	}
-	s.announce(p, l.address.id())
+	s.announce(p)
 
 	if err := s.watch(guarded, p); err != nil && ctx.Err() == nil {
 		return err
@@ -139,13 +154,13 @@ func (s *supervisor) prepare(ctx context.Context) (l launch, t *topics, err erro
 	return l, v.topics, err
 }
 
-func (s *supervisor) announce(p *process, id string) {
-	s.w.o.Logger.Info("started Java's worker", "event", "connect_java_started", "pid", p.cmd.Process.Pid, "worker", id)
+func (s *supervisor) announce(p *process) {
+	s.w.o.Logger.Info("started Java's worker", "event", "connect_java_started", "pid", p.cmd.Process.Pid, "worker", p.id)
 
 	s.update(func(state *jvmState) {
 		s.needed = time.Now() // a request that has given up on a slow start may come again
 		state.api, state.problem = p.api, nil
-		if state.lost == id {
+		if state.lost == p.id {
 			state.lost = ""
 		}
 	})
@@ -153,15 +168,23 @@ func (s *supervisor) announce(p *process, id string) {
 
 // guard returns why the JVM has to end at once, or nil when ctx ends. Java's worker knows nothing of restores or of lost
 // topics, and would go on writing offsets that are ahead of the records.
-func (s *supervisor) guard(ctx context.Context, t *topics) error {
+func (s *supervisor) guard(ctx context.Context, p *process, t *topics) error {
 	limit := max(s.w.o.Spec.Config.Millis("session.timeout.ms"), requestTimeout)
 	for client.Sleep(ctx, tick/4) {
 		if err := cmp.Or(s.w.o.Forbidden(), t.problem()); err != nil {
 			return fmt.Errorf("it was stopped: %w", err)
 		}
 
-		if v := s.w.current(); v.err != nil && time.Since(v.read) > limit {
+		v := s.w.current()
+		if v.err != nil && time.Since(v.read) > limit {
 			return fmt.Errorf("it was stopped until its topics can be read again: %w", v.err)
+		}
+
+		// A JVM that has lost a thread would go on reporting its tasks as running. A task that has failed alone says so
+		// itself, but during a search it must not pass its trial: the memory that it has kept may be what the others lack.
+		text, failedAt, isDamaged := p.evidence.memory()
+		if isDamaged || v.isolation.Probation > 0 && failedAt.After(v.stepAt) {
+			return &fault{fmt.Errorf("it was stopped after %s", s.w.secrets.scrub(text)), p}
 		}
 	}
 
@@ -191,7 +214,7 @@ func (s *supervisor) watch(ctx context.Context, p *process) error {
 		if err := p.api.ping(ctx); err == nil {
 			answered = time.Now()
 		} else if time.Since(answered) > silenceLimit {
-			return fmt.Errorf("it was killed after %s without an answer", silenceLimit)
+			return &fault{fmt.Errorf("it was killed after %s without an answer", silenceLimit), p}
 		}
 	}
 }
@@ -212,8 +235,10 @@ func (s *supervisor) stop(ctx context.Context, p *process, t *topics) {
 // isNeeded reports whether a request waits for the JVM, or a connector should run in it.
 func (s *supervisor) isNeeded() bool {
 	needed := false
-	for _, c := range s.w.connectors() {
-		needed = needed || c.Target == store.Started
+	guilty := s.w.current().isolation.Guilty
+	for name, c := range s.w.connectors() {
+		_, isGuilty := guilty[name]
+		needed = needed || c.Target == store.Started && !isGuilty
 	}
 	needed = needed && s.w.o.Forbidden() == nil
 

@@ -126,7 +126,12 @@ func (a *API) Validate(ctx context.Context, config map[string]string) (v *Valida
 	a.secrets.addConfig(config, v.Runtime.Passwords) // before the JVM can log them
 
 	path := "/connector-plugins/" + url.PathEscape(a.classOf(config)) + "/config/validate"
-	if err := a.call(ctx, http.MethodPut, path, a.spec.ForJava(config), v); err != nil {
+	a.validations.Add(1)
+	err = a.call(ctx, http.MethodPut, path, a.spec.ForJava(config), v)
+	if err == nil || hasStatus(err, http.StatusBadRequest) {
+		a.validations.Add(-1)
+	}
+	if err != nil {
 		return nil, err
 	}
 

@@ -21,6 +21,10 @@ type view struct {
 	statuses   map[store.Job]store.Status
 	members    map[string]bool      // the ids of the JVMs in the group
 	waiting    map[string]time.Time // since when a connector lacks tasks, or workers for them
+	isolation  isolation
+	stepAt     time.Time // when isolation was first read
+	heldAt     time.Time // when a connector was last found to be newly held back
+	calmSince  time.Time // since when the JVMs have run with this isolation
 	read       time.Time
 	// err says why there is no newer view, or is nil.
 	err error
@@ -52,6 +56,7 @@ func (w *Worker) refresh(ctx context.Context) (view, error) {
 	switch {
 	case err == nil:
 		next.noteWaiting(w.view)
+		next.noteTrial(w.view)
 		w.view = next
 	case !errors.Is(ctx.Err(), context.Canceled): // a caller that has left says nothing about the cluster
 		w.view.err = err
@@ -66,6 +71,8 @@ func (w *Worker) readView(ctx context.Context) (v view, err error) {
 	if v.connectors, err = v.topics.configs.Sync(ctx); err != nil {
 		return v, err
 	}
+	v.isolation = v.topics.isolation()
+
 	if err := v.topics.statuses.Sync(ctx); err != nil {
 		return v, err
 	}

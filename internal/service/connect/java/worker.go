@@ -83,7 +83,7 @@ func (w *Worker) Run(ctx context.Context) {
 	w.close(ctx)
 }
 
-// tend refreshes the view, and removes what Java's workers should no longer have.
+// tend refreshes the view, ends a trial that has passed, and removes what Java's workers should no longer have.
 func (w *Worker) tend(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -92,6 +92,8 @@ func (w *Worker) tend(ctx context.Context) {
 	if err != nil {
 		return // the view has the error
 	}
+
+	w.advance(ctx, v, v.isolation.afterCalm(v.read.Sub(v.calmSince), v.connectors))
 
 	wanted := w.connectors()
 	for name := range v.connectors {

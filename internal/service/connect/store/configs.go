@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -140,6 +141,7 @@ type Configs struct {
 	commits    int
 	levels     []Level
 	authority  string
+	isolation  json.RawMessage
 }
 
 // Level is a request to change the level of a logger on all workers.
@@ -256,6 +258,7 @@ func (c *Configs) Reset() {
 	defer c.mu.Unlock()
 	clear(c.connectors)
 	c.authority = ""
+	c.isolation = nil
 }
 
 // The keys of the config topic begin with these.
@@ -308,6 +311,10 @@ func (c *Configs) apply(key, value []byte, from origin) error {
 	}
 	if string(key) == KeyAuthority {
 		c.authority = v.PEM
+		return nil
+	}
+	if string(key) == KeyIsolation {
+		c.isolation = bytes.Clone(value)
 		return nil
 	}
 	if string(key) == "session-key" { // signs requests between Java's workers

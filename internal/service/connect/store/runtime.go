@@ -1,5 +1,7 @@
 package store
 
+import "encoding/json"
+
 // The names of the runtimes.
 const (
 	RuntimeKlamm = "klamm"
@@ -41,4 +43,18 @@ func (c *Configs) Authority() string {
 	defer c.mu.Unlock()
 
 	return c.authority
+}
+
+// KeyIsolation is the key under which the config topic of Java's workers says which connectors are kept from the JVMs.
+const KeyIsolation = "klamm-isolation-v1"
+
+// IsolationRecord returns the record that stores a value under KeyIsolation, as JSON.
+func IsolationRecord(value any) Record { return record(KeyIsolation, value) }
+
+// Isolation returns the value of KeyIsolation, or nil. The caller must not change it.
+func (c *Configs) Isolation() json.RawMessage {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return c.isolation
 }
