@@ -28,6 +28,8 @@ type Transaction struct {
 type Scope struct {
 	// Table is zero for a query, which may read any table.
 	Table Table
+	// From is the table or the query as it follows FROM, with an alias.
+	From string
 	// ByTime is set if rows are found by their timestamps.
 	ByTime bool
 }
@@ -80,8 +82,6 @@ func (db *DB) HasUncommitted(ctx context.Context, query string, args []any) (boo
 	return counts[1] > counts[0], nil
 }
 
-const onReplica = "a replica does not show the open transactions of its primary; connect to the primary"
-
 // postgresRelations finds the table $1.$2 with its partitions, unless it is a view, and the sequences of its columns.
 const postgresRelations = `WITH RECURSIVE tables AS (
 		SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -124,27 +124,6 @@ func postgresTransactions(ctx context.Context, db *DB, scope Scope) (open []Tran
 		return err
 	})
 	return open, db.Wrap("read pg_locks and pg_stat_activity", err)
-}
-
-func postgresBlindSpot(ctx context.Context, db *DB, scope Scope) (string, error) {
-	const query = postgresRelations + `SELECT pg_is_in_recovery(),
-		(SELECT min(seqrelid::regclass::text) FROM sequences WHERE seqcache > 1),
-		EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-			WHERE relkind = 'f' AND (nspname = $1 AND relname = $2 OR c.oid IN (SELECT oid FROM tables)))`
-
-	var isReplica, isForeign bool
-	var cached sql.NullString
-	err := db.QueryRowContext(ctx, query, scope.Table.Schema, scope.Table.Name).Scan(&isReplica, &cached, &isForeign)
-
-	switch {
-	case isReplica:
-		return onReplica, nil
-	case isForeign:
-		return "the rows of " + scope.Table.String() + " are on another server; connect to that one", nil
-	case cached.Valid && !scope.ByTime:
-		return "sessions take the numbers of " + cached.String + " in advance; run ALTER SEQUENCE with CACHE 1", nil
-	}
-	return "", err
 }
 
 var mysqlPatterns = sync.OnceValue(func() (p struct{ harmless, thread *regexp.Regexp }) {
@@ -209,33 +188,4 @@ func parseInnoDBStatus(status string) (open []Transaction, err error) {
 		open = append(open, t)
 	}
 	return open, nil
-}
-
-func mysqlBlindSpot(ctx context.Context, db *DB, _ Scope) (string, error) {
-	const query = `SELECT CONCAT(@@read_only) NOT IN ('0', 'OFF') OR @@innodb_read_only,
-			COALESCE(MAX(info LIKE 'Group replication%'), 0),
-			COALESCE(MAX(CONCAT_WS(' ', command, state) REGEXP '[Ss]lave|[Rr]eplica|wsrep'), 0),
-			COALESCE(MAX(state REGEXP 'source|master'), 0)
-		FROM information_schema.processlist WHERE user = 'system user'`
-
-	var isReadOnly, isInGroup, applies, hasSource bool
-	if err := db.QueryRowContext(ctx, query).Scan(&isReadOnly, &isInGroup, &applies, &hasSource); err != nil {
-		return "", err
-	}
-
-	// With Group Replication, the primary has the applier threads of a replica too.
-	if isReadOnly || hasSource || applies && !isInGroup {
-		return onReplica, nil
-	}
-	if !isInGroup {
-		return "", nil
-	}
-
-	var isOnlyPrimary bool
-	err := db.QueryRowContext(ctx, "SELECT @@group_replication_single_primary_mode").Scan(&isOnlyPrimary)
-	if err != nil || isOnlyPrimary {
-		return "", err
-	}
-	return "a member of a group does not show the open transactions of other primaries; " +
-		"write the table only through this one", nil
 }

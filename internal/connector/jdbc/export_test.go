@@ -24,3 +24,10 @@ func ResumeAfterServer(task connect.SourceTask) bool {
 
 	return false
 }
+
+// ExpireChecks makes a task look for blind spots again with its next new row.
+func ExpireChecks(task connect.SourceTask) {
+	for _, p := range task.(*sourceTask).pollers {
+		p.checked = p.checked.Add(-recheckAfter)
+	}
+}

@@ -20,6 +20,9 @@ const (
 	warnWaitAfter = 30 * time.Second
 )
 
+// recheckAfter is how often a table with new rows is checked again. A server can become a replica while a task runs.
+const recheckAfter = time.Minute
+
 func transactionsKey() connect.Key {
 	return connect.Key{
 		Name: keyTransactions, Default: "wait", Values: []string{"wait", "ignore"},
@@ -54,7 +57,9 @@ func (f *fence) keep(current []database.Transaction, asked time.Time) {
 	f.open = slices.DeleteFunc(f.open, func(t database.Transaction) bool { return !running[t.ID] })
 }
 
-func (p *poller) scope() database.Scope { return database.Scope{Table: p.table, ByTime: p.time != ""} }
+func (p *poller) scope() database.Scope {
+	return database.Scope{Table: p.table, From: p.from, ByTime: p.time != ""}
+}
 
 // checkTransactions chooses what to wait for, and warns if that is not enough.
 func (p *poller) checkTransactions(ctx context.Context) error {
@@ -65,6 +70,8 @@ func (p *poller) checkTransactions(ctx context.Context) error {
 	if !p.env.DryRun {
 		p.lists = append(slices.Clone(p.db.TransactionLists()), p.uncommittedRows)
 	}
+
+	p.checked = time.Now()
 	return p.tolerate(p.db.CheckTransactions(ctx, p.scope()))
 }
 
@@ -110,6 +117,12 @@ func (p *poller) passFence(ctx context.Context) (*position, error) {
 		}
 		if last == nil || err != nil {
 			return nil, err
+		}
+
+		if time.Since(p.checked) >= recheckAfter {
+			if err := p.checkTransactions(ctx); err != nil {
+				return nil, err
+			}
 		}
 		p.fence = &fence{last: *last, began: time.Now(), lists: p.lists}
 	}

@@ -36,6 +36,8 @@ type poller struct {
 	fence *fence
 	// blindSpots are the reasons why the lists were not enough. A task's pollers share them, so that it warns once.
 	blindSpots map[string]bool
+	// checked is when it last looked for them.
+	checked time.Time
 	// held says why new rows are not copied yet, for the task's status.
 	held string
 	// ties counts the rows at the position's time, in a database that does not show its transactions.
