@@ -40,6 +40,8 @@ type isolation struct {
 	Suspects int `json:"suspects,omitempty"`
 	// Hints are the connectors that have been tried alone because a crash pointed to them.
 	Hints []string `json:"hints,omitempty"`
+	// Retrial says that a last suspect has been tried alone. That happens once, so that the search ends.
+	Retrial bool `json:"retrial,omitempty"`
 	// Guilty are held back until a user acts.
 	Guilty map[string]verdict `json:"guilty,omitempty"`
 }
@@ -96,16 +98,23 @@ func (s isolation) afterCrash(c crash, copies store.Snapshot) isolation {
 		suspects = ran
 	}
 
-	isNewHint := slices.Contains(ran, c.hint) && !slices.Contains(s.Hints, c.hint) && len(s.Hints) < maxHints
+	hasHint := slices.Contains(ran, c.hint)
+	isLast := len(suspects) == 1 && s.Crashes >= crashesToConvict
 	trial := firstHalf(suspects)
 
 	switch {
-	case len(suspects) == 1 && s.Crashes >= crashesToConvict && (!isNewHint || c.hint == suspects[0]):
+	case isLast && (!hasHint || c.hint == suspects[0]):
 		return s.convict(copies[suspects[0]], c.reason)
-	case isNewHint:
+	case hasHint && !slices.Contains(s.Hints, c.hint) && len(s.Hints) < maxHints:
 		trial = []string{c.hint}
 		s.Hints = slices.Concat(s.Hints, trial)
 		s.Cleared = without(s.Cleared, c.hint)
+	case isLast && !s.Retrial:
+		// The crash points to a cleared connector, which is a victim or has passed by luck. A trial alone tells which.
+		s.Retrial = true
+		s.Cleared = nil
+	case isLast:
+		return s.convict(copies[suspects[0]], c.reason)
 	}
 
 	// The connectors of other JVMs wait too. Otherwise they would move into the next JVM, and be suspects again.

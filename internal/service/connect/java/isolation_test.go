@@ -77,10 +77,26 @@ func TestOnlyTheGuiltyAreConvictedWhateverTheHintsSay(t *testing.T) {
 			return hint[hints], true
 		})
 
-		limit := 1 + len(guilty)*map[string]int{"right": 2, "none": 5, "any": 7}[hints]
+		limit := 1 + len(guilty)*map[string]int{"right": 2, "none": 5, "any": 8}[hints]
 		if !slices.Equal(got, guilty) || s.crashes > limit {
 			t.Fatalf("seed %d, hints %s: convicted %v after %d crashes, want %v within %d", seed, hints, got, s.crashes, guilty, limit)
 		}
+	}
+}
+
+func TestAConnectorThatPassesOneTrialByLuckIsStillFound(t *testing.T) {
+	s := newSearch(2)
+	isLucky := true
+	got := s.settle(t, func(running []string) (string, bool) {
+		if isLucky && slices.Equal(running, []string{"c0"}) {
+			isLucky = false
+			return "", false
+		}
+		return "c0", slices.Contains(running, "c0")
+	})
+
+	if !slices.Equal(got, []string{"c0"}) {
+		t.Errorf("convicted %v", got)
 	}
 }
 

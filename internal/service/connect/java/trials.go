@@ -104,6 +104,13 @@ func (w *Worker) advance(ctx context.Context, v view, next isolation) bool {
 			"connectors", strings.Join(next.Waiting, ","))
 	}
 
+	for name, verdict := range next.Guilty {
+		if !v.isolation.holds(name) {
+			w.o.Logger.Error("stopped a Java connector that keeps ending the JVM", "event", "connect_java_isolated",
+				"connector", name, "error", verdict.Reason)
+		}
+	}
+
 	for name := range v.connectors {
 		if next.holds(name) != v.isolation.holds(name) {
 			_ = w.Align(ctx, name) // the connector's job tries again
