@@ -95,7 +95,7 @@ func TestAConnectorThatEndsTheJVMFailsAlone(t *testing.T) {
 	w = c.startWithVendor()
 	w.awaitJVM(1)
 	w.await("GET /connectors/z/status", "FAILED", "connector z keeps ending the JVM")
-	w.want("GET /connectors/q/status", "UNASSIGNED", "starting")
+	w.await("GET /connectors/q/status", "UNASSIGNED", "starting")
 
 	w.want("POST /connectors/z/restart?includeTasks=true&onlyFailed=true", "202")
 	c.awaitTargets("z", started, stopped, started, stopped)

@@ -16,13 +16,15 @@ func TestTheOutputSaysWhatEndsAJVM(t *testing.T) {
 		worker = "\t" + workerLogger + "\t"
 	)
 	failed := func(name, exception string) string {
-		return "ERROR\torg.apache.kafka.connect.runtime.WorkerTask\t[" + name + "|task-0] WorkerSinkTask{id=" + name + "-0} Task threw an " +
-			"uncaught and unrecoverable exception. Task is being killed and will not recover until manually restarted" + exception + "\n"
+		return "ERROR\torg.apache.kafka.connect.runtime.WorkerTask\t[" + name + "|task-0] " +
+			"WorkerSinkTask{id=" + name + "-0} Task threw an uncaught and unrecoverable exception. " +
+			"Task is being killed and will not recover until manually restarted" + exception + "\n"
 	}
 
 	for output, want := range map[string]string{
-		"INFO" + worker + "[a-1|task-10] Creating task a-1-10\nINFO" + worker + "[b c|worker] Creating connector b c of type x.Y": "ran a-1,b c",
-		"ERROR" + worker + "[a|task-0] Graceful stop of task a-0 failed.":                                                         "hint a",
+		"INFO" + worker + "[a-1|task-10] Creating task a-1-10":              "ran a-1",
+		"INFO" + worker + "[b c|worker] Creating connector b c of type x.Y": "ran b c",
+		"ERROR" + worker + "[a|task-0] Graceful stop of task a-0 failed.":   "hint a",
 
 		failed("a", " "+direct+`\n	at A`):                                      "hint a",
 		failed("a", ` ConnectException: Exiting\n	at A\nCaused by: `+direct):   "hint a",
