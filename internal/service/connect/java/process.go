@@ -23,9 +23,13 @@ const (
 	startTimeout = 5 * time.Minute
 	startPause   = 200 * time.Millisecond
 
+	crashOption = "-XX:+CrashOnOutOfMemoryError"
+
 	fileProperties = "worker.properties"
-	fileStore      = "identity.jks"
-	fileClassPath  = "classpath"
+
+	// By these two files, package secrets recognizes the directory of a JVM, which Klamm's connectors may not use.
+	fileStore     = "identity.jks"
+	fileClassPath = "classpath"
 )
 
 // launch describes a JVM.
@@ -42,11 +46,21 @@ type launch struct {
 
 // process is a running JVM.
 type process struct {
-	api    *API
-	dir    string
-	cmd    *exec.Cmd
-	output *output
-	exited chan struct{} // closed once the JVM and its files are gone
+	id       string
+	api      *API
+	dir      string
+	cmd      *exec.Cmd
+	output   *output
+	evidence *evidence // that of output
+	started  time.Time
+	answered bool          // set by awaitAPI
+	exited   chan struct{} // closed once the JVM and its files are gone
+}
+
+// fault says why a JVM has ended or has to end, if a connector may be the reason.
+type fault struct {
+	error
+	process *process
 }
 
 // start starts a JVM, which ends with this process at the latest. The caller must call kill.
@@ -64,35 +78,40 @@ func (l launch) start(ctx context.Context) (*process, error) {
 		return nil, err
 	}
 
-	// Klamm's connectors may not use hidden directories, even below an allowed path.
 	dir, err := os.MkdirTemp("", ".klamm-java-")
 	if err != nil {
 		return nil, fmt.Errorf("%w; name a writable directory in TMPDIR", err)
 	}
-	arguments, err := l.prepare(dir, id)
+	cmd, err := l.prepare(java, dir, id)
 	if err != nil {
 		_ = os.RemoveAll(dir) // the first error says more
 		return nil, err
 	}
+	for _, file := range cmd.ExtraFiles {
+		defer file.Close() // once the JVM has inherited it
+	}
 
 	p := &process{
-		api:    newAPI(l, id.tls),
-		dir:    dir,
-		cmd:    exec.Command(java, arguments...),
-		output: &output{log: l.log, secrets: l.secrets},
-		exited: make(chan struct{}),
+		id:      l.address.id(),
+		started: time.Now(),
+		api:     newAPI(l, id.tls),
+		dir:     dir,
+		cmd:     cmd,
+		output:  &output{log: l.log, secrets: l.secrets},
+		exited:  make(chan struct{}),
 	}
+	p.evidence = &p.output.evidence
 	p.cmd.Env = l.spec.Environ
 	p.cmd.Stdout, p.cmd.Stderr = p.output, p.output
 	p.cmd.WaitDelay = time.Second // a child of the JVM may hold its output open
 
 	started := make(chan error, 1)
-	go p.run(started)
+	go p.run(started, slices.Contains(l.spec.JavaOptions(), crashOption))
 	return p, <-started
 }
 
-// prepare writes the files of a JVM, and returns its arguments. Those hold no secret, because all users can read them.
-func (l launch) prepare(dir string, id *identity) ([]string, error) {
+// prepare writes the files of a JVM, and returns its command. The arguments hold no secret, because all users can read them.
+func (l launch) prepare(java, dir string, id *identity) (*exec.Cmd, error) {
 	values, err := workerProperties(l.spec, l.installed)
 	if err != nil {
 		return nil, err
@@ -111,7 +130,6 @@ func (l launch) prepare(dir string, id *identity) ([]string, error) {
 	classPath := strings.Join(append([]string{dir}, l.installed.ClassPath...), string(os.PathListSeparator))
 	files := logConfigurations(l.log)
 	files[fileClassPath] = `-cp "` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(classPath) + `"`
-	files[fileProperties] = formatProperties(values)
 	files[fileStore] = string(id.store)
 
 	for name, content := range files {
@@ -120,22 +138,58 @@ func (l launch) prepare(dir string, id *identity) ([]string, error) {
 		}
 	}
 
-	return slices.Concat(
-		// A JVM that has run out of memory may have lost any of its threads. The user's options come later, and win.
-		[]string{"-Xms32m", "-XX:+ExitOnOutOfMemoryError", "-Djava.awt.headless=true", "-Dfile.encoding=UTF-8"},
+	cmd := exec.Command(java)
+	cmd.Args = slices.Concat(
+		cmd.Args,
+		// The user's options come later, and win.
+		memoryOptions(l.spec.JavaOptions()),
+		[]string{"-Xms32m", "-Djava.awt.headless=true", "-Dfile.encoding=UTF-8"},
 		[]string{"-Djava.io.tmpdir=" + os.TempDir()}, // the JVM ignores TMPDIR
 		tokenOptions(values),
 		l.spec.JavaOptions(),
-		[]string{"@" + filepath.Join(dir, fileClassPath), main, filepath.Join(dir, fileProperties)},
-	), nil
+		[]string{"@" + filepath.Join(dir, fileClassPath), main},
+	)
+
+	return cmd, addProperties(cmd, dir, formatProperties(values))
 }
 
-func (p *process) run(started chan<- error) {
+// memoryOptions ends a JVM that has run out of memory, because it may have lost any of its threads. Unlike an exit, a
+// crash leaves a report that names the thread.
+func memoryOptions(users []string) []string {
+	if slices.Contains(users, "-XX:-ExitOnOutOfMemoryError") {
+		return nil
+	}
+
+	return []string{"-XX:+ExitOnOutOfMemoryError", "-XX:-CreateCoredumpOnCrash", crashOption}
+}
+
+// addProperties names the worker's file as the last argument. It has to stay readable for as long as the JVM runs: plugins
+// such as Apache Iceberg's sink find it on the command line, and take the brokers and the login from it whenever a task
+// starts. Because of that login, it is on a disk only if the system cannot keep it in memory.
+func addProperties(cmd *exec.Cmd, dir, content string) error {
+	if file, path := memoryFile(fileProperties, content); file != nil {
+		cmd.ExtraFiles = []*os.File{file}
+		cmd.Args = append(cmd.Args, path)
+		return nil
+	}
+
+	path := filepath.Join(dir, fileProperties)
+	cmd.Args = append(cmd.Args, path)
+	return os.WriteFile(path, []byte(content), 0o600)
+}
+
+func (p *process) run(started chan<- error, keepsReport bool) {
 	defer close(p.exited)
 	defer p.api.http.CloseIdleConnections()
 
 	// start takes only the first result. Once the JVM has begun, exitError reads its state.
 	started <- child.Run(p.cmd, p.dir, func() { started <- nil })
+
+	if p.cmd.Process != nil {
+		if report := p.evidence.readReport(p.cmd.Process.Pid); report != "" && !keepsReport {
+			_ = os.Remove(report) // at worst it stays, as after other crashes
+		}
+	}
 }
 
 // awaitAPI waits until the JVM answers requests.
@@ -153,16 +207,39 @@ func (p *process) awaitAPI(ctx context.Context) error {
 		}
 	}
 
-	return os.Remove(filepath.Join(p.dir, fileProperties)) // it has the worker's login
+	p.answered = true
+	return nil
 }
 
-// exitError says why the JVM has ended.
+// exitError says why the JVM has ended. It is a *fault unless the reason lies outside.
 func (p *process) exitError() error {
-	if reason := p.output.lastError; reason != "" && p.cmd.ProcessState.Exited() {
-		return fmt.Errorf("it has ended (%s): %s", p.cmd.ProcessState, reason)
+	state := p.cmd.ProcessState
+	reason, isExternal := p.evidence.ending()
+	if reason == "" && state.Exited() {
+		reason = p.output.lastError
 	}
 
-	return fmt.Errorf("it has ended (%s)", p.cmd.ProcessState)
+	err := fmt.Errorf("it has ended (%s)", state)
+	if reason != "" {
+		err = fmt.Errorf("%w: %s", err, p.output.secrets.scrub(reason))
+	}
+
+	if isExternal || wasTerminated(state) {
+		return err
+	}
+	return &fault{err, p}
+}
+
+// wasTerminated reports whether a JVM has ended by a signal that only others send. It handles most of them, and then
+// exits with 128 plus the signal's number.
+func wasTerminated(state *os.ProcessState) bool {
+	status, _ := state.Sys().(syscall.WaitStatus)
+	signal := syscall.Signal(state.ExitCode() - 128)
+	if status.Signaled() {
+		signal = status.Signal()
+	}
+
+	return slices.Contains([]syscall.Signal{syscall.SIGKILL, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP}, signal)
 }
 
 // stop gives the JVM some time to commit its offsets and to leave its group. Windows has no such signal.
