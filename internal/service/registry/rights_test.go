@@ -66,6 +66,15 @@ func TestTheClustersLoginsAndACLsApplyToSubjects(t *testing.T) {
 	} {
 		writer.want(line, "403", "40301")
 	}
+	for _, path := range []string{
+		"ids/contentIds/1", "ids/contentIds/1/references", "ids/globalIds/1", "ids/globalIds/1/references",
+		"groups/default/artifacts/salaries-value/versions/1", "groups/default/artifacts/salaries-value/versions/1/references",
+	} {
+		nobody.want("GET /apis/registry/v2/"+path, "401")
+		reader.want("GET /apis/registry/v2/"+path, "403")
+		admin.want("GET /apis/registry/v2/"+path, "200")
+	}
+	reader.want("GET /apis/registry/v2/search/artifacts", `"count":1`, "orders-value")
 	if got := reader.do("GET /schemas") + reader.do("GET /schemas/ids/1/subjects"); strings.Contains(got, "alar") {
 		t.Errorf("a list shows another user's subject: %s", got)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -34,7 +35,7 @@ type plainText string
 
 func (r *Registry) routes(metrics prometheus.Gatherer) *http.ServeMux {
 	mux := http.NewServeMux()
-	for pattern, e := range map[string]endpoint{
+	inContexts := map[string]endpoint{
 		"GET /schemas":                   (*call).listSchemas,
 		"GET /schemas/types":             constant([]schema.Type{schema.Avro, schema.JSON, schema.Protobuf}),
 		"GET /schemas/ids/{id}":          (*call).getSchema,
@@ -73,7 +74,9 @@ func (r *Registry) routes(metrics prometheus.Gatherer) *http.ServeMux {
 		"DELETE /mode/{subject}":   (*call).deleteMode,
 
 		"/dek-registry/": unsupported("Field encryption (the DEK registry)"),
-	} {
+	}
+	maps.Copy(inContexts, apicurioRoutes())
+	for pattern, e := range inContexts {
 		h := r.handler(pattern, e)
 		mux.Handle(pattern, h)
 		mux.Handle(strings.Replace(pattern, "/", "/contexts/{context}/", 1), h)
@@ -93,7 +96,7 @@ func (r *Registry) routes(metrics prometheus.Gatherer) *http.ServeMux {
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, q *http.Request) {
 		c := &call{registry: r, w: w, request: q}
 		if err := c.authorizeOperator(); err != nil {
-			r.respond(w, nil, err)
+			c.respond(nil, err)
 			return
 		}
 		metricsPage.ServeHTTP(w, q)
@@ -117,17 +120,21 @@ func (r *Registry) handler(route string, e endpoint) http.Handler {
 		c := &call{registry: r, w: w, request: q}
 		result, err := c.run(e)
 		c.audit(route, result, err)
-		status := r.respond(w, result, err)
+		status := c.respond(result, err)
 		r.requests.WithLabelValues(route, strconv.Itoa(status)).Inc()
 	})
 }
 
 // respond sends a result or an error, and returns the status.
-func (r *Registry) respond(w http.ResponseWriter, result any, err error) (status int) {
+func (c *call) respond(result any, err error) (status int) {
+	w := c.w
 	status = http.StatusOK
 	if err != nil {
 		refusal := asRefusal(err)
 		result, status = refusal, refusal.Code.Status()
+		if strings.Contains(c.request.Pattern, apicurioRoot) {
+			result = asApicurioProblem(refusal)
+		}
 		if refusal.Code == catalog.Unauthenticated {
 			w.Header().Set("WWW-Authenticate", `Basic realm="klamm", charset="UTF-8"`)
 		}

@@ -11,6 +11,11 @@ import (
 )
 
 func (c *call) listSubjects() (any, error) {
+	subjects, err := c.findSubjects()
+	return page(c, subjects), err
+}
+
+func (c *call) findSubjects() ([]string, error) {
 	if err := c.refresh(); err != nil {
 		return nil, err
 	}
@@ -26,8 +31,7 @@ func (c *call) listSubjects() (any, error) {
 		return nil, err
 	}
 
-	subjects, err = readable(c, subjects, strings.Clone)
-	return page(c, subjects), err
+	return readable(c, subjects, strings.Clone)
 }
 
 // subjectPrefix returns the prefix of the subjects to list. By default, those are the subjects of all contexts.
