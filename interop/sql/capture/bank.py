@@ -13,24 +13,17 @@ from contextlib import closing
 from functools import partial
 from pathlib import Path
 
+from harness import FIRST_PORT, KLAMM, Failure, Server, check, new_work_dir, run, until
 from servers import (
     CONNECT,
     DATABASE,
-    FIRST_PORT,
-    KLAMM,
     POSTGRES,
     REST,
     VIEWS,
     WIRE,
-    Failure,
-    Server,
-    check,
     create_connector,
-    new_work_dir,
     postgres_settings,
     psql,
-    run,
-    until,
 )
 
 NODES = [1, 2, 3]

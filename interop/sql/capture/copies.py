@@ -8,23 +8,18 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
 
-from servers import (
-    DATABASE,
+from harness import (
     FIRST_PORT,
     KLAMM,
     TIMEOUT_SECONDS,
-    VIEWS,
     Failure,
     Server,
-    Servers,
     check,
-    create_connector,
     new_work_dir,
-    postgres_settings,
-    psql,
     run,
     until,
 )
+from servers import DATABASE, VIEWS, Servers, create_connector, postgres_settings, psql
 
 MYSQL = FIRST_PORT + 6
 

@@ -9,22 +9,18 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
 
-from guide import follow_guide
+from guide import follow_guide, read_guide
+from harness import KLAMM, Failure, Server, check, new_work_dir, run, until
 from servers import (
     DATABASE,
-    KLAMM,
+    POSTGRES,
     REGISTRY,
     VIEWS,
-    Failure,
-    Server,
+    WIRE,
     Servers,
-    check,
     create_connector,
-    new_work_dir,
     postgres_settings,
     psql,
-    run,
-    until,
 )
 from sink import copy_view
 
@@ -210,7 +206,8 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as database_dir, closing(Servers(work, database_dir)) as servers:
         shop = Shop(servers, int(os.environ.get("SEED", "1")))
         check("tables", servers.start, shop.capture, shop.compare, shop.truncate, shop.compare)
-        check("guide", partial(follow_guide, work))
+        page = read_guide("docs/build/database-to-view.md", {5432: POSTGRES, 5433: WIRE})
+        check("guide", partial(follow_guide, work, page))
         check("sink", partial(copy_view, work))
         check("views", shop.create_views, shop.compare)
 

@@ -2,7 +2,8 @@
 from functools import partial
 from pathlib import Path
 
-from servers import DATABASE, KLAMM, POSTGRES, REGISTRY, VIEWS, Failure, psql, run, until
+from harness import KLAMM, Failure, run, until
+from servers import DATABASE, POSTGRES, REGISTRY, VIEWS, psql
 
 COLUMNS = """id int PRIMARY KEY, flag boolean, big bigint, real_number double precision, price numeric(10, 2), mean numeric,
     name text, data bytea, day date, slot time, wall timestamp, instant timestamptz, wall3 timestamp(3), instant3 timestamptz(3),

@@ -1,4 +1,4 @@
-"""Runs docs/build/database-to-view.md as it is printed, apart from its ports.
+"""Runs a page of the manual as it is printed, apart from its ports.
 
 A block "sh guide" is a script, and a "text guide" after it is its output. A script that is marked "soon" is repeated
 until it gives that output.
@@ -7,15 +7,18 @@ import re
 from functools import partial
 from pathlib import Path
 
-from servers import POSTGRES, WIRE, Failure, run, until
+from harness import Failure, run, until
 
 BLOCKS = re.compile(r"```sh guide( soon)?\n(.*?)```\n(?:\n```text guide\n(.*?)```)?", re.DOTALL)
 
 
-def follow_guide(work: Path) -> None:
+def read_guide(path: str, ports: dict[int, int]) -> str:
+    """Returns a page with other ports."""
+    return re.sub("|".join(map(str, ports)), lambda port: str(ports[int(port[0])]), Path(path).read_text())
+
+
+def follow_guide(work: Path, page: str) -> None:
     """Raises a Failure at the first script that fails or prints something else."""
-    ports = {"5432": POSTGRES, "5433": WIRE}
-    page = re.sub("|".join(ports), lambda port: str(ports[port[0]]), Path("docs/build/database-to-view.md").read_text())
     exports = "".join(re.findall(r"^export .*\n", page, re.MULTILINE))
 
     blocks = BLOCKS.findall(page)
