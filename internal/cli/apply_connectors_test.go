@@ -84,3 +84,13 @@ func TestTheTopicOfReportsCanBeDeclaredAndIsNeitherExportedPrunedNorCopied(t *te
 		t.Errorf("it is copied:\n%s", plan)
 	}
 }
+
+func TestApplyNamesTheSetThatAConnectorNeeds(t *testing.T) {
+	t.Parallel()
+	c := startDeclaredCluster(t, "klamm.connect.plugins.dir="+t.TempDir())
+
+	c.apply(app.ExitFailed, `connectors:
+  lake:
+    config: {connector.class: org.apache.iceberg.connect.IcebergSinkConnector, topics: orders}
+`, "", "klamm connect plugins add iceberg")
+}

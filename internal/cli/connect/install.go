@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,16 +18,17 @@ import (
 
 func addPlugins(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "add [ZIP|JAR|GROUP:ARTIFACT:VERSION]...",
+		Use:   "add [SET|ZIP|JAR|GROUP:ARTIFACT:VERSION]...",
 		Short: "Install Java plugins or JDBC drivers on this machine",
 		Long: "Install Java plugins, or libraries such as JDBC drivers, on this machine. They need Java 17 or later.\n" +
+			"A set is a tested plugin with all that it needs; klamm connect plugins sets lists them.\n" +
 			"The first use also fetches Apache's worker, which runs them. Without arguments, only that is installed.",
-		Example: `  klamm connect plugins add io.debezium:debezium-connector-mongodb:3.6.1.Final
+		Example: `  klamm connect plugins add iceberg avro
   klamm connect plugins add com.h2database:h2:2.3.232
   klamm connect plugins add vendor-connector-1.2.zip --kafka-home /opt/kafka`,
 		Args: cobra.ArbitraryArgs,
-		ValidArgsFunction: cobra.FixedCompletions(
-			[]string{"zip", "jar", "gz", "tgz", "tar"}, cobra.ShellCompDirectiveFilterFileExt),
+
+		ValidArgsFunction: completeSources,
 	}
 
 	o := install.Options{Progress: a.Say}
@@ -63,9 +65,64 @@ func addPlugins(a *app.App) *cobra.Command {
 			a.Say("Apache's worker is already installed in %s", home().Dir)
 		}
 		for _, change := range changes {
+			if change.Unchanged {
+				a.Say("plugin %s %s is already installed in %s", change.Added.Name, change.Added.Version, home().Dir)
+				continue
+			}
 			a.Say("%s %s", app.Verb(*dry, "added", "would add"), describeChange(change, home()))
 		}
 		return nil
+	}
+	return c
+}
+
+// completeSources offers the sets that begin with a word, or else archives. A shell cannot offer both.
+func completeSources(_ *cobra.Command, _ []string, word string) (names []string, _ cobra.ShellCompDirective) {
+	for _, s := range install.Sets() {
+		if word != "" && strings.HasPrefix(s.Name, word) {
+			names = append(names, s.Name)
+		}
+	}
+
+	if len(names) > 0 {
+		return names, cobra.ShellCompDirectiveNoFileComp
+	}
+	return []string{"zip", "jar", "gz", "tgz", "tar"}, cobra.ShellCompDirectiveFilterFileExt
+}
+
+type setRow struct {
+	install.Set
+	// Installed is the version on this machine, if any.
+	Installed string `json:"installed"`
+}
+
+func listSets(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "sets",
+		Short:   "List the tested Java plugins that add knows by name",
+		Example: "  klamm connect plugins sets",
+		Args:    cobra.NoArgs,
+	}
+	form := app.OutputFlag(c)
+	home := pluginDirFlag(a, c)
+
+	c.RunE = func(*cobra.Command, []string) error {
+		installed, err := home().Installed()
+		if err != nil {
+			return installFailure(err)
+		}
+
+		l := app.List[setRow]{
+			Columns: []app.Column[setRow]{{Name: "name"}, {Name: "version"}, {Name: "installed"}, {Name: "summary"}},
+		}
+		for _, s := range install.Sets() {
+			row := setRow{Set: s}
+			if i := slices.IndexFunc(installed, func(p install.Plugin) bool { return p.Source == s.Source() }); i >= 0 {
+				row.Installed = installed[i].Version
+			}
+			l.Items = append(l.Items, row)
+		}
+		return app.PrintList(a, form, l)
 	}
 	return c
 }
@@ -75,7 +132,7 @@ func removePlugins(a *app.App) *cobra.Command {
 		Use:   "remove NAME...",
 		Short: "Remove Java plugins or libraries from this machine",
 		Long:  "Remove Java plugins or libraries from this machine. Connectors that need them fail, and keep their offsets.",
-		Example: `  klamm connect plugins remove debezium-connector-mongodb
+		Example: `  klamm connect plugins remove iceberg
   klamm connect plugins remove debezium-connector-jdbc/h2   # a library in a plugin
   klamm connect plugins remove worker                       # Apache's worker`,
 		Args: app.AtLeast("NAME"),

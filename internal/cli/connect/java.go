@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 
@@ -77,7 +78,7 @@ func localKeys(a *app.App, c *cobra.Command, home install.Home, class string) (k
 
 	plugin, ok := rest.FindPlugin(plugins, class)
 	if !ok {
-		return nil, failure.NotFound("plugin", class, "klamm connect plugins --all")
+		return nil, failure.NotFound("plugin", class, cmp.Or(spec.AddCommand(class), "klamm connect plugins --all"))
 	}
 	if plugin.Runtime == "" {
 		return plugin.Keys(), nil

@@ -21,7 +21,7 @@ func plugins(a *app.App) *cobra.Command {
   klamm connect plugins --all                  # also converters, transforms and predicates
   klamm connect plugins FileStreamSource`,
 	}
-	c.AddCommand(addPlugins(a), removePlugins(a))
+	c.AddCommand(addPlugins(a), removePlugins(a), listSets(a))
 	form := app.OutputFlag(c)
 	all := c.Flags().Bool("all", false, "include converters, transforms and predicates")
 	home := pluginDirFlag(a, c)

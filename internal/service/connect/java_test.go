@@ -229,6 +229,33 @@ func TestTheStatusOfAJVMOutsideItsGroupDoesNotCount(t *testing.T) {
 	w.await("GET /connectors/q/status", `"state":"UNASSIGNED","worker_id":"gone:1"`)
 }
 
+func TestARefusalNamesTheSetWithTheClass(t *testing.T) {
+	const (
+		sink      = "org.apache.iceberg.connect.IcebergSinkConnector"
+		transform = "transforms.t.type=io.debezium.connector.mongodb.transforms.ExtractNewDocumentState"
+	)
+	c := newCluster(t, numbers{events: &syncBuffer{}})
+	w := c.startWithVendor()
+
+	w.want(configRequest("q", sink), "400", "klamm connect plugins add iceberg")
+	w.want(configRequest("q", "IcebergSink"), "400", "klamm connect plugins add iceberg")
+	w.want("PUT /connector-plugins/"+sink+"/config/validate {}", "404", "klamm connect plugins add iceberg")
+
+	// Only Java has the first class, only Klamm the second, and neither the third.
+	w.want(configRequest("q", vendorClass, "transforms=t", transform), "400", "klamm connect plugins add mongodb")
+	w.want(configRequest("q", "Numbers", "transforms=t", transform), "400", "klamm connect plugins add mongodb")
+	w.want(configRequest("q", "com.example.Sink"), "400", "klamm connect plugins add ZIP")
+
+	w.want(configRequest("q", vendorClass, "key.converter=io.apicurio.registry.utils.converter.AvroConverter"),
+		"400", "add it with: klamm connect plugins add avro")
+	w.want(configRequest("q", vendorClass, "key.converter=io.confluent.connect.avro.AvroConverter"),
+		"400", "klamm connect plugins add avro", "key.converter.apicurio.registry.url=")
+
+	// This is what a takeover finds.
+	c.produce("connect-configs", `connector-old={"properties": {"name": "old", "connector.class": "`+sink+`"}}`)
+	w.await("GET /connectors/old/status", "FAILED", "klamm connect plugins add iceberg")
+}
+
 func TestAConnectorOfJavasWorkersIsAdoptedOnceItsPluginIsAdded(t *testing.T) {
 	c := newCluster(t)
 	pluginPath := c.installJava()

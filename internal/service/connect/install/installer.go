@@ -37,12 +37,15 @@ type Options struct {
 	Progress func(format string, args ...any)
 
 	pins string // replaces workerSums in tests
+	sets []Set  // replaces Sets in tests
 }
 
 // Change is one thing that Add has installed. Apache's worker has the name WorkerName.
 type Change struct {
 	Added    Plugin
 	Replaced *Plugin
+	// Unchanged means that Added is a set that was installed already.
+	Unchanged bool
 	// Overlaps names other plugins that have one of its connectors.
 	Overlaps []string
 	// Warnings are those of Index.Warnings, for all its connectors.
@@ -58,14 +61,17 @@ type installer struct {
 	changes   []Change
 }
 
-// Add installs files or Maven coordinates, and Apache's worker if it is missing. It installs all of them or nothing.
-// Each replaces what has its name.
+// Add installs sets, files or Maven coordinates, and Apache's worker if it is missing. It installs all of them or
+// nothing. Each replaces what has its name.
 func (h Home) Add(ctx context.Context, sources []string, o Options) ([]Change, error) {
 	client, err := maven.NewClient(o.Repositories)
 	if err != nil {
 		return nil, err
 	}
 	o.pins = cmp.Or(o.pins, workerSums)
+	if o.sets == nil {
+		o.sets = Sets()
+	}
 	if o.Progress == nil {
 		o.Progress = func(string, ...any) {}
 	}
@@ -164,6 +170,10 @@ func (in *installer) stageAll(ctx context.Context, sources []string) (err error)
 }
 
 func (in *installer) stage(ctx context.Context, source string) error {
+	if s, ok := in.findSet(source); ok {
+		return in.stageSet(ctx, s)
+	}
+
 	folder, err := in.tx.newFolder()
 	if err != nil {
 		return err
@@ -172,7 +182,11 @@ func (in *installer) stage(ctx context.Context, source string) error {
 	if err != nil {
 		return err
 	}
+	return in.stageFolder(source, p, folder)
+}
 
+// stageFolder checks what was fetched, and plans to move it into place.
+func (in *installer) stageFolder(source string, p Plugin, folder string) error {
 	p.Name = cmp.Or(in.Name, p.Name)
 	p.Into = in.Into
 	if !regexp.MustCompile(`^\w[\w.+-]{0,127}$`).MatchString(p.Name) || p.Name == WorkerName {
@@ -210,8 +224,9 @@ func (in *installer) replace(old, next Plugin, folder string) error {
 	before, errBefore := maven.ParseArtifact(old.Source)
 	after, errAfter := maven.ParseArtifact(next.Source)
 	otherGroup := errBefore == nil && errAfter == nil && before.Group != after.Group
+	otherSet := strings.HasPrefix(next.Source, setPrefix) && old.Source != next.Source
 
-	if old.Library != next.Library || !shareConnector(old, next) && (otherGroup || len(old.Connectors) > 0) {
+	if old.Library != next.Library || !shareConnector(old, next) && (otherGroup || otherSet || len(old.Connectors) > 0) {
 		return fmt.Errorf("%s is not a version of %s, which has the name %s; remove that first, or use --name",
 			next.Source, old.Source, old.ID())
 	}

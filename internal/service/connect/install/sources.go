@@ -52,7 +52,8 @@ func (in *installer) fetch(ctx context.Context, source, folder string) (Plugin, 
 	case strings.Contains(source, "://"):
 		return Plugin{}, errors.New("a URL cannot be added; download the file, and add that")
 	case !strings.Contains(source, ":") || strings.ContainsAny(source, `/\`):
-		return Plugin{}, fmt.Errorf("%s: %w, and it is not GROUP:ARTIFACT:VERSION", source, fs.ErrNotExist)
+		return Plugin{}, fmt.Errorf("%s: %w, and it is not GROUP:ARTIFACT:VERSION, nor one of the sets: %s",
+			source, fs.ErrNotExist, in.setNames())
 	}
 
 	a, err := maven.ParseArtifact(source)

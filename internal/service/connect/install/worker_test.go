@@ -34,26 +34,29 @@ func workerRoots() (roots []maven.Artifact) {
 func TestEveryJarOfTheWorkerIsPinned(t *testing.T) {
 	pins := workerSums
 	if *updateWorker {
-		pins = resolveWorker(t)
+		pins = resolvePins(t, workerRoots(), nil, t.TempDir())
 		check(t, os.WriteFile("worker.sum", []byte(pins), 0o644))
 	}
+	expectPinned(t, pins, workerRoots())
+}
 
+func expectPinned(t *testing.T, pins string, roots []maven.Artifact) {
 	jars, sums, err := parsePins(pins)
 	check(t, err)
-	for _, jar := range append(jars, workerRoots()...) {
+	for _, jar := range append(jars, roots...) {
 		if len(sums[jar]) != 64 {
 			t.Errorf("%s has no SHA-256 sum; run go generate", jar)
 		}
 	}
 }
 
-func resolveWorker(t *testing.T) string {
+// resolvePins downloads some artifacts and their dependencies into dir, and returns their sums.
+func resolvePins(t *testing.T, roots, exclusions []maven.Artifact, dir string) string {
 	client, err := maven.NewClient(nil)
 	check(t, err)
-	jars, err := client.Resolve(t.Context(), workerRoots(), nil)
+	jars, err := client.Resolve(t.Context(), roots, exclusions)
 	check(t, err)
 
-	dir := t.TempDir()
 	names, err := downloadAll(t.Context(), client, jars, nil, dir)
 	check(t, err)
 

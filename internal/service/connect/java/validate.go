@@ -152,9 +152,10 @@ func (a *API) Validate(ctx context.Context, config map[string]string) (v *Valida
 	return v, nil
 }
 
-// Warnings says what is known not to work between a connector's plugin and this release of Java's worker.
+// Warnings says what is known not to work between a connector's plugin and its settings, or this release of Java's worker.
 func (a *API) Warnings(config map[string]string) []string {
-	return a.installed.Index.Warnings(a.classOf(config))
+	class := a.classOf(config)
+	return slices.Concat(a.installed.Index.Warnings(class), spec.JavaWarnings(class, config))
 }
 
 // WithTemporary calls f with a JVM of its own, which joins no group and writes nothing. It needs a broker.

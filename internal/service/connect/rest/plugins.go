@@ -154,6 +154,9 @@ func (a *API) findPlugin(name string, all bool) (Plugin, error) {
 	if p, ok := FindPlugin(installed, name); ok {
 		return p, nil
 	}
+	if command := spec.AddCommand(name); command != "" {
+		return Plugin{}, errorf(http.StatusNotFound, "Unknown plugin %s. Add it with: %s", name, command)
+	}
 	return Plugin{}, errorf(http.StatusNotFound, "Unknown plugin %s.", name)
 }
 

@@ -23,8 +23,7 @@ const (
 	// KeyRuntime is the key with which a connector asks for Java.
 	KeyRuntime = "klamm.runtime"
 
-	keyClass  = "connector.class"
-	addPlugin = "klamm connect plugins add ZIP|JAR|GROUP:ARTIFACT:VERSION"
+	keyClass = "connector.class"
 )
 
 var converterKeys = []string{"key.converter", "value.converter", "header.converter"}
@@ -108,7 +107,7 @@ func (w *Worker) JavaReason(raw map[string]string) (string, error) {
 		case class.Key == key: // nobody has it, so it may be misspelt, and Parse lists the choices
 			return "", nil
 		default:
-			problem := fmt.Sprintf("no Java plugin has the %s %s; add it with: %s", class.noun, class.Name, addPlugin)
+			problem := fmt.Sprintf("no Java plugin has the %s %s; %s", class.noun, class.Name, remedyInJava(class))
 			missing = append(missing, refuse(class.Key, problem))
 		}
 	}
@@ -247,14 +246,4 @@ func (w *Worker) findUnknownDriver(raw map[string]string) string {
 	}
 
 	return ""
-}
-
-// suggestPlugin adds the remedy to the problem that a Java plugin would solve.
-func (w *Worker) suggestPlugin(raw map[string]string, problems []*connect.KeyError) {
-	key, _ := w.findLack(raw)
-	for _, p := range problems {
-		if key != "" && p.Key == key {
-			p.Reason += ". To use a Java plugin instead, run: " + addPlugin
-		}
-	}
 }

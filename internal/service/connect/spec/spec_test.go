@@ -158,3 +158,10 @@ func TestASecretThatIsBrokenOverLinesIsRefusedWithoutBeingShown(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestAWorkersFileLeadsToTheSetWithItsConverter(t *testing.T) {
+	_, err := ParseWorker(map[string]string{"value.converter": "io.debezium.converters.BinaryDataConverter"}, "", nil)
+	if !strings.Contains(fmt.Sprint(err), "klamm connect plugins add mongodb") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -14,6 +14,8 @@ import (
 // maxTypos is the most letters in which a misspelt key differs from the intended one.
 const maxTypos = 2
 
+const icebergSink = "org.apache.iceberg.connect.IcebergSinkConnector"
+
 // ShownWarnings returns Warnings without passwords and the values of config providers.
 func (c *Connector) ShownWarnings() []string {
 	shown := []string{}
@@ -21,6 +23,18 @@ func (c *Connector) ShownWarnings() []string {
 		shown = append(shown, c.scrubber.Scrub(warning))
 	}
 	return shown
+}
+
+// JavaWarnings returns a warning for each default with which a Java connector of some class is known to lose records.
+func JavaWarnings(class string, raw map[string]string) []string {
+	// A task commits its offsets when it announces its files in the control topic. A coordinator that starts without an
+	// offset of its own begins at the end of that topic, and so never adds those files to the table.
+	const key = "iceberg.kafka.auto.offset.reset"
+	if Names(class, icebergSink) && strings.TrimSpace(raw[key]) == "" {
+		return []string{"Iceberg's sink can lose records if it stops before its first commit; set " + key + "=earliest"}
+	}
+
+	return nil
 }
 
 // unknownKey returns the warning about a key that none of keys defines.

@@ -69,3 +69,13 @@ func TestASinkLeavesItsGroupAsSoonAsItsWorkerDoes(t *testing.T) {
 		}
 	}
 }
+
+func TestIcebergsSinkIsWarnedOfItsDefaultOnly(t *testing.T) {
+	const key = "iceberg.kafka.auto.offset.reset"
+	if got := JavaWarnings("IcebergSink", nil); len(got) != 1 || !strings.Contains(got[0], key+"=earliest") {
+		t.Errorf("the default gives %q", got)
+	}
+	if got := append(JavaWarnings(icebergSink, map[string]string{key: "latest"}), JavaWarnings("Other", nil)...); got != nil {
+		t.Errorf("a choice, or another connector, gives %q", got)
+	}
+}

@@ -85,6 +85,7 @@ func ParseWorker(values map[string]string, prefix string, environ []string) (*Wo
 	scrubber := secrets.NewScrubber(w.secrets())
 	var errs []error
 	for _, p := range problems {
+		w.suggestSet(nil, p)
 		errs = append(errs, fmt.Errorf("%s%w", prefix, &connect.KeyError{Key: p.Key, Reason: scrubber.Scrub(p.Reason)}))
 	}
 	return w, errors.Join(errs...)
