@@ -275,6 +275,13 @@ var suites = []suite{
 		short: []string{"ONLY=java-take-over"},
 	},
 	{
+		name: "plugin-sets", folder: "connect/sets", seconds: 45, klammOnly: true,
+		needs: []*need{java, clientsOf("connect/sets", venv)},
+		wants: []want{optional(micromamba, "s3", "mongodb")},
+		short: []string{"PARTS=guide avro"},
+		long:  []string{"ROUNDS=3"},
+	},
+	{
 		name: "connect-transforms", folder: "connect/transforms", seconds: 5, klammOnly: true,
 		needs: []*need{toolJars},
 	},
