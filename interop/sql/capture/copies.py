@@ -4,6 +4,7 @@ import os
 import signal
 import subprocess
 import tempfile
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
@@ -82,12 +83,13 @@ class Copies:
         for table, statements in CASES.items():
             self.execute(statements[0 if self.name == "postgres" else -1].replace("@", table))
 
-        self._each(lambda table: until(partial(self._check_loud, table, f"klamm connect snapshot {self.name} {self.schema}.{table}")))
+        remedy = f"klamm connect snapshot {self.name} {self.schema}."
+        self._each(lambda table: until(partial(self._check_loud, table, remedy + table)))
 
     def repair(self) -> None:
         """Does what the notices say."""
         run(KLAMM, "connect", "snapshot", self.name, *(f"{self.schema}.{table}" for table in CASES))
-        self._each(lambda table: table == "rekeyed" or until(partial(self._check_right, table)))
+        self._each(lambda table: None if table == "rekeyed" else until(partial(self._check_right, table)))
 
         # Until it is declared again, the table refuses the new keys.
         def declare_again() -> None:
@@ -118,7 +120,7 @@ class Copies:
             f"topic.prefix={self.name}",
         ]
 
-    def _each(self, step) -> None:
+    def _each(self, step: Callable[[str], object]) -> None:
         with ThreadPoolExecutor() as pool:
             list(pool.map(step, CASES))
 
