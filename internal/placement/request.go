@@ -81,8 +81,9 @@ func (p *Plan) Empty(id int32, want func(Partition) bool) (stuck []Partition) {
 	return stuck
 }
 
-// Replicate gives the partitions for which want is true factor replicas. Additional ones are appended, and surplus ones are
-// taken from the end. It returns the partitions for which there are too few brokers. It treats disks as Empty does.
+// Replicate gives the partitions for which want is true factor replicas. Additional ones are appended. Surplus ones are
+// taken from the end, but first those that are down or behind. It returns the partitions for which there are too few brokers.
+// It treats disks as Empty does.
 func (p *Plan) Replicate(factor int, want func(Partition) bool) (stuck []Partition) {
 	var wanted []*partition
 	for i := range p.parts {
@@ -93,7 +94,7 @@ func (p *Plan) Replicate(factor int, want func(Partition) bool) (stuck []Partiti
 
 	for _, part := range largestFirst(wanted) {
 		if len(part.current) > factor {
-			p.place(part, part.current[:factor], nil)
+			p.place(part, part.healthiest(factor), nil)
 		}
 		for len(part.current) < factor {
 			to, why := p.target(anywhere(part, nil))
@@ -110,6 +111,19 @@ func (p *Plan) Replicate(factor int, want func(Partition) bool) (stuck []Partiti
 		}
 	}
 	return stuck
+}
+
+// healthiest returns some of a partition's replicas in their order. It keeps those that are in sync, because the others would
+// leave the partition with fewer copies of its records than it seems to have.
+func (part *partition) healthiest(count int) []replica {
+	kept := slices.Clone(part.current)
+	for i := len(kept) - 1; i >= 0 && len(kept) > count; i-- {
+		if b := kept[i].broker; b.Fenced || slices.Contains(part.OutOfSync, b.ID) {
+			kept = slices.Delete(kept, i, i+1)
+		}
+	}
+
+	return kept[:count]
 }
 
 // LeadMoved evens out the leaders by changing the order of replicas, in the partitions that the plan changes anyway.

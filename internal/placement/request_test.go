@@ -164,6 +164,20 @@ func TestReplicateAppendsAndTakesFromTheEnd(t *testing.T) {
 	}
 }
 
+func TestReplicateGivesUpTheReplicasThatAreDownOrBehind(t *testing.T) {
+	for factor, want := range map[int][]int32{3: {0, 2, 3}, 2: {2, 3}, 1: {2}} {
+		m := newModel(t, 1, 4, 1)
+		m.add(1, Partition{Topic: "t", Replicas: []int32{0, 1, 2, 3}, OutOfSync: []int32{0}})
+		m.brokers[1].Fenced = true
+
+		p := New(m.brokers, m.parts)
+		p.Replicate(factor, func(Partition) bool { return true })
+		if got := p.Moves(); len(got) != 1 || !slices.Equal(got[0].To, want) {
+			t.Errorf("for %d replicas: %+v", factor, got)
+		}
+	}
+}
+
 func TestOnlyTheLeadersOfMovedPartitionsAreSpread(t *testing.T) {
 	m := newModel(t, 1, 4, 1)
 	m.add(1, Partition{Topic: "stays", Replicas: []int32{0, 2}})
