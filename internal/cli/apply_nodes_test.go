@@ -117,6 +117,7 @@ func TestApplyRevokesOnlyTheRightsOfThoseInTheFiles(t *testing.T) {
   - {principal: eve, operations: [read], resources: ["topic:audits"]}`, "")
 
 	c.apply(0, kept, "", "nothing to change", "--revoke: .*payments")
+	c.apply(0, "topics: {}", "--revoke", "the files have no section acls")
 	c.apply(app.ExitRefused, kept, "--revoke", "DELETES a right")
 	c.apply(0, kept, "--revoke -y", "made 1 change", "stay unless they are pruned: .*salaries")
 

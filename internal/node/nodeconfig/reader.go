@@ -436,11 +436,7 @@ func (r *reader) fail(key, why, try string) {
 	if ok {
 		where = r.place(p) + p.key
 	}
-	value := r.value(key)
-	if k, ok := r.keys.LookupListener(key); ok && k.Secret() {
-		value = "[hidden]"
-	}
-	text := fmt.Sprintf("%s=%s: %s", where, value, why)
+	text := fmt.Sprintf("%s=%s: %s", where, r.shown(key), why)
 	if try != "" {
 		text += "; " + try
 	}
@@ -450,4 +446,16 @@ func (r *reader) fail(key, why, try string) {
 // warn adds a warning.
 func (r *reader) warn(format string, args ...any) {
 	r.warnings = append(r.warnings, fmt.Sprintf(format, args...))
+}
+
+// shown returns the value of a key as a message may have it. A URL's query may be a signature that grants access.
+func (r *reader) shown(key string) string {
+	if k, ok := r.keys.LookupListener(key); ok && k.Secret() {
+		return "[hidden]"
+	}
+
+	if address, _, hasQuery := strings.Cut(r.value(key), "?"); hasQuery && strings.Contains(address, "://") {
+		return address + "?[hidden]"
+	}
+	return r.value(key)
 }

@@ -10,9 +10,9 @@ func (r *reader) store(cfg *Config) {
 	for _, o := range objections {
 		switch {
 		case o.Severity == objectstore.Warning:
-			r.warn("%s=%s: %s; %s", o.Key, r.value(o.Key), o.Reason, o.Remedy)
+			r.warn("%s=%s: %s; %s", o.Key, r.shown(o.Key), o.Reason, o.Remedy)
 		case o.Severity == objectstore.NoStore && !r.source.Strict:
-			r.warn("%s=%s: %s, so this node has no tiered storage; %s", o.Key, r.value(o.Key), o.Reason, o.Remedy)
+			r.warn("%s=%s: %s, so this node has no tiered storage; %s", o.Key, r.shown(o.Key), o.Reason, o.Remedy)
 		default:
 			r.fail(o.Key, o.Reason, o.Remedy)
 		}

@@ -85,6 +85,23 @@ func TestANodeStartsWithoutAStoreThatKlammLacks(t *testing.T) {
 	}
 }
 
+func TestAWarningAboutAStoreHidesItsSecrets(t *testing.T) {
+	overrides := []string{
+		"rsm.config.storage.backend.class=a.AzureBlobStorage",
+		objectstore.KeyAzureContainer + "=tiers",
+		objectstore.KeyAzureEndpoint + "=https://shop.example?sig=hunter2",
+		objectstore.KeyAzureKey + "=hunter2",
+		objectstore.KeyAzureSAS + "=sig=hunter2",
+	}
+	objectstore.Register(objectstore.Azure, func(objectstore.Options) (*objectstore.Remote, error) { return nil, nil })
+	defer objectstore.Register(objectstore.Azure, nil)
+
+	cfg, err := Read(Source{File: "f", Data: []byte(pluginFile), Overrides: overrides})
+	if text := strings.Join(cfg.Warnings, ""); err != nil || strings.Count(text, "[hidden]") != 2 || strings.Contains(text, "hunter2") {
+		t.Errorf("got warnings %q, %v", cfg.Warnings, err)
+	}
+}
+
 func TestACacheOnDiskDoesNotBecomeOneInMemory(t *testing.T) {
 	overrides := []string{"rsm.config.fetch.chunk.cache.class=io.aiven.kafka.tieredstorage.fetch.cache.DiskChunkCache"}
 	cfg, err := Read(Source{File: "f", Data: []byte(pluginFile), Overrides: overrides})

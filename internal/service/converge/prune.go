@@ -36,6 +36,9 @@ func (p *planner) planPruning(ctx context.Context) error {
 		p.refuse(manifest.Place{}, "the files are an incomplete export, so pruning could delete what it has missed; "+
 			"complete them, and remove the key incomplete")
 	}
+	if p.Revoke && !p.files.Has[manifest.ACLs] {
+		p.warn("--revoke does nothing, because the files have no section acls; write acls: [] to revoke all rights of their users")
+	}
 	p.warnOfExtraACLs()
 
 	// Each goes before what it uses, and rights go before the denials and quotas that limit them.

@@ -68,6 +68,8 @@ func explain(op objectstore.Operation, err error) (remedy string, reason error) 
 	case answer.status == http.StatusForbidden:
 		return "give the server the role Storage Blob Data Contributor, or its SAS the permission to " + string(op),
 			objectstore.ErrDenied
+	case answer.code == bloberror.InvalidHeaderValue:
+		return "the store may not know this version of Azure's API; Azurite needs --skipApiVersionCheck", nil
 	case errors.Is(err, errUnsorted):
 		return "use a storage account without a hierarchical namespace", nil
 	case errors.Is(err, objectstore.ErrTooShort), errors.Is(err, objectstore.ErrTooLarge):
