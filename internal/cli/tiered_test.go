@@ -125,3 +125,11 @@ func TestHealthAndDoctorExplainAStoreThatIsGone(t *testing.T) {
 	b.expect("cluster health", `^tiered storage:\n  write checks/`)
 	b.expect("doctor --no-round-trip --data-dir "+t.TempDir(), `^bad +store .*\n +try: create or mount it`)
 }
+
+func TestABrokerThatStartsWithoutItsStoreIsNoticed(t *testing.T) {
+	t.Parallel()
+	b := tieredBroker{t, apptest.Broker(t, "remote.log.storage.system.enable=true", "rsm.config.storage.backend.class=a.Tape")}
+
+	b.expect("cluster health --min-free 0", `^tiered storage +warning +broker 1 has started without its store`)
+	b.expect("doctor", `broker 1 has started without its store: rsm.config.storage.backend.class: Tape is not supported`)
+}

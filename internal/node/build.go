@@ -100,7 +100,8 @@ func newHandlers(
 		Endpoint: func(b *metadata.Broker, conn *rpc.Conn) (string, int32, bool) { return clientEndpoint(cfg, b, conn) },
 
 		Dirs: dirs, Replicas: data.replicas, Codecs: data.codecs, Delivery: data.delivery, Telemetry: data.telemetry, Schemas: data.schemas,
-		Delays: data.delays, Store: data.storeAPI(), Points: data.pointsAPI(), Saturated: data.saturation.saturated,
+		Store: data.storeAPI(), StoreIgnored: cfg.StoreIgnored, Points: data.pointsAPI(),
+		Delays: data.delays, Saturated: data.saturation.saturated,
 		Services: e.host.Services, Teams: &data.teams.meters, TeamListeners: teamListeners(cfg),
 		Groups: data.groups, Transactions: data.transactions, Shares: data.shares, Router: data.router, Send: data.brokers.send,
 		Lag: data.lag, Cuts: data.cuts,

@@ -45,6 +45,8 @@ type Deps struct {
 	Saturated func() []saturation.Dir
 	// Store describes the store of tiered storage. It is nil if the broker has none.
 	Store Store
+	// StoreIgnored says why Store is nil although the configuration asks for one.
+	StoreIgnored string
 	// Points is nil if Store is.
 	Points RestorePoints
 	// Cuts may be nil.
@@ -190,7 +192,7 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 	}
 	all.quotas.teams = &teamAPI{permissions: p, failures: f, endpoints: e, settings: s, controller: cc,
 		listeners: d.TeamListeners}
-	store := &storeAPI{permissions: p, failures: f, store: d.Store, points: d.Points, nodeID: d.NodeID}
+	store := &storeAPI{permissions: p, failures: f, store: d.Store, ignored: d.StoreIgnored, points: d.Points, nodeID: d.NodeID}
 	all.partitions.lag = &lagAPI{permissions: p, surveyor: d.Lag}
 	all.groups.lag = all.partitions.lag
 	all.auditor, all.produce.auditor = auditor, auditor

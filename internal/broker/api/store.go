@@ -29,9 +29,10 @@ type Store interface {
 type storeAPI struct {
 	permissions
 	failures
-	store  Store         // nil without tiered storage
-	points RestorePoints // likewise
-	nodeID int32
+	store   Store         // nil without tiered storage
+	points  RestorePoints // likewise
+	ignored string        // why store is nil although the configuration asks for one
+	nodeID  int32
 }
 
 // report answers a tiering.ReportQuery. The caller has checked the rights.
@@ -43,12 +44,12 @@ func (api *storeAPI) report(ctx context.Context, image *metadata.Image, text []b
 		return a
 	}
 
-	report := new(tiering.Report)
+	report := &tiering.Report{Ignored: api.ignored}
 	if api.store != nil {
 		report = api.store.Report(ctx, q)
 	}
 	report.Unserved = api.unserved(image, q.Topics)
-	if api.store != nil || len(report.Unserved) > 0 {
+	if api.store != nil || api.ignored != "" || len(report.Unserved) > 0 {
 		a.Tags = ownTag(tagged.Store, report)
 	}
 	return a

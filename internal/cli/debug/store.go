@@ -62,7 +62,7 @@ func checkConfiguredStore(ctx context.Context, o objectstore.Options, file strin
 // checkStore has each broker try its store. It returns nothing if there is none, or if the client may not ask.
 func checkStore(ctx context.Context, cl *client.Client) []check {
 	status, err := tiers.Describe(ctx, cl, tiers.Options{Check: true})
-	if err != nil || !status.Enabled() {
+	if err != nil || !status.Wanted() {
 		return nil
 	}
 
@@ -76,6 +76,9 @@ func checkStore(ctx context.Context, cl *client.Client) []check {
 		switch {
 		case b.Err != nil:
 			found.add(fmt.Sprintf("broker %d does not say: %s", b.ID, b.Unknown), "klamm cluster health")
+		case b.Ignored != "":
+			found.add(fmt.Sprintf("broker %d has started without its store: %s", b.ID, b.Ignored),
+				"correct the broker's file, and restart it")
 		case b.Store == "":
 			found.add(fmt.Sprintf("broker %d has no store, although the cluster uses tiered storage", b.ID),
 				"give all brokers "+objectstore.KeyEnable+"=true and the same rsm.config keys")

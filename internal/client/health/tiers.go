@@ -31,7 +31,7 @@ func checkTiers(ctx context.Context, cl *client.Client) []Result {
 	}
 
 	switch {
-	case status.Enabled():
+	case status.Wanted():
 		return missed.qualify(TieredStorage, JudgeTiers(status, cl.Now()))
 	case len(missed) == len(status.Brokers):
 		return missed.qualify(TieredStorage)
@@ -39,7 +39,7 @@ func checkTiers(ctx context.Context, cl *client.Client) []Result {
 	return nil // a broker has said that it has no store, and all need one
 }
 
-// JudgeTiers returns the result of the check [TieredStorage] for a cluster that has a store. The first line of the
+// JudgeTiers returns the result of the check [TieredStorage] for a cluster that wants a store. The first line of the
 // detail is short enough for a table, and the store's errors follow it.
 func JudgeTiers(s *tiers.Status, now time.Time) Result {
 	total := s.Total()
@@ -136,6 +136,8 @@ func storeProblem(brokers []tiers.Broker, now time.Time) string {
 			return text("renew its mark in the store", *b.Marking)
 		case b.Cleanup != nil:
 			return text("delete the objects of deleted topics", *b.Cleanup)
+		case b.Ignored != "":
+			return fmt.Sprintf("broker %d has started without its store, so it uploads no records or backups\n%s", b.ID, b.Ignored)
 		case b.LacksStore():
 			return fmt.Sprintf("broker %d has no store, although others have one, so it gets no tiered partitions", b.ID)
 		}

@@ -41,6 +41,8 @@ type Broker struct {
 	ID int32 `json:"broker"`
 	// Store names its store. It is empty if the broker has none, or has not answered.
 	Store string `json:"store"`
+	// Ignored says why it has none although its configuration asks for one, with the remedy.
+	Ignored string `json:"store_ignored,omitempty"`
 	// Unknown says why the broker has not answered, and Err is that error.
 	Unknown string `json:"unknown,omitempty"`
 	Err     error  `json:"-"`
@@ -121,6 +123,11 @@ func (s *Status) Enabled() bool {
 	return len(s.Topics) > 0 || slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.Store != "" })
 }
 
+// Wanted reports whether tiered storage is enabled, or a broker's configuration asks for it in vain.
+func (s *Status) Wanted() bool {
+	return s.Enabled() || slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.Ignored != "" })
+}
+
 // Topic returns a topic, or nil if it is not tiered or no leader has answered. s may be nil.
 func (s *Status) Topic(name string) *Topic {
 	if s == nil {
@@ -165,6 +172,7 @@ func askBroker(ctx context.Context, cl *client.Client, id int32, q tiering.Repor
 	}
 
 	b.Store = report.Store
+	b.Ignored = report.Ignored
 	b.Differs = report.Differs
 	b.Disks = append(b.Disks, report.Disks...)
 	b.Checks = report.Checks

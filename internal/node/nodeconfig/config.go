@@ -68,6 +68,8 @@ type Config struct {
 	WALDirs []string
 	// Store describes the store of tiered storage. It is nil if tiered storage is off, or no store is configured.
 	Store *objectstore.Options
+	// StoreIgnored says why Store is nil although tiered storage is on, with the remedy. It contains no secret.
+	StoreIgnored string
 	// AdminListener is the address (host:port) of the admin listener, or empty for none.
 	AdminListener string
 	// AdminProtocol is its security protocol, empty for PLAINTEXT. With a SASL protocol, clients log in with HTTP's own means.

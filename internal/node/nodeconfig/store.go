@@ -1,6 +1,10 @@
 package nodeconfig
 
-import "github.com/klamm/klamm/internal/storage/objectstore"
+import (
+	"cmp"
+
+	"github.com/klamm/klamm/internal/storage/objectstore"
+)
 
 // store sets the store of tiered storage.
 func (r *reader) store(cfg *Config) {
@@ -13,6 +17,7 @@ func (r *reader) store(cfg *Config) {
 			r.warn("%s=%s: %s; %s", o.Key, r.shown(o.Key), o.Reason, o.Remedy)
 		case o.Severity == objectstore.NoStore && !r.source.Strict:
 			r.warn("%s=%s: %s, so this node has no tiered storage; %s", o.Key, r.shown(o.Key), o.Reason, o.Remedy)
+			cfg.StoreIgnored = cmp.Or(cfg.StoreIgnored, o.Key+": "+o.Reason+"; "+o.Remedy)
 		default:
 			r.fail(o.Key, o.Reason, o.Remedy)
 		}

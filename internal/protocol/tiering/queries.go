@@ -17,8 +17,10 @@ type ReportQuery struct {
 
 // Report is what a broker says about its store.
 type Report struct {
-	// Unserved is sorted by topic. A broker without a store reports nothing else.
+	// Unserved is sorted by topic. A broker without a store reports only this and Ignored.
 	Unserved []Unserved `json:"unserved,omitempty"`
+	// Ignored says why the broker has no store although its configuration asks for one.
+	Ignored string `json:"store_ignored,omitempty"`
 	// Store names the store.
 	Store string `json:"store"`
 	Status
