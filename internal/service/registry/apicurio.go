@@ -82,7 +82,7 @@ func referencesOf(find func(*call) (schemaResponse, error)) endpoint {
 			return nil, err
 		}
 
-		// A reference is in the context of its own schema, which need not be that of the client's URL.
+		// A reference is in the context of its own schema, even if the client's URL names another.
 		context, _ := catalog.Split(cmp.Or(found.Subject, c.scope()))
 		references := []artifactReference{}
 		for _, r := range found.References {

@@ -42,7 +42,7 @@ type Home struct{ Dir string }
 type Plugin struct {
 	Name    string `json:"name"`
 	Version string `json:"version,omitempty"`
-	// Source is the Maven coordinates or the absolute path that it came from, or that of a Set.
+	// Source is the Maven coordinates or the absolute path that it came from, or the source of a Set.
 	Source string `json:"source"`
 	// Library is set if it has no class that Connect loads as a plugin, or was put into a plugin.
 	Library bool `json:"library,omitempty"`

@@ -81,7 +81,7 @@ func (w *Worker) noteCrash(ctx context.Context, f *fault) isolation {
 	return next
 }
 
-// advance stores the state that follows that of a view, unless another worker has been faster. It reports whether it has.
+// advance stores a view's next state, unless another worker has been faster. It reports whether it has.
 func (w *Worker) advance(ctx context.Context, v view, next isolation) bool {
 	records := next.recordsAfter(v.isolation)
 	if records == nil {
