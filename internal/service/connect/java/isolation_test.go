@@ -46,7 +46,11 @@ func (s *search) settle(t *testing.T, ends func(running []string) (hint string, 
 		running := s.running(s.copies)
 		if hint, ends := ends(running); ends {
 			s.crash(running, hint)
-		} else if s.isolation = s.afterCalm(calmTime, s.copies); s.Crashes == 0 {
+			continue
+		}
+
+		s.isolation = s.afterCalm(calmTime, s.copies)
+		if s.Crashes == 0 {
 			if want := len(s.copies) - len(s.Guilty); len(s.running(s.copies)) != want {
 				t.Fatalf("innocent connectors still wait: %+v", s.isolation)
 			}
