@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command dashboard measures what materialized views cost a dashboard, beside an earlier release. It needs Linux, and the
 // programs of PostgreSQL in $PG_BIN or where Debian puts them.
 //
