@@ -48,10 +48,17 @@ func (c cluster) work(count int64, verdicts map[string]sharemember.Verdict) (job
 
 func (c cluster) awaitQueue(want string) (d queues.Description) {
 	c.t.Helper()
+	var got string
+	var err error
+	defer func() {
+		if got != want || err != nil {
+			c.t.Logf("it has %s, with the error %v and the problems %q", got, err, d.Problems)
+		}
+	}()
+
 	c.until("the queue has "+want, func() bool {
-		var err error
 		d, err = queues.Describe(c.t.Context(), c.Client, "q")
-		got := fmt.Sprintf("%d waiting, %d delayed, %d dead",
+		got = fmt.Sprintf("%d waiting, %d delayed, %d dead",
 			client.Deref(d.Waiting), client.Deref(d.Delayed), client.Deref(d.Dead))
 		return err == nil && got == want
 	})
@@ -65,8 +72,16 @@ func TestAQueueComesBackWithItsFinishedDelayedAndDeadJobs(t *testing.T) {
 	c.must(err)
 
 	// The first job keeps the group's start offset before the finished ones.
-	c.send("q", "failing", "finished", "dead")
-	c.work(3, map[string]sharemember.Verdict{"failing": sharemember.Release, "dead": sharemember.Reject})
+	c.send("q", "failing", "dead")
+	c.work(2, map[string]sharemember.Verdict{"failing": sharemember.Release, "dead": sharemember.Reject})
+
+	// A point between a dead letter and the state that records it has the letter written again, as a crash does. So wait
+	// for the letter, and let the next job's acknowledgement store the state.
+	c.until("the dead letter is written", func() bool { return c.span("dlq.q") == "0:1" })
+	c.awaitQueue("0 waiting, 1 delayed, 1 dead")
+	c.send("q", "finished")
+	c.work(1, nil)
+
 	c.send("q", "waiting")
 	const atPoint = "1 waiting, 1 delayed, 1 dead"
 	c.awaitQueue(atPoint)
