@@ -171,19 +171,47 @@ func (t *Topic) knows(taken *Topic) bool {
 	return t.Round > taken.Round || t.Round == taken.Round && t.Cut != nil
 }
 
-// PutCounterpart makes the source's counterpart equal to c, and deletes it if c is empty. s is the source's.
-func (s *Store) PutCounterpart(ctx context.Context, c Counterpart) error {
-	// Most calls change nothing, and then need no transaction.
-	var records []statelog.Record
-	err := s.view(ctx, func() (err error) {
-		records, err = c.changes(s.state.Mirror(c.name))
-		return err
-	})
-	if err != nil || len(records) == 0 {
-		return err
+// PutCounterpart gives the source the counterpart that want derives from the home's records, or deletes it if that is empty.
+// s is the source's, and l the home's. It returns that counterpart, or ErrGone.
+func (s *Store) PutCounterpart(ctx context.Context, l Ledger, want func(*Stored) Counterpart) (c Counterpart, err error) {
+	derive := func(m *Stored) { c = want(m) }
+	l.View(derive)
+	if c.name == "" {
+		return c, ErrGone
 	}
 
-	return s.update(ctx, func() ([]statelog.Record, error) { return c.changes(s.state.Mirror(c.name)) })
+	for {
+		// Most calls change nothing, and then need neither the home's brokers nor a transaction.
+		var records []statelog.Record
+		var revision int64
+		err = s.view(ctx, func() (err error) {
+			revision = s.log.Revision()
+			records, err = c.changes(s.state.Mirror(c.name))
+			return err
+		})
+		if err != nil || len(records) == 0 {
+			return c, err
+		}
+
+		// An instance that was frozen has old records of the home, and would delete topics and their cut that another one
+		// has added since. So the home is read after the source, and the write needs the source to be unchanged since then.
+		// Each write thus follows from records of the home that are at least as new as those behind the write before it.
+		if err := l.Read(ctx, derive); err != nil {
+			return c, err
+		}
+
+		changed := false
+		err = s.update(ctx, func() ([]statelog.Record, error) {
+			changed = s.log.Revision() != revision
+			if changed {
+				return nil, nil
+			}
+			return c.changes(s.state.Mirror(c.name))
+		})
+		if err != nil || !changed {
+			return c, err
+		}
+	}
 }
 
 // changes returns the records that turn what the source has, which may be nil, into c.

@@ -220,6 +220,9 @@ func (l *Log) View(f func()) {
 	f()
 }
 
+// Revision returns a number that changes whenever the state does. Only View's f and Update's decide may call it.
+func (l *Log) Revision() int64 { return l.revision }
+
 func (l *Log) sync(ctx context.Context, q syncRequest) error {
 	q.done = make(chan error, 1)
 	select {

@@ -1,8 +1,11 @@
 package mirror
 
 import (
+	"context"
+	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -168,6 +171,43 @@ func TestTheVerdictLacksAPromotedTopicThatIsNotReversed(t *testing.T) {
 			side.await("the verdict has it", func(d *mirrors.Description) bool {
 				return slices.Equal(d.Failover.MissingTopics, []string{"stranded"})
 			})
+		}
+	})
+}
+
+func TestAnInstanceWithOldRecordsLeavesTheCounterpartAlone(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		home := f.reverseOrders()
+		old := f.inOld()
+		old.caughtUp()
+		home.kill()
+
+		log, state := mirrors.NewLog(f.new.cl.Config, slog.New(slog.DiscardHandler))
+		ctx, stop := context.WithCancel(f.ctx)
+		var running sync.WaitGroup
+		running.Go(func() { log.Run(ctx) })
+		defer running.Wait()
+		defer stop()
+
+		f.check(log.Sync(ctx))
+		ledger := mirrors.Ledger{Log: log, State: state, Name: f.describe().Name}
+		log.View(func() { ledger.ID = state.Mirror(ledger.Name).Mirror.ID })
+		cluster := old.describe().SourceCluster
+
+		// What the instance has read before it asks the home's brokers is from before the reversal.
+		isOld := true
+		_, err := old.store.PutCounterpart(ctx, ledger, func(m *mirrors.Stored) mirrors.Counterpart {
+			c := mirrors.CounterpartOf(m, cluster)
+			if isOld {
+				isOld = false
+				return c.WithoutTopics()
+			}
+			return c
+		})
+		f.check(err)
+
+		if topics := old.describe().Topics; len(topics) != 1 {
+			t.Errorf("the counterpart has the topics %v", topics)
 		}
 	})
 }

@@ -40,12 +40,9 @@ func (r *Reconciler) hasTakeovers() bool {
 	return r.counterpart.store != nil && r.counterpart.store.HasTakeovers(r.Ledger)
 }
 
-func (r *Reconciler) wantedCounterpart() (c mirrors.Counterpart, exists bool) {
-	r.Ledger.View(func(m *mirrors.Stored) {
-		c = mirrors.CounterpartOf(m, r.counterpart.home)
-		exists = true
-	})
-	return c, exists
+func (r *Reconciler) wantedCounterpart() (c mirrors.Counterpart) {
+	r.Ledger.View(func(m *mirrors.Stored) { c = mirrors.CounterpartOf(m, r.counterpart.home) })
+	return c
 }
 
 // openCounterpart reads the source's feature level, and opens its store, if the mirror has a use for them.
@@ -57,7 +54,7 @@ func (r *Reconciler) openCounterpart(ctx context.Context, v *clusterView) (err e
 	}
 
 	// An earlier reconciler may have ended before it could delete the counterpart.
-	wanted, _ := r.wantedCounterpart()
+	wanted := r.wantedCounterpart()
 	mayBeLeft := !c.isClean && len(where(v.topics, func(t *mirrors.Topic) bool { return t.Round > 0 })) > 0
 	c.refusal = nil
 	if wanted.IsEmpty() && !mayBeLeft {
@@ -146,16 +143,17 @@ func (r *Reconciler) updateCounterpart(ctx context.Context) {
 		return
 	}
 
-	wanted, exists := r.wantedCounterpart()
-	if !exists {
+	wanted, err := c.store.PutCounterpart(ctx, r.Ledger, func(m *mirrors.Stored) mirrors.Counterpart {
+		wanted := mirrors.CounterpartOf(m, c.home)
+		if c.level < mirroring.StandbyLevel { // the source is about to return to a release that has none
+			return wanted.WithoutTopics()
+		}
+		return wanted
+	})
+	if errors.Is(err, mirrors.ErrGone) {
 		return
 	}
 
-	if c.level < mirroring.StandbyLevel { // the source is about to return to a release that has none
-		wanted = wanted.WithoutTopics()
-	}
-
-	err := c.store.PutCounterpart(ctx, wanted)
 	c.isClean = err == nil && wanted.IsEmpty()
 	if c.isClean {
 		c.close()
@@ -182,7 +180,7 @@ func (r *Reconciler) unlessRefused(err error) error {
 
 	c := &r.counterpart
 	c.close()
-	if wanted, _ := r.wantedCounterpart(); wanted.IsEmpty() {
+	if r.wantedCounterpart().IsEmpty() {
 		c.isClean = true // or else nobody can clean it
 		return nil
 	}
