@@ -82,6 +82,11 @@ func (r *Reconciler) adopt(ctx context.Context, v *clusterView, names []string, 
 		return false
 	}
 
+	// A standby's copies have its keys from the start, and the note comes before those.
+	if r.Definition.Standby && r.noteStandby(ctx) != nil {
+		return false
+	}
+
 	var created []string
 	for name, err := range v.link(reversed, true).CreateTopics(ctx, names) {
 		delete(r.refused, name)

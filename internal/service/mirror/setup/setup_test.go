@@ -166,6 +166,20 @@ func TestANewTopicKeepsWhatTheSourcesBrokersKeep(t *testing.T) {
 		idOf(from.read(), "orders")+","+idOf(to.read(), "orders"))
 }
 
+func TestAStandbysCopyHoldsCompactionBackFromItsFirstMoment(t *testing.T) {
+	t.Parallel()
+	from, to := start(t), start(t)
+	from.topic("counts", 1, "cleanup.policy=compact")
+
+	l := link(from, to)
+	l.Definition = &mirrors.Definition{Standby: true}
+	create(t, l, "counts")
+	expect(t, to.read().Topics["counts"].Configs[mirroring.KeyStandby], "true")
+
+	expectNotes(t, l.SyncTopics(t.Context(), []string{"counts"}))
+	expect(t, to.read().Topics["counts"].Configs[mirroring.KeyStandby], "true")
+}
+
 func TestADelayTopicIsCreatedAfterItsTarget(t *testing.T) {
 	t.Parallel()
 	from, to := start(t), start(t)

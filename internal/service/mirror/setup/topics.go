@@ -176,6 +176,11 @@ func (p pair) marked(name string, t reconcile.Topic) reconcile.Topic {
 	if len(ids) > 0 {
 		t.Configs[mirroring.KeySourceIDs] = strings.Join(ids, ",")
 	}
+
+	// If this key came later, a replica whose metadata is behind could compact beyond the first cut.
+	if p.Definition != nil && p.Definition.Standby {
+		t.Configs[mirroring.KeyStandby] = "true"
+	}
 	return t
 }
 
