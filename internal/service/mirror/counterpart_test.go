@@ -1,11 +1,8 @@
 package mirror
 
 import (
-	"context"
-	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -180,23 +177,13 @@ func TestAnInstanceWithOldRecordsLeavesTheCounterpartAlone(t *testing.T) {
 		home := f.reverseOrders()
 		old := f.inOld()
 		old.caughtUp()
-		home.kill()
 
-		log, state := mirrors.NewLog(f.new.cl.Config, slog.New(slog.DiscardHandler))
-		ctx, stop := context.WithCancel(f.ctx)
-		var running sync.WaitGroup
-		running.Go(func() { log.Run(ctx) })
-		defer running.Wait()
-		defer stop()
-
-		f.check(log.Sync(ctx))
-		ledger := mirrors.Ledger{Log: log, State: state, Name: f.describe().Name}
-		log.View(func() { ledger.ID = state.Mirror(ledger.Name).Mirror.ID })
+		ledger, _ := f.ledger(home)
 		cluster := old.describe().SourceCluster
 
 		// What the instance has read before it asks the home's brokers is from before the reversal.
 		isOld := true
-		_, err := old.store.PutCounterpart(ctx, ledger, func(m *mirrors.Stored) mirrors.Counterpart {
+		_, err := old.store.PutCounterpart(f.ctx, ledger, func(m *mirrors.Stored) mirrors.Counterpart {
 			c := mirrors.CounterpartOf(m, cluster)
 			if isOld {
 				isOld = false

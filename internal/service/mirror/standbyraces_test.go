@@ -212,3 +212,26 @@ func TestARefusedWayBackSaysWhyTheOldTopicCannotBeTruncated(t *testing.T) {
 		}
 	})
 }
+
+func TestAFirstCopyStoresTheEndsThatItsFloorsRiseTo(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "orders", 1, 1)
+		for range 40 {
+			f.old.mustWrite("orders", 0, "a="+strings.Repeat("x", 100_000))
+		}
+
+		home := f.start()
+		f.create(standby, mirrors.KeyRate+"=20000")
+
+		ledger, _ := f.ledger(home)
+		f.await("the ends are stored", func(*mirrors.Description) (stored bool) {
+			f.check(ledger.Read(f.ctx, func(m *mirrors.Stored) {
+				stored = m.CutTopics["orders"] != nil
+				if stored && (m.CutTopics["orders"].Ends[0] != 40 || m.HasCutFor(m.Topics)) {
+					t.Errorf("the first copy has the cut %+v with %+v", m.CommonCut, m.CutTopics["orders"])
+				}
+			}))
+			return stored
+		})
+	})
+}

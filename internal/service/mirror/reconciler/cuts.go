@@ -43,7 +43,9 @@ type cutTaker struct {
 	// pending is being copied, and rounds has the rounds that its topics had at its instant.
 	pending *cutsource.Cut
 	rounds  map[string]int
-	takenAt time.Time
+	// excluded is others as of that instant.
+	excluded map[string]*mirrors.Topic
+	takenAt  time.Time
 	// nextFloor counts the floors that were sent.
 	nextFloor int
 }
@@ -131,14 +133,6 @@ func (c *cutTaker) storedCut() (cut mirrors.CommonCut) {
 	return cut
 }
 
-// lacksCut reports whether it is certain that no failover could use the stored cut.
-func (c *cutTaker) lacksCut(ctx context.Context) (lacks bool) {
-	err := c.ledger.Read(ctx, func(m *mirrors.Stored) {
-		lacks = (m.CommonCut == nil || m.CommonCut.At.IsZero()) && len(where(m.Topics, in(mirrors.FailingOver))) == 0
-	})
-	return lacks && err == nil
-}
-
 // advance takes a cut or stores the pending one, and returns what that waits for.
 func (c *cutTaker) advance(ctx context.Context, topics map[string]*mirrors.Topic) error {
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
@@ -177,9 +171,9 @@ func (c *cutTaker) advance(ctx context.Context, topics map[string]*mirrors.Topic
 		err = c.storeCut(ctx)
 	}
 
-	// Without a common cut there is nothing to return to, and later cuts end no earlier than this one. So a first copy can be
-	// compacted and uploaded meanwhile, instead of filling the disks.
-	if copies != nil && (err == nil || c.lacksCut(ctx)) {
+	// Without a common cut there is nothing to return to. So a first copy can be compacted and uploaded meanwhile, instead of
+	// filling the disks.
+	if copies != nil && (err == nil || c.reserveEnds(ctx)) {
 		c.sendFloors(ctx, copies)
 	}
 
@@ -219,6 +213,7 @@ func (c *cutTaker) markCopies(ctx context.Context) error {
 
 func (c *cutTaker) take(ctx context.Context) (err error) {
 	c.takenAt = time.Now()
+	c.excluded = c.others
 	c.rounds = map[string]int{}
 	for name, t := range c.topics {
 		c.rounds[name] = t.Round

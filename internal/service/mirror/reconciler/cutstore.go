@@ -62,6 +62,21 @@ func (c *cutTaker) storeCut(ctx context.Context) error {
 	return nil
 }
 
+// reserveEnds stores the ends of the pending cut if there is no common cut, and reports whether the floors may rise to them.
+//
+// Another instance may be about to store an earlier cut, to which no failover could return once the floors have passed it.
+// With these ends in the ledger, mayReplace refuses that cut. They are no cut themselves, because the head stays empty.
+func (c *cutTaker) reserveEnds(ctx context.Context) (reserved bool) {
+	err := c.ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
+		reserved = false
+		if (m.CommonCut == nil || m.CommonCut.At.IsZero()) && c.mayReplace(m) == nil {
+			records, reserved = limitBytes(c.topicDifferences(m), maxCutBytes)
+		}
+		return records
+	})
+	return reserved && err == nil
+}
+
 // mayReplace returns an error unless the pending cut may replace the one in a ledger.
 //
 // A failover reads the common cut in several steps, and again after a crash, so that must stay from its command on. The floors
@@ -91,6 +106,13 @@ func (c *cutTaker) mayReplace(m *mirrors.Stored) error {
 		}
 	}
 
+	// An instance that was frozen may not know that a topic flows again, and would take that topic out of the cut.
+	for name, t := range c.excluded {
+		if stored := m.CutTopics[name]; stored != nil && stored.Round > t.Round {
+			return fmt.Errorf("topic %s has begun another round, so %w", name, errOutdated)
+		}
+	}
+
 	// Offsets can move without a record, so an older cut may have the same ends.
 	if m.CommonCut != nil && m.CommonCut.At.After(c.pending.At) && m.CommonCut.At.Before(time.Now()) {
 		return fmt.Errorf("another instance has stored a newer cut, so %w", errOutdated)
@@ -113,8 +135,8 @@ func claimCut(ctx context.Context, ledger mirrors.Ledger, topics map[string]*mir
 	})
 }
 
-// differences returns the records that turn the topics and groups of the common cut into the pending one's.
-func (c *cutTaker) differences(m *mirrors.Stored) (records []statelog.Record) {
+// topicDifferences is the part of differences that is about topics.
+func (c *cutTaker) topicDifferences(m *mirrors.Stored) (records []statelog.Record) {
 	for name := range m.CutTopics {
 		if _, stays := c.pending.Topics[name]; !stays {
 			records = append(records, m.PutCutTopic(name, nil))
@@ -126,6 +148,12 @@ func (c *cutTaker) differences(m *mirrors.Stored) (records []statelog.Record) {
 			records = append(records, m.PutCutTopic(name, &mirrors.CutTopic{Round: c.rounds[name], Ends: t.Ends, Open: t.Open}))
 		}
 	}
+	return records
+}
+
+// differences returns the records that turn the topics and groups of the common cut into the pending one's.
+func (c *cutTaker) differences(m *mirrors.Stored) []statelog.Record {
+	records := c.topicDifferences(m)
 
 	groups := c.groupsToStore(m)
 	for name := range m.CutGroups {

@@ -24,3 +24,20 @@ func TestNoCutReplacesOneThatTheHomeHasClaimed(t *testing.T) {
 		}
 	}
 }
+
+func TestNoCutDropsATopicThatHasBegunAnotherRound(t *testing.T) {
+	for round, outdated := range map[int]bool{0: true, 1: false} {
+		c := &cutTaker{
+			pending:  &cutsource.Cut{},
+			excluded: map[string]*mirrors.Topic{"orders": {Phase: mirrors.Promoted, Round: round}},
+		}
+
+		err := c.mayReplace(&mirrors.Stored{
+			Topics:    map[string]*mirrors.Topic{"orders": {Phase: mirrors.Copying, Round: 1}},
+			CutTopics: map[string]*mirrors.CutTopic{"orders": {Round: 1, Ends: []int64{3}}},
+		})
+		if errors.Is(err, errOutdated) != outdated {
+			t.Errorf("an instance that knows round %d gets %v", round, err)
+		}
+	}
+}
