@@ -278,8 +278,16 @@ func (s *standbyRun) reverse() {
 			return err
 		}
 
+		// The mirror forgets a dropped topic only if both clusters lack it. A copy that was created after the operator had
+		// looked is failed over late, and then needs a resync.
+		inPrimary, err := listTopics(s.late, s.clients[s.primary])
+		if err != nil {
+			return err
+		}
+
 		for _, t := range d.Topics {
-			if t.State != mirrors.StatePromoted || slices.Contains(s.dropped, t.Name) {
+			_, exists := inPrimary[t.Name]
+			if t.State != mirrors.StatePromoted || slices.Contains(s.dropped, t.Name) && !exists {
 				return fmt.Errorf("topic %s is %s", t.Name, t.State)
 			}
 		}
