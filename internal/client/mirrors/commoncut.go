@@ -122,6 +122,12 @@ func (m *Stored) HasCutFor(topics map[string]*Topic) bool {
 func (d *describer) findCut() {
 	definition, _ := d.stored.Definition()
 	d.Standby = d.status.Cut != nil || definition != nil && definition.Standby
+
+	// A counterpart has no definition, and its status may be older than its first cut.
+	if m := d.stored; m.Mirror.Counterpart && m.HasCutFor(nil) {
+		d.Standby = true
+	}
+
 	d.cutOverdue = d.status.Cut != nil && d.status.Cut.Overdue
 
 	copies := map[string]*Topic{}
