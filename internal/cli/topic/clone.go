@@ -42,7 +42,8 @@ func clone(a *app.App) *cobra.Command {
 			if f := of.Failure("could not read the configuration of topic %s", from); f != nil {
 				return f
 			}
-			spec := topics.Spec{Partitions: int32(len(old.Partitions)), Replicas: int16(old.Partitions.NumReplicas()), Configs: others}
+			factor := cl.ReplicationFactors(ctx, old)[old.Topic]
+			spec := topics.Spec{Partitions: int32(len(old.Partitions)), Replicas: factor, Configs: others}
 			if *partitions > 0 {
 				spec.Partitions = *partitions
 			}

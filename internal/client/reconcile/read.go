@@ -159,6 +159,8 @@ func (s *State) readTopics(ctx context.Context, cl *client.Client, scope Scope) 
 		return t.IsInternal || !scope.Topics(name) || s.failed(KindTopic, name, t.Err)
 	})
 
+	factors := cl.ReplicationFactors(ctx, client.Map(names, func(name string) kadm.TopicDetail { return cluster.Topics[name] })...)
+
 	var shared Values
 	for part := range slices.Chunk(names, AtOnce) {
 		described := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: part})
@@ -177,20 +179,11 @@ func (s *State) readTopics(ctx context.Context, cl *client.Client, scope Scope) 
 			s.Details[name] = Detail{ID: t.ID, Inherited: shared, Undescribed: undescribed}
 			s.Topics[name] = Topic{
 				Partitions: int32(len(t.Partitions)),
-				Replicas:   replicationFactor(t.Partitions),
+				Replicas:   factors[name],
 				Configs:    own(r, KindTopic),
 			}
 		}
 	}
-}
-
-// replicationFactor returns the fewest replicas of any partition, because one that is moving has more.
-func replicationFactor(partitions kadm.PartitionDetails) int16 {
-	fewest := partitions.NumReplicas()
-	for _, p := range partitions {
-		fewest = min(fewest, len(p.Replicas))
-	}
-	return int16(fewest)
 }
 
 // own returns the values that a resource itself sets. It leaves out secrets, which brokers do not reveal.

@@ -90,7 +90,7 @@ func (e *exporter) lacks(err error) {
 }
 
 func (e *exporter) read(ctx context.Context) error {
-	e.state = readState(ctx, e.Client, reconcile.Scope{
+	e.state = reconcile.Read(ctx, e.Client, reconcile.Scope{
 		Topics:  reconcile.Everything().Topics,
 		Brokers: e.wants(manifest.Defaults),
 		ACLs:    true,

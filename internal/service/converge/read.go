@@ -45,7 +45,7 @@ func (p *planner) read(ctx context.Context) (err error) {
 	}
 	p.self = cmp.Or(strings.TrimPrefix(identity.Principal, "User:"), p.Client.Config.User())
 
-	p.state = readState(ctx, p.Client, p.scope())
+	p.state = reconcile.Read(ctx, p.Client, p.scope())
 	for _, u := range p.state.Unread {
 		if p.needs(u) {
 			p.check(p.placeOf(reconcile.Change{Kind: u.Kind, Name: u.Name}, ""), u.Failure(""))
@@ -89,26 +89,6 @@ func (p *planner) needs(u reconcile.Unread) bool {
 		return true
 	}
 	return !u.Absent()
-}
-
-// readState is reconcile.Read with the replication factors that topics will have after their moves.
-func readState(ctx context.Context, cl *client.Client, scope reconcile.Scope) *reconcile.State {
-	state := reconcile.Read(ctx, cl, scope)
-
-	moves, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, cl)
-	if err != nil {
-		return state // which is right unless all partitions of a topic are moving
-	}
-
-	for _, moving := range moves.Topics {
-		for _, partition := range moving.Partitions {
-			if t, ok := state.Topics[moving.Topic]; ok {
-				t.Replicas = int16(len(partition.Replicas) - len(partition.RemovingReplicas))
-				state.Topics[moving.Topic] = t
-			}
-		}
-	}
-	return state
 }
 
 // checkRights covers the changes for which the protocol has no dry run.

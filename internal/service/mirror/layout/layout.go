@@ -40,9 +40,7 @@ type Topic struct {
 	Internal bool
 	// Leaders are by partition.
 	Leaders []Leader
-	// Replicas is how many its first partition has.
-	Replicas int
-	Err      error
+	Err     error
 }
 
 // Leader is the leader of a partition. Broker is negative if it has none, and Epoch if the cluster does not tell.
@@ -92,9 +90,6 @@ func describe(ctx context.Context, cl *client.Client, topics []kmsg.MetadataRequ
 		for _, p := range t.Partitions {
 			if p.Partition >= 0 && int(p.Partition) < len(topic.Leaders) {
 				topic.Leaders[p.Partition] = Leader{p.Leader, p.LeaderEpoch}
-			}
-			if p.Partition == 0 {
-				topic.Replicas = len(p.Replicas)
 			}
 		}
 		l.Topics[client.Deref(t.Topic)] = topic

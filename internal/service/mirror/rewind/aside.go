@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
@@ -101,11 +102,18 @@ func (t Topics) createSideTopics(ctx context.Context, sides map[string]string) e
 		}
 	}
 
+	cluster, err := t.Client.CurrentMetadata(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot read how many replicas the topics have: %w", err)
+	}
+	maps.DeleteFunc(cluster.Topics, func(name string, _ kadm.TopicDetail) bool { return sides[name] == "" })
+	factors := t.Client.ReplicationFactors(ctx, cluster.Topics.Sorted()...)
+
 	var creating errgroup.Group
 	creating.SetLimit(parallelRequests)
 	for topic, side := range sides {
 		creating.Go(func() error {
-			if err := t.createSideTopic(ctx, t.Topics[topic], side); err != nil {
+			if err := t.createSideTopic(ctx, side, len(t.Topics[topic].Leaders), factors[topic]); err != nil {
 				return fmt.Errorf("cannot create topic %s: %w", side, err)
 			}
 			return nil
@@ -116,7 +124,7 @@ func (t Topics) createSideTopics(ctx context.Context, sides map[string]string) e
 
 // createSideTopic gives the topic as many replicas as its original has, because it holds the only copy of its records. If too few
 // brokers run for that, it takes fewer, so that they do not hold up the failover.
-func (t Topics) createSideTopic(ctx context.Context, original layout.Topic, side string) (err error) {
+func (t Topics) createSideTopic(ctx context.Context, side string, partitions int, factor int16) (err error) {
 	configs := map[string]*string{
 		mirroring.KeyName: new(sideWriter),
 		"cleanup.policy":  new("delete"),
@@ -124,8 +132,8 @@ func (t Topics) createSideTopic(ctx context.Context, original layout.Topic, side
 		"retention.bytes": new("-1"),
 	}
 
-	for replicas := max(original.Replicas, 1); replicas > 0; replicas-- {
-		_, err = t.Client.Admin.CreateTopic(ctx, int32(len(original.Leaders)), int16(replicas), configs, side)
+	for replicas := max(factor, 1); replicas > 0; replicas-- {
+		_, err = t.Client.Admin.CreateTopic(ctx, int32(partitions), replicas, configs, side)
 		if !errors.Is(err, kerr.InvalidReplicationFactor) {
 			break
 		}
