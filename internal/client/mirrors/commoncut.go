@@ -101,10 +101,13 @@ func (m *Stored) PutCutGroup(name string, g *CutGroup) statelog.Record {
 	return encode(g, kindCut, m.Name, cutOfGroup, name)
 }
 
+// HasCut reports whether a common cut is stored.
+func (m *Stored) HasCut() bool { return m.CommonCut != nil && !m.CommonCut.At.IsZero() }
+
 // HasCutFor reports whether a failover of some topics can return to the common cut. It cannot if the cut is from an earlier
 // round of one of them. A topic that the cut lacks was created later, and so was empty.
 func (m *Stored) HasCutFor(topics map[string]*Topic) bool {
-	if m.CommonCut == nil || m.CommonCut.At.IsZero() {
+	if !m.HasCut() {
 		return false
 	}
 
@@ -124,7 +127,7 @@ func (d *describer) findCut() {
 	d.Standby = d.status.Cut != nil || definition != nil && definition.Standby
 
 	// A counterpart has no definition, and its status may be older than its first cut.
-	if m := d.stored; m.Mirror.Counterpart && m.HasCutFor(nil) {
+	if m := d.stored; m.Mirror.Counterpart && m.HasCut() {
 		d.Standby = true
 	}
 

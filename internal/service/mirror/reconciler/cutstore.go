@@ -69,7 +69,7 @@ func (c *cutTaker) storeCut(ctx context.Context) error {
 func (c *cutTaker) reserveEnds(ctx context.Context) (reserved bool) {
 	err := c.ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
 		reserved = false
-		if (m.CommonCut == nil || m.CommonCut.At.IsZero()) && c.mayReplace(m) == nil {
+		if !m.HasCut() && c.mayReplace(m) == nil {
 			records, reserved = limitBytes(c.topicDifferences(m), maxCutBytes)
 		}
 		return records

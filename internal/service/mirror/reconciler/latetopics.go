@@ -14,7 +14,7 @@ import (
 // are after the cut, whose other parts the failover removes. It would also stay read-only, and keep the mirror from being
 // reversed.
 func lateTopics(m *mirrors.Stored) (names []string, command string) {
-	if m.CommonCut == nil || m.CommonCut.At.IsZero() {
+	if !m.HasCut() {
 		return nil, ""
 	}
 
