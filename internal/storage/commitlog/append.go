@@ -298,7 +298,7 @@ func (a *appending) write() error {
 	l.store.st.Lock()
 	shared := l.flusher.sharing(s, a.bytes, a.o)
 	point := l.flusher.flushed
-	a.flush = l.flusher.noteAppend(a.from, a.next, a.clock, shared) >= a.o.FlushMessages
+	a.flush = l.flusher.noteAppend(a.from, a.next, a.bytes, a.clock, shared) >= a.o.FlushMessages
 	l.store.eps = l.store.eps.note(a.epoch, a.from)
 	l.store.publish(s, a.sc.pieces, a.now, a.next)
 	l.txns.update(&l.prod)

@@ -26,6 +26,7 @@ type logFlusher struct {
 	flushed int64 // everything below is durable; at most the log's end
 	direct  int64 // everything below needs an fsync of the segments; see sharing
 	records int64 // appended and not flushed
+	bytes   int64 // about how many these have
 	since   int64 // when the oldest of these was appended, by the directory's clock
 	settled int64 // the segments that end at or before this offset are durable, with their names
 	queued  bool  // waiting for a goroutine of the directory
@@ -51,9 +52,9 @@ func (lf *logFlusher) request() {
 	}
 }
 
-// noteAppend counts the records from offset from to end, which were appended at clock, and returns how many wait for a flush.
-// shared says whether they go to the write-ahead log. st is held.
-func (lf *logFlusher) noteAppend(from, end, clock int64, shared bool) int64 {
+// noteAppend counts the records from offset from to end, which have n bytes and were appended at clock, and returns how many
+// wait for a flush. shared says whether they go to the write-ahead log. st is held.
+func (lf *logFlusher) noteAppend(from, end int64, n int, clock int64, shared bool) int64 {
 	if !shared {
 		lf.direct = end
 	}
@@ -62,14 +63,21 @@ func (lf *logFlusher) noteAppend(from, end, clock int64, shared bool) int64 {
 	}
 
 	lf.records += end - from
+	lf.bytes += int64(n)
 	return lf.records
+}
+
+// keepWaiting notes that only so many records still wait for a flush. st is held.
+func (lf *logFlusher) keepWaiting(records int64) {
+	lf.bytes = lf.bytes / max(lf.records, 1) * records
+	lf.records = records
 }
 
 // truncate notes that the log now ends at offset end. st is held.
 func (lf *logFlusher) truncate(end int64) {
 	lf.flushed = min(lf.flushed, end)
 	lf.direct, lf.settled = end, 0
-	lf.records = end - lf.flushed
+	lf.keepWaiting(end - lf.flushed)
 }
 
 // overdue reports whether records have waited for flush.ms at clock.
@@ -227,7 +235,7 @@ func (lf *logFlusher) noteFlushed(end int64) int64 {
 		return -1
 	}
 	lf.flushed = end
-	lf.records = lf.store.end - end
+	lf.keepWaiting(lf.store.end - end)
 	lf.since = lf.d.clock(time.Now())
 	return end
 }

@@ -19,11 +19,19 @@ import (
 // there 1.4 times as fast as with an fsync of each segment, and 125 KB half as fast.
 const maxSmall = 64 << 10
 
-// maxSharedAppend returns the size up to which appends go to the write-ahead log. On a volume of its own, their second write
-// takes no bandwidth from the segments, so it pays until an append dwarfs the commit of the file system's journal.
-func (d *Dir) maxSharedAppend() int {
-	if d.walDevice() != d.device {
+// maxSharedAppend returns the size up to which an append goes to the write-ahead log, if so many bytes of its log wait for a
+// flush already.
+//
+// On a volume of its own, the second write takes no bandwidth from the segments, so it pays until an append dwarfs the commit
+// of the file system's journal. On the segments' volume, it stops paying once several appends would share an fsync. The smallest
+// appends go there even then: a log only returns to the write-ahead log when all of it is durable, so one stall of the disk
+// could otherwise leave a busy log with an fsync for every few kilobytes.
+func (d *Dir) maxSharedAppend(waiting int64) int {
+	switch {
+	case d.walDevice() != d.device:
 		return 8 * d.opt.small
+	case waiting > int64(d.opt.small):
+		return d.opt.small / 2
 	}
 	return d.opt.small
 }
@@ -53,7 +61,8 @@ func (d *Dir) walCommitted(n int, took time.Duration) {
 // that everything before it is durable or goes there too, and that the segment is found again
 // after a crash. mu and st are held.
 func (lf *logFlusher) sharing(s *segment, n int, o *Options) bool {
-	return o.FlushBeforeAck && n <= lf.d.maxSharedAppend() && lf.direct <= lf.flushed && s.dirSynced && !lf.d.hooks.ackBeforeSync
+	small := n <= lf.d.maxSharedAppend(lf.bytes)
+	return o.FlushBeforeAck && small && lf.direct <= lf.flushed && s.dirSynced && !lf.d.hooks.ackBeforeSync
 }
 
 // share adds an append of n bytes that ends at offset end to the write-ahead log. head is from appendSharedHead. mu is held.

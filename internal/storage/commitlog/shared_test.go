@@ -63,6 +63,50 @@ func TestSmallAppendsOfManyLogsShareAnFsync(t *testing.T) {
 	}
 }
 
+func TestMediumAppendsAreWrittenOnceWhileSeveralWaitForTheDisk(t *testing.T) {
+	const limit, medium, tiny = 2000, 1500, 200
+
+	m := disk.NewMem(1)
+	d, logs := sharedDir(t, m, "a")
+	d.opt.small = limit
+	l := logs[0]
+
+	var segmentSynced bool
+	m.Fail(func(op disk.Op, name string) error {
+		segmentSynced = segmentSynced || op == disk.OpSync && strings.HasSuffix(name, ".log")
+		return nil
+	})
+
+	for _, c := range []struct {
+		size, count int
+		direct      bool
+	}{{medium, 2, false}, {medium, 3, true}, {medium, 1, false}, {tiny, 12, false}, {medium, 5, true}, {medium, 1, false}} {
+		for d.wal.Keep() {
+		}
+
+		segmentSynced = false
+		for range c.count {
+			appendOne(t, l, batch(t, plain(), 1, 1, c.size), true)
+		}
+		if err := l.Sync(); err != nil || segmentSynced != c.direct {
+			t.Errorf("%+v: the segment was synced: %v, %v", c, segmentSynced, err)
+		}
+	}
+
+	end := l.Bounds().End
+	m.Crash()
+	d = openTestDir(t, m, "data", DirOptions{})
+	defer d.Close()
+
+	l, err := d.Open(l.id, DefaultOptions(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, damage, err := around(l); err != nil || int64(len(got)) != end || len(damage) > 0 {
+		t.Errorf("%d of %d batches are left, with the damage %v: %v", len(got), end, damage, err)
+	}
+}
+
 // A power failure keeps nothing of the segments here, or a single byte of them is wrong.
 func TestTheSharedLogRepairsSegments(t *testing.T) {
 	for _, what := range []string{"power", "byte", "both damaged"} {
