@@ -20,11 +20,14 @@ func messageFor(kind uint8, key int16) Message {
 	case 1:
 		return NewResponse(key)
 	}
-	if list := records(); int(key) >= 0 && int(key) < len(list) {
+	if list := append(records(), ownRecords()...); int(key) >= 0 && int(key) < len(list) {
 		return list[key]
 	}
 	return nil
 }
+
+// ownRecords returns the records that Kafka lacks.
+func ownRecords() []Message { return []Message{NewTierEntry(), NewLagQuery(), NewLagAnswer()} }
 
 // A decoded message must encode to bytes that decode to the same message. Canonical input must be
 // reproduced exactly.
@@ -49,6 +52,10 @@ func FuzzMessages(f *testing.F) {
 	})
 	for _, v := range privateVectors {
 		f.Add(v.kind, v.key, int16(0), v.bytes())
+	}
+	for i, m := range ownRecords() {
+		random(reflect.ValueOf(m).Elem(), rand.New(rand.NewPCG(1, 2)))
+		f.Add(uint8(2), int16(len(records())+i), int16(0), m.Append(nil, 0))
 	}
 	f.Fuzz(func(t *testing.T, kind uint8, key, version int16, b []byte) {
 		m := messageFor(kind, key)

@@ -71,14 +71,32 @@ func FuzzIndex(f *testing.F) {
 func FuzzMeta(f *testing.F) {
 	mutate.Add(f, 100, []byte("klamm.format=1\ncluster.id=a\nnode.id=1\ndirectory.id=AAAAAAAAAAAAAAAAAAAAAA\n"))
 	mutate.Add(f, 100, []byte("version=1\n"))
+	mutate.Add(f, 100, []byte("klamm.format=3\ncluster.id=a\nnode.id=1\ndirectory.id=AAAAAAAAAAAAAAAAAAAAAA\n"+
+		"wal.dir=\"/wal\"\nwal.id=00c6a1f2917b04de\nwal.lost=1f\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := parseMeta(b, "meta.properties", "data")
 		if err != nil {
 			return
 		}
-		m.format = metaFormat
+		if m.format != walFormat {
+			m.format = metaFormat
+		}
 		if again, err := parseMeta(m.text(), "meta.properties", "data"); err != nil || again != m {
 			t.Fatalf("%+v was written and read as %+v %v", m, again, err)
+		}
+	})
+}
+
+func FuzzSharedEntry(f *testing.F) {
+	head := appendSharedHead(nil, ID{Topic: "t", Partition: 3}, segmentID{base: 5, gen: 1}, 100, 7, 9)
+	mutate.Add(f, 200, append(head, batch(f, plain(), 1, 2, 10)...))
+
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if len(b) == 0 || !wholeShared(b) { // the write-ahead log has no empty entries
+			return
+		}
+		if s, dir, ok := parseShared(b); !ok || dir == "" || s.head > int64(len(b)) || s.pos < 0 {
+			t.Fatalf("%+v of %q", s, dir)
 		}
 	})
 }

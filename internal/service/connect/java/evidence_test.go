@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
 func TestTheOutputSaysWhatEndsAJVM(t *testing.T) {
@@ -95,4 +97,26 @@ func TestOnlyTheJVMsOwnReportOfMemoryIsToBeRemoved(t *testing.T) {
 			t.Errorf("%s, process %d: got %q, want %q", test.first, test.pid, got, test.want)
 		}
 	}
+}
+
+func FuzzOnlyAConnectorThatTheOutputNamesIsSuspected(f *testing.F) {
+	mutate.Add(f, 100, "ERROR\t"+workerLogger+"\t[a|task-0] Graceful stop of task a-0 failed.")
+	mutate.Add(f, 100, "ERROR\torg.apache.kafka.T\tTask{id=a-0} Task threw an uncaught and unrecoverable exception, restarted\n"+
+		outOfMemory+": heap\n#  SIGSEGV (0xb)\n# /hs_err_pid7.log")
+
+	f.Fuzz(func(t *testing.T, output string) {
+		var e evidence
+		for line := range strings.SplitSeq(output, "\n") {
+			e.note(line)
+		}
+
+		if text, _, isDamaged := e.memory(); (text != "" || isDamaged) && !strings.Contains(output, outOfMemory) {
+			t.Errorf("the memory error %q is not in the output", text)
+		}
+
+		suspect := strings.Fields(strings.ReplaceAll(e.hint(), `\n`, " ")) // it may span lines that were joined
+		if len(suspect) > 0 && !strings.Contains(output, suspect[0]) {
+			t.Errorf("%q is not in the output", e.hint())
+		}
+	})
 }

@@ -153,13 +153,15 @@ func FuzzApply(f *testing.F) {
 	mutate.Add(f, 200, schemaKey("a", 2), []byte(`{"id":2,"references":[{"name":"A","subject":"a","version":2}],"schema":"\"A\"","metadata":{}}`))
 	mutate.Add(f, 100, subjectKey(keyConfig, ":.x:"), []byte(`{"compatibilityLevel":"FULL","alias":"a","defaultMetadata":{"tags":{"a":["b"]}}}`))
 	mutate.Add(f, 100, subjectKey(keyDeleteSubject, "a"), []byte(`{"version":1}`))
+	mutate.Add(f, 100, []byte(`{"keytype":"SCHEMA","subject":"a","version":2,"seq":7}`), []byte(`{"id":2,"schema":"\"int\""}`))
+	mutate.Add(f, 100, []byte(`{"keytype":"DELETE_SUBJECT","subject":"a","seq":7}`), []byte(`{}`))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		c := New(FullTransitive)
 		q := Request{Definition: Definition{Text: `"int"`}}
 		_, records, _ := c.Register(t.Context(), "a", q)
 		apply(t, c, records)
 		before := describe(c)
-		if err := c.Apply(key, value); err != nil && describe(c) != before {
+		if err := c.ApplyAt(7, key, value); err != nil && describe(c) != before {
 			t.Fatalf("a refused record has changed the state: %v", err)
 		}
 		q.Text = `"long"`
