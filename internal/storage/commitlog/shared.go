@@ -23,14 +23,14 @@ const maxSmall = 64 << 10
 // flush already.
 //
 // On a volume of its own, the second write takes no bandwidth from the segments, so it pays until an append dwarfs the commit
-// of the file system's journal. On the segments' volume, it stops paying once several appends would share an fsync. The smallest
-// appends go there even then: a log only returns to the write-ahead log when all of it is durable, so one stall of the disk
-// could otherwise leave a busy log with an fsync for every few kilobytes.
+// of the file system's journal. On the segments' volume, it stops paying once about four appends would share an fsync. The
+// smallest appends go there even then: a log only returns to the write-ahead log when all of it is durable, so one stall of the
+// disk could otherwise leave a busy log with an fsync for every few kilobytes.
 func (d *Dir) maxSharedAppend(waiting int64) int {
 	switch {
 	case d.walDevice() != d.device:
 		return 8 * d.opt.small
-	case waiting > int64(d.opt.small):
+	case waiting > 3*int64(d.opt.small):
 		return d.opt.small / 2
 	}
 	return d.opt.small

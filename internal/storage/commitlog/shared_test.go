@@ -80,7 +80,7 @@ func TestMediumAppendsAreWrittenOnceWhileSeveralWaitForTheDisk(t *testing.T) {
 	for _, c := range []struct {
 		size, count int
 		direct      bool
-	}{{medium, 2, false}, {medium, 3, true}, {medium, 1, false}, {tiny, 12, false}, {medium, 5, true}, {medium, 1, false}} {
+	}{{medium, 4, false}, {medium, 5, true}, {medium, 1, false}, {tiny, 30, false}, {medium, 7, true}, {medium, 1, false}} {
 		for d.wal.Keep() {
 		}
 
