@@ -18,7 +18,8 @@ func TestReplicasThatAMoveAddsAreNoPartOfTheReplicationFactor(t *testing.T) {
 		cl := connectTo(t, c)
 		ctx := t.Context()
 
-		for topic, replicas := range map[string][]int32{"moving": {1, 2}, "growing": {1, 2}, "degraded": {1, 4}, "healthy": {1, 2, 3}} {
+		placed := map[string][]int32{"moving": {1, 2}, "growing": {1, 2}, "degraded": {1, 4}, "healthy": {1, 2, 3}}
+		for topic, replicas := range placed {
 			request := kmsg.NewPtrCreateTopicsRequest()
 			request.Topics = []kmsg.CreateTopicsRequestTopic{{
 				Topic: topic, NumPartitions: -1, ReplicationFactor: -1,
