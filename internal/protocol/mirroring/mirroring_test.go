@@ -36,9 +36,10 @@ func TestAFloorOrAnEpochNeedsTheSecondVersion(t *testing.T) {
 func FuzzDecodeAppend(f *testing.F) {
 	mutate.Add(f, 200, Append{Mirror: "west", End: 5, Start: 1 << 40}.Encode(nil))
 	mutate.Add(f, 200, Append{Mirror: "west", End: 5, Floor: 3, HasFloor: true, Epoch: 2}.Encode(nil))
+	mutate.Add(f, 200, Append{Mirror: "west", End: AnyEnd, Floor: 3, HasFloor: true}.Encode(nil))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		a, err := DecodeAppend(value)
-		if err == nil && (a.End < 0 || a.Start < 0 || a.Mirror == "" || !bytes.Equal(a.Encode(nil), value)) {
+		if err == nil && (a.End < 0 && a.End != AnyEnd || a.Start < 0 || a.Mirror == "" || !bytes.Equal(a.Encode(nil), value)) {
 			t.Errorf("%x is accepted as %+v", value, a)
 		}
 	})
