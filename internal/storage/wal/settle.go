@@ -18,9 +18,6 @@ const (
 	settleCommits = 32
 	minSettleStep = 128 << 10
 	maxSettleStep = 1 << 20
-	// minSettleCommits is the least number of commits between two turns of single owners, even beyond maxSettleStep. Commits
-	// that large mean that the disk is saturated, and a flush costs them more than a longer turn does.
-	minSettleCommits = 4
 	// overdueLag is the lag at which settling is overdue, even in a large log.
 	overdueLag = 16 << 20
 	// maxCycle limits the cycle of a large log, because recovery reads that much, and half as much is in dirty pages.
@@ -93,7 +90,7 @@ func (w *Log) turn() (owners int, step int64) {
 	step = max(settleCommits*w.roundSize, minSettleStep)
 	each := max(w.cycle()/int64(len(w.dirty)), 1)
 	if each >= maxSettleStep || w.opt.SettleAll == nil {
-		return 1, min(each, step, max(maxSettleStep, minSettleCommits*w.roundSize))
+		return 1, min(each, step, maxSettleStep)
 	}
 	if each >= step {
 		return 1, step

@@ -196,10 +196,9 @@ func TestFilesAreUsedAgainOnceTheirOwnersHaveSettled(t *testing.T) {
 
 // A lone producer would notice a large fsync of a segment, and a crowd would be slowed down by many small ones.
 func TestOwnersSettleInSmallStepsWhileCommitsAreSmall(t *testing.T) {
-	for _, c := range []struct{ commit, least, most int }{{100, 30, 32}, {4000, 30, 32}, {60_000, 3, 5}, {700_000, 1, 2}} {
+	for _, c := range []struct{ commit, least, most int }{{100, 30, 32}, {4000, 30, 32}, {60_000, 3, 5}} {
 		m := disk.NewMem(1)
 		w := New(m, "d", Options{MaxBytes: 64 << 20, Space: func(int64) bool { return true }, Fail: func(err error) { t.Error(err) }})
-		w.roundSize = int64(c.commit)
 		var o owner
 		for n := int64(1); w.written < 4<<20; n++ {
 			for w.Keep() {
