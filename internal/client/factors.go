@@ -3,16 +3,20 @@ package client
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
+// movesTimeout limits the wait for the list of moves. Unlike metadata, that needs a controller.
+const movesTimeout = 2 * time.Second
+
 // ReplicationFactors returns the replication factors of topics by name: the fewest replicas that any partition has, or will
 // have after its move. Metadata lists the old and the new replicas of a moving partition together.
 //
-// If the client may not list moves, the factor of a topic whose partitions are all moving is too high.
+// If the moves cannot be listed, the factor of a topic whose partitions are all moving is too high.
 func (c *Client) ReplicationFactors(ctx context.Context, topics ...kadm.TopicDetail) map[string]int16 {
 	factors := make(map[string]int16, len(topics))
 	var unsure kadm.TopicsSet
@@ -35,6 +39,9 @@ func (c *Client) ReplicationFactors(ctx context.Context, topics ...kadm.TopicDet
 	if len(unsure) == 0 || Forbidden(ctx, auth.Describe, auth.Cluster, auth.ClusterName) != nil {
 		return factors
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, movesTimeout)
+	defer cancel()
 
 	moves, _ := c.Admin.ListPartitionReassignments(ctx, unsure)
 	moves.Each(func(m kadm.ListPartitionReassignmentsResponse) {

@@ -159,7 +159,8 @@ func (s *State) readTopics(ctx context.Context, cl *client.Client, scope Scope) 
 		return t.IsInternal || !scope.Topics(name) || s.failed(KindTopic, name, t.Err)
 	})
 
-	factors := cl.ReplicationFactors(ctx, client.Map(names, func(name string) kadm.TopicDetail { return cluster.Topics[name] })...)
+	details := client.Map(names, func(name string) kadm.TopicDetail { return cluster.Topics[name] })
+	factors := cl.ReplicationFactors(ctx, details...)
 
 	var shared Values
 	for part := range slices.Chunk(names, AtOnce) {

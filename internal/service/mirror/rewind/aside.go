@@ -132,7 +132,11 @@ func (t Topics) createSideTopic(ctx context.Context, side string, partitions int
 		"retention.bytes": new("-1"),
 	}
 
-	for replicas := max(factor, 1); replicas > 0; replicas-- {
+	if factor == 0 {
+		return errors.New("a broker does not know its original yet")
+	}
+
+	for replicas := factor; replicas > 0; replicas-- {
 		_, err = t.Client.Admin.CreateTopic(ctx, int32(partitions), replicas, configs, side)
 		if !errors.Is(err, kerr.InvalidReplicationFactor) {
 			break
