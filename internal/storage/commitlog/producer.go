@@ -409,8 +409,8 @@ func (s *producers) inexactAt(to int64) map[int64]bool {
 func (s *producers) cut(to int64, earlier map[int64]*producer) {
 	s.ended, s.aborted = nil, nil
 	for id := range s.inexactAt(to) {
-		// If the log has deleted a producer's batches and kept their marker, a replay finds no sequence number. The producer would
-		// then have to begin with 0, as after a marker that brings a new epoch.
+		// If the log has deleted a producer's batches and kept their marker, a replay finds no sequence number. The producer
+		// would then have to begin with 0, as after a marker that brings a new epoch.
 		if p, e := s.m[id], earlier[id]; e != nil && e.n == 0 && e.epoch == p.epoch {
 			e.n = uint8(copy(e.batches[:], before(p.batches[:p.n], to)))
 			if e.n > 0 {
