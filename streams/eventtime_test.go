@@ -122,6 +122,36 @@ func TestNoRecordOfABacklogIsLateAfterARepartition(t *testing.T) {
 	}
 }
 
+func TestClocksWaitForAPartitionThatIsAddedWhileTheyRun(t *testing.T) {
+	for name, partitions := range map[string]int32{"to a single one": 1, "to several in one thread": 2} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(b *bubble) {
+				b.cluster.CreateTopic(b.T, "pages", partitions, 1, "retention.ms=-1")
+				write := func(partitions int32, from, to int) {
+					for p := range partitions {
+						b.writeEvents("pages", p, from, to, page)
+					}
+				}
+
+				builder := streams.NewBuilder()
+				pages := streams.From[string, string](builder, "pages", streams.Watermarks(0, 0)).Repartition(streams.Partitions(1))
+				writeCounts(streams.Window(pages.GroupByKey(), streams.Tumbling(time.Minute).Final()).Count().ToStream())
+
+				b.config.Threads = 1
+				write(partitions, -120, -59)
+				b.start(builder)
+				b.expect(fmt.Sprint("page0 -120 ", 20*partitions))
+
+				_, err := b.admin.CreatePartitions(b.Context(), 1, "pages")
+				b.must(err)
+				write(partitions+1, 0, 5*backlog)
+
+				b.expect(everyMinute(20*int(partitions+1), "page0", "page1", "page2")...)
+			})
+		})
+	}
+}
+
 func TestFinalResultsAreNotLateForTheNextWindows(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		b.writeBacklog()

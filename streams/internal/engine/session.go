@@ -367,6 +367,9 @@ func (s *session) commit() (err error) {
 		s.shareCommit()
 		return nil
 	}
+	if err := s.confirmSizes(changed); err != nil {
+		return err
+	}
 	if err := s.producer.commit(changed, written); err != nil {
 		return err
 	}

@@ -28,7 +28,14 @@ func (in *Instance) readSnapshot(ctx context.Context, plan *eventtime.Plan) *eve
 		return s
 	}
 
-	ends, err := admin.ListEndOffsets(ctx, topics...)
+	// ListEndOffsets takes the partitions from the client's cache, which this renews. A list from before the groups were read
+	// could lack a new partition whose records are older than the other writers' progress.
+	var ends kadm.ListedOffsets
+	_, err := in.listTopics(ctx, topics...)
+	if err == nil {
+		ends, err = admin.ListEndOffsets(ctx, topics...)
+	}
+
 	if _, isRefused := errors.AsType[*kadm.AuthError](err); isRefused {
 		// The refusal of one topic hides the others.
 		for _, name := range topics {

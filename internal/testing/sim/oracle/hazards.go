@@ -56,7 +56,7 @@ func hazards() []hazard {
 			name:  "addPartitions",
 			act:   addPartitions,
 			fits:  stateful,
-			cause: stopOrWarn(`\d+ partitions|number of partitions|same key is in partition`),
+			cause: stopOrWarn(`\d+ partitions, but|number of partitions|same key is in partition`),
 		},
 		{name: "addPartitionsStateless", act: addPartitions, anytime: true, shapes: stateless},
 		{name: "addPartitionsFromEnd", act: addPartitions, shapes: stateless, twists: twists{fromEnd: true}},
