@@ -1,8 +1,11 @@
 package released
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -61,12 +64,70 @@ func (p *program) writeMirror(ending os.Signal) {
 }
 
 // startSource starts another cluster in a subdirectory. Its port differs in each run, so the mirror reads it from a variable.
-func (p *program) startSource() (source *program, stop func(os.Signal)) {
+func (p *program) startSource(more ...string) (source *program, stop func(os.Signal)) {
 	source = &program{t: p.t, path: p.path, dir: filepath.Join(p.dir, "source")}
 	must(p.t, os.MkdirAll(source.dir, 0o755))
 
-	stop = source.start()
+	stop = source.start(more...)
 	p.env = []string{"SOURCE=" + source.broker}
 
 	return source, stop
+}
+
+// TestTheStandbysOfEachReleaseFailOver opens a pair that has failed over and was reversed. Only the old primary starts. It has to
+// fail over to the cut that it has stored, and still has the record that it gave up the first time.
+func TestTheStandbysOfEachReleaseFailOver(t *testing.T) {
+	t.Parallel()
+	recording{name: "standbys", since: "0.7", write: (*program).writeStandby}.each(t, func(p *program) {
+		source, _ := p.startSource(mirrors)
+		source.do("mirror failover old -y")
+
+		source.produce(textRecord("orders", "new"))
+		source.awaitValue("orders", "new")
+		p.expect("orders", source.values("orders"), []string{"committed", "after", "new"})
+		source.expectOffset("billing", "orders", 5)
+
+		var setAside []string
+		for topic := range strings.FieldsSeq(source.output("topic", "list", "--internal", "-o", "name")) {
+			if strings.HasPrefix(topic, "__klamm_set_aside.") {
+				setAside = append(setAside, source.values(topic)...)
+			}
+		}
+		p.expect("the records in side topics", setAside, []string{"lost"})
+	})
+}
+
+func (p *program) writeStandby(ending os.Signal) {
+	source, stopSource := p.startSource()
+	source.do("topic create orders -p 1")
+	source.abortAndCommit("orders")
+	source.commit("billing", "orders", 3)
+
+	stop := p.start(mirrors)
+	p.do("mirror create old --standby --set bootstrap.servers=${env:SOURCE}")
+	p.awaitCut(3)
+	stop(syscall.SIGTERM)
+
+	source.produce(textRecord("orders", "lost"))
+	stopSource(syscall.SIGTERM)
+
+	stop = p.start(mirrors)
+	p.do("mirror failover old -y")
+	stop(syscall.SIGTERM)
+
+	source, stopSource = p.startSource()
+	defer stopSource(ending)
+	stop = p.start(mirrors)
+	defer stop(ending)
+
+	p.do("mirror reverse old")
+	p.produce(textRecord("orders", "after"))
+	p.commit("billing", "orders", 5)
+	source.awaitCut(5)
+}
+
+// awaitCut waits until a standby has stored a cut in which a group has an offset.
+func (p *program) awaitCut(offset int64) {
+	p.t.Helper()
+	p.awaitValue("_klamm_mirrors", fmt.Sprintf(`"o":%d`, offset))
 }

@@ -79,3 +79,38 @@ func (p *program) writePoints(ending os.Signal) {
 func (p *program) takePoint() (name string) {
 	return strings.TrimSpace(p.output("backup", "create", "-o", "name"))
 }
+
+// briefPoints are the properties with which only the newest point and the named ones stay.
+const briefPoints = tiers + `klamm.backup.scope=all
+klamm.backup.retention.ms=1
+klamm.remote.snapshot.interval.ms=3600000
+`
+
+// TestTheNamedPointsOfEachReleaseAreKept restores a topic with its group from a point that is far beyond the retention.
+func TestTheNamedPointsOfEachReleaseAreKept(t *testing.T) {
+	t.Parallel()
+	recording{name: "names", since: "0.7", write: (*program).writeNamedPoint}.each(t, func(p *program) {
+		p.start(briefPoints)
+		p.produce(textRecord("orders", "new"))
+		p.takePoint()
+
+		p.do("backup verify audit", "topic restore orders --replace --at audit")
+		p.expect("orders at the named point", p.values("orders"), []string{"committed"})
+		p.expectOffset("billing", "orders", 3)
+	})
+}
+
+func (p *program) writeNamedPoint(ending os.Signal) {
+	must(p.t, os.Mkdir(filepath.Join(p.dir, storeDir), 0o755))
+	stop := p.start(briefPoints)
+	defer stop(ending)
+
+	p.do("topic create orders -p 1")
+	p.abortAndCommit("orders")
+	p.commit("billing", "orders", 3)
+	p.do("backup create --name audit --keep 18000d")
+
+	p.produce(textRecord("orders", "last"))
+	p.commit("billing", "orders", 5)
+	p.takePoint()
+}

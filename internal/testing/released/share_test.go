@@ -18,6 +18,9 @@ group.share.min.heartbeat.interval.ms=50
 group.share.heartbeat.interval.ms=50
 `
 
+// shareWait is the longest wait of a member's fetch, which its acknowledgements have to wait for.
+const shareWait = 50 * time.Millisecond
+
 // TestTheShareGroupsOfEachReleaseResume opens a group with a redelivery delay and a strict order of keys. The job a1
 // was released and waits, a2 waits behind it, and the group is done with all others.
 func TestTheShareGroupsOfEachReleaseResume(t *testing.T) {
@@ -59,7 +62,7 @@ func (p *program) work(group, last string) (jobs []string) {
 	ctx, cancel := context.WithTimeout(p.t.Context(), testcluster.Patience)
 	defer cancel()
 
-	cl := p.client(kgo.ShareGroup(group), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(50*time.Millisecond))
+	cl := p.client(kgo.ShareGroup(group), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(shareWait))
 	defer cl.Close()
 
 	for done := false; !done; {

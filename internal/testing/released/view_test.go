@@ -71,7 +71,11 @@ func (p *program) writeViews(ending os.Signal) {
 		p.output("sql", "CREATE MATERIALIZED VIEW "+view.name+" AS "+view.query)
 		p.refreshedRows(view.name)
 	}
+	p.leaveViews(stop, ending)
+}
 
+// leaveViews deletes the sales that the views have read, and ends the node.
+func (p *program) leaveViews(stop func(os.Signal), ending os.Signal) {
 	p.do("topic empty sales -y")
 	stop(ending)
 
@@ -91,4 +95,47 @@ func (p *program) refreshedRows(view string) []string {
 
 	_, body, _ := strings.Cut(p.output("sql", "SELECT * FROM "+view, "-o", "csv"), "\n")
 	return slices.Sorted(strings.FieldsSeq(body))
+}
+
+// TestTheChangedViewsOfEachReleaseContinue opens a pool with a view that was replaced, one that skips an error, and one that
+// writes Avro from the neighbors of its rows. The earlier sales have left their topic here too.
+func TestTheChangedViewsOfEachReleaseContinue(t *testing.T) {
+	t.Parallel()
+	recording{name: "pools", since: "0.7", write: (*program).writeChangedViews}.each(t, func(p *program) {
+		p.start(services)
+		p.produce(sale("sales", "north", 4, 0))
+
+		p.expect("the replaced view", p.refreshedRows("sums"), []string{"north,16,3", "south,0,1"})
+		p.expect("the view that skips an error", p.refreshedRows("shares"), []string{"10,2", "2,10", "4,5"})
+		p.expect("the view in Avro", p.refreshedRows("steps"), []string{"0,0", "10,6", "2,2", "4,2"})
+
+		states := p.output("sql", "SHOW MATERIALIZED VIEWS", "-o", "template={{.status}}")
+		if strings.Count(states, "pool shop") != 3 {
+			p.t.Errorf("not all views are in the pool shop:\n%s", states)
+		}
+	})
+}
+
+func (p *program) writeChangedViews(ending os.Signal) {
+	stop := p.start(services)
+	p.do("topic create sales -p 1")
+	p.produce(sale("sales", "north", 2, 0), sale("sales", "north", 10, 0))
+
+	p.output("sql", `CREATE STREAM SALES (SHOP STRING, AMOUNT BIGINT) WITH (KAFKA_TOPIC='sales', VALUE_FORMAT='JSON');
+CREATE MATERIALIZED VIEW sums WITH (POOL='shop') AS SELECT shop, max(amount) AS total FROM sales GROUP BY 1;
+CREATE MATERIALIZED VIEW shares AS SELECT amount, 20 / amount AS share FROM sales;
+CREATE MATERIALIZED VIEW steps WITH (FORMAT='AVRO') AS
+  SELECT amount, amount - coalesce(lag(amount) OVER (ORDER BY amount), 0) AS step FROM sales;
+CREATE OR REPLACE MATERIALIZED VIEW sums AS SELECT shop, sum(amount)::bigint AS total, count(*) AS n FROM sales GROUP BY 1;`)
+
+	p.produce(sale("sales", "south", 0, 0))
+	if _, err := p.run("", "sql", "REFRESH MATERIALIZED VIEW shares; SELECT * FROM shares"); err == nil {
+		p.t.Fatal("a division by zero does not fail the view")
+	}
+	p.output("sql", "ALTER MATERIALIZED VIEW shares SKIP ERRORS")
+
+	for _, view := range []string{"sums", "shares", "steps"} {
+		p.refreshedRows(view)
+	}
+	p.leaveViews(stop, ending)
 }
