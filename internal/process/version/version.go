@@ -2,4 +2,4 @@
 package version
 
 // Current is the version of this build.
-const Current = "0.6.0"
+const Current = "0.7.0"
