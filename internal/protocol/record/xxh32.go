@@ -46,7 +46,8 @@ func xxh32(b []byte) uint32 {
 // xxhStripesGeneric mixes the whole stripes of b into the lanes.
 func xxhStripesGeneric(lanes *[4]uint32, b []byte) {
 	le := binary.LittleEndian
-	v1, v2, v3, v4 := lanes[0], lanes[1], lanes[2], lanes[3]
+	v1, v2 := lanes[0], lanes[1]
+	v3, v4 := lanes[2], lanes[3]
 
 	for ; len(b) >= xxhStripe; b = b[xxhStripe:] {
 		v1 = bits.RotateLeft32(v1+le.Uint32(b)*xxhPrime2, 13) * xxhPrime1

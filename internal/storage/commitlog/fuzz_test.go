@@ -87,6 +87,37 @@ func FuzzMeta(f *testing.F) {
 	})
 }
 
+// FuzzCommitSlots tears one slot of the commit file, with a right checksum or without. The other slot has to count all the same.
+func FuzzCommitSlots(f *testing.F) {
+	const id, commit = "1f", 7
+
+	later := append(binary.BigEndian.AppendUint64(nil, commit+1), id...)
+	mutate.Add(f, 50, later, true)
+	mutate.Add(f, 50, later, false)
+
+	f.Fuzz(func(t *testing.T, b []byte, framed bool) {
+		if framed {
+			payload := b
+			b = appendFrame(nil, commitVersion, func(frame []byte) []byte { return append(frame, payload...) })
+		}
+
+		intact := commitSlots{slot: make([]byte, 512)}
+		intact.encode(id, commit)
+		torn := make([]byte, len(intact.slot))
+		copy(torn, b)
+
+		m := disk.NewMem(1)
+		initDir(t, m, "data")
+		if err := replaceFile(m, "data/"+commitFile, append(torn, intact.slot...)); err != nil {
+			t.Fatal(err)
+		}
+
+		if got, err := readCommit(m, "data", id); err != nil || got < commit {
+			t.Fatalf("commit %d, %v", got, err)
+		}
+	})
+}
+
 func FuzzSharedEntry(f *testing.F) {
 	head := appendSharedHead(nil, ID{Topic: "t", Partition: 3}, segmentID{base: 5, gen: 1}, 100, 7, 9)
 	mutate.Add(f, 200, append(head, batch(f, plain(), 1, 2, 10)...))
