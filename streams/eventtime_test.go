@@ -152,6 +152,32 @@ func TestClocksWaitForAPartitionThatIsAddedWhileTheyRun(t *testing.T) {
 	}
 }
 
+func TestWindowsThatGoByTheInputsKeysCommitNothingOnceItHasGrown(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		builder := streams.NewBuilder()
+		pages := streams.From[string, string](builder, "in").GroupByKey()
+		writeCounts(streams.Window(pages, streams.Tumbling(time.Minute).Final()).Count().ToStream())
+
+		b.writeEvents("in", 0, 0, 61, page)
+		b.start(builder)
+		b.expect("page0 0 20")
+
+		_, err := b.admin.CreatePartitions(b.Context(), 1, "in")
+		b.must(err)
+		b.writeEvents("in", 2, 61, 90, page)
+		b.writeEvents("in", 0, 90, 121, page)
+
+		if err := b.awaitEnd(); err == nil || !strings.Contains(err.Error(), "first repartition it") {
+			b.Errorf("it ends with: %v", err)
+		}
+
+		b.write("out", 0, "end")
+		if b.expect("end"); b.got["page0 60 11"] > 0 {
+			b.Errorf("a window lacks the records of the new partition: %v", b.got)
+		}
+	})
+}
+
 func TestFinalResultsAreNotLateForTheNextWindows(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		b.writeBacklog()

@@ -21,8 +21,6 @@ type timekeeper struct {
 	tasks []*eventtime.Task
 	// aligns says that the application's tasks write each other's input.
 	aligns bool
-	// provedBySent says that the thread's own commits have given its tasks proofs since confirmSizes last asked the cluster.
-	provedBySent bool
 
 	mu       sync.Mutex // guards what follows
 	plan     *eventtime.Plan
@@ -171,37 +169,8 @@ func (s *session) forgetSent(sl *slot) error {
 // shareCommit tells the readers of each repartition topic what a commit has written.
 func (s *session) shareCommit() {
 	for _, sent := range s.producer.sent {
-		if sent.Share(s.time.tasks, s.topics.sizes) {
-			s.time.provedBySent = true
-		}
+		sent.Share(s.time.tasks, s.topics.sizes)
 	}
-}
-
-// confirmSizes asks for a new session if clocks have moved without a poll, and a source has got more partitions.
-//
-// A poll counts the writers anew, but a task with a single writer and the proofs of a Sent go by the sizes from the session's
-// start. They would let a clock pass the records of a new partition. The check must come after the tasks have processed their
-// records and before the commit: if the sizes still hold, every new partition is younger than all that the commit covers.
-func (s *session) confirmSizes(changed []*slot) error {
-	assumesOneWriter := func(sl *slot) bool { return sl.task.Time.AssumesOneWriter() }
-	if !s.time.provedBySent && !slices.ContainsFunc(changed, assumesOneWriter) {
-		return nil
-	}
-
-	_, names := s.env.Plan.Polled()
-	now, err := s.in.listTopics(s.ctx, names...)
-	if err != nil {
-		return err
-	}
-
-	for _, name := range names {
-		if size, isOwn := s.topics.sizes[name]; isOwn && now.sizes[name] > size {
-			return s.topics.checkSource(name, now)
-		}
-	}
-
-	s.time.provedBySent = false
-	return nil
 }
 
 func (s *session) reportLate(late task.LateRecord) {

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/kafka/backlog"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/kafka/materialize"
+	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/streams/internal/group"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -37,6 +38,7 @@ type session struct {
 	env         *task.Env
 	storage     task.Storage
 	member      *group.Member
+	coordinator *member.Coordinator // of the group; only confirmSizes uses it
 	producer    *producer
 	fetcher     *fetch.Fetcher
 	time        timekeeper
@@ -87,6 +89,7 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 	o.Client, o.Topology, o.Sizes, o.Changed, o.Logger = memberClient, in.o.Topology, s.topics.sizes, s.wake, t.log
 	o.Process, o.Name = in.identity.id, t.name
 	s.member = group.NewMember(o)
+	s.coordinator = member.NewCoordinator(in.admin, in.o.Topology.ApplicationID)
 	if s.producer, err = newProducer(ctx, s); err != nil {
 		return err
 	}
@@ -367,7 +370,7 @@ func (s *session) commit() (err error) {
 		s.shareCommit()
 		return nil
 	}
-	if err := s.confirmSizes(changed); err != nil {
+	if err := s.flushWithinSizes(); err != nil {
 		return err
 	}
 	if err := s.producer.commit(changed, written); err != nil {

@@ -63,7 +63,8 @@ func (in *Instance) prepareTopics(ctx context.Context) (*topics, error) {
 			missing = append(missing, name)
 		case have != sizes[name]:
 			return nil, fmt.Errorf("internal topic %s has %d partitions, but the topology now needs %d, so keys would lose their state; "+
-				"start again from the input with: klamm streams reset %s", name, have, sizes[name], t.ApplicationID)
+				"start again from the input with: klamm streams reset %s%s",
+				name, have, sizes[name], t.ApplicationID, movedKeysAdvice(t))
 		}
 	}
 	if len(missing) > 0 {
@@ -83,6 +84,18 @@ func (in *Instance) prepareTopics(ctx context.Context) (*topics, error) {
 	found := &topics{sizes, existing.ids, sourceIDs}
 	in.board.setTopics(found)
 	return found, nil
+}
+
+// movedKeysAdvice returns what a reset needs besides, if state relies on the partitions of an input that may have grown.
+func movedKeysAdvice(t *task.Topology) string {
+	for _, sub := range t.Subtopologies {
+		i := slices.IndexFunc(sub.Sources, func(s *task.Source) bool { return !s.Topic.Internal })
+		if i >= 0 && len(sub.Stores) > 0 {
+			return fmt.Sprintf("; if topic %s has got more partitions, first repartition it before the operators with state, "+
+				"because the older records of a key are now in another partition", sub.Sources[i].Topic.Name)
+		}
+	}
+	return ""
 }
 
 // A topic that was just created can take a moment to reach every broker, so it is looked for this often before it counts as missing.
@@ -142,17 +155,7 @@ func (t *topics) firstMissing(names []string) string {
 
 // listTopics returns the topics that exist and that the user may describe: all of them, or those with some names.
 func (in *Instance) listTopics(ctx context.Context, names ...string) (*topics, error) {
-	q := kmsg.NewPtrMetadataRequest()
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		q.Topics = append(q.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-
-	absent := []int16{
-		kerr.UnknownTopicOrPartition.Code,
-		kerr.TopicAuthorizationFailed.Code,
-		kerr.InvalidTopicException.Code,
-	}
-	all := &topics{sizes: task.Sizes{}, ids: map[string][16]byte{}}
+	q := newMetadataRequest(names)
 
 	var resp *kmsg.MetadataResponse
 	err := in.retry(ctx, "list the topics", func(ctx context.Context) (err error) {
@@ -160,15 +163,35 @@ func (in *Instance) listTopics(ctx context.Context, names ...string) (*topics, e
 		return err
 	})
 	if err != nil {
-		return all, err
+		return topicsOf(&kmsg.MetadataResponse{}), err
+	}
+	return topicsOf(resp), in.checkIncarnation(resp)
+}
+
+// newMetadataRequest asks for the topics with some names, or for all if there are none.
+func newMetadataRequest(names []string) *kmsg.MetadataRequest {
+	q := kmsg.NewPtrMetadataRequest()
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		q.Topics = append(q.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	return q
+}
+
+// topicsOf returns the topics of a response that exist and that the user may describe.
+func topicsOf(resp *kmsg.MetadataResponse) *topics {
+	absent := []int16{
+		kerr.UnknownTopicOrPartition.Code,
+		kerr.TopicAuthorizationFailed.Code,
+		kerr.InvalidTopicException.Code,
 	}
 
+	all := &topics{sizes: task.Sizes{}, ids: map[string][16]byte{}}
 	for _, t := range resp.Topics {
 		if t.Topic != nil && !slices.Contains(absent, t.ErrorCode) {
 			all.sizes[*t.Topic], all.ids[*t.Topic] = int32(len(t.Partitions)), t.TopicID
 		}
 	}
-	return all, in.checkIncarnation(resp)
+	return all
 }
 
 // internalTopicConfigs returns the configs of each internal topic, which are Java's.

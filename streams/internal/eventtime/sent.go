@@ -55,25 +55,22 @@ func (s *Sent) Note(partition int32, offset int64, timestamps []int64) {
 // have written after those records.
 func (s *Sent) Forget() { clear(s.partitions) }
 
-// Share gives the readers among a thread's tasks their proofs, after a commit, and reports whether there were any. partitions has
-// the sizes of the topics. The proofs are wrong if one of those has grown.
-func (s *Sent) Share(tasks []*Task, partitions map[string]int32) (proved bool) {
+// Share gives the readers among a thread's tasks their proofs, after a commit. partitions has the sizes of the topics.
+func (s *Sent) Share(tasks []*Task, partitions map[string]int32) {
 	defer s.Forget()
 
 	reached, ok := s.reached(tasks, partitions)
 	if !ok {
-		return false
+		return
 	}
 
 	for partition := range s.partitions {
 		if in := findInput(tasks, s.Topic, int32(partition)); in != nil {
 			for _, p := range s.partitions[partition].proofs(reached) {
 				in.prove(p)
-				proved = true
 			}
 		}
 	}
-	return proved
 }
 
 // reached returns the lowest time among the topic's writers, and whether the tasks include them all. Unlike a poll, it cannot

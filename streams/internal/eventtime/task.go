@@ -343,9 +343,3 @@ func (t *Task) HasWriters() bool {
 
 // Now returns the task's watermark or stream time, or NoTime.
 func (t *Task) Now() int64 { return t.timers.Now }
-
-// AssumesOneWriter reports whether the task takes an input to be in time order, because one partition feeds it. That no longer
-// holds once partitions are added.
-func (t *Task) AssumesOneWriter() bool {
-	return slices.ContainsFunc(t.inputs, func(in *Input) bool { return in.rule.written && !in.rule.mixed })
-}
