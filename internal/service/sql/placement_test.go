@@ -1,6 +1,8 @@
 package sql_test
 
 import (
+	"cmp"
+	"context"
 	"encoding/binary"
 	"fmt"
 	"strings"
@@ -263,6 +265,73 @@ func TestAKeyThatArrivesInTheWrongPartitionStopsTheQuery(t *testing.T) {
 			c.awaitStatus(s, `"state":"ERROR"`)
 			c.awaitStatus(s, reason)
 		})
+	}
+}
+
+func TestACopyOfATableWarnsOnlyIfKeysMoveWithinItsBacklog(t *testing.T) {
+	t.Parallel()
+	const doubt = "no common partitioner"
+	ofTwo := func(key []byte, _ int32) int32 { return streams.Murmur2(key, 2) }
+
+	for name, hasBacklog := range map[string]bool{"backlog": true, "none": false} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			s := c.start()
+			c.createTopics(2, "e", "u")
+			c.fill("u", ofTwo, 1000)
+			s.run(sources + earliest + "CREATE TABLE j AS SELECT k, ROWTIME AS ms FROM u;")
+			c.awaitRows(s, "SELECT SUM(ms) FROM j", fmt.Sprintf("[%d]", 1000*keyCount))
+			s.stop()
+
+			if hasBacklog {
+				c.fill("u", ofTwo, 2000)
+			}
+			c.grow("u")
+			c.fill("u", streams.Murmur2, 3000)
+
+			s = c.start()
+			if hasBacklog {
+				c.awaitStatus(s, doubt)
+				return
+			}
+			c.awaitRows(s, "SELECT SUM(ms) FROM j", fmt.Sprintf("[%d]", 3000*keyCount))
+			s.run("EXPLAIN CTAS_J_2;", "RUNNING", "!"+doubt)
+		})
+	}
+}
+
+func TestAPushQueryWarnsOfNewPartitions(t *testing.T) {
+	c := newCluster(t)
+	c.createTopics(2, "e")
+
+	session := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(engine.NewCluster(c.cl, nil))
+	result, err := session.Run(t.Context(), syntax.Text{SQL: "SELECT * FROM e EMIT CHANGES"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.grow("e")
+
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+
+	q := result.(*engine.Query)
+	_, err = q.Run(ctx, func(exec.Change) error { return nil }, func() error {
+		if strings.Contains(q.Faults(), "topic e has 3 partitions now") {
+			return exec.ErrLimit
+		}
+		return nil
+	})
+	if err != nil {
+		t.Errorf("%v, with the warnings %q", err, q.Faults())
+	}
+}
+
+// grow adds a partition to a topic.
+func (c *cluster) grow(topic string) {
+	c.t.Helper()
+	grown, err := c.cl.Admin.CreatePartitions(c.t.Context(), 1, topic)
+	if err = cmp.Or(err, grown.Error()); err != nil {
+		c.t.Fatal(err)
 	}
 }
 

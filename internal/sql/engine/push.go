@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
@@ -22,6 +24,8 @@ const (
 	pushMemoryBytes = 8 << 20
 	// tickInterval is how often a push query without records looks at the clock.
 	tickInterval = 100 * time.Millisecond
+	// sizeInterval is how often it looks for new partitions.
+	sizeInterval = 5 * time.Second
 	// graceQueues is how many times the usual records may be read while rows wait for a grace period. Those that fit keep the
 	// order in which they have arrived, across partitions.
 	graceQueues = 16
@@ -89,7 +93,22 @@ func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) e
 	}
 
 	p.readers.Go(p.watchViews)
+	p.readers.Go(func() { p.watchSizes(o.Partitions, env) })
 	return exec.Reason(p.run(env))
+}
+
+// watchSizes warns once if a topic gets more partitions than it has in sizes.
+func (p *pusher) watchSizes(sizes map[string]int32, env exec.Env) {
+	for backoff.Sleep(p.ctx, sizeInterval); p.ctx.Err() == nil; backoff.Sleep(p.ctx, sizeInterval) {
+		for name, size := range sizes {
+			// The readers report a topic that is gone, and the query outlasts an outage.
+			if now, err := p.cluster.Topic(p.ctx, name); err == nil && now.Partitions > size {
+				env.OnFault(exec.Fault{Kind: exec.Warning, Err: fmt.Errorf("topic %s has %d partitions now, and this query reads "+
+					"only the first %d; start it again", name, now.Partitions, size)})
+				return
+			}
+		}
+	}
 }
 
 func (p *pusher) run(env exec.Env) (err error) {

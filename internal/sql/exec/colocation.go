@@ -43,6 +43,9 @@ type colocation struct {
 	reads []*plan.Step
 	// required is the partitioner of the repartition topics that the sources have to meet, or empty if there are none.
 	required plan.Partitioner
+	// isCopied says that no step has state, and that only the order of a table's rows depends on its partitions. A key that
+	// moves does no harm unless the query still has older records to read, so such a query only warns, and only then.
+	isCopied bool
 	// candidates explain all keys so far.
 	candidates         atomic.Uint32
 	hasSpreadEmptyKeys atomic.Bool
@@ -63,6 +66,7 @@ type place struct {
 func NewColocations(p *plan.Plan) *Colocations {
 	c := &Colocations{byRead: map[string]*colocation{}}
 	c.groupOf(p.Root)
+	c.watchCopy(p.Root)
 
 	for _, group := range c.byRead {
 		candidates := allPartitioners
@@ -119,6 +123,17 @@ func (c *Colocations) groupOf(s *plan.Step) *colocation {
 	return &colocation{}
 }
 
+// watchCopy watches a table whose rows reach the result through steps without state.
+func (c *Colocations) watchCopy(s *plan.Step) {
+	for s.Table && (plan.Is[*plan.Project](s) || plan.Is[*plan.Limit](s)) {
+		s = s.Inputs[0]
+	}
+
+	if s.Table && plan.Is[*plan.Read](s) {
+		c.watch(c.groupOf(s)).isCopied = true
+	}
+}
+
 func (c *Colocations) watch(group *colocation) *colocation {
 	for _, read := range group.reads {
 		c.byRead[read.Name] = group
@@ -134,7 +149,7 @@ func (c *Colocations) CheckTables(
 	for _, name := range slices.Sorted(maps.Keys(c.byRead)) {
 		reads := c.byRead[name].reads
 		read := reads[slices.IndexFunc(reads, func(s *plan.Step) bool { return s.Name == name })]
-		if !read.Table || p.StartsAtEnd(sourceOf(read)) {
+		if !read.Table || c.byRead[name].isCopied || p.StartsAtEnd(sourceOf(read)) {
 			continue
 		}
 
@@ -228,7 +243,7 @@ func (w *keyWatch) check(ctx context.Context, record *kgo.Record, k *Key) error 
 
 	w.remembered = min(w.remembered+1, earlyKeys)
 	other, isFirstDoubt := w.remember(k, record.Partition, after)
-	if other.partition != record.Partition {
+	if other.partition != record.Partition && !w.isCopied {
 		return fmt.Errorf("the same key is in partition %d of topic %s, so its rows do not meet; %s",
 			other.partition, sourceOf(other.read).Topic, repartitionAdvice)
 	}
