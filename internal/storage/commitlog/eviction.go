@@ -283,9 +283,8 @@ func mergeProducers(dir partitionDir, heap []producer, refs []idleRef) ([]produc
 	}
 	all = append(all, heap...)
 
-	// Of two states with one last offset, that which a truncation has replayed from a later start is the one that appends use.
 	slices.SortFunc(all, func(a, b producer) int {
-		return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(b.lastOffset(), a.lastOffset()), cmp.Compare(b.first, a.first))
+		return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(b.lastOffset(), a.lastOffset()))
 	})
 	return slices.CompactFunc(all, func(a, b producer) bool { return a.id == b.id }), nil
 }

@@ -148,6 +148,19 @@ func (p *producer) forgetDistant(seq int32) {
 	}
 }
 
+// recall gives a replayed state the batches before offset to that the present one remembers, if the log has lost the last of
+// them to retention or compaction. Without it, the producer's next sequence number would be refused.
+func (p *producer) recall(present *producer, to int64) {
+	kept := before(present.batches[:present.n], to)
+	if p.epoch != present.epoch || len(kept) == 0 || p.n > 0 && p.batches[p.n-1].offset >= kept[len(kept)-1].offset {
+		return
+	}
+
+	p.n = uint8(copy(p.batches[:], kept))
+	p.first = min(p.first, present.first)
+	p.former = before(p.former, kept[0].offset)
+}
+
 // before returns the batches of a sorted list that end before offset.
 func before(list []sent, offset int64) []sent {
 	return list[:sort.Search(len(list), func(i int) bool { return list[i].offset >= offset })]
@@ -409,13 +422,8 @@ func (s *producers) inexactAt(to int64) map[int64]bool {
 func (s *producers) cut(to int64, earlier map[int64]*producer) {
 	s.ended, s.aborted = nil, nil
 	for id := range s.inexactAt(to) {
-		// If the log has deleted a producer's batches and kept their marker, a replay finds no sequence number. The producer
-		// would then have to begin with 0, as after a marker that brings a new epoch.
-		if p, e := s.m[id], earlier[id]; e != nil && e.n == 0 && e.epoch == p.epoch {
-			e.n = uint8(copy(e.batches[:], before(p.batches[:p.n], to)))
-			if e.n > 0 {
-				e.first = p.first
-			}
+		if replayed := earlier[id]; replayed != nil {
+			replayed.recall(s.m[id], to)
 		}
 		s.remove(id)
 	}

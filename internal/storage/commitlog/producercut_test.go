@@ -2,8 +2,10 @@ package commitlog
 
 import (
 	"testing"
+	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 func TestATruncationKeepsTheSequenceOfBatchesThatTheLogHasDeleted(t *testing.T) {
@@ -46,5 +48,45 @@ func TestATruncationKeepsTheSequenceOfBatchesThatTheLogHasDeleted(t *testing.T) 
 	}
 	if duplicate, err := present.check(&Entry{}, first); duplicate == nil || err != nil {
 		t.Errorf("a retry: duplicate of %v, %v", duplicate, err)
+	}
+}
+
+func TestATruncationKeepsTheSequenceThatOnlyAnIdleFileHas(t *testing.T) {
+	const id, to = 7, 3
+
+	m := disk.NewMem(1)
+	initDir(t, m, "data")
+	d := openTestDir(t, m, "data", DirOptions{HeapProducers: 4})
+	l, err := d.Open(ID{Topic: "t"}, compactOptions(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	write := func(sequence int32, key string) *Entry {
+		return appendOne(t, l, keyed(t, idempotent(id, 0, sequence), key, []byte("v")), true)
+	}
+	write(0, "kept")
+	write(1, "replaced")
+	appendOne(t, l, keyed(t, plain(), "other", []byte("v")), true)
+	l.evictIdle(time.Now().Add(time.Hour))
+
+	// The heap forgets sequence number 1, and compaction removes its batch.
+	for i := range int32(2 * rememberedBatches) {
+		write(2+i, "replaced")
+	}
+	seal(t, l)
+	cleanAll(t, d)
+	if got, want := keys(t, l), "0:kept 2:other 12:replaced"; got != want {
+		t.Fatalf("left are %s, want %s", got, want)
+	}
+
+	if err := l.Truncate(to); err != nil {
+		t.Fatal(err)
+	}
+	if known := producersOf(t, l); len(known) != 1 || known[0].LastSequence != 1 {
+		t.Errorf("the producers are %+v", known)
+	}
+	if e := write(2, "next"); e.Err != nil || e.Duplicate {
+		t.Errorf("the next batch: duplicate %t, %v", e.Duplicate, e.Err)
 	}
 }

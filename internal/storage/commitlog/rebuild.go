@@ -73,15 +73,35 @@ func (l *Log) truncatedProducers(to int64) (commit func(), err error) {
 	if !l.prod.idle.failed && !l.prod.idle.reaches(to) {
 		// Only the producers that the cut leaves inexact are replayed. So the others stay as they are, or expired.
 		earlier, err := l.replayProducers(to, l.prod.inexactAt(to))
+		if err == nil {
+			err = l.preferIdleStates(earlier.m)
+		}
 		if err != nil {
 			return nil, err
 		}
-		if !earlier.idle.failed {
+		if !earlier.idle.failed && !l.prod.idle.failed {
 			return func() { l.prod.cut(to, earlier.m) }, nil
 		}
 	}
 
 	return l.rebuiltProducers(to)
+}
+
+// preferIdleStates replaces the replayed states that an idle file knows better, because compaction or retention has removed
+// batches since it was written. That keeps the heap's state of a producer at least as recent as any file's, which appends
+// and mergeProducers both rely on. mu is held.
+func (l *Log) preferIdleStates(replayed map[int64]*producer) error {
+	for id, p := range replayed {
+		stored, err := l.prod.idle.find(l.dir(), id)
+		if err != nil {
+			return err
+		}
+
+		if stored != nil && stored.lastOffset() >= p.lastOffset() {
+			replayed[id] = stored
+		}
+	}
+	return nil
 }
 
 // rebuiltProducers is truncatedProducers for all producers, including those that have expired since offset to. mu is held.
