@@ -134,8 +134,9 @@ func TestClocksWaitForAPartitionThatIsAddedWhileTheyRun(t *testing.T) {
 				}
 
 				builder := streams.NewBuilder()
-				pages := streams.From[string, string](builder, "pages", streams.Watermarks(0, 0)).Repartition(streams.Partitions(1))
-				writeCounts(streams.Window(pages.GroupByKey(), streams.Tumbling(time.Minute).Final()).Count().ToStream())
+				pages := streams.From[string, string](builder, "pages", streams.Watermarks(0, 0))
+				byPage := pages.Repartition(streams.Partitions(1)).GroupByKey()
+				writeCounts(streams.Window(byPage, streams.Tumbling(time.Minute).Final()).Count().ToStream())
 
 				b.config.Threads = 1
 				write(partitions, -120, -59)

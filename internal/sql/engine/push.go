@@ -102,11 +102,14 @@ func (p *pusher) watchSizes(sizes map[string]int32, env exec.Env) {
 	for backoff.Sleep(p.ctx, sizeInterval); p.ctx.Err() == nil; backoff.Sleep(p.ctx, sizeInterval) {
 		for name, size := range sizes {
 			// The readers report a topic that is gone, and the query outlasts an outage.
-			if now, err := p.cluster.Topic(p.ctx, name); err == nil && now.Partitions > size {
-				env.OnFault(exec.Fault{Kind: exec.Warning, Err: fmt.Errorf("topic %s has %d partitions now, and this query reads "+
-					"only the first %d; start it again", name, now.Partitions, size)})
-				return
+			now, err := p.cluster.Topic(p.ctx, name)
+			if err != nil || now.Partitions <= size {
+				continue
 			}
+
+			const text = "topic %s has %d partitions now, and this query reads only the first %d; start it again"
+			env.OnFault(exec.Fault{Kind: exec.Warning, Err: fmt.Errorf(text, name, now.Partitions, size)})
+			return
 		}
 	}
 }

@@ -29,15 +29,23 @@ func (s *session) confirmSizes() error {
 		return nil
 	}
 
+	// As with the other steps, an outage has to fail the commit, which the tasks' status then shows.
+	ctx, cancel := s.producer.commitContext()
+	defer cancel()
+
+	const action = "count the partitions of the input"
 	var resp *kmsg.MetadataResponse
-	err := s.in.retry(s.ctx, "count the partitions of the input", func(ctx context.Context) (err error) {
+	err := s.in.retry(ctx, action, func(ctx context.Context) (err error) {
 		if resp, err = newMetadataRequest(names).RequestWith(ctx, s.coordinator); err != nil {
 			s.coordinator.Forget()
 		}
 		return err
 	})
+	if ctx.Err() != nil {
+		err = wrap(action, err)
+	}
 	if err != nil {
-		return err
+		return classify(err)
 	}
 
 	// A broker that is behind may lack a topic or some partitions, so only growth counts.
