@@ -26,6 +26,7 @@ type App struct {
 type instance interface {
 	Run(ctx context.Context) error
 	Status() []engine.TaskStatus
+	Stall() error
 	Warnings() []engine.Warning
 	Endpoints() []string
 	Query(ctx context.Context, store *task.Store, q task.Query, limit int) (engine.Local, error)
@@ -91,6 +92,15 @@ func (a *App) Tasks() []TaskStatus {
 		tasks = append(tasks, status)
 	}
 	return tasks
+}
+
+// Stall says what this instance waits for if the cluster has kept it without tasks for 30 seconds, as in an outage. Otherwise it is
+// empty, also if other instances have all tasks. A task that makes no progress has its own [TaskStatus.Stall].
+func (a *App) Stall() string {
+	if stall := a.instance.Stall(); stall != nil {
+		return stall.Error()
+	}
+	return ""
 }
 
 func timeOrZero(ms int64) time.Time {

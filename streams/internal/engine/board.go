@@ -158,6 +158,12 @@ func (b *board) status(t *task.Topology) (all []TaskStatus) {
 	return all
 }
 
+func (b *board) hasTasks() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.tasks) > 0
+}
+
 // tasksElsewhere returns the tasks that this instance does not have. It returns none while it has no task at all, as in an outage.
 func (b *board) tasksElsewhere(t *task.Topology) []task.ID {
 	b.mu.Lock()

@@ -92,6 +92,7 @@ type Instance struct {
 	// diverged has the changelogs, as topicPartition, that have lost records which the local copy has.
 	diverged sync.Map
 	warnings warnings
+	waits    waits
 
 	// Set by Run.
 	identity    identity
@@ -403,7 +404,10 @@ func (in *Instance) fetcherOptions(ctx context.Context, partitionBytes int32, me
 
 // retry calls f until it succeeds, fails for good, or ctx ends. It logs once if that takes a while.
 func (in *Instance) retry(ctx context.Context, what string, f func(context.Context) error) error {
-	for began, logged := time.Now(), false; ; {
+	w := in.waits.begin(what)
+	defer in.waits.end(w)
+
+	for logged := false; ; {
 		attemptCtx, cancel := context.WithTimeout(ctx, requestTimeout)
 		err := f(attemptCtx)
 		if cancel(); ctx.Err() != nil {
@@ -412,7 +416,9 @@ func (in *Instance) retry(ctx context.Context, what string, f func(context.Conte
 		if !errclass.IsTransient(err) || errors.Is(err, incarnation.ErrChanged) {
 			return wrap(what, err)
 		}
-		if !logged && time.Since(began) > requestTimeout {
+
+		in.waits.update(w, what, err)
+		if !logged && time.Since(w.since) > requestTimeout {
 			in.o.Logger.Warn("waiting for the cluster", "event", "streams_waiting", "to", what, "error", err)
 			logged = true
 		}

@@ -90,9 +90,13 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 	o.Process, o.Name = in.identity.id, t.name
 	s.member = group.NewMember(o)
 	s.coordinator = member.NewCoordinator(in.admin, in.o.Topology.ApplicationID)
+
+	t.awaitStart("get a producer id")
 	if s.producer, err = newProducer(ctx, s); err != nil {
 		return err
 	}
+
+	t.awaitStart("join its group")
 	s.fetcher = in.newFetcher(ctx, s.producer.writer.Client(), inputBytes, in.budget.fetched)
 	s.env = s.newEnv(ctx)
 	s.watchdog = newWatchdog(s)
@@ -290,6 +294,10 @@ func (s *session) tick() error {
 // applyAssignment stops and starts tasks as the group says.
 func (s *session) applyAssignment() error {
 	a := s.member.Assignment()
+	if _, epoch := s.member.Identity(); epoch > 0 { // a spare member gets no assignment
+		s.endStartup()
+	}
+
 	if a.Version == s.assigned {
 		return nil
 	}

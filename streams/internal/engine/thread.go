@@ -38,6 +38,7 @@ type thread struct {
 	// longestTurn is what earlier sessions have learned about the user's functions, and about waits for a quota.
 	longestTurn time.Duration
 	commits     commitHistory
+	startup     *startup // nil while it is a member of the group
 }
 
 // restartError ends a session for a reason that a new one overcomes.
@@ -58,6 +59,8 @@ func classifyFetch(err error) error {
 }
 
 func (t *thread) run(ctx context.Context) error {
+	defer t.endStartup()
+
 	delays := backoff.New(retryDelay, maxRestartDelay)
 	var fencings []time.Time
 	for {
@@ -87,6 +90,7 @@ func (t *thread) run(ctx context.Context) error {
 			continue
 		}
 
+		t.noteFailedStart(err)
 		t.in.metrics.restarts.Inc()
 		t.log.Warn("going back to the last commit", "event", "streams_session_restarted", "error", err)
 		if time.Since(began) > maxRestartDelay {

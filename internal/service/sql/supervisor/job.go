@@ -122,8 +122,13 @@ func (j *job) state() engine.QueryState {
 	}
 
 	var tasks []streams.TaskStatus
+	var outage string
 	for _, thread := range client.Deref(a).threads {
 		tasks = append(tasks, thread.Tasks()...)
+		outage = cmp.Or(outage, thread.Stall())
+	}
+	if len(tasks) == 0 { // otherwise the threads in the group do the work of the rest
+		s.Stall = outage
 	}
 	for _, task := range tasks {
 		s.Lag += task.Lag

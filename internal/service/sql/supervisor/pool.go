@@ -205,6 +205,7 @@ func (p *pool) addState(s *engine.QueryState, changelog string) {
 		return
 	}
 
+	s.Stall = cmp.Or(s.Stall, app.Stall())
 	for _, task := range app.Tasks() {
 		s.Stall = cmp.Or(s.Stall, task.Stall)
 	}
