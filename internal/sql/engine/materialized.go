@@ -110,7 +110,7 @@ func (q *Query) awaitViews(ctx context.Context) (views []awaitedView, _ error) {
 
 		if err := q.watcher.obstacle(view, p); err != nil {
 			notes = append(notes, "the rows may be old, because "+err.Error())
-		} else if note := q.watcher.ageNote(now, p); note != "" {
+		} else if note := q.watcher.ageNote(ctx, now, p); note != "" {
 			notes = append(notes, note)
 		}
 		if note := skippedNote(view, p.Faults); note != "" {

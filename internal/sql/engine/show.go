@@ -52,6 +52,8 @@ type QueryState struct {
 
 	isView bool
 	pool   string
+	// cutTime is the time of the cut that Age is about.
+	cutTime int64
 	// notices are the Warnings that come from connectors.
 	notices []string
 }

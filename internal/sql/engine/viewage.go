@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -39,18 +40,33 @@ func IsOld(q *catalog.Query, age time.Duration) bool {
 }
 
 // ageNote tells a reader that the cut of a view is old, or returns "".
-func (w ViewWatcher) ageNote(q *catalog.Query, p materialize.Progress) string {
+func (w ViewWatcher) ageNote(ctx context.Context, q *catalog.Query, p materialize.Progress) string {
 	if w.StateOf == nil {
 		return ""
 	}
 
-	// The server looks at the inputs only now and then, and the view may have got a cut since.
-	limit := ViewReport{Status: p.Status, Lag: UnknownLag}.Age(time.Now(), nil)
-	age := min(w.StateOf(q).Age, limit)
+	age := ageOfCut(q, p.Status, w.StateOf(q), func() (ViewReport, error) { return w.Report(ctx, q) })
 	if !IsOld(q, age) {
 		return ""
 	}
 
 	return fmt.Sprintf("%s is %s behind its inputs; to wait for it, use REFRESH MATERIALIZED VIEW",
 		q.Plan.Sink.Noun(), age.Round(time.Second))
+}
+
+// ageOfCut returns the age of a view's latest cut. The server looks at the inputs only now and then, so what it knows can be
+// about an earlier cut. ask looks again.
+func ageOfCut(q *catalog.Query, latest materialize.Status, known QueryState, ask func() (ViewReport, error)) time.Duration {
+	limit := ViewReport{Status: latest, Lag: UnknownLag}.Age(time.Now(), nil)
+	age := min(known.Age, limit)
+	if !IsOld(q, age) || known.cutTime == latest.Time {
+		return age
+	}
+
+	// A cut has the time at which it began. One that took long is still current if the inputs have not changed since.
+	report, err := ask()
+	if err != nil {
+		return age
+	}
+	return min(age, report.Age(time.Now(), nil))
 }

@@ -1,10 +1,14 @@
 package engine
 
 import (
+	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/klamm/klamm/internal/kafka/materialize"
+	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/plan"
 )
 
 func TestACutIsAsOldAsTheFirstChangeThatItLacks(t *testing.T) {
@@ -30,5 +34,38 @@ func TestACutIsAsOldAsTheFirstChangeThatItLacks(t *testing.T) {
 		if got := report.Age(now, c.delay); got != c.want {
 			t.Errorf("%s: the age is %s, want %s", name, got, c.want)
 		}
+	}
+}
+
+func TestACutThatTookLongIsOnlyOldIfItLacksAChange(t *testing.T) {
+	const took = 2 * time.Minute
+
+	for name, c := range map[string]struct {
+		serverKnowsTheCut bool
+		lag               int64
+		failure           error
+		want              time.Duration
+	}{
+		"no change since":      {want: 0},
+		"a change since":       {lag: 1, want: took},
+		"no answer":            {failure: errors.New("no broker"), want: took},
+		"the server has asked": {serverKnowsTheCut: true, want: took},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			q := &catalog.Query{Plan: &plan.Plan{}}
+			latest := materialize.Status{Ready: true, Time: time.Now().Add(-took).UnixMilli()}
+
+			before := ViewReport{Status: latest, Lag: 9}
+			if !c.serverKnowsTheCut {
+				before.Time -= time.Minute.Milliseconds()
+			}
+			var known QueryState
+			before.AddTo(&known, q)
+
+			ask := func() (ViewReport, error) { return ViewReport{Status: latest, Lag: c.lag}, c.failure }
+			if got := ageOfCut(q, latest, known, ask); got != c.want {
+				t.Errorf("%s: the age is %s, want %s", name, got, c.want)
+			}
+		})
 	}
 }

@@ -93,6 +93,7 @@ func (r ViewReport) AddTo(s *QueryState, q *catalog.Query) {
 	}
 
 	s.Age = r.Age(time.Now(), s.Delay)
+	s.cutTime = r.Time
 	s.Server = r.Server
 	s.Skipped = r.Skipped
 	s.StateBytes = r.StateBytes
