@@ -94,8 +94,8 @@ func (a *App) Tasks() []TaskStatus {
 	return tasks
 }
 
-// Stall says what this instance waits for if the cluster has kept it without tasks for 30 seconds, as in an outage. Otherwise it is
-// empty, also if other instances have all tasks. A task that makes no progress has its own [TaskStatus.Stall].
+// Stall says what this instance waits for if the cluster has kept it without tasks for 30 seconds, as in an outage.
+// Otherwise it is empty, even if other instances have all tasks. A task that makes no progress has its own [TaskStatus.Stall].
 func (a *App) Stall() string {
 	if stall := a.instance.Stall(); stall != nil {
 		return stall.Error()

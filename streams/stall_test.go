@@ -49,7 +49,9 @@ func (b *bubble) prepareOutage(keys ...kmsg.Key) *outage {
 func (b *bubble) awaitStall(text string) {
 	b.Helper()
 	b.cluster.Until(b, "it has stalled with "+text, func(context.Context) bool { return strings.Contains(b.app.Stall(), text) })
-	b.cluster.Until(b, "it logs the wait", func(context.Context) bool { return strings.Contains(b.log.String(), "streams_waiting") })
+	b.cluster.Until(b, "it logs the wait", func(context.Context) bool {
+		return strings.Contains(b.log.String(), "streams_waiting")
+	})
 }
 
 func TestAnInstanceThatCannotGetItsTasksBackSaysWhy(t *testing.T) {
@@ -103,7 +105,9 @@ func TestASpareInstanceHasNotStalled(t *testing.T) {
 	for _, classic := range []bool{false, true} {
 		t.Run(fmt.Sprint("classic=", classic), func(t *testing.T) {
 			inBubble(t, func(b *bubble) {
-				b.config.ClassicGroup, b.config.Threads, b.config.Registerer = classic, 1, nil
+				b.config.ClassicGroup = classic
+				b.config.Threads = 1
+				b.config.Registerer = nil
 
 				var apps []*streams.App
 				for range 3 { // for two partitions
