@@ -100,8 +100,12 @@ func (f *fixture) until(count int) (records []connect.Record) {
 	return records
 }
 
+func (f *fixture) hasVersion(major int) bool {
+	return f.value(fmt.Sprint("current_setting('server_version_num')::int / 10000 >= ", major)) == "true"
+}
+
 func (f *fixture) needVersion(major int) {
-	if f.value(fmt.Sprint("current_setting('server_version_num')::int / 10000 < ", major)) == "true" {
+	if !f.hasVersion(major) {
 		f.Skip("it needs PostgreSQL", major)
 	}
 }

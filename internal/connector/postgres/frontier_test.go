@@ -3,6 +3,7 @@ package postgres_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -134,6 +135,10 @@ func TestASnapshotDoesNotEndANoticeWhoseCauseRemains(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, "event.converting.failure.handling.mode=warn")
+			if f.hasVersion(18) { // it publishes stored columns
+				c.cause = strings.Replace(c.cause, "STORED", "VIRTUAL", 1)
+			}
+
 			f.exec(ledger, c.cause)
 			f.Drain()
 			f.exec(c.change)
