@@ -40,7 +40,7 @@ test('a connector is created with validation, paused, resumed, restarted and del
   await dialog.getByRole('button', { name: 'Create', exact: true }).click();
 
   const task = page.getByRole('table', { name: 'Tasks' });
-  await expect(page.getByRole('heading', { name })).toBeVisible();
+  await expect(page.getByRole('heading', { name, level: 1 })).toBeVisible();
   await expect(task).toContainText('Running');
   await expect(page.getByRole('link', { name: 'lines', exact: true })).toBeVisible();
   await inspect(page, 'connectors-tasks');

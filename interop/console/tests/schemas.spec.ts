@@ -20,7 +20,7 @@ test('a schema is registered, changed within its compatibility level, compared a
   await dialog.getByLabel('Schema', { exact: true }).fill(order().replace('"long"', '"long","default":9007199254740993'));
   await expect(dialog.getByText('Compatible with the subject.')).toBeVisible();
   await dialog.getByRole('button', { name: 'Register' }).click();
-  await expect(page.getByRole('heading', { name: subject })).toBeVisible();
+  await expect(page.getByRole('heading', { name: subject, level: 1 })).toBeVisible();
   await expect(page.locator('pre')).toContainText('"default": 9007199254740993');
 
   const breaking = order({ name: 'region', type: 'string' });

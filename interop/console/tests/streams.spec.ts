@@ -71,7 +71,7 @@ test('the names in a described topology stay text', { tag: '@long' }, async ({ p
   await page.route('**/api/v1/application?*', (route) =>
     route.fulfill({ json: { ...application, inputs, graph } }));
   await page.goto(`${klamm.url}/streams/${encodeURIComponent(markup)}`);
-  await expect(page.getByRole('heading', { name: markup })).toBeVisible();
+  await expect(page.getByRole('heading', { name: markup, level: 1 })).toBeVisible();
   await expect(page.locator('.store title')).toHaveText(markup);
   await expect(page.getByRole('table', { name: 'Inputs' })).toContainText('9,007,199,254,740,993');
   await inspect(page, 'streams-described');
