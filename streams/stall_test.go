@@ -49,9 +49,12 @@ func (b *bubble) prepareOutage(keys ...kmsg.Key) *outage {
 func (b *bubble) awaitStall(text string) {
 	b.Helper()
 	b.cluster.Until(b, "it has stalled with "+text, func(context.Context) bool { return strings.Contains(b.app.Stall(), text) })
-	b.cluster.Until(b, "it logs the wait", func(context.Context) bool {
-		return strings.Contains(b.log.String(), "streams_waiting")
-	})
+	b.awaitLog("streams_waiting")
+}
+
+func (b *bubble) awaitLog(text string) {
+	b.Helper()
+	b.cluster.Until(b, "it logs "+text, func(context.Context) bool { return strings.Contains(b.log.String(), text) })
 }
 
 func TestAnInstanceThatCannotGetItsTasksBackSaysWhy(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/acl"
@@ -49,8 +50,8 @@ func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.Metad
 	a := &wire.MetadataResponse{}
 	a.Default()
 	a.ClusterId = &api.clusterID
-	if incarnation := image.Backup().Incarnation(); incarnation != nil {
-		a.Tags = ownTag(tagged.Incarnation, incarnation)
+	if history := image.Backup().History(); history != (points.History{}) {
+		a.Tags = ownTag(tagged.Incarnation, history)
 	}
 	if question, asked := q.Tags.Field(tagged.Identity); asked {
 		who := identityOf(c.Conn, image)

@@ -7,6 +7,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
@@ -39,7 +40,15 @@ func truncate(img *metadata.Image, env *Env, q *mirroring.Query) (recs []metadat
 		}
 		results = append(results, result)
 	}
-	return recs, results
+	if len(recs) == 0 {
+		return nil, results
+	}
+
+	// Other records will get the removed offsets, so a client that was away could not tell that its copy of a partition is wrong.
+	// The change is in the same transaction as the truncations, so that no client finds those without it.
+	next := *img.Backup()
+	next.Truncation = points.UUID(env.newID())
+	return append(recs, img.ChangeBackup(&next)...), results
 }
 
 // judgeTruncation returns what the metadata says about a target whose partition exists.

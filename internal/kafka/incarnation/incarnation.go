@@ -2,7 +2,7 @@
 //
 // A restored cluster has the topics of the lost one, with their ids, but lacks whatever came after the point. So all
 // that a client has kept from another incarnation may be ahead of the cluster, and only the incarnation shows that.
-// The same holds after a failover, which truncates topics.
+// The same holds after a failover, which truncates topics. The old primary truncates its own later, which History shows.
 package incarnation
 
 import (
@@ -20,11 +20,11 @@ var (
 	// ErrRestoring says that a client has to wait.
 	ErrRestoring = errors.New("the cluster is being restored; klamm cluster health shows the progress")
 	// ErrChanged says that a client has to drop what it has read, and start again.
-	ErrChanged = errors.New("the cluster was restored")
+	ErrChanged = errors.New("the cluster was restored, or a failover has truncated topics")
 )
 
-// Info is points.Incarnation as a client reads it. It is zero for a cluster that was never restored, and for Apache
-// Kafka.
+// Info is points.History as a client reads it. It is zero for a cluster that was never restored or truncated, and for
+// Apache Kafka.
 type Info struct {
 	// ID differs between any two restores.
 	ID string `json:"id"`
@@ -37,6 +37,8 @@ type Info struct {
 	// Failover is zero unless the incarnation has begun with one. PointMs is then its time, and all batches from before it
 	// count as restored.
 	Failover Failover `json:"failover,omitzero"`
+	// Truncation changes whenever a mirror truncates topics. In an old primary, the incarnation stays the same.
+	Truncation string `json:"truncation,omitempty"`
 }
 
 // Failover is points.FailoverEpochs as a client reads it.
@@ -76,6 +78,18 @@ func Fetch(ctx context.Context, cl kmsg.Requestor) (Info, error) {
 // Replaces reports whether a client that knows the incarnation with an id has to start again. A cluster without one
 // replaces nothing: it may be a new one that waits for its restore.
 func (i Info) Replaces(id string) bool { return i.ID != "" && i.ID != id }
+
+// History returns a text that changes whenever offsets may have come to mean other records. A client that keeps a copy of a topic
+// between its runs has to drop it then.
+func (i Info) History() string {
+	if i.Truncation == "" {
+		return i.ID
+	}
+	return i.ID + "+" + i.Truncation
+}
+
+// Rewrites is Replaces for a client that knows a History.
+func (i Info) Rewrites(history string) bool { return i.History() != "" && i.History() != history }
 
 // FirstEpoch takes the current leader epoch of a partition, and returns the epoch below which its batches come from the
 // restore point. That is 0 if the topic was created later.

@@ -26,6 +26,8 @@ type State struct {
 	Job *Job `json:"job,omitempty"`
 	// Failover is nil unless a failover has begun an incarnation.
 	Failover *Failover `json:"failover,omitempty"`
+	// Truncation is random, and changes whenever a failover or the way back from one truncates partitions.
+	Truncation UUID `json:"truncation,omitzero"`
 }
 
 // Source identifies a point in the store.
@@ -139,3 +141,13 @@ func (s *State) Incarnation() *Incarnation {
 		LeaderEpoch: r.LeaderEpoch,
 	}
 }
+
+// History is the value of tagged.Incarnation.
+type History struct {
+	*Incarnation
+	// Truncation is that of the State. The old primary of a standby truncates its topics without a new incarnation.
+	Truncation UUID `json:"truncation,omitzero"`
+}
+
+// History returns what clients learn. It is zero if the cluster has never gone back in time.
+func (s *State) History() History { return History{s.Incarnation(), s.Truncation} }

@@ -72,7 +72,7 @@ const (
 	Standby       = 0x6b7d // a step of a failover: a truncation, or a new incarnation
 	OwnLocks      = 0x6b6c // the member renews its own locks; a queue that keeps them for its next leader answers its max run
 	JobReason     = 0x6b72 // why the jobs of an acknowledgement have failed; it has no answer
-	Incarnation   = 0x6b7a // the restore point that the cluster comes from; no request has to ask for it
+	Incarnation   = 0x6b7a // the cluster's latest restore, failover and truncation; no request has to ask for it
 )
 
 // Limits in bytes.
@@ -149,7 +149,7 @@ var fields = []Field{
 	{"ShareAcknowledgeRequest", JobReason, "text", MaxNoteBytes},
 	{"MetadataRequest", Identity, "empty, or JSON of []auth.Right", MaxQueryBytes},
 	{"MetadataResponse", Identity, "JSON of auth.Identity", Unlimited},
-	{"MetadataResponse", Incarnation, "JSON of points.Incarnation", MaxPortableBytes},
+	{"MetadataResponse", Incarnation, "JSON of points.History", MaxPortableBytes},
 	{"CreateTopicsRequest", RestoreFrom, "NAME or NAME/ID", MaxPortableBytes},
 	{"DeleteTopicsRequest", Restorable, `empty, or "now"`, 3},
 	{"DeleteTopicsResponse", Restorable, "int64 ms since 1970, or 0", 8},

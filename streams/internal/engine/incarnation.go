@@ -24,7 +24,8 @@ func (in *Instance) runInIncarnation(ctx context.Context) error {
 	return err
 }
 
-// bindState waits for a restore that is under way, and drops the local state of any other incarnation.
+// bindState waits for a restore that is under way, and drops the local state of any other incarnation, or from before a
+// truncation.
 func (in *Instance) bindState(ctx context.Context) error {
 	err := in.retry(ctx, "list the topics", func(ctx context.Context) error {
 		now, err := incarnation.Fetch(ctx, in.admin)
@@ -32,7 +33,7 @@ func (in *Instance) bindState(ctx context.Context) error {
 			return incarnation.ErrRestoring
 		}
 
-		in.incarnation = now.ID
+		in.incarnation = now.History()
 		return err
 	})
 	if err != nil {
@@ -41,7 +42,7 @@ func (in *Instance) bindState(ctx context.Context) error {
 
 	cleared, err := in.db.Bind(in.incarnation)
 	if cleared {
-		in.o.Logger.Warn("the local state is from another incarnation of the cluster, so it is restored from the changelogs",
+		in.o.Logger.Warn("the local state is from before a restore or a failover, so it is restored from the changelogs",
 			"event", "streams_state_outdated", "incarnation", in.incarnation)
 	}
 	return err
@@ -51,7 +52,7 @@ func (in *Instance) bindState(ctx context.Context) error {
 // session lists the topics first, and a restore ends all sessions because it removes their members.
 func (in *Instance) checkIncarnation(resp *kmsg.MetadataResponse) error {
 	now, err := incarnation.Of(resp)
-	if now.Replaces(in.incarnation) {
+	if now.Rewrites(in.incarnation) {
 		return incarnation.ErrChanged
 	}
 
@@ -63,5 +64,5 @@ func (in *Instance) wasRestored(ctx context.Context) bool {
 	defer cancel()
 
 	now, _ := incarnation.Fetch(ctx, in.admin) // without an answer, the run's own error counts
-	return now.Replaces(in.incarnation)
+	return now.Rewrites(in.incarnation)
 }

@@ -99,7 +99,7 @@ type Instance struct {
 	db          *state.DB
 	admin       *kgo.Client
 	restorer    *restorer
-	incarnation string             // of the cluster; db belongs to it
+	incarnation string             // the cluster's incarnation.Info.History; db belongs to it
 	orphans     kadm.ListedOffsets // see findOrphans
 	ended       atomic.Bool        // the bounded input is processed
 }
