@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
 // Special timestamps of ListOffsets.
@@ -405,13 +406,15 @@ func (api *partitionAPIs) deleteRecordsOf(w waits, c *rpc.Call, topic string, in
 
 // describeProducers lists the active producers of partitions (KIP-664).
 func (api *partitionAPIs) describeProducers(c *rpc.Call, q *wire.DescribeProducersRequest, _ *rpc.Reply) wire.Message {
+	_, onlyOpen := q.Tags.Field(tagged.OnlyOpen)
+
 	a := &wire.DescribeProducersResponse{}
 	for i := range q.Topics {
 		t := &q.Topics[i]
 		r := wire.DescribeProducersResponseTopicResponse{Name: t.Name}
 		for _, index := range t.PartitionIndexes {
 			d := wire.DescribeProducersResponsePartitionResponse{PartitionIndex: index}
-			if err := api.producersOf(c, t.Name, index, &d); err != nil {
+			if err := api.producersOf(c, t.Name, index, onlyOpen, &d); err != nil {
 				d.ErrorCode, d.ErrorMessage = api.failure(err)
 			}
 			r.Partitions = append(r.Partitions, d)
@@ -421,7 +424,9 @@ func (api *partitionAPIs) describeProducers(c *rpc.Call, q *wire.DescribeProduce
 	return a
 }
 
-func (api *partitionAPIs) producersOf(c *rpc.Call, topic string, index int32, d *wire.DescribeProducersResponsePartitionResponse) error {
+func (api *partitionAPIs) producersOf(
+	c *rpc.Call, topic string, index int32, onlyOpen bool, d *wire.DescribeProducersResponsePartitionResponse,
+) error {
 	if !api.allowed(c, auth.Read, auth.Topic, topic) {
 		return code.TopicAuthorizationFailed
 	}
@@ -436,10 +441,13 @@ func (api *partitionAPIs) producersOf(c *rpc.Call, topic string, index int32, d 
 		return code.NotLeaderOrFollower
 	}
 
-	producers, err := p.Log().Producers()
-	if err != nil {
+	var producers []commitlog.ProducerState
+	if onlyOpen {
+		producers = p.Log().OpenProducers()
+	} else if producers, err = p.Log().Producers(); err != nil {
 		return err
 	}
+
 	for _, s := range producers {
 		d.ActiveProducers = append(d.ActiveProducers, wire.DescribeProducersResponseProducerState{
 			ProducerId: s.ID, ProducerEpoch: int32(s.Epoch), LastSequence: s.LastSequence, LastTimestamp: s.LastTimestamp,

@@ -13,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
@@ -21,7 +20,6 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
-	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // The states of a transactional id that this package treats in a special way.
@@ -134,107 +132,6 @@ func Describe(ctx context.Context, cl *client.Client, ids []string) kadm.Describ
 	return all
 }
 
-// Producer is the state of a producer in one partition.
-type Producer struct {
-	Topic            string  `json:"topic"`
-	Partition        int32   `json:"partition"`
-	ProducerID       int64   `json:"producer_id"`
-	ProducerEpoch    int32   `json:"producer_epoch"`
-	LastSequence     int32   `json:"last_sequence"`     // -1 if it has sent no records in this epoch
-	LastTime         *string `json:"last_time"`         // of its last record or marker
-	CoordinatorEpoch int32   `json:"coordinator_epoch"` // of its last marker; -1 if there is none
-	Start            int64   `json:"open_from_offset"`  // the first offset of its open transaction; -1 if there is none
-
-	LastTimestamp int64 `json:"-"` // LastTime in milliseconds, or -1
-}
-
-// Refused is a partition whose producers could not be described.
-type Refused struct {
-	Topic     string
-	Partition int32
-	Err       error
-	Message   string // the broker's; may be empty
-}
-
-// Failures returns the failures of partitions.
-func Failures(list []Refused) (fails []*failure.Error) {
-	for _, r := range list {
-		fails = append(fails, failure.Refusal(r.Err, r.Message, "could not describe the producers of %s/%d", r.Topic, r.Partition))
-	}
-	return fails
-}
-
-// Leaders is the broker to ask for producers that stands for the leader of each partition.
-const Leaders = -1
-
-// Producers returns the producers of partitions as a broker knows them, ordered by partition and producer.
-func Producers(ctx context.Context, cl *client.Client, set kadm.TopicsSet, broker int32) (list []Producer, refused []Refused) {
-	refusals := client.ForbiddenAmong(ctx, auth.Read, auth.Topic, set.Topics())
-	var asked []kadm.Partition
-	for _, p := range partitionsOf(set) {
-		if err := refusals[p.Topic]; err != nil {
-			refused = append(refused, Refused{p.Topic, p.Partition, err, ""})
-		} else {
-			asked = append(asked, p)
-		}
-	}
-
-	for part := range slices.Chunk(asked, atOnce) {
-		req := kmsg.NewPtrDescribeProducersRequest()
-		for _, p := range part {
-			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {
-				t := kmsg.NewDescribeProducersRequestTopic()
-				t.Topic = p.Topic
-				req.Topics = append(req.Topics, t)
-			}
-			t := &req.Topics[len(req.Topics)-1]
-			t.Partitions = append(t.Partitions, p.Partition)
-		}
-		var shards []kgo.ResponseShard
-		if broker == Leaders {
-			shards = cl.RequestSharded(ctx, req)
-		} else {
-			resp, err := cl.Broker(int(broker)).RetriableRequest(ctx, req)
-			shards = []kgo.ResponseShard{{Req: req, Resp: resp, Err: err}}
-		}
-		for _, shard := range shards {
-			if shard.Err != nil {
-				for _, t := range shard.Req.(*kmsg.DescribeProducersRequest).Topics {
-					for _, p := range t.Partitions {
-						refused = append(refused, Refused{t.Topic, p, shard.Err, ""})
-					}
-				}
-				continue
-			}
-			for _, t := range shard.Resp.(*kmsg.DescribeProducersResponse).Topics {
-				for _, p := range t.Partitions {
-					if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-						refused = append(refused, Refused{t.Topic, p.Partition, err, client.Deref(p.ErrorMessage)})
-						continue
-					}
-					for _, r := range p.ActiveProducers {
-						list = append(list, Producer{t.Topic, p.Partition, r.ProducerID, r.ProducerEpoch, r.LastSequence, timeText(r.LastTimestamp), r.CoordinatorEpoch, r.CurrentTxnStartOffset, r.LastTimestamp})
-					}
-				}
-			}
-		}
-	}
-	slices.SortStableFunc(list, func(x, y Producer) int {
-		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.ProducerID, y.ProducerID))
-	})
-	return list, refused
-}
-
-// partitionsOf returns the partitions of a set in order.
-func partitionsOf(set kadm.TopicsSet) (list []kadm.Partition) {
-	for _, t := range set.Sorted() {
-		for _, p := range t.Partitions {
-			list = append(list, kadm.Partition{Topic: t.Topic, Partition: p})
-		}
-	}
-	return list
-}
-
 // The findings about an open transaction.
 const (
 	Fine    = "ok"      // its coordinator will end it
@@ -268,8 +165,7 @@ type Open struct {
 // A transaction can begin or end between two requests, and its coordinator can move. So one that no coordinator knows counts as
 // hanging only if that is still so after a while, and the partition still has it.
 func Examine(ctx context.Context, cl *client.Client, set kadm.TopicsSet) (open []Open, refused []Refused) {
-	list, refused := Producers(ctx, cl, set, Leaders)
-	list = slices.DeleteFunc(list, func(p Producer) bool { return p.Start < 0 })
+	list, refused := openProducers(ctx, cl, set)
 	open = judge(ctx, cl, list, cl.Now())
 	suspect := func(o Open) bool { return o.Finding == Hanging }
 	for range 2 {
@@ -284,7 +180,7 @@ func Examine(ctx context.Context, cl *client.Client, set kadm.TopicsSet) (open [
 		}
 		// First the coordinators, then the partitions: a transaction that ends in between is gone from both.
 		now := judge(ctx, cl, list, cl.Now())
-		left, _ := Producers(ctx, cl, again, Leaders)
+		left, _ := openProducers(ctx, cl, again)
 		open = slices.DeleteFunc(now, func(o Open) bool {
 			return suspect(o) && !slices.ContainsFunc(left, func(p Producer) bool { return p.same(o.Producer) })
 		})

@@ -72,6 +72,7 @@ const (
 	Standby       = 0x6b7d // a step of a failover: a truncation, or a new incarnation
 	OwnLocks      = 0x6b6c // the member renews its own locks; a queue that keeps them for its next leader answers its max run
 	JobReason     = 0x6b72 // why the jobs of an acknowledgement have failed; it has no answer
+	OnlyOpen      = 0x6b6f // only the producers with an open transaction, instead of all; it has no answer
 	Incarnation   = 0x6b7a // the cluster's latest restore, failover and truncation; no request has to ask for it
 )
 
@@ -153,6 +154,7 @@ var fields = []Field{
 	{"CreateTopicsRequest", RestoreFrom, "NAME or NAME/ID", MaxPortableBytes},
 	{"DeleteTopicsRequest", Restorable, `empty, or "now"`, 3},
 	{"DeleteTopicsResponse", Restorable, "int64 ms since 1970, or 0", 8},
+	{"DescribeProducersRequest", OnlyOpen, "empty", 0},
 	{"ListGroupsRequest", StuckGroups, "empty", 0},
 	{"ListGroupsResponse", StuckGroups, "JSON of stuck.Report", Unlimited},
 	{"DescribeGroupsRequest", GroupHistory, "empty", 0},

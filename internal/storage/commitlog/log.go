@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -192,6 +194,19 @@ func (l *Log) Producers() ([]ProducerState, error) {
 		states[i] = all[i].state()
 	}
 	return states, err
+}
+
+// OpenProducers is Producers for those with an open transaction. They are never idle, so it reads nothing from the disk.
+func (l *Log) OpenProducers() []ProducerState {
+	l.mu.Lock()
+	var states []ProducerState
+	for _, t := range l.prod.open {
+		states = append(states, t.p.state())
+	}
+	l.mu.Unlock()
+
+	slices.SortFunc(states, func(a, b ProducerState) int { return cmp.Compare(a.ID, b.ID) })
+	return states
 }
 
 // Size returns the size of the log's segments in bytes.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // Bound is one of a partition's bounds.
@@ -98,24 +99,28 @@ func (l *Layout) EpochEnds(ctx context.Context, epochs map[mirrors.PartitionID]i
 
 // OpenTransactions returns the mirrored transactions that are open in some partitions.
 func (l *Layout) OpenTransactions(ctx context.Context, ids []mirrors.PartitionID) Answers[[]mirrors.Transaction] {
-	return describeProducers(ctx, l, ids, openIn)
+	return describeProducers(ctx, l, ids, true, openIn)
 }
 
 // HasTransactions reports for some partitions whether they know a transactional producer. They forget one after
 // producer.id.expiration.ms.
 func (l *Layout) HasTransactions(ctx context.Context, ids []mirrors.PartitionID) Answers[bool] {
-	return describeProducers(ctx, l, ids, func(p kmsg.DescribeProducersResponseTopicPartition) bool {
+	return describeProducers(ctx, l, ids, false, func(p kmsg.DescribeProducersResponseTopicPartition) bool {
 		return slices.ContainsFunc(p.ActiveProducers, func(producer kmsg.DescribeProducersResponseTopicPartitionActiveProducer) bool {
 			return producer.CurrentTxnStartOffset >= 0 || producer.CoordinatorEpoch >= 0
 		})
 	})
 }
 
-func describeProducers[T any](ctx context.Context, l *Layout, ids []mirrors.PartitionID,
+// describeProducers summarizes the producers of partitions. With onlyOpen, a leader may leave out those without an open transaction.
+func describeProducers[T any](ctx context.Context, l *Layout, ids []mirrors.PartitionID, onlyOpen bool,
 	summarize func(kmsg.DescribeProducersResponseTopicPartition) T,
 ) Answers[T] {
 	return Ask(ctx, l, ids, func(ctx context.Context, leader *kgo.Broker, partitions map[string][]int32) (Answers[T], error) {
 		request := kmsg.NewPtrDescribeProducersRequest()
+		if onlyOpen {
+			request.UnknownTags.Set(tagged.OnlyOpen, nil)
+		}
 		for name, indexes := range partitions {
 			request.Topics = append(request.Topics, kmsg.DescribeProducersRequestTopic{Topic: name, Partitions: indexes})
 		}
