@@ -145,7 +145,8 @@ func (s *State) Incarnation() *Incarnation {
 // History is the value of tagged.Incarnation.
 type History struct {
 	*Incarnation
-	// Truncation is that of the State. The old primary of a standby truncates its topics without a new incarnation.
+	// Truncation repeats State.Truncation. Clients need it because an old primary truncates its topics without beginning a new
+	// incarnation.
 	Truncation UUID `json:"truncation,omitzero"`
 }
 
