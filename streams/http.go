@@ -35,6 +35,7 @@ var errNotFound = errors.New("not found")
 //	GET /state/STORE                rows; ?from=KEY&to=KEY selects keys, and ?limit=N takes up to 100,000 instead of 1,000
 //	GET /state/STORE/KEY            the rows of a key: one, or one for each window; 404 if there is none
 //	GET /tasks                      what Tasks returns
+//	GET /stall                      what Stall returns, in the field "stall"
 //	GET /warnings                   what Warnings returns
 //	GET /topology                   the operators as JSON, or as text with ?format=text
 //
@@ -53,6 +54,7 @@ func (a *App) Handler() http.Handler {
 	handle("GET /state/{store}", a.query)
 	handle("GET /state/{store}/{key...}", a.query)
 	handle("GET /tasks", func(*http.Request) (any, error) { return a.Tasks(), nil })
+	handle("GET /stall", func(*http.Request) (any, error) { return map[string]string{"stall": a.Stall()}, nil })
 	handle("GET /warnings", func(*http.Request) (any, error) { return a.Warnings(), nil })
 	mux.HandleFunc("GET /topology", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("format") != "text" {

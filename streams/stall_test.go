@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -50,6 +52,12 @@ func (b *bubble) awaitStall(text string) {
 	b.Helper()
 	b.cluster.Until(b, "it has stalled with "+text, func(context.Context) bool { return strings.Contains(b.app.Stall(), text) })
 	b.awaitLog("streams_waiting")
+
+	response := httptest.NewRecorder()
+	b.app.Handler().ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/stall", nil))
+	if !strings.Contains(response.Body.String(), `{"stall":"it has no tasks`) {
+		b.Errorf("/stall: %d %s", response.Code, response.Body)
+	}
 }
 
 func (b *bubble) awaitLog(text string) {
