@@ -221,8 +221,7 @@ func (s *standbyRun) failOver() {
 	time.Sleep(s.upTo(10 * time.Second))
 
 	restore()
-	s.dropUnlisted(lost, listed)
-	s.reverse()
+	s.reverse(s.dropUnlisted(lost, listed))
 }
 
 // loseSite ends all nodes of a cluster, until restore is called.
@@ -266,11 +265,12 @@ func (s *standbyRun) promote() {
 	s.primary = s.other(s.primary)
 	s.check(func() error { return s.checkJob(time.Now(), true) })
 	s.startLoad(true)
-	s.reverse()
+	s.reverse(nil)
 }
 
-// reverse makes the old primary the standby. It copies the topics again that cannot go back.
-func (s *standbyRun) reverse() {
+// reverse makes the old primary the standby. It copies the topics again that cannot go back. deleted are the topics
+// that the operator has just deleted there.
+func (s *standbyRun) reverse(deleted []string) {
 	old := s.other(s.primary)
 	s.retry("the home to know of the failover", func() error {
 		d, err := s.describe(s.home)
@@ -299,6 +299,9 @@ func (s *standbyRun) reverse() {
 		had, err = s.holdingsOf(old)
 		return err
 	})
+
+	// A broker with a slow link serves a deleted topic until it learns of the deletion.
+	maps.DeleteFunc(had, func(p place, _ *kgo.Record) bool { return slices.Contains(deleted, p.topic) })
 
 	_ = s.take(s.home, mirrors.Reverse) // the topics that it has refused stay promoted
 	s.retry("all topics to be reversed", func() error {
@@ -377,8 +380,8 @@ func (s *standbyRun) mirroredTopics(side *run) (names []string) {
 	return names
 }
 
-// dropUnlisted deletes the topics that were too new to take part in a failover.
-func (s *standbyRun) dropUnlisted(side *run, listed []string) {
+// dropUnlisted deletes the topics that were too new to take part in a failover, and returns their names.
+func (s *standbyRun) dropUnlisted(side *run, listed []string) (deleted []string) {
 	s.retry("the deletion of topics", func() error {
 		all, err := listTopics(s.late, s.clients[side])
 		for name := range all {
@@ -386,7 +389,7 @@ func (s *standbyRun) dropUnlisted(side *run, listed []string) {
 				continue
 			}
 
-			s.dropped = append(s.dropped, name)
+			deleted = append(deleted, name)
 			s.say("%s is deleted in the cluster of %s", name, side.c.Machines[0].Name)
 			if _, err = kadm.NewClient(s.clients[side]).DeleteTopic(s.late, name); errors.Is(err, kerr.UnknownTopicOrPartition) {
 				err = nil
@@ -394,4 +397,7 @@ func (s *standbyRun) dropUnlisted(side *run, listed []string) {
 		}
 		return err
 	})
+
+	s.dropped = append(s.dropped, deleted...)
+	return deleted
 }
