@@ -63,13 +63,18 @@ func TestConsumersSeeOneLogThroughElections(t *testing.T) {
 	w.must(w.alter("local.retention.ms=-2"))
 	for p := range int32(2) {
 		want[p] = append(want[p], w.transactions(p)...)
+
+		// The earlier rounds may have left too few extents for a page, so the consumer waits for this round's uploads.
+		w.awaitOffset(p, firstPending, w.offset(p, latest))
+		ofPartition := func(key string) bool { return w.home().Has(p, key) }
+		if !slices.ContainsFunc(w.store.keys(tiering.PageExtension), ofPartition) {
+			t.Errorf("no extents of partition %d were moved into a page", p)
+		}
+
 		w.expect(p, want[p])
 		if got := w.offset(p, earliest); got != 0 {
 			t.Errorf("partition %d starts at offset %d", p, got)
 		}
-	}
-	if len(w.store.keys(tiering.PageExtension)) == 0 {
-		t.Error("no extents were moved into a page")
 	}
 }
 
