@@ -24,7 +24,7 @@ func ResolveCut(ctx context.Context, cl *client.Client, topics []string) ([]Span
 	defer cancel()
 
 	for range cutRounds - 1 {
-		ends, err := everywhere(ctx, spans, offsetQuery{atEnd, true}.lister(cl), "could not read the end offsets")
+		ends, err := everywhere(ctx, cl, spans, offsetQuery{atEnd, true}.lister(cl), "could not read the end offsets")
 		if err != nil {
 			return nil, err
 		}

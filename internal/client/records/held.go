@@ -22,7 +22,7 @@ func writtenEnds(ctx context.Context, cl *client.Client, spans []Span, needed bo
 	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
 	defer cancel()
 
-	return everywhere(ctx, spans, offsetQuery{timestamp: atEnd}.lister(cl), "could not read the end offsets")
+	return everywhere(ctx, cl, spans, offsetQuery{timestamp: atEnd}.lister(cl), "could not read the end offsets")
 }
 
 // held returns how many more offsets the span would have if its log ended at written.

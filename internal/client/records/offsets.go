@@ -25,6 +25,10 @@ const (
 // maxLookup limits how long a broker may look for an offset.
 const maxLookup = 15 * time.Second
 
+// newTopicDelay is how long a broker may take to learn of a topic that others know. Until then, it calls the topic unknown,
+// just as it does once the topic is deleted.
+const newTopicDelay = 2 * time.Second
+
 // offsetQuery asks for the first offset at or after a time. The answer is -1 if there is none.
 type offsetQuery struct {
 	timestamp int64
@@ -114,7 +118,8 @@ func searchByTime(cl *client.Client, ms int64) lister {
 }
 
 // everywhere lists offsets until it has one for each span. Some are missing while a leader changes.
-func everywhere(ctx context.Context, spans []Span, list lister, fails string) ([]int64, error) {
+func everywhere(ctx context.Context, cl *client.Client, spans []Span, list lister, fails string) ([]int64, error) {
+	began := time.Now()
 	delays := backoff.New(50*time.Millisecond, time.Second)
 	for {
 		listed, err := list(ctx, client.Map(spans, Span.key))
@@ -132,8 +137,23 @@ func everywhere(ctx context.Context, spans []Span, list lister, fails string) ([
 		if missing == nil {
 			return client.Map(spans, func(s Span) int64 { return listed[s.key()].Offset }), nil
 		}
+
+		if errors.Is(missing, kerr.UnknownTopicOrPartition) && time.Since(began) >= newTopicDelay {
+			if err := checkNotDeleted(ctx, cl, spans); err != nil {
+				return nil, err
+			}
+		}
 		if ctx.Err() != nil || !delays.Wait(ctx) {
 			return nil, failure.Wrap(missing, "%s", fails)
 		}
 	}
+}
+
+// checkNotDeleted fails if the topic of a span no longer exists. It ignores other errors, which waiting may mend.
+func checkNotDeleted(ctx context.Context, cl *client.Client, spans []Span) error {
+	topics := kadm.Partitions(client.Map(spans, Span.key)).TopicsSet().Topics()
+	if _, err := LookUp(ctx, cl, topics); err != nil && failure.From(err).Code == failure.CodeNotFound {
+		return err
+	}
+	return nil
 }

@@ -313,11 +313,11 @@ func addBounds(ctx context.Context, cl *client.Client, spans []Span, committed b
 	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
 	defer cancel()
 
-	firsts, err := everywhere(ctx, spans, offsetQuery{timestamp: atStart}.lister(cl), "could not read the start offsets")
+	firsts, err := everywhere(ctx, cl, spans, offsetQuery{timestamp: atStart}.lister(cl), "could not read the start offsets")
 	if err != nil {
 		return err
 	}
-	ends, err := everywhere(ctx, spans, offsetQuery{atEnd, committed}.lister(cl), "could not read the end offsets")
+	ends, err := everywhere(ctx, cl, spans, offsetQuery{atEnd, committed}.lister(cl), "could not read the end offsets")
 	if err != nil {
 		return err
 	}
@@ -365,7 +365,7 @@ func locate(ctx context.Context, cl *client.Client, spans []Span, p *Point, comm
 
 	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
 	defer cancel()
-	return everywhere(ctx, spans, searchByTime(cl, p.n), "could not read the offsets at "+humanize.Time(p.n))
+	return everywhere(ctx, cl, spans, searchByTime(cl, p.n), "could not read the offsets at "+humanize.Time(p.n))
 }
 
 // resolve sets Start and End. from and to are the offsets that locate returned for the ends of r.

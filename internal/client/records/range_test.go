@@ -2,7 +2,9 @@ package records
 
 import (
 	"context"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/testing/mutate"
+	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
 // at resolves a range for a partition that has the offsets 100 to 199, in which every time lookup gives from and to.
@@ -127,18 +130,51 @@ func TestARangeWaitsUntilEveryPartitionTellsItsOffsets(t *testing.T) {
 		}
 		return l, nil
 	}
-	got, err := everywhere(t.Context(), spans, list, "no offsets")
+	got, err := everywhere(t.Context(), nil, spans, list, "no offsets")
 	if err != nil || got[len(got)-1] != 7 {
 		t.Errorf("%v, %v", got, err)
 	}
 	answers = []kadm.ListedOffsets{{"a": {0: {Offset: 5}}}}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if got, err = everywhere(ctx, spans, list, "no offsets"); err == nil {
+	if got, err = everywhere(ctx, nil, spans, list, "no offsets"); err == nil {
 		t.Errorf("a partition is missing: %v", got)
 	}
 	answers = []kadm.ListedOffsets{{"a": {0: {Offset: 5}, 1: {Err: kerr.TopicAuthorizationFailed}}}}
-	if _, err = everywhere(t.Context(), spans, list, "no offsets"); err == nil || failure.From(err).Code != failure.CodeAuth {
+	if _, err = everywhere(t.Context(), nil, spans, list, "no offsets"); err == nil || failure.From(err).Code != failure.CodeAuth {
 		t.Errorf("%v", err)
 	}
+}
+
+func TestARangeDoesNotWaitForATopicThatWasDeletedAfterItsLookUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		c.CreateTopic(t, "kept", 2, 3)
+		c.CreateTopic(t, "gone", 2, 3)
+		cl := clientOf(t, c)
+
+		topics := []string{"kept", "gone"}
+		details, err := LookUp(t.Context(), cl, topics)
+		if err != nil {
+			t.Fatal(err)
+		}
+		spans, _, err := selectSpans(details, topics, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if _, err := cl.Admin.DeleteTopic(t.Context(), "gone"); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+
+		began := time.Now()
+		_, err = resolve(t.Context(), cl, spans, Whole(), true)
+		if err == nil || failure.From(err).Code != failure.CodeNotFound || !strings.Contains(err.Error(), "gone") {
+			t.Errorf("the error does not name the missing topic: %v", err)
+		}
+		if waited := time.Since(began); waited >= cl.Timeout {
+			t.Errorf("it waited for the whole timeout, %s of virtual time", waited)
+		}
+	})
 }
