@@ -40,8 +40,14 @@ check:
 # The race detector of Go 1.26 can crash when two threads fire timers in one synctest bubble, so this uses the Go of releases.
 RACE ?= ./...
 TOOLCHAIN ?= $(shell cat release/toolchain)
+RACE_GO = GOTOOLCHAIN=$(TOOLCHAIN) CGO_ENABLED=1 $(GO)
 race: # the race detector needs cgo and a C compiler
-	GOTOOLCHAIN=$(TOOLCHAIN) CGO_ENABLED=1 $(GO) test -race -p $(PARALLEL) $(TESTFLAGS) $(RACE)
+	$(RACE_GO) test -race -p $(PARALLEL) $(TESTFLAGS) $(RACE)
+
+# Compiles what race needs, without linking or running it.
+.PHONY: race-packages
+race-packages:
+	$(RACE_GO) list -race -export -deps -test $(RACE) >/dev/null
 
 interop:
 	interop/install

@@ -42,7 +42,7 @@ func main() {
 	}
 
 	flag.BoolVar(&r.long, "long", false, "run the long forms")
-	flag.IntVar(&r.lanes, "lanes", 0, "how many suites run at a time (default 4, or 3 with -long)")
+	flag.IntVar(&r.lanes, "lanes", 0, "how many suites run at a time (default 5, or 3 with -long)")
 	list := flag.Bool("list", false, "print the suites and their folders")
 	installs := flag.Bool("install", false, "install what the suites need, and run nothing")
 	flag.Usage = func() {
@@ -88,7 +88,7 @@ func setDefaults(r *runner) error {
 	case r.lanes == 0 && r.long:
 		r.lanes = 3
 	case r.lanes == 0:
-		r.lanes = 4
+		r.lanes = 5
 	}
 
 	var err error
