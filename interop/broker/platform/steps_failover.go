@@ -296,9 +296,10 @@ func (s *site) clearSideTopics(ctx context.Context) error {
 		return err
 	}
 
+	// An export refuses to overwrite a file, so each failover needs another name.
 	last := topics[len(topics)-1]
 	return s.Do(ctx,
-		rig.From(recoveryGuide, "topic export", last, "--isolation", "read_uncommitted", "--file", "aside.jsonl"),
+		rig.From(recoveryGuide, "topic export", last, "--isolation", "read_uncommitted", "--file", last+".jsonl"),
 		rig.From(recoveryGuide, "topic delete", append(topics, "--yes")...),
 	)
 }
