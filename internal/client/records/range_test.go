@@ -141,7 +141,8 @@ func TestARangeWaitsUntilEveryPartitionTellsItsOffsets(t *testing.T) {
 		t.Errorf("a partition is missing: %v", got)
 	}
 	answers = []kadm.ListedOffsets{{"a": {0: {Offset: 5}, 1: {Err: kerr.TopicAuthorizationFailed}}}}
-	if _, err = everywhere(t.Context(), nil, spans, list, "no offsets"); err == nil || failure.From(err).Code != failure.CodeAuth {
+	_, err = everywhere(t.Context(), nil, spans, list, "no offsets")
+	if err == nil || failure.From(err).Code != failure.CodeAuth {
 		t.Errorf("%v", err)
 	}
 }
