@@ -5,14 +5,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
 	"github.com/klamm/klamm/internal/service/mirror/offsets"
 	"github.com/klamm/klamm/internal/service/mirror/rewind"
+	"github.com/klamm/klamm/internal/service/mirror/setup"
 )
 
 // billedStandby returns once a standby's cut has the group billing at offset 2 of the nine records in the topic orders.
@@ -98,6 +101,45 @@ func TestATopicThatIsTooNewForTheCommandFailsOverToo(t *testing.T) {
 			t.Errorf("the topic has %v, which is after the cut", left)
 		}
 		f.new.mustWrite("refunds", 0, "new=")
+	})
+}
+
+func TestTheSourceKeepsItsCutUntilItKnowsOfALateTopic(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		s := f.billedStandby()
+		f.startIn(f.old)
+		f.take(mirrors.Promote)
+		f.take(mirrors.Reverse)
+		f.inOld().awaitCut()
+
+		// The poll stalls in a write to the counterpart, and the home fails over meanwhile.
+		reached, release := f.old.hold(kmsg.Produce, []byte(mirrors.StateTopic))
+		_, err := f.store.Begin(f.ctx, name, mirrors.Failover, nil)
+		f.check(err)
+		<-reached
+		f.held.Store(nil)
+
+		isPromoted := func(d *mirrors.Description) bool { return d.State == mirrors.StatePromoted }
+		f.await("the failover has ended", isPromoted)
+
+		// Another instance has just copied a topic, whose original the operator deletes.
+		f.new.CreateTopic(t, "refunds", 1, 1)
+		link := setup.Link{Name: name, From: f.new.cl, To: f.old.cl, Keeps: true}
+		f.check(link.CreateTopics(f.ctx, []string{"refunds"})["refunds"])
+		_, err = f.new.cl.Admin.DeleteTopic(f.ctx, "refunds")
+		f.check(err)
+
+		ledger, _ := f.ledger(s)
+		f.check(ledger.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record {
+			return []statelog.Record{m.PutTopic("refunds", &mirrors.Topic{Phase: mirrors.Copying, Reversed: true})}
+		}))
+
+		// The next cut is due before the stalled write times out.
+		time.Sleep(4 * time.Second)
+		release()
+
+		f.await("the late topic has failed over", isPromoted)
+		f.old.mustWrite("refunds", 0, "new=")
 	})
 }
 

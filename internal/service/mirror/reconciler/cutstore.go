@@ -86,11 +86,11 @@ func (c *cutTaker) mayReplace(m *mirrors.Stored) error {
 		return fmt.Errorf("a failover has begun, so %w", errOutdated)
 	}
 
-	for name, cut := range c.pending.Topics {
-		if t := m.Topics[name]; t == nil || !t.Flows() || t.Round != c.rounds[name] {
-			return fmt.Errorf("topic %s has changed since the cut, so %w", name, errOutdated)
-		}
+	if name, differs := c.differingTopic(m); differs {
+		return fmt.Errorf("topic %s has changed since the cut, so %w", name, errOutdated)
+	}
 
+	for name, cut := range c.pending.Topics {
 		stored := m.CutTopics[name]
 		if stored == nil || stored.Round != c.rounds[name] {
 			continue
@@ -118,6 +118,35 @@ func (c *cutTaker) mayReplace(m *mirrors.Stored) error {
 		return fmt.Errorf("another instance has stored a newer cut, so %w", errOutdated)
 	}
 	return nil
+}
+
+// differingTopic returns a topic whose record in a ledger disagrees with the one from which the pending cut was taken.
+//
+// The ledger may be ahead, and a counterpart may also be behind the home. It may lack the end of a failover, or a late topic,
+// whose original need not exist any more. lateTopics finds that topic only once both have arrived, and only if the cut to which
+// the others have returned is still stored.
+func (c *cutTaker) differingTopic(m *mirrors.Stored) (name string, differs bool) {
+	flowsIn := func(name string, round int) bool {
+		t := m.Topics[name]
+		return t != nil && t.Flows() && t.Round == round
+	}
+
+	for name := range c.pending.Topics {
+		if !flowsIn(name, c.rounds[name]) {
+			return name, true
+		}
+	}
+	for name, round := range c.rounds {
+		if !flowsIn(name, round) {
+			return name, true
+		}
+	}
+	for name, t := range c.excluded {
+		if t.Phase == mirrors.Promoted && flowsIn(name, t.Round) {
+			return name, true
+		}
+	}
+	return "", false
 }
 
 // claimCut keeps a counterpart's cut from being replaced while the home fails some of its topics over. An instance that has not

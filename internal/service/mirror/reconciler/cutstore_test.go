@@ -25,11 +25,36 @@ func TestNoCutReplacesOneThatTheHomeHasClaimed(t *testing.T) {
 	}
 }
 
+func TestNoCutGoesToACounterpartThatIsBehindTheHome(t *testing.T) {
+	copying := &mirrors.Topic{Phase: mirrors.Copying, Round: 1}
+	promoted := &mirrors.Topic{Phase: mirrors.Promoted, Round: 1, Cut: &mirrors.Cut{}}
+	fresh := &mirrors.Topic{Phase: mirrors.Copying}
+
+	for what, test := range map[string]struct {
+		topics   map[string]*mirrors.Topic
+		outdated bool
+	}{
+		"it lacks the promotion": {map[string]*mirrors.Topic{"orders": copying, "refunds": fresh}, true},
+		"it lacks the new topic": {map[string]*mirrors.Topic{"orders": promoted}, true},
+		"it has both":            {map[string]*mirrors.Topic{"orders": promoted, "refunds": fresh}, false},
+	} {
+		c := &cutTaker{
+			pending:  &cutsource.Cut{},
+			rounds:   map[string]int{"refunds": 0},
+			excluded: map[string]*mirrors.Topic{"orders": promoted},
+		}
+
+		if err := c.mayReplace(&mirrors.Stored{Topics: test.topics}); errors.Is(err, errOutdated) != test.outdated {
+			t.Errorf("%s: got %v", what, err)
+		}
+	}
+}
+
 func TestNoCutDropsATopicThatHasBegunAnotherRound(t *testing.T) {
 	for round, outdated := range map[int]bool{0: true, 1: false} {
 		c := &cutTaker{
 			pending:  &cutsource.Cut{},
-			excluded: map[string]*mirrors.Topic{"orders": {Phase: mirrors.Promoted, Round: round}},
+			excluded: map[string]*mirrors.Topic{"orders": {Phase: mirrors.Resyncing, Round: round}},
 		}
 
 		err := c.mayReplace(&mirrors.Stored{
