@@ -42,6 +42,8 @@ type standbyRun struct {
 	changer routine
 	// dropped are the topics that were deleted, because they were too new to take part in a failover.
 	dropped []string
+	// created are the topics whose creation the primary has confirmed. They belong to the changer while that runs.
+	created []string
 
 	factsMu sync.Mutex // guards what follows
 	// inputs and results have when the primary has acknowledged each number in the input, and the commit of its results.

@@ -252,6 +252,13 @@ func (s *standbyRun) checkPartitions() error {
 		return err
 	}
 
+	// A broker that is cut off from the controller answers without the latest topics.
+	for _, name := range s.created {
+		if _, known := originals[name]; !known {
+			return fmt.Errorf("a broker of the primary does not know %s yet", name)
+		}
+	}
+
 	listed := s.mirroredTopics(s.home)
 	for name, t := range originals {
 		if isJobTopic(name) && (len(copies[name].Partitions) != len(t.Partitions) || !slices.Contains(listed, name)) {

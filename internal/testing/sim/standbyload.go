@@ -325,6 +325,8 @@ func (w *worker) addOffset(ctx context.Context, partition int32, offset int64) e
 
 // changeTopics returns a routine that creates topics and partitions in the primary, and trims the journal.
 func (s *standbyRun) changeTopics(side *run, dice *rand.Rand) func(context.Context) {
+	s.created = nil
+
 	return func(ctx context.Context) {
 		admin := kadm.NewClient(s.clients[side])
 		for backoff.Sleep(ctx, time.Duration(dice.IntN(10_000))*time.Millisecond) {
@@ -332,6 +334,9 @@ func (s *standbyRun) changeTopics(side *run, dice *rand.Rand) func(context.Conte
 			case 0:
 				name := fmt.Sprint(branchPrefix, s.numbers.Add(1))
 				_, err := admin.CreateTopic(ctx, 1, 3, nil, name)
+				if err == nil {
+					s.created = append(s.created, name)
+				}
 				s.say("create %s: %v", name, err)
 				s.count("new topic")
 			case 1:
