@@ -254,15 +254,41 @@ func (r *stepRun) finish(ctx context.Context, topics []string) error {
 	}
 
 	r.app.Say("%s %s", r.did, nameTopics(topics))
-	if r.Verb == mirrors.Promote.Verb && slices.ContainsFunc(described, isReversed) {
-		if d, err := r.store.Describe(ctx, r.mirror); err == nil { // the service has compared the clusters again meanwhile
-			r.warnOfWayBack(d)
-		}
+	if r.Verb == mirrors.Promote.Verb {
+		r.warnAfterPromotion(ctx, slices.ContainsFunc(described, isReversed))
 	}
 	if r.after != "" {
 		r.app.Say("%s", r.after)
 	}
 	return r.print(described)
+}
+
+// warnAfterPromotion says what the service has found while the promotion went on. back is true on the way back.
+func (r *stepRun) warnAfterPromotion(ctx context.Context, back bool) {
+	d, err := r.store.Describe(ctx, r.mirror)
+	if err != nil { // the promotion has succeeded all the same
+		return
+	}
+	if back {
+		r.warnOfWayBack(d)
+	}
+	if len(r.names) > 0 {
+		return
+	}
+
+	// The command took all topics of its direction, so any that it could take now have joined the mirror since.
+	selectable, _ := r.store.Select(ctx, r.mirror, r.Step, nil)
+	var late []string
+	for _, t := range d.Topics {
+		if t.Reversed == back && slices.Contains(selectable, t.Name) {
+			late = append(late, t.Name)
+		}
+	}
+
+	if len(late) > 0 {
+		r.app.Warn(fmt.Sprintf("found during the promotion, and still read-only: %s; run klamm mirror promote %s %s",
+			nameTopics(late), r.mirror, strings.Join(late, " ")))
+	}
 }
 
 func (r *stepRun) print(topics []mirrors.TopicDescription) error {

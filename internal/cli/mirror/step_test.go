@@ -26,6 +26,7 @@ type fixture struct {
 	log    *statelog.Log
 	state  *mirrors.State
 	old    *mirrors.Stored
+	stderr strings.Builder
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -65,6 +66,7 @@ func (f *fixture) start(ctx context.Context, args ...string) (wait func() (strin
 	var out strings.Builder
 	a := apptest.Discard()
 	a.Out = &out
+	a.Err = &f.stderr
 
 	root := Noun(a, &cobra.Command{Use: "serve"})
 	a.Flags(root)
@@ -98,6 +100,34 @@ func TestAPromotionWaitsForANewMirrorsTopicsAndOutlivesItsCommand(t *testing.T) 
 		t.Fatal(err)
 	}
 	f.awaitPhase(mirrors.Copying)
+}
+
+func TestAPromotionNamesTheTopicsThatItHasLeftReadOnly(t *testing.T) {
+	const warning = "still read-only: topic payments; run klamm mirror promote old payments"
+	cases := map[string]struct {
+		names          []string
+		reversed, warn bool
+	}{
+		"all topics":          {warn: true},
+		"a named topic":       {names: []string{"orders"}},
+		"the other direction": {reversed: true},
+	}
+
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.listOrders()
+			wait := f.start(t.Context(), append([]string{"promote", "old"}, c.names...)...)
+
+			f.awaitPhase(mirrors.Promoting)
+			f.write(f.old.PutTopic("payments", &mirrors.Topic{Phase: mirrors.Copying, Reversed: c.reversed}))
+			f.write(f.old.PutTopic("orders", &mirrors.Topic{Phase: mirrors.Promoted, Cut: &mirrors.Cut{}}))
+
+			if _, err := wait(); err != nil || strings.Contains(f.stderr.String(), warning) != c.warn {
+				t.Errorf("got %v:\n%s", err, &f.stderr)
+			}
+		})
+	}
 }
 
 func TestAFailoverListsTheTransactionsThatItAborts(t *testing.T) {
