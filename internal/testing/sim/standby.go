@@ -42,7 +42,7 @@ type standbyRun struct {
 	changer routine
 	// dropped are the topics that were deleted, because they were too new to take part in a failover.
 	dropped []string
-	// created are the topics whose creation the primary has confirmed. They belong to the changer while that runs.
+	// created are the topics that the primary was asked to create, whatever it answered. They belong to the changer while that runs.
 	created []string
 
 	factsMu sync.Mutex // guards what follows
@@ -258,6 +258,7 @@ func (s *standbyRun) loseSite(side *run) (restore func()) {
 func (s *standbyRun) promote() {
 	s.changer.stop()
 	s.load.stop()
+	s.finishCreations()
 	s.retry("all topics to have copies", s.checkPartitions)
 
 	if err := s.take(s.home, mirrors.Promote); err != nil {
@@ -268,6 +269,20 @@ func (s *standbyRun) promote() {
 	s.check(func() error { return s.checkJob(time.Now(), true) })
 	s.startLoad(true)
 	s.reverse(nil)
+}
+
+// finishCreations repeats the changer's requests for topics. One that got no answer could otherwise take effect during a
+// promotion, which requires that nobody changes the primary any more.
+func (s *standbyRun) finishCreations() {
+	for _, name := range s.created {
+		s.retry("the creation of "+name, func() error {
+			_, err := kadm.NewClient(s.clients[s.primary]).CreateTopic(s.late, 1, 3, nil, name)
+			if errors.Is(err, kerr.TopicAlreadyExists) {
+				return nil
+			}
+			return err
+		})
+	}
 }
 
 // reverse makes the old primary the standby. It copies the topics again that cannot go back. deleted are the topics

@@ -334,9 +334,7 @@ func (s *standbyRun) changeTopics(side *run, dice *rand.Rand) func(context.Conte
 			case 0:
 				name := fmt.Sprint(branchPrefix, s.numbers.Add(1))
 				_, err := admin.CreateTopic(ctx, 1, 3, nil, name)
-				if err == nil {
-					s.created = append(s.created, name)
-				}
+				s.created = append(s.created, name)
 				s.say("create %s: %v", name, err)
 				s.count("new topic")
 			case 1:
