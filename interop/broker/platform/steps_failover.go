@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/interop/broker/platform/business"
 	"github.com/klamm/klamm/interop/internal/rig"
 )
@@ -241,7 +242,8 @@ func (p *pair) resync(ctx context.Context) error {
 		}
 	}
 
-	mayRefuse := []string{business.Balances, business.WebOrders, business.Orders, business.Jobs}
+	// The frontiers are compacted in small segments, so one of those can be closed after the cut.
+	mayRefuse := []string{business.Balances, business.WebOrders, business.Orders, business.Jobs, frontier.TopicName}
 	if len(refused) == 0 || slices.ContainsFunc(refused, func(name string) bool { return !slices.Contains(mayRefuse, name) }) {
 		return fmt.Errorf("it has refused %v, and may refuse only %v", refused, mayRefuse)
 	}
