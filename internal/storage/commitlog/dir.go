@@ -252,6 +252,9 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 	if err == nil {
 		err = d.startSeparateWAL()
 	}
+	if _, ok := errors.AsType[*syncError](err); ok {
+		d.noteUnsynced()
+	}
 	if err != nil {
 		d.Close()
 		return nil, fmt.Errorf("open log directory %s: %w", dir, err)
@@ -414,7 +417,7 @@ func (d *Dir) recoverAll(ids []ID) error {
 		return err
 	}
 	defer old.Close()
-	unsynced := d.unsynced()
+	unsynced := hasUnsynced(d.fs, d.path)
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var lacking error

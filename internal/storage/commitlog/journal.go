@@ -215,7 +215,10 @@ func openJournal(f disk.FS, dir string) (j *journal, clean bool, err error) {
 	j.oversized = l.oversized
 	// From now on the directory is not clean, before anything is read (KAFKA-10471).
 	if err = j.f.Truncate(j.end); err == nil && !l.clean {
-		err = j.f.Sync() // a process that was killed may not have done so, and nothing complete may follow a gap
+		err = j.sync() // a process that was killed may not have done so, and nothing complete may follow a gap
+	}
+	if err == nil && hasUnsynced(f, dir) {
+		err = j.rewriteUnsynced()
 	}
 	if err == nil {
 		err = j.append(j.appendOpen(nil))
@@ -292,11 +295,19 @@ func (j *journal) append(b []byte) error {
 		return errors.Join(err, j.f.Truncate(j.end))
 	}
 	if !j.volatile {
-		if err := j.f.Sync(); err != nil {
-			return &syncError{err}
+		if err := j.sync(); err != nil {
+			return err
 		}
 	}
 	j.end += int64(len(b))
+	return nil
+}
+
+// sync makes the file durable, or returns a syncError.
+func (j *journal) sync() error {
+	if err := j.f.Sync(); err != nil {
+		return &syncError{err}
+	}
 	return nil
 }
 

@@ -5,11 +5,14 @@ import (
 	"io"
 	"io/fs"
 	"path"
+
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // unsyncedFile says that an fsync has failed. The kernel then counts pages as written that are not on the disk. They can
-// be read until the machine restarts, and no fsync writes them any more. So the next process writes everything again that
-// the journal does not call durable. The file itself need not be durable: a restart of the machine drops these pages too.
+// be read until the machine restarts, and no fsync writes them any more. So the next process writes the journal again,
+// and everything that this does not call durable. The file itself need not be durable: a restart of the machine drops these
+// pages too.
 const unsyncedFile = "klamm.unsynced"
 
 // noteUnsynced creates the file.
@@ -19,9 +22,9 @@ func (d *Dir) noteUnsynced() {
 	}
 }
 
-// unsynced reports whether an fsync has failed. Dir.rebooted does not prove that the pages are gone.
-func (d *Dir) unsynced() bool {
-	_, err := d.fs.Stat(path.Join(d.path, unsyncedFile))
+// hasUnsynced reports whether an fsync has failed in a log directory. Dir.rebooted does not prove that the pages are gone.
+func hasUnsynced(f disk.FS, dir string) bool {
+	_, err := f.Stat(path.Join(dir, unsyncedFile))
 	return err == nil
 }
 
@@ -31,6 +34,18 @@ func (d *Dir) forgetUnsynced() error {
 		return err
 	}
 	return nil
+}
+
+// rewriteUnsynced replaces a journal whose last frame may not be on the disk. This has to come before the next append. Otherwise a
+// power failure would leave a gap with complete frames after it, which makes the whole journal count as damaged. Without
+// the journal, recovery would not know of the power failure, and would take every unfinished write for damage.
+func (j *journal) rewriteUnsynced() error {
+	err := j.compact()
+	if errors.Is(err, disk.ErrFull) { // only a start lets the operator free space, and that risk loses no records
+		_ = j.fs.Remove(j.name + ".tmp")
+		return nil
+	}
+	return err
 }
 
 // rewrite writes everything again that the journal does not call durable, and syncs it.
