@@ -37,13 +37,20 @@ action(type="omkafka" broker=%q topic=%q template="line" partitions.auto="on"
 
 // compareLogs lets the log source and rsyslog each follow a file.
 func (b bench) compareLogs(ctx context.Context) error {
+	// Without omkafka, rsyslogd would run and send nothing.
+	config := fmt.Sprintf(rsyslogConfig, b.dir, b.logOf("rsyslog_logs"), b.broker, "rsyslog_logs")
+	check := exec.CommandContext(ctx, *rsyslog, "-N1", "-f", "/dev/stdin")
+	check.Stdin = strings.NewReader(config)
+	if out, err := check.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s refuses its configuration; is rsyslog-kafka installed? %w\n%s", *rsyslog, err, out)
+	}
+
 	connector := fmt.Sprintf(connectorConfig, b.logOf("klamm_logs"))
 	ours, err := b.follow(ctx, "klamm_logs", connector, *klamm, "connect", "run", "-b", b.broker, "--listen", "")
 	if err != nil {
 		return err
 	}
 
-	config := fmt.Sprintf(rsyslogConfig, b.dir, b.logOf("rsyslog_logs"), b.broker, "rsyslog_logs")
 	theirs, err := b.follow(ctx, "rsyslog_logs", config, *rsyslog, "-n", "-i", "NONE", "-f")
 	if err != nil {
 		return err
