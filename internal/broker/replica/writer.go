@@ -55,12 +55,18 @@ func (w *writer) admit(e *commitlog.Entry, log *commitlog.Log, id commitlog.ID) 
 		return false
 	}
 
-	_, open := log.OpenTransaction(producer)
-	if !open || w.standby {
+	if _, open := log.OpenTransaction(producer); !open {
 		e.LastOffset = log.Bounds().End - 1 // it may repeat a marker that is not committed yet
 		return false
 	}
-	return true
+
+	// A standby must not acknowledge the marker that it leaves out. If the topic became writable again without the source's
+	// marker, the producer's next one would decide this transaction too. The coordinator asks again until either has happened.
+	if w.standby {
+		e.Err = code.Errorf(code.PolicyViolation, "the transaction of producer %d in %s-%d ends once mirror %s is reversed, "+
+			"or the topic is writable again", producer, id.Topic, id.Partition, w.mirror)
+	}
+	return !w.standby
 }
 
 // continueOwn gives mirrored batches the producer ids of this cluster if they continue its open transactions.

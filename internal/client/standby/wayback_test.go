@@ -57,6 +57,34 @@ func TestTheMarkersOfTheStandbyEndTheOldPrimarysTransactions(t *testing.T) {
 	})
 }
 
+// A frozen instance's lock can reach a topic that is a primary by then. The next poll removes it, without a truncation.
+func TestATransactionKeepsItsOutcomeIfItsTopicIsUnlockedAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		first kgo.TransactionEndTry
+		want  string
+	}{
+		"aborted":   {kgo.TryAbort, "[2b] 0/4/4"},
+		"committed": {kgo.TryCommit, "[0a] 0/4/4"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, 3, func(w *world) {
+				w.create([]int32{2, 3, 1})
+				cl, _ := w.begin("a")
+
+				w.set(isMirror, isStandby)
+				w.must(cl.EndTransaction(w.t.Context(), c.first))
+				w.expect("[] 0/0/1", 1, 2, 3)
+				w.set(mirroring.KeyName, mirroring.KeyStandby)
+
+				w.must(cl.BeginTransaction())
+				w.produce(cl, "b")
+				w.must(cl.EndTransaction(w.t.Context(), !c.first))
+				w.expect(c.want, 1, 2, 3)
+			})
+		})
+	}
+}
+
 func TestATransactionIsOpenAgainAfterItsProducerHasExpired(t *testing.T) {
 	run(t, 2, func(w *world) {
 		w.create([]int32{2, 1})
