@@ -265,8 +265,8 @@ func (r *Reconciler) mayJoin(m *mirrors.Stored, t *mirrors.Topic) bool {
 	// Until the way back begins, a late topic is still failed over with the others.
 	reversed, flows := direction(m.Topics)
 	if !flows {
-		hasTurned := func(other *mirrors.Topic) bool { return other.Reversed || other.Phase == mirrors.Reversing }
-		return t.Reversed || len(where(m.Topics, hasTurned)) == 0
+		hasTurned := func(other *mirrors.Topic) bool { return other.Reversed != t.Reversed || other.Phase == mirrors.Reversing }
+		return len(where(m.Topics, hasTurned)) == 0
 	}
 	return t.Reversed == reversed
 }
