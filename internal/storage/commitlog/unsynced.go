@@ -36,9 +36,9 @@ func (d *Dir) forgetUnsynced() error {
 	return nil
 }
 
-// rewriteUnsynced replaces a journal whose last frame may not be on the disk. This has to come before the next append. Otherwise a
-// power failure would leave a gap with complete frames after it, which makes the whole journal count as damaged. Without
-// the journal, recovery would not know of the power failure, and would take every unfinished write for damage.
+// rewriteUnsynced replaces a journal whose last frame may not be on the disk. This has to come before the next append.
+// Otherwise a power failure would leave a gap with complete frames after it, which makes the whole journal count as damaged.
+// Without the journal, recovery would not know of the power failure, and would take every unfinished write for damage.
 func (j *journal) rewriteUnsynced() error {
 	err := j.compact()
 	if errors.Is(err, disk.ErrFull) { // only a start lets the operator free space, and that risk loses no records

@@ -42,7 +42,7 @@ type standbyRun struct {
 	changer routine
 	// dropped are the topics that were deleted, because they were too new to take part in a failover.
 	dropped []string
-	// created are the topics that the primary was asked to create, whatever it answered. They belong to the changer while that runs.
+	// created are the topics that the primary was asked to create. They belong to the changer while that runs.
 	created []string
 
 	factsMu sync.Mutex // guards what follows

@@ -265,7 +265,9 @@ func (r *Reconciler) mayJoin(m *mirrors.Stored, t *mirrors.Topic) bool {
 	// Until the way back begins, a late topic is still failed over with the others.
 	reversed, flows := direction(m.Topics)
 	if !flows {
-		hasTurned := func(other *mirrors.Topic) bool { return other.Reversed != t.Reversed || other.Phase == mirrors.Reversing }
+		hasTurned := func(other *mirrors.Topic) bool {
+			return other.Reversed != t.Reversed || other.Phase == mirrors.Reversing
+		}
 		return len(where(m.Topics, hasTurned)) == 0
 	}
 	return t.Reversed == reversed
