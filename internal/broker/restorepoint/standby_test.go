@@ -41,10 +41,11 @@ func TestAPointAfterAFailoverLacksWhatWasTruncated(t *testing.T) {
 		before := next.image().Backup().Incarnation().ID
 		next.must(standby.BeginIncarnation(next.ctx, cl, id))
 
+		// The broker that answers may be more than one incarnation behind, so any other id is not enough.
 		var info incarnation.Info
 		next.until("the incarnation is known", func() bool {
 			info, _ = incarnation.Fetch(next.ctx, cl)
-			return info.Replaces(before.String()) && next.image().Backup().Incarnation().ID != before
+			return info.Replaces(before.String()) && info.ID == next.image().Backup().Incarnation().ID.String()
 		})
 
 		image := next.image()
