@@ -43,7 +43,7 @@ func (m Marker) batch(now time.Time) (record.Batch, error) {
 //	code.InvalidProducerEpoch          a newer producer, or transaction, has written to the partition
 //	code.TransactionCoordinatorFenced  a newer coordinator has
 //	code.ConcurrentTransactions        the transaction has ended or got more records, contrary to Marker.Idle
-//	code.PolicyViolation               only the source of a mirror topic can end that transaction, at least for now
+//	code.PolicyViolation               only the source can end that transaction while the topic is a mirror
 //	code.RequestTimedOut               ctx has ended; the marker may be written
 func (p *Partition) EndTransaction(ctx context.Context, m Marker) error {
 	now := p.Log().Now()
