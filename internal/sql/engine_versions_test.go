@@ -137,3 +137,46 @@ func TestAPushQueryReportsTheRowsThatNeedCompactedUpdates(t *testing.T) {
 		t.Errorf("the faults are %q", got)
 	}
 }
+
+// overtaken gets a new update of the key 1 once a push query has begun, and compaction removes the second record for it.
+type overtaken struct {
+	*sqltest.Cluster
+	update func()
+}
+
+func (c overtaken) ReadWithMarkers(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error {
+	c.update()
+	return c.Read(ctx, spans, func(r *kgo.Record) error {
+		if r.Offset == 1 {
+			return nil
+		}
+		return each(r)
+	})
+}
+
+func (overtaken) IsCompacted(context.Context, records.Span) (bool, error) { return true, nil }
+
+func TestAPushQueryReportsAnUpdateThatIsCompactedAfterItHasBegun(t *testing.T) {
+	for name, last := range map[string]string{"amid the backlog": ", (10, 3, 1)", "at its end": ""} {
+		t.Run(name, func(t *testing.T) {
+			cluster := &overtaken{Cluster: &sqltest.Cluster{}}
+			s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(cluster)
+			q := runAll(t, s, storedSources+`SET 'auto.offset.reset' = 'earliest';
+				INSERT INTO t (ROWTIME, k, d) VALUES (10, 2, 1), (10, 1, 1)`+last+`;
+				INSERT INTO s (ROWTIME, k, a) VALUES (20, 1, 0);
+				SELECT d FROM s LEFT JOIN t ON s.k = t.k EMIT CHANGES;`).(*engine.Query)
+
+			cluster.update = func() {
+				update := *cluster.Records("t")[1]
+				update.Timestamp = time.UnixMilli(30)
+				_ = cluster.Produce(t.Context(), &update)
+			}
+			if _, err := q.Run(t.Context(), func(exec.Change) error { return nil }, nil); err != nil {
+				t.Fatal(err)
+			}
+			if got := q.Faults(); !strings.Contains(got, "warning") || !strings.Contains(got, "compaction") {
+				t.Errorf("the faults are %q", got)
+			}
+		})
+	}
+}

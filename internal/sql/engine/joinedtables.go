@@ -27,13 +27,6 @@ type joinedTables struct {
 	updates <-chan *kgo.Record // of queue, or nil once the tables have ended
 }
 
-// tablePartition is what is left of a partition's backlog.
-type tablePartition struct {
-	records.Span
-	// isChecked says that it is known whether compaction has removed updates of the backlog.
-	isChecked bool
-}
-
 // readTables begins to read the tables that the query joins a stream with. It returns nil if there are none.
 func (p *pusher) readTables(env exec.Env) (_ *joinedTables, err error) {
 	sources, grace := p.Plan.JoinedTables()
@@ -98,8 +91,7 @@ func (j *joinedTables) await(r *kgo.Record, onGrace func() error) error {
 		case err != nil:
 			return fmt.Errorf("the join cannot tell whether its table is up to date: %w", err)
 		case a.Admitted:
-			j.checkVersions(r, a.LacksUntil)
-			return nil
+			return j.checkVersions(r, a.LacksUntil)
 		case a.Stall != "" && !hasWarned:
 			hasWarned = true
 			j.warn(r, errors.New("the row and all after it wait for "+j.writers.nameQueries(a.Stall)))
@@ -153,7 +145,7 @@ func (j *joinedTables) update(r *kgo.Record) error {
 		return context.Cause(j.ctx)
 	}
 
-	if err := j.checkGap(r); err != nil {
+	if err := j.noteOffset(r); err != nil {
 		return err
 	}
 	if r.Attrs.IsControl() {
@@ -163,36 +155,6 @@ func (j *joinedTables) update(r *kgo.Record) error {
 
 	j.gate.Update(r, time.UnixMilli(j.timeOf[r.Topic](r)))
 	return j.runner.Process(r)
-}
-
-// checkGap finds out whether the offsets that are missing before a record were compacted. They may also be aborted ones.
-func (j *joinedTables) checkGap(r *kgo.Record) error {
-	rest := &j.tables[r.Topic][r.Partition]
-	if r.Offset > rest.Start && rest.Start < rest.End && !rest.isChecked {
-		isCompacted, err := j.cluster.IsCompacted(j.ctx, rest.Span)
-		if err != nil {
-			return err
-		}
-
-		rest.isChecked = true
-		if isCompacted {
-			j.gate.NoteGap(r.Topic, r.Partition, rest.End)
-		}
-	}
-
-	rest.Start = r.Offset + 1
-	return nil
-}
-
-// checkVersions reports a row that may need an update that its table lacks.
-func (j *joinedTables) checkVersions(r *kgo.Record, lacksUntil time.Time) {
-	if lacksUntil.IsZero() || r.Value == nil {
-		return
-	}
-
-	j.warn(r, fmt.Errorf("the row may not meet the table's row of its time, because the table lacks updates from before %s: "+
-		"compaction has removed them, or a query has merged them or applied them out of time order; "+
-		"give its topic a min.compaction.lag.ms, and its query %s", lacksUntil.UTC().Format(time.RFC3339Nano), keepVersions))
 }
 
 func (j *joinedTables) warn(r *kgo.Record, err error) {

@@ -75,10 +75,13 @@ func (in *Input) Pass(offset int64) {
 }
 
 // NoteGap says that compaction has removed some of the records that were fetched last.
-func (in *Input) NoteGap() { in.NoteGapBelow(in.end) }
+func (in *Input) NoteGap() { in.gapEnd = in.end }
 
-// NoteGapBelow says that compaction may have removed any record below an offset.
-func (in *Input) NoteGapBelow(end int64) { in.gapEnd = end }
+// NoteGapBelow says that compaction may have removed any record below an offset, also among those that were processed.
+func (in *Input) NoteGapBelow(end int64) {
+	in.gapEnd = end
+	in.lacks = max(in.lacks, in.time)
+}
 
 // Lacks returns the time up to which the input may lack updates, because they were merged or compacted.
 func (in *Input) Lacks() int64 { return in.lacks }
