@@ -90,8 +90,7 @@ func runFaults(ctx context.Context, t *team) (string, error) {
 		return "", err
 	}
 
-	// A victim holds its running job, and perhaps the one before, whose acknowledgement may not have left yet.
-	held := slices.Concat(lastStarted(killed, 2), lastStarted(frozen, 2))
+	held := slices.Concat(t.heldBy(killed), t.heldBy(frozen))
 	jobs, extra := runsOf(t.workers...).repeated()
 	if slices.ContainsFunc(jobs, func(job string) bool { return !slices.Contains(held, job) }) || extra > len(held) {
 		return "", fmt.Errorf("%d runs too many, of %s; the victims held at most %v", extra, some(jobs), held)
@@ -115,14 +114,27 @@ func (t *team) awaitBusy(ctx context.Context, w *launcher.Process, jobs int) err
 	})
 }
 
-func lastStarted(w *launcher.Process, count int) (jobs []string) {
+// heldBy returns the slow jobs that a worker has started and may not have acknowledged: its running job, and the one before,
+// whose acknowledgement may not have left yet. A library answers for a whole poll at once, and a poll can have a job from each
+// broker. So it may also hold its latest job of each partition.
+func (t *team) heldBy(w *launcher.Process) (held []string) {
+	var started []string
 	for _, line := range runLine.FindAllStringSubmatch(launcher.Tail(w.Log, 1000), -1) {
 		if line[1] == "started" {
-			jobs = append(jobs, line[2])
+			started = append(started, line[2])
 		}
 	}
 
-	return jobs[max(len(jobs)-count, 0):]
+	isLibrary := t.kind != "command" && t.kind != "node"
+	var hasLater [partitions]bool
+	for i, job := range slices.Backward(started) {
+		partition := slices.Index(t.sent, job) % partitions
+		if i >= len(started)-2 || isLibrary && !hasLater[partition] {
+			held = append(held, job)
+		}
+		hasLater[partition] = true
+	}
+	return held
 }
 
 // runRestart restarts the nodes in turn while jobs run. klamm queue work may repeat none. Libraries cannot tell that they
