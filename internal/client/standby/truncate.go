@@ -17,6 +17,11 @@ type Target struct {
 	Topic     string
 	Partition int32
 	End       int64
+
+	// Open is where the first transaction begins that is open at End, if HasOpen is set. The replicas find that out themselves,
+	// unless its first records have left their disks for the store. Only a floor prevents that, so a former primary needs it.
+	Open    int64
+	HasOpen bool
 }
 
 // ErrPassed says that compaction, the tier, the log start or the floor has passed a target's End, or the beginning of a
@@ -169,6 +174,9 @@ func (t *truncation) askController(ctx context.Context, all []*progress) error {
 	q := mirroring.Query{Mirror: t.mirror, ID: t.id}
 	for _, p := range all {
 		target := p.target()
+		if p.HasOpen {
+			target.Open = &p.Open
+		}
 		if p.Outcome == mirroring.Possible {
 			target.Inspection = &p.inspection
 		}

@@ -92,6 +92,12 @@ func judgeTruncation(
 		stable = seen.Stable
 	}
 
+	// The replicas know nothing of a transaction whose first records are only in the store. It would not be open again, so
+	// readers would take those records for committed, whichever marker follows.
+	if target.Open != nil {
+		stable = min(stable, *target.Open)
+	}
+
 	// An upload that began before the topic became a standby may have been committed since the inspection. A later one is
 	// refused because of the new leader epoch. An entry without records has no outcomes of transactions.
 	tier := img.Tier(metadata.PartitionID{Topic: t.ID, Index: target.Partition})

@@ -26,6 +26,8 @@ type Target struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	End       int64  `json:"end"`
+	// Open is, in Query.Truncate, the first offset of a transaction that is open at End, if the sender knows of one.
+	Open *int64 `json:"open,omitempty"`
 
 	// LeaderEpoch is, in Query.Inspect, the epoch that the replica must have reached. With an Inspection, it is the one in
 	// which that was made, and which must still last.

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/offsets"
 	"github.com/klamm/klamm/internal/service/mirror/rewind"
 	"github.com/klamm/klamm/internal/service/mirror/setup"
+	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
 // billedStandby returns once a standby's cut has the group billing at offset 2 of the nine records in the topic orders.
@@ -251,6 +253,45 @@ func TestARefusedWayBackSaysWhyTheOldTopicCannotBeTruncated(t *testing.T) {
 		f.take(mirrors.Failover)
 		if _, err := f.try(mirrors.Reverse); err == nil || !strings.Contains(err.Error(), "cannot go back that far") {
 			t.Errorf("got %v", err)
+		}
+	})
+}
+
+// The old primary has committed the transaction, and the standby aborts it.
+func TestTheWayBackIsRefusedIfOnlyTheStoreHasATransactionThatIsOpenAtTheCut(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.KillAll()
+		f.old.Store = objectstore.NewMemory()
+		f.old.Nodes[11].Config = append(f.old.Nodes[11].Config, "remote.log.storage.system.enable=true",
+			"remote.log.manager.task.interval.ms=500", "klamm.remote.upload.interval.ms=500")
+		f.old.Start()
+
+		f.old.CreateTopic(t, "orders", 1, 1, "remote.storage.enable=true", "local.retention.ms=1", "segment.ms=1")
+		s := f.start()
+		f.create(standby)
+		end := f.old.begin("first", "orders", "a")
+		f.awaitCut()
+		s.kill()
+
+		// The second transaction keeps the uploads from passing the cut.
+		f.old.begin("second", "orders", "b")
+		end(true)
+		f.old.Until(t, "only the store has the first record", func(ctx context.Context) bool {
+			local, err := f.old.cl.Admin.ListLocalLogStartOffsets(ctx, "orders")
+			return err == nil && local["orders"][0].Offset == 1
+		})
+
+		f.start()
+		f.take(mirrors.Failover)
+		if _, err := f.try(mirrors.Reverse); err == nil || !strings.Contains(err.Error(), "the store has the records") {
+			f.caughtUp()
+			t.Fatalf("got %v, and the old primary has committed %v", err, texts(f.old.read("orders", 0, true)))
+		}
+
+		f.take(mirrors.Resync, "orders")
+		f.caughtUp()
+		if got := f.old.read("orders", 0, true); len(got) > 0 {
+			t.Errorf("the old primary has committed %v", texts(got))
 		}
 	})
 }

@@ -15,6 +15,7 @@ type Action struct {
 	Records    map[string]*mirrors.Topic
 	Offsets    Offsets
 	Open       Offsets
+	Aborted    Offsets
 	SideTopics map[string]string
 }
 
@@ -68,11 +69,12 @@ const (
 	Fence Verb = "fence"
 	// ReadFinalEnds sets Results.Ends, and fails unless the fence holds. A topic that is gone has none.
 	ReadFinalEnds Verb = "read-final-ends"
-	// CheckTruncation sets Results.Refused for the topics that cannot be truncated to Offsets.
+	// CheckTruncation sets Results.Refused for the topics that cannot be truncated to Offsets. Aborted has where the
+	// transactions begin that must be open again then, because their abort markers are going to follow.
 	CheckTruncation Verb = "check-truncation"
 	// SetAside copies the records from Offsets on to SideTopics. It begins at Open instead where that is earlier.
 	SetAside Verb = "set-aside"
-	// Truncate truncates partitions to Offsets.
+	// Truncate truncates partitions to Offsets, and takes Aborted as CheckTruncation does.
 	Truncate Verb = "truncate"
 )
 

@@ -83,5 +83,7 @@ func (a *Attempt) truncationOfOriginals() Action {
 			}
 		}
 	}
+
+	action.Aborted = action.Open
 	return action
 }

@@ -88,7 +88,7 @@ func (e *executor) findTransactions(ctx context.Context, a handover.Action) (err
 }
 
 func (e *executor) checkTruncation(ctx context.Context, a handover.Action) error {
-	refused, err := e.fencedTopics(a).Check(ctx, a.Offsets)
+	refused, err := e.fencedTopics(a).Check(ctx, a.Offsets, a.Aborted)
 
 	e.attempt.Results.Refused = map[string]string{}
 	for name, why := range refused {
@@ -114,7 +114,7 @@ func (e *executor) truncate(ctx context.Context, a handover.Action) (err error) 
 	}
 
 	for command, targets := range byCommand {
-		if err := topics.Truncate(ctx, command, targets); err != nil {
+		if err := topics.Truncate(ctx, command, targets, a.Aborted); err != nil {
 			return err
 		}
 	}

@@ -136,9 +136,10 @@ func (t Topics) hasTransaction(ctx context.Context, id mirrors.PartitionID, from
 	return false, nil
 }
 
-// Check returns the topics with a partition that cannot be truncated to its offset, and the reason of the first.
-func (t Topics) Check(ctx context.Context, to Offsets) (map[string]error, error) {
-	targets := t.targetsOf(to)
+// Check returns the topics with a partition that cannot be truncated to its offset, and the reason of the first. open has
+// the standby.Target.Open of some partitions.
+func (t Topics) Check(ctx context.Context, to, open Offsets) (map[string]error, error) {
+	targets := t.targetsOf(to, open)
 	if len(targets) == 0 {
 		return nil, nil
 	}
@@ -154,9 +155,9 @@ func (t Topics) Check(ctx context.Context, to Offsets) (map[string]error, error)
 	return byTopic, err
 }
 
-// Truncate truncates partitions. The same id again changes nothing.
-func (t Topics) Truncate(ctx context.Context, id string, to Offsets) error {
-	targets := t.targetsOf(to)
+// Truncate truncates the partitions that Check would accept. The same id again changes nothing.
+func (t Topics) Truncate(ctx context.Context, id string, to, open Offsets) error {
+	targets := t.targetsOf(to, open)
 	if len(targets) == 0 {
 		return nil
 	}
@@ -174,10 +175,12 @@ func (t Topics) Truncate(ctx context.Context, id string, to Offsets) error {
 	return nil
 }
 
-func (t Topics) targetsOf(to Offsets) (targets []standby.Target) {
+func (t Topics) targetsOf(to, open Offsets) (targets []standby.Target) {
 	for _, id := range sortedIDs(to) {
 		if t.has(id.Topic) {
-			targets = append(targets, standby.Target{Topic: id.Topic, Partition: id.Index, End: to[id]})
+			target := standby.Target{Topic: id.Topic, Partition: id.Index, End: to[id]}
+			target.Open, target.HasOpen = open[id]
+			targets = append(targets, target)
 		}
 	}
 	return targets
