@@ -53,11 +53,14 @@ func (h *history) checkVersions(time int64) {
 		"join the table's own sources instead, or write it again with every update and a min.compaction.lag.ms"
 
 	lacks := h.first.Lacks()
-	if time >= lacks {
+	if time >= lacks && !h.first.IsBehindGap() {
 		return
 	}
 
 	h.task.Doubt("streams_versions_missing", message, func(record string) string {
+		if time >= lacks {
+			return record + " may need a row that compaction has removed for an update that the join has not read"
+		}
 		return fmt.Sprintf("%s is from %s, and the table has all updates only from %s on",
 			record, eventtime.Format(time), eventtime.Format(lacks))
 	})

@@ -20,8 +20,8 @@ import (
 
 // outage makes the application's requests of some kinds fail while it is active.
 type outage struct {
-	keys   []kmsg.Key
-	active atomic.Bool
+	keys         []kmsg.Key
+	active, felt atomic.Bool
 }
 
 type outageConn struct {
@@ -31,6 +31,7 @@ type outageConn struct {
 
 func (c outageConn) Write(request []byte) (int, error) {
 	if c.active.Load() && slices.Contains(c.keys, kmsg.Key(binary.BigEndian.Uint16(request[4:]))) {
+		c.felt.Store(true)
 		return 0, net.ErrClosed
 	}
 	return c.Conn.Write(request)

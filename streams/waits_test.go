@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/streams"
 	"github.com/klamm/klamm/streams/streamstest"
@@ -92,18 +93,44 @@ func joinCompactedTable(t *testing.T, earlyRows int) {
 			b.writePrices(s, s+3)
 		}
 
-		b.cluster.Until(b, "the prices are compacted", func(ctx context.Context) bool {
-			b.writePrices(100, 101)
-			cl := b.cluster.Client(b, kgo.ConsumeTopics("prices"))
-			defer cl.Close()
-
-			records := cl.PollFetches(ctx).Records()
-			return len(records) > earlyRows && records[earlyRows].Offset > 6
-		})
+		b.compactPrices(earlyRows, 6)
 
 		b.writeEvents("orders", 0, 2, 3, allKey)
 		b.start(joinWithPrices())
 		b.awaitWarning("streams_versions_missing", "the record in topic orders, partition 0, offset 0")
+	})
+}
+
+// compactPrices writes later prices until only some early rows are left up to an offset.
+func (b *bubble) compactPrices(earlyRows int, offset int64) {
+	b.cluster.Until(b, "the prices are compacted", func(ctx context.Context) bool {
+		b.writePrices(100, 101)
+		cl := b.cluster.Client(b, kgo.ConsumeTopics("prices"))
+		defer cl.Close()
+
+		records := cl.PollFetches(ctx).Records()
+		return len(records) > earlyRows && records[earlyRows].Offset > offset
+	})
+}
+
+func TestAJoinIsReportedIfAnUpdateThatItHasNotReadReplacesItsRow(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.createOrdersAndPrices("cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0.01")
+		b.writeEvents("prices", 0, 0, 1, page)
+		b.writePrices(1, 2)
+		b.writeEvents("orders", 0, 2, 3, allKey)
+
+		outage := b.prepareOutage(kmsg.Fetch)
+		outage.active.Store(true)
+		b.config.Bounded = true
+		b.start(joinWithPrices())
+		b.cluster.Until(b, "the run knows its ends", func(context.Context) bool { return outage.felt.Load() })
+
+		b.writePrices(50, 51)
+		b.compactPrices(1, 1)
+		outage.active.Store(false)
+		b.must(b.awaitEnd())
+		b.awaitLog("streams_versions_missing")
 	})
 }
 

@@ -237,7 +237,7 @@ func (s *session) feed(sl *slot) error {
 		s.checkOrphans(sl, in, records)
 		in.Add(records, min(batch.Next, in.limit), min(batch.End, in.limit))
 		if batch.Gap {
-			in.NoteGap()
+			in.NoteGapBelow(batch.End) // compaction does not stop at the limit
 		}
 		in.last, in.last.Records = batch, nil
 	}

@@ -1,5 +1,7 @@
 package eventtime
 
+import "slices"
+
 // Kind says what drives a clock.
 type Kind int
 
@@ -121,6 +123,9 @@ func (c *Clock) Lacks() (until int64) {
 	}
 	return until
 }
+
+// IsBehindGap reports whether Input.IsBehindGap holds for an input of the clock.
+func (c *Clock) IsBehindGap() bool { return slices.ContainsFunc(c.sources, (*Input).IsBehindGap) }
 
 func (c *Clock) advance(now int64) {
 	if before := c.Now; now > before {

@@ -74,14 +74,15 @@ func (in *Input) Pass(offset int64) {
 	in.Position = offset + 1
 }
 
-// NoteGap says that compaction has removed some of the records that were fetched last.
-func (in *Input) NoteGap() { in.gapEnd = in.end }
-
 // NoteGapBelow says that compaction may have removed any record below an offset, also among those that were processed.
 func (in *Input) NoteGapBelow(end int64) {
 	in.gapEnd = end
 	in.lacks = max(in.lacks, in.time)
 }
+
+// IsBehindGap reports whether a record that is still to come may have replaced one that compaction has removed. Lacks does not
+// have its time then, so any update may be missing.
+func (in *Input) IsBehindGap() bool { return in.Position < in.gapEnd }
 
 // Lacks returns the time up to which the input may lack updates, because they were merged or compacted.
 func (in *Input) Lacks() int64 { return in.lacks }
@@ -93,6 +94,7 @@ func (in *Input) Rewind(offset int64) {
 	in.frontier.queue = nil
 	in.arrivals = nil
 	in.polledEnd = 0
+	in.gapEnd = min(in.gapEnd, offset)
 }
 
 // End says that the input has no more records in this run.
