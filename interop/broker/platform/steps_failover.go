@@ -225,8 +225,8 @@ func (p *pair) reverse(ctx context.Context) error {
 	return errors.Join(p.primary.clearSideTopics(ctx), p.primary.addServices(ctx))
 }
 
-// resync copies the topics anew that reverse has refused. It may refuse only those whose compaction or tier can have passed
-// the cut.
+// resync copies the topics anew that reverse has refused. It may refuse only those whose compaction, tier or start can have
+// passed the cut.
 func (p *pair) resync(ctx context.Context) error {
 	// The command fails because of the refusals, but prints the description.
 	described, exit := p.standby.Output(ctx, onMirror("describe", "-o", "json"))
@@ -242,10 +242,12 @@ func (p *pair) resync(ctx context.Context) error {
 		}
 	}
 
-	// The frontiers are compacted in small segments, so one of those can be closed after the cut.
+	// The frontiers are compacted in small segments, so one of those can be closed after the cut. Applications delete the records
+	// of their repartition topics once they have processed them.
 	mayRefuse := []string{business.Balances, business.WebOrders, business.Orders, business.Jobs, frontier.TopicName}
-	if len(refused) == 0 || slices.ContainsFunc(refused, func(name string) bool { return !slices.Contains(mayRefuse, name) }) {
-		return fmt.Errorf("it has refused %v, and may refuse only %v", refused, mayRefuse)
+	mustFollow := func(name string) bool { return !slices.Contains(mayRefuse, name) && !strings.HasSuffix(name, "-repartition") }
+	if len(refused) == 0 || slices.ContainsFunc(refused, mustFollow) {
+		return fmt.Errorf("it has refused %v, and may refuse only %v and repartition topics", refused, mayRefuse)
 	}
 
 	return p.standby.Do(ctx, onMirror("resync", "--confirm", mirrorName))
