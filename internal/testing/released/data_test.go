@@ -20,7 +20,9 @@ import (
 )
 
 // releases maps each release to its commit.
-var releases = map[string]string{"0.2": "74a86f7", "0.3": "75e7403", "0.4": "b132ff9", "0.5": "f490200", "0.6": "824f3b2"}
+var releases = map[string]string{
+	"0.2": "74a86f7", "0.3": "75e7403", "0.4": "b132ff9", "0.5": "f490200", "0.6": "824f3b2", "0.7": "84dff92",
+}
 
 // endings are the ways in which a recorded node was stopped.
 var endings = map[string]os.Signal{"stopped": syscall.SIGTERM, "killed": os.Kill}
