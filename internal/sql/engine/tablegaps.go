@@ -54,7 +54,12 @@ func (j *joinedTables) checkGaps(p *tablePartition) error {
 	}
 
 	p.gaps = records.Span{}
-	p.End = spans[p.Partition].End
+	for _, s := range spans {
+		if s.Partition == p.Partition {
+			p.End = s.End
+		}
+	}
+
 	if isCompacted {
 		p.replacedBelow = p.End
 		j.gate.NoteGap(p.Topic, p.Partition, p.End)
