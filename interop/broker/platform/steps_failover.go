@@ -245,7 +245,9 @@ func (p *pair) resync(ctx context.Context) error {
 	// The frontiers are compacted in small segments, so one of those can be closed after the cut. Applications delete the records
 	// of their repartition topics once they have processed them.
 	mayRefuse := []string{business.Balances, business.WebOrders, business.Orders, business.Jobs, frontier.TopicName}
-	mustFollow := func(name string) bool { return !slices.Contains(mayRefuse, name) && !strings.HasSuffix(name, "-repartition") }
+	mustFollow := func(name string) bool {
+		return !slices.Contains(mayRefuse, name) && !strings.HasSuffix(name, "-repartition")
+	}
 	if len(refused) == 0 || slices.ContainsFunc(refused, mustFollow) {
 		return fmt.Errorf("it has refused %v, and may refuse only %v and repartition topics", refused, mayRefuse)
 	}
