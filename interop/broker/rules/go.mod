@@ -1,6 +1,6 @@
 module github.com/klamm/klamm/interop/broker/rules
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/prometheus/common v0.71.0

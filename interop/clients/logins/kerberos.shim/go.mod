@@ -1,6 +1,6 @@
 module github.com/klamm/klamm/interop/clients/logins/kerberos.shim
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/hashicorp/go-uuid v1.0.4 // indirect
