@@ -45,6 +45,8 @@ type Env struct {
 	AllowsListener func(address netip.AddrPort) bool
 	// ShowWarning adds a warning to the task's status. It may be nil, so call [Env.Warn] instead.
 	ShowWarning func(text string)
+	// CheckLoss returns an error unless an operator has accepted the loss. It may be nil, so call [Env.Lose] instead.
+	CheckLoss func(Loss) error
 }
 
 // Warn tells the user that the target may differ from the source, although the task continues. It logs like Logger.Warn, and
