@@ -9,6 +9,7 @@
 //   - wire: Kafka's messages: codecs with budgets, generated from a schema (decoder.go, schema/)
 //   - taskmeta: what streams' tasks commit with their offsets: clocks and progress in event time (metadata.go)
 //   - metadata: the cluster as an immutable value, and changes to it (image.go)
+//   - releases: the feature level of each release
 //   - balancing: what the balancer shares with clients: its keys and its status (status.go)
 //   - slowdisk: what brokers, the controller and clients share about disks that are set aside (slowdisk.go)
 //   - queue: what brokers and clients share about job queues: keys, and the counts of jobs

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/releases"
 )
 
 // upgrade returns klamm cluster upgrade.
@@ -23,9 +24,8 @@ func upgrade(a *app.App) *cobra.Command {
 		Use: "upgrade", Short: "Raise all feature levels, once every node runs the new release", Args: app.Exactly(),
 		Example: "  klamm cluster upgrade --dry-run\n  klamm cluster upgrade",
 		Long: "Raise each feature level to the highest that every node supports. This turns on what a new release\n" +
-			"has added, such as the balancer. Older releases cannot join the cluster afterward, until\n" +
-			"klamm cluster downgrade has lowered the levels again. The command fails if some nodes run an older\n" +
-			"release than others. It installs nothing, and leaves kraft.version as it is.",
+			"has added, and ends the way back: older releases can no longer join the cluster. The command fails\n" +
+			"if some nodes run an older release than others. It installs nothing, and leaves kraft.version as it is.",
 	}
 	conclude := func(all []features.Feature, changes []features.Change, dry bool) error {
 		tooOld := checkReleases(all)
@@ -50,19 +50,21 @@ func downgrade(a *app.App) *cobra.Command {
 			"cluster again. What depends on them stops, such as the balancer. Partitions stay where they are,\n" +
 			"and running moves finish. klamm cluster upgrade raises the levels again.\n\n" +
 			"--to 0.5 lowers only the levels of restore points, mirrors, teams and queues, which is enough for that release.\n" +
-			"The points have to be deleted first. --to 0.6 keeps them, but no queue may have leases or be paused.",
+			"The points have to be deleted first. --to 0.6 keeps them, but no queue may have leases or be paused.\n\n" +
+			"A cluster that has klamm.version=1 cannot go back, because it was created or upgraded with release 0.8.",
 	}
-	release := c.Flags().String("to", "0.4", "the `RELEASE` to roll back to: 0.4, 0.5 or 0.6")
-	_ = c.RegisterFlagCompletionFunc("to", app.CompleteValues("0.4", "0.5", "0.6"))
+	release := c.Flags().String("to", "0.4", "the `RELEASE` to roll back to: 0.4, 0.5, 0.6 or 0.7")
+	_ = c.RegisterFlagCompletionFunc("to", app.CompleteValues("0.4", "0.5", "0.6", "0.7"))
 
 	plans := map[string]func([]features.Feature) []features.Change{
 		"0.4": features.Downgrade,
 		"0.5": features.DowngradeTo05,
 		"0.6": features.DowngradeTo06,
+		"0.7": features.DowngradeTo07,
 	}
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if plans[*release] == nil {
-			return app.Usage(c, "--to %s: write 0.4, 0.5 or 0.6", *release)
+			return app.Usage(c, "--to %s: write 0.4, 0.5, 0.6 or 0.7", *release)
 		}
 		return nil
 	}
@@ -134,14 +136,10 @@ func sayConsequences(a *app.App, changes []features.Change) {
 	}
 	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == points.Feature && c.From == 0 }) {
 		a.Say("a cluster with a store now takes restore points; they upload compacted topics, including connectors' secrets, " +
-			"unless you set klamm.backup.scope=none; " +
-			"to roll back to release 0.5, run klamm cluster downgrade --to 0.5 first")
+			"unless you set klamm.backup.scope=none")
 	}
-	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == points.Feature && c.From > 0 }) {
-		a.Say("to roll back to release 0.6, run klamm cluster downgrade --to 0.6 first")
-	}
-	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Own }) {
-		a.Say("to roll back to release 0.4, run klamm cluster downgrade first")
+	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == releases.Feature }) {
+		a.Say("with %s raised, the cluster cannot go back to an earlier release", releases.Feature)
 	}
 
 	for _, c := range changes {

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/releases"
 )
 
 // timeout limits requests to every broker, so that one that does not answer does not delay the others.
@@ -147,12 +148,18 @@ func DowngradeTo05(all []Feature) []Change {
 		mirroring.Feature:     0,
 		metadata.TeamsFeature: 1,
 		metadata.QueueFeature: 1,
+		releases.Feature:      0,
 	})
 }
 
 // DowngradeTo06 returns the changes that release 0.6 needs. The result is never nil.
 func DowngradeTo06(all []Feature) []Change {
-	return lowerTo(all, map[string]int16{points.Feature: 1, mirroring.Feature: 1, metadata.QueueFeature: 1})
+	return lowerTo(all, map[string]int16{points.Feature: 1, mirroring.Feature: 1, metadata.QueueFeature: 1, releases.Feature: 0})
+}
+
+// DowngradeTo07 returns the change that release 0.7 needs, which the controller refuses. The result is never nil.
+func DowngradeTo07(all []Feature) []Change {
+	return lowerTo(all, map[string]int16{releases.Feature: 0})
 }
 
 func lowerTo(all []Feature, highest map[string]int16) []Change {

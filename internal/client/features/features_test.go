@@ -15,8 +15,8 @@ func TestADowngradeLeavesTheLevelsThatItsReleaseSupports(t *testing.T) {
 		plan func([]Feature) []Change
 		want string
 	}{
-		{DowngradeTo05, "backup=0 balancer=1 mirror=0 queue=1 teams=1 tier=1 "},
-		{DowngradeTo06, "backup=1 balancer=1 mirror=1 queue=1 teams=2 tier=1 "},
+		{DowngradeTo05, "backup=0 balancer=1 mirror=0 queue=1 teams=1 tier=1 version=0 "},
+		{DowngradeTo06, "backup=1 balancer=1 mirror=1 queue=1 teams=2 tier=1 version=0 "},
 	} {
 		got := ""
 		for _, supported := range metadata.SupportedFeatures() {

@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -158,6 +159,8 @@ func needed(img *metadata.Image, env *Env, name string, level int16) string {
 	switch name {
 	case metadata.KRaftFeature:
 		return "the voters are known by their directories"
+	case releases.Feature:
+		return "the cluster may have stored what earlier releases cannot read, so it cannot go back to them"
 	case metadata.QueueFeature:
 		return queuesNeeded(img, env, level)
 	case metadata.TeamsFeature:

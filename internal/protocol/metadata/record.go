@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -75,6 +76,7 @@ func SupportedFeatures() []FeatureRange {
 		{QueueFeature, 0, MaxQueue},
 		{TeamsFeature, 0, MaxTeams},
 		{tiering.Feature, 0, tiering.MaxFeature},
+		{releases.Feature, 0, releases.Level08},
 		{KRaftFeature, 0, MaxKRaft},
 		{VersionFeature, MinVersion, MaxVersion},
 		{ShareFeature, 0, MaxShare},

@@ -31,7 +31,8 @@ func (p *program) writeFeatures(ending os.Signal) {
 	stop := p.start()
 	defer stop(ending)
 
-	p.do("cluster downgrade", "cluster balancer pause", "cluster upgrade")
+	p.kafkaTool("kafka-features downgrade --feature klamm.balancer.version=0")
+	p.do("cluster balancer pause", "cluster upgrade")
 	p.kafkaTool("kafka-features downgrade --feature klamm.teams.version=0")
 	p.kafkaTool("kafka-topics --create --topic placed --replica-assignment 1,1")
 	p.write(contentsFile, strings.Join(p.featureLevels(), "\n"))
