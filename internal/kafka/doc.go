@@ -19,6 +19,7 @@
 //     about them (frontier.go, bound.go)
 //   - incarnation: whether a cluster comes from a restore point, so that a client's own state may be ahead
 //     (incarnation.go)
+//   - loss: stops a job instead of letting it write a wrong result, until an operator accepts the loss (loss.go, job.go)
 //   - release: whether the cluster has the feature level of this release, so that a client may store new state (release.go)
 //   - mirrored: which topics are read-only copies, so that a program leaves its work to the source cluster (mirrored.go)
 //   - ready: lets tests and suites wait until a cluster serves (ready.go)

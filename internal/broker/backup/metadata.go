@@ -29,7 +29,7 @@ func Snapshot(image *metadata.Image, keys *config.Set, layers config.Layers) *ti
 	}
 
 	for t := range image.Topics() {
-		if t.Name == copying.ReportsTopic {
+		if copying.IsLocal(t.Name) {
 			continue
 		}
 

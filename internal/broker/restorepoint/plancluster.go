@@ -83,7 +83,7 @@ func (p *planner) planCluster(ctx context.Context, job *points.NewJob) error {
 
 // isMerged reports whether a merge brings a topic back. The old services' reports would make health miss those services.
 func isMerged(topic string) bool {
-	return !backup.IsCoordinators(topic) && topic != copying.ReportsTopic
+	return !backup.IsCoordinators(topic) && !copying.IsLocal(topic)
 }
 
 // markKept marks the topics that a restore which is under way has left alone.
@@ -153,7 +153,7 @@ func usageOf(now *census) (u usage, unknown error) {
 		switch {
 		case backup.IsCoordinators(t.Name):
 			u.transactions = u.transactions || t.Name == coordinator.TransactionsTopic && (hasRecords || err != nil)
-		case t.Name == copying.ReportsTopic: // its records are no user's
+		case copying.IsLocal(t.Name): // its records are no user's
 			u.unused = append(u.unused, t)
 		case err != nil:
 			unknown = err
@@ -210,7 +210,7 @@ func (p *planner) chooseActions(u usage, job *points.NewJob) {
 	for i := range p.plan.Topics {
 		t := &p.plan.Topics[i]
 		id, isUnused := unused[t.Name]
-		matters := t.HasRecords() && t.Name != copying.ReportsTopic
+		matters := t.HasRecords() && !copying.IsLocal(t.Name)
 
 		switch {
 		case t.Action == points.ActionSkip:

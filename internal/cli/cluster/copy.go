@@ -16,7 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reconcile"
-	"github.com/klamm/klamm/internal/client/reports"
+	"github.com/klamm/klamm/internal/protocol/copying"
 )
 
 // otherCluster is how messages name the second cluster.
@@ -131,7 +131,7 @@ type copying struct {
 func (p *copying) run(ctx context.Context, from, to *client.Client, dry bool) error {
 	all := func(string) bool { return true }
 	scope := reconcile.Everything()
-	scope.Topics = func(name string) bool { return name != reports.Topic }
+	scope.Topics = func(name string) bool { return !copying.IsLocal(name) }
 
 	p.from = reconcile.Read(ctx, from, scope)
 	if u := p.from.Failed(reconcile.KindTopic); u != nil {

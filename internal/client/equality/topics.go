@@ -91,7 +91,7 @@ func (c *comparison) chooseTopics(here, there kadm.TopicDetails) (names []string
 	for _, name := range here.Names() {
 		isHeartbeats := name == "heartbeats" || strings.HasSuffix(name, ".heartbeats")
 		switch {
-		case here[name].IsInternal || name == mirrors.StateTopic || name == copying.ReportsTopic:
+		case here[name].IsInternal || name == mirrors.StateTopic || copying.IsLocal(name):
 		case strings.HasPrefix(name, "__") || isMirrorMakers(name) || isHeartbeats && hasMirrorMaker:
 			c.leftOut = append(c.leftOut, name)
 		default:

@@ -55,7 +55,8 @@ var mirrorMakerKeys = map[string]string{
 
 // ownTopics are never copied, because every cluster has its own.
 var ownTopics = []string{
-	StateTopic, copying.ReportsTopic, "__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata",
+	StateTopic, copying.ReportsTopic, copying.LossesTopic,
+	"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata",
 }
 
 // maxName is the length of the longest name of a mirror.

@@ -92,7 +92,7 @@ func (p *pointRestore) conflicts() *failure.Error {
 func (p *pointRestore) checkFallback() error {
 	var lost []string
 	for _, t := range p.plan.Topics {
-		isWanted := t.Name != copying.ReportsTopic && !slices.Contains(p.Skip, t.Name)
+		isWanted := !copying.IsLocal(t.Name) && !slices.Contains(p.Skip, t.Name)
 		if isWanted && t.HasRecords() && !tiering.Enabled(t.Configs) {
 			lost = append(lost, t.Name)
 		}

@@ -7,9 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
@@ -70,7 +68,7 @@ func (l *log) locate(ctx context.Context, cl *kgo.Client) error {
 		return nil
 	}
 
-	topic, err := describe(ctx, cl, TopicName)
+	topic, err := fetch.Describe(ctx, cl, TopicName)
 	if err != nil {
 		return err
 	}
@@ -166,24 +164,6 @@ func (l *log) rewind(ctx context.Context, cl *kgo.Client) error {
 		l.reader.Seek(partition, starts[TopicName][partition].Offset)
 	}
 	return nil
-}
-
-// describe does not create the topic, and bypasses the client's cache.
-func describe(ctx context.Context, cl *kgo.Client, name string) (*kmsg.MetadataResponseTopic, error) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-	defer cancel()
-
-	request := kmsg.NewPtrMetadataRequest()
-	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
-	response, err := request.RequestWith(ctx, cl)
-	if err != nil {
-		return nil, err
-	}
-	if len(response.Topics) != 1 || response.Topics[0].ErrorCode == 0 && len(response.Topics[0].Partitions) == 0 {
-		return nil, kerr.LeaderNotAvailable
-	}
-
-	return &response.Topics[0], kerr.ErrorForCode(response.Topics[0].ErrorCode)
 }
 
 // retry calls f until it succeeds, fails for good, or has failed for retryTimeout.

@@ -252,7 +252,7 @@ func (t *Tracker) scanTails(ctx context.Context, cl, reader *kgo.Client, o obser
 
 // scan looks for a committed record before an offset.
 func (t *tail) scan(ctx context.Context, cl *kgo.Client, p partition, end int64) error {
-	topic, err := describe(ctx, cl, p.topic)
+	topic, err := fetch.Describe(ctx, cl, p.topic)
 	if err != nil {
 		return err
 	}
