@@ -48,6 +48,4 @@ type Endpoint struct {
 	Name, Label string
 	// URL is "" if it is turned off.
 	URL string
-	// Hint is what klamm dev prints after it, or "".
-	Hint string
 }

@@ -28,7 +28,7 @@ func TestTheTimeOfAStepIncludesItsInputsAndNoOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := slowCluster{&sqltest.Cluster{}}
 		produceLines(t, cluster, "s", `1 - {"n":1}`)
-		s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(cluster)
+		s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), cluster)
 
 		got := show(t.Context(), s, syntax.Text{SQL: "EXPLAIN ANALYZE SELECT n FROM s UNION ALL SELECT n FROM s"})
 		for want, count := range map[string]int{

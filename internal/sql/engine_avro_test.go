@@ -32,7 +32,7 @@ func newAvroTopic(t *testing.T) avroTopic {
 	if err := cluster.CreateTopic(t.Context(), "t", plan.TopicSpec{Partitions: 1}); err != nil {
 		t.Fatal(err)
 	}
-	return avroTopic{t, cluster, engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(cluster)}
+	return avroTopic{t, cluster, ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), cluster)}
 }
 
 // register returns the header of a record with some fields.

@@ -30,7 +30,7 @@ func TestScansAndLookupsSeeNothingAfterTheCut(t *testing.T) {
 			produceLines(t, cluster, "t", `1 a {"n":1}`)
 
 			e := engine.New(engine.Options{Store: catalog.InMemory(), TableCacheBytes: 1 << 20})
-			other := e.NewSession(cluster)
+			other := ksqlSession(e, cluster)
 			runAll(t, other, "CREATE TABLE t (k STRING PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='JSON')")
 
 			query := syntax.Text{SQL: "SELECT n FROM s WHERE ROWTIME > 0 UNION ALL SELECT n FROM t WHERE " + condition}

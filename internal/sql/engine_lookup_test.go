@@ -34,9 +34,9 @@ func TestCachedLookupsEqualScansAndReadEachRecordOnce(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	cluster, store := &sqltest.Cluster{}, catalog.InMemory()
 	counting := &countingCluster{Cluster: cluster}
-	scanning := engine.New(engine.Options{Store: store}).NewSession(cluster)
-	cached := engine.New(engine.Options{Store: store, TableCacheBytes: 1 << 20}).NewSession(counting)
-	cramped := engine.New(engine.Options{Store: store, TableCacheBytes: 2000}).NewSession(cluster)
+	scanning := ksqlSession(engine.New(engine.Options{Store: store}), cluster)
+	cached := ksqlSession(engine.New(engine.Options{Store: store, TableCacheBytes: 1 << 20}), counting)
+	cramped := ksqlSession(engine.New(engine.Options{Store: store, TableCacheBytes: 2000}), cluster)
 	rows := func(s *engine.Session, sql string) []string {
 		return slices.Sorted(strings.Lines(show(t.Context(), s, syntax.Text{SQL: sql})))
 	}

@@ -28,7 +28,7 @@ func TestShortQueriesThatDoubleWithEachLevelEndQuickly(t *testing.T) {
 
 	cluster := &sqltest.Cluster{}
 	produceLines(t, cluster, "numbers", `1 - {"x": 0}`)
-	s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(cluster)
+	s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), cluster)
 
 	sums := wrapped("SELECT x FROM numbers", "SELECT x + x AS x FROM (?)")
 	for sql, want := range map[string]string{
@@ -49,7 +49,7 @@ func TestATopicWithADotComesBeforeTheSchemaPublic(t *testing.T) {
 	cluster := &sqltest.Cluster{}
 	produceLines(t, cluster, "public.users", `1 - {"x": "dotted"}`)
 	produceLines(t, cluster, "users", `1 - {"x": "plain"}`)
-	s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(cluster)
+	s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), cluster)
 
 	for from, want := range map[string]string{"public.users": "dotted", `public."users"`: "plain"} {
 		if got := show(t.Context(), s, syntax.Text{SQL: "SELECT x FROM " + from}); !strings.Contains(got, want) {

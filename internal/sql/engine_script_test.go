@@ -28,7 +28,7 @@ import (
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		cluster := &sqltest.Cluster{}
-		s := engine.New(engine.Options{Store: catalog.InMemory(), QueryMemoryBytes: 9 << 20}).NewSession(cluster)
+		s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory(), QueryMemoryBytes: 9 << 20}), cluster)
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			var out strings.Builder
 			switch d.Cmd {

@@ -36,8 +36,16 @@ const shopSQL = `
 	INSERT INTO customers (ROWTIME, name, region) VALUES (1, 'ann', 'north'), (1, 'bob', NULL);
 	INSERT INTO orders (ROWTIME, id, customer, amount, items) VALUES (2, 1, 'ann', 1.5, ARRAY[STRUCT(sku := 'a'), NULL]), (3, 2, NULL, NULL, NULL)`
 
+// ksqlSession returns a session that begins in ksqlDB's dialect, as one of the REST API does.
+func ksqlSession(e *engine.Engine, c engine.Cluster) *engine.Session {
+	s := e.NewSession(c)
+	s.DefaultDialect = settings.KsqlDB
+
+	return s
+}
+
 func shopSession(t testing.TB) *engine.Session {
-	s := engine.New(engine.Options{Store: catalog.InMemory(), QueryMemoryBytes: 9 << 20}).NewSession(&sqltest.Cluster{})
+	s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory(), QueryMemoryBytes: 9 << 20}), &sqltest.Cluster{})
 	for _, text := range syntax.Split(shopSQL + "; SET 'auto.offset.reset' = 'earliest'") {
 		if _, err := s.Run(t.Context(), text); err != nil {
 			t.Fatal(err)

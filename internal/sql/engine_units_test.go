@@ -24,7 +24,7 @@ func streamWith(columnType string) string {
 // deploy runs statements with an empty catalog, and returns what they say.
 func deploy(t *testing.T, cluster *sqltest.Cluster, statements string) (said string) {
 	t.Helper()
-	session := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(cluster)
+	session := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), cluster)
 	for _, text := range syntax.Split(statements) {
 		said += show(t.Context(), session, text)
 	}

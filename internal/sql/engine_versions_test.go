@@ -69,7 +69,7 @@ func TestAJoinWithoutVersionsGetsNoGracePeriod(t *testing.T) {
 }
 
 func TestAJoinChangesOnlyTheQueriesThatLeadToItsTable(t *testing.T) {
-	s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(&sqltest.Cluster{})
+	s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), &sqltest.Cluster{})
 	runAll(t, s, storedSources+sumsOfS+strings.Replace(sumsOfS, "sums", "others", 1)+"PAUSE ALL;")
 	before := queryOf(s, "SUMS")
 
@@ -98,7 +98,7 @@ func TestAJoinLeavesPlansAloneThatItCannotRead(t *testing.T) {
 		"half a join":   func(p *plan.Plan) { p.Root.Inputs[0].Op = &plan.KeyJoin{AsOf: true} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(&sqltest.Cluster{})
+			s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), &sqltest.Cluster{})
 			runAll(t, s, storedSources+sumsOfS)
 			damage(queryOf(s, "SUMS").Plan)
 			before := jsonOf(t, queryOf(s, "SUMS"))
@@ -124,7 +124,7 @@ func (compacting) IsCompacted(context.Context, records.Span) (bool, error) { ret
 
 func TestAPushQueryReportsTheRowsThatNeedCompactedUpdates(t *testing.T) {
 	cluster := compacting{&sqltest.Cluster{}}
-	s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(cluster)
+	s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), cluster)
 	q := runAll(t, s, storedSources+`SET 'auto.offset.reset' = 'earliest';
 		INSERT INTO t (ROWTIME, k, d) VALUES (10, 1, 1), (10, 2, 1), (30, 1, 3);
 		INSERT INTO s (ROWTIME, k, a) VALUES (20, 1, 0), (40, 1, 0);
@@ -160,7 +160,7 @@ func TestAPushQueryReportsAnUpdateThatIsCompactedAfterItHasBegun(t *testing.T) {
 	for name, last := range map[string]string{"amid the backlog": ", (10, 3, 1)", "at its end": ""} {
 		t.Run(name, func(t *testing.T) {
 			cluster := &overtaken{Cluster: &sqltest.Cluster{}}
-			s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(cluster)
+			s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), cluster)
 			q := runAll(t, s, storedSources+`SET 'auto.offset.reset' = 'earliest';
 				INSERT INTO t (ROWTIME, k, d) VALUES (10, 2, 1), (10, 1, 1)`+last+`;
 				INSERT INTO s (ROWTIME, k, a) VALUES (20, 1, 0);

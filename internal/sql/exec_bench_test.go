@@ -40,7 +40,7 @@ func BenchmarkWindow(b *testing.B) {
 func persistentQuery(t testing.TB, statement string) *streams.Builder {
 	const bids = `CREATE STREAM bids (k BIGINT KEY, id BIGINT, person BIGINT, price BIGINT, kind BIGINT, text STRING)
 		WITH (KAFKA_TOPIC = 'bids', VALUE_FORMAT = 'JSON', PARTITIONS = 1);`
-	s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(&sqltest.Cluster{})
+	s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), &sqltest.Cluster{})
 	var id string
 	for _, text := range syntax.Split(bids + statement) {
 		result, err := s.Run(t.Context(), text)

@@ -102,7 +102,7 @@ func (c *capturedTable) change() {
 }
 
 func TestChangeEventsGiveTheRowsOfTheDatabaseInScansAndLookups(t *testing.T) {
-	s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(&sqltest.Cluster{})
+	s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), &sqltest.Cluster{})
 	runAll(t, s, `CREATE TABLE t (id INT PRIMARY KEY, n INT, large STRING)
 		WITH (KAFKA_TOPIC='t', FORMAT='DEBEZIUM', PARTITIONS=1)`)
 	disk := spill.NewDisk(t.TempDir(), 1<<30)

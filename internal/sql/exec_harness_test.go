@@ -34,7 +34,7 @@ func run(t *testing.T, statements string, limits exec.TopicLimits, setUp func(*s
 		setUp(cluster)
 	}
 
-	s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(cluster)
+	s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), cluster)
 	var id string
 	for _, text := range syntax.Split(statements) {
 		result, err := s.Run(t.Context(), text)

@@ -67,7 +67,7 @@ func randomTable(rng *rand.Rand, isScattered bool) *partitionedTopic {
 }
 
 func TestATableBeyondTheMemoryHasTheSameRowsInTheSameOrder(t *testing.T) {
-	s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(&sqltest.Cluster{})
+	s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), &sqltest.Cluster{})
 
 	var result engine.Result
 	for _, text := range syntax.Split(`

@@ -21,7 +21,7 @@ import (
 func pullEvents(t *testing.T, cluster engine.Cluster, values []string, script string) (events []string, err error) {
 	t.Helper()
 	onFault := func(_ string, f exec.Fault) { events = append(events, fmt.Sprint("fault at ", f.Offset)) }
-	s := engine.New(engine.Options{Store: catalog.InMemory(), OnFault: onFault}).NewSession(cluster)
+	s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory(), OnFault: onFault}), cluster)
 
 	var result engine.Result
 	const create = `CREATE STREAM s (k STRING KEY, n BIGINT, text STRING)

@@ -113,7 +113,7 @@ func TestTheLastRowToArriveWinsATieOnlyIfATimeDescends(t *testing.T) {
 			") AS place FROM s WHERE price > 0) WHERE place = 1"
 
 		r := run(t, source+"; CREATE TABLE o WITH (VALUE_FORMAT='DELIMITED') AS "+query, exec.TopicLimits{}, nil)
-		session := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(&sqltest.Cluster{})
+		session := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), &sqltest.Cluster{})
 		show(t.Context(), session, syntax.Text{SQL: source})
 		for _, note := range []string{"first", "second", "last"} {
 			r.send(5, "a", fmt.Sprintf(`{"note": %q, "ms": 5, "at": 5, "price": 1}`, note))

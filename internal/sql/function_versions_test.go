@@ -136,7 +136,7 @@ func newSampleFixture(t *testing.T, functions *function.Library) *fixture {
 	e := engine.New(engine.Options{Store: catalog.InMemory()})
 	e.Functions = functions
 
-	f := &fixture{t, e.NewSession(&sqltest.Cluster{})}
+	f := &fixture{t, ksqlSession(e, &sqltest.Cluster{})}
 	f.execute("SET 'klamm.dialect'='standard'")
 	f.execute("SET 'klamm.time.zone'='Europe/Berlin'")
 	return f

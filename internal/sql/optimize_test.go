@@ -28,7 +28,7 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T, dialect string, random *rand.Rand) *fixture {
-	f := &fixture{t, engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(&sqltest.Cluster{})}
+	f := &fixture{t, ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), &sqltest.Cluster{})}
 	value := func() string { return []string{"NULL", "0", "1", "1", "2", "3"}[random.IntN(6)] }
 
 	for i, rows := range []int{7, 5, 3, 0} {

@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/sqltest"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
@@ -34,7 +35,7 @@ var storedQueries = []string{
 
 func planOf(t *testing.T, statements string) *plan.Plan {
 	t.Helper()
-	s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(&sqltest.Cluster{})
+	s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), &sqltest.Cluster{})
 
 	var id string
 	for _, text := range syntax.Split(storedSources + statements) {
@@ -58,6 +59,17 @@ func jsonOf(t *testing.T, v any) string {
 	return string(text)
 }
 
+// withoutDialect returns the JSON of a plan in ksqlDB's dialect, without the setting that says so.
+func withoutDialect(t *testing.T, p *plan.Plan) string {
+	t.Helper()
+	if p.Settings[settings.Dialect] != settings.KsqlDB {
+		t.Errorf("the plan has the settings %v", p.Settings)
+	}
+
+	delete(p.Settings, settings.Dialect)
+	return jsonOf(t, p)
+}
+
 func TestPlansAreReadAndWrittenAsInTheLastRelease(t *testing.T) {
 	text, err := os.ReadFile("testdata/release-0.4.jsonl")
 	if err != nil {
@@ -67,7 +79,7 @@ func TestPlansAreReadAndWrittenAsInTheLastRelease(t *testing.T) {
 	lines := strings.Split(string(text), "\n")
 	for i, statements := range storedQueries {
 		want := lines[i]
-		if got := jsonOf(t, planOf(t, statements)); got != want {
+		if got := withoutDialect(t, planOf(t, statements)); got != want {
 			t.Errorf("%s has the plan\n%s\nwant\n%s", statements, got, want)
 		}
 
@@ -75,7 +87,7 @@ func TestPlansAreReadAndWrittenAsInTheLastRelease(t *testing.T) {
 		if err := json.Unmarshal([]byte(want), &read); err != nil {
 			t.Fatal(err)
 		}
-		if got := jsonOf(t, read); got != want {
+		if got := withoutDialect(t, &read); got != want {
 			t.Errorf("reading and writing the plan of %s gives\n%s\nwant\n%s", statements, got, want)
 		}
 	}

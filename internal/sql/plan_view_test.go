@@ -18,7 +18,7 @@ func storedPlan(t *testing.T, statement string) string {
 		CREATE STREAM s (k INT KEY, a INT, b INT) WITH (KAFKA_TOPIC='s', FORMAT='JSON', PARTITIONS=2);
 		CREATE TABLE t (id INT PRIMARY KEY, c INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=2);`
 
-	s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(&sqltest.Cluster{})
+	s := ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), &sqltest.Cluster{})
 	var id string
 	for _, text := range syntax.Split(sources + statement) {
 		result, err := s.Run(t.Context(), text)

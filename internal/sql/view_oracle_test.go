@@ -62,7 +62,7 @@ func newViewRun(t *testing.T, random *rand.Rand, query string, statements ...str
 // newViewRunWith is newViewRun for a view with a WITH clause.
 func newViewRunWith(t *testing.T, random *rand.Rand, with, query string, statements ...string) *viewRun {
 	w := &world{Rand: random, now: time.Date(2026, 3, 31, 23, 59, 50, 0, time.UTC), logs: map[partition][]*kgo.Record{}}
-	r := &viewRun{fixture: &fixture{t, engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(w)}, query: query}
+	r := &viewRun{fixture: &fixture{t, ksqlSession(engine.New(engine.Options{Store: catalog.InMemory()}), w)}, query: query}
 	for _, text := range syntax.Split(viewSources) {
 		r.execute(text.SQL)
 	}

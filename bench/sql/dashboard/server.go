@@ -40,7 +40,7 @@ func startServer(ctx context.Context, dir string, command ...string) (_ *server,
 	}
 
 	if err = s.Await(ctx, s.Ready); err == nil {
-		s.session, err = pgconn.Connect(ctx, "postgres://klamm@"+s.address("postgres")+"/standard?sslmode=disable")
+		s.session, err = pgconn.Connect(ctx, "postgres://klamm@"+s.address("postgres")+"/klamm?sslmode=disable")
 	}
 	if err != nil {
 		s.Kill()

@@ -76,6 +76,7 @@ func runScript(ctx context.Context, script, id string, input []string) error {
 		Settings: settings.Settings{settings.OffsetReset: "earliest", settings.ValueFormat: "JSON"},
 		OnFault:  func(_ string, f exec.Fault) { log.Fatal(f) },
 	}).NewSession(engine.NewCluster(cl, nil))
+	s.DefaultDialect = settings.KsqlDB // as in the engines that it is compared with
 	s.Variables = map[string]string{"first": input[0], "last": input[len(input)-1], "results": id}
 	for i, text := range syntax.Split(script) {
 		result, err := s.Run(ctx, text)

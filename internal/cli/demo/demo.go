@@ -298,9 +298,9 @@ func (d *demo) block(took time.Duration, noDatabase error) {
 	} else {
 		a.Say("  Pipeline  none, because its SQLite database could not be created: %v", noDatabase)
 	}
-	a.Say("\n  Try:  queue list · queue retry emails · sql --standard 'SELECT * FROM sales'")
+	a.Say("\n  Try:  queue list · queue retry emails · sql 'SELECT * FROM sales'")
 	a.Say("        topic list · topic describe orders · tail orders -n 3 · group lag · topic grep payments refused")
-	a.Say("        connect list · schema list · sql --standard 'SELECT * FROM ratings' · share redrive shipping · client list")
+	a.Say("        connect list · schema list · sql 'SELECT * FROM ratings' · share redrive shipping · client list")
 	a.Say("        or any other klamm command · load 500 · load 0 · help · quit\n")
 }
 

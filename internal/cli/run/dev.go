@@ -302,7 +302,7 @@ func (d *dev) printEndpoints(w io.Writer, endpoints []service.Endpoint) {
 		switch {
 		case e.URL == "":
 		case e.Name != services.Console:
-			fmt.Fprintf(&others, "  %-12s%s\n", e.Label, strings.TrimSpace(e.URL+"  "+e.Hint))
+			fmt.Fprintf(&others, "  %-12s%s\n", e.Label, e.URL)
 		case d.files == nil:
 			fmt.Fprintf(w, "  %-12s%s\n", e.Label, d.app.Paint(w, "bold", e.URL))
 		default:

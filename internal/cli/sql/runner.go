@@ -42,16 +42,14 @@ func readScript(path string) (script, error) {
 
 // runner runs scripts, and prints their results and errors.
 type runner struct {
-	app      *app.App
-	form     *app.Form
-	backend  backend
-	standard bool // the flag has chosen the standard dialect
+	app     *app.App
+	form    *app.Form
+	backend backend
 }
 
-// useStandardDialect sets the dialect for the statements that follow.
-func (r *runner) useStandardDialect(ctx context.Context) error {
-	r.standard = true
-	set := fmt.Sprintf("SET '%s' = '%s'", settings.Dialect, settings.Standard)
+// useDialect sets the dialect for the statements that follow.
+func (r *runner) useDialect(ctx context.Context, dialect string) error {
+	set := fmt.Sprintf("SET '%s' = '%s'", settings.Dialect, dialect)
 
 	return r.backend.Execute(ctx, syntax.Text{SQL: set}, silentPrinter{newPrinter(r)})
 }

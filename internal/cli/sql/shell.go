@@ -63,9 +63,6 @@ func runShell(ctx context.Context, r *runner) error {
 	defer signal.Stop(ignored)
 
 	r.app.Say("klamm %s. A statement ends with a semicolon. Type help for help, and exit to leave.", app.Version)
-	if !r.standard {
-		r.app.Say("The dialect is ksqlDB's. If you know Postgres, start with --standard.")
-	}
 	for {
 		input, err := s.read(ctx)
 		if errors.Is(err, io.EOF) {

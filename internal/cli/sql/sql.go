@@ -15,6 +15,7 @@ import (
 	service "github.com/klamm/klamm/internal/service/sql"
 	"github.com/klamm/klamm/internal/service/sqlclient"
 	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/settings"
 )
 
 // maxScriptBytes limits a file of statements.
@@ -31,10 +32,10 @@ At a terminal and without statements, it opens a shell.
 Queries run in this process, so they work on every Kafka cluster. Only persistent queries need a SQL server.
 With --server, a server runs everything, and you need no permissions on its command topic.
 
-The dialect is ksqlDB's. If you know Postgres, add --standard.`,
+The dialect is PostgreSQL's. For statements that were written for ksqlDB, add --dialect ksql.`,
 		Example: `  klamm sql "SELECT region, count(*) FROM orders GROUP BY region ORDER BY 2 DESC"
   klamm sql "SELECT * FROM orders EMIT CHANGES" -o jsonl
-  klamm sql --standard "SELECT round(100.0 * count(paid) / count(*), 1) FROM orders"
+  klamm sql "SELECT round(100.0 * count(paid) / count(*), 1) FROM orders"
   klamm sql -f pipeline.sql
   klamm sql                                    # a shell`,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -49,12 +50,21 @@ The dialect is ksqlDB's. If you know Postgres, add --standard.`,
 	file := c.Flags().StringP("file", "f", "", "file with statements, or - for standard input")
 	serviceID := c.Flags().String("service-id", engine.DefaultServiceID, "ksql.service.id of the servers whose streams and tables to use")
 	server := c.Flags().String("server", "", "URL of a SQL server that runs the statements (env KLAMM_SQL_SERVER)")
-	standard := c.Flags().Bool("standard", false, "use the standard dialect, which follows Postgres")
+	dialect := c.Flags().String("dialect", "", "standard for PostgreSQL's SQL (the default), or ksql for ksqlDB's")
+	standard := c.Flags().Bool("standard", false, "the same as --dialect standard")
+	c.Flags().Lookup("standard").Hidden = true
 	a.RegistryFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 0 && *file != "" {
 			return app.Usage(c, "pass either statements or -f")
 		}
+		if *standard {
+			*dialect = cmp.Or(*dialect, settings.Standard)
+		}
+		if *dialect != "" && *dialect != settings.Standard && (*standard || *dialect != settings.KsqlDB) {
+			return app.Usage(c, "the dialect cannot be %q; pass either --dialect standard or --dialect ksql", *dialect)
+		}
+
 		var s script
 		var err error
 		interactive := len(args) == 0 && *file == "" && a.Interactive()
@@ -73,8 +83,8 @@ The dialect is ksqlDB's. If you know Postgres, add --standard.`,
 			return err
 		}
 		defer r.backend.Close()
-		if *standard {
-			if err := r.useStandardDialect(c.Context()); err != nil {
+		if *dialect != "" {
+			if err := r.useDialect(c.Context(), *dialect); err != nil {
 				return err
 			}
 		}

@@ -74,8 +74,9 @@ func TestServerGivesWhatThisProcessGives(t *testing.T) {
 		"SELECT *, ARRAY[id] AS `a, b` FROM orders": "1   eu      123456789012345678.50  [1]\n",
 		"DESCRIBE orders": "PRICE   DECIMAL(20, 2)",
 		"PRINT 'shop.orders' FROM BEGINNING LIMIT 1":                                                      `"REGION":"eu"`,
-		"SET 'auto.offset.reset'='earliest'; DEFINE n='3'; SELECT id FROM orders EMIT CHANGES LIMIT ${n}": "ID\n1\n2\n3\n",
-		"SELECT 1 / (id - 1) AS x FROM orders":                                                            "warning: 1 expression failed",
+		"SET 'auto.offset.reset'='earliest'; DEFINE n='3'; SELECT id FROM orders EMIT CHANGES LIMIT ${n}": "id\n1\n2\n3\n",
+		"SELECT 1 / (id - 1) AS x FROM orders":                                                            "has failed: division by zero",
+		"SET 'klamm.dialect'='ksql'; SELECT 1 / (id - 1) AS x FROM orders":                                "warning: 1 expression failed",
 		"SELECT 1 AS a;\n  SELECT idd FROM orders":                                                        "line 2, column 10: ",
 		"SELECT 1 AS a; DROP\nSTREAM ordres":                                                              "line 2, column 8: ",
 	} {
@@ -97,15 +98,15 @@ func TestServerGivesWhatThisProcessGives(t *testing.T) {
 func TestLongResultsAreOneDocument(t *testing.T) {
 	c := newCluster(t)
 	const rows = 2*batchRows + 1
-	query := fmt.Sprintf("SELECT explode(generate_series(1, %d)) AS n FROM orders WHERE id = 1", rows)
+	query := fmt.Sprintf("SELECT n FROM generate_series(1, %d) AS n", rows)
 	for form, unmarshal := range map[string]func([]byte, any) error{"json": json.Unmarshal, "yaml": yaml.Unmarshal} {
 		var got []map[string]int
-		if err := unmarshal([]byte(c.run(false, "", query, "-o", form).Out), &got); err != nil || len(got) != rows || got[rows-1]["N"] != rows {
+		if err := unmarshal([]byte(c.run(false, "", query, "-o", form).Out), &got); err != nil || len(got) != rows || got[rows-1]["n"] != rows {
 			t.Errorf("%s has %d rows: %v", form, len(got), err)
 		}
 	}
 	for _, form := range []string{"table", "csv"} {
-		if out := c.run(false, "", query, "-o", form).Out; strings.Count(out, "\n") != rows+1 || strings.Count(out, "N") != 1 {
+		if out := c.run(false, "", query, "-o", form).Out; strings.Count(out, "\n") != rows+1 || strings.Count(out, "n") != 1 {
 			t.Errorf("%s has %d lines", form, strings.Count(out, "\n"))
 		}
 	}
@@ -119,7 +120,7 @@ func TestLongResultsAreOneDocument(t *testing.T) {
 	if err := os.WriteFile(path, saved, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if r := c.run(false, "", "-f", path); r.Out != "S\nü\n" {
+	if r := c.run(false, "", "-f", path); r.Out != "s\nü\n" {
 		t.Error(r)
 	}
 }
@@ -136,14 +137,14 @@ func TestShellCompletesAndRemembers(t *testing.T) {
 		"DEFINE password='hidden';\r"+
 		"select 1 as x "+strings.Repeat(" ", maxLineLength)+", 2;\r"+
 		"exit\r")
-	if r.Exit != 0 || r.Out != "N\n3\nR\nEU\nM\n3\n" || !strings.Contains(r.Err, "a line has room") {
+	if r.Exit != 0 || r.Out != "n\n3\nr\nEU\nm\n3\n" || !strings.Contains(r.Err, "a line has room") {
 		t.Errorf("%q\n%q", r.Out, r.Err)
 	}
 	saved, _ := os.ReadFile(filepath.Join(c.home, "klamm", "sql_history"))
 	if !strings.Contains(string(saved), "select count(*) AS n from ORDERS;\n") || strings.Contains(string(saved), "hidden") {
 		t.Errorf("the history is\n%s", saved)
 	}
-	if r := c.run(true, up+up+"\r", "--server", c.server); r.Exit != 0 || r.Out != "M\n3\n" {
+	if r := c.run(true, up+up+"\r", "--server", c.server); r.Exit != 0 || r.Out != "m\n3\n" {
 		t.Errorf("%q\n%q", r.Out, r.Err)
 	}
 }

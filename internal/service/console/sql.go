@@ -132,7 +132,7 @@ func listColumns(q *request) (any, error) {
 	}
 	columns := []map[string]string{}
 	for _, c := range l.columns {
-		columns = append(columns, map[string]string{"name": c.Name, "type": c.Type, "spelled": syntax.Spell(c.Name)})
+		columns = append(columns, map[string]string{"name": c.Name, "type": c.Type, "spelled": syntax.QuoteStandard(c.Name)})
 	}
 	return columns, nil
 }

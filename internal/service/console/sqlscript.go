@@ -122,7 +122,9 @@ func runStatement(ctx context.Context, q *request, server *sqlclient.Client, sta
 
 // parseStatement parses a statement as the server will, except that it does not know what a named type consists of.
 func parseStatement(ctx context.Context, server *sqlclient.Client, statement syntax.Text) (syntax.Statement, error) {
-	o := syntax.Options{Variables: server.Variables(), Types: map[string]types.Type{}}
+	o := server.ParseOptions()
+	o.Types = map[string]types.Type{}
+
 	parsed, _, err := syntax.Parse(statement, o)
 	if err == nil {
 		return parsed, nil

@@ -119,9 +119,7 @@ func (s *Service) Health(ctx context.Context) *service.Problem {
 
 // OtherEndpoints returns the address of the Postgres protocol.
 func (s *Service) OtherEndpoints() []service.Endpoint {
-	const hint = `the database "standard" speaks Postgres's SQL`
-
-	return []service.Endpoint{{Name: "postgres", Label: "psql", URL: s.PostgresURL(), Hint: hint}}
+	return []service.Endpoint{{Name: "postgres", Label: "psql", URL: s.PostgresURL()}}
 }
 
 // Run serves and runs persistent queries until ctx ends, and then stops them.

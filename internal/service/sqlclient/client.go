@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/session"
+	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -44,8 +45,11 @@ func New(url string, web *http.Client, timeout time.Duration) *Client {
 // Close closes the idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Variables returns what DEFINE has set. The caller must not change it.
-func (c *Client) Variables() map[string]string { return c.state.Variables }
+// ParseOptions returns the options for parsing a statement with what SET and DEFINE have changed. The caller must not change
+// their variables.
+func (c *Client) ParseOptions() syntax.Options {
+	return syntax.Options{Variables: c.state.Variables, Standard: c.state.Overrides.IsStandard()}
+}
 
 // Execute carries out a statement. A mistake in it is a *syntax.Error, with its position in the script. A push query runs
 // until ctx ends or to fails.
@@ -73,8 +77,7 @@ func (c *Client) set(ctx context.Context, statement syntax.Text, to Receiver) er
 		return err
 	}
 
-	options := syntax.Options{Variables: c.state.Variables, Standard: c.state.Overrides.IsStandard()}
-	parsed, _, err := syntax.Parse(statement, options)
+	parsed, _, err := syntax.Parse(statement, c.ParseOptions())
 	if err != nil {
 		return err
 	}
@@ -142,6 +145,11 @@ func (e *entity) failure() error {
 	return f
 }
 
+// properties returns the settings for a request. They always name a dialect, because the REST API would choose ksqlDB's.
+func (c *Client) properties() settings.Settings {
+	return settings.Settings{settings.Dialect: settings.Standard}.With(c.state.Overrides)
+}
+
 func (c *Client) post(ctx context.Context, path string, body map[string]any) (io.ReadCloser, error) {
 	body["sessionVariables"] = c.state.Variables
 	sent, _ := json.Marshal(body) // it has only strings
@@ -151,6 +159,10 @@ func (c *Client) post(ctx context.Context, path string, body map[string]any) (io
 	}
 	q.Header.Set("Content-Type", "application/json")
 	q.Header.Set("Klamm-Events", "true")
+	if c.state.Overrides[settings.Dialect] == "" {
+		q.Header.Set(session.DefaultDialectHeader, "true")
+	}
+
 	resp, err := c.http.Do(q)
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -181,7 +193,7 @@ func (c *Client) garbled(ctx context.Context, err error) error {
 func (c *Client) change(ctx context.Context, statement syntax.Text, to Receiver) error {
 	ctx, cancel := Limit(ctx, statement, c.timeout)
 	defer cancel()
-	body, err := c.post(ctx, "/ksql?table=true", map[string]any{"ksql": statement.SQL + ";", "streamsProperties": c.state.Overrides})
+	body, err := c.post(ctx, "/ksql?table=true", map[string]any{"ksql": statement.SQL + ";", "streamsProperties": c.properties()})
 	if err != nil {
 		return err
 	}
@@ -218,7 +230,7 @@ func (c *Client) deliverRow(ctx context.Context, got Row, width int, to Receiver
 }
 
 func (c *Client) query(ctx context.Context, statement syntax.Text, to Receiver) error {
-	body, err := c.post(ctx, "/query-stream", map[string]any{"sql": statement.SQL + ";", "properties": c.state.Overrides})
+	body, err := c.post(ctx, "/query-stream", map[string]any{"sql": statement.SQL + ";", "properties": c.properties()})
 	if err != nil {
 		return err
 	}

@@ -30,8 +30,6 @@ type Checker struct {
 	Meter *meter.Meter
 	// Standard chooses the standard dialect.
 	Standard bool
-	// DefaultDialect says that nobody has chosen a dialect.
-	DefaultDialect bool
 	// Bounded says that the statement ends by itself, so that NOW has one value in it.
 	Bounded bool
 	// KeepsNow leaves every use of the current time as one call of the type types.Instant, for the caller to replace.
@@ -304,7 +302,6 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 			"DISTINCT needs an aggregate function with an argument; remove it")
 	}
 
-	c.warnAboutCall(e)
 	if f.Warning != "" {
 		c.Warnf("%s", f.Warning)
 	}

@@ -20,7 +20,6 @@ func (c *Checker) operation(e *syntax.Operation) (*Expr, error) {
 		return call, err
 	}
 
-	c.warnAboutOperator(out)
 	switch e.Op {
 	case syntax.Concatenate:
 		return c.concatenate(out)

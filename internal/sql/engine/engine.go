@@ -115,6 +115,8 @@ type Session struct {
 	Connect Connect
 	// State has what SET and DEFINE have changed.
 	session.State
+	// DefaultDialect applies unless a setting has chosen one. It depends on the protocol that the client speaks.
+	DefaultDialect string
 	// Login ends when the cluster no longer accepts the user's credentials. Its cause says so.
 	Login context.Context
 	// Identify returns who the user is. It is nil without logins.
@@ -135,7 +137,14 @@ func (e *Engine) NewSession(c Cluster) *Session {
 		Cluster: c,
 		State:   session.NewState(),
 		Login:   context.Background(),
+
+		DefaultDialect: settings.Standard,
 	}
+}
+
+// SettingsIn returns the settings of the session's statements, with the ones of ALTER SYSTEM from a catalog. They name a dialect.
+func (s *Session) SettingsIn(c *catalog.Catalog) settings.Settings {
+	return settings.Settings{settings.Dialect: s.DefaultDialect}.With(s.Settings, c.Settings, s.Overrides)
 }
 
 // WhileLoggedIn returns a context that also ends with the user's login. The caller must call stop.
@@ -155,8 +164,6 @@ type Statement struct {
 	// SQL is its text with a semicolon. Params is the highest number of a parameter in it.
 	SQL    string
 	Params int
-	// DefaultDialect says that it has ksqlDB's dialect, although neither the session nor the server has asked for it.
-	DefaultDialect bool
 
 	dialect   string // in which it was parsed, which a later SET does not change
 	extension Extension
@@ -178,7 +185,7 @@ func (s *Session) Parse(ctx context.Context, text syntax.Text) (*Statement, erro
 	if err != nil {
 		c = catalog.New() // Execute reports the error if the statement needs the catalog
 	}
-	current := s.Settings.With(c.Settings, s.Overrides)
+	current := s.SettingsIn(c)
 	parsed, params, err := syntax.Parse(text, syntax.Options{
 		Variables: s.Variables,
 		Types:     c.Types,
@@ -194,11 +201,10 @@ func (s *Session) Parse(ctx context.Context, text syntax.Text) (*Statement, erro
 	}
 
 	return &Statement{
-		Statement:      parsed,
-		SQL:            text.SQL + ";",
-		Params:         params,
-		DefaultDialect: current[settings.Dialect] == "" && !definesView(parsed),
-		dialect:        dialect,
+		Statement: parsed,
+		SQL:       text.SQL + ";",
+		Params:    params,
+		dialect:   dialect,
 	}, nil
 }
 
@@ -252,13 +258,12 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 			Resolve:          x.resolve,
 			Place:            x.place,
 			DescribeCaptured: x.describeCaptured,
-			Settings:         s.Settings.With(c.Settings, s.Overrides),
+			Settings:         s.SettingsIn(c),
 		}
-		if parsedIn := statement.dialect; parsedIn != "" && parsedIn != x.planner.Settings.String(settings.Dialect) {
-			x.planner.Settings[settings.Dialect] = parsedIn
+		if statement.dialect != "" {
+			x.planner.Settings[settings.Dialect] = statement.dialect
 		}
 		x.planner.Standard = x.planner.Settings.IsStandard()
-		x.planner.DefaultDialect = statement.DefaultDialect
 		if x.planner.Zone, err = x.planner.Settings.Zone(); err != nil {
 			return nil, err
 		}

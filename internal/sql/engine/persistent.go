@@ -29,6 +29,12 @@ func ServersGroup(serviceID string) string { return "_klamm-sql-" + serviceID + 
 
 func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, error) {
 	replaced := x.catalog.CreatorOf(s.Name.Value)
+	if replaced != nil && replaced.Plan.Settings.IsStandard() != x.planner.Standard {
+		return nil, s.Name.Pos.Failf(sqlstate.InvalidTableDefinition,
+			"%[1]s has the dialect %[2]s, in which the same query can have other results; to replace it, "+
+				"use klamm sql --dialect %[2]s, or first run SET '%[3]s'='%[2]s'",
+			old.Noun(), replaced.Plan.Settings.String(settings.Dialect), settings.Dialect)
+	}
 	if replaced != nil {
 		// The state is where the old query has put it, whatever a new sample would say.
 		x.planner.Place = func(s *plan.Source) (plan.Placement, error) { return replaced.Plan.Placement(s.Topic), nil }

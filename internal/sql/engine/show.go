@@ -267,7 +267,7 @@ func (x *execution) showProperties() (Result, error) {
 		}
 		if _, ok := x.Overrides[key.Name]; ok {
 			origin, overwritten = "session", append(overwritten, name)
-		} else if _, ok := x.planner.Settings[key.Name]; ok {
+		} else if _, ok := x.Settings.With(x.catalog.Settings)[key.Name]; ok {
 			origin = "server"
 		} else {
 			defaults = append(defaults, name)

@@ -3,6 +3,8 @@
 package plan
 
 import (
+	"encoding/json"
+
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/settings"
@@ -41,6 +43,17 @@ type Plan struct {
 
 	keys        []types.Field // the key columns of a persistent query, until it has a Sink
 	expandsView bool
+}
+
+// UnmarshalJSON reads a stored plan. One that names no dialect is in ksqlDB's, and gets that as a setting.
+func (p *Plan) UnmarshalJSON(text []byte) error {
+	type fields Plan
+	if err := json.Unmarshal(text, (*fields)(p)); err != nil {
+		return err
+	}
+
+	p.Settings = settings.Settings{settings.Dialect: settings.KsqlDB}.With(p.Settings)
+	return nil
 }
 
 // Output is a column of a result.

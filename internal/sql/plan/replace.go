@@ -16,7 +16,6 @@ var (
 		"taken back by another condition than the one that added them")
 	errNoVersions   = errors.New("its join has a grace period, but that state lacks the earlier rows of the table")
 	errOtherInner   = errors.New("it changes the rows that it ranks, or a query of UNION ALL")
-	errOtherDialect = errors.New("it has another dialect")
 	errOtherColumns = errors.New("its source has other columns or formats than the rows in that state")
 )
 
@@ -34,9 +33,6 @@ func (p *Plan) Replace(old *Plan) (warning string, err error) {
 
 	if !slices.Equal(stateOf(p.Root), stateOf(old.Root)) {
 		return "", errOtherState
-	}
-	if p.isExact() && p.Settings.IsStandard() != old.Settings.IsStandard() { // only one dialect counts the rows of a group
-		return "", errOtherDialect
 	}
 	if rankedRows(p.Root) != rankedRows(old.Root) {
 		return "", errOtherInner

@@ -142,7 +142,13 @@ func (p *Planner) InsertInto(s *syntax.Insert, target *Source) (*Plan, error) {
 	got := plan.sinkColumns()
 	want := slices.Clone(target.Columns)
 	slices.SortStableFunc(want, func(a, b Column) int { return strings.Compare(string(b.Role), string(a.Role)) })
-	if !slices.EqualFunc(got, want, func(a, b Column) bool { return a.Role == b.Role && a.Field.Equal(b.Field) }) {
+
+	// The standard dialect gives a query's columns names in lower case, and stores declared ones in upper case.
+	matches := func(a, b Column) bool {
+		sameName := a.Name == b.Name || p.Standard && strings.EqualFold(a.Name, b.Name)
+		return sameName && a.Role == b.Role && a.Type.Equal(b.Type)
+	}
+	if !slices.EqualFunc(got, want, matches) {
 		return nil, s.Select.Pos.Failf(sqlstate.DatatypeMismatch,
 			"the query has the columns %s, but %s has %s; match them with AS and CAST",
 			Describe(got), target.Noun(), Describe(want))

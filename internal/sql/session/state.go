@@ -19,6 +19,10 @@ const (
 	MaxVariableBytes = 4 << 20
 )
 
+// DefaultDialectHeader marks a request to the REST API whose dialect the user has not chosen. The server's setting then comes
+// first, as it does for every other client. A server that does not know the header uses the request's dialect.
+const DefaultDialectHeader = "Klamm-Dialect-Is-Default"
+
 // State is what the statements of a session have set.
 type State struct {
 	// Overrides are from SET, and Variables from DEFINE.

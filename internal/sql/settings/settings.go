@@ -41,8 +41,11 @@ const (
 	RemovedRows           = "klamm.view.removed.rows"
 )
 
-// Standard is the value of Dialect that gives statements the meaning that they have in Postgres.
-const Standard = "standard"
+// The values of Dialect.
+const (
+	Standard = "standard" // statements mean what they do in Postgres
+	KsqlDB   = "ksql"     // statements mean what they do in ksqlDB
+)
 
 // maxValueBytes limits the value of a setting.
 const maxValueBytes = 1000
@@ -92,8 +95,8 @@ func Keys() []Key {
 		{Name: RangeScans, Default: "true", Values: flag,
 			Doc: "Whether a pull query with one bound on a STRING key may run although table scans are off."},
 		{Name: SampleRecords, Default: "1000", Lowest: 1, Highest: 100_000, Doc: "How many records decide the columns of an undeclared topic."},
-		{Name: Dialect, Default: "ksql", Values: []string{"ksql", Standard}, Since: "0.5",
-			Doc: "Whether NULL, arithmetic, casts, functions and names follow ksqlDB or Postgres."},
+		{Name: Dialect, Default: Standard, Values: []string{KsqlDB, Standard}, Since: "0.5",
+			Doc: "Whether statements follow Postgres or ksqlDB. The default of ksqlDB's REST API is ksql."},
 		{Name: TimeZone, Default: "UTC", Since: "0.6",
 			Doc: "The time zone of the standard dialect, such as Europe/Berlin."},
 		{Name: RemovedRows, Default: "auto", Values: []string{"auto", "warn", "refuse"}, Since: "0.7",
@@ -210,7 +213,7 @@ func (s Settings) Int(name string) int {
 func (s Settings) Bool(name string) bool { return s.String(name) == "true" }
 
 // IsStandard reports whether statements are in the standard dialect.
-func (s Settings) IsStandard() bool { return s[Dialect] == Standard }
+func (s Settings) IsStandard() bool { return s[Dialect] != KsqlDB }
 
 // Zone returns the time zone of the standard dialect.
 func (s Settings) Zone() (*types.Zone, error) {

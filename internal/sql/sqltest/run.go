@@ -44,6 +44,7 @@ func Run(ctx context.Context, c Case) (refusal, err error) {
 	r := &run{Case: c, ctx: ctx, cluster: &Cluster{}, declared: map[string]int{}}
 	r.Topics = slices.Clone(c.Topics)
 	r.session = engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(r.cluster)
+	r.session.DefaultDialect = settings.KsqlDB // the cases have the format of ksqlDB's
 	if len(c.Statements) == 0 {
 		return nil, errors.New("the case has no statements")
 	}

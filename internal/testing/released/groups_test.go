@@ -20,7 +20,7 @@ func TestTheGroupsOfATableResume(t *testing.T) {
 		p.changeItems(1, item("a", "north", 4), &kgo.Record{Topic: "items", Key: []byte("b")})
 
 		// A replacement has to find the same states.
-		p.output("sql", strings.Replace(shopTotals, "CREATE", "CREATE OR REPLACE", 1))
+		p.ksql(strings.Replace(shopTotals, "CREATE", "CREATE OR REPLACE", 1))
 		p.changeItems(2, item("d", "north", 0.5))
 
 		want := `{"NAME":"north","TOTAL":7.5,"MEAN":2.5,"IDS":["c","a","d"],"COUNTS":{"c":1,"a":1,"d":1}}`
@@ -36,8 +36,8 @@ func TestTheGroupsOfATableResume(t *testing.T) {
 
 func (p *program) writeGroups(ending os.Signal) {
 	stop := p.start(services)
-	p.output("sql", `CREATE TABLE ITEMS (ID STRING PRIMARY KEY, SHOP STRING, PRICE DOUBLE)
-		WITH (KAFKA_TOPIC='items', PARTITIONS=1, VALUE_FORMAT='JSON');`+shopTotals)
+	p.ksql(`CREATE TABLE ITEMS (ID STRING PRIMARY KEY, SHOP STRING, PRICE DOUBLE)
+		WITH (KAFKA_TOPIC='items', PARTITIONS=1, VALUE_FORMAT='JSON');` + shopTotals)
 
 	p.changeItems(0, item("a", "north", 1.5), item("b", "north", 2), item("c", "north", 3))
 	stop(ending)

@@ -119,7 +119,7 @@ func (p *program) runJoin(round int, ending os.Signal) {
 	stop := p.start(services)
 	defer stop(ending)
 	if round == 0 {
-		p.output("sql", joinStatements)
+		p.ksql(joinStatements)
 	}
 
 	cl := p.client(kgo.ConsumeTopics("DEALS"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))

@@ -60,7 +60,7 @@ func TestTheJoinsWithATableOfEachReleaseResume(t *testing.T) {
 
 func (p *program) writeTableJoins(ending os.Signal) {
 	stop := p.start(services)
-	p.output("sql", tableJoins)
+	p.ksql(tableJoins)
 
 	p.setRates(0)
 	p.trade("first", 0, "DIRECT", "CHAINED")

@@ -80,9 +80,9 @@ func TestTheNewerPlansOfEachReleaseResume(t *testing.T) {
 
 func (p *program) writePlans(ending os.Signal) {
 	stop := p.start(services)
-	p.output("sql", planSources)
+	p.ksql(planSources)
 	for _, q := range storedQueries {
-		p.output("sql", "SET 'auto.offset.reset'='earliest'; "+q.statement)
+		p.ksql("SET 'auto.offset.reset'='earliest'; " + q.statement)
 	}
 
 	p.runRound(0, sale("sales", "north", 1, 0), sale("sales", "north", 7, 1), sale("refunds", "north", 2, 1))

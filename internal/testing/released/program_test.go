@@ -75,6 +75,12 @@ func (p *program) run(input string, args ...string) (string, error) {
 	return out.String(), nil
 }
 
+// ksql runs statements in ksqlDB's dialect. Every release has the setting, and only some have the flag.
+func (p *program) ksql(statements string) {
+	p.t.Helper()
+	p.output("sql", "SET 'klamm.dialect'='ksql'; "+statements)
+}
+
 // output returns the standard output of a command that has to succeed.
 func (p *program) output(args ...string) string {
 	p.t.Helper()

@@ -73,10 +73,10 @@ func (p *program) writeServices(ending os.Signal) {
 	} {
 		p.output(strings.Fields(line)...)
 	}
-	p.output("sql", "CREATE STREAM SALES (SHOP STRING, AMOUNT BIGINT, SOLD BIGINT) WITH (KAFKA_TOPIC='sales', VALUE_FORMAT='JSON', TIMESTAMP='SOLD')")
+	p.ksql("CREATE STREAM SALES (SHOP STRING, AMOUNT BIGINT, SOLD BIGINT) WITH (KAFKA_TOPIC='sales', VALUE_FORMAT='JSON', TIMESTAMP='SOLD')")
 	for table, window := range totals {
 		create := fmt.Sprintf("CREATE TABLE %s AS SELECT SHOP, SUM(AMOUNT) AS AMOUNT FROM SALES %s GROUP BY SHOP", table, window)
-		p.output("sql", "SET 'auto.offset.reset'='earliest'; "+create)
+		p.ksql("SET 'auto.offset.reset'='earliest'; " + create)
 		p.awaitSum(table, 1+2+3)
 	}
 	p.write(contentsFile, p.definitions())

@@ -66,7 +66,7 @@ func (p *program) writeViews(ending os.Signal) {
 	p.produce(sale("sales", "north", 1, 0), sale("sales", "north", 7, 0))
 	p.produce(sale("sales", "south", 3, 0), sale("sales", "west", 8, 0))
 
-	p.output("sql", viewSources)
+	p.ksql(viewSources)
 	for _, view := range storedViews {
 		p.output("sql", "CREATE MATERIALIZED VIEW "+view.name+" AS "+view.query)
 		p.refreshedRows(view.name)
@@ -121,7 +121,7 @@ func (p *program) writeChangedViews(ending os.Signal) {
 	p.do("topic create sales -p 1")
 	p.produce(sale("sales", "north", 2, 0), sale("sales", "north", 10, 0))
 
-	p.output("sql", `CREATE STREAM SALES (SHOP STRING, AMOUNT BIGINT) WITH (KAFKA_TOPIC='sales', VALUE_FORMAT='JSON');
+	p.ksql(`CREATE STREAM SALES (SHOP STRING, AMOUNT BIGINT) WITH (KAFKA_TOPIC='sales', VALUE_FORMAT='JSON');
 CREATE MATERIALIZED VIEW sums WITH (POOL='shop') AS SELECT shop, max(amount) AS total FROM sales GROUP BY 1;
 CREATE MATERIALIZED VIEW shares AS SELECT amount, 20 / amount AS share FROM sales;
 CREATE MATERIALIZED VIEW steps WITH (FORMAT='AVRO') AS

@@ -16,7 +16,6 @@ import (
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/exec"
-	"github.com/klamm/klamm/internal/sql/settings"
 )
 
 // Start returns a session in the standard dialect, on a new service whose catalog is in memory. The caller must call stop.
@@ -29,7 +28,6 @@ func Start(ctx context.Context, brokers, stateDir string) (_ *engine.Session, st
 	o := engine.Options{
 		Store:     catalog.InMemory(),
 		ServiceID: rand.Text()[:8],
-		Settings:  settings.Settings{settings.Dialect: "standard"},
 		OnFault:   func(id string, f exec.Fault) { fmt.Fprintf(os.Stderr, "query %s: %v\n", id, f) },
 	}
 	s := supervisor.New(supervisor.Options{

@@ -119,7 +119,7 @@ func lastLines(r io.Reader) (string, error) {
 // postgres returns a sender that uses a session of its own.
 func postgres(use func(context.Context, *pgconn.PgConn) error) sender {
 	return func(ctx context.Context, _ *node) (string, error) {
-		conn, err := pgconn.Connect(ctx, "postgres://load@"+address(postgresPort)+"/load?sslmode=disable")
+		conn, err := pgconn.Connect(ctx, "postgres://load@"+address(postgresPort)+"/ksql?sslmode=disable")
 		if err == nil {
 			defer conn.Close(ctx)
 			err = use(ctx, conn)

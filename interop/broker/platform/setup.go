@@ -30,7 +30,7 @@ const (
 var tiered = []string{"remote.storage.enable=true", "local.retention.ms=5000"}
 
 // statements create the persistent query. Running them again changes nothing.
-const statements = `SET 'auto.offset.reset'='earliest';
+const statements = `SET 'klamm.dialect'='ksql'; SET 'auto.offset.reset'='earliest';
 CREATE STREAM IF NOT EXISTS orders WITH (KAFKA_TOPIC='` + business.Orders + `', VALUE_FORMAT='AVRO');
 CREATE TABLE IF NOT EXISTS totals WITH (KAFKA_TOPIC='` + business.Totals + `') AS
   SELECT customer, count(*) AS orders, sum(cents) AS cents FROM orders GROUP BY customer;`

@@ -115,7 +115,7 @@ func checkMerged(ctx context.Context, bootstrap string) error {
 		"SELECT CAST(n % 10 AS STRING) AS digit, WINDOWSTART AS w, SUM(n) AS total FROM numbers WINDOW TUMBLING (SIZE 5 SECONDS) GROUP BY 1 ORDER BY 1, 2",
 	} {
 		var err error
-		if answers[i], err = exec.CommandContext(ctx, *klamm, "sql", "-b", bootstrap, "-o", "csv", query).CombinedOutput(); err != nil {
+		if answers[i], err = exec.CommandContext(ctx, *klamm, "sql", "--dialect=ksql", "-b", bootstrap, "-o", "csv", query).CombinedOutput(); err != nil {
 			return fmt.Errorf("%s: %w: %s", query, err, answers[i])
 		}
 	}

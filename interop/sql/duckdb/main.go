@@ -22,6 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/sqltest"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
@@ -36,6 +37,7 @@ func main() {
 	brokers := flag.String("b", "", "brokers without the topics e, l and plain")
 	flag.Parse()
 	session := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(connect(*brokers))
+	session.DefaultDialect = settings.KsqlDB // the suite sql-standard covers the other one
 	duckdb := startOracle(*python)
 	g := &generator{Rand: rand.New(rand.NewPCG(*seed, 0))}
 	for _, s := range g.setup() {

@@ -74,15 +74,15 @@ public class Jdbc {
   }
 
   static void metadata(Connection c) throws Exception {
-    same(List.of(c.getCatalog(), c.getSchema(), c.getTransactionIsolation()), List.of("shop", "public", Connection.TRANSACTION_READ_COMMITTED));
+    same(List.of(c.getCatalog(), c.getSchema(), c.getTransactionIsolation()), List.of("ksql", "public", Connection.TRANSACTION_READ_COMMITTED));
     var m = c.getMetaData();
     same(column(m.getTables(null, "public", "pg%", new String[] {"TABLE", "VIEW"}), "TABLE_NAME", "TABLE_TYPE"), "[pgorders, TABLE, pgvalues, TABLE]");
     same(column(m.getTables(null, null, null, new String[] {"VIEW", "SYSTEM TABLE"}), "TABLE_NAME"), "[]");
-    same(column(m.getColumns("shop", null, "pgorders", "%"), "COLUMN_NAME", "TYPE_NAME", "ORDINAL_POSITION"), "[id, int8, 1, region, text, 2]");
+    same(column(m.getColumns("ksql", null, "pgorders", "%"), "COLUMN_NAME", "TYPE_NAME", "ORDINAL_POSITION"), "[id, int8, 1, region, text, 2]");
     same(column(m.getColumns(null, null, "pgvalues", "n"), "COLUMN_SIZE", "DECIMAL_DIGITS"), "[30, 2]");
     same(column(m.getColumns(null, null, "pgvalues", null), "DATA_TYPE").size(), 12);
     same(column(m.getSchemas(), "TABLE_SCHEM"), "[pg_catalog, public]");
-    same(column(m.getCatalogs(), "TABLE_CAT"), "[shop]");
+    same(column(m.getCatalogs(), "TABLE_CAT"), "[ksql]");
     same(column(m.getPrimaryKeys(null, null, "pgorders"), "COLUMN_NAME"), "[]");
     same(column(m.getImportedKeys(null, null, "pgorders"), "FK_NAME"), "[]");
     same(column(m.getExportedKeys(null, null, "pgorders"), "FK_NAME"), "[]");

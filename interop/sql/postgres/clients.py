@@ -39,13 +39,9 @@ def psql(*args: str) -> str:
 
 @check
 def psql_query() -> None:
-    notice = (  # on standard error, once in each session
-        "NOTICE:  this session has ksqlDB's dialect, whose rules for NULL and for numbers differ from Postgres; "
-        "for the standard dialect, connect to the database standard\n"
-    )
-    same(psql("-c", "SELECT region, count(*) FROM pgorders GROUP BY region"), "eu|1000\n" + notice)
-    same(psql("-v", "FETCH_COUNT=7", "-c", "SELECT id FROM pgorders"), "".join(f"{i}\n" for i in range(1, 1001)) + notice)
-    same(psql("-c", r"\copy (SELECT * FROM pgorders LIMIT 1) to stdout with csv header"), "id,region\n1,eu\n" + notice)
+    same(psql("-c", "SELECT region, count(*) FROM pgorders GROUP BY region"), "eu|1000\n")
+    same(psql("-v", "FETCH_COUNT=7", "-c", "SELECT id FROM pgorders"), "".join(f"{i}\n" for i in range(1, 1001)))
+    same(psql("-c", r"\copy (SELECT * FROM pgorders LIMIT 1) to stdout with csv header"), "id,region\n1,eu\n")
 
 
 @check
@@ -64,7 +60,7 @@ def psql_catalog() -> None:
     assert "n|numeric(30,2)|||\n" in psql("-c", r"\d pgvalues")
     assert "Did not find" in psql("-c", r"\d nothing")
     same(psql("-c", r"\dn"), "public|ann\n")
-    assert psql("-c", r"\l").startswith("shop|ann|UTF8")
+    assert psql("-c", r"\l").startswith("ksql|ann|UTF8")
 
 
 @check
@@ -151,7 +147,7 @@ def sqlalchemy_query() -> None:
 @check
 def sqlalchemy_reflection() -> None:
     for driver in ("psycopg", "psycopg2"):
-        with sqlalchemy.create_engine(f"postgresql+{driver}:///standard").connect() as c:
+        with sqlalchemy.create_engine(f"postgresql+{driver}:///postgres").connect() as c:
             inspector = sqlalchemy.inspect(c)
             assert {"pgorders", "pgvalues"} <= set(inspector.get_table_names())
             same((inspector.get_schema_names(), inspector.get_view_names()), (["public"], []))
@@ -199,14 +195,14 @@ def time_series_of_a_dashboard() -> None:
     first = int(start.timestamp())
     in_range = "BETWEEN '2026-01-01T00:00:00Z' AND '2026-01-01T00:01:30.123456789Z'"
 
-    with psycopg.connect(dbname="standard", autocommit=True) as c:
+    with psycopg.connect(dbname="postgres", autocommit=True) as c:
         c.execute("CREATE STREAM series (at TIMESTAMPTZ, seconds BIGINT, host STRING, load DOUBLE) "
                   "WITH (kafka_topic='dashboard', partitions=1, value_format='JSON', timestamp='at')")
         for offset, load in ((0, 1), (30, 2), (61, 4), (100, 8)):
             at = start + datetime.timedelta(seconds=offset)
             c.execute("INSERT INTO series VALUES (%s, %s, 'a', %s)", [at, first + offset, load])
 
-    for database, time in itertools.product(("standard", "shop"), ("at", '"at"', "rowtime")):
+    for database, time in itertools.product(("postgres", "ksql"), ("at", '"at"', "rowtime")):
         with psycopg.connect(dbname=database) as c:
             def rows(sql: str) -> list[tuple[object, ...]]:
                 return list(c.execute(sql).fetchall())

@@ -19,7 +19,7 @@ SALES = "{{ source('public', 'sales') }}"
 
 folder = tempfile.TemporaryDirectory()
 project = pathlib.Path(folder.name)
-connection = psycopg2.connect(dbname="standard")
+connection = psycopg2.connect(dbname="postgres")
 connection.autocommit = True
 
 
@@ -57,7 +57,7 @@ def topics_of_views() -> set[str]:
 
 def set_up() -> None:
     target = f"type: postgres, host: {os.environ['PGHOST']}, port: {os.environ['PGPORT']}, user: ann, password: ''"
-    output = f"{{{target}, dbname: standard, schema: public, threads: 4}}"
+    output = f"{{{target}, dbname: postgres, schema: public, threads: 4}}"
     (project / "profiles.yml").write_text(f"shop: {{target: dev, outputs: {{dev: {output}}}}}")
     (project / "dbt_project.yml").write_text("{name: shop, profile: shop, config-version: 2}")
     (project / "models").mkdir()

@@ -11,7 +11,7 @@ import asyncpg
 def check(test: Callable[[asyncpg.Pool], Awaitable[None]]) -> None:
     async def run() -> None:
         settings = {"timezone": "Asia/Tokyo"}
-        async with asyncpg.create_pool(database="standard", min_size=1, max_size=1, server_settings=settings) as pool:
+        async with asyncpg.create_pool(database="postgres", min_size=1, max_size=1, server_settings=settings) as pool:
             await test(pool)
 
     try:

@@ -35,15 +35,15 @@ def run(folder: str, *command: str) -> str:
 
 @check
 def pandas_reads_a_table() -> None:
-    frame = pandas.read_sql_table("pgorders", "postgresql+psycopg:///standard")
+    frame = pandas.read_sql_table("pgorders", "postgresql+psycopg:///postgres")
     same((list(frame.columns), len(frame), int(frame["id"].sum())), (["id", "region"], 1000, 500500))
 
 
 @check
 def pgcli_completes_and_queries() -> None:
-    session = PGExecute("standard", os.environ["PGUSER"], "", os.environ["PGHOST"], os.environ["PGPORT"])
+    session = PGExecute("postgres", os.environ["PGUSER"], "", os.environ["PGHOST"], os.environ["PGPORT"])
     same((session.search_path(), session.schemata()), (["pg_catalog", "public"], ["pg_catalog", "public"]))
-    same(session.databases(), ["standard"])
+    same(session.databases(), ["postgres"])
     assert ("public", "pgorders") in list(session.tables())
     assert ("public", "pgorders", "id", "bigint", False, None) in list(session.table_columns())
     for listing in (session.views, session.view_columns, session.foreignkeys, session.functions):
@@ -51,7 +51,7 @@ def pgcli_completes_and_queries() -> None:
     list(session.datatypes())
 
     with tempfile.TemporaryDirectory() as folder:
-        pgcli = (sys.executable, "-m", "pgcli", "standard", "-c")
+        pgcli = (sys.executable, "-m", "pgcli", "postgres", "-c")
         assert "500500" in run(folder, *pgcli, "SELECT sum(id) FROM pgorders")
         assert "pgvalues" in run(folder, *pgcli, r"\dt")
         assert "region" in run(folder, *pgcli, r"\d pgorders")
@@ -62,7 +62,7 @@ def duckdb_attaches() -> None:
     extension = next(pathlib.Path(duckdb_extension_postgres_scanner.__path__[0]).rglob("*.duckdb_extension"))
     with duckdb.connect(config={"autoinstall_known_extensions": False}) as c:
         c.execute(f"LOAD '{extension}'")
-        c.execute("ATTACH 'dbname=standard' AS klamm (TYPE postgres, READ_ONLY)")
+        c.execute("ATTACH 'dbname=postgres' AS klamm (TYPE postgres, READ_ONLY)")
         assert ("pgorders",) in c.execute("SELECT table_name FROM duckdb_tables()").fetchall()
         columns = [row[:2] for row in c.execute("DESCRIBE klamm.pgorders").fetchall()]
         same(columns, [("id", "BIGINT"), ("region", "VARCHAR")])
@@ -79,7 +79,7 @@ def dbt_debugs_and_shows() -> None:
         project = pathlib.Path(folder)
         (project / "dbt_project.yml").write_text("{name: shop, profile: shop, config-version: 2}")
         target = f"type: postgres, host: {os.environ['PGHOST']}, port: {os.environ['PGPORT']}, user: ann, password: ''"
-        output = f"{{{target}, dbname: standard, schema: public}}"
+        output = f"{{{target}, dbname: postgres, schema: public}}"
         (project / "profiles.yml").write_text(f"shop: {{target: dev, outputs: {{dev: {output}}}}}")
         (project / "models").mkdir()
         sources = "{version: 2, sources: [{name: public, tables: [{name: pgorders}]}]}"

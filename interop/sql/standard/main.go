@@ -93,7 +93,7 @@ func startKlamm() *pgconn.PgConn {
 	check(err)
 	go server.Serve(context.Background(), listener)
 
-	return connect("postgres://ann@" + listener.Addr().String() + "/standard?sslmode=disable")
+	return connect("postgres://ann@" + listener.Addr().String() + "/postgres?sslmode=disable")
 }
 
 func (c *comparison) setUp(g *generator, zone string) {

@@ -74,7 +74,6 @@ func main() {
 func runQueries(b benchmark, dir string) {
 	cluster := connect(*brokers)
 	session := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(cluster)
-	execute(session, "SET 'klamm.dialect'='standard'")
 	for table, columns := range b.Tables {
 		const declaration = "CREATE STREAM %s (%s) WITH (KAFKA_TOPIC='tpc-%[1]s', VALUE_FORMAT='JSON', PARTITIONS=2)"
 		execute(session, fmt.Sprintf(declaration, table, columns))

@@ -59,7 +59,7 @@ func Parse(ctx context.Context, session *engine.Session, text syntax.Text, token
 		return nil, err
 	}
 
-	isStandard := session.Settings.With(known.Settings, session.Overrides).IsStandard()
+	isStandard := session.SettingsIn(known).IsStandard()
 	if len(s.tables) > 0 || (isStandard || !readsSources) && s.needsFunctions(tokens) {
 		return s, nil
 	}

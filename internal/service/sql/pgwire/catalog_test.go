@@ -34,8 +34,8 @@ func TestCatalogIsQueriedLikeAnyRelation(t *testing.T) {
 		{"SELECT 'orders'::regclass || '!' AS a, concat(20::regtype) AS b", "a,b [orders! bigint]"},
 		{"SELECT format('%s %I %L %L%%', 20::regtype, 'A', 'b', NULL) AS a", `a [bigint "A" 'b' NULL%]`},
 		{"SELECT (SELECT relname FROM pg_class)", "21000"},
-		{`SELECT count(*) AS n FROM "shop".information_schema.tables`, "n [2] SELECT"},
-		{`SELECT count(*) AS n FROM "shop"."public"."orders"`, "n [3] SELECT"},
+		{`SELECT count(*) AS n FROM "ksql".information_schema.tables`, "n [2] SELECT"},
+		{`SELECT count(*) AS n FROM "ksql"."public"."orders"`, "n [3] SELECT"},
 		{
 			`SELECT r, r::text || '!' AS s FROM (SELECT oid::regclass AS r FROM pg_class) c
 				WHERE r <> 'orders'::regclass`,

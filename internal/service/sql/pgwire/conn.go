@@ -48,7 +48,6 @@ type conn struct {
 
 	user, database string
 	dialect        string // what the startup message has chosen, if anything
-	namedDialect   bool   // the client has been told of the default one
 	// parameters are by their names in lower case. initial has the values that RESET restores.
 	parameters, initial map[string]string
 

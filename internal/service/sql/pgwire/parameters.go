@@ -170,8 +170,8 @@ func (c *conn) setStartupParameters(startup map[string]string) error {
 	c.initial = maps.Clone(c.parameters)
 
 	c.dialect = given[settings.Dialect]
-	if c.dialect == "" && startup["database"] == settings.Standard {
-		c.dialect = settings.Standard
+	if database := startup["database"]; c.dialect == "" && (database == settings.Standard || database == settings.KsqlDB) {
+		c.dialect = database
 	}
 	if err := c.resetDialect(); err != nil {
 		return err
@@ -196,21 +196,6 @@ func (c *conn) resetDialect() error {
 	return nil
 }
 
-// nameDialect tells a client once that it has ksqlDB's dialect without having asked for it. The SELECT 1 with which a pool
-// checks a connection does not count.
-func (c *conn) nameDialect(s *engine.Statement) {
-	if !s.DefaultDialect || c.namedDialect || strings.EqualFold(s.SQL, "SELECT 1;") {
-		return
-	}
-
-	switch s.Statement.(type) {
-	case *syntax.Select, *syntax.CreateSource, *syntax.Insert:
-		c.namedDialect = true
-		c.notice("NOTICE", "this session has ksqlDB's dialect, whose rules for NULL and for numbers differ from Postgres; "+
-			"for the standard dialect, connect to the database standard")
-	}
-}
-
 // startupOption matches "-c name=value" and "--name=value". A backslash escapes a space.
 var startupOption = lazyRegexp(`(?:^|\s)(?:-c\s*|--)([\w.-]+)=((?:\\.|\S)*)`)
 
@@ -220,7 +205,7 @@ func (c *conn) set(name, value string) error {
 	case name == timeZone:
 		defer c.reportZone()
 		if c.codec.zone == nil && value != "" && !strings.EqualFold(value, "UTC") {
-			c.notice("WARNING", "setting timezone has no effect in ksqlDB's dialect; connect to the database standard")
+			c.notice("WARNING", "setting timezone has no effect in ksqlDB's dialect, which is always in UTC")
 		}
 		return c.setZone(value)
 	case name == applicationName && len(value) > maxApplicationNameBytes:

@@ -97,7 +97,7 @@ func startWith(t *testing.T, configure func(*fixture)) (*fixture, *pgx.Conn) {
 	var serving sync.WaitGroup
 	serving.Go(func() { f.server.Serve(t.Context(), listener) })
 	t.Cleanup(serving.Wait)
-	config, _ := pgx.ParseConfig("postgres://ann@" + listener.Addr().String() + "/shop")
+	config, _ := pgx.ParseConfig("postgres://ann@" + listener.Addr().String() + "/ksql")
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { f.notices = append(f.notices, n.Message) }
 	c, err := pgx.ConnectConfig(t.Context(), config)
 	if err != nil {
@@ -257,27 +257,11 @@ func TestCopyEscapesItsValues(t *testing.T) {
 	}
 }
 
-func TestAClientThatHasChosenNoDialectIsToldOnce(t *testing.T) {
-	for first, want := range map[string]int{"SELECT 1": 1, "SET klamm.dialect = ksql": 0, "SET klamm.dialect = standard": 0} {
-		t.Run(first, func(t *testing.T) {
-			f, c := start(t)
-			ask(c, first)
-			early := len(f.notices)
-
-			ask(c, "SELECT 2")
-			ask(c, "SELECT 3")
-			if early > 0 || strings.Count(fmt.Sprint(f.notices), "ksqlDB's dialect") != want {
-				t.Errorf("got the notices %q, %d of them for the first statement", f.notices, early)
-			}
-		})
-	}
-}
-
 func TestAListingKeepsItsWarnings(t *testing.T) {
 	f, c := start(t)
-	ask(c, "EXPLAIN SELECT 7 / 2")
+	ask(c, "EXPLAIN SELECT CAST(3000000000 AS INT)")
 
-	if !strings.Contains(fmt.Sprint(f.notices), "drops the fraction") {
+	if !strings.Contains(fmt.Sprint(f.notices), "has overflowed") {
 		t.Errorf("got the notices %q", f.notices)
 	}
 }

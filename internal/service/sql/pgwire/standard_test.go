@@ -10,10 +10,10 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// connectStandard returns a second connection to the server of a first one, with the database standard.
+// connectStandard returns a second connection to the server of a first one, with the default dialect.
 func connectStandard(t *testing.T, first *pgx.Conn) *pgx.Conn {
 	config := first.Config()
-	config.Database = "standard"
+	config.Database = "postgres"
 
 	c, err := pgx.ConnectConfig(t.Context(), config)
 	if err != nil {

@@ -195,7 +195,6 @@ func (c *conn) prepareForEngine(ctx context.Context, text syntax.Text) (*stateme
 		return nil, err
 	}
 	c.foldNames(parsed)
-	c.nameDialect(parsed)
 
 	s := &statement{params: parsed.Params}
 	switch tree := parsed.Statement.(type) {

@@ -30,7 +30,7 @@ func (c *conn) setZone(name string) error {
 // settings returns the engine's settings for this session.
 func (c *conn) settings() settings.Settings {
 	known, _ := c.session.Store.Current()
-	return c.session.Settings.With(known.Settings, c.session.Overrides)
+	return c.session.SettingsIn(known)
 }
 
 // followZone makes the codec and the parameter agree with the settings, and reports whether the parameter has changed.

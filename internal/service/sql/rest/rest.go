@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/sql/engine"
+	"github.com/klamm/klamm/internal/sql/settings"
 )
 
 const (
@@ -116,6 +117,7 @@ func (a *api) withSession(handle func(*call) error) http.HandlerFunc {
 		if err == nil {
 			defer end()
 			session.Caller = audit.CallerOf(r)
+			session.DefaultDialect = settings.KsqlDB
 			err = serve(handle, session, w, r)
 		} else if errors.Is(err, access.ErrNoCredentials) || errors.Is(err, access.ErrRejected) {
 			w.Header().Set("WWW-Authenticate", `Basic realm="klamm", charset="UTF-8"`)

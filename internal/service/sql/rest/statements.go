@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/session"
+	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -43,6 +44,11 @@ func (c *call) readScript() (iter.Seq[syntax.Text], error) {
 			}
 		}
 	}
+	if dialect := c.Overrides[settings.Dialect]; dialect != "" && c.r.Header.Get(session.DefaultDialectHeader) != "" {
+		c.DefaultDialect = dialect
+		delete(c.Overrides, settings.Dialect)
+	}
+
 	if len(q.SessionVariables) > session.MaxVariables {
 		return nil, fmt.Errorf("the request has %d sessionVariables, and the limit is %d",
 			len(q.SessionVariables), session.MaxVariables)
