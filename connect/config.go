@@ -171,7 +171,7 @@ func (d Definition) Parse(properties map[string]string) (Config, error) {
 		}
 	}
 	problems = append(problems, d.checkUndefined(names, properties)...)
-	config := Config{values: values, warnings: warnings}
+	config := Config{values: values, given: maps.Clone(properties), warnings: warnings}
 	if len(problems) == 0 && d.Validate != nil {
 		return config, d.Validate(config)
 	}
@@ -252,11 +252,15 @@ func (t KeyType) check(value string) error {
 // value nor a default. They also read keys that the definition lacks, such as those from a [Splitter].
 type Config struct {
 	values   map[string]string
+	given    map[string]string // without the defaults
 	warnings []string
 }
 
 // Warnings returns what [Definition.Upgrade] has reported.
 func (c Config) Warnings() []string { return slices.Clone(c.warnings) }
+
+// IsSet reports whether the user has given the key a value, even if that is its default.
+func (c Config) IsSet(key string) bool { return strings.TrimSpace(c.given[key]) != "" }
 
 // String returns the value of a key.
 func (c Config) String(key string) string { return c.values[key] }

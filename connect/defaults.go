@@ -5,8 +5,11 @@ import (
 	"strings"
 )
 
-// Defaults replaces the nulls in optional fields with the fields' defaults, as Java does. That changes the data, so it counts
-// them and warns. A nil *Defaults keeps nulls. It is not safe for concurrent use.
+// Defaults replaces the nulls in optional fields with the fields' defaults, for users who ask for Java's behavior. That changes
+// the data, so it counts them and warns. It is not safe for concurrent use.
+//
+// A nil *Defaults keeps nulls, except in the field source.snapshot of a change event. That is no data of the user, and Debezium's
+// consumers expect "false" there.
 type Defaults struct {
 	// Remedy is the setting that keeps nulls, such as replace.null.with.default=false.
 	Remedy string
@@ -19,7 +22,7 @@ type Defaults struct {
 
 // Field returns the value of a struct's field i, or what replaces it if it is null.
 func (d *Defaults) Field(s *Struct, i int) any {
-	if v := s.Values[i]; v != nil || d == nil {
+	if v := s.Values[i]; v != nil {
 		return v
 	}
 
@@ -28,11 +31,13 @@ func (d *Defaults) Field(s *Struct, i int) any {
 
 // For returns what replaces a null in a field, which is nil if it has no default. A value outside of a struct has no name.
 func (d *Defaults) For(f Field) any {
-	if d == nil || f.Schema == nil {
+	switch {
+	case f.Schema == nil || f.Schema.Default == nil:
 		return nil
-	}
-
-	if f.Schema.Default != nil && f.Schema.Optional && !isSnapshotMark(f) {
+	case isSnapshotMark(f):
+	case d == nil:
+		return nil
+	case f.Schema.Optional:
 		d.report(f.Name)
 	}
 

@@ -34,7 +34,7 @@ func (Aiven) Definition() connect.Definition {
 		{Name: "batch.separator", KeepSpace: true, Default: "\n", Doc: "The text between two records; a newline by default."},
 		{Name: "batch.suffix", KeepSpace: true, Default: "\n", Doc: "The text after the records of a batch; a newline by default."},
 		{Name: "decimal.format", Default: "BASE64", Values: []string{"BASE64", "NUMERIC"}, Doc: "How to write decimals."},
-		{Name: "replace.null.with.default", Type: connect.KeyBoolean, Default: "true", Doc: "Whether a field's default replaces null."},
+		{Name: "replace.null.with.default", Type: connect.KeyBoolean, Default: "false", Doc: "Whether a field's default replaces null."},
 		{Name: "http.ssl.trust.all.certs", Type: connect.KeyBoolean, Default: "false",
 			Unsupported: "put the server's certificate into http.ssl.truststore.location"},
 		{Name: "oauth2.grant.type", Default: "client_credentials", Unsupported: standardGrant},

@@ -104,12 +104,12 @@ func TestNanosecondsThatNoColumnHoldsOnlyWarn(t *testing.T) {
 	})
 }
 
-func TestANullThatBecomesItsDefaultWarns(t *testing.T) {
+func TestANullBecomesItsDefaultOnlyOnRequestAndWithAWarning(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
 		s := structOf("id", int32s, "name", &connect.Schema{Type: connect.TypeString, Optional: true, Default: "new"})
 
-		replaced, err := f.warningsOf(f.record(s, 1, nil), "auto.create=true")
-		kept, keptErr := f.warningsOf(f.record(s, 2, nil), "replace.null.with.default=false")
+		replaced, err := f.warningsOf(f.record(s, 1, nil), "auto.create=true", "replace.null.with.default=true")
+		kept, keptErr := f.warningsOf(f.record(s, 2, nil))
 		if err := cmp.Or(err, keptErr); err != nil {
 			f.Fatal(err)
 		}

@@ -36,7 +36,7 @@ func (Sink) Definition() connect.Definition {
 			flag("auto.create", "false", "Whether to create missing tables."),
 			flag("auto.evolve", "false", "Whether to add missing columns."),
 			flag("delete.enabled", "false", "Whether a tombstone deletes its row."),
-			flag("replace.null.with.default", "true", "Whether a field's default replaces null."),
+			flag("replace.null.with.default", "false", "Whether a field's default replaces null."),
 			{Name: "date.timezone", Default: "DB_TIMEZONE", Values: []string{"DB_TIMEZONE", "UTC"}, Doc: "Has no effect: dates are never shifted."},
 			{Name: "max.retries", Importance: connect.Low, Doc: "Has no effect: errors.retry.timeout limits the retries."},
 			{Name: "retry.backoff.ms", Importance: connect.Low, Doc: "Has no effect: errors.retry.delay.max.ms limits the pause."},

@@ -5,6 +5,8 @@ import (
 	"github.com/klamm/klamm/connect/connectjson"
 )
 
+const keyReplaceNull = "replace.null.with.default"
+
 // jsonCodec converts between values and JSON, for JsonConverter and JsonSchemaConverter.
 type jsonCodec struct {
 	connectjson.Encoder
@@ -14,7 +16,7 @@ func jsonCodecKeys() []connect.Key {
 	return []connect.Key{
 		{Name: "decimal.format", Default: "BASE64", Values: []string{"BASE64", "NUMERIC"}, Importance: connect.Low,
 			Doc: "How to write decimals. Both forms can be read."},
-		{Name: "replace.null.with.default", Type: connect.KeyBoolean, Default: "true", Importance: connect.Low,
+		{Name: keyReplaceNull, Type: connect.KeyBoolean, Default: "false", Importance: connect.Low,
 			Doc: "Whether the default of an optional field replaces null."},
 	}
 }
@@ -22,13 +24,13 @@ func jsonCodecKeys() []connect.Key {
 func newJSONCodec(config settings) jsonCodec {
 	return jsonCodec{connectjson.Encoder{
 		NumericDecimals: config.String("decimal.format") == "NUMERIC",
-		Defaults:        config.defaultsIf(config.Bool("replace.null.with.default"), "replace.null.with.default=false"),
+		Defaults:        config.defaultsIf(config.Bool(keyReplaceNull), keyReplaceNull+"=false"),
 	}}
 }
 
 // forSchemas returns a codec for the defaults in a schema. Their nulls are no data, so it does not report them.
 func (c jsonCodec) forSchemas() jsonCodec {
-	c.UseDefaults = c.UseDefaults || c.Defaults != nil
+	c.UseDefaults = true
 	c.Defaults = nil
 
 	return c

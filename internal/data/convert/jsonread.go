@@ -23,7 +23,7 @@ func (c jsonCodec) read(s *connect.Schema, tree *jsontree.Value) (any, error) {
 func (c jsonCodec) readField(name string, s *connect.Schema, tree *jsontree.Value) (any, error) {
 	switch {
 	case tree == nil: // a default is meant for a missing value
-		return values.OrDefault(s, nil, c.UseDefaults || c.Defaults != nil)
+		return values.OrDefault(s, nil, true)
 	case tree.Kind == jsontree.Null:
 		return values.OrDefault(s, c.Defaults.For(connect.Field{Name: name, Schema: s}), c.UseDefaults)
 	case s == nil:

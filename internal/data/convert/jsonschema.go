@@ -25,9 +25,12 @@ func jsonSchemaPlugin() Plugin {
 	newFormat := func(c settings) format {
 		f := jsonSchemaFormat{json: newJSONCodec(c), validate: c.Bool("json.fail.invalid.schema")}
 		f.json.EntryObjects = true
-		if c.Bool(keyIgnoreDefault) {
-			f.json.Defaults = nil
+
+		// Two keys say the same. If they disagree, nulls stay.
+		if c.IsSet(keyIgnoreDefault) && (c.Bool(keyIgnoreDefault) || !c.IsSet(keyReplaceNull)) {
+			f.json.Defaults = nullableDefaults(c)
 		}
+
 		return f
 	}
 	return registryPlugin("io.confluent.connect.json.JsonSchemaConverter", schema.JSON, newFormat, append(jsonCodecKeys(),

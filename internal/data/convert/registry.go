@@ -283,7 +283,7 @@ const keyIgnoreDefault = "ignore.default.for.nullables"
 
 func ignoreDefaultKey() connect.Key {
 	return connect.Key{
-		Name: keyIgnoreDefault, Type: connect.KeyBoolean, Default: "false",
+		Name: keyIgnoreDefault, Type: connect.KeyBoolean, Default: "true",
 		Doc: "Whether null stays null in an optional field with a default.",
 	}
 }

@@ -26,7 +26,7 @@ func TestStatusOfARunningTaskHasItsLastWarningsWithoutSecrets(t *testing.T) {
 	w.log.await(t, "event=test", "table=last")
 }
 
-func TestEachStepThatReplacesANullWithItsDefaultWarns(t *testing.T) {
+func TestANullStaysUnlessAStepIsToldToReplaceItAndThenThatWarns(t *testing.T) {
 	seen := &syncBuffer{}
 	c := newCluster(t, sink{put: func(env sdk.SinkEnv, records []sdk.Record) error {
 		for _, r := range records {
@@ -39,14 +39,14 @@ func TestEachStepThatReplacesANullWithItsDefaultWarns(t *testing.T) {
 	w := c.start()
 
 	json := []string{"topics=in", "value.converter=JsonConverter"}
-	w.put("a", "Sink", json...)
+	w.put("a", "Sink", append(json, "value.converter.replace.null.with.default=true")...)
 	w.await("GET /connectors/a/status", "RUNNING", "set value.converter.replace.null.with.default=false (field=state)")
 
-	flatten := append(json, "value.converter.replace.null.with.default=false", "transforms=f", "transforms.f.type=Flatten$Value")
-	w.put("b", "Sink", flatten...)
+	flatten := append(json, "transforms=f", "transforms.f.type=Flatten$Value")
+	w.put("b", "Sink", append(flatten, "transforms.f.replace.null.with.default=true")...)
 	w.await("GET /connectors/b/status", "RUNNING", "set transforms.f.replace.null.with.default=false (field=state)")
 
-	w.put("c", "Sink", append(flatten, "transforms.f.replace.null.with.default=false")...)
+	w.put("c", "Sink", flatten...)
 	seen.await(t, "a new", "b new", "c <nil>")
 	if log := w.log.String(); strings.Count(log, "connect_null_replaced") != 2 {
 		t.Errorf("the log is %s", log)

@@ -75,7 +75,7 @@ func choiceKey(name, doc string, choices ...string) connect.Key {
 const keyUseDefaults = "replace.null.with.default"
 
 func useDefaultsKey() connect.Key {
-	return connect.Key{Name: keyUseDefaults, Type: connect.KeyBoolean, Default: "true", Doc: "Whether a field's default replaces null."}
+	return connect.Key{Name: keyUseDefaults, Type: connect.KeyBoolean, Default: "false", Doc: "Whether a field's default replaces null."}
 }
 
 // The two shapes of a value with fields.

@@ -113,7 +113,10 @@ func TestTransformsGiveJavasResults(t *testing.T) {
 	java := lines(t, "java.jsonl")
 	for i, line := range lines(t, "cases.txt") {
 		parts := strings.Split(line, " | ")
-		got, err := apply(t, inputs[parts[0]], parts[1], parts[2:])
+
+		// These are Java's defaults. A case may override them.
+		settings := []string{"replace.null.with.default=true", "json.replace.null.with.default=true", "klamm.truncations=drop"}
+		got, err := apply(t, inputs[parts[0]], parts[1], append(settings, parts[2:]...))
 		if err != nil {
 			got = `"error"`
 		}

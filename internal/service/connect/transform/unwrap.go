@@ -2,6 +2,7 @@ package transform
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +11,10 @@ import (
 	"github.com/klamm/klamm/internal/data/values"
 )
 
-const keyDeleteMode = "delete.tombstone.handling.mode"
+const (
+	keyDeleteMode  = "delete.tombstone.handling.mode"
+	keyTruncations = "klamm.truncations"
+)
 
 // debeziumPlugins returns the transforms for change events.
 func debeziumPlugins() []Plugin {
@@ -49,6 +53,7 @@ func unwrapKeys() []connect.Key {
 		{Name: "add.headers.prefix", Default: "__", Doc: "The beginning of the added headers' names."},
 		{Name: "route.by.field", Doc: "The column whose value becomes the topic."},
 		useDefaultsKey(),
+		choiceKey(keyTruncations, "Whether a truncation, which has no row, is a bad record or is dropped.", "fail", "drop"),
 		{Name: "drop.fields.header.name", Unsupported: "use ReplaceField"},
 	}...)
 }
@@ -101,13 +106,17 @@ func (f eventField) value(event *connect.Struct, defaults *connect.Defaults) any
 	return defaults.Field(event, event.Schema.FieldIndex(f.name))
 }
 
+var errTruncation = errors.New("a truncation has no row to extract, so readers would keep the table's old rows; " +
+	"use a sink that reads change events, or empty the copy yourself and set this transform's " + keyTruncations + "=drop")
+
 // unwrapper is ExtractNewRecordState.
 type unwrapper struct {
-	mode, routeBy   string
-	rewrite         bool
-	defaults        *connect.Defaults
-	fields, headers []eventField
-	schemasOf       func(*connect.Schema) (unwrapped, error)
+	mode, routeBy    string
+	rewrite          bool
+	dropsTruncations bool
+	defaults         *connect.Defaults
+	fields, headers  []eventField
+	schemasOf        func(*connect.Schema) (unwrapped, error)
 }
 
 // unwrapped has the schemas that result from one envelope.
@@ -121,6 +130,10 @@ func extractNewRecordState(config settings) (transform, error) {
 		mode: config.String(keyDeleteMode), routeBy: config.String("route.by.field"), defaults: config.defaults,
 		fields: eventFields(config, "add.fields"), headers: eventFields(config, "add.headers"),
 	}
+
+	// Whoever drops deletes does not want truncations either.
+	u.dropsTruncations = config.String(keyTruncations) == "drop" || u.mode == "drop"
+
 	if config.Bool(keyOperationHeader) {
 		u.headers = append(u.headers, eventField{name: "op", as: "__debezium-operation"})
 	}
@@ -167,7 +180,10 @@ func (u *unwrapper) apply(r *connect.Record) (bool, error) {
 	if deleted {
 		row, _ = event.Get("before").(*connect.Struct)
 	}
-	if row == nil || deleted && u.mode == "drop" { // a truncation has no row
+	if event.Get("op") == "t" && !u.dropsTruncations {
+		return false, errTruncation
+	}
+	if row == nil || deleted && u.mode == "drop" {
 		return false, nil
 	}
 	schemas, err := u.schemasOf(event.Schema)
