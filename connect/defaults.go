@@ -8,8 +8,8 @@ import (
 // Defaults replaces the nulls in optional fields with the fields' defaults, for users who ask for Java's behavior. That changes
 // the data, so it counts them and warns. It is not safe for concurrent use.
 //
-// A nil *Defaults keeps nulls, except in the field source.snapshot of a change event. That is no data of the user, and Debezium's
-// consumers expect "false" there.
+// A nil *Defaults keeps the nulls of optional fields, except in source.snapshot of a change event. That is no data of the user,
+// and Debezium's consumers expect "false" there.
 type Defaults struct {
 	// Remedy is the setting that keeps nulls, such as replace.null.with.default=false.
 	Remedy string
@@ -34,10 +34,10 @@ func (d *Defaults) For(f Field) any {
 	switch {
 	case f.Schema == nil || f.Schema.Default == nil:
 		return nil
-	case isSnapshotMark(f):
+	case !f.Schema.Optional, isSnapshotMark(f):
 	case d == nil:
 		return nil
-	case f.Schema.Optional:
+	default:
 		d.report(f.Name)
 	}
 

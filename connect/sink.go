@@ -29,6 +29,27 @@ type SinkEnv struct {
 	Reject func(record Record, reason error) error
 	// FindRestore may be nil, so call [SinkEnv.Restore] instead.
 	FindRestore func(ctx context.Context, partition TopicPartition) (Restore, error)
+	// FindTopic may be nil, so call [SinkEnv.Topic] instead.
+	FindTopic func(ctx context.Context, name string) (Topic, error)
+}
+
+// Topic describes a topic that the task reads, which is named as in [Record.Origin]. It asks the cluster each time, so do not
+// call it for each record.
+func (e SinkEnv) Topic(ctx context.Context, name string) (Topic, error) {
+	if e.FindTopic == nil {
+		return Topic{Ends: []int64{0}, CleanupPolicy: "delete"}, nil
+	}
+
+	topic, err := e.FindTopic(ctx, name)
+	return topic, cancellation.Wrap(ctx, err)
+}
+
+// Topic is what a sink may need to know about its input.
+type Topic struct {
+	// Ends has the end offset of each partition.
+	Ends []int64
+	// CleanupPolicy is the topic's cleanup.policy. It is empty if the task lacks the right DescribeConfigs.
+	CleanupPolicy string
 }
 
 // Restore returns what a restore of the cluster has done to a partition, which is named as in [Record.Origin]. The worker

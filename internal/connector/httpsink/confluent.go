@@ -34,8 +34,9 @@ func (Confluent) Definition() connect.Definition {
 		{Name: "batch.prefix", KeepSpace: true, Doc: "The text before the records of a request."},
 		{Name: "batch.separator", KeepSpace: true, Default: ",", Doc: "The text between two records."},
 		{Name: "batch.suffix", KeepSpace: true, Doc: "The text after the records of a request."},
-		{Name: "behavior.on.null.values", Default: "ignore", Values: []string{"ignore", "log", "delete", "fail"},
-			Doc: "What a tombstone does. delete sends a DELETE request, and fail treats it as a bad record."},
+		{Name: "behavior.on.null.values", Default: "auto", Values: []string{"auto", "ignore", "log", "delete", "fail"},
+			Doc: "What a tombstone does. delete sends a DELETE request, and fail treats it as a bad record. " +
+				"auto deletes what a PUT or a PATCH to a URL with ${key} has written, and otherwise stops the task."},
 		{Name: "behavior.on.error", Default: "fail", Unsupported: "set errors.tolerance=all to skip refused records"},
 		{Name: "retry.on.status.codes", Doc: "Statuses to retry max.retries times, such as 404,409-412. Outages are always retried."},
 		{Name: "max.retries", Type: connect.KeyInt, Default: "10", Validate: connect.AtLeast(0), Doc: "See retry.on.status.codes."},
@@ -101,6 +102,12 @@ func confluentOptions(c connect.Config) (options, error) {
 		onNull:     c.String("behavior.on.null.values"),
 		maxRetries: int(c.Int("max.retries")),
 	}
+
+	// Only then is the URL certain to name the record's resource, and not a collection or an action.
+	if o.onNull == "auto" && o.method != http.MethodPost && strings.Contains(o.url, "${key}") {
+		o.onNull = "delete"
+	}
+
 	problems := []error{o.checkURL(c, "http.api.url")}
 	addHeaders := func(to http.Header, key, separatorKey string) {
 		problems = append(problems, parseHeaders(to, key, strings.Split(c.String(key), cmp.Or(c.String(separatorKey), "|"))))

@@ -99,7 +99,9 @@ func TestRecordsBecomeRequests(t *testing.T) {
 		{Confluent{}, "request.body.format=json batch.max.size=3",
 			append(values(`{"a":1}`, `"],`), connect.Record{Value: map[string]any{"b": true}}),
 			`POST / application/json [{"a":1},"\"],",{"b":true}]`},
-		{Confluent{}, "auth.type=BASIC connection.user=u connection.password=p", append(values("a"), connect.Record{}), "POST / Basic dTpw a"},
+		{Confluent{}, "auth.type=BASIC connection.user=u connection.password=p", values("a"), "POST / Basic dTpw a"},
+		{Confluent{}, "behavior.on.null.values=ignore", append(values("a"), connect.Record{}), "POST / a"},
+		{Confluent{}, "http.api.url=URL/${key} request.method=PUT", []connect.Record{{Key: "1"}}, "DELETE /1"},
 		{Confluent{}, "http.api.url=URL/${topic}/${key}?k=${key} behavior.on.null.values=delete", []connect.Record{{Key: "../a b&${topic}#"}},
 			"DELETE /test/..%2Fa%20b%26%24%7Btopic%7D%23?k=..%2Fa%20b%26%24%7Btopic%7D%23"},
 		{Confluent{}, "http.api.url=URL/${key} batch.max.size=9",
@@ -196,6 +198,16 @@ func TestKeysThatCannotBeHonoredAreRefusedByName(t *testing.T) {
 		_, err := Confluent{}.Definition().Parse(connecttest.Config("http.api.url=http://127.0.0.1", line))
 		if key, _, _ := strings.Cut(line, "="); err == nil || !strings.HasPrefix(err.Error(), key+": ") {
 			t.Errorf("%s: got %v", line, err)
+		}
+	}
+}
+
+func TestATombstoneThatNamesNoResourceStopsTheTask(t *testing.T) {
+	for _, keys := range []string{"request.method=PUT", "http.api.url=URL/${key}"} {
+		e := newEndpoint(t)
+		err := e.open(t, Confluent{}, keys).Put(connect.Record{Key: "1"})
+		if err == nil || !strings.Contains(err.Error(), "behavior.on.null.values") || len(e.requests()) > 0 {
+			t.Errorf("%s gives %v after %v", keys, err, e.requests())
 		}
 	}
 }

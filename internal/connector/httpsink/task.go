@@ -80,6 +80,10 @@ func (t *task) Close() error {
 
 func (t *task) prepare(records []connect.Record) (messages []message, _ error) {
 	for _, r := range records {
+		if r.Value == nil && t.onNull == "auto" {
+			return nil, fmt.Errorf("topic %s has a tombstone at offset %d of partition %d, and the sink cannot tell how the endpoint "+
+				"deletes a record; set behavior.on.null.values to delete or ignore", r.Origin.Topic, r.Origin.Offset, r.Origin.Partition)
+		}
 		if r.Value == nil && (t.onNull == "ignore" || t.onNull == "log") {
 			if t.onNull == "log" {
 				t.env.Logger.Info("ignored a tombstone", "topic", r.Origin.Topic, "partition", r.Origin.Partition, "offset", r.Origin.Offset)

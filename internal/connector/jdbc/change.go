@@ -13,14 +13,17 @@ type change struct {
 	record    *connect.Record
 	table     string
 	operation string
+	// event is the record's change event, or nil.
+	event *connect.Struct
 }
 
-// ignored says that a record changes no table. It names the key that would change that, or is empty if nothing is lost.
+// ignored says that a record changes no table. It names the key with which the user has asked for that, or is empty if nothing is lost.
 type ignored string
 
 func (i ignored) Error() string { return "ignored without " + string(i) }
 
-// changeOf returns a badRecord or an ignored error for a record that changes no table.
+// changeOf returns a badRecord or an ignored error for a record that changes no table. The operation of a row is
+// modeAuto if the user has chosen none.
 func (o *sinkOptions) changeOf(r *connect.Record) (c change, err error) {
 	c = change{record: r, operation: o.insertMode}
 	var source *connect.Struct
@@ -31,6 +34,10 @@ func (o *sinkOptions) changeOf(r *connect.Record) (c change, err error) {
 	case *connect.Struct:
 		if o.readsEvents && strings.HasSuffix(v.Schema.Name, ".SchemaChangeValue") {
 			return c, badRecordf("it describes a change of a schema; leave its topic out of topics or topics.regex")
+		}
+		if !o.readsEvents && isChangeEvent(v) && o.writes(r.Topic, "after") {
+			return c, badRecordf("it is a change event; use the class io.debezium.connector.jdbc.JdbcSinkConnector, " +
+				"or the transform ExtractNewRecordState")
 		}
 		if o.readsEvents && isChangeEvent(v) {
 			source, _ = v.Get("source").(*connect.Struct)
@@ -44,11 +51,11 @@ func (o *sinkOptions) changeOf(r *connect.Record) (c change, err error) {
 	}
 
 	switch {
-	case c.operation == opTruncate && !o.truncates:
-		return c, ignored("truncate.enabled")
-	case c.operation == opDelete && !o.deletes && o.readsEvents:
-		return c, ignored("delete.enabled")
-	case c.operation == opDelete && !o.deletes:
+	case c.operation == opTruncate && o.truncates == disabled:
+		return c, ignored(keyTruncates)
+	case c.operation == opDelete && o.deletes == disabled && o.readsEvents:
+		return c, ignored(keyDeletes)
+	case c.operation == opDelete && o.deletes == disabled:
 		return c, badRecordf("it is a tombstone; set delete.enabled=true, or drop tombstones with the transform Filter")
 	}
 
@@ -67,7 +74,7 @@ func isChangeEvent(v *connect.Struct) bool {
 }
 
 func (o *sinkOptions) changeOfEvent(r *connect.Record, event *connect.Struct) (change, error) {
-	c := change{record: new(*r), operation: o.insertMode}
+	c := change{record: new(*r), operation: o.insertMode, event: event}
 	c.record.Value = nil
 
 	row, hasRow := event.Get("after").(*connect.Struct)

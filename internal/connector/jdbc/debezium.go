@@ -19,6 +19,7 @@ const (
 	keyZone       = "use.time.zone"
 	keyInclude    = "field.include.list"
 	keyExclude    = "field.exclude.list"
+	keyTruncates  = "truncate.enabled"
 )
 
 // DebeziumSink writes change events and other records as rows, with the keys of Debezium's JDBC sink.
@@ -26,22 +27,19 @@ type DebeziumSink struct{}
 
 // Definition implements connect.Connector.
 func (DebeziumSink) Definition() connect.Definition {
-	flag := func(name, doc string) connect.Key {
-		return connect.Key{Name: name, Type: connect.KeyBoolean, Default: "false", Doc: doc}
+	flag := func(name, value, doc string) connect.Key {
+		return connect.Key{Name: name, Type: connect.KeyBoolean, Default: value, Doc: doc}
 	}
 	keys := []connect.Key{
 		database.ZoneKey(keyZone),
+		insertModeKey(),
 		{
-			Name: "insert.mode", Default: opInsert, Values: []string{opInsert, opUpsert, opUpdate}, Importance: connect.High,
-			Doc: "The statement to write with. Only upsert and update give the same table if records are repeated.",
-		},
-		{
-			Name: "primary.key.mode", Default: keyFromNothing, Importance: connect.High, Doc: "Where the primary key comes from.",
-			Values: []string{keyFromNothing, keyFromPosition, keyFromKey, keyFromValue, keyFromHeaders},
+			Name: "primary.key.mode", Default: modeAuto, Importance: connect.High, Doc: keyModeDoc,
+			Values: []string{modeAuto, keyFromNothing, keyFromPosition, keyFromKey, keyFromValue, keyFromHeaders},
 		},
 		{Name: "primary.key.fields", Type: connect.KeyList, Doc: "The fields or columns of the primary key."},
 		{
-			Name: "schema.evolution", Default: "none", Values: []string{"none", "validate-only", "basic"},
+			Name: "schema.evolution", Default: "basic", Values: []string{"none", "validate-only", "basic"},
 			Doc: "With basic, the sink creates missing tables and adds missing columns.",
 		},
 		{
@@ -53,9 +51,9 @@ func (DebeziumSink) Definition() connect.Definition {
 		roundingKey(),
 		matchingKey(),
 		{Name: "batch.size", Type: connect.KeyInt, Default: "500", Validate: connect.AtLeast(0), Doc: "The most rows in one statement."},
-		flag("delete.enabled", "Whether a delete or a tombstone deletes its row. Otherwise it is ignored."),
-		flag("truncate.enabled", "Whether a truncation empties its table. Otherwise it is ignored."),
-		flag("quote.identifiers", "Whether names keep their letter case in PostgreSQL."),
+		flag(keyDeletes, "true", "Whether a delete or a tombstone deletes its row. Otherwise it is ignored."),
+		flag(keyTruncates, "true", "Whether a truncation empties its table. Otherwise it is ignored."),
+		flag("quote.identifiers", "false", "Whether names keep their letter case in PostgreSQL."),
 		{Name: "collection.naming.strategy", Unsupported: "set " + keyCollection + ", or use the transform RegexRouter"},
 		{Name: "column.naming.strategy", Unsupported: "rename fields with the transform ReplaceField"},
 		{Name: "collection.table.format", Default: "${table}", Unsupported: "use ${source.table} in " + keyCollection},
@@ -105,7 +103,7 @@ func validateDebezium(c connect.Config) error {
 	problems := append(o.keyProblems(), database.Validate(c))
 	refuse := func(key, reason string) { problems = append(problems, &connect.KeyError{Key: key, Reason: reason}) }
 
-	if o.deletes && (o.keyMode == keyFromNothing || o.keyMode == keyFromPosition) {
+	if o.deletes == enabled && (o.keyMode == keyFromNothing || o.keyMode == keyFromPosition) {
 		refuse(o.names.keyMode, "delete.enabled=true needs the key of the row; use record_key")
 	}
 	if c.String(keyInclude) != "" && c.String(keyExclude) != "" {
@@ -131,13 +129,13 @@ func debeziumOptions(c connect.Config) *sinkOptions {
 			create:    "schema.evolution=basic",
 			evolve:    "schema.evolution=basic",
 		},
-		insertMode:  c.String("insert.mode"),
+		insertMode:  c.String(keyInsertMode),
 		keyMode:     c.String("primary.key.mode"),
 		keyFields:   c.List("primary.key.fields"),
 		create:      evolves,
 		evolve:      evolves,
-		deletes:     c.Bool("delete.enabled"),
-		truncates:   c.Bool("truncate.enabled"),
+		deletes:     choiceOf(c, keyDeletes),
+		truncates:   choiceOf(c, keyTruncates),
 		readsEvents: true,
 		matching:    c.String(keyMatching),
 		tableName: func(topic string, source *connect.Struct) (string, error) {

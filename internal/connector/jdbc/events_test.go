@@ -2,6 +2,7 @@ package jdbc_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -14,7 +15,7 @@ import (
 const placeholder = "__debezium_unavailable_value"
 
 var (
-	idKey   = structOf("id", int32s)
+	idKey   = &connect.Schema{Type: connect.TypeStruct, Name: "shop.t.Key", Fields: structOf("id", int32s).Fields}
 	article = structOf("id", int32s, "body", texts, "name", texts)
 	mirror  = []string{"insert.mode=upsert", "primary.key.mode=record_key", "schema.evolution=basic", "delete.enabled=true"}
 )
@@ -34,6 +35,7 @@ func (f *fixture) event(op string, s *connect.Schema, id int, values ...any) con
 	envelope.Name = "shop.t.Envelope"
 
 	r := connect.Record{Topic: f.table, ValueSchema: envelope, Value: connect.NewStruct(envelope).Set("op", op).Set("source", source)}
+	r.Origin.Topic = f.table
 	if op != "t" {
 		r.KeySchema = idKey
 		r.Key = connect.NewStruct(idKey).Set("id", int32(id))
@@ -62,6 +64,7 @@ func tombstone(r connect.Record) connect.Record {
 type eventSink struct {
 	*fixture
 	task     connect.SinkTask
+	topic    connect.Topic
 	next     int64
 	rejected []string
 	log      bytes.Buffer
@@ -69,11 +72,12 @@ type eventSink struct {
 
 func (f *fixture) eventSink(pairs ...string) *eventSink {
 	f.Helper()
-	s := &eventSink{fixture: f}
+	s := &eventSink{fixture: f, topic: connect.Topic{Ends: []int64{0}, CleanupPolicy: "delete"}}
 	env := connect.SinkEnv{Env: f.env(jdbc.DebeziumSink{}, pairs...), Reject: func(r connect.Record, reason error) error {
 		s.rejected = append(s.rejected, reason.Error())
 		return nil
 	}}
+	env.FindTopic = func(context.Context, string) (connect.Topic, error) { return s.topic, nil }
 	env.Logger = slog.New(slog.NewTextHandler(&s.log, nil))
 
 	var err error
@@ -126,7 +130,8 @@ func TestEventsWriteDeleteAndTruncate(t *testing.T) {
 
 func TestIgnoredDeletesAndTruncationsAreReported(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
-		s := f.eventSink("schema.evolution=basic", "field.exclude.list=$T:BODY", "collection.name.format=x_${topic}")
+		s := f.eventSink("schema.evolution=basic", "field.exclude.list=$T:BODY", "collection.name.format=x_${topic}",
+			"delete.enabled=false", "truncate.enabled=false")
 		records := []connect.Record{f.event("c", article, 1, "b", "n"), f.event("d", article, 1), f.event("t", article, 0)}
 		f.equal(s.put(records...), "")
 		f.equal(f.rows("SELECT * FROM x_$T"), "1,n")
@@ -257,7 +262,7 @@ func TestARowThatCannotBeCompletedIsABadRecord(t *testing.T) {
 
 		// In a repeated batch, the old key would already hold the later row.
 		f.contains(s.put(append(f.keyUpdate(3, 14, placeholder, "b"), f.event("c", article, 3, "later", "c"))...), reason)
-		f.contains(f.eventSink().put(f.event("u", article, 15, placeholder, "an insert")), reason)
+		f.contains(f.eventSink("insert.mode=insert").put(f.event("u", article, 15, placeholder, "an insert")), reason)
 		f.equal(f.rows("SELECT * FROM $T"), "3,later,c")
 	})
 }

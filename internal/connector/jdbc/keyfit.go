@@ -114,7 +114,7 @@ func (l *layout) errCollision() error {
 }
 
 func (l *layout) errKeys(problem string) error {
-	return misfit{fmt.Errorf("%s: %s; give the table the records' primary key, or change %s",
+	return misfit{fmt.Errorf("%s: %s; give the table the records' primary key, change %s, or append with insert.mode=insert",
 		problem, l.describeKeys(), l.options.names.keyFields)}
 }
 

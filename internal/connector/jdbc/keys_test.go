@@ -52,7 +52,7 @@ func TestDebeziumsKeysThatCannotBeHonoredAreRefusedByName(t *testing.T) {
 	for key, lines := range map[string]string{
 		"column.naming.strategy":     "column.naming.strategy=com.example.Snake",
 		"collection.naming.strategy": "table.naming.strategy=io.debezium.connector.jdbc.naming.CustomCollectionNamingStrategy",
-		"primary.key.mode":           "delete.enabled=true",
+		"primary.key.mode":           "delete.enabled=true primary.key.mode=none",
 		"field.exclude.list":         "field.include.list=a field.exclude.list=b",
 		"use.time.zone":              "use.time.zone=GMT+19",
 	} {

@@ -26,6 +26,44 @@ const (
 	keyFromHeaders  = "record_header"
 )
 
+// modeAuto is the default of the insert mode and of the source of the key. [sinkTask.optionsFor] replaces it for each record.
+const modeAuto = "auto"
+
+const keyModeDoc = "Where the primary key comes from. auto takes the record's key for the changes of a table, and otherwise none."
+
+// Keys of both sinks.
+const (
+	keyInsertMode = "insert.mode"
+	keyDeletes    = "delete.enabled"
+)
+
+// choice is the value of a flag that the user may leave to the sink.
+type choice int
+
+const (
+	undecided choice = iota
+	enabled
+	disabled
+)
+
+func choiceOf(c connect.Config, key string) choice {
+	switch {
+	case !c.IsSet(key):
+		return undecided
+	case c.Bool(key):
+		return enabled
+	}
+
+	return disabled
+}
+
+func insertModeKey() connect.Key {
+	return connect.Key{
+		Name: keyInsertMode, Default: modeAuto, Values: []string{modeAuto, opInsert, opUpsert, opUpdate}, Importance: connect.High,
+		Doc: "The statement to write with. auto upserts the changes of a table, and inserts other records.",
+	}
+}
+
 // sinkOptions are the settings for which Confluent's sink and Debezium's have different keys or rules.
 type sinkOptions struct {
 	database database.Options
@@ -34,11 +72,11 @@ type sinkOptions struct {
 	insertMode, keyMode string
 	keyFields           []string
 	create, evolve      bool
-	deletes, truncates  bool
+	deletes, truncates  choice
 	defaults            *connect.Defaults // nil if nulls stay
 	// matching says which row a record may change.
 	matching string
-	// readsEvents is set if a change event stands for its row, and if a delete that is not enabled is ignored.
+	// readsEvents is set if a change event stands for its row, and if a delete that is disabled is ignored.
 	readsEvents bool
 
 	// tableName returns the table for a topic. source is the field source of a change event, or nil.
@@ -71,12 +109,12 @@ func confluentOptions(c connect.Config) *sinkOptions {
 	return &sinkOptions{
 		database:   database.ConfluentOptions(c),
 		names:      confluentNames(),
-		insertMode: c.String("insert.mode"),
+		insertMode: c.String(keyInsertMode),
 		keyMode:    c.String("pk.mode"),
 		keyFields:  c.List("pk.fields"),
 		create:     c.Bool("auto.create"),
 		evolve:     c.Bool("auto.evolve"),
-		deletes:    c.Bool("delete.enabled"),
+		deletes:    choiceOf(c, keyDeletes),
 		defaults:   defaults,
 		matching:   c.String(keyMatching),
 		tableName: func(topic string, _ *connect.Struct) (string, error) {
@@ -88,7 +126,7 @@ func confluentOptions(c connect.Config) *sinkOptions {
 
 // keyProblems returns what is wrong with the choice of a primary key.
 func (o *sinkOptions) keyProblems() (problems []error) {
-	if o.keyMode == keyFromNothing && o.insertMode != opInsert {
+	if o.keyMode == keyFromNothing && o.insertMode != opInsert && o.insertMode != modeAuto {
 		reason := "insert.mode=" + o.insertMode + " needs a primary key; use record_key, record_value or kafka"
 		problems = append(problems, &connect.KeyError{Key: o.names.keyMode, Reason: reason})
 	}

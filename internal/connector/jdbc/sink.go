@@ -23,19 +23,20 @@ func (Sink) Definition() connect.Definition {
 		Validate:       validateSink,
 		CheckUndefined: database.CheckUndefined,
 		Keys: slices.Concat(database.Keys(), unavailable.Keys(), []connect.Key{
-			{Name: "insert.mode", Default: "insert", Values: []string{"insert", "upsert", "update"}, Importance: connect.High,
-				Doc: "The statement to write with. Only upsert and update give the same table if records are repeated."},
-			{Name: "pk.mode", Default: "none", Values: []string{"none", "kafka", "record_key", "record_value"}, Importance: connect.High,
-				Doc: "Where the primary key comes from."},
+			insertModeKey(),
+			{
+				Name: "pk.mode", Default: modeAuto, Importance: connect.High, Doc: keyModeDoc,
+				Values: []string{modeAuto, keyFromNothing, keyFromPosition, keyFromKey, keyFromValue},
+			},
 			{Name: "pk.fields", Type: connect.KeyList, Doc: "The fields or columns of the primary key."},
 			{Name: "fields.whitelist", Type: connect.KeyList, Doc: "The fields of the value to write. The default is all."},
 			{Name: "table.name.format", Default: "${topic}", Doc: "The table for a topic. A dot separates the schema from the table."},
 			{Name: "batch.size", Type: connect.KeyInt, Default: "3000", Validate: connect.AtLeast(0), Doc: "The most rows in one statement."},
 			roundingKey(),
 			matchingKey(),
-			flag("auto.create", "false", "Whether to create missing tables."),
-			flag("auto.evolve", "false", "Whether to add missing columns."),
-			flag("delete.enabled", "false", "Whether a tombstone deletes its row."),
+			flag("auto.create", "true", "Whether to create missing tables."),
+			flag("auto.evolve", "true", "Whether to add missing columns."),
+			flag(keyDeletes, "true", "Whether a tombstone deletes its row. Otherwise it is a bad record."),
 			flag("replace.null.with.default", "false", "Whether a field's default replaces null."),
 			{Name: "date.timezone", Default: "DB_TIMEZONE", Values: []string{"DB_TIMEZONE", "UTC"}, Doc: "Has no effect: dates are never shifted."},
 			{Name: "max.retries", Importance: connect.Low, Doc: "Has no effect: errors.retry.timeout limits the retries."},
@@ -48,7 +49,7 @@ func (Sink) Definition() connect.Definition {
 func validateSink(c connect.Config) error {
 	o := confluentOptions(c)
 	problems := append(o.keyProblems(), database.Validate(c))
-	if o.deletes && o.keyMode != keyFromKey {
+	if o.deletes == enabled && o.keyMode != keyFromKey && o.keyMode != modeAuto {
 		reason := "a tombstone has only a key, so delete.enabled=true needs record_key"
 		problems = append(problems, &connect.KeyError{Key: "pk.mode", Reason: reason})
 	}

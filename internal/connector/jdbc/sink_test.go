@@ -135,11 +135,11 @@ func TestBadRowsAreFoundAndTheOthersWritten(t *testing.T) {
 	})
 }
 
-func TestTablesEvolveOnlyIfAllowed(t *testing.T) {
+func TestTablesEvolveUnlessThatIsTurnedOff(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
-		_, err := f.put(upserts, f.record(person, 1, "a"))
+		_, err := f.put(append(upserts, "auto.create=false"), f.record(person, 1, "a"))
 		f.fails(err, f.table, "auto.create=true")
-		f.fails(jdbc.Sink{}.Check(f.Context(), f.env(jdbc.Sink{}, "topics=$T")), "auto.create=true")
+		f.fails(jdbc.Sink{}.Check(f.Context(), f.env(jdbc.Sink{}, "topics=$T", "auto.create=false")), "auto.create=true")
 		var tasks sync.WaitGroup
 		for id := range 3 {
 			tasks.Go(func() { f.mustPut(append(upserts, "auto.create=true"), f.record(person, id, "a")) })
@@ -149,7 +149,7 @@ func TestTablesEvolveOnlyIfAllowed(t *testing.T) {
 			f.Error(err)
 		}
 		wider := f.record(structOf("id", int32s, "name", texts, "Age", &connect.Schema{Type: connect.TypeInt32, Default: int32(9)}), 1, "b", int32(30))
-		_, err = f.put(upserts, wider)
+		_, err = f.put(append(upserts, "auto.evolve=false"), wider)
 		f.fails(err, `"Age"`, "auto.evolve=true")
 		f.mustPut(append(upserts, "fields.whitelist=name"), wider)
 		f.mustPut(append(upserts, "auto.evolve=true", "quote.sql.identifiers=never"), wider)

@@ -23,6 +23,8 @@ type sinkTask struct {
 	writer   *writer
 	guard    *positionGuard
 	layouts  map[layoutKey]*layout
+	variants map[mode]*sinkOptions
+	policies map[string]string // the cleanup.policy of each topic
 	ignored  connect.Tally[ignored]
 	rounding rounding
 	// hadGaps is set if a record of the last batch had an unavailable value.
@@ -54,6 +56,8 @@ func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect
 		differences: found,
 		guard:       &positionGuard{db: db, env: env, ends: map[tablePartition]int64{}},
 		layouts:     map[layoutKey]*layout{},
+		variants:    map[mode]*sinkOptions{},
+		policies:    map[string]string{},
 		rounding:    rounding{env: env.Env},
 	}, nil
 }
@@ -126,10 +130,18 @@ func (t *sinkTask) rowOf(ctx context.Context, r *connect.Record) (row, error) {
 		return row{}, err
 	}
 
-	key := t.layoutKeyOf(c)
+	o, err := t.optionsFor(ctx, c)
+	if err != nil {
+		return row{}, err
+	}
+	if c.operation == modeAuto {
+		c.operation = o.insertMode
+	}
+
+	key := o.layoutKeyOf(c)
 	l := t.layouts[key]
 	if l == nil {
-		if l, err = newLayout(t.db, t.sinkOptions, c); err != nil {
+		if l, err = newLayout(t.db, o, c); err != nil {
 			return row{}, err
 		}
 		if err := l.prepareTable(ctx, t.env.Logger); err != nil {
@@ -165,6 +177,12 @@ func checkSink(ctx context.Context, env connect.Env, o *sinkOptions) error {
 	}
 	defer db.Close()
 
+	// Only the records show whether the sink needs more.
+	statement := o.insertMode
+	if statement == modeAuto {
+		statement = opInsert
+	}
+
 	for _, topic := range env.Config.List("topics") {
 		// A transform may change the topic, and with it the table. The name may also depend on each record.
 		name, err := o.tableName(topic, nil)
@@ -177,7 +195,7 @@ func checkSink(ctx context.Context, env connect.Env, o *sinkOptions) error {
 		columns, err := db.Columns(ctx, table)
 		switch {
 		case err == nil && len(columns) > 0:
-			err = db.CheckWrite(ctx, table, columns[0].Name, o.insertMode, o.deletes || o.truncates)
+			err = db.CheckWrite(ctx, table, columns[0].Name, statement, o.deletes == enabled || o.truncates == enabled)
 		case err == nil && !o.create:
 			err = o.errNoTable(table)
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -91,10 +92,7 @@ func newBuilder(c connect.Config, o options) builder {
 
 // build returns an error for a record that gives no document. A tombstone becomes a delete.
 func (b builder) build(r connect.Record, restore connect.Restore) (a action, err error) {
-	idSource := b.keyedID
-	if b.ignoreKeys || slices.Contains(b.keylessTopics, r.Topic) {
-		idSource = b.keylessID
-	}
+	idSource := b.idSource(r.Topic)
 	a = action{record: r, restore: restore, op: b.operation(r)}
 	a.leavesKey = a.op == opDelete && b.upsert && unavailable.LeavesKey(&r)
 	if a.index, err = b.indexOf(r.Topic); err != nil {
@@ -105,8 +103,9 @@ func (b builder) build(r connect.Record, restore connect.Restore) (a action, err
 	}
 	meta := metadata{Index: a.index, ID: a.id}
 	switch {
-	case a.op == opDelete && idSource != idFromKey:
-		return a, errors.New("a tombstone can delete only a document whose id is the key")
+	case a.op == opDelete && (idSource != idFromKey || b.stream != ""):
+		return a, errors.New("a tombstone can delete only a document whose id is the key, and not in a data stream; " +
+			"to keep the documents, set " + keyOnNull + "=ignore")
 	case a.op == opUpdate:
 		meta.RetryOnConflict = 3
 	case idSource == idFromKey && !b.upsert && b.stream == "":
@@ -128,6 +127,14 @@ func (b builder) build(r connect.Record, restore connect.Restore) (a action, err
 	}
 	a.lines = append(append(a.lines, source...), '\n')
 	return a, err
+}
+
+func (b builder) idSource(topic string) string {
+	if b.ignoreKeys || slices.Contains(b.keylessTopics, topic) {
+		return b.keylessID
+	}
+
+	return b.keyedID
 }
 
 func (b builder) operation(r connect.Record) string {
@@ -228,11 +235,41 @@ func documentID(r connect.Record, source string, restore connect.Restore) (id st
 		return "", errors.New("the record has no key to use as the document's id; set key.ignore=true")
 	case string, int8, int16, int32, int64:
 		id = fmt.Sprint(key)
+	case *connect.Struct, map[string]any:
+		if id, err = compoundID(r.KeySchema, key); err != nil {
+			return "", fmt.Errorf("the key: %w", err)
+		}
 	default:
-		return "", errors.New("the key must be a string or an integer; use the transform ExtractField$Key, or set key.ignore=true")
+		return "", errors.New("the key must be a string, an integer, a struct or a map; change it, or set key.ignore=true")
 	}
 	if id == "" || len(id) > maxIDBytes || !utf8.ValidString(id) {
 		return "", fmt.Errorf("the key must be UTF-8 text of 1 to %d bytes to be the document's id", maxIDBytes)
 	}
 	return id, nil
+}
+
+// compoundID returns the id for a key with fields: the value of its only field, or else its JSON. A null is JSON too, so that it
+// differs from the text "null".
+func compoundID(s *connect.Schema, key any) (string, error) {
+	var all []any
+	switch key := key.(type) {
+	case *connect.Struct:
+		all = key.Values
+	case map[string]any:
+		all = slices.Collect(maps.Values(key))
+	}
+
+	if len(all) == 1 {
+		switch only := all[0].(type) {
+		case int8, int16, int32, int64:
+			return fmt.Sprint(only), nil
+		case string:
+			if only != "" && !strings.HasPrefix(only, "{") {
+				return only, nil
+			}
+		}
+	}
+
+	text, err := connectjson.Encoder{NumericDecimals: true}.Append(nil, s, key)
+	return string(text), err
 }

@@ -37,13 +37,19 @@ func offsetVersion(offset int64, restore connect.Restore) int64 {
 // isFromOtherRestore reports whether the reason for a conflict names a version that another restored cluster has written.
 // Otherwise the record may just be repeated after a crash.
 func isFromOtherRestore(reason string, restore connect.Restore) bool {
+	version := storedVersion(reason)
+	return version >= minRestoredVersion && version%tags != tagOf(restore)
+}
+
+// storedVersion returns the version that the reason for a conflict names, or 0.
+func storedVersion(reason string) int64 {
 	match := currentVersion.FindStringSubmatch(reason)
 	if match == nil {
-		return false
+		return 0
 	}
 
-	version, err := strconv.ParseInt(match[1], 10, 64)
-	return err == nil && version >= minRestoredVersion && version%tags != tagOf(restore)
+	version, _ := strconv.ParseInt(match[1], 10, 64) // a version has 63 bits
+	return version
 }
 
 func tagOf(restore connect.Restore) int64 {

@@ -21,6 +21,7 @@ type restoredSink struct {
 
 func (s restoredSink) OpenSink(ctx context.Context, env connect.SinkEnv) (connect.SinkTask, error) {
 	env.FindRestore = func(context.Context, connect.TopicPartition) (connect.Restore, error) { return s.restore, nil }
+	env.FindTopic = func(context.Context, string) (connect.Topic, error) { return connect.Topic{Ends: []int64{6}}, nil }
 	return s.Elasticsearch.OpenSink(ctx, env)
 }
 

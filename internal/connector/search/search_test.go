@@ -116,7 +116,7 @@ func TestRecordsBecomeActions(t *testing.T) {
 		"text stays on one line": {"", connect.Record{Key: "k", Value: "{\n\"a\": 9007199254740993\n}"}, versioned + `{"a":9007199254740993}`},
 		"a key is escaped":       {"", connect.Record{Key: "\"}\n/", Value: "{}"}, `"_id":"\"}\n/"`},
 		"an index is lower case": {"key.ignore=true", connect.Record{Topic: "_Orders", Value: "{}"}, `{"_index":"orders","_id":"test+0+0"}`},
-		"a tombstone deletes":    {"behavior.on.null.values=delete", connect.Record{Key: int32(7)}, `{"delete":{"_index":"test","_id":"7"`},
+		"a tombstone deletes":    {"", connect.Record{Key: int32(7)}, `{"delete":{"_index":"test","_id":"7"`},
 		"a header is the version": {"external.version.header=v",
 			connect.Record{Key: "k", Value: "{}", Headers: []connect.Header{{Key: "v", Value: int8(5)}}}, `"version":5,`},
 		"an upsert keeps what was left out": {"write.method=upsert",
@@ -140,7 +140,7 @@ func TestRecordsBecomeActions(t *testing.T) {
 
 func TestRecordsThatGiveNoDocumentAreRejected(t *testing.T) {
 	records := []connect.Record{
-		{Value: "{}"}, {Key: strings.Repeat("k", 513), Value: "{}"}, {Key: map[string]any{}, Value: "{}"}, {Key: "k"},
+		{Value: "{}"}, {Key: strings.Repeat("k", 513), Value: "{}"}, {Key: 1.5, Value: "{}"},
 		{Key: "k", Value: "[]"}, {Key: "k", Value: "{}\n{}"}, {Key: "k", Value: `{"a":"__debezium_unavailable_value"}`},
 	}
 	for _, topic := range []string{"a/b", "*", "a,b", "<a-{now}>", ".security", "__all", "remote:a", "a\n"} {
@@ -164,6 +164,7 @@ func TestTheResultOfEachActionDecides(t *testing.T) {
 		{"", "400 mapper_parsing_exception", "reject"},
 		{"behavior.on.malformed.documents=warn", "400 document_parsing_exception", "done"},
 		{"behavior.on.version.conflict=fail", conflict, "reject"},
+		{"", conflict, "fail"},
 		{"write.method=upsert", conflict, "retry"},
 		{"behavior.on.version.conflict=fail " + stream, conflict, "done"},
 	} {

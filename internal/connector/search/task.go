@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/connector/httpclient"
 	"github.com/klamm/klamm/internal/connector/ledger"
 	"github.com/klamm/klamm/internal/data/unavailable"
+	"github.com/klamm/klamm/internal/data/values"
 )
 
 const (
@@ -22,12 +23,13 @@ const (
 
 // task writes each batch before Put returns.
 type task struct {
-	env     connect.SinkEnv
-	builder builder
-	server  *server
-	ledger  *ledger.Ledger
-	known   map[string]bool // indices that exist
-	moves   unavailable.Moves[fields]
+	env       connect.SinkEnv
+	builder   builder
+	server    *server
+	ledger    *ledger.Ledger
+	known     map[string]bool // indices that exist
+	moves     unavailable.Moves[fields]
+	conflicts conflicts
 	// hadGaps is set if a record of the last batch had an unavailable value.
 	hadGaps bool
 }
@@ -43,24 +45,72 @@ func openTask(env connect.SinkEnv, o options) (connect.SinkTask, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &task{env: env, builder: newBuilder(env.Config, o), server: s, ledger: ledger.New(env), known: map[string]bool{}}, nil
+
+	return &task{
+		env:       env,
+		builder:   newBuilder(env.Config, o),
+		server:    s,
+		ledger:    ledger.New(env),
+		known:     map[string]bool{},
+		conflicts: conflicts{open: map[connect.TopicPartition]*openConflicts{}},
+	}, nil
 }
 
 // Put implements connect.SinkTask.
 func (t *task) Put(ctx context.Context, records []connect.Record) error {
 	t.hadGaps = false
 	return t.ledger.Put(records, func(pending []connect.Record) error {
-		actions, err := t.prepare(ctx, pending)
-		noteLaterActions(actions)
-		for err == nil && len(actions) > 0 {
-			n := t.bulkLength(actions)
-			if err = t.fillGaps(ctx, actions[:n]); err == nil {
-				err = t.send(ctx, actions[:n])
+		var rows []connect.Record
+		for _, r := range pending {
+			// The task may stop at a truncation, and the operator then expects all earlier rows in the index.
+			if event := values.ChangeEvent(r.Value); event != nil && event.Get("op") == "t" {
+				if err := t.write(ctx, rows); err != nil {
+					return err
+				}
+				rows = nil
 			}
-			actions = actions[n:]
+
+			row, keep, err := t.rowOf(r)
+			if err != nil {
+				return err
+			}
+			if keep {
+				rows = append(rows, row)
+			}
 		}
-		return err
+
+		return t.write(ctx, rows)
 	})
+}
+
+func (t *task) write(ctx context.Context, records []connect.Record) error {
+	actions, err := t.prepare(ctx, records)
+	noteLaterActions(actions)
+	for err == nil && len(actions) > 0 {
+		n := t.bulkLength(actions)
+		if err = t.fillGaps(ctx, actions[:n]); err == nil {
+			err = t.send(ctx, actions[:n])
+		}
+		actions = actions[n:]
+	}
+	return err
+}
+
+// Flush implements connect.Flusher. The task buffers nothing, but holds back the offsets of unexplained conflicts.
+func (t *task) Flush(_ context.Context, next map[connect.TopicPartition]int64) (map[connect.TopicPartition]int64, error) {
+	return t.conflicts.holdBack(next)
+}
+
+// Assign implements connect.PartitionOwner.
+func (t *task) Assign(context.Context, []connect.TopicPartition) (map[connect.TopicPartition]int64, error) {
+	return nil, nil
+}
+
+// Revoke implements connect.PartitionOwner.
+func (t *task) Revoke(partitions []connect.TopicPartition) {
+	for _, partition := range partitions {
+		delete(t.conflicts.open, partition)
+	}
 }
 
 // NeedsCommit implements connect.EagerCommitter. A record with a gap is bad if it is repeated after its document was deleted.
@@ -75,7 +125,7 @@ func (t *task) Close() error {
 // prepare returns the actions for records, and creates their indices.
 func (t *task) prepare(ctx context.Context, records []connect.Record) ([]action, error) {
 	actions := make([]action, 0, len(records))
-	onNull := t.env.Config.String("behavior.on.null.values")
+	onNull := t.env.Config.String(keyOnNull)
 	for _, r := range records {
 		if r.Value == nil && onNull == "ignore" {
 			continue
@@ -158,11 +208,11 @@ func (t *task) send(ctx context.Context, actions []action) error {
 	if err := json.Unmarshal(resp.Body, &result); err != nil || len(result.Items) != len(actions) {
 		return errors.New("the server's answer is not the result of a bulk request; check connection.url")
 	}
-	return t.settle(actions, result.Items)
+	return t.settle(ctx, actions, result.Items)
 }
 
 // settle acts on the result of each action. The request has the status 200 even if all of them failed.
-func (t *task) settle(actions []action, items []map[string]item) error {
+func (t *task) settle(ctx context.Context, actions []action, items []map[string]item) error {
 	var outage error
 	delayed := map[document]bool{}
 	for i, a := range actions {
@@ -171,6 +221,7 @@ func (t *task) settle(actions []action, items []map[string]item) error {
 		case a.id != "" && delayed[a.document]:
 			// It is sent again after its predecessor, to keep their order.
 		case result.succeeded(a.op):
+			t.conflicts.explain(a)
 			t.ledger.Done(a.record)
 		case result.isTemporary(a.op):
 			delayed[a.document] = true
@@ -178,7 +229,7 @@ func (t *task) settle(actions []action, items []map[string]item) error {
 		case result.Status == http.StatusNotFound && a.gaps != nil:
 			err = t.missingDocument(a)
 		case result.Status == http.StatusConflict:
-			err = t.conflict(a, actions[i+1:], result.Error)
+			err = t.conflict(ctx, a, actions[i+1:], result.Error)
 		case result.Status == http.StatusBadRequest && result.Error.blamesDocument():
 			err = t.refuse(a.record, t.env.Config.String("behavior.on.malformed.documents"), result.Error)
 		default:
@@ -204,7 +255,7 @@ func (i item) isTemporary(op string) bool {
 }
 
 // conflict reports that the server kept a newer version, unless a later action is for the same document and so decides.
-func (t *task) conflict(a action, later []action, reason error) error {
+func (t *task) conflict(ctx context.Context, a action, later []action, reason error) error {
 	if t.builder.versionHeader == "" && isFromOtherRestore(reason.Error(), a.restore) {
 		return fmt.Errorf("the index %s has newer versions from another restore of the cluster, so it would drop this "+
 			"cluster's documents; write to a new index, and reset the connector's offsets to fill it: %w", a.index, reason)
@@ -214,9 +265,22 @@ func (t *task) conflict(a action, later []action, reason error) error {
 		t.ledger.Done(a.record)
 		return nil
 	}
+
+	behavior := t.env.Config.String(keyOnConflict)
+	switch {
+	case behavior == "auto" && t.builder.versionHeader != "":
+		behavior = "warn" // with their own versions, users ask for the highest to stay
+	case behavior == "auto":
+		if err := t.conflicts.note(ctx, t.env, a, storedVersion(reason.Error())); err != nil {
+			return err
+		}
+
+		behavior = "ignore"
+	}
+
 	reason = fmt.Errorf("the index %s has a newer version; if the topic was recreated or has more partitions now, "+
 		"write to a new index or set external.version.header: %w", a.index, reason)
-	return t.refuse(a.record, t.env.Config.String("behavior.on.version.conflict"), reason)
+	return t.refuse(a.record, behavior, reason)
 }
 
 // refuse handles a record that the server will not get, as a behavior.on key says.

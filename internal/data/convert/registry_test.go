@@ -160,7 +160,7 @@ func TestRecordsOfOtherWritersAreRead(t *testing.T) {
 			{"name":"e","type":{"type":"enum","name":"E","symbols":["A","B"]}},{"name":"again","type":"E"},
 			{"name":"u","type":["int","null","string"]},{"name":"d","type":["string","null"],"default":"x"},
 			{"name":"f","type":{"type":"fixed","name":"F","size":3,"logicalType":"decimal","precision":5,"scale":1}}]}`,
-			`{"e":"B","again":"A","u":"s","d":null,"f":-0.1}`, `{"e":"B","again":"A","u":{"int":null,"string":"s"},"d":"x","f":"/w=="}`},
+			`{"e":"B","again":"A","u":"s","d":null,"f":-0.1}`, `{"e":"B","again":"A","u":{"int":null,"string":"s"},"d":null,"f":"/w=="}`},
 		{"Avro", sr.TypeAvro, `{"type":"record","name":"L","fields":[{"name":"next","type":["null","L"]}]}`, `{"next":null}`, "contains itself"},
 		{"Protobuf", sr.TypeProtobuf, `syntax = "proto3"; message M { enum E { A = 0; B = 1; } message N { uint32 n = 1; }
 			E e = 1; oneof pick { string s = 2; N n = 3; } repeated N list = 4; int32 zero = 5; }`,

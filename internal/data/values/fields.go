@@ -1,6 +1,10 @@
 package values
 
-import "github.com/klamm/klamm/connect"
+import (
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+)
 
 // HasFields reports whether a value is a struct or a map.
 func HasFields(v any) bool {
@@ -35,4 +39,14 @@ func LastHeader(headers []connect.Header, key string) (value any) {
 		}
 	}
 	return value
+}
+
+// ChangeEvent returns a value if it is Debezium's envelope, and otherwise nil.
+func ChangeEvent(v any) *connect.Struct {
+	event, ok := v.(*connect.Struct)
+	if !ok || !strings.HasSuffix(event.Schema.Name, ".Envelope") || event.Schema.FieldIndex("after") < 0 {
+		return nil
+	}
+
+	return event
 }

@@ -71,8 +71,12 @@ func (v *Validation) CompareDefaults(builtIn []connect.Key, config map[string]st
 		theirs := cmp.Or(defaults[key.Name], key.Default)
 		isChoice := len(key.Values) > 0 || key.Type == connect.KeyBoolean
 		if isChoice && config[key.Name] == "" && key.Default != "" && !strings.EqualFold(theirs, key.Default) {
-			reason := fmt.Sprintf("the connector moves to Java, where the default is %s; to keep what it has now, set %s=%s",
-				theirs, key.Name, key.Default)
+			remedy := fmt.Sprintf("to keep what it has now, set %s=%s", key.Name, key.Default)
+			if key.Default == "auto" { // Java's plugins do not choose by themselves
+				remedy = "choose a value for " + key.Name
+			}
+
+			reason := fmt.Sprintf("the connector moves to Java, where the default is %s; %s", theirs, remedy)
 			problems = append(problems, &connect.KeyError{Key: key.Name, Reason: reason})
 		}
 	}

@@ -70,7 +70,7 @@ func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err err
 		return KafkaError(err)
 	}
 	defer s.deadLetters.close()
-	env := connect.SinkEnv{Env: t.env(), Reject: s.reject, FindRestore: s.findRestore}
+	env := connect.SinkEnv{Env: t.env(), Reject: s.reject, FindRestore: s.findRestore, FindTopic: s.findTopic}
 	if s.task, err = plugin.OpenSink(work, env); err != nil {
 		return err
 	}
@@ -166,13 +166,14 @@ func (s *sink) loop(cl *kgo.Client) error {
 			if err := errors.Join(s.copy(polled), s.fetchError(cl, fetches), s.fetches.large.check()); err != nil {
 				return err
 			}
-			if flushes.isDue() {
+			eager, ok := s.task.(connect.EagerCommitter)
+			needsCommit := ok && eager.NeedsCommit()
+			if flushes.isDue() || needsCommit {
 				if err := flushes.run(s.flush); err != nil {
 					return err
 				}
 			}
-			eager, ok := s.task.(connect.EagerCommitter)
-			if !commits.isDue() && !(ok && eager.NeedsCommit()) {
+			if !commits.isDue() && !needsCommit {
 				return nil
 			}
 			return commits.run(func() error { return s.commit(cl) })

@@ -69,6 +69,9 @@ func transformed(t *testing.T, r connect.Record, class string, pairs ...string) 
 }
 
 // interop/connect/debezium compares these transforms with Debezium's own.
+const errTruncation = "a truncation has no row to extract, so readers would keep the table's old rows; " +
+	"use a sink that reads change events, or empty the copy yourself and set this transform's klamm.truncations=drop"
+
 func TestDebeziumsTransforms(t *testing.T) {
 	const unwrap, route, outbox = "ExtractNewRecordState ", "ByLogicalTableRouter ", "outbox.EventRouter "
 	const mode = "delete.tombstone.handling.mode="
@@ -93,7 +96,8 @@ func TestDebeziumsTransforms(t *testing.T) {
 		{"d", "p", unwrap + mode + "rewrite", `"__deleted":"true"}`},
 		{"d", "p", unwrap + mode + "drop", "dropped <nil>"},
 		{"", "", unwrap, "dropped <nil>"},
-		{"t", "", unwrap, "dropped <nil>"},
+		{"t", "", unwrap + " klamm.truncations=drop", "dropped <nil>"},
+		{"t", "", unwrap, "dropped transform t (ExtractNewRecordState): " + errTruncation},
 		{"", "", unwrap + mode + "rewrite-with-tombstone", `db.t1 {"id":"1"} ;`},
 		{"c", "p", route + "topic.regex=(.*)[0-9] topic.replacement=$1", `db.t {"id":"1","__dbz__physicalTableIdentifier":"db.t1"} {"before"`},
 		{"", "", route + "topic.regex=.* topic.replacement=x key.field.name=n key.field.regex=.*(.) key.field.replacement=$1",

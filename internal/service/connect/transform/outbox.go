@@ -65,7 +65,7 @@ func eventRouter(config settings) (_ transform, err error) {
 }
 
 func (o *outbox) apply(r *connect.Record) (bool, error) {
-	event := changeEvent(r)
+	event := values.ChangeEvent(r.Value)
 	if event == nil {
 		return r.Value != nil, nil
 	}

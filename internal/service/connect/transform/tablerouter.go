@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/values"
 )
 
 func tableRouterKeys() []connect.Key {
@@ -97,7 +98,7 @@ func (t *tableRouter) apply(r *connect.Record, table string) (err error) {
 		}
 		r.Key = &connect.Struct{Schema: r.KeySchema, Values: all}
 	}
-	if event := changeEvent(r); event != nil {
+	if event := values.ChangeEvent(r.Value); event != nil {
 		r.ValueSchema, err = t.valueOf(event.Schema)
 		all := slices.Clone(event.Values)
 		for i, f := range r.ValueSchema.Fields {

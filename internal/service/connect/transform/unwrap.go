@@ -33,14 +33,6 @@ func debeziumPlugins() []Plugin {
 	}
 }
 
-// changeEvent returns the value of a record if it is Debezium's envelope, and otherwise nil.
-func changeEvent(r *connect.Record) *connect.Struct {
-	if v, ok := r.Value.(*connect.Struct); ok && strings.HasSuffix(v.Schema.Name, ".Envelope") && v.Schema.FieldIndex("after") >= 0 {
-		return v
-	}
-	return nil
-}
-
 func unwrapKeys() []connect.Key {
 	return append(oldUnwrapKeys(), []connect.Key{
 		{
@@ -171,7 +163,7 @@ func (u *unwrapper) apply(r *connect.Record) (bool, error) {
 		u.markTombstone(r)
 		return u.mode == "rewrite-with-tombstone", nil
 	}
-	event := changeEvent(r)
+	event := values.ChangeEvent(r.Value)
 	if event == nil {
 		return true, nil
 	}
