@@ -45,7 +45,7 @@ klamm config users copies them.`,
 			return err
 		}
 		return both(limited(a), limited(b), c, func(ctx context.Context, from, to *client.Client) error {
-			var p copying
+			var p copyRun
 			if err := p.run(ctx, from, to, *dry); err != nil {
 				return err
 			}
@@ -117,8 +117,8 @@ type copied struct {
 	Detail string `json:"detail"`
 }
 
-// copying is one run of copy.
-type copying struct {
+// copyRun is one run of copy.
+type copyRun struct {
 	from, to *reconcile.State
 	same     int // what both clusters have already
 	rows     []copied
@@ -128,7 +128,7 @@ type copying struct {
 }
 
 // run copies everything. What cannot be copied does not hold up the rest.
-func (p *copying) run(ctx context.Context, from, to *client.Client, dry bool) error {
+func (p *copyRun) run(ctx context.Context, from, to *client.Client, dry bool) error {
 	all := func(string) bool { return true }
 	scope := reconcile.Everything()
 	scope.Topics = func(name string) bool { return !copying.IsLocal(name) }
@@ -174,7 +174,7 @@ func (p *copying) run(ctx context.Context, from, to *client.Client, dry bool) er
 
 // fail adds a failure. If a cluster refuses a group's settings, that is only a warning: a script that copies the rest may
 // run without rights on groups, or against a cluster whose groups have no such settings.
-func (p *copying) fail(kind reconcile.Kind, err error, f *failure.Error) {
+func (p *copyRun) fail(kind reconcile.Kind, err error, f *failure.Error) {
 	refusal, ok := errors.AsType[*kerr.Error](err)
 	if kind == reconcile.KindGroup && ok && !refusal.Retriable {
 		p.refusedGroups = append(p.refusedGroups, f)
@@ -185,7 +185,7 @@ func (p *copying) fail(kind reconcile.Kind, err error, f *failure.Error) {
 }
 
 // failForUnread adds the failures for what could not be read, which does not count as the same.
-func (p *copying) failForUnread() {
+func (p *copyRun) failForUnread() {
 	for _, u := range p.from.Unread {
 		if !u.Absent() {
 			p.fail(u.Kind, u.Err, u.Failure(""))
@@ -214,7 +214,7 @@ func (p *copying) failForUnread() {
 }
 
 // failForACLs adds one failure for a number of ACLs.
-func (p *copying) failForACLs(err error, count int) {
+func (p *copyRun) failForACLs(err error, count int) {
 	f := failure.Wrap(err, "could not copy %s", humanize.Count(count, "ACL"))
 	if errors.Is(err, kerr.SecurityDisabled) {
 		f.Try = "set authorizer.class.name and super.users on the nodes of the other cluster, restart them, and run the command again"
@@ -223,7 +223,7 @@ func (p *copying) failForACLs(err error, count int) {
 }
 
 // note adds the row for a change that was made.
-func (p *copying) note(r reconcile.Result) {
+func (p *copyRun) note(r reconcile.Result) {
 	var details []string
 	switch {
 	case r.Kind == reconcile.KindUser:
@@ -253,7 +253,7 @@ func (p *copying) note(r reconcile.Result) {
 }
 
 // shape describes the partitions and replicas of a new topic.
-func (p *copying) shape(r reconcile.Result) string {
+func (p *copyRun) shape(r reconcile.Result) string {
 	shape := humanize.Count(r.Partitions, "partition")
 	if r.Replicas <= 0 {
 		return shape
@@ -270,7 +270,7 @@ const appendTimeWarning = `warning: message.timestamp.type is LogAppendTime in %
 try: klamm mirror, which keeps the times; or set CreateTime in the other cluster until the records are copied`
 
 // appendTimes returns the topics whose records would get new timestamps when a producer copies them.
-func (p *copying) appendTimes() (names []string) {
+func (p *copyRun) appendTimes() (names []string) {
 	const key, appendTime = "message.timestamp.type", "LogAppendTime"
 	for _, name := range slices.Sorted(maps.Keys(p.from.Topics)) {
 		here, _ := p.from.Effective(name, key)
