@@ -8,6 +8,7 @@
 //   - tagged: the table of the tagged fields that Klamm adds to Kafka's messages, with their limits
 //   - wire: Kafka's messages: codecs with budgets, generated from a schema (decoder.go, schema/)
 //   - taskmeta: what streams' tasks commit with their offsets: clocks and progress in event time (metadata.go)
+//   - jobs: which groups belong to jobs, so that their offsets never expire
 //   - metadata: the cluster as an immutable value, and changes to it (image.go)
 //   - releases: the feature level of each release
 //   - balancing: what the balancer shares with clients: its keys and its status (status.go)

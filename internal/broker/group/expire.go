@@ -2,7 +2,7 @@ package group
 
 import (
 	"github.com/klamm/klamm/internal/foundation/code"
-	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/jobs"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -130,7 +130,7 @@ func (r *run) cleanup() {
 }
 
 // expireOffsets drops the offsets that nobody has used for offsets.retention.minutes,
-// and reports whether none are left.
+// except those of jobs, and reports whether none are left.
 func (r *run) expireOffsets(g anyGroup) bool {
 	id := g.common().id
 	offsets := r.m.offsets.groups[id]
@@ -138,7 +138,7 @@ func (r *run) expireOffsets(g anyGroup) bool {
 		return true
 	}
 	unusedSince, ok := g.unused()
-	if !ok || delay.IsGroup(id) { // without its checkpoint, a scheduler would deliver records again
+	if !ok || jobs.IsGroup(id) {
 		return false
 	}
 	now, all := r.nowMs(), true
@@ -149,7 +149,8 @@ func (r *run) expireOffsets(g anyGroup) bool {
 			from = unusedSince
 		}
 		if g.subscribes(at.topic) || offsets.unstable(at) ||
-			o.expires >= 0 && now < o.expires || o.expires < 0 && now-from < r.m.o.Retention.Milliseconds() {
+			o.expires >= 0 && now < o.expires || o.expires < 0 && now-from < r.m.o.Retention.Milliseconds() ||
+			jobs.HasCommitted(o.metadata) {
 			all = false
 			continue
 		}
