@@ -42,7 +42,7 @@ func addProcessorEdge(in stream, o *options) *edge[record] {
 		out.node.Lookup = new(task.Lookup)
 	}
 	if out.node.Copartitioned && in.rekeyed {
-		in.b.graph().Warnf(
+		in.b.graph().Errorf(
 			"%s reads a table, but the keys of its stream may belong to other partitions, so it may not find them; call "+
 				"Repartition on the stream first",
 			out.node.Name)

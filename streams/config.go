@@ -109,6 +109,9 @@ type Config struct {
 	// Without either, Run returns a [*RecordError].
 	SkipBadRecords  bool
 	DeadLetterTopic string
+	// SkipDeletedRecords goes on when input was deleted before it was read, as by retention. Without it, Run returns an error
+	// that names the command to accept this one loss.
+	SkipDeletedRecords bool
 
 	// Endpoint is the URL at which other instances reach this one's [App.Handler], such as http://10.0.0.5:7070. Without it, they
 	// cannot ask it for its part of the state. All instances must use the same scheme and path.
@@ -232,6 +235,7 @@ func (c Config) engineOptions(topology *task.Topology, endpoint *url.URL) engine
 
 		MaxRecordBytes:     c.MaxRecordBytes,
 		RequireOutputs:     c.RequireOutputs,
+		SkipDeletedRecords: c.SkipDeletedRecords,
 		TransactionTimeout: c.TransactionTimeout,
 		Rack:               c.Rack,
 		MaxTimeAhead:       c.MaxTimeAhead,

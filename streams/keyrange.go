@@ -26,6 +26,13 @@ func newKeyRange(keys *refSerde, first, last ref, encode func(ref) []byte) keyRa
 		return r
 	}
 
+	if isJSON && keys.of.Kind() == reflect.String { // quotes and escapes change the order of the bytes
+		r.compare = func(a, b ref) int {
+			return cmp.Compare(reflect.ValueOf(a).Elem().String(), reflect.ValueOf(b).Elem().String())
+		}
+		return r
+	}
+
 	compare := numberOrder(keys.of)
 	isKafkas := compare != nil && !isJSON && reflect.TypeOf(keys.typed) == reflect.TypeOf(keys.builtin)
 	if compare != nil && isJSON || isKafkas && (first == nil || compare(first, newRef(keys.of, nil)) < 0) {
@@ -116,7 +123,7 @@ func warnOfSlowRanges(b *Builder, store string, keys *refSerde) {
 			store, key.of)
 	case key.of.Kind() == reflect.String:
 		b.graph().Warnf(
-			"store %s keeps keys of type %[2]s as JSON, whose quotes and escapes change their order, so Range may miss some; "+
+			"store %s keeps keys of type %[2]s as JSON, whose quotes and escapes change their order, so Range reads all of them; "+
 				"use Keys(serde.Plain[%[2]s]()) for a new store, or Keys(serde.JSON[%[2]s]()) to keep this format",
 			store, key.of)
 	}

@@ -36,44 +36,40 @@ func jsonTypeOf(s, chosen any, of reflect.Type) jsonType {
 	return jsonType{of: of, isDefault: s != chosen}
 }
 
-// checkStored refuses a type of which a store would keep no field, and warns about one of which it would lose some.
+// checkStored refuses a type that a store would not give back as it was.
 func checkStored(b *Builder, store string, keys, values *refSerde) {
 	key := keys.json
 	for _, t := range []jsonType{key, values.json} {
-		lost, keeps := t.lostFields(jsonUse{encodes: true, decodes: true})
-		switch {
-		case lost == "":
-		case keeps:
-			b.graph().Warnf("store %s keeps %s as JSON, which loses the unexported %s; %s", store, t.of, lost, exportRemedy)
-		default:
-			b.graph().Errorf("store %s cannot keep %s as JSON: the type has no exported field, so it would lose the %s; %s",
-				store, t.of, lost, exportRemedy)
+		if lost, _ := t.lostFields(jsonUse{encodes: true, decodes: true}); lost != "" {
+			b.graph().Errorf("store %s cannot keep %s as JSON, which loses the unexported %s; %s", store, t.of, lost, exportRemedy)
 		}
 	}
 
 	if key.isDefault && key.of == reflect.TypeFor[time.Time]() {
-		b.graph().Warnf(
-			"store %s keeps keys of type time.Time as JSON, so they are not in the order of time, and one instant in two time"+
-				" zones is two keys; use Keys(serde.Time()) for a new store, or Keys(serde.JSON[time.Time]()) to keep this format",
+		b.graph().Errorf(
+			"store %s cannot keep keys of type time.Time as JSON by default, because they are not in the order of time, and one "+
+				"instant in two time zones is two keys; use Keys(serde.Time()) for a new store, or Keys(serde.JSON[time.Time]()) "+
+				"to keep this format",
 			store)
 	}
 }
 
-// checkCarried warns about a type that loses fields on its way through an internal topic. Later operators may not need them.
+// checkCarried refuses a type that loses fields on its way through an internal topic.
 func checkCarried(b *Builder, topic string, s *refSerde) {
 	t := s.json
 	if lost, _ := t.lostFields(jsonUse{encodes: true, decodes: true}); lost != "" {
-		b.graph().Warnf("internal topic %s carries %s as JSON, which loses the unexported %s; %s", topic, t.of, lost,
+		b.graph().Errorf("internal topic %s cannot carry %s as JSON, which loses the unexported %s; %s", topic, t.of, lost,
 			exportRemedy)
 	}
 }
 
-// checkExchanged warns about types that probably do not fit a topic that other programs write or read.
+// checkExchanged is for a topic that other programs write or read. It refuses a type of which JSON has no field at all, and
+// warns about keys that probably do not fit.
 func checkExchanged(b *Builder, topic string, use jsonUse, keys, values *refSerde) {
 	key := keys.json
 	for _, t := range []jsonType{key, values.json} {
 		if lost, keeps := t.lostFields(use); lost != "" && !keeps {
-			b.graph().Warnf("topic %s has %s as JSON, which ignores the unexported %s; %s", topic, t.of, lost, exportRemedy)
+			b.graph().Errorf("topic %s cannot have %s as JSON, which ignores the unexported %s; %s", topic, t.of, lost, exportRemedy)
 		}
 	}
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,7 +58,7 @@ func JobOf(ctx context.Context) *Job {
 }
 
 // Check returns nil if an operator has accepted a loss, and the caller then continues past it. Otherwise it stores the stop,
-// and returns an *Error with which the attempt must end. If ctx ends first, it returns the cause of that.
+// and returns an *Error with which the attempt must end.
 func (j *Job) Check(ctx context.Context, cl *kgo.Client, l Loss) error {
 	id, isAccepted, err := j.store(ctx, cl, l)
 	if isAccepted {
@@ -67,12 +66,11 @@ func (j *Job) Check(ctx context.Context, cl *kgo.Client, l Loss) error {
 			"id", id, "position", l.Position, "cause", l.Cause)
 		return nil
 	}
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
 
 	stopped := &Error{Loss: l, Advice: advice(id, err), id: id}
-	j.stopped.Store(stopped)
+	if ctx.Err() == nil { // otherwise the loss may have been accepted
+		j.stopped.Store(stopped)
+	}
 	return stopped
 }
 
@@ -155,11 +153,9 @@ func (j *Job) store(ctx context.Context, cl *kgo.Client, l Loss) (id string, isA
 	}
 
 	stop := Stop{ID: id, Job: j.o.Name, Task: j.o.Task, Position: l.Position, Cause: l.Cause, Remedy: l.Remedy, Since: time.Now()}
-	if l.isGap && j.o.Group != "" {
-		stop.Covers = slices.DeleteFunc(j.gaps(ctx, cl), func(other string) bool { return other == id })
-	}
-	if len(stop.Covers) > 0 {
-		stop.Cause += fmt.Sprintf("; %d more of its partitions also begin after the committed offset", len(stop.Covers))
+	stop.Covers = j.related(ctx, cl, l, id)
+	if len(stop.Covers) > 0 && l.Detail == deletedDetail {
+		stop.Cause += fmt.Sprintf(", and so were records in %d more of the job's partitions", len(stop.Covers))
 	}
 
 	if err := write(ctx, cl, []change{put(stopPrefix, stop)}); err != nil {

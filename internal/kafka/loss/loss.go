@@ -17,6 +17,12 @@ import (
 // idBytes is the length of a loss's id before it is written in hexadecimal.
 const idBytes = 6
 
+// BadRecordCause is the Cause of a record that a job cannot process. The reason may quote the record, so it is not stored.
+const BadRecordCause = "a record cannot be processed, for a reason that the job's status or log has"
+
+// deletedDetail is the Detail of a loss from Deleted.
+const deletedDetail = "deleted"
+
 // Loss is input or state that a job's result would lack, or count twice, if the job continued.
 type Loss struct {
 	// Topic is the topic that has the loss, or empty. An acceptance does not apply to a later topic with this name.
@@ -32,8 +38,8 @@ type Loss struct {
 	// Err replaces the cause and the position in the job's own error, and may quote a record. It may be nil.
 	Err error
 
-	// isGap says that retention may have cut the job's other partitions too.
-	isGap bool
+	// changelogs are all those of the job, if the loss is in one of them.
+	changelogs []string
 }
 
 // Deleted returns the loss of the offsets from next up to start, which were deleted before the job read them. Its position
@@ -42,9 +48,8 @@ func Deleted(topic string, partition int32, next, start int64) Loss {
 	return Loss{
 		Topic:    topic,
 		Position: Position(topic, partition, next),
-		Detail:   "deleted",
+		Detail:   deletedDetail,
 		Cause:    fmt.Sprintf("the offsets %d to %d were deleted before they were read", next, start-1),
-		isGap:    true,
 	}
 }
 
@@ -64,8 +69,20 @@ func BadRecord(topic string, partition int32, offset int64, err error) Loss {
 	return Loss{
 		Topic:    topic,
 		Position: Position(topic, partition, offset),
-		Cause:    "a record cannot be processed, and would be left out; the job's own error has the reason",
+		Cause:    BadRecordCause,
 		Err:      err,
+	}
+}
+
+// State returns the loss of a job whose state, in a changelog that ends at end, does not fit its offsets. Accepting it accepts
+// the present state in all of the job's changelogs. That lasts until the job writes to them again.
+func State(changelog string, partition int32, end int64, cause string, changelogs []string) Loss {
+	return Loss{
+		Topic:      changelog,
+		Position:   Position(changelog, partition, end),
+		Detail:     "state",
+		Cause:      cause,
+		changelogs: changelogs,
 	}
 }
 

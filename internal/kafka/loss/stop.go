@@ -38,7 +38,7 @@ type Stop struct {
 	Position string `json:"position"`
 	Cause    string `json:"cause"`
 	Remedy   string `json:"remedy,omitempty"`
-	// Covers has the ids of the job's gaps in other partitions, which are accepted together with this one.
+	// Covers has the ids of the same loss in the job's other partitions, which are accepted together with it.
 	Covers []string `json:"covers,omitempty"`
 	// Since is when the job first met the loss, by its own clock.
 	Since time.Time `json:"since"`

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/protocol/taskmeta"
@@ -54,43 +55,47 @@ func (s *session) checkChangelog(ctx context.Context, sl *slot, c *changelog, re
 	empty := c.end == 0 || restored && c.restored == 0 && s.in.db.IsEmpty(&c.store.Spec, c.partition)
 	switch {
 	case replaced && empty:
-		return s.in.lostChangelog(c.store, "was deleted and created again")
+		return s.in.loseChangelog(ctx, c.store, w, "was deleted and created again")
 	case !restored:
 	case s.env.Topology.IsView(): // it checks its state itself, and needs no offsets
 	case c.end < w.end && (replaced || sameTopic):
-		s.warn("streams_state_lost",
-			"a changelog is shorter than at the last commit, so the state may lack updates",
-			"task", sl.id, "topic", c.topic, "end", c.end, "committed", w.end)
+		return s.in.loseState(ctx, c, fmt.Sprintf(
+			"the changelog ended at offset %d at the last commit, so the state may lack updates", w.end))
 	case replaced && c.afterLast != w.end: // a topic that was restored has a new id, and the same records
-		s.warn("streams_state_lost",
-			"a changelog was replaced by another topic with its name, so the state may differ",
-			"task", sl.id, "topic", c.topic)
-	case !empty && len(sl.ownOffsets()) < len(sl.starts) && !s.in.db.IsEmpty(&c.store.Spec, c.partition):
-		s.warn("streams_state_without_offsets",
-			"a task has state, but the offset of an input has expired, was reset, or belonged to a deleted topic; "+
-				"records may count twice, or not at all. To start over, run: klamm streams reset "+s.env.Topology.ApplicationID,
-			"task", sl.id, "store", c.store.Name, "inputs", strings.Join(slices.Sorted(maps.Keys(sl.starts)), " "))
+		return s.in.loseState(ctx, c, "the changelog was replaced by another topic with its name, so the state may differ")
+	case !empty && s.lacksOffsets(sl) && !s.in.db.IsEmpty(&c.store.Spec, c.partition):
+		return s.in.loseState(ctx, c, fmt.Sprintf("a task has state, but its offset in %s has expired, was reset, or belonged "+
+			"to a deleted topic, so records would count twice, or not at all", strings.Join(slices.Sorted(maps.Keys(sl.starts)), " or ")))
 	case sameTopic && c.afterLast > w.end && !s.in.o.AtLeastOnce && !s.hasNewOwner(ctx, sl):
 		if w.mirrored { // nobody has chosen these offsets, unlike older ones that an operator puts back
 			return &mirrored.AheadError{Application: s.env.Topology.ApplicationID, Topic: c.topic, Partition: c.partition}
 		}
 
-		s.warn("streams_state_without_offsets",
-			"a changelog has records from after the task's last commit; if older offsets were put back, records count "+
-				"twice",
-			"task", sl.id, "topic", c.topic, "committed", w.end)
+		return s.in.loseState(ctx, c, "the changelog has records from after the task's last commit, as when older offsets "+
+			"were put back, so records would count twice")
 	case c.fromStart && c.start > 0 && c.store.Layout.ExpiredBefore == nil && s.in.deletesRecords(ctx, c.topic):
-		s.warn("streams_state_lost",
-			"a changelog's first records were deleted, so the state may lack keys; set its cleanup.policy to compact",
-			"task", sl.id, "topic", c.topic)
+		return s.in.loseState(ctx, c, "the changelog's first records were deleted, because its cleanup.policy is not compact, "+
+			"so the state may lack keys")
 	case c.mayLackOpenWindows():
-		s.warn("streams_state_lost",
-			"retention has deleted a changelog's first records while event time was far behind the wall clock, so open "+
-				"windows may lack records",
-			"task", sl.id, "topic", c.topic)
+		return s.in.loseState(ctx, c, "retention has deleted the changelog's first records while event time was far behind "+
+			"the wall clock, so open windows may lack records")
 	}
 
 	return nil
+}
+
+// lacksOffsets reports whether a task has lost its place in an input. An input without any offset is only new if the task still
+// has its offsets in the others, and this instance has never committed one for it.
+func (s *session) lacksOffsets(sl *slot) bool {
+	hasOthers, known := len(sl.ownOffsets()) > 0, s.in.identity.committedTopics()
+
+	for topic, start := range sl.starts {
+		isNew := !start.committed && hasOthers && !slices.Contains(known, topic)
+		if !start.isOwn() && !isNew {
+			return true
+		}
+	}
+	return false
 }
 
 // hasNewOwner reports whether a task's offsets have moved since it was assigned. That happens while an instance is paused and does
@@ -117,7 +122,7 @@ func (in *Instance) deletesRecords(ctx context.Context, topic string) bool {
 // ownOffsets returns the starts that a task has committed, rather than an operator.
 func (sl *slot) ownOffsets() (offsets []task.Offset) {
 	for _, start := range sl.starts {
-		if _, ok := taskmeta.Parse(start.Metadata); ok && start.committed {
+		if start.isOwn() {
 			offsets = append(offsets, start.Offset)
 		}
 	}
@@ -131,16 +136,22 @@ func keepsFormat(o task.Offset, store *task.Store) bool {
 	return known && format == store.Format
 }
 
-func (in *Instance) lostChangelog(store *task.Store, how string) error {
+// loseChangelog returns nil if a store may begin empty, although w says that its changelog had state.
+func (in *Instance) loseChangelog(ctx context.Context, store *task.Store, w written, how string) error {
 	t := in.o.Topology
+	topic := t.Changelog(store)
 	if t.IsView() {
-		return &materialize.LostError{Reason: fmt.Sprintf("topic %s, which had the state, %s", t.Changelog(store), how)}
+		return &materialize.LostError{Reason: fmt.Sprintf("topic %s, which had the state, %s", topic, how)}
 	}
 
-	return fmt.Errorf("changelog %s %s, but the application's offsets depend on the state in it; stop all instances "+
-		"(in SQL, PAUSE the query), delete any new topic with its name, and bring the old one back with: klamm topic restore %[1]s/ID, "+
-		"where klamm topic list --deleted shows the ID; or start again from the input with: klamm streams reset %[3]s",
-		t.Changelog(store), how, t.ApplicationID)
+	// The old topic's id identifies the loss, so that one acceptance covers the missing topic and all partitions of the new one.
+	return in.lose(ctx, loss.Loss{
+		Position: "changelog " + topic,
+		Detail:   w.id,
+		Cause:    "it " + how + ", but the application's offsets depend on the state in it",
+		Remedy: "stop all instances (in SQL, PAUSE the query), delete any new topic with its name, and bring the old one back " +
+			"with: klamm topic restore " + topic + "/ID, where klamm topic list --deleted shows the ID; or, " + in.resetRemedy(),
+	})
 }
 
 // checkMissingChangelogs refuses to create a changelog that has had state. The name then stays free for the deleted topic.
@@ -176,22 +187,20 @@ func (in *Instance) checkMissingChangelog(ctx context.Context, store *task.Store
 	topic := in.o.Topology.Changelog(store)
 
 	var hadState, isNew bool
+	var last written
 	for _, o := range offsets {
 		_, processed := taskmeta.Parse(o.Metadata)
 		processed = processed && o.Offset > 0
 		w := writtenIn(o.Metadata, topic)
+		if w.end > 0 {
+			last = w
+		}
 
 		hadState = hadState || keepsFormat(o, store) && (w.end > 0 || !w.known && processed)
 		isNew = isNew || processed && !keepsFormat(o, store)
 	}
 
-	if !hadState {
-		if isNew && !store.IsBuffer {
-			in.warnings.warn(in.o.Logger, "streams_state_lost",
-				"a store has no changelog, so it starts empty, without the records that the application has processed so "+
-					"far",
-				"store", store.Name, "topic", topic)
-		}
+	if !hadState && (!isNew || store.IsBuffer) {
 		return nil
 	}
 
@@ -201,7 +210,14 @@ func (in *Instance) checkMissingChangelog(ctx context.Context, store *task.Store
 		return err
 	}
 
-	return in.lostChangelog(store, "was deleted")
+	if hadState {
+		return in.loseChangelog(ctx, store, last, "was deleted")
+	}
+	return in.lose(ctx, loss.Loss{
+		Position: "store " + store.Name,
+		Cause:    "it is new, so it would start empty, without the records that the application has processed so far",
+		Remedy:   in.resetRemedy(),
+	})
 }
 
 // checkOffsetsExist warns if the group has no offsets for an input for which this instance has committed some.

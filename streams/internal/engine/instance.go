@@ -25,6 +25,7 @@ import (
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/kafka/incarnation"
+	"github.com/klamm/klamm/internal/kafka/loss"
 	shared "github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/streams/internal/group"
 	"github.com/klamm/klamm/streams/internal/state"
@@ -64,6 +65,8 @@ type Options struct {
 	// ReplicationFactor is for internal topics; -1 is the brokers' default.
 	ReplicationFactor int16
 	BadRecords        task.BadRecordPolicy
+	// SkipDeletedRecords lets a task pass over input that was deleted before it was read.
+	SkipDeletedRecords bool
 	// RequireOutputs keeps the brokers from creating a missing output topic.
 	RequireOutputs bool
 	// MaxRecordBytes and TransactionTimeout are 0 to derive them. Rack may be empty.
@@ -95,6 +98,7 @@ type Instance struct {
 	waits    waits
 
 	// Set by Run.
+	job         *loss.Job
 	identity    identity
 	db          *state.DB
 	admin       *kgo.Client
@@ -125,6 +129,7 @@ func (in *Instance) Run(ctx context.Context) error {
 	processBallast.acquire(in.budget.ballast, in.budget.heapFloor)
 	defer processBallast.release()
 
+	in.job = in.jobOf(ctx)
 	for _, warning := range in.declared.Warnings {
 		in.warnings.warn(in.o.Logger, "streams_topology_warning", warning)
 	}
@@ -212,6 +217,9 @@ func (in *Instance) runOnState(ctx context.Context) (err error) {
 			return err
 		}
 		defer in.admin.Close()
+	}
+	if loss.JobOf(ctx) == nil && !in.declared.IsView() { // otherwise its host knows when an attempt begins
+		defer in.job.Begin(ctx, in.admin)()
 	}
 
 	// Pebble repeats a read of a damaged file without a pause, so a failure also ends the waits for the brokers.

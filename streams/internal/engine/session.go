@@ -119,25 +119,17 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 
 func (s *session) newEnv(ctx context.Context) *task.Env {
 	in := s.in
-	handle := in.o.BadRecords.Handler(s.producer.send)
 	txn := in.db.Begin(in.budget.transaction)
 	txn.LimitChanges(in.budget.changes)
 	s.storage = task.Storage{DB: in.db, Txn: txn}
 
 	return &task.Env{
 		Context: ctx, Topology: in.o.Topology, Sizes: s.topics.sizes, Storage: &s.storage,
-		Send:       s.producer.send,
-		Partitions: s.producer.partitions,
-		Now:        func() int64 { return time.Now().UnixMilli() },
-		OnDrop:     func(reason string) { in.metrics.dropped.WithLabelValues(reason).Inc() },
-		OnBadRecord: func(bad *task.RecordError) error {
-			if err := handle(bad); err != nil {
-				return err
-			}
-			in.metrics.dropped.WithLabelValues("bad").Inc()
-			s.warn("streams_record_skipped", "skipped a record", "error", bad.Error())
-			return nil
-		},
+		Send:         s.producer.send,
+		Partitions:   s.producer.partitions,
+		Now:          func() int64 { return time.Now().UnixMilli() },
+		OnDrop:       func(reason string) { in.metrics.dropped.WithLabelValues(reason).Inc() },
+		OnBadRecord:  s.onBadRecord(ctx),
 		OnWarning:    func(event, message, facts string) { s.warn(event, message, "cause", facts) },
 		OnDoubt:      s.reportDoubt,
 		OnLate:       s.reportLate,

@@ -29,6 +29,12 @@ type start struct {
 	firstSize int32
 }
 
+// isOwn reports whether a task has committed the offset, rather than an operator.
+func (s start) isOwn() bool {
+	_, isParsed := taskmeta.Parse(s.Metadata)
+	return isParsed && s.committed
+}
+
 // fetchStarts returns the starts of a task, by topic.
 func (s *session) fetchStarts(ctx context.Context, id task.ID) (map[string]start, error) {
 	starts := map[string]start{}
@@ -79,9 +85,11 @@ func (s *session) fetchStart(ctx context.Context, source *task.Source, topic str
 	case !found.committed: // a partition that was added later has only records from after the first start
 		*at = first
 	case *at < first || *at > end:
+		if err := s.checkStart(ctx, topic, partition, *at, first); err != nil {
+			return found, err
+		}
+
 		s.in.metrics.resets.Inc()
-		s.warn("streams_offset_reset", "the committed offset is not in the partition, so the task starts at its beginning",
-			"topic", topic, "partition", partition, "committed", *at, "start", first)
 		*at = first
 	}
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/protocol/jobs"
 	"github.com/klamm/klamm/internal/protocol/taskmeta"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -60,6 +61,9 @@ func (s *session) notes(sl *slot, input string) (notes []taskmeta.Entry) {
 		}
 	}
 
+	if len(notes) == 0 { // the brokers keep the offsets of a task that has an entry of Klamm's
+		notes = append(notes, taskmeta.Entry{Name: jobs.Mark})
+	}
 	return notes
 }
 
