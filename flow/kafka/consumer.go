@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/kafka/loss"
 )
 
 const (
@@ -30,11 +32,14 @@ const (
 type consumer struct {
 	consumerOptions
 	client          client
+	job             *loss.Job // nil without a group
+	endJob          func()
 	firstPartitions int32 // how many the topic had at the start; it is set before the consumer joins its group
 
 	// Only the goroutine that reads uses these.
 	polled           []polledRecord
 	resets           []*OffsetResetError // not reported yet
+	hasRead          map[int32]bool      // the partitions that this run has polled records from
 	state            topicState
 	checkedAt        time.Time
 	missing, deleted bool // the last check has not found the topic; it is gone for sure
@@ -49,6 +54,8 @@ type consumer struct {
 	owned map[int32]*list.List
 	// positions has the next offset to poll from each partition, if it is known.
 	positions map[int32]int64
+	// unstarted has the owned partitions that begin at their first offset, until that or a later one is committed.
+	unstarted map[int32]bool
 }
 
 // polledRecord is a record with the list that its partition had when it was polled.
@@ -70,6 +77,8 @@ func newConsumer(ctx context.Context, cluster Cluster, o consumerOptions) (*cons
 		marked:          make(chan struct{}, 1),
 		owned:           map[int32]*list.List{},
 		positions:       map[int32]int64{},
+		unstarted:       map[int32]bool{},
+		hasRead:         map[int32]bool{},
 	}
 
 	opts := []kgo.Opt{
@@ -104,6 +113,7 @@ func newConsumer(ctx context.Context, cluster Cluster, o consumerOptions) (*cons
 
 	commitCtx, stopCommits := context.WithCancel(context.WithoutCancel(ctx))
 	c.stopCommits = stopCommits
+	c.endJob = c.beginJob(commitCtx)
 	c.committer.Go(func() { c.commitLoop(commitCtx) })
 	return c, nil
 }
@@ -115,6 +125,7 @@ func (c *consumer) Close() error {
 
 	c.stopCommits()
 	c.committer.Wait()
+	c.endJob()
 	if c.group == "" {
 		return nil
 	}
@@ -175,6 +186,7 @@ func (c *consumer) refill(ctx context.Context) error {
 		if err := c.checkTopic(ctx); err != nil {
 			return err
 		}
+		c.commitStarts(ctx)
 	}
 
 	pollCtx, cancel := context.WithTimeout(ctx, checkInterval)
@@ -191,7 +203,15 @@ func (c *consumer) refill(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	return c.reportResets(ctx)
+
+	if err := c.reportResets(ctx); err != nil {
+		return err
+	}
+
+	for _, r := range c.polled {
+		c.hasRead[r.Partition] = true
+	}
+	return nil
 }
 
 // poll holds rebalances back only until it has noted which assignment the records belong to, and never while a sink works.
@@ -214,8 +234,8 @@ func (c *consumer) accept(fetches kgo.Fetches) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, failure := range fetches.Errors() {
-		if loss, ok := errors.AsType[*kgo.ErrDataLoss](failure.Err); ok {
-			c.reset(loss.Partition, loss.ConsumedTo, loss.ResetTo)
+		if lost, ok := errors.AsType[*kgo.ErrDataLoss](failure.Err); ok {
+			c.reset(lost.Partition, lost.ConsumedTo, lost.ResetTo)
 		} else if !recovers(failure.Err) {
 			return failure.Err
 		}
@@ -302,13 +322,14 @@ func (c *consumer) forget(_ context.Context, _ *kgo.Client, partitions map[strin
 	for _, partition := range partitions[c.topic] {
 		delete(c.owned, partition)
 		delete(c.positions, partition)
+		delete(c.unstarted, partition)
 	}
 }
 
 func commit(ctx context.Context, client *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	return client.CommitMarkedOffsets(ctx)
+	return client.CommitMarkedOffsets(loss.KeepingOffsets(ctx))
 }
 
 // recovers says whether the client goes on by itself after an error of a poll.

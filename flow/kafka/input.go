@@ -146,6 +146,7 @@ func (c *consumer) assigned(_ context.Context, offsets map[string]map[int32]kgo.
 			c.positions[partition] = committed
 		} else {
 			offsets[c.topic][partition] = c.startOffset(partition)
+			c.unstarted[partition] = c.startOffset(partition) == kgo.NewOffset().AtStart()
 		}
 	}
 	return offsets, nil
@@ -196,13 +197,13 @@ func (c *consumer) rewind(partition int32, offset int64) {
 	c.client.SetOffsets(map[string]map[int32]kgo.EpochOffset{c.topic: {partition: {Epoch: -1, Offset: offset}}})
 }
 
-// reportResets calls onReset for what the last poll has found.
+// reportResets returns nil if the source may continue past what the last poll has found.
 func (c *consumer) reportResets(ctx context.Context) error {
 	resets := c.resets
 	c.resets = nil
 
 	for _, reset := range resets {
-		if err := c.onReset(ctx, reset); err != nil {
+		if err := c.checkReset(ctx, reset); err != nil {
 			return err
 		}
 	}

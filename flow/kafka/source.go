@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/flow"
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/serde"
 )
 
@@ -27,8 +27,8 @@ type SourceOptions[K, V any] struct {
 	// it, such a record ends the run. An unavailable schema registry always ends the run.
 	OnBadRecord func(context.Context, *RecordError) error
 	// OnOffsetReset is called when records were deleted before they were read, or a partition has lost records. If it returns
-	// nil, the source continues at the next record that exists. An error ends the run before that. Without it, the source logs a
-	// warning to slog.Default, and continues.
+	// nil, the source continues at the next record that exists. An error ends the run before that. Without it, such a loss ends
+	// the run. With a Group, that error names the command that accepts the loss, as does the one for a bad record.
 	OnOffsetReset func(context.Context, *OffsetResetError) error
 }
 
@@ -57,9 +57,6 @@ func (e *RecordError) Unwrap() error { return e.Err }
 func From[K, V any](c Cluster, topic string, o SourceOptions[K, V]) flow.Source[Record[K, V]] {
 	o.Keys, o.Values = orDefault(o.Keys), orDefault(o.Values)
 	options := consumerOptions{topic: topic, group: o.Group, fromEnd: o.FromEnd, onReset: o.OnOffsetReset}
-	if options.onReset == nil {
-		options.onReset = logReset
-	}
 
 	return flow.Open(func(ctx context.Context) (flow.Reader[Record[K, V]], error) {
 		consumer, err := newConsumer(ctx, c, options)
@@ -68,12 +65,6 @@ func From[K, V any](c Cluster, topic string, o SourceOptions[K, V]) flow.Source[
 		}
 		return reader[K, V]{consumer, o}, nil
 	})
-}
-
-func logReset(ctx context.Context, reset *OffsetResetError) error {
-	slog.WarnContext(ctx, "cannot continue at the next offset, so records are missing", "event", "flow_offset_reset",
-		"topic", reset.Topic, "partition", reset.Partition, "from", reset.From, "to", reset.To, "error", reset)
-	return nil
 }
 
 // reader decodes the records of a consumer.
@@ -109,7 +100,7 @@ func (r reader[K, V]) reject(ctx context.Context, raw *kgo.Record, reason error)
 	bad := &RecordError{Record: envelope[[]byte, []byte](raw), Err: reason}
 	bad.Record.Key, bad.Record.Value, bad.Record.Headers = raw.Key, raw.Value, raw.Headers
 	if r.options.OnBadRecord == nil {
-		return bad
+		return r.lose(ctx, loss.BadRecord(raw.Topic, raw.Partition, raw.Offset, bad))
 	}
 	return r.options.OnBadRecord(ctx, bad)
 }
