@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
 	"github.com/klamm/klamm/internal/service/connect/task"
@@ -48,6 +49,7 @@ type runner struct {
 	// runs.
 	ownOffsets *statelog.Guard
 	session    task.Session // outlasts the attempts too
+	losses     *loss.Job    // likewise
 	dropped    atomic.Int64 // bad records that no dead-letter topic has got
 
 	// The herder's lock guards these.
@@ -71,11 +73,14 @@ func startRunner(ctx context.Context, h *Herder, job store.Job, c store.Connecto
 	if r.log = h.Loggers.logger(class).With("connector", job.Connector); job.IsTask() {
 		r.log = r.log.With("task", job.Task)
 	}
+	r.losses = r.newLossJob()
+
 	ctx, r.cancel = context.WithCancel(ctx)
 	go func() {
 		defer h.notify()
 		defer close(r.done)
 		r.run(ctx)
+		r.clearStops(ctx)
 	}()
 	return r
 }
@@ -210,7 +215,7 @@ func (r *runner) supervise(ctx context.Context, attempt func(context.Context) er
 			trace := r.set(store.StateFailed, err)
 			r.log.Error("failed, and restarts", "event", "connect_failed", "error", trace, "restart_in", delay.String())
 		}
-		if !client.Sleep(ctx, delay) {
+		if !r.losses.Wait(ctx, r.h.cl.Client, delay) {
 			return
 		}
 	}
@@ -238,9 +243,12 @@ func (r *runner) runTask(ctx context.Context) (err error) {
 		Session:    &r.session,
 		FetchBytes: r.h.capacity.fetchBytes,
 		Verify:     r.verify,
+		Lose:       r.lose,
 		Observer:   r,
 		Logger:     r.spec.Logger(r.log),
 	}
+
+	defer r.losses.Begin(ctx, r.h.cl.Client)()
 	return t.Run(ctx)
 }
 

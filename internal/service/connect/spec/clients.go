@@ -80,8 +80,11 @@ func (c *Connector) Client(kind string, task int) (*client.Config, error) {
 
 // Group returns the consumer group of a sink.
 func (c *Connector) Group() string {
-	return cmp.Or(c.Config.String("consumer.override.group.id"), "connect-"+c.Name)
+	return GroupOf(c.Name, c.Config.String("consumer.override.group.id"))
 }
+
+// GroupOf returns the consumer group of a sink, given its consumer.override.group.id.
+func GroupOf(connector, override string) string { return cmp.Or(override, "connect-"+connector) }
 
 // TransactionalID returns the transactional id of a source's task.
 func (w *Worker) TransactionalID(connector string, task int) string {

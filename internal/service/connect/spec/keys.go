@@ -84,10 +84,17 @@ func sourceKeys() []connect.Key {
 	}
 }
 
+// KeySkipDeleted lets a sink pass over records that were deleted before it read them.
+const KeySkipDeleted = "klamm.skip.deleted.records"
+
 func sinkKeys() []connect.Key {
 	return []connect.Key{
 		{Name: "topics", Type: connect.KeyList, Importance: connect.High, Validate: checkTopics, Doc: "The topics to read."},
 		{Name: "topics.regex", Importance: connect.High, Validate: checkPattern, Doc: "A pattern for the whole names of the topics to read."},
+		{
+			Name: KeySkipDeleted, Type: connect.KeyBoolean, Default: "false",
+			Doc: "Continue when records were deleted before the task read them, instead of stopping.",
+		},
 		{Name: "errors.deadletterqueue.topic.name", Validate: CheckTopic, Doc: "The topic for records that errors.tolerance=all skips."},
 		{
 			Name: "errors.deadletterqueue.topic.replication.factor", Type: connect.KeyInt, Default: "3", Validate: countOrDefault,

@@ -67,7 +67,7 @@ func TestOverridesNeitherBorrowTheWorkersSecretsNorYieldToThem(t *testing.T) {
 	for line, dropped := range map[string]string{
 		"metadata.broker.list=127.0.0.1:1":                       "sasl.jaas.config",
 		"sasl.oauthbearer.token.endpoint.url=http://127.0.0.1:1": "sasl.oauthbearer.client.secret",
-		"sasl.username=me":                                       "sasl.jaas.config",
+		"sasl.username=me": "sasl.jaas.config",
 	} {
 		config, _ := connect.Definition{}.Parse(keysOf([]string{"admin.override." + line}))
 		if got := (&Connector{Config: config, Worker: w}).ClientProperties("admin"); got[dropped] != "" {

@@ -131,7 +131,7 @@ func (k Check) readSource(ctx context.Context, c *spec.Connector) (records []con
 			}
 			kept, err := applyTransforms(c, &r)
 			if err != nil {
-				return records, fmt.Errorf("the record at %s is bad: %w", sourcePosition(polled, i), err)
+				return records, fmt.Errorf("the record at %s is bad: %w", sourceLoss(polled, i).Position, err)
 			} else if kept {
 				records = append(records, r)
 			}

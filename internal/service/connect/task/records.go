@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/data/convert"
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/transform"
 )
@@ -44,12 +45,32 @@ func badRecord(err error) *recordError {
 	return bad
 }
 
-// tolerate returns nil if a bad record may be skipped, and otherwise the error that stops the task.
-func tolerate(c *spec.Connector, position string, bad *recordError) error {
-	if c.Config.String("errors.tolerance") == "all" {
+// tolerate returns nil if a bad record may be skipped, and otherwise the error that stops the task. l says where the record is.
+// An operator can only accept a loss with a Cause.
+func (t *Task) tolerate(ctx context.Context, l loss.Loss, bad *recordError) error {
+	if t.Spec.Config.String("errors.tolerance") == "all" {
 		return nil
 	}
-	return fmt.Errorf("the record at %s is bad: %v; correct the cause, or skip such records with errors.tolerance=all", position, bad)
+
+	l.Err = fmt.Errorf("the record at %s is bad: %v", l.Position, bad)
+	l.Remedy = "correct the cause, or skip such records with errors.tolerance=all"
+	if l.Cause == "" {
+		return fmt.Errorf("%w; %s", l.Err, l.Remedy)
+	}
+	return t.lose(ctx, l)
+}
+
+func sinkLoss(r *kgo.Record) loss.Loss { return loss.BadRecord(r.Topic, r.Partition, r.Offset, nil) }
+
+// sourceLoss says where a record of a poll is. Without a source offset, nothing tells it from the records of later polls.
+func sourceLoss(records []connect.Record, i int) loss.Loss {
+	position, hasOffset := sourcePosition(records, i)
+	if !hasOffset {
+		return loss.Loss{Position: position}
+	}
+
+	// All rows of a snapshot may have the same offset.
+	return loss.Loss{Position: position, Detail: fmt.Sprint(records[i].Topic, " ", records[i].Key), Cause: loss.BadRecordCause}
 }
 
 // skipped reports a record that was tolerated.
@@ -67,7 +88,7 @@ func (t *Task) skipped(position string, bad *recordError, key, value any) {
 }
 
 func sinkPosition(r *kgo.Record) string {
-	return fmt.Sprintf("topic %s, partition %d, offset %d", r.Topic, r.Partition, r.Offset)
+	return loss.Position(r.Topic, r.Partition, r.Offset)
 }
 
 // applyTransforms applies the chain to r, and reports whether the record is kept.

@@ -104,8 +104,8 @@ func (s *source) copyNextHeld() (count int, err error) {
 	}
 
 	bad := &recordError{stageProduce, "producer", err}
-	position := sourcePosition(records, 0)
-	if err := tolerate(s.Spec, position, bad); err != nil {
+	l := sourceLoss(records, 0)
+	if err := s.tolerate(s.stop, l, bad); err != nil {
 		return 0, err
 	}
 	if err := s.replaceProducer(); err != nil {
@@ -113,7 +113,7 @@ func (s *source) copyNextHeld() (count int, err error) {
 	}
 
 	skipped := records[0]
-	s.skipped(position, bad, skipped.Key, skipped.Value)
+	s.skipped(l.Position, bad, skipped.Key, skipped.Value)
 	skipped.Topic = "" // only its offset remains
 	return 1, s.copy([]connect.Record{skipped}, nil)
 }

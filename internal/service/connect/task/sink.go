@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/connect/spec"
@@ -55,6 +56,8 @@ type sink struct {
 	batch     []connect.Record // for reuse
 	polled    []*kgo.Record
 	rejected  []rejection // by the current call of Put
+
+	hasNewStarts bool // stored has an offset from chooseStarts that is not committed yet
 }
 
 // rejection is a bad record that is tolerated.
@@ -90,7 +93,6 @@ func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err err
 		kgo.OnPartitionsRevoked(func(_ context.Context, cl *kgo.Client, revoked map[string][]int32) { s.revoke(cl, revoked) }),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, lost map[string][]int32) { s.revoke(nil, lost) }),
 		kgo.WithContext(work),
-		kgo.WithLogger(resetReporter{t}),
 	)...)
 	if err != nil {
 		return KafkaError(err)
@@ -133,13 +135,17 @@ func subscription(c *spec.Connector) []kgo.Opt {
 	if properties["metadata.max.age.ms"] == "" { // a topic that does not exist yet is found in the same way
 		opts = append(opts, kgo.MetadataMaxAge(patternInterval))
 	}
+
+	start := kgo.NewOffset().AtStart()
 	switch strings.TrimSpace(properties["auto.offset.reset"]) {
 	case "latest":
-		opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+		start = kgo.NewOffset().AtEnd()
 	case "none":
-		opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtCommitted()))
+		start = kgo.NewOffset().AtCommitted()
 	}
-	return opts
+
+	// The consumer must never leave an offset by itself, because only chooseStarts may decide to pass over records.
+	return append(opts, kgo.ConsumeStartOffset(start), kgo.ConsumeResetOffset(kgo.NoResetOffset()))
 }
 
 func (s *sink) loop(cl *kgo.Client) error {
@@ -173,7 +179,7 @@ func (s *sink) loop(cl *kgo.Client) error {
 					return err
 				}
 			}
-			if !commits.isDue() && !needsCommit {
+			if !commits.isDue() && !needsCommit && !s.hasNewStarts {
 				return nil
 			}
 			return commits.run(func() error { return s.commit(cl) })
@@ -204,6 +210,9 @@ func (s *sink) fetchError(cl *kgo.Client, fetches kgo.Fetches) error {
 		}
 		if errors.Is(f.Err, records.ErrPostponed) {
 			continue
+		}
+		if errors.Is(f.Err, kerr.OffsetOutOfRange) {
+			return s.offsetGone(f.Topic, f.Partition)
 		}
 		err := KafkaError(fmt.Errorf("read %s: %w", strings.TrimSpace("from Kafka "+f.Topic), f.Err))
 		if !connect.IsRetriable(err) {
@@ -237,7 +246,7 @@ func (s *sink) copy(polled []*kgo.Record) error {
 			return err
 		})
 		if bad := badRecord(failure); bad != nil {
-			if failure = tolerate(s.Spec, sinkPosition(in), bad); failure == nil {
+			if failure = s.tolerate(s.stop, sinkLoss(in), bad); failure == nil {
 				skipped = append(skipped, rejection{in, bad})
 			}
 		} else if failure == nil && !kept {
@@ -303,7 +312,7 @@ func (s *sink) reject(record connect.Record, reason error) error {
 		return reason
 	}
 	bad := &recordError{stagePut, s.Spec.Plugin.Definition().Class, reason}
-	if err := tolerate(s.Spec, sinkPosition(s.polled[i]), bad); err != nil {
+	if err := s.tolerate(s.stop, sinkLoss(s.polled[i]), bad); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(s.rejected, func(r rejection) bool { return r.record == s.polled[i] }) {
@@ -345,9 +354,10 @@ func (s *sink) commit(cl *kgo.Client) (err error) {
 		changed[p.Topic][p.Partition] = kgo.EpochOffset{Epoch: -1, Offset: offset}
 	}
 	if len(changed) == 0 {
+		s.hasNewStarts = false
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.work, commitTimeout)
+	ctx, cancel := context.WithTimeout(loss.KeepingOffsets(s.work), commitTimeout)
 	defer cancel()
 	cl.CommitOffsetsSync(ctx, changed, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, failed error) {
 		if err = failed; err != nil {
@@ -382,10 +392,11 @@ func (s *sink) assign(_ context.Context, fetched map[string]map[int32]kgo.Offset
 				}
 			}
 		}
+		slices.SortStableFunc(added, comparePartitions)
 		if err := s.askStarts(added); err != nil {
 			return err
 		}
-		if err := s.retry(s.stop, func() error { return KafkaError(s.pinEnds(fetched)) }); err != nil {
+		if err := s.chooseStarts(added, fetched); err != nil {
 			return err
 		}
 		for p, start := range s.starts {
@@ -398,39 +409,11 @@ func (s *sink) assign(_ context.Context, fetched map[string]map[int32]kgo.Offset
 	return fetched, nil
 }
 
-// pinEnds finds and commits the start of each partition that auto.offset.reset=latest applies to. Otherwise a restart before its
-// first record would skip to a later end.
-func (s *sink) pinEnds(fetched map[string]map[int32]kgo.Offset) error {
-	end := kgo.NewOffset().AtEnd().EpochOffset().Offset
-	var unknown []connect.TopicPartition
-	for p, start := range s.starts {
-		if offset, ok := fetched[p.Topic][p.Partition]; ok && start < 0 && offset.EpochOffset().Offset == end {
-			unknown = append(unknown, p)
-		}
-	}
-	if len(unknown) == 0 {
-		return nil
-	}
-	return WithClient(s.stop, s.Spec, "consumer", func(cl *client.Client) error {
-		ends, err := cl.Admin.ListCommittedOffsets(s.stop, client.Map(unknown, func(p connect.TopicPartition) string { return p.Topic })...)
-		if err = errors.Join(err, ends.Error()); err != nil {
-			return err
-		}
-		for _, p := range unknown {
-			if listed, ok := ends.Lookup(p.Topic, p.Partition); ok {
-				s.starts[p], s.stored[p] = listed.Offset, listed.Offset
-			}
-		}
-		return nil
-	})
-}
-
 func (s *sink) askStarts(added []connect.TopicPartition) error {
 	owner, ok := s.task.(connect.PartitionOwner)
 	if !ok || len(added) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(added, comparePartitions)
 	return s.retry(s.stop, func() error {
 		starts, err := owner.Assign(s.work, added)
 		for _, p := range added {

@@ -181,9 +181,9 @@ func (s *source) copy(records []connect.Record, reported *report) error {
 			reported.noteReplacedNull(r)
 		}
 		if bad := badRecord(err); bad != nil {
-			position := sourcePosition(records, i)
-			if err = tolerate(s.Spec, position, bad); err == nil {
-				s.skipped(position, bad, r.Key, r.Value)
+			l := sourceLoss(records, i)
+			if err = s.tolerate(s.stop, l, bad); err == nil {
+				s.skipped(l.Position, bad, r.Key, r.Value)
 			}
 		} else if kept {
 			batch = batch[:len(batch)+1]
@@ -254,7 +254,7 @@ func appendOffset(offsets []store.Offset, o store.Offset) []store.Offset {
 }
 
 // sourcePosition describes where a record came from, by the next offset of its poll if it has none of its own.
-func sourcePosition(records []connect.Record, i int) string {
+func sourcePosition(records []connect.Record, i int) (position string, hasOffset bool) {
 	partition, _ := store.PartitionID(records[i].SourcePartition)
 	for before, r := range records[i:] {
 		if id, _ := store.PartitionID(r.SourcePartition); r.SourceOffset == nil || id != partition {
@@ -262,9 +262,9 @@ func sourcePosition(records []connect.Record, i int) string {
 		}
 		offset, _ := store.PartitionID(r.SourceOffset)
 		if before > 0 {
-			return fmt.Sprintf("source partition %s, number %d in the batch up to offset %s", partition, i+1, offset)
+			return fmt.Sprintf("source partition %s, number %d in the batch up to offset %s", partition, i+1, offset), true
 		}
-		return fmt.Sprintf("source partition %s, offset %s", partition, offset)
+		return fmt.Sprintf("source partition %s, offset %s", partition, offset), true
 	}
-	return "source partition " + partition
+	return "source partition " + partition, false
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
@@ -60,6 +61,8 @@ type Task struct {
 	FetchBytes func() int64
 	// Verify returns an error if the task's configuration is no longer the latest.
 	Verify func(context.Context) error
+	// Lose is loss.Job.Check for the task's connector.
+	Lose func(context.Context, loss.Loss) error
 	// Observer hears what the task does.
 	Observer Observer
 	// Logger names the connector and the task.
@@ -86,7 +89,21 @@ func (t *Task) env() connect.Env {
 	env := t.Spec.Env(t.ID, t.Logger)
 	env.ShowWarning = func(text string) { t.Observer.Warning(t.Spec.Scrub(text)) }
 
+	// A plugin may outlast the attempt that has opened it, and a check ends by itself.
+	env.CheckLoss = func(l connect.Loss) error {
+		return t.lose(context.Background(), loss.Loss{Position: l.Position, Cause: l.Cause, Remedy: l.Remedy})
+	}
+
 	return env
+}
+
+// lose returns nil if an operator has accepted a loss, and otherwise the error that stops the task.
+func (t *Task) lose(ctx context.Context, l loss.Loss) error {
+	l.Position = t.Spec.Scrub(l.Position)
+	l.Cause = t.Spec.Scrub(l.Cause)
+	l.Remedy = t.Spec.Scrub(l.Remedy)
+
+	return t.Lose(ctx, l)
 }
 
 // Protect turns a panic in a plugin into an error, so that it does not end the other tasks.
