@@ -13,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/kafka/frontier"
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/process/budget"
@@ -65,6 +66,8 @@ type Options struct {
 	OnFault func(queryID string, f exec.Fault)
 	// StateOf says how a persistent query that is not paused is doing. It is nil unless this process runs them.
 	StateOf func(*catalog.Query) QueryState
+	// StoppedAt returns the loss at which a query has failed in this process, or nil. It is set with StateOf.
+	StoppedAt func(*catalog.Query) *loss.Error
 	// MissingRight names a right that the server lacks to run an application for a team, or returns "". It may be nil.
 	MissingRight func(ctx context.Context, application string) (string, error)
 	// CheckOwner returns why a new query could not run with the rights of its owner. It may be nil.
@@ -84,6 +87,7 @@ type Engine struct {
 
 	tables   *exec.TableCache
 	captures captures
+	stops    stops
 	disk     *spill.Disk  // may be nil
 	reserved atomic.Int64 // bytes of all queries
 	// heldReadings has a servedReading for each snapshot that another server holds, by its id.
@@ -95,6 +99,7 @@ func New(o Options) *Engine {
 	o.ServiceID, o.QueryMemoryBytes = cmp.Or(o.ServiceID, DefaultServiceID), cmp.Or(o.QueryMemoryBytes, DefaultQueryMemoryBytes)
 	o.TotalMemoryBytes = cmp.Or(o.TotalMemoryBytes, 4*o.QueryMemoryBytes)
 	e := &Engine{Options: o, Functions: function.NewLibrary()}
+	e.stops.ledger = loss.NewLedger()
 	e.captures.tracker = frontier.NewTracker()
 	e.captures.types = map[string]knownTypes{}
 	if o.SpillBytes >= 0 {
@@ -167,6 +172,8 @@ type Statement struct {
 
 	dialect   string // in which it was parsed, which a later SET does not change
 	extension Extension
+	// precondition may refuse the catalog on which the statement is about to run. It may be nil.
+	precondition func(*catalog.Catalog) error
 }
 
 // Result is a *Status, a *Query, a *Printout or a Listing.
@@ -249,6 +256,12 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 		if err != nil {
 			return nil, fmt.Errorf("read the command topic %s: %w", catalog.Topic(s.ServiceID), err)
 		}
+		if statement.precondition != nil {
+			if err := statement.precondition(c); err != nil {
+				return nil, err
+			}
+		}
+
 		x := &execution{Session: s, ctx: ctx, catalog: c, sql: statement.SQL, meter: meter.New(ctx, "the statement")}
 		x.Cluster, x.keepsRunning = s.Cluster, keepsRunning(statement.Statement)
 		x.Functions = cmp.Or(statement.extension.Functions, s.Functions)

@@ -94,6 +94,10 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 		return nil, err
 	}
 
+	if err := x.checkWriters(p); err != nil {
+		return nil, err
+	}
+
 	x.warnAboutVersions(p)
 	q := &Query{ID: "query_" + rand.Text()[:12], Plan: p, Warnings: x.planner.Warnings, engine: x.Engine, cluster: x.Cluster}
 	q.topicIDs, q.functions = x.topicIDs, x.Functions

@@ -87,6 +87,7 @@ var remedies = strings.NewReplacer(
 // Configure applies the settings of a persistent query to the configuration of its application.
 func Configure(c *streams.Config, s settings.Settings) {
 	c.Standbys, c.AtLeastOnce = s.Int(settings.Standbys), s.String(settings.Guarantee) == "at_least_once"
+	c.SkipDeletedRecords = s.Bool(settings.SkipDeletedRecords)
 	c.CommitInterval = time.Duration(s.Int(settings.CommitInterval)) * time.Millisecond
 	c.MaxTimeAhead = time.Duration(s.Int(settings.MaxTimeAhead)) * time.Millisecond
 	c.BacklogCommitInterval = time.Duration(s.Int(settings.BacklogCommitInterval)) * time.Millisecond

@@ -31,6 +31,7 @@ const (
 	FailOnBadRecord       = "ksql.fail.on.deserialization.error"
 	FailOnBadTimestamp    = "ksql.timestamp.throw.on.invalid"
 	FailOnBadResult       = "ksql.fail.on.production.error"
+	SkipDeletedRecords    = "klamm.skip.deleted.records"
 	MaxTimeAhead          = "klamm.max.time.ahead.ms"
 	Repartition           = "klamm.repartition"
 	TableScans            = "ksql.query.pull.table.scan.enabled"
@@ -86,6 +87,8 @@ func Keys() []Key {
 			Doc: "Whether a record without a valid time in its TIMESTAMP column fails the query, instead of being skipped."},
 		{Name: FailOnBadResult, Default: "false", Values: flag, Since: "0.5",
 			Doc: "Whether a row that cannot be written or stored fails a persistent query, instead of being dropped."},
+		{Name: SkipDeletedRecords, Default: "false", Values: flag, Since: "0.8",
+			Doc: "Whether a persistent query continues when records were deleted before it read them, instead of stopping."},
 		{Name: MaxTimeAhead, Default: "3600000", Highest: 1 << 42, Since: "0.5",
 			Doc: "How far ahead of the wall clock a row may move a query's time. 0 means no limit, as in a push query " +
 				"that does not set it."},

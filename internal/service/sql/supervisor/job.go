@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/catalog"
@@ -65,6 +66,7 @@ type job struct {
 	colocations *exec.Colocations
 
 	view     viewJob
+	losses   *loss.Job
 	faults   exec.Faults
 	restarts atomic.Int64
 	attempt  atomic.Pointer[attempt]           // nil while it does not run
@@ -201,7 +203,7 @@ func (j *job) run(ctx context.Context) {
 		}
 
 		j.readOnly.Store(nil)
-		err = engine.AdviseRebuild(j.renamed(), exec.Reason(err))
+		err = engine.AdviseRebuild(j.renamed(), j.adviseAcceptance(exec.Reason(err)))
 		err = engine.AdviseFailover(j.renamed(), err)
 		if time.Since(began) > maxBackoff {
 			delays.Reset()
@@ -213,7 +215,7 @@ func (j *job) run(ctx context.Context) {
 		j.logger.Error("a persistent query has failed, and will start again", "event", "query_failed", "error", err, "in", delay.String())
 
 		j.failure.Store(&failure{failedAt, err, j.committedLag(ctx)})
-		if !backoff.Sleep(ctx, delay-time.Since(failedAt)) {
+		if !j.pause(ctx, delay-time.Since(failedAt)) {
 			return
 		}
 		j.restarts.Add(1)
@@ -246,6 +248,12 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 		return j.runInPool(ctx, rows, limits)
 	}
 
+	end, err := j.beginLosses(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+
 	a := &attempt{began: time.Now(), threads: make([]*streams.App, j.query.Plan.Settings.Int(settings.Threads))}
 	for i := range a.threads {
 		if a.threads[i], err = j.newThread(rows, i, limits); err != nil {
@@ -257,7 +265,7 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 		j.earlier.Store(new(j.warnings(a)))
 		j.attempt.Store(nil)
 	}()
-	ctx, cancel := context.WithCancelCause(budget.WithPool(ctx, j.engine.Memory))
+	ctx, cancel := context.WithCancelCause(loss.WithJob(budget.WithPool(ctx, j.engine.Memory), j.losses))
 	defer cancel(nil)
 	var running sync.WaitGroup
 	for _, thread := range a.threads {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/format"
@@ -74,6 +75,7 @@ func New(o Options) *Supervisor {
 // Serve sets the options through which an engine asks about the queries.
 func (s *Supervisor) Serve(o *engine.Options) {
 	o.StateOf = s.StateOf
+	o.StoppedAt = s.stoppedAt
 	o.MissingRight = s.missingRight
 	o.CheckOwner = s.CheckOwner
 	o.OwnClient = s.OwnClient
@@ -216,6 +218,7 @@ func (s *Supervisor) reconcile(ctx context.Context, wanted map[string]*catalog.Q
 		}
 		jobCtx, stop := context.WithCancel(ctx)
 		j := &job{Supervisor: s, query: q, stop: stop, logger: s.o.Logger.With("query", q.ID)}
+		j.losses = loss.NewJob(loss.Options{Name: s.engine.JobOf(q), Group: q.Application, Logger: j.logger})
 		j.pool, j.below, j.withdraw = s.poolOf(q), writers.below(q), func() {}
 		if j.pool != nil {
 			j.withdraw = j.pool.roster.Expect(q.PooledChangelog())
@@ -225,6 +228,7 @@ func (s *Supervisor) reconcile(ctx context.Context, wanted map[string]*catalog.Q
 		running.Go(func() { j.watchView(jobCtx) })
 		running.Go(func() {
 			j.run(jobCtx)
+			j.clearStops(ctx)
 			j.ended.Store(true)
 			cadence.Wake(ended)
 		})

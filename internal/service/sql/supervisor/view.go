@@ -112,6 +112,7 @@ func (j *job) watchView(ctx context.Context) {
 
 	watcher := j.watcher()
 	watcher.Cache = &j.reports
+	stops := viewStops{job: j}
 
 	for j.query.Plan.View != nil && ctx.Err() == nil {
 		if report, err := watcher.Report(ctx, j.query); err == nil {
@@ -119,6 +120,10 @@ func (j *job) watchView(ctx context.Context) {
 			if report.Lag != engine.UnknownLag {
 				j.view.backlog.observe(report.End-report.Lag, report.End, time.Now())
 				j.view.holds.observe(report.Holds, time.Now())
+			}
+
+			if err := stops.follow(ctx, report.Status); err != nil {
+				j.logger.Debug("cannot update the stops of a view", "error", err)
 			}
 		}
 		backoff.Sleep(ctx, cadence.Stagger(reportInterval, reportInterval))
