@@ -27,6 +27,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/explain"
 	"github.com/klamm/klamm/internal/cli/generate"
 	"github.com/klamm/klamm/internal/cli/group"
+	"github.com/klamm/klamm/internal/cli/job"
 	"github.com/klamm/klamm/internal/cli/kafka"
 	"github.com/klamm/klamm/internal/cli/local"
 	"github.com/klamm/klamm/internal/cli/mirror"
@@ -165,7 +166,7 @@ func Root(a *app.App) *cobra.Command {
 		properties.Init(a), properties.Noun(a), run.Format(a))
 	add("data", topic.Noun(a), recordcmd.Produce(a), recordcmd.Consume(a), recordcmd.Tail(a), group.Noun(a),
 		share.Noun(a), queue.Noun(a), sql.Noun(a, run.SQLServe(a)), streams.Noun(a), schemacmd.Noun(a),
-		connectcmd.Noun(a), txn.Noun(a))
+		connectcmd.Noun(a), job.Noun(a), txn.Noun(a))
 	add("operate", cluster.Noun(a, apply.Export(a)), apply.Command(a), cluster.Nodes(a), partition.Noun(a), backup.Noun(a),
 		mirror.Noun(a, run.MirrorServe(a)), team.Noun(a), user.Noun(a),
 		token.Noun(a), acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a),

@@ -41,6 +41,7 @@
 //   - teams: manages a user, its ACLs and its quotas together
 //   - tiers: asks brokers about tiered storage
 //   - topics: finds and describes topics
+//   - stops: lists the jobs that have stopped at a loss, and accepts it
 //   - txns: describes transactions, and ends hanging ones
 //   - users: manages SCRAM users
 package client
