@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/shares"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/team"
 	"github.com/klamm/klamm/internal/service/access"
@@ -70,6 +71,7 @@ func actions() map[string]condition {
 		"/connector/save":      mayChangeConnectors,
 		"/connector/control":   mayChangeConnectors,
 		"/sql/queries/control": topic(auth.Write),
+		"/stop/accept":         on(loss.TopicName, topic(auth.Write)),
 
 		"/node/drain":      allOf(cluster(auth.Alter), cluster(auth.AlterConfigs)),
 		"/node/undrain":    cluster(auth.AlterConfigs),

@@ -45,6 +45,7 @@ var actionRights = []struct{ path, target, rights, body string }{
 	{"/queue/pause", "q", "alter-configs group:q", ""},
 	{"/queue/resume", "q", "alter-configs group:q", ""},
 	{"/group/redrive", "q", "write topic:q, describe-configs group:q, read topic:dlq.q, read group:klamm-redrive-q", ""},
+	{"/stop/accept", "", "write topic:_klamm_losses", ""},
 	{"/transaction/abort", "x", "write txn:x", ""},
 	{"/subject/register", "t-value", "write topic:t", ""},
 	{"/subject/delete", "t-key", "delete topic:t", ""},

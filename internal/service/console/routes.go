@@ -55,6 +55,7 @@ func routes() []route {
 		groupRoutes(),
 		queueRoutes(),
 		transactionRoutes(),
+		stopRoutes(),
 		clientRoutes(),
 		teamRoutes(),
 		tierRoutes(),

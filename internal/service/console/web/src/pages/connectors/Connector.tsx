@@ -7,6 +7,7 @@ import { ActionButton } from '../../ui/Action';
 import { Command } from '../../ui/Command';
 import { Page, Section, Tabs } from '../../ui/Page';
 import { Empty, Loaded } from '../../ui/States';
+import { Stops } from '../../ui/Stops';
 import { Table, type Column } from '../../ui/Table';
 import { Code, Text } from '../../ui/Text';
 import { ConfigDialog } from './ConfigDialog';
@@ -99,6 +100,7 @@ export function Connector({ name, tab }: { name: string; tab?: string }): ReactN
           It runs in Java, because <Text value={details.runtime_reason} />. Klamm’s guarantees and file guards do not apply there.
         </p>
       )}
+      <Stops kinds={['connector']} job={name} />
       {query.data && <Tabs base={['connectors', name]} current={tab} tabs={[['tasks', 'Tasks'], ['configuration', 'Configuration']]} />}
       <Loaded query={query}>{(data) => (tab === 'configuration' ? <Configuration config={data.config} /> : <Tasks name={name} details={data} />)}</Loaded>
     </Page>

@@ -6,6 +6,7 @@ import type { PageProps } from '../../shell/sections';
 import { ActionButton } from '../../ui/Action';
 import { Page } from '../../ui/Page';
 import { Empty, Loaded } from '../../ui/States';
+import { Stops } from '../../ui/Stops';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Text } from '../../ui/Text';
 import { ConfigDialog } from './ConfigDialog';
@@ -56,6 +57,7 @@ function Connectors(): ReactNode {
   return (
     <Page title="Connectors" facts={connectors.data && plural(connectors.data.total, 'connector')}
       actions={connectors.data && create('primary')}>
+      <Stops kinds={['connector']} />
       <Loaded query={connectors}>
         {({ items, total }) => (
           <>

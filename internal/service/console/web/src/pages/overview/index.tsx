@@ -5,6 +5,7 @@ import { Link, setParams, useParam } from '../../lib/router';
 import { Options, type Choices } from '../../ui/Field';
 import { Page, Section } from '../../ui/Page';
 import { Empty, Loaded, Notes } from '../../ui/States';
+import { Stops } from '../../ui/Stops';
 import { GroupTable } from '../groups/GroupTable';
 import { NoTopics } from '../topics/CreateTopic';
 import { Chart } from './Chart';
@@ -79,6 +80,7 @@ export default function Overview(): ReactNode {
   return (
     <Page title="Overview" facts={sample.data && facts(sample.data)} actions={span}>
       <Health />
+      <Stops />
       <Loaded query={sample}>
         {(latest) => (
           <>

@@ -4,6 +4,7 @@ import { useSession } from '../../lib/session';
 import type { PageProps } from '../../shell/sections';
 import { Page, Tabs } from '../../ui/Page';
 import { Loaded } from '../../ui/States';
+import { Stops } from '../../ui/Stops';
 import { Queries } from './Queries';
 import { Views } from './Views';
 import { Workbench } from './Workbench';
@@ -28,6 +29,7 @@ export default function SQL({ path: [tab] }: PageProps): ReactNode {
     : 'Statements run on the SQL server, with your own rights.';
   return (
     <Page title="SQL" facts={facts}>
+      <Stops kinds={['query', 'view']} />
       <Tabs base={['sql']} current={tab}
         tabs={[['editor', 'Editor'], ['views', 'Views'], ['queries', 'Running queries']]} />
       <Content tab={tab} />

@@ -6,6 +6,7 @@ import { Link, href } from '../../lib/router';
 import type { PageProps } from '../../shell/sections';
 import { Page } from '../../ui/Page';
 import { Empty, Loaded, Notes } from '../../ui/States';
+import { Stops } from '../../ui/Stops';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Amount } from '../../ui/Text';
 import { GroupName } from '../groups/GroupTable';
@@ -54,6 +55,7 @@ function Applications(): ReactNode {
   const applications = useGet<List<Row>>('/applications', params, { keep: true, every: 5000 });
   return (
     <Page title="Streams" facts={applications.data && plural(applications.data.total, 'application')}>
+      <Stops kinds={['application', 'flow']} />
       <Loaded query={applications}>
         {({ items, total, notes }) => (
           <>
