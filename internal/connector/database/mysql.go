@@ -101,6 +101,8 @@ func classifyMySQL(err error) errorClass {
 	switch {
 	case errors.Is(err, driver.ErrPktTooLarge):
 		return badRow
+	case isUntrusted(err):
+		return failure
 	case !ok:
 		return outage
 	}

@@ -35,6 +35,7 @@ const (
 // mysqlTLS is what the parameters say about TLS.
 type mysqlTLS struct {
 	mode     tlsMode
+	isChosen bool     // the user has named the mode
 	trustAll bool     // the user has turned the check of certificates off
 	roots    string   // the path of a PEM file, or ""
 	versions []uint16 // empty for all
@@ -83,6 +84,10 @@ func (s *Security) SecureMySQL(env connect.Env, config *driver.Config, base *tls
 		t.mode = max(t.mode, verifyCA)
 	}
 
+	if base.RootCAs == nil && !t.trustAll && !t.isChosen && !isLoopback(config.Addr) {
+		t.mode = verifyIdentity
+	}
+
 	switch t.mode {
 	case preferred, required:
 		base.InsecureSkipVerify = true
@@ -102,6 +107,7 @@ func (s *Security) mysqlTLS(mariaDB bool) (t mysqlTLS, err error) {
 	}
 	choice := s.takeChoice("sslMode", slices.Sorted(maps.Keys(modes))...)
 	t.mode = modes[choice.value]
+	t.isChosen = t.mode != unsetMode
 
 	useSSL := s.takeFlag("useSSL")
 	if useSSL.value == "false" && t.mode == unsetMode {

@@ -94,7 +94,7 @@ func PostgresConfig(env connect.Env, u *url.URL, security *Security, user, passw
 func IsPostgresOutage(err error) bool { return classifyPostgres(err) == outage }
 
 func postgresConfig(t target) (*pgx.ConnConfig, error) {
-	settings, err := t.security.postgresSettings()
+	settings, err := t.security.postgresSettings(t.url.Host)
 	if err != nil {
 		return nil, err
 	}
@@ -132,6 +132,10 @@ func postgresConfig(t target) (*pgx.ConnConfig, error) {
 }
 
 func classifyPostgres(err error) errorClass {
+	if isUntrusted(err) {
+		return failure
+	}
+
 	refusal, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok {
 		return outage

@@ -14,12 +14,12 @@ const systemRoots = "system"
 
 // CheckPostgres returns errors for the parameters that cannot take effect in PostgreSQL's driver. It consumes s.
 func (s *Security) CheckPostgres() error {
-	_, err := s.postgresSettings()
+	_, err := s.postgresSettings("")
 	return err
 }
 
-// postgresSettings translates the parameters of Java's driver into libpq's.
-func (s *Security) postgresSettings() (url.Values, error) {
+// postgresSettings translates the parameters of Java's driver into libpq's. hosts is the list in the URL.
+func (s *Security) postgresSettings(hosts string) (url.Values, error) {
 	// Empty settings keep the driver from using the worker's own password file and certificates.
 	settings := url.Values{"passfile": {""}}
 
@@ -77,6 +77,8 @@ func (s *Security) postgresSettings() (url.Values, error) {
 	mode := s.takeChoice("sslmode", "disable", "allow", "prefer", "require", "verify-ca", "verify-full")
 	switch {
 	case mode.value == "" && ssl.value == "true" && validates:
+		mode.value = "verify-full"
+	case mode.value == "" && roots.value == "" && validates && !isLoopback(hosts):
 		mode.value = "verify-full"
 	case mode.value == "disable" && demand.key != "":
 		s.refuse(demand, fmt.Sprintf("needs TLS, which %s turns off; set that to verify-full", mode))

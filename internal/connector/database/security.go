@@ -48,7 +48,7 @@ func ReadSecurity(config connect.Config, own []connect.Key, prefixes ...string) 
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		name, ok := parameterName(key, prefixes)
 		value := strings.TrimSpace(values[key])
-		if ok && value != "" && !slices.ContainsFunc(own, func(k connect.Key) bool { return k.Matches(key) }) {
+		if ok && config.IsSet(key) && !slices.ContainsFunc(own, func(k connect.Key) bool { return k.Matches(key) }) {
 			s.add(name, parameter{key: key, value: value})
 		}
 	}
@@ -86,7 +86,7 @@ func (s *Security) add(name string, p parameter) {
 	name = fold(name)
 	first, repeated := s.byName[name]
 
-	// Debezium's keys have a default for the mode, which yields to a choice.
+	// Debezium's default for the mode is often spelled out, and yields to another choice.
 	isDefault := func(p parameter) bool {
 		return name == "sslmode" && strings.HasPrefix(strings.ToLower(p.value), "prefer")
 	}

@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"io"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -113,9 +114,46 @@ func TestALoginIsSentOnlyToAServerThatTheTLSModeTrusts(t *testing.T) {
 			}
 			_, err = Open(t.Context(), connect.Env{Config: config, CheckPath: func(string) error { return nil }}, true)
 			_ = l.Close()
+			if c.want == "" && strings.Contains(strings.ToLower(parameters), "verify-full") && connect.IsRetriable(err) {
+				t.Errorf("%s with %s waits for an untrusted server: %v", scheme, parameters, err)
+			}
 			if got := <-first; got != c.want {
 				t.Errorf("%s with %s: the login went over %q, want %q; the error is %v", scheme, parameters, got, c.want, err)
 			}
+		}
+	}
+}
+
+func TestAnotherMachineMustProveItsNameUnlessAModeIsChosen(t *testing.T) {
+	for _, c := range []struct {
+		host, postgresql, mysql string
+		verifies                bool
+	}{
+		{"db.example:1", "", "", true},
+		{"192.0.2.1:1", "channelBinding=require", "useSSL=true", true},
+		{"localhost.example:1", "", "requireSSL=true", true},
+		{"db.example:1", "sslmode=prefer", "sslMode=PREFERRED", false},
+		{"db.example:1", "sslmode=require", "sslMode=REQUIRED", false},
+		{"db.example:1", "sslfactory=org.postgresql.ssl.NonValidatingFactory", "verifyServerCertificate=false", false},
+		{"localhost:1", "", "", false},
+		{"[::1]:1", "", "", false},
+	} {
+		security := func(parameters string) *Security {
+			query, _ := url.ParseQuery(parameters)
+			s := ReadSecurity(connect.Config{}, nil)
+			s.addURL(query)
+			return s
+		}
+
+		settings, err := security(c.postgresql).postgresSettings(c.host)
+		if err != nil || (settings.Get("sslmode") == "verify-full") != c.verifies {
+			t.Errorf("%+v: PostgreSQL gets %v and %v", c, settings, err)
+		}
+
+		config := MySQLConfig(c.host, "me", "")
+		err = security(c.mysql).SecureMySQL(connect.Env{}, config, &tls.Config{}, false)
+		if err != nil || (!config.TLS.InsecureSkipVerify && !config.AllowFallbackToPlaintext) != c.verifies {
+			t.Errorf("%+v: MySQL gets %+v and %v", c, config, err)
 		}
 	}
 }
