@@ -96,11 +96,11 @@ func EnabledServices(cfg nodeconfig.Config) []services.Kind {
 
 // CheckServices checks the keys of a node's services.
 func CheckServices(cfg nodeconfig.Config, environ []string) error {
+	unknown := UnknownServiceKeys(cfg)
 	for _, kind := range EnabledServices(cfg) {
 		if _, err := kind.Parse(cfg.Services[kind.Name], services.Process{Environ: environ, Node: &services.Node{}}); err != nil {
-			unknown := UnknownServiceKeys(cfg)
 			return unknown.addTo(err)
 		}
 	}
-	return nil
+	return unknown.refusal()
 }

@@ -72,5 +72,8 @@ func CheckServiceFile(kind services.Kind, file string,
 	if _, err := kind.Parse(values, services.Process{Environ: environ}); err != nil {
 		return nil, unknown, invalid(file, unknown.addTo(err))
 	}
+	if err := unknown.refusal(); err != nil {
+		return nil, unknown, invalid(file, err)
+	}
 	return values, unknown, nil
 }

@@ -3,9 +3,12 @@ package nodefile
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/services"
@@ -13,7 +16,9 @@ import (
 
 // UnknownKeys has a message for each key that its service does not know. Each begins with the key's place.
 type UnknownKeys struct {
-	// Misspelled are about keys that are close to a known one.
+	// Slips are about keys that are one slip away from a known one. They are refused.
+	Slips []string
+	// Misspelled are about other keys that are close to a known one.
 	Misspelled []string
 	// Others are about the rest, which may be right for the Java product that the file was written for.
 	Others []string
@@ -35,7 +40,12 @@ func (u *UnknownKeys) check(kind services.Kind, key nodeconfig.PlacedKey) {
 	message := fmt.Sprintf("%s%s is unknown to %s", key.Place, key.Name, kind.Title)
 
 	if intended := keys.Intended(name); intended != "" {
-		u.Misspelled = append(u.Misspelled, message+"; did you mean "+prefix+intended+"?")
+		message += "; did you mean " + prefix + intended + "?"
+		if config.IsSlip(name, intended) {
+			u.Slips = append(u.Slips, message)
+		} else {
+			u.Misspelled = append(u.Misspelled, message)
+		}
 		return
 	}
 	if keys.Knows(name) {
@@ -54,9 +64,28 @@ func (u *UnknownKeys) check(kind services.Kind, key nodeconfig.PlacedKey) {
 	u.Others = append(u.Others, message)
 }
 
+// RefuseSlips returns an error if a key of a service that runs alone is one slip away from a known one.
+func RefuseSlips(kind services.Kind, values map[string]string) error {
+	var unknown UnknownKeys
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		unknown.check(kind, nodeconfig.PlacedKey{Name: name})
+	}
+
+	return unknown.refusal()
+}
+
+// refusal returns an error for the slips, or nil.
+func (u *UnknownKeys) refusal() error {
+	if len(u.Slips) == 0 {
+		return nil
+	}
+
+	return errors.New(strings.Join(u.Slips, "\n"))
+}
+
 // addTo adds the messages to the error of a service, which knows neither the place of a key nor the intended one.
 func (u *UnknownKeys) addTo(err error) error {
-	for _, message := range append(u.Misspelled, u.Others...) {
+	for _, message := range slices.Concat(u.Slips, u.Misspelled, u.Others) {
 		err = errors.Join(err, errors.New(message))
 	}
 	return err

@@ -59,21 +59,22 @@ func TestCheckNamesThePlaceOfAMisspelledKeyAndTheIntendedOne(t *testing.T) {
 	enabled := "klamm.services=" + strings.Join(services.Names(), ",")
 	for _, c := range []struct {
 		written, intended string
-		refused           bool // by a service that runs
+		refused           bool // because it is only one slip away
 	}{
-		{"registry.listners", "registry.listeners", false},
-		{"registry.kafkastore.sasl.mechansim", "registry.kafkastore.sasl.mechanism", false},
-		{"connect.grup.id", "connect.group.id", false},
-		{"connect.offset.storage.topc", "connect.offset.storage.topic", false},
-		{"connect.producer.lingr.ms", "connect.producer.linger.ms", false},
-		{"connect.value.converter.schemas.enabled", "connect.value.converter.schemas.enable", false},
-		{"sql.ksql.servce.id", "sql.ksql.service.id", false},
-		{"rest.listeners.https.ssl.keystore.locaton", "rest.listeners.https.ssl.keystore.location", false},
-		{"regsitry.listeners", "registry.listeners", false},
-		{"restproxy.listners", "rest.listeners", false},
+		{"registry.listners", "registry.listeners", true},
+		{"registry.kafkastore.sasl.mechansim", "registry.kafkastore.sasl.mechanism", true},
+		{"connect.grup.id", "connect.group.id", true},
+		{"connect.offset.storage.topc", "connect.offset.storage.topic", true},
+		{"connect.producer.lingr.ms", "connect.producer.linger.ms", true},
+		{"connect.value.converter.schemas.enabled", "connect.value.converter.schemas.enable", true},
+		{"sql.ksql.servce.id", "sql.ksql.service.id", true},
+		{"rest.listeners.https.ssl.keystore.locaton", "rest.listeners.https.ssl.keystore.location", true},
+		{"regsitry.listeners", "registry.listeners", true},
 		{"console.clusters.eu.raed.only", "console.clusters.eu.read.only", true},
 		{"scheduler.securty.protocol", "scheduler.security.protocol", true},
 		{"mirror.allowed_paths", "mirror.allowed.paths", true},
+		{"restproxy.listners", "rest.listeners", false},
+		{"registry.lstners", "registry.listeners", false},
 	} {
 		written, intended := "klamm."+c.written, "klamm."+c.intended
 		variable := nodeconfig.VariableOfKey(written)
@@ -82,7 +83,7 @@ func TestCheckNamesThePlaceOfAMisspelledKeyAndTheIntendedOne(t *testing.T) {
 			expect := func(place string, environ []string, args ...string) {
 				exit, out := runCheck(t, environ, args...)
 				suggests := strings.Contains(out, intended+"?") || strings.Contains(out, nodeconfig.VariableOfKey(intended)+"?")
-				if !suggests || !strings.Contains(out, place) || (exit != 0) != (c.refused && line == enabled) {
+				if !suggests || !strings.Contains(out, place) || (exit != 0) != c.refused {
 					t.Errorf("%s with %q: exit %d: %s", place, line, exit, out)
 				}
 			}
@@ -115,8 +116,8 @@ func TestCheckDoesNotWarnOfTheKeysOfTheJavaProducts(t *testing.T) {
 
 func TestCheckReadsTheFileOfAStandaloneService(t *testing.T) {
 	for _, kind := range services.All() {
-		_, out := runCheck(t, nil, "--service", kind.Name, file(t, "# a comment", "listners=http://localhost:1"))
-		if !strings.Contains(out, "server.properties:2: listners is unknown to "+kind.Title+"; did you mean listeners?") {
+		exit, out := runCheck(t, nil, "--service", kind.Name, file(t, "# a comment", "listners=http://localhost:1"))
+		if exit == 0 || !strings.Contains(out, "server.properties:2: listners is unknown to "+kind.Title+"; did you mean listeners?") {
 			t.Error(out)
 		}
 	}

@@ -68,7 +68,7 @@ func TestAMigratedFileIsOneThatANodeObeys(t *testing.T) {
 			[]string{"# mine", "log.dirs=/a,\\", "  /b", "! also mine"}, nil, nil},
 		{"what cannot be obeyed is never dropped in silence", "broker.id=1\nlog.dirs=/d\nadvertised.listeners=OUTSIDE://k1:9092\nlisteners=OUTSIDE://:9092\nnum.partitions=many\n", app.ExitPartly,
 			[]string{"#listeners=OUTSIDE://:9092", "#advertised.listeners=OUTSIDE://k1:9092", "#num.partitions=many"}, []string{"listeners=OUTSIDE://:9092"}, []string{"it depends on listeners, which is refused", "3 keys refused"}},
-		{"typing errors and keys of topics", "broker.id=1\nlog.dirs=/d\nnum.partitons=3\nretention.ms=5\n", 0, []string{"#num.partitons=3", "#retention.ms=5"}, nil, []string{"did you mean num.partitions?", "klamm topic alter"}},
+		{"typing errors and keys of topics", "broker.id=1\nlog.dirs=/d\nnum.parttons=3\nretention.ms=5\n", 0, []string{"#num.parttons=3", "#retention.ms=5"}, nil, []string{"did you mean num.partitions?", "klamm topic alter"}},
 		{"production with TLS and SASL", "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@k1:9093\nadvertised.listeners=SASL_SSL://k1:9092\nlisteners=SASL_SSL://:9092,CONTROLLER://:9093\ninter.broker.listener.name=SASL_SSL\ncontroller.listener.names=CONTROLLER\n" +
 			"listener.security.protocol.map=CONTROLLER:SSL,SASL_SSL:SASL_SSL\nsasl.enabled.mechanisms=SCRAM-SHA-512\nlistener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;\nlistener.name.sasl_ssl.ssl.keystore.location=/k\nlog.dirs=/d\n", 0,
 			[]string{"listeners=SASL_SSL://0.0.0.0:9092,CONTROLLER://0.0.0.0:9093", "sasl.enabled.mechanisms=SCRAM-SHA-512", "listener.name.sasl_ssl.ssl.keystore.location=/k"}, nil, nil},
@@ -135,7 +135,7 @@ func TestPrintSaysWhereEachValueComesFrom(t *testing.T) {
 }
 
 func TestCheckNamesWhatCannotBeAndWhatHasNoEffect(t *testing.T) {
-	good := file(t, "node.id=1", "process.roles=broker,controller", "log.dirs=/d", "num.io.threads=8", "num.partitons=1")
+	good := file(t, "node.id=1", "process.roles=broker,controller", "log.dirs=/d", "num.io.threads=8", "num.parttons=1")
 	r := apptest.Run(t, commands, "", "", "config", "check", good, "-o", "jsonl")
 	if r.Exit != 0 || !strings.Contains(r.Out, `"key":"num.io.threads"`) || !strings.Contains(r.Out, "num.partitions") {
 		t.Errorf("%+v", r)

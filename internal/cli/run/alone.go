@@ -97,6 +97,9 @@ func (s *serveCommand) read(a *app.App, c *cobra.Command) (*services.Config, err
 	}
 
 	values, err := nodefile.ReadServiceProperties(s.kind, s.file, a.Environ, variables, overrides, s.override)
+	if err == nil {
+		err = nodefile.RefuseSlips(s.kind, values)
+	}
 	if err == nil && s.complete != nil {
 		err = s.complete(c, values)
 	}

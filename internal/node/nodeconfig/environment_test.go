@@ -29,12 +29,16 @@ func TestTheEnvironmentWinsOverTheFileAndTheFlagOverBoth(t *testing.T) {
 	}
 }
 
-func TestVariablesOfOtherImagesCountAndTypingErrorsAreMentioned(t *testing.T) {
-	cfg, err := Read(Source{File: "f", Data: []byte("node.id=1\nprocess.roles=broker,controller\nlog.dirs=/d\n"), Environment: []string{"KAFKA_CFG_NUM_PARTITIONS=6", "KAFKA_LOG_RETENTION_HOUR=5"}})
+func TestVariablesOfOtherImagesCountAndTypingErrorsAreRefused(t *testing.T) {
+	file := []byte("node.id=1\nprocess.roles=broker,controller\nlog.dirs=/d\n")
+	cfg, err := Read(Source{File: "f", Data: file, Environment: []string{"KAFKA_CFG_NUM_PARTITIONS=6", "KAFKA_LISTENER=a"}})
 	if err != nil || cfg.Static["num.partitions"] != "6" {
 		t.Errorf("num.partitions=%s, %v", cfg.Static["num.partitions"], err)
 	}
-	if w := strings.Join(cfg.Warnings, "\n"); !strings.Contains(w, "KAFKA_LOG_RETENTION_HOUR in the environment has no effect; did you mean KAFKA_LOG_RETENTION_HOURS?") {
-		t.Errorf("the warnings are %q", w)
+
+	const want = "KAFKA_LOG_RETENTION_HOUR in the environment is unknown; did you mean KAFKA_LOG_RETENTION_HOURS?"
+	_, err = Read(Source{File: "f", Data: file, Environment: []string{"KAFKA_LOG_RETENTION_HOUR=5"}})
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("the error is %v", err)
 	}
 }

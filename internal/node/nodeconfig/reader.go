@@ -44,7 +44,8 @@ type Source struct {
 }
 
 // Read returns the Config for a file in Kafka's format. The error lists all invalid values, each with its place,
-// the reason and what to write instead. Unknown keys lead to warnings.
+// the reason and what to write instead. An unknown key is refused if it is one slip away from a known one, and
+// otherwise leads to a warning.
 func Read(s Source) (Config, error) {
 	r := &reader{source: s, keys: s.Keys, values: map[string]property{}, variables: map[string]string{}}
 	if r.keys == nil {
@@ -186,7 +187,12 @@ func (r *reader) environment() {
 			continue
 		}
 		if !IsKey(r.keys, key) {
-			// Many other variables begin like this, such as KAFKA_OPTS, so only what looks like a typing error is worth a warning.
+			// Many other variables begin like this, such as KAFKA_OPTS, so only what looks like a typing error is reported.
+			if intended := r.intended(key); intended != "" && len(key) > 8 {
+				r.errs = append(r.errs, fmt.Errorf("%s in the environment is unknown; did you mean %s?", name, VariableOfKey(intended)))
+				continue
+			}
+
 			near := r.keys.Nearest(config.Broker, key)
 			if config.Distance(key, near, 3) >= 3 || len(key) <= 8 {
 				near = r.intendedServiceKey(key)
@@ -296,14 +302,43 @@ func (r *reader) groups() {
 	}
 }
 
-// unknown warns of an unknown key and suggests a similar one.
+// intended returns the key of the node or of a service from which an unknown key is one slip away, or "".
+func (r *reader) intended(key string) string {
+	if near := r.intendedServiceKey(key); config.IsSlip(key, near) {
+		return near
+	}
+
+	// A listener's name may come first, and then a mechanism's.
+	words := strings.Split(key, ".")
+	starts := []int{0}
+	if len(words) > 4 && strings.HasPrefix(key, "listener.name.") {
+		starts = []int{3, 4}
+	}
+
+	for _, start := range starts {
+		if near := r.keys.Intended(config.Broker, strings.Join(words[start:], ".")); near != "" {
+			return strings.Join(append(words[:start:start], near), ".")
+		}
+	}
+
+	return ""
+}
+
+// unknown refuses an unknown key whose intent is clear, and warns of any other.
 func (r *reader) unknown(p property) {
 	if k, ok := r.keys.Lookup(config.Topic, p.key); ok {
-		hint := "set it on a topic instead"
-		if len(k.Synonyms) > 0 {
-			hint = fmt.Sprintf("for all topics of the broker, set %s", k.Synonyms[0])
+		if len(k.Synonyms) == 0 {
+			r.warn("%s%s is ignored, because it is a topic's key and not a broker's; set it on a topic instead", r.place(p), p.key)
+			return
 		}
-		r.warn("%s%s is ignored, because it is a topic's key and not a broker's; %s", r.place(p), p.key, hint)
+
+		r.errs = append(r.errs, fmt.Errorf("%s%s is a topic's key and not a broker's; for all topics of the broker, set %s",
+			r.place(p), p.key, k.Synonyms[0]))
+		return
+	}
+
+	if intended := r.intended(p.key); intended != "" {
+		r.errs = append(r.errs, fmt.Errorf("%s%s is unknown; did you mean %s?", r.place(p), p.key, intended))
 		return
 	}
 	if near := cmp.Or(r.intendedServiceKey(p.key), r.keys.Nearest(config.Broker, p.key)); near != "" {

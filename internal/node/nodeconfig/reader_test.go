@@ -117,6 +117,9 @@ func TestReadRefusesWithLineAndRemedy(t *testing.T) {
 		want       []string
 	}{
 		{"no id", "num.partitions=1", nil, []string{"node.id is missing", "node.id=1"}},
+		{"a slip", "node.id=1\nlog.retention.hour=-1", nil, []string{"server.properties:2: log.retention.hour", "log.retention.hours?"}},
+		{"a listener's slip", "node.id=1\nlistener.name.a.ssl.client.aut=required", nil, []string{"listener.name.a.ssl.client.auth?"}},
+		{"a topic's key", "node.id=1\nretention.ms=-1", nil, []string{"a topic's key", "log.retention.ms"}},
 		{"bad number", "node.id=1\nnum.io.threads=many", nil, []string{"server.properties:2: num.io.threads=many", "must be a whole number"}},
 		{"bad override", "node.id=1", []string{"num.io.threads=0"}, []string{"--override num.io.threads=0", "at least 1"}},
 		{"override without =", "node.id=1", []string{"x"}, []string{"--override x", "key=value"}},
@@ -184,7 +187,7 @@ func TestReadRefusesWithLineAndRemedy(t *testing.T) {
 
 func TestReadWarns(t *testing.T) {
 	for _, c := range []struct{ what, text, want string }{
-		{"misspelt", "node.id=1\nnum.partition=3", "server.properties:2: num.partition is unknown and ignored; did you mean num.partitions?"},
+		{"misspelt", "node.id=1\nnum.parttion=3", "server.properties:2: num.parttion is unknown and ignored; did you mean num.partitions?"},
 		{"nothing near", "node.id=1\nmy.own.thing.of.no.use=3", "my.own.thing.of.no.use is unknown"},
 		{"a topic's", "node.id=1\nzookeeper.connect=a:2181", "ZooKeeper"},
 		{"roles unset", "node.id=1", "broker and controller"},
@@ -293,5 +296,20 @@ func TestAKeyThatIsSetTwiceIsWarnedOf(t *testing.T) {
 	cfg, err := Read(Source{File: "f", Data: []byte("process.roles=broker,controller\nnode.id=1\nlog.dirs=/d\nlisteners=PLAINTEXT://localhost:9092\nnum.partitions=1\nnum.partitions=2\nnode.id=1\n")})
 	if err != nil || cfg.Static["num.partitions"] != "2" || !slices.Equal(cfg.Warnings, []string{"f:6: num.partitions is also set in line 5; the last value wins"}) {
 		t.Errorf("%v %q", err, cfg.Warnings)
+	}
+}
+
+func TestKeysOfOlderReleasesAndOfPluginsAreNoSlips(t *testing.T) {
+	for key := range strings.FieldsSeq(`port host.name advertised.port advertised.host.name log.message.format.version
+		inter.broker.protocol.version log.message.timestamp.difference.max.ms offsets.commit.required.acks
+		control.plane.listener.name controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms
+		delegation.token.master.key broker.id.generation.enable reserved.broker.max.id auto.include.jmx.reporter
+		leader.imbalance.per.broker.percentage log.message.downconversion.enable password.encoder.secret
+		quota.producer.default quota.consumer.default confluent.support.metrics.enable cruise.control.metrics.topic
+		strimzi.authorization.client.id opa.authorizer.url`) {
+		text := "node.id=1\nlog.dirs=/d\n" + key + "=1"
+		if _, err := Read(Source{File: "f", Data: []byte(text)}); err != nil && strings.Contains(err.Error(), "did you mean") {
+			t.Errorf("%s: %v", key, err)
+		}
 	}
 }

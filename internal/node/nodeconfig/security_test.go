@@ -58,7 +58,7 @@ func TestNoSecurityKeyIsIgnoredSilently(t *testing.T) {
 		own + "super.users=User:a":                                                               "cannot be set for a single listener",
 		own + "plain.connections.max.reauth.ms=1000":                                             "does not have the mechanism PLAIN",
 		own + "gssapi.sasl.oauthbearer.expected.audience=a":                                      "belongs to another mechanism",
-		own + "oauthbearer.sasl.oauthbearer.expected.audiences=a":                                "unknown and ignored",
+		own + "oauthbearer.sasl.oauthbearer.expected.audiencess=a":                               "unknown and ignored",
 		"sasl.jaas.config=" + module + ";":                                                       "needs a listener and a mechanism",
 		own + "sasl.jaas.config=" + module + ";":                                                 "needs a mechanism",
 		own + "oauthbearer.sasl.jaas.config=" + module + ` unsecuredValidatorRequiredScope="a";`: "unsecuredValidatorRequiredScope",
