@@ -180,7 +180,7 @@ func checkConnector(worker *spec.Worker, config map[string]string) error {
 		return worker.CheckForJava(config)
 	}
 
-	_, err = worker.Parse(config)
+	_, err = worker.ParseNew(config)
 	return err
 }
 
@@ -212,6 +212,10 @@ func (f *WorkerFlags) options(a *app.App, c *cobra.Command, file string, standal
 	if c.Flags().Changed("listen") {
 		values["listeners"] = f.listen
 	}
+	if err := nodefile.RefuseSlips(services.Named(services.Connect), values); err != nil {
+		return o, err
+	}
+
 	o, err = connect.ParseOptions(values, "", a.Environ, Connectors(a))
 	o.HTTP.Insecure = f.insecure
 	return o, err

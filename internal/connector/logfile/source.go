@@ -100,7 +100,8 @@ func (Source) Check(_ context.Context, env connect.Env) error {
 		return err
 	}
 	if len(t.files) == 0 {
-		return fmt.Errorf("no readable file matches %s; check the key path", env.Config.String("path"))
+		// A task waits for the first file.
+		return connect.Retriable(fmt.Errorf("no readable file matches %s; check the key path", env.Config.String("path")))
 	}
 
 	for _, f := range t.files {

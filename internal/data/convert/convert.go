@@ -121,7 +121,7 @@ func open(class string, properties map[string]string, part schema.Part, usable f
 			continue
 		}
 		short := shortName(p.Class)
-		if class != p.Class && class != short && class+"Converter" != short {
+		if !p.isCalled(class) {
 			if slices.Contains(known, short) {
 				short = p.Class
 			}
@@ -138,6 +138,22 @@ func open(class string, properties map[string]string, part schema.Part, usable f
 		return c, err
 	}
 	return Configured{}, fmt.Errorf("the converter %q is unknown; use one of %s", class, strings.Join(known, ", "))
+}
+
+// Keys returns the keys of the converter that a class names, or nil.
+func Keys(class string) []connect.Key {
+	for _, p := range Plugins() {
+		if p.isCalled(class) {
+			return p.Keys
+		}
+	}
+
+	return nil
+}
+
+func (p Plugin) isCalled(class string) bool {
+	short := shortName(p.Class)
+	return class == p.Class || class == short || class+"Converter" == short
 }
 
 // openWith returns a converter of values for use inside another converter or a transform.

@@ -197,7 +197,7 @@ func (d *connectorDraft) scrub(err error) error {
 const maskedMessage = "The value contains " + spec.Hidden + " in place of a secret. Type the secret again, or undo the change."
 
 func validateConnector(q *request) (any, error) {
-	if err := q.checkWritable(); err != nil { // Java's plugins connect to the other system
+	if err := q.checkWritable(); err != nil { // the worker connects to the other system
 		return nil, err
 	}
 	d, err := readConnectorDraft(q)

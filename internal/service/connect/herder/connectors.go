@@ -213,7 +213,12 @@ func (h *Herder) check(ctx context.Context, snapshot store.Snapshot, c store.Con
 
 	next := usage{connectors: 1}
 	if !c.InJava() {
-		parsed, err := h.o.Worker.ParseNew(c.Config)
+		parse := h.o.Worker.ParseNew
+		if maps.Equal(snapshot[c.Name].Config, c.Config) {
+			parse = h.o.Worker.Parse
+		}
+
+		parsed, err := parse(c.Config)
 		if err != nil {
 			return invalid(err)
 		}

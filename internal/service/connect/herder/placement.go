@@ -78,6 +78,12 @@ func (h *Herder) place(ctx context.Context, name string, next edit) (p placement
 
 	p.runtime.Name = store.RuntimeKlamm
 	validation, err := h.ValidateInJava(ctx, p.config)
+
+	// Operators send the same configuration again and again, and what is stored keeps running.
+	if validation == nil && err == nil && !maps.Equal(snapshot[name].Config, p.config) {
+		_, err = h.Review(ctx, p.config)
+	}
+
 	if validation != nil {
 		p.runtime, err = validation.Runtime, validation.Err()
 

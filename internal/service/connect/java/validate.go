@@ -33,13 +33,33 @@ type Validation struct {
 
 type keyResult struct {
 	Definition map[string]any `json:"definition"`
-	Value      *struct {
-		Name        string   `json:"name"`
-		Value       *string  `json:"value"`
-		Recommended []string `json:"recommended_values"`
-		Errors      []string `json:"errors"`
-		Visible     bool     `json:"visible"`
-	} `json:"value"`
+	Value      *keyValue      `json:"value"`
+}
+
+type keyValue struct {
+	Name        string   `json:"name"`
+	Value       *string  `json:"value"`
+	Recommended []string `json:"recommended_values"`
+	Errors      []string `json:"errors"`
+	Visible     bool     `json:"visible"`
+}
+
+// addMistakes adds the keys that Java would ignore, although they were clearly meant to have an effect.
+func (v *Validation) addMistakes(config map[string]string) {
+	var defined []string
+	for _, key := range v.Configs {
+		if name, ok := key.Definition["name"].(string); ok {
+			defined = append(defined, name)
+		}
+	}
+
+	for _, problem := range spec.KeyErrors(spec.Mistakes(config, defined)) {
+		v.ErrorCount++
+		v.Configs = append(v.Configs, keyResult{
+			Definition: map[string]any{"name": problem.Key, "type": connect.KeyString},
+			Value:      &keyValue{Name: problem.Key, Recommended: []string{}, Errors: []string{problem.Reason}, Visible: true},
+		})
+	}
 }
 
 // Err joins a *connect.KeyError for each problem.
@@ -138,6 +158,8 @@ func (a *API) Validate(ctx context.Context, config map[string]string) (v *Valida
 	if err != nil {
 		return nil, err
 	}
+
+	v.addMistakes(config)
 
 	shown := a.spec.Mask(store.Connector{Config: config, Runtime: v.Runtime}).Redact(config)
 	for _, key := range v.Configs {

@@ -198,9 +198,9 @@ func (a *API) validate(r *http.Request) (int, any, error) {
 		return http.StatusOK, inJava, err
 	}
 
-	var parsed *spec.Connector
+	var warnings []string
 	if err == nil {
-		parsed, err = a.worker.ParseNew(config)
+		warnings, err = a.herder.Review(r.Context(), config)
 	}
 
 	shown := a.worker.Redact(config)
@@ -231,7 +231,7 @@ func (a *API) validate(r *http.Request) (int, any, error) {
 		"name": config["connector.class"], "error_count": len(problems), "groups": []string{commonGroup}, "configs": results,
 	}
 	if err == nil && isTrue(r, "warnings") { // only on request, because Java's clients refuse unknown fields
-		answer["warnings"] = parsed.ShownWarnings()
+		answer["warnings"] = warnings
 	}
 	return http.StatusOK, answer, nil
 }

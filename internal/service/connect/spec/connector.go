@@ -39,6 +39,7 @@ type Connector struct {
 	trusted  bool
 	scrubber secrets.Scrubber
 	groups   []topicGroup
+	mistakes []mistake
 	defaults []*connect.Defaults // of the converters
 }
 
@@ -79,6 +80,12 @@ func (w *Worker) ParseTask(of, raw map[string]string) (*Connector, error) {
 		errs = append(errs, &connect.KeyError{Key: cmp.Or(p.Key, "connector.class"), Reason: c.Scrub(p.Reason)})
 	}
 	if len(errs) > 0 {
+		// A misspelled key often explains why another is missing.
+		for _, m := range c.mistakes {
+			if !m.leaks {
+				errs = append(errs, &m.KeyError)
+			}
+		}
 		return nil, errors.Join(errs...)
 	}
 	return c, nil
@@ -153,14 +160,24 @@ func (c *Connector) parse(values map[string]string) []*connect.KeyError {
 	problems := KeyErrors(err)
 	valid := err == nil
 	c.Warnings = append(c.Warnings, c.Config.Warnings()...)
+
+	c.mistakes = c.findMistakes(definition)
+	for _, m := range c.mistakes {
+		if m.leaks {
+			problems = append(problems, &m.KeyError)
+		} else {
+			c.Warnings = append(c.Warnings, m.Error())
+		}
+	}
+
 	upgraded := c.Config.Prefixed("")
 	for _, key := range slices.Sorted(maps.Keys(upgraded)) {
-		if !defines(definition.Keys, key) && !uses(definition, key, upgraded[key]) {
+		isMistake := slices.ContainsFunc(c.mistakes, func(m mistake) bool { return m.Key == key })
+		if !isMistake && !defines(definition.Keys, key) && !uses(definition, key, upgraded[key]) {
 			c.Warnings = append(c.Warnings, unknownKey("", key, definition.Keys))
 		}
 	}
-	c.warnOfUnlisted("transforms")
-	c.warnOfUnlisted("predicates")
+
 	c.Transforms, err = transform.NewChain(values)
 	if err == nil {
 		c.Warnings = append(c.Warnings, c.Transforms.Warnings...)

@@ -37,6 +37,10 @@ func CommonKeys(c connect.Connector) []connect.Key {
 		{Name: "transforms", Type: connect.KeyList, Doc: "The aliases of the transforms to apply, in order."},
 		{Name: "predicates", Type: connect.KeyList, Doc: "The aliases of the predicates that transforms use."},
 		{
+			Name: keyUnused, Type: connect.KeyList, Importance: connect.Low,
+			Doc: "Keys that have no effect on purpose, or their beginnings, such as transforms.hide for a transform that is not listed.",
+		},
+		{
 			Name: "config.action.reload", Default: "restart", Values: []string{"none", "restart"},
 			Doc: "Has no effect: references to config providers are resolved whenever a task starts.",
 		},

@@ -75,15 +75,22 @@ func (w *Worker) CheckTasks(n int64) error {
 }
 
 // ParseNew is Parse for a configuration that is about to be stored. A stored one may have a larger tasks.max, as long as the
-// connector does not use it.
+// connector does not use it, and mistakes that do not leak.
 func (w *Worker) ParseNew(raw map[string]string) (*Connector, error) {
 	c, err := w.Parse(raw)
 	if err != nil {
 		return nil, err
 	}
 
+	var problems []error
+	for _, m := range c.mistakes {
+		problems = append(problems, &m.KeyError)
+	}
 	if err := w.CheckTasks(c.Config.Int("tasks.max")); err != nil {
-		return nil, &connect.KeyError{Key: "tasks.max", Reason: err.Error()}
+		problems = append(problems, &connect.KeyError{Key: "tasks.max", Reason: err.Error()})
+	}
+	if len(problems) > 0 {
+		return nil, errors.Join(problems...)
 	}
 
 	return c, nil

@@ -2,7 +2,6 @@ package spec
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -67,16 +66,6 @@ func uses(definition connect.Definition, name, value string) bool {
 
 	used, _ := definition.CheckUndefined(name, value) // Parse has reported the error
 	return used
-}
-
-// warnOfUnlisted warns of transforms or predicates that have keys, but are missing from the list in the key kind.
-func (c *Connector) warnOfUnlisted(kind string) {
-	for _, key := range slices.Sorted(maps.Keys(c.Config.Prefixed(kind + "."))) {
-		listed := slices.ContainsFunc(c.Config.List(kind), func(alias string) bool { return strings.HasPrefix(key, alias+".") })
-		if alias, ok := strings.CutSuffix(key, ".type"); ok && !listed {
-			c.Warnings = append(c.Warnings, fmt.Sprintf("%s.%s.* has no effect; add %s to the key %s", kind, alias, alias, kind))
-		}
-	}
 }
 
 // warnOfUnresolved warns of a value that is still a reference after expansion. It ignores a value with other text around the

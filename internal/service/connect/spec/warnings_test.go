@@ -11,7 +11,9 @@ import (
 type sink struct{ connect.Sink }
 
 func (sink) Definition() connect.Definition {
-	return connect.Definition{Class: "Sink", Keys: []connect.Key{{Name: "insert.mode"}, {Name: "password", Type: connect.KeyPassword}}}
+	return connect.Definition{Class: "Sink", Keys: []connect.Key{
+		{Name: "insert.mode"}, {Name: "password", Type: connect.KeyPassword}, {Name: "column.exclude.list"}, {Name: "column.mask.*"},
+	}}
 }
 
 func parseSink(t *testing.T, worker map[string]string, lines string) *Connector {
@@ -36,12 +38,10 @@ func parseSink(t *testing.T, worker map[string]string, lines string) *Connector 
 func TestLikelyMistakesGetAWarning(t *testing.T) {
 	worker := map[string]string{"config.providers": "env", "config.providers.env.class": "EnvVarConfigProvider"}
 	for lines, want := range map[string]string{
-		"insert.mod=upsert": "insert.mod is unknown and ignored; did you mean insert.mode?",
-		"insert.rows=5":     "insert.rows is unknown and ignored",
+		"insrt.mod=upsert": "insrt.mod is unknown and ignored; did you mean insert.mode?",
+		"insert.rows=5":    "insert.rows is unknown and ignored",
 
-		"transforms.a.type=Filter transforms.a.negate=true": "transforms.a.* has no effect; add a to the key transforms",
-		"predicates.p.type=RecordIsTombstone":               "predicates.p.* has no effect; add p to the key predicates",
-		"transforms=a.b transforms.a.b.type=Filter":         "",
+		"transforms=a.b transforms.a.b.type=Filter": "",
 
 		"value.converter=ExtJsonConverter value.converter.apicurio.registry.url=http://localhost/api " +
 			"value.converter.apicurio.registry.global-id=GetOrCreateIdStrategy": "value.converter.apicurio.registry.global-id is from " +

@@ -63,21 +63,13 @@ type Check struct {
 // Run tries the connections to the other system, the registries and Kafka, and the rights on the topics. It returns the first
 // records after transforms, whatever the connector's offsets are.
 func (k Check) Run(ctx context.Context) (records []connect.Record, err error) {
-	c, err := k.Worker.Parse(k.Config)
+	c, err := k.Worker.ParseNew(k.Config)
 	if err != nil {
 		return nil, err
 	}
 	err = Protect(func() (err error) {
-		if checker, ok := c.Plugin.(connect.Checker); ok {
-			if err := checker.Check(ctx, k.env(c)); err != nil {
-				return err
-			}
-		}
-		if err := convert.CheckRegistry(ctx, c.Key.Converter); err != nil {
-			return fmt.Errorf("key.converter: %w", err)
-		}
-		if err := convert.CheckRegistry(ctx, c.Value.Converter); err != nil {
-			return fmt.Errorf("value.converter: %w", err)
+		if err := CheckSystems(ctx, c, k.env(c)); err != nil {
+			return err
 		}
 		if spec.IsSink(c.Plugin) {
 			records, err = k.readTopics(ctx, c)
@@ -91,6 +83,25 @@ func (k Check) Run(ctx context.Context) (records []connect.Record, err error) {
 		err = errors.New(c.Scrub(err.Error()))
 	}
 	return records[:min(len(records), k.Records)], err
+}
+
+// CheckSystems tries the other system and the registries, as the first part of [Check.Run]. Its error may contain a secret.
+func CheckSystems(ctx context.Context, c *spec.Connector, env connect.Env) error {
+	env.DryRun = true
+	if checker, ok := c.Plugin.(connect.Checker); ok {
+		if err := Protect(func() error { return checker.Check(ctx, env) }); err != nil {
+			return err
+		}
+	}
+
+	if err := convert.CheckRegistry(ctx, c.Key.Converter); err != nil {
+		return fmt.Errorf("key.converter: %w", err)
+	}
+	if err := convert.CheckRegistry(ctx, c.Value.Converter); err != nil {
+		return fmt.Errorf("value.converter: %w", err)
+	}
+
+	return nil
 }
 
 func (k Check) env(c *spec.Connector) connect.Env {

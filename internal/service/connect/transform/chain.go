@@ -45,6 +45,24 @@ var allPlugins = sync.OnceValue(func() []Plugin {
 	)
 })
 
+// Keys returns the keys of the transform or the predicate that a class names, or nil.
+func Keys(class string) []connect.Key {
+	for _, p := range allPlugins() {
+		if p.isCalled(strings.TrimSpace(class)) {
+			return slices.Concat(p.Keys, stepKeys(), []connect.Key{{Name: "type"}})
+		}
+	}
+
+	return nil
+}
+
+func (p Plugin) isCalled(class string) bool { return class == p.Class || class == shortName(p.Class) }
+
+// stepKeys returns the keys that every transform has.
+func stepKeys() []connect.Key {
+	return []connect.Key{{Name: "predicate"}, {Name: "negate", Type: connect.KeyBoolean}}
+}
+
 // Chain is the transforms of one task. It is not safe for concurrent use.
 type Chain struct {
 	// Warnings are about the keys of older versions.
@@ -120,7 +138,7 @@ func NewChain(properties map[string]string) (*Chain, error) {
 
 func (c *Chain) newStep(alias string, properties map[string]string, predicates map[string]predicate) (s step, err error) {
 	s.alias = alias
-	plugin, config, err := configure(properties, false, connect.Key{Name: "predicate"}, connect.Key{Name: "negate", Type: connect.KeyBoolean})
+	plugin, config, err := configure(properties, false, stepKeys()...)
 	if err != nil {
 		return s, err
 	}
@@ -154,7 +172,7 @@ func configure(properties map[string]string, isPredicate bool, more ...connect.K
 		if p.IsPredicate != isPredicate {
 			continue
 		}
-		if class == p.Class || class == shortName(p.Class) {
+		if p.isCalled(class) {
 			p.Keys = slices.Concat(p.Keys, more)
 			config, err := p.Parse(properties)
 			return p, config, err
@@ -188,15 +206,22 @@ func withPrefix(prefix string, err error) (problems []error) {
 	return problems
 }
 
-// Apply transforms a record, and reports whether to keep it. An error is an [*Error], and means that the record is bad.
+// Apply transforms a record, and reports whether to keep it. An [*Error] means that the record is bad. Any other error is the
+// fault of the settings, so the task must not skip the record.
 func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 	for _, s := range c.steps {
 		if s.selects != nil && s.selects(r) == s.negate {
 			continue
 		}
-		if keep, err := s.apply(r); err != nil {
+
+		keep, err := s.apply(r)
+		if missed, ok := errors.AsType[*missedField](err); ok {
+			return false, fmt.Errorf("transform %s (%s) would hide nothing in topic %s: %w", s.alias, shortName(s.class), r.Topic, missed)
+		}
+		if err != nil {
 			return false, &Error{Alias: s.alias, Class: s.class, Err: err}
-		} else if !keep {
+		}
+		if !keep {
 			return false, nil
 		}
 	}

@@ -20,10 +20,11 @@ func fieldPlugins() []Plugin {
 			useDefaultsKey()),
 		keyAndValue("HoistField", hoistField, requiredKey("field", connect.KeyString, "The only field of the new struct or map.")),
 		keyAndValue("MaskField", maskField, requiredKey("fields", connect.KeyList, "The fields to mask."),
-			connect.Key{Name: "replacement", Doc: "The new value of strings and numbers. The default is the type's zero."}, useDefaultsKey()),
+			connect.Key{Name: "replacement", Doc: "The new value of strings and numbers. The default is the type's zero."},
+			useDefaultsKey(), optionalFieldsKey()),
 		keyAndValue("ReplaceField", replaceField, list("exclude", "The fields to drop."), list("include", "The only fields to keep."),
 			list("renames", "Pairs of old:new."), list("blacklist", "The former name of exclude."),
-			list("whitelist", "The former name of include."), useDefaultsKey()),
+			list("whitelist", "The former name of include."), useDefaultsKey(), optionalFieldsKey()),
 		keyAndValue("SetSchemaMetadata", setSchemaMetadata, connect.Key{Name: "schema.name", Doc: "The schema's new name."},
 			connect.Key{Name: "schema.version", Type: connect.KeyInt, Doc: "The schema's new version."}, useDefaultsKey()),
 		[]Plugin{newPlugin("ValueToKey", valueToKey, requiredKey("fields", connect.KeyList, "The fields of the new key."), useDefaultsKey())},
@@ -148,12 +149,19 @@ func renameFields(rename func(name string) string, defaults *connect.Defaults) p
 func replaceField(config settings) (partTransform, error) {
 	exclude, include := append(config.List("exclude"), config.List("blacklist")...), append(config.List("include"), config.List("whitelist")...)
 	renames, err := pairs(config, "renames")
-	return renameFields(func(name string) string {
+	replacing := renameFields(func(name string) string {
 		if slices.Contains(exclude, name) || len(include) > 0 && !slices.Contains(include, name) {
 			return ""
 		}
 		return cmp.Or(renames[name], name)
-	}, config.defaults), err
+	}, config.defaults)
+
+	// With include, a field of any other name is dropped anyway.
+	if len(include) > 0 {
+		return replacing, err
+	}
+
+	return hiding(config, exclude, replacing), err
 }
 
 func setSchemaMetadata(config settings) (partTransform, error) {

@@ -15,7 +15,7 @@ import (
 
 func maskField(config settings) (partTransform, error) {
 	names, replacement, defaults := config.List("fields"), config.String("replacement"), config.defaults
-	return byShape(func(_ *connect.Record, v *connect.Struct) (_ *connect.Struct, err error) {
+	masking := byShape(func(_ *connect.Record, v *connect.Struct) (_ *connect.Struct, err error) {
 		masked := &connect.Struct{Schema: v.Schema, Values: fieldValues(v, defaults)}
 		for i, f := range v.Schema.Fields {
 			if slices.Contains(names, f.Name) {
@@ -33,7 +33,9 @@ func maskField(config settings) (partTransform, error) {
 			}
 		}
 		return masked, nil
-	}), nil
+	})
+
+	return hiding(config, names, masking), nil
 }
 
 func mask(v any, replacement string) (any, error) {

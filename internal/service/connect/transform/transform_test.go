@@ -115,7 +115,9 @@ func TestTransformsGiveJavasResults(t *testing.T) {
 		parts := strings.Split(line, " | ")
 
 		// These are Java's defaults. A case may override them.
-		settings := []string{"replace.null.with.default=true", "json.replace.null.with.default=true", "klamm.truncations=drop"}
+		settings := []string{
+			"replace.null.with.default=true", "json.replace.null.with.default=true", "klamm.truncations=drop", "klamm.optional.fields=*",
+		}
 		got, err := apply(t, inputs[parts[0]], parts[1], append(settings, parts[2:]...))
 		if err != nil {
 			got = `"error"`
