@@ -73,6 +73,9 @@ type Cluster interface {
 	Produce(ctx context.Context, rs ...*kgo.Record) error
 	// ProduceToPartitions is Produce for records that name their partitions. Those with a negative one go to any.
 	ProduceToPartitions(ctx context.Context, rs ...*kgo.Record) error
+	// ProduceAtomically is ProduceToPartitions in one transaction with a transactional id that nobody else uses. When it
+	// returns, readers see all records or none.
+	ProduceAtomically(ctx context.Context, id string, rs ...*kgo.Record) error
 	// Registry returns the schema registry, or nil.
 	Registry() format.Registry
 }

@@ -92,6 +92,8 @@ type Engine struct {
 	reserved atomic.Int64 // bytes of all queries
 	// heldReadings has a servedReading for each snapshot that another server holds, by its id.
 	heldReadings sync.Map
+	// transactionalIDs are for Session.Commit.
+	transactionalIDs idPool
 }
 
 // New returns an engine.
@@ -130,6 +132,8 @@ type Session struct {
 	OnChange func(context.Context, audit.Entry)
 	// Caller is where the user connects from.
 	Caller audit.Caller
+	// Pending takes the rows of INSERT … VALUES until Commit. If it is nil, they are written at once.
+	Pending *Pending
 
 	// insertedFraction is set once INSERT has warned of a fraction of a millisecond.
 	insertedFraction bool

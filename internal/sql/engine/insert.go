@@ -74,13 +74,18 @@ func (i *Inserter) Produce(ctx context.Context, rs ...*kgo.Record) error {
 		return i.cluster.Produce(ctx, rs...)
 	}
 
+	i.place(rs)
+	return i.cluster.ProduceToPartitions(ctx, rs...)
+}
+
+// place gives each record its partition, or -1 if the producer may choose it.
+func (i *Inserter) place(rs []*kgo.Record) {
 	for _, r := range rs {
 		r.Partition = -1
-		if r.Key != nil {
+		if r.Key != nil && i.partitioner != nil {
 			r.Partition = i.partitioner(r.Key, i.partitions)
 		}
 	}
-	return i.cluster.ProduceToPartitions(ctx, rs...)
 }
 
 func (x *execution) insert(s *syntax.Insert) (Result, error) {
@@ -132,9 +137,17 @@ func (x *execution) insert(s *syntax.Insert) (Result, error) {
 		}
 		records = append(records, record)
 	}
-	if err := inserter.Produce(x.ctx, records...); err != nil {
+
+	if x.Pending != nil {
+		inserter.place(records)
+		err = x.Pending.add(x.topicIDs[target.Topic], records)
+	} else {
+		err = inserter.Produce(x.ctx, records...)
+	}
+	if err != nil {
 		return nil, err
 	}
+
 	return &Status{Message: fmt.Sprintf("Rows inserted: %d.", len(records)), Rows: len(records), Warnings: x.planner.Warnings}, nil
 }
 

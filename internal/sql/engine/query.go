@@ -103,6 +103,10 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 	q.topicIDs, q.functions = x.topicIDs, x.Functions
 	q.views, q.watcher = x.catalog.ViewsBelow(p), x.viewWatcher()
 	if p.Mode == plan.Pull {
+		if own := x.ownRows(p); own != nil {
+			q.cluster = own
+		}
+
 		q.web = x.Connect.Client
 		if note := differentCutsNote(x.catalog, p, nil); note != "" {
 			q.Warnings = append(q.Warnings, note)
@@ -145,6 +149,10 @@ func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func
 		OnFault:   q.onFault,
 		Meter:     meter.New(ctx, "a row of the query"),
 	}
+	if _, inTransaction := q.cluster.(*withOwnRows); inTransaction {
+		env.Tables = nil // all sessions share the copies of tables
+	}
+
 	views, closeViews, err := q.openViews(ctx)
 	if err != nil {
 		return false, err

@@ -194,6 +194,11 @@ func (c *Cluster) ProduceToPartitions(ctx context.Context, rs ...*kgo.Record) er
 	return c.Produce(ctx, rs...)
 }
 
+// ProduceAtomically implements engine.Cluster.
+func (c *Cluster) ProduceAtomically(ctx context.Context, _ string, rs ...*kgo.Record) error {
+	return c.Produce(ctx, rs...)
+}
+
 // registry is a schema registry that accepts every change.
 type registry struct {
 	mu      sync.Mutex

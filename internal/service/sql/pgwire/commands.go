@@ -19,7 +19,7 @@ func (c *conn) prepareCommand(ctx context.Context, text syntax.Text, tokens []sy
 	verb, last := tokens[0].Word, tokens[len(tokens)-1]
 	switch verb {
 	case "BEGIN", "START", "COMMIT", "END", "ROLLBACK", "ABORT", "SAVEPOINT", "RELEASE":
-		return command(func() (string, error) { return c.controlTransaction(tokens) }), nil
+		return &statement{run: func(ctx context.Context, _ []check.Param) (string, error) { return c.controlTransaction(ctx, tokens) }}, nil
 	case "SET", "RESET":
 		return c.prepareSet(tokens), nil
 	case "SHOW":

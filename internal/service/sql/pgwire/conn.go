@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -72,6 +73,8 @@ func newConn(ctx context.Context, w *wire, session *engine.Session, startup map[
 		portals:    map[string]*portal{},
 	}
 
+	session.Pending = engine.NewPending(budget.FromContext(ctx))
+
 	if err := c.setStartupParameters(startup); err != nil {
 		return nil, err
 	}
@@ -79,9 +82,9 @@ func newConn(ctx context.Context, w *wire, session *engine.Session, startup map[
 	return c, c.memory.Resize(sessionMemory, c.sessionSize())
 }
 
-// sessionSize returns the memory that the session keeps between messages, except for its portals.
+// sessionSize returns the memory that the session keeps between messages, except for its portals and its pending rows.
 func (c *conn) sessionSize() int {
-	return sessionBytes + c.preparedBytes + variablesSize(c.session.Variables)
+	return sessionBytes + c.preparedBytes + variablesSize(c.session.Variables) + c.transaction.size()
 }
 
 // run answers messages until the connection ends.
@@ -139,6 +142,7 @@ func (c *conn) handleNext(skipping bool) (stillSkipping, open bool) {
 	case *pgproto3.Terminate:
 		return false, false
 	case *pgproto3.Sync:
+		c.answer(ctx, message)
 		c.ready()
 		return false, true
 	case *pgproto3.Flush:
@@ -181,11 +185,17 @@ func (c *conn) releaseMessage() {
 }
 
 func (c *conn) ready() {
-	status := byte('T')
-	if !c.transaction.open {
+	var status byte
+	switch {
+	case c.transaction.failed:
+		status = 'E'
+	case c.transaction.open:
+		status = 'T'
+	default:
 		status = 'I'
 		c.endTransaction(false)
 	}
+
 	c.reportZone()
 	c.send(&pgproto3.ReadyForQuery{TxStatus: status})
 	c.flush()
@@ -204,6 +214,9 @@ func (c *conn) answer(ctx context.Context, message pgproto3.FrontendMessage) boo
 		err = c.withTimeout(ctx, func(ctx context.Context) error { return c.answerExtended(ctx, message) })
 	}
 
+	if err != nil {
+		c.fail()
+	}
 	if err != nil && c.session.Login.Err() == nil { // the end of a login is fatal
 		c.send(response("ERROR", err, c.script))
 		c.flush()
@@ -221,17 +234,25 @@ func (c *conn) withTimeout(ctx context.Context, run func(context.Context) error)
 	}
 
 	err := run(ctx)
-	if err != nil && ctx.Err() != nil {
+	if err != nil && ctx.Err() != nil && !isUnresolved(err) {
 		return context.Cause(ctx)
 	}
 
 	return err
 }
 
+// isUnresolved reports whether an error says that a commit may have succeeded. No other error may hide that.
+func isUnresolved(err error) bool {
+	coded, ok := errors.AsType[sqlstate.Error](err)
+	return ok && coded.SQLState() == sqlstate.TransactionResolutionUnknown
+}
+
 func (c *conn) answerExtended(ctx context.Context, message pgproto3.FrontendMessage) error {
 	switch m := message.(type) {
 	case *refusedMessage:
 		return m.reason
+	case *pgproto3.Sync:
+		return c.commitImplicit(ctx)
 	case *pgproto3.Parse:
 		return c.parse(ctx, m)
 	case *pgproto3.Bind:
@@ -262,24 +283,31 @@ func (c *conn) answerExtended(ctx context.Context, message pgproto3.FrontendMess
 func (c *conn) query(ctx context.Context, script string) error {
 	c.script = script
 
-	empty := true
-	for text := range syntax.SplitSeq(script) {
-		empty = false
-		if err := c.withTimeout(ctx, func(ctx context.Context) error { return c.runSimple(ctx, text) }); err != nil {
+	next, stop := iter.Pull(syntax.SplitSeq(script))
+	defer stop()
+
+	text, more := next()
+	if !more {
+		c.send(&pgproto3.EmptyQueryResponse{})
+		return c.commitImplicit(ctx)
+	}
+
+	for more {
+		current := text
+		text, more = next()
+
+		if err := c.withTimeout(ctx, func(ctx context.Context) error { return c.runSimple(ctx, current, !more) }); err != nil {
 			return err
 		}
-		if err := cmp.Or(c.failure, context.Cause(ctx)); err != nil {
+		if err := cmp.Or(c.failure, context.Cause(ctx)); err != nil && more {
 			return err
 		}
 	}
 
-	if empty {
-		c.send(&pgproto3.EmptyQueryResponse{})
-	}
 	return nil
 }
 
-func (c *conn) runSimple(ctx context.Context, text syntax.Text) error {
+func (c *conn) runSimple(ctx context.Context, text syntax.Text, isLast bool) error {
 	ctx, account := budget.Scope(ctx)
 	defer account.Close()
 
@@ -294,6 +322,7 @@ func (c *conn) runSimple(ctx context.Context, text syntax.Text) error {
 	}
 	defer p.close()
 
+	p.isLast = isLast
 	if p.cursor != nil {
 		c.describeRows(p.cursor.columns, nil)
 	}

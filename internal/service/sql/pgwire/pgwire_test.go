@@ -215,10 +215,8 @@ func TestCursorsEndWithTheirTransaction(t *testing.T) {
 	ask(c, "DECLARE held CURSOR WITH HOLD FOR SELECT id FROM orders")
 	f.want(ask(c, "FETCH FORWARD 2 FROM k"), "id [1] [2] FETCH 2")
 	f.want(ask(c, "FETCH ALL k"), "id [3] FETCH 1")
-	f.want(ask(c, "FETCH BACKWARD 1 FROM k"), "0A000")
-	ask(c, "CREATE TYPE t AS INT")
-	f.want(ask(c, "ROLLBACK"), "ROLLBACK")
-	f.want(strings.Join(f.notices, " "), "ROLLBACK has undone nothing")
+	f.want(ask(c, "COMMIT"), "COMMIT")
+	f.want(ask(c, "FETCH BACKWARD 1 FROM held"), "0A000")
 	f.want(ask(c, "FETCH k"), "34000")
 	f.want(ask(c, "FETCH held"), "id [1] FETCH 1")
 }

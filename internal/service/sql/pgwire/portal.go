@@ -168,6 +168,8 @@ type portal struct {
 	account *budget.Account
 	held    bool // it outlives its transaction
 	done    bool
+	// isLast is set for the last statement of a simple query. Its response also stands for the implicit transaction.
+	isLast bool
 }
 
 // newPortal plans a statement that returns rows. The caller must close the portal, or pass it to addPortal.
@@ -259,6 +261,8 @@ func (c *conn) closePortals(alsoHeld bool) {
 func (c *conn) execute(ctx context.Context, p *portal, limit int64) (err error) {
 	var tag string
 	switch {
+	case p.cursor != nil && c.transaction.failed:
+		return errFailedTransaction
 	case p.cursor != nil:
 		var buffers [][]byte
 		count, ended, err := c.sendRows(ctx, p.cursor, limit, func(row types.Row) (pgproto3.BackendMessage, error) {
@@ -286,6 +290,13 @@ func (c *conn) execute(ctx context.Context, p *portal, limit int64) (err error) 
 			return err
 		}
 	}
+
+	if p.isLast {
+		if err := c.commitImplicit(ctx); err != nil {
+			return err
+		}
+	}
+
 	c.send(&pgproto3.CommandComplete{CommandTag: []byte(tag)})
 	return nil
 }

@@ -68,8 +68,11 @@ func TestAReadOnlyTransactionChangesNothing(t *testing.T) {
 			"ALTER STREAM s ADD COLUMN n INT", "ALTER SYSTEM 'auto.offset.reset' = 'earliest'",
 		} {
 			f.wantPart(begin+": "+run(c, change), refusal)
+			run(c, "ROLLBACK; "+begin)
 		}
 		f.wantPart(ask(c, "INSERT INTO s VALUES ($1)", 1), "25006")
+
+		run(c, "ROLLBACK; "+begin)
 		f.want(ask(c, "SHOW transaction_read_only"), "transaction_read_only [on]")
 		f.want(run(c, "SET 'auto.offset.reset' = 'earliest'; DEFINE a = 'b'; SELECT * FROM s"), "SELECT 0")
 

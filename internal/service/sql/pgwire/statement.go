@@ -6,7 +6,6 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/pgcatalog"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/jackc/pgx/v5/pgtype"
@@ -176,6 +175,9 @@ func (c *conn) recognize(ctx context.Context, text syntax.Text) (*statement, err
 		return c.prepareForEngine(ctx, text) // which refuses it
 	}
 	tokens := syntax.Tokens(text.SQL)
+	if err := c.transaction.admits(tokens[0].Word); err != nil {
+		return nil, err
+	}
 	if s, err := c.prepareCommand(ctx, text, tokens); s != nil || err != nil {
 		return s, err
 	}
@@ -259,9 +261,16 @@ func warningsOf(q *engine.Query) []string {
 // change executes a statement that returns no rows, and returns its command tag.
 func (c *conn) change(ctx context.Context, parsed *engine.Statement, params []check.Param) (string, error) {
 	tag := commandTag(parsed.SQL)
+	if err := c.transaction.admits(tag); err != nil {
+		return "", err
+	}
 	if c.isReadOnly() && !session.ChangesNothing(parsed.Statement) {
 		return "", sqlstate.ReadOnlySQLTransaction.Errorf(
 			"cannot execute %s in a read-only transaction; run it after BEGIN READ WRITE", tag)
+	}
+
+	if err := c.beforeChange(ctx, parsed.Statement, tag); err != nil {
+		return "", err
 	}
 
 	if set, ok := parsed.Statement.(*syntax.Set); ok && set.Verb == "DEFINE" {
@@ -278,11 +287,10 @@ func (c *conn) change(ctx context.Context, parsed *engine.Statement, params []ch
 	c.reportZone()
 
 	status, ok := outcome.(*engine.Status)
+	c.transaction.noteChange(tag, status)
 	if !ok {
-		c.transaction.changed = c.transaction.changed || strings.HasSuffix(tag, "CONNECTOR")
 		return tag, nil
 	}
-	c.transaction.noteChange(parsed.Statement, status)
 	for _, warning := range status.Warnings {
 		c.notice("WARNING", warning)
 	}

@@ -41,10 +41,10 @@ func TestANameWithItsSchemaIsNeverAQueryOfWith(t *testing.T) {
 	}
 }
 
-func TestRollbackFailsIfItCannotUndoAView(t *testing.T) {
+func TestRollbackFailsIfItCannotUndoAChange(t *testing.T) {
 	f, c := start(t)
 
-	for _, change := range []string{"CREATE VIEW a AS SELECT 1", "ALTER VIEW a RENAME TO b", "DROP VIEW b"} {
+	for _, change := range []string{"CREATE VIEW a AS SELECT 1", "ALTER VIEW a RENAME TO b", "DROP VIEW b", "CREATE TYPE t AS INT"} {
 		f.want(ask(c, "BEGIN"), "BEGIN")
 		f.want(ask(c, change), change[:9])
 		f.want(ask(c, "SAVEPOINT s"), "SAVEPOINT")
