@@ -2,7 +2,6 @@ package database
 
 import (
 	"fmt"
-	"math"
 	"math/big"
 	"strconv"
 	"strings"
@@ -19,8 +18,6 @@ const maxSecondDigits = 6
 type Precision struct {
 	cuts    func(text string) bool
 	isArray bool
-	// cutsMore is like cuts, but ignores the fraction of a second. It is nil if the database has a type with a finer one.
-	cutsMore func(text string) bool
 }
 
 // PrecisionOf returns the precision of a column for the values of a schema.
@@ -47,9 +44,6 @@ func (db *DB) PrecisionOf(s *connect.Schema, c Column) Precision {
 		}
 
 		p.cuts = db.timeCuts(name, digits)
-		if digits == maxSecondDigits {
-			p.cutsMore = db.timeCuts(name, math.MaxInt)
-		}
 	case "varchar":
 		if len(sizes) > 0 {
 			p.cuts = func(text string) bool { return endsInExcessSpaces(text, sizes[0]) }
@@ -81,11 +75,6 @@ func (p Precision) Cuts(parameter any) bool {
 		}
 	}
 	return false
-}
-
-// LosesOnlyNanoseconds reports whether a parameter that the column cuts loses only digits that no type of the database holds.
-func (p Precision) LosesOnlyNanoseconds(parameter any) bool {
-	return p.cutsMore != nil && !Precision{cuts: p.cutsMore, isArray: p.isArray}.Cuts(parameter)
 }
 
 // declaredSizes returns the numbers in a type such as numeric(10,2).

@@ -159,7 +159,7 @@ func (db *DB) ReadTime(v any) (any, error) {
 		switch db.zeroDates {
 		case "round":
 			return "0001-01-01", nil
-		case "exception":
+		case "exception", "":
 			return nil, errors.New("the date is zero; correct it, or set zeroDateTimeBehavior=CONVERT_TO_NULL")
 		}
 	}

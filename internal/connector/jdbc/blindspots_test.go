@@ -9,7 +9,8 @@ import (
 	"github.com/klamm/klamm/internal/connector/jdbc"
 )
 
-// warnsOf requires a warning with some words from a source, which reads a query or a table. Without words, it requires none.
+// warnsOf requires that a source, which reads a query or a table, stops with some words, or warns with them if it is told to.
+// Without words, it requires neither.
 func (f *fixture) warnsOf(what, words string, pairs ...string) {
 	f.Helper()
 
@@ -18,8 +19,14 @@ func (f *fixture) warnsOf(what, words string, pairs ...string) {
 		key = "query="
 	}
 
-	s := f.source(append(pairs, key+what, "mode=incrementing", "incrementing.column.name=id", "topic.prefix=q",
-		"validate.non.null=false", "table.types=TABLE,VIEW,PARTITIONED TABLE")...)
+	pairs = append(pairs, key+what, "mode=incrementing", "incrementing.column.name=id", "topic.prefix=q",
+		"validate.non.null=false", "table.types=TABLE,VIEW,PARTITIONED TABLE")
+	if words != "" {
+		f.fails(f.source(pairs...).open(), "could be missed", strings.ReplaceAll(words, "$T", f.table))
+		pairs = append(pairs, "klamm.open.transactions=warn")
+	}
+
+	s := f.source(pairs...)
 	defer s.crash()
 
 	status := s.watch().String()

@@ -28,7 +28,7 @@ const (
 	otherGeneratedValue differenceKind = "a generated column has another value than the record"
 	paddedKey           differenceKind = "a key's column ignores its trailing spaces, so keys may share a row; " +
 		"use varchar"
-	numberedZero differenceKind = "an AUTO_INCREMENT column has replaced 0 with its next number; " +
+	numberedZero differenceKind = "an AUTO_INCREMENT column replaces 0 with its next number; " +
 		"make the field part of the primary key, or leave it out"
 )
 
@@ -45,30 +45,39 @@ func (d *differences) add(found difference) {
 	}
 }
 
+// allow returns an error for a difference that the sink can still avoid, unless the user accepts changed values.
+func (d *differences) allow(found difference) error {
+	if !allowsRounding(d.env.Config) {
+		return fmt.Errorf("column %s of table %s: %s, or accept that with %s=warn", found.columns, found.table, found.kind, keyRounding)
+	}
+
+	d.add(found)
+	return nil
+}
+
 // adapt returns the parameter for field i that the attributes of its column call for.
-func (d *differences) adapt(l *layout, i int, arg any) any {
+func (d *differences) adapt(l *layout, i int, arg any) (any, error) {
 	f := &l.fields[i]
 
 	// Outside the key, 0 is how a record without nulls asks for a number.
 	if f.AutoIncrement && i >= l.keys && l.operation != opUpdate && fmt.Sprint(arg) == "0" {
-		d.add(l.differenceIn(i, numberedZero))
-		return nil
+		return nil, d.allow(l.differenceIn(i, numberedZero))
 	}
 	if i >= l.keys || !l.options.checksKeys() {
-		return arg
+		return arg, nil
 	}
 
 	switch v := arg.(type) {
 	case string:
 		if l.db.LosesSpaces(v, f.column) {
-			d.add(l.differenceIn(i, paddedKey))
+			return arg, d.allow(l.differenceIn(i, paddedKey))
 		}
 	case int8, int16, int32, int64:
 		if database.HoldsText(f.column) { // MySQL would compare numbers, and take "01" for 1
-			return fmt.Sprint(v)
+			return fmt.Sprint(v), nil
 		}
 	}
-	return arg
+	return arg, nil
 }
 
 func (l *layout) differenceIn(i int, kind differenceKind) difference {

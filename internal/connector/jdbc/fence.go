@@ -25,8 +25,9 @@ const recheckAfter = time.Minute
 
 func transactionsKey() connect.Key {
 	return connect.Key{
-		Name: keyTransactions, Default: "wait", Values: []string{"wait", "ignore"},
-		Doc: "Whether new rows wait for open transactions, which may commit earlier ones. With ignore, those are missed.",
+		Name: keyTransactions, Default: "wait", Values: []string{"wait", "warn", "ignore"},
+		Doc: "Whether new rows wait for open transactions, which may commit earlier ones. If the source cannot see them all, " +
+			"wait fails the task, and warn waits for those that it sees. With ignore, such rows are missed.",
 	}
 }
 
@@ -61,7 +62,7 @@ func (p *poller) scope() database.Scope {
 	return database.Scope{Table: p.table, From: p.from, ByTime: p.time != ""}
 }
 
-// checkTransactions chooses what to wait for, and warns if that is not enough.
+// checkTransactions chooses what to wait for, and finds out whether that is enough.
 func (p *poller) checkTransactions(ctx context.Context) error {
 	if p.time+p.number == "" || p.config.String(keyTransactions) == "ignore" {
 		return nil
@@ -91,17 +92,22 @@ func (p *poller) uncommittedRows(
 	return []database.Transaction{{Name: "of an unknown session"}}, nil
 }
 
-// tolerate turns the reason why transactions cannot be seen into a warning, unless it is an outage.
+// tolerate turns the reason why transactions cannot be seen into a warning, if the user has asked for that.
 func (p *poller) tolerate(reason error) error {
 	if reason == nil || connect.IsRetriable(reason) {
 		return reason
 	}
 
+	if p.config.String(keyTransactions) != "warn" {
+		return fmt.Errorf("rows could be missed if their transaction commits after a later one: %w; remove the reason, "+
+			"or accept that with %s=warn", reason, keyTransactions)
+	}
+
 	const maxReasons = 10
 	if !p.blindSpots[reason.Error()] && len(p.blindSpots) < maxReasons {
 		p.blindSpots[reason.Error()] = true
-		p.env.Warn("rows can be missed if their transaction commits after a later one; remove the reason, or set "+
-			keyTransactions+"=ignore to accept that", "event", "connect_transactions_hidden", "reason", reason.Error())
+		p.env.Warn("rows can be missed if their transaction commits after a later one",
+			"event", "connect_transactions_hidden", "reason", reason.Error())
 	}
 	return nil
 }

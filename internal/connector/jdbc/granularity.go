@@ -13,16 +13,20 @@ import (
 // granularity is a value of timestamp.granularity. It says what a source makes of a timestamp.
 type granularity string
 
-const logicalTimestamps = "connect_logical"
+const (
+	keyGranularity    = "timestamp.granularity"
+	logicalTimestamps = "connect_logical"
+)
 
 func granularityKey() connect.Key {
 	return connect.Key{
-		Name: "timestamp.granularity", Default: logicalTimestamps,
+		Name: keyGranularity, Default: logicalTimestamps,
 		Values: []string{
 			logicalTimestamps, "micros_long", "micros_string", "micros_iso_datetime_string",
 			"nanos_long", "nanos_string", "nanos_iso_datetime_string",
 		},
-		Doc: "Whether a timestamp keeps milliseconds in Connect's type, or all digits in a number or a string.",
+		Doc: "Whether a timestamp keeps milliseconds in Connect's type, or all digits in a number or a string. " +
+			"If it is not set, a finer timestamp stops the task.",
 	}
 }
 

@@ -134,11 +134,14 @@ func (l *layout) rowOf(r *connect.Record, gaps unavailable.Gaps, rounded *roundi
 			return row{}, badRecordf("column %s of table %s cannot hold field %s: %w", f.column.Name, l.table, f.name, err)
 		}
 		if f.precision.Cuts(arg) {
-			if err := rounded.handle(l, f, arg); err != nil {
+			if err := rounded.handle(l, f); err != nil {
 				return row{}, err
 			}
 		}
-		result.args = append(result.args, found.adapt(l, i, arg))
+		if arg, err = found.adapt(l, i, arg); err != nil {
+			return row{}, err
+		}
+		result.args = append(result.args, arg)
 	}
 	return result, nil
 }

@@ -23,10 +23,10 @@ const (
 func matchingKey() connect.Key {
 	return connect.Key{
 		Name:    keyMatching,
-		Default: matchCollation,
-		Values:  []string{matchCollation, matchExact, matchTable},
-		Doc: "Which row a record changes: the one whose key is equal by its collation, with a warning if it is spelled " +
-			"differently; only the one with exactly its key; or any that one of the table's unique keys finds.",
+		Default: matchExact,
+		Values:  []string{matchExact, matchCollation, matchTable},
+		Doc: "Which row a record changes: only the one with exactly its key; the one whose key is equal by its collation, " +
+			"with a warning if it is spelled differently; or any that one of the table's unique keys finds.",
 	}
 }
 

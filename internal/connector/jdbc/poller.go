@@ -47,9 +47,8 @@ type poller struct {
 
 	position position
 	due      time.Time
-	rounded  connect.Tally[string]
-	notUTF8  connect.Tally[string]
-	schema   *connect.Schema // of the last result, kept while it stays the same
+	changed  connect.Tally[string] // the inexact values of each column
+	schema   *connect.Schema       // of the last result, kept while it stays the same
 }
 
 func newPoller(ctx context.Context, db *database.DB, env connect.SourceEnv, table database.Table) (*poller, error) {

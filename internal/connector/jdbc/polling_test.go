@@ -51,7 +51,7 @@ func (f *fixture) begin(statements ...string) (commit func(statements ...string)
 	}
 }
 
-// watch opens the task, and returns where its warnings and its progress go.
+// watch opens the task, and returns where its warnings, its progress and its losses go. It accepts all losses.
 func (s *source) watch() *strings.Builder {
 	var status strings.Builder
 	env := connect.SourceEnv{
@@ -60,6 +60,10 @@ func (s *source) watch() *strings.Builder {
 		Progress: func(p connect.Progress) { status.WriteString(p.Step) },
 	}
 	env.ShowWarning = func(text string) { status.WriteString(text) }
+	env.CheckLoss = func(loss connect.Loss) error {
+		status.WriteString("accepted: " + loss.Error())
+		return nil
+	}
 
 	var err error
 	if s.SourceTask, err = (jdbc.Source{}).OpenSource(s.Context(), env); err != nil {
@@ -388,13 +392,13 @@ func TestSQLiteWarnsOfLateRowsAndRoundedDecimals(t *testing.T) {
 	t.Setenv("KLAMM_TEST_DATABASES", "")
 	eachDatabase(t, func(f *fixture) {
 		f.exec("CREATE TABLE $T (id DECIMAL(6, 2), at TIMESTAMP NOT NULL)", "INSERT INTO $T VALUES (0.1 + 0.2, '2024-01-01')")
-		s := f.source("mode=timestamp", "timestamp.column.name=at", "table.whitelist=$T")
+		s := f.source("mode=timestamp", "timestamp.column.name=at", "table.whitelist=$T", "klamm.rounded.values=warn")
 		status := s.watch()
 		f.equal(s.ids()+s.ids()+status.String(), "0.30")
 
 		f.exec("INSERT INTO $T VALUES (1, '2024-01-01'), (1.239, '2024-01-02')")
 		f.equal(s.ids(), "1.24")
-		f.shows(status, "rows were missed")
+		f.shows(status, "accepted: rows were missed")
 		f.shows(status, "are rounded")
 	})
 }
@@ -403,7 +407,7 @@ func TestSQLiteWarnsOfTextThatIsNotUTF8(t *testing.T) {
 	t.Setenv("KLAMM_TEST_DATABASES", "")
 	eachDatabase(t, func(f *fixture) {
 		f.exec("CREATE TABLE $T (id INTEGER NOT NULL, name TEXT)", "INSERT INTO $T VALUES (1, 'Müller')")
-		s := f.source("mode=incrementing", "incrementing.column.name=id", "table.whitelist=$T")
+		s := f.source("mode=incrementing", "incrementing.column.name=id", "table.whitelist=$T", "klamm.rounded.values=warn")
 		status := s.watch()
 		f.equal(s.ids()+s.ids()+status.String(), "1")
 

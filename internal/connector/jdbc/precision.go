@@ -11,9 +11,11 @@ const keyRounding = "klamm.rounded.values"
 func roundingKey() connect.Key {
 	return connect.Key{
 		Name: keyRounding, Default: "fail", Values: []string{"fail", "warn"},
-		Doc: "What to do if a column would round or cut a value: fail the task, or store the result and warn.",
+		Doc: "What to do if a column or a field would round, cut or change a value: fail the task, or copy the result and warn.",
 	}
 }
+
+func allowsRounding(c connect.Config) bool { return c.String(keyRounding) == "warn" }
 
 // rounding handles the values that their columns would round or cut.
 type rounding struct {
@@ -25,8 +27,8 @@ type tableColumn struct{ table, column string }
 
 // handle returns the error that stops the task, or counts the value. The error is no bad record: the column is too narrow for most
 // records, and errors.tolerance=all would skip them all.
-func (r *rounding) handle(l *layout, f *field, parameter any) error {
-	if r.env.Config.String(keyRounding) != "warn" && !f.precision.LosesOnlyNanoseconds(parameter) {
+func (r *rounding) handle(l *layout, f *field) error {
+	if !allowsRounding(r.env.Config) {
 		return fmt.Errorf("column %s of table %s has the type %s, which would round or cut the value of field %s; "+
 			"change the column's type, or accept that with %s=warn", f.column.Name, l.table, f.column.Declared, f.name, keyRounding)
 	}

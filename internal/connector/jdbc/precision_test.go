@@ -92,13 +92,13 @@ func TestAColumnRoundsNoValueSilently(t *testing.T) {
 	})
 }
 
-func TestNanosecondsThatNoColumnHoldsOnlyWarn(t *testing.T) {
+func TestNanosecondsThatNoColumnHoldsStopTheTask(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
 		f.exec("CREATE TABLE $T (id INT, v " + f.pick("timestamp", "", "datetime(6)") + ")")
 		s := structOf("id", int32s, "v", named(connect.TypeInt64, "time.NanoTimestamp"))
 
 		warnings, err := f.warningsOf(f.record(s, 1, int64(1)))
-		if err != nil || strings.Contains(warnings, "column=v") == (f.db.Name == "SQLite") {
+		if warnings != "" || strings.Contains(fmt.Sprint(err), "would round or cut") == (f.db.Name == "SQLite") {
 			f.Errorf("got %q and %v", warnings, err)
 		}
 	})

@@ -5,11 +5,9 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"math"
 	"reflect"
 	"strconv"
 	"time"
-	"unicode/utf8"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/database"
@@ -135,10 +133,12 @@ func (r *result) advance() (err error) {
 
 	r.next, r.nextBytes = connect.NewStruct(r.schema), 0
 	for i, f := range r.schema.Fields {
-		if r.next.Values[i], err = r.value(i); err != nil {
+		if r.next.Values[i], err = r.value(i); err == nil {
+			err = r.checkExact(i, r.next.Values[i])
+		}
+		if err != nil {
 			return fmt.Errorf("column %s of the row at %v: %w", f.Name, r.nextPosition.offset(r.clock), err)
 		}
-		r.checkText(f, r.next.Values[i])
 
 		text, _ := r.raw[i].(string)
 		data, _ := r.raw[i].([]byte)
@@ -148,7 +148,7 @@ func (r *result) advance() (err error) {
 }
 
 func (r *result) granularity() granularity {
-	return granularity(r.config.String("timestamp.granularity"))
+	return granularity(r.config.String(keyGranularity))
 }
 
 // value converts a column of the current row.
@@ -158,9 +158,6 @@ func (r *result) value(i int) (_ any, err error) {
 		if r.raw[i], err = r.db.ReadTime(r.raw[i]); err != nil {
 			return nil, err
 		}
-	}
-	if f, ok := r.raw[i].(float64); ok && schema.Name == connect.DecimalName {
-		r.checkScale(r.schema.Fields[i], f)
 	}
 
 	if !r.precise[i] {
@@ -179,34 +176,6 @@ func (r *result) value(i int) (_ any, err error) {
 		return nil, err
 	}
 	return r.granularity().value(t, r.db.Zone)
-}
-
-// checkScale warns of a number with more digits than its column declares, which SQLite allows.
-func (r *result) checkScale(field connect.Field, f float64) {
-	const noise = 1e-13 // of calculations with floats
-
-	scale, _ := strconv.Atoi(field.Schema.Parameters["scale"])
-	scaled := math.Abs(f) * math.Pow10(scale)
-	if math.Abs(scaled-math.Round(scaled)) <= noise*scaled {
-		return
-	}
-
-	if count, warn := r.rounded.Add(field.Name); warn {
-		r.env.Warn("values have more digits than their column declares, and are rounded; convert the column in a query",
-			"event", "connect_decimal_rounded", "source", r.name, "column", field.Name, "count", count)
-	}
-}
-
-// checkText warns of text that is not UTF-8, which SQLite allows.
-func (r *result) checkText(field connect.Field, value any) {
-	if text, _ := value.(string); utf8.ValidString(text) {
-		return
-	}
-
-	if count, warn := r.notUTF8.Add(field.Name); warn {
-		r.env.Warn("text is not UTF-8, so a converter may replace some of its bytes; correct it, or select it as hex in a query",
-			"event", "connect_text_invalid", "source", r.name, "column", field.Name, "count", count)
-	}
 }
 
 // batch returns about limit rows. It adds the rest of the rows that share the last position, because an offset can only say that

@@ -56,6 +56,7 @@ func (Source) Definition() connect.Definition {
 			number("timestamp.initial", "0", -1, "The Unix time in milliseconds at which to begin, or -1 for now."),
 			granularityKey(),
 			transactionsKey(),
+			roundingKey(),
 			{Name: "numeric.precision.mapping", Type: connect.KeyBoolean, Default: "false", Importance: connect.Low,
 				Doc: "An older way to say numeric.mapping=precision_only."},
 			{Name: "transaction.isolation.mode", Default: "DEFAULT", Importance: connect.Low,

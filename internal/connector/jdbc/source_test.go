@@ -65,7 +65,7 @@ func TestCrashesNeitherLoseNorRepeatRows(t *testing.T) {
 			{"mode=timestamp", "table.whitelist=$T", "db.timezone=Asia/Kolkata"},
 			{"mode=timestamp+incrementing", "query=SELECT e.* FROM $T e WHERE id >= 0;", "topic.prefix=q", "incrementing.column.name=e.id"},
 		} {
-			s, seen := f.source(append(pairs, "timestamp.column.name=at", "batch.max.rows=7")...), map[string]int{}
+			s, seen := f.source(append(pairs, "timestamp.column.name=at", "batch.max.rows=7", "timestamp.granularity=micros_long")...), map[string]int{}
 			var count int
 			for ids := s.ids(); ids != "" && count <= 200; ids = s.ids() {
 				for id := range strings.FieldsSeq(ids) {

@@ -40,7 +40,7 @@ func (p *poller) ambiguousColumns(columns []database.Column) (names []string, er
 	return names, nil
 }
 
-// checkZone warns if the user's SQL may need other offsets than the one that the session has.
+// checkZone stops the task if the user's SQL may need other offsets than the one that the session has.
 func (p *poller) checkZone(ctx context.Context, columns []database.Column) error {
 	if _, err := p.ambiguousColumns(columns); err != nil || !p.db.ApproximatesZone() {
 		return err
@@ -54,9 +54,20 @@ func (p *poller) checkZone(ctx context.Context, columns []database.Column) error
 	}
 
 	if view.Valid && view.String == "" || convertsTimes(userSQL(p.config)+" "+view.String) {
-		p.env.Warn("the session has only the current offset of its time zone, so a query or a view that converts a "+
-			"TIMESTAMP of another season is an hour off; load the server's time zone tables, and convert it with "+
-			"CONVERT_TZ(column, @@time_zone, 'ZONE')", "event", "connect_zone_inexact", "source", p.name)
+		const (
+			cause = "the session has only the current offset of its time zone, so a query or a view that converts a " +
+				"TIMESTAMP of another season is an hour off"
+			remedy = "load the server's time zone tables, and convert it with CONVERT_TZ(column, @@time_zone, 'ZONE')"
+		)
+
+		// This is a guess from the text, and only a connector that exists can have its loss accepted.
+		if !p.env.DryRun {
+			if err := p.env.Lose(connect.Loss{Position: "the times of " + p.name, Cause: cause, Remedy: remedy}); err != nil {
+				return err
+			}
+		}
+
+		p.env.Warn(cause+"; "+remedy, "event", "connect_zone_inexact", "source", p.name)
 	}
 	return nil
 }

@@ -93,6 +93,8 @@ func (f *fixture) caseless() string {
 
 const byCollation = "warned: a record has changed a row whose key is equal only by its collation"
 
+const collation = "klamm.key.matching=collation"
+
 func TestAMatchByTheKeysCollationWarnsAndContinues(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
 		id := "id " + f.caseless() + " PRIMARY KEY"
@@ -104,22 +106,22 @@ func TestAMatchByTheKeysCollationWarnsAndContinues(t *testing.T) {
 			id + f.pick("", " DEFERRABLE", "") + ", name VARCHAR(9) UNIQUE",
 		} {
 			f.exec("DROP TABLE IF EXISTS $T", "CREATE TABLE $T ("+columns+")")
-			f.watch().expect("a,2", "", f.code("a", "1"), f.code("a", "2"), f.code("c", ""))
-			f.watch().expect("a,3", byCollation, f.code("A", "3"))
-			f.watch().expect("a,3 b,2", byCollation, f.code("b", "1"), f.code("B", "2"))
-			f.watch("insert.mode=update").expect("a,4 b,2", byCollation, f.code("A", "4"))
-			f.watch().expect("a,4 b,2", byCollation, f.code("A", "__debezium_unavailable_value"))
-			f.watch().expect("b,2", byCollation, f.code("A", ""), f.code("c", ""))
+			f.watch(collation).expect("a,2", "", f.code("a", "1"), f.code("a", "2"), f.code("c", ""))
+			f.watch(collation).expect("a,3", byCollation, f.code("A", "3"))
+			f.watch(collation).expect("a,3 b,2", byCollation, f.code("b", "1"), f.code("B", "2"))
+			f.watch(collation, "insert.mode=update").expect("a,4 b,2", byCollation, f.code("A", "4"))
+			f.watch(collation).expect("a,4 b,2", byCollation, f.code("A", "__debezium_unavailable_value"))
+			f.watch(collation).expect("b,2", byCollation, f.code("A", ""), f.code("c", ""))
 		}
 
-		f.watch().expect("b,2", "rejected", f.code("c", "2"))
+		f.watch(collation).expect("b,2", "rejected", f.code("c", "2"))
 
-		s := f.watch()
+		s := f.watch(collation)
 		s.expect("b,3", byCollation, f.code("B", "1"), f.code("b", "2"), f.code("B", "3"))
 		f.shows(&s.log, "count=2")
 
 		// The first record waits until b gives up its name, and the second must not overtake it.
-		f.watch().expect("b,5 c,4", byCollation, f.code("c", "3"), f.code("C", "4"), f.code("b", "5"))
+		f.watch(collation).expect("b,5 c,4", byCollation, f.code("c", "3"), f.code("C", "4"), f.code("b", "5"))
 	})
 }
 
@@ -129,10 +131,10 @@ func TestARespelledKeyKeepsItsRowAcrossPartitions(t *testing.T) {
 
 		elsewhere := f.code("a", "")
 		elsewhere.Origin.Partition = 1
-		f.watch().expect("A,3 b,1", "", f.code("A", "2"), f.code("A", "3"), elsewhere, elsewhere, f.code("b", "1"))
+		f.watch(collation).expect("A,3 b,1", "", f.code("A", "2"), f.code("A", "3"), elsewhere, elsewhere, f.code("b", "1"))
 
 		// Within a partition, the order is the source's.
-		f.watch().expect("b,1", byCollation, f.code("a", "4"), f.code("A", ""))
+		f.watch(collation).expect("b,1", byCollation, f.code("a", "4"), f.code("A", ""))
 	})
 }
 
@@ -140,23 +142,22 @@ func TestATableWithoutAUniqueKeyKeepsBothSpellings(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
 		f.exec("CREATE TABLE $T (name TEXT, id "+f.caseless()+")", "INSERT INTO $T VALUES ('1', 'a'), ('2', 'A')")
 
-		s := f.watch("insert.mode=update")
+		s := f.watch(collation, "insert.mode=update")
 		s.expect("1,a 3,A", "", f.code("A", "3"))
 		s.expect("1,a", "a delete has kept a row", f.code("A", ""), f.code("A", ""))
 		s.expect("4,a", byCollation, f.code("A", "4"))
 	})
 }
 
-func TestACollationDoesNotMergeExactKeys(t *testing.T) {
+func TestACollationMergesNoKeysByDefault(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
-		const exact = "klamm.key.matching=exact"
 		f.exec("CREATE TABLE $T (id " + f.caseless() + " PRIMARY KEY, name TEXT)")
 
-		s := f.watch(exact)
+		s := f.watch()
 		s.expect("aé,2", "", f.code("aé", "1"), f.code("aé", "2"))
 		s.expect("aé,2 b,1", "collation", f.code("Aé", "3"), f.code("b", "1"), f.code("B", "2"))
 		s.expect("aé,2", "a delete has kept a row", f.code("Aé", ""), f.code("b", ""))
-		f.watch(exact, "insert.mode=update").expect("aé,2", "found no row", f.code("Aé", "4"))
+		f.watch("insert.mode=update").expect("aé,2", "found no row", f.code("Aé", "4"))
 		s.expect("Aé,5", "", f.code("Aé", "5"), f.code("aé", ""))
 
 		s = f.watch("klamm.key.matching=table")

@@ -85,6 +85,7 @@ func (t *pollTrial) run(shared *server, play func(*pollTrial) error) (err error)
 		"connection.url":                 url,
 		"mode":                           "timestamp",
 		"incrementing.column.name":       "id",
+		"timestamp.granularity":          "connect_logical", // the comparison is in milliseconds
 		"timestamp.column.name":          "at",
 		"poll.interval.ms":               "20",
 		"batch.max.rows":                 t.choose("1", "2000"),

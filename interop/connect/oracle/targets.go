@@ -60,12 +60,12 @@ func targetsFor(kind string) []target {
 			after: "CREATE UNIQUE INDEX $T_i ON $T " + by("(id) WHERE shop > 0", "(id(2))", "(id) WHERE shop > 0"),
 		},
 		{
-			name: "collation", keys: primary, ids: similar, cause: "collation",
+			name: "collation", keys: primary, ids: similar, matching: "collation", cause: "collation",
 			id:     by("citext", "VARCHAR(9)", "TEXT COLLATE NOCASE"),
 			before: by("SELECT pg_advisory_xact_lock(1); CREATE EXTENSION IF NOT EXISTS citext", "", ""),
 		},
 		{
-			name: "collation-exact", keys: primary, ids: similar, matching: "exact", cause: "collation",
+			name: "collation-exact", keys: primary, ids: similar, cause: "collation",
 			id:     by("citext", "VARCHAR(9)", "TEXT COLLATE NOCASE"),
 			before: by("SELECT pg_advisory_xact_lock(1); CREATE EXTENSION IF NOT EXISTS citext", "", ""),
 		},
