@@ -505,7 +505,7 @@ func TestNewReadersLearnThatACapturedTopicHasLostEvents(t *testing.T) {
 }
 
 func TestReadersLearnThatAConverterHasReplacedANull(t *testing.T) {
-	s := newShop(newCluster(t), "", "value.converter=JsonConverter")
+	s := newShop(newCluster(t), "", "value.converter=JsonConverter", "value.converter.replace.null.with.default=true")
 	s.poll("|")
 
 	column := &sdk.Schema{Type: sdk.TypeInt32, Optional: true, Default: int32(7)}

@@ -22,6 +22,7 @@ type source struct {
 	closeProducer func()
 	publisher     *publisher // nil without a frontier
 	checkedAt     time.Time  // when it last looked whether it can have one
+	tables        *tableTopics
 	offsets       *SourceOffsets
 	positions     *store.Positions
 	signals       *signals
@@ -29,7 +30,7 @@ type source struct {
 }
 
 func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err error) {
-	s := &source{Task: t, stop: stop, work: work, closeProducer: func() {}}
+	s := &source{Task: t, stop: stop, work: work, closeProducer: func() {}, tables: newTableTopics(t)}
 	if err := s.replaceProducer(); err != nil {
 		return err
 	}
@@ -136,6 +137,9 @@ func (s *source) step() (err error) {
 	if reporter, ok := task.(connect.FrontierReporter); ok {
 		reported = &report{Frontier: reporter.Frontier(), polledAt: began}
 	}
+	if err := s.tables.declare(s.work, reported, s.publisher); err != nil {
+		return err
+	}
 	if s.publisher == nil {
 		reported = nil
 	}
@@ -176,6 +180,9 @@ func (s *source) copy(records []connect.Record, reported *report) error {
 		out := &batch[:len(batch)+1][len(batch)]
 		replaced := s.Spec.ReplacedNulls()
 		kept, err := s.convert(*r, out)
+		if kept && err == nil {
+			kept, err = s.tables.admit(s.work, r, out, reported)
+		}
 		reported.note(r, kept, err)
 		if s.Spec.ReplacedNulls() > replaced {
 			reported.noteReplacedNull(r)
@@ -212,11 +219,13 @@ func (s *source) copy(records []connect.Record, reported *report) error {
 	} else if err = s.producer.write(s.work, batch); err == nil {
 		err = KafkaError(s.offsets.primary.Write(s.work, commits))
 	}
-	if err == nil {
-		s.Observer.Copied(len(batch))
-		clear(batch)
+	if err != nil {
+		return err
 	}
-	return err
+
+	s.Observer.Copied(len(batch))
+	clear(batch)
+	return s.tables.written(s.work)
 }
 
 func (s *source) convert(r connect.Record, out *kgo.Record) (kept bool, err error) {
