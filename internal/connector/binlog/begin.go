@@ -13,6 +13,8 @@ type Begin struct {
 	Micros int64
 	// Explicit is set if the event also stands for BEGIN.
 	Explicit bool
+	// XA is set if it stands for XA START.
+	XA bool
 }
 
 // Begin decodes one of the four GTID events.
@@ -20,9 +22,11 @@ func (e Event) Begin() (b Begin, err error) {
 	in := input{data: e.Body}
 	switch e.Type {
 	case MariaDBGTID:
-		const standalone = 1
+		const standalone, preparedXA = 1, 64
 		b.GTID = GTID{Sequence: in.little(8), Source: strconv.FormatUint(in.little(4), 10), ServerID: e.ServerID, MariaDB: true}
-		b.Explicit = in.little(1)&standalone == 0
+		flags := in.little(1)
+		b.Explicit = flags&standalone == 0
+		b.XA = flags&preparedXA != 0
 	case MySQLGTID:
 		in.take(1)
 		b.GTID = GTID{Source: in.uuid(), Sequence: in.little(8)}

@@ -47,7 +47,7 @@ func FuzzStatements(f *testing.F) {
 		{"DELETE x FROM t AS x WHERE k IN (SELECT k FROM u)", Write, "d.x d.t"},
 		{"LOAD DATA INFILE 'f' IGNORE INTO TABLE `t`", Write, "d.t"},
 		{"ROLLBACK TO `S`", Rollback, "s"},
-		{"XA ROLLBACK X'78',X'',1", RollbackXA, "X'78',X'',1"},
+		{"XA END X'78',X'',1", EndXA, "X'78',X'',1"},
 	} {
 		if s := Parse(c.sql, "d"); s.Kind != c.kind || spellTargets(s) != c.want {
 			f.Errorf("%s has the kind %d and gives %q, want %d and %q", c.sql, s.Kind, spellTargets(s), c.kind, c.want)

@@ -21,8 +21,6 @@ const (
 	Savepoint
 	Rollback
 	EndXA
-	CommitXA
-	RollbackXA
 	Truncate
 	// The remaining kinds change definitions. CREATE INDEX and DROP INDEX are an AlterTable.
 	CreateTable
@@ -56,6 +54,8 @@ type Statement struct {
 	Rekeys bool
 	// Dropped and Added are the columns that an AlterTable drops and adds.
 	Dropped, Added []string
+	// Changed are the columns that an AlterTable renames or redefines.
+	Changed []ColumnChange
 	// Index is set for CREATE INDEX and DROP INDEX.
 	Index bool
 	// Replaces is set by OR REPLACE.
@@ -72,6 +72,13 @@ type Target struct {
 	NewName Name
 	// Clause is the part of a RENAME TABLE about this table.
 	Clause string
+}
+
+// ColumnChange is a column of an AlterTable, with its name before and after.
+type ColumnChange struct {
+	Name, NewName string
+	// Redefined is set unless only the name changes.
+	Redefined bool
 }
 
 // Parse reads a statement of a session whose default database is database.
@@ -144,8 +151,10 @@ func (p *parser) parse() {
 		p.Kind = Rollback
 		p.Label = strings.ToLower(p.next().text)
 	case "XA":
-		p.Kind = map[string]Kind{"END": EndXA, "COMMIT": CommitXA, "ROLLBACK": RollbackXA}[strings.ToUpper(p.next().source)]
-		p.Label = p.in(p.sql)
+		if p.accept("END") {
+			p.Kind = EndXA
+			p.Label = p.in(p.sql)
+		}
 	case "RENAME":
 		p.parseRename()
 	case "CREATE":
@@ -290,7 +299,7 @@ func (p *parser) parseAlter() {
 	}
 }
 
-// parseColumns finds the clauses of ALTER TABLE that drop or add a column or the primary key.
+// parseColumns finds the clauses of ALTER TABLE that drop, add or change a column or the primary key.
 func (p *parser) parseColumns(clause tokens) {
 	isPrimary := func(t token) bool { return t.is("PRIMARY") }
 
@@ -322,6 +331,21 @@ func (p *parser) parseColumns(clause tokens) {
 		}
 	case clause.peek().is("MODIFY", "CHANGE"):
 		p.Rekeys = p.Rekeys || slices.ContainsFunc(clause, isPrimary)
+		renames := clause.next().is("CHANGE")
+		clause.accept("COLUMN")
+		clause.acceptCondition()
+
+		c := ColumnChange{Name: clause.peek().text, Redefined: true}
+		if renames {
+			clause.next()
+		}
+		c.NewName = clause.peek().text
+		p.Changed = append(p.Changed, c)
+	case clause.accept("RENAME", "COLUMN"):
+		clause.acceptCondition()
+		name := clause.next().text
+		clause.accept("TO")
+		p.Changed = append(p.Changed, ColumnChange{Name: name, NewName: clause.peek().text})
 	}
 }
 
@@ -331,10 +355,18 @@ func reshapes(clause tokens) bool {
 	}
 
 	// A new column has null in each row, unless something fills it.
-	fills := func(t token) bool { return t.is("DEFAULT", "NOT", "AS", "AUTO_INCREMENT", "SERIAL", "KEY") }
 	clause.accept("COLUMN")
 	clause.acceptCondition()
-	return !clause.isConstraint() && slices.ContainsFunc(clause, fills)
+	if clause.isConstraint() {
+		return false
+	}
+
+	for len(clause) > 0 {
+		if !clause.accept("DEFAULT", "NULL") && clause.next().is("DEFAULT", "NOT", "AS", "AUTO_INCREMENT", "SERIAL", "KEY") {
+			return true
+		}
+	}
+	return false
 }
 
 // parseClause finds the clauses of ALTER TABLE that move rows.

@@ -224,3 +224,38 @@ func (t *Table) alterDefault(clause tokens) {
 		t.Columns[i].Default = nil
 	}
 }
+
+// Cascade is a foreign key that changes the rows of its table when those of another change.
+type Cascade struct {
+	// Parent is the other table, and Columns are those that the key refers to.
+	Parent  Name
+	Columns []string
+	// OnDelete and OnUpdate are set for CASCADE, SET NULL and SET DEFAULT.
+	OnDelete, OnUpdate bool
+}
+
+// Cascades returns those of a CreateTable, as SHOW CREATE TABLE spells them.
+func (s Statement) Cascades() (cascades []Cascade) {
+	definition := s.definition
+	for _, element := range definition.group().split() {
+		if element = element[element.index("REFERENCES"):]; !element.accept("REFERENCES") {
+			continue
+		}
+
+		c := Cascade{Parent: element.name(s.Targets[0].Schema)}
+		for _, column := range element.group().split() {
+			c.Columns = append(c.Columns, column.peek().text)
+		}
+
+		for len(element) > 0 {
+			event := element.next()
+			acts := element.peek().is("CASCADE", "SET")
+			c.OnDelete = c.OnDelete || event.is("DELETE") && acts
+			c.OnUpdate = c.OnUpdate || event.is("UPDATE") && acts
+		}
+		if c.OnDelete || c.OnUpdate {
+			cascades = append(cascades, c)
+		}
+	}
+	return cascades
+}

@@ -38,6 +38,8 @@ type collection struct {
 	ID           string   `json:"incremental_snapshot_collections_id"`
 	Filter       nullable `json:"incremental_snapshot_collections_additional_condition"`
 	SurrogateKey nullable `json:"incremental_snapshot_collections_surrogate_key"`
+	// Needed is when the task has found that the topic is wrong without the copy. It is empty if a signal has asked for that.
+	Needed string `json:"klamm.needed,omitempty"`
 }
 
 // nullable is null in JSON if it is empty.
@@ -57,6 +59,12 @@ func newCollection(table TableName, filter, surrogateKey string) collection {
 		id = `"` + table.Schema + `".` + table.Table
 	}
 	return collection{ID: id, Filter: nullable(filter), SurrogateKey: nullable(surrogateKey)}
+}
+
+// covers reports whether copying c makes it unnecessary to copy another.
+func (c collection) covers(other collection) bool {
+	return c.ID == other.ID && c.Filter == other.Filter && c.SurrogateKey == other.SurrogateKey &&
+		(c.Needed != "" || other.Needed == "")
 }
 
 // table does not use parseTableName, because a table's own name may have quotes.

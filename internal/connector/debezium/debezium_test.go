@@ -110,8 +110,9 @@ func TestOlderSpellingsKeepTheirMeaningWithAWarning(t *testing.T) {
 	}
 }
 
-func TestMasksChangeValuesAndLeaveKeys(t *testing.T) {
-	e, table := newTable(t, "topic.prefix=p topic.delimiter=_ column.mask.with.3.chars=s.t.k column.truncate.to.2.chars=s.t.v")
+func TestMasksChangeValuesAndLeaveAChosenKey(t *testing.T) {
+	e, table := newTable(t, "topic.prefix=p topic.delimiter=_ column.mask.with.3.chars=s.t.k column.truncate.to.2.chars=s.t.v "+
+		"message.key.columns=s.t:k")
 	r := e.Append(nil, table, Change{Op: Create, After: []any{"key", "äöü"}})[0]
 	got := fmt.Sprintln(r.Topic, spell(r.Key), spell(r.Value.(*connect.Struct).Get("after")))
 	if want := "p_s_t [key] [*** äö]\n"; got != want {

@@ -45,13 +45,9 @@ func SkippedTruncate(table TableName) string {
 }
 
 // Swapped is the reason why a topic may differ after a rename has put another table in the place of its own.
-func Swapped(table TableName, copied bool) string {
-	remedy := "klamm connect snapshot copies its rows"
-	if copied {
-		remedy = "the task copies its rows again"
-	}
-	return fmt.Sprintf("the table %s was replaced through a rename, as in an online migration; %s, "+
-		"but the topic keeps any keys that only the old table had", table, remedy)
+func Swapped(table TableName) string {
+	return fmt.Sprintf("the table %s was replaced through a rename, and the log has no deletes for keys that "+
+		"only the old table had", table)
 }
 
 // Warn logs a reason with further attributes, and shows it in the status, unless it is known. The table may be zero.
@@ -70,8 +66,7 @@ func (d *Differences) Warn(table TableName, reason string, attributes ...any) {
 
 // Rekeyed is the reason why a topic differs after a table has got another key.
 func Rekeyed(table TableName) string {
-	return fmt.Sprintf("the key of %s has changed, and the topic has the old rows under their old keys; "+
-		"klamm connect snapshot copies them again, and SQL then has to declare the table again", table)
+	return fmt.Sprintf("the key of %s has changed, and the log has no deletes for the old keys", table)
 }
 
 func (d *Differences) add(next difference) (isNew bool) {

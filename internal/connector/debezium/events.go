@@ -36,7 +36,11 @@ type Events struct {
 	Differences Differences
 
 	journal           journal
+	env               connect.Env
 	config            connect.Config
+	namespace         string
+	selection         selection
+	accepted          map[string]bool       // the positions of the losses that an operator has accepted
 	dropped           map[string]difference // the columns that have lost a value since the last copy began
 	prefix, connector string
 	source            *connect.Schema
@@ -46,15 +50,12 @@ type Events struct {
 	headers           []connect.Header
 	heartbeatKey      *connect.Struct
 	heartbeatValue    *connect.Schema
-	masks             []mask
 	transactions      *transactions // nil unless the user wants them
 }
 
 // Validate checks the common keys together.
 func (f Flavor) Validate(config connect.Config) error {
-	_, filterErr := parseFilters(config, f.Namespace)
-	_, maskErr := parseMasks(config)
-	err := errors.Join(filterErr, maskErr)
+	_, err := parseFilters(config, f.Namespace)
 	for _, op := range config.List(keySkipped) {
 		if !slices.Contains([]string{"c", "u", "d", "t", "none"}, op) {
 			err = errors.Join(err, &connect.KeyError{Key: keySkipped, Reason: fmt.Sprintf("%q is not c, u, d, t or none", op)})
@@ -68,6 +69,7 @@ func (f Flavor) NewEvents(env connect.Env) (e *Events, err error) {
 	prefix := env.Config.String(keyPrefix)
 	e = &Events{
 		Partition: map[string]any{"server": prefix}, config: env.Config, prefix: prefix, connector: f.Name,
+		env: env, namespace: f.Namespace, selection: newSelection(env.Config, f.Namespace), accepted: map[string]bool{},
 		Differences: Differences{env: env}, dropped: map[string]difference{},
 		source: sourceSchema(f.Name, f.Fields), skipped: env.Config.List(keySkipped), tombstones: env.Config.Bool(keyTombstones),
 		heartbeatValue: Named(connect.TypeStruct, "connector.common.Heartbeat"),
@@ -88,9 +90,6 @@ func (f Flavor) NewEvents(env connect.Env) (e *Events, err error) {
 	e.skipUnchanged = env.Config.Bool(keySkipUnchanged)
 	if env.Config.Bool(keyTransactions) {
 		e.transactions = newTransactions(env.Config)
-	}
-	if e.masks, err = parseMasks(env.Config); err != nil {
-		return nil, err
 	}
 	e.Filters, err = parseFilters(env.Config, f.Namespace)
 	return e, err

@@ -23,6 +23,7 @@ type Filters struct {
 	Checksum uint32
 
 	schemas, tables, columns filter
+	masks                    []mask
 	snapshot                 patterns
 	keys                     []customKey
 	signals                  []TableName
@@ -70,9 +71,10 @@ func parseFilters(config connect.Config, namespace string) (f Filters, err error
 		}
 	}
 
-	conditions, overrideErr := parseOverrides(config)
-	f.conditions = conditions
-	return f, errors.Join(err, overrideErr)
+	var overrideErr, maskErr error
+	f.conditions, overrideErr = parseOverrides(config)
+	f.masks, maskErr = parseMasks(config)
+	return f, errors.Join(err, overrideErr, maskErr)
 }
 
 func compilePattern(text string) (*regexp.Regexp, error) {

@@ -38,8 +38,15 @@ func (e *Events) Declare(table TableName) {
 	}
 }
 
-// Select is Declare for a table that has rows, and that new filters may have added. It must be the table's first event.
-func (e *Events) Select(table TableName) { e.note(connect.TableSelected, table, time.Now(), "") }
+// HasDeclaredIn reports whether the task has seen a captured table in a schema or a database.
+func (e *Events) HasDeclaredIn(schema string) bool {
+	for table := range e.journal.captured {
+		if table.Schema == schema {
+			return true
+		}
+	}
+	return false
+}
 
 // Describe is Declare with the key and the types of some columns; see [connect.TableEvent].
 func (e *Events) Describe(table TableName, key []string, types map[string]string) {

@@ -35,7 +35,9 @@ type Incremental struct {
 	requests, settled int
 	// delayed is set while the reader cannot read the next chunk, and dirty while the offset lacks a change of the backlog.
 	delayed, dirty bool
-	shown          connect.Progress
+	// isUnsaved keeps a request from failing before its offset is committed, so that the next task reports the same loss.
+	isUnsaved bool
+	shown     connect.Progress
 }
 
 // NewIncremental continues the snapshots in an offset, which may be nil.
@@ -104,9 +106,15 @@ func (n *Incremental) Copies(table TableName) bool {
 	return slices.ContainsFunc(n.tables, func(c collection) bool { return c.table() == table })
 }
 
-// Request asks for a snapshot of the rows that pass a filter, as a signal would.
+// Request asks for a snapshot of the rows that pass a filter, because the log may lack them. The task stops if it fails.
 func (n *Incremental) Request(table TableName, filter string) {
-	n.add(newCollection(table, filter, ""))
+	n.env.Logger.Info("copies a table that may have rows that the log lacks", "event", "connect_snapshot_needed", "table",
+		table.String())
+
+	c := newCollection(table, filter, "")
+	c.Needed = time.Now().UTC().Format(time.RFC3339Nano)
+	n.isUnsaved = true
+	n.add(c)
 }
 
 // Observe looks at the records that the task has just read from the log, and follows the signals that have arrived.
@@ -139,7 +147,7 @@ func (n *Incremental) Copy(ctx context.Context, b *Batch) error {
 		n.release(b)
 	}
 
-	if n.window == nil && len(n.tables) > 0 && !n.Paused {
+	if n.window == nil && len(n.tables) > 0 && !n.Paused && !n.isUnsaved {
 		first := n.tables[0]
 		beginsCopy := first.Filter == "" && n.Cursor.After == nil
 		if beginsCopy {
@@ -150,12 +158,12 @@ func (n *Incremental) Copy(ctx context.Context, b *Batch) error {
 		chunk, err := n.reader.ReadChunk(ctx, first.request(n.Cursor, n.limit))
 		n.delayed = chunk == nil && err == nil
 		switch {
-		case connect.IsRetriable(err) || err != nil && ctx.Err() != nil:
+		case connect.IsRetriable(err) || IsStop(err) || err != nil && ctx.Err() != nil:
 			return err
 		case err != nil:
-			n.fail("the incremental snapshot of "+first.ID, err)
-			n.events.note(connect.TableDiffers, first.table(), began, "its last incremental snapshot has failed")
-			n.next()
+			if err := n.abandon(ctx, err, began); err != nil {
+				return err
+			}
 		case chunk != nil:
 			if beginsCopy {
 				n.events.beginCopy(first.table(), began, events)
@@ -169,10 +177,39 @@ func (n *Incremental) Copy(ctx context.Context, b *Batch) error {
 	}
 
 	n.commit(b)
+	n.isUnsaved = false
 	if status := n.status(); status != n.shown {
 		n.shown = status
 		n.env.Progress(status)
 	}
+	return nil
+}
+
+// abandon gives up on the first table, whose chunk could not be read at a time.
+func (n *Incremental) abandon(ctx context.Context, cause error, at time.Time) error {
+	first := n.tables[0]
+	if first.Needed != "" {
+		tables, err := n.reader.CapturedTables(ctx)
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(tables, first.table()) { // it has been dropped, renamed or excluded since
+			n.next()
+			return nil
+		}
+
+		loss := connect.Loss{
+			Position: "the snapshot of " + first.ID + " that was due at " + first.Needed,
+			Cause:    fmt.Sprintf("the log lacks rows of %s, and they cannot be copied: %v", first.ID, cause),
+		}
+		if err := n.events.Lose(loss); err != nil {
+			return err
+		}
+	}
+
+	n.fail("the incremental snapshot of "+first.ID, cause)
+	n.events.note(connect.TableDiffers, first.table(), at, "its last incremental snapshot has failed")
+	n.next()
 	return nil
 }
 
@@ -253,7 +290,7 @@ func (n *Incremental) add(c collection) {
 		waiting = n.tables[1:]
 	}
 
-	if !slices.Contains(waiting, c) {
+	if !slices.ContainsFunc(waiting, func(other collection) bool { return other.covers(c) }) {
 		n.tables = append(n.tables, c)
 		n.dirty = true
 	}

@@ -17,6 +17,7 @@ const maxMaskLength = 1 << 20
 
 // mask hides or shortens the values of some columns.
 type mask struct {
+	key      string
 	columns  patterns
 	length   int
 	truncate bool
@@ -29,7 +30,7 @@ func parseMasks(config connect.Config) (masks []mask, err error) {
 
 	for _, name := range slices.Backward(names) {
 		key := "column." + name
-		m := mask{truncate: strings.HasPrefix(name, "truncate.")}
+		m := mask{key: key, truncate: strings.HasPrefix(name, "truncate.")}
 		if !m.truncate && !strings.HasPrefix(name, "mask.") || config.String(key) == "" {
 			continue
 		}
@@ -55,22 +56,29 @@ func parseMasks(config connect.Config) (masks []mask, err error) {
 	return masks, err
 }
 
-// applyMasks changes the fields of a table's values that a mask names. Keys keep their columns as they are.
+// maskOf returns the mask for a column's whole name, or nil.
+func (f *Filters) maskOf(name string) *mask {
+	if i := slices.IndexFunc(f.masks, func(m mask) bool { return m.columns.match(name) }); i >= 0 {
+		return &f.masks[i]
+	}
+
+	return nil
+}
+
+// appliesTo reports whether the mask changes the values of a schema.
+func (m mask) appliesTo(s *connect.Schema) bool {
+	return s.Type == connect.TypeString || m.truncate && s.Type == connect.TypeBytes && s.Name == ""
+}
+
+// applyMasks changes the fields of a table's values that a mask names.
 func (e *Events) applyMasks(table TableName, columns []connect.Field, p *projection) error {
 	for i, column := range p.columns {
-		name := table.String() + "." + columns[column].Name
-		found := slices.IndexFunc(e.masks, func(m mask) bool { return m.columns.match(name) })
-		if found < 0 {
+		m, schema := e.maskOf(table.String()+"."+columns[column].Name), *p.schema.Fields[i].Schema
+		switch {
+		case m == nil, m.truncate && !m.appliesTo(&schema):
 			continue
-		}
-
-		m, schema := e.masks[found], *p.schema.Fields[i].Schema
-		isText := schema.Type == connect.TypeString
-		if !isText && !m.truncate {
+		case !m.appliesTo(&schema):
 			return fmt.Errorf("the column %q is not text, so it cannot be masked; add it to column.exclude.list", columns[column].Name)
-		}
-		if !isText && (schema.Type != connect.TypeBytes || schema.Name != "") {
-			continue
 		}
 
 		schema.Parameters = maps.Clone(schema.Parameters)

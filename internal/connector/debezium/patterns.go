@@ -16,28 +16,6 @@ func Unmatched(config connect.Config, key string, names []string) []string {
 	})
 }
 
-// WarnOfUnmatched warns of each pattern for tables or columns that matches nothing, and so may be misspelt. If there are patterns of a
-// kind, "table" or "column", it calls list for all whole names of that kind.
-func WarnOfUnmatched(env connect.Env, list func(kind string) ([]string, error)) error {
-	examples := map[string]string{"table": "shop.orders", "column": "shop.orders.note"}
-	for _, kind := range []string{"table", "column"} {
-		for _, key := range []string{kind + ".include.list", kind + ".exclude.list"} {
-			if env.Config.String(key) == "" {
-				continue
-			}
-			names, err := list(kind)
-			if err != nil {
-				return err
-			}
-			for _, text := range Unmatched(env.Config, key, names) {
-				env.Logger.Warn("a pattern matches nothing; it must match a whole name", "event", "connect_pattern_unmatched",
-					"key", key, "pattern", text, "example", examples[kind])
-			}
-		}
-	}
-	return nil
-}
-
 // mayBeginWith reports whether a pattern may match a name with a prefix. Package regexp has no partial matches, so this steps
 // through the pattern's program, and takes each assertion for true.
 func mayBeginWith(pattern *regexp.Regexp, prefix string) bool {

@@ -76,6 +76,11 @@ func (e *Events) NewTable(name TableName, columns []connect.Field, key []int) (*
 	if err == nil {
 		err = e.applyMasks(name, columns, &t.value)
 	}
+	for _, i := range key {
+		if err == nil {
+			err = e.refuseHiddenKey(name, columns[i])
+		}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("table %s: %w", name, err)
 	}
@@ -98,7 +103,7 @@ func (e *Events) project(name string, columns []connect.Field, indexes []int) (p
 	for _, i := range indexes {
 		field := columns[i]
 		if field.Schema == nil {
-			return p, fmt.Errorf("the key column %q has an unknown type; set %s=true", field.Name, KeyUnknownTypes)
+			return p, fmt.Errorf("the key column %q has an unknown type; remove %s", field.Name, KeyUnknownTypes)
 		}
 		if e.config.String(keyFieldNames) == "avro" {
 			field.Name = avroName(field.Name, "")

@@ -21,7 +21,7 @@ import (
 const items = "CREATE TABLE items (id int PRIMARY KEY, name text)"
 
 func TestSnapshotThenLogThroughSchemaChanges(t *testing.T) {
-	f := newFixture(t, "max.batch.size=2", "skipped.operations=none")
+	f := newFixture(t, "max.batch.size=2")
 	f.exec(items, "INSERT INTO items VALUES (1, 'a'), (2, 'b'), (3, 'c')",
 		"CREATE TABLE `o'd``d` (id int PRIMARY KEY)", "INSERT INTO `o'd``d` VALUES (8), (9)")
 	records := f.Poll()
@@ -48,7 +48,7 @@ func TestSnapshotThenLogThroughSchemaChanges(t *testing.T) {
 
 // Debezium's snapshot and log have disagreed on unsigned numbers and on the spaces in JSON.
 func TestTheSnapshotAndTheLogAgreeOnEveryType(t *testing.T) {
-	f := newFixture(t, "table.include.list=.*types")
+	f := newFixture(t, "table.include.list=.*types", "bigint.unsigned.handling.mode=precise")
 	tables, err := os.ReadFile("../../../interop/connect/debezium/mysql/tables.sql")
 	f.OK(err)
 	f.exec(string(tables), "ALTER TABLE types ADD jp varchar(5) CHARACTER SET sjis DEFAULT '日本', ADD le enum('é') CHARACTER SET latin1")
@@ -137,7 +137,7 @@ func TestASnapshotContinuesAfterEveryKindOfKey(t *testing.T) {
 		"uuid": {"'f23e4567-e89b-12d3-a456-026614174000'", "'123e4567-e89b-12d3-a456-f26614174000'"}, "inet6": {"'::9'", "'::10'"},
 	} {
 		t.Run(kind, func(t *testing.T) {
-			f := newFixture(t, "max.batch.size=1")
+			f := newFixture(t, "max.batch.size=1", "bigint.unsigned.handling.mode=precise")
 			if !f.mariaDB && (kind == "uuid" || kind == "inet6") {
 				return
 			}
@@ -252,7 +252,7 @@ func TestModesWithoutASnapshotAndHeartbeats(t *testing.T) {
 	f.Expect(f.Drain(), "")
 	f.Crash()
 	f.Offset = nil
-	f.Set("snapshot.mode=never", "heartbeat.interval.ms=0")
+	f.Set("snapshot.mode=never", "heartbeat.interval.ms=0", "klamm.unlogged.changes=warn") // it reads the log of other tests
 	f.Expect(f.Drain(), "c[1 a] c[2 b]")
 }
 
@@ -296,10 +296,10 @@ func TestASnapshotRefusesTablesThatTheUserCannotSee(t *testing.T) {
 	refused("table.include.list", "items", "grant SELECT")
 
 	f.exec("GRANT SELECT ON $DB.* TO" + user)
-	f.Set("table.include.list="+f.name+".items,"+f.name+".later", "column.exclude.list=items.name")
+	f.Set("table.include.list=" + f.name + ".items," + f.name + ".later")
 	f.OK(mysql.Source{}.Check(f.Ctx, f.Env()))
 	log := f.Messages.String()
-	if strings.Count(log, "\n") != 2 || !strings.Contains(log, ".later") || !strings.Contains(log, "pattern=items.name") {
+	if strings.Count(log, "\n") != 1 || !strings.Contains(log, ".later") {
 		t.Errorf("the warnings are %q", log)
 	}
 	f.OK(f.Open(f.Env()))

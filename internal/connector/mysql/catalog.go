@@ -32,12 +32,21 @@ type attribute struct {
 	generated                    bool
 	// initial is the default as the catalog spells a row's value, or nil.
 	initial []byte
+	// withheld is set for a column from the log that may be a hidden one under another name.
+	withheld bool
 }
 
 func (d *description) equal(other *description) bool { return reflect.DeepEqual(d, other) }
 
 func (d *description) find(name string) int {
 	return slices.IndexFunc(d.columns, func(a attribute) bool { return a.Name == name })
+}
+
+func (d *description) names() (names []string) {
+	for _, a := range d.columns {
+		names = append(names, a.Name)
+	}
+	return names
 }
 
 func (s *server) readCharsets(ctx context.Context) error {
@@ -57,9 +66,11 @@ func (s *server) readCharsets(ctx context.Context) error {
 	return nil
 }
 
-func isBuiltIn(database string) bool {
-	return slices.Contains([]string{"mysql", "sys", "information_schema", "performance_schema"}, database)
+func builtInDatabases() []string {
+	return []string{"mysql", "sys", "information_schema", "performance_schema"}
 }
+
+func isBuiltIn(database string) bool { return slices.Contains(builtInDatabases(), database) }
 
 func (s *server) captures(name debezium.TableName) bool {
 	return !isBuiltIn(name.Schema) && s.events.Captures(name)

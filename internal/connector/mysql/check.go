@@ -23,21 +23,30 @@ func (s *server) check(ctx context.Context) error {
 	if err == nil {
 		err = s.refuseHiddenTables(ctx, tables)
 	}
-	if err == nil && len(tables) == 0 && s.copiesRows() {
+	if err == nil && len(tables) == 0 && s.copiesRows() && s.events.ExpectsTables() {
 		err = errors.New("no table passes the filters; table.include.list takes patterns for DATABASE.TABLE, such as shop.orders")
 	}
 	if err == nil {
-		err = debezium.WarnOfUnmatched(s.Env, func(kind string) ([]string, error) { return s.wholeNames(ctx, kind) })
+		err = s.events.WarnOfUnmatched(func(kind string) ([]string, error) { return s.wholeNames(ctx, kind) })
 	}
-	return errors.Join(logErr, err, s.checkCoverage(ctx), touch(ctx, s.db, tables))
+	return errors.Join(logErr, err, s.checkCoverage(ctx), s.warnOfCascades(ctx), s.refuseLeaks(ctx), s.refuseHiddenKeys(ctx),
+		touch(ctx, s.db, tables))
 }
 
-// wholeNames returns the names of all tables or columns that the user can see, as patterns match them.
+// wholeNames returns the names of all databases, tables or columns that the user can see, as patterns match them.
 func (s *server) wholeNames(ctx context.Context, kind string) (names []string, err error) {
-	statement := "SELECT table_schema, table_name FROM information_schema.tables"
-	if kind == "column" {
-		statement = "SELECT table_schema, table_name, column_name FROM information_schema.columns"
+	var statement string
+	switch kind {
+	case debezium.TableNames:
+		statement = "SELECT table_schema, table_name FROM information_schema.tables WHERE table_type <> 'VIEW'"
+	case debezium.ColumnNames:
+		statement = `SELECT table_schema, table_name, column_name FROM information_schema.columns
+			WHERE (table_schema, table_name) NOT IN (SELECT table_schema, table_name FROM information_schema.views)`
+	default:
+		statement = "SELECT schema_name FROM information_schema.schemata"
+		names = builtInDatabases()
 	}
+
 	rows, err := query(ctx, s.db, "the "+kind+"s", statement)
 	for _, row := range rows {
 		names = append(names, strings.Join(row, "."))

@@ -149,6 +149,9 @@ func (c *chunkReader) begin(ctx context.Context) (locking string, current bool, 
 			return "", false, err
 		}
 	}
+	if done, err := c.haveCommitted(ctx); !done {
+		return "", false, err
+	}
 	if _, err := c.session.ExecContext(ctx, "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"); err != nil {
 		return "", false, wrap("read a chunk", err)
 	}
@@ -224,7 +227,7 @@ func (c *chunkReader) readRows(ctx context.Context, chunk *debezium.Chunk, o *or
 		if err := rows.Scan(targets...); err != nil {
 			return wrap("read a row", err)
 		}
-		values, err := t.values(&b, cells)
+		values, err := t.values(&b, cells, source)
 		if err != nil {
 			return err
 		}

@@ -41,6 +41,8 @@ func newCodec(config connect.Config, a attribute, decode textDecoder) (codec, er
 		return integerCodec[int32](plain(connect.TypeInt32)), nil
 	case a.Type == binlog.BigInt && a.Unsigned && config.String(keyUnsignedMode) == "precise":
 		return decimalCodec("precise", 20, 0), nil
+	case a.Type == binlog.BigInt && a.Unsigned && config.String(keyUnsignedMode) == "":
+		return unsignedCodec(), nil
 	}
 	switch a.Type {
 	case binlog.Int, binlog.BigInt:
@@ -82,6 +84,17 @@ func integerCodec[T int8 | int16 | int32 | int64](schema *connect.Schema) codec 
 		}
 		n, err := strconv.ParseUint(string(cell), 10, 64)
 		return T(n), form(err)
+	}}
+}
+
+// unsignedCodec is for a user who has not asked for numbers that wrap around.
+func unsignedCodec() codec {
+	return codec{plain(connect.TypeInt64), func(cell []byte) (any, error) {
+		n, err := strconv.ParseUint(string(cell), 10, 64)
+		if err == nil && n > math.MaxInt64 {
+			return int64(n), debezium.Inexact("it would be negative as an int64, and needs " + keyUnsignedMode + "=precise")
+		}
+		return int64(n), form(err)
 	}}
 }
 
@@ -245,9 +258,5 @@ func defaultOf(config connect.Config, a attribute) any {
 	if err != nil || cell == nil {
 		return nil
 	}
-	value, err := c.parse(cell)
-	if err != nil {
-		return nil
-	}
-	return value
+	return debezium.Approximation(c.parse(cell))
 }

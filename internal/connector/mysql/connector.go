@@ -95,8 +95,14 @@ func (s Source) Definition() connect.Definition {
 			Name: keyTLSMode, Doc: "Whether the connection needs TLS, and what it verifies. By default verify_identity, and preferred on loopback.",
 			Values: []string{"disabled", "preferred", "required", "verify_ca", "verify_identity", "disable", "trust", "verify-ca", "verify-full"},
 		},
-		{Name: keyUnsignedMode, Default: "long", Values: []string{"long", "precise"}, Doc: "The type of BIGINT UNSIGNED."},
-		{Name: keyTimeAdjuster, Type: connect.KeyBoolean, Default: "true", Doc: "Whether the years before 100 become 1970 to 2069."},
+		{
+			Name: keyUnsignedMode, Values: []string{"long", "precise"},
+			Doc: "The type of BIGINT UNSIGNED. Unset, it is a long that never wraps.",
+		},
+		{
+			Name: keyTimeAdjuster, Type: connect.KeyBoolean, Default: "false",
+			Doc: "Whether the years before 100 become 1970 to 2069.",
+		},
 		{
 			Name: keyLockTimeout, Type: connect.KeyLong, Default: "10000", Validate: connect.AtLeast(0),
 			Doc: "How long the start of a snapshot waits for a lock before it tries again.",
@@ -145,6 +151,10 @@ func (s Source) validate(config connect.Config) error {
 	if !usesTLS {
 		err = errors.Join(err, tlsNames().Unused(config, "set "+keyTLSMode+"=verify_identity"))
 	}
+	if config.Bool(keyQuery) && s.flavor().HidesColumns(config) {
+		reason := "the statements would publish the values of the columns that are excluded or masked; remove the key"
+		err = errors.Join(err, &connect.KeyError{Key: keyQuery, Reason: reason})
+	}
 	return errors.Join(s.flavor().Validate(config), err)
 }
 
@@ -155,7 +165,11 @@ func (Source) CanReplay(connect.Config) bool { return true }
 func (Source) Captures(connect.Config) bool { return true }
 
 // CheckOffset refuses an offset without a position in the log.
-func (Source) CheckOffset(_ connect.Config, _, offset map[string]any) error {
+func (Source) CheckOffset(_ connect.Config, partition, offset map[string]any) error {
+	if isApart, err := debezium.CheckSelection(partition, offset); isApart || err != nil {
+		return err
+	}
+
 	_, err := parsePosition(offset)
 	return err
 }
@@ -202,6 +216,9 @@ func (s Source) OpenSource(ctx context.Context, env connect.SourceEnv) (connect.
 	t.chunks = chunkReader{server: db, position: &t.position}
 	offset := env.Offset(db.events.Partition)
 	if t.incremental, err = debezium.NewIncremental(env, db.events, &t.chunks, offset); err == nil {
+		err = db.events.RestoreSelection(env, offset)
+	}
+	if err == nil {
 		err = t.start(ctx, offset)
 	}
 	if err != nil {

@@ -21,8 +21,11 @@ type decoder struct {
 	position *position
 	// pending is the snapshot that waits for the log to reach it, or nil.
 	pending *snapshot
-	// replaced has the captured tables in whose place a rename has put another, until the task takes them.
-	replaced []debezium.TableName
+	opened  time.Time
+	// incomplete has the tables with rows that the log lacks, until the task asks for their snapshots.
+	incomplete []debezium.TableName
+	undecided  undecided
+	replay     *replay // nil unless an XA transaction commits
 	// started is set once the events have reached the position, whose file has firstIdentity.
 	started       bool
 	firstIdentity string
@@ -38,6 +41,9 @@ type decoder struct {
 	// tables has the last version of each captured table, and mapped the tables of this transaction by their numbers.
 	tables map[debezium.TableName]*loggedTable
 	mapped map[uint64]*loggedTable
+	// parents has the tables of this transaction whose changes can cascade, by their numbers.
+	parents  map[uint64]*parent
+	cascades cascades // nil until they are needed
 	// changes counts the statements that may have changed the catalog.
 	changes       int
 	rows          rowsEvent
@@ -84,12 +90,15 @@ func newDecoder(s *server, p *position, pending *snapshot, schemas *definitions)
 		server:       s,
 		position:     p,
 		pending:      pending,
+		opened:       time.Now(),
 		transaction:  transaction{savepoints: map[string]int{}},
 		includeQuery: s.Config.Bool(keyQuery),
 		lookahead:    lookahead{server: s},
 		schemas:      schemas,
 		tables:       map[debezium.TableName]*loggedTable{},
 		mapped:       map[uint64]*loggedTable{},
+		parents:      map[uint64]*parent{},
+		undecided:    undecided{byID: map[string]*prepared{}},
 	}
 }
 
@@ -111,7 +120,14 @@ func (d *decoder) decode(ctx context.Context, e binlog.Event, b *debezium.Batch)
 	if p.history.Overlap.File != "" && d.group.open {
 		d.repeated = d.group.GTID.Source == "" || p.gtids.Contains(d.group.GTID)
 	}
-	if !d.repeated {
+
+	switch id, commits := decision(statement); {
+	case d.repeated:
+	case id != "":
+		err = d.decide(ctx, e, id, commits)
+	case d.postpones():
+		err = d.postpone(ctx, e, statement)
+	default:
 		err = d.decodeEvent(ctx, e, statement, b)
 	}
 
@@ -228,6 +244,7 @@ func (d *decoder) commit(e binlog.Event, b *debezium.Batch) error {
 	d.transaction = transaction{savepoints: d.savepoints}
 	clear(d.savepoints)
 	clear(d.mapped)
+	clear(d.parents)
 	return err
 }
 
@@ -237,6 +254,11 @@ func (d *decoder) mapTable(ctx context.Context, e binlog.Event) error {
 		return err
 	}
 	name := debezium.TableName{Schema: string(database), Table: string(table)}
+	if err := d.mapParent(ctx, e.TableID(), name, definition); err != nil {
+		return err
+	}
+	d.position.history.fill(name)
+
 	t, known := d.tables[name]
 	if !known && !d.captures(name) || d.pending.precedes(name) {
 		d.mapped[e.TableID()] = nil
@@ -244,6 +266,9 @@ func (d *decoder) mapTable(ctx context.Context, e binlog.Event) error {
 	}
 	if !known || t.definition != string(definition) || t.checked != d.changes {
 		if t, err = d.readTable(ctx, name, definition); err != nil {
+			return err
+		}
+		if err := d.followKey(e, t.table); err != nil {
 			return err
 		}
 		d.tables[name] = t
@@ -276,6 +301,9 @@ func (d *decoder) readTable(ctx context.Context, name debezium.TableName, defini
 	if err != nil {
 		return nil, err
 	}
+	if err := d.withhold(ctx, name, logged); err != nil {
+		return nil, err
+	}
 	if t.table, err = d.newTable(ctx, name, logged); err != nil {
 		return nil, err
 	}
@@ -288,8 +316,8 @@ func (d *decoder) beginRows(e binlog.Event, op debezium.Op) error {
 	if !mapped {
 		return fmt.Errorf("the offset is within a statement; point it at the start of a transaction, or %s", startAgain)
 	}
-	if t == nil {
-		return nil
+	if err := d.checkCascades(e, op); err != nil || t == nil {
+		return err
 	}
 	d.captured++
 	if d.group.index < d.position.events {

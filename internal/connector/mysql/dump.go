@@ -102,7 +102,7 @@ func (s *server) findTornEnd(ctx context.Context, from place) (end int64, err er
 		}
 		return true, err
 	})
-	if refusal, ok := errors.AsType[*binlog.ServerError](err); ok && strings.Contains(refusal.Message, "truncated in the middle") {
+	if isTorn(err) {
 		return end, nil
 	} else if err != nil && !errors.Is(err, io.EOF) {
 		return 0, err
@@ -110,4 +110,10 @@ func (s *server) findTornEnd(ctx context.Context, from place) (end int64, err er
 		return 0, nil
 	}
 	return end, nil
+}
+
+// isTorn reports whether a file ends within an event.
+func isTorn(err error) bool {
+	refusal, ok := errors.AsType[*binlog.ServerError](err)
+	return ok && strings.Contains(refusal.Message, "truncated in the middle")
 }

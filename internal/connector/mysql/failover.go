@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/binlog"
 )
 
@@ -16,6 +17,15 @@ type lostError struct{ reason string }
 
 func (e lostError) Error() string {
 	return e.reason + "; changes may be missing, so connect to a server that has them, or " + startAgain
+}
+
+// at returns the loss for an offset's place. Accepting it starts a new snapshot.
+func (e lostError) at(offset place) connect.Loss {
+	return connect.Loss{
+		Position: "after " + offset.String(),
+		Cause:    e.reason + "; changes may be missing, and a new snapshot cannot show the rows that were deleted",
+		Remedy:   "connect to a server that has them, or " + startAgain,
+	}
 }
 
 // resume checks that the log continues a stored position. If the position is from another server, its GTIDs move it to this one.

@@ -22,6 +22,7 @@ import (
 // fixture is a new database, and the worker's part for one task.
 type fixture struct {
 	capturetest.Worker
+	db      *sql.DB
 	conn    *sql.Conn
 	name    string
 	mariaDB bool
@@ -50,6 +51,7 @@ func connectFixture(t *testing.T, dsn, name string) *fixture {
 	config.MultiStatements = true
 	db, err := sql.Open("mysql", config.FormatDSN())
 	f.OK(err)
+	f.db = db
 	f.conn, err = db.Conn(ctx)
 	f.OK(err)
 	f.exec("CREATE DATABASE $DB CHARACTER SET utf8mb4", "USE $DB")

@@ -15,15 +15,16 @@ type ledgerChange struct {
 }
 
 func ledgerChanges() map[string]ledgerChange {
+	const copied = "reloading began replaced ended"
 	const alter = "ALTER TABLE ledger "
 
 	return map[string]ledgerChange{
 		"new column":   {"", []string{alter + "ADD note text"}},
 		"other column": {"", []string{alter + "DROP amount", alter + "ADD note text"}},
-		"same name":    {"differs", []string{alter + "DROP amount", alter + "ADD amount int"}},
-		"at once":      {"differs", []string{alter + "DROP amount, ADD amount int"}},
-		"swapped":      {"differs", []string{alter + "DROP amount;" + alter + "RENAME COLUMN other TO amount"}},
-		"truncated":    {"differs", []string{"TRUNCATE ledger"}},
+		"same name":    {copied, []string{alter + "DROP amount", alter + "ADD amount int"}},
+		"at once":      {copied, []string{alter + "DROP amount, ADD amount int"}},
+		"swapped":      {copied, []string{alter + "DROP amount;" + alter + "RENAME COLUMN other TO amount"}},
+		"truncated":    {"", []string{"TRUNCATE ledger"}},
 		"new index":    {"", []string{"CREATE UNIQUE INDEX i ON ledger (other)"}},
 		"other key":    {"differs", []string{alter + "DROP PRIMARY KEY, ADD PRIMARY KEY (other)"}},
 		"no key":       {"differs", []string{"DROP INDEX `PRIMARY` ON ledger"}},
@@ -78,7 +79,7 @@ func TestOnlyASnapshotOfAllRowsReplacesATable(t *testing.T) {
 	}
 }
 
-func TestReadersLearnOfATableThatJoinsWithRows(t *testing.T) {
+func TestATableThatJoinsTheFiltersIsCopied(t *testing.T) {
 	f := newFixture(t, "table.include.list=.*first")
 	f.exec("CREATE TABLE first (id int PRIMARY KEY); INSERT INTO first VALUES (1)")
 	f.exec("CREATE TABLE vacant (id int PRIMARY KEY)", ledger)
@@ -86,15 +87,17 @@ func TestReadersLearnOfATableThatJoinsWithRows(t *testing.T) {
 	f.Crash()
 
 	f.Set("table.include.list=.*first,.*ledger,.*vacant")
-	f.Poll()
-	f.Reports("ledger", "selected")
-	f.Reports("vacant", "")
+	f.Expect(append(f.Poll(), f.DrainSnapshots()...), "r[1 1 1]")
+	f.Reports("ledger", "reloading began replaced ended")
+
+	f.Crash()
+	f.Expect(append(f.Poll(), f.DrainSnapshots()...), "")
 }
 
 func TestReadersLearnOfDDLThatChangesTheCopy(t *testing.T) {
 	for name, c := range ledgerChanges() {
 		t.Run(name, func(t *testing.T) {
-			f := newFixture(t)
+			f := newFixture(t, "klamm.unlogged.changes=warn")
 			f.exec(ledger)
 			f.Drain()
 			f.TableEvents = nil
@@ -103,7 +106,7 @@ func TestReadersLearnOfDDLThatChangesTheCopy(t *testing.T) {
 				f.Crash()
 				f.exec(step)
 				f.Poll()
-				f.Drain()
+				f.DrainSnapshots()
 			}
 			f.Reports("ledger", c.want)
 		})

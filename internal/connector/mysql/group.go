@@ -44,6 +44,7 @@ func (g *group) step(e binlog.Event) (statement binlog.Statement, err error) {
 		switch text := string(statement.SQL[:min(len(statement.SQL), len("XA START "))]); text {
 		case "BEGIN", "XA START ":
 			g.Explicit = true
+			g.XA = text != "BEGIN"
 			g.begin = e.Start
 			g.index = 0
 			g.thread = statement.Thread

@@ -9,8 +9,11 @@ import (
 	"github.com/klamm/klamm/internal/connector/debezium"
 )
 
-// maxVacated bounds the size of an offset.
-const maxVacated = 32
+// These bound the size of an offset.
+const (
+	maxVacant     = 128
+	maxRemembered = 32
+)
 
 // history is what a position remembers of the log before it. The offset has it as JSON.
 type history struct {
@@ -25,13 +28,16 @@ type history struct {
 	Overlap overlap `json:"overlap,omitzero"`
 	// Unlogged is set for a server that would not log what it replicates. It has the GTIDs that its log lacked when the task began.
 	Unlogged *string `json:"unlogged,omitempty"`
-	// Vacated has the last captured tables that were dropped or renamed. Their topics still have their rows.
-	Vacated []debezium.TableName `json:"vacated,omitempty"`
+	// Vacant has the last captured names that have lost their tables, and got no other. Their topics still have the old rows.
+	Vacant []debezium.TableName `json:"vacant,omitempty"`
 	// Dropped has the last columns that were dropped from captured tables. Their topics still have their values.
 	Dropped []string `json:"dropped,omitempty"`
 	// Filters is the checksum of the filters with which the log was read. Older offsets lack it.
 	Filters uint32 `json:"filters,omitempty"`
-	// Prepared has the ids of the undecided XA transactions whose changes were written.
+	// Empty has the last captured tables that were created, as long as they have had no row. DDL cannot harm their topics.
+	Empty []debezium.TableName `json:"empty,omitempty"`
+	// Prepared has the ids of the undecided XA transactions whose changes were written, because an offset pointed into them or
+	// release 0.7 has read them.
 	Prepared []string `json:"prepared,omitempty"`
 }
 
@@ -87,7 +93,7 @@ func (h *history) replacesColumn(table debezium.TableName, s ddl.Statement) (rep
 	id := func(column string) string { return table.String() + "." + strings.ToLower(column) }
 
 	for _, column := range s.Dropped {
-		h.Dropped = append(h.Dropped[max(0, len(h.Dropped)+1-maxVacated):], id(column))
+		h.Dropped = append(h.Dropped[max(0, len(h.Dropped)+1-maxRemembered):], id(column))
 	}
 	for _, column := range s.Added {
 		replaces = replaces || slices.Contains(h.Dropped, id(column))
@@ -96,6 +102,34 @@ func (h *history) replacesColumn(table debezium.TableName, s ddl.Statement) (rep
 	return replaces
 }
 
+// vacate notes that a captured name has lost its table.
 func (h *history) vacate(name debezium.TableName) {
-	h.Vacated = append(h.Vacated[max(0, len(h.Vacated)+1-maxVacated):], name)
+	wasEmpty := h.isEmpty(name)
+	h.fill(name)
+	if !wasEmpty {
+		h.Vacant = append(h.Vacant[max(0, len(h.Vacant)+1-maxVacant):], name)
+	}
+}
+
+// create notes that a captured name has a table without rows.
+func (h *history) create(name debezium.TableName) {
+	h.Empty = append(h.Empty[max(0, len(h.Empty)+1-maxRemembered):], name)
+}
+
+// fill notes that a name has a table that may have rows.
+func (h *history) fill(name debezium.TableName) {
+	isName := func(other debezium.TableName) bool { return other == name }
+	h.Vacant = slices.DeleteFunc(h.Vacant, isName)
+	h.Empty = slices.DeleteFunc(h.Empty, isName)
+}
+
+func (h *history) isVacant(name debezium.TableName) bool { return slices.Contains(h.Vacant, name) }
+func (h *history) isEmpty(name debezium.TableName) bool  { return slices.Contains(h.Empty, name) }
+
+func (h *history) clone() history {
+	c := *h
+	c.Vacant = slices.Clone(h.Vacant)
+	c.Dropped = slices.Clone(h.Dropped)
+	c.Empty = slices.Clone(h.Empty)
+	return c
 }

@@ -14,12 +14,15 @@ import (
 func TestChangesWithoutRowsStopTheTaskUntilTheUserAcceptsThem(t *testing.T) {
 	const statements = "SET binlog_format = STATEMENT; "
 	for name, c := range map[string]struct{ sql, cause string }{
-		"statement": {statements + "UPDATE parts SET id = id + 1", "binlog_format"},
-		"join":      {statements + "DELETE p FROM spare s JOIN $DB.parts p", "binlog_format"},
-		"drop":      {"ALTER TABLE parts DROP PARTITION low", "DROP PARTITION"},
-		"truncate":  {"ALTER TABLE parts TRUNCATE PARTITION ALL", "TRUNCATE PARTITION"},
-		"exchange":  {"ALTER TABLE parts EXCHANGE PARTITION low WITH TABLE spare", "EXCHANGE PARTITION"},
-		"xa":        {"XA START 'x'; DELETE FROM parts WHERE id = 1; XA END 'x'; XA PREPARE 'x'; XA ROLLBACK 'x'", "XA"},
+		"statement":     {statements + "UPDATE parts SET id = id + 1", "binlog_format"},
+		"join":          {statements + "DELETE p FROM spare s JOIN $DB.parts p", "binlog_format"},
+		"drop":          {"ALTER TABLE parts DROP PARTITION low", "DROP PARTITION"},
+		"truncate":      {"ALTER TABLE parts TRUNCATE PARTITION ALL", "TRUNCATE PARTITION"},
+		"exchange":      {"ALTER TABLE parts EXCHANGE PARTITION low WITH TABLE spare", "EXCHANGE PARTITION"},
+		"trigger":       {statements + "INSERT INTO spare VALUES (6)", "a trigger"},
+		"other key":     {"ALTER TABLE parts ADD n int NOT NULL, DROP PRIMARY KEY, ADD PRIMARY KEY (id, n)", "key of"},
+		"converted key": {"ALTER TABLE parts MODIFY id bigint", "converted the key"},
+		"swap":          {"RENAME TABLE parts TO old, spare TO parts", "was replaced"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, `table.include.list=.*\.(parts|items)`)
@@ -29,69 +32,130 @@ func TestChangesWithoutRowsStopTheTaskUntilTheUserAcceptsThem(t *testing.T) {
 			f.Drain()
 			f.exec("INSERT INTO items VALUES (1, 'before')", c.sql, "SET binlog_format = ROW", "INSERT INTO items VALUES (2, 'after')")
 
-			records, err := f.commitUntilFailure()
-			f.Expect(records[:1], "c[1 before]")
-			f.Fails(err, c.cause, "klamm.unlogged.changes=warn")
-			f.Fails(f.failure(), c.cause)
+			f.Expect(f.Stops(c.cause, "klamm.unlogged.changes=warn"), "c[1 before]")
+			stopped := f.Offset
 
 			f.Set("klamm.unlogged.changes=warn")
-			f.Expect(f.Drain(), "c[2 after]")
+			f.Expect(f.Until(1)[:1], "c[2 after]")
+
+			f.Crash()
+			f.Offset = stopped
+			f.Set("klamm.unlogged.changes=")
+			f.Accept()
+			f.Expect(f.Until(1)[:1], "c[2 after]")
 			f.warned(c.cause)
 		})
 	}
 }
 
-// commitUntilFailure returns the events that a task writes before its error.
-func (f *fixture) commitUntilFailure() (written []connect.Record, err error) {
-	for {
-		records, err := f.Task.Poll(f.Ctx)
-		if err != nil {
-			return written, err
-		}
-		for _, r := range records {
-			if r.SourceOffset != nil {
-				f.Offset = r.SourceOffset
-			}
-			if r.Topic != "" {
-				written = append(written, r)
-			}
-		}
+func TestDDLThatChangesRowsGivesEvents(t *testing.T) {
+	for name, c := range map[string]struct{ sql, events string }{
+		"truncated":      {"SET NAMES latin1; TRUNCATE `\xe9`; SET NAMES utf8mb4", "t"},
+		"renamed":        {"RENAME TABLE items TO things", "r[1 a]"},
+		"default":        {"ALTER TABLE items ADD n int DEFAULT 1", "r[1 a 1]"},
+		"null":           {"ALTER TABLE items ADD n int DEFAULT NULL", ""},
+		"renamed column": {"ALTER TABLE items RENAME COLUMN name TO title", "r[1 a]"},
+		"created again":  {"DROP TABLE items;" + items + "; INSERT INTO items VALUES (2, 'b')", "t c[2 b]"},
+		"if not exists":  {"CREATE TABLE IF NOT EXISTS items (id int); ALTER TABLE items ADD n int DEFAULT 1", "r[1 a 1]"},
+		"late key":       {"CREATE TABLE t (id int); ALTER TABLE t ADD PRIMARY KEY (id); INSERT INTO t VALUES (1)", "c[1]"},
+		"other database": {"CREATE DATABASE $DB_other; DROP DATABASE $DB_other", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.exec(items, "INSERT INTO items VALUES (1, 'a')", "CREATE TABLE `é` (id int)")
+			f.Drain()
+			f.exec(c.sql)
+			f.Expect(f.DrainSnapshots(), c.events)
+		})
 	}
 }
 
-func TestHarmlessStatementsPassAndOthersWarn(t *testing.T) {
-	f := newFixture(t, `table.exclude.list=.*\.spare`)
-	f.exec(items, "CREATE TABLE spare (id int)", "CREATE TABLE `é` (id int)")
-	f.Drain()
-	f.exec("SET binlog_format = STATEMENT", "INSERT INTO spare SELECT id FROM items", "SET binlog_format = ROW",
-		"XA START 'y'; INSERT INTO spare VALUES (1); XA END 'y'; XA PREPARE 'y'; XA ROLLBACK 'y'",
-		"SET NAMES latin1", "TRUNCATE `\xe9`", "SET NAMES utf8mb4", "RENAME TABLE items TO things", "INSERT INTO things VALUES (1, 'a')",
-		"ALTER TABLE things ADD n int DEFAULT 1")
+func TestAKeyThatNoStatementNamesStopsTheTask(t *testing.T) {
+	for _, change := range []string{"DROP INDEX i, ADD UNIQUE (b)", "DROP a"} {
+		f := newFixture(t)
+		f.exec("CREATE TABLE t (a int NOT NULL, b int NOT NULL, UNIQUE INDEX i (a)); INSERT INTO t VALUES (1, 1)")
+		f.Drain()
+		f.Crash()
 
-	f.Expect(f.Drain(), "c[1 a]")
-	f.warned("a trigger or a view", ".é was truncated", "things lacks the rows", "changed the existing rows")
+		f.exec("ALTER TABLE t "+change, "UPDATE t SET b = 2")
+		f.Expect(f.Stops("key of"), "")
+	}
 }
 
-func TestCascadesGiveAWarningUnlessTheServerLogsThem(t *testing.T) {
+func TestRowsThatCannotBeCopiedStopTheTask(t *testing.T) {
 	f := newFixture(t)
-	f.exec(items, "CREATE TABLE notes (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES items (id) ON DELETE CASCADE)",
-		"INSERT INTO items VALUES (1, 'a')", "INSERT INTO notes VALUES (1)")
-	f.OK(mysql.Source{}.Check(f.Ctx, f.Env()))
+	f.exec("CREATE TABLE t (a int)", "INSERT INTO t VALUES (1)")
 	f.Drain()
-	f.exec("DELETE FROM items")
 
-	logged := len(f.Drain()) == 4
-	if warnings := strings.Count(f.Messages.String(), "CASCADE"); logged && warnings != 0 || !logged && warnings != 2 {
-		t.Errorf("the cascade was logged: %v; the warnings are %s", logged, &f.Messages)
+	f.exec("ALTER TABLE t ADD n int DEFAULT 1")
+	f.Stops("cannot be copied", "no key")
+	f.Accept()
+	f.DrainSnapshots()
+
+	f.exec("DROP DATABASE $DB", "CREATE DATABASE $DB")
+	f.Stops("was dropped")
+}
+
+func TestACascadeStopsTheTaskUnlessTheServerLogsIt(t *testing.T) {
+	for name, change := range map[string]string{"delete": "DELETE FROM owners", "update": "UPDATE owners SET id = 2"} {
+		t.Run(name, func(t *testing.T) {
+			const user, action = " $DB@'127.0.0.1'", "ON DELETE CASCADE ON UPDATE CASCADE"
+			f := newFixture(t, `table.include.list=.*\.notes`)
+			if !f.mariaDB && f.column("SELECT @@innodb_native_foreign_keys")[0] == "0" {
+				return
+			}
+
+			f.exec("CREATE TABLE owners (id int PRIMARY KEY, name text)", "INSERT INTO owners VALUES (1, 'a')",
+				"CREATE TABLE books (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES owners (id) "+action+")",
+				"INSERT INTO books VALUES (1)",
+				"CREATE TABLE notes (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES books (id) "+action+")",
+				"INSERT INTO notes VALUES (1)",
+				"CREATE USER"+user, "GRANT REPLICATION CLIENT, REPLICATION SLAVE, RELOAD ON *.* TO"+user,
+				"GRANT SELECT ON $DB.* TO"+user)
+			defer f.exec("DROP USER" + user)
+			f.Set("database.user="+f.name, "database.password=")
+			f.OK(mysql.Source{}.Check(f.Ctx, f.Env()))
+			f.warned("CASCADE")
+
+			f.exec("UPDATE owners SET name = 'b'")
+			f.Drain()
+			f.exec("UPDATE owners SET name = 'c'")
+			f.Drain()
+			f.TableEvents = nil
+
+			f.exec(change)
+			f.Stops("CASCADE", ".notes")
+			f.Accept()
+			f.DrainSnapshots()
+			f.Reports("notes", "differs reloading began replaced ended")
+		})
 	}
+}
 
-	if !logged {
-		f.Reports("notes", "loading began replaced ended differs")
+func TestAValueThatItsFieldCannotHoldStopsTheTask(t *testing.T) {
+	for kind, c := range map[string]struct{ value, accepted string }{
+		"bigint unsigned":   {"18446744073709551615", "-1"},
+		"date":              {"'0000-00-00'", "<nil>"},
+		"datetime NOT NULL": {"'2020-00-01'", "0"},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			f := newFixture(t)
+			f.exec("SET sql_mode = ''", "CREATE TABLE t (id int PRIMARY KEY, v "+kind+")",
+				"INSERT INTO t VALUES (1, "+c.value+")")
+			f.Expect(f.Stops(".t.v", "in a snapshot"), "")
+			f.Accept()
+			f.Expect(f.Drain(), "r[1 "+c.accepted+"]")
+
+			f.exec("INSERT INTO t VALUES (2, " + c.value + ")")
+			f.Expect(f.Stops(".t.v", "in transaction"), "")
+			f.Accept()
+			f.Expect(f.Drain(), "c[2 "+c.accepted+"]")
+		})
 	}
 }
 
 func TestCompressedTransactionsAreReadAndResumed(t *testing.T) {
-	f := newFixture(t, "max.batch.size=2", "skipped.operations=none", "column.exclude.list=.*name")
+	f := newFixture(t, "max.batch.size=2", "column.exclude.list=.*name")
 	if f.mariaDB {
 		f.exec("SET GLOBAL log_bin_compress = ON, GLOBAL log_bin_compress_min_len = 10")
 		defer f.exec("SET GLOBAL log_bin_compress = OFF")
@@ -111,7 +175,7 @@ func TestCompressedTransactionsAreReadAndResumed(t *testing.T) {
 }
 
 func TestANullNeverGetsALaterDefault(t *testing.T) {
-	f := newFixture(t)
+	f := newFixture(t, "snapshot.mode=no_data")
 	f.exec("CREATE TABLE t (id int PRIMARY KEY, a int, b int DEFAULT 1)")
 	f.Drain()
 	f.Crash()
@@ -270,18 +334,18 @@ func TestASnapshotWithAConditionLosesNoChangeInACrash(t *testing.T) {
 	f.Expect(append(records, f.Drain()...), "r[1] c[4] r[2]")
 }
 
-func TestTheStatusWarnsOfConvertedValuesButNotOfOtherDatabases(t *testing.T) {
-	f := newFixture(t)
+func TestWithoutSnapshotsTheStatusWarnsOfConvertedValues(t *testing.T) {
+	f := newFixture(t, "snapshot.mode=no_data")
 	f.Set("database.include.list=", "table.include.list="+f.name+`\.prices`)
 	f.exec("CREATE TABLE prices (id int PRIMARY KEY, n decimal(4,1))", "INSERT INTO prices VALUES (1, 1.5)")
 	f.Drain()
 	f.exec("CREATE DATABASE $DB_other", "DROP DATABASE $DB_other", "ALTER TABLE prices MODIFY n int")
 	f.Drain()
-	f.Shows("changed the existing rows")
+	f.Shows("values that the log lacks")
 
 	f.Crash()
 	f.Poll()
-	f.Shows("changed the existing rows")
+	f.Shows("values that the log lacks")
 
 	f.Crash()
 	f.Signal(`{"type": "execute-snapshot", "data": {"data-collections": [".*prices"]}}`)

@@ -44,6 +44,22 @@ func (l *lookahead) changes(ctx context.Context, after place, table debezium.Tab
 	return changed, nil
 }
 
+// follow returns the present name of the table that had a name at a place.
+func (l *lookahead) follow(ctx context.Context, after place, table debezium.TableName) (debezium.TableName, error) {
+	if err := l.read(ctx, after); err != nil {
+		return table, err
+	}
+
+	for _, s := range l.later {
+		for _, t := range s.Targets {
+			if t.Name == ddl.Name(table) && t.NewName.Table != "" {
+				table = debezium.TableName(t.NewName)
+			}
+		}
+	}
+	return table, nil
+}
+
 // read continues to the present end of the log. It reads each part of the log once.
 func (l *lookahead) read(ctx context.Context, after place) error {
 	l.later = slices.DeleteFunc(l.later, func(s laterStatement) bool { return !after.before(s.end) })

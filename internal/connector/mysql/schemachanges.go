@@ -163,8 +163,7 @@ func (d *decoder) appendSchemaChanges(ctx context.Context, e binlog.Event, s ddl
 		}
 	}
 
-	// CREATE TABLE with SELECT is the start of a transaction, which an earlier task may have begun.
-	if moved := d.position.history.Moved; d.group.index < d.position.events || moved.Rows > 0 && moved.GTID == d.group.GTID {
+	if d.isWritten() {
 		return nil
 	}
 	for _, c := range changes {

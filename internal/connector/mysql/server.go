@@ -43,6 +43,8 @@ type server struct {
 	repertoires map[string]*repertoire
 	// settings has some global variables as they were at the start.
 	settings map[string]string
+	// committing has the ids of the last XA transactions that the task has read from MariaDB, and that queries may not see yet.
+	committing []string
 	// warned has the reasons that warnInexact has reported.
 	warned map[string]bool
 }

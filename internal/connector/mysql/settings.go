@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/connector/debezium"
 )
 
 func (s *server) readSettings(ctx context.Context) (err error) {
@@ -53,15 +52,12 @@ func (s *server) logsReplication() bool {
 	return s.settings["log_slave_updates"] != "OFF" && s.settings["log_replica_updates"] != "OFF"
 }
 
-// checkCoverage refuses a server that leaves changes to captured tables out of its log, and warns of one that may.
+// checkCoverage refuses a server that leaves changes to captured tables out of its log.
 func (s *server) checkCoverage(ctx context.Context) error {
 	if err := s.checkLogFilters(ctx); err != nil {
 		return err
 	}
-	if err := s.checkReplication(ctx); err != nil {
-		return err
-	}
-	return s.warnOfCascades(ctx)
+	return s.checkReplication(ctx)
 }
 
 func (s *server) checkLogFilters(ctx context.Context) error {
@@ -85,9 +81,22 @@ func (s *server) checkLogFilters(ctx context.Context) error {
 		}
 	}
 
-	s.warnInexact(fmt.Sprintf("the server has %s=%s, so its log lacks other databases that are captured later, "+
-		"and statements such as TRUNCATE from sessions that use one", setting, list))
-	return err
+	if err != nil {
+		return err
+	}
+
+	// Nothing shows such a statement later, so the operator has to decide in advance.
+	loss := connect.Loss{
+		Position: setting + "=" + list,
+		Cause: "the server's log lacks other databases, and statements such as TRUNCATE from sessions that " +
+			"use one of them or none",
+		Remedy: "remove " + setting + " from its configuration file, and restart it",
+	}
+	s.warnInexact(loss.Error())
+	if s.DryRun {
+		return nil
+	}
+	return s.events.Lose(loss)
 }
 
 // checkReplication refuses a replica that does not log what it receives. A server can become one at any time.
@@ -123,30 +132,6 @@ func (s *server) replicates(ctx context.Context) (bool, error) {
 	}
 	const applierRuns = 11
 	return slices.ContainsFunc(rows, func(row []string) bool { return row[applierRuns] == "Yes" }), err
-}
-
-// warnOfCascades names the captured tables that InnoDB changes by itself. MySQL logs those changes since 9.6.
-func (s *server) warnOfCascades(ctx context.Context) error {
-	if s.settings["innodb_native_foreign_keys"] == "OFF" {
-		return nil
-	}
-
-	rows, err := query(ctx, s.db, "the foreign keys", `SELECT DISTINCT constraint_schema, table_name
-		FROM information_schema.referential_constraints
-		WHERE delete_rule IN ('CASCADE', 'SET NULL') OR update_rule IN ('CASCADE', 'SET NULL') ORDER BY 1, 2`)
-	var tables []string
-	for _, row := range rows {
-		if name := (debezium.TableName{Schema: row[0], Table: row[1]}); s.captures(name) {
-			tables = append(tables, name.String())
-			s.events.KeepsDiffering(name, "the log lacks the rows that its foreign key with CASCADE or SET NULL changes")
-		}
-	}
-
-	if tables != nil {
-		s.warnInexact("the log lacks the rows that a foreign key with CASCADE or SET NULL changes in " + strings.Join(tables, ", ") +
-			"; let the application change those rows itself")
-	}
-	return err
 }
 
 // warnInexact reports a setting once. The next task finds it again, unless it has been corrected.

@@ -124,7 +124,24 @@ func (n *snapshot) startView(ctx context.Context) error {
 	return wrap("begin the snapshot", err)
 }
 
+// startOnMariaDB stops writes only on a server that uses XA. It moves its position past XA COMMIT before readers see the rows,
+// so a snapshot in between would have neither the rows nor their commit.
 func (n *snapshot) startOnMariaDB(ctx context.Context) error {
+	status, err := queryMap(ctx, n.db, "the server's status",
+		"SHOW GLOBAL STATUS WHERE variable_name IN ('Com_xa_prepare', 'Com_xa_commit')")
+	if err != nil {
+		return err
+	}
+
+	usesXA := status["com_xa_prepare"] != "0" || status["com_xa_commit"] != "0"
+	if usesXA && n.Config.String(keyLockingMode) != "none" && !n.DryRun {
+		lock, err := n.stopWrites(ctx)
+		if err != nil {
+			return err
+		}
+		defer lock.close()
+	}
+
 	if err := n.startView(ctx); err != nil {
 		return err
 	}
@@ -210,9 +227,10 @@ func (n *snapshot) read(ctx context.Context, b *debezium.Batch) (*cursor, error)
 			return nil, err
 		}
 	}
+	anyRow := n.events.Source(n.time, debezium.SnapshotRow{}.Marker(), "", nil) // a row's own depends on the next one
 	for n.ahead {
 		t, o := n.table, n.order
-		values, err := t.values(b, n.cells)
+		values, err := t.values(b, n.cells, anyRow)
 		if err != nil {
 			return nil, err
 		}
@@ -276,6 +294,7 @@ func (n *snapshot) openTable(ctx context.Context, name debezium.TableName) error
 		n.order, _ = newOrder(name, d, nil)
 		n.progress.Total = n.estimateRows(ctx, name)
 		n.events.BeginSnapshot(name)
+		n.events.RememberKey(name, n.eventKey(name, d))
 	}
 	selected := n.table.selected()
 	condition := cmp.Or(n.events.SnapshotCondition(name), "TRUE")

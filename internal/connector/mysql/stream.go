@@ -80,6 +80,12 @@ func (s *stream) read(ctx context.Context, b *debezium.Batch, incremental *debez
 			}
 			continue
 		}
+		if s.replay != nil {
+			if err := s.replayEvent(ctx, b); err != nil {
+				return fmt.Errorf("the XA transaction that commits at %s: %w", s.position.place, err)
+			}
+			continue
+		}
 		e, err := s.dump.next(ctx, wait)
 		if err != nil {
 			return err

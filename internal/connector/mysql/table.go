@@ -1,7 +1,6 @@
 package mysql
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -29,7 +28,7 @@ func (s *server) newTable(ctx context.Context, name debezium.TableName, d *descr
 	for i, a := range d.columns {
 		// The servers add hidden columns for some indexes.
 		hidden := strings.HasPrefix(a.Name, "DB_ROW_HASH_") || strings.HasPrefix(a.Name, "!hidden!")
-		if !slices.Contains(key, a.Name) && (hidden || !s.events.CapturesColumn(name, a.Name)) {
+		if !slices.Contains(key, a.Name) && (hidden || a.withheld || !s.events.CapturesColumn(name, a.Name)) {
 			continue
 		}
 		decode, err := s.textDecoder(ctx, a.charset)
@@ -56,12 +55,7 @@ func (s *server) newTable(ctx context.Context, name debezium.TableName, d *descr
 
 // eventKey returns the columns in the keys of a table's events.
 func (s *server) eventKey(name debezium.TableName, d *description) []string {
-	var names []string
-	for _, a := range d.columns {
-		names = append(names, a.Name)
-	}
-
-	return s.events.KeyColumns(name, names, d.key)
+	return s.events.KeyColumns(name, d.names(), d.key)
 }
 
 // selected returns the expressions that give a row's cells.
@@ -83,20 +77,21 @@ func (t *table) append(b *debezium.Batch, op debezium.Op, before, after [][]byte
 	}
 	c := debezium.Change{Op: op, Source: source}
 	c.NewKey = op == debezium.Update && slices.ContainsFunc(t.keyColumns, func(i int) bool {
-		return !bytes.Equal(before[i], after[i]) || (before[i] == nil) != (after[i] == nil)
+		return !isSameCell(before[i], after[i])
 	})
-	if c.Before, err = t.values(b, before); err != nil {
+	if c.Before, err = t.values(b, before, nil); err != nil {
 		return err
 	}
-	if c.After, err = t.values(b, after); err != nil {
+	if c.After, err = t.values(b, after, source); err != nil {
 		return err
 	}
 	b.Records = t.events.Append(b.Records, t.schemas, c)
 	return nil
 }
 
-// values converts a row, and adds its size to the batch.
-func (t *table) values(b *debezium.Batch, row [][]byte) (values []any, err error) {
+// values converts a row, and adds its size to the batch. source is nil for an old row: the task has stopped at its values when
+// they were new, and must not stop again at the update that corrects them.
+func (t *table) values(b *debezium.Batch, row [][]byte, source *connect.Struct) (values []any, err error) {
 	if row == nil {
 		return nil, nil
 	}
@@ -106,14 +101,18 @@ func (t *table) values(b *debezium.Batch, row [][]byte) (values []any, err error
 			continue
 		}
 		b.Bytes += len(row[i])
-		if values[i], err = c.parse(row[i]); err == nil {
-			continue
-		}
-		if !c.schema.Optional {
-			return nil, fmt.Errorf("column %s.%s: %w, and it cannot be null; add it to column.exclude.list", t.name, t.columns[i].Name, err)
-		}
-		if values[i], err = nil, t.events.Tolerate(t.name, t.columns[i].Name, err); err != nil {
-			return nil, err
+		value, problem := c.parse(row[i])
+		values[i] = debezium.Approximation(value, problem)
+
+		switch name := t.columns[i].Name; {
+		case problem == nil:
+		case values[i] == nil && !c.schema.Optional:
+			return nil, fmt.Errorf("column %s.%s: %w, and it cannot be null; add it to column.exclude.list", t.name, name,
+				problem)
+		case source != nil:
+			if err := t.events.Tolerate(t.name, name, source, problem); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return values, nil

@@ -43,6 +43,9 @@ func (t *task) start(ctx context.Context, offset map[string]any) error {
 	if err != nil {
 		return err
 	}
+	if err := t.refuseLeaks(ctx); err != nil {
+		return err
+	}
 	if !t.DryRun { // check has done it
 		if err := t.checkCoverage(ctx); err != nil {
 			return err
@@ -63,7 +66,13 @@ func (t *task) start(ctx context.Context, offset map[string]any) error {
 	}
 
 	err = t.resume(ctx, &t.position)
-	if lost, ok := errors.AsType[lostError](err); ok && (mode == "when_needed" || mode == "always") {
+	if lost, ok := errors.AsType[lostError](err); ok {
+		if mode != "when_needed" && mode != "always" {
+			if err := t.events.AskOperator(lost.at(stored.place)); err != nil {
+				return err
+			}
+		}
+
 		reason := lost.reason + "; a new snapshot follows, which cannot show the rows that were deleted meanwhile"
 		t.events.Differences.Warn(debezium.TableName{}, reason, "event", "connect_log_inexact")
 		t.position = position{}
@@ -94,20 +103,44 @@ func (t *task) start(ctx context.Context, offset map[string]any) error {
 	return err
 }
 
-// declareTables also names the tables that never change, so that their readers learn of a failure. stored may be nil.
+// declareTables also names the tables that never change, so that their readers learn of a failure. It asks for the rows that
+// new filters let through. stored may be nil.
 func (t *task) declareTables(ctx context.Context, stored *position) error {
-	hasNewFilters := stored != nil && stored.history.Filters != 0 && stored.history.Filters != t.events.Checksum
-
 	tables, err := t.listTables(ctx, t.captures)
-	for _, name := range tables {
-		if hasNewFilters && t.copiesRows() && t.snapshots(name) && t.mayHaveRows(ctx, name) {
-			t.events.Select(name)
-		}
-		t.events.Declare(name)
+	if err != nil {
+		return err
 	}
 
-	return err
+	// An offset of release 0.7 has only a checksum of the filters, so any table may be new.
+	mayBeNew := stored != nil && stored.history.Filters != 0 && stored.history.Filters != t.events.Checksum &&
+		!t.events.HasNewFilters()
+
+	for _, name := range tables {
+		t.events.Declare(name)
+		if stored == nil || !t.wantsRows(name) || !mayBeNew && !t.events.HasNewFilters() {
+			continue
+		}
+
+		d, err := t.describe(ctx, name)
+		if err != nil {
+			return err
+		}
+		if mayBeNew || t.events.GainsTable(name) || t.events.GainsColumn(name, d.names()...) {
+			t.requestCopy(ctx, name)
+		}
+	}
+	return nil
 }
+
+// requestCopy leaves out an empty table without a key, whose snapshot would fail. Any other lets readers drop the old rows.
+func (t *task) requestCopy(ctx context.Context, name debezium.TableName) {
+	if d, err := t.describe(ctx, name); err != nil || d.key != nil || len(d.columns) > 0 && t.mayHaveRows(ctx, name) {
+		t.incremental.Request(name, t.events.SnapshotCondition(name))
+	}
+}
+
+// wantsRows reports whether the user wants the rows of a table, and not only its changes.
+func (s *server) wantsRows(name debezium.TableName) bool { return s.copiesRows() && s.snapshots(name) }
 
 // mayHaveRows is also true for a table that is locked, or that the user may not read.
 func (s *server) mayHaveRows(ctx context.Context, name debezium.TableName) bool {
@@ -179,6 +212,7 @@ func (t *task) Poll(ctx context.Context) ([]connect.Record, error) {
 		offset := t.incremental.AddToOffset(t.position.offset())
 		t.events.StoreTransaction(offset)
 		t.batch.Records[n-1].SourceOffset = offset
+		t.batch.Records = t.events.StoreSelection(t.batch.Records, offset)
 		t.stored = t.position.place
 	}
 
@@ -239,9 +273,13 @@ func (t *task) readLog(ctx context.Context) (err error) {
 	if _, unlogged := errors.AsType[unloggedError](readErr); readErr != nil && !unlogged {
 		return readErr
 	}
-	if err := t.copyReplaced(ctx); err != nil {
-		return err
+
+	// One offset passes a statement and asks for its snapshots.
+	for _, name := range t.stream.incomplete {
+		t.requestCopy(ctx, name)
 	}
+	t.stream.incomplete = nil
+
 	if err := t.incremental.Observe(ctx, &t.batch); err != nil {
 		return err
 	}
@@ -253,6 +291,7 @@ func (t *task) readLog(ctx context.Context) (err error) {
 
 func (t *task) closeStream() {
 	if t.stream != nil {
+		t.stream.endReplay()
 		t.stream.dump.close()
 		t.stream = nil
 	}

@@ -13,7 +13,9 @@ import (
 
 const epoch = "1970-01-01 00:00:00"
 
-// instantCodec gives null for a date with a zero month or day, or the epoch if the column cannot be null.
+const errZeroDate = debezium.Inexact("a date has the month or the day 0")
+
+// instantCodec approximates a date with a zero month or day by null, or by the epoch if the column cannot be null.
 func instantCodec(config connect.Config, a attribute) codec {
 	schema, convert := instantType(a, config.String(debezium.KeyTimeMode))
 	adjust := config.Bool(keyTimeAdjuster)
@@ -22,9 +24,9 @@ func instantCodec(config connect.Config, a attribute) codec {
 		year, month, day := parts[0], time.Month(parts[1]), parts[2]
 		switch {
 		case (month == 0 || day == 0) && a.Nullable:
-			return nil, nil
+			return nil, errZeroDate
 		case month == 0 || day == 0:
-			return convert(time.Unix(0, 0).UTC()), nil
+			return convert(time.Unix(0, 0).UTC()), errZeroDate
 		case adjust && year < 70:
 			year += 2000
 		case adjust && year < 100:

@@ -75,6 +75,7 @@ func TestATransactionThatACrashHasTornIsSkipped(t *testing.T) {
 	commit := slices.IndexFunc(whole, func(event []byte) bool { return binlog.EventType(event[4]) == binlog.XID })
 	config, err := parseConfig(map[string]string{
 		"database.port": startFake(t, whole[:commit], whole, nil), "snapshot.mode": "never", keyTLSMode: "required", keyPollInterval: "1",
+		keyUnsignedMode: "precise",
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -154,10 +155,9 @@ func TestACursorNeverBecomesSQL(t *testing.T) {
 }
 
 func FuzzValues(f *testing.F) {
-	config, _ := parseConfig(nil)
+	config, _ := parseConfig(map[string]string{keyUnsignedMode: "long", keyTimeAdjuster: "true"})
 	for _, c := range []struct{ declared, spelled, cell, want string }{
 		{"bigint", "bigint unsigned", "18446744073709551615", "-1"},
-		{"date", "date", "0000-00-00", "0"},
 		{"date", "date", "0069-12-31", "36524"},
 		{"datetime", "datetime", "1969-12-31 23:59:59", "-1000"},
 		{"time", "time", "-838:59:59.5", "-3020399500000"},

@@ -102,3 +102,8 @@ func (b *baseline) equal(other *baseline) bool {
 	return other != nil && b.baselineHeader == other.baselineHeader && slices.Equal(b.tables, other.tables) &&
 		maps.EqualFunc(b.shapes, other.shapes, shape.equal)
 }
+
+// find returns a table or a partition that the baseline has.
+func (b *baseline) find(key trackedKey) *tracked {
+	return &b.tables[slices.IndexFunc(b.tables, func(t tracked) bool { return t.trackedKey == key })]
+}

@@ -19,7 +19,7 @@ import (
 const items = "CREATE TABLE items (id int PRIMARY KEY, name text)"
 
 func TestSnapshotThenLogThroughSchemaChanges(t *testing.T) {
-	f := newFixture(t, "max.batch.size=2", "skipped.operations=none")
+	f := newFixture(t, "max.batch.size=2", allTables)
 	f.exec(items, "INSERT INTO items VALUES (1, 'a'), (2, 'b'), (3, 'c')", "ANALYZE items",
 		`CREATE TABLE "it's ""odd""" (id int PRIMARY KEY)`, `INSERT INTO "it's ""odd""" VALUES (8), (9)`)
 	records := f.Poll()
@@ -158,11 +158,11 @@ func TestAnUnchangedLargeValueBecomesThePlaceholder(t *testing.T) {
 }
 
 func TestATableWithoutAKeyIsNotPublished(t *testing.T) {
-	f := newFixture(t, "table.include.list=public.items")
+	f := newFixture(t, "table.include.list=public.items", allTables)
 	f.exec(items, "CREATE TABLE log (line text)", "INSERT INTO log VALUES ('a')")
 	f.Fails(postgres.Source{}.Check(f.Ctx, f.Env()), "public.log", "REPLICA IDENTITY FULL")
 	f.Fails(f.Open(f.Env()), "public.log")
-	f.Set("publication.autocreate.mode=filtered")
+	f.Set("publication.autocreate.mode=")
 	f.Drain()
 	f.exec("UPDATE log SET line = 'b'", "INSERT INTO items VALUES (1, 'a')")
 	f.Expect(f.Drain(), "c[1 a]")
@@ -170,6 +170,8 @@ func TestATableWithoutAKeyIsNotPublished(t *testing.T) {
 	f.Set("table.include.list=public.*")
 	f.Fails(f.Open(f.Env()), "public.log")
 	f.exec("ALTER TABLE log REPLICA IDENTITY FULL")
+	f.Stops("public.log has rows that the log lacks")
+	f.Accept()
 	f.Drain()
 	f.exec("UPDATE log SET line = 'c'")
 	f.Expect(f.Drain(), "u[b][c]")
@@ -189,11 +191,11 @@ func TestCheckAndADryRunCreateNothing(t *testing.T) {
 	f.exec("CREATE USER $DB PASSWORD 'secret'")
 	defer f.exec("DROP USER $DB")
 	f.Set("database.user="+f.name, "database.password=secret")
-	f.Fails(postgres.Source{}.Check(f.Ctx, f.Env()), "REPLICATION", "superuser", "may not read public.items")
+	f.Fails(postgres.Source{}.Check(f.Ctx, f.Env()), "REPLICATION", "may not create the publication", "may not read public.items")
 }
 
 func TestPartitionsExtensionsAndHeartbeats(t *testing.T) {
-	f := newFixture(t, "publish.via.partition.root=true")
+	f := newFixture(t, viaRoot, "event.converting.failure.handling.mode=warn")
 	f.exec("CREATE EXTENSION hstore", "CREATE TABLE p (id int PRIMARY KEY, h hstore, a int[]) PARTITION BY RANGE (id)",
 		"CREATE TABLE p1 PARTITION OF p DEFAULT", "INSERT INTO p VALUES (1, 'a=>1', '{1}')")
 	records := f.Drain()
@@ -237,7 +239,7 @@ func TestASecondConnectorTakesNothingFromTheFirst(t *testing.T) {
 
 	second := &fixture{conn: f.conn, name: f.name}
 	second.Worker = capturetest.Worker{T: t, Ctx: f.Ctx, Source: f.Source, Server: second, Properties: maps.Clone(f.Properties)}
-	second.Set("table.include.list=public.other")
+	second.Set("table.include.list=public.other") // a connector of the same name, as in another cluster
 	f.OK(postgres.Source{}.Check(f.Ctx, second.Env()))
 	if !strings.Contains(second.Messages.String(), "connect_slot_active") {
 		t.Errorf("the check of a slot that is in use gives the warnings %q", &second.Messages)
@@ -252,14 +254,79 @@ func TestASecondConnectorTakesNothingFromTheFirst(t *testing.T) {
 	f.Expect(f.Drain(), "c[2 b]")
 }
 
-func TestCheckWarnsOfPatternsThatMatchNothing(t *testing.T) {
-	f := newFixture(t, "table.include.list=public.items,public.itmes", "column.exclude.list=public.items.name,items.id")
+func TestTheSlotOfAConnectorThatDoesNotRunIsRefused(t *testing.T) {
+	f := newFixture(t)
+	f.exec(items, "INSERT INTO items VALUES (1, 'a')")
+	f.Drain()
+	f.Crash()
+	offset := f.Offset
+
+	f.Offset = nil
+	for _, publication := range []string{"dbz_publication", "another"} {
+		f.Set("name=second", "publication.name="+publication)
+		f.Fails(postgres.Source{}.Check(f.Ctx, f.Env()), "slot.name", `connector "shop"`)
+		f.Fails(f.Open(f.Env()), "slot.name", `connector "shop"`)
+	}
+
+	// An offset shows that the slot has been handed over.
+	f.Offset = offset
+	f.Set("publication.name=dbz_publication")
+	f.Drain()
+	f.Crash()
+
+	f.Offset = nil
+	f.Expect(f.Drain(), "r[1 a]")
+}
+
+func TestSomeoneElsesPublicationIsTheListOfTables(t *testing.T) {
+	f := newFixture(t)
+	f.exec(items, "CREATE TABLE other (id int PRIMARY KEY)", "INSERT INTO items VALUES (1, 'a'); INSERT INTO other VALUES (2)",
+		"CREATE PUBLICATION dbz_publication FOR TABLE items; COMMENT ON PUBLICATION dbz_publication IS 'it''s mine'")
+	f.Expect(f.DrainSnapshots(), "r[1 a]")
+
+	f.exec(alter + "ADD TABLE other")
+	f.Expect(f.Until(1), "r[2]")
+	comment := f.value("SELECT obj_description(oid, 'pg_publication') FROM pg_publication")
+	if !strings.HasPrefix(comment, "it's mine\n") {
+		t.Errorf("the comment is %q", comment)
+	}
+}
+
+func TestAnEmptyDatabaseIsCapturedAndOtherTablesStayWritable(t *testing.T) {
+	f := newFixture(t, "table.include.list=public.items", "klamm.optional.patterns=public.items")
+	f.OK(postgres.Source{}.Check(f.Ctx, f.Env()))
+	f.Drain()
+
+	f.exec(items, "INSERT INTO items VALUES (1, 'a')", "CREATE TABLE scratch AS SELECT 1 n; UPDATE scratch SET n = 2")
+	f.Expect(f.Until(1), "r[1 a]")
+}
+
+func TestCheckWarnsOfAListedTableThatDoesNotExist(t *testing.T) {
+	f := newFixture(t, "table.include.list=public.items,public.itmes")
 	f.exec(items)
 	f.OK(postgres.Source{}.Check(f.Ctx, f.Env()))
-	log := f.Messages.String()
-	if strings.Count(log, "\n") != 2 || !strings.Contains(log, "pattern=public.itmes") || !strings.Contains(log, "pattern=items.id") {
+	if log := f.Messages.String(); strings.Count(log, "\n") != 1 || !strings.Contains(log, "pattern=public.itmes") {
 		t.Errorf("the warnings are %q", log)
 	}
+}
+
+func TestASlotThatSendsPreparedTransactionsIsRefused(t *testing.T) {
+	f := newFixture(t)
+	f.needVersion(14)
+	f.exec(items, "SELECT pg_create_logical_replication_slot('$DB', 'pgoutput', false, true)")
+	f.Fails(f.Open(f.Env()), "two_phase")
+}
+
+func TestAnAcceptedGapGivesANewSnapshot(t *testing.T) {
+	f := newFixture(t)
+	f.exec(items)
+	f.Drain()
+	f.Crash()
+
+	f.exec("SELECT pg_drop_replication_slot('$DB')", "INSERT INTO items VALUES (1, 'a')")
+	f.Stops("no longer exists")
+	f.Accept()
+	f.Expect(f.Drain(), "r[1 a]")
 }
 
 func TestAFailedConnectionHasItsReasonOnOneLine(t *testing.T) {

@@ -100,11 +100,14 @@ type attribute struct {
 	Default string
 	// LateDefault is set if the default is newer than the table, and so may be newer than a change.
 	LateDefault bool
-	Generated   bool
+	// Generated is set for a stored or a Virtual column.
+	Generated, Virtual bool
 	// Primary and Identity are the column's places, from 1, in the primary key and in the index of the replica identity.
 	Primary, Identity int
 	// Cast follows a text to give it the column's type and collation.
 	Cast string
+	// withheld is set for a column from the log that may be a hidden one under another name.
+	withheld bool
 }
 
 func readAttributes(ctx context.Context, conn *pgx.Conn, table uint32) ([]attribute, error) {
@@ -112,6 +115,7 @@ func readAttributes(ctx context.Context, conn *pgx.Conn, table uint32) ([]attrib
 		SELECT a.attname, a.atttypid, a.atttypmod, a.attnotnull,
 			CASE WHEN a.attgenerated = '' THEN coalesce(pg_get_expr(d.adbin, d.adrelid), '') ELSE '' END,
 			coalesce(NOT d.xmin = (SELECT xmin FROM pg_attribute WHERE attrelid = $1 AND attnum = -1), false), a.attgenerated <> '',
+			a.attgenerated = 'v',
 			coalesce(array_position((p.indkey::int2[])[0:p.indnkeyatts - 1], a.attnum), 0),
 			coalesce(array_position((r.indkey::int2[])[0:r.indnkeyatts - 1], a.attnum), 0),
 			'::' || format_type(a.atttypid, a.atttypmod) || coalesce((SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname)
@@ -157,7 +161,7 @@ func findAttribute(attributes []attribute, name string) int {
 // dataType is a type in the catalog.
 type dataType struct {
 	Name string
-	// Base and Modifier are set for a domain, Element for an array, and Labels for an enum.
+	// Base and Modifier are set for a domain, Element for an array whose text has commas, and Labels for an enum.
 	Base     uint32
 	Modifier int32
 	Element  uint32
@@ -167,7 +171,8 @@ type dataType struct {
 // readType describes a type. One that has been dropped since the change counts as text.
 func readType(ctx context.Context, conn *pgx.Conn, oid uint32) (dataType, error) {
 	found, err := query[dataType](ctx, conn, "a type", `
-		SELECT typname, typbasetype, typtypmod, CASE WHEN typinput = 'array_in'::regproc THEN typelem ELSE 0 END,
+		SELECT typname, typbasetype, typtypmod,
+			CASE WHEN typinput = 'array_in'::regproc AND typdelim = ',' THEN typelem ELSE 0 END,
 			(SELECT string_agg(enumlabel, ',' ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid)
 		FROM pg_type t WHERE oid = $1`, oid)
 	return append(found, dataType{Name: "text"})[0], err

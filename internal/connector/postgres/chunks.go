@@ -44,7 +44,7 @@ func (r *chunkReader) CapturedTables(ctx context.Context) (names []debezium.Tabl
 	}
 
 	for _, m := range c.tables {
-		if c.hasTopic(m) && !m.Unlogged {
+		if c.isLogged(m) || c.hasTopic(m) && !m.Unlogged && (c.publication.OID == 0 || c.isFiltered()) { // the task will add it
 			names = append(names, m.name())
 		}
 	}
@@ -125,6 +125,10 @@ func (r *chunkReader) read(ctx context.Context, request debezium.ChunkRequest) (
 func (r *chunkReader) describe(ctx context.Context, oid uint32, name debezium.TableName) error {
 	attributes, err := readAttributes(ctx, r.conn, oid)
 	if err != nil || r.table != nil && r.table.oid == oid && r.table.name == name && slices.Equal(attributes, r.attributes) {
+		return err
+	}
+
+	if _, err := r.followColumns(ctx, r.conn, oid); err != nil {
 		return err
 	}
 

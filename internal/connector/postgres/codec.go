@@ -1,14 +1,13 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -28,6 +27,8 @@ type codec struct {
 	// zero fills a required field whose value is unknown, and computed is the default of a column that a function fills.
 	zero, computed any
 	isBinary       bool
+	// isForeign is set for a type that Debezium leaves out. Its field is optional and has no default, so it can join a schema.
+	isForeign bool
 	// deviant names the type if it compares otherwise than its values in events do; see connect.TableEvent.
 	deviant string
 }
@@ -41,7 +42,7 @@ func newCodec(schema *connect.Schema, zero string, parse func(string) (any, erro
 
 func plain(t connect.Type) *connect.Schema { return &connect.Schema{Type: t} }
 
-// codecOf returns nil for a type that Debezium leaves out.
+// codecOf returns nil for an unknown type that the user wants left out.
 func (s *server) codecOf(ctx context.Context, oid uint32, modifier int32) (*codec, error) {
 	t, err := readType(ctx, s.conn, oid)
 	switch {
@@ -53,13 +54,14 @@ func (s *server) codecOf(ctx context.Context, oid uint32, modifier int32) (*code
 		c := textCodec(debezium.Enum(*t.Labels), "")
 		c.deviant = "enum"
 		return c, nil
-	case t.Element != 0 && t.Name != "_box": // semicolons separate boxes
+	case t.Element != 0:
 		element, err := s.codecOf(ctx, t.Element, modifier)
 		if element == nil {
 			return nil, err
 		}
 		c := arrayCodec(element)
 		c.deviant = element.deviant
+		c.isForeign = element.isForeign
 		return c, nil
 	}
 	if c := builtinCodec(s.Config, t.Name, int(modifier)); c != nil {
@@ -69,10 +71,14 @@ func (s *server) codecOf(ctx context.Context, oid uint32, modifier int32) (*code
 	if s.Config.Bool(debezium.KeyUnknownTypes) {
 		return binaryCodec(s.Config, func(text string) ([]byte, error) { return []byte(text), nil }), nil
 	}
-	if slices.Contains([]string{"geometry", "geography", "vector", "halfvec", "sparsevec"}, t.Name) {
-		return nil, fmt.Errorf("the type %s is not supported; exclude the column, or set %s=true", t.Name, debezium.KeyUnknownTypes)
+	if s.Config.String(debezium.KeyUnknownTypes) != "" {
+		return nil, nil
 	}
-	return nil, nil
+
+	c := textCodec(plain(connect.TypeString), "")
+	c.deviant = t.Name
+	c.isForeign = true
+	return c, nil
 }
 
 func deviantType(config connect.Config, name string) string {
@@ -84,7 +90,7 @@ func deviantType(config connect.Config, name string) string {
 	case "citext", "inet", "cidr", "ltree", "int4range", "int8range", "numrange", "daterange", "tsrange", "tstzrange":
 		return name
 	case "interval":
-		if config.String(keyIntervalMode) == "numeric" {
+		if config.String(keyIntervalMode) != "string" {
 			return name
 		}
 	}
@@ -127,8 +133,10 @@ func builtinCodec(config connect.Config, name string, modifier int) *codec {
 		return newCodec(named("Json"), "", parseHstore)
 	case "bytea":
 		return binaryCodec(config, func(text string) ([]byte, error) { return hex.DecodeString(strings.TrimPrefix(text, `\x`)) })
-	case "bit", "varbit":
+	case "bit":
 		return bitsCodec(modifier)
+	case "varbit":
+		return varyingBitsCodec(modifier)
 	case "point":
 		return pointCodec()
 	}
@@ -176,6 +184,18 @@ func bitsCodec(length int) *codec {
 	})
 }
 
+// varyingBitsCodec reports the values whose length is lost with their leading zeros.
+func varyingBitsCodec(length int) *codec {
+	fixed := bitsCodec(length)
+	return newCodec(fixed.schema, "", func(text string) (any, error) {
+		value, err := fixed.parse(text)
+		if length == 1 && text == "" || length != 1 && strings.HasPrefix(text, "0") {
+			err = debezium.Inexact("it cannot show how many zeros a bit string begins with")
+		}
+		return value, err
+	})
+}
+
 func pointCodec() *codec {
 	schema := debezium.Point()
 	return newCodec(schema, "(0,0)", func(text string) (any, error) {
@@ -216,16 +236,25 @@ func arrayCodec(element *codec) *codec {
 		if len(array.Dims) > 1 {
 			return nil, errors.New("the array has several dimensions")
 		}
+
+		var inexact error
+		if len(array.Dims) == 1 && array.Dims[0].LowerBound != 1 {
+			inexact = debezium.Inexact("the array's first index is not 1")
+		}
+
 		values := make([]any, len(array.Elements))
 		for i, e := range array.Elements {
-			if e.Valid {
-				var err error
-				if values[i], err = element.parse(e.String); err != nil {
-					return nil, err
-				}
+			if !e.Valid {
+				continue
 			}
+
+			value, err := element.parse(e.String)
+			if values[i] = debezium.Approximation(value, err); values[i] == nil {
+				return nil, err
+			}
+			inexact = cmp.Or(inexact, err)
 		}
-		return values, nil
+		return values, inexact
 	})
 }
 
@@ -263,7 +292,8 @@ func (c *codec) placeholder(text string) any {
 
 // defaultOf returns the schema's default for a column's default expression, or nil.
 func (c *codec) defaultOf(expression string) any {
-	if expression == "" || c.schema.Type == connect.TypeArray || c.schema.Type == connect.TypeStruct || c.isBinary {
+	if expression == "" || c.schema.Type == connect.TypeArray || c.schema.Type == connect.TypeStruct || c.isBinary ||
+		c.isForeign {
 		return nil
 	}
 	text := expression
@@ -274,9 +304,5 @@ func (c *codec) defaultOf(expression string) any {
 	} else if strings.Contains(expression, "(") || strings.HasPrefix(expression, "CURRENT_") || strings.HasPrefix(expression, "LOCAL") {
 		return c.computed
 	}
-	value, err := c.parse(text)
-	if err != nil {
-		return nil
-	}
-	return value
+	return debezium.Approximation(c.parse(text))
 }

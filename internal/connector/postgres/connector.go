@@ -69,15 +69,19 @@ func (Source) Definition() connect.Definition {
 		},
 		{Name: keyPublication, Default: "dbz_publication", Doc: "The publication that lists the tables for the log."},
 		{
-			Name: keyAutocreate, Default: "all_tables", Values: []string{"all_tables", "filtered", "no_tables", "disabled"},
-			Doc: "The tables of the publication, if the connector has to create it. With filtered, it also adds new ones.",
+			Name: keyAutocreate, Values: []string{"filtered", "all_tables", "no_tables", "disabled"},
+			Doc: "The tables of a new publication. Unset, it is filtered, but adds no tables to a publication " +
+				"that you have created.",
 		},
 		{Name: keyViaRoot, Type: connect.KeyBoolean, Default: "false", Doc: "Whether a new publication names partitions by their root."},
 		{
 			Name: keyStatusInterval, Type: connect.KeyInt, Default: "10000", Validate: connect.AtLeast(1),
 			Doc: "How often the slot advances while no captured table changes.",
 		},
-		{Name: keyIntervalMode, Default: "numeric", Values: []string{"numeric", "string"}, Doc: "The type of intervals."},
+		{
+			Name: keyIntervalMode, Values: []string{"numeric", "string"},
+			Doc: "The type of intervals. Unset, they are numbers without months.",
+		},
 		{Name: keyMoneyDigits, Type: connect.KeyInt, Default: "2", Validate: connect.AtLeast(0), Doc: "The scale of the type money."},
 		debezium.Unsupported("database.sslfactory", "", "use database.sslmode and database.sslrootcert"),
 		debezium.Unsupported("hstore.handling.mode", "json", useJava),
@@ -123,6 +127,9 @@ func (Source) Captures(connect.Config) bool { return true }
 
 // CheckOffset refuses an offset without a position in the log.
 func (Source) CheckOffset(_ connect.Config, partition, offset map[string]any) error {
+	if isApart, err := debezium.CheckSelection(partition, offset); isApart || err != nil {
+		return err
+	}
 	if _, err := parseBaseline(offset); err != nil || partition[offsetBaseline] != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ type publicationRow struct {
 	OID, Version, Owner              uint32
 	All, ViaRoot, Generated          bool
 	Insert, Update, Delete, Truncate bool
+	Comment                          string
 }
 
 // member is a table, as far as the publication is concerned.
@@ -81,7 +82,7 @@ func (s *server) readCoverage(ctx context.Context) (*coverage, error) {
 	c := &coverage{server: s, byOID: map[uint32]*member{}}
 	found, err := query[publicationRow](ctx, s.conn, "the publication", `
 		SELECT oid, xmin, pubowner, puballtables, pubviaroot, coalesce(to_jsonb(p)->>'pubgencols' = 's', false),
-			pubinsert, pubupdate, pubdelete, pubtruncate
+			pubinsert, pubupdate, pubdelete, pubtruncate, coalesce(obj_description(oid, 'pg_publication'), '')
 		FROM pg_publication p WHERE pubname = $1`, s.Config.String(keyPublication))
 	if err != nil {
 		return nil, err
@@ -157,6 +158,9 @@ func (c *coverage) hasTopic(m *member) bool {
 	}
 	return !m.Partitioned && c.events.Captures(m.name())
 }
+
+// isLogged reports whether a table has a topic that the log keeps current.
+func (c *coverage) isLogged(m *member) bool { return c.hasTopic(m) && len(c.routes(m)) > 0 }
 
 // ancestry returns a table, its parent, and so on up to the root.
 func (c *coverage) ancestry(m *member) (chain []*member) {
@@ -262,12 +266,13 @@ func (c *coverage) omissions(adding []relation) []omission {
 	return found
 }
 
+// unpublishedOps leaves truncations out, because the catalog shows when there has been one.
 func (c *coverage) unpublishedOps() (ops []string) {
 	p := c.publication
-	for i, op := range []debezium.Op{debezium.Create, debezium.Update, debezium.Delete, debezium.Truncate} {
-		published := []bool{p.Insert, p.Update, p.Delete, p.Truncate}[i]
+	for i, op := range []debezium.Op{debezium.Create, debezium.Update, debezium.Delete} {
+		published := []bool{p.Insert, p.Update, p.Delete}[i]
 		if p.OID != 0 && !published && !c.events.Skips(op) {
-			ops = append(ops, fmt.Sprintf("%s (%s)", strings.Fields("insert update delete truncate")[i], op))
+			ops = append(ops, fmt.Sprintf("%s (%s)", strings.Fields("insert update delete")[i], op))
 		}
 	}
 	return ops

@@ -166,6 +166,9 @@ func (d *decoder) describe(ctx context.Context, m *pglogrepl.RelationMessage) (*
 	if !d.events.Captures(name) {
 		return nil, nil
 	}
+	if err := d.watcher.vet(ctx, m.RelationID, name); err != nil {
+		return nil, err
+	}
 	current, err := readAttributes(ctx, d.conn, m.RelationID)
 	if err != nil {
 		return nil, err
@@ -182,6 +185,9 @@ func (d *decoder) describe(ctx context.Context, m *pglogrepl.RelationMessage) (*
 		if attributes = append(attributes, a); c.Flags == 1 {
 			identity = append(identity, c.Name)
 		}
+	}
+	if err := d.withhold(ctx, m.RelationID, name, attributes); err != nil {
+		return nil, err
 	}
 	key := eventKey(current)
 	// The key of that time is known unless the replica identity is the whole row, or another index.
@@ -212,10 +218,10 @@ func (d *decoder) describe(ctx context.Context, m *pglogrepl.RelationMessage) (*
 		t.columns[i].lateDefault = a.LateDefault && t.columns[i].codec != nil && t.columns[i].Schema.Default != nil
 	}
 	for _, a := range current {
-		if a.Generated && t.find(a.Name) < 0 && d.events.CapturesColumn(name, a.Name) {
-			d.warnOnce("the log lacks a generated column, so only snapshots have it; add it to column.exclude.list",
-				"event", "connect_column_unlogged", "column", name.String()+"."+a.Name)
-			d.events.KeepsDiffering(name, "the log lacks its generated column "+a.Name+", which belongs in column.exclude.list")
+		if a.Generated && t.find(a.Name) < 0 {
+			if err := d.refuseUnloggedColumn(name, a.Name); err != nil {
+				return nil, err
+			}
 		}
 	}
 	if d.resumesSnapshot() && d.pending.from.Table == t.oid && len(current) > 0 {
@@ -240,7 +246,7 @@ func (d *decoder) describeOldRows(ctx context.Context, t *table, m *pglogrepl.Re
 	}
 
 	// A user who skips deletes accepts that old keys remain, and one who names other key columns vouches for them.
-	if d.events.Skips(debezium.Delete) || d.events.Skips(debezium.Update) || d.Config.String(debezium.KeyUnlogged) == "warn" {
+	if d.events.Skips(debezium.Delete) || d.events.Skips(debezium.Update) || d.events.ToleratesUnlogged() {
 		return nil
 	}
 	for _, i := range t.key {
@@ -331,6 +337,8 @@ func (d *decoder) begun(t *table) bool {
 
 func (d *decoder) truncate(b *debezium.Batch, tables []uint32) {
 	for _, oid := range tables {
+		d.watcher.noteTruncate(oid)
+
 		switch t := d.tables[oid]; {
 		case t == nil || !d.begun(t):
 		case d.events.Skips(debezium.Truncate):

@@ -84,8 +84,6 @@ func (d *decoder) followKey(ctx context.Context, b *debezium.Batch, t *table, be
 
 	row, err := d.selectRow(ctx, t, t.selectList(quote(t.name.Table)), conditions, parameters)
 	if _, unreadable := errors.AsType[unreadableError](err); unreadable {
-		const reason = "rows of %s have exchanged keys, and could not be read again, so the task copies the table: %v"
-		d.events.Differences.Warn(t.name, fmt.Sprintf(reason, t.name, err), "event", "connect_changes_missed")
 		d.incremental.Request(t.name, "")
 		return nil
 	}

@@ -5,6 +5,8 @@ import (
 	"hash/fnv"
 	"slices"
 
+	"github.com/jackc/pglogrepl"
+
 	"github.com/klamm/klamm/internal/connector/debezium"
 )
 
@@ -19,23 +21,26 @@ type drift struct {
 	replaced bool
 	// incomplete has the tables whose topics may lack rows.
 	incomplete []incomplete
-	// altered has the tables whose rows may have changed without events, which neither stops the task nor is repaired by a copy.
-	altered []notice
-	// emptied is like altered for tables that may have lost rows, which matters even if they have none now.
-	emptied []notice
-	// selected has the tables that the user has added to the filters.
-	selected []*member
+	// rekeyed are losses only if the table has rows.
+	rekeyed []notice
+	// doubted has the partitions that have lost their rows, unless the log has a TRUNCATE of their root.
+	doubted []incomplete
+	// remarks are about what the user's settings leave out, and about what changes no row.
+	remarks []notice
 
 	before map[trackedKey]tracked
 	shapes shapes // of the baseline
-	// files has the file that each table of the baseline had, by its OID.
-	files map[uint32]uint32
+	// known has the tables and partitions of the baseline by their OIDs, and since their field Since by their names.
+	known map[uint32]tracked
+	since map[uint64]pglogrepl.LSN
 }
 
 // notice is something to tell the user about a table, or about all if the table is nil.
 type notice struct {
 	table  *member
 	reason string
+	// position identifies a loss; see connect.Loss.
+	position string
 }
 
 // incomplete is a table with rows that were never in the log under its name.
@@ -51,7 +56,8 @@ func (c *coverage) compare(old *baseline) *drift {
 		coverage: c,
 		next:     &baseline{baselineHeader: c.header(), shapes: shapes{}},
 		before:   map[trackedKey]tracked{},
-		files:    map[uint32]uint32{},
+		known:    map[uint32]tracked{},
+		since:    map[uint64]pglogrepl.LSN{},
 	}
 	if old == nil || old.Name != d.next.Name {
 		old = &baseline{}
@@ -59,17 +65,19 @@ func (c *coverage) compare(old *baseline) *drift {
 	d.shapes = old.shapes
 	for _, t := range old.tables {
 		d.before[t.trackedKey] = t
-		d.files[t.OID] = t.Layout.File
+		d.known[t.OID] = t
+		if t.Part == 0 {
+			d.since[t.Name] = t.Since
+		}
 	}
 
-	// A table that the user adds to the filters gets a snapshot only on request.
 	sameFilters := old.Filters == d.next.Filters
 	all := d.comparePublication(old)
 	roots := map[uint64]*member{} // the tables that were there before, and are intact
 	for _, m := range c.tables {
 		_, known := d.before[trackedKey{Name: nameKey(m)}]
-		if c.hasTopic(m) && !known && !sameFilters && old.Filters != 0 {
-			d.selected = append(d.selected, m)
+		if c.isLogged(m) && !known && !sameFilters && old.Filters != 0 && c.wantsRows(m) { // the user has added it
+			d.incomplete = append(d.incomplete, incomplete{member: m})
 		}
 
 		if c.hasTopic(m) && d.compareTable(m, sameFilters, all) {
@@ -96,7 +104,7 @@ func (c *coverage) compare(old *baseline) *drift {
 			dropped = append(dropped, t)
 		default:
 			if !t.Gone && nameKey(m) != t.Name {
-				d.warn(m, "a captured table or its schema was renamed to %s, so the topic of its old name gets no more changes")
+				d.remark(m, "a captured table or its schema was renamed to %s, so the topic of its old name gets no more changes")
 			}
 			t.Gone = true
 			d.next.tables = append(d.next.tables, t)
@@ -124,14 +132,16 @@ func (c *coverage) header() baselineHeader {
 // comparePublication reports whether all tables may have lost changes.
 func (d *drift) comparePublication(old *baseline) bool {
 	name := quote(d.Config.String(keyPublication))
+	position := fmt.Sprintf("version %d of the publication %s", old.Version, name)
 	switch {
 	case old.OID == 0:
 		return false
 	case old.OID != d.next.OID:
 		d.replaced = true
-		d.losses = append(d.losses, notice{reason: "the publication " + name + " was dropped or replaced"})
+		d.losses = append(d.losses, notice{reason: "the publication " + name + " was dropped or replaced", position: position})
 	case old.Version != d.next.Version && old.Owner == d.next.Owner:
-		d.losses = append(d.losses, notice{reason: "the options of the publication " + name + " were changed"})
+		d.losses = append(d.losses,
+			notice{reason: "the options of the publication " + name + " were changed", position: position})
 	default:
 		return false
 	}
@@ -156,8 +166,6 @@ func (d *drift) compareTable(m *member, sameFilters, allLost bool) (intact bool)
 		d.compareWithBirth(incomplete{member: m}, m)
 	case !known, old.Route == 0:
 		d.incomplete = append(d.incomplete, incomplete{member: m})
-	case old.OID != m.OID && m.Renamed && old.Route == now.Route: // the log has followed both tables
-		d.swap(m)
 	case old.OID != m.OID:
 		d.lose(m, "the table %s was replaced by another, through a rename or a drop")
 	case old.Version != m.Version && old.Owner == m.Owner:
@@ -180,7 +188,7 @@ func (d *drift) compareTable(m *member, sameFilters, allLost bool) (intact bool)
 func (d *drift) isOriginal(m *member, routes []route) bool {
 	hasFilters := slices.ContainsFunc([]string{keyTables, keyExcludedTables, keySchemas, keyExcludedSchemas},
 		func(key string) bool { return d.Config.String(key) != "" })
-	if _, known := d.files[m.OID]; known || (m.Renamed || m.SchemaChanged) && hasFilters {
+	if _, known := d.known[m.OID]; known || (m.Renamed || m.SchemaChanged) && hasFilters {
 		return false
 	}
 
@@ -217,34 +225,36 @@ func (d *drift) comparePart(m, root *member, rootIntact bool) {
 	}
 }
 
-// compareLayout looks for DDL that has changed the rows of m. A new column with a constant default is routine, and costs the server
-// nothing, so the user decides about a copy.
+// compareLayout looks for DDL that has changed the rows of m.
 func (d *drift) compareLayout(old tracked, table incomplete, m *member) {
-	const oldKeys = "; if it has changed keys, the old ones remain in the topic"
-	switch {
-	case m.rekeyed(old.Layout) && !m.widensKey(old.Layout):
+	if m.rekeyed(old.Layout) || m.rewritten(old.Layout) && d.events.HasCustomKey(table.name()) {
 		d.lose(table.member, "ALTER TABLE has rewritten the key of %s, and the log has no deletes for the old keys")
 		return
-	case m.rekeyed(old.Layout):
-		d.warn(table.member, "ALTER TABLE has widened the key of %s"+oldKeys)
-	case m.rewritten(old.Layout) && d.events.HasCustomKey(table.name()):
-		d.warn(table.member, "ALTER TABLE has rewritten %s"+oldKeys)
 	}
 
-	if m.File != old.Layout.File && !m.rewritten(old.Layout) && d.hidesTruncate(table) {
-		const reason = "%s was truncated, or rewritten as by VACUUM FULL, which the log does not tell; " +
-			"after a TRUNCATE, the topic of %s keeps the old rows"
-		d.emptied = append(d.emptied, notice{table.member, fmt.Sprintf(reason, m.name(), table.name())})
+	if m.File != old.Layout.File && old.Layout.File != truncatedFile && !m.rewritten(old.Layout) {
+		d.compareFile(table)
 	}
 
-	switch {
-	case m.rewritten(old.Layout), old.Enums.renamedIn(d.labelsOf(m)):
+	if m.rewritten(old.Layout) || old.Enums.renamedIn(d.labelsOf(m)) || m.Filled > old.Layout.Filled ||
+		m.renamed(old.Layout) || d.movesName(m) {
 		d.copyAgain(table)
-	case m.Filled > old.Layout.Filled:
-		d.warn(table.member, valuesChanged)
-	case m.renamed(old.Layout), d.movesName(m):
-		d.warn(table.member, "a column of %s was renamed or replaced, and the old rows get no events; "+
-			"klamm connect snapshot copies them")
+	}
+}
+
+// mayBeTruncated is a format for a table's name.
+const mayBeTruncated = "%s or a partition was truncated, or rewritten as by VACUUM FULL, and the log does not tell which"
+
+// compareFile is for a table or a partition with a new file, which may have been truncated without a trace in the log.
+func (d *drift) compareFile(table incomplete) {
+	switch {
+	case d.publication.Truncate && table.part == nil:
+	case d.events.Skips(debezium.Truncate):
+		d.remark(table.member, mayBeTruncated)
+	case d.publication.Truncate:
+		d.doubted = append(d.doubted, table)
+	default:
+		d.lose(table.member, mayBeTruncated)
 	}
 }
 
@@ -259,54 +269,30 @@ func (d *drift) compareKey(m *member) {
 	switch {
 	case !known || d.events.HasCustomKey(m.name()):
 	case m.KeyNumbers != old.Key:
-		d.altered = append(d.altered, notice{m, debezium.Rekeyed(m.name())})
+		d.rekeyed = append(d.rekeyed, d.newLoss(m, debezium.Rekeyed(m.name())))
 	case m.HidesKey && !old.HidesKey:
-		d.warn(m, "the replica identity of %s no longer has its key, so the log cannot show which row has changed; "+
+		d.remark(m, "the replica identity of %s no longer has its key, so the log cannot show which row has changed; "+
 			"set REPLICA IDENTITY DEFAULT or FULL")
 	}
 }
 
-// hidesTruncate reports whether a table or a partition that has a new file may have been truncated without a trace in the log.
-func (d *drift) hidesTruncate(table incomplete) bool {
-	if !d.publication.Truncate || table.part == nil {
-		return !d.publication.Truncate
-	}
-
-	// A TRUNCATE of the root gives an event, and a new file to each partition.
-	untouched := func(m *member) bool { return !m.Partitioned && d.files[m.OID] == m.File && d.root(m) == table.member }
-	return d.events.Skips(debezium.Truncate) || slices.ContainsFunc(d.tables, untouched)
-}
-
-// swap continues after a rename has put m in the place of a captured table.
-func (d *drift) swap(m *member) {
-	if d.mayCopy(m) {
-		d.incomplete = append(d.incomplete, incomplete{member: m})
-	}
-	d.emptied = append(d.emptied, notice{m, debezium.Swapped(m.name(), d.mayCopy(m))})
-}
-
 // compareWithBirth is compareLayout for a table that has been created since the baseline. Its first file is named by its OID.
 func (d *drift) compareWithBirth(table incomplete, m *member) {
-	if m.Altered && !m.Partitioned && m.File != m.OID {
+	if m.Altered && !m.Partitioned && m.File != m.OID || m.Filled > 0 {
 		d.copyAgain(table)
-	} else if m.Filled > 0 {
-		d.warn(table.member, valuesChanged)
 	}
 }
 
-const valuesChanged = "DDL has given the rows of %s values that the log lacks; klamm connect snapshot copies them"
-
-// mayCopy is false if a table has no key, or the user wants no old rows.
-func (d *drift) mayCopy(m *member) bool {
-	return m.Keyed && d.wantsSnapshot() && d.events.Snapshots(m.name())
+// wantsRows reports whether the user wants the rows of a table, and not only its changes.
+func (c *coverage) wantsRows(m *member) bool {
+	return c.wantsSnapshot() && c.events.Snapshots(m.name())
 }
 
-// copyAgain warns if it may not copy the table.
 func (d *drift) copyAgain(table incomplete) {
-	if d.mayCopy(table.member) {
+	if d.wantsRows(table.member) {
 		d.incomplete = append(d.incomplete, table)
 	} else {
-		d.warn(table.member, valuesChanged)
+		d.remark(table.member, "DDL has given the rows of %s values that the log lacks; klamm connect snapshot copies them")
 	}
 }
 
@@ -327,14 +313,32 @@ func (d *drift) track(now tracked, m *member) (old tracked, known bool) {
 }
 
 func (d *drift) lose(m *member, format string) {
-	if loss := (notice{m, fmt.Sprintf(format, m.name())}); !slices.Contains(d.losses, loss) {
-		d.losses = append(d.losses, loss)
-		d.incomplete = append(d.incomplete, incomplete{member: m})
-	}
+	d.addLoss(d.newLoss(m, fmt.Sprintf(format, m.name())))
 }
 
-func (d *drift) warn(m *member, format string) {
-	d.altered = append(d.altered, notice{m, fmt.Sprintf(format, m.name())})
+// newLoss takes its position from the baseline, because the catalog moves on while the task waits for an operator.
+func (d *drift) newLoss(m *member, reason string) notice {
+	position := fmt.Sprintf("%s with the OID %d", m.name(), m.OID)
+	if since, isKnown := d.since[nameKey(m)]; isKnown {
+		position = fmt.Sprintf("%s since %s", m.name(), since)
+	}
+
+	return notice{table: m, reason: reason, position: position}
+}
+
+// addLoss keeps one reason for each table. The table's next loss gets another position.
+func (d *drift) addLoss(loss notice) {
+	if slices.ContainsFunc(d.losses, func(other notice) bool { return other.table == loss.table }) {
+		return
+	}
+
+	d.losses = append(d.losses, loss)
+	d.incomplete = append(d.incomplete, incomplete{member: loss.table})
+	d.next.find(trackedKey{Name: nameKey(loss.table)}).Since = d.end
+}
+
+func (d *drift) remark(m *member, format string) {
+	d.remarks = append(d.remarks, notice{table: m, reason: fmt.Sprintf(format, m.name())})
 }
 
 func nameKey(m *member) uint64 { return hashName(m.name()) }

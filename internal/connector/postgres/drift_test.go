@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	filtered = "publication.autocreate.mode=filtered"
-	viaRoot  = "publish.via.partition.root=true"
-	parts    = `CREATE TABLE parts (id int PRIMARY KEY, name text) PARTITION BY RANGE (id);
+	filtered  = "publication.autocreate.mode=filtered"
+	allTables = "publication.autocreate.mode=all_tables"
+	viaRoot   = "publish.via.partition.root=true"
+	parts     = `CREATE TABLE parts (id int PRIMARY KEY, name text) PARTITION BY RANGE (id);
 		CREATE TABLE parts_1 PARTITION OF parts FOR VALUES FROM (0) TO (10)`
 	alter = "ALTER PUBLICATION dbz_publication "
 
@@ -38,7 +39,13 @@ func TestWhatTheLogLeavesOutStopsTheTaskForGood(t *testing.T) {
 		"operations": {
 			"", alter + "SET (publish = 'insert'); DELETE FROM items;" + alter + "SET (publish = 'insert, update, delete')", "options",
 		},
-		"swapped filtered":    {filtered, swap, "public.items was replaced"},
+		"swapped filtered": {filtered, swap, "public.items was replaced"},
+		"swapped":          {allTables, swap, "public.items was replaced"},
+		"wider key":        {"", "ALTER TABLE items ALTER id TYPE bigint USING id + 1", "key of public.items"},
+		"other key": {
+			"", "ALTER TABLE items DROP CONSTRAINT items_pkey, ADD PRIMARY KEY (name)", "key of public.items",
+		},
+		"truncated partition": {viaRoot, "TRUNCATE parts_1", "public.parts or a partition was truncated"},
 		"renamed back":        {"", "ALTER TABLE items RENAME TO away; DELETE FROM away; ALTER TABLE away RENAME TO items", "renamed back"},
 		"schema renamed back": {filtered, schemaAway + "; DELETE FROM away.items;" + schemaBack, "public.items was changed while"},
 		"renamed back by a new owner": {
@@ -46,7 +53,7 @@ func TestWhatTheLogLeavesOutStopsTheTaskForGood(t *testing.T) {
 				ALTER TABLE items OWNER TO pg_monitor`, "another name",
 		},
 		"rewritten key": {"", "ALTER TABLE items ALTER id TYPE int USING id + 1", "key of public.items"},
-		"unlogged":      {"", "ALTER TABLE items SET UNLOGGED", "unlogged"},
+		"unlogged":      {allTables, "ALTER TABLE items SET UNLOGGED", "unlogged"},
 		"detached":      {viaRoot, "ALTER TABLE parts DETACH PARTITION parts_1", "partition of public.parts"},
 		"reattached": {
 			viaRoot, "ALTER TABLE parts DETACH PARTITION parts_1; ALTER TABLE parts ATTACH PARTITION parts_1 DEFAULT", "detached",
@@ -69,18 +76,20 @@ func TestWhatTheLogLeavesOutStopsTheTaskForGood(t *testing.T) {
 			f.exec(items, parts, "INSERT INTO items VALUES (1, 'a'); INSERT INTO parts VALUES (1, 'a')")
 			f.Drain()
 			f.exec(c.change)
-			f.failure(c.want)
+			f.Stops(c.want)
 		})
 	}
 }
 
-func TestASwapByRenameIsCopiedIfThePublicationHasBothTables(t *testing.T) {
+func TestASwapByRenameIsCopiedOnceItIsAccepted(t *testing.T) {
 	f := newFixture(t, "table.include.list=public.items")
 	f.exec(items, "INSERT INTO items VALUES (1, 'a')")
 	f.Drain()
 	f.exec(`CREATE TABLE other (id int PRIMARY KEY, name text); INSERT INTO other VALUES (1, 'A');
 		ALTER TABLE items RENAME TO old; ALTER TABLE other RENAME TO items`)
-	f.Expect(f.until(1), "r[1 A]")
+	f.Stops("public.items was replaced")
+	f.Accept()
+	f.Expect(f.Until(1), "r[1 A]")
 
 	f.Crash()
 	f.exec("DROP TABLE old", "INSERT INTO items VALUES (2, 'b')")
@@ -88,7 +97,7 @@ func TestASwapByRenameIsCopiedIfThePublicationHasBothTables(t *testing.T) {
 	f.Shows("public.items was replaced")
 }
 
-func TestATruncateThatTheLogLacksGivesAWarning(t *testing.T) {
+func TestATruncateThatTheLogLacksStopsTheTaskUnlessTheUserSkipsThem(t *testing.T) {
 	for _, options := range []string{"publish_via_partition_root", "publish = 'insert, update, delete'"} {
 		f := newFixture(t)
 		f.exec(parts, "INSERT INTO parts VALUES (1, 'a')", "CREATE PUBLICATION dbz_publication FOR ALL TABLES WITH ("+options+")")
@@ -96,10 +105,52 @@ func TestATruncateThatTheLogLacksGivesAWarning(t *testing.T) {
 		f.Crash()
 
 		f.exec("TRUNCATE parts_1")
+		f.Stops("was truncated")
+
+		f.Set("skipped.operations=t")
 		f.Drain()
-		f.Shows("public.parts_1 was truncated")
+		f.Shows("was truncated")
 		f.Crash()
 	}
+}
+
+func TestATruncateOfARootIsAnEvent(t *testing.T) {
+	f := newFixture(t, viaRoot)
+	f.exec(parts, "INSERT INTO parts VALUES (1, 'a')")
+	f.Drain()
+
+	for range 2 {
+		f.Crash()
+		f.exec("TRUNCATE parts")
+		f.Expect(f.Drain(), "t")
+		f.Expect(f.Drain(), "")
+	}
+	f.Shows()
+}
+
+func TestEachLossOfATableHasToBeAccepted(t *testing.T) {
+	f := newFixture(t)
+	f.exec(items, "INSERT INTO items VALUES (1, 'a')")
+	f.Drain()
+
+	for _, want := range []string{"r[2 a]", "r[3 a]"} {
+		f.exec("ALTER TABLE items ALTER id TYPE int USING id + 1")
+		f.Stops("key of public.items")
+		f.Accept()
+		f.Expect(f.DrainSnapshots(), want)
+	}
+}
+
+func TestACopyThatFailsStopsTheTask(t *testing.T) {
+	f := newFixture(t, "snapshot.select.statement.overrides=public.items",
+		"snapshot.select.statement.overrides.public.items=SELECT * FROM items WHERE name <> ''")
+	f.exec(items, "INSERT INTO items VALUES (1, 'a')")
+	f.Drain()
+
+	f.exec("ALTER TABLE items RENAME name TO title")
+	f.Stops("cannot be copied")
+	f.Accept()
+	f.Expect(f.DrainSnapshots(), "")
 }
 
 func TestAfterALossTheUserCanContinueWithACopy(t *testing.T) {
@@ -107,17 +158,17 @@ func TestAfterALossTheUserCanContinueWithACopy(t *testing.T) {
 	f.exec(items)
 	f.Drain()
 	f.exec(alter+"DROP TABLE items", "INSERT INTO items VALUES (1, 'a')")
-	f.failure("klamm.unlogged.changes=warn")
+	f.Stops("klamm.unlogged.changes=warn")
 
 	f.Set("klamm.unlogged.changes=warn")
-	f.Expect(f.until(1), "r[1 a]")
+	f.Expect(f.Until(1), "r[1 a]")
 	if !strings.Contains(f.Messages.String(), "connect_changes_missed") {
 		t.Errorf("the log is %q", &f.Messages)
 	}
 }
 
 func TestNewAttachedAndRenamedTablesArriveWhole(t *testing.T) {
-	for _, keys := range capturetest.Repetitions("", viaRoot, filtered+" "+viaRoot, filtered) {
+	for _, keys := range capturetest.Repetitions(allTables, allTables+" "+viaRoot, viaRoot, "") {
 		t.Run(keys, func(t *testing.T) {
 			f := newFixture(t, append(strings.Fields(keys), "table.include.list=public.parts.*")...)
 			f.exec(parts)
@@ -130,13 +181,15 @@ func TestNewAttachedAndRenamedTablesArriveWhole(t *testing.T) {
 
 			f.exec(`CREATE TABLE staged (LIKE parts INCLUDING ALL); INSERT INTO staged VALUES (21, 'attached');
 				ALTER TABLE parts ATTACH PARTITION staged FOR VALUES FROM (20) TO (30); ALTER TABLE staged RENAME TO parts_3`)
-			f.Expect(f.until(1), "r[21 attached]")
+			f.Expect(f.Until(1), "r[21 attached]")
 
 			f.exec(`CREATE TABLE later (id int PRIMARY KEY); INSERT INTO later VALUES (7); ALTER TABLE later RENAME TO parts_like`)
-			f.Expect(f.until(1), "r[7]")
+			f.Expect(f.Until(1), "r[7]")
 
 			// Routine work is no reason to stop.
-			f.exec("VACUUM FULL parts")
+			if !strings.Contains(keys, viaRoot) {
+				f.exec("VACUUM FULL parts")
+			}
 			f.Crash()
 			f.Expect(f.DrainSnapshots(), "")
 			f.exec("ALTER TABLE parts ADD n int", "GRANT SELECT ON parts TO PUBLIC", "DROP TABLE parts_like",
@@ -164,7 +217,7 @@ func TestManyTablesAreWatchedWithASmallOffset(t *testing.T) {
 	}
 
 	f.exec("DROP TABLE items", items)
-	f.failure("public.items was replaced")
+	f.Stops("public.items was replaced")
 }
 
 func TestRowsThatAlterTableRewritesAreCopiedAgain(t *testing.T) {
@@ -178,50 +231,46 @@ func TestRowsThatAlterTableRewritesAreCopiedAgain(t *testing.T) {
 		f.Expect(f.DrainSnapshots(), "r[1 a 50]")
 
 		f.exec("ALTER TABLE parts ALTER n TYPE bigint USING n * 10")
-		f.Expect(f.until(1), "r[1 a 500]")
+		f.Expect(f.Until(1), "r[1 a 500]")
 		f.Shows()
 		f.Crash()
 
 		f.exec("ALTER TABLE parts ADD state text DEFAULT 'new'")
-		f.Drain()
-		f.Shows("values that the log lacks")
+		f.Expect(f.DrainSnapshots(), "r[1 a 500 new]")
+		f.Shows()
 		f.Crash()
 	}
 }
 
-func TestOtherDDLThatChangesRowsGivesACopyOrAWarning(t *testing.T) {
+func TestOtherDDLThatChangesRowsGivesACopy(t *testing.T) {
 	const moods = "CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE t (id int PRIMARY KEY, m mood[]); INSERT INTO t VALUES (1, '{sad}')"
-	for name, c := range map[string]struct {
-		change, events string
-		warnings       []string
-	}{
-		"renamed label":  {"ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'", "r[1 [blue]]", nil},
-		"truncated":      {"TRUNCATE t", "", []string{"public.t was truncated"}},
-		"new label":      {"ALTER TYPE mood ADD VALUE 'glad' BEFORE 'sad'", "", nil},
-		"wider key":      {"ALTER TABLE t ALTER id TYPE bigint USING id + 1", "r[2 [sad]]", []string{"widened the key of public.t"}},
-		"renamed column": {"ALTER TABLE t RENAME m TO n", "", []string{"a column of public.t"}},
-		"same name":      {"ALTER TABLE t DROP m, ADD m int", "", []string{"a column of public.t"}},
-		"other columns":  {"ALTER TABLE t DROP m, ADD n int; GRANT USAGE ON SCHEMA public TO pg_monitor", "", nil},
+	for name, c := range map[string]struct{ change, events string }{
+		"renamed label":  {"ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'", "r[1 [blue]]"},
+		"truncated":      {"TRUNCATE t", "t"},
+		"new label":      {"ALTER TYPE mood ADD VALUE 'glad' BEFORE 'sad'", ""},
+		"renamed column": {"ALTER TABLE t RENAME m TO n", "r[1 [sad]]"},
+		"same name":      {"ALTER TABLE t DROP m, ADD m int", "r[1 <nil>]"},
+		"other columns":  {"ALTER TABLE t DROP m, ADD n int; GRANT USAGE ON SCHEMA public TO pg_monitor", ""},
 		"new table": {
 			"CREATE TABLE u (id int PRIMARY KEY, n int); INSERT INTO u VALUES (1, 1); ALTER TABLE u ALTER n TYPE int USING 2",
-			"c[1 1] r[1 2]", nil,
+			"c[1 1] r[1 2]",
 		},
-		"empty table": {"CREATE TABLE u (id int PRIMARY KEY); ALTER TABLE u ADD n int DEFAULT 1", "", nil},
+		"empty table": {"CREATE TABLE u (id int PRIMARY KEY); ALTER TABLE u ADD n int DEFAULT 1", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFixture(t)
+			f := newFixture(t, allTables)
 			f.exec(moods)
 			f.Drain()
 			f.Crash()
 			f.exec(c.change)
 			f.Expect(f.DrainSnapshots(), c.events)
-			f.Shows(c.warnings...)
+			f.Shows()
 		})
 	}
 }
 
 func TestAWarningOutlastsTheTaskUntilItsTableIsCopied(t *testing.T) {
-	f := newFixture(t)
+	f := newFixture(t, "snapshot.mode=no_data")
 	f.exec(items, parts, "INSERT INTO items VALUES (1, 'a')")
 	f.Drain()
 	f.Crash()
@@ -258,7 +307,7 @@ func TestASchemaThatReturnsStopsTheTaskOnlyAfterChanges(t *testing.T) {
 
 	restartAfter(schemaAway, "UPDATE away.items SET name = 'c' WHERE id = 1")
 	f.exec(schemaBack)
-	f.failure("public.items was changed while")
+	f.Stops("public.items was changed while")
 
 	f.Set("klamm.unlogged.changes=warn")
 	f.Expect(f.DrainSnapshots(), "r[1 c] r[2 b]")

@@ -139,9 +139,9 @@ func TestAFailoverSlotContinuesOnThePromotedStandby(t *testing.T) {
 				f.Expect(f.Drain(), "c[3 c] c[4 d]")
 				return
 			}
-			f.failure("failover", "when_needed")
+			f.Stops("failover", "when_needed")
 			f.Set("snapshot.mode=when_needed")
-			f.Expect(f.until(4), "r[1 a] r[2 b] r[3 c] r[4 d]")
+			f.Expect(f.Until(4), "r[1 a] r[2 b] r[3 c] r[4 d]")
 		})
 	}
 }
@@ -166,7 +166,7 @@ func TestAServerThatIsRestoredFromACopyFailsTheTask(t *testing.T) {
 	restored.start()
 	f.moveTo(restored)
 	f.exec("INSERT INTO items VALUES (3, 'c')")
-	f.failure("history")
+	f.Stops("history")
 	f.exec("INSERT INTO other SELECT generate_series(1, 20000)")
-	f.failure("history")
+	f.Stops("history")
 }

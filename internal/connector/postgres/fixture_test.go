@@ -12,7 +12,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/postgres"
 	"github.com/klamm/klamm/internal/testing/capturetest"
 )
@@ -55,7 +54,7 @@ func newFixtureOn(t *testing.T, url string, pairs ...string) *fixture {
 	f.Properties = map[string]string{
 		"database.hostname": config.Host, "database.port": fmt.Sprint(config.Port), "database.user": config.User,
 		"database.password": config.Password, "database.dbname": f.name, "slot.name": f.name, "topic.prefix": "db",
-		"status.update.interval.ms": "10",
+		"status.update.interval.ms": "10", "name": "shop",
 	}
 	f.Set(pairs...)
 	return f
@@ -72,32 +71,6 @@ func (f *fixture) value(query string) (text string) {
 	f.Helper()
 	f.OK(f.conn.QueryRow(f.Ctx, "SELECT ("+strings.ReplaceAll(query, "$DB", f.name)+")::text").Scan(&text))
 	return text
-}
-
-// failure polls until the task fails. It checks the error, and that a new task fails too.
-func (f *fixture) failure(words ...string) {
-	f.Helper()
-	for range 2 {
-		var err error
-		if f.Task == nil {
-			err = f.Open(f.Env())
-		}
-		for err == nil {
-			_, err = f.Task.Poll(f.Ctx)
-		}
-
-		f.Fails(err, words...)
-		f.Crash()
-	}
-}
-
-// until polls until it has at least so many events.
-func (f *fixture) until(count int) (records []connect.Record) {
-	f.Helper()
-	for len(records) < count {
-		records = append(records, f.Poll()...)
-	}
-	return records
 }
 
 func (f *fixture) hasVersion(major int) bool {

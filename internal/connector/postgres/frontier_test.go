@@ -19,18 +19,19 @@ type ledgerChange struct {
 }
 
 func ledgerChanges() map[string]ledgerChange {
+	const copied = "reloading began replaced ended"
 	const alter, index = "ALTER TABLE ledger ", "CREATE UNIQUE INDEX i ON ledger (other);"
 
 	return map[string]ledgerChange{
 		"new column":     {"", []string{alter + "ADD note text"}},
 		"other column":   {"", []string{alter + "DROP amount", alter + "ADD note text"}},
-		"same name":      {"differs", []string{alter + "DROP amount", alter + "ADD amount int"}},
-		"at once":        {"differs", []string{alter + "DROP amount, ADD amount int"}},
-		"swapped":        {"differs", []string{alter + "DROP amount;" + alter + "RENAME COLUMN other TO amount"}},
-		"truncated":      {"differs", []string{"TRUNCATE ledger"}},
+		"same name":      {copied, []string{alter + "DROP amount", alter + "ADD amount int"}},
+		"at once":        {copied, []string{alter + "DROP amount, ADD amount int"}},
+		"swapped":        {copied, []string{alter + "DROP amount;" + alter + "RENAME COLUMN other TO amount"}},
+		"truncated":      {"", []string{"TRUNCATE ledger"}},
 		"new index":      {"", []string{"CREATE UNIQUE INDEX i ON ledger (other)"}},
-		"other key":      {"differs", []string{alter + "DROP CONSTRAINT ledger_pkey, ADD PRIMARY KEY (other)"}},
-		"wider key":      {"differs", []string{alter + "DROP CONSTRAINT ledger_pkey, ADD PRIMARY KEY (id, other)"}},
+		"other key":      {"differs " + copied, []string{alter + "DROP CONSTRAINT ledger_pkey, ADD PRIMARY KEY (other)"}},
+		"wider key":      {"differs " + copied, []string{alter + "DROP CONSTRAINT ledger_pkey, ADD PRIMARY KEY (id, other)"}},
 		"same key":       {"", []string{alter + "DROP CONSTRAINT ledger_pkey, ADD PRIMARY KEY (id)"}},
 		"no key":         {"differs", []string{alter + "DROP CONSTRAINT ledger_pkey"}},
 		"full identity":  {"", []string{alter + "REPLICA IDENTITY FULL"}},
@@ -86,7 +87,7 @@ func TestOnlyASnapshotOfAllRowsReplacesATable(t *testing.T) {
 	}
 }
 
-func TestReadersLearnOfATableThatJoinsWithRows(t *testing.T) {
+func TestATableThatJoinsTheFiltersIsCopied(t *testing.T) {
 	f := newFixture(t, "table.include.list=.*first")
 	f.exec("CREATE TABLE first (id int PRIMARY KEY); INSERT INTO first VALUES (1)")
 	f.exec("CREATE TABLE vacant (id int PRIMARY KEY)", ledger)
@@ -94,15 +95,17 @@ func TestReadersLearnOfATableThatJoinsWithRows(t *testing.T) {
 	f.Crash()
 
 	f.Set("table.include.list=.*first,.*ledger,.*vacant")
-	f.Poll()
-	f.Reports("ledger", "selected")
-	f.Reports("vacant", "")
+	f.Expect(append(f.Poll(), f.DrainSnapshots()...), "r[1 1 1]")
+	f.Reports("ledger", "reloading began replaced ended")
+
+	f.Crash()
+	f.Expect(append(f.Poll(), f.DrainSnapshots()...), "")
 }
 
 func TestReadersLearnOfDDLThatChangesTheCopy(t *testing.T) {
 	for name, c := range ledgerChanges() {
 		t.Run(name, func(t *testing.T) {
-			f := newFixture(t)
+			f := newFixture(t, "klamm.unlogged.changes=warn")
 			f.exec(ledger)
 			f.Drain()
 			f.TableEvents = nil
@@ -111,7 +114,7 @@ func TestReadersLearnOfDDLThatChangesTheCopy(t *testing.T) {
 				f.Crash()
 				f.exec(step)
 				f.Poll()
-				f.Drain()
+				f.DrainSnapshots()
 			}
 			f.Reports("ledger", c.want)
 		})
@@ -134,7 +137,7 @@ func TestASnapshotDoesNotEndANoticeWhoseCauseRemains(t *testing.T) {
 		"child table":      {"CREATE TABLE child (PRIMARY KEY (id)) INHERITS (ledger)", "UPDATE ledger SET amount = 2", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFixture(t, "event.converting.failure.handling.mode=warn")
+			f := newFixture(t, "event.converting.failure.handling.mode=warn", "klamm.unlogged.changes=warn")
 			if f.hasVersion(18) { // it publishes stored columns
 				c.cause = strings.Replace(c.cause, "STORED", "VIRTUAL", 1)
 			}

@@ -16,10 +16,10 @@ import (
 // gapError says that the log cannot continue from the offset. Only a new snapshot helps.
 type gapError struct{ reason string }
 
-func (e *gapError) Error() string {
-	return e.reason + ", so changes may be missing; to start again with a new snapshot, stop the connector, " +
-		"delete its offsets and drop the slot, or set " + debezium.KeySnapshotMode + "=when_needed"
-}
+func (e *gapError) Error() string { return e.reason + ", so changes may be missing; " + gapRemedy }
+
+const gapRemedy = "to start again with a new snapshot, stop the connector, delete its offsets and drop the slot, or set " +
+	debezium.KeySnapshotMode + "=when_needed"
 
 func isGap(err error) bool { return gapReason(err) != "" }
 

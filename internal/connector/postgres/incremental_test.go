@@ -25,7 +25,7 @@ func (f *fixture) step() string { return f.Progress[len(f.Progress)-1].Step }
 func TestATableThatIsAddedLaterGetsItsRowsThroughTheSignalTable(t *testing.T) {
 	f := newFixture(t, "publication.autocreate.mode=filtered", "table.include.list=public.first",
 		"signal.data.collection=public.signals",
-		"incremental.snapshot.chunk.size=2")
+		"incremental.snapshot.chunk.size=2", "snapshot.mode=no_data")
 	f.exec(items, "CREATE TABLE first (id int PRIMARY KEY)", "CREATE TABLE signals (id text PRIMARY KEY, type text, data text)",
 		"INSERT INTO items VALUES (1, 'a'), (2, 'b'), (3, 'c'), (4, 'd'), (5, 'e')")
 	f.Drain()
@@ -35,7 +35,7 @@ func TestATableThatIsAddedLaterGetsItsRowsThroughTheSignalTable(t *testing.T) {
 
 	f.exec(`INSERT INTO signals VALUES ('7', 'execute-snapshot', '{"data-collections": ["public.it.*"], "type": "INCREMENTAL",
 		"additional-conditions": [{"data-collection": "public.items", "filter": "name <> ''b'' OR id = 9 -- no b"}]}')`)
-	records := f.until(1)
+	records := f.Until(1)
 	const collections = `[{"incremental_snapshot_collections_id":"public.items",`
 	if got := fmt.Sprint(f.Offset["incremental_snapshot_collections"]); !strings.HasPrefix(got, collections) ||
 		f.Offset["incremental_snapshot_correlation_id"] != "7" {
@@ -112,7 +112,7 @@ func TestAnIncrementalSnapshotPausesResumesAndStops(t *testing.T) {
 	f := newFixture(t, "snapshot.mode=no_data", "incremental.snapshot.chunk.size=1")
 	f.exec(items, "INSERT INTO items VALUES (1, 'a'), (2, 'b'), (3, 'c')")
 	f.Signal(execute(`"public"."items"`))
-	f.Expect(f.until(1), "r[1 a]")
+	f.Expect(f.Until(1), "r[1 a]")
 
 	f.Signal(`{"type": "pause-snapshot"}`)
 	f.Expect(f.Poll(), "")
@@ -123,7 +123,7 @@ func TestAnIncrementalSnapshotPausesResumesAndStops(t *testing.T) {
 	}
 
 	f.Signal(`{"type": "resume-snapshot"}`)
-	f.Expect(f.until(1), "r[2 b]")
+	f.Expect(f.Until(1), "r[2 b]")
 	f.Signal(`{"type": "stop-snapshot", "data": {"data-collections": ["public.items"]}}`)
 	f.Expect(f.DrainSnapshots(), "")
 }
@@ -158,7 +158,7 @@ func TestDebeziumsIncrementalSnapshotIsContinued(t *testing.T) {
 	f := newFixture(t, "snapshot.mode=no_data", "incremental.snapshot.chunk.size=1")
 	f.exec(items, "INSERT INTO items VALUES (1, 'a'), (2, 'b'), (3, 'c'), (4, 'd')")
 	f.Signal(execute("public.items", `"additional-condition": "id <> 3"`))
-	f.Expect(f.until(1), "r[1 a]")
+	f.Expect(f.Until(1), "r[1 a]")
 	f.Crash()
 
 	theirs := maps.Clone(f.Offset)
@@ -187,7 +187,8 @@ func TestAChunkWaitsForATransactionThatIsOlderThanThePublication(t *testing.T) {
 	f.OK(other.PgConn().Exec(f.Ctx, "BEGIN; INSERT INTO items VALUES (1, 'a')").Close())
 
 	f.Set("table.include.list=public.first,public.items")
-	f.Signal(execute("public.items"))
+	f.Poll()
+	f.Poll()
 	if f.Expect(f.Drain(), ""); !strings.Contains(f.step(), "waiting") {
 		t.Errorf("the status is %q", f.step())
 	}

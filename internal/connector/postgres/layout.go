@@ -43,6 +43,9 @@ func layoutQuery() string {
 		FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped`
 }
 
+// truncatedFile is the File of a partition after the log has shown a TRUNCATE of its root, which explains any new file.
+const truncatedFile = 0
+
 // firstUserOID is above the OIDs of all built-in objects.
 const firstUserOID = "16384"
 
@@ -56,9 +59,6 @@ func (l layout) rewritten(old layout) bool {
 func (l layout) rekeyed(old layout) bool {
 	return l.rewritten(old) && old.KeyIndex != 0 && l.KeyIndex != old.KeyIndex && l.KeyColumns != old.KeyColumns
 }
-
-// widensKey reports whether the key had and has only integers, and has grown.
-func (l layout) widensKey(old layout) bool { return old.KeyBytes > 0 && l.KeyBytes > old.KeyBytes }
 
 // renamed reports whether a name now stands for another column: by a rename, or because a column was dropped and added again.
 func (l layout) renamed(old layout) bool {

@@ -24,9 +24,12 @@ type publication struct {
 	captured []relation
 }
 
-// isFiltered reports whether the connector keeps the publication's list of tables up to date.
+// isFiltered reports whether the connector keeps the publication's list of tables up to date. Unless the user asks for it, it
+// does not add to someone else's list, which may leave tables out on purpose.
 func (c *coverage) isFiltered() bool {
-	return c.Config.String(keyAutocreate) == "filtered" && !c.publication.All
+	mode := c.Config.String(keyAutocreate)
+	isOurs := c.publication.OID == 0 || slices.Contains(commentLines(c.publication.Comment), managedNote)
+	return !c.publication.All && (mode == "filtered" || mode == "" && isOurs)
 }
 
 // planPublication changes nothing. It refuses to publish a table whose updates and deletes PostgreSQL would then refuse.
@@ -63,7 +66,7 @@ func (s *server) planPublication(ctx context.Context) (p publication, err error)
 	}
 
 	switch filtered := c.isFiltered(); {
-	case filtered && len(p.captured) == 0 && len(p.optional) == 0 && !p.exists:
+	case filtered && len(p.captured) == 0 && len(p.optional) == 0 && !p.exists && s.events.ExpectsTables():
 		return p, errors.Join(errNoTables, s.refuseOmissions(c.omissions(nil)))
 	case filtered && !p.exists && len(unpublished) > 0:
 		p.statement, p.added = create+" FOR TABLE "+quoteAll(unpublished)+with, unpublished
@@ -97,13 +100,17 @@ func (p *publication) isWorthAdding(r relation) bool {
 // hidesIdentity reports whether a table's replica identity has a generated column that the publication would not send.
 // PostgreSQL 18 then refuses updates and deletes.
 func (p *publication) hidesIdentity(r relation) bool {
-	sendsStored := !p.exists || p.publication.Generated
-	return p.version >= 18_00_00 && (r.VirtualIdentity || r.StoredIdentity && !sendsStored)
+	return p.version >= 18_00_00 && (r.VirtualIdentity || r.StoredIdentity && !p.sendsStored())
+}
+
+// sendsStored reports whether the log has the stored generated columns.
+func (p *publication) sendsStored() bool {
+	return p.version >= 18_00_00 && (!p.exists || p.publication.Generated)
 }
 
 func (p *publication) refuseUnwritable() (err error) {
 	const refusal = "publishing %s would make PostgreSQL refuse your application's UPDATE and DELETE there, %s, " +
-		"or exclude the table and set " + keyAutocreate + "=filtered"
+		"or exclude the table, unless the publication is for all tables"
 
 	if keyless := names(p.added, func(r relation) bool { return !r.Identified }); len(keyless) > 0 {
 		err = fmt.Errorf(refusal, list(keyless), "for lack of a key that is not DEFERRABLE; add such a primary key, "+
@@ -124,8 +131,11 @@ func (p *publication) add(tables []relation) string {
 // publish carries a plan out.
 func (s *server) publish(ctx context.Context, p publication) error {
 	action := "set up the publication " + quote(s.Config.String(keyPublication))
-	if p.statement != "" {
-		if _, err := s.conn.Exec(ctx, p.statement); err != nil {
+	if statement := p.statement; statement != "" {
+		if !p.exists && p.isFiltered() { // in the same transaction
+			statement += "; " + commentOn(s.Config.String(keyPublication), []string{managedNote})
+		}
+		if err := s.conn.PgConn().Exec(ctx, statement).Close(); err != nil {
 			return wrap(action, err)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"github.com/klamm/klamm/connect"
 )
 
@@ -51,9 +53,7 @@ func (d *decoder) reselect(ctx context.Context, t *table, row tuple) error {
 
 	values, err := d.selectRow(ctx, t, selected, conditions, parameters)
 	if _, unreadable := errors.AsType[unreadableError](err); unreadable {
-		d.warnOnce("a large value could not be read, and stays unavailable",
-			"event", "connect_value_unavailable", "error", err.Error())
-		return nil
+		return d.loseValue(t, err)
 	}
 
 	for n, value := range values {
@@ -62,8 +62,34 @@ func (d *decoder) reselect(ctx context.Context, t *table, row tuple) error {
 	return err
 }
 
+// loseValue is for a large value that could not be read. Nobody misses one whose table or column no longer exists.
+func (d *decoder) loseValue(t *table, cause error) error {
+	const undefinedTable, undefinedColumn = "42P01", "42703"
+	refusal, ok := errors.AsType[*pgconn.PgError](cause)
+	if ok && (refusal.Code == undefinedTable || refusal.Code == undefinedColumn) {
+		return nil
+	}
+
+	loss := connect.Loss{
+		Position: fmt.Sprintf("%s in transaction %d", t.name, d.begin.Xid),
+		Cause: fmt.Sprintf("the log lacks a large value of %s that consumers need, and it could not be read: %v", t.name,
+			cause),
+		Remedy: "REPLICA IDENTITY FULL puts such values into the log",
+	}
+	if err := d.events.Lose(loss); err != nil {
+		return err
+	}
+
+	d.warnOnce("a large value could not be read, and stays unavailable", "event", "connect_value_unavailable", "error",
+		cause.Error())
+	return nil
+}
+
 // unreadableError is the reason why a row cannot be read again, other than an outage.
 type unreadableError struct{ error }
+
+// Unwrap returns the reason.
+func (e unreadableError) Unwrap() error { return e.error }
 
 // selectRow reads from the row that meets all conditions, once the current transaction is visible. It returns nil without one.
 func (d *decoder) selectRow(ctx context.Context, t *table, selected, conditions []string, parameters [][]byte) (tuple, error) {

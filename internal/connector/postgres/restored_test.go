@@ -49,7 +49,7 @@ func TestASlotThatTheLostClusterHasAdvancedNeedsASnapshot(t *testing.T) {
 			}
 
 			f.Set("snapshot.mode=when_needed")
-			f.Expect(f.until(2), "r[1] r[2]")
+			f.Expect(f.Until(2), "r[1] r[2]")
 		})
 	}
 }

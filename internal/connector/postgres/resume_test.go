@@ -22,7 +22,7 @@ func TestTheServersTimeoutsDoNotEndASnapshot(t *testing.T) {
 
 	records := f.Poll()
 	f.exec("SELECT pg_sleep(0.2)") // the server's own clock has to pass the limits
-	records = append(records, f.until(3)...)
+	records = append(records, f.Until(3)...)
 	f.Expect(append(records[:2], records[3:]...), "r[2 b] r[3 c] c[1 0]")
 }
 
@@ -61,12 +61,12 @@ func TestAnOlderOffsetIsResumedWithinASnapshotAndATransaction(t *testing.T) {
 		})
 	}
 
-	records := f.until(2)
+	records := f.Until(2)
 	downgrade()
 	records = append(records, f.Drain()...)
 	downgrade()
 	f.exec("INSERT INTO items VALUES (4, 'd'), (5, 'e'), (6, 'f')")
-	records = append(records, f.until(1)...)
+	records = append(records, f.Until(1)...)
 	downgrade()
 	f.Expect(append(records, f.Drain()...), "r[1 a] r[2 b] r[3 c] c[4 d] c[5 e] c[6 f]")
 }
@@ -100,10 +100,10 @@ func TestTheOtherSnapshotModes(t *testing.T) {
 	f.Expect(f.Drain(), "r[1 b]")
 
 	f.exec("DROP PUBLICATION dbz_publication", "UPDATE items SET name = 'c'")
-	f.Expect(f.until(1), "r[1 c]")
+	f.Expect(f.Until(1), "r[1 c]")
 
 	f.Crash()
 	f.Set("snapshot.mode=always")
 	f.exec("INSERT INTO items VALUES (2, 'd')", "DELETE FROM items WHERE id = 1")
-	f.Expect(f.until(4), "c[2 d] d[1 <nil>] -[1] r[2 d]")
+	f.Expect(f.Until(4), "c[2 d] d[1 <nil>] -[1] r[2 d]")
 }

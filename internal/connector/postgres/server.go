@@ -36,6 +36,8 @@ type server struct {
 	// streamed has the transactions that the task has read from the log, and that queries may not see yet.
 	streamed streamed
 	warned   map[string]bool
+	// unpublished has the tables that pass the filters and that the log lacks. A copy of their rows would go stale.
+	unpublished map[uint32]bool
 }
 
 func openServer(ctx context.Context, env connect.Env) (*server, error) {

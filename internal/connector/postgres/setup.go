@@ -35,6 +35,8 @@ func list(names []string) string {
 type slot struct {
 	Database, Plugin       string
 	Lost, Active, Failover bool
+	// TwoPhase is set if the server would send transactions when they are prepared.
+	TwoPhase bool
 	// The server keeps the log from Restart, and sends the transactions that commit from Confirmed.
 	Restart, Confirmed pglogrepl.LSN
 }
@@ -45,7 +47,7 @@ func (s *server) readSlot(ctx context.Context) (*slot, error) {
 	found, err := query[slot](ctx, s.conn, "the replication slot", `
 		SELECT coalesce(database, ''), coalesce(plugin, ''),
 			coalesce(wal_status = 'lost', false) OR to_jsonb(s)->>'invalidation_reason' IS NOT NULL,
-			active, coalesce((to_jsonb(s)->>'failover')::bool, false),
+			active, coalesce((to_jsonb(s)->>'failover')::bool, false), coalesce((to_jsonb(s)->>'two_phase')::bool, false),
 			coalesce(restart_lsn, '0/0')::text, coalesce(confirmed_flush_lsn, '0/0')::text
 		FROM pg_replication_slots s WHERE slot_name = $1`, name)
 	switch {
@@ -53,6 +55,9 @@ func (s *server) readSlot(ctx context.Context) (*slot, error) {
 		return nil, err
 	case found[0].Database != s.name || found[0].Plugin != "pgoutput":
 		return nil, fmt.Errorf("the slot %s is not a slot of the database %q with the plugin pgoutput; set another %s", name, s.name, keySlot)
+	case found[0].TwoPhase:
+		return nil, fmt.Errorf("the slot %s has two_phase, so it sends transactions before their commit; set another %s", name,
+			keySlot)
 	case found[0].Lost:
 		return nil, s.errGap("has lost its part of the log")
 	}
@@ -129,17 +134,20 @@ func (s *server) check(ctx context.Context) error {
 	if slot == nil && slotErr == nil && settings.FreeSlots < 1 {
 		problems = append(problems, errors.New("the server has no free replication slot; raise max_replication_slots"))
 	}
+	if slot != nil {
+		problems = append(problems, s.refuseForeignSlot(ctx))
+	}
 	if slot != nil && slot.Active {
 		s.Logger.Warn("the replication slot is in use; "+ownSlot, "event", "connect_slot_active", "slot", s.Config.String(keySlot))
 	}
-	if len(p.captured) == 0 && publicationErr == nil {
+	if len(p.captured) == 0 && publicationErr == nil && s.events.ExpectsTables() {
 		problems = append(problems, errNoTables)
 	}
-	problems = append(problems, debezium.WarnOfUnmatched(s.Env, func(kind string) ([]string, error) { return s.wholeNames(ctx, kind) }))
+	problems = append(problems, s.events.WarnOfUnmatched(func(kind string) ([]string, error) { return s.wholeNames(ctx, kind) }))
 	switch {
 	case p.statement == "" || settings.Super:
 	case s.Config.String(keyAutocreate) == "all_tables":
-		const remedy = "create the publication, or set " + keyAutocreate + "=filtered"
+		const remedy = "create the publication, or remove " + keyAutocreate
 		problems = append(problems, errors.New("only a superuser can publish all tables; "+remedy))
 	case !p.exists && !settings.CanPublish:
 		problems = append(problems, errors.New("the user may not create the publication; create it, or grant CREATE on the database"))
@@ -148,13 +156,74 @@ func (s *server) check(ctx context.Context) error {
 		report("the user must own %s to publish it; create the publication yourself", foreign)
 	}
 	if publicationErr == nil {
-		problems = append(problems, s.checkCoverage(p))
+		problems = append(problems, s.checkCoverage(p), p.refuseLeaks(ctx), s.checkColumns(ctx, p))
 	}
 	if s.wantsSnapshot() {
 		unreadable := func(r relation) bool { return !r.Readable && s.events.Snapshots(r.name()) }
 		report("the user may not read %s; grant SELECT on it and USAGE on its schema", names(p.captured, unreadable))
 	}
 	return errors.Join(problems...)
+}
+
+// checkColumns refuses, before the first event, the tables at which a task would stop because of their columns.
+func (s *server) checkColumns(ctx context.Context, p publication) error {
+	var generated []uint32
+	err := s.conn.QueryRow(ctx, `
+		SELECT array_agg(DISTINCT attrelid) FROM pg_attribute
+		WHERE NOT attisdropped AND (attgenerated = 'v' OR attgenerated = 's' AND NOT $1)`, p.sendsStored()).Scan(&generated)
+	if err != nil {
+		return wrap("read the generated columns", err)
+	}
+
+	for _, r := range p.captured {
+		if !s.events.HidesColumns() && !slices.Contains(generated, r.OID) {
+			continue
+		}
+
+		attributes, err := readAttributes(ctx, s.conn, r.OID)
+		if err != nil {
+			return err
+		}
+		if err := s.checkAttributes(ctx, p, r, attributes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *server) checkAttributes(ctx context.Context, p publication, r relation, attributes []attribute) error {
+	for _, a := range attributes {
+		if a.Virtual || a.Generated && !p.sendsStored() {
+			if err := s.refuseUnloggedColumn(r.name(), a.Name); err != nil {
+				return err
+			}
+		}
+	}
+
+	if !slices.ContainsFunc(attributes, func(a attribute) bool { return s.events.Hides(r.name(), a.Name) }) {
+		return nil
+	}
+
+	_, err := s.newTable(ctx, r.OID, r.name(), attributes, eventKey(attributes))
+	return err
+}
+
+// refuseUnloggedColumn is for a generated column that the log lacks, so that only snapshots would have it.
+func (s *server) refuseUnloggedColumn(table debezium.TableName, column string) error {
+	if !s.events.CapturesColumn(table, column) {
+		return nil
+	}
+
+	name := table.String() + "." + column
+	if !s.events.ToleratesUnlogged() {
+		return fmt.Errorf("the log lacks the generated column %s, so changes would lose its value; add it to column.exclude.list",
+			name)
+	}
+
+	s.warnOnce("the log lacks a generated column, so only snapshots have it; add it to column.exclude.list",
+		"event", "connect_column_unlogged", "column", name)
+	s.events.KeepsDiffering(table, "the log lacks its generated column "+column+", which belongs in column.exclude.list")
+	return nil
 }
 
 // checkCoverage is stricter than a task, which tolerates what the configuration may intend.
@@ -172,7 +241,7 @@ func (s *server) wholeNames(ctx context.Context, kind string) ([]string, error) 
 		SELECT array_agg(DISTINCT concat_ws('.', n.nspname, c.relname, a.attname))
 		FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 			LEFT JOIN pg_attribute a ON $1 AND a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
-		WHERE c.relkind IN ('r', 'p')`, kind == "column")
+		WHERE c.relkind IN ('r', 'p')`, kind == debezium.ColumnNames)
 	if err != nil {
 		return nil, err
 	}

@@ -69,7 +69,7 @@ func (n *snapshot) begin(ctx context.Context, name string, viaRoot bool) error {
 	remaining := func() (err error) {
 		n.waiting, err = readRelations(ctx, n.tx)
 		n.waiting = slices.DeleteFunc(namedInLog(n.waiting, viaRoot), func(r relation) bool {
-			return !n.events.Snapshots(r.name()) || n.from != nil && r.OID < n.from.Table
+			return !n.events.Snapshots(r.name()) || n.unpublished[r.OID] || n.from != nil && r.OID < n.from.Table
 		})
 		return err
 	}
@@ -158,6 +158,9 @@ func (n *snapshot) advance(ctx context.Context) error {
 
 // openTable starts a query whose rows have the table's columns, followed by the values that order them.
 func (n *snapshot) openTable(ctx context.Context, r relation) error {
+	if _, err := n.followColumns(ctx, n.tx, r.OID); err != nil {
+		return err
+	}
 	attributes, err := readAttributes(ctx, n.tx, r.OID)
 	if err != nil {
 		return err

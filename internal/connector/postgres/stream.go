@@ -167,7 +167,7 @@ func (s *stream) handle(ctx context.Context, message pgproto3.BackendMessage, b 
 		return false, wrap("read the log", pgconn.ErrorResponseToPgError(m))
 	case *pgproto3.NoticeResponse:
 		// PostgreSQL 18 leaves such changes out, with only this warning.
-		if m.Routine == "LoadPublications" && s.Config.String(debezium.KeyUnlogged) != "warn" {
+		if m.Routine == "LoadPublications" && !s.events.ToleratesUnlogged() {
 			return false, s.errNoPublication()
 		}
 		if m.SeverityUnlocalized == "WARNING" {

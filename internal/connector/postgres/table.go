@@ -56,17 +56,18 @@ func (s *server) newTable(ctx context.Context, oid uint32, name debezium.TableNa
 	key = s.events.KeyColumns(name, all, key)
 	for _, a := range attributes {
 		c := column{Field: connect.Field{Name: a.Name}}
-		if s.events.CapturesColumn(name, a.Name) || slices.Contains(key, a.Name) {
+		if s.events.CapturesColumn(name, a.Name) && !a.withheld || slices.Contains(key, a.Name) {
 			var err error
 			if c.codec, err = s.codecOf(ctx, a.Type, a.Modifier); err != nil {
 				return nil, fmt.Errorf("column %s.%s: %w", name, a.Name, err)
 			}
 			if c.codec == nil {
-				s.warnOnce("events lack a column of an unknown type; set "+debezium.KeyUnknownTypes, "event", "connect_column_dropped",
-					"table", name.String(), "column", a.Name)
+				s.warnOnce("events lack a column of an unknown type, because "+debezium.KeyUnknownTypes+" is false",
+					"event", "connect_column_dropped", "table", name.String(), "column", a.Name)
 			} else {
 				c.Schema = new(*c.codec.schema)
-				c.Schema.Optional, c.Schema.Default = !a.NotNull, c.codec.defaultOf(a.Default)
+				c.Schema.Optional = !a.NotNull || c.codec.isForeign
+				c.Schema.Default = c.codec.defaultOf(a.Default)
 			}
 		}
 		t.columns = append(t.columns, c)
@@ -165,10 +166,10 @@ func (t *table) append(b *debezium.Batch, op debezium.Op, before, after tuple, s
 				"name the identity's columns in message.key.columns, or add d to skipped.operations", t.name, t.columns[t.key[i]].Name)
 		}
 	}
-	if c.Before, err = t.values(before); err != nil {
+	if c.Before, err = t.values(before, nil); err != nil {
 		return err
 	}
-	if c.After, err = t.values(after); err != nil {
+	if c.After, err = t.values(after, source); err != nil {
 		return err
 	}
 	b.Records = t.events.Append(b.Records, t.schemas, c)
@@ -176,7 +177,9 @@ func (t *table) append(b *debezium.Batch, op debezium.Op, before, after tuple, s
 	return nil
 }
 
-func (t *table) values(row tuple) (values []any, err error) {
+// values converts a row. source is nil for an old row: the task has stopped at its values when they were new, and must not
+// stop again at the update that corrects them.
+func (t *table) values(row tuple, source *connect.Struct) (values []any, err error) {
 	if row == nil {
 		return nil, nil
 	}
@@ -193,8 +196,10 @@ func (t *table) values(row tuple) (values []any, err error) {
 		case cell.unchanged:
 			values[i] = c.codec.placeholder(t.Config.String(debezium.KeyPlaceholder))
 		case !cell.null:
-			if values[i], err = c.codec.parse(cell.text); err != nil {
-				if values[i], err = nil, t.events.Tolerate(t.name, c.Name, err); err != nil {
+			value, problem := c.codec.parse(cell.text)
+			values[i] = debezium.Approximation(value, problem)
+			if problem != nil && source != nil {
+				if err := t.events.Tolerate(t.name, c.Name, source, problem); err != nil {
 					return nil, err
 				}
 			}

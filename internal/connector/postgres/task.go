@@ -24,6 +24,8 @@ type task struct {
 	incremental *debezium.Incremental
 	watcher     *watcher
 	batch       debezium.Batch
+	// stored is the field lsn of the last offset.
+	stored int64
 	// ownsSlot is set if this task has created the slot.
 	ownsSlot bool
 	// owesOffset is set until the task has returned the position at which it has created the slot.
@@ -36,13 +38,30 @@ func (t *task) open(ctx context.Context, offset map[string]any) error {
 	if _, err := t.readSettings(ctx); err != nil {
 		return err
 	}
+	if err := t.events.RestoreSelection(t.env, offset); err != nil {
+		return err
+	}
+
+	t.stored, _ = offset["lsn"].(int64)
 	return t.recoverFrom(ctx, t.start(ctx, offset))
 }
 
-// recoverFrom starts again with a new snapshot if the user wants that after a gap in the log. Otherwise it returns its argument.
+// recoverFrom starts again with a new snapshot after a gap in the log, if the user's setting or an operator wants that. It
+// returns any other error as it is.
 func (t *task) recoverFrom(ctx context.Context, cause error) error {
-	if !isGap(cause) || t.snapshotMode() != "when_needed" || t.DryRun {
+	if !isGap(cause) || t.DryRun {
 		return cause
+	}
+
+	if t.snapshotMode() != "when_needed" {
+		loss := connect.Loss{
+			Position: fmt.Sprintf("the slot %s after %s", t.Config.String(keySlot), pglogrepl.LSN(t.stored)),
+			Cause:    gapReason(cause) + ", so changes may be missing, and a new snapshot cannot show the rows that were deleted",
+			Remedy:   gapRemedy,
+		}
+		if err := t.events.AskOperator(loss); err != nil {
+			return err
+		}
 	}
 
 	t.events.Differences.Warn(debezium.TableName{}, gapReason(cause)+"; a new snapshot follows, which cannot show the rows that were "+
@@ -80,6 +99,11 @@ func (t *task) start(ctx context.Context, offset map[string]any) error {
 	if err != nil {
 		return err
 	}
+	if stored == nil && slot != nil {
+		if err := t.refuseForeignSlot(ctx); err != nil {
+			return err
+		}
+	}
 	if stored != nil {
 		if err := t.resume(ctx, *stored, slot); err != nil {
 			return err
@@ -98,6 +122,14 @@ func (t *task) start(ctx context.Context, offset map[string]any) error {
 	p, err := t.planPublication(ctx)
 	if err != nil {
 		return err
+	}
+	if err := t.watcher.guard(ctx, p.coverage); err != nil {
+		return err
+	}
+	if stored == nil {
+		if err := t.checkColumns(ctx, p); err != nil {
+			return err
+		}
 	}
 	if t.DryRun {
 		if t.wantsSnapshot() {
@@ -141,7 +173,7 @@ func (t *task) restore(offset map[string]any) (*position, error) {
 		return nil, err
 	}
 
-	t.watcher = &watcher{server: t.server, incremental: t.incremental}
+	t.watcher = &watcher{server: t.server, incremental: t.incremental, position: &t.position, doubts: map[uint32]pglogrepl.LSN{}}
 	return stored, t.watcher.restore(t.env, offset)
 }
 
@@ -196,9 +228,15 @@ func (t *task) prepare(ctx context.Context, p publication, slot *slot) error {
 	if err := t.watcher.look(ctx); err != nil {
 		return err
 	}
+	if err := t.watcher.copyGainedColumns(ctx, p.coverage); err != nil {
+		return err
+	}
 
-	if slot == nil || slot.Failover || !t.wantsFailover() {
+	if slot == nil {
 		return nil
+	}
+	if err := t.claimSlot(ctx); err != nil || slot.Failover || !t.wantsFailover() {
+		return err
 	}
 
 	conn, err := t.openReplication(ctx)
@@ -239,6 +277,11 @@ func (t *task) createSlot(ctx context.Context, temporary, wantsSnapshot, viaRoot
 		return wrap("create the replication slot "+name, err)
 	}
 	t.ownsSlot = !temporary
+	if t.ownsSlot {
+		if err := t.claimSlot(ctx); err != nil {
+			return err
+		}
+	}
 
 	lsn, err := pglogrepl.ParseLSN(created.ConsistentPoint)
 	if err != nil {
@@ -286,6 +329,8 @@ func (t *task) Poll(ctx context.Context) ([]connect.Record, error) {
 		t.events.StoreTransaction(offset)
 		t.batch.Records[n-1].SourceOffset = offset
 		t.batch.Records = t.watcher.store(t.batch.Records)
+		t.batch.Records = t.events.StoreSelection(t.batch.Records, offset)
+		t.stored, _ = offset["lsn"].(int64)
 	}
 
 	t.batch.Finish(t.position.isAtBoundary())

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -34,7 +35,7 @@ func temporalCodec(config connect.Config, name string, digits int) *codec {
 	case name == "timestamp" && inMillis:
 		return instantCodec(named(connect.TypeInt64, "Timestamp"), firstMilli, lastMilli, time.Time.UnixMilli)
 	case name == "timestamp":
-		return instantCodec(named(connect.TypeInt64, "MicroTimestamp"), math.MinInt64, math.MaxInt64, time.Time.UnixMicro)
+		return microsCodec(named(connect.TypeInt64, "MicroTimestamp"))
 	case name == "timestamptz":
 		c := instantCodec(named(connect.TypeString, "ZonedTimestamp"), "-infinity", "infinity", zonedFormat(digits))
 		c.zero = "1970-01-01T00:00:00Z"
@@ -51,8 +52,10 @@ func temporalCodec(config connect.Config, name string, digits int) *codec {
 		})
 	case name == "interval" && config.String(keyIntervalMode) == "string":
 		return intervalCodec(named(connect.TypeString, "Interval"), interval.text)
-	case name == "interval":
+	case name == "interval" && config.String(keyIntervalMode) == "numeric":
 		return intervalCodec(named(connect.TypeInt64, "MicroDuration"), interval.micros)
+	case name == "interval":
+		return intervalCodec(named(connect.TypeInt64, "MicroDuration"), interval.exactMicros)
 	}
 	return nil
 }
@@ -83,6 +86,17 @@ func instantCodec[T any](schema *connect.Schema, first, last T, convert func(tim
 		}
 		t, err := parseInstant(text)
 		return convert(t), err
+	})
+}
+
+// microsCodec refuses the last 30 years of PostgreSQL's range, which counts from 2000.
+func microsCodec(schema *connect.Schema) *codec {
+	wrapping := instantCodec(schema, math.MinInt64, math.MaxInt64, time.Time.UnixMicro)
+	return newCodec(schema, epoch, func(text string) (any, error) {
+		if year, _, _ := strings.Cut(text, "-"); len(year) == 6 && year >= "294247" {
+			return nil, errors.New("its microseconds since 1970 need more than 64 bits")
+		}
+		return wrapping.parse(text)
 	})
 }
 
@@ -148,7 +162,7 @@ func parseClock(text string) (time.Duration, error) {
 type interval [6]float64
 
 // intervalCodec reads ISO 8601, such as P1Y-2MT3.5S.
-func intervalCodec(schema *connect.Schema, convert func(interval) any) *codec {
+func intervalCodec(schema *connect.Schema, convert func(interval) (any, error)) *codec {
 	return newCodec(schema, "PT0S", func(text string) (any, error) {
 		var v interval
 		date, clock, _ := strings.Cut(strings.TrimPrefix(text, "P"), "T")
@@ -167,16 +181,32 @@ func intervalCodec(schema *connect.Schema, convert func(interval) any) *codec {
 		if date != "" {
 			return nil, errSyntax
 		}
-		return convert(v), nil
+		return convert(v)
 	})
 }
 
 // micros counts a month as a twelfth of 365.25 days.
-func (v interval) micros() any {
+func (v interval) micros() (any, error) {
 	seconds := (v[0]*12+v[1])*365.25/12*day.Seconds() + v[2]*day.Seconds() + v[3]*3600 + v[4]*60
-	return int64(math.Round(seconds))*1e6 + int64(math.Round(v[5]*1e6))
+	if math.Abs(seconds+v[5]) >= math.MaxInt64/1e6 {
+		return nil, errors.New("the interval is too long for microseconds, and needs " + keyIntervalMode + "=string")
+	}
+
+	return int64(math.Round(seconds))*1e6 + int64(math.Round(v[5]*1e6)), nil
 }
 
-func (v interval) text() any {
-	return fmt.Sprintf("P%.0fY%.0fM%.0fDT%.0fH%.0fM%sS", v[0], v[1], v[2], v[3], v[4], strconv.FormatFloat(v[5], 'f', -1, 64))
+// exactMicros is micros for a user who has not asked for months of a fixed length.
+func (v interval) exactMicros() (any, error) {
+	micros, err := v.micros()
+	if err == nil && v[0]*12+v[1] != 0 {
+		err = debezium.Inexact("a month has no fixed length, so it needs " + keyIntervalMode +
+			"=string, or numeric for an average")
+	}
+
+	return micros, err
+}
+
+func (v interval) text() (any, error) {
+	seconds := strconv.FormatFloat(v[5], 'f', -1, 64)
+	return fmt.Sprintf("P%.0fY%.0fM%.0fDT%.0fH%.0fM%sS", v[0], v[1], v[2], v[3], v[4], seconds), nil
 }

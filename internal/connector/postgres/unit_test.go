@@ -102,7 +102,7 @@ func encodeSample(t *testing.T, config connect.Config, i int, text string) (stri
 }
 
 func TestValues(t *testing.T) {
-	config, _ := parseConfig(nil)
+	config, _ := parseConfig(map[string]string{keyIntervalMode: "numeric"})
 	for i, s := range samples {
 		if got, err := encodeSample(t, config, i, s.text); got != s.want {
 			t.Errorf("%s %s gives %s, %v; want %s", s.kind, s.text, got, err, s.want)

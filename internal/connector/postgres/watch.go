@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,7 @@ const continueAnyway = "to continue anyway, set " + debezium.KeyUnlogged + "=war
 type watcher struct {
 	*server
 	incremental *debezium.Incremental
+	position    *position
 	// baseline is nil before the first look. stored is its form in the last offset.
 	baseline *baseline
 	stored   string
@@ -40,6 +42,10 @@ type watcher struct {
 	isPrompted, isQuick bool
 	// unlisted are the tables that the last attempt to extend the publication has considered.
 	unlisted []uint32
+	// doubts has where the log ended when each doubted partition was first seen with its new file.
+	doubts map[uint32]pglogrepl.LSN
+	// guarded is the checksum of the names in which guard has last found no leak.
+	guarded uint32
 }
 
 // restore reads the baseline that belongs to an offset, which may be nil.
@@ -103,6 +109,55 @@ func (w *watcher) noteName(oid uint32, name debezium.TableName, commit pglogrepl
 	}
 }
 
+// noteTruncate takes a table that the log shows to be truncated.
+func (w *watcher) noteTruncate(oid uint32) {
+	if w.baseline == nil {
+		return
+	}
+
+	tables := w.baseline.tables
+	root := slices.IndexFunc(tables, func(t tracked) bool { return t.OID == oid && t.Part == 0 })
+	for i := range tables {
+		if root >= 0 && tables[i].Name == tables[root].Name && tables[i].Part != 0 {
+			tables[i].Layout.File = truncatedFile
+			delete(w.doubts, tables[i].Part)
+			w.changed = true
+		}
+	}
+}
+
+// guard fails if the catalog's names let a hidden value through.
+func (w *watcher) guard(ctx context.Context, c *coverage) error {
+	if !w.events.HidesAnything() || c.namesChecksum() == w.guarded {
+		return nil
+	}
+	if err := c.refuseLeaks(ctx); err != nil {
+		return err
+	}
+
+	w.guarded = c.namesChecksum()
+	return nil
+}
+
+// vet is guard for a table in the log that no look has seen under this name. It cannot wait for the next one.
+func (w *watcher) vet(ctx context.Context, oid uint32, name debezium.TableName) error {
+	if !w.events.HidesAnything() {
+		return nil
+	}
+
+	key := trackedKey{Name: hashName(name)}
+	if w.baseline != nil &&
+		slices.ContainsFunc(w.baseline.tables, func(t tracked) bool { return t.OID == oid && t.trackedKey == key }) {
+		return nil
+	}
+
+	c, err := w.readCoverage(ctx)
+	if err != nil {
+		return err
+	}
+	return w.guard(ctx, c)
+}
+
 // prompt takes a table as the log has just described it, and as it did before, which may be nil. Readers should learn what
 // DDL has done together with the first change after it.
 func (w *watcher) prompt(old, next *table) {
@@ -140,6 +195,10 @@ func (w *watcher) look(ctx context.Context) error {
 	pause := max(min(watchInterval, w.Config.Millis(keyStatusInterval)), watchShare*time.Since(began))
 	w.next = time.Now().Add(pause)
 	w.isQuick = pause <= watchInterval
+
+	if err := w.guard(ctx, c); err != nil {
+		return err
+	}
 
 	// A loss comes first, so that a table that someone has removed on purpose is not published again.
 	if err := c.compare(w.baseline).refuseLosses(); err != nil {
@@ -198,40 +257,25 @@ func (w *watcher) extend(ctx context.Context, c *coverage) (*coverage, error) {
 
 // accept makes the present the baseline.
 func (w *watcher) accept(ctx context.Context, d *drift) error {
-	var copies []incomplete
-	for _, table := range d.incomplete {
-		if table.Keyed {
-			copies = append(copies, table)
-			continue
-		}
-
-		empty, err := w.isEmpty(ctx, table)
-		if err != nil {
-			return err
-		}
-		if !empty {
-			const reason = "the table or a new partition of %s has rows that the log lacks, and no key for an incremental snapshot"
-			d.losses = append(d.losses, notice{table.member, fmt.Sprintf(reason, table.name())})
-		}
+	w.settleDoubts(d)
+	if err := w.findLostRows(ctx, d); err != nil {
+		return err
 	}
 	if err := d.refuseLosses(); err != nil {
 		return err
 	}
 
-	if err := w.declare(ctx, d); err != nil {
-		return err
-	}
-	if err := w.report(ctx, d); err != nil {
-		return err
-	}
-	for _, table := range copies {
-		filter := ""
-		if table.part != nil {
-			filter = fmt.Sprintf("tableoid = %d", table.part.OID)
+	w.declare(d.coverage)
+	w.report(d)
+
+	for _, table := range d.incomplete {
+		switch {
+		case !table.Keyed || !d.isLogged(table.member):
+		case table.part != nil:
+			w.incremental.Request(table.name(), fmt.Sprintf("tableoid = %d", table.part.OID))
+		default:
+			w.incremental.Request(table.name(), w.events.SnapshotCondition(table.name()))
 		}
-		w.Logger.Info("copies a table that may have rows that the log lacks",
-			"event", "connect_snapshot_needed", "table", table.name().String())
-		w.incremental.Request(table.name(), filter)
 	}
 
 	if !d.next.equal(w.baseline) {
@@ -241,34 +285,88 @@ func (w *watcher) accept(ctx context.Context, d *drift) error {
 	return nil
 }
 
-// declare tells the worker which tables are captured.
-func (w *watcher) declare(ctx context.Context, d *drift) error {
-	for _, m := range d.selected {
-		hasRows, err := w.mayHaveRows(ctx, m)
-		if err != nil {
-			return err
-		}
-		if hasRows && w.wantsSnapshot() && w.events.Snapshots(m.name()) {
-			w.events.Select(m.name())
+// settleDoubts leaves a doubted partition as it was in the baseline, until the log has passed its new file.
+func (w *watcher) settleDoubts(d *drift) {
+	doubts := map[uint32]pglogrepl.LSN{}
+	for _, table := range d.doubted {
+		oid := table.part.OID
+		doubts[oid] = cmp.Or(w.doubts[oid], d.end)
+		if w.position.resume >= doubts[oid] {
+			d.lose(table.member, mayBeTruncated)
+		} else {
+			d.next.find(d.known[oid].trackedKey).Layout.File = d.known[oid].Layout.File
 		}
 	}
 
-	var captured []debezium.TableName
-	for _, m := range d.tables {
-		if d.hasTopic(m) {
-			captured = append(captured, m.name())
+	w.doubts = doubts
+}
+
+// findLostRows adds the losses that depend on whether a table has rows.
+func (w *watcher) findLostRows(ctx context.Context, d *drift) error {
+	for _, loss := range d.rekeyed {
+		hasRows, err := w.mayHaveRows(ctx, loss.table)
+		if err != nil {
+			return err
 		}
-		if m.HasChildren && d.hasTopic(m) {
+		if hasRows {
+			d.addLoss(loss)
+		}
+	}
+
+	for _, table := range d.incomplete {
+		if table.Keyed {
+			continue
+		}
+
+		empty, err := w.isEmpty(ctx, table)
+		if err != nil {
+			return err
+		}
+		if !empty {
+			d.lose(table.member,
+				"the table or a new partition of %s has rows that the log lacks, and no key for an incremental snapshot")
+		}
+	}
+	return nil
+}
+
+// copyGainedColumns asks for the rows whose events lack a column that the user now wants.
+func (w *watcher) copyGainedColumns(ctx context.Context, c *coverage) error {
+	if !w.events.HasNewFilters() {
+		return nil
+	}
+
+	columns, err := readColumns(ctx, w.conn, 0)
+	for _, column := range columns {
+		m := c.byOID[column.OID]
+		if m != nil && c.isLogged(m) && c.wantsRows(m) && w.events.GainsColumn(m.name(), column.Column) {
+			w.incremental.Request(m.name(), w.events.SnapshotCondition(m.name()))
+		}
+	}
+	return err
+}
+
+// declare tells the worker which tables are captured.
+func (w *watcher) declare(c *coverage) {
+	var captured []debezium.TableName
+	w.unpublished = map[uint32]bool{}
+	for _, m := range c.tables {
+		if !c.isLogged(m) {
+			w.unpublished[m.OID] = c.hasTopic(m)
+			continue
+		}
+
+		captured = append(captured, m.name())
+		if m.HasChildren {
 			w.events.KeepsDiffering(m.name(), "its topic lacks the rows of the tables that inherit from it, as SELECT with ONLY does")
 		}
 	}
 
 	w.events.DeclareOnly(captured)
-	return nil
 }
 
 // report warns of what the task continues after.
-func (w *watcher) report(ctx context.Context, d *drift) error {
+func (w *watcher) report(d *drift) {
 	for _, loss := range d.losses {
 		var name debezium.TableName
 		if loss.table != nil {
@@ -277,20 +375,9 @@ func (w *watcher) report(ctx context.Context, d *drift) error {
 		w.events.Differences.Warn(name, loss.reason+"; deleted rows may remain", "event", "connect_changes_missed")
 	}
 
-	for _, n := range d.emptied {
+	for _, n := range d.remarks {
 		w.events.Differences.Warn(n.table.name(), n.reason, "event", "connect_rows_altered")
 	}
-
-	for _, n := range d.altered {
-		hasRows, err := w.mayHaveRows(ctx, n.table)
-		if err != nil {
-			return err
-		}
-		if hasRows {
-			w.events.Differences.Warn(n.table.name(), n.reason, "event", "connect_rows_altered")
-		}
-	}
-	return nil
 }
 
 // mayHaveRows is also true for a table that is locked.
@@ -319,26 +406,33 @@ func (w *watcher) isEmpty(ctx context.Context, table incomplete) (empty bool, er
 	return empty, wrap("read the size of "+table.name().String(), err)
 }
 
+// refuseLosses puts all losses to the operator at once.
 func (d *drift) refuseLosses() error {
-	var losses []string
-	for _, loss := range d.losses {
-		losses = append(losses, loss.reason)
-	}
-	if len(losses) == 0 || d.Config.String(debezium.KeyUnlogged) == "warn" {
+	if len(d.losses) == 0 || d.events.ToleratesUnlogged() {
 		return nil
 	}
 	if d.replaced {
-		return &gapError{losses[0]}
+		return &gapError{d.losses[0].reason}
 	}
 
-	return fmt.Errorf("%s, so the topics may differ from the tables; to start again with a new snapshot, stop the connector and "+
-		"delete its offsets; %s, which copies the tables again", strings.Join(losses[:min(len(losses), 5)], "; "), continueAnyway)
+	var reasons, positions []string
+	for _, loss := range d.losses {
+		reasons = append(reasons, loss.reason)
+		positions = append(positions, loss.position)
+	}
+
+	return d.events.Lose(connect.Loss{
+		Position: list(positions),
+		Cause: strings.Join(reasons[:min(len(reasons), 5)], "; ") +
+			", so the topics may keep rows that the tables no longer have",
+		Remedy: debezium.AfterLoss,
+	})
 }
 
 // refuseOmissions only warns of those that the user accepts.
 func (s *server) refuseOmissions(omissions []omission) (err error) {
 	for _, o := range omissions {
-		if o.tolerated || s.Config.String(debezium.KeyUnlogged) == "warn" {
+		if o.tolerated || s.events.ToleratesUnlogged() {
 			s.warnOnce("the log lacks changes of captured tables",
 				"event", "connect_tables_unpublished", "tables", o.tables, "problem", o.problem)
 		} else {

@@ -25,7 +25,6 @@ func (w *Worker) commitFrontier(records []connect.Record) {
 func (w *Worker) Reports(table, want string) {
 	w.Helper()
 	words := map[connect.TableEventKind]string{
-		connect.TableSelected:  "selected",
 		connect.TableLoading:   "loading",
 		connect.TableReloading: "reloading",
 		connect.TableCopyBegan: "began",

@@ -47,6 +47,9 @@ type Worker struct {
 	TableEvents []connect.TableEvent
 
 	written int
+	// stopped is the position of the last loss that has stopped a task, and accepted has those that Accept has passed.
+	stopped  string
+	accepted []string
 	// others has the offsets of the source partitions that are not the server's own.
 	others map[string]map[string]any
 	// signals wait for a commit. The task has got the first taken of them.
@@ -61,6 +64,56 @@ func (w *Worker) takeSignals() ([][]byte, error) {
 	fresh := w.signals[w.taken:]
 	w.taken = len(w.signals)
 	return fresh, nil
+}
+
+// Accept accepts the loss at which a task has last stopped, as an operator would.
+func (w *Worker) Accept() {
+	w.Helper()
+	if w.stopped == "" {
+		w.Fatal("no task has stopped at a loss")
+	}
+
+	w.accepted = append(w.accepted, w.stopped)
+	w.stopped = ""
+}
+
+func (w *Worker) checkLoss(loss connect.Loss) error {
+	if slices.Contains(w.accepted, loss.Position) {
+		return nil
+	}
+
+	w.stopped = loss.Position
+	return &loss
+}
+
+// Stops commits what tasks write until one fails, and returns that. The error must have all the words, and the next task must
+// fail in the same way.
+func (w *Worker) Stops(words ...string) (written []connect.Record) {
+	w.Helper()
+	var positions [2]string
+	for i := range positions {
+		var err error
+		w.stopped = ""
+		if w.Task == nil {
+			err = w.Open(w.Env())
+		}
+
+		for err == nil {
+			var records []connect.Record
+			if records, err = w.Task.Poll(w.Ctx); err == nil {
+				written = append(written, w.commitAll(records)...)
+			}
+		}
+
+		positions[i] = w.stopped
+		w.Fails(err, words...)
+		w.Crash()
+	}
+
+	if positions[0] != positions[1] {
+		w.Errorf("a task has stopped at %q, and the next at %q", positions[0], positions[1])
+	}
+	return written
 }
 
 // Set sets properties, each given as KEY=VALUE.
@@ -84,7 +137,9 @@ func (w *Worker) Env() connect.Env {
 	config, err := w.Source.Definition().Parse(w.Properties)
 	w.OK(err)
 	return connect.Env{
+		Name:        w.Properties["name"],
 		Config:      config,
+		CheckLoss:   w.checkLoss,
 		Logger:      slog.New(slog.NewTextHandler(&w.Messages, nil)),
 		ShowWarning: func(text string) { w.Warnings = append(w.Warnings, text) },
 	}
@@ -145,9 +200,13 @@ func (w *Worker) Read() []connect.Record {
 }
 
 // Poll commits a batch, and returns its records that have a topic.
-func (w *Worker) Poll() (written []connect.Record) {
+func (w *Worker) Poll() []connect.Record {
 	w.Helper()
-	records := w.Read()
+	return w.commitAll(w.Read())
+}
+
+func (w *Worker) commitAll(records []connect.Record) (written []connect.Record) {
+	w.Helper()
 	w.commitFrontier(records)
 	for _, r := range records {
 		if r.SourceOffset != nil {
@@ -166,6 +225,15 @@ func (w *Worker) Poll() (written []connect.Record) {
 		w.OK(task.Acknowledge(w.Ctx))
 	}
 	return written
+}
+
+// Until polls until it has at least so many events.
+func (w *Worker) Until(count int) (records []connect.Record) {
+	w.Helper()
+	for len(records) < count {
+		records = append(records, w.Poll()...)
+	}
+	return records
 }
 
 // Drain returns all events so far.
@@ -201,6 +269,16 @@ func (w *Worker) Expect(records []connect.Record, want string) {
 
 	if strings.Join(got, " ") != want {
 		w.Errorf("\n got %s\nwant %s", strings.Join(got, " "), want)
+	}
+}
+
+// Hides checks that no key and no row of some events has a text.
+func (w *Worker) Hides(records []connect.Record, text string) {
+	w.Helper()
+	for _, r := range records {
+		if rows := Row(r.Key) + Row(Field(r.Value, "before")) + Row(Field(r.Value, "after")); strings.Contains(rows, text) {
+			w.Errorf("topic %s has %s", r.Topic, rows)
+		}
 	}
 }
 
