@@ -88,6 +88,14 @@ func (w *worker) create(ctx context.Context, name string, properties []string) e
 	return w.call(ctx, "PUT", "/connectors/"+name+"/config", config, "")
 }
 
+// debeziumsDefaults are the settings with which Klamm loses what Debezium loses, instead of stopping.
+func debeziumsDefaults() []string {
+	return []string{
+		"skipped.operations=t", "event.converting.failure.handling.mode=warn", "include.unknown.datatypes=false",
+		"klamm.unlogged.changes=warn",
+	}
+}
+
 // compare lets Debezium and Klamm capture the same database at the same time, once for each variant.
 func (r *rig) compare(ctx context.Context, s *server) error {
 	if r.jars == "" {
@@ -114,7 +122,7 @@ func (r *rig) compare(ctx context.Context, s *server) error {
 		names = append(names, variant)
 		for name, w := range map[string]*worker{"java_" + variant: java, "ours_" + variant: ours} {
 			workers[name] = w
-			if err := w.create(ctx, name, s.connector(name, "shop", words[1:]...)); err != nil {
+			if err := w.create(ctx, name, s.connector(name, "shop", append(debeziumsDefaults(), words[1:]...)...)); err != nil {
 				return err
 			}
 		}
@@ -129,6 +137,11 @@ func (r *rig) compare(ctx context.Context, s *server) error {
 	for _, name := range names {
 		want, javaErr := r.events(ctx, "java_"+name)
 		got, oursErr := r.events(ctx, "ours_"+name)
+		for topic := range got { // Debezium does not copy the rows that DDL has changed
+			got[topic] = slices.DeleteFunc(got[topic], func(event string) bool {
+				return strings.Contains(event, `"incremental":true`)
+			})
+		}
 		if !s.isPostgres() {
 			correctMySQL(want)
 		}

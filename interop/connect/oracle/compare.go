@@ -10,6 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
@@ -45,6 +48,28 @@ func (r *round) compare() error {
 		}
 	}
 	return nil
+}
+
+// checkRetention returns an error if a table's topic will lose its quiet rows.
+func (r *round) checkRetention() error {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(r.bootstrap, ",")...))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+
+	schema := r.id
+	if isPostgres(r.kind) {
+		schema = "public"
+	}
+
+	topic := r.id + "." + schema + ".items"
+	described, err := kadm.NewClient(cl).DescribeTopicConfigs(r.ctx, topic)
+	isUnlimited := func(c kadm.Config) bool { return c.Key == "retention.ms" && c.MaybeValue() == "-1" }
+	if err == nil && !slices.ContainsFunc(described[0].Configs, isUnlimited) {
+		return fmt.Errorf("topic %s has a retention", topic)
+	}
+	return err
 }
 
 // readTable leaves it to the server to turn values into text, so that no code of the connectors decides what is right.

@@ -13,6 +13,9 @@ func mysqlScenarios() []scenario {
 	return []scenario{
 		{name: "level-standby", ownServer: true, prepare: startReplica, event: promoteLevelStandby},
 		{name: "types", prepare: createTypes(mysqlTypes), event: logTypes},
+		oddValue("unsigned", "bigint unsigned", "18446744073709551615"),
+		oddValue("zero-date", "date", "0000-00-00"),
+		{name: "cascade", prepare: createCascade, event: deleteParent},
 		{name: "dates", prepare: createTypes(dates), event: logTypes},
 		{name: "charsets", prepare: createCharsets, event: insertRepertoires},
 		{name: "compressed", servers: []string{"mysql"}, event: compressTransactions},
@@ -30,7 +33,25 @@ func promoteLevelStandby(r *round) {
 	r.promote()
 }
 
+func createCascade(r *round) {
+	r.create(newTable("notes", column{name: "owner", definition: "int", plain: true})).frozen = true
+	r.exec("CREATE TABLE not_captured (id int PRIMARY KEY); INSERT INTO not_captured VALUES (1), (2)")
+	r.exec("ALTER TABLE notes ADD FOREIGN KEY (owner) REFERENCES not_captured (id) ON DELETE %s", pick(r, "CASCADE", "SET NULL"))
+	r.exec("INSERT INTO notes VALUES (1, 1), (2, 2)")
+}
+
+func deleteParent(r *round) {
+	r.maybeKillWorker()
+	r.mayStop("foreign key")
+	r.exec("DELETE FROM not_captured WHERE id = 1")
+}
+
 func mysqlTypes(r *round) []column {
+	largest := "9223372036854775807" // the scenario unsigned has a larger one
+	if r.isTuned() {
+		largest = "18446744073709551615"
+	}
+
 	return typed(
 		[]string{"tinyint", "-128", "127"},
 		[]string{"tinyint unsigned", "255"},
@@ -39,7 +60,7 @@ func mysqlTypes(r *round) []column {
 		[]string{"mediumint", "-8388608", "8388607"},
 		[]string{"int unsigned", "4294967295"},
 		[]string{"bigint", "-9223372036854775808", "9007199254740993"},
-		[]string{"bigint unsigned", "18446744073709551615", "0"},
+		[]string{"bigint unsigned", largest, "0"},
 		[]string{"float", "0.1", "-3.4e38"},
 		[]string{"double", "0.1", "1.7976931348623157e308", "-1e-300"},
 		[]string{"decimal(30,10)", "0", "-0.0000000001", "12345678901234567890.0123456789"},
@@ -52,7 +73,7 @@ func mysqlTypes(r *round) []column {
 		[]string{"binary(4)", "x'00ff'", "x'01020304'"},
 		[]string{"blob", "x''", "x'00ff5c27'"},
 		[]string{"year", "1901", "2155"},
-		[]string{"date", "'2025-01-13'", "'1969-12-31'", "'1000-01-01'", "'9999-12-31'"},
+		[]string{"date", "'2025-01-13'", "'1969-12-31'", "'0069-01-01'", "'1000-01-01'", "'9999-12-31'"},
 		[]string{"time", "'00:00:00'", "'-838:59:59'", "'838:59:59'"},
 		[]string{"time(6)", "'23:59:59.999999'", "'-00:00:00.000001'"},
 		[]string{"datetime", "'2025-03-30 02:30:00'", "'1000-01-01'"},

@@ -2,16 +2,15 @@
 
 package main
 
-import (
-	"fmt"
-	"os/exec"
-)
+import "strings"
 
-// operatorScenarios are routine actions, after which no task may stop.
+// operatorScenarios are routine actions. A task stops only where a scenario waits for that, and the targets end up equal.
 func operatorScenarios() []scenario {
 	return []scenario{
 		{name: "online-migration", prepare: publishAllTables, event: migrateOnline},
-		{name: "truncate", event: truncateAndRefill},
+		{name: "truncate", isPlain: true, event: truncateAndRefill},
+		{name: "pause", event: pauseSource},
+		{name: "newly-listed", prepare: createUnlisted, event: listTable},
 		{name: "padded-keys", servers: []string{"mariadb"}, prepare: createPaddedKeys, event: snapshotPaddedKeys},
 	}
 }
@@ -37,23 +36,56 @@ func migrateOnline(r *round) {
 	}
 	r.exec("DROP TABLE _items_old")
 
+	// Only MySQL's log shows the name that marks the tool's table.
+	if isPostgres(r.kind) {
+		r.acceptLoss("was replaced", func() error { return nil })
+	}
+
 	r.awaitWarning("was replaced")
 	r.maybeKillWorker()
 	r.settle()
 }
 
-// truncateAndRefill expects a warning, because the targets keep their rows. Writing all keys again makes them equal.
+// truncateAndRefill does for the index what the search sink asks for. The table must follow by itself.
 func truncateAndRefill(r *round) {
+	items := r.tables[0]
 	r.maybeKillWorker()
 	r.exec("TRUNCATE items")
-	r.awaitWarning("was truncated")
-
-	items := r.tables[0]
-	ids := items.ids
 	items.ids = nil
-	for _, id := range ids {
-		r.insertRow(items, id, r.value)
+	r.insert(items)
+
+	r.acceptLoss("truncat", func() error { return r.deleteIndex(r.ctx, r.indexOf(items)) })
+}
+
+// pauseSource lets the database change while the source is paused.
+func pauseSource(r *round) {
+	r.awaitWarning("source RUNNING")
+	r.try(func() error { return r.runCommand("connect", "pause", r.id+"-source", "--url", r.pipeline.url) })
+	r.awaitStatus(func(all string, _ []string) bool {
+		return !strings.Contains(all, "source RUNNING")
+	}, "the source does not pause")
+
+	for range 5 {
+		r.write(r.tables[0])
+		r.migrate(r.tables[0])
 	}
+	r.try(func() error { return r.runCommand("connect", "resume", r.id+"-source", "--url", r.pipeline.url) })
+}
+
+// unlisted is a table whose name the usual filter does not match.
+func unlisted(r *round) *table { return newTable("not_listed", r.plainColumns()...) }
+
+func createUnlisted(r *round) {
+	r.exec("CREATE TABLE not_listed %s", unlisted(r).definition())
+	r.exec("INSERT INTO not_listed VALUES (-1, 1, 'a'), (-2, NULL, NULL)")
+}
+
+func listTable(r *round) {
+	r.killWorker()
+	list := r.pipeline.source["table.include.list"]
+	schema, _, _ := strings.Cut(list, `\`)
+	r.pipeline.source["table.include.list"] = list + "," + schema + ".not_listed"
+	r.tables = append(r.tables, unlisted(r))
 }
 
 // createPaddedKeys makes a table whose index has another order than the comparisons of its key.
@@ -74,11 +106,6 @@ func snapshotPaddedKeys(r *round) {
 	r.awaitWarning("source RUNNING")
 
 	r.try(func() error {
-		command := exec.CommandContext(r.ctx, r.klamm, "connect", "snapshot", r.id+"-source", r.id+".padded",
-			"--url", r.pipeline.url)
-		if out, err := command.CombinedOutput(); err != nil {
-			return fmt.Errorf("ask for a snapshot: %w: %s", err, out)
-		}
-		return nil
+		return r.runCommand("connect", "snapshot", r.id+"-source", r.id+".padded", "--url", r.pipeline.url)
 	})
 }

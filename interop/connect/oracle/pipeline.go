@@ -60,13 +60,16 @@ func newPipeline(r *round, target *server, port int) *pipeline {
 	return p
 }
 
+// sourceSettings names the tables and the slot, because the rounds share their servers.
 func sourceSettings(r *round) settings {
 	s := settings{
-		"database.hostname":                         "127.0.0.1",
-		"database.port":                             fmt.Sprint(r.primary.port),
-		"database.user":                             "klamm",
-		"database.password":                         "klamm-test",
-		"topic.prefix":                              r.id,
+		"database.hostname": "127.0.0.1",
+		"database.port":     fmt.Sprint(r.primary.port),
+		"database.user":     "klamm",
+		"database.password": "klamm-test",
+		"topic.prefix":      r.id,
+	}
+	tuning := settings{
 		"max.batch.size":                            pick(r, "3", "50", "2048"),
 		"topic.creation.default.partitions":         pick(r, "1", "3"),
 		"topic.creation.default.replication.factor": "-1",
@@ -76,20 +79,22 @@ func sourceSettings(r *round) settings {
 		s["connector.class"] = "io.debezium.connector.postgresql.PostgresConnector"
 		s["database.dbname"] = r.id
 		s["slot.name"] = r.id
-		s["publication.autocreate.mode"] = pick(r, "filtered", "all_tables")
 		s["table.include.list"] = `public\.[a-z]+(_\d+)?`
-		s["status.update.interval.ms"] = "200"
-		return s
+		tuning["publication.autocreate.mode"] = pick(r, "filtered", "all_tables")
+		tuning["status.update.interval.ms"] = "200"
+	} else {
+		s["connector.class"] = "io.debezium.connector.mysql.MySqlConnector"
+		if r.kind == "mariadb" {
+			s["connector.class"] = "io.debezium.connector.mariadb.MariaDbConnector"
+		}
+		s["database.server.id"] = fmt.Sprint(100 + crc32.ChecksumIEEE([]byte(r.id))>>1)
+		s["table.include.list"] = r.id + `\.[a-z]+(_\d+)?`
+		tuning["bigint.unsigned.handling.mode"] = "precise"
 	}
 
-	s["connector.class"] = "io.debezium.connector.mysql.MySqlConnector"
-	if r.kind == "mariadb" {
-		s["connector.class"] = "io.debezium.connector.mariadb.MariaDbConnector"
+	if r.isTuned() {
+		maps.Copy(s, tuning)
 	}
-	s["database.server.id"] = fmt.Sprint(100 + crc32.ChecksumIEEE([]byte(r.id))>>1)
-	s["table.include.list"] = r.id + `\.[a-z]+(_\d+)?`
-	s["include.schema.changes"] = "false"
-	s["bigint.unsigned.handling.mode"] = "precise"
 	return s
 }
 
@@ -97,6 +102,7 @@ func sourceSettings(r *round) settings {
 func sinkSettings(r *round, newTopic string) settings {
 	return settings{
 		"topics.regex":                 r.id + `\.\w+\.\w+`,
+		"transforms":                   "route",
 		"transforms.route.type":        "org.apache.kafka.connect.transforms.RegexRouter",
 		"transforms.route.regex":       `.*\.(\w+)`,
 		"transforms.route.replacement": newTopic,
@@ -115,40 +121,44 @@ func jdbcSettings(r *round, target *server) settings {
 	s := sinkSettings(r, "$1")
 	s["connection.url"] = target.jdbcURL(r.id + "_copy")
 	s["connection.password"] = "klamm-test"
-	s["insert.mode"] = "upsert"
-	s["delete.enabled"] = "true"
+	tuning := settings{"insert.mode": "upsert", "delete.enabled": "true"}
 
 	if pick(r, true, false) && !r.confluentOnly {
 		s["connector.class"] = "io.debezium.connector.jdbc.JdbcSinkConnector"
 		s["connection.username"] = "klamm"
-		s["primary.key.mode"] = "record_key"
-		s["schema.evolution"] = "basic"
-		s["transforms"] = "route"
-		return s
+		tuning["primary.key.mode"] = "record_key"
+		tuning["schema.evolution"] = "basic"
+	} else {
+		s["connector.class"] = "io.confluent.connect.jdbc.JdbcSinkConnector"
+		s["connection.user"] = "klamm"
+		tuning["pk.mode"] = "record_key"
+		tuning["auto.create"] = "true"
+		tuning["auto.evolve"] = "true"
+		tuning["transforms"] = "unwrap,route"
+		tuning["transforms.unwrap.type"] = unwrap
 	}
 
-	s["connector.class"] = "io.confluent.connect.jdbc.JdbcSinkConnector"
-	s["connection.user"] = "klamm"
-	s["pk.mode"] = "record_key"
-	s["auto.create"] = "true"
-	s["auto.evolve"] = "true"
-	s["transforms"] = "unwrap,route"
-	s["transforms.unwrap.type"] = unwrap
+	if r.isTuned() {
+		maps.Copy(s, tuning)
+	}
 	return s
 }
 
 func searchSettings(r *round) settings {
 	s := sinkSettings(r, r.id+"-$1")
-	maps.Copy(s, settings{
-		"connector.class":         "io.aiven.kafka.connect.opensearch.OpensearchSinkConnector",
-		"connection.url":          r.searchURL,
-		"index.write.method":      pick(r, "insert", "upsert"),
-		"behavior.on.null.values": "delete",
-		"transforms":              "unwrap,key,route",
-		"transforms.unwrap.type":  unwrap,
-		"transforms.key.type":     "org.apache.kafka.connect.transforms.ExtractField$Key",
-		"transforms.key.field":    "id",
-	})
+	s["connector.class"] = "io.aiven.kafka.connect.opensearch.OpensearchSinkConnector"
+	s["connection.url"] = r.searchURL
+
+	if r.isTuned() {
+		maps.Copy(s, settings{
+			"index.write.method":      pick(r, "insert", "upsert"),
+			"behavior.on.null.values": "delete",
+			"transforms":              "unwrap,key,route",
+			"transforms.unwrap.type":  unwrap,
+			"transforms.key.type":     "org.apache.kafka.connect.transforms.ExtractField$Key",
+			"transforms.key.field":    "id",
+		})
+	}
 	return s
 }
 

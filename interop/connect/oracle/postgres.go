@@ -14,6 +14,10 @@ const otherPlaceholder = "<not sent>"
 func postgresScenarios() []scenario {
 	return []scenario{
 		{name: "types", prepare: createTypes(postgresTypes), event: logTypes},
+		{name: "odd-types", prepare: createTypes(oddTypes), event: logTypes},
+		oddValue("nan", "numeric(9, 2)", "NaN"),
+		oddValue("month", "interval", "1 month"),
+		oddValue("matrix", "int[]", "{{1},{2}}"),
 		{name: "large-text", prepare: createLarge(largeText), event: changeAroundLargeValues},
 		{name: "large-types", prepare: createLarge(largeTypes), event: changeAroundLargeValues},
 		{name: "large-placeholder", prepare: createLargeWithPlaceholder, event: changeAroundLargeValues},
@@ -24,7 +28,7 @@ func postgresScenarios() []scenario {
 		{name: "root-detached-partition", prepare: createPartitionsViaRoot, event: detachPartitionViaRoot},
 		{name: "root-attached-partition", prepare: createPartitionsViaRoot, event: attachPartitionViaRoot},
 		{name: "publication-dropped", event: recreatePublication},
-		{name: "publication-narrowed", prepare: publishFiltered, event: narrowPublication},
+		{name: "publication-narrowed", isPlain: true, event: narrowPublication},
 		{name: "replica-identity", event: changeReplicaIdentity},
 		{name: "deferrable-key", prepare: createSeats, event: shiftSeats},
 		{name: "rewritten-values", event: rewriteValues},
@@ -78,6 +82,18 @@ func postgresTypes(r *round) []column {
 	)
 }
 
+// oddTypes are those that Debezium leaves out.
+func oddTypes(r *round) []column {
+	r.execBoth("CREATE TYPE pair AS (a int, b text)")
+	return typed(
+		[]string{"pair", `'(1,"a b")'`, "'(,)'"},
+		[]string{"pg_lsn", "'16/B374D848'"},
+		[]string{"int4multirange", "'{[1,3),[5,9)}'"},
+		[]string{"polygon", "'((0,0),(1,1),(2,0))'"},
+		[]string{"tsquery", "'a & b'"},
+	)
+}
+
 func largeText(r *round) []column {
 	return []column{{name: "body", definition: "text", plain: true, values: []string{"'" + r.noise(9000) + "'", "'" + r.noise(9000) + "'"}}}
 }
@@ -113,7 +129,9 @@ func createLarge(columns func(*round) []column) func(*round) {
 
 		// A sink cannot complete a row whose old key is in another partition, or was deleted before a crash.
 		r.mayStop("left out the unchanged")
-		r.pipeline.source["topic.creation.default.partitions"] = pick(r, "1", "1", "3")
+		if r.isTuned() {
+			r.pipeline.source["topic.creation.default.partitions"] = pick(r, "1", "1", "3")
+		}
 	}
 }
 
@@ -130,7 +148,7 @@ func changeAroundLargeValues(r *round) {
 
 	// Nothing is killed now, so a stop would be needless.
 	causes := r.causes
-	if r.pipeline.source["topic.creation.default.partitions"] == "1" {
+	if r.pipeline.source["topic.creation.default.partitions"] != "3" {
 		r.causes = nil
 	}
 	defer func() { r.causes = causes }()
@@ -160,7 +178,7 @@ func (r *round) addLeaf(number int) *table {
 }
 
 func createPartitions(r *round) {
-	publishFiltered(r)
+	delete(r.pipeline.source, "publication.autocreate.mode")
 	r.exec("CREATE TABLE parts %s PARTITION BY RANGE (id)", newTable("parts", r.plainColumns()...).definition())
 	r.addLeaf(0)
 }

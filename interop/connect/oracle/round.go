@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -23,8 +24,12 @@ type scenario struct {
 	servers []string
 	// ownServer gives it a source that it may kill.
 	ownServer bool
+	// isPlain keeps the connectors to their required settings with each seed.
+	isPlain bool
 	// prepare creates tables and chooses settings before the connectors start. It may be nil.
 	prepare func(*round)
+	// begin follows the first start of the connectors. It may be nil.
+	begin func(*round)
 	// event is what an administrator does in the middle of the round. It may be nil.
 	event func(*round)
 	// afterStop has more writes that must succeed if a task has stopped. It may be nil.
@@ -49,6 +54,8 @@ type round struct {
 	source, target   *session
 	pipeline         *pipeline
 	tables           []*table
+	// undecided are the prepared transactions that a scenario has yet to decide.
+	undecided []*preparedTransaction
 	// causes match the errors with which a task may stop, after what has happened so far.
 	causes []string
 }
@@ -73,6 +80,9 @@ func newRound(r *rig, kind string, s scenario, seed uint64) *round {
 }
 
 func (r *round) name() string { return r.kind + "/" + r.scenario.name }
+
+// isTuned reports whether the connectors get more than their required settings, as they do with even seeds.
+func (r *round) isTuned() bool { return r.seed%2 == 0 && !r.isPlain }
 
 func (r *round) indexOf(t *table) string { return r.id + "-" + t.name }
 
@@ -124,6 +134,9 @@ func (r *round) play() {
 
 	// These writes race with the snapshot.
 	r.try(r.pipeline.start)
+	if r.begin != nil {
+		r.begin(r)
+	}
 	r.work(r.rig.steps / 2)
 
 	if r.event != nil {
@@ -134,6 +147,7 @@ func (r *round) play() {
 	r.work(r.rig.steps / 2)
 	r.fill()
 	r.settle()
+	r.try(r.checkRetention)
 
 	// A connector that has stopped must not keep the application from writing either.
 	if stop, stopped := errors.AsType[stoppedWithCause](r.err); stopped {
@@ -162,6 +176,9 @@ func (r *round) reconnect() {
 // release deletes the round's indices and its slot, because the shared servers limit the number of both.
 func (r *round) release() {
 	r.pipeline.worker.Kill()
+	for _, t := range r.undecided {
+		t.session.close()
+	}
 
 	for _, t := range r.tables {
 		if err := r.deleteIndex(r.ctx, r.indexOf(t)); err != nil {
@@ -217,19 +234,49 @@ func (r *round) mayStop(cause string) { r.causes = append(r.causes, cause) }
 func (r *round) awaitWarning(text string) {
 	r.note("wait for a warning")
 	r.try(r.pipeline.start)
+	r.awaitStatus(func(all string, _ []string) bool { return strings.Contains(all, text) }, "no task warns with "+text)
+}
 
+// awaitStatus waits until the status of the pipeline meets a condition.
+func (r *round) awaitStatus(isMet func(all string, failures []string) bool, problem string) {
 	deadline := time.Now().Add(r.timeout)
 	for r.err == nil {
-		status, _ := r.pipeline.status(r.ctx)
-		if strings.Contains(status, text) {
+		status, failures := r.pipeline.status(r.ctx)
+		if isMet(status, failures) {
 			return
 		}
 
 		if time.Now().After(deadline) || r.ctx.Err() != nil {
-			r.err = fmt.Errorf("no task warns with %q: %s", text, status)
+			r.err = fmt.Errorf("%s: %s", problem, status)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
+}
+
+// acceptLoss waits until a task has stopped with a cause, calls repair, and runs the command in the task's error.
+func (r *round) acceptLoss(cause string, repair func() error) {
+	r.note("wait for a stop, and accept it")
+	r.try(r.pipeline.start)
+
+	pattern := regexp.MustCompile("(?s)" + cause + `.*klamm job accept (\w+)`)
+	var match []string
+	r.awaitStatus(func(_ string, failures []string) bool {
+		match = pattern.FindStringSubmatch(strings.Join(failures, "\n"))
+		return match != nil
+	}, "no task stops with "+cause)
+
+	r.try(repair)
+	r.try(func() error { return r.runCommand("job", "accept", match[1], "-y", "-b", r.bootstrap) })
+	r.awaitStatus(func(_ string, failures []string) bool {
+		return !strings.Contains(strings.Join(failures, "\n"), match[1])
+	}, "the task stays stopped")
+}
+
+func (r *round) runCommand(args ...string) error {
+	if out, err := exec.CommandContext(r.ctx, r.klamm, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("klamm %s: %w: %s", strings.Join(args, " "), err, out)
+	}
+	return nil
 }
 
 // settle waits until the invariant holds. A task that has stopped must do so again after a restart.

@@ -13,13 +13,14 @@ func scenariosFor(kind string) []scenario {
 
 	all := slices.Concat([]scenario{
 		{name: "lagging-standby", ownServer: true, prepare: startReplica, event: promoteLaggingStandby},
+		{name: "prepared", ownServer: true, prepare: prepareBeforeSnapshot, begin: commitAfterSnapshot, event: decideLater},
 		{name: "plain"},
 		{name: "later-default", prepare: createStates, event: setDefaultLater},
-		{name: "replaced-null", prepare: createStatesWithDefault, event: keepNullsAfterWarning},
+		{name: "null-and-default", prepare: createStatesWithDefault, event: writeNull},
 		{name: "narrow-column", prepare: createNarrowTarget, event: writeLongFraction},
 		{name: "wider-column", event: widenColumn},
 		{name: "new-table", event: createTableLater},
-		{name: "swap", prepare: publishFiltered, event: swapByRename},
+		{name: "swap", event: swapByRename},
 		{name: "server-crash", ownServer: true, event: crashServer},
 	}, operatorScenarios(), own)
 	return slices.DeleteFunc(all, func(s scenario) bool { return s.servers != nil && !slices.Contains(s.servers, kind) })
@@ -78,7 +79,7 @@ func crashServer(r *round) {
 	r.reconnect()
 }
 
-// createStates makes a table that gets no null once its column has a default, which the converters would put in its place.
+// createStates makes a table whose column gets a default later.
 func createStates(r *round) {
 	states := r.create(newTable("states", column{name: "state", definition: "varchar(10)", plain: true}))
 	states.frozen = true
@@ -98,23 +99,9 @@ func createStatesWithDefault(r *round) {
 	r.exec("INSERT INTO states (id) VALUES (1)")
 }
 
-// keepNullsAfterWarning does what the warning about a replaced null advises, and writes the row again.
-func keepNullsAfterWarning(r *round) {
+func writeNull(r *round) {
 	r.exec("INSERT INTO states VALUES (2, NULL)")
-	r.awaitWarning("replace.null.with.default=false")
-
-	r.killWorker()
-	for _, s := range r.pipeline.connectors() {
-		s["value.converter"] = "org.apache.kafka.connect.json.JsonConverter"
-		s["value.converter.replace.null.with.default"] = "false"
-		if s["transforms.unwrap.type"] != "" {
-			s["transforms.unwrap.replace.null.with.default"] = "false"
-			s["replace.null.with.default"] = "false"
-		}
-	}
-
-	r.exec("UPDATE states SET state = 'new' WHERE id = 2")
-	r.exec("UPDATE states SET state = NULL WHERE id = 2")
+	r.exec("UPDATE states SET state = NULL WHERE id = 1")
 }
 
 // createNarrowTarget makes a table whose copy has fewer digits after the point.
@@ -147,9 +134,6 @@ func widenColumn(r *round) {
 // createTableLater leaves it to the sink to create the target.
 func createTableLater(r *round) {
 	r.maybeKillWorker()
-	if r.pipeline.source["publication.autocreate.mode"] == "filtered" {
-		r.mayStop("publication")
-	}
 
 	t := newTable("later", r.plainColumns()...)
 	r.exec("CREATE TABLE %s %s", t.name, t.definition())
@@ -157,23 +141,19 @@ func createTableLater(r *round) {
 	r.insert(t)
 }
 
-func publishFiltered(r *round) {
-	if isPostgres(r.kind) {
-		r.pipeline.source["publication.autocreate.mode"] = "filtered"
-	}
-}
-
 // swapByRename replaces a table by a copy, as tools for online migrations do.
 func swapByRename(r *round) {
 	r.maybeKillWorker()
 	r.exec("CREATE TABLE items_new %s", r.tables[0].definition())
 	r.exec("INSERT INTO items_new SELECT * FROM items")
+	r.exec("UPDATE items_new SET n = %s", r.unusedValue(r.tables[0]))
 	if isPostgres(r.kind) {
-		r.mayStop("renam|replaced|publication")
 		r.exec("BEGIN; ALTER TABLE items RENAME TO items_old; ALTER TABLE items_new RENAME TO items; COMMIT")
 	} else {
 		r.exec("RENAME TABLE items TO items_old, items_new TO items")
 	}
+
+	r.acceptLoss("was replaced", func() error { return nil })
 }
 
 // typed returns columns for lines of a definition and values.
@@ -202,6 +182,23 @@ func createTypes(columns func(*round) []column) func(*round) {
 
 // logTypes writes each value again, for the log to carry.
 func logTypes(r *round) { r.insertEachValue(r.tables[1]) }
+
+// oddValue returns a scenario that writes a value which no field of its column's type holds.
+func oddValue(name, definition, value string) scenario {
+	return scenario{
+		name:    name,
+		isPlain: true,
+		prepare: func(r *round) { r.create(newTable("odd", column{name: "v", definition: definition})).frozen = true },
+		event: func(r *round) {
+			r.maybeKillWorker()
+			r.mayStop(`odd\.v has a value`)
+			if !isPostgres(r.kind) {
+				r.exec("SET sql_mode = ''")
+			}
+			r.exec("INSERT INTO odd VALUES (1, '%s')", value)
+		},
+	}
+}
 
 // dates are types that a database may take for numbers.
 func dates(*round) []column {

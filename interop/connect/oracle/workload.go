@@ -212,8 +212,7 @@ func (r *round) transact(t *table) {
 	r.note("commit")
 }
 
-// migrate changes the columns of a table. No log has the values that a new or renamed column has in the existing rows, so the
-// migration writes them.
+// migrate changes the columns of a table. No log has the values that a new or renamed column has in the existing rows.
 func (r *round) migrate(t *table) {
 	name := fmt.Sprint("c", t.newID())
 	last := len(t.columns) - 1
@@ -228,13 +227,12 @@ func (r *round) migrate(t *table) {
 		r.note("rename a column")
 		r.exec("ALTER TABLE %s RENAME COLUMN %s TO %s", t.name, t.columns[last].name, name)
 		t.columns[last].name = name
-		r.exec("UPDATE %s SET %s = %s WHERE id > 0", t.name, name, r.unusedValue(t))
 	case n == 2:
 		r.note("add an index")
 		r.exec("CREATE INDEX %s ON %s (n)", name, t.name)
 	default:
 		r.note("add a column")
-		r.exec("ALTER TABLE %s ADD %s int", t.name, name)
+		r.exec("ALTER TABLE %s ADD %s int %s", t.name, name, pick(r, "", "DEFAULT 7"))
 		t.columns = append(t.columns, column{name: name, definition: "int", plain: true, values: []string{"1", "2"}})
 		r.insert(t)
 	}

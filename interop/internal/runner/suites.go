@@ -323,7 +323,8 @@ var suites = []suite{
 			optional(mosquitto), optional(rabbitMQ),
 		},
 		short: []string{"STEPS=12", "ONLY=postgres/large-text|postgres18/(types|new-partition|publication-dropped)|mysql/types" +
-			"|postgres/poll-both|mariadb/(online-migration|poll-incrementing|poll-named-zone)" +
+			"|postgres/(truncate|odd-types|poll-both)" +
+			"|mariadb/(prepared|cascade|online-migration|poll-incrementing|poll-named-zone)" +
 			"|(postgres|mariadb|sqlite)/target-(moving-unique|collation)|mosquitto/source-(bad|full)"},
 		long: []string{"SEEDS=4", "STEPS=60", "SEARCH=opensearch"},
 	},

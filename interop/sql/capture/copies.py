@@ -1,6 +1,7 @@
-"""Changes captured tables in ways that the log does not show. Readers must get a notice, until a snapshot has made the
-answers right again. DATABASES names the servers."""
+"""Changes captured tables in ways that the log does not show. With only the required settings, the answers must become right by
+themselves, or the connector must stop until the loss is accepted. DATABASES names the servers."""
 import os
+import re
 import signal
 import subprocess
 import tempfile
@@ -33,11 +34,19 @@ CASES = {
         "ALTER TABLE @ DROP amount, RENAME COLUMN other TO amount",
     ],
     "readded": ["ALTER TABLE @ DROP amount; ALTER TABLE @ ADD amount int"],
-    "rekeyed": [
-        "DELETE FROM @ WHERE id = 2; ALTER TABLE @ DROP CONSTRAINT @_pkey, ADD PRIMARY KEY (other)",
-        "DELETE FROM @ WHERE id = 2; ALTER TABLE @ DROP PRIMARY KEY, ADD PRIMARY KEY (other)",
+    "defaulted": ["ALTER TABLE @ DROP amount; ALTER TABLE @ ADD amount int DEFAULT 5; UPDATE @ SET amount = NULL WHERE id = 1"],
+    "prepared": [
+        """BEGIN; DELETE FROM @; PREPARE TRANSACTION 'a'; ROLLBACK PREPARED 'a';
+            BEGIN; UPDATE @ SET amount = 7; PREPARE TRANSACTION 'b'; COMMIT PREPARED 'b'""",
+        """XA START 'a'; DELETE FROM @; XA END 'a'; XA PREPARE 'a'; XA ROLLBACK 'a';
+            XA START 'b'; UPDATE @ SET amount = 7; XA END 'b'; XA PREPARE 'b'; XA COMMIT 'b'""",
     ],
+    "rekeyed": ["DELETE FROM @ WHERE id = 2"],
 }
+REKEY = [
+    "ALTER TABLE rekeyed DROP CONSTRAINT rekeyed_pkey, ADD PRIMARY KEY (other)",
+    "ALTER TABLE rekeyed DROP PRIMARY KEY, ADD PRIMARY KEY (other)",
+]
 
 
 def read(statement: str) -> tuple[str, str]:
@@ -59,6 +68,7 @@ class Copies:
         self.servers = servers
         self.name = name
         self.schema = "public" if name == "postgres" else "klamm"
+        self.dialect = 0 if name == "postgres" else -1
 
     def execute(self, statements: str) -> str:
         """Returns the rows of some statements in the database."""
@@ -74,22 +84,32 @@ class Copies:
             self.execute(f"""CREATE TABLE {table} (id int PRIMARY KEY, amount int, other int NOT NULL);
                 INSERT INTO {table} VALUES (1, 1, 100), (2, 2, 200), (3, 3, 300)""")
 
-        create_connector(self.servers.work, [*self._settings(), "signal.poll.interval.ms=100"])
+        create_connector(self.servers.work, self._settings())
         self._each(lambda table: until(partial(self._declare, table)))
         self._each(lambda table: until(partial(self._check_right, table)))
 
     def change(self) -> None:
-        """Makes each copy differ, and waits for the notices."""
+        """Changes each table, and waits until the answers are right again."""
         for table, statements in CASES.items():
-            self.execute(statements[0 if self.name == "postgres" else -1].replace("@", table))
+            self.execute(statements[self.dialect].replace("@", table))
 
-        remedy = f"klamm connect snapshot {self.name} {self.schema}."
-        self._each(lambda table: until(partial(self._check_loud, table, remedy + table)))
+        self._each(lambda table: until(partial(self._check_right, table)))
 
-    def repair(self) -> None:
-        """Does what the notices say."""
-        run(KLAMM, "connect", "snapshot", self.name, *(f"{self.schema}.{table}" for table in CASES))
-        self._each(lambda table: None if table == "rekeyed" else until(partial(self._check_right, table)))
+    def rekey(self) -> None:
+        """A new key stops the connector, and the command in its error repairs the copy."""
+        self.execute(REKEY[self.dialect])
+
+        def accept() -> None:
+            status = subprocess.run(
+                [KLAMM, "connect", "status", self.name, "-o", "json"],
+                text=True, capture_output=True, timeout=TIMEOUT_SECONDS, check=False,
+            )
+            if not (found := re.search(r"rekeyed has changed.*klamm job accept (\w+)", status.stdout)):
+                raise Failure(f"the connector has the status {status.stdout}")
+
+            run(KLAMM, "job", "accept", found[1], "-y")
+
+        until(accept)
 
         # Until it is declared again, the table refuses the new keys.
         def declare_again() -> None:
@@ -100,9 +120,13 @@ class Copies:
         until(declare_again)
 
     def pause(self) -> None:
-        """A connector that does not run gives a notice."""
+        """A connector that does not run gives a notice, and misses nothing."""
         run(KLAMM, "connect", "pause", self.name)
         until(partial(self._check_loud, "truncated", "paused"))
+
+        self.execute("TRUNCATE truncated; INSERT INTO truncated VALUES (1, 4, 4)")
+        run(KLAMM, "connect", "resume", self.name)
+        until(partial(self._check_right, "truncated"))
 
     def _settings(self) -> list[str]:
         if self.name == "postgres":
@@ -116,7 +140,6 @@ class Copies:
             "database.user=klamm",
             "database.password=klamm-test",
             "database.server.id=77",
-            "database.include.list=klamm",
             f"topic.prefix={self.name}",
         ]
 
@@ -153,7 +176,7 @@ class Copies:
 def run_cases(servers: Servers, name: str) -> None:
     """Runs the cases on a server that is ready."""
     copies = Copies(servers, name)
-    check(f"copies-{name}", copies.capture, copies.change, copies.repair, copies.pause)
+    check(f"copies-{name}", copies.capture, copies.change, copies.rekey, copies.pause)
 
 
 def main() -> None:

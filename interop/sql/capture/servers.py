@@ -8,7 +8,7 @@ from harness import FIRST_PORT, KLAMM, Server, run
 POSTGRES, REGISTRY, CONNECT, REST, WIRE, BROKER = range(FIRST_PORT, FIRST_PORT + 6)
 
 DATABASE = f"postgres://klamm:klamm-test@127.0.0.1:{POSTGRES}/klamm"
-VIEWS = f"postgres://127.0.0.1:{WIRE}/standard"
+VIEWS = f"postgres://127.0.0.1:{WIRE}"
 
 
 def psql(url: str, statements: str) -> str:

@@ -9,14 +9,11 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
 
-from guide import follow_guide, read_guide
-from harness import KLAMM, Failure, Server, check, new_work_dir, run, until
+from harness import Failure, Server, check, new_work_dir, until
 from servers import (
     DATABASE,
-    POSTGRES,
     REGISTRY,
     VIEWS,
-    WIRE,
     Servers,
     create_connector,
     postgres_settings,
@@ -26,7 +23,8 @@ from sink import copy_view
 
 TABLES = ["buyers", "sales"]
 SCHEMA = """
-    CREATE TABLE buyers (region text, id int PRIMARY KEY, token uuid, born date, tags text[], profile jsonb, bio text);
+    CREATE TABLE buyers (region text, id int PRIMARY KEY, token uuid, born date DEFAULT '2000-01-01',
+        tags text[], profile jsonb, bio text);
     CREATE TABLE sales (shop smallint, id bigint, buyer int, amount numeric(9, 2), rate numeric, is_paid boolean,
         placed timestamp, seen timestamptz, slot time, receipt bytea, PRIMARY KEY (shop, id));
     CREATE TABLE progress (id int PRIMARY KEY, mark int);
@@ -34,10 +32,11 @@ SCHEMA = """
     ALTER TABLE buyers ALTER bio SET STORAGE EXTERNAL; -- so that updates leave it out
 """
 
-# The converters of each connector. The first has the default ones.
+# The further settings of each connector. The first has only the required ones.
 ENCODINGS = {
     "json": [],
     "avro": [
+        "topic.creation.default.partitions=3",
         "key.converter=AvroConverter",
         "value.converter=AvroConverter",
         f"key.converter.schema.registry.url=http://127.0.0.1:{REGISTRY}",
@@ -71,6 +70,9 @@ CHANGES = 2 * INSERTS + [
     "UPDATE buyers SET bio = repeat(md5('{n}'), 100) WHERE id = {buyer}",
     "UPDATE buyers SET id = {sale} WHERE id = {buyer} AND NOT EXISTS (SELECT FROM buyers WHERE id = {sale})",
     "UPDATE sales SET amount = amount + 0.01, buyer = {buyer} WHERE id % 20 = {sale} % 20",
+    "UPDATE buyers SET born = NULL WHERE id = {buyer}",
+    "BEGIN; UPDATE sales SET amount = 1 WHERE id = {sale}; PREPARE TRANSACTION 'p'; COMMIT PREPARED 'p'",
+    "BEGIN; DELETE FROM sales; PREPARE TRANSACTION 'p'; ROLLBACK PREPARED 'p'",
     "DELETE FROM buyers WHERE id = {buyer}",
     "DELETE FROM sales WHERE id = {sale}",
 ]
@@ -90,15 +92,12 @@ class Shop:
         psql(DATABASE, SCHEMA)
         self.change()
 
-        for encoding, converters in ENCODINGS.items():
+        for encoding, further in ENCODINGS.items():
             settings = [
                 *postgres_settings(encoding),
                 "table.include.list=public.buyers,public.sales,public.progress",
-                "skipped.operations=none",
-                "topic.creation.default.partitions=3",
-                "topic.creation.default.replication.factor=1",
             ]
-            create_connector(self.servers.work, settings + converters)
+            create_connector(self.servers.work, settings + further)
 
         for table in [*TABLES, "progress"]:
             until(partial(self._declare, table))
@@ -150,8 +149,6 @@ class Shop:
         self._await_capture()
         self._declare("buyers")
 
-        for encoding in ENCODINGS:
-            run(KLAMM, "connect", "snapshot", encoding, "public.buyers")
         for encoding in ENCODINGS:
             until(partial(psql, VIEWS, f"SELECT sum({filled}) FROM {encoding}_buyers"))
 
@@ -206,8 +203,6 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as database_dir, closing(Servers(work, database_dir)) as servers:
         shop = Shop(servers, int(os.environ.get("SEED", "1")))
         check("tables", servers.start, shop.capture, shop.compare, shop.truncate, shop.compare)
-        page = read_guide("docs/build/database-to-view.md", {5432: POSTGRES, 5433: WIRE})
-        check("guide", partial(follow_guide, work, page))
         check("sink", partial(copy_view, work))
         check("views", shop.create_views, shop.compare)
 

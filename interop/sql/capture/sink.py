@@ -18,7 +18,7 @@ ROWS = r"""(1, true, 9007199254740993, 0.1, 12.50, 1.234567890123456789012345678
 
 VIEW = "MATERIALIZED VIEW everything WITH (kafka_topic='everything', format='AVRO') AS SELECT "
 
-CONFLUENT = ["connector.class=JdbcSink", "connection.user=klamm", "pk.mode=record_key", "auto.create=true", "auto.evolve=true"]
+CONFLUENT = ["connector.class=JdbcSink", "connection.user=klamm"]
 
 # The sink of each table. Only the first table exists before. No time may depend on the zone of a sink.
 SINKS = {
@@ -27,8 +27,6 @@ SINKS = {
     "evolved": [
         "connector.class=io.debezium.connector.jdbc.JdbcSinkConnector",
         "connection.username=klamm",
-        "primary.key.mode=record_key",
-        "schema.evolution=basic",
         "collection.name.format=evolved",
         "use.time.zone=Asia/Tokyo",
     ],
@@ -57,8 +55,6 @@ def create_sink(work: Path, name: str, settings: list[str]) -> None:
         "topics=everything",
         f"connection.url=jdbc:postgresql://127.0.0.1:{POSTGRES}/klamm",
         "connection.password=klamm-test",
-        "insert.mode=upsert",
-        "delete.enabled=true",
     ]
     for part in "key", "value":
         common += [f"{part}.converter=AvroConverter", f"{part}.converter.schema.registry.url=http://127.0.0.1:{REGISTRY}"]
