@@ -59,8 +59,6 @@ func (t *trial) runGuide(ctx context.Context, text string) error {
 
 // startGuide starts klamm dev as the page tells its readers to.
 func (t *trial) startGuide(ctx context.Context) error {
-	t.nameBrokers(defaultBroker)
-
 	var args []string
 	switch filepath.Base(t.Path) {
 	case "secure.md":
@@ -78,13 +76,6 @@ func (t *trial) startGuide(ctx context.Context) error {
 		}
 	}
 	return t.startNode(ctx, defaultBroker, args...)
-}
-
-// nameBrokers sets the variable that the pages of 0.5 expect. Later pages let the commands find the brokers.
-func (t *trial) nameBrokers(addrs string) {
-	if strings.HasPrefix(t.ID, "0.5/") {
-		_ = os.Setenv("KLAMM_BROKERS", addrs) // it fails only for invalid text
-	}
 }
 
 func (t *trial) runShellBlock(ctx context.Context, b transcript.Block, want string) {
@@ -111,7 +102,6 @@ func (t *trial) runConsoleBlock(ctx context.Context, b transcript.Block) error {
 		case strings.HasPrefix(c.Line, "klamm local up"):
 			t.node.Stop() // the cluster needs its ports
 			t.cl = nil
-			t.nameBrokers("localhost:9092,localhost:9093,localhost:9094")
 			c.Line += " --timeout 2m"
 		case c.Line == "klamm cluster health --wait":
 			c.Line += " --timeout 2m"

@@ -50,7 +50,7 @@ func main() {
 }
 
 func (o *options) run(ctx context.Context) error {
-	listed, err := readDifferences(filepath.Join(folder, "differences"))
+	listed, err := readDifferences(filepath.Join(folder, "differences"), "CHANGELOG.md")
 	if err != nil {
 		return err
 	}

@@ -12,27 +12,22 @@ import (
 )
 
 // release says where git has the cases of a release.
-type release struct {
-	version, commit string
-	// sqlScripts is a folder, and sqlTests a file for klamm sql test.
-	sqlScripts, sqlTests string
-}
+type release struct{ version, commit string }
 
-var releases = []release{
-	{"0.5", "5f6459a2", "internal/service/sql/engine/testdata/scripts", "internal/service/sql/sqltest/testdata/persistent.json"},
-	{"0.6", "a393710e", "internal/sql/testdata/scripts", "internal/sql/testdata/persistent.json"},
-}
+var releases = []release{{"0.7", "1626602c"}}
 
-// Paths that all releases share.
+// The paths of a release's cases.
 const (
 	scripts     = "internal/cli/testdata/script"
+	sqlScripts  = "internal/sql/testdata/scripts"
+	sqlTests    = "internal/sql/testdata/persistent.json"
 	sqlExamples = "interop/sql/standard/examples.sql"
 )
 
 // jobs extracts the release's cases into dir, and returns a job for each.
 func (r release) jobs(ctx context.Context, dir string) ([]*job, error) {
 	const extract = `set -o pipefail; mkdir -p "$0" && git archive "$@" | tar -x -C "$0"`
-	args := []string{"-c", extract, dir, r.commit, "README.md", "docs", scripts, sqlExamples, r.sqlScripts, r.sqlTests}
+	args := []string{"-c", extract, dir, r.commit, "README.md", "docs", scripts, sqlExamples, sqlScripts, sqlTests}
 	if out, err := exec.CommandContext(ctx, "bash", args...).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("%w: %s", err, out)
 	}
@@ -45,12 +40,12 @@ func (r release) jobs(ctx context.Context, dir string) ([]*job, error) {
 	var jobs []*job
 	for _, source := range []struct{ kind, root, pattern, marker string }{
 		{"pipeline", here, "pipelines/*", ""},
-		{"sql", dir, r.sqlScripts + "/*", ""},
+		{"sql", dir, sqlScripts + "/*", ""},
 		{"sql-standard", dir, sqlExamples, ""},
-		{"sql-test", dir, r.sqlTests, ""},
+		{"sql-test", dir, sqlTests, ""},
 		{"guide", dir, "README.md", " tour\n"},
-		{"guide", dir, "docs/*.md", " tour\n"},
-		{"connector", dir, "docs/*.md", connectorMarker},
+		{"guide", dir, "docs/*/*.md", " tour\n"},
+		{"connector", dir, "docs/*/*.md", connectorMarker},
 		{"script", dir, scripts + "/*", ""},
 	} {
 		paths, _ := filepath.Glob(filepath.Join(source.root, source.pattern))

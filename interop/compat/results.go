@@ -5,7 +5,6 @@ package main
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -74,26 +73,4 @@ func (r recording) write(path string) error {
 		return err
 	}
 	return os.WriteFile(path, text.Bytes(), 0o644)
-}
-
-// readDifferences returns the names of the results that may differ, by the ids of their cases.
-func readDifferences(path string) (map[string][]string, error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-
-	listed := map[string][]string{}
-	for paragraph := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
-		if !strings.HasPrefix(paragraph, "# ") {
-			return nil, fmt.Errorf("%s: %.60q has no reason; begin its paragraph with a comment", path, paragraph)
-		}
-
-		for line := range strings.SplitSeq(paragraph, "\n") {
-			if id, name, _ := strings.Cut(line, " "); id != "#" {
-				listed[id] = append(listed[id], name)
-			}
-		}
-	}
-	return listed, nil
 }

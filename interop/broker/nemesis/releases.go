@@ -22,13 +22,14 @@ import (
 // skewed is a topic that the old release creates with all its partitions on node 1.
 const skewed = "skewed"
 
-// releases are an upgrade from release 0.4 or later, node by node, the raising of the feature levels, and the way back.
+// releases are an upgrade from the last release, node by node, the way back, and the raising of the feature levels, which ends it.
 func releases(from, to string) []fault {
 	r := &release{old: from, next: to}
 	return []fault{
 		{name: "upgrade", begin: r.upgrade, end: revive, alone: true},
-		{name: "raise-levels", begin: r.raiseLevels, end: revive, alone: true},
 		{name: "rollback", begin: r.rollBack, end: revive, alone: true},
+		{name: "upgrade-again", begin: r.upgrade, end: revive, alone: true},
+		{name: "raise-levels", begin: r.raiseLevels, end: revive, alone: true},
 	}
 }
 
@@ -111,6 +112,10 @@ func (r *release) raiseLevels(ctx context.Context, c *cluster, _ *node) error {
 	if _, err := c.klamm(ctx, r.next, "cluster", "upgrade"); err != nil {
 		return err
 	}
+	_, err := c.klamm(ctx, r.next, "cluster", "downgrade", "--to", r.version)
+	if err == nil || !strings.Contains(err.Error(), "cannot go back") {
+		return errors.Join(errors.New("the raised levels must end the way back"), err)
+	}
 	if err := r.steerBalancer(ctx, c, "resume"); err != nil {
 		return err
 	}
@@ -140,7 +145,7 @@ func (r *release) raiseLevels(ctx context.Context, c *cluster, _ *node) error {
 	})
 }
 
-// rollBack lowers the levels and installs the old release, which must accept the balancer's keys and what it has moved.
+// rollBack installs the old release, which must accept what the next one has stored.
 func (r *release) rollBack(ctx context.Context, c *cluster, _ *node) error {
 	if r.version == "" {
 		return errors.New("a rollback needs an upgrade before it; add upgrade to -faults")

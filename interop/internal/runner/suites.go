@@ -189,12 +189,12 @@ var suites = []suite{
 		name: "platform", folder: "broker/platform", seconds: 120, klammOnly: true, aloneWhenLong: true,
 		needs: []*need{postgres},
 		wants: []want{optional(streamsJars)},
-		long:  []string{"DURATION=30m", "LAST=a393710e", "FAILOVERS=3"},
+		long:  []string{"DURATION=30m", "LAST=1626602c", "FAILOVERS=3"},
 	},
 	{
 		name: "aged", folder: "broker/aged", seconds: 110, klammOnly: true, alone: true,
 		needs: []*need{linux},
-		long:  []string{"PERCENT=100", "COMPARE=true", "LAST=a393710e"},
+		long:  []string{"PERCENT=100", "COMPARE=true", "LAST=1626602c"},
 	},
 	{
 		name: "compat", folder: "compat", seconds: 60, klammOnly: true,
@@ -202,7 +202,7 @@ var suites = []suite{
 		short: []string{
 			"CASES=/(pipeline|sql-standard|sql-test)/|/sql/(functions|operators|postgresforms|precision|zones)$" +
 				"|/connector/connect-(jdbc|postgres)$|/guide/(schemas|sql|use-http)$" +
-				"|0.5/script/(group_seek|produce_consume|records_csv|topic_export_import)$",
+				"|/script/(group_seek|produce_consume|records_csv|topic_export_import)$",
 		},
 	},
 	{
