@@ -37,10 +37,8 @@ SINCE ?= HEAD
 check:
 	.ci/check $(SINCE) $(STEPS)
 
-# The race detector of Go 1.26 can crash when two threads fire timers in one synctest bubble, so this uses the Go of releases.
 RACE ?= ./...
-TOOLCHAIN ?= $(shell cat release/toolchain)
-RACE_GO = GOTOOLCHAIN=$(TOOLCHAIN) CGO_ENABLED=1 $(GO)
+RACE_GO = CGO_ENABLED=1 $(GO)
 race: # the race detector needs cgo and a C compiler
 	$(RACE_GO) test -race -p $(PARALLEL) $(TESTFLAGS) $(RACE)
 

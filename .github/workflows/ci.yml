@@ -26,7 +26,7 @@ jobs:
 
     # The suites install Debian's packages, and some create namespaces, mounts and control groups.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
 
     env:
@@ -41,7 +41,7 @@ jobs:
 
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
 
       - uses: actions/cache@v4
         with:

@@ -15,7 +15,7 @@ jobs:
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
-    container: golang:1.26-bookworm # the image's shells come from Debian's packages
+    container: golang:1.27-bookworm # the image's shells come from Debian's packages
 
     steps:
       - uses: actions/checkout@v5

@@ -9,7 +9,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"unicode"
 )
 
 // ReadSavedJSON reads a file of JSON that Klamm has written. Its writer has no limit, so a regular file may exceed
@@ -85,14 +84,9 @@ func ExplainJSON(err error) error {
 }
 
 // JSONField returns the path of the field that has the wrong type, with dots between its names. It leaves out the indexes of
-// arrays, which encoding/json includes since Go 1.27.
+// arrays, which encoding/json includes.
 func JSONField(mismatch *json.UnmarshalTypeError) string {
 	isIndex := func(name string) bool { return strings.Trim(name, "0123456789") == "" }
 	names := slices.DeleteFunc(strings.Split(mismatch.Field, "."), isIndex)
-
-	// Go 1.26 begins with the embedded structs that lead to the field.
-	for len(names) > 1 && unicode.IsUpper(rune(names[0][0])) {
-		names = names[1:]
-	}
 	return strings.Join(names, ".")
 }

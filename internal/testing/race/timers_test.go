@@ -3,8 +3,6 @@
 package race
 
 import (
-	"go/version"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,13 +10,9 @@ import (
 	"time"
 )
 
-// In Go 1.26, the threads that fire a bubble's timers share one context of the detector and corrupt it. This test makes that
-// crash almost certain, while other tests in a bubble hit it rarely. CI does not allow the skip, so it notices such a toolchain.
+// A detector whose threads share one context for a bubble's timers corrupts it. This test makes that crash almost certain, while
+// other tests in a bubble would hit it rarely.
 func TestTheDetectorSurvivesTimersThatFireInParallel(t *testing.T) {
-	if version.Lang(runtime.Version()) == "go1.26" {
-		t.Skip("with -race, Go 1.26 can crash in any test that uses synctest; run make race, which uses a newer Go")
-	}
-
 	const goroutines, timers = 4, 50_000
 
 	synctest.Test(t, func(t *testing.T) {
