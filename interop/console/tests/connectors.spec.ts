@@ -100,3 +100,32 @@ test('a failed task shows its error, and an edit keeps the secret that the brows
   expect((await Promise.all(answers)).join()).not.toContain('very-secret');
   endpoint.close();
 });
+
+test('a sink that has stopped at a bad record continues once its loss is accepted', async ({ page, klamm }) => {
+  const out = join(klamm.dir, 'archive.txt');
+  klamm.run(['topic', 'create', 'sales', '-p', '1']);
+  klamm.run(['produce', 'sales'], '{broken\n"last"\n');
+  writeFileSync(join(klamm.dir, 'archive.json'), JSON.stringify({
+    name: 'archive',
+    'connector.class': 'FileStreamSink',
+    topics: 'sales',
+    file: out,
+    'value.converter': 'JsonConverter',
+    'value.converter.schemas.enable': 'false',
+  }));
+  klamm.run(['connect', 'create', 'archive.json']);
+
+  const stops = page.getByRole('table', { name: 'Stopped jobs' });
+  await page.goto(klamm.url);
+  await expect(stops).toContainText('topic sales, partition 0, offset 0');
+  await page.goto(`${klamm.url}/connectors/archive`);
+  await stops.getByRole('button', { name: 'Accept the loss of archive' }).click();
+
+  const dialog = page.getByRole('dialog');
+  await inspect(page, 'connectors-accept-loss');
+  klamm.shell(`${await shownCommand(dialog)} --dry-run`);
+  await dialog.getByRole('button', { name: 'Accept loss' }).click();
+
+  await expect(stops).toHaveCount(0);
+  await expect.poll(() => readFileSync(out, 'utf8')).toBe('last\n');
+});

@@ -186,6 +186,13 @@ const ofServices: Use[] = [
   { source: 'connectors/Control', path: '/connectors/lines', button: 'Resume', state: connector },
   { source: 'connectors/Control', path: '/connectors/lines', button: 'Delete', state: connector },
   {
+    source: '../ui/Stops', path: '/', button: 'Accept the loss of archive', state: fields('job list', 'job'),
+    arrange: output(`echo '{broken' | klamm produce sales
+      printf 'name=archive\\nconnector.class=FileStreamSink\\ntopics=sales\\nvalue.converter=JsonConverter' > archive.properties
+      klamm connect create archive.properties
+      until klamm job list -o name | grep -q .; do :; done`),
+  },
+  {
     source: 'sql/Queries', path: '/sql/queries', button: 'Pause', state: queries,
     arrange: output(`klamm sql "CREATE STREAM a (n INT) WITH (kafka_topic = 'a', partitions = 1, value_format = 'JSON');
       CREATE STREAM b AS SELECT n FROM a"`),
