@@ -89,9 +89,8 @@ func TestLostOffsetsAndOutputsAreReported(t *testing.T) {
 	}
 
 	for event, change := range map[string]func(*bubble){
-		"streams_offsets_missing":       deleteGroup,
-		"streams_state_without_offsets": deleteGroup,
-		"streams_output_deleted":        func(b *bubble) { b.deleteTopic("out") },
+		"streams_offsets_missing": deleteGroup,
+		"streams_output_deleted":  func(b *bubble) { b.deleteTopic("out") },
 	} {
 		t.Run(event, func(t *testing.T) {
 			inBubble(t, func(b *bubble) {
@@ -141,23 +140,6 @@ func TestAnInputThatNeverHadOffsetsIsNotReported(t *testing.T) {
 		from(extended, "more").To("out")
 		b.must(b.runToEnd(extended))
 		b.expectNoWarnings()
-	})
-}
-
-func TestStateThatIsAheadOfItsOffsetsIsReported(t *testing.T) {
-	inBubble(t, func(b *bubble) {
-		b.write("in", 0, "a")
-		b.must(b.runToEnd(counting()))
-		backup, err := b.admin.FetchOffsets(b.Context(), "app")
-		b.must(err)
-
-		b.write("in", 0, "a")
-		b.must(b.runToEnd(counting()))
-		b.expectNoWarnings()
-
-		b.must(b.admin.CommitAllOffsets(b.Context(), "app", backup.Offsets()))
-		b.start(counting())
-		b.awaitWarning("streams_state_without_offsets", "from after the task's last commit")
 	})
 }
 

@@ -37,10 +37,10 @@ type bubble struct {
 	cutOff  atomic.Bool // the application can only connect to node 1
 }
 
-func inBubble(t *testing.T, test func(*bubble)) {
+func inBubble(t *testing.T, test func(*bubble), settings ...string) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := testcluster.Start(t, 1, "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")
+		c := testcluster.Start(t, 1, append(settings, "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")...)
 		c.CreateTopic(t, "in", 2, 1, "unclean.leader.election.enable=true", "min.insync.replicas=1")
 		c.CreateTopic(t, "out", 1, 1, "retention.ms=-1")
 

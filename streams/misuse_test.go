@@ -68,6 +68,10 @@ func TestAStoreThatChangesItsKindIsRefused(t *testing.T) {
 		topics, err := kadm.NewClient(testclient.Connect(t, c.broker.Addr()).Client).ListTopics(t.Context())
 		return err == nil && !topics.Has("app-s-changelog")
 	})
+
+	stop := c.run(countLines(), c.config())
+	expectError(t, stop, "store s: it is new")
+	testclient.AcceptLoss(t, testclient.Connect(t, c.broker.Addr()).Client, stop.Error())
 	if err := c.run(countLines(), c.config()); err != nil {
 		t.Fatal(err)
 	}

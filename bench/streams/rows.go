@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/bench/internal/contest"
+	"github.com/klamm/klamm/internal/protocol/taskmeta"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 const (
@@ -85,7 +88,6 @@ func (b *bench) measureQuery(ctx context.Context, name string, q contest.Query) 
 }
 
 // measureRestore starts an application without local state, which restores its changelog before it processes a few records.
-// The changelog is made up and has no offsets, so the application rightly warns of streams_state_without_offsets.
 func (b *bench) measureRestore(ctx context.Context) error {
 	if err := b.WriteKeys(ctx, "few", 100); err != nil {
 		return err
@@ -97,6 +99,15 @@ func (b *bench) measureRestore(ctx context.Context) error {
 			return contest.Cost{}, err
 		}
 		if err := b.WriteKeys(ctx, changelog, *keys); err != nil {
+			return contest.Cost{}, err
+		}
+
+		// An application stops at state without offsets, so the made-up changelog needs some.
+		var offsets kadm.Offsets
+		for partition := range int32(contest.Partitions) {
+			offsets.Add(kadm.Offset{Topic: "few", Partition: partition, LeaderEpoch: -1, Metadata: new(taskmeta.Metadata).Encode()})
+		}
+		if err := b.Admin.CommitAllOffsets(ctx, id, offsets); err != nil {
 			return contest.Cost{}, err
 		}
 		return b.run(ctx, w, "table", id, "few")

@@ -3,8 +3,6 @@ package kafka_test
 import (
 	"context"
 	"errors"
-	"log"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +12,7 @@ import (
 	"github.com/klamm/klamm"
 	"github.com/klamm/klamm/flow"
 	"github.com/klamm/klamm/flow/kafka"
+	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
 func (f *fixture) trim(to int64) {
@@ -41,6 +40,16 @@ func (f *fixture) runFor(o options) ([]record, error) {
 	return records, err
 }
 
+// accept accepts the loss that has ended a run.
+func (f *fixture) accept(stop error) {
+	f.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(f.broker.Addr()), kgo.Dialer(f.broker.Dialer()))
+	f.must(err)
+	defer cl.Close()
+
+	testclient.AcceptLoss(f, cl, stop.Error())
+}
+
 func refuse(_ context.Context, reset *kafka.OffsetResetError) error { return reset }
 
 func (f *fixture) expectReset(err error, from, to int64) {
@@ -61,15 +70,30 @@ func TestRecordsThatWereDeletedBetweenRunsAreReported(t *testing.T) {
 			f.expectReset(err, 2, 7)
 			f.expectCommitted(2)
 
-			var logged strings.Builder
-			defer log.SetOutput(log.Writer())
-			log.SetOutput(&logged)
 			got, err := f.runFor(options{Group: "g"})
-			if err != nil || len(got) != left || strings.Count(logged.String(), "offsets 2 to 6 were deleted") != 1 {
-				f.Errorf("got %v and %v, and logged %q", got, err, &logged)
+			f.expectReset(err, 2, 7)
+			if len(got) > 0 {
+				f.Errorf("it has read %v", got)
+			}
+
+			f.accept(err)
+			if got, err = f.runFor(options{Group: "g"}); err != nil || len(got) != left {
+				f.Errorf("got %v and %v", got, err)
 			}
 		})
 	}
+}
+
+func TestASourceNoticesDeletedRecordsInAPartitionThatItHasNeverRead(t *testing.T) {
+	inBubble(t, 1, func(f *fixture) {
+		_, err := f.runFor(options{Group: "g"})
+		f.must(err)
+
+		f.produce(3, small)
+		f.trim(2)
+		_, err = f.runFor(options{Group: "g"})
+		f.expectReset(err, 0, 2)
+	})
 }
 
 func TestRecordsThatAreDeletedDuringARunAreReported(t *testing.T) {
@@ -86,7 +110,7 @@ func TestRecordsThatAreDeletedDuringARunAreReported(t *testing.T) {
 				f.trim(7)
 			})
 
-			_, err := f.runFor(options{Group: group, OnOffsetReset: refuse})
+			_, err := f.runFor(options{Group: group})
 			f.expectReset(err, 2, 7)
 		})
 	}

@@ -105,7 +105,7 @@ func TestASinkCommitsAndSkipsNothingAfterAFailedWrite(t *testing.T) {
 			w.await("GET /connectors/s/tasks/0/status", test.state, `"trace":"down"`)
 			w.want("PUT /connectors/s/pause", "202")
 			w.await("GET /connectors/s/tasks/0/status", "PAUSED")
-			w.want("GET /connectors/s/offsets", `"offsets":[]`)
+			w.want("GET /connectors/s/offsets", `"kafka_offset":0}`)
 			w.want("PUT /connectors/s/resume", "202")
 			w.await("GET /connectors/s/tasks/0/status", test.state, `"trace":"down"`)
 			up.Store(true)

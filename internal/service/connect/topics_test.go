@@ -169,27 +169,3 @@ func (c *cluster) recreateInput(keysAndValues ...string) {
 	c.cl = testclient.Connect(c.t, c.broker.Addr()) // no client accepts the new topic
 	c.produce("in", keysAndValues...)
 }
-
-func TestASinkReportsRecordsThatWereDeletedBeforeItReadThem(t *testing.T) {
-	target := &syncBuffer{}
-	c := newCluster(t, sink{put: recordTo(target)})
-	c.produce("in", "=read", "=missed", "=kept")
-
-	var offsets kadm.Offsets
-	offsets.AddOffset("in", 0, 1, -1)
-	if err := c.cl.Admin.CommitAllOffsets(t.Context(), "connect-s", offsets); err != nil {
-		t.Fatal(err)
-	}
-
-	offsets.AddOffset("in", 0, 2, -1)
-	deleted, err := c.cl.Admin.DeleteRecords(t.Context(), offsets)
-	if err != nil || deleted.Error() != nil {
-		t.Fatal(err, deleted.Error())
-	}
-
-	w := c.start()
-	w.put("s", "Sink", "topics=in")
-	target.await(t, "in:kept")
-	w.log.await(t, "event=connect_offset_reset topic=in partition=0 offset=1")
-	w.want("GET /metrics", `klamm_connect_offset_resets_total{connector="s",task="0"} 1`)
-}

@@ -215,6 +215,7 @@ func (in *Instance) checkMissingChangelog(ctx context.Context, store *task.Store
 	}
 	return in.lose(ctx, loss.Loss{
 		Position: "store " + store.Name,
+		Detail:   store.Format,
 		Cause:    "it is new, so it would start empty, without the records that the application has processed so far",
 		Remedy:   in.resetRemedy(),
 	})

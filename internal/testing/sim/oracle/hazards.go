@@ -49,7 +49,7 @@ func hazards() []hazard {
 	const gone = `(missing|not exist|deleted|created again|recreated|replaced|UNKNOWN_TOPIC|no longer)`
 	lost := func(topic string) *cause { return stopOrWarn(topic + `.*` + gone + `|` + gone + `.*` + topic) }
 
-	lostState := stopOrWarn(`streams_state_lost|` + lost(`changelog`).pattern.String())
+	lostState := stopAt(`so the state may|` + lost(`changelog`).pattern.String())
 
 	return []hazard{
 		{
@@ -63,7 +63,7 @@ func hazards() []hazard {
 		{name: "addGlobalPartitions", act: addGlobalPartitions, shapes: shapes{globalTopology}},
 		{name: "deleteInput", act: deleteInput, cause: lost(`(events|orders)`)},
 		{name: "recreateInput", act: recreateInput, cause: lost(`(events|orders)`)},
-		{name: "trimInput", act: trimInput, offline: true, cause: stopOrWarn(`offset_reset|trimmed|no longer has`)},
+		{name: "trimInput", act: trimInput, offline: true, cause: stopAt(`deleted before they were read|no longer has`)},
 		{name: "deleteOutput", act: deleteOutput, fits: quiet, cause: lost(output)},
 		{name: "recreateOutput", act: recreateOutput, fits: quiet, cause: lost(output)},
 		{name: "deleteChangelog", act: deleteInternal("-changelog"), anytime: true, fits: stateful, cause: lostState},
@@ -80,7 +80,7 @@ func hazards() []hazard {
 			act:     expireOffsets,
 			offline: true,
 			fits:    func(p *program) bool { return p.stateful && len(p.statements) <= len(p.inputs)+1 },
-			cause:   stopOrWarn(`offset.*expired`),
+			cause:   stopAt(`offset.*expired`),
 		},
 		{
 			name:      "copyState",
@@ -118,7 +118,7 @@ func hazards() []hazard {
 			fits:   func(p *program) bool { return p.timed },
 		},
 		{name: "foreignKeys", shapes: shapes{foreignKeyTopology}},
-		{name: "unexportedFields", shapes: shapes{unexportedTopology}, cause: stopOrWarn(`exported`)},
+		{name: "unexportedFields", shapes: shapes{unexportedTopology}, cause: stopAt(`exported`)},
 		{
 			name:   "otherPartitioner",
 			shapes: shapes{tableJoinQuery},

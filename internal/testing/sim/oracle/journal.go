@@ -43,7 +43,7 @@ func firstStop(notices []notice) *notice {
 // firstAlarm returns the first warning of lost records or state, or nil. A program that always gave one could never be wrong.
 func firstAlarm(notices []notice) *notice {
 	alarms := regexp.MustCompile(
-		`streams_(late_records|offset_reset|offsets_missing|state_without_offsets|state_lost|output_deleted|past_retention)` +
+		`streams_(late_records|offset_reset|offsets_missing|output_deleted|past_retention)` +
 			`|a row is in no group`)
 	if i := slices.IndexFunc(notices, func(n notice) bool { return alarms.MatchString(n.text) }); i >= 0 {
 		return &notices[i]
@@ -62,14 +62,19 @@ func summary(notices []notice) string {
 // cause says which notices excuse a wrong result after a hazard.
 type cause struct {
 	pattern *regexp.Regexp
-	// mayStop accepts a stop, and mayRestart a restart of a thread. A warning is always accepted.
-	mayStop, mayRestart bool
+	// mayStop accepts a stop, and mayRestart a restart of a thread. A warning is accepted unless mustStop is set.
+	mayStop, mayRestart, mustStop bool
 	// rows is a text that all wrong rows must contain.
 	rows string
 }
 
 func stopOrWarn(pattern string) *cause {
 	return &cause{pattern: regexp.MustCompile(pattern), mayStop: true}
+}
+
+// stopAt returns a cause for which a warning is not enough.
+func stopAt(pattern string) *cause {
+	return &cause{pattern: regexp.MustCompile(pattern), mayStop: true, mustStop: true}
 }
 
 // warnAbout returns a cause after which the program has to go on, and only the rows that contain a text may be wrong.
@@ -84,7 +89,7 @@ func (c *cause) excuse(d difference, notices []notice) *notice {
 	}
 
 	for _, n := range notices {
-		accepted := n.kind == warned || n.kind == restarted && c.mayRestart || n.kind >= failed && c.mayStop
+		accepted := n.kind == warned && !c.mustStop || n.kind == restarted && c.mayRestart || n.kind >= failed && c.mayStop
 		if accepted && c.pattern.MatchString(n.text) {
 			return &n
 		}
