@@ -114,6 +114,22 @@ def psycopg_prepares_and_recovers() -> None:
 
 
 @check
+def psycopg_commits_and_rolls_back() -> None:
+    insert = "INSERT INTO pgvalues (k, i) VALUES ('atomic', %s)"
+    with psycopg.connect() as c:
+        c.execute(insert, [1])
+        c.rollback()
+
+        c.execute(insert, [2])
+        with c.transaction(force_rollback=True):  # a savepoint
+            c.execute(insert, [3])
+        c.execute(insert, [4])
+
+    with psycopg.connect() as c:
+        same(c.execute("SELECT i FROM pgvalues WHERE k = 'atomic'").fetchall(), [(2,), (4,)])
+
+
+@check
 def psycopg_named_cursor() -> None:
     with psycopg.connect() as c, c.cursor("pages") as cursor:
         cursor.execute("SELECT id FROM pgorders WHERE id > %s", [100])
