@@ -104,8 +104,8 @@ func TestPostgresWarnsOfRowsFromOtherServers(t *testing.T) {
 
 		jdbc.ExpireChecks(running.SourceTask)
 		f.exec("INSERT INTO $T DEFAULT VALUES")
-		f.equal(running.ids(), "1")
-		f.shows(status, "subscription")
+		_, err := running.Poll(f.Context())
+		f.fails(err, "could be missed", "subscription")
 	})
 }
 

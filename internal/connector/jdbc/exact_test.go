@@ -33,3 +33,17 @@ func TestAValueThatItsFieldWouldChangeStopsTheSourceUntilASettingDecides(t *test
 		}
 	})
 }
+
+func TestAZeroDateStopsTheSource(t *testing.T) {
+	eachServer(t, func(f *fixture) {
+		if f.db.Name != "MySQL" {
+			return
+		}
+
+		f.exec("SET sql_mode = ''", "CREATE TABLE $T (day DATE)", "INSERT INTO $T VALUES ('0000-00-00')")
+		s := f.source("mode=bulk", "table.whitelist=$T")
+		s.watch()
+		_, err := s.Poll(f.Context())
+		f.fails(err, "the date is zero")
+	})
+}

@@ -119,7 +119,7 @@ func TestAUserWhoMayOnlySelectWaitsToo(t *testing.T) {
 		f.createEvents()
 		f.exec("CREATE USER $T "+f.pick("", "PASSWORD", "IDENTIFIED BY")+" 'pw'", "GRANT SELECT ON $T TO $T")
 		s := f.source("mode=timestamp", "timestamp.column.name=at", "table.whitelist=$T",
-			"connection.user=$T", "connection.password=pw")
+			"connection.user=$T", "connection.password=pw", "klamm.open.transactions=warn")
 		status := s.watch()
 		if f.db.Name == "MySQL" {
 			f.shows(status, "GRANT PROCESS")
@@ -153,7 +153,7 @@ func TestPostgresWaitsForItsOwnSequenceOnly(t *testing.T) {
 		f.equal(s.ids(), "1 2")
 
 		f.exec("ALTER SEQUENCE $T_id_seq CACHE 10")
-		f.shows(f.source(s.pairs...).watch(), "CACHE 1")
+		f.fails(f.source(s.pairs...).open(), "CACHE 1")
 	})
 }
 
@@ -384,7 +384,7 @@ func TestAPrimaryOfGroupReplicationIsPolled(t *testing.T) {
 		f.equal(s.ids(), "1 2")
 
 		f.exec("SELECT group_replication_switch_to_multi_primary_mode()")
-		f.shows(f.source(s.pairs...).watch(), "other primaries")
+		f.fails(f.source(s.pairs...).open(), "other primaries")
 	})
 }
 

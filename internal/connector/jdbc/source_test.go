@@ -98,6 +98,7 @@ func TestColumnTypes(t *testing.T) {
 			}...)
 		case "MySQL":
 			f.exec("SET sql_mode = ''")
+			f.url += "&zeroDateTimeBehavior=CONVERT_TO_NULL"
 			columns = append(columns, [][3]string{
 				{"DATETIME", "'2024-01-01 01:00:00'", "1704067200000"}, {"TIMESTAMP NULL", "'2024-01-01 00:00:00'", "1704067200000"},
 				{"BIGINT UNSIGNED", "18446744073709551615", "18446744073709551615"}, {"INT UNSIGNED", "4294967295", "4294967295"},
